@@ -6,19 +6,18 @@ quern_cc_library(
   DEPS quern::runtime_base
   PRIVATE_DEPS quern::wire_proto)
 
-set(tls_srcs src/security/without_tls.cc)
 set(tls_deps)
 if(QUERN_BUILD_TLS)
-  set(tls_srcs
-      src/security/client_hello.cc
-      src/security/credentials.cc
-      src/security/key_ring.cc
-      src/security/secure_connection.cc
-      src/security/secure_transport.cc
-      src/security/tls_context.cc
-      src/security/tls_session.cc)
   set(tls_deps OpenSSL::Crypto OpenSSL::SSL)
 endif()
+
+# Each of these parts lists its files, relative to this folder, in `hdrs` and `srcs`, and its libraries in `private_deps`.
+set(hdrs)
+set(srcs)
+set(private_deps)
+foreach(part asio compression security stream transport)
+  include(src/${part}/files.cmake OPTIONAL)
+endforeach()
 
 # remoting: protobuf over TCP. Frames and connections without I/O, the Network on top of them, and Asio in a folder of its own.
 quern_cc_library(
@@ -30,15 +29,16 @@ quern_cc_library(
     include/quern/remoting/network.h
     include/quern/remoting/security.h
     include/quern/remoting/transport.h
+    include/quern/remoting/compressor.h
+    include/quern/remoting/internal/link.h
+    include/quern/remoting/socket_options.h
+    include/quern/remoting/unsure_messages.h
+    include/quern/remoting/websocket_options.h
+    include/quern/remoting/wire_options.h
+    ${hdrs}
   SRCS
-    src/asio/asio_io.cc
-    src/asio/asio_stream.cc
-    src/asio/asio_transport.cc
-    src/asio/dial.cc
-    src/asio/name_lookups.cc
-    src/asio/own_addresses.cc
-    src/asio/socket.cc
-    src/asio/socket_file.cc
+    ${srcs}
+    src/base/buffer_pool.cc
     src/connection/batch_decoder.cc
     src/connection/batch_encoder.cc
     src/connection/connection.cc
@@ -48,16 +48,15 @@ quern_cc_library(
     src/network/address.cc
     src/network/channel.cc
     src/network/channels.cc
+    src/network/network.cc
     src/network/network_impl.cc
     src/network/outbox.cc
     src/network/peers.cc
     src/network/pending_requests.cc
     src/network/probes.cc
-    src/security/security.cc
-    ${tls_srcs}
   DEPS quern::runtime_base quern::grain_wire
   PRIVATE_DEPS quern::wire_proto absl::flat_hash_map absl::synchronization Boost::headers ${tls_deps}
-               Threads::Threads)
+               Threads::Threads ${private_deps})
 
 # asio_bridge: asks as Asio operations, for programs that use Asio. A header-only target, because it exposes Asio's types.
 quern_cc_library(

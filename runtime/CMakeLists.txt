@@ -7,6 +7,7 @@ quern_cc_library(
     include/quern/runtime/check.h
     include/quern/runtime/clock.h
     include/quern/runtime/codec.h
+    include/quern/runtime/credit.h
     include/quern/runtime/delivery.h
     include/quern/runtime/deprecated.h
     include/quern/runtime/epoch.h

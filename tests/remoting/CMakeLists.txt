@@ -64,3 +64,7 @@ quern_cc_test(
   DEPS quern::remoting Boost::headers
   LABELS integration)
 target_include_directories(quern_remoting_asio_test PRIVATE ${PROJECT_SOURCE_DIR}/remoting/src)
+
+foreach(part compression io stream transport)
+  include(${part}/tests.cmake OPTIONAL)
+endforeach()

@@ -34,6 +34,8 @@ class ClientImpl : public Client, private Locator, private remoting::NetworkHand
   Status Start();
 
   std::vector<MemberInfo> Members() const override { return views_.latest().members; }
+  Executor& executor() override { return *context_.io; }
+  remoting::Network& network() override { return *context_.network; }
 
  private:
   // ---- Everything below, except StartNetwork() and AwaitMembers(): executor only

@@ -50,6 +50,7 @@ struct ClientOptions {
   Clock* clock = &SystemClock();
   Random* random = &SystemRandom();
   Logger* logger = nullptr;  // null: the System's
+  remoting::WireOptions wire{};
 };
 
 class Client {
@@ -66,6 +67,9 @@ class Client {
 
   // Returns the members of the cluster, as a node has reported them within the last seconds.
   virtual std::vector<MemberInfo> Members() const = 0;
+
+  virtual Executor& executor() = 0;
+  virtual remoting::Network& network() = 0;
 };
 
 }  // namespace quern::cluster

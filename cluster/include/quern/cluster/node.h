@@ -77,6 +77,7 @@ struct NodeOptions {
   Clock* clock = &SystemClock();
   Random* random = &SystemRandom();
   Logger* logger = nullptr;  // null: the System's logger
+  remoting::WireOptions wire{};
 };
 
 // A member as other nodes see it.

@@ -40,6 +40,7 @@ struct ClientOptions {
   Logger* logger = nullptr;  // null: the System's
   // Required to reach datacenters on other machines.
   remoting::SecurityOptions security{};
+  remoting::WireOptions wire{};
 };
 
 class Client {

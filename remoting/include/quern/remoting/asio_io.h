@@ -36,7 +36,9 @@
 #include <memory>
 #include <string>
 
+#include "quern/remoting/socket_options.h"
 #include "quern/remoting/transport.h"
+#include "quern/remoting/websocket_options.h"
 #include "quern/runtime/executor.h"
 #include "quern/runtime/status.h"
 
@@ -54,6 +56,11 @@ class AsioIo : public Executor {
     // Allows connections to and from other machines. Set it only if they are encrypted and
     // authenticated, or the network is trusted (SecurityOptions::beyond_loopback()).
     bool beyond_loopback = false;
+    // With 1, the executor's thread does everything. With more, connections are spread over the
+    // other threads, which read, write, encrypt and compress.
+    int io_threads = 1;
+    SocketOptions sockets{};
+    WebSocketOptions websocket{};
   };
 
   // Starts the thread.

@@ -1,6 +1,7 @@
-// A node's connections to all its peers. Listens, dials and performs handshakes; keeps one
-// connection for user messages and one for system messages per peer (the lanes); batches queued
-// messages; matches replies to requests; and reports when a peer's process is gone.
+// A node's connections to all its peers. Listens, dials and performs handshakes; keeps connections
+// for system messages, user messages and large bodies per peer (the lanes); batches and compresses
+// queued messages; limits what a slow receiver is sent; matches replies to requests; and reports
+// when a peer's process is gone.
 //
 //   auto network = Network::Start(options, transport, executor, clock, random, &handler).value();
 //   network->Tell(peer, message);
@@ -25,14 +26,22 @@
 #include <utility>
 #include <vector>
 
+#include <absl/functional/any_invocable.h>
+
 #include "quern/remoting/security.h"
 #include "quern/remoting/transport.h"
+#include "quern/remoting/unsure_messages.h"
+#include "quern/remoting/wire_options.h"
+#include "quern/runtime/credit.h"
 #include "quern/runtime/executor.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/network_port.h"
 #include "quern/runtime/random.h"
 
 namespace quern::remoting {
+
+class Links;
+class Outbox;
 
 // 128 random bits, newly chosen whenever a process starts.
 using ProcessId = std::array<uint8_t, 16>;
@@ -95,6 +104,32 @@ struct UserReply {
   SenderStamp sender{};
 };
 
+// The right to answer one ask of a peer. If it is destroyed unused, the asker gets ABORTED. It has
+// one owner, on any thread, and may outlive its Network.
+class Replier {
+ public:
+  Replier() = default;  // of a tell
+  Replier(std::shared_ptr<Outbox> outbox, uint64_t channel, uint64_t request_id)
+      : outbox_(std::move(outbox)), channel_(channel), request_id_(request_id) {}
+  Replier(Replier&&) noexcept = default;
+  Replier& operator=(Replier other) noexcept;
+  ~Replier() {
+    if (outbox_ != nullptr) Abort();
+  }
+
+  explicit operator bool() const { return outbox_ != nullptr; }
+
+  // Sends the reply. A large body is moved out of it. No effect if this object is empty.
+  void Send(UserReply& reply) &&;
+
+ private:
+  void Abort();
+
+  std::shared_ptr<Outbox> outbox_;
+  uint64_t channel_ = 0;
+  uint64_t request_id_ = 0;
+};
+
 // A protobuf message of the runtime itself, with its full type name.
 struct SystemBody {
   std::string type{};
@@ -153,6 +188,14 @@ class NetworkHandler {
   // Handles a user message. `reply` is empty for a tell.
   virtual void OnUserMessage(const NodeIdentity& from, UserMessage message, ReplyUser reply) = 0;
 
+  // Handles a user message that is valid during the call, which saves its allocations. The handler
+  // may change it, and keeps `credit` until the work is done. The default calls OnUserMessage().
+  virtual void OnBorrowedMessage(const NodeIdentity& from, UserMessage& message, Credit credit,
+                                 Replier replier);
+
+  // Called when messages that were accepted may have been lost.
+  virtual void OnUnsure(const UnsureMessages& /*messages*/) {}
+
   // Handles a system message. `reply` is empty for a one-way message.
   virtual void OnSystemMessage(const NodeIdentity& from, SystemBody body, ReplySystem reply) = 0;
 
@@ -186,6 +229,11 @@ struct NetworkStats {
   uint64_t bytes_sent = 0;
   uint64_t bytes_received = 0;
   std::map<CloseReason, uint64_t> closed{};  // connections closed or refused, by reason
+  uint64_t user_messages_unsure = 0;
+  uint64_t bytes_saved = 0;     // by compression; bytes_sent is the size before it
+  uint64_t chunks_sent = 0;     // of large bodies
+  uint64_t connections = 0;     // at present
+  uint64_t bytes_unhandled = 0;  // of received messages, at present
 };
 
 class Network {
@@ -199,6 +247,7 @@ class Network {
     Duration idle_timeout = std::chrono::seconds(10);  // and closed after this
     SecurityOptions security{};
     Logger* logger = nullptr;
+    WireOptions wire{};
   };
 
   // Starts to listen. Fails as Transport::Listen(). All references must outlive the Network.
@@ -211,7 +260,7 @@ class Network {
 
   // Queues a message for the peer. Messages from one sender to one receiver stay in order as long
   // as the lane's connection is not replaced. Thread-safe.
-  //   kFull         The peer's queue is full.
+  //   kFull         The receiver, its lane or this node has no credit left (WireOptions).
   //   kUnreachable  The peer was closed by ClosePeer(), the last dial has just failed, or the
   //                 message violates a limit of limits.h.
   virtual TellResult Tell(const PeerAddress& peer, UserMessage message) = 0;
@@ -221,10 +270,22 @@ class Network {
   //   UNAVAILABLE         The message was guaranteed not sent.
   //   DEADLINE_EXCEEDED   The outcome is unknown: no reply came in time, or the connection was
   //                       lost.
-  //   RESOURCE_EXHAUSTED  Not sent: the peer's queue is full.
+  //   RESOURCE_EXHAUSTED  Not sent: there is no credit left.
   //   INVALID_ARGUMENT    Not sent: the message violates a limit of limits.h.
   virtual void Ask(const PeerAddress& peer, UserMessage message,
                    std::function<void(UserReply)> done) = 0;
+
+  // As Tell() and Ask(), without allocations: the caller may fill `message` again, and the reply is
+  // valid during the call of `done`. A large body is moved out of the message if that is accepted.
+  using OnReply = absl::AnyInvocable<void(UserReply&)>;
+  virtual TellResult TellBorrowed(const PeerAddress& peer, UserMessage& message);
+  virtual void AskBorrowed(const PeerAddress& peer, UserMessage& message, OnReply done);
+
+  // Returns WireOptions::message_bytes_max. Thread-safe.
+  virtual size_t message_bytes_max() const { return WireOptions().message_bytes_max; }
+
+  // Returns the extra connections on which streams are built, or null if there are none.
+  virtual Links* links() { return nullptr; }
 
   // Ends an ask whose reply is no longer wanted: `done` is destroyed without a call. An ask that is
   // still queued is not sent. Otherwise the peer is told, if the request is still under way there.

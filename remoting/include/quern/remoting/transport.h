@@ -9,8 +9,10 @@
 
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "quern/remoting/security.h"
 #include "quern/runtime/clock.h"
@@ -26,6 +28,20 @@ enum class StreamEnd {
   kTimeout,  // the kernel gave up
 };
 
+// Work on the bytes of a stream that may be done on another thread than the executor, such as
+// compression. One thread at a time uses it.
+class StreamFilter {
+ public:
+  virtual ~StreamFilter() = default;
+
+  // Appends to `out` what is sent instead of `bytes`, which are one or more whole writes.
+  virtual void Outgoing(std::string_view bytes, std::string* out) = 0;
+
+  // Consumes at least one of the received `bytes`, returns their number, and appends to `out` what
+  // is delivered instead. One call appends a few MiB at most.
+  virtual size_t Incoming(std::string_view bytes, std::string* out) = 0;
+};
+
 // A byte stream. Its destructor closes it without further callbacks, and may run inside one of its
 // callbacks.
 class Stream {
@@ -36,12 +52,27 @@ class Stream {
   // empty again.
   virtual void Write(std::string bytes) = 0;
 
+  // Writes the concatenation of `parts`, which are valid during the call. A socket copies only what
+  // the kernel does not take at once.
+  virtual void WriteGathered(std::span<const std::string_view> parts) {
+    std::string bytes;
+    for (const std::string_view part : parts) bytes.append(part);
+    Write(std::move(bytes));
+  }
+
+  // Passes all bytes through `filter`, if the stream has a thread of its own to run it. Returns
+  // false otherwise. Call it in the callback that provides the stream, before the first write.
+  virtual bool Offload(const std::shared_ptr<StreamFilter>& /*filter*/) { return false; }
+
   virtual size_t unsent_bytes() const = 0;
 
   // Sends what is queued, then FIN. No further callbacks.
   virtual void Close() = 0;
 
   virtual std::string peer_address() const = 0;
+
+  // Returns the address of this end; empty if the transport has none.
+  virtual std::string local_address() const { return {}; }
 
   // Returns the identity that the peer has proved, or null if the stream is not authenticated.
   virtual const PeerIdentity* peer_identity() const { return nullptr; }

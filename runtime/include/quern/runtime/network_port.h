@@ -82,6 +82,9 @@ class RemoteMessage {
   // "(reentrant) " before one that may be asked during its wait. Empty for a tell.
   const std::vector<std::string>& call_chain() const;
 
+  // Assigns call_chain() to `paths`, and reuses the memory of its strings.
+  void CopyCallChain(std::vector<std::string>* paths) const;
+
   const Headers& headers() const;
 
   // Returns the number by which MessageRouter::OnAskGivenUp() names this ask. Call it before the

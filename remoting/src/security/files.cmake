@@ -1,0 +1,13 @@
+list(APPEND srcs src/security/security.cc)
+if(QUERN_BUILD_TLS)
+  list(APPEND srcs
+      src/security/client_hello.cc
+      src/security/credentials.cc
+      src/security/key_ring.cc
+      src/security/secure_connection.cc
+      src/security/secure_transport.cc
+      src/security/tls_context.cc
+      src/security/tls_session.cc)
+else()
+  list(APPEND srcs src/security/without_tls.cc)
+endif()
