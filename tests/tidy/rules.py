@@ -28,11 +28,13 @@ class Fence:
 FENCES = (
     Fence("Boost.Fiber and Boost.Context", r"^boost/(fiber|context)/", ("runtime/src/",)),
     Fence("Asio and Beast", r"^boost/(asio|beast)\b",
-          ("remoting/src/asio/", "remoting/include/quern/remoting/asio_bridge.h",
-           "tests/remoting/asio_bridge_test.cc")),
-    Fence("zstd", r"^zstd(_errors)?\.h$", ("samples/",)),
+          ("remoting/src/asio/",
+           "remoting/include/quern/remoting/asio_", "tests/remoting/asio_bridge_test.cc", "tests/remoting/stream/",
+           "tests/remoting/transport/")),
+    Fence("zstd", r"^zstd(_errors)?\.h$", ("samples/", "remoting/src/compression/")),
+    Fence("brotli", r"^brotli/", ("remoting/src/compression/",)),
     Fence("OpenSSL", r"^openssl/",
-          ("remoting/src/security/", "tools/", "cluster/providers/nats/src/", "tests/remoting/security/")),
+          ("remoting/src/security/", "remoting/src/asio/websocket/", "tools/", "cluster/providers/nats/src/", "tests/remoting/security/")),
     Fence("NATS", r"^nats/|^nats\.h$", ("cluster/providers/nats/",)),
     Fence("SQLite", r"^sqlite3\.h$", ("runtime/providers/sqlite/",)),
 )

@@ -1,6 +1,6 @@
 // A lock for the few instructions that each message spends in a shared queue. It is the third mutex
-// of Drepper, "Futexes Are Tricky": two inlined atomic instructions unless threads collide. Debian
-// builds absl::Mutex with its deadlock detection, which costs more than a whole message.
+// of Drepper, "Futexes Are Tricky": two inlined atomic instructions unless threads collide. Debian's
+// absl::Mutex makes two calls into a shared library that is built with debugging checks.
 
 #ifndef QUERN_REMOTING_SRC_BASE_SHORT_LOCK_H_
 #define QUERN_REMOTING_SRC_BASE_SHORT_LOCK_H_
