@@ -1,20 +1,28 @@
-// Options for ws:// and wss:// addresses. Plain values.
+// Options for ws:// and wss:// addresses (docs/transports.md). The files are read again when they
+// change. Plain values.
 
 #ifndef QUERN_REMOTING_WEBSOCKET_OPTIONS_H_
 #define QUERN_REMOTING_WEBSOCKET_OPTIONS_H_
 
+#include <memory>
 #include <string>
 
 namespace quern::remoting {
 
+class WebSocketMount;
+
 struct WebSocketOptions {
-  // A file with the bearer token that this node sends when it dials, and demands when it listens.
+  // A file with one bearer token per line. This node sends the first one when it dials, and demands
+  // any of them when it listens.
   std::string token_file{};
-  // PEM files for wss://: what a listener presents, and the authorities that a dialler trusts
-  // besides those of the system.
+  // PEM files for wss://: the certificate that a listener presents, with its chain, and its key.
   std::string certificate_file{};
   std::string private_key_file{};
+  // A PEM file with the authorities that a dialler trusts. Empty: those of the system.
   std::string ca_file{};
+  // If set, a listener opens no port: an HTTP server of the program, which shares this object,
+  // hands over its connections (websocket_mount.h).
+  std::shared_ptr<WebSocketMount> mount{};
 };
 
 }  // namespace quern::remoting
