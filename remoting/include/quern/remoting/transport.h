@@ -48,12 +48,12 @@ class Stream {
  public:
   virtual ~Stream() = default;
 
-  // Queues bytes without a limit; see unsent_bytes(). OnWritable() is called when the queue is
-  // empty again.
+  // Queues bytes without a limit; see unsent_bytes(). Once that has returned more than 0,
+  // OnWritable() is called when the queue is empty again.
   virtual void Write(std::string bytes) = 0;
 
   // Writes the concatenation of `parts`, which are valid during the call. A socket copies only what
-  // the kernel does not take at once.
+  // it does not send at once.
   virtual void WriteGathered(std::span<const std::string_view> parts) {
     std::string bytes;
     for (const std::string_view part : parts) bytes.append(part);
@@ -127,8 +127,17 @@ class Transport {
   //   INVALID_ARGUMENT     `address` is malformed.
   //   FAILED_PRECONDITION  `address` is not on this machine, and that is not allowed.
   //   RESOURCE_EXHAUSTED   No file descriptor or local port is available.
+  //   PERMISSION_DENIED    One side refuses the other's key, certificate or token.
   virtual void Connect(const std::string& address, Duration timeout, StreamEvents* events,
                        std::function<void(StatusOr<std::unique_ptr<Stream>>)> done) = 0;
+
+  // Makes a Stream of a connected TCP or Unix socket. If it succeeds, it owns the descriptor and has
+  // made it non-blocking. `events` receives nothing inside this call.
+  //   INVALID_ARGUMENT  `descriptor` is no such socket.
+  //   UNIMPLEMENTED     This transport has no sockets.
+  virtual StatusOr<std::unique_ptr<Stream>> Adopt(int /*descriptor*/, StreamEvents* /*events*/) {
+    return absl::UnimplementedError("this transport has no sockets; use the one of an AsioIo");
+  }
 };
 
 }  // namespace quern::remoting
