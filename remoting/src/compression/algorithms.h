@@ -1,0 +1,27 @@
+// The built-in compressors. Each is defined only if the build has found its library.
+
+#ifndef QUERN_REMOTING_SRC_COMPRESSION_ALGORITHMS_H_
+#define QUERN_REMOTING_SRC_COMPRESSION_ALGORITHMS_H_
+
+#include <cstddef>
+#include <memory>
+#include <string_view>
+
+#include "quern/remoting/compressor.h"
+
+namespace quern::remoting {
+
+std::unique_ptr<Compressor> NewZstdCompressor();    // one frame of RFC 8878
+std::unique_ptr<Compressor> NewBrotliCompressor();  // one stream of RFC 7932
+std::unique_ptr<Compressor> NewGzipCompressor();    // one member of RFC 1952
+
+// Returns the DATA_LOSS of Compressor::Decompress().
+Status CannotDecompress(std::string_view algorithm, size_t declared_bytes, std::string_view why);
+
+inline constexpr std::string_view kTextIsShorter = "the text is shorter";
+inline constexpr std::string_view kTextDoesNotEnd = "the text is longer, or the input is cut off";
+inline constexpr std::string_view kTrailingBytes = "more bytes follow the end of the input";
+
+}  // namespace quern::remoting
+
+#endif  // QUERN_REMOTING_SRC_COMPRESSION_ALGORITHMS_H_
