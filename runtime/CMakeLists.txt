@@ -87,6 +87,7 @@ quern_cc_library(
     include/quern/runtime/internal/callback_ask.h
     include/quern/runtime/internal/cell.h
     include/quern/runtime/internal/codec_mistake.h
+    include/quern/runtime/internal/await_call.h
     include/quern/runtime/internal/block_class.h
     include/quern/runtime/internal/envelope.h
     include/quern/runtime/internal/handler_table.h
@@ -220,6 +221,7 @@ quern_cc_library(
     src/scheduler/worker_algorithm.cc
     src/scheduler/worker_clock.cc
     src/scheduler/worker_waker.cc
+    src/sync/await_call.cc
     src/sync/fiber_group.cc
     src/sync/fiber_sync.cc
     src/sync/gate.cc

@@ -136,6 +136,7 @@ class Exception_:
 EXCEPTIONS = (
     Exception_("timed wait", "runtime/testing/src/probe_log.cc", "looks again after a moment, by the clock that it was given"),
     Exception_("public", "remoting/include/quern/remoting/asio_bridge.h", "its users bring their own Asio objects"),
+    Exception_("public", "remoting/include/quern/remoting/asio_byte_stream.h", "its users bring their own Asio objects"),
     Exception_("clock", "runtime/src/base/clock.cc", "the production Clock"),
     Exception_("random", "runtime/src/base/random.cc", "the production Random"),
     Exception_("thread", "runtime/src/scheduler/", "the workers"),
