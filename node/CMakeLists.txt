@@ -27,10 +27,11 @@ quern_cc_library(
     src/control_plane/embedded_cluster.cc
     src/membership/membership_keeper.cc
     src/options/address_option.cc
+    src/options/byte_size.cc
     src/options/control_plane_url.cc
     src/options/default_name.cc
     src/options/environment.cc
     src/process/start_signals.cc
     ${sources}
-  DEPS quern::runtime
+  DEPS quern::runtime quern::remoting
   PRIVATE_DEPS quern::cluster quern::datacenter ${parts} absl::strings absl::synchronization absl::time)

@@ -59,6 +59,7 @@ class ClusterClient::Impl {
                        .insecure = options_.insecure};
     client.connect_timeout = options_.connect_timeout;
     client.node_timeout = options_.node_timeout;
+    client.wire = options_.wire;
     auto connected = cluster::Client::Connect(*system_, std::move(client));
     if (!connected.ok()) return Explain(connected.status());
     client_ = *std::move(connected);

@@ -322,6 +322,7 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
   options.cluster.lease = LeaseOf(options_.lease);
   options.cluster.join_timeout = options_.join_timeout;
   options.cluster.logger = logger_;
+  options.cluster.wire = options_.wire;
   options.global = global_.get();
   options.home = options_.home;
   options.region = options_.region;

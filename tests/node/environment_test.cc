@@ -109,8 +109,49 @@ TEST_F(EnvironmentTest, TheDocumentationShowsAValidValueForEachVariable) {
   const auto applied = Apply(variables);
 
   ASSERT_TRUE(applied.ok()) << applied.status();
-  EXPECT_EQ(applied->set.size(), 33u);
+  EXPECT_EQ(applied->set.size(), 51u);
   EXPECT_THAT(applied->unknown, IsEmpty());
+}
+
+TEST_F(EnvironmentTest, EachOptionOfTheWireHasAVariable) {
+  const auto applied = Apply(
+      {"QUERN_COMPRESSION=Brotli\n", "QUERN_COMPRESS_ABOVE_BYTES=0", "QUERN_MESSAGE_BYTES_MAX=1",
+       "QUERN_LARGE_ABOVE_BYTES=2", "QUERN_RECEIVER_MESSAGES_MAX=3", "QUERN_RECEIVER_BYTES_MAX=4",
+       "QUERN_CONNECTION_BYTES_MAX=5", "QUERN_NODE_BYTES_MAX=6", "QUERN_USER_LANES=7",
+       "QUERN_IO_THREADS=8", "QUERN_SOCKETS_ACCEPTORS=9", "QUERN_SOCKETS_NO_DELAY=Off",
+       "QUERN_SOCKETS_FAST_OPEN=on", "QUERN_SOCKETS_DEFER_ACCEPT=yes",
+       "QUERN_WEBSOCKET_TOKEN_FILE=t", "QUERN_WEBSOCKET_CERTIFICATE_FILE=c",
+       "QUERN_WEBSOCKET_PRIVATE_KEY_FILE=p", "QUERN_WEBSOCKET_CA_FILE=a"});
+
+  ASSERT_TRUE(applied.ok()) << applied.status();
+  const remoting::WireOptions& wire = options_.wire;
+  EXPECT_EQ(wire.compression, "brotli");
+  EXPECT_THAT(
+      (std::vector{wire.compress_above_bytes, wire.message_bytes_max, wire.large_above_bytes,
+                   wire.receiver_messages_max, wire.receiver_bytes_max, wire.connection_bytes_max,
+                   wire.node_bytes_max}),
+      ElementsAre(0, 1, 2, 3, 4, 5, 6));
+  EXPECT_THAT((std::vector{wire.user_lanes, wire.io_threads, wire.sockets.acceptors}),
+              ElementsAre(7, 8, 9));
+  EXPECT_TRUE(!wire.sockets.no_delay && wire.sockets.fast_open && wire.sockets.defer_accept);
+  EXPECT_EQ(wire.websocket.token_file + wire.websocket.certificate_file +
+                wire.websocket.private_key_file + wire.websocket.ca_file,
+            "tcpa");
+}
+
+TEST_F(EnvironmentTest, SizesAreReadAsPeopleWriteThem) {
+  for (const std::string size : {"16MiB", "16 mb", "16M", "16Mi", "16384k", "16777216",
+                                 "16777216 Bytes", "0.015625 GB", "\" 16 MiB \"\r\n"}) {
+    options_.wire = {};
+    EXPECT_EQ(Refusal("QUERN_MESSAGE_BYTES_MAX=" + size), "");
+    EXPECT_EQ(options_.wire.message_bytes_max, 16u << 20) << size;
+  }
+  for (const std::string size :
+       {"MiB", "-1", "16 mbit", "1,5M", "65.536", "1 6M", "1.2.3k", "1e6", "99999999999T"}) {
+    EXPECT_THAT(Refusal("QUERN_MESSAGE_BYTES_MAX=" + size),
+                ::testing::EndsWith("for example 16MiB"))
+        << size;
+  }
 }
 
 TEST_F(EnvironmentTest, AVariableOverridesTheProgramUnlessItIsEmpty) {

@@ -37,6 +37,7 @@
 #include <vector>
 
 #include "quern/cluster_member.h"
+#include "quern/remoting/wire_options.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
 #include "quern/runtime/system.h"
@@ -74,6 +75,8 @@ struct ClusterClientOptions {
 
   // All other options of the System, such as its logger and default_ask_timeout.
   SystemOptions system = {};
+
+  remoting::WireOptions wire = {};  // compression, connections, sizes and flow control
 };
 
 class ClusterClient {

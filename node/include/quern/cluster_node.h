@@ -56,6 +56,7 @@
 #include <vector>
 
 #include "quern/cluster_member.h"
+#include "quern/remoting/wire_options.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/grain.h"
 #include "quern/runtime/grain_id.h"
@@ -160,6 +161,10 @@ struct ClusterNodeOptions {
   // environment. If state_store is set, it replaces the cluster's and must be shared by all nodes.
   SystemOptions system = {};
   bool read_environment = true;
+
+  // Compression, connections, sizes and flow control. The variables have the names of its fields:
+  // QUERN_COMPRESSION=zstd, QUERN_MESSAGE_BYTES_MAX=16MiB, QUERN_SOCKETS_FAST_OPEN=yes
+  remoting::WireOptions wire = {};
 };
 
 class ClusterNode {

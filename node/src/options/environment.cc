@@ -5,10 +5,12 @@
 #include <charconv>
 #include <optional>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 
 #include <absl/strings/ascii.h>
 
+#include "options/byte_size.h"
 #include "quern/runtime/internal/edit_distance.h"
 
 namespace quern::internal {
@@ -16,19 +18,25 @@ namespace {
 
 constexpr std::string_view kPrefix = "QUERN_";
 
+// Returns the option to which a path of member pointers leads.
+template <auto... kPath>
+auto& Field(ClusterNodeOptions& options) {
+  return (options.*....*kPath);
+}
+
 // ---- Values. Each function returns what to write instead, or nothing if the text is valid.
 
 using Advice = std::string_view;
 
-template <auto kMember>
+template <auto... kPath>
 Advice SetText(std::string_view text, ClusterNodeOptions& options) {
-  options.*kMember = text;
+  Field<kPath...>(options) = text;
   return {};
 }
 
-template <auto kMember>
+template <auto... kPath>
 Advice SetList(std::string_view text, ClusterNodeOptions& options) {
-  std::vector<std::string>& list = options.*kMember;
+  std::vector<std::string>& list = Field<kPath...>(options);
   list.clear();
   for (size_t begin = 0; begin <= text.size();) {
     const size_t end = std::min(text.find(',', begin), text.size());
@@ -45,11 +53,27 @@ std::optional<int> ParseCount(std::string_view text) {
   return number;
 }
 
-template <auto kMember>
+template <auto... kPath>
 Advice SetCount(std::string_view text, ClusterNodeOptions& options) {
   const std::optional<int> count = ParseCount(text);
   if (!count) return "a whole number from 1";
-  options.*kMember = *count;
+  auto& field = Field<kPath...>(options);
+  field = static_cast<std::remove_reference_t<decltype(field)>>(*count);
+  return {};
+}
+
+template <auto... kPath>
+Advice SetSize(std::string_view text, ClusterNodeOptions& options) {
+  const std::optional<size_t> bytes = ParseByteSize(text);
+  if (!bytes) return "a number of bytes, or a number and KiB, MiB or GiB, for example 16MiB";
+  Field<kPath...>(options) = *bytes;
+  return {};
+}
+
+// WireOptions::Validate() checks the name, because the program may add algorithms.
+Advice SetCompression(std::string_view text, ClusterNodeOptions& options) {
+  const std::string name = absl::AsciiStrToLower(std::string(text));
+  options.wire.compression = name == "off" || name == "no" ? "none" : name;
   return {};
 }
 
@@ -71,9 +95,9 @@ Advice SetDuration(std::string_view text, Duration& duration) {
   return "a number and ms, s, min or h, for example 20s";
 }
 
-template <auto kMember>
+template <auto... kPath>
 Advice SetTime(std::string_view text, ClusterNodeOptions& options) {
-  return SetDuration(text, options.*kMember);
+  return SetDuration(text, Field<kPath...>(options));
 }
 
 template <typename Value, size_t kCount>
@@ -88,13 +112,14 @@ Advice SetChoice(std::string_view text,
   return advice;
 }
 
-template <auto kMember>
+template <auto... kPath>
 Advice SetFlag(std::string_view text, ClusterNodeOptions& options) {
   static constexpr std::array kChoices = {
       std::pair{std::string_view("yes"), true},    std::pair{std::string_view("true"), true},
       std::pair{std::string_view("1"), true},      std::pair{std::string_view("no"), false},
-      std::pair{std::string_view("false"), false}, std::pair{std::string_view("0"), false}};
-  return SetChoice(text, kChoices, options.*kMember, "yes or no");
+      std::pair{std::string_view("false"), false}, std::pair{std::string_view("0"), false},
+      std::pair{std::string_view("on"), true},     std::pair{std::string_view("off"), false}};
+  return SetChoice(text, kChoices, Field<kPath...>(options), "yes or no");
 }
 
 Advice SetAfterEviction(std::string_view text, ClusterNodeOptions& options) {
@@ -128,6 +153,9 @@ struct Variable {
 };
 
 using Options = ClusterNodeOptions;
+using Wire = remoting::WireOptions;
+using Sockets = remoting::SocketOptions;
+using WebSocket = remoting::WebSocketOptions;
 constexpr Variable kVariables[] = {
     {"CLUSTER", SetText<&Options::cluster>},
     {"CONTROL_PLANE", SetText<&Options::control_plane>},
@@ -163,16 +191,28 @@ constexpr Variable kVariables[] = {
     {"REPLICAS", SetCount<&Options::replicas>},
     {"LOG", SetLog},
     {"LOG_FORMAT", SetLogFormat},
-    {"WORKERS",
-     [](std::string_view text, Options& options) {
-       const std::optional<int> count = ParseCount(text);
-       if (count) options.system.workers = *count;
-       return count ? Advice() : Advice("a whole number from 1");
-     }},
-    {"STOP_TIMEOUT",
-     [](std::string_view text, Options& options) {
-       return SetDuration(text, options.system.stop_timeout);
-     }},
+    {"WORKERS", SetCount<&Options::system, &SystemOptions::workers>},
+    {"STOP_TIMEOUT", SetTime<&Options::system, &SystemOptions::stop_timeout>},
+    {"COMPRESSION", SetCompression},
+    {"COMPRESS_ABOVE_BYTES", SetSize<&Options::wire, &Wire::compress_above_bytes>},
+    {"USER_LANES", SetCount<&Options::wire, &Wire::user_lanes>},
+    {"IO_THREADS", SetCount<&Options::wire, &Wire::io_threads>},
+    {"MESSAGE_BYTES_MAX", SetSize<&Options::wire, &Wire::message_bytes_max>},
+    {"LARGE_ABOVE_BYTES", SetSize<&Options::wire, &Wire::large_above_bytes>},
+    {"RECEIVER_MESSAGES_MAX", SetCount<&Options::wire, &Wire::receiver_messages_max>},
+    {"RECEIVER_BYTES_MAX", SetSize<&Options::wire, &Wire::receiver_bytes_max>},
+    {"CONNECTION_BYTES_MAX", SetSize<&Options::wire, &Wire::connection_bytes_max>},
+    {"NODE_BYTES_MAX", SetSize<&Options::wire, &Wire::node_bytes_max>},
+    {"SOCKETS_NO_DELAY", SetFlag<&Options::wire, &Wire::sockets, &Sockets::no_delay>},
+    {"SOCKETS_FAST_OPEN", SetFlag<&Options::wire, &Wire::sockets, &Sockets::fast_open>},
+    {"SOCKETS_DEFER_ACCEPT", SetFlag<&Options::wire, &Wire::sockets, &Sockets::defer_accept>},
+    {"SOCKETS_ACCEPTORS", SetCount<&Options::wire, &Wire::sockets, &Sockets::acceptors>},
+    {"WEBSOCKET_TOKEN_FILE", SetText<&Options::wire, &Wire::websocket, &WebSocket::token_file>},
+    {"WEBSOCKET_CERTIFICATE_FILE",
+     SetText<&Options::wire, &Wire::websocket, &WebSocket::certificate_file>},
+    {"WEBSOCKET_PRIVATE_KEY_FILE",
+     SetText<&Options::wire, &Wire::websocket, &WebSocket::private_key_file>},
+    {"WEBSOCKET_CA_FILE", SetText<&Options::wire, &Wire::websocket, &WebSocket::ca_file>},
 };
 
 // Variables that other parts of the project read.
@@ -206,8 +246,9 @@ bool NamesAService(std::string_view name) {
 
 // Removes surrounding spaces and one pair of quotes, which files of variables leave around values.
 std::string_view Trim(std::string_view value) {
-  while (value.starts_with(' ')) value.remove_prefix(1);
-  while (value.ends_with(' ')) value.remove_suffix(1);
+  constexpr std::string_view kSpace = " \t\r\n";
+  value.remove_prefix(std::min(value.find_first_not_of(kSpace), value.size()));
+  value = value.substr(0, value.find_last_not_of(kSpace) + 1);
   const bool quoted = value.size() >= 2 && value.front() == value.back() &&
                       (value.front() == '"' || value.front() == '\'');
   return quoted ? value.substr(1, value.size() - 2) : value;
