@@ -1,5 +1,5 @@
-// Names of hosts, Unix sockets and the addresses of this machine. The event loop runs in the test,
-// and hosts are looked up in a table, so no name server is asked.
+// Names of hosts, Unix sockets and the addresses of this machine. Hosts are looked up in a table,
+// so no name server is asked.
 
 #include <poll.h>
 #include <sys/socket.h>
@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <iterator>
 #include <map>
 #include <memory>
@@ -55,31 +56,39 @@ void RunUntil(boost::asio::io_context& io, Done done) {
   while (!done()) io.run_one();
 }
 
-// A transport with an event loop, which runs during the calls.
+// A transport with an event loop.
 class Line {
  public:
   explicit Line(NameLookups::Function look_up = LookUpIn({}), Duration listen_lookup_max = 10s)
-      : transport_(io_, {.look_up = std::move(look_up), .listen_lookup_max = listen_lookup_max}) {}
+      : transport_(loop_, {.look_up = std::move(look_up), .listen_lookup_max = listen_lookup_max}) {
+  }
+  ~Line() { loop_.Stop(); }
 
   // Returns the address on which it listens.
   StatusOr<std::string> Listen(const std::string& address) {
-    auto listener = transport_.Listen(address, [](auto) { return nullptr; });
+    StatusOr<std::unique_ptr<Listener>> listener;
+    loop_.Run([&] {
+      listener = transport_.Listen(address, [](auto) { return nullptr; });
+      if (listener.ok()) listener_ = std::move(*listener);
+    });
     if (!listener.ok()) return listener.status();
-    listener_ = *std::move(listener);
     return listener_->bound_address();
   }
-  void StopListening() { listener_.reset(); }
+  void StopListening() {
+    loop_.Run([this] { listener_.reset(); });
+  }
 
   Status Connect(const std::string& address, Duration timeout = 10s) {
-    std::optional<Status> result;
-    transport_.Connect(address, timeout, nullptr,
-                       [&](const auto& stream) { result = stream.status(); });
-    RunUntil(io_, [&] { return result.has_value(); });
-    return *result;
+    std::promise<Status> result;
+    loop_.Run([&] {
+      transport_.Connect(address, timeout, nullptr,
+                         [&](const auto& stream) { result.set_value(stream.status()); });
+    });
+    return result.get_future().get();
   }
 
  private:
-  boost::asio::io_context io_;
+  EventLoop loop_{"test", Duration::zero()};
   AsioTransport transport_;
   std::unique_ptr<Listener> listener_;
 };

@@ -1,83 +1,67 @@
-// A connected socket as a Stream. Writes as much as the kernel accepts at once and queues the rest.
-// All streams of the thread read into one shared buffer. I/O thread only.
+// The Streams of an AsioTransport. Executor only.
 
 #ifndef QUERN_REMOTING_SRC_ASIO_ASIO_STREAM_H_
 #define QUERN_REMOTING_SRC_ASIO_ASIO_STREAM_H_
 
-#include <deque>
 #include <memory>
 #include <span>
 #include <string>
+#include <string_view>
+#include <utility>
 
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/posix/stream_descriptor.hpp>
-#include <boost/asio/steady_timer.hpp>
-
+#include "asio/asio_socket.h"
 #include "asio/socket.h"
-#include "quern/remoting/transport.h"
+#include "base/lifetime.h"
+#include "security/socket_stream.h"
 
 namespace quern::remoting {
 
-// The socket behind a stream. It exists as long as an Asio operation refers to it, which may be
-// longer than its Stream: data written before Close() is still sent.
-class AsioSocket : public std::enable_shared_from_this<AsioSocket> {
+// The part of a stream that does not depend on which thread serves its socket.
+class AsioStream : public SocketStream {
  public:
-  AsioSocket(boost::asio::io_context& io, Fd fd, std::span<char> read_buffer);
+  explicit AsioStream(const Fd& fd)
+      : peer_address_(PeerAddressOf(fd.get()).ToString()),
+        local_address_(LocalAddress(fd.get()).ToString()) {}
 
-  // Starts to read, and reports events to `events`.
-  void Start(StreamEvents* events);
+  // Reports events to `events`, none of them inside this call.
+  virtual void Start(StreamEvents* events) = 0;
 
-  void Write(std::string bytes);
-  size_t unsent_bytes() const { return unsent_; }
-  const std::string& peer_address() const { return peer_address_; }
+  // Returns a function that calls Start() unless the stream has been destroyed.
+  auto Starter() {
+    return lifetime_.Guard([this](StreamEvents* events) { Start(events); });
+  }
 
-  // Sends queued data, then FIN, and reads until the peer's FIN, because closing with unread data
-  // would cause an RST that destroys the last bytes. Gives up after limits::kCloseLinger.
-  void Close();
-
-  // Closes the socket at once.
-  void Drop();
+  void Write(std::string bytes) final {
+    const std::string_view part = bytes;
+    WriteGathered({&part, 1});
+  }
+  std::string peer_address() const final { return peer_address_; }
+  std::string local_address() const final { return local_address_; }
+  size_t descriptors_max() const final { return DescriptorsMax(); }
 
  private:
-  void ArmRead();
-  void OnReadable();
-  void ArmWrite();
-  void OnWritable();
-  bool SendQueued();
-  void Linger();
-  void End(StreamEnd how);
-  void EndSoon(int error);
-
-  boost::asio::posix::stream_descriptor descriptor_;
-  boost::asio::steady_timer linger_;
-  const std::span<char> read_buffer_;
   const std::string peer_address_;
-  StreamEvents* events_ = nullptr;
-  bool closing_ = false;  // Close() was called
-  std::deque<std::string> queue_;
-  size_t queue_at_ = 0;  // bytes already sent of the first string
-  size_t unsent_ = 0;
-  bool write_armed_ = false;
+  const std::string local_address_;
+  Lifetime lifetime_;
 };
 
-class AsioStream final : public Stream {
+// A stream whose socket is served by the executor's own thread.
+class DirectStream final : public AsioStream {
  public:
-  explicit AsioStream(std::shared_ptr<AsioSocket> socket) : socket_(std::move(socket)) {}
-  ~AsioStream() override {
-    if (!closed_) socket_->Drop();
-  }
+  DirectStream(EventLoop& executor, Fd fd)
+      : AsioStream(fd), socket_(std::make_shared<AsioSocket>(executor, std::move(fd))) {}
+  ~DirectStream() override { socket_->Drop(); }
 
-  void Write(std::string bytes) override { socket_->Write(std::move(bytes)); }
+  void Start(StreamEvents* events) override { socket_->Start(events); }
+  void WriteGathered(std::span<const std::string_view> parts) override { socket_->Write(parts); }
   size_t unsent_bytes() const override { return socket_->unsent_bytes(); }
-  void Close() override {
-    closed_ = true;
-    socket_->Close();
+  void Close() override { socket_->Close(); }
+  bool OffloadCipher(const std::shared_ptr<StreamCipher>&, std::string_view) override {
+    return false;
   }
-  std::string peer_address() const override { return socket_->peer_address(); }
 
  private:
-  const std::shared_ptr<AsioSocket> socket_;
-  bool closed_ = false;
+  const std::shared_ptr<AsioSocket> socket_;  // shared with its waits
 };
 
 }  // namespace quern::remoting

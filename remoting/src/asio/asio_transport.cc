@@ -4,95 +4,79 @@
 
 #include <cerrno>
 #include <optional>
-#include <span>
 #include <utility>
 
 #include <boost/asio/executor_work_guard.hpp>
-#include <boost/asio/posix/stream_descriptor.hpp>
-#include <boost/asio/post.hpp>
-#include <boost/asio/steady_timer.hpp>
 
-#include "asio/asio_stream.h"
 #include "asio/dial.h"
 #include "asio/own_addresses.h"
 #include "asio/socket_file.h"
+#include "asio/threaded_stream.h"
 
 namespace quern::remoting {
 namespace {
 
-using boost::asio::posix::descriptor_base;
 using boost::system::error_code;
 
 // If no descriptor is left, accept() fails at once every time, so wait before trying again.
-constexpr auto kAcceptPause = std::chrono::milliseconds(100);
-constexpr int kAcceptsARound = 64;
+constexpr auto kAcceptPause = std::chrono::milliseconds(20);
 
-// The listening socket. It exists as long as an Asio operation refers to it.
+// A listening socket. It exists as long as a wait or a closure refers to it.
 class Acceptor : public std::enable_shared_from_this<Acceptor> {
  public:
-  Acceptor(boost::asio::io_context& io, Fd fd, std::span<char> read_buffer,
-           Transport::AcceptCallback on_accept)
-      : io_(io),
-        descriptor_(io, fd.release()),
-        pause_(io),
-        read_buffer_(read_buffer),
-        on_accept_(std::move(on_accept)) {}
+  // The listener owns the function, and all its acceptors call it.
+  using OnSocket = std::function<void(Fd)>;
 
-  void Arm() {
-    descriptor_.async_wait(descriptor_base::wait_read,
-                           [self = shared_from_this()](const error_code& error) {
-                             if (!error) self->AcceptAll();
-                           });
+  Acceptor(EventLoop& loop, Fd fd, std::weak_ptr<OnSocket> on_socket)
+      : loop_(loop), descriptor_(loop.io(), fd.release()), on_socket_(std::move(on_socket)) {}
+
+  void Await() {
+    if (!descriptor_.is_open()) return;
+    descriptor_.async_wait(Descriptor::wait_read,
+                           [self = shared_from_this()](const error_code&) { self->AcceptSome(); });
   }
 
   void Close() {
-    on_accept_ = nullptr;
-    pause_.cancel();
     error_code ignored;
     descriptor_.close(ignored);
   }
 
  private:
-  void AcceptAll() {
-    for (int i = 0; i < kAcceptsARound && on_accept_; ++i) {
+  void AcceptSome() {
+    const std::shared_ptr<OnSocket> on_socket = on_socket_.lock();  // may destroy the listener
+    for (int i = 0; i < limits::kTurnAccepts && descriptor_.is_open(); ++i) {
       Fd fd(::accept4(descriptor_.native_handle(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
       if (fd.valid()) {
-        Accept(std::move(fd));
+        (*on_socket)(std::move(fd));
       } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-        return ArmLater();
+        loop_.PostAfter(kAcceptPause, [self = shared_from_this()] { self->Await(); });
+        return;
       } else if (errno == EAGAIN) {
         break;
       }
     }
-    if (on_accept_) Arm();
+    loop_.PostFor(shared_from_this(), [this] { Await(); });
   }
 
-  void Accept(Fd fd) {
-    auto socket = std::make_shared<AsioSocket>(io_, std::move(fd), read_buffer_);
-    StreamEvents* events = on_accept_(std::make_unique<AsioStream>(socket));
-    if (events != nullptr) socket->Start(events);
-  }
-
-  void ArmLater() {
-    pause_.expires_after(kAcceptPause);
-    pause_.async_wait([self = shared_from_this()](const error_code& error) {
-      if (!error && self->on_accept_) self->Arm();
-    });
-  }
-
-  boost::asio::io_context& io_;
-  boost::asio::posix::stream_descriptor descriptor_;
-  boost::asio::steady_timer pause_;
-  const std::span<char> read_buffer_;
-  Transport::AcceptCallback on_accept_;  // empty: closed
+  EventLoop& loop_;
+  Descriptor descriptor_;
+  const std::weak_ptr<OnSocket> on_socket_;
 };
 
 class AsioListener final : public Listener {
  public:
-  AsioListener(std::shared_ptr<Acceptor> acceptor, const SocketAddress& bound,
-               std::unique_ptr<SocketFile> file)
-      : file_(std::move(file)), acceptor_(std::move(acceptor)), bound_(bound) {}
-  ~AsioListener() override { acceptor_->Close(); }
+  AsioListener(EventLoop& loop, std::vector<Fd> fds, std::unique_ptr<SocketFile> file,
+               Acceptor::OnSocket on_socket)
+      : file_(std::move(file)),
+        bound_(LocalAddress(fds.front().get())),
+        on_socket_(std::make_shared<Acceptor::OnSocket>(std::move(on_socket))) {
+    for (Fd& fd : fds) {
+      acceptors_.emplace_back(std::make_shared<Acceptor>(loop, std::move(fd), on_socket_))->Await();
+    }
+  }
+  ~AsioListener() override {
+    for (const std::shared_ptr<Acceptor>& acceptor : acceptors_) acceptor->Close();
+  }
 
   std::string bound_address() const override { return bound_.ToString(); }
 
@@ -108,9 +92,18 @@ class AsioListener final : public Listener {
 
  private:
   const std::unique_ptr<SocketFile> file_;  // of a Unix socket
-  const std::shared_ptr<Acceptor> acceptor_;
   const SocketAddress bound_;
+  const std::shared_ptr<Acceptor::OnSocket> on_socket_;
+  std::vector<std::shared_ptr<Acceptor>> acceptors_;
 };
+
+// Returns the thread for a connection, by Fibonacci hashing. Each peer opens its lanes in the same
+// order, so round robin could give all the busy ones to one thread.
+size_t ThreadOf(uint32_t connection, size_t threads) {
+  constexpr uint32_t kGoldenFraction = 0x9e3779b9;
+  const uint32_t fraction = connection * kGoldenFraction;
+  return (uint64_t{fraction} * threads) >> 32;
+}
 
 }  // namespace
 
@@ -154,24 +147,48 @@ StatusOr<std::unique_ptr<Listener>> AsioTransport::Listen(const std::string& add
     if (!taken.ok()) return failed(taken.status());
     file = *std::move(taken);
   }
-  StatusOr<Fd> fd = ListenOn(places->front());
-  for (size_t i = 1; !fd.ok() && i < places->size(); ++i) fd = ListenOn((*places)[i]);
-  if (!fd.ok()) return failed(fd.status());
-  const SocketAddress bound = LocalAddress(fd->get());
-  auto acceptor =
-      std::make_shared<Acceptor>(io_, *std::move(fd), read_buffer_, std::move(on_accept));
-  acceptor->Arm();
-  return std::make_unique<AsioListener>(std::move(acceptor), bound, std::move(file));
+  StatusOr<std::vector<Fd>> fds = ListenOn(places->front(), options_.sockets);
+  for (size_t i = 1; !fds.ok() && i < places->size(); ++i) {
+    fds = ListenOn((*places)[i], options_.sockets);
+  }
+  if (!fds.ok()) return failed(fds.status());
+  return std::make_unique<AsioListener>(
+      executor_, *std::move(fds), std::move(file),
+      [this, on_accept = std::move(on_accept)](Fd fd) { Accept(std::move(fd), on_accept); });
 }
 
 void AsioTransport::Connect(const std::string& address, Duration timeout, StreamEvents* events,
                             std::function<void(StatusOr<std::unique_ptr<Stream>>)> done) {
-  const Dial::Options options{.address = address,
-                              .beyond_loopback = options_.beyond_loopback,
-                              .events = events,
-                              .read_buffer = read_buffer_};
-  auto dial = std::make_shared<Dial>(io_, options, std::move(done));
-  boost::asio::post(io_, [this, dial = std::move(dial), timeout] { dial->Start(timeout, names_); });
+  auto on_dialled = [this, events, done = std::move(done)](StatusOr<Fd> fd) {
+    if (!fd.ok()) return done(fd.status());
+    std::unique_ptr<AsioStream> stream = NewStream(*std::move(fd));
+    stream->Start(events);
+    done(std::move(stream));
+  };
+  const Dial::Options options{.address = address, .beyond_loopback = options_.beyond_loopback};
+  auto dial = std::make_shared<Dial>(executor_.io(), options, std::move(on_dialled));
+  executor_.Post([this, dial = std::move(dial), timeout] { dial->Start(timeout, names_); });
+}
+
+StatusOr<std::unique_ptr<Stream>> AsioTransport::Adopt(int descriptor, StreamEvents* events) {
+  if (Status prepared = PrepareForAdoption(descriptor); !prepared.ok()) return prepared;
+  std::unique_ptr<AsioStream> stream = NewStream(Fd(descriptor));
+  stream->Start(events);
+  return stream;
+}
+
+void AsioTransport::Accept(Fd fd, const AcceptCallback& on_accept) {
+  std::unique_ptr<AsioStream> stream = NewStream(std::move(fd));
+  const auto start = stream->Starter();
+  if (StreamEvents* const events = on_accept(std::move(stream))) start(events);
+}
+
+std::unique_ptr<AsioStream> AsioTransport::NewStream(Fd fd) {
+  if (options_.sockets.no_delay) SetNoDelay(fd.get());
+  const auto& loops = options_.socket_loops;
+  if (loops.empty()) return std::make_unique<DirectStream>(executor_, std::move(fd));
+  EventLoop& loop = *loops[ThreadOf(streams_made_++, loops.size())];
+  return std::make_unique<ThreadedStream>(executor_, std::move(fd), loop);
 }
 
 }  // namespace quern::remoting

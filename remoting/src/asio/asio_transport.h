@@ -6,12 +6,13 @@
 
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include <boost/asio/io_context.hpp>
-
+#include "asio/asio_stream.h"
+#include "asio/event_loop.h"
 #include "asio/name_lookups.h"
 #include "asio/socket.h"
 #include "quern/remoting/limits.h"
@@ -25,26 +26,33 @@ class AsioTransport final : public Transport {
     bool beyond_loopback = false;  // AsioIo::Options::beyond_loopback
     NameLookups::Function look_up = LookUpHost;
     Duration listen_lookup_max = limits::kListenLookupMax;
+    SocketOptions sockets{};
+    // The threads that serve the connections. Without any, the executor does.
+    std::span<const std::unique_ptr<EventLoop>> socket_loops{};
   };
 
-  AsioTransport(boost::asio::io_context& io, Options options)
-      : io_(io),
+  AsioTransport(EventLoop& executor, Options options)
+      : executor_(executor),
         options_(std::move(options)),
-        names_(io, options_.look_up),
-        read_buffer_(limits::kReadBytes) {}
+        names_(executor.io(), options_.look_up) {}
 
   StatusOr<std::unique_ptr<Listener>> Listen(const std::string& address,
                                              AcceptCallback on_accept) override;
   void Connect(const std::string& address, Duration timeout, StreamEvents* events,
                std::function<void(StatusOr<std::unique_ptr<Stream>>)> done) override;
+  StatusOr<std::unique_ptr<Stream>> Adopt(int descriptor, StreamEvents* events) override;
+
+  // Passes a connected, non-blocking socket to `on_accept`, as a listener does.
+  void Accept(Fd fd, const AcceptCallback& on_accept);
 
  private:
   StatusOr<std::vector<SocketAddress>> PlacesOf(const Address& address) const;
+  std::unique_ptr<AsioStream> NewStream(Fd fd);
 
-  boost::asio::io_context& io_;
+  EventLoop& executor_;
   const Options options_;
   NameLookups names_;
-  std::vector<char> read_buffer_;
+  uint32_t streams_made_ = 0;
 };
 
 }  // namespace quern::remoting

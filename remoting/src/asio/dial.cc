@@ -6,8 +6,6 @@
 #include <cerrno>
 #include <utility>
 
-#include "asio/asio_stream.h"
-
 namespace quern::remoting {
 namespace {
 
@@ -17,7 +15,7 @@ using boost::system::error_code;
 }  // namespace
 
 Dial::Dial(boost::asio::io_context& io, Options options, Done done)
-    : io_(io), options_(std::move(options)), done_(std::move(done)), descriptor_(io), timer_(io) {}
+    : options_(std::move(options)), done_(std::move(done)), descriptor_(io), timer_(io) {}
 
 void Dial::Start(Duration timeout, NameLookups& names) {
   const StatusOr<Address> address = Address::Parse(options_.address);
@@ -102,13 +100,9 @@ void Dial::OnWritable() {
     failures_.push_back(ConnectError(error));
     return TryNext();
   }
-  auto socket = std::make_shared<AsioSocket>(io_, Fd(descriptor_.release()), options_.read_buffer);
   ++step_;
   timer_.cancel();
-  std::weak_ptr<AsioSocket> kept = socket;
-  std::exchange(done_, nullptr)(std::make_unique<AsioStream>(std::move(socket)));
-  // `done` may have dropped the stream.
-  if (auto alive = kept.lock()) alive->Start(options_.events);
+  std::exchange(done_, nullptr)(Fd(descriptor_.release()));
 }
 
 void Dial::Finish(const Status& status) {

@@ -13,7 +13,6 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
-#include <span>
 #include <string>
 #include <vector>
 
@@ -23,23 +22,21 @@
 
 #include "asio/name_lookups.h"
 #include "asio/socket.h"
-#include "quern/remoting/transport.h"
+#include "quern/runtime/clock.h"
 
 namespace quern::remoting {
 
 class Dial : public std::enable_shared_from_this<Dial> {
  public:
-  using Done = std::function<void(StatusOr<std::unique_ptr<Stream>>)>;
+  using Done = std::function<void(StatusOr<Fd>)>;
   struct Options {
     std::string address;
     bool beyond_loopback = false;
-    StreamEvents* events = nullptr;
-    std::span<char> read_buffer{};
   };
 
   Dial(boost::asio::io_context& io, Options options, Done done);
 
-  // Calls `done` once, possibly before it returns. The result is that of Transport::Connect().
+  // Calls `done` once, possibly before it returns. It fails as Transport::Connect().
   void Start(Duration timeout, NameLookups& names);
 
  private:
@@ -55,7 +52,6 @@ class Dial : public std::enable_shared_from_this<Dial> {
   void Fail(const Status& reason);  // adds the address to the reason
   Status Failure() const;           // of all targets
 
-  boost::asio::io_context& io_;
   const Options options_;
   Done done_;  // empty once it was called
   Address address_;

@@ -1,9 +1,14 @@
 list(APPEND srcs
     src/asio/asio_io.cc
-    src/asio/asio_stream.cc
+    src/asio/asio_socket.cc
     src/asio/asio_transport.cc
+    src/asio/byte_queue.cc
     src/asio/dial.cc
+    src/asio/event_loop.cc
     src/asio/name_lookups.cc
     src/asio/own_addresses.cc
     src/asio/socket.cc
-    src/asio/socket_file.cc)
+    src/asio/socket_file.cc
+    src/asio/stream_pump.cc
+    src/asio/stream_queues.cc
+    src/asio/threaded_stream.cc)

@@ -1,8 +1,10 @@
 #include "asio/socket.h"
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <net/if.h>
 #include <netinet/tcp.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -22,6 +24,8 @@ namespace quern::remoting {
 namespace {
 
 constexpr mode_t kSocketFileMode = 0600;
+// After this time the kernel passes on a connection that has sent nothing (tcp(7)).
+constexpr int kDeferAcceptSeconds = 3;
 
 // Asks the kernel for one of the two addresses of a connection.
 SocketAddress AddressBy(int (*get_name)(int, sockaddr*, socklen_t*), int fd) {
@@ -71,6 +75,50 @@ std::string BindErrorText(int error) {
     return "this machine has no such address; listen on 0.0.0.0:PORT, and advertise this address";
   }
   return ErrorText(error);
+}
+
+bool SetOption(int fd, int level, int name, int value) {
+  return ::setsockopt(fd, level, name, &value, sizeof value) == 0;
+}
+
+Status SetListenerOptions(int fd, const SocketOptions& options) {
+  const auto refused = [](const char* option) {
+    const std::string why = ErrorText(errno);
+    return absl::UnavailableError("the kernel refuses sockets." + std::string(option) + " (" + why +
+                                  "); leave it at its default");
+  };
+  if (options.acceptors > 1 && !SetOption(fd, SOL_SOCKET, SO_REUSEPORT, 1)) {
+    return refused("acceptors");
+  }
+  if (options.fast_open && !SetOption(fd, IPPROTO_TCP, TCP_FASTOPEN, limits::kListenBacklog)) {
+    return refused("fast_open");
+  }
+  if (options.defer_accept && !SetOption(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, kDeferAcceptSeconds)) {
+    return refused("defer_accept");
+  }
+  return absl::OkStatus();
+}
+
+// The first socket of a port gets SO_REUSEPORT only after bind(). Otherwise a node would silently
+// join the listeners of another node, and get a part of its connections.
+enum class Port { kFree, kOfFirstSocket };
+
+StatusOr<Fd> NewListener(const SocketAddress& address, const SocketOptions& options, Port port) {
+  StatusOr<Fd> fd = NewSocket(address);
+  if (!fd.ok()) return fd.status();
+  // SO_REUSEADDR lets a restarted node use its port again while old connections are in TIME_WAIT.
+  // On Linux it does not allow two listeners on one port: listen() fails then.
+  SetOption(fd->get(), SOL_SOCKET, SO_REUSEADDR, 1);
+  if (port == Port::kOfFirstSocket) SetOption(fd->get(), SOL_SOCKET, SO_REUSEPORT, 1);
+  // The default of this option depends on the machine (ipv6(7)).
+  SetOption(fd->get(), IPPROTO_IPV6, IPV6_V6ONLY, 0);
+  const auto failed = [] { return absl::UnavailableError(BindErrorText(errno)); };
+  if (::bind(fd->get(), address.get(), address.bytes) != 0) return failed();
+  // A connection needs the right to write to the file (unix(7)), and until listen() all are refused.
+  if (address.IsUnix() && ::chmod(PathOf(address).c_str(), kSocketFileMode) != 0) return failed();
+  if (Status set = SetListenerOptions(fd->get(), options); !set.ok()) return set;
+  if (::listen(fd->get(), limits::kListenBacklog) != 0) return failed();
+  return fd;
 }
 
 }  // namespace
@@ -161,21 +209,37 @@ StatusOr<Fd> NewSocket(const SocketAddress& address) {
 }
 
 StatusOr<Fd> ListenOn(const SocketAddress& address) {
-  StatusOr<Fd> fd = NewSocket(address);
-  if (!fd.ok()) return fd.status();
-  // SO_REUSEADDR lets a restarted node use its port again while old connections are in TIME_WAIT.
-  // On Linux it does not allow two listeners on one port (SO_REUSEPORT would): listen() fails then.
-  const int on = 1;
-  ::setsockopt(fd->get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  // The default of this option depends on the machine (ipv6(7)).
-  const int off = 0;
-  ::setsockopt(fd->get(), IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-  const auto failed = [] { return absl::UnavailableError(BindErrorText(errno)); };
-  if (::bind(fd->get(), address.get(), address.bytes) != 0) return failed();
-  // A connection needs the right to write to the file (unix(7)), and until listen() all are refused.
-  if (address.IsUnix() && ::chmod(PathOf(address).c_str(), kSocketFileMode) != 0) return failed();
-  if (::listen(fd->get(), limits::kListenBacklog) != 0) return failed();
-  return fd;
+  return NewListener(address, {}, Port::kFree);
+}
+
+StatusOr<std::vector<Fd>> ListenOn(const SocketAddress& address, const SocketOptions& options) {
+  const SocketOptions used = address.IsUnix() ? SocketOptions() : options;
+  std::vector<Fd> fds;
+  for (int i = 0; i < used.acceptors; ++i) {
+    StatusOr<Fd> fd = i == 0 ? NewListener(address, used, Port::kFree)
+                             : NewListener(LocalAddress(fds[0].get()), used, Port::kOfFirstSocket);
+    if (!fd.ok()) return fd.status();
+    fds.push_back(*std::move(fd));
+  }
+  return fds;
+}
+
+Status PrepareForAdoption(int fd) {
+  int type = 0;
+  socklen_t bytes = sizeof type;
+  ::getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &bytes);
+  if (type != SOCK_STREAM || PeerAddressOf(fd).storage.ss_family == AF_UNSPEC) {
+    return absl::InvalidArgumentError("descriptor " + std::to_string(fd) +
+                                      " is not a connected TCP or Unix stream socket");
+  }
+  ::fcntl(fd, F_SETFL, ::fcntl(fd, F_GETFL) | O_NONBLOCK);
+  ::fcntl(fd, F_SETFD, FD_CLOEXEC);
+  return absl::OkStatus();
+}
+
+size_t DescriptorsMax() {
+  rlimit limit{};
+  return ::getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : SIZE_MAX;
 }
 
 SocketAddress LocalAddress(int fd) { return AddressBy(::getsockname, fd); }
@@ -188,10 +252,7 @@ bool IsConnectedToItself(int fd) {
   return local.bytes == peer.bytes && local.ToString() == peer.ToString();
 }
 
-void SetNoDelay(int fd) {
-  const int on = 1;
-  ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-}
+void SetNoDelay(int fd) { SetOption(fd, IPPROTO_TCP, TCP_NODELAY, 1); }
 
 std::string ErrorText(int error) {
   std::string text = std::generic_category().message(error);

@@ -1,5 +1,5 @@
-// Creates and inspects sockets. All of them are non-blocking and CLOEXEC, and those of TCP have
-// TCP_NODELAY. Thread-safe; no function blocks.
+// Creates and inspects sockets. All of them are non-blocking and CLOEXEC.
+// Thread-safe; no function blocks.
 
 #ifndef QUERN_REMOTING_SRC_ASIO_SOCKET_H_
 #define QUERN_REMOTING_SRC_ASIO_SOCKET_H_
@@ -11,8 +11,10 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "quern/remoting/internal/address.h"
+#include "quern/remoting/socket_options.h"
 #include "quern/runtime/status.h"
 
 namespace quern::remoting {
@@ -65,6 +67,17 @@ StatusOr<Fd> NewSocket(const SocketAddress& address);
 //   UNAVAILABLE         The port is taken, or the address cannot be used.
 //   RESOURCE_EXHAUSTED  No descriptor is available.
 StatusOr<Fd> ListenOn(const SocketAddress& address);
+
+// Creates `options.acceptors` sockets that listen on one port, and fails as above. A Unix socket has
+// none of the options.
+StatusOr<std::vector<Fd>> ListenOn(const SocketAddress& address, const SocketOptions& options);
+
+// Makes a socket of the user's non-blocking and CLOEXEC.
+//   INVALID_ARGUMENT  It is not a connected stream socket.
+Status PrepareForAdoption(int fd);
+
+// Returns the number of descriptors that this process may have.
+size_t DescriptorsMax();
 
 SocketAddress LocalAddress(int fd);
 SocketAddress PeerAddressOf(int fd);

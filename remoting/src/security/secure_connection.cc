@@ -21,7 +21,7 @@ void SecureConnection::Dial(std::unique_ptr<Stream> stream,
                             std::shared_ptr<const TlsContext> context) {
   stream_ = std::move(stream);
   peer_address_ = stream_->peer_address();
-  session_ = std::make_unique<TlsSession>(std::move(context), TlsSession::Side::kDialler);
+  session_ = std::make_shared<TlsSession>(std::move(context), TlsSession::Side::kDialler);
   Flush();
   if (session_->refusal().has_value()) EndHandshake(session_->refusal());
 }
@@ -34,19 +34,24 @@ void SecureConnection::Abandon() {
 void SecureConnection::Start(StreamEvents* events) {
   if (stream_ == nullptr) return;  // its user has dropped it
   events_ = events;
-  Deliver();
+  if (!offloaded_) Deliver();
 }
 
-void SecureConnection::Write(std::string_view text) {
-  session_->Write(text);
-  Flush();
+void SecureConnection::Write(std::span<const std::string_view> parts) {
+  if (stream_ == nullptr) return;
+  if (offloaded_) return stream_->WriteGathered(parts);
+  session_->Encrypt(parts, [this](std::string_view records) { Send(records); });
+}
+
+bool SecureConnection::Offload(const std::shared_ptr<StreamFilter>& filter) {
+  // The filter needs plain text, which the stream has only together with the session.
+  return offloaded_ && stream_ != nullptr && stream_->Offload(filter);
 }
 
 void SecureConnection::Close() {
   events_ = nullptr;
   if (stream_ == nullptr) return;
-  session_->Close();
-  Flush();
+  if (!offloaded_) session_->Finish([this](std::string_view last) { Send(last); });
   stream_->Close();
   stream_.reset();
 }
@@ -56,16 +61,14 @@ void SecureConnection::Drop() {
   stream_.reset();
 }
 
-std::string SecureConnection::end_reason() const {
-  return session_->refusal().has_value() ? session_->refusal()->text : std::string();
-}
-
 void SecureConnection::OnBytes(std::string_view bytes) {
   const auto self = shared_from_this();  // a callback may release the last other reference
   if (session_ == nullptr) {
     ReadHello(bytes);
-  } else {
+  } else if (!offloaded_) {
     Continue(bytes);
+  } else if (events_ != nullptr) {
+    events_->OnBytes(bytes);
   }
 }
 
@@ -88,7 +91,7 @@ void SecureConnection::ReadHello(std::string_view bytes) {
                                      "cluster's key_file or certificates"});
   }
   std::shared_ptr<const TlsContext> context = handshake_.on_hello();
-  session_ = std::make_unique<TlsSession>(std::move(context), TlsSession::Side::kAcceptor);
+  session_ = std::make_shared<TlsSession>(std::move(context), TlsSession::Side::kAcceptor);
   const std::string hello = std::exchange(hello_, {});
   Continue(hello);
 }
@@ -98,11 +101,19 @@ void SecureConnection::Continue(std::string_view bytes) {
   if (handshake_.on_end) {
     const bool complete = session_->Handshake();
     Flush();
-    if (complete) return EndHandshake(std::nullopt);
+    if (complete) return OnAuthenticated();
     if (session_->refusal().has_value()) EndHandshake(session_->refusal());
     return;
   }
   Deliver();
+}
+
+void SecureConnection::OnAuthenticated() {
+  peer_ = session_->peer();
+  local_address_ = stream_->local_address();
+  auto* const socket = dynamic_cast<SocketStream*>(stream_.get());
+  offloaded_ = socket != nullptr && socket->OffloadCipher(session_, session_->unread());
+  EndHandshake(std::nullopt);
 }
 
 void SecureConnection::Deliver() {
@@ -113,11 +124,19 @@ void SecureConnection::Deliver() {
   }
   Flush();
   if (events_ == nullptr || !session_->refusal().has_value()) return;
-  StreamEvents* const events = std::exchange(events_, nullptr);
   stream_->Close();
   stream_.reset();
-  on_late_refusal_(*session_->refusal());
-  events->OnEnd(StreamEnd::kLocal);
+  End(StreamEnd::kLocal);
+}
+
+void SecureConnection::End(StreamEnd end) {
+  StreamEvents* const events = std::exchange(events_, nullptr);
+  if (events == nullptr) return;
+  if (session_->failed()) {
+    end_reason_ = session_->refusal()->text;
+    on_late_refusal_(*session_->refusal());
+  }
+  events->OnEnd(end);
 }
 
 void SecureConnection::Flush() {
@@ -136,7 +155,7 @@ void SecureConnection::OnEnd(StreamEnd end) {
                                    "the connection ended during the TLS handshake; has the peer "
                                    "a key_file or certificates?"});
   }
-  if (StreamEvents* const events = std::exchange(events_, nullptr)) events->OnEnd(end);
+  End(end);
 }
 
 void SecureConnection::EndHandshake(std::optional<TlsRefusal> refusal) {

@@ -1,6 +1,7 @@
 // One connection of a SecureTransport: passes bytes between a stream of the transport below and a
 // TlsSession. It is shared by the transport, as long as the handshake takes, and by the Stream that
-// its user gets. Executor only.
+// its user gets. If the stream below has a thread of its own, the session moves there after the
+// handshake, and this object passes plain text through. Executor only.
 
 #ifndef QUERN_REMOTING_SRC_SECURITY_SECURE_CONNECTION_H_
 #define QUERN_REMOTING_SRC_SECURITY_SECURE_CONNECTION_H_
@@ -8,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -43,16 +45,18 @@ class SecureConnection final : public StreamEvents,
   // Reports events to `events` from now on, beginning with what has arrived already.
   void Start(StreamEvents* events);
 
-  void Write(std::string_view text);
+  void Write(std::span<const std::string_view> parts);
+  bool Offload(const std::shared_ptr<StreamFilter>& filter);
   void Close();
   // Closes without further callbacks. May be called in one.
   void Drop();
 
-  const PeerIdentity& peer() const { return session_->peer(); }
+  const PeerIdentity& peer() const { return peer_; }
   std::string peer_address() const { return peer_address_; }
+  std::string local_address() const { return local_address_; }
   size_t unsent_bytes() const { return stream_ == nullptr ? 0 : stream_->unsent_bytes(); }
   // Says why the connection ended; empty if the transport below does not tell.
-  std::string end_reason() const;
+  std::string end_reason() const { return end_reason_; }
 
  private:
   void OnBytes(std::string_view bytes) override;
@@ -62,15 +66,22 @@ class SecureConnection final : public StreamEvents,
   void ReadHello(std::string_view bytes);
   void Continue(std::string_view bytes);
   void Deliver();
+  void Send(std::string_view bytes) { stream_->WriteGathered({&bytes, 1}); }
   void Flush();
+  void End(StreamEnd end);
+  void OnAuthenticated();
   void EndHandshake(std::optional<TlsRefusal> refusal);
 
   Handshake handshake_;  // empty functions once it has ended
   const std::function<void(const TlsRefusal&)> on_late_refusal_;
   std::unique_ptr<Stream> stream_;
   std::string peer_address_;
+  std::string local_address_;
+  PeerIdentity peer_;
+  std::string end_reason_;
   std::string hello_;  // the first bytes of an accepted connection, until they are complete
-  std::unique_ptr<TlsSession> session_;
+  std::shared_ptr<TlsSession> session_;
+  bool offloaded_ = false;  // the stream's thread shares the session, and uses it until OnEnd()
   StreamEvents* events_ = nullptr;
 };
 
@@ -83,13 +94,23 @@ class SecureStream final : public Stream {
     if (!closed_) connection_->Drop();
   }
 
-  void Write(std::string bytes) override { connection_->Write(bytes); }
+  void Write(std::string bytes) override {
+    const std::string_view part = bytes;
+    connection_->Write({&part, 1});
+  }
+  void WriteGathered(std::span<const std::string_view> parts) override {
+    connection_->Write(parts);
+  }
+  bool Offload(const std::shared_ptr<StreamFilter>& filter) override {
+    return connection_->Offload(filter);
+  }
   size_t unsent_bytes() const override { return connection_->unsent_bytes(); }
   void Close() override {
     closed_ = true;
     connection_->Close();
   }
   std::string peer_address() const override { return connection_->peer_address(); }
+  std::string local_address() const override { return connection_->local_address(); }
   const PeerIdentity* peer_identity() const override { return &connection_->peer(); }
   std::string end_reason() const override { return connection_->end_reason(); }
 

@@ -1,5 +1,6 @@
 #include "security/secure_transport.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -9,6 +10,7 @@
 #include "quern/remoting/limits.h"
 #include "security/credentials.h"
 #include "security/secure_connection.h"
+#include "security/socket_stream.h"
 
 namespace quern::remoting {
 namespace {
@@ -17,6 +19,14 @@ constexpr Duration kCheckCertificateEvery = std::chrono::hours(24);
 constexpr Duration kRepeatLogAfter = std::chrono::minutes(10);
 
 using ConnectDone = std::function<void(StatusOr<std::unique_ptr<Stream>>)>;
+
+// Strangers get a quarter of the descriptors at most. With all of them, they would keep the node from
+// accepting and dialling; many systems allow a process only 1,024.
+size_t StrangersMax(const Stream& stranger) {
+  const auto* socket = dynamic_cast<const SocketStream*>(&stranger);
+  if (socket == nullptr) return limits::kStrangersMax;
+  return std::clamp<size_t>(socket->descriptors_max() / 4, 1, limits::kStrangersMax);
+}
 
 // Connections whose handshake has not ended, by id. A lower id is older.
 class PendingHandshakes {
@@ -131,7 +141,7 @@ StatusOr<std::unique_ptr<Listener>> SecureTransport::Listen(const std::string& a
 
 StreamEvents* SecureTransport::Accept(std::unique_ptr<Stream> stream,
                                       const SharedCallback& on_accept) {
-  if (strangers_.size() >= limits::kStrangersMax) EvictOldest(strangers_);
+  if (strangers_.size() >= StrangersMax(*stream)) EvictOldest(strangers_);
   const uint64_t id = ++last_id_;
   auto connection = std::make_shared<SecureConnection>(
       SecureConnection::Handshake{.on_hello = [this, id] { return OnHello(id); },

@@ -105,7 +105,7 @@ TlsContext::TlsContext(PeerIdentity self)
   SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
   SSL_CTX_set_num_tickets(context, 0);
   SSL_CTX_set_session_id_context(context, kSessionContext.data(), kSessionContext.size());
-  // An idle connection then keeps no buffers.
+  // A handshake that stalls then keeps no buffers.
   SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
 }
 

@@ -7,14 +7,16 @@
 #include <algorithm>
 #include <array>
 #include <utility>
+#include <vector>
 
 #include "quern/runtime/check.h"
 
 namespace quern::remoting {
 namespace {
 
-constexpr size_t kRecordBytesMax = 16384;     // the plain text of one record (RFC 8446, 5.1)
-constexpr size_t kRecordOverheadBytes = 256;  // the most that encryption adds to it
+constexpr size_t kRecordBytesMax = 16384;  // the plain text of one record (RFC 8446, 5.1)
+// Records are passed on in groups, which hold a chunk of 64 KiB with its headers.
+constexpr size_t kGroupBytes = 5 * kRecordBytesMax;
 constexpr std::array<unsigned char, 2> kCipherOfKeys = {0x13, 0x01};  // TLS_AES_128_GCM_SHA256
 
 // The alerts of RFC 8446, 6.2 by which a peer says what is wrong with this side.
@@ -61,6 +63,32 @@ TlsRefusal FromVerification(long result) {
               std::string("the peer's certificate does not come from an authority in ca_file: ") +
                   X509_verify_cert_error_string(result)};
   }
+}
+
+// SSL_get_error() needs an empty queue of errors. A look at it costs less than clearing it.
+void ForgetErrors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
+// Passes the concatenation of `parts` to `on_record` in as few records as possible. Copies only the
+// text of records that span several parts.
+void SplitIntoRecords(std::span<const std::string_view> parts,
+                      absl::FunctionRef<void(std::string_view)> on_record) {
+  std::array<char, kRecordBytesMax> joined;
+  size_t filled = 0;
+  for (const std::string_view& part : parts) {
+    for (std::string_view rest = part; !rest.empty();) {
+      const std::string_view piece = rest.substr(0, joined.size() - filled);
+      rest.remove_prefix(piece.size());
+      if (filled == 0 && (piece.size() == joined.size() || &part == &parts.back())) {
+        on_record(piece);
+        continue;
+      }
+      filled += piece.copy(&joined[filled], piece.size());
+      if (filled == joined.size()) on_record({joined.data(), std::exchange(filled, 0)});
+    }
+  }
+  if (filled > 0) on_record({joined.data(), filled});
 }
 
 SSL_SESSION* SessionOf(SSL* ssl, const SecretKey& key) {
@@ -189,39 +217,64 @@ bool TlsSession::Handshake() {
   if (refusal_.has_value()) return false;
   ERR_clear_error();
   const int result = SSL_do_handshake(ssl_.get());
-  if (result == 1) return true;
+  if (result == 1) {
+    // An authenticated connection keeps its two record buffers instead of allocating them per record.
+    SSL_clear_mode(ssl_.get(), SSL_MODE_RELEASE_BUFFERS);
+    return true;
+  }
   if (SSL_get_error(ssl_.get(), result) != SSL_ERROR_WANT_READ) Fail();
   return false;
 }
 
 std::string_view TlsSession::Read() {
   // One buffer per thread instead of one per connection. Text is used up before the next call.
-  thread_local std::array<char, kRecordBytesMax> buffer;
-  if (refusal_.has_value()) return {};
-  ERR_clear_error();
-  size_t count = 0;
-  const int result = SSL_read_ex(ssl_.get(), buffer.data(), buffer.size(), &count);
-  if (result == 1) return {buffer.data(), count};
-  const int error = SSL_get_error(ssl_.get(), result);
-  // After close_notify, the end of the stream follows.
-  if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_ZERO_RETURN) Fail();
-  return {};
+  thread_local std::vector<char> text(kGroupBytes);
+  size_t filled = 0;
+  ForgetErrors();
+  // Each call has room for a whole record, so OpenSSL holds no text back once the input is used up.
+  while (!failed() && !input_.empty() && text.size() - filled >= kRecordBytesMax) {
+    size_t count = 0;
+    const int result = SSL_read_ex(ssl_.get(), &text[filled], kRecordBytesMax, &count);
+    if (result != 1) {
+      const int error = SSL_get_error(ssl_.get(), result);
+      // After close_notify, the end of the stream follows.
+      if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_ZERO_RETURN) Fail();
+      break;
+    }
+    filled += count;
+  }
+  return {text.data(), filled};
 }
 
 void TlsSession::Write(std::string_view text) {
-  if (refusal_.has_value() || text.empty()) return;
-  const size_t records = text.size() / kRecordBytesMax + 1;
-  output_.reserve(output_.size() + text.size() + records * kRecordOverheadBytes);
-  ERR_clear_error();
+  if (failed() || text.empty()) return;
+  ForgetErrors();
   size_t count = 0;
   const int result = SSL_write_ex(ssl_.get(), text.data(), text.size(), &count);
   if (result != 1) Fail();
 }
 
-void TlsSession::Close() {
-  if (refusal_.has_value()) return;
-  ERR_clear_error();
-  SSL_shutdown(ssl_.get());
+void TlsSession::Encrypt(std::span<const std::string_view> parts, Send send) {
+  const auto flush = [&] {
+    if (has_output()) send(output_);
+    output_.clear();
+  };
+  flush();
+  // The output borrows the thread's buffer, so an idle connection has none.
+  thread_local std::string records;
+  output_.swap(records);
+  SplitIntoRecords(parts, [&](std::string_view text) {
+    Write(text);
+    if (output_.size() >= kGroupBytes) flush();
+  });
+  flush();
+  output_.swap(records);
+}
+
+void TlsSession::Finish(Send send) {
+  ForgetErrors();
+  if (!failed()) SSL_shutdown(ssl_.get());
+  if (has_output()) send(TakeOutput());
 }
 
 void TlsSession::Fail(CloseReason reason, std::string text) {

@@ -17,11 +17,14 @@
 
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "quern/remoting/network.h"
 #include "quern/remoting/security.h"
+#include "security/socket_stream.h"
 #include "security/tls_context.h"
 
 namespace quern::remoting {
@@ -32,31 +35,33 @@ struct TlsRefusal {
   std::string text;  // with what to do about it
 };
 
-class TlsSession {
+class TlsSession final : public StreamCipher {
  public:
   enum class Side : uint8_t { kDialler, kAcceptor };
 
   TlsSession(std::shared_ptr<const TlsContext> context, Side side);
-  ~TlsSession();
+  ~TlsSession() override;
   TlsSession(const TlsSession&) = delete;
   TlsSession& operator=(const TlsSession&) = delete;
 
   // Provides received bytes, which must stay valid until Handshake() returns false or Read()
   // returns nothing.
-  void Feed(std::string_view bytes) { input_ = bytes; }
+  void Feed(std::string_view bytes) override { input_ = bytes; }
+
+  // Returns the bytes that were fed and are not used yet.
+  std::string_view unread() const { return input_; }
 
   // Continues the handshake. Returns true once it is complete.
   bool Handshake();
 
-  // Returns the next decrypted bytes, which are valid until the next call on this thread. Empty: it
-  // needs more input, or refusal() says why there will be no more.
-  std::string_view Read();
+  // Only after the handshake.
+  std::string_view Read() override;
+  bool failed() const override { return refusal_.has_value(); }
+  void Encrypt(std::span<const std::string_view> parts, Send send) override;
+  void Finish(Send send) override;
 
-  // Encrypts `text` for the peer. Only after the handshake.
+  // Encrypts `text` into the output. Only after the handshake.
   void Write(std::string_view text);
-
-  // Tells the peer that nothing follows.
-  void Close();
 
   // Returns the bytes to send.
   std::string TakeOutput() { return std::exchange(output_, {}); }

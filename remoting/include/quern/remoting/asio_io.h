@@ -20,10 +20,11 @@
 //   10.0.0.5:7000, [fe80::1%eth0]:7000    0.0.0.0 listens on all IPv4 addresses, [::] on IPv6, too
 //   web-1:7000                            looked up for each connection, because names move
 //   unix:/run/shop/web-1.sock             on this machine; only the same user can connect
+//   ws://web-1:7000/quern, wss://..       a WebSocket (docs/transports.md)
 //
 // Without Options::beyond_loopback, all but loopback addresses and Unix sockets are refused with
-// FAILED_PRECONDITION. Every socket is CLOEXEC and has TCP_NODELAY; a listener has its port or path
-// exclusively.
+// FAILED_PRECONDITION. Every socket is CLOEXEC. Unless Options::sockets says otherwise, it has
+// TCP_NODELAY, and a listener has its port or path exclusively.
 //
 // Post, PostAfter, Cancel and Run are thread-safe. transport() may only be used on the I/O thread.
 // Destroy objects that use the thread on the thread itself (Run), or after Stop().
@@ -63,7 +64,8 @@ class AsioIo : public Executor {
     WebSocketOptions websocket{};
   };
 
-  // Starts the thread.
+  // Starts the threads.
+  //   INVALID_ARGUMENT    io_threads or sockets.acceptors is not between 1 and 64.
   //   RESOURCE_EXHAUSTED  No thread or no file descriptor is available.
   static StatusOr<std::unique_ptr<AsioIo>> Start(Options options);
 

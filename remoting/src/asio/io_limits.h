@@ -1,0 +1,30 @@
+// The limits of sockets and I/O threads. Constants only.
+
+#ifndef QUERN_REMOTING_SRC_ASIO_IO_LIMITS_H_
+#define QUERN_REMOTING_SRC_ASIO_IO_LIMITS_H_
+
+#include <chrono>
+#include <cstddef>
+
+#include "quern/runtime/clock.h"
+
+namespace quern::remoting::limits {
+
+inline constexpr int kIoThreadsMax = 64;
+inline constexpr int kAcceptorsMax = 64;
+
+// One turn of an event loop. A socket reads, and writes, a chunk of 64 KiB with its headers.
+inline constexpr size_t kTurnBytes = 72u << 10;
+inline constexpr int kTurnAccepts = 4;
+
+// Received bytes that wait for the executor, per connection. The window grows with the bytes that
+// the executor has taken, so a stranger gets only the smallest.
+inline constexpr size_t kWindowBytesMin = 4096;
+inline constexpr size_t kWindowBytesMax = 512u << 10;
+
+// Pooled buffers that were not needed for this long are freed.
+inline constexpr Duration kTrimPeriod = std::chrono::seconds(1);
+
+}  // namespace quern::remoting::limits
+
+#endif  // QUERN_REMOTING_SRC_ASIO_IO_LIMITS_H_
