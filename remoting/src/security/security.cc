@@ -6,12 +6,14 @@
 
 #include <absl/strings/str_split.h>
 
+#include "quern/remoting/internal/client_rule_check.h"
+
 namespace quern::remoting {
 namespace {
 
 constexpr std::string_view kScheme = "quern://";
-constexpr std::array<std::string_view, 7> kOperations = {"*",     "tell", "ask",  "find",
-                                                         "spawn", "stop", "watch"};
+constexpr std::array<std::string_view, 8> kOperations = {"*",     "tell", "ask",   "find",
+                                                         "spawn", "stop", "watch", "stream"};
 
 // The unreserved characters of RFC 3986.
 bool IsPlain(char c) {
@@ -107,7 +109,7 @@ StatusOr<ClientRule> ClientRule::Parse(std::string_view text) {
   if (std::ranges::find(kOperations, words[1]) == kOperations.end()) {
     return absl::InvalidArgumentError("\"" + std::string(text) + "\": there is no operation \"" +
                                       words[1] +
-                                      "\"; use tell, ask, find, spawn, stop, watch or *");
+                                      "\"; use tell, ask, find, spawn, stop, watch, stream or *");
   }
   if ((words[1] == "find" || words[1] == "stop" || words[1] == "watch") && words[2] != "*") {
     return absl::InvalidArgumentError("\"" + std::string(text) + "\": " + words[1] +
@@ -115,6 +117,22 @@ StatusOr<ClientRule> ClientRule::Parse(std::string_view text) {
                                       words[1] + " *\"");
   }
   return ClientRule{.role = words[0], .operation = words[1], .kind = words[2]};
+}
+
+Status CheckClientRules(std::span<const ClientRule> rules, const ClientOperation& wanted) {
+  const auto matches = [](std::string_view pattern, std::string_view value) {
+    return pattern == "*" || pattern == value;
+  };
+  const auto allows = [&](const ClientRule& rule) {
+    return matches(rule.role, wanted.role) && matches(rule.operation, wanted.operation) &&
+           matches(rule.kind, wanted.kind);
+  };
+  if (wanted.role.empty() || std::ranges::any_of(rules, allows)) return absl::OkStatus();
+  const std::string role(wanted.role);
+  const std::string action = std::string(wanted.operation) + " " + std::string(wanted.kind);
+  return absl::PermissionDeniedError("clients with the role \"" + role + "\" may not " + action +
+                                     " here; the node's client_rules would allow it with \"" +
+                                     role + " " + action + "\"");
 }
 
 Status SecurityOptions::Validate() const {

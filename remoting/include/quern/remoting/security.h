@@ -43,8 +43,8 @@ inline constexpr std::string_view kRoleOfNodes = "node";
 // Allows an operation to clients. "*" stands for every role, operation or kind.
 struct ClientRule {
   std::string role = "*";
-  std::string operation = "*";  // tell, ask, find, spawn, stop, watch
-  std::string kind = "*";       // of the grain or actor; find, stop and watch need "*"
+  std::string operation = "*";  // tell, ask, find, spawn, stop, watch, stream
+  std::string kind = "*";       // of the grain, actor or stream; find, stop and watch need "*"
 
   // Parses "ROLE OPERATION KIND", such as "web ask cart" or "* * *".
   //   INVALID_ARGUMENT  `text` has another form, or there is no such operation.
