@@ -32,6 +32,7 @@ quern_cc_library(
     src/options/default_name.cc
     src/options/environment.cc
     src/process/start_signals.cc
+    src/wire/node_wire.cc
     ${sources}
   DEPS quern::runtime quern::remoting
   PRIVATE_DEPS quern::cluster quern::datacenter ${parts} absl::strings absl::synchronization absl::time)

@@ -5,6 +5,7 @@
 #include "options/default_name.h"
 #include "quern/cluster/client.h"
 #include "quern/cluster/delete_in_process.h"
+#include "wire/node_wire.h"
 
 namespace quern {
 namespace {
@@ -63,11 +64,17 @@ class ClusterClient::Impl {
     auto connected = cluster::Client::Connect(*system_, std::move(client));
     if (!connected.ok()) return Explain(connected.status());
     client_ = *std::move(connected);
-    return absl::OkStatus();
+    wire_.Attach(client_->network(), client_->executor());
+    // A stop does not cancel an offloaded function that waits for a stream.
+    return system_->shutdown().On(ShutdownPhase::kBeforeActorsStop, "end the streams", [this] {
+      wire_.Close();
+      return absl::OkStatus();
+    });
   }
 
   System& system() { return *system_; }
   const cluster::Client& client() const { return *client_; }
+  internal::NodeWire& wire() { return wire_; }
   const std::string& name() const { return options_.name; }
 
  private:
@@ -75,6 +82,7 @@ class ClusterClient::Impl {
   const ClusterClientOptions options_;
   std::unique_ptr<System> system_;
   std::unique_ptr<cluster::Client> client_;
+  internal::NodeWire wire_;
 };
 
 StatusOr<std::unique_ptr<ClusterClient>> ClusterClient::Connect(ClusterClientOptions options) {
@@ -98,5 +106,20 @@ std::vector<ClusterMember> ClusterClient::Members() const {
   }
   return members;
 }
+
+StatusOr<remoting::ByteStream> ClusterClient::OpenStream(std::string_view node,
+                                                         std::string_view name,
+                                                         const remoting::StreamOptions& options) {
+  const StatusOr<remoting::PeerAddress> peer = internal::FindNode(node, impl_->client().Members());
+  if (!peer.ok()) return peer.status();
+  return impl_->wire().streams().Open(*peer, name, options);
+}
+
+StatusOr<remoting::ByteStream> ClusterClient::WrapSocket(int socket,
+                                                         const remoting::StreamOptions& options) {
+  return impl_->wire().streams().WrapSocket(socket, options);
+}
+
+remoting::NetworkStats ClusterClient::network_stats() const { return impl_->wire().stats(); }
 
 }  // namespace quern

@@ -16,6 +16,7 @@
 #include "quern/cluster/delete_in_process.h"
 #include "quern/cluster/option_text.h"
 #include "quern/cluster/option_timeout.h"
+#include "wire/node_wire.h"
 
 namespace quern {
 namespace {
@@ -199,6 +200,7 @@ class ClusterNode::Impl {
 
   System& system() { return *system_; }
   const MembershipKeeper& membership() const { return *membership_; }
+  internal::NodeWire& wire() { return wire_; }
   const std::string& name() const { return options_.node; }
 
  private:
@@ -225,6 +227,7 @@ class ClusterNode::Impl {
   std::unique_ptr<cluster::ControlPlane> records_;
   std::unique_ptr<cluster::ControlPlane> leases_;  // separate, so that nothing delays a renewal
   std::unique_ptr<cluster::ControlPlane> global_;
+  internal::NodeWire wire_{security_.client_rules};
   std::unique_ptr<System> system_;
   std::unique_ptr<MembershipKeeper> membership_;
 };
@@ -334,7 +337,7 @@ Status ClusterNode::Impl::Join() {
   auto thread = remoting::AsioIo::Start({.name = "quern-member", .spin = Duration::zero()});
   if (!thread.ok()) return thread.status();
   membership_ = std::make_unique<MembershipKeeper>(
-      *system_,
+      *system_, wire_,
       MembershipKeeper::Options{.node = NodeOptions(),
                                 .after_eviction = options_.after_eviction,
                                 .exit_after = std::min(kExitAfter, options_.system.stop_timeout)},
@@ -344,6 +347,11 @@ Status ClusterNode::Impl::Join() {
   Status added = system_->shutdown().On(ShutdownPhase::kBeforeActorsStop, "leave the cluster",
                                         [this] { return membership_->Leave(); },
                                         {.on_failure = HookFailure::kSkip});
+  // Such a stop waits for grains, so their streams must end before. Otherwise Leave() ends them.
+  added.Update(system_->shutdown().On(ShutdownPhase::kBeforeStop, "end the streams", [this] {
+    if (!leaves_) wire_.Close();
+    return absl::OkStatus();
+  }));
   if (!added.ok()) return added;
   logger_->Log(LogLevel::kInfo, "joined the cluster",
                {{"cluster", options_.cluster},
@@ -403,5 +411,25 @@ std::vector<ClusterMember> ClusterNode::Members() const { return impl_->membersh
 Status ClusterNode::WaitForMembers(size_t count, Duration timeout) {
   return impl_->membership().WaitForMembers(count, timeout);
 }
+
+StatusOr<remoting::ByteStream> ClusterNode::OpenStream(std::string_view node, std::string_view name,
+                                                       const remoting::StreamOptions& options) {
+  const StatusOr<remoting::PeerAddress> peer =
+      internal::FindNode(node, impl_->membership().ActiveMembers());
+  if (!peer.ok()) return peer.status();
+  return impl_->wire().streams().Open(*peer, name, options);
+}
+
+StatusOr<remoting::StreamListener> ClusterNode::ListenForStreams(
+    std::string_view name, const remoting::StreamOptions& options) {
+  return impl_->wire().streams().Listen(name, options);
+}
+
+StatusOr<remoting::ByteStream> ClusterNode::WrapSocket(int socket,
+                                                       const remoting::StreamOptions& options) {
+  return impl_->wire().streams().WrapSocket(socket, options);
+}
+
+remoting::NetworkStats ClusterNode::network_stats() const { return impl_->wire().stats(); }
 
 }  // namespace quern

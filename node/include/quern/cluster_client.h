@@ -37,6 +37,7 @@
 #include <vector>
 
 #include "quern/cluster_member.h"
+#include "quern/remoting/streams.h"
 #include "quern/remoting/wire_options.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
@@ -117,6 +118,13 @@ class ClusterClient {
   // Returns the active nodes in the order of joining, as one of them has reported within the last
   // seconds.
   std::vector<ClusterMember> Members() const;
+
+  // As the methods of ClusterNode. A client cannot listen for streams, because nodes cannot dial it.
+  StatusOr<remoting::ByteStream> OpenStream(std::string_view node, std::string_view name,
+                                            const remoting::StreamOptions& options = {});
+  StatusOr<remoting::ByteStream> WrapSocket(int socket,
+                                            const remoting::StreamOptions& options = {});
+  remoting::NetworkStats network_stats() const;
 
  private:
   class Impl;

@@ -56,6 +56,7 @@
 #include <vector>
 
 #include "quern/cluster_member.h"
+#include "quern/remoting/streams.h"
 #include "quern/remoting/wire_options.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/grain.h"
@@ -233,6 +234,22 @@ class ClusterNode {
   // Returns when the cluster has at least `count` active nodes. Blocks the thread.
   // DEADLINE_EXCEEDED names the nodes that are active.
   Status WaitForMembers(size_t count, Duration timeout);
+
+  // Opens a byte stream to a listener (docs/streams.md). `node` is the name of a member, or the address
+  // of any node, such as one of another datacenter. Suspends a handler; blocks a plain thread. Fails as
+  // remoting::Streams::Open(); NOT_FOUND also if there is no such member.
+  StatusOr<remoting::ByteStream> OpenStream(std::string_view node, std::string_view name,
+                                            const remoting::StreamOptions& options = {});
+
+  // As remoting::Streams::Listen() and WrapSocket(). An eviction ends the streams of this node, but not
+  // its listeners. Stop() ends both, after the kBeforeStop hooks.
+  StatusOr<remoting::StreamListener> ListenForStreams(std::string_view name,
+                                                      const remoting::StreamOptions& options = {});
+  StatusOr<remoting::ByteStream> WrapSocket(int socket,
+                                            const remoting::StreamOptions& options = {});
+
+  // Returns the counters of the connections since the last join. Blocks the thread for a moment.
+  remoting::NetworkStats network_stats() const;
 
  private:
   class Impl;

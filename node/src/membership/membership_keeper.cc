@@ -21,16 +21,17 @@ constexpr Duration kSleepMax = std::chrono::minutes(1);
 
 }  // namespace
 
-MembershipKeeper::MembershipKeeper(System& system, Options options,
+MembershipKeeper::MembershipKeeper(System& system, NodeWire& wire, Options options,
                                    std::unique_ptr<remoting::AsioIo> thread)
     : system_(system),
+      wire_(wire),
       options_(std::move(options)),
       logger_(*options_.node.cluster.logger),
       thread_(std::move(thread)) {}
 
 MembershipKeeper::~MembershipKeeper() {
   leaving_ = true;
-  thread_->Run([this] { joined_ = {}; });
+  thread_->Run([this] { DestroyNode(); });
   thread_->Stop();
 }
 
@@ -57,6 +58,7 @@ Status MembershipKeeper::Start(Duration timeout) {
   }
   cluster::Node& node =
       joined_.datacenter != nullptr ? joined_.datacenter->cluster() : *joined_.cluster;
+  wire_.Attach(node.network(), node.executor());
   OnView(node.view());
   node.ObserveViews([this](const cluster::ViewInfo& view) { OnView(view); });
   joined_at_ = options_.node.cluster.clock->Now();
@@ -64,9 +66,9 @@ Status MembershipKeeper::Start(Duration timeout) {
 }
 
 void MembershipKeeper::OnView(const cluster::ViewInfo& view) {
-  std::vector<ClusterMember> members;
+  std::vector<cluster::MemberInfo> members;
   for (const cluster::MemberInfo& member : view.members) {
-    if (member.active) members.push_back({member.node_id, member.address.address, member.kinds});
+    if (member.active) members.push_back(member);
   }
   absl::MutexLock lock(&mutex_);
   members_ = std::move(members);
@@ -74,7 +76,7 @@ void MembershipKeeper::OnView(const cluster::ViewInfo& view) {
 }
 
 void MembershipKeeper::OnEvicted(const Status& why) {
-  joined_ = {};
+  DestroyNode();
   {
     absl::MutexLock lock(&mutex_);
     members_.clear();
@@ -85,6 +87,11 @@ void MembershipKeeper::OnEvicted(const Status& why) {
   logger_.Log(LogLevel::kWarn, "evicted from the cluster: joining again as a new member",
               {{"in_s", pause_ / seconds(1)}, {"why", why.ToString()}});
   thread_->PostAfter(pause_, [this] { Rejoin(); });
+}
+
+void MembershipKeeper::DestroyNode() {
+  wire_.Detach();
+  joined_ = {};
 }
 
 void MembershipKeeper::Rejoin() {
@@ -121,6 +128,7 @@ void MembershipKeeper::Exit(const Status& why) {
 
 Status MembershipKeeper::Leave() {
   if (leaving_.exchange(true)) return absl::OkStatus();
+  wire_.Close();  // a grain that waits for a stream could not move
   Status left;
   thread_->Run([&] {
     const Duration patience = options_.node.cluster.lease.length;
@@ -139,6 +147,14 @@ Status MembershipKeeper::eviction() const {
 }
 
 std::vector<ClusterMember> MembershipKeeper::Members() const {
+  std::vector<ClusterMember> members;
+  for (const cluster::MemberInfo& member : ActiveMembers()) {
+    members.push_back({member.node_id, member.address.address, member.kinds});
+  }
+  return members;
+}
+
+std::vector<cluster::MemberInfo> MembershipKeeper::ActiveMembers() const {
   absl::MutexLock lock(&mutex_);
   return members_;
 }
@@ -156,7 +172,7 @@ Status MembershipKeeper::WaitForMembers(size_t count, Duration timeout) const {
   std::erase(waiting_, &changed);
   if (members_.size() >= count) return absl::OkStatus();
   std::string there;
-  for (const ClusterMember& member : members_) there += " " + member.node;
+  for (const cluster::MemberInfo& member : members_) there += " " + member.node_id;
   return absl::DeadlineExceededError("wait for " + std::to_string(count) +
                                      " members: timed out; active members:" + there);
 }

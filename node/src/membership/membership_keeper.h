@@ -1,6 +1,6 @@
 // Keeps a System in its cluster: joins, joins again as a new member after an eviction, and leaves.
 //
-//   MembershipKeeper keeper(system, {.node = options, .after_eviction = AfterEviction::kRejoin});
+//   MembershipKeeper keeper(system, wire, {.node = options}, std::move(thread));
 //   Status joined = keeper.Join();
 //   ..
 //   Status left = keeper.Leave();        // does not join again
@@ -24,6 +24,7 @@
 #include "quern/cluster_node.h"
 #include "quern/datacenter/node.h"
 #include "quern/remoting/asio_io.h"
+#include "wire/node_wire.h"
 
 namespace quern::internal {
 
@@ -36,8 +37,9 @@ class MembershipKeeper {
     Duration exit_after = Duration::max();
   };
 
-  // The system and the objects that the options refer to must outlive the keeper.
-  MembershipKeeper(System& system, Options options, std::unique_ptr<remoting::AsioIo> thread);
+  // The system, the wire and the objects that the options refer to must outlive the keeper.
+  MembershipKeeper(System& system, NodeWire& wire, Options options,
+                   std::unique_ptr<remoting::AsioIo> thread);
   ~MembershipKeeper();
   MembershipKeeper(const MembershipKeeper&) = delete;
   MembershipKeeper& operator=(const MembershipKeeper&) = delete;
@@ -53,6 +55,7 @@ class MembershipKeeper {
   Status eviction() const;
 
   std::vector<ClusterMember> Members() const;
+  std::vector<cluster::MemberInfo> ActiveMembers() const;
   Status WaitForMembers(size_t count, Duration timeout) const;
 
  private:
@@ -65,17 +68,19 @@ class MembershipKeeper {
   // These methods run on the thread.
   Status Start(Duration timeout);
   void OnEvicted(const Status& why);
+  void DestroyNode();
   void Rejoin();
   void Exit(const Status& why);
 
   void OnView(const cluster::ViewInfo& view);
 
   System& system_;
+  NodeWire& wire_;  // attached to the current node
   const Options options_;
   Logger& logger_;
   std::atomic<bool> leaving_{false};
   mutable absl::Mutex mutex_;
-  std::vector<ClusterMember> members_ ABSL_GUARDED_BY(mutex_);
+  std::vector<cluster::MemberInfo> members_ ABSL_GUARDED_BY(mutex_);
   mutable std::vector<cluster::WakeEvent*> waiting_ ABSL_GUARDED_BY(mutex_);  // in WaitForMembers
   Status eviction_ ABSL_GUARDED_BY(mutex_);
 
