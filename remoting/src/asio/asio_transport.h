@@ -42,11 +42,9 @@ class AsioTransport final : public Transport {
                std::function<void(StatusOr<std::unique_ptr<Stream>>)> done) override;
   StatusOr<std::unique_ptr<Stream>> Adopt(int descriptor, StreamEvents* events) override;
 
-  // Passes a connected, non-blocking socket to `on_accept`, as a listener does.
-  void Accept(Fd fd, const AcceptCallback& on_accept);
-
  private:
   StatusOr<std::vector<SocketAddress>> PlacesOf(const Address& address) const;
+  void Accept(Fd fd, const AcceptCallback& on_accept);
   std::unique_ptr<AsioStream> NewStream(Fd fd);
 
   EventLoop& executor_;

@@ -21,6 +21,9 @@ constexpr size_t kThreadNameBytes = 15;
 
 // If a yield takes longer than this, another thread ran: the core is needed.
 constexpr Duration kYieldedAway = std::chrono::microseconds(10);
+// If it takes longer than this, the other thread has used a whole time slice. A thread that sleeps
+// instead gets the core back as soon as it has work.
+constexpr Duration kYieldedSlice = std::chrono::microseconds(500);
 
 // Asio's own timers stop while the machine is suspended. Leases must not, so CLOCK_BOOTTIME is
 // used.
@@ -115,8 +118,11 @@ void EventLoop::Loop() {
   while (!stopped_.load()) {
     ++turn_;
     RunPosted();
-    io_.poll();
-    if (!has_posted_.load() && !SpinFindsWork()) Sleep();
+    if (has_posted_.load()) {
+      io_.poll();
+    } else if (!SpinFindsWork()) {
+      Sleep();
+    }
   }
   thread_id_.store({});  // a later thread may get the same id
 }
@@ -138,20 +144,26 @@ void EventLoop::RunPosted() {
 // Polls for work for a moment, unless that was useless lately or another thread needs the core.
 bool EventLoop::SpinFindsWork() {
   if (spin_ <= Duration::zero() || !spin_history_.WorthIt()) return false;
+  if (io_.poll_one() > 0) return true;
   const SteadyTime begin = std::chrono::steady_clock::now();
   for (SteadyTime now = begin; now - begin < spin_;) {
     ::sched_yield();
+    const SteadyTime then = std::exchange(now, std::chrono::steady_clock::now());
+    if (now - then > kYieldedSlice) {
+      spin_history_.OnCoreLost();
+      return false;
+    }
     if (has_posted_.load() || io_.poll_one() > 0 || has_posted_.load() || stopped_.load()) {
       spin_history_.OnFound();
       return true;
     }
-    const SteadyTime then = std::exchange(now, std::chrono::steady_clock::now());
     if (now - then > kYieldedAway) break;
   }
   spin_history_.OnInVain();
   return false;
 }
 
+// Returns after one handler, at once if a descriptor is ready.
 void EventLoop::Sleep() {
   {
     const ShortLock::Holder lock(lock_);

@@ -1,8 +1,9 @@
 // One I/O thread: an Executor, and the Asio context of the sockets that the thread serves.
 //
-// A turn of the loop runs the closures that have been posted, then the handler of each descriptor
-// that is ready. A handler posts the start of its next wait. So a busy socket is served once per
-// turn, and the system call of that wait comes after the work that the handler has posted.
+// A turn of the loop runs the closures that have been posted, then the handler of the next ready
+// descriptor, or of all if more closures wait. A handler posts the start of its next wait. So a busy
+// socket is served once per turn at most, and the system call of that wait comes after the work that
+// the handler has posted.
 //
 // Thread-safe, except where noted.
 

@@ -14,6 +14,7 @@ class SpinHistory {
   bool WorthIt() { return waits_++ % interval_ == 0; }
   void OnFound() { interval_ = std::max(interval_ / 2, 1u); }
   void OnInVain() { interval_ = std::min(interval_ * 2, kIntervalMax); }
+  void OnCoreLost() { interval_ = std::min(interval_ * 16, kIntervalMax); }
 
  private:
   static constexpr uint32_t kIntervalMax = 256;
