@@ -6,7 +6,8 @@ quern_cc_library(
     include/quern/bench/finish.h
     include/quern/bench/histogram.h
     include/quern/bench/latencies.h
+    include/quern/bench/other_process.h
     include/quern/bench/process.h
     include/quern/bench/stopwatch.h
     include/quern/bench/workload.h
-  SRCS src/process.cc src/program.cc src/stopwatch.cc)
+  SRCS src/other_process.cc src/process.cc src/program.cc src/stopwatch.cc)

@@ -1,80 +1,155 @@
-// Asks from actors of this process to an actor of another one.
+// Asks from actors of this process to an actor of another one, and the bulk traffic beside them.
 
+#include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <string>
-#include <vector>
 
-#include "far_side.h"
-#include "quern/bench/finish.h"
 #include "quern/bench/latencies.h"
+#include "senders.h"
+#include "slow_connections.h"
 
 namespace quern::bench {
 namespace {
 
-struct AskOften {
-  int64_t count;
-};
-struct AskerApi : Protocol<void(AskOften)> {};
-struct Asker : Actor<AskerApi> {
-  Asker(Ref<SinkApi> to, Latencies* latencies, Finish* finish, Tally* right)
-      : to_(std::move(to)), latencies_(latencies), finish_(finish), right_(right) {}
+constexpr int64_t kIdleAsksMax = 20'000;
+constexpr int64_t kAsksBesideMax = 1'000'000;
+constexpr int64_t kLargeMib = 16;
+constexpr std::chrono::microseconds kSlowByteInterval{500};  // 5 s for 10,000 connections
 
-  void On(const AskOften& m) {
-    int64_t right = 0;
-    for (int64_t i = 0; i < m.count; ++i) {
-      const int64_t before = Nanoseconds();
-      right += to_.Ask(i, std::chrono::minutes(1)).value_or(0) == i + 1 ? 1 : 0;
-      if (latencies_ != nullptr) latencies_->Add(Nanoseconds() - before);
-    }
-    right_->Add(right);
-    finish_->One();
+// Actors that ask one sink, one ask after the other. The first of them records its latencies.
+class Askers {
+ public:
+  Askers(FarSide& far, int count)
+      : count_(count), senders_(far.here(), count), sink_(far.NewSink()) {}
+
+  // Returns the number of asks, which is rounded to a multiple of the actors.
+  int64_t Run(int64_t asks, Latencies* latencies = nullptr) {
+    const int64_t each = std::max<int64_t>(1, asks / count_);
+    Start(each, latencies);
+    senders_.Wait();
+    return each * count_;
   }
-  Ref<SinkApi> to_;
-  Latencies* latencies_;
-  Finish* finish_;
-  Tally* right_;
+
+  void Start(int64_t each, Latencies* latencies) {
+    senders_.Start([this, each, latencies](int sender, int64_t, Context&) {
+      const bool timed = sender == 0 && latencies != nullptr;
+      for (int64_t i = 0; i < each && !stopped_; ++i) {
+        const int64_t before = timed ? Nanoseconds() : 0;
+        if (Must(sink_.Ask(i, kPatience)) != i + 1) Die("a sink has given a wrong answer");
+        if (timed) latencies->Add(Nanoseconds() - before);
+      }
+      return false;
+    });
+  }
+
+  void Stop() {
+    stopped_ = true;
+    senders_.Wait();
+  }
+
+ private:
+  const int count_;
+  Senders senders_;
+  const Ref<SinkApi> sink_;
+  std::atomic<bool> stopped_ = false;
+};
+
+void AddQuantiles(const std::string& prefix, Latencies& latencies, Outcome* outcome) {
+  outcome->figures.emplace_back(prefix + "p50_ns", latencies.Quantile(0.5));
+  outcome->figures.emplace_back(prefix + "p99_ns", latencies.Quantile(0.99));
+  outcome->figures.emplace_back(prefix + "p999_ns", latencies.Quantile(0.999));
+}
+
+// A comparison of one actor's asks without and with other traffic.
+class LatencyProbe {
+ public:
+  // Measures the asks while nothing else happens.
+  LatencyProbe(FarSide& far, const Setup& setup) : far_(far), askers_(far, 1) {
+    const int64_t asks = std::min(kIdleAsksMax, 20 * setup.size);
+    askers_.Run(asks / 10);
+    askers_.Run(asks, &idle_);
+  }
+
+  // Measures `traffic`, and the asks during it.
+  Outcome Beside(const std::function<int64_t()>& traffic) {
+    askers_.Start(kAsksBesideMax, &beside_);
+    Outcome outcome = far_.Measure(traffic);
+    askers_.Stop();
+    AddQuantiles("idle_", idle_, &outcome);
+    AddQuantiles("", beside_, &outcome);
+    outcome.figures.emplace_back("asks", beside_.count());
+    return outcome;
+  }
+
+ private:
+  FarSide& far_;
+  Askers askers_;
+  Latencies idle_{kIdleAsksMax};
+  Latencies beside_{kAsksBesideMax};
 };
 
 }  // namespace
 
-Outcome RemoteAsk(const Setup& setup) {
-  FarSide far(setup.workers);
-  Latencies latencies(setup.size);
-  Finish finish;
-  Tally right;
-  auto asker =
-      far.here().Spawn<Asker>("asker", far.Sink("echo"), &latencies, &finish, &right).value();
-  finish.Expect(1);
-  Stopwatch watch;
-  asker.Tell(AskOften{setup.size});
-  finish.Wait();
-  Outcome outcome{.messages = setup.size, .took = watch.Stop()};
-  outcome.figures = {{"p50_ns", latencies.Quantile(0.5)},
-                     {"p99_ns", latencies.Quantile(0.99)},
-                     {"p999_ns", latencies.Quantile(0.999)}};
-  outcome.Check("right answers", right.sum(), static_cast<double>(setup.size));
+Outcome Ask(const Setup& setup, Shape shape) {
+  FarSide far(setup, shape);
+  Askers askers(far, shape.senders);
+  Latencies latencies(setup.size / shape.senders);
+  askers.Run(setup.size / 10);
+  Outcome outcome = far.Measure([&] { return askers.Run(setup.size, &latencies); });
+  AddQuantiles("", latencies, &outcome);
   return outcome;
 }
 
-Outcome RemoteAsk64(const Setup& setup) {
-  constexpr int kAskers = 64;
-  FarSide far(setup.workers);
-  Finish finish;
-  Tally right;
-  const Ref<SinkApi> echo = far.Sink("echo");
-  std::vector<Ref<AskerApi>> askers;
-  for (int i = 0; i < kAskers; ++i) {
-    askers.push_back(far.here()
-                         .Spawn<Asker>("asker-" + std::to_string(i), echo, nullptr, &finish, &right)
-                         .value());
-  }
-  finish.Expect(kAskers);
-  const int64_t each = setup.size / kAskers;
-  Stopwatch watch;
-  for (const auto& asker : askers) asker.Tell(AskOften{each});
-  finish.Wait();
-  Outcome outcome{.messages = each * kAskers, .took = watch.Stop()};
-  outcome.Check("right answers", right.sum(), static_cast<double>(each * kAskers));
+Outcome AskAllocations(const Setup& setup, Shape shape) {
+  FarSide far(setup, shape);
+  Askers askers(far, shape.senders);
+  return far.MeasureAllocations([&] { return askers.Run(setup.size); });
+}
+
+Outcome StreamAlone(const Setup& setup, Shape shape) {
+  FarSide far(setup, shape);
+  far.Stream(setup.size * kMib / 10);
+  return far.Measure([&] {
+    far.Stream(setup.size * kMib);
+    return setup.size * kMib;
+  });
+}
+
+Outcome AskBesideStream(const Setup& setup, Shape shape) {
+  FarSide far(setup, shape);
+  // The stream has no warm-up, which would hide the memory that it needs.
+  return LatencyProbe(far, setup).Beside([&] {
+    far.Stream(setup.size * kMib);
+    return setup.size * kMib;
+  });
+}
+
+Outcome AskBesideLargeMessages(const Setup& setup, Shape shape) {
+  FarSide far(setup, shape);
+  const Ref<SinkApi> sink = far.NewSink();
+  const std::string body(kLargeMib * kMib, 'x');
+  const int64_t count = std::max<int64_t>(1, setup.size / kLargeMib);
+  Outcome outcome = LatencyProbe(far, setup).Beside([&] {
+    int64_t bytes = 0;
+    for (int64_t i = 0; i < count; ++i) bytes += Must(sink.Ask(body, kPatience));
+    return bytes;
+  });
+  outcome.Check("bytes handled", static_cast<double>(outcome.messages),
+                static_cast<double>(count * std::ssize(body)));
+  return outcome;
+}
+
+Outcome AskBesideSlowConnections(const Setup& setup, Shape shape) {
+  FarSide far(setup, shape);
+  LatencyProbe probe(far, setup);
+  SlowConnections connections(far.port(), setup.size);
+  int64_t reopened = 0;
+  Outcome outcome = probe.Beside([&] {
+    reopened = connections.SendNextBytes(kSlowByteInterval);
+    return setup.size;
+  });
+  outcome.figures.emplace_back("reopened", reopened);
   return outcome;
 }
 

@@ -1,102 +1,176 @@
 #include "far_side.h"
 
-#include <fcntl.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#include <csignal>
-#include <cstdio>
-#include <cstdlib>
-#include <string_view>
+#include <algorithm>
+#include <atomic>
+#include <ctime>
+#include <filesystem>
+#include <thread>
+#include <vector>
 
+#include "allocations.h"
+#include "quern/bench/process.h"
 #include "quern/cluster_node.h"
+#include "quern/remoting/security.h"
 
 namespace quern::bench {
 namespace {
 
-constexpr std::string_view kServe = "--serve";
+constexpr size_t kStreamPieceBytes = 256 << 10;
+
+std::atomic<int64_t> g_empties = 0;
+
+Usage OwnUsage() {
+  return {static_cast<double>(std::clock()) / CLOCKS_PER_SEC, ResidentBytes(), ResidentBytesMax()};
+}
 
 struct Sink : Actor<SinkApi> {
   explicit Sink(const std::string&) {}
-  void On(const Load&) { ++count_; }
-  int64_t On(const HowMany&) { return count_; }
-  int64_t On(const int64_t& n) { return n + 1; }
-  int64_t count_ = 0;
+  void On(const Load<32>&) { ++loads_; }
+  void On(const Load<1024>&) { ++loads_; }
+  void On(const Empty&) { ++g_empties; }
+  int64_t On(const int64_t& number) { return number + 1; }
+  int64_t On(const std::string& text) { return std::ssize(text); }
+  int64_t On(const CountLoads&) { return std::exchange(loads_, 0); }
+  int64_t On(const CountEmpties&) { return g_empties; }
+  int64_t On(const CountAllocations&) { return Allocations(); }
+  Usage On(const GetUsage&) { return OwnUsage(); }
+  int64_t loads_ = 0;
 };
 
-[[noreturn]] void Die(std::string_view what) {
-  std::fprintf(stderr, "%.*s\n", static_cast<int>(what.size()), what.data());
-  std::exit(1);
-}
-
-template <typename T>
-T Must(StatusOr<T> result) {
-  if (!result.ok()) Die(std::string(result.status().message()));
-  return *std::move(result);
+// Reads each stream to its end, and answers with the number of bytes.
+void DrainStreams(remoting::StreamListener listener) {
+  std::vector<char> piece(kStreamPieceBytes);
+  for (auto stream = listener.Accept(); stream.ok(); stream = listener.Accept()) {
+    size_t total = 0;
+    while (const size_t bytes = Must(stream->ReadSome(piece))) total += bytes;
+    Must(stream->Write(std::to_string(total)));
+    stream->Finish().IgnoreError();  // the other side checks the answer
+  }
 }
 
 SystemOptions SystemOf(int workers) {
   SystemOptions options;
   options.workers = workers;
-  options.logger = &NullLogger();  // a sender that is too fast is told so, and logged
+  options.logger = &NullLogger();  // each refused message would be logged
   return options;
+}
+
+remoting::WireOptions WireOf(Shape shape) {
+  return {.compression = shape.zstd ? "zstd" : "none",
+          .user_lanes = shape.user_lanes,
+          .message_bytes_max = 32 * kMib,
+          .io_threads = shape.io_threads};
+}
+
+std::string NodeName(int index) { return "far-" + std::to_string(index); }
+
+std::string NewKeyFile() {
+  std::string path = std::filesystem::temp_directory_path() / "quern-bench-XXXXXX";
+  const int file = MustCall("mkstemp", ::mkstemp(path.data()));
+  const std::string key = Must(remoting::NewKey());
+  MustCall("write", ::write(file, key.data(), key.size()));
+  ::close(file);
+  return path;
+}
+
+void AddUsage(const std::string& side, const Usage& before, const Usage& after, Outcome* outcome) {
+  const double cpu_ns = (after.cpu_seconds - before.cpu_seconds) * 1e9;
+  const int64_t growth =
+      std::max(after.resident_bytes_max, after.resident_bytes) - before.resident_bytes;
+  outcome->figures.emplace_back(side + "_cpu_ns", cpu_ns / static_cast<double>(outcome->messages));
+  outcome->figures.emplace_back(side + "_more_mib", static_cast<double>(growth) / kMib);
 }
 
 }  // namespace
 
-FarSide::FarSide(int workers) {
-  int to_child[2];
-  int from_child[2];
-  if (::pipe2(to_child, O_CLOEXEC) != 0 || ::pipe2(from_child, O_CLOEXEC) != 0) Die("no pipe");
-  const std::string count = std::to_string(workers);
-  const pid_t parent = ::getpid();
-  pid_ = ::fork();
-  if (pid_ < 0) Die("no process");
-  if (pid_ == 0) {
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (::getppid() != parent) ::_exit(1);
-    ::dup2(to_child[0], STDIN_FILENO);
-    ::dup2(from_child[1], STDOUT_FILENO);
-    ::execl("/proc/self/exe", "remote_workloads", kServe.data(), count.c_str(), nullptr);
-    ::_exit(1);
+FarSide::FarSide(const Setup& setup, Shape shape)
+    : nodes_(shape.nodes),
+      key_file_(shape.tls ? NewKeyFile() : ""),
+      process_({key_file_, std::to_string(setup.workers), std::to_string(shape.nodes),
+                shape.zstd ? "zstd" : "none", std::to_string(shape.user_lanes),
+                std::to_string(shape.io_threads)}),
+      client_(Must(ClusterClient::Connect({.cluster = "bench",
+                                           .nodes = {process_.address()},
+                                           .key_file = key_file_,
+                                           .system = SystemOf(setup.workers),
+                                           .wire = WireOf(shape)}))),
+      meter_(NewSink()) {}
+
+void ServeFarSide(const std::vector<std::string>& arguments) {
+  const std::string& key_file = arguments.at(0);
+  const int workers = std::stoi(arguments.at(1));
+  const Shape shape{.nodes = std::stoi(arguments.at(2)),
+                    .zstd = arguments.at(3) == "zstd",
+                    .user_lanes = std::stoi(arguments.at(4)),
+                    .io_threads = std::stoi(arguments.at(5))};
+  std::vector<std::unique_ptr<ClusterNode>> nodes(shape.nodes);
+  for (int i = 0; i < shape.nodes; ++i) {
+    nodes[i] = Must(ClusterNode::Start({.cluster = "bench",
+                                        .kinds = {KindOf<Sink>()},
+                                        .node = NodeName(i),
+                                        .key_file = key_file,
+                                        .log = LogLevel::kError,
+                                        .system = SystemOf(std::max(1, workers / shape.nodes)),
+                                        .read_environment = false,
+                                        .wire = WireOf(shape)}));
   }
-  ::close(to_child[0]);
-  ::close(from_child[1]);
-  stdin_ = to_child[1];
-  std::FILE* out = ::fdopen(from_child[0], "r");
-  for (int c = std::fgetc(out); c != '\n'; c = std::fgetc(out)) {
-    if (c == EOF) Die("the other process did not start");
-    address_.push_back(static_cast<char>(c));
-  }
-  std::fclose(out);
-  client_ = Must(ClusterClient::Connect(
-      {.cluster = "bench", .nodes = {address_}, .system = SystemOf(workers)}));
+  for (const auto& node : nodes) Must(node->WaitForMembers(nodes.size(), kPatience));
+  const std::jthread drain(DrainStreams, Must(nodes[0]->ListenForStreams("drain")));
+  ServeAt(nodes[0]->Members().front().address);
 }
 
 FarSide::~FarSide() {
-  client_.reset();
-  ::close(stdin_);  // ends the child, which reads from the pipe
-  ::waitpid(pid_, nullptr, 0);
+  if (!key_file_.empty()) ::unlink(key_file_.c_str());
 }
 
-Ref<SinkApi> FarSide::Sink(const std::string& name) {
-  return Must(client_->OnNode("far").Spawn<SinkApi>(name, std::string()));
+Ref<SinkApi> FarSide::NewSink() {
+  const int index = sinks_++;
+  return Must(client_->OnNode(NodeName(index % nodes_))
+                  .Spawn<SinkApi>("sink-" + std::to_string(index), std::string()));
 }
 
-int ServeIfAsked(int argc, char** argv) {
-  if (argc != 3 || argv[1] != kServe) return -1;
-  const auto node = Must(ClusterNode::Start({.cluster = "bench",
-                                             .kinds = {KindOf<bench::Sink>()},
-                                             .node = "far",
-                                             .log = LogLevel::kError,
-                                             .system = SystemOf(std::atoi(argv[2])),
-                                             .read_environment = false}));
-  std::puts(node->Members().front().address.c_str());
-  std::fflush(stdout);
-  char byte;
-  while (::read(STDIN_FILENO, &byte, 1) > 0) continue;
-  return 0;
+void FarSide::Stream(int64_t bytes) {
+  remoting::ByteStream stream = Must(client_->OpenStream(NodeName(0), "drain"));
+  std::string piece(kStreamPieceBytes, 'x');
+  for (int64_t left = bytes; left > 0; left -= std::ssize(piece)) {
+    Must(stream.Write(std::string_view(piece).substr(0, left)));
+  }
+  Must(stream.Finish());
+  std::string counted;
+  while (const size_t read = Must(stream.ReadSome(piece))) counted.append(piece, 0, read);
+  if (counted != std::to_string(bytes))
+    Die("a stream has delivered " + counted + " of " + std::to_string(bytes) + " bytes");
+}
+
+Outcome FarSide::Measure(const std::function<int64_t()>& work) {
+  const Usage receiver = Must(meter_.Ask(GetUsage{}, kPatience));
+  const Usage sender = OwnUsage();
+  const Stopwatch watch;
+  Outcome outcome{.messages = work(), .took = watch.Stop()};
+  AddUsage("sender", sender, OwnUsage(), &outcome);
+  AddUsage("receiver", receiver, Must(meter_.Ask(GetUsage{}, kPatience)), &outcome);
+  return outcome;
+}
+
+Outcome FarSide::MeasureAllocations(const std::function<int64_t()>& work) {
+  work();
+  const int64_t receiver = Must(meter_.Ask(CountAllocations{}, kPatience));
+  const int64_t sender = Allocations();
+  const Stopwatch watch;
+  Outcome outcome{.messages = work(), .took = watch.Stop()};
+  const auto each = [&](int64_t count) {
+    return static_cast<double>(count) / static_cast<double>(outcome.messages);
+  };
+  outcome.figures = {
+      {"sender_allocations", each(Allocations() - sender)},
+      {"receiver_allocations", each(Must(meter_.Ask(CountAllocations{}, kPatience)) - receiver)}};
+  return outcome;
+}
+
+int FarSide::port() const {
+  return std::stoi(process_.address().substr(process_.address().rfind(':') + 1));
 }
 
 }  // namespace quern::bench

@@ -1,72 +1,70 @@
-// The other process of the remote workloads: a node of a cluster with actors that count and answer.
-// This process is a client of that cluster, with actors of its own.
+// The other process of the remote workloads: a cluster with actors that count and answer. This
+// process is a client of that cluster, with actors of its own.
 //
-//   FarSide far(setup.workers);
-//   Ref<SinkApi> sink = far.Sink("sink-1");
-//   sink.Tell(Load{});
+//   FarSide far(setup, shape);
+//   Ref<SinkApi> sink = far.NewSink();
+//
+// Used by the main thread. A failure ends the program.
 
 #ifndef QUERN_BENCH_REMOTE_FAR_SIDE_H_
 #define QUERN_BENCH_REMOTE_FAR_SIDE_H_
 
-#include <sys/types.h>
-
-#include <array>
-#include <atomic>
+#include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 
-#include "quern/bench/workload.h"
+#include "quern/bench/other_process.h"
 #include "quern/cluster_client.h"
-#include "quern/quern.h"
+#include "sink.h"
+#include "workloads.h"
 
 namespace quern::bench {
 
-struct Load {
-  std::array<char, 32> bytes{};
-};
-struct HowMany {};
-struct SinkApi : Protocol<void(Load), int64_t(HowMany), int64_t(int64_t)> {
-  static constexpr std::string_view kKind = "sink";
-  using Arguments = std::string;  // unused
-};
+inline constexpr Duration kPatience = std::chrono::minutes(1);
+inline constexpr int64_t kMib = 1 << 20;
 
-// Adds up the counters of actors. Thread-safe.
-class Tally {
- public:
-  void Add(int64_t count) { sum_.fetch_add(count, std::memory_order_relaxed); }
-  double sum() const { return static_cast<double>(sum_.load()); }
+inline void Must(const Status& status) {
+  if (!status.ok()) Die(status.ToString());
+}
 
- private:
-  std::atomic<int64_t> sum_{0};
-};
+template <typename T>
+T Must(StatusOr<T> result) {
+  Must(result.status());
+  return *std::move(result);
+}
 
 class FarSide {
  public:
-  explicit FarSide(int workers);
+  FarSide(const Setup& setup, Shape shape);
   ~FarSide();
-  FarSide(const FarSide&) = delete;
-  FarSide& operator=(const FarSide&) = delete;
 
-  // Spawns an actor in the other process. It counts loads, and answers a number with the next one.
-  Ref<SinkApi> Sink(const std::string& name);
+  // Spawns an actor in the other process. The nodes take turns.
+  Ref<SinkApi> NewSink();
+
+  // Sends `bytes` through a new stream, and returns when the other process has counted them all.
+  void Stream(int64_t bytes);
+
+  // Times `work`, which returns its number of messages. The figures are the CPU time per message
+  // and the growth of resident memory, for each process.
+  Outcome Measure(const std::function<int64_t()>& work);
+
+  // Runs `work` twice. The figures are each process's allocations per message of the second run.
+  Outcome MeasureAllocations(const std::function<int64_t()>& work);
 
   System& here() { return client_->system(); }
+  int port() const;
 
  private:
-  pid_t pid_ = -1;
-  int stdin_ = -1;
-  std::string address_;
-  std::unique_ptr<ClusterClient> client_;
+  const int nodes_;
+  const std::string key_file_;  // empty without TLS
+  const OtherProcess process_;
+  const std::unique_ptr<ClusterClient> client_;
+  int sinks_ = 0;
+  const Ref<SinkApi> meter_;
 };
-
-// Runs the other process. Returns its exit status, or -1 if this process is not the other one.
-int ServeIfAsked(int argc, char** argv);
-
-Outcome RemoteTell(const Setup& setup);
-Outcome RemoteTell20(const Setup& setup);
-Outcome RemoteAsk(const Setup& setup);
-Outcome RemoteAsk64(const Setup& setup);
 
 }  // namespace quern::bench
 

@@ -1,62 +1,130 @@
-// One-way messages of 32 bytes from actors of this process to actors of another one.
+// One-way messages from actors of this process to actors of another one.
 
+#include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <string>
 #include <vector>
 
-#include "far_side.h"
-#include "quern/bench/finish.h"
+#include "../workloads/random.h"
+#include "senders.h"
 
 namespace quern::bench {
 namespace {
 
-struct Send {
-  int64_t count;
-};
-struct SenderApi : Protocol<void(Send)> {};
-struct Sender : Actor<SenderApi> {
-  Sender(Ref<SinkApi> to, Finish* finish, Tally* counted)
-      : to_(std::move(to)), finish_(finish), counted_(counted) {}
+constexpr int64_t kBatch = 1000;  // messages per turn of a sender
+constexpr int64_t kActorsPerNode = 2000;
+constexpr Duration kBackoff = std::chrono::milliseconds(1);
 
-  void On(const Send& m, Context& context) {
-    for (int64_t i = 0; i < m.count; ++i) {
-      while (to_.Tell(Load{}) == TellResult::kFull) {
-        (void)context.Sleep(std::chrono::microseconds(100));
-      }
+// Repeats an attempt until it succeeds.
+template <typename Attempt>
+void BackOffUntil(Context& context, const Attempt& succeeds) {
+  for (Duration waited{}; !succeeds(); waited += kBackoff) {
+    if (waited > kPatience) Die("the sinks have not handled their messages within a minute");
+    Must(context.Sleep(kBackoff));
+  }
+}
+
+template <typename M>
+void Send(const Ref<SinkApi>& sink, const M& message, Context& context) {
+  BackOffUntil(context, [&] { return sink.Tell(message) != TellResult::kFull; });
+}
+
+// Messages from one actor to another keep their order, so the answer includes all earlier loads.
+void ConfirmLoads(const Ref<SinkApi>& sink, int64_t sent, Context& context) {
+  StatusOr<int64_t> handled;
+  BackOffUntil(context, [&] {
+    handled = sink.Ask(CountLoads{}, kPatience);
+    return !absl::IsResourceExhausted(handled.status());
+  });
+  if (Must(handled) != sent)
+    Die("a sink has handled " + std::to_string(*handled) + " of " + std::to_string(sent) +
+        " messages");
+}
+
+// Returns different loads of JSON records with random numbers, so that a compressor has real work.
+template <size_t kBytes>
+std::vector<Load<kBytes>> NewBatch() {
+  Xorshift random(1);
+  std::vector<Load<kBytes>> batch(kBatch);
+  for (Load<kBytes>& load : batch) {
+    std::string text;
+    while (text.size() < kBytes) {
+      text += R"({"order":)" + std::to_string(random.Below(1'000'000'000)) + R"(,"cents":)" +
+              std::to_string(random.Below(100'000)) + "}";
     }
-    // Messages from one actor to another keep their order, so this is answered last.
-    counted_->Add(to_.Ask(HowMany{}, std::chrono::minutes(1)).value_or(0));
-    finish_->One();
+    text.copy(load.bytes.data(), kBytes);
   }
-  Ref<SinkApi> to_;
-  Finish* finish_;
-  Tally* counted_;
-};
+  return batch;
+}
 
-Outcome Tell(const Setup& setup, int senders) {
-  FarSide far(setup.workers);
-  Finish finish;
-  Tally counted;
-  std::vector<Ref<SenderApi>> all;
-  for (int i = 0; i < senders; ++i) {
-    const std::string name = std::to_string(i);
-    all.push_back(far.here()
-                      .Spawn<Sender>("sender-" + name, far.Sink("sink-" + name), &finish, &counted)
-                      .value());
-  }
-  finish.Expect(senders);
-  const int64_t each = setup.size / senders;
-  Stopwatch watch;
-  for (const auto& sender : all) sender.Tell(Send{each});
-  finish.Wait();
-  Outcome outcome{.messages = each * senders, .took = watch.Stop()};
-  outcome.Check("messages handled", counted.sum(), static_cast<double>(each * senders));
-  return outcome;
+std::vector<Ref<SinkApi>> NewSinks(FarSide& far, int64_t count) {
+  std::vector<Ref<SinkApi>> sinks(count);
+  for (Ref<SinkApi>& sink : sinks) sink = far.NewSink();
+  return sinks;
+}
+
+template <size_t kBytes>
+Outcome Tell(const Setup& setup, Shape shape) {
+  FarSide far(setup, shape);
+  Senders senders(far.here(), shape.senders);
+  const auto sinks = NewSinks(far, shape.senders);
+  const auto batch = NewBatch<kBytes>();
+  const auto tell = [&](int64_t messages) {
+    const int64_t each = std::max<int64_t>(1, messages / shape.senders);
+    senders.Run([&](int sender, int64_t round, Context& context) {
+      const int64_t left = each - round * kBatch;
+      for (int64_t i = 0; i < std::min(left, kBatch); ++i) Send(sinks[sender], batch[i], context);
+      if (left <= kBatch) ConfirmLoads(sinks[sender], each, context);
+      return left > kBatch;
+    });
+    return each * shape.senders;
+  };
+  tell(setup.size / 10);
+  return far.Measure([&] { return tell(setup.size); });
 }
 
 }  // namespace
 
-Outcome RemoteTell(const Setup& setup) { return Tell(setup, 1); }
-Outcome RemoteTell20(const Setup& setup) { return Tell(setup, 20); }
+Outcome Tell32Bytes(const Setup& setup, Shape shape) { return Tell<32>(setup, shape); }
+Outcome Tell1Kib(const Setup& setup, Shape shape) { return Tell<1024>(setup, shape); }
+
+Outcome TellAtRandom(const Setup& setup, Shape shape) {
+  FarSide far(setup, shape);
+  Senders senders(far.here(), shape.senders);
+  const auto sinks = NewSinks(far, shape.nodes * std::min(kActorsPerNode, setup.size));
+  return far.Measure([&] {
+    const int64_t end = Nanoseconds() + setup.size * 1'000'000;
+    std::atomic<int64_t> sent = 0;
+    senders.Run([&](int, int64_t, Context& context) {
+      Xorshift random(sent += kBatch);
+      for (int64_t i = 0; i < kBatch; ++i)
+        Send(sinks[random.Below(sinks.size())], Empty{}, context);
+      return Nanoseconds() < end;
+    });
+    senders.Run([&](int sender, int64_t, Context& context) {
+      const auto all_handled = [&] { return sinks[0].Ask(CountEmpties{}).value_or(0) == sent; };
+      if (sender == 0) BackOffUntil(context, all_handled);
+      return false;
+    });
+    return sent.load();
+  });
+}
+
+Outcome TellAllocations(const Setup& setup, Shape shape) {
+  FarSide far(setup, shape);
+  Senders senders(far.here(), 1);
+  const Ref<SinkApi> sink = far.NewSink();
+  const auto batch = NewBatch<32>();
+  const int64_t rounds = std::max<int64_t>(1, setup.size / kBatch);
+  return far.MeasureAllocations([&] {
+    senders.Run([&](int, int64_t round, Context& context) {
+      for (const Load<32>& load : batch) Send(sink, load, context);
+      ConfirmLoads(sink, kBatch, context);
+      return round + 1 < rounds;
+    });
+    return rounds * kBatch;
+  });
+}
 
 }  // namespace quern::bench

@@ -1,0 +1,52 @@
+// The workloads between two processes. Each warms up by itself, on the connections that it measures.
+
+#ifndef QUERN_BENCH_REMOTE_WORKLOADS_H_
+#define QUERN_BENCH_REMOTE_WORKLOADS_H_
+
+#include <string>
+#include <vector>
+
+#include "quern/bench/workload.h"
+
+namespace quern::bench {
+
+// The settings of both processes. It is a template argument, so the fields are numbers.
+struct Shape {
+  int senders = 1;
+  int nodes = 1;  // in the other process; they share the workers, with at least one each
+  bool tls = false;
+  bool zstd = false;
+  int user_lanes = 1;
+  int io_threads = 1;
+};
+
+// Each sender tells a sink of its own.
+Outcome Tell32Bytes(const Setup& setup, Shape shape);
+Outcome Tell1Kib(const Setup& setup, Shape shape);
+// The shape of goakt's BenchmarkRemoteTellThroughput: empty messages to random ones of 2,000 actors
+// per node, for `size` milliseconds.
+Outcome TellAtRandom(const Setup& setup, Shape shape);
+
+// Each sender has one ask in flight, to the same sink.
+Outcome Ask(const Setup& setup, Shape shape);
+
+// One actor asks, first alone and then beside `size` MiB of a stream, `size` MiB in messages of 16
+// MiB, or `size` connections that never complete their handshake.
+Outcome AskBesideStream(const Setup& setup, Shape shape);
+Outcome AskBesideLargeMessages(const Setup& setup, Shape shape);
+Outcome AskBesideSlowConnections(const Setup& setup, Shape shape);
+
+// Sends `size` MiB through a stream.
+Outcome StreamAlone(const Setup& setup, Shape shape);
+
+// Count the allocations of both processes. The teller waits for its sink after each batch, because
+// a queue that grows is no steady state.
+Outcome TellAllocations(const Setup& setup, Shape shape);
+Outcome AskAllocations(const Setup& setup, Shape shape);
+
+// Runs the other process.
+[[noreturn]] void ServeFarSide(const std::vector<std::string>& arguments);
+
+}  // namespace quern::bench
+
+#endif  // QUERN_BENCH_REMOTE_WORKLOADS_H_
