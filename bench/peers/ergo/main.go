@@ -1,4 +1,4 @@
-// The whole workloads for Ergo, with its defaults except for the network, which is disabled.
+// The whole workloads for Ergo, with its defaults. Only those of remote.go enable its network.
 package main
 
 import (
@@ -13,6 +13,9 @@ import (
 )
 
 const patienceSeconds = 60
+
+// noTelemetry keeps a node from reporting to the makers of Ergo, which it does after five minutes.
+var noTelemetry = map[gen.Env]any{"disable_metrics": true}
 
 type spawned struct{}
 
@@ -85,6 +88,7 @@ func start() shapes.System[gen.PID] {
 	var options gen.NodeOptions
 	options.Network.Mode = gen.NetworkModeDisabled
 	options.Log.Level = gen.LogLevelError
+	options.Env = noTelemetry
 	name := gen.Atom(fmt.Sprintf("bench%d@localhost", starts))
 	return system{must(ergo.StartNode(name, options))}
 }
@@ -96,4 +100,7 @@ func (s system) Tell(to gen.PID, message any) { check(s.Node.Send(to, message)) 
 func (s system) Ask(gen.PID, any) any         { panic("a node cannot ask") }
 func (s system) Stop()                        { s.Node.Stop() }
 
-func main() { harness.Main("ergo", shapes.Workloads(start)) }
+func main() {
+	peer.ServeIfAsked()
+	harness.Main("ergo", append(shapes.Workloads(start), peer.Workloads()...))
+}

@@ -1,6 +1,7 @@
 %% The whole workloads for Erlang, in plain processes. Their patterns and sizes are those of Quern's.
 -module(erlang_workloads).
 -export([main/0]).
+-export([start/0, stop/1, quantiles/1, ask_often/4]).  % for erlang_remote
 -compile(inline).
 
 main() ->
@@ -37,7 +38,7 @@ workloads() ->
      {"create", 1000000, fun create/1, warm},
      {"skynet", 1000000, fun skynet/1, warm},
      {"idle-actors", 300000, fun idle_actors/1, cold},
-     {"ask", 1000000, fun ask/1, warm}].
+     {"ask", 1000000, fun ask/1, warm} | erlang_remote:workloads()].
 
 run({Name, Usual, Work, Warm}, #{size := Given, warm_up := WarmUps, runs := Runs}) ->
     Size = if Given =:= 0 -> Usual; true -> Given end,
@@ -187,9 +188,13 @@ ask(Size) ->
     spawn(fun() -> Main ! {answers, ask_often(Echo, Size, 0, [])} end),
     receive {answers, {Right, Latencies}} -> ok end,
     Took = stop(Watch),
+    {Size, Took, quantiles(Latencies), {"right answers", Right, Size}}.
+
+quantiles([]) -> [];
+quantiles(Latencies) ->
     Sorted = list_to_tuple(lists:sort(Latencies)),
-    At = fun(Share) -> element(trunc(Share * (Size - 1)) + 1, Sorted) end,
-    {Size, Took, [{"p50_ns", At(0.5)}, {"p99_ns", At(0.99)}, {"p999_ns", At(0.999)}], {"right answers", Right, Size}}.
+    At = fun(Share) -> element(trunc(Share * (tuple_size(Sorted) - 1)) + 1, Sorted) end,
+    [{"p50_ns", At(0.5)}, {"p99_ns", At(0.99)}, {"p999_ns", At(0.999)}].
 
 echo() -> receive {From, Key, Value} -> From ! {Key, Value + 1}, echo() end.
 

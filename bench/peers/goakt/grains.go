@@ -91,7 +91,8 @@ func grainAsk(setup harness.Setup) harness.Outcome {
 }
 
 func main() {
-	harness.Main("goakt", []harness.Workload{
+	peer.ServeIfAsked()
+	harness.Main("goakt", append([]harness.Workload{
 		{Name: "ping-pong", Size: 5_000_000, Run: pingPong},
 		{Name: "ping-pong-1000", Size: 1_000, Run: pingPong1000},
 		{Name: "fan-in-1", Size: 4_000_000, Run: fanIn1},
@@ -109,5 +110,6 @@ func main() {
 		{Name: "grain-tell-1", Size: 1_000_000, Run: grainTell1},
 		{Name: "grain-tell-256", Size: 1_000_000, Run: grainTell256},
 		{Name: "grain-ask", Size: 1_000_000, Run: grainAsk},
-	})
+		{Name: "remote-systems", Size: 10_000, Run: remoteSystems, Cold: true},
+	}, peer.Workloads()...))
 }

@@ -34,9 +34,9 @@ func check(err error) {
 
 type system struct{ actor.ActorSystem }
 
-func start() system {
-	s := must(actor.NewActorSystem("bench", actor.WithLogger(log.DiscardLogger),
-		actor.WithActorInitMaxRetries(1)))
+func start(options ...actor.Option) system {
+	options = append(options, actor.WithLogger(log.DiscardLogger), actor.WithActorInitMaxRetries(1))
+	s := must(actor.NewActorSystem("bench", options...))
 	check(s.Start(background))
 	return system{s}
 }

@@ -68,4 +68,7 @@ func (s system) Ask(to *actor.PID, message any) any {
 	return result(s.Root.RequestFuture(to, message, patience))
 }
 
-func main() { harness.Main("proto-actor", shapes.Workloads(start)) }
+func main() {
+	peer.ServeIfAsked()
+	harness.Main("proto-actor", append(shapes.Workloads(start), peer.Workloads()...))
+}
