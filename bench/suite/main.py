@@ -1,15 +1,16 @@
 """./dev bench: Quern, its peers and the floor of the machine, in one run.
 
-    ./dev bench                          everything: at most 40 minutes
+    ./dev bench                          everything in one process: at most 40 minutes
     ./dev bench --quick                  smaller, Quern and the peers that the table must have: at most 3 minutes
     ./dev bench ping-pong skynet         these workloads alone; a name stands for those that begin with it
     ./dev bench features                 what features cost those who do not use them: these rows alone
+    ./dev bench remote                   between two processes, beside the peers that can: at most 10 minutes
     ./dev bench --soak [MINUTES]         everything at once for 10 minutes: does memory grow?
     ./dev bench --against COMMIT         this tree and that commit, built and run in turns; exit code 1 if this one is slower
     ./dev bench --compare old.json       the change since then, with its significance; exit code 1 on a regression
     ./dev bench --from new.json          measures nothing: report or comparison from a file
 
-Results go to build/bench/results.json and build/bench/report.html.
+Results go to build/bench/results.json and build/bench/report.html; those of `remote` to remote.json and remote.html.
 """
 
 import argparse
@@ -29,6 +30,7 @@ import fingerprint
 import measure
 import micro
 import page
+import remote
 import results as results_module
 import schedule
 import soak
@@ -38,6 +40,7 @@ import targets
 import written
 
 ROOT = systems.ROOT
+PUBLISHED = ROOT / "bench" / "RESULTS.md"
 
 
 def say(text):
@@ -156,8 +159,7 @@ def measure_all(arguments):
     all_systems = systems.find_all(arguments.build / "bench", arguments.out.parent / "peers", wanted, say)
 
     begin = time.monotonic()
-    machine = fingerprint.take(arguments.build)
-    started = datetime.datetime.now().astimezone().strftime("%Y-%m-%d %H:%M %Z")
+    results = empty_results(all_systems, arguments)
     with_micro = [(program, [name for name in names if name in chosen]) for program, names in micro_cases]
     with_micro = [(program, names) for program, names in with_micro if names]
     for_micro = sum(len(names) for _, names in with_micro) * (0.5 if arguments.quick else 5.0)
@@ -165,15 +167,47 @@ def measure_all(arguments):
     say(f"==> {len(own_chosen)} workloads, at most {figures.duration(seconds)}")
     plan = plan_for(all_systems, own_chosen, arguments, max(10.0, seconds - for_micro))
     quiet = schedule.Quiet(patience=arguments.patience)
-    runs = schedule.Schedule(plan, runner, say_over_progress, progress, quiet).run()
-    found = []
+    results.runs = schedule.Schedule(plan, runner, say_over_progress, progress, quiet).run()
     for program, names in with_micro:
         say(f"==> {program.name}")
         output = arguments.out / f"{program.name}.json"
-        found += micro.run(program, names, arguments.quick, output, lambda command: run_shown(runner, command))
+        results.micro += micro.run(program, names, arguments.quick, output, lambda command: run_shown(runner, command))
+    results.seconds = time.monotonic() - begin
+    return results
+
+
+def measure_remote(arguments):
+    seconds = arguments.seconds or (catalog.QUICK_SECONDS if arguments.quick else remote.SECONDS)
+    chosen = choose(arguments.filters, list(own_system("quern", "Quern", arguments.build, systems.REMOTE).sizes))
+    runner = measure.Runner(catalog.LIMIT_SECONDS, catalog.OTHER_LOAD_MAX)
+    forward_signals(runner)
+    say("==> peers")
+    wanted = wanted_peers(arguments) if arguments.systems else remote.PEERS
+    all_systems = systems.find_all(arguments.build / "bench", arguments.out.parent / "peers", wanted, say, systems.REMOTE)
+
+    begin = time.monotonic()
+    results = empty_results(all_systems, arguments)
+    say(f"==> {len(chosen)} workloads, at most {figures.duration(seconds)}")
+    plan = remote.plan(all_systems, chosen, seconds, arguments.quick)
+    results.runs = schedule.Schedule(plan, runner, say_over_progress, progress, schedule.Quiet(patience=arguments.patience)).run()
+    results.seconds = time.monotonic() - begin
+    return results
+
+
+def wants_remote(arguments):
+    kinds = {remote.is_remote(word) for word in arguments.filters}
+    if len(kinds) > 1:
+        wrong_usage("remote workloads have a run of their own; name the others in a second command")
+    if True in kinds and arguments.against is not None:
+        wrong_usage("--against has no remote workloads; keep a remote.json of that commit and use --compare")
+    return True in kinds
+
+
+def empty_results(all_systems, arguments):
+    started = datetime.datetime.now().astimezone().strftime("%Y-%m-%d %H:%M %Z")
     described = [{"name": system.name, "title": system.title, "version": system.version, "missing": system.missing}
                  for system in all_systems]
-    return results_module.Results(machine, described, runs, started, arguments.quick, time.monotonic() - begin, found)
+    return results_module.Results(fingerprint.take(arguments.build), described, [], started, arguments.quick)
 
 
 def run_shown(runner, command):
@@ -216,13 +250,13 @@ def run_soak(arguments):
     return 0 if found.flat else 1
 
 
-def own_system(name, title, build):
+def own_system(name, title, build, lineup=systems.LOCAL):
     """Quern's own program in a build folder, with the workloads that it has."""
-    system = systems.System(name, title, [str(build / "bench" / "workloads" / "quern_workloads")])
+    system = systems.System(name, title, [str(build / "bench" / lineup.quern)])
     try:
         systems.read_sizes(system)
     except systems.Missing as missing:
-        wrong_usage(f"{title}: {missing}; ./dev build quern_workloads quern_floor")
+        wrong_usage(f"{title}: {missing}; ./dev build {pathlib.Path(lineup.quern).name} {pathlib.Path(lineup.floor).name}")
     return system
 
 
@@ -257,11 +291,22 @@ def run_against(arguments):
     return 1 if found.regression else 0
 
 
-def report(results, arguments):
+def report_remote(results, arguments):
+    all_tables = remote.all_tables(results)
+    path = arguments.out / "remote.html"
+    path.write_text(page.render_tables(remote.TITLE, results, all_tables))
+    if arguments.write:
+        PUBLISHED.write_text(written.with_remote(PUBLISHED.read_text(), results))
+    for rows in all_tables:
+        say("\n" + tables.aligned(rows))
+    say("\n" + "\n".join([*tables.machine_lines(results), tables.disturbed_line(results), f"report: {path}"]))
+
+
+def report_local(results, arguments):
     standings = targets.standings(results)
     (arguments.out / "report.html").write_text(page.render(results, standings))
     if arguments.write:
-        (ROOT / "bench" / "RESULTS.md").write_text(written.render(results, standings))
+        PUBLISHED.write_text(written.with_local(PUBLISHED.read_text(), results, standings))
     for rows in (tables.target_table(standings), tables.ratio_table(results), tables.feature_table(results),
                  tables.latency_table(results), tables.peer_table(results, standings),
                  tables.own_table(results), tables.floor_table(results)):
@@ -271,6 +316,14 @@ def report(results, arguments):
     if pauses := tables.pause_line(results):
         say(pauses)
     say(f"report: {arguments.out / 'report.html'}")
+
+
+def report(results, arguments):
+    """Returns 1 if a run of Quern has failed."""
+    if any(remote.is_remote(run.workload) for run in results.runs):
+        report_remote(results, arguments)
+    else:
+        report_local(results, arguments)
     broken = [f"{run.system}, {run.workload}: {run.trouble}" for run in results.runs if run.trouble and run.system == "quern"]
     for text in dict.fromkeys(broken):
         say(f"FAILED  {text}")
@@ -295,6 +348,7 @@ def report_changes(old, new):
 def main(words):
     arguments = read_arguments(words)
     wanted_peers(arguments)
+    measure_them, file_name = (measure_remote, "remote.json") if wants_remote(arguments) else (measure_all, "results.json")
     if arguments.check_arguments:
         return 0
     arguments.out.mkdir(parents=True, exist_ok=True)
@@ -312,15 +366,15 @@ def main(words):
             probe = results_module.Results(fingerprint.take(arguments.build), [], [], quick=arguments.quick)
             compare.check_machines(old, probe, arguments.compare)
         if results is None:
-            results = measure_all(arguments)
-            results_module.save(results, arguments.out / "results.json")
+            results = measure_them(arguments)
+            results_module.save(results, arguments.out / file_name)
         if old is not None:
             compare.check_machines(old, results, arguments.compare)
     except results_module.Unreadable as unreadable:
         wrong_usage(str(unreadable))
     code = report(results, arguments)
     if arguments.json:
-        print((arguments.source or arguments.out / "results.json").read_text(), end="")
+        print((arguments.source or arguments.out / file_name).read_text(), end="")
     if old is not None:
         code = max(code, report_changes(old, results))
     return code

@@ -72,10 +72,11 @@ class Runner:
         finally:
             self.kill()
         seconds = time.monotonic() - wall
+        line = _last_line(output)
+        used += line.get("detached_cpu_ms", 0) / 1000  # of a second process that the program could not wait for
         others = busy_seconds() - busy - used - (time.process_time() - own)
-        run = Run(system, workload, other_load=max(0.0, others / max(seconds, 1e-3)))
+        run = Run(system, workload, line, other_load=max(0.0, others / max(seconds, 1e-3)))
         run.kept = run.other_load <= self.other_load_max
-        run.line = _last_line(output)
         run.trouble = f"hangs: no result within {self.limit_seconds:g} s" if late else self._trouble(child.returncode, run.line, errors)
         self._child = None
         return run

@@ -118,6 +118,12 @@ def _latencies(results, load, text):
     return f"<h3>at {html.escape(text)} of the peak</h3>{plot.lines('ns', names, lines)}" if lines else ""
 
 
+def render_tables(title, results, all_tables):
+    notes = [*tables.machine_lines(results), tables.disturbed_line(results)]
+    return _page(title, [f"<h1>{title}</h1>", *(f'<p class="soft">{html.escape(line)}</p>' for line in notes),
+                         *(part for rows in all_tables for part in _section("", rows)), *_systems(results)])
+
+
 def render_soak(found, machine):
     body = ["<h1>Quern under sustained load</h1>", f'<p class="soft">{html.escape(fingerprint.in_words(machine))}</p>',
             f"<p>{html.escape(found.verdict)}; {html.escape(found.heap)}</p>",

@@ -87,7 +87,7 @@ class Schedule:
             left = sum(self._weight(others) for others, _ in groups[index:])
             # A group may use time that earlier ones have left, but at most twice its share.
             share = max(0.0, end - self._clock()) * self._weight(names) / left
-            cells = [Cell(system, name) for name in names for system in systems]
+            cells = [Cell(system, name) for name in names for system in systems if name in system.sizes]
             self._run_cells(cells, index, min(end, self._clock() + 2 * share))
             runs += [run for cell in cells for run in cell.runs]
             for name in names:

@@ -139,13 +139,22 @@ def compile_cc(workshop, name, sources, flags, inputs=()):
     return [str(program)]
 
 
+def debian_caf_version(why_missing):
+    if not pathlib.Path("/usr/include/caf/all.hpp").exists():
+        raise Missing(why_missing)
+    return "Debian " + run_tool(["dpkg-query", "-W", "-f", "${Version}", "libcaf-dev"])
+
+
+def caf_remote(workshop):
+    version = debian_caf_version("Debian's libcaf-dev is not installed")
+    return compile_cc(workshop, "caf_remote", sources_of("caf_remote"), ["-lcaf_io", "-lcaf_core"], [version]), version
+
+
 def caf(workshop):
     sources = [PEERS / "caf" / "caf_workloads.cc"]
     if not os.environ.get("CAF_DIR"):
-        if not pathlib.Path("/usr/include/caf/all.hpp").exists():
-            raise Missing("CAF_DIR is not set, and Debian's libcaf-dev is not installed")
-        version = run_tool(["dpkg-query", "-W", "-f", "${Version}", "libcaf-dev"])
-        return compile_cc(workshop, "caf", sources, ["-lcaf_core"], [version]), f"Debian {version}"
+        version = debian_caf_version("CAF_DIR is not set, and Debian's libcaf-dev is not installed")
+        return compile_cc(workshop, "caf", sources, ["-lcaf_core"], [version]), version
     folder = pathlib.Path(os.environ["CAF_DIR"]).expanduser().resolve()
     if (folder / "CMakeCache.txt").exists():  # a build tree
         source = pathlib.Path(next(line for line in (folder / "CMakeCache.txt").read_text().splitlines()
@@ -254,12 +263,13 @@ def ractor(workshop):
 def erlang(workshop):
     erl, erlc = tool("erl", "Debian's erlang-base has it"), tool("erlc", "Debian's erlang-base has it")
     folder = workshop.copy("erlang")
-    source = folder / "erlang_workloads.erl"
-    workshop.once("erlang", [source, erlc], lambda: run_tool([erlc, "-o", str(folder), str(source)]))
+    sources = sources_of("erlang")
+    workshop.once("erlang", [*sources, erlc], lambda: run_tool([erlc, "-o", str(folder), *map(str, sources)]))
     release = run_tool([erl, "-noshell", "-eval", 'io:put_chars(erlang:system_info(otp_release)), halt().'])
     threads = f"{catalog.WORKERS}:{catalog.WORKERS}"
-    return [erl, "+S", threads, "+P", "5000000", "-noshell", "-noinput", "-pa", str(folder), "-s", "erlang_workloads", "main",
-            "-extra"], f"OTP {release}"
+    distribution = ["+zdbbl", "32768", "-nocookie", "-epmd_module", "erlang_remote"]
+    return [erl, "+S", threads, "+P", "5000000", *distribution, "-noshell", "-noinput", "-pa", str(folder),
+            "-s", "erlang_workloads", "main", "-extra"], f"OTP {release}"
 
 
 # --- Java ------------------------------------------------------------------------------------------------------------
@@ -313,16 +323,30 @@ PEERS_ALL = (
 )
 
 
-def find_all(programs, workshop_folder, wanted, say):
+@dataclass(frozen=True)
+class Lineup:
+    """The programs that are compared. Those of Quern and the floor are relative to bench/ in a build folder."""
+
+    quern: str
+    floor: str
+    peers: tuple
+
+
+LOCAL = Lineup("workloads/quern_workloads", "floor/quern_floor", PEERS_ALL)
+REMOTE = Lineup("remote/quern_remote_workloads", "remote/quern_remote_floor",
+                (*(peer for peer in PEERS_ALL if peer.prepare in (ergo, proto_actor, goakt, erlang)), Peer("caf", "CAF", caf_remote)))
+
+
+def find_all(programs, workshop_folder, wanted, say, lineup=LOCAL):
     """Quern, the floor, and each of the wanted peers, built or with the reason why not."""
     workshop_folder.mkdir(parents=True, exist_ok=True)
     workshop = Workshop(workshop_folder)
     commit = git_version(ROOT) if (ROOT / ".git").exists() else ""
-    systems = [System("quern", "Quern", [str(programs / "workloads" / "quern_workloads")], commit),
-               System("floor", "floor", [str(programs / "floor" / "quern_floor")])]
+    systems = [System("quern", "Quern", [str(programs / lineup.quern)], commit),
+               System("floor", "floor", [str(programs / lineup.floor)])]
     for system in systems:
         read_sizes(system)
-    for peer in PEERS_ALL:
+    for peer in lineup.peers:
         system = System(peer.name, peer.title, environment=dict(peer.environment))
         systems.append(system)
         if peer.name not in wanted:

@@ -1,7 +1,9 @@
 """bench/RESULTS.md: the latest table, with its date and machine."""
 
+import remote
 import tables
 
+REMOTE_HEADING = f"\n## {remote.TITLE}\n"  # of the last section
 LATENCY = "Latency under load"
 HEAD = """# Results
 
@@ -24,7 +26,25 @@ def render(results, standings):
             parts.append((f"## {title}\n\n" if title else "") + tables.markdown(rows))
             if title == LATENCY and (pauses := tables.pause_line(results)):
                 parts.append(pauses)
+    parts.append("## Systems\n\n" + _systems(results))
+    return "\n\n".join(parts) + "\n"
+
+
+def with_local(page, results, standings):
+    """Returns the page with new rows of one process. Those between two processes stay."""
+    _, heading, section = page.partition(REMOTE_HEADING)
+    return render(results, standings) + heading + section
+
+
+def with_remote(page, results):
+    """Returns the page with new rows between two processes. All others stay."""
+    origin = f"Written by `./dev bench remote{' --quick' if results.quick else ''} --write`."
+    parts = ["\n".join([origin, *tables.machine_lines(results)]), tables.disturbed_line(results),
+             *map(tables.markdown, remote.all_tables(results)), _systems(results)]
+    return page.partition(REMOTE_HEADING)[0] + REMOTE_HEADING + "\n" + "\n\n".join(parts) + "\n"
+
+
+def _systems(results):
     systems = [f"- {system['title']}: {system['missing'] and 'not at hand, ' + system['missing'] or system['version'] or '-'}"
                for system in results.systems if system["name"] != "floor"]
-    parts.append("## Systems\n\n" + "\n".join(systems))
-    return "\n\n".join(parts) + "\n"
+    return "\n".join(systems)
