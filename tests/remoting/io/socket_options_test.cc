@@ -29,7 +29,7 @@ std::string ListenersWith(const SocketOptions& options) {
     if (IsSet(fd, IPPROTO_TCP, TCP_FASTOPEN)) text += " fast";
     if (IsSet(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT)) text += " deferred";
     if (IsSet(fd, SOL_SOCKET, SO_REUSEPORT)) text += " shared";
-    text += ";";
+    text += ';';
   }
   return text;
 }
