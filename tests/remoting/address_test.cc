@@ -63,6 +63,40 @@ TEST(AddressTest, ThePathOfAUnixSocketHasAtMost107Bytes) {
   EXPECT_THAT(Usual(longest + std::string(500, 'x')), HasSubstr("this one has 607"));
 }
 
+TEST(AddressTest, AUrlGetsItsDefaultPortAndPath) {
+  EXPECT_EQ(Usual("ws://127.0.0.1:0/quern"), "ws://127.0.0.1:0/quern");
+  EXPECT_EQ(Usual("WSS://Shop.Example/Nodes/a:1/"), "wss://shop.example:443/Nodes/a:1/");
+  EXPECT_EQ(Usual("ws://[0::1]"), "ws://[::1]:80/");
+  EXPECT_EQ(Usual("ws:7000"), "ws:7000");
+  EXPECT_TRUE(Address::Parse("ws://localhost/quern")->IsLoopback());
+  EXPECT_TRUE(Address::Parse("ws://0.0.0.0/quern")->IsWildcard());
+}
+
+TEST(AddressTest, AMalformedUrlIsRefusedWithTheValidForm) {
+  for (const char* text : {"ws://", "ws:///quern", "ws://a:/", "ws://a:70000", "ws://::1/",
+                           "ws://a/b c", "ws://a/b#c", "ws://a/\r\nHost:b", "ws://a/\xc3\xa4"}) {
+    EXPECT_THAT(Usual(text), HasSubstr("write ws://HOST:PORT/PATH")) << text;
+  }
+  EXPECT_THAT(Usual("ws://a/" + std::string(246, 'x')), HasSubstr("at most 255"));
+}
+
+TEST(AddressTest, AUrlWithASecretIsRefusedAndNotShown) {
+  for (const char* text : {"wss://me:sesame@a/quern", "ws://a/quern?token=sesame"}) {
+    EXPECT_THAT(Usual(text), HasSubstr("websocket.token_file"));
+    EXPECT_THAT(Usual(text), ::testing::Not(HasSubstr("sesame")));
+  }
+}
+
+TEST(AddressTest, AnAdvertisedAddressIsCompletedByTheBoundOne) {
+  const auto completed = [](const char* text) {
+    return Address::Parse(text)->CompletedBy(*Address::Parse("ws://0.0.0.0:7000/q")).ToString();
+  };
+
+  EXPECT_EQ(completed("web-1:0"), "ws://web-1:7000/q");
+  EXPECT_EQ(completed("web-1:8000"), "ws://web-1:8000/q");
+  EXPECT_EQ(completed("wss://shop.example/web-1"), "wss://shop.example:443/web-1");
+}
+
 TEST(AddressTest, LoopbackAndWildcardAddressesAreRecognised) {
   for (const char* text : {"127.0.0.1:1", "127.1.2.3:1", "[::1]:1", "localhost:1"}) {
     EXPECT_TRUE(Address::Parse(text)->IsLoopback()) << text;

@@ -31,7 +31,7 @@ bool IsPort(std::string_view text) {
 
 std::string WithHostAndPort(std::string_view text) {
   const std::string whole(text);
-  if (text.starts_with("unix:")) return whole;
+  if (text.starts_with("unix:") || text.find("://") != std::string_view::npos) return whole;
   if (IsPort(text)) return (text.starts_with(':') ? "127.0.0.1" : "127.0.0.1:") + whole;
   if (text.starts_with('[')) return text.ends_with(']') ? whole + ":0" : whole;
   const auto colons = std::ranges::count(text, ':');

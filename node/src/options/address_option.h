@@ -17,6 +17,7 @@
 namespace quern::internal {
 
 // Returns HOST:PORT or unix:/PATH. If the host is missing, it is 127.0.0.1; a missing port is 0.
+// A ws:// or wss:// URL stays one, and its missing port is 80 or 443.
 //   INVALID_ARGUMENT  `text` is no address. The message names `option` and says what to write.
 StatusOr<std::string> CompleteAddress(const std::string& option, std::string_view text);
 

@@ -9,6 +9,7 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
+#include <absl/strings/match.h>
 
 #include "connection/wire_convert.h"
 #include "quern/remoting/limits.h"
@@ -78,10 +79,7 @@ StatusOr<Address> ParseUnix(std::string_view text) {
   return Address{.kind = Address::Kind::kUnix, .host = std::string(path)};
 }
 
-}  // namespace
-
-StatusOr<Address> Address::Parse(std::string_view text) {
-  if (text.starts_with(kUnixPrefix)) return ParseUnix(text);
+StatusOr<Address> ParseHostAndPort(std::string_view text) {
   const size_t colon = text.rfind(':');
   if (colon == std::string_view::npos || !IsPlain(text)) return NotAnAddress(text);
   Address address;
@@ -90,19 +88,79 @@ StatusOr<Address> Address::Parse(std::string_view text) {
   if (error != std::errc() || end != text_end) return NotAnAddress(text);
   address.host = text.substr(0, colon);
   if (address.host.starts_with('[') && address.host.ends_with(']')) {
-    address.kind = Kind::kIpv6;
+    address.kind = Address::Kind::kIpv6;
     address.host = UsualIpv6(address.host.substr(1, address.host.size() - 2));
     if (address.host.empty()) return NotAnAddress(text);
   } else if (!IsIpv4(address.host)) {
-    address.kind = Kind::kName;
+    address.kind = Address::Kind::kName;
     if (!IsHostName(address.host)) return NotAnAddress(text);
     absl::AsciiStrToLower(&address.host);
   }
   return address;
 }
 
+std::string PrefixOf(Address::Scheme scheme) {
+  return scheme == Address::Scheme::kWss ? "wss://" : "ws://";
+}
+
+StatusOr<Address> ParseUrl(std::string_view text, Address::Scheme scheme) {
+  if (text.find_first_of("@?") != std::string_view::npos) {  // not shown: it may have a secret
+    return absl::InvalidArgumentError(
+        "the address of a WebSocket has neither '@' nor '?': put a token into "
+        "websocket.token_file");
+  }
+  const std::string_view rest = text.substr(PrefixOf(scheme).size());
+  const size_t slash = std::min(rest.find('/'), rest.size());
+  std::string authority(rest.substr(0, slash));
+  if (authority.ends_with(']') || authority.find(':') == std::string::npos) {
+    authority.append(":").append(std::to_string(Address::DefaultPort(scheme)));
+  }
+  StatusOr<Address> address = ParseHostAndPort(authority);
+  if (address.ok()) {
+    address->scheme = scheme;
+    address->path = slash == rest.size() ? "/" : rest.substr(slash);
+    if (IsPlain(address->ToString()) && std::ranges::all_of(rest, absl::ascii_isgraph)) {
+      return address;
+    }
+  }
+  return Refused(text, "is not the address of a WebSocket: write " + PrefixOf(scheme) +
+                           "HOST:PORT/PATH in at most " +
+                           std::to_string(limits::kHelloNameBytesMax) +
+                           " ASCII characters, without blanks and '#'");
+}
+
+}  // namespace
+
+Address::Scheme Address::SchemeOf(std::string_view text) {
+  for (const Scheme scheme : {Scheme::kWs, Scheme::kWss}) {
+    if (absl::StartsWithIgnoreCase({text.data(), text.size()}, PrefixOf(scheme))) return scheme;
+  }
+  return Scheme::kNone;
+}
+
+StatusOr<Address> Address::Parse(std::string_view text) {
+  if (text.starts_with(kUnixPrefix)) return ParseUnix(text);
+  const Scheme scheme = SchemeOf(text);
+  return scheme == Scheme::kNone ? ParseHostAndPort(text) : ParseUrl(text, scheme);
+}
+
+Address Address::CompletedBy(const Address& other) const {
+  Address whole = *this;
+  if (kind == Kind::kUnix) return whole;
+  if (port == 0) whole.port = other.port;
+  if (scheme == Scheme::kNone) {
+    whole.scheme = other.scheme;
+    whole.path = other.path;
+  }
+  return whole;
+}
+
 std::string Address::ToString() const {
   if (kind == Kind::kUnix) return std::string(kUnixPrefix) + host;
+  return scheme == Scheme::kNone ? HostAndPort() : PrefixOf(scheme) + HostAndPort() + path;
+}
+
+std::string Address::HostAndPort() const {
   return (kind == Kind::kIpv6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
 }
 
