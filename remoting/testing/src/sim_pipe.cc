@@ -35,7 +35,7 @@ bool SimPipe::Between(const std::string& a, const std::string& b) const {
 Time SimPipe::NextDue(size_t side) {
   const Time due = TimeAfter(network_.time_.Now(), network_.DelayOf(Towards(side)));
   const auto& incoming = ends_[side].incoming;
-  return incoming.empty() ? due : std::max(due, incoming.back().due);
+  return std::max(due, incoming.empty() ? ends_[side].connected_at : incoming.back().due);
 }
 
 void SimPipe::Write(size_t side, std::string bytes) {

@@ -35,11 +35,15 @@ class SimPipe : public std::enable_shared_from_this<SimPipe> {
   void SetEvents(size_t side, remoting::StreamEvents* events) { ends_[side].events = events; }
   void Write(size_t side, std::string bytes);
 
+  // Sets the time at which the dialler gets its stream. Nothing reaches it earlier.
+  void SetConnectedAt(Time time) { ends_[kDialler].connected_at = time; }
+
   // Closes one side, which receives nothing more. FIN follows the data that it has written.
   void CloseSide(size_t side);
 
   size_t UnsentBytes(size_t side) const;
   const std::string& PeerAddress(size_t side) const { return ends_[side].peer_address; }
+  const std::string& LocalAddress(size_t side) const { return PeerAddress(Other(side)); }
 
   bool Between(const std::string& a, const std::string& b) const;
   bool Has(const std::string& node) const { return Between(node, node); }
@@ -68,6 +72,7 @@ class SimPipe : public std::enable_shared_from_this<SimPipe> {
     NodePtr node;
     remoting::StreamEvents* events = nullptr;
     std::string peer_address;
+    Time connected_at{};
     bool over = false;  // receives nothing more
     std::deque<Piece> incoming;
     size_t incoming_bytes = 0;
@@ -105,6 +110,7 @@ class SimStream final : public remoting::Stream {
   size_t unsent_bytes() const override { return pipe_->UnsentBytes(side_); }
   void Close() override { pipe_->CloseSide(side_); }
   std::string peer_address() const override { return pipe_->PeerAddress(side_); }
+  std::string local_address() const override { return pipe_->LocalAddress(side_); }
 
  private:
   const std::shared_ptr<SimPipe> pipe_;

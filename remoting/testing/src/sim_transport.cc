@@ -73,6 +73,11 @@ void SimTransport::Connect(const std::string& address, Duration timeout, StreamE
     auto taken = std::exchange(*once, nullptr);
     if (taken && node->alive) taken(std::move(result));
   };
+  if (address.find('#') != std::string::npos) {
+    return node_->executor->Post([finish, address] {
+      finish(absl::InvalidArgumentError("\"" + address + "\" is not an address: it has a '#'"));
+    });
+  }
   node_->executor->PostAfter(timeout, [finish, address] {
     finish(absl::DeadlineExceededError("cannot reach " + address + ": no answer in time"));
   });
@@ -179,7 +184,9 @@ void SimNetwork::Arrive(std::shared_ptr<SimEndpoint> dialler, const std::string&
       pipes_.insert(pipe);
       found->second->Accept(pipe);
     }
-    dialler->executor->PostAfter(DelayOf(back), [pipe, address, done, events] {
+    const Duration delay = DelayOf(back);
+    if (pipe != nullptr) pipe->SetConnectedAt(TimeAfter(time_.Now(), delay));
+    dialler->executor->PostAfter(delay, [pipe, address, done, events] {
       if (pipe == nullptr) {
         done(absl::UnavailableError("cannot reach " + address + ": connection refused"));
         return;
