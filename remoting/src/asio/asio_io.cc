@@ -7,6 +7,7 @@
 #include "asio/asio_transport.h"
 #include "asio/event_loop.h"
 #include "asio/io_limits.h"
+#include "asio/websocket/websocket_transport.h"
 
 namespace quern::remoting {
 namespace {
@@ -30,7 +31,10 @@ class AsioIoImpl final : public AsioIo {
         executor_(options.name, options.spin),
         transport_(executor_, {.beyond_loopback = options.beyond_loopback,
                                .sockets = options.sockets,
-                               .socket_loops = socket_loops_}) {}
+                               .socket_loops = socket_loops_}),
+        with_websockets_(NewWebSocketTransport(
+            transport_, executor_,
+            {.websocket = options.websocket, .beyond_loopback = options.beyond_loopback})) {}
 
   ~AsioIoImpl() override { Stop(); }
 
@@ -49,13 +53,14 @@ class AsioIoImpl final : public AsioIo {
   bool Cancel(TimerId id) override { return executor_.Cancel(id); }
   bool Run(const std::function<void()>& closure) override { return executor_.Run(closure); }
   bool OnIoThread() const override { return executor_.OnIoThread(); }
-  Transport& transport() override { return transport_; }
+  Transport& transport() override { return *with_websockets_; }
 
  private:
   // These outlive the executor, whose last handlers may own streams.
   const std::vector<std::unique_ptr<EventLoop>> socket_loops_;
   EventLoop executor_;
   AsioTransport transport_;
+  const std::unique_ptr<Transport> with_websockets_;
 };
 
 Status CheckCount(const std::string& option, int count, int most) {
