@@ -1,0 +1,16 @@
+quern_cc_test(
+  NAME quern_transport_test
+  SRCS
+    transport/memory_network_test.cc
+    transport/transport_conformance_test.cc
+    transport/websocket_mount_test.cc
+    transport/websocket_test.cc
+    ${PROJECT_SOURCE_DIR}/tests/examples/transports_test.cc
+  DEPS quern::remoting quern::remoting_testing
+  LABELS integration)
+target_include_directories(quern_transport_test PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests
+                                                        ${PROJECT_SOURCE_DIR}/remoting/src)
+if(QUERN_BUILD_TLS)
+  target_sources(quern_transport_test PRIVATE transport/encrypted_transports_test.cc ${PROJECT_SOURCE_DIR}/tools/x509.cc)
+  target_link_libraries(quern_transport_test PRIVATE OpenSSL::SSL)
+endif()
