@@ -15,6 +15,7 @@ namespace quern::remoting {
 namespace {
 
 constexpr size_t kRecordBytes = SSL3_RT_MAX_PLAIN_LENGTH;
+constexpr size_t kRecordOverheadBytes = 32;                      // the header, a nonce and the tag
 constexpr char kTls12Ciphers[] = "ECDHE+AESGCM:ECDHE+CHACHA20";  // RFC 9325, 4.2
 
 // Returns the cause of the last failure, and clears OpenSSL's list of errors.
@@ -60,6 +61,8 @@ class OpenSslLayer final : public ProtocolLayer {
   }
 
   void Send(std::string_view payload) override {
+    const size_t records = (payload.size() + kRecordBytes - 1) / kRecordBytes;
+    output_.reserve(output_.size() + payload.size() + records * kRecordOverheadBytes);
     for (size_t at = 0; at < payload.size() && !end(); at += kRecordBytes) {
       const std::string_view piece = payload.substr(at, kRecordBytes);
       if (SSL_write(ssl_.get(), piece.data(), static_cast<int>(piece.size())) <= 0) Fail();
