@@ -66,7 +66,7 @@ quern_cc_library(
     whole_number.cc
     zstd_file.cc
   DEPS quern::runtime_base quern::flights_proto absl::synchronization
-  PRIVATE_DEPS PkgConfig::ZSTD ZLIB::ZLIB)
+  PRIVATE_DEPS absl::strings PkgConfig::ZSTD ZLIB::ZLIB)
 
 # flights_actors: the airports and readers that a node hosts.
 quern_cc_library(

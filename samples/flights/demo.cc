@@ -65,7 +65,7 @@ class Demo {
   void ShowProgress();
   quern::Status CheckStall();
   quern::StatusOr<v1::Totals> TotalsOf(const std::string& airport, quern::Time deadline);
-  quern::Status CountRefusedWrites();
+  quern::Status AddUpNodeStats();
 
   // LookAtInput may replace the path of the data with that of a converted copy.
   DemoOptions options_;
@@ -145,7 +145,8 @@ quern::Status Demo::StartProcesses() {
                                            .airports_path = options_.airports_path,
                                            .border_west = options_.border_west,
                                            .lease_divisor = options_.pause ? kPauseLeaseDivisor : 1,
-                                           .key_file = key_file_});
+                                           .key_file = key_file_,
+                                           .compression = options_.compression});
     if (!started.ok()) return started;
   }
   if (quern::Status ready = fleet_->WaitUntilReady(kReadyTimeout); !ready.ok()) return ready;
@@ -171,7 +172,8 @@ quern::Status Demo::MakeKey() {
 quern::Status Demo::StartReaders() {
   auto link = Link::Open({.global_url = planes_->global_url(),
                           .lease_divisor = options_.pause ? kPauseLeaseDivisor : 1,
-                          .key_file = key_file_},
+                          .key_file = key_file_,
+                          .compression = options_.compression},
                          airports_);
   if (!link.ok()) return link.status();
   link_ = *std::move(link);
@@ -236,7 +238,7 @@ quern::Status Demo::Collect() {
     if (!totals.ok()) return totals.status();
     result_.airports[airport] = *std::move(totals);
   }
-  if (quern::Status status = CountRefusedWrites(); !status.ok()) return status;
+  if (quern::Status status = AddUpNodeStats(); !status.ok()) return status;
   if (disturbance_->killed()) result_.killed = disturbance_->killed()->ToString();
   if (disturbance_->paused()) result_.paused = disturbance_->paused()->ToString();
   result_.grains_moved = disturbance_->GrainsMoved(result_.airports);
@@ -263,16 +265,19 @@ quern::StatusOr<v1::Totals> Demo::TotalsOf(const std::string& airport, quern::Ti
   }
 }
 
-quern::Status Demo::CountRefusedWrites() {
+quern::Status Demo::AddUpNodeStats() {
   const quern::Time deadline = clock_.Now() + kControlTimeout;
   for (;;) {
     result_.refused_writes = 0;
+    uint64_t bytes_saved = 0;
     for (const NodeName& name : fleet_->Running()) {
       auto stats =
           fleet_->Ask(name, v1::ToNode::COMMAND_STATS, v1::FromNode::kStats, kControlTimeout);
       if (!stats.ok()) return stats.status();
       result_.refused_writes += stats->stats().refused_writes();
+      bytes_saved += stats->stats().bytes_saved();
     }
+    if (options_.compression != "auto") result_.bytes_saved = bytes_saved;
     if (!disturbance_->paused() || result_.refused_writes > 0) return absl::OkStatus();
     if (clock_.Now() >= deadline) {
       return absl::InternalError("the late writes of " + disturbance_->paused()->ToString() +

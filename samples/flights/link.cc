@@ -28,7 +28,8 @@ class ClientLink : public Link {
                    .lease = quern::cluster::LeaseTimes().DividedBy(options.lease_divisor),
                    .wait_for = {std::string(kWest), std::string(kEast)},
                    .connect_timeout = kConnectTimeout,
-                   .security = {.key_file = options.key_file}});
+                   .security = {.key_file = options.key_file},
+                   .wire = {.compression = options.compression}});
     if (!client.ok()) return client.status();
     client_ = *std::move(client);
     return absl::OkStatus();

@@ -20,6 +20,7 @@ struct LinkOptions {
   std::string global_url;
   int lease_divisor = 1;
   std::string key_file{};  // empty: connections are not encrypted
+  std::string compression = "auto";
 };
 
 class Link {

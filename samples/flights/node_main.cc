@@ -12,6 +12,7 @@
 #include "flights/this_node.h"
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/cluster/nats_control_plane.h"
+#include "quern/cluster/run_and_wait.h"
 #include "quern/remoting/asio_io.h"
 #include "quern/runtime/network_port.h"
 #include "quern/runtime/system.h"
@@ -42,6 +43,7 @@ class NodeProcess {
   quern::Status Connect();
   quern::StatusOr<std::unique_ptr<NatsControlPlane>> ConnectTo(const std::string& url);
   v1::FromNode Stats() const;
+  uint64_t BytesSaved() const;
   void HoldWrites();
   void Send(const v1::FromNode& message) const {
     SendControl(options_.control_fd, message).IgnoreError();
@@ -111,6 +113,7 @@ quern::Status NodeProcess::Start() {
   node_options.cluster.leases = leases_.get();
   node_options.cluster.lease = lease_;
   node_options.cluster.security.key_file = options_.key_file;
+  node_options.cluster.wire.compression = options_.compression;
   node_options.cluster.logger = logger_.get();
   node_options.cluster.on_evicted = [this](const quern::Status&) { evicted_ = true; };
   node_options.global = global_.get();
@@ -155,7 +158,19 @@ v1::FromNode NodeProcess::Stats() const {
     if (info.id.kind == AirportApi::kKind) stats.add_airports(info.id.key);
   }
   stats.set_refused_writes(store_->refused_writes());
+  stats.set_bytes_saved(BytesSaved());
   return message;
+}
+
+uint64_t NodeProcess::BytesSaved() const {
+  quern::cluster::Node& node = node_->cluster();
+  const auto saved = std::make_shared<uint64_t>();  // shared, because the work may outlive the wait
+  const bool in_time = quern::cluster::RunAndWait(node.executor(), kControlTimeout,
+                                                  [&node, saved](const auto& done) {
+                                                    *saved = node.network().stats().bytes_saved;
+                                                    done();
+                                                  });
+  return in_time ? *saved : 0;
 }
 
 void NodeProcess::HoldWrites() {

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <absl/strings/ascii.h>
+
 #include "flights/airports.h"
 #include "flights/limits.h"
 
@@ -54,6 +56,15 @@ CLI::Validator Count() {
       "");
 }
 
+// Accepts the name of a compression in any letter case, with spaces around it.
+CLI::Validator Compression() {
+  return CLI::IsMember({"zstd", "brotli", "gzip", "none", "auto"},
+                       [](const std::string& text) {
+                         return absl::AsciiStrToLower(absl::StripAsciiWhitespace(text));
+                       })
+      .description("");
+}
+
 void AddDemoOptions(CLI::App* app, DemoOptions* options, std::string* kill, std::string* pause) {
   app->add_option("--data", options->data_path, "flights file: CSV, also .csv.zst or .csv.gz")
       ->type_name("FILE")
@@ -84,6 +95,12 @@ void AddDemoOptions(CLI::App* app, DemoOptions* options, std::string* kill, std:
 
   app->add_flag("--tls", options->tls,
                 "encrypt the connections between all processes, with a new key")
+      ->group("Datacenters");
+  app->add_option("--compress", options->compression,
+                  "zstd, brotli, gzip or none; auto is zstd between datacenters")
+      ->transform(Compression())
+      ->type_name("NAME")
+      ->capture_default_str()
       ->group("Datacenters");
 
   auto* kill_option =
@@ -168,6 +185,7 @@ Command ParseNode(std::vector<std::string> arguments) {
   app.add_option("--border", options.border_west)->required();
   app.add_option("--lease-divisor", options.lease_divisor)->check(CLI::Range(1, 100));
   app.add_option("--key-file", options.key_file);
+  app.add_option("--compress", options.compression);
   app.add_option("--control-fd", options.control_fd)->required();
   if (auto stop = Parse(&app, std::move(arguments))) return *stop;
   const auto parsed = ParseNodeName(name);
@@ -217,6 +235,7 @@ std::vector<std::string> ToArguments(const NodeProcessOptions& options) {
                                         "--airports=" + options.airports_path,
                                         "--border=" + std::to_string(options.border_west),
                                         "--lease-divisor=" + std::to_string(options.lease_divisor),
+                                        "--compress=" + options.compression,
                                         "--control-fd=" + std::to_string(options.control_fd)};
   if (!options.key_file.empty()) arguments.push_back("--key-file=" + options.key_file);
   return arguments;

@@ -51,6 +51,7 @@ struct DemoOptions {
   bool no_kill = false;
   std::optional<NodeName> kill;
   std::optional<NodeName> pause;
+  std::string compression = "auto";  // as in quern::remoting::WireOptions
 };
 
 // The options with which the launcher starts a node process.
@@ -63,6 +64,7 @@ struct NodeProcessOptions {
   int lease_divisor = 1;
   std::string key_file{};  // empty: connections are not encrypted
   int control_fd = -1;
+  std::string compression = "auto";
 };
 
 // The result if the program ends here: help for standard output (code 0), or an error for standard

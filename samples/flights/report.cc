@@ -87,6 +87,7 @@ std::string JsonReport(const DemoResult& result) {
          ",\"p99_ms\":" + Decimal(result.p99_ms, 3) +
          ",\"cross_dc_share\":" + Decimal(result.cross_dc_share, 6) +
          ",\"refused_writes\":" + std::to_string(result.refused_writes) +
+         (result.bytes_saved ? ",\"bytes_saved\":" + std::to_string(*result.bytes_saved) : "") +
          ",\"verified\":" + (result.verified() ? "true" : "false") + "}\n";
 }
 
@@ -95,7 +96,10 @@ std::string TextReport(const DemoResult& result) {
   out += WithCommas(result.flights) + " flights in " + Decimal(result.seconds, 1) + " s   " +
          WithCommas(static_cast<uint64_t>(result.flights_per_s)) + "/s   p99 of a batch " +
          Decimal(result.p99_ms, 1) + " ms   between the datacenters " +
-         Decimal(100 * result.cross_dc_share, 1) + " % of flights\n\n" + TopAirports(result) + "\n";
+         Decimal(100 * result.cross_dc_share, 1) + " % of flights\n";
+  if (result.bytes_saved)
+    out += "compression saved " + WithCommas(*result.bytes_saved) + " bytes\n";
+  out += "\n" + TopAirports(result) + "\n";
   if (result.verified()) {
     return out + "totals checked: all " + WithCommas(result.airports.size()) +
            " airports agree with the file in every field   OK\n";

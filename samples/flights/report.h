@@ -28,6 +28,7 @@ struct DemoResult {
   uint64_t batches_resent = 0;
   uint64_t flights = 0;
   double seconds = 0;
+  std::optional<uint64_t> bytes_saved{};  // by the surviving nodes, if a compression was chosen
 
   bool verified() const { return differences.empty(); }
 };

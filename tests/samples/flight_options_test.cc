@@ -48,6 +48,11 @@ TEST(FlightsOptionsTest, EachOptionIsParsed) {
   EXPECT_THAT(paused.pause, Optional(NodeName{"us-east", "node-1"}));
 }
 
+TEST(FlightsOptionsTest, ACompressionIsNamedInAnyLetterCase) {
+  EXPECT_EQ(std::get<DemoOptions>(Parse({"demo", "--compress", " ZStd\n"})).compression, "zstd");
+  EXPECT_THAT(Stop({"demo", "--compress", "zip"}).text, HasSubstr("zstd,brotli,gzip,none"));
+}
+
 TEST(FlightsOptionsTest, AUsageErrorIsOneLineWithTheSolutionAndCode2) {
   struct Case {
     std::vector<std::string> arguments;
