@@ -106,10 +106,10 @@ int main(int argc, char** argv) {
     Serve(std::stoi(arguments->at(0)));
   constexpr bool kWarmUp = false;  // Measure() does it
   return RunProgram(argc, argv, "caf",
-                    {{"remote-tell", 150'000, &Measure<1, INT64_MAX>, kWarmUp},
-                     {"remote-tell/paced", 150'000, &Measure<1, kWindow>, kWarmUp},
-                     {"remote-tell-20", 150'000, &Measure<20, INT64_MAX>, kWarmUp},
-                     {"remote-tell-20/paced", 150'000, &Measure<20, kWindow / 20>, kWarmUp},
-                     {"remote-ask", 5'000, &Measure<1, 0>, kWarmUp},
+                    {{"remote-tell", 80'000, &Measure<1, INT64_MAX>, kWarmUp},
+                     {"remote-tell/paced", 80'000, &Measure<1, kWindow>, kWarmUp},
+                     {"remote-tell-20", 80'000, &Measure<20, INT64_MAX>, kWarmUp},
+                     {"remote-tell-20/paced", 80'000, &Measure<20, kWindow / 20>, kWarmUp},
+                     {"remote-ask", 3'000, &Measure<1, 0>, kWarmUp},
                      {"remote-ask-64", 50'000, &Measure<64, 0>, kWarmUp}});
 }

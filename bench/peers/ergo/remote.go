@@ -16,7 +16,7 @@ import (
 
 const farNode = "far@" + remote.Host
 
-var peer = remote.Peer{Serve: serve, Connect: connect, Tells: 1_000_000, Asks: 5_000, Asks64: 150_000}
+var peer = remote.Peer{Serve: serve, Connect: connect, Tells: 700_000, Asks: 4_000, Asks64: 50_000}
 
 // noRegistrar replaces Ergo's registrar, which listens on all interfaces. The route is static.
 type noRegistrar struct{ gen.Registrar }

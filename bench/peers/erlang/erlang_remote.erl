@@ -8,12 +8,12 @@
 -define(WINDOW, 20000).  % unconfirmed messages of all senders in a paced workload
 
 workloads() ->
-    [{"remote-tell", 500000, fun(N) -> tell(N, 1, N) end, cold},
-     {"remote-tell/paced", 500000, fun(N) -> tell(N, 1, ?WINDOW) end, cold},
-     {"remote-tell-20", 500000, fun(N) -> tell(N, 20, N) end, cold},
-     {"remote-tell-20/paced", 500000, fun(N) -> tell(N, 20, ?WINDOW div 20) end, cold},
-     {"remote-ask", 10000, fun(N) -> ask(N, 1) end, cold},
-     {"remote-ask-64", 100000, fun(N) -> ask(N, 64) end, cold}].
+    [{"remote-tell", 300000, fun(N) -> tell(N, 1, N) end, cold},
+     {"remote-tell/paced", 300000, fun(N) -> tell(N, 1, ?WINDOW) end, cold},
+     {"remote-tell-20", 300000, fun(N) -> tell(N, 20, N) end, cold},
+     {"remote-tell-20/paced", 300000, fun(N) -> tell(N, 20, ?WINDOW div 20) end, cold},
+     {"remote-ask", 5000, fun(N) -> ask(N, 1) end, cold},
+     {"remote-ask-64", 50000, fun(N) -> ask(N, 64) end, cold}].
 
 start_link() -> ignore.
 register_node(_, Port, _) -> persistent_term:put(far_port, Port), {ok, 1}.
@@ -70,7 +70,10 @@ sink(Count) ->
         {From, Key, Value} -> From ! {Key, Value + 1}, sink(Count)
     end.
 
-tell(Size, Senders, Batch) -> measure(Size, Senders, Senders, fun(Sink, Each) -> {batches(Sink, Each, Batch), []} end).
+%% Nagle's algorithm about doubles Erlang's one-way rate.
+tell(Size, Senders, Batch) ->
+    application:set_env(kernel, dist_nodelay, false),
+    measure(Size, Senders, Senders, fun(Sink, Each) -> {batches(Sink, Each, Batch), []} end).
 
 batches(_, Left, _) when Left =< 0 -> 0;
 batches(Sink, Left, Batch) ->

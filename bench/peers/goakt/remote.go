@@ -15,7 +15,7 @@ import (
 	"quern/bench/harness/remote"
 )
 
-var peer = remote.Peer{Serve: serve, Connect: connect, Tells: 300_000, Asks: 5_000, Asks64: 30_000}
+var peer = remote.Peer{Serve: serve, Connect: connect, Tells: 250_000, Asks: 4_000, Asks64: 25_000}
 
 var remoteLoad = wrapperspb.Bytes(make([]byte, 30)) // 32 bytes with its tag and length
 

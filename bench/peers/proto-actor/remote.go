@@ -11,7 +11,7 @@ import (
 	"quern/bench/harness/remote"
 )
 
-var peer = remote.Peer{Serve: serve, Connect: connect, Tells: 1_000_000, Asks: 5_000, Asks64: 100_000}
+var peer = remote.Peer{Serve: serve, Connect: connect, Tells: 700_000, Asks: 4_000, Asks64: 50_000}
 
 var load = wrapperspb.Bytes(make([]byte, 30)) // 32 bytes with its tag and length
 
