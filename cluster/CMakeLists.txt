@@ -82,6 +82,7 @@ quern_cc_library(
     include/quern/cluster/delete_in_process.h
     include/quern/cluster/grain_caller.h
     include/quern/cluster/locate_request.h
+    include/quern/cluster/network_host.h
     include/quern/cluster/node.h
     include/quern/cluster/option_text.h
     include/quern/cluster/run_and_wait.h
@@ -100,6 +101,8 @@ quern_cc_library(
     src/node/inbound_messages.cc
     src/node/locate_request.cc
     src/node/member_list.cc
+    src/node/network_host.cc
+    src/node/outgoing_message.cc
     src/node/node_impl.cc
     src/node/node_router.cc
     src/node/option_text.cc

@@ -39,24 +39,41 @@ quern_cc_library(
   SRCS
     ${srcs}
     src/base/buffer_pool.cc
+    src/chunk/chunk.cc
+    src/chunk/chunk_assembler.cc
+    src/chunk/chunk_cutter.cc
     src/connection/batch_decoder.cc
     src/connection/batch_encoder.cc
     src/connection/connection.cc
+    src/connection/envelope.cc
+    src/connection/frame_writer.cc
     src/connection/handshake.cc
     src/connection/wire_convert.cc
+    src/flow/credits.cc
+    src/flow/receive_window.cc
+    src/flow/send_window.cc
     src/frame/frame.cc
+    src/frame/frame_compression.cc
     src/network/address.cc
     src/network/channel.cc
     src/network/channels.cc
+    src/network/credit_reports.cc
+    src/network/lane_queue.cc
+    src/network/lane_receiver.cc
+    src/network/lane_sender.cc
+    src/network/large_lanes.cc
+    src/network/link_table.cc
+    src/network/message_queue.cc
     src/network/network.cc
     src/network/network_impl.cc
+    src/network/options.cc
     src/network/outbox.cc
     src/network/peers.cc
     src/network/pending_requests.cc
     src/network/probes.cc
   DEPS quern::runtime_base quern::grain_wire
   PRIVATE_DEPS quern::wire_proto absl::flat_hash_map absl::synchronization Boost::headers ${tls_deps}
-               Threads::Threads ${private_deps})
+               Threads::Threads PkgConfig::XXHASH ${private_deps})
 
 # asio_bridge: asks as Asio operations, for programs that use Asio. A header-only target, because it exposes Asio's types.
 quern_cc_library(

@@ -94,6 +94,7 @@ quern_cc_library(
     include/quern/runtime/internal/points_elsewhere.h
     include/quern/runtime/internal/ref_codec.h
     include/quern/runtime/internal/result_of.h
+    include/quern/runtime/internal/reused_memory.h
     include/quern/runtime/internal/routing.h
     include/quern/runtime/internal/signature.h
     include/quern/runtime/internal/spawn.h
@@ -104,6 +105,7 @@ quern_cc_library(
     include/quern/runtime/mailbox.h
     include/quern/runtime/metric_names.h
     include/quern/runtime/metrics.h
+    include/quern/runtime/network_inbox.h
     include/quern/runtime/network_seat.h
     include/quern/runtime/offload.h
     include/quern/runtime/outside_work.h
@@ -181,6 +183,7 @@ quern_cc_library(
     src/mailbox/policy_mailbox.cc
     src/memory/fiber_stack.cc
     src/memory/magazine.cc
+    src/memory/reused_memory.cc
     src/memory/thread_blocks.cc
     src/messaging/call_chain.cc
     src/messaging/envelope.cc
@@ -234,6 +237,8 @@ quern_cc_library(
     src/system/extensions.cc
     src/system/fork_watch.cc
     src/system/metrics.cc
+    src/system/inbound_message.cc
+    src/system/network_inbox.cc
     src/system/network_seat.cc
     src/system/ref_codec.cc
     src/system/refs.cc

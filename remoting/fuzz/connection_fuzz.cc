@@ -14,16 +14,15 @@ namespace {
 
 class Ignore final : public ConnectionActions {
  public:
-  void Send(std::string) override {}
+  void Send(std::span<const std::string_view>, bool) override {}
   CloseReason Admit(PeerHello&) override { return CloseReason::kNone; }
   void OnOpen(const PeerHello&) override {}
   void OnClosed(CloseReason, bool) override { closed = true; }
   void OnBatch(uint64_t) override {}
   CloseReason OnForward() override { return CloseReason::kNone; }
-  bool OnUser(uint64_t, UserMessage) override { return Deliver(); }
-  bool OnRefused(uint64_t, const Status&) override { return Deliver(); }
+  bool OnUser(const Arrival&, UserMessage&, const Status&) override { return Deliver(); }
   bool OnCancel(uint64_t) override { return Deliver(); }
-  bool OnReply(uint64_t, UserReply) override { return Deliver(); }
+  bool OnReply(const Arrival&, UserReply&) override { return Deliver(); }
   bool OnSystem(uint64_t, SystemBody, Time) override { return Deliver(); }
   bool OnSystemReply(uint64_t, StatusOr<SystemBody>) override { return Deliver(); }
 

@@ -24,9 +24,9 @@ TEST(AskCancelTest, CancelsArriveInOrderWithTheMessages) {
   UserMessage two = Letter("two");
   BatchEncoder& encoder = pair.a.connection.encoder();
 
-  ASSERT_TRUE(encoder.AddUser(4, &one, pair.a.now).ok());
+  ASSERT_TRUE(AddUser(encoder, 4, one, pair.a.now).ok());
   encoder.AddCancel(4);
-  ASSERT_TRUE(encoder.AddUser(5, &two, pair.a.now).ok());
+  ASSERT_TRUE(AddUser(encoder, 5, two, pair.a.now).ok());
   pair.a.connection.Flush();
   encoder.AddCancel(5);
   pair.a.connection.Flush();

@@ -34,8 +34,8 @@ TEST(ConnectionTest, MessagesAreReadFromSingleBytes) {
   UserMessage one = Letter("one");
   UserMessage two = Letter("two", "test.Other");
 
-  ASSERT_TRUE(a.connection.encoder().AddUser(0, &one, a.now).ok());
-  ASSERT_TRUE(a.connection.encoder().AddUser(7, &two, a.now).ok());
+  ASSERT_TRUE(AddUser(a.connection.encoder(), 0, one, a.now).ok());
+  ASSERT_TRUE(AddUser(a.connection.encoder(), 7, two, a.now).ok());
   a.connection.Flush();
   Exchange(a, b, 1);
 
@@ -47,7 +47,7 @@ TEST(ConnectionTest, QueuedMessagesAreSentInOneFrame) {
   OpenPair pair;
   for (int i = 0; i < 100; ++i) {
     UserMessage message = Letter("m" + std::to_string(i));
-    ASSERT_TRUE(pair.a.connection.encoder().AddUser(0, &message, pair.a.now).ok());
+    ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, message, pair.a.now).ok());
   }
   EXPECT_THAT(pair.a.actions.sent, IsEmpty());
 
@@ -62,7 +62,7 @@ TEST(ConnectionTest, ATypeNameIsSentOncePerConnectionAndDirection) {
   OpenPair pair;
   const auto send = [&](const std::string& type) {
     UserMessage message = Letter("x", type);
-    EXPECT_TRUE(pair.a.connection.encoder().AddUser(0, &message, pair.a.now).ok());
+    EXPECT_TRUE(AddUser(pair.a.connection.encoder(), 0, message, pair.a.now).ok());
     pair.a.connection.Flush();
     wire::v1::UserBatch batch;
     const std::string frame = pair.a.actions.sent;
@@ -204,7 +204,7 @@ TEST(ConnectionTest, MessagesOfAnOlderGenerationAreDiscarded) {
   UserMessage message = Letter("old");
   pair.b.actions.forward = CloseReason::kStaleGeneration;
 
-  ASSERT_TRUE(pair.a.connection.encoder().AddUser(0, &message, pair.a.now).ok());
+  ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, message, pair.a.now).ok());
   pair.a.connection.Flush();
   Exchange(pair.a, pair.b);
 
@@ -216,7 +216,7 @@ TEST(ConnectionTest, RepliesOfAnOlderGenerationAreAccepted) {
   UserReply reply{.status = {}, .body = "late but right"};
   pair.b.actions.forward = CloseReason::kStaleGeneration;
 
-  ASSERT_TRUE(pair.a.connection.encoder().AddReply(9, &reply).ok());
+  ASSERT_TRUE(AddReply(pair.a.connection.encoder(), 9, reply).ok());
   pair.a.connection.Flush();
   Exchange(pair.a, pair.b);
 
@@ -227,7 +227,7 @@ TEST(ConnectionTest, AStatusKeepsItsCodeTextAndReason) {
   OpenPair pair;
   UserReply reply{.status = WithReason(absl::AbortedError("gone to node-2"), Reason::kMoved)};
 
-  ASSERT_TRUE(pair.a.connection.encoder().AddReply(9, &reply).ok());
+  ASSERT_TRUE(AddReply(pair.a.connection.encoder(), 9, reply).ok());
   pair.a.connection.Flush();
   Exchange(pair.a, pair.b);
 
@@ -275,18 +275,18 @@ TEST(ConnectionTest, AMessageLargerThanThePeersFramesIsNotSent) {
   UserMessage large = Letter(std::string(2000, 'x'));
   UserMessage small = Letter("x");
 
-  const Status status = b.connection.encoder().AddUser(0, &large, b.now);
+  const Status status = AddUser(b.connection.encoder(), 0, large, b.now);
 
   EXPECT_EQ(status.code(), absl::StatusCode::kInvalidArgument);
   EXPECT_EQ(ReasonOf(status), Reason::kMessageTooLarge);
-  EXPECT_TRUE(b.connection.encoder().AddUser(0, &small, b.now).ok());
+  EXPECT_TRUE(AddUser(b.connection.encoder(), 0, small, b.now).ok());
 }
 
 TEST(ConnectionTest, ABatchAboveTheSoftLimitStartsAnotherFrame) {
   OpenPair pair;
   for (int i = 0; i < 10; ++i) {
     UserMessage message = Letter(std::string(limits::kBatchBytesSoft / 4, 'x'));
-    ASSERT_TRUE(pair.a.connection.encoder().AddUser(0, &message, pair.a.now).ok());
+    ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, message, pair.a.now).ok());
   }
   pair.a.connection.Flush();
 
@@ -303,8 +303,8 @@ TEST(ConnectionTest, AMessageOfTheMaximumSizeArrives) {
     large.call_chain.emplace_back(limits::kActorPathBytesMax, 'p');
   }
 
-  ASSERT_TRUE(pair.a.connection.encoder().AddUser(0, &small, pair.a.now).ok());
-  ASSERT_TRUE(pair.a.connection.encoder().AddUser(0, &large, pair.a.now).ok());
+  ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, small, pair.a.now).ok());
+  ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, large, pair.a.now).ok());
   pair.a.connection.Flush();
   Exchange(pair.a, pair.b, 100000);
 
@@ -316,14 +316,14 @@ TEST(ConnectionTest, BothSidesLimitTheNumberOfTypes) {
   OpenPair pair;
   for (uint32_t i = 0; i < limits::kTypesMax; ++i) {
     UserMessage message = Letter("x", "t" + std::to_string(i));
-    ASSERT_TRUE(pair.a.connection.encoder().AddUser(0, &message, pair.a.now).ok());
+    ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, message, pair.a.now).ok());
   }
   UserMessage one_more = Letter("x", "one.more");
   UserMessage known = Letter("x", "t0");
 
   EXPECT_TRUE(
-      absl::IsResourceExhausted(pair.a.connection.encoder().AddUser(0, &one_more, pair.a.now)));
-  EXPECT_TRUE(pair.a.connection.encoder().AddUser(0, &known, pair.a.now).ok());
+      absl::IsResourceExhausted(AddUser(pair.a.connection.encoder(), 0, one_more, pair.a.now)));
+  EXPECT_TRUE(AddUser(pair.a.connection.encoder(), 0, known, pair.a.now).ok());
   pair.a.connection.Flush();
   Exchange(pair.a, pair.b);
   wire::v1::UserBatch batch;
@@ -393,8 +393,8 @@ TEST(ConnectionTest, AClosedConnectionIgnoresTheRestOfItsInput) {
   UserMessage one = Letter("one");
   UserMessage two = Letter("two");
 
-  ASSERT_TRUE(pair.a.connection.encoder().AddUser(0, &one, pair.a.now).ok());
-  ASSERT_TRUE(pair.a.connection.encoder().AddUser(0, &two, pair.a.now).ok());
+  ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, one, pair.a.now).ok());
+  ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, two, pair.a.now).ok());
   pair.a.connection.Flush();
   Exchange(pair.a, pair.b);
 
@@ -408,10 +408,10 @@ TEST(ConnectionTest, EveryBatchCarriesTheCurrentViewVersion) {
   UserReply two{.status = {}, .body = "two"};
 
   pair.a.local.view_version = 4;
-  ASSERT_TRUE(pair.a.connection.encoder().AddUser(0, &one, pair.a.now).ok());
+  ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, one, pair.a.now).ok());
   pair.a.connection.Flush();
   pair.a.local.view_version = 5;
-  ASSERT_TRUE(pair.a.connection.encoder().AddReply(1, &two).ok());
+  ASSERT_TRUE(AddReply(pair.a.connection.encoder(), 1, two).ok());
   pair.a.connection.Flush();
   Exchange(pair.a, pair.b);
 

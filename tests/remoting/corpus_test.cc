@@ -47,12 +47,12 @@ void SayUser(Connection& connection, Time now) {
     message.sender = {.grain = GrainId("cart", "7"), .epoch = {1, 2, 3, 4}, .actor_id = 5};
     message.target_epoch = {1, 1, 1, 1};
     message.call_chain = {"a", "b/c"};
-    ASSERT_TRUE(connection.encoder().AddUser(static_cast<uint64_t>(i), &message, now).ok());
+    ASSERT_TRUE(AddUser(connection.encoder(), static_cast<uint64_t>(i), message, now).ok());
   }
   UserReply good{.status = {}, .body = "good"};
   UserReply bad{.status = WithReason(absl::AbortedError("moved"), Reason::kMoved)};
-  ASSERT_TRUE(connection.encoder().AddReply(1, &good).ok());
-  ASSERT_TRUE(connection.encoder().AddReply(2, &bad).ok());
+  ASSERT_TRUE(AddReply(connection.encoder(), 1, good).ok());
+  ASSERT_TRUE(AddReply(connection.encoder(), 2, bad).ok());
 }
 
 // An ask with headers, and its cancellation.
@@ -67,7 +67,7 @@ void SayHeaders(Connection& connection, Time now) {
   message.body = "b";
   message.deadline = now + std::chrono::seconds(5);
   message.headers = Headers().With(headers).value();
-  ASSERT_TRUE(connection.encoder().AddUser(7, &message, now).ok());
+  ASSERT_TRUE(AddUser(connection.encoder(), 7, message, now).ok());
   connection.encoder().AddCancel(7);
 }
 

@@ -40,7 +40,7 @@ TEST(HeadersOnTheWireTest, HeadersArriveWithTheirMessage) {
   UserMessage message = Letter("x");
   message.headers = Headers().With(headers).value();
 
-  ASSERT_TRUE(pair.a.connection.encoder().AddUser(0, &message, pair.a.now).ok());
+  ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, message, pair.a.now).ok());
   pair.a.connection.Flush();
   Exchange(pair.a, pair.b);
 

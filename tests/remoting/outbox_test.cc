@@ -16,9 +16,8 @@ using namespace std::chrono_literals;
 class OutboxTest : public ::testing::Test {
  protected:
   Outbox::Push Push(const std::string& body) {
-    OutboundUser item;
-    item.message.body = body;
-    return outbox_->PushUser(peer_, item);
+    UserMessage message{.type_name = "T", .body = body};
+    return outbox_->PushUser(peer_, message, nullptr);
   }
 
   const PeerAddress peer_{"127.0.0.1:1", {}};
@@ -35,12 +34,18 @@ TEST_F(OutboxTest, OneWakeUpCoversAllMessagesUntilTheyAreTaken) {
   time_.RunFor(1ms);
   EXPECT_EQ(wake_ups_, 1);
 
-  const Outbox::Taken taken = outbox_->Take();
+  Outbox::Taken taken(*outbox_->buffers());
+  MessageQueue messages(*outbox_->buffers());
+  std::vector<OutboundAsk> asks;
+  outbox_->Take(&taken);
+  outbox_->TakeUser(taken.peers.at(0), 0, &messages, &asks);
   Push("c");
   time_.RunFor(1ms);
 
   ASSERT_EQ(taken.peers.size(), 1u);
-  EXPECT_EQ(taken.peers[0].user.size(), 2u);
+  std::string bodies;
+  for (; !messages.empty(); messages.Pop(messages.Front())) bodies += messages.Front().encoded.body;
+  EXPECT_EQ(bodies, "ab");
   EXPECT_EQ(wake_ups_, 2);
 }
 
@@ -58,7 +63,8 @@ TEST_F(OutboxTest, AClosedOutboxRefusesMessagesAndPostsNothing) {
   outbox_->Close();
 
   EXPECT_EQ(Push("a"), Outbox::Push::kClosed);
-  outbox_->Reply(OutboundReply<UserReply>{1, 2, {}});
+  UserReply reply;
+  outbox_->Reply(1, 2, reply);
 
   EXPECT_FALSE(time_.Step());
 }

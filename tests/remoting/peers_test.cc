@@ -78,8 +78,8 @@ TEST_F(PeersTest, ClientsThatAreGoneAreForgottenUnlessMessagesWait) {
   PeerQueue& node = QueueOf("127.0.0.1:1", {1});
   QueueOf("", {2});
   PeerQueue& waiting = QueueOf("", {3});
-  OutboundUser message;
-  env_.outbox->PushUser(waiting.peer, message);
+  UserMessage message{.type_name = "T"};
+  env_.outbox->PushUser(waiting.peer, message, nullptr);
 
   peers_.ForgetClients();
 
@@ -91,17 +91,17 @@ TEST_F(PeersTest, ClientsThatAreGoneAreForgottenUnlessMessagesWait) {
 TEST_F(PeersTest, AQueueThatFailsEndsItsAsksAndHasRoomAgain) {
   PeerQueue& queue = QueueOf("127.0.0.1:1");
   Status status;
-  OutboundUser ask{.done = [&](const UserReply& reply) { status = reply.status; }};
-  env_.outbox->PushUser(queue.peer, ask);
-  Outbox::Taken taken = env_.outbox->Take();
-  env_.requests.Add(taken.peers.at(0).user);
-  queue.Push(std::move(taken.peers[0].user), {});
+  UserMessage ask{.type_name = "T"};
+  Network::OnReply done = [&](const UserReply& reply) { status = reply.status; };
+  env_.outbox->PushUser(queue.peer, ask, &done);
+  queue.Fetch();
 
   queue.Fail(kUserLane, absl::UnavailableError("unreachable"));
+  time_.RunFor(1ms);
 
   EXPECT_TRUE(absl::IsUnavailable(status)) << status;
-  EXPECT_TRUE(queue.empty(kUserLane));
-  EXPECT_EQ(env_.outbox->Find(queue.peer)->queued_messages, 0u);
+  EXPECT_TRUE(queue.user()[0].empty());
+  EXPECT_TRUE(env_.outbox->Find(queue.peer)->lanes[0].admission.empty());
 }
 
 }  // namespace

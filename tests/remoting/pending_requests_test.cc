@@ -20,15 +20,13 @@ using namespace std::chrono_literals;
 class PendingRequestsTest : public ::testing::Test {
  protected:
   // Adds an ask, whose callback logs `name` and the status code.
-  OutboundUser Add(const std::string& name, Time deadline = kNever) {
-    std::vector<OutboundUser> asks(1);
-    asks[0].message.deadline = deadline;
-    asks[0].done = [this, name](const UserReply& reply) {
+  uint64_t Add(const std::string& name, Time deadline = kNever) {
+    const auto done = [this, name](const UserReply& reply) {
       log_.push_back(name + " " + absl::StatusCodeToString(reply.status.code()));
     };
-    EXPECT_TRUE(requests_.Add(asks).empty());
+    const uint64_t id = requests_.Add({.done = done, .deadline = deadline});
     requests_.ArmDeadline();
-    return std::move(asks[0]);
+    return id;
   }
 
   testing::VirtualTime time_;
@@ -40,7 +38,7 @@ class PendingRequestsTest : public ::testing::Test {
 TEST_F(PendingRequestsTest, AtItsDeadlineOnlyASentAskHasAnUnknownOutcome) {
   const Time deadline = time_.Now() + 1s;
   Add("queued", deadline);
-  requests_.MarkSent(Add("sent", deadline), 7);
+  requests_.asks().MarkSent(Add("sent", deadline), 7);
 
   time_.RunFor(2s);
 
@@ -48,12 +46,13 @@ TEST_F(PendingRequestsTest, AtItsDeadlineOnlyASentAskHasAnUnknownOutcome) {
 }
 
 TEST_F(PendingRequestsTest, AReplyCountsOnlyOnTheChannelThatCarriedTheAsk) {
-  const OutboundUser ask = Add("ask");
-  requests_.MarkSent(ask, 7);
+  UserReply reply;
+  const uint64_t ask = Add("ask");
+  requests_.asks().MarkSent(ask, 7);
 
-  requests_.OnReply(8, ask.request_id, UserReply{});
+  requests_.OnReply(8, ask, reply);
   EXPECT_THAT(log_, IsEmpty());
-  requests_.OnReply(7, ask.request_id, UserReply{});
+  requests_.OnReply(7, ask, reply);
 
   EXPECT_THAT(log_, ElementsAre("ask OK"));
 }
@@ -61,8 +60,8 @@ TEST_F(PendingRequestsTest, AReplyCountsOnlyOnTheChannelThatCarriedTheAsk) {
 TEST_F(PendingRequestsTest, TheEndOfAChannelEndsOnlyItsRequests) {
   const Status unsent = absl::UnavailableError("unsent");
   const Status unknown = absl::DeadlineExceededError("unknown");
-  requests_.MarkSent(Add("a"), 1);
-  requests_.MarkSent(Add("b"), 2);
+  requests_.asks().MarkSent(Add("a"), 1);
+  requests_.asks().MarkSent(Add("b"), 2);
   Add("queued");
 
   requests_.EndChannel(1, unsent, unknown);

@@ -88,11 +88,11 @@ TEST(ProtocolPageTest, TheConversationCanBePrinted) {
   a.connection.Start();
   exchange();
   UserMessage ask = Ask();
-  ASSERT_TRUE(a.connection.encoder().AddUser(5, &ask, a.now).ok());
+  ASSERT_TRUE(AddUser(a.connection.encoder(), 5, ask, a.now).ok());
   a.connection.Flush();
   exchange();
   UserReply reply{.status = {}, .body = "1"};
-  ASSERT_TRUE(b.connection.encoder().AddReply(5, &reply).ok());
+  ASSERT_TRUE(AddReply(b.connection.encoder(), 5, reply).ok());
   b.connection.Flush();
   exchange();
   a.connection.Close(CloseReason::kShutdown);

@@ -22,7 +22,9 @@ struct RecordingActions final : public ConnectionActions {
   Connection* connection = nullptr;
   bool close_on_user = false;
 
-  void Send(std::string bytes) override { sent += bytes; }
+  void Send(std::span<const std::string_view> parts, bool) override {
+    for (const std::string_view part : parts) sent += part;
+  }
   CloseReason Admit(PeerHello&) override { return admit; }
   void OnOpen(const PeerHello& peer) override { log.push_back("open " + peer.identity.node_id); }
   void OnClosed(CloseReason reason, bool by_peer) override {
@@ -32,22 +34,23 @@ struct RecordingActions final : public ConnectionActions {
     if (view_version != 0) log.push_back("view " + std::to_string(view_version));
   }
   CloseReason OnForward() override { return forward; }
-  bool OnUser(uint64_t id, UserMessage message) override {
+  bool OnUser(const Arrival& arrival, UserMessage& message, const Status& refusal) override {
+    const uint64_t id = arrival.request_id;
+    if (!refusal.ok()) {
+      log.push_back("refused " + std::to_string(id) + " " + refusal.ToString());
+      return true;
+    }
     log.push_back("user " + std::to_string(id) + " " + message.body);
-    users.push_back(std::move(message));
+    users.push_back(message);
     if (close_on_user) connection->Close(CloseReason::kRemoved);
     return !close_on_user;
-  }
-  bool OnRefused(uint64_t id, const Status& why) override {
-    log.push_back("refused " + std::to_string(id) + " " + why.ToString());
-    return true;
   }
   bool OnCancel(uint64_t id) override {
     log.push_back("cancel " + std::to_string(id));
     return true;
   }
-  bool OnReply(uint64_t id, UserReply reply) override {
-    log.push_back("reply " + std::to_string(id) + " " +
+  bool OnReply(const Arrival& arrival, UserReply& reply) override {
+    log.push_back("reply " + std::to_string(arrival.request_id) + " " +
                   (reply.status.ok() ? reply.body : reply.status.ToString()));
     return true;
   }
@@ -64,6 +67,17 @@ struct RecordingActions final : public ConnectionActions {
   std::string TakeSent() { return std::exchange(sent, std::string()); }
   std::vector<std::string> TakeLog() { return std::exchange(log, {}); }
 };
+
+inline Status AddUser(BatchEncoder& encoder, uint64_t id, const UserMessage& message, Time now) {
+  const EnvelopeFields fields(message);
+  return encoder.AddUser({message.type_name, fields.bytes(), message.body, id, message.deadline},
+                         now);
+}
+
+inline Status AddReply(BatchEncoder& encoder, uint64_t id, const UserReply& reply) {
+  const EnvelopeFields fields(reply);
+  return encoder.AddReply({.fields = fields.bytes(), .body = reply.body, .request_id = id});
+}
 
 inline LocalNode TestNode(const std::string& name, uint8_t process = 0) {
   LocalNode local;

@@ -5,6 +5,7 @@
 #include "node/member_list.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/locate_request.h"
+#include "quern/cluster/network_host.h"
 #include "quern/cluster/option_text.h"
 #include "quern/cluster/option_timeout.h"
 #include "quern/cluster/run_and_wait.h"
@@ -74,6 +75,8 @@ ClientImpl::ClientImpl(System& system, ClientOptions options)
 ClientImpl::~ClientImpl() {
   if (seat_.has_value()) seat_->Leave();
   if (context_.io == nullptr) return;
+  if (context_.network != nullptr)
+    AwaitDelivery(*context_.network, *context_.io, *client_options_.logger);
   context_.scoped_io->Cut();
   context_.io->Run([this] {
     contacts_.Stop();
@@ -105,8 +108,8 @@ Status ClientImpl::StartNetwork() {
   network.listen_address.clear();
   network.security = client_options_.security;
   network.logger = client_options_.logger;
-  auto io = remoting::AsioIo::Start({.name = client_options_.client_id + "-io",
-                                     .beyond_loopback = network.security.beyond_loopback()});
+  network.wire = client_options_.wire;
+  auto io = StartIoFor(network);
   if (!io.ok()) return io.status();
   context_.io = *std::move(io);
   context_.scoped_io = std::make_shared<ScopedExecutor>(*context_.io);
@@ -213,9 +216,13 @@ void ClientImpl::Locate(const GrainId& id, const Epoch& stale, Time deadline,
                  });
 }
 
-void ClientImpl::OnUserMessage(const remoting::NodeIdentity&, remoting::UserMessage message,
-                               ReplyUser reply) {
-  receiver_->Receive(std::move(message), std::move(reply));
+void ClientImpl::OnBorrowedMessage(const remoting::NodeIdentity&, remoting::UserMessage& message,
+                                   Credit credit, remoting::Replier replier) {
+  receiver_->Receive(message, std::move(credit), std::move(replier));
+}
+
+void ClientImpl::OnUnsure(const remoting::UnsureMessages& messages) {
+  PublishUnsure(messages, system_, *client_options_.logger);
 }
 
 void ClientImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::SystemBody body,

@@ -45,8 +45,11 @@ class ClientImpl : public Client, private Locator, private remoting::NetworkHand
               std::function<void(StatusOr<Location>)> done) override;
 
   // NetworkHandler
-  void OnUserMessage(const remoting::NodeIdentity& from, remoting::UserMessage message,
-                     ReplyUser reply) override;
+  // Never called, because OnBorrowedMessage() replaces it.
+  void OnUserMessage(const remoting::NodeIdentity&, remoting::UserMessage, ReplyUser) override {}
+  void OnBorrowedMessage(const remoting::NodeIdentity& from, remoting::UserMessage& message,
+                         Credit credit, remoting::Replier replier) override;
+  void OnUnsure(const remoting::UnsureMessages& messages) override;
   void OnSystemMessage(const remoting::NodeIdentity& from, remoting::SystemBody body,
                        ReplySystem reply) override;
   void OnSessionUp(const remoting::NodeIdentity& peer) override;

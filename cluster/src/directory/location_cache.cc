@@ -19,12 +19,19 @@ LocationCache::Shard& LocationCache::ShardOf(const GrainId& id) {
 }
 
 std::optional<Location> LocationCache::Find(const GrainId& id) {
+  Location location;
+  if (Find(id, &location)) return location;
+  return std::nullopt;
+}
+
+bool LocationCache::Find(const GrainId& id, Location* out) {
   Shard& shard = ShardOf(id);
   absl::MutexLock lock(&shard.mutex);
   const auto found = shard.by_id.find(id);
-  if (found == shard.by_id.end()) return std::nullopt;
+  if (found == shard.by_id.end()) return false;
   shard.order.splice(shard.order.begin(), shard.order, found->second);
-  return found->second->location;
+  *out = found->second->location;
+  return true;
 }
 
 void LocationCache::Put(const GrainId& id, const Location& location) {

@@ -1,25 +1,58 @@
 #include "quern/cluster/actor_address.h"
 
-#include <memory>
+#include <array>
 #include <utility>
 
 #include "node/actor_wire.h"
-#include "quern/remoting/limits.h"
+#include "node/outgoing_message.h"
 
 namespace quern::cluster {
 namespace {
 
 constexpr size_t kHexDigits = 2 * std::tuple_size_v<remoting::ProcessId>;
 
-int HexValue(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  return -1;
+constexpr std::string_view kHex = "0123456789abcdef";
+
+// The value of each hexadecimal digit, and 16 for other bytes.
+constexpr std::array<uint8_t, 256> kHexValues = [] {
+  std::array<uint8_t, 256> values{};
+  values.fill(16);
+  for (uint8_t value = 0; value < 16; ++value) values[kHex[value]] = value;
+  return values;
+}();
+
+bool FromHex(std::string_view digits, remoting::ProcessId* process) {
+  int all = 0;
+  for (size_t i = 0; i < process->size(); ++i) {
+    const int high = kHexValues[static_cast<uint8_t>(digits[2 * i])];
+    const int low = kHexValues[static_cast<uint8_t>(digits[2 * i + 1])];
+    (*process)[i] = static_cast<uint8_t>(high << 4 | low);
+    all |= high | low;
+  }
+  return all < 16;
 }
 
 // Half of the process id is enough to tell processes apart, and leaves room for the path.
-std::string AskerMark(const remoting::ProcessId& process) {
-  return "#" + ToHex(process).substr(0, kHexDigits / 2);
+class AskerMark {
+ public:
+  explicit AskerMark(const remoting::ProcessId& process) {
+    for (size_t i = 0; i < process.size() / 2; ++i) {
+      text_[1 + 2 * i] = kHex[process[i] >> 4];
+      text_[2 + 2 * i] = kHex[process[i] & 15];
+    }
+  }
+  std::string_view text() const { return {text_.data(), text_.size()}; }
+
+ private:
+  std::array<char, 1 + kHexDigits / 2> text_{'#'};
+};
+
+// Returns true if the text begins as LocalActor::ToString() does: "/" or ".17/".
+bool IsLocalPath(std::string_view text) {
+  if (!text.starts_with('.')) return text.starts_with('/');
+  size_t end = 1;
+  while (end < text.size() && text[end] >= '0' && text[end] <= '9') ++end;
+  return text.substr(end).starts_with('/');
 }
 
 }  // namespace
@@ -29,42 +62,42 @@ std::string ActorAddress::ToString() const {
 }
 
 StatusOr<ActorAddress> ActorAddress::Parse(std::string_view text) {
+  ActorAddress address;
+  if (Status status = address.Assign(text); !status.ok()) return status;
+  return address;
+}
+
+Status ActorAddress::Assign(std::string_view text) {
   const size_t hash = text.find('#');
-  if (hash == std::string_view::npos || text.size() < hash + 1 + kHexDigits) {
+  if (hash == std::string_view::npos || text.size() < hash + 1 + kHexDigits ||
+      !FromHex(text.substr(hash + 1), &peer.process_id)) {
     return absl::InvalidArgumentError("not an actor address: " + std::string(text));
   }
-  ActorAddress address;
-  address.peer.address = text.substr(0, hash);
-  for (size_t i = 0; i < kHexDigits; ++i) {
-    const int value = HexValue(text[hash + 1 + i]);
-    if (value < 0) return absl::InvalidArgumentError("not an actor address: " + std::string(text));
-    uint8_t& byte = address.peer.process_id[i / 2];
-    byte = static_cast<uint8_t>((byte << 4) | value);
-  }
-  address.path = text.substr(hash + 1 + kHexDigits);
-  return address;
+  peer.address = text.substr(0, hash);
+  path = text.substr(hash + 1 + kHexDigits);
+  return absl::OkStatus();
 }
 
 // The names of actors may contain an '@', too.
 ActorPath SplitActorPath(std::string_view wire_path) {
-  const size_t at = wire_path.find('@');
-  if (at == std::string_view::npos || LocalActor::Parse(wire_path)) return {"", wire_path};
+  const size_t at = IsLocalPath(wire_path) ? std::string_view::npos : wire_path.find('@');
+  if (at == std::string_view::npos) return {"", wire_path};
   return {wire_path.substr(0, at), wire_path.substr(at + 1)};
 }
 
 Status WhyNotSent(const std::string& what, size_t bytes, TellResult sent,
-                  const remoting::PeerAddress& peer) {
-  if (bytes > remoting::limits::kMessageBytesMax) {
-    return WithReason(
-        absl::InvalidArgumentError(what + ": " + std::to_string(bytes) +
-                                   " bytes, and a message has at most " +
-                                   std::to_string(remoting::limits::kMessageBytesMax)),
-        Reason::kMessageTooLarge);
+                  const remoting::PeerAddress& peer, size_t bytes_max) {
+  if (bytes > bytes_max) {
+    return WithReason(absl::InvalidArgumentError(
+                          what + ": " + std::to_string(bytes) +
+                          " bytes, and a message has at most " + std::to_string(bytes_max) +
+                          "; use a stream, or raise wire.message_bytes_max (up to 64 MiB)"),
+                      Reason::kMessageTooLarge);
   }
   const std::string to = peer.address.empty() ? "the client" : peer.address;
   if (sent == TellResult::kFull) {
-    return absl::ResourceExhaustedError(what + ": too much waits to be sent to " + to +
-                                        "; slow down");
+    return absl::ResourceExhaustedError(what + ": too many earlier messages to " + to +
+                                        " are not handled yet; slow down");
   }
   return absl::UnavailableError(what + ": cannot reach " + to);
 }
@@ -73,14 +106,15 @@ std::vector<std::string> AskersForOthers(std::vector<std::string> askers,
                                          const remoting::ProcessId& self) {
   for (std::string& asker : askers) {
     // An asker that is marked, as "(reentrant) /room", is part of no cycle.
-    if (asker.starts_with('/')) asker.insert(0, AskerMark(self));
+    if (asker.starts_with('/')) asker.insert(0, AskerMark(self).text());
   }
   return askers;
 }
 
 std::vector<std::string> AskersFromOthers(std::vector<std::string> askers,
                                           const remoting::ProcessId& self) {
-  const std::string own = AskerMark(self);
+  const AskerMark mark(self);
+  const std::string_view own = mark.text();
   for (std::string& asker : askers) {
     if (asker.starts_with(own)) asker.erase(0, own.size());
   }
@@ -89,32 +123,17 @@ std::vector<std::string> AskersFromOthers(std::vector<std::string> askers,
 
 TellResult SendToActor(remoting::Network& network, const ActorAddress& address,
                        RemoteMessage message) {
-  remoting::UserMessage wire;
-  const bool has_kind = !SplitActorPath(address.path).kind.empty();
-  wire.actor_path = has_kind ? address.path : std::string(message.kind()) + "@" + address.path;
-  wire.type_name = std::string(message.type_name());
-  message.Encode(&wire.body);
-  wire.deadline = message.deadline();
-  wire.sender = message.sender();
-  wire.call_chain = AskersForOthers(message.call_chain(), network.identity().process_id);
-  wire.headers = message.headers();
-  if (!message.expects_reply()) {
-    const size_t bytes = wire.body.size();
-    const TellResult sent = network.Tell(address.peer, std::move(wire));
-    if (sent == TellResult::kAccepted) {
-      std::move(message).Complete({}, {});  // accepted for sending
-    } else {
-      const std::string what = "tell " + address.path + " " + std::string(message.type_name());
-      std::move(message).Fail(WhyNotSent(what, bytes, sent, address.peer));
-    }
-    return sent;
-  }
-  wire.number = message.ask_number();
-  auto held = std::make_shared<RemoteMessage>(std::move(message));
-  network.Ask(address.peer, std::move(wire), [held](remoting::UserReply reply) {
-    if (reply.status.ok()) return std::move(*held).Complete(reply.body, reply.sender);
-    std::move(*held).Fail(std::move(reply.status));
-  });
+  OutgoingMessage out(network, message);
+  std::string& path = out.wire().actor_path;
+  if (SplitActorPath(address.path).kind.empty()) path.append(message.kind()).push_back('@');
+  path.append(address.path);
+  if (!message.expects_reply()) return out.Tell(address.peer, std::move(message));
+  network.AskBorrowed(address.peer, out.wire(),
+                      [held = std::move(message)](remoting::UserReply& reply) mutable {
+                        if (reply.status.ok())
+                          return std::move(held).Complete(reply.body, reply.sender);
+                        std::move(held).Fail(reply.status);
+                      });
   return TellResult::kAccepted;
 }
 

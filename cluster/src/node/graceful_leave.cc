@@ -77,7 +77,8 @@ void GracefulLeave::LingerUntilQuiet(Time deadline) {
   context_.io->PostAfter(
       kLinger, [this, deadline, sent_on = parts_.caller.EarlierCallsHaveEnded()] {
         const Time now = context_.options.clock->Now();
-        const bool quiet = TimeAfter(parts_.receiver.last_forwarded(), kLinger) <= now && sent_on();
+        const bool quiet = TimeAfter(parts_.receiver.last_forwarded(), kLinger) <= now &&
+                           sent_on() && (stopped_ || !context_.network->HasUndeliveredMessages());
         if (quiet || now >= deadline) return End(*closed_);
         LingerUntilQuiet(deadline);
       });

@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "node/outgoing_message.h"
 #include "quern/cluster/actor_address.h"
-#include "quern/remoting/limits.h"
 #include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/dead_letter_hold.h"
 
@@ -19,7 +19,9 @@ struct GrainCaller::Call {
 
   GrainId id;
   RemoteMessage message;
-  Epoch stale;  // the epoch of the location that proved wrong
+  Epoch stale;                 // the epoch of the location that proved wrong
+  Epoch asked;                 // the epoch of the location that it was last sent to
+  std::weak_ptr<Impl> caller;  // for the reply, whose callback has room for one pointer only
   int redirects = 0;
   Duration backoff = Duration::zero();
   Time given_up = kNever;          // when to stop trying
@@ -52,13 +54,14 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     }
     const auto waiting = shard.waiting.find(id);
     if (waiting == shard.waiting.end()) {
-      if (const auto location = locations_.Find(id)) {
+      if (const quern::internal::Scratch<Location> location; locations_.Find(id, &*location)) {
         // No message is waiting, so one that goes straight to the activation cannot overtake
         // another.
         if (location->is_local && DeliverHere(id, *location, message, DirectDelivery::kAllowed)) {
           return TellResult::kAccepted;
         }
         if (!location->is_local) {
+          if (!message.expects_reply()) return TellThere(id, std::move(message), *location);
           return SendThere(NewCall(shard, id, std::move(message)), *location);
         }
       }
@@ -123,16 +126,17 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     if (message.expects_reply() || (local_ != nullptr && local_->Hosts(id.kind))) return {};
     std::string body;
     message.Encode(&body);
-    if (body.size() <= remoting::limits::kMessageBytesMax) return {};
+    if (body.size() <= network_.message_bytes_max()) return {};
     const std::string what = "tell " + id.ToString() + " " + std::string(message.type_name());
-    return WhyNotSent(what, body.size(), TellResult::kUnreachable, {});
+    return WhyNotSent(what, body.size(), TellResult::kUnreachable, {},
+                      network_.message_bytes_max());
   }
 
   Shard& ShardOf(const GrainId& id) { return shards_[GrainIdHash()(id) % shards_.size()]; }
 
   CallPtr NewCall(Shard& shard, const GrainId& id, RemoteMessage message)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
-    auto call = std::make_shared<Call>(id, std::move(message));
+    auto call = quern::internal::SharedInBlock<Call>(id, std::move(message));
     call->era = shard.era;
     call->given_up =
         std::min(call->message.deadline(), TimeAfter(clock_.Now(), options_.tell_patience));
@@ -252,45 +256,40 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     return false;
   }
 
+  TellResult TellThere(const GrainId& id, RemoteMessage message, const Location& location) {
+    OutgoingMessage out(network_, message);
+    out.wire().grain = id;
+    out.wire().target_epoch = location.epoch;
+    const TellResult sent = out.Tell(location.peer, std::move(message));
+    if (sent == TellResult::kUnreachable &&
+        out.wire().body.size() <= network_.message_bytes_max()) {
+      locations_.Erase(id, location.epoch);
+    }
+    return sent;
+  }
+
   // Returns what became of a tell. The outcome of an ask reaches its asker.
   TellResult SendThere(CallPtr call, const Location& location) {
-    remoting::UserMessage wire;
-    wire.grain = call->id;
-    wire.type_name = std::string(call->message.type_name());
-    call->message.Encode(&wire.body);
-    wire.deadline = call->message.deadline();
-    wire.sender = call->message.sender();
-    wire.target_epoch = location.epoch;
-    wire.call_chain = AskersForOthers(call->message.call_chain(), network_.identity().process_id);
-    wire.headers = call->message.headers();
-    if (!call->message.expects_reply()) {
-      const size_t bytes = wire.body.size();
-      const TellResult sent = network_.Tell(location.peer, std::move(wire));
-      if (sent == TellResult::kAccepted) {
-        std::move(call->message).Complete({}, {});  // accepted for sending
-        return sent;
-      }
-      const std::string what =
-          "tell " + call->id.ToString() + " " + std::string(call->message.type_name());
-      Status why = WhyNotSent(what, bytes, sent, location.peer);
-      if (absl::IsUnavailable(why)) locations_.Erase(call->id, location.epoch);
-      std::move(call->message).Fail(std::move(why));
-      return sent;
-    }
-    wire.number = call->message.ask_number();
+    if (!call->message.expects_reply())
+      return TellThere(call->id, std::move(call->message), location);
+    OutgoingMessage out(network_, call->message);
+    out.wire().grain = call->id;
+    out.wire().target_epoch = location.epoch;
     // The message may have waited for its location in vain. An asker that gives up later cancels the
     // ask by its number. If it does so at this very moment, the handler runs until the deadline.
     if (call->message.given_up()) return TellResult::kAccepted;
-    network_.Ask(location.peer, std::move(wire),
-                 [weak = weak_from_this(), call = std::move(call),
-                  epoch = location.epoch](remoting::UserReply reply) {
-                   if (const auto self = weak.lock()) self->OnReply(call, epoch, std::move(reply));
-                 });
+    call->asked = location.epoch;
+    call->caller = weak_from_this();
+    network_.AskBorrowed(location.peer, out.wire(),
+                         [call = std::move(call)](remoting::UserReply& reply) {
+                           if (const auto self = call->caller.lock()) self->OnReply(call, reply);
+                         });
     return TellResult::kAccepted;
   }
 
   // Executor only.
-  void OnReply(const CallPtr& call, const Epoch& asked, remoting::UserReply reply) {
+  void OnReply(const CallPtr& call, const remoting::UserReply& reply) {
+    const Epoch asked = call->asked;
     if (reply.status.ok()) return std::move(call->message).Complete(reply.body, reply.sender);
     // A reply that is signed by a grain comes from its handler. The message was run, whatever the
     // reason in the status says.
@@ -302,7 +301,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     if (!reply.from_peer || absl::IsUnavailable(reply.status)) locations_.Erase(call->id, asked);
     if (!reply.from_peer && absl::IsUnavailable(reply.status))
       return RetryLater(call, reply.status);
-    std::move(call->message).Fail(std::move(reply.status));
+    std::move(call->message).Fail(reply.status);
   }
 
   void Redirect(const CallPtr& call, const Epoch& asked) {

@@ -5,6 +5,7 @@
 #include <absl/strings/cord.h>
 
 #include "quern/cluster/actor_address.h"
+#include "quern/runtime/internal/reused_memory.h"
 
 namespace quern::cluster {
 namespace {
@@ -22,18 +23,27 @@ Status NotHere(const GrainId& id, const Epoch& last) {
   return status;
 }
 
-// A caller repeats messages that were not run. A handler may fail with the same reason, so replies
-// that come from a grain are signed with its identity.
-remoting::UserReply ReplyOf(EncodedReply answer, const GrainId& asked) {
-  if (answer.status.GetPayload(kNotRun).has_value()) {
-    answer.sender = {};
-  } else if (!answer.status.ok() && answer.sender.grain.kind.empty()) {
-    answer.sender.grain = asked;  // answered by another thread, or forwarded from here
+// The way back for the answer to one ask.
+struct WayBack {
+  // A caller repeats messages that were not run. A handler may fail with the same reason, so replies
+  // that come from a grain are signed with its identity.
+  void Send(EncodedReply& answer) {
+    if (answer.status.GetPayload(kNotRun).has_value()) {
+      answer.sender = {};
+    } else if (!answer.status.ok() && answer.sender.grain.kind.empty()) {
+      answer.sender.grain = asked;  // answered by another thread, or forwarded from here
+    }
+    remoting::UserReply reply{.status = answer.status,
+                              .body = std::move(answer.body),
+                              .sender = std::move(answer.sender)};
+    std::move(replier).Send(reply);
+    answer.body = std::move(reply.body);  // the memory serves the next answer
+    answer.sender = std::move(reply.sender);
   }
-  return {.status = std::move(answer.status),
-          .body = std::move(answer.body),
-          .sender = std::move(answer.sender)};
-}
+
+  remoting::Replier replier;
+  GrainId asked;
+};
 
 // Adds the name of this node, which the caller does not know.
 Status Named(const std::string& node, const Status& status) {
@@ -43,32 +53,37 @@ Status Named(const std::string& node, const Status& status) {
 
 }  // namespace
 
-void InboundMessages::Receive(remoting::UserMessage wire,
-                              remoting::NetworkHandler::ReplyUser reply) {
-  InboundMessage inbound;
-  const ActorPath actor = SplitActorPath(wire.actor_path);
-  inbound.kind = wire.grain.kind.empty() ? actor.kind : wire.grain.kind;
-  inbound.type_name = wire.type_name;
-  inbound.body = wire.body;
-  inbound.deadline = wire.deadline;
-  inbound.sender = wire.sender;
-  inbound.call_chain = AskersFromOthers(std::move(wire.call_chain), context_.process_id);
-  inbound.headers = std::move(wire.headers);
-  inbound.asker = wire.asker;
-  if (reply) {
-    inbound.on_reply = [reply, asked = wire.grain](EncodedReply answer) {
-      reply(ReplyOf(std::move(answer), asked));
-    };
+void InboundMessages::Receive(remoting::UserMessage& wire, Credit credit,
+                              remoting::Replier replier) {
+  if (!wire.call_chain.empty()) {
+    wire.call_chain = AskersFromOthers(std::move(wire.call_chain), context_.process_id);
   }
-  StatusOr<RemoteMessage> message = context_.port.Decode(std::move(inbound));
+  const ActorPath actor = SplitActorPath(wire.actor_path);
+  ArrivedMessage arrived{.kind = wire.grain.kind.empty() ? actor.kind : wire.grain.kind,
+                         .type_name = wire.type_name,
+                         .body = wire.body,
+                         .deadline = wire.deadline,
+                         .sender = wire.sender,
+                         .call_chain = wire.call_chain,
+                         .headers = wire.headers,
+                         .asker = wire.asker,
+                         .credit = std::move(credit)};
+  WayBack* back = nullptr;
+  if (replier) {
+    auto owned = quern::internal::SharedInBlock<WayBack>(WayBack{std::move(replier), wire.grain});
+    back = owned.get();
+    arrived.on_reply = [owned = std::move(owned)](EncodedReply& answer) { owned->Send(answer); };
+  }
+  StatusOr<RemoteMessage> message = inbox_->Decode(arrived);
   if (!message.ok()) {
-    if (reply) return reply({.status = Named(context_.options.node_id, message.status())});
+    remoting::UserReply refusal{.status = Named(context_.options.node_id, message.status())};
+    if (back != nullptr) return std::move(back->replier).Send(refusal);
     context_.options.logger->Log(LogLevel::kWarn, "a tell from a peer was dropped",
                                  {{"why", message.status().ToString()}});
     return;
   }
   if (wire.grain.kind.empty()) {
-    context_.port.DeliverToActor(actor.path, *std::move(message));
+    inbox_->DeliverToActor(actor.path, *std::move(message));
   } else {
     DeliverToGrain(wire, *std::move(message));
   }

@@ -7,8 +7,11 @@
 #ifndef QUERN_CLUSTER_SRC_NODE_INBOUND_MESSAGES_H_
 #define QUERN_CLUSTER_SRC_NODE_INBOUND_MESSAGES_H_
 
+#include <memory>
+
 #include "node/node_context.h"
 #include "quern/cluster/grain_caller.h"
+#include "quern/runtime/network_inbox.h"
 
 namespace quern::cluster {
 
@@ -17,8 +20,8 @@ class InboundMessages {
   // `caller` forwards tells, and must outlive this object.
   InboundMessages(NodeContext& context, GrainCaller& caller) : context_(context), caller_(caller) {}
 
-  // Delivers a message. `reply` is empty for a tell.
-  void Receive(remoting::UserMessage wire, remoting::NetworkHandler::ReplyUser reply);
+  // Delivers a message. `replier` is empty for a tell.
+  void Receive(remoting::UserMessage& wire, Credit credit, remoting::Replier replier);
 
   // Records that all activations here have ended. From now on messages to grains are not delivered
   // here, because this node is fenced and would refuse them.
@@ -33,6 +36,7 @@ class InboundMessages {
 
   NodeContext& context_;
   GrainCaller& caller_;
+  const std::unique_ptr<NetworkInbox> inbox_ = NetworkInbox::For(context_.port);
   bool drained_ = false;
   Time last_forwarded_ = Time::min();
 };

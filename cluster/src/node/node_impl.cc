@@ -4,6 +4,7 @@
 
 #include "node/member_list.h"
 #include "quern/cluster/actor_address.h"
+#include "quern/cluster/network_host.h"
 #include "quern/cluster/option_text.h"
 #include "quern/cluster/option_timeout.h"
 #include "quern/cluster/protocol_message.h"
@@ -143,8 +144,8 @@ Status NodeImpl::StartNetwork() {
   network.listen_address = options_.listen_address;
   network.security = options_.security;
   network.logger = options_.logger;
-  auto io = remoting::AsioIo::Start(
-      {.name = options_.node_id + "-io", .beyond_loopback = options_.security.beyond_loopback()});
+  network.wire = options_.wire;
+  auto io = StartIoFor(network);
   if (!io.ok()) return io.status();
   context_.io = *std::move(io);
   context_.scoped_io = std::make_shared<ScopedExecutor>(*context_.io);
@@ -228,8 +229,9 @@ Member NodeImpl::DescribeSelf() const {
   self.roles = options_.roles;
   self.kinds = context_.port.HostedKinds();
   // The port or path is exclusive, and this node listens before it joins. At another address, a
-  // proxy or another machine may refuse connections while this node lives.
-  self.exit_provable = self.address == self.bound_address;
+  // proxy or another machine may refuse connections while this node lives. A port with several
+  // acceptors is not exclusive: another process may answer there.
+  self.exit_provable = self.address == self.bound_address && options_.wire.sockets.acceptors == 1;
   self.pid = context_.process.pid;
   self.pid_start_time = context_.process.start_time;
   self.boot_id = context_.process.boot_id;
@@ -366,21 +368,26 @@ void NodeImpl::Locate(const GrainId& id, const Epoch& stale, Time deadline,
   directory_->Locate(id, stale, deadline, std::move(done));
 }
 
-void NodeImpl::OnUserMessage(const remoting::NodeIdentity& from, remoting::UserMessage message,
-                             ReplyUser reply) {
-  if (Status allowed = client_rules_.CheckUser(from, message, reply != nullptr); !allowed.ok()) {
-    return Refuse(from, allowed, reply);
+void NodeImpl::OnBorrowedMessage(const remoting::NodeIdentity& from, remoting::UserMessage& message,
+                                 Credit credit, remoting::Replier replier) {
+  if (Status allowed = client_rules_.CheckUser(from, message, static_cast<bool>(replier));
+      !allowed.ok()) {
+    LogRefusal(from, allowed);
+    remoting::UserReply refusal{.status = allowed};
+    return std::move(replier).Send(refusal);
   }
   // A client hosts no grains, so it cannot be the sender of their messages.
-  if (from.role == remoting::NodeRole::kClient) message.sender.grain = {};
-  receiver_->Receive(std::move(message), std::move(reply));
+  if (from.role == remoting::NodeRole::kClient) message.sender.grain.kind.clear();
+  receiver_->Receive(message, std::move(credit), std::move(replier));
 }
 
-template <typename Reply>
-void NodeImpl::Refuse(const remoting::NodeIdentity& client, const Status& why, const Reply& reply) {
+void NodeImpl::OnUnsure(const remoting::UnsureMessages& messages) {
+  PublishUnsure(messages, system_, *options_.logger);
+}
+
+void NodeImpl::LogRefusal(const remoting::NodeIdentity& client, const Status& why) {
   options_.logger->Log(LogLevel::kDebug, "a client was refused",
                        {{"client", client.node_id}, {"why", std::string(why.message())}});
-  if (reply) reply({why});
 }
 
 bool NodeImpl::IsMember(const remoting::NodeIdentity& peer) const {
@@ -394,7 +401,9 @@ void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::Sys
     return;
   }
   if (Status allowed = client_rules_.CheckSystem(from, body); !allowed.ok()) {
-    return Refuse(from, allowed, reply);
+    LogRefusal(from, allowed);
+    if (reply) reply(allowed);
+    return;
   }
   if (RemoteActors::Handles(body.type)) return actors_->OnMessage(from, body, reply);
   if (!IsMember(from)) {

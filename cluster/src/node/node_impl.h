@@ -55,8 +55,11 @@ class NodeImpl : public Node,
               std::function<void(StatusOr<Location>)> done) override;
 
   // NetworkHandler
-  void OnUserMessage(const remoting::NodeIdentity& from, remoting::UserMessage message,
-                     ReplyUser reply) override;
+  // Never called, because OnBorrowedMessage() replaces it.
+  void OnUserMessage(const remoting::NodeIdentity&, remoting::UserMessage, ReplyUser) override {}
+  void OnBorrowedMessage(const remoting::NodeIdentity& from, remoting::UserMessage& message,
+                         Credit credit, remoting::Replier replier) override;
+  void OnUnsure(const remoting::UnsureMessages& messages) override;
   void OnSystemMessage(const remoting::NodeIdentity& from, remoting::SystemBody body,
                        ReplySystem reply) override;
   void OnSessionUp(const remoting::NodeIdentity& peer) override;
@@ -71,8 +74,7 @@ class NodeImpl : public Node,
   void OnEvicted(const Status& why) override;
   void OnFrozen(const Status& why) override;
 
-  template <typename Reply>
-  void Refuse(const remoting::NodeIdentity& client, const Status& why, const Reply& reply);
+  void LogRefusal(const remoting::NodeIdentity& client, const Status& why);
   bool IsMember(const remoting::NodeIdentity& peer) const;
   void LocateForOutsider(const remoting::SystemBody& body, const ReplySystem& reply);
   void Remove(const Member& member);

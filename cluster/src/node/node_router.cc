@@ -1,8 +1,25 @@
 #include "node/node_router.h"
 
 #include "quern/cluster/actor_address.h"
+#include "quern/runtime/internal/reused_memory.h"
 
 namespace quern::cluster {
+namespace {
+
+// The address to which a thread has sent last. Often the next message has the same.
+struct LastAddress {
+  Status Set(const std::string& next) {
+    if (!text.empty() && text == next) return absl::OkStatus();
+    Status status = parsed.Assign(next);
+    text = status.ok() ? std::string_view(next) : std::string_view();
+    return status;
+  }
+
+  std::string text;
+  ActorAddress parsed;
+};
+
+}  // namespace
 
 TellResult NodeRouter::RouteGrain(const GrainId& target, RemoteMessage message) {
   if (context_.fence.IsUp()) {
@@ -13,11 +30,12 @@ TellResult NodeRouter::RouteGrain(const GrainId& target, RemoteMessage message) 
 }
 
 TellResult NodeRouter::RouteActor(const std::string& text, RemoteMessage message) {
-  const StatusOr<ActorAddress> address = ActorAddress::Parse(text);
-  if (!address.ok()) {
-    std::move(message).Fail(address.status());
+  const quern::internal::Scratch<LastAddress> last;
+  if (Status status = last->Set(text); !status.ok()) {
+    std::move(message).Fail(std::move(status));
     return TellResult::kUnreachable;
   }
+  const ActorAddress* const address = &last->parsed;
   if (address->peer.process_id != context_.process_id) {
     if (!context_.fence.evicted())
       return SendToActor(*context_.network, *address, std::move(message));

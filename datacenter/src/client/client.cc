@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "quern/cluster/delete_in_process.h"
+#include "quern/cluster/network_host.h"
 #include "quern/cluster/option_text.h"
 #include "quern/cluster/option_timeout.h"
 #include "quern/cluster/process_id.h"
@@ -20,6 +21,8 @@ namespace {
 // A client hosts nothing, so it refuses all messages that nodes send on their own.
 class ClientHandler : public remoting::NetworkHandler {
  public:
+  ClientHandler(System& system, Logger& logger) : system_(system), logger_(logger) {}
+
   void OnUserMessage(const remoting::NodeIdentity&, remoting::UserMessage,
                      ReplyUser reply) override {
     if (reply) reply({.status = absl::NotFoundError("a client does not host actors")});
@@ -32,6 +35,13 @@ class ClientHandler : public remoting::NetworkHandler {
   void OnSessionDown(const remoting::SessionEnd&) override {}
   void OnHigherViewVersion(const remoting::NodeIdentity&, uint64_t) override {}
   Status AdmitPeer(const remoting::NodeIdentity&) override { return absl::OkStatus(); }
+  void OnUnsure(const remoting::UnsureMessages& messages) override {
+    cluster::PublishUnsure(messages, system_, logger_);
+  }
+
+ private:
+  System& system_;
+  Logger& logger_;
 };
 
 class ClientImpl : public Client {
@@ -59,6 +69,7 @@ class ClientImpl : public Client {
 
   ~ClientImpl() override {
     seat_.Leave();
+    cluster::AwaitDelivery(*network_, *io_, *options_.logger);
     io_->Run([this] {
       router_.Stop();
       network_->Stop();
@@ -127,10 +138,7 @@ StatusOr<std::unique_ptr<Client>> Client::Connect(System& system, ClientOptions 
   if (options.logger == nullptr) options.logger = &system.logger();
   StatusOr<NetworkSeat> seat = NetworkSeat::Take(system, {.name = "client " + options.client_id});
   if (!seat.ok()) return seat.status();
-  auto io = remoting::AsioIo::Start(
-      {.name = options.client_id + "-io", .beyond_loopback = options.security.beyond_loopback()});
-  if (!io.ok()) return io.status();
-  auto handler = std::make_unique<ClientHandler>();
+  auto handler = std::make_unique<ClientHandler>(system, *options.logger);
   remoting::Network::Options network_options;
   network_options.identity.cluster_id = options.cluster_id;
   network_options.identity.node_id = options.client_id;
@@ -139,6 +147,9 @@ StatusOr<std::unique_ptr<Client>> Client::Connect(System& system, ClientOptions 
   network_options.listen_address.clear();
   network_options.logger = options.logger;
   network_options.security = options.security;
+  network_options.wire = options.wire;
+  auto io = cluster::StartIoFor(network_options);
+  if (!io.ok()) return io.status();
   std::unique_ptr<remoting::Network> network;
   Status status;
   (*io)->Run([&] {

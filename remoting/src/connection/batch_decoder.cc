@@ -2,67 +2,36 @@
 
 #include <utility>
 
-#include <google/protobuf/io/coded_stream.h>
-#include <google/protobuf/wire_format_lite.h>
-
 #include "connection/wire_convert.h"
+#include "frame/fields.h"
 
 namespace quern::remoting {
 namespace {
 
-using google::protobuf::internal::WireFormatLite;
-using google::protobuf::io::CodedInputStream;
+using wire::v1::UserBatch;
 
-constexpr uint32_t Varint(uint32_t field) { return field << 3; }
-constexpr uint32_t Bytes(uint32_t field) { return field << 3 | 2; }
+constexpr uint32_t kViewVersionTag = VarintTag(UserBatch::kViewVersionFieldNumber);
+constexpr uint32_t kFirstSequenceTag = VarintTag(UserBatch::kFirstSequenceFieldNumber);
+constexpr uint32_t kTypesTag = BytesTag(UserBatch::kTypesFieldNumber);
+constexpr uint32_t kUserMessagesTag = BytesTag(UserBatch::kMessagesFieldNumber);
+constexpr uint32_t kCancelledTag = VarintTag(UserBatch::kCancelledFieldNumber);
+constexpr uint32_t kRepliesTag = BytesTag(wire::v1::ReplyBatch::kRepliesFieldNumber);
+constexpr char kRequestIdTag = VarintTag(wire::v1::UserMessage::kRequestIdFieldNumber);
 
-constexpr uint32_t kViewVersionTag = Varint(1);
-constexpr uint32_t kFirstSequenceTag = Varint(2);
-constexpr uint32_t kTypesTag = Bytes(3);  // of a UserBatch
-constexpr uint32_t kUserMessagesTag = Bytes(4);
-constexpr uint32_t kCancelledTag = Varint(5);  // of a UserBatch
-constexpr uint32_t kRepliesTag = Bytes(3);
-
-// An empty item of a repeated field takes two bytes on the wire but about thirty in memory. The
-// fields of a large message are therefore counted before it is parsed.
-constexpr size_t kCountAbove = 4096;
-constexpr int kFieldsMax = 512;
-
-CodedInputStream Over(std::string_view bytes) {
-  return CodedInputStream(reinterpret_cast<const uint8_t*>(bytes.data()),
-                          static_cast<int>(bytes.size()));
-}
-
-// Reads a length-delimited field without copying it.
-bool ReadBytes(CodedInputStream* in, std::string_view* out) {
-  uint32_t length = 0;
-  const void* data = nullptr;
-  int available = 0;
-  if (!in->ReadVarint32(&length)) return false;
-  if (length == 0) {
-    *out = {};
-    return true;
-  }
-  in->GetDirectBufferPointerInline(&data, &available);
-  if (data == nullptr || length > static_cast<uint32_t>(available)) return false;
-  *out = std::string_view(static_cast<const char*>(data), length);
-  return in->Skip(static_cast<int>(length));
-}
-
+// An unknown field takes two bytes on the wire but many more in a generated class. The fields of a
+// message are therefore counted before it is parsed.
 bool HasFewFields(std::string_view bytes) {
-  CodedInputStream in = Over(bytes);
+  constexpr int kFieldsMax = 512;
+  FieldReader in(bytes);
   for (int fields = 0; fields <= kFieldsMax; ++fields) {
-    const uint32_t tag = in.ReadTag();
-    if (tag == 0) return in.ConsumedEntireMessage();
-    if (!WireFormatLite::SkipField(&in, tag)) return false;
+    if (!in.Next()) return in.ok();
   }
   return false;
 }
 
-template <typename Message>
-bool Parse(std::string_view bytes, Message* out) {
-  if (bytes.size() > kCountAbove && !HasFewFields(bytes)) return false;
-  return out->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
+// Keeps an idle connection from holding the memory of a large body.
+void ReleaseIfLarge(std::string* body) {
+  if (body->capacity() > 2 * limits::kChunkBytes) std::string().swap(*body);
 }
 
 }  // namespace
@@ -80,35 +49,26 @@ struct BatchDecoder::Batch {
 
 CloseReason BatchDecoder::Read(FrameType type, std::string_view body, Time now, BatchSink& sink) {
   Batch batch{.type = type, .now = now, .sink = sink};
-  CodedInputStream in = Over(body);
-  while (const uint32_t tag = in.ReadTag()) {
-    bool ok = true;
-    CloseReason reason = CloseReason::kNone;
-    std::string_view bytes;
-    if (tag == kViewVersionTag && !batch.begun) {
-      ok = in.ReadVarint64(&batch.view_version);
-    } else if (tag == kFirstSequenceTag && !batch.begun) {
-      ok = in.ReadVarint64(&batch.first_sequence);
-    } else if (type == FrameType::kUserBatch && tag == kTypesTag) {
-      ok = ReadBytes(&in, &bytes);
-      if (ok && !batch.begun) reason = Begin(&batch);
-      if (ok && reason == CloseReason::kNone) reason = ReadDeclaration(bytes);
-    } else if (type == FrameType::kUserBatch && tag == kCancelledTag) {
-      uint64_t request_id = 0;
-      ok = in.ReadVarint64(&request_id);
-      if (ok && !batch.begun) reason = Begin(&batch);
-      if (ok && reason == CloseReason::kNone) batch.stopped = !sink.OnCancel(request_id);
-    } else if (tag == (type == FrameType::kUserBatch ? kUserMessagesTag : kRepliesTag)) {
-      ok = ReadBytes(&in, &bytes);
-      if (ok && !batch.begun) reason = Begin(&batch);
-      if (ok && reason == CloseReason::kNone) reason = ReadItem(&batch, bytes);
+  const bool is_user = type == FrameType::kUserBatch;
+  const uint32_t item_tag = is_user ? kUserMessagesTag : kRepliesTag;  // or of system messages
+  FieldReader in(body);
+  while (in.Next()) {
+    const uint64_t tag = in.tag();
+    if (tag == kViewVersionTag) batch.view_version = in.number();
+    if (tag == kFirstSequenceTag) batch.first_sequence = in.number();
+    if (tag != item_tag && (!is_user || (tag != kTypesTag && tag != kCancelledTag))) continue;
+    CloseReason reason = batch.begun ? CloseReason::kNone : Begin(&batch);
+    if (reason != CloseReason::kNone) return reason;
+    if (tag == item_tag) {
+      reason = ReadItem(&batch, in.bytes());
+    } else if (tag == kTypesTag) {
+      reason = ReadDeclaration(in.bytes());
     } else {
-      ok = WireFormatLite::SkipField(&in, tag);
+      batch.stopped = !sink.OnCancel(in.number());
     }
-    if (!ok) return CloseReason::kMalformedFrame;
     if (reason != CloseReason::kNone || batch.stopped) return reason;
   }
-  if (!in.ConsumedEntireMessage()) return CloseReason::kMalformedFrame;
+  if (!in.ok()) return CloseReason::kMalformedFrame;
   return batch.begun ? CloseReason::kNone : Begin(&batch);
 }
 
@@ -148,46 +108,56 @@ CloseReason BatchDecoder::ReadItem(Batch* batch, std::string_view bytes) {
 
 CloseReason BatchDecoder::ReadUser(Batch* batch, std::string_view bytes) {
   if (const CloseReason reason = BeginForward(batch); reason != CloseReason::kNone) return reason;
-  if (!Parse(bytes, &user_)) return CloseReason::kMalformedFrame;
-  if (user_.type() == 0 || user_.type() > types_.size()) return CloseReason::kMalformedFrame;
-  UserMessage message;
-  message.type_name = types_[user_.type() - 1];
-  if (!FromWire(&user_, batch->now, &message).ok()) return CloseReason::kMalformedFrame;
-  StatusOr<Headers> headers = HeadersFromWire(user_);
-  if (headers.ok()) {
-    message.headers = *std::move(headers);
-    batch->stopped = !batch->sink.OnUser(user_.request_id(), std::move(message));
-  } else {
-    batch->stopped = !batch->sink.OnRefused(user_.request_id(), headers.status());
+  UserMessage& message = bytes.starts_with(kRequestIdTag) ? ask_ : tell_;
+  Arrival arrival;
+  if (!ReadEnvelope(bytes, batch->now, &arrival, &message, &headers_) || arrival.type == 0 ||
+      arrival.type > types_.size()) {
+    return CloseReason::kMalformedFrame;
   }
+  message.type_name = types_[arrival.type - 1];
+  if (!CheckUserMessage(message, limits::kFrameBytesMax).ok()) return CloseReason::kMalformedFrame;
+  Status refusal;
+  if (!headers_.empty()) {
+    StatusOr<Headers> headers = Headers().With(headers_);
+    refusal = headers.status();
+    if (headers.ok()) message.headers = *std::move(headers);
+  }
+  batch->stopped = !batch->sink.OnUser(arrival, message, refusal);
+  message.headers = {};
+  ReleaseIfLarge(&message.body);
   return CloseReason::kNone;
 }
 
 CloseReason BatchDecoder::ReadReply(Batch* batch, std::string_view bytes) {
-  UserReply reply;
-  if (!Parse(bytes, &reply_) || !FromWire(&reply_, &reply).ok()) {
-    return CloseReason::kMalformedFrame;
-  }
-  batch->stopped = !batch->sink.OnReply(reply_.request_id(), std::move(reply));
+  Arrival arrival;
+  if (!ReadEnvelope(bytes, &arrival, &reply_)) return CloseReason::kMalformedFrame;
+  const GrainId& sender = reply_.sender.grain;
+  if (!sender.kind.empty() && !sender.Validate().ok()) return CloseReason::kMalformedFrame;
+  batch->stopped = !batch->sink.OnReply(arrival, reply_);
+  ReleaseIfLarge(&reply_.body);
   return CloseReason::kNone;
 }
 
 CloseReason BatchDecoder::ReadSystem(Batch* batch, std::string_view bytes) {
-  if (!Parse(bytes, &system_)) return CloseReason::kMalformedFrame;
-  const uint64_t id = system_.request_id();
-  if (system_.is_reply() && system_.has_status()) {
-    batch->stopped = !batch->sink.OnSystemReply(id, StatusFromWire(system_.status()));
+  wire::v1::SystemMessage message;
+  if (!HasFewFields(bytes) ||
+      !message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+    return CloseReason::kMalformedFrame;
+  }
+  const uint64_t id = message.request_id();
+  if (message.is_reply() && message.has_status()) {
+    batch->stopped = !batch->sink.OnSystemReply(id, StatusFromWire(message.status()));
     return CloseReason::kNone;
   }
   SystemBody body;
-  body.type = std::move(*system_.mutable_type());
-  body.bytes.swap(*system_.mutable_body());
+  body.type = std::move(*message.mutable_type());
+  body.bytes.swap(*message.mutable_body());
   if (!CheckSystemBody(body).ok()) return CloseReason::kMalformedFrame;
-  if (system_.is_reply()) {
+  if (message.is_reply()) {
     batch->stopped = !batch->sink.OnSystemReply(id, std::move(body));
   } else {
     if (const CloseReason reason = BeginForward(batch); reason != CloseReason::kNone) return reason;
-    const Time deadline = DeadlineFromMicros(system_.deadline_remaining_us(), batch->now);
+    const Time deadline = DeadlineFromMicros(message.deadline_remaining_us(), batch->now);
     batch->stopped = !batch->sink.OnSystem(id, std::move(body), deadline);
   }
   return CloseReason::kNone;

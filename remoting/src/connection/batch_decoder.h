@@ -16,6 +16,7 @@
 #include <string_view>
 #include <vector>
 
+#include "connection/envelope.h"
 #include "frame/frame.h"
 #include "quern/remoting/network.h"
 #include "quern/wire/v1/wire.pb.h"
@@ -35,14 +36,13 @@ class BatchSink {
   // would break their order. Replies have no order and are accepted on any connection.
   virtual CloseReason OnForward() = 0;
 
-  // `request_id` is 0 for a tell. Each of these returns false to stop decoding, because the
-  // connection was closed.
-  virtual bool OnUser(uint64_t request_id, UserMessage message) = 0;
-  // Called for a message whose headers break a rule.
-  virtual bool OnRefused(uint64_t request_id, const Status& why) = 0;
+  // Each of these returns false to stop decoding, because the connection was closed. A message or
+  // reply is valid during the call, and may be changed. If `refusal` is not OK, the headers of the
+  // message break a rule.
+  virtual bool OnUser(const Arrival& arrival, UserMessage& message, const Status& refusal) = 0;
   // Called when the peer no longer wants the reply to an earlier request, which may be unknown.
   virtual bool OnCancel(uint64_t request_id) = 0;
-  virtual bool OnReply(uint64_t request_id, UserReply reply) = 0;
+  virtual bool OnReply(const Arrival& arrival, UserReply& reply) = 0;
   virtual bool OnSystem(uint64_t request_id, SystemBody body, Time deadline) = 0;
   virtual bool OnSystemReply(uint64_t request_id, StatusOr<SystemBody> reply) = 0;
 };
@@ -69,9 +69,12 @@ class BatchDecoder {
 
   std::vector<std::string> types_;  // index: type id - 1
   std::array<uint64_t, 3> sequences_{};
-  wire::v1::UserMessage user_;      // reused to avoid allocations
-  wire::v1::Reply reply_;           // reused to avoid allocations
-  wire::v1::SystemMessage system_;  // reused to avoid allocations
+  // These are reused to avoid allocations. Asks have a message of their own, because a tell would
+  // free the strings of the call chain.
+  UserMessage tell_;
+  UserMessage ask_;
+  UserReply reply_;
+  std::vector<Header> headers_;
 };
 
 }  // namespace quern::remoting

@@ -2,41 +2,23 @@
 
 #include <utility>
 
+#include <absl/container/fixed_array.h>
+
 #include "connection/wire_convert.h"
+#include "frame/fields.h"
 
 namespace quern::remoting {
 namespace {
 
-// Field numbers in wire.proto.
-constexpr uint8_t kViewVersionField = 1;
-constexpr uint8_t kFirstSequenceField = 2;
-constexpr uint8_t kTypesField = 3;
-constexpr uint8_t kUserMessagesField = 4;
-constexpr uint8_t kCancelledField = 5;
-constexpr uint8_t kRepliesField = 3;
-constexpr uint8_t kSystemMessagesField = 3;
+using wire::v1::Reply;
+using wire::v1::UserBatch;
+using User = wire::v1::UserMessage;
 
-void PutVarint(uint64_t value, std::string* out) {
-  while (value >= 0x80) {
-    out->push_back(static_cast<char>(value | 0x80));
-    value >>= 7;
-  }
-  out->push_back(static_cast<char>(value));
-}
+// Room for the fields that are added to a message here.
+using Head = std::array<char, 6 * kFieldBytesMax>;
 
-void PutVarintField(uint8_t field, uint64_t value, std::string* out) {
-  out->push_back(static_cast<char>(field << 3));
-  PutVarint(value, out);
-}
-
-template <typename Item>
-void PutMessageField(uint8_t field, const Item& item, size_t item_bytes, std::string* out) {
-  out->push_back(static_cast<char>(field << 3 | 2));
-  PutVarint(item_bytes, out);
-  const size_t begin = out->size();
-  out->resize(begin + item_bytes);
-  item.SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(out->data() + begin));
-}
+// The most that a frame has besides one message: its header, those fields, a declaration.
+constexpr size_t kOverhead = 128 + limits::kTypeNameBytesMax;
 
 }  // namespace
 
@@ -44,113 +26,133 @@ uint64_t& BatchEncoder::NextSequence(FrameType type) {
   return sequences_[static_cast<size_t>(type) - static_cast<size_t>(FrameType::kUserBatch)];
 }
 
-void BatchEncoder::BeginBatch(FrameType type) {
-  if (frame_open_) EndBatch();
-  frame_begin_ = BeginFrame(&out_);
-  frame_open_ = true;
-  frame_type_ = type;
-  PutVarintField(kViewVersionField, view_version_, &out_);
-  PutVarintField(kFirstSequenceField, NextSequence(type), &out_);
+// Begins another frame unless the current one has this type and room for so many bytes. Returns
+// false if no frame has.
+bool BatchEncoder::MakeRoom(FrameType type, size_t bytes) {
+  bytes += kOverhead;
+  if (writer_.IsIn(type) && writer_.frame_bytes() + bytes <= frame_bytes_max_) return true;
+  if (bytes > frame_bytes_max_) return false;
+  Head memory;
+  FieldWriter head(memory.data());
+  head.Varint(UserBatch::kViewVersionFieldNumber, view_version_);
+  head.Varint(UserBatch::kFirstSequenceFieldNumber, NextSequence(type));
+  writer_.Begin(type, compress_);
+  writer_.Append(head.written());
+  return true;
 }
 
-void BatchEncoder::EndBatch() {
-  EndFrame(frame_begin_, frame_type_, lane_, &out_);
-  frame_open_ = false;
-  ++frames_;
+Status BatchEncoder::DoesNotFit(size_t bytes) const {
+  return WithReason(absl::InvalidArgumentError("a message of " + std::to_string(bytes) +
+                                               " bytes does not fit into the peer's frames of " +
+                                               std::to_string(frame_bytes_max_) + " bytes"),
+                    Reason::kMessageTooLarge);
 }
 
-std::string BatchEncoder::Take() {
-  if (frame_open_) EndBatch();
-  return std::exchange(out_, std::string());
-}
-
-// Begins another frame unless the current one has this type and room for so many bytes.
-void BatchEncoder::MakeRoom(FrameType type, size_t bytes) {
-  const size_t so_far = frame_open_ ? out_.size() - frame_begin_ : 0;
-  if (!frame_open_ || frame_type_ != type || so_far >= limits::kBatchBytesSoft ||
-      so_far + bytes > frame_bytes_max_) {
-    BeginBatch(type);
-  }
-}
-
-void BatchEncoder::AddCancel(uint64_t request_id) {
-  constexpr size_t kFieldBytesMax = 11;  // the tag, and a varint of 64 bits
-  MakeRoom(FrameType::kUserBatch, kFieldBytesMax);
-  PutVarintField(kCancelledField, request_id, &out_);
-}
-
-// Appends one message to the current frame, or to a new one. `declare` is the name of a message
-// type that is used for the first time, or nullptr.
-template <typename Item>
-Status BatchEncoder::Append(FrameType type, uint8_t field, const Item& item,
-                            const std::string* declare) {
-  constexpr size_t kOverhead = 64 + limits::kTypeNameBytesMax;  // header, tags, a declaration
-  const size_t bytes = item.ByteSizeLong();
-  if (bytes + kOverhead > frame_bytes_max_) {
-    return WithReason(absl::InvalidArgumentError("a message of " + std::to_string(bytes) +
-                                                 " bytes does not fit into the peer's frames of " +
-                                                 std::to_string(frame_bytes_max_) + " bytes"),
-                      Reason::kMessageTooLarge);
-  }
-  MakeRoom(type, bytes + kOverhead);
-  if (declare != nullptr) DeclareType(*declare);
-  PutMessageField(field, item, bytes, &out_);
+// `first` and `last` surround the fields of the message. `last` ends with the length of the body,
+// which comes at the end, so that a large one need not be copied.
+void BatchEncoder::Append(FrameType type, uint32_t field, std::string_view first,
+                          std::string_view last, const EncodedMessage& message) {
+  const size_t before_body = first.size() + message.fields.size() + last.size();
+  absl::FixedArray<char, 2048> memory(kFieldBytesMax + before_body);
+  FieldWriter out(memory.data());
+  out.Length(field, before_body + message.body.size());
+  out.Raw(first);
+  out.Raw(message.fields);
+  out.Raw(last);
   ++NextSequence(type);
-  return absl::OkStatus();
+  writer_.Append(out.written());
+  writer_.AppendLast(message.body);
 }
 
-void BatchEncoder::DeclareType(const std::string& name) {
-  const auto id = static_cast<uint32_t>(types_.size() + 1);
-  types_.emplace(name, id);
-  wire::v1::TypeDeclaration declaration;
-  declaration.set_id(id);
-  declaration.set_name(name);
-  PutMessageField(kTypesField, declaration, declaration.ByteSizeLong(), &out_);
+// Returns the id of a type, and declares it if it is new. Returns 0 if there are too many.
+uint32_t BatchEncoder::TypeOf(std::string_view name) {
+  if (last_type_ != nullptr && last_type_->first == name) return last_type_->second;
+  auto found = types_.find(name);
+  if (found == types_.end()) {
+    if (types_.size() >= limits::kTypesMax) return 0;
+    found = types_.emplace(name, static_cast<uint32_t>(types_.size() + 1)).first;
+    UserBatch batch;
+    wire::v1::TypeDeclaration* declaration = batch.add_types();
+    declaration->set_name(found->first);
+    declaration->set_id(found->second);
+    writer_.Append(batch.SerializeAsString());
+  }
+  last_type_ = &*found;
+  return found->second;
 }
 
-Status BatchEncoder::AddUser(uint64_t request_id, UserMessage* message, Time now) {
-  const auto found = types_.find(message->type_name);
-  const bool is_new = found == types_.end();
-  if (is_new && types_.size() >= limits::kTypesMax) {
-    return absl::ResourceExhaustedError("cannot send " + message->type_name +
+Status BatchEncoder::AddUser(const EncodedMessage& message, Time now) {
+  const size_t bytes = message.fields.size() + message.body.size();
+  if (!MakeRoom(FrameType::kUserBatch, bytes)) return DoesNotFit(bytes);
+  const uint32_t type = TypeOf(message.type_name);
+  if (type == 0) {
+    return absl::ResourceExhaustedError("cannot send " + std::string(message.type_name) +
                                         ": the connection has reached its limit of " +
                                         std::to_string(limits::kTypesMax) + " message types");
   }
-  user_.Clear();
-  user_.set_request_id(request_id);
-  user_.set_type(is_new ? static_cast<uint32_t>(types_.size() + 1) : found->second);
-  ToWire(message, now, &user_);
-  return Append(FrameType::kUserBatch, kUserMessagesField, user_,
-                is_new ? &message->type_name : nullptr);
+  Head memory;
+  FieldWriter head(memory.data());
+  head.Varint(User::kRequestIdFieldNumber, message.request_id);
+  const size_t first = head.written().size();
+  head.Varint(User::kTypeFieldNumber, type);
+  head.Varint(User::kDeadlineRemainingUsFieldNumber, RemainingMicros(message.deadline, now));
+  head.Fixed64(User::kFlowFieldNumber, message.flow);
+  head.Varint(User::kTransferFieldNumber, message.transfer);
+  head.Length(User::kBodyFieldNumber, message.body.size());
+  Append(FrameType::kUserBatch, UserBatch::kMessagesFieldNumber, head.written().substr(0, first),
+         head.written().substr(first), message);
+  return absl::OkStatus();
 }
 
-Status BatchEncoder::AddReply(uint64_t request_id, UserReply* reply) {
-  reply_.Clear();
-  reply_.set_request_id(request_id);
-  ToWire(reply, &reply_);
-  return Append(FrameType::kReplyBatch, kRepliesField, reply_, nullptr);
+Status BatchEncoder::AddReply(const EncodedMessage& reply) {
+  const size_t bytes = reply.fields.size() + reply.body.size();
+  if (!MakeRoom(FrameType::kReplyBatch, bytes)) return DoesNotFit(bytes);
+  Head memory;
+  FieldWriter head(memory.data());
+  head.Varint(Reply::kRequestIdFieldNumber, reply.request_id);
+  head.Varint(Reply::kTransferFieldNumber, reply.transfer);
+  head.Length(Reply::kBodyFieldNumber, reply.body.size());
+  Append(FrameType::kReplyBatch, wire::v1::ReplyBatch::kRepliesFieldNumber, {}, head.written(),
+         reply);
+  return absl::OkStatus();
+}
+
+void BatchEncoder::AddCancel(uint64_t request_id) {
+  if (!MakeRoom(FrameType::kUserBatch, 0)) return;
+  Head memory;
+  FieldWriter out(memory.data());
+  out.Varint(UserBatch::kCancelledFieldNumber, request_id);
+  writer_.AppendLast(out.written());
+}
+
+Status BatchEncoder::Add(const wire::v1::SystemMessage& message) {
+  const std::string bytes = message.SerializeAsString();
+  if (!MakeRoom(FrameType::kSystemBatch, bytes.size())) return DoesNotFit(bytes.size());
+  Append(FrameType::kSystemBatch, wire::v1::SystemBatch::kMessagesFieldNumber, {}, {},
+         {.body = bytes});
+  return absl::OkStatus();
 }
 
 Status BatchEncoder::AddSystem(uint64_t request_id, SystemBody* body, Time deadline, Time now) {
-  system_.Clear();
-  system_.set_request_id(request_id);
-  system_.set_type(std::move(body->type));
-  system_.mutable_body()->swap(body->bytes);
-  system_.set_deadline_remaining_us(RemainingMicros(deadline, now));
-  return Append(FrameType::kSystemBatch, kSystemMessagesField, system_, nullptr);
+  wire::v1::SystemMessage message;
+  message.set_request_id(request_id);
+  message.set_type(std::move(body->type));
+  message.set_body(std::move(body->bytes));
+  message.set_deadline_remaining_us(RemainingMicros(deadline, now));
+  return Add(message);
 }
 
 Status BatchEncoder::AddSystemReply(uint64_t request_id, StatusOr<SystemBody>* reply) {
-  system_.Clear();
-  system_.set_request_id(request_id);
-  system_.set_is_reply(true);
+  wire::v1::SystemMessage message;
+  message.set_request_id(request_id);
+  message.set_is_reply(true);
   if (reply->ok()) {
-    system_.set_type(std::move((*reply)->type));
-    system_.mutable_body()->swap((*reply)->bytes);
+    message.set_type(std::move((*reply)->type));
+    message.set_body(std::move((*reply)->bytes));
   } else {
-    ToWire(reply->status(), system_.mutable_status());
+    ToWire(reply->status(), message.mutable_status());
   }
-  return Append(FrameType::kSystemBatch, kSystemMessagesField, system_, nullptr);
+  return Add(message);
 }
 
 }  // namespace quern::remoting

@@ -21,17 +21,32 @@ bool LooksLikeTls(std::string_view bytes) {
          bytes[2] >= 1 && bytes[2] <= 4;
 }
 
+// Returns true for the frames that may be large and compressed.
+bool IsData(FrameType type) {
+  return IsKnownFrameType(type) && type != FrameType::kHello && type != FrameType::kClose &&
+         type != FrameType::kPing && type != FrameType::kPong;
+}
+
+bool Carries(uint16_t lane, FrameType data) {
+  if (data == FrameType::kSystemBatch) return lane == kSystemLane;
+  if (data == FrameType::kLink) return lane == kLinkLane;
+  return IsUserLane(lane) || (data == FrameType::kChunk && lane == kLargeLane);
+}
+
 }  // namespace
 
 Connection::Connection(ConnectionOptions options, ConnectionActions& actions, Time now)
     : options_(std::move(options)),
       actions_(actions),
       lane_(options_.hello.lane),
-      encoder_(lane_, options_.local->view_version),
+      decoder_(limits::kFrameBytesMax, options_.local->buffers),
+      writer_(actions, *options_.local->buffers, lane_),
+      encoder_(writer_, options_.local->view_version),
       now_(now),
       began_(now),
       last_tick_(now),
-      last_heard_(now) {}
+      last_heard_(now),
+      last_spoke_(now) {}
 
 void Connection::Start() {
   if (options_.dialler && state_ == State::kHandshake) SendHello();
@@ -40,6 +55,7 @@ void Connection::Start() {
 void Connection::SendHello() {
   OwnHello own = options_.hello;
   own.lane = lane_;
+  own.compressors = options_.local->compressors->names();
   hello_sent_ = true;
   SendControl(FrameType::kHello, MakeHello(options_.local->identity, own));
 }
@@ -71,15 +87,13 @@ CloseReason Connection::OnFrameHeader(const FrameHeader& header) {
   if (header.type == FrameType::kHello || header.lane != lane_) {
     return CloseReason::kUnexpectedFrame;
   }
-  const bool is_batch = header.type == FrameType::kUserBatch ||
-                        header.type == FrameType::kReplyBatch ||
-                        header.type == FrameType::kSystemBatch;
-  if (!is_batch) {
-    return header.bytes > limits::kHelloBytesMax ? CloseReason::kFrameTooLarge : CloseReason::kNone;
+  if (IsData(header.type)) {
+    return Carries(lane_, header.type) ? CloseReason::kNone : CloseReason::kUnexpectedFrame;
   }
-  const bool fits =
-      header.type == FrameType::kSystemBatch ? lane_ == kSystemLane : lane_ == kUserLane;
-  return fits ? CloseReason::kNone : CloseReason::kUnexpectedFrame;
+  if (IsKnownFrameType(header.type) && (header.flags & kFlagCompressed) != 0) {
+    return CloseReason::kMalformedFrame;
+  }
+  return header.bytes > limits::kHelloBytesMax ? CloseReason::kFrameTooLarge : CloseReason::kNone;
 }
 
 CloseReason Connection::OnFrame(const FrameHeader& header, std::string_view body) {
@@ -87,7 +101,24 @@ CloseReason Connection::OnFrame(const FrameHeader& header, std::string_view body
   if (header.type == FrameType::kClose) return OnCloseFrame(body);
   if (header.type == FrameType::kPing) return OnPing(body);
   if (header.type == FrameType::kPong) return CloseReason::kNone;
-  const CloseReason reason = batches_.Read(header.type, body, now_, actions_);
+  if ((header.flags & kFlagCompressed) != 0) return OnCompressedFrame(header.type, body);
+  return OnData(header.type, body);
+}
+
+CloseReason Connection::OnCompressedFrame(FrameType type, std::string_view body) {
+  const LocalNode& local = *options_.local;
+  std::string original = local.buffers->Take(Compressors::DeclaredBytes(body));
+  const CloseReason reason = local.compressors->Unpack(body, &original)
+                                 ? OnData(type, original)
+                                 : CloseReason::kMalformedFrame;
+  local.buffers->Give(std::move(original));
+  return reason;
+}
+
+CloseReason Connection::OnData(FrameType type, std::string_view body) {
+  const CloseReason reason = type <= FrameType::kSystemBatch
+                                 ? batches_.Read(type, body, now_, actions_)
+                                 : actions_.OnFrame(type, body);
   return state_ == State::kClosed ? CloseReason::kNone : reason;
 }
 
@@ -104,7 +135,7 @@ CloseReason Connection::OnHello(std::string_view body) {
   // If the peer has another protocol version, only the version of its Hello is meaningful.
   if (!options_.dialler && refusal != CloseReason::kVersion) {
     lane_ = static_cast<uint16_t>(peer_.lane);
-    encoder_.set_lane(lane_);
+    writer_.set_lane(lane_);
   }
   // Send our Hello before refusing, so that a dialler that expected another process learns who we
   // are. A peer that Admit() refuses does not get it.
@@ -116,6 +147,7 @@ CloseReason Connection::OnHello(std::string_view body) {
   if (peer_.frame_bytes_max > 0) {
     encoder_.set_frame_bytes_max(std::min(peer_.frame_bytes_max, limits::kFrameBytesMax));
   }
+  decoder_.AllowCompressed();
   state_ = State::kOpen;
   actions_.OnOpen(peer_);
   return CloseReason::kNone;
@@ -141,17 +173,13 @@ CloseReason Connection::OnCloseFrame(std::string_view body) {
 
 template <typename Body>
 void Connection::SendControl(FrameType type, const Body& body) {
-  Flush();
-  std::string frame;
-  const size_t begin = BeginFrame(&frame);
-  body.AppendToString(&frame);
-  EndFrame(begin, type, lane_, &frame);
-  ++control_frames_;
-  actions_.Send(std::move(frame));
+  writer_.Begin(type, /*compress=*/false);
+  writer_.Append(body.SerializeAsString());
+  writer_.Flush();
 }
 
 void Connection::Flush() {
-  if (state_ == State::kOpen && !encoder_.empty()) actions_.Send(encoder_.Take());
+  if (state_ == State::kOpen) writer_.Flush();
 }
 
 void Connection::Close(CloseReason reason, std::string_view detail) {
@@ -197,6 +225,11 @@ void Connection::TickOpen(Time now) {
       return;
     }
   }
+  KeepAlive(now);
+}
+
+void Connection::KeepAlive(Time now) {
+  if (std::exchange(frames_spoken_, writer_.frames()) != writer_.frames()) last_spoke_ = now;
   const Duration silence = now - last_heard_;
   if (silence >= options_.local->idle_timeout) {
     Close(CloseReason::kIdle);
@@ -205,6 +238,9 @@ void Connection::TickOpen(Time now) {
     wire::v1::Ping ping;
     ping.set_token(++ping_token_);
     SendControl(FrameType::kPing, ping);
+  } else if (!ping_outstanding_ && (now - last_spoke_) / 2 >= options_.local->idle_ping) {
+    // The peer sends and hears nothing. On a slow line, its ping waits behind its data.
+    SendControl(FrameType::kPong, wire::v1::Pong());
   }
 }
 

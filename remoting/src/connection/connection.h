@@ -4,7 +4,7 @@
 //   Connection connection(options, actions, now);
 //   connection.Start();                // the dialler sends its Hello
 //   connection.OnBytes(bytes, now);    // -> actions.Send, actions.OnOpen, actions.OnUser, ..
-//   connection.encoder().AddUser(id, &message, now); connection.Flush();
+//   connection.encoder().AddUser(message, now); connection.Flush();
 //   connection.Tick(now);              // timeouts and pings
 //
 // The states are handshake, open and closed; a closed connection ignores all input. The class uses
@@ -15,6 +15,7 @@
 #define QUERN_REMOTING_SRC_CONNECTION_CONNECTION_H_
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -22,6 +23,7 @@
 #include "connection/batch_encoder.h"
 #include "connection/handshake.h"
 #include "frame/frame.h"
+#include "frame/frame_compression.h"
 #include "quern/remoting/network.h"
 
 namespace quern::remoting {
@@ -35,12 +37,17 @@ struct LocalNode {
   Duration idle_ping = std::chrono::seconds(2);
   Duration idle_timeout = std::chrono::seconds(10);
   Duration tick_period = limits::kTickPeriod;
+  // Shared with the threads that send or compress.
+  std::shared_ptr<BufferPool> buffers = std::make_shared<BufferPool>();
+  std::shared_ptr<Compressors> compressors = std::make_shared<Compressors>();
 };
 
 // The functions that a connection calls on its owner. Messages arrive through BatchSink.
-class ConnectionActions : public BatchSink {
+class ConnectionActions : public BatchSink, public ByteSink {
  public:
-  virtual void Send(std::string bytes) = 0;
+  // Handles a frame of the type kCredits, kChunk or kLink. Any result but kNone closes the
+  // connection.
+  virtual CloseReason OnFrame(FrameType, std::string_view) { return CloseReason::kUnexpectedFrame; }
 
   // Called when the peer's Hello is valid. May complete the peer's identity. Any result but kNone
   // refuses the peer.
@@ -72,11 +79,6 @@ class Connection final : private FrameSink {
   // Sends everything that was added, in one piece. Call it when the stream is writable.
   void Flush();
 
-  // Calls Flush() if enough was added for a frame of its own.
-  void FlushIfLarge() {
-    if (encoder_.bytes() >= limits::kBatchBytesSoft) Flush();
-  }
-
   // Checks timeouts and sends pings. Call it every LocalNode::tick_period.
   void Tick(Time now);
 
@@ -88,6 +90,7 @@ class Connection final : private FrameSink {
 
   // Takes the messages that the next Flush() sends. Only while open.
   BatchEncoder& encoder() { return encoder_; }
+  FrameWriter& writer() { return writer_; }
 
   bool open() const { return state_ == State::kOpen; }
   bool in_handshake() const { return state_ == State::kHandshake; }
@@ -95,13 +98,15 @@ class Connection final : private FrameSink {
   uint64_t generation() const { return options_.hello.generation; }
   const PeerHello& peer() const { return peer_; }
   uint64_t frames_received() const { return decoder_.frames(); }
-  uint64_t frames_sent() const { return encoder_.frames() + control_frames_; }
+  uint64_t frames_sent() const { return writer_.frames(); }
 
  private:
   enum class State { kHandshake, kOpen, kClosed };
 
   CloseReason OnFrameHeader(const FrameHeader& header) override;
   CloseReason OnFrame(const FrameHeader& header, std::string_view body) override;
+  CloseReason OnCompressedFrame(FrameType type, std::string_view body);
+  CloseReason OnData(FrameType type, std::string_view body);
   CloseReason OnHello(std::string_view body);
   CloseReason OnPing(std::string_view body);
   CloseReason OnCloseFrame(std::string_view body);
@@ -109,6 +114,7 @@ class Connection final : private FrameSink {
   template <typename Body>
   void SendControl(FrameType type, const Body& body);
   void TickOpen(Time now);
+  void KeepAlive(Time now);
 
   const ConnectionOptions options_;
   ConnectionActions& actions_;
@@ -119,13 +125,15 @@ class Connection final : private FrameSink {
   PeerHello peer_;
   FrameDecoder decoder_;
   BatchDecoder batches_;
+  FrameWriter writer_;
   BatchEncoder encoder_;
-  uint64_t control_frames_ = 0;
 
   Time now_;
   const Time began_;
   Time last_tick_;
   Time last_heard_;
+  Time last_spoke_;  // when a tick last saw that frames had been sent
+  uint64_t frames_spoken_ = 0;
   bool ping_outstanding_ = false;
   uint64_t ping_token_ = 0;
   uint64_t frames_at_tick_ = 0;  // the decoder's frame count at the last tick

@@ -43,6 +43,10 @@ wire::v1::Hello MakeHello(const NodeIdentity& self, const OwnHello& own) {
   hello.add_compressions(wire::v1::COMPRESSION_NONE);
   hello.mutable_limits()->set_frame_bytes_max(limits::kFrameBytesMax);
   hello.mutable_limits()->set_requests_in_flight_max(limits::kRequestsInFlightMax);
+  hello.mutable_limits()->set_window_bytes(own.credits.window_bytes);
+  hello.mutable_limits()->set_report_messages(own.credits.report_messages);
+  hello.mutable_limits()->set_report_bytes(own.credits.report_bytes);
+  for (const std::string& name : own.compressors) hello.add_compressors(name);
   hello.set_lane(own.lane);
   hello.set_lane_generation(own.generation);
   hello.set_nonce(own.nonce);
@@ -77,6 +81,13 @@ CloseReason ReadHello(std::string_view body, PeerHello* out) {
   out->identity.role = hello.role() == wire::v1::ROLE_CLIENT ? NodeRole::kClient : NodeRole::kNode;
   out->identity.advertised_address = hello.advertised_address();
   out->frame_bytes_max = hello.limits().frame_bytes_max();
+  out->features = hello.features();
+  out->credits = {.window_bytes = hello.limits().window_bytes(),
+                  .report_messages = hello.limits().report_messages(),
+                  .report_bytes = hello.limits().report_bytes()};
+  for (const std::string& name : hello.compressors()) {
+    if (out->compressors.size() < limits::kCompressorsMax) out->compressors.push_back(name);
+  }
   out->lane = hello.lane();
   out->generation = hello.lane_generation();
   return CloseReason::kNone;

@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "frame/frame.h"
 #include "quern/remoting/network.h"
@@ -26,8 +27,18 @@ inline constexpr uint32_t kMagic = 0x4E525551;  // "QURN" in the order of the by
 inline constexpr uint32_t kProtocolMin = 0;
 inline constexpr uint32_t kProtocolMax = 0;
 
-// The bits of Hello.features. A feature is used only if both sides set its bit. None is defined yet.
-inline constexpr uint64_t kFeatures = 0;
+// The bits of Hello.features. A feature is used only if both sides set its bit.
+inline constexpr uint64_t kFeatureCredits = 1;
+inline constexpr uint64_t kFeatureChunks = 2;  // and the large lane
+inline constexpr uint64_t kFeatureLanes = 4;   // user lanes beyond the first
+inline constexpr uint64_t kFeatures = kFeatureCredits | kFeatureChunks | kFeatureLanes;
+
+// The fields of wire.proto's Limits that concern credits.
+struct CreditTerms {
+  uint64_t window_bytes = 0;
+  uint32_t report_messages = 0;
+  uint32_t report_bytes = 0;
+};
 
 // The contents of a peer's Hello.
 struct PeerHello {
@@ -38,6 +49,9 @@ struct PeerHello {
   uint32_t lane = 0;
   uint64_t generation = 0;
   ProcessId expected{};  // the process that the peer expects; zero accepts any
+  uint64_t features = 0;
+  CreditTerms credits;
+  std::vector<std::string> compressors;
 };
 
 // The contents of our own Hello, except for the identity.
@@ -46,6 +60,8 @@ struct OwnHello {
   uint64_t generation = 0;
   ProcessId expected{};  // the process to reach; zero accepts any
   std::string nonce{};
+  CreditTerms credits{};
+  std::vector<std::string> compressors{};
 };
 
 inline bool IsZero(const ProcessId& id) { return id == ProcessId{}; }

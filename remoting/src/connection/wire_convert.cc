@@ -1,9 +1,8 @@
 #include "connection/wire_convert.h"
 
 #include <algorithm>
+#include <cstring>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include <google/protobuf/stubs/common.h>
 
@@ -33,61 +32,55 @@ std::string Presentable(std::string_view text) {
 }
 
 // Checks the properties that user messages and system messages share.
-Status CheckTypeAndSize(const std::string& type, const std::string& body) {
+Status CheckTypeAndSize(const std::string& type, const std::string& body, size_t bytes_max) {
   if (!IsName(type, limits::kTypeNameBytesMax)) {
     return NotAName("the type name of a message", limits::kTypeNameBytesMax);
   }
-  if (body.size() <= limits::kMessageBytesMax) return absl::OkStatus();
-  return WithReason(
-      Invalid("cannot send " + type + ": it has " + std::to_string(body.size()) +
-              " bytes, and a message has at most " + std::to_string(limits::kMessageBytesMax)),
-      Reason::kMessageTooLarge);
+  return body.size() <= bytes_max ? absl::OkStatus() : TooLarge(type, body.size(), bytes_max);
 }
 
-constexpr std::string_view kTraceparent = "traceparent";
-
-void HeadersToWire(const Headers& headers, wire::v1::UserMessage* out) {
-  for (const Header& header : headers) {
-    if (header.name == kTraceparent) {
-      out->set_traceparent(std::string(header.value));
-      continue;
-    }
-    wire::v1::Header* item = out->add_headers();
-    item->set_name(std::string(header.name));
-    item->set_value(std::string(header.value));
+// Returns true if all bytes are printable ASCII. It looks at eight at a time, because the names of
+// each message are checked on both sides.
+bool IsPrintable(std::string_view text) {
+  constexpr uint64_t kOnes = 0x0101010101010101;
+  if (text.size() < sizeof kOnes) {
+    return std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; });
   }
-}
-
-bool IsEmpty(const SenderStamp& sender) {
-  return sender.actor_id == 0 && sender.grain.kind.empty() && sender.epoch.IsZero();
-}
-
-void SenderToWire(SenderStamp* sender, wire::v1::SenderStamp* out) {
-  if (!sender->grain.kind.empty()) ToWire(std::move(sender->grain), out->mutable_grain());
-  if (!sender->epoch.IsZero()) ToWire(sender->epoch, out->mutable_epoch());
-  out->set_actor_id(sender->actor_id);
-}
-
-Status SenderFromWire(const wire::v1::SenderStamp& wire, SenderStamp* out) {
-  if (wire.has_grain()) {
-    StatusOr<GrainId> grain = FromWire(wire.grain());
-    if (!grain.ok()) return grain.status();
-    out->grain = *std::move(grain);
+  uint64_t outside = 0;
+  for (size_t at = 0; at < text.size(); at += sizeof kOnes) {
+    uint64_t word = 0;
+    std::memcpy(&word, text.data() + std::min(at, text.size() - sizeof word), sizeof word);
+    outside |= word | (word + kOnes) | (word - ' ' * kOnes);  // 0x80 and above, 0x7F, below ' '
   }
-  if (wire.has_epoch()) out->epoch = FromWire(wire.epoch());
-  out->actor_id = wire.actor_id();
-  return absl::OkStatus();
+  return (outside & 0x80 * kOnes) == 0;
 }
 
 }  // namespace
 
 bool IsName(std::string_view name, size_t bytes_max) {
-  return !name.empty() && name.size() <= bytes_max && !std::ranges::any_of(name, IsControl) &&
-         google::protobuf::internal::IsStructurallyValidUTF8(name.data(),
-                                                             static_cast<int>(name.size()));
+  if (name.empty() || name.size() > bytes_max) return false;
+  return IsPrintable(name) || (!std::ranges::any_of(name, IsControl) &&
+                               google::protobuf::internal::IsStructurallyValidUTF8(
+                                   name.data(), static_cast<int>(name.size())));
 }
 
-Status CheckUserMessage(const UserMessage& message) {
+Status TooLarge(std::string_view what, size_t bytes, size_t bytes_max) {
+  return WithReason(
+      Invalid("cannot send " + std::string(what) + ": it has " + std::to_string(bytes) +
+              " bytes, and a message has at most " + std::to_string(bytes_max) +
+              "; use a stream, or raise wire.message_bytes_max (up to 64 MiB)"),
+      Reason::kMessageTooLarge);
+}
+
+// FAILED_PRECONDITION, because INVALID_ARGUMENT would say that the request was refused.
+UserReply UnsentReply(const Status& why) {
+  return {.status = WithReason(
+              absl::FailedPreconditionError("the handler has run, but its reply cannot be sent: " +
+                                            std::string(why.message())),
+              ReasonOf(why))};
+}
+
+Status CheckUserMessage(const UserMessage& message, size_t body_bytes_max) {
   if (message.grain.kind.empty()) {
     if (!IsName(message.actor_path, limits::kActorPathBytesMax)) {
       return NotAName("the path of an actor", limits::kActorPathBytesMax);
@@ -107,10 +100,12 @@ Status CheckUserMessage(const UserMessage& message) {
       return NotAName("each asker in a call chain", limits::kActorPathBytesMax);
     }
   }
-  return CheckTypeAndSize(message.type_name, message.body);
+  return CheckTypeAndSize(message.type_name, message.body, body_bytes_max);
 }
 
-Status CheckSystemBody(const SystemBody& body) { return CheckTypeAndSize(body.type, body.bytes); }
+Status CheckSystemBody(const SystemBody& body) {
+  return CheckTypeAndSize(body.type, body.bytes, limits::kMessageBytesMax);
+}
 
 uint64_t RemainingMicros(Time deadline, Time now) {
   if (deadline == kNever) return 0;
@@ -125,54 +120,6 @@ Time DeadlineFromMicros(uint64_t micros, Time now) {
   return TimeAfter(now, std::chrono::microseconds(clamped));
 }
 
-void ToWire(UserMessage* message, Time now, wire::v1::UserMessage* out) {
-  if (message->grain.kind.empty()) {
-    out->set_actor_path(std::move(message->actor_path));
-  } else {
-    ToWire(std::move(message->grain), out->mutable_grain());
-  }
-  out->mutable_body()->swap(message->body);
-  out->set_deadline_remaining_us(RemainingMicros(message->deadline, now));
-  if (!IsEmpty(message->sender)) SenderToWire(&message->sender, out->mutable_sender());
-  if (!message->target_epoch.IsZero()) ToWire(message->target_epoch, out->mutable_target_epoch());
-  for (std::string& path : message->call_chain) out->add_call_chain(std::move(path));
-  HeadersToWire(message->headers, out);
-}
-
-StatusOr<Headers> HeadersFromWire(const wire::v1::UserMessage& wire) {
-  if (wire.headers().empty() && wire.traceparent().empty()) return Headers();
-  std::vector<Header> headers;
-  if (!wire.traceparent().empty()) headers.push_back({kTraceparent, wire.traceparent()});
-  for (const wire::v1::Header& header : wire.headers()) {
-    headers.push_back({header.name(), header.value()});
-  }
-  return Headers().With(headers);
-}
-
-Status FromWire(wire::v1::UserMessage* wire, Time now, UserMessage* out) {
-  if (wire->has_grain()) {
-    out->grain.kind = std::move(*wire->mutable_grain()->mutable_kind());
-    out->grain.key = std::move(*wire->mutable_grain()->mutable_key());
-    // In UserMessage an empty kind means "not a grain", so a peer must not send one.
-    if (out->grain.kind.empty()) return Invalid("the target is a grain without a kind");
-  } else {
-    out->actor_path = std::move(*wire->mutable_actor_path());
-  }
-  if (wire->compression() != wire::v1::COMPRESSION_NONE || wire->uncompressed_bytes() != 0) {
-    return absl::DataLossError("the body is compressed, but no compression was negotiated");
-  }
-  out->body.swap(*wire->mutable_body());
-  out->deadline = DeadlineFromMicros(wire->deadline_remaining_us(), now);
-  if (wire->has_sender()) {
-    if (Status status = SenderFromWire(wire->sender(), &out->sender); !status.ok()) {
-      return status;
-    }
-  }
-  if (wire->has_target_epoch()) out->target_epoch = FromWire(wire->target_epoch());
-  for (std::string& path : *wire->mutable_call_chain()) out->call_chain.push_back(std::move(path));
-  return CheckUserMessage(*out);
-}
-
 void ToWire(const Status& status, wire::v1::WireStatus* out) {
   out->set_code(static_cast<uint32_t>(status.code()));
   const absl::string_view message = status.message();
@@ -184,25 +131,6 @@ Status StatusFromWire(const wire::v1::WireStatus& wire) {
   const bool known = wire.code() >= 1 && wire.code() <= 16;
   const auto code = known ? static_cast<absl::StatusCode>(wire.code()) : absl::StatusCode::kUnknown;
   return WithReason(Status(code, wire.message()), ReasonFromName(wire.reason()));
-}
-
-void ToWire(UserReply* reply, wire::v1::Reply* out) {
-  if (reply->status.ok()) {
-    out->mutable_body()->swap(reply->body);
-  } else {
-    ToWire(reply->status, out->mutable_status());
-  }
-  if (!IsEmpty(reply->sender)) SenderToWire(&reply->sender, out->mutable_sender());
-}
-
-Status FromWire(wire::v1::Reply* wire, UserReply* out) {
-  if (wire->compression() != wire::v1::COMPRESSION_NONE || wire->uncompressed_bytes() != 0) {
-    return absl::DataLossError("the body is compressed, but no compression was negotiated");
-  }
-  if (wire->has_status()) out->status = StatusFromWire(wire->status());
-  out->body.swap(*wire->mutable_body());
-  out->from_peer = true;
-  return wire->has_sender() ? SenderFromWire(wire->sender(), &out->sender) : absl::OkStatus();
 }
 
 }  // namespace quern::remoting

@@ -5,9 +5,6 @@
 namespace quern::remoting {
 namespace {
 
-// Larger buffers are released after use instead of being kept for the next frame.
-constexpr size_t kHeldBytesKept = 64u << 10;
-
 void PutLittleEndian(uint64_t value, size_t width, char* out) {
   for (size_t i = 0; i < width; ++i) out[i] = static_cast<char>(value >> (8 * i));
 }
@@ -25,7 +22,7 @@ bool IsIgnorable(const FrameHeader& header) {
 }  // namespace
 
 bool IsKnownFrameType(FrameType type) {
-  return type >= FrameType::kHello && type <= FrameType::kPong;
+  return type >= FrameType::kHello && type <= FrameType::kLink;
 }
 
 size_t BeginFrame(std::string* out) {
@@ -35,11 +32,16 @@ size_t BeginFrame(std::string* out) {
 }
 
 void EndFrame(size_t begin, FrameType type, uint16_t lane, std::string* out) {
-  char* header = out->data() + begin;
-  PutLittleEndian(out->size() - begin, 4, header);
-  header[4] = static_cast<char>(type);
-  header[5] = 0;
-  PutLittleEndian(lane, 2, header + 6);
+  WriteFrameHeader(
+      {.bytes = static_cast<uint32_t>(out->size() - begin), .type = type, .lane = lane},
+      out->data() + begin);
+}
+
+void WriteFrameHeader(const FrameHeader& header, char* out) {
+  PutLittleEndian(header.bytes, 4, out);
+  out[4] = static_cast<char>(header.type);
+  out[5] = static_cast<char>(header.flags);
+  PutLittleEndian(header.lane, 2, out + 6);
 }
 
 FrameHeader ReadFrameHeader(std::string_view bytes) {
@@ -58,7 +60,7 @@ CloseReason FrameDecoder::CheckHeader(const FrameHeader& header, FrameSink& sink
   if (header.bytes < kFrameHeaderBytes) return CloseReason::kMalformedFrame;
   if (header.bytes > frame_bytes_max_) return CloseReason::kFrameTooLarge;
   if (IsIgnorable(header)) return CloseReason::kNone;
-  if ((header.flags & ~kFlagIgnorable) != 0) return CloseReason::kMalformedFrame;
+  if ((header.flags & ~known_flags_) != 0) return CloseReason::kMalformedFrame;
   return IsKnownFrameType(header.type) ? CloseReason::kNone : CloseReason::kUnexpectedFrame;
 }
 
@@ -89,6 +91,7 @@ CloseReason FrameDecoder::FeedWhole(std::string_view* bytes, FrameSink& sink) {
     return CloseReason::kNone;
   }
   if (bytes->size() < header.bytes) {
+    buffers_->Reserve(&held_, bytes->size());
     held_.assign(*bytes);
     checked_ = true;
     *bytes = {};
@@ -104,6 +107,7 @@ CloseReason FrameDecoder::FeedWhole(std::string_view* bytes, FrameSink& sink) {
 CloseReason FrameDecoder::FeedHeld(std::string_view* bytes, FrameSink& sink) {
   const size_t wanted = checked_ ? ReadFrameHeader(held_).bytes : kFrameHeaderBytes;
   const size_t taken = std::min(wanted - held_.size(), bytes->size());
+  buffers_->Reserve(&held_, taken);
   held_.append(bytes->substr(0, taken));
   bytes->remove_prefix(taken);
   if (held_.size() < wanted) return CloseReason::kNone;
@@ -132,11 +136,7 @@ CloseReason FrameDecoder::FeedHeld(std::string_view* bytes, FrameSink& sink) {
 
 void FrameDecoder::ReleaseHeld() {
   checked_ = false;
-  if (held_.capacity() > kHeldBytesKept) {
-    std::string().swap(held_);  // assigning would keep the capacity
-  } else {
-    held_.clear();
-  }
+  buffers_->Give(std::exchange(held_, {}));
 }
 
 }  // namespace quern::remoting

@@ -3,7 +3,7 @@
 //   offset  bytes  field (little endian)
 //   0       4      length of the whole frame, this header included (so never below 8)
 //   4       1      type (FrameType)
-//   5       1      flags: 1 compressed body (reserved, refused until compression is negotiated),
+//   5       1      flags: 1 compressed body (frame_compression.h),
 //                         2 ignorable: a receiver that does not know the type skips the frame
 //   6       2      lane, the same in all frames of a connection
 //   8       ..     body: the message in proto/quern/wire/v1/wire.proto that is named after the type
@@ -25,9 +25,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
+#include "base/buffer_pool.h"
 #include "quern/remoting/limits.h"
 #include "quern/remoting/network.h"
 
@@ -41,21 +44,31 @@ enum class FrameType : uint8_t {
   kSystemBatch = 5,
   kPing = 6,
   kPong = 7,
+  kCredits = 8,
+  kChunk = 9,
+  kLink = 10,  // its body is opaque
 };
 
 // The lanes between two nodes. Each lane is carried by one connection at a time, and named in the
 // Hello and in every frame header.
-inline constexpr uint16_t kSystemLane = 0;      // the runtime's messages; its end ends a session
-inline constexpr uint16_t kUserLane = 1;        // tells, asks and their replies
-inline constexpr size_t kLanes = 2;             // lanes that carry messages
-inline constexpr uint16_t kProbeLane = 0xFFFF;  // only a handshake
+inline constexpr uint16_t kSystemLane = 0;  // the runtime's messages; its end ends a session
+inline constexpr uint16_t kUserLane = 1;    // the first one for tells, asks and their replies
+inline constexpr size_t kLanes = 1 + limits::kUserLanesMax;  // lanes that carry messages
+inline constexpr uint16_t kLargeLane = 0xFFFD;               // chunks of large bodies
+inline constexpr uint16_t kLinkLane = 0xFFFE;                // a Link; a peer may have many
+inline constexpr uint16_t kProbeLane = 0xFFFF;               // only a handshake
 
-inline bool IsLane(uint32_t lane) { return lane < kLanes || lane == kProbeLane; }
+inline bool IsUserLane(uint32_t lane) { return lane >= kUserLane && lane < kLanes; }
+inline bool IsLane(uint32_t lane) {
+  return lane < kLanes || (lane >= kLargeLane && lane <= kProbeLane);
+}
 
 bool IsKnownFrameType(FrameType type);
 
 inline constexpr uint8_t kFlagCompressed = 0x01;
 inline constexpr uint8_t kFlagIgnorable = 0x02;
+// Asks the FrameFilter to compress the frame. It never reaches the wire.
+inline constexpr uint8_t kFlagToCompress = 0x80;
 inline constexpr size_t kFrameHeaderBytes = 8;
 
 struct FrameHeader {
@@ -70,6 +83,9 @@ size_t BeginFrame(std::string* out);
 
 // Writes the header of the frame that starts at `begin` and ends at the end of `out`.
 void EndFrame(size_t begin, FrameType type, uint16_t lane, std::string* out);
+
+// Encodes a header into kFrameHeaderBytes at `out`.
+void WriteFrameHeader(const FrameHeader& header, char* out);
 
 // Decodes a header. `bytes` has at least kFrameHeaderBytes.
 FrameHeader ReadFrameHeader(std::string_view bytes);
@@ -91,8 +107,12 @@ class FrameSink {
 // bytes that have arrived, not for the declared length.
 class FrameDecoder {
  public:
-  explicit FrameDecoder(uint32_t frame_bytes_max = limits::kFrameBytesMax)
-      : frame_bytes_max_(frame_bytes_max) {}
+  explicit FrameDecoder(uint32_t frame_bytes_max = limits::kFrameBytesMax,
+                        std::shared_ptr<BufferPool> buffers = std::make_shared<BufferPool>())
+      : frame_bytes_max_(frame_bytes_max), buffers_(std::move(buffers)) {}
+
+  // Passes on frames with kFlagCompressed from now on, as they are.
+  void AllowCompressed() { known_flags_ |= kFlagCompressed; }
 
   // Passes every complete frame to `sink`. Any result but kNone is final, because the stream can no
   // longer be decoded.
@@ -119,6 +139,8 @@ class FrameDecoder {
   void ReleaseHeld();
 
   const uint32_t frame_bytes_max_;
+  const std::shared_ptr<BufferPool> buffers_;
+  uint8_t known_flags_ = kFlagIgnorable;
   std::string held_;         // the incomplete frame with its header; empty between frames
   uint32_t skip_ = 0;        // remaining bytes of an ignorable frame
   uint32_t skip_bytes_ = 0;  // length of that frame

@@ -5,16 +5,16 @@
 
 #include "connection/wire_convert.h"
 #include "network/channels.h"
+#include "network/options.h"
 #include "network/peers.h"
 #include "quern/remoting/limits.h"
 
 namespace quern::remoting {
 namespace {
 
-// The right to answer one request of a peer. The first answer counts. A token that is destroyed
+// The right to answer a peer's system call. The first answer counts. A token that is destroyed
 // without an answer replies ABORTED, so that the asker does not wait for its timeout. Thread-safe.
-// Shared by the copies of a reply function. `Reply` is UserReply or StatusOr<SystemBody>.
-template <typename Reply>
+// Shared by the copies of a reply function.
 class ReplyToken {
  public:
   ReplyToken(std::shared_ptr<Outbox> outbox, uint64_t channel, uint64_t request_id)
@@ -24,13 +24,13 @@ class ReplyToken {
   // No other reference is left, so no answer can race with this check.
   ~ReplyToken() {
     if (answered_.load(std::memory_order_acquire)) return;
-    Answer(Reply{absl::AbortedError("the receiver dropped the request without a reply")});
+    Answer(absl::AbortedError("the receiver dropped the request without a reply"));
   }
 
-  void Answer(Reply reply) {
+  void Answer(StatusOr<SystemBody> reply) {
     // Two threads may answer at the same time. The exchange selects one of them.
     if (answered_.exchange(true)) return;
-    outbox_->Reply(OutboundReply<Reply>{channel_, request_id_, std::move(reply)});
+    outbox_->Reply({channel_, request_id_, std::move(reply)});
   }
 
  private:
@@ -39,15 +39,6 @@ class ReplyToken {
   const uint64_t request_id_;
   std::atomic<bool> answered_{false};
 };
-
-// Returns the reply that replaces one that `why` keeps from being sent. FAILED_PRECONDITION, because
-// INVALID_ARGUMENT would say that the request was refused.
-UserReply UnsentReply(const Status& why) {
-  return {.status = WithReason(
-              absl::FailedPreconditionError("the handler has run, but its reply cannot be sent: " +
-                                            std::string(why.message())),
-              ReasonOf(why))};
-}
 
 // Compares the identity of a Hello with the one of the peer's key or certificate.
 bool IsProved(const NodeIdentity& claimed, const PeerIdentity& proved) {
@@ -58,20 +49,21 @@ bool IsProved(const NodeIdentity& claimed, const PeerIdentity& proved) {
 
 }  // namespace
 
-Channel::Channel(Channels& channels, NetworkContext& env, uint64_t id_in, ConnectionOptions options,
-                 PeerQueue* queue_in)
-    : id(id_in),
-      queue(queue_in),
+Channel::Channel(Channels& channels, NetworkContext& env, ConnectionOptions options,
+                 std::string address)
+    : id(options.hello.generation),
+      dialled{std::move(address), options.hello.expected},
       channels_(channels),
       env_(env),
+      filter_(std::make_shared<FrameFilter>(env.local.compressors)),
+      window_bytes_(options.hello.credits.window_bytes),
       connection_(std::move(options), *this, env.clock.Now()) {}
 
 void Channel::Attach(std::unique_ptr<Stream> stream) {
   stream_ = std::move(stream);
+  offloaded_ = stream_->Offload(filter_);
   connection_.Start();
 }
-
-bool Channel::congested() const { return stream_->unsent_bytes() >= limits::kUnsentBytesHigh; }
 
 std::string Channel::peer_address() const {
   return stream_ != nullptr ? stream_->peer_address() : std::string();
@@ -94,12 +86,31 @@ void Channel::OnEnd(StreamEnd end) {
   channels_.OnEnd(*this, end, CloseReason::kNone);
 }
 
-void Channel::Send(std::string bytes) {
-  if (stream_ == nullptr) return;
-  env_.counters.bytes_sent.Add(bytes.size());
+void Channel::Send(std::span<const std::string_view> parts, bool to_compress) {
+  if (stream_ == nullptr || ended) return;
+  for (const std::string_view part : parts) {
+    env_.counters.bytes_sent.Add(part.size());
+    unsent_at_most_ += part.size();
+  }
   env_.counters.frames_sent.Add(connection_.frames_sent() - frames_counted_);
   frames_counted_ = connection_.frames_sent();
-  stream_->Write(std::move(bytes));
+  if (to_compress && !offloaded_) return WriteCompressed(parts);
+  stream_->WriteGathered(parts);
+}
+
+void Channel::WriteCompressed(std::span<const std::string_view> parts) {
+  BufferPool& buffers = *env_.local.buffers;
+  std::string frames;
+  for (const std::string_view part : parts) {
+    buffers.Reserve(&frames, part.size());
+    frames.append(part);
+  }
+  std::string packed = buffers.Take(frames.size());
+  filter_->Outgoing(frames, &packed);
+  const std::string_view bytes = packed;
+  stream_->WriteGathered({&bytes, 1});
+  buffers.Give(std::move(frames));
+  buffers.Give(std::move(packed));
 }
 
 CloseReason Channel::Admit(PeerHello& peer) {
@@ -110,7 +121,31 @@ CloseReason Channel::Admit(PeerHello& peer) {
   return channels_.Admit(peer);
 }
 
-void Channel::OnOpen(const PeerHello& peer) { channels_.OnOpen(*this, peer); }
+void Channel::OnOpen(const PeerHello& peer) {
+  ChooseCompression(peer);
+  if (IsUserLane(connection_.lane())) {
+    sender_ = std::make_unique<LaneSender>(env_, connection_);
+    receiver_ = std::make_unique<LaneReceiver>(env_, connection_, window_bytes_);
+  }
+  channels_.OnOpen(*this, peer);
+}
+
+// An algorithm is chosen even if messages are not compressed, because a link may want one.
+void Channel::ChooseCompression(const PeerHello& peer) {
+  const std::string wanted = CompressionOf(env_.wire);
+  const auto choice = env_.local.compressors->Choose(wanted, peer.compressors);
+  if (!choice.has_value()) return;
+  filter_->Start(*choice);
+  connection_.writer().set_compress_above(env_.wire.compress_above_bytes);
+  const std::string& here = env_.local.identity.datacenter;
+  const std::string& there = peer.identity.datacenter;
+  const bool is_far = !here.empty() && !there.empty() && here != there;
+  connection_.encoder().set_compress(wanted == "auto" ? is_far : wanted != "none");
+}
+
+CloseReason Channel::OnFrame(FrameType type, std::string_view body) {
+  return channels_.OnFrame(*this, type, body);
+}
 
 void Channel::OnClosed(CloseReason reason, bool by_peer) {
   if (stream_ != nullptr) stream_->Close();
@@ -128,64 +163,34 @@ CloseReason Channel::OnForward() {
   return CloseReason::kNone;
 }
 
-// Returns the function that answers a request. It is empty for a one-way message, and for a request
-// above the limit, which has been refused.
-template <typename Reply>
-std::function<void(Reply)> Channel::Begin(uint64_t request_id) {
-  if (request_id == 0) return nullptr;
-  auto token = std::make_shared<ReplyToken<Reply>>(env_.outbox, id, request_id);
-  if (++requests_open_ > limits::kRequestsInFlightMax) {
-    token->Answer(Reply{absl::ResourceExhaustedError(
-        "too many requests on this connection await a reply; try again later")});
-    return nullptr;
-  }
-  return [token = std::move(token)](Reply reply) { token->Answer(std::move(reply)); };
-}
-
-bool Channel::OnUser(uint64_t request_id, UserMessage message) {
-  env_.counters.user_messages_received.Add(1);
-  auto reply = Begin<UserReply>(request_id);
-  if (request_id == 0 || reply) {
-    std::weak_ptr<RemoteAsker> asker;
-    message.asker = &asker;
-    env_.handler->OnUserMessage(connection_.peer().identity, std::move(message), std::move(reply));
-    if (!asker.expired()) askers_.insert_or_assign(request_id, std::move(asker));
-  }
+bool Channel::OnUser(const Arrival& arrival, UserMessage& message, const Status& refusal) {
+  if (!report_queued) channels_.reports().Schedule(*this);
+  receiver_->OnUser(arrival, message, refusal);
   return !ended;
 }
 
-bool Channel::OnRefused(uint64_t request_id, const Status& why) {
-  if (auto reply = Begin<UserReply>(request_id)) {
-    reply(UserReply{.status = why});
-  } else if (request_id == 0) {
-    env_.logger.Log(LogLevel::kWarn, "a message from a peer was refused",
-                    {{"peer", connection_.peer().identity.node_id}, {"why", why.ToString()}});
-  }
-  return !ended;
-}
-
-// The reply token of the request answers ABORTED when its handler has dropped it, which ends the
-// request here as any reply does. The peer ignores that reply.
 bool Channel::OnCancel(uint64_t request_id) {
-  const auto found = askers_.find(request_id);
-  if (found == askers_.end()) return true;
-  const std::shared_ptr<RemoteAsker> asker = found->second.lock();
-  askers_.erase(found);
-  if (asker != nullptr) asker->GiveUp();
+  receiver_->OnCancel(request_id);
   return !ended;
 }
 
-bool Channel::OnReply(uint64_t request_id, UserReply reply) {
-  env_.requests.OnReply(id, request_id, std::move(reply));
+bool Channel::OnReply(const Arrival& arrival, UserReply& reply) {
+  receiver_->OnReply(arrival, reply);
   return !ended;
 }
 
 bool Channel::OnSystem(uint64_t request_id, SystemBody body, Time deadline) {
-  if (request_id != 0 && deadline <= env_.clock.Now()) return !ended;  // the caller has given up
-  auto reply = Begin<StatusOr<SystemBody>>(request_id);
-  if (request_id == 0 || reply) {
-    env_.handler->OnSystemMessage(connection_.peer().identity, std::move(body), std::move(reply));
+  NetworkHandler::ReplySystem reply;
+  if (request_id != 0) {
+    if (deadline <= env_.clock.Now()) return !ended;  // the caller has given up
+    reply = [token = std::make_shared<ReplyToken>(env_.outbox, id, request_id)](
+                StatusOr<SystemBody> answer) { token->Answer(std::move(answer)); };
+    if (++calls_open_ > limits::kRequestsInFlightMax) {
+      reply(TooManyRequests());
+      return !ended;
+    }
   }
+  env_.handler->OnSystemMessage(connection_.peer().identity, std::move(body), std::move(reply));
   return !ended;
 }
 
@@ -194,24 +199,8 @@ bool Channel::OnSystemReply(uint64_t request_id, StatusOr<SystemBody> reply) {
   return !ended;
 }
 
-void Channel::AddReply(OutboundReply<UserReply>& out, bool fenced) {
-  --requests_open_;
-  askers_.erase(out.request_id);
-  if (fenced && out.reply.status.ok()) {
-    // The handler ran, but its result no longer counts.
-    env_.counters.user_messages_fenced.Add(1);
-    out.reply = {
-        .status = absl::DeadlineExceededError(
-            "the node that ran the handler lost its lease before it replied: outcome unknown")};
-  }
-  const Status status = connection_.encoder().AddReply(out.request_id, &out.reply);
-  if (status.ok()) return;
-  UserReply instead = UnsentReply(status);
-  connection_.encoder().AddReply(out.request_id, &instead).IgnoreError();
-}
-
-void Channel::AddReply(OutboundReply<StatusOr<SystemBody>>& out, bool) {
-  --requests_open_;
+void Channel::AddReply(OutboundSystemReply& out) {
+  --calls_open_;
   Status status = out.reply.ok() ? CheckSystemBody(*out.reply) : absl::OkStatus();
   if (status.ok()) status = connection_.encoder().AddSystemReply(out.request_id, &out.reply);
   if (status.ok()) return;

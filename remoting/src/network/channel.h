@@ -1,7 +1,5 @@
-// One TCP connection of a Network: joins its Stream, which carries bytes, to its Connection, which
-// is the state of the protocol, and passes events on. Sends the handler's replies on the connection
-// that carried the requests. At most limits::kRequestsInFlightMax requests await a reply; further
-// ones are refused.
+// One connection of a Network: joins its Stream, which carries bytes, to its Connection, which is
+// the state of the protocol, and passes events on to the parts that serve its lane.
 //
 // Executor only. Owned by Channels, which outlives it and destroys it in a closure of its own,
 // never inside a callback.
@@ -10,14 +8,14 @@
 #define QUERN_REMOTING_SRC_NETWORK_CHANNEL_H_
 
 #include <cstdint>
-#include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 
-#include <absl/container/flat_hash_map.h>
-
 #include "connection/connection.h"
+#include "network/lane_receiver.h"
+#include "network/lane_sender.h"
 #include "network/network_context.h"
 #include "quern/remoting/transport.h"
 
@@ -29,14 +27,17 @@ struct Process;
 
 class Channel final : public StreamEvents, private ConnectionActions {
  public:
-  // `queue` is the one for which it is dialled, or nullptr for an accepted connection.
-  Channel(Channels& channels, NetworkContext& env, uint64_t id, ConnectionOptions options,
-          PeerQueue* queue);
+  // `address` is the one that is dialled; empty for an accepted connection.
+  Channel(Channels& channels, NetworkContext& env, ConnectionOptions options, std::string address);
 
   void Attach(std::unique_ptr<Stream> stream);
 
-  // Returns true if too much data is unsent to add more.
-  bool congested() const;
+  // Returns true if at least so many bytes are unsent. Channels::OnWritable() follows then.
+  bool HasUnsent(size_t bytes) {
+    if (unsent_at_most_ >= bytes) unsent_at_most_ = stream_->unsent_bytes();
+    return unsent_at_most_ >= bytes;
+  }
+  const Stream& stream() const { return *stream_; }  // once open
   std::string peer_address() const;
   // Says why the stream ended, if the transport knows.
   std::string end_reason() const { return stream_ == nullptr ? "" : stream_->end_reason(); }
@@ -44,17 +45,20 @@ class Channel final : public StreamEvents, private ConnectionActions {
   Connection& connection() { return connection_; }
   const Connection& connection() const { return connection_; }
 
-  // Add a reply to the connection, or an error that says why it cannot be sent. `fenced` means that
-  // this node has no lease: the results of user messages do not count then.
-  void AddReply(OutboundReply<UserReply>& out, bool fenced);
-  void AddReply(OutboundReply<StatusOr<SystemBody>>& out, bool fenced);
+  // Return null unless it is an open connection of a user lane.
+  LaneSender* sender() { return sender_.get(); }
+  LaneReceiver* receiver() { return receiver_.get(); }
 
-  const uint64_t id;
-  PeerQueue* queue;            // for which it is dialled, until the handshake has ended
+  // Adds a reply to the connection, or an error that says why it cannot be sent.
+  void AddReply(OutboundSystemReply& out);
+
+  const uint64_t id;           // also its generation
+  const PeerAddress dialled;   // empty for an accepted connection
+  PeerQueue* queue = nullptr;  // for which it is dialled, until the handshake has ended
   Process* process = nullptr;  // once open, unless it is a probe
-  bool accepting = false;      // the peer dialled, and the handshake is not complete
   bool ended = false;
   bool flush_queued = false;
+  bool report_queued = false;
 
  private:
   // StreamEvents
@@ -63,7 +67,8 @@ class Channel final : public StreamEvents, private ConnectionActions {
   void OnEnd(StreamEnd end) override;
 
   // ConnectionActions
-  void Send(std::string bytes) override;
+  void Send(std::span<const std::string_view> parts, bool to_compress) override;
+  CloseReason OnFrame(FrameType type, std::string_view body) override;
   CloseReason Admit(PeerHello& peer) override;
   void OnOpen(const PeerHello& peer) override;
   void OnClosed(CloseReason reason, bool by_peer) override;
@@ -71,23 +76,26 @@ class Channel final : public StreamEvents, private ConnectionActions {
   // BatchSink
   void OnBatch(uint64_t view_version) override;
   CloseReason OnForward() override;
-  bool OnUser(uint64_t request_id, UserMessage message) override;
-  bool OnRefused(uint64_t request_id, const Status& why) override;
+  bool OnUser(const Arrival& arrival, UserMessage& message, const Status& refusal) override;
   bool OnCancel(uint64_t request_id) override;
-  bool OnReply(uint64_t request_id, UserReply reply) override;
+  bool OnReply(const Arrival& arrival, UserReply& reply) override;
   bool OnSystem(uint64_t request_id, SystemBody body, Time deadline) override;
   bool OnSystemReply(uint64_t request_id, StatusOr<SystemBody> reply) override;
 
-  template <typename Reply>
-  std::function<void(Reply)> Begin(uint64_t request_id);
+  void ChooseCompression(const PeerHello& peer);
+  void WriteCompressed(std::span<const std::string_view> parts);
 
   Channels& channels_;
   NetworkContext& env_;
   std::unique_ptr<Stream> stream_;
+  const std::shared_ptr<FrameFilter> filter_;  // shared with the stream's thread
+  bool offloaded_ = false;                     // the stream runs the filter
+  size_t unsent_at_most_ = 0;
+  const uint64_t window_bytes_;  // in our Hello
   Connection connection_;
-  uint32_t requests_open_ = 0;  // requests of the peer that await our reply
-  // The askers of its user messages among them, by request id.
-  absl::flat_hash_map<uint64_t, std::weak_ptr<RemoteAsker>> askers_;
+  std::unique_ptr<LaneSender> sender_;
+  std::unique_ptr<LaneReceiver> receiver_;
+  uint32_t calls_open_ = 0;  // system calls of the peer that await our reply
   uint64_t frames_counted_ = 0;
 };
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <absl/container/inlined_vector.h>
+
 #include "quern/remoting/limits.h"
 
 namespace quern::remoting {
@@ -14,6 +16,30 @@ bool IsOrdinary(CloseReason reason) {
          reason == CloseReason::kHandshakeTimeout;
 }
 
+// The peer reports when a quarter of the smallest limit is handled, so that a sender to a quick
+// receiver never runs out of credit.
+CreditTerms TermsOf(const NetworkContext& env) {
+  const WireOptions& wire = env.wire;
+  const size_t bytes =
+      std::min({wire.receiver_bytes_max, wire.connection_bytes_max, wire.node_bytes_max});
+  const auto quarter = [](size_t limit) {
+    return static_cast<uint32_t>(std::min<size_t>(limit / 4, UINT32_MAX));
+  };
+  return {.window_bytes = env.budget->WindowFor(0),
+          .report_messages = quarter(wire.receiver_messages_max),
+          .report_bytes = quarter(bytes)};
+}
+
+std::string WhyNotOpened(const Channel& channel, CloseReason reason) {
+  std::string why = channel.end_reason();
+  if (why.empty()) {
+    why = reason == CloseReason::kNone
+              ? "the connection was lost during the handshake"
+              : "the handshake failed: " + std::string(CloseReasonName(reason));
+  }
+  return "cannot reach " + channel.dialled.address + ": " + why;
+}
+
 }  // namespace
 
 Channels::Channels(NetworkContext& env, Peers& peers) : env_(env), peers_(peers) {
@@ -21,14 +47,28 @@ Channels::Channels(NetworkContext& env, Peers& peers) : env_(env), peers_(peers)
 }
 
 // The id is also the generation, because both rise with each new connection.
-Channel& Channels::New(ConnectionOptions options, PeerQueue* queue) {
+Channel& Channels::New(ConnectionOptions options, std::string address) {
   const uint64_t id = ++last_id_;
   options.local = &env_.local;
   options.hello.generation = id;
   options.hello.nonce = NewNonce(*env_.random);
+  options.hello.credits = TermsOf(env_);
   auto& slot = channels_[id];
-  slot = std::make_unique<Channel>(*this, env_, id, std::move(options), queue);
+  slot = std::make_unique<Channel>(*this, env_, std::move(options), std::move(address));
+  env_.counters.connections.Set(channels_.size());
   return *slot;
+}
+
+Channel* Channels::Find(uint64_t id) const {
+  const auto found = channels_.find(id);
+  return found == channels_.end() ? nullptr : found->second.get();
+}
+
+bool Channels::HasUnconfirmedMessages() const {
+  return std::ranges::any_of(channels_, [](const auto& entry) {
+    const LaneSender* const sender = entry.second->sender();
+    return sender != nullptr && !sender->idle();
+  });
 }
 
 // Returns the channels in the order of their ids, so that the order of events does not depend on
@@ -46,6 +86,8 @@ void Channels::Retire(Channel& channel) {
   const auto found = channels_.find(channel.id);
   retired_.push_back(std::move(found->second));
   channels_.erase(found);
+  handshakes_.erase(channel.id);
+  env_.counters.connections.Set(channels_.size());
   if (retired_.size() == 1) {
     env_.executor.Post(lifetime_.Guard([this] { retired_.clear(); }));
   }
@@ -58,45 +100,72 @@ void Channels::Tick() {
   for (Channel* channel : InOrder()) {
     if (!channel->ended) channel->connection().Tick(now);
   }
+  large_.Tick(now);
+  env_.local.buffers->Trim();
 }
 
 StreamEvents* Channels::Accept(std::unique_ptr<Stream> stream) {
   if (stopped_) return nullptr;
-  if (handshakes_ >= limits::kPendingHandshakesMax || channels_.size() >= limits::kConnectionsMax) {
+  if (handshakes_.size() >= limits::kPendingHandshakesMax ||
+      channels_.size() >= limits::kConnectionsMax) {
     env_.counters.CountClosed(CloseReason::kLimit);
-    return nullptr;
+    if (handshakes_.empty()) return nullptr;
+    // The stranger that has waited longest goes, because an honest handshake takes milliseconds.
+    Channel& oldest = *Find(*handshakes_.begin());
+    oldest.connection().Abandon();
+    Retire(oldest);
   }
-  ++handshakes_;
-  Channel& channel = New({.dialler = false}, nullptr);
-  channel.accepting = true;
+  Channel& channel = New({.dialler = false}, "");
+  handshakes_.insert(channel.id);
   channel.Attach(std::move(stream));
   return &channel;
 }
 
 void Channels::Flush(PeerQueue& queue) {
-  if (!queue.empty(kUserLane)) FlushLane(queue, kUserLane);
-  if (!queue.empty(kSystemLane)) FlushLane(queue, kSystemLane);
+  for (LaneQueue& messages : queue.user()) FlushUser(queue, messages);
+  if (!queue.has_system()) return;
+  if (Channel* const channel = RouteOrDial(queue, kSystemLane)) queue.WriteSystem(*channel);
 }
 
-void Channels::FlushLane(PeerQueue& queue, uint16_t lane) {
-  Channel* channel = queue.process != nullptr ? queue.process->Route(lane) : nullptr;
-  if (channel == nullptr) return Dial(queue, lane);
-  queue.Write(lane, *channel);
+Channel* Channels::RouteOrDial(PeerQueue& queue, uint16_t lane) {
+  Channel* const channel = queue.process != nullptr ? queue.process->Route(lane) : nullptr;
+  if (channel == nullptr) Dial(queue, lane);
+  return channel;
+}
+
+void Channels::FlushUser(PeerQueue& queue, LaneQueue& messages) {
+  const uint16_t lane = queue.LaneFor(messages);
+  Channel* channel = queue.process != nullptr ? queue.process->lanes[lane].sending : nullptr;
+  if (!messages.empty()) channel = RouteOrDial(queue, lane);
+  if (channel == nullptr) return messages.Commit(SendWindow::kUnlimited, queue.name);
+  if (!messages.empty()) {
+    messages.WriteTo(*channel);
+    large_.Serve(*channel);
+  }
+  messages.Commit(channel->sender()->window().bytes(), queue.name);
 }
 
 void Channels::SendReplies(Outbox::Taken& taken) {
-  std::vector<Channel*> touched;
-  const bool fenced = env_.fence.ClosedAt(env_.clock.Now());
-  const auto send = [&](auto& out) {
-    const auto found = channels_.find(out.channel);
-    if (found == channels_.end() || !found->second->connection().open()) return;
-    Channel& channel = *found->second;
-    channel.AddReply(out, fenced);
-    channel.connection().FlushIfLarge();
-    if (!std::exchange(channel.flush_queued, true)) touched.push_back(&channel);
+  absl::InlinedVector<Channel*, 64> touched;
+  const auto touch = [&](uint64_t id) {
+    Channel* const channel = Find(id);
+    if (channel != nullptr && !std::exchange(channel->flush_queued, true))
+      touched.push_back(channel);
+    return channel;
   };
-  for (auto& out : taken.replies) send(out);
-  for (auto& out : taken.system_replies) send(out);
+  const Time now = env_.clock.Now();
+  while (!taken.replies.empty()) {
+    const QueuedMessage reply = taken.replies.Front();
+    if (Channel* const channel = touch(reply.channel)) {
+      channel->receiver()->OnAnswered(reply.encoded.request_id);
+      channel->sender()->Send(reply, {}, taken.replies.LargeBody(reply), now);
+      if (reply.is_large) large_.Serve(*channel);
+    }
+    taken.replies.Pop(reply);
+  }
+  for (OutboundSystemReply& reply : taken.system_replies) {
+    if (Channel* const channel = touch(reply.channel)) channel->AddReply(reply);
+  }
   for (Channel* channel : touched) {
     channel->flush_queued = false;
     channel->connection().Flush();
@@ -106,10 +175,10 @@ void Channels::SendReplies(Outbox::Taken& taken) {
 void Channels::CancelAsks(const std::vector<uint64_t>& numbers) {
   std::vector<Channel*> touched;
   for (const uint64_t number : numbers) {
-    const auto found = channels_.find(env_.requests.Forget(number));
-    if (found == channels_.end() || !found->second->connection().open()) continue;
-    found->second->connection().encoder().AddCancel(PendingRequests::Asks::IdOf(number));
-    touched.push_back(found->second.get());
+    Channel* const channel = Find(env_.requests.asks().Forget(number));
+    if (channel == nullptr) continue;
+    channel->connection().encoder().AddCancel(PendingRequests::Asks::IdOf(number));
+    touched.push_back(channel);
   }
   for (Channel* channel : touched) channel->connection().Flush();
 }
@@ -125,25 +194,30 @@ void Channels::ClosePeer(const ProcessId& process, CloseReason reason) {
   for (PeerQueue* queue : peers_.Refuse(process)) {
     const Status status = absl::UnavailableError("cannot send to " + queue->peer.address + why);
     queue->Close();
-    queue->Fail(kUserLane, status);
-    queue->Fail(kSystemLane, status);
+    for (uint16_t lane = 0; lane < kLanes; ++lane) queue->Fail(lane, status);
   }
   std::vector<Channel*> doomed = InOrder();
   std::erase_if(doomed, [&](const Channel* channel) {
     return channel->connection().open()
                ? channel->connection().peer().identity.process_id != process
-               : channel->queue == nullptr || channel->queue->peer.process_id != process;
+               : channel->dialled.process_id != process;
   });
-  for (Channel* channel : doomed) {
-    if (!channel->ended) channel->connection().Close(reason);
-  }
+  for (Channel* channel : doomed) CloseInOrder(*channel, reason);
 }
 
 void Channels::Stop() {
   stopped_ = true;
-  for (Channel* channel : InOrder()) {
-    if (!channel->ended) channel->connection().Close(CloseReason::kShutdown);
+  for (Channel* channel : InOrder()) CloseInOrder(*channel, CloseReason::kShutdown);
+}
+
+// The last report lets the peer know exactly which of its messages have arrived.
+void Channels::CloseInOrder(Channel& channel, CloseReason reason) {
+  if (channel.ended) return;
+  if (channel.sender() != nullptr) {
+    if (stopped_) channel.sender()->SendHeld();
+    channel.receiver()->Report(&credits_);
   }
+  channel.connection().Close(reason);
 }
 
 CloseReason Channels::Admit(const PeerHello& peer) {
@@ -154,10 +228,12 @@ CloseReason Channels::Admit(const PeerHello& peer) {
 }
 
 void Channels::OnOpen(Channel& channel, const PeerHello& peer) {
-  if (std::exchange(channel.accepting, false)) --handshakes_;
+  handshakes_.erase(channel.id);
   const uint16_t lane = channel.connection().lane();
   if (lane == kProbeLane) return;
+  if (lane == kLinkLane) return links_.OnOpen(channel);
   Process& process = peers_.Join(channel, peer.identity);
+  if (lane == kLargeLane) large_.OnOpen(channel);
   PeerQueue* const queue = std::exchange(channel.queue, nullptr);
   if (queue != nullptr) {
     queue->dialling[lane] = false;
@@ -174,10 +250,20 @@ void Channels::OnOpen(Channel& channel, const PeerHello& peer) {
   if (queue != nullptr) EnsureSession(*queue);
 }
 
+CloseReason Channels::OnFrame(Channel& channel, FrameType type, std::string_view body) {
+  if (type == FrameType::kLink) return links_.OnFrame(channel, body);
+  if (type == FrameType::kChunk) return large_.OnChunk(channel, body);
+  if (!ReadCredits(body, &credits_) || !channel.sender()->window().OnCredits(credits_)) {
+    return CloseReason::kMalformedFrame;
+  }
+  OnWritable(channel);
+  return CloseReason::kNone;
+}
+
 void Channels::OnWritable(Channel& channel) {
-  if (channel.process == nullptr) return;
-  const std::vector<PeerQueue*> queues = channel.process->queues;
-  for (PeerQueue* queue : queues) Flush(*queue);
+  if (channel.process == nullptr) return links_.OnWritable(channel);
+  for (PeerQueue* queue : channel.process->queues) Flush(*queue);
+  large_.Continue();
 }
 
 void Channels::OnViewVersion(Channel& channel, uint64_t version) {
@@ -200,20 +286,13 @@ void Channels::OnEnd(Channel& channel, StreamEnd how, CloseReason reason) {
     env_.logger.Log(IsOrdinary(reason) ? LogLevel::kDebug : LogLevel::kInfo, "connection closed",
                     {{"peer", channel.peer_address()}, {"reason", CloseReasonName(reason)}});
   }
-  if (std::exchange(channel.accepting, false)) --handshakes_;
   Retire(channel);
-  if (channel.process != nullptr) {
-    OnOpenEnd(channel, how, reason);
-  } else if (PeerQueue* queue = std::exchange(channel.queue, nullptr)) {
-    std::string why = channel.end_reason();
-    if (why.empty()) {
-      why = reason == CloseReason::kNone
-                ? "the connection was lost during the handshake"
-                : "the handshake failed: " + std::string(CloseReasonName(reason));
-    }
-    OnDialFailed(*queue, channel.connection().lane(),
-                 "cannot reach " + queue->peer.address + ": " + why);
-  }
+  if (channel.process != nullptr) return OnOpenEnd(channel, how, reason);
+  if (!links_.IsOpen(channel)) return OnDialFailed(channel, WhyNotOpened(channel, reason));
+  const std::string end =
+      reason == CloseReason::kNone ? "lost" : "closed: " + std::string(CloseReasonName(reason));
+  links_.OnEnd(channel,
+               "the connection to " + channel.connection().peer().identity.node_id + " was " + end);
 }
 
 void Channels::OnOpenEnd(Channel& channel, StreamEnd how, CloseReason reason) {
@@ -225,10 +304,12 @@ void Channels::OnOpenEnd(Channel& channel, StreamEnd how, CloseReason reason) {
   for (PeerQueue* queue : queues) {
     if (is_kept && queue->keep_session) Pause(*queue);
   }
-  const std::string lost = "the connection to " + end.peer.node_id + " was lost before ";
+  const std::string lost = "the connection to " + end.peer.node_id + " was lost";
+  if (channel.sender() != nullptr) channel.sender()->End(lost);
+  large_.Continue();
   env_.requests.EndChannel(
-      channel.id, absl::UnavailableError(lost + "the message was sent"),
-      absl::DeadlineExceededError(lost + "the reply arrived: outcome unknown"));
+      channel.id, absl::UnavailableError(lost + " before the message was sent"),
+      absl::DeadlineExceededError(lost + " before the reply arrived: outcome unknown"));
   if (session_is_down && !stopped_) env_.handler->OnSessionDown(end);
   for (PeerQueue* queue : queues) {
     if (!stopped_) Flush(*queue);
@@ -247,28 +328,33 @@ void Channels::Dial(PeerQueue& queue, uint16_t lane) {
     return queue.Fail(lane, RefusedBy(why, queue.peer));
   }
   queue.dialling[lane] = true;
+  Connect(queue.peer, lane).queue = &queue;
+}
+
+Channel& Channels::Connect(const PeerAddress& peer, uint16_t lane) {
   Channel& channel =
-      New({.dialler = true, .hello = {.lane = lane, .expected = queue.peer.process_id}}, &queue);
+      New({.dialler = true, .hello = {.lane = lane, .expected = peer.process_id}}, peer.address);
   env_.transport->Connect(
-      queue.peer.address, env_.connect_timeout, &channel,
+      peer.address, env_.connect_timeout, &channel,
       lifetime_.Guard([this, id = channel.id](StatusOr<std::unique_ptr<Stream>> stream) {
         OnDialled(id, std::move(stream));
       }));
+  return channel;
 }
 
 void Channels::OnDialled(uint64_t id, StatusOr<std::unique_ptr<Stream>> stream) {
-  const auto found = channels_.find(id);
-  if (found == channels_.end()) return;  // closed meanwhile; `stream` closes the stream
-  Channel& channel = *found->second;
-  if (stream.ok()) return channel.Attach(*std::move(stream));
-  PeerQueue& queue = *std::exchange(channel.queue, nullptr);
-  const uint16_t lane = channel.connection().lane();
-  channel.connection().Abandon();
-  Retire(channel);
-  OnDialFailed(queue, lane, std::string(stream.status().message()));
+  Channel* const channel = Find(id);
+  if (channel == nullptr) return;  // closed meanwhile; `stream` closes the stream
+  if (stream.ok()) return channel->Attach(*std::move(stream));
+  channel->connection().Abandon();
+  Retire(*channel);
+  OnDialFailed(*channel, std::string(stream.status().message()));
 }
 
-void Channels::OnDialFailed(PeerQueue& queue, uint16_t lane, const std::string& error) {
+void Channels::OnDialFailed(Channel& channel, const std::string& error) {
+  if (channel.queue == nullptr) return links_.OnEnd(channel, error);
+  PeerQueue& queue = *std::exchange(channel.queue, nullptr);
+  const uint16_t lane = channel.connection().lane();
   queue.dialling[lane] = false;
   ++queue.failures;
   if (!stopped_ && !queue.closed()) {

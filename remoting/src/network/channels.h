@@ -11,13 +11,18 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <absl/container/flat_hash_map.h>
 
 #include "base/lifetime.h"
 #include "network/channel.h"
+#include "network/credit_reports.h"
+#include "network/large_lanes.h"
+#include "network/link_table.h"
 #include "network/network_context.h"
 #include "network/peers.h"
 
@@ -29,6 +34,18 @@ class Channels {
 
   // Handles a connection that a peer has dialled. Returns nullptr if a limit is reached.
   StreamEvents* Accept(std::unique_ptr<Stream> stream);
+
+  // Dials a new channel. Its OnOpen() or its end follows later.
+  Channel& Connect(const PeerAddress& peer, uint16_t lane);
+
+  // Returns null if the channel has ended.
+  Channel* Find(uint64_t id) const;
+
+  // Returns true if a channel has messages that its peer has not confirmed.
+  bool HasUnconfirmedMessages() const;
+
+  CreditReports& reports() { return reports_; }
+  Links& links() { return links_; }
 
   // Writes the messages of a queue. Dials if there is no channel for them.
   void Flush(PeerQueue& queue);
@@ -50,22 +67,25 @@ class Channels {
 
   CloseReason Admit(const PeerHello& peer);
   void OnOpen(Channel& channel, const PeerHello& peer);
+  CloseReason OnFrame(Channel& channel, FrameType type, std::string_view body);
   void OnWritable(Channel& channel);
   void OnViewVersion(Channel& channel, uint64_t version);
   void OnEnd(Channel& channel, StreamEnd how, CloseReason reason);
 
  private:
-  Channel& New(ConnectionOptions options, PeerQueue* queue);
+  Channel& New(ConnectionOptions options, std::string address);
   std::vector<Channel*> InOrder() const;
   void Retire(Channel& channel);
   void Tick();
 
-  void FlushLane(PeerQueue& queue, uint16_t lane);
+  Channel* RouteOrDial(PeerQueue& queue, uint16_t lane);
+  void FlushUser(PeerQueue& queue, LaneQueue& messages);
+  void CloseInOrder(Channel& channel, CloseReason reason);
   void OnOpenEnd(Channel& channel, StreamEnd how, CloseReason reason);
 
   void Dial(PeerQueue& queue, uint16_t lane);
   void OnDialled(uint64_t id, StatusOr<std::unique_ptr<Stream>> stream);
-  void OnDialFailed(PeerQueue& queue, uint16_t lane, const std::string& error);
+  void OnDialFailed(Channel& channel, const std::string& error);
   void Pause(PeerQueue& queue);
   void EnsureSession(PeerQueue& queue);
   void ForgetClientsSoon();
@@ -75,11 +95,15 @@ class Channels {
   absl::flat_hash_map<uint64_t, std::unique_ptr<Channel>> channels_;
   std::vector<std::unique_ptr<Channel>> retired_;
   uint64_t last_id_ = 0;
-  size_t handshakes_ = 0;  // accepted connections that are not open yet
+  std::set<uint64_t> handshakes_;  // accepted connections that are not open yet
   bool stopped_ = false;
   bool forgets_clients_ = false;  // ForgetClients() has been posted
   uint64_t view_told_ = 0;        // the highest version reported to the handler
   Time view_told_at_{};
+  Credits credits_;  // kept for its memory
+  CreditReports reports_{env_, *this};
+  LargeLanes large_{env_, *this};
+  LinkTable links_{env_, *this};
   Lifetime lifetime_;
 };
 

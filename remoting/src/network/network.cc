@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "network/network_impl.h"
 #include "network/outbox.h"
 
 namespace quern::remoting {
@@ -17,7 +18,7 @@ Replier& Replier::operator=(Replier other) noexcept {
 
 void Replier::Send(UserReply& reply) && {
   const std::shared_ptr<Outbox> outbox = std::move(outbox_);
-  if (outbox != nullptr) outbox->Reply(OutboundReply<UserReply>{channel_, request_id_, reply});
+  if (outbox != nullptr) outbox->Reply(channel_, request_id_, reply);
 }
 
 void Replier::Abort() {
@@ -37,6 +38,19 @@ void NetworkHandler::OnBorrowedMessage(const NodeIdentity& from, UserMessage& me
   OnUserMessage(from, std::move(message), [once = std::move(once)](UserReply reply) {
     if (!once->used.exchange(true)) std::move(once->replier).Send(reply);
   });
+}
+
+StatusOr<std::unique_ptr<Network>> Network::Start(Options options, Transport& transport,
+                                                  Executor& executor, Clock& clock, Random& random,
+                                                  NetworkHandler* handler) {
+  if (Status status = options.wire.Validate(); !status.ok()) return status;
+  auto network =
+      std::make_unique<NetworkImpl>(options, transport, executor, clock, random, handler);
+  if (options.security.on()) {
+    if (Status status = network->Secure(options); !status.ok()) return status;
+  }
+  if (Status status = network->Listen(options.listen_address); !status.ok()) return status;
+  return network;
 }
 
 TellResult Network::TellBorrowed(const PeerAddress& peer, UserMessage& message) {

@@ -14,6 +14,7 @@
 #include <absl/synchronization/mutex.h>
 
 #include "connection/connection.h"
+#include "flow/receive_window.h"
 #include "network/outbox.h"
 #include "network/pending_requests.h"
 #include "quern/remoting/network.h"
@@ -30,6 +31,11 @@ class SendFence {
     return now >= Time(Duration(end_.load(std::memory_order_relaxed)));
   }
 
+  // Does not read the clock without a lease.
+  bool IsClosed(Clock& clock) const {
+    return ClosedAt(kNever - Duration(1)) && ClosedAt(clock.Now());
+  }
+
  private:
   // Relaxed: the value is compared with the clock and guards no other data.
   std::atomic<Duration::rep> end_{kNever.time_since_epoch().count()};
@@ -39,9 +45,8 @@ class SendFence {
 // writer, and readers need no order between counters.
 class Counter {
  public:
-  void Add(uint64_t n) {
-    value_.store(value_.load(std::memory_order_relaxed) + n, std::memory_order_relaxed);
-  }
+  void Add(uint64_t n) { Set(Get() + n); }
+  void Set(uint64_t n) { value_.store(n, std::memory_order_relaxed); }
   uint64_t Get() const { return value_.load(std::memory_order_relaxed); }
 
  private:
@@ -64,6 +69,9 @@ class NetworkCounters {
   Counter frames_received;
   Counter bytes_sent;
   Counter bytes_received;
+  Counter user_messages_unsure;
+  Counter chunks_sent;
+  Counter connections;
 
   // Counts a closed or refused connection. kNone is not counted.
   void CountClosed(CloseReason reason) {
@@ -79,7 +87,10 @@ class NetworkCounters {
                        .frames_sent = frames_sent.Get(),
                        .frames_received = frames_received.Get(),
                        .bytes_sent = bytes_sent.Get(),
-                       .bytes_received = bytes_received.Get()};
+                       .bytes_received = bytes_received.Get(),
+                       .user_messages_unsure = user_messages_unsure.Get(),
+                       .chunks_sent = chunks_sent.Get(),
+                       .connections = connections.Get()};
     absl::MutexLock lock(&mutex_);
     stats.closed = closed_;
     return stats;
@@ -101,9 +112,13 @@ struct NetworkContext {
   const Duration connect_timeout;
   const std::shared_ptr<Outbox> outbox;  // shared: a reply function may outlive the Network
   LocalNode local;
+  const WireOptions& wire = outbox->options();
+  const std::shared_ptr<ReceiveBudget> budget =
+      std::make_shared<ReceiveBudget>(wire.connection_bytes_max, wire.node_bytes_max);
   SendFence fence{};
   NetworkCounters counters{};
   PendingRequests requests{executor, clock};
+  Lifetime lifetime{};
 };
 
 }  // namespace quern::remoting

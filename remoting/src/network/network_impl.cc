@@ -7,6 +7,7 @@
 #include <absl/strings/escaping.h>
 
 #include "connection/wire_convert.h"
+#include "network/options.h"
 #include "quern/remoting/internal/address.h"
 #include "quern/remoting/limits.h"
 #include "security/secure_transport.h"
@@ -18,28 +19,15 @@ Status Fenced(const PeerAddress& peer) {
   return absl::UnavailableError("cannot send to " + peer.address + ": this node has no lease now");
 }
 
-// Returns `advertised` with the port of `bound` if it has port 0.
+// Returns `advertised` with the port, scheme and path of `bound` where it has none.
 std::string WithPort(const std::string& advertised, const std::string& bound) {
   StatusOr<Address> address = Address::Parse(advertised);
   const StatusOr<Address> listens_on = Address::Parse(bound);
   if (!address.ok() || !listens_on.ok()) return advertised;  // of a transport of its own
-  if (address->port == 0) address->port = listens_on->port;
-  return address->ToString();
+  return address->CompletedBy(*listens_on).ToString();
 }
 
 }  // namespace
-
-StatusOr<std::unique_ptr<Network>> Network::Start(Options options, Transport& transport,
-                                                  Executor& executor, Clock& clock, Random& random,
-                                                  NetworkHandler* handler) {
-  auto network =
-      std::make_unique<NetworkImpl>(options, transport, executor, clock, random, handler);
-  if (options.security.on()) {
-    if (Status status = network->Secure(options); !status.ok()) return status;
-  }
-  if (Status status = network->Listen(options.listen_address); !status.ok()) return status;
-  return network;
-}
 
 NetworkImpl::NetworkImpl(const Options& options, Transport& transport, Executor& executor,
                          Clock& clock, Random& random, NetworkHandler* handler)
@@ -50,17 +38,22 @@ NetworkImpl::NetworkImpl(const Options& options, Transport& transport, Executor&
            .handler = handler,
            .logger = options.logger != nullptr ? *options.logger : NullLogger(),
            .connect_timeout = options.connect_timeout,
-           .outbox = std::make_shared<Outbox>(executor, [this] { Drain(); }),
+           .outbox = std::make_shared<Outbox>(
+               executor, [this] { Drain(); }, options.wire),
            .local = {.identity = options.identity,
                      .handshake_timeout = options.handshake_timeout,
                      .idle_ping = options.idle_ping,
                      .idle_timeout = options.idle_timeout,
                      // A fraction of the shortest timeout that the ticks have to check.
                      .tick_period = std::min({limits::kTickPeriod, options.handshake_timeout / 4,
-                                              options.idle_ping / 2, options.idle_timeout / 4})}},
+                                              options.idle_ping / 2, options.idle_timeout / 4}),
+                     .compressors = CompressorsOf(options.wire)}},
       peers_(env_),
       channels_(env_, peers_),
-      probes_(env_) {}
+      probes_(env_),
+      taken_(*env_.outbox->buffers()) {
+  env_.local.buffers = env_.outbox->buffers();
+}
 
 NetworkImpl::~NetworkImpl() { Stop(); }
 
@@ -100,27 +93,35 @@ Status NetworkImpl::Listen(const std::string& address) {
   return absl::OkStatus();
 }
 
-TellResult NetworkImpl::Tell(const PeerAddress& peer, UserMessage message) {
-  if (env_.fence.ClosedAt(env_.clock.Now()) || !CheckUserMessage(message).ok()) {
+TellResult NetworkImpl::TellBorrowed(const PeerAddress& peer, UserMessage& message) {
+  if (env_.fence.IsClosed(env_.clock) || !CheckUserMessage(message, message_bytes_max()).ok()) {
     return TellResult::kUnreachable;
   }
-  OutboundUser item{.message = std::move(message), .done = nullptr};
-  const Outbox::Push push = env_.outbox->PushUser(peer, item);
+  const Outbox::Push push = env_.outbox->PushUser(peer, message, nullptr);
   if (push == Outbox::Push::kAccepted) return TellResult::kAccepted;
   return push == Outbox::Push::kFull ? TellResult::kFull : TellResult::kUnreachable;
 }
 
 void NetworkImpl::Ask(const PeerAddress& peer, UserMessage message,
                       std::function<void(UserReply)> done) {
-  const bool fenced = env_.fence.ClosedAt(env_.clock.Now());
-  const Status valid = fenced ? Fenced(peer) : CheckUserMessage(message);
-  OutboundUser item{.message = std::move(message), .done = std::move(done)};
-  const Outbox::Push push = valid.ok() ? env_.outbox->PushUser(peer, item) : Outbox::Push::kClosed;
-  if (push == Outbox::Push::kAccepted) return;
-  env_.executor.Post(
-      [done = std::move(item.done), status = valid.ok() ? RefusedBy(push, peer) : valid] {
-        done(UserReply{.status = status});
-      });
+  AskBorrowed(peer, message, [done = std::move(done)](UserReply& reply) {
+    if (done) done(std::move(reply));
+  });
+}
+
+void NetworkImpl::AskBorrowed(const PeerAddress& peer, UserMessage& message, OnReply done) {
+  Status status = env_.fence.IsClosed(env_.clock) ? Fenced(peer)
+                                                  : CheckUserMessage(message, message_bytes_max());
+  if (status.ok()) {
+    const Outbox::Push push = env_.outbox->PushUser(peer, message, &done);
+    if (push == Outbox::Push::kAccepted) return;
+    status = RefusedBy(push, peer);
+  }
+  // Shared, because a closure has to be copyable.
+  env_.executor.Post([done = std::make_shared<OnReply>(std::move(done)), status] {
+    UserReply reply{.status = status};
+    (*done)(reply);
+  });
 }
 
 void NetworkImpl::SendSystem(const PeerAddress& peer, SystemBody body) {
@@ -141,26 +142,31 @@ void NetworkImpl::CallSystem(const PeerAddress& peer, SystemBody body, Duration 
                       status = valid.ok() ? RefusedBy(push, peer) : valid] { done(status); });
 }
 
+// No callback runs in here, so it is never entered twice.
 void NetworkImpl::Drain() {
   if (channels_.stopped()) return;
-  Outbox::Taken taken = env_.outbox->Take();
-  if (!taken.replies.empty() || !taken.system_replies.empty()) channels_.SendReplies(taken);
-  for (Outbox::Taken::PerPeer& peer : taken.peers) DrainPeer(peer);
-  channels_.CancelAsks(taken.cancelled);
+  env_.outbox->Take(&taken_);
+  for (const uint64_t channel : taken_.reporting) channels_.reports().SendNow(channel);
+  if (!taken_.replies.empty() || !taken_.system_replies.empty()) channels_.SendReplies(taken_);
+  for (Outbox::Entry* entry : taken_.peers) {
+    PeerQueue& queue = peers_.QueueOf(entry);
+    queue.Fetch();
+    channels_.Flush(queue);
+  }
+  channels_.CancelAsks(taken_.cancelled);
   env_.requests.ArmDeadline();
 }
 
-// Takes over accepted messages. From here on each ask is pending and ends exactly once.
-void NetworkImpl::DrainPeer(Outbox::Taken::PerPeer& taken) {
-  const auto refused = env_.requests.Add(taken.user);
-  env_.requests.Add(taken.system);
-  PeerQueue& queue = peers_.QueueOf(taken.entry);
-  queue.Push(std::move(taken.user), std::move(taken.system));
-  channels_.Flush(queue);
-  for (const auto& done : refused) {
-    done(UserReply{.status = absl::ResourceExhaustedError(
-                       "too many asks of this node await a reply; try again later")});
-  }
+bool NetworkImpl::HasUndeliveredMessages() {
+  Drain();
+  return !channels_.stopped() && (peers_.HasQueuedMessages() || channels_.HasUnconfirmedMessages());
+}
+
+NetworkStats NetworkImpl::stats() const {
+  NetworkStats stats = env_.counters.Read();
+  stats.bytes_saved = env_.local.compressors->bytes_saved();
+  stats.bytes_unhandled = env_.budget->used;
+  return stats;
 }
 
 void NetworkImpl::KeepSession(const PeerAddress& peer) {
@@ -176,8 +182,8 @@ void NetworkImpl::ClosePeer(const ProcessId& process, CloseReason reason) {
 
 void NetworkImpl::Stop() {
   if (channels_.stopped()) return;
-  Drain();
   env_.outbox->Close();
+  Drain();
   channels_.Stop();
   probes_.Stop();
   listener_.reset();

@@ -6,15 +6,21 @@
 //     PendingRequests       our asks and calls that await a reply
 //     Peers
 //       PeerQueue           one address, with the messages that wait for it
+//         LaneQueue         those of one user lane
 //       Process             one peer process; refers to its channels and queues
 //     Channels
 //       Channel             one TCP connection
 //         Stream            its bytes: a socket, or a simulation
 //         Connection        its protocol, as a state machine without I/O
+//         LaneSender        on a user lane: its window, and messages that wait for their large body
+//         LaneReceiver      on a user lane: credits, large bodies, asks that await a reply
+//       CreditReports       when channels report their credits
+//       LargeLanes          connections for the chunks of large bodies
+//       LinkTable           connections for streams
 //     Probes                dials that only find out which process answers
 //     SecureTransport       keys and certificates, between the streams and the sockets
 //
-// A lane is a kind of messages, user or system; each channel carries one. A session is the time
+// A lane is a class of traffic to one peer; each channel carries one of them. A session is the time
 // during which a process has an open channel on the system lane: its end means that the peer may be
 // gone.
 //
@@ -48,9 +54,16 @@ class NetworkImpl final : public Network {
   // Listens on `address`; does nothing if it is empty.
   Status Listen(const std::string& address);
 
-  TellResult Tell(const PeerAddress& peer, UserMessage message) override;
+  TellResult Tell(const PeerAddress& peer, UserMessage message) override {
+    return TellBorrowed(peer, message);
+  }
   void Ask(const PeerAddress& peer, UserMessage message,
            std::function<void(UserReply)> done) override;
+  TellResult TellBorrowed(const PeerAddress& peer, UserMessage& message) override;
+  void AskBorrowed(const PeerAddress& peer, UserMessage& message, OnReply done) override;
+  size_t message_bytes_max() const override { return env_.wire.message_bytes_max; }
+  Links* links() override { return &channels_.links(); }
+  bool HasUndeliveredMessages() override;
   void CancelAsk(uint64_t number) override { env_.outbox->Cancel(number); }
   void SendSystem(const PeerAddress& peer, SystemBody body) override;
   void CallSystem(const PeerAddress& peer, SystemBody body, Duration timeout,
@@ -68,18 +81,18 @@ class NetworkImpl final : public Network {
   void SetSendingUntil(Time until) override { env_.fence.SetEnd(until); }
   const NodeIdentity& identity() const override { return env_.local.identity; }
   std::string bound_address() const override { return bound_address_; }
-  NetworkStats stats() const override { return env_.counters.Read(); }
+  NetworkStats stats() const override;
   void Stop() override;
 
  private:
   void Drain();
-  void DrainPeer(Outbox::Taken::PerPeer& taken);
 
   NetworkContext env_;
   std::unique_ptr<Transport> secure_;  // null without keys and certificates
   Peers peers_;
   Channels channels_;
   Probes probes_;
+  Outbox::Taken taken_;  // kept for its memory
   std::unique_ptr<Listener> listener_;
   std::string bound_address_;
 };

@@ -1,137 +1,238 @@
 #include "network/outbox.h"
 
+#include <algorithm>
 #include <cstring>
 #include <string_view>
-#include <utility>
 
+#include <xxhash.h>
+
+#include "connection/wire_convert.h"
 #include "quern/remoting/limits.h"
 
 namespace quern::remoting {
+namespace {
+
+constexpr uint64_t kGoldenRatio = 0x9E3779B97F4A7C15;  // spreads consecutive numbers
+
+// An actor is named with a kind and an id that depend on the Ref, so only its path counts.
+uint64_t ReceiverOf(const UserMessage& message) {
+  if (!message.grain.kind.empty()) return StableHash(message.grain, 0);
+  std::string_view path = message.actor_path;
+  if (const size_t slash = path.find('/'); slash != std::string_view::npos)
+    path.remove_prefix(slash);
+  return XXH3_64bits(path.data(), path.size());
+}
+
+// The activations of a grain are one sender.
+uint64_t SenderOf(const UserMessage& message) {
+  const SenderStamp& sender = message.sender;
+  return sender.grain.kind.empty() ? sender.actor_id : StableHash(sender.grain, 0);
+}
+
+}  // namespace
 
 size_t PeerAddressHash::operator()(const PeerAddress& peer) const {
   uint64_t half = 0;
   std::memcpy(&half, peer.process_id.data(), sizeof half);
-  return std::hash<std::string_view>()(peer.address) ^ half;
+  return XXH3_64bits_withSeed(peer.address.data(), peer.address.size(), half);
 }
 
 Outbox::Entry* Outbox::FindLocked(const PeerAddress& peer) {
-  if (const auto found = peers_.find(peer); found != peers_.end()) return found->second.get();
-  if (peers_.size() >= limits::kPeersMax) return nullptr;
-  return peers_.emplace(peer, std::make_unique<Entry>(peer)).first->second.get();
+  if (last_found_ != nullptr && last_found_->address == peer) return last_found_;
+  auto found = peers_.find(peer);
+  if (found == peers_.end()) {
+    if (peers_.size() >= limits::kPeersMax) return nullptr;
+    // A client cannot be dialled, and keeps only the first lane open.
+    const size_t lanes = peer.address.empty() ? 1 : options_.user_lanes;
+    auto entry = std::make_unique<Entry>(
+        Entry{.address = peer, .user_lanes = lanes, .salt = ++entries_made_ * kGoldenRatio});
+    for (size_t i = 0; i < lanes; ++i) {
+      entry->lanes.push_back({Admission(options_, unhandled_bytes_), MessageQueue(*buffers_)});
+    }
+    found = peers_.emplace(peer, std::move(entry)).first;
+  }
+  return last_found_ = found->second.get();
 }
 
 Outbox::Entry* Outbox::Find(const PeerAddress& peer) {
-  absl::MutexLock lock(&mutex_);
+  const ShortLock::Holder lock(lock_);
   return FindLocked(peer);
 }
 
-template <typename Item>
-Outbox::Push Outbox::PushItem(const PeerAddress& peer, Item& item,
-                              std::vector<Item> Entry::* queue) {
-  const size_t bytes = item.bytes();
-  absl::MutexLock lock(&mutex_);
-  if (closed_) return Push::kClosed;
-  Entry* entry = FindLocked(peer);
-  if (entry == nullptr) return Push::kFull;
-  if (entry->closed) return Push::kClosed;
-  if (entry->down) return Push::kDown;
-  if (entry->queued_messages >= limits::kQueuedMessagesMax ||
-      entry->queued_bytes + bytes > limits::kQueuedBytesMax) {
-    return Push::kFull;
+// Calls `add` under the lock, and wakes the executor if it returns kAccepted.
+template <typename Add>
+Outbox::Push Outbox::AddAndWake(Add add) {
+  {
+    const ShortLock::Holder lock(lock_);
+    const Push push = closed_ ? Push::kClosed : add();
+    if (push != Push::kAccepted || std::exchange(woken_, true)) return push;
   }
-  ++entry->queued_messages;
-  entry->queued_bytes += bytes;
-  (entry->*queue).push_back(std::move(item));
-  if (!std::exchange(entry->dirty, true)) dirty_.push_back(entry);
   Wake();
   return Push::kAccepted;
 }
 
-Outbox::Push Outbox::PushUser(const PeerAddress& peer, OutboundUser& item) {
-  return PushItem(peer, item, &Entry::user);
-}
-
-Outbox::Push Outbox::PushSystem(const PeerAddress& peer, OutboundSystem& item) {
-  return PushItem(peer, item, &Entry::system);
-}
-
-void Outbox::Reply(OutboundReply<UserReply> reply) {
-  absl::MutexLock lock(&mutex_);
-  if (closed_) return;
-  replies_.push_back(std::move(reply));
-  Wake();
-}
-
-void Outbox::Reply(OutboundReply<StatusOr<SystemBody>> reply) {
-  absl::MutexLock lock(&mutex_);
-  if (closed_) return;
-  system_replies_.push_back(std::move(reply));
-  Wake();
-}
-
-void Outbox::Cancel(uint64_t ask) {
-  absl::MutexLock lock(&mutex_);
-  if (closed_) return;
-  cancelled_.push_back(ask);
-  Wake();
-}
-
-// Posts while holding the lock. Close() takes the lock once, and after that no thread can still be
-// using the executor.
-void Outbox::Wake() {
-  if (std::exchange(woken_, true)) return;
-  executor_.Post([self = shared_from_this()] {
-    if (self->drain_) self->drain_();
+// `add` gets the peer's entry, and returns false if that is full.
+template <typename Add>
+Outbox::Push Outbox::AddToPeer(const PeerAddress& peer, Add add) {
+  return AddAndWake([&] {
+    Entry* const entry = FindLocked(peer);
+    if (entry == nullptr) return Push::kFull;
+    if (entry->closed) return Push::kClosed;
+    if (entry->down) return Push::kDown;
+    if (!add(*entry)) return Push::kFull;
+    if (!std::exchange(entry->dirty, true)) queued_.peers.push_back(entry);
+    return Push::kAccepted;
   });
 }
 
+Outbox::Push Outbox::PushUser(const PeerAddress& peer, UserMessage& message,
+                              Network::OnReply* done) {
+  const EnvelopeFields fields(message);
+  const uint64_t receiver = ReceiverOf(message);
+  QueuedMessage queued{.encoded = {.type_name = message.type_name,
+                                   .fields = fields.bytes(),
+                                   .deadline = message.deadline},
+                       .pair = receiver + SenderOf(message) * kGoldenRatio,
+                       .cost = CostOf(message),
+                       .is_ask = done != nullptr,
+                       .is_large = message.body.size() > options_.large_above_bytes};
+  return AddToPeer(peer, [&](Entry& entry) {
+    Entry::Lane& lane = entry.lanes[((receiver >> 32) * entry.user_lanes) >> 32];
+    queued.encoded.flow = (receiver ^ entry.salt) | 1;  // never 0
+    if (!lane.admission.Admit(queued.encoded.flow, queued.cost)) return false;
+    lane.messages.Push(queued, message.body);
+    if (done != nullptr) lane.asks.push_back({std::move(*done), message.deadline, message.number});
+    return true;
+  });
+}
+
+Outbox::Push Outbox::PushSystem(const PeerAddress& peer, OutboundSystem& item) {
+  return AddToPeer(peer, [&](Entry& entry) {
+    if (entry.system_messages >= limits::kQueuedMessagesMax ||
+        entry.system_bytes + item.bytes() > limits::kQueuedBytesMax) {
+      return false;
+    }
+    ++entry.system_messages;
+    entry.system_bytes += item.bytes();
+    entry.system.push_back(std::move(item));
+    return true;
+  });
+}
+
+void Outbox::Reply(uint64_t channel, uint64_t request_id, UserReply& reply) {
+  if (!reply.status.ok()) reply.body.clear();
+  if (reply.body.size() > options_.message_bytes_max) {
+    reply = UnsentReply(TooLarge("the reply", reply.body.size(), options_.message_bytes_max));
+  }
+  const EnvelopeFields fields(reply);
+  AddAndWake([&] {
+    queued_.replies.Push({.encoded = {.fields = fields.bytes(), .request_id = request_id},
+                          .channel = channel,
+                          .is_error = !reply.status.ok(),
+                          .is_large = reply.body.size() > options_.large_above_bytes},
+                         reply.body);
+    return Push::kAccepted;
+  });
+}
+
+void Outbox::Reply(OutboundSystemReply reply) {
+  AddAndWake([&] {
+    queued_.system_replies.push_back(std::move(reply));
+    return Push::kAccepted;
+  });
+}
+
+void Outbox::Cancel(uint64_t ask) {
+  AddAndWake([&] {
+    queued_.cancelled.push_back(ask);
+    return Push::kAccepted;
+  });
+}
+
+void Outbox::ReportCredits(uint64_t channel) {
+  AddAndWake([&] {
+    queued_.reporting.push_back(channel);
+    return Push::kAccepted;
+  });
+}
+
+// The closure has a plain pointer, which std::function stores without an allocation. Close() keeps
+// this object alive for it.
+void Outbox::Wake() {
+  const ShortLock::Holder lock(wake_lock_);
+  if (!closed_) executor_.Post([this] { OnWoken(); });
+}
+
+void Outbox::OnWoken() {
+  {
+    const ShortLock::Holder lock(lock_);
+    woken_ = false;
+    if (closed_) return;
+  }
+  drain_();
+}
+
 void Outbox::Close() {
-  drain_ = nullptr;
-  absl::MutexLock lock(&mutex_);
+  const ShortLock::Holder wake_lock(wake_lock_);
+  const ShortLock::Holder lock(lock_);
   closed_ = true;
+  if (woken_) executor_.Post([self = shared_from_this()] {});  // runs after the wake-up
 }
 
-Outbox::Taken Outbox::Take() {
-  Taken taken;
-  absl::MutexLock lock(&mutex_);
-  woken_ = false;
-  taken.replies.swap(replies_);
-  taken.system_replies.swap(system_replies_);
-  taken.cancelled.swap(cancelled_);
-  taken.peers.reserve(dirty_.size());
-  for (Entry* entry : dirty_) {
-    entry->dirty = false;
-    taken.peers.push_back(
-        {entry, std::exchange(entry->user, {}), std::exchange(entry->system, {})});
-  }
-  dirty_.clear();
-  return taken;
+void Outbox::Take(Taken* taken) {
+  taken->peers.clear();
+  taken->system_replies.clear();
+  taken->cancelled.clear();
+  taken->reporting.clear();
+  const ShortLock::Holder lock(lock_);
+  std::swap(*taken, queued_);
+  for (Entry* entry : taken->peers) entry->dirty = false;
 }
 
-void Outbox::Release(Entry* entry, size_t messages, size_t bytes,
-                     std::vector<OutboundUser> emptied) {
-  absl::MutexLock lock(&mutex_);
-  entry->queued_messages -= messages;
-  entry->queued_bytes -= bytes;
-  if (entry->user.capacity() < emptied.capacity() && entry->user.empty()) {
-    entry->user = std::move(emptied);
-  }
+void Outbox::TakeUser(Entry* entry, size_t lane, MessageQueue* messages,
+                      std::vector<OutboundAsk>* asks) {
+  const ShortLock::Holder lock(lock_);
+  messages->Splice(entry->lanes[lane].messages);
+  asks->swap(entry->lanes[lane].asks);
+}
+
+std::vector<OutboundSystem> Outbox::TakeSystem(Entry* entry) {
+  const ShortLock::Holder lock(lock_);
+  return std::exchange(entry->system, {});
+}
+
+void Outbox::Release(Entry* entry, size_t lane, std::span<const FlowAmount> ended,
+                     uint64_t window_bytes) {
+  const ShortLock::Holder lock(lock_);
+  Admission& admission = entry->lanes[lane].admission;
+  for (const FlowAmount& amount : ended) admission.Release(amount);
+  admission.SetWindow(window_bytes);
+}
+
+void Outbox::ReleaseSystem(Entry* entry, size_t bytes) {
+  const ShortLock::Holder lock(lock_);
+  --entry->system_messages;
+  entry->system_bytes -= bytes;
 }
 
 bool Outbox::Remove(Entry* entry) {
-  absl::MutexLock lock(&mutex_);
-  if (entry->dirty || entry->queued_messages != 0) return false;
+  const auto is_empty = [](const Entry::Lane& lane) { return lane.admission.empty(); };
+  const ShortLock::Holder lock(lock_);
+  if (entry->dirty || entry->system_messages != 0 || !std::ranges::all_of(entry->lanes, is_empty)) {
+    return false;
+  }
+  last_found_ = nullptr;
   peers_.erase(PeerAddress(entry->address));
   return true;
 }
 
 void Outbox::SetDown(Entry* entry, bool down) {
-  absl::MutexLock lock(&mutex_);
+  const ShortLock::Holder lock(lock_);
   entry->down = down;
 }
 
 void Outbox::SetClosed(Entry* entry) {
-  absl::MutexLock lock(&mutex_);
+  const ShortLock::Holder lock(lock_);
   entry->closed = true;
 }
 
@@ -139,7 +240,8 @@ Status RefusedBy(Outbox::Push push, const PeerAddress& peer) {
   const bool is_client = peer.address.empty();  // which dials, and cannot be dialled
   const std::string what = "cannot send to " + (is_client ? "a client" : peer.address) + ": ";
   if (push == Outbox::Push::kFull) {
-    return absl::ResourceExhaustedError(what + "its queue is full; send more slowly");
+    return absl::ResourceExhaustedError(
+        what + "too many earlier messages are not handled yet; send more slowly");
   }
   if (push == Outbox::Push::kClosed) {
     return absl::UnavailableError(what + "this node no longer connects to it");

@@ -1,13 +1,14 @@
-// Passes outgoing messages from any thread to a Network's executor. Each peer has a queue of
-// at most kQueuedBytesMax (limits.h).
-// One wake-up of the executor covers everything queued since the last one.
+// Passes outgoing messages from any thread to a Network's executor. The sender's thread encodes its
+// message and takes a credit for it. One wake-up of the executor covers everything queued since the
+// last one.
 //
-//   any thread:  outbox->PushUser(peer, item);   // kAccepted, kFull, kDown, kClosed
-//   executor:    for (auto& taken : outbox->Take().peers) ..
-//                outbox->Release(entry, messages, bytes);
+//   any thread:  outbox->PushUser(peer, message, nullptr);   // kAccepted, kFull, kDown, kClosed
+//   executor:    outbox->Take(&taken);
+//                for (Entry* entry : taken.peers) outbox->TakeUser(entry, lane, &messages, &asks);
+//                outbox->Release(entry, lane, handled, window);
 //
-// Push*, Reply, Cancel and Close are thread-safe; all other methods are for the executor. Shared,
-// because a reply function may outlive its Network; after Close() it has no effect.
+// Push*, Reply, Cancel and ReportCredits are thread-safe; all other methods are for the executor.
+// Shared, because a Replier may outlive its Network; after Close() it has no effect.
 
 #ifndef QUERN_REMOTING_SRC_NETWORK_OUTBOX_H_
 #define QUERN_REMOTING_SRC_NETWORK_OUTBOX_H_
@@ -15,25 +16,23 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <unordered_map>
+#include <span>
+#include <utility>
 #include <vector>
 
-#include <absl/base/thread_annotations.h>
-#include <absl/synchronization/mutex.h>
+#include <absl/container/flat_hash_map.h>
 
+#include "base/short_lock.h"
+#include "flow/admission.h"
+#include "network/message_queue.h"
 #include "quern/remoting/network.h"
 
 namespace quern::remoting {
 
-struct OutboundUser {
-  UserMessage message{};
-  std::function<void(UserReply)> done{};  // empty: a tell
-  uint64_t request_id = 0;                // assigned by the executor
-
-  size_t bytes() const {
-    return sizeof(*this) + message.body.size() + message.grain.key.size() +
-           message.actor_path.size() + message.headers.bytes();
-  }
+struct OutboundAsk {
+  Network::OnReply done{};
+  Time deadline = kNever;
+  uint64_t number = 0;  // UserMessage::number
 };
 
 struct OutboundSystem {
@@ -45,13 +44,11 @@ struct OutboundSystem {
   size_t bytes() const { return sizeof(*this) + body.bytes.size(); }
 };
 
-// A reply, sent on the channel that carried the request. `Reply` is UserReply or
-// StatusOr<SystemBody>.
-template <typename Reply>
-struct OutboundReply {
+// A reply, sent on the channel that carried the request.
+struct OutboundSystemReply {
   uint64_t channel = 0;
   uint64_t request_id = 0;
-  Reply reply;
+  StatusOr<SystemBody> reply;
 };
 
 class PeerQueue;
@@ -64,56 +61,69 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
  public:
   enum class Push { kAccepted, kFull, kDown, kClosed };
 
-  // The messages queued for one peer since the last Take(), and what bounds its queue. Pointers to
-  // it stay valid until Remove().
+  // The messages queued for one peer since they were last taken. Pointers to it stay valid until
+  // Remove(). Only the Outbox uses the members below `queue`.
   struct Entry {
-    explicit Entry(PeerAddress address_in) : address(std::move(address_in)) {}
+    struct Lane {
+      Admission admission;
+      MessageQueue messages;
+      std::vector<OutboundAsk> asks{};  // of the messages that are asks, in their order
+    };
+
     const PeerAddress address;
-    std::vector<OutboundUser> user;
-    std::vector<OutboundSystem> system;
-    size_t queued_messages = 0;  // accepted and not written yet
-    size_t queued_bytes = 0;
-    bool dirty = false;          // listed in dirty_
-    bool down = false;           // the last dial failed and the pause after it is not over
-    bool closed = false;         // closed by ClosePeer
+    const size_t user_lanes;
     PeerQueue* queue = nullptr;  // executor only
+    const uint64_t salt;         // makes its flows differ from those of other entries
+    std::vector<Lane> lanes{};
+    std::vector<OutboundSystem> system{};
+    size_t system_messages = 0;  // accepted and not written yet
+    size_t system_bytes = 0;
+    bool dirty = false;   // listed in Taken::peers
+    bool down = false;    // the last dial failed and the pause after it is not over
+    bool closed = false;  // closed by ClosePeer
   };
 
   struct Taken {
-    struct PerPeer {
-      Entry* entry;
-      std::vector<OutboundUser> user;
-      std::vector<OutboundSystem> system;
-    };
-    std::vector<PerPeer> peers;
-    std::vector<OutboundReply<UserReply>> replies;
-    std::vector<OutboundReply<StatusOr<SystemBody>>> system_replies;
+    explicit Taken(BufferPool& buffers) : replies(buffers) {}
+
+    std::vector<Entry*> peers;  // that have new messages
+    MessageQueue replies;
+    std::vector<OutboundSystemReply> system_replies;
     std::vector<uint64_t> cancelled;  // numbers of asks, which may have ended
+    std::vector<uint64_t> reporting;  // channels whose credits are due
   };
 
   // `drain` runs on `executor` after a push, once for everything queued since the last Take().
-  Outbox(Executor& executor, std::function<void()> drain)
-      : executor_(executor), drain_(std::move(drain)) {}
+  Outbox(Executor& executor, std::function<void()> drain, WireOptions options = {})
+      : options_(std::move(options)), executor_(executor), drain_(std::move(drain)) {}
 
-  // Queue a message. Unless the result is kAccepted, `item` is unchanged.
-  Push PushUser(const PeerAddress& peer, OutboundUser& item);
+  const WireOptions& options() const { return options_; }
+  const std::shared_ptr<BufferPool>& buffers() const { return buffers_; }
+
+  // Queue a valid message. Unless the result is kAccepted, the arguments are unchanged. `done` is
+  // null for a tell.
+  Push PushUser(const PeerAddress& peer, UserMessage& message, Network::OnReply* done);
   Push PushSystem(const PeerAddress& peer, OutboundSystem& item);
-  void Reply(OutboundReply<UserReply> reply);
-  void Reply(OutboundReply<StatusOr<SystemBody>> reply);
+  void Reply(uint64_t channel, uint64_t request_id, UserReply& reply);
+  void Reply(OutboundSystemReply reply);
   void Cancel(uint64_t ask);
+  void ReportCredits(uint64_t channel);
 
-  // Refuses everything from now on, and posts nothing more. Executor only.
+  // Refuses everything from now on, and runs `drain` no more.
   void Close();
 
-  // Returns all queued messages. This and the following methods are for the executor only.
-  Taken Take();
+  // Replaces the contents of `taken`, whose replies have been popped, and reuses its memory.
+  void Take(Taken* taken);
+  // Appends the messages of a lane, counted from 0, and replaces `asks`, which is empty.
+  void TakeUser(Entry* entry, size_t lane, MessageQueue* messages, std::vector<OutboundAsk>* asks);
+  std::vector<OutboundSystem> TakeSystem(Entry* entry);
 
   // Returns the peer's entry, and creates it if necessary. nullptr if limits::kPeersMax is reached.
   Entry* Find(const PeerAddress& peer);
 
-  // Reports that messages were written or dropped, which makes room in the peer's queue. `emptied`
-  // is a vector whose capacity may be reused.
-  void Release(Entry* entry, size_t messages, size_t bytes, std::vector<OutboundUser> emptied = {});
+  // Report that messages have ended, which makes room for others.
+  void Release(Entry* entry, size_t lane, std::span<const FlowAmount> ended, uint64_t window_bytes);
+  void ReleaseSystem(Entry* entry, size_t bytes);
 
   // Removes the entry of a peer that is gone. Returns false if messages for it have come meanwhile.
   bool Remove(Entry* entry);
@@ -122,25 +132,32 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   void SetClosed(Entry* entry);
 
  private:
-  template <typename Item>
-  Push PushItem(const PeerAddress& peer, Item& item, std::vector<Item> Entry::* queue);
-  Entry* FindLocked(const PeerAddress& peer) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void Wake() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  template <typename Add>
+  Push AddAndWake(Add add);
+  template <typename Add>
+  Push AddToPeer(const PeerAddress& peer, Add add);
+  Entry* FindLocked(const PeerAddress& peer);
+  void Wake();
+  void OnWoken();
 
+  const WireOptions options_;
+  const std::shared_ptr<BufferPool> buffers_ = std::make_shared<BufferPool>();
   Executor& executor_;
   std::function<void()> drain_;  // executor only
 
-  // Guards the queues, which all threads fill and the executor empties. Wake() posts while holding
-  // it, so that no thread still uses the executor once Close() has returned.
-  absl::Mutex mutex_;
-  bool closed_ ABSL_GUARDED_BY(mutex_) = false;
-  bool woken_ ABSL_GUARDED_BY(mutex_) = false;
-  std::unordered_map<PeerAddress, std::unique_ptr<Entry>, PeerAddressHash> peers_
-      ABSL_GUARDED_BY(mutex_);
-  std::vector<Entry*> dirty_ ABSL_GUARDED_BY(mutex_);
-  std::vector<OutboundReply<UserReply>> replies_ ABSL_GUARDED_BY(mutex_);
-  std::vector<OutboundReply<StatusOr<SystemBody>>> system_replies_ ABSL_GUARDED_BY(mutex_);
-  std::vector<uint64_t> cancelled_ ABSL_GUARDED_BY(mutex_);
+  // Guards the members below it, which all threads fill and the executor empties.
+  ShortLock lock_;
+  bool closed_ = false;  // written under both locks
+  bool woken_ = false;   // a wake-up is on its way
+  absl::flat_hash_map<PeerAddress, std::unique_ptr<Entry>, PeerAddressHash> peers_;
+  Entry* last_found_ = nullptr;
+  uint64_t entries_made_ = 0;
+  uint64_t unhandled_bytes_ = 0;  // of all lanes
+  Taken queued_{*buffers_};
+
+  // Held while posting, so that no thread still uses the executor once Close() has returned. It is
+  // not lock_, because posting may take a system call.
+  ShortLock wake_lock_;
 };
 
 // Returns the error for a message that the outbox has refused.

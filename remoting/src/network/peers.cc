@@ -1,6 +1,6 @@
 #include "network/peers.h"
 
-#include <type_traits>
+#include <algorithm>
 #include <utility>
 
 #include "network/channel.h"
@@ -8,71 +8,56 @@
 
 namespace quern::remoting {
 
-void PeerQueue::Write(uint16_t lane, Channel& channel) {
-  if (lane == kUserLane) return WriteEach(user_, channel);
-  WriteEach(system_, channel);
+PeerQueue::PeerQueue(NetworkContext& env, Outbox::Entry* entry)
+    : peer(entry->address), env_(env), entry_(entry) {
+  for (uint16_t lane = kUserLane; lane <= entry->user_lanes; ++lane)
+    user_.emplace_back(env, entry, lane);
 }
 
-template <typename Item>
-void PeerQueue::WriteEach(Backlog<Item>& backlog, Channel& channel) {
+void PeerQueue::Fetch() {
+  for (LaneQueue& queue : user_) queue.Fetch();
+  for (OutboundSystem& item : env_.outbox->TakeSystem(entry_)) {
+    env_.requests.Add(item);
+    system_.Push(std::move(item));
+  }
+}
+
+uint16_t PeerQueue::LaneFor(const LaneQueue& queue) const {
+  if (process == nullptr || process->channels.empty()) return kUserLane;
+  const uint64_t features = process->channels.front()->connection().peer().features;
+  return (features & kFeatureLanes) != 0 ? queue.lane() : kUserLane;
+}
+
+OutboundSystem PeerQueue::PopSystem() {
+  env_.outbox->ReleaseSystem(entry_, system_.front().bytes());
+  return system_.Pop();
+}
+
+void PeerQueue::WriteSystem(Channel& channel) {
   const Time now = env_.clock.Now();
-  size_t messages = 0;
-  size_t bytes = 0;
-  std::vector<OutboundUser> emptied;
-  while (!backlog.empty() && !channel.congested()) {
-    Item& item = backlog.front();
-    ++messages;
-    bytes += item.bytes();
-    WriteOne(item, channel, now);
-    channel.connection().FlushIfLarge();
-    std::vector<Item> done_with = backlog.Pop();
-    if constexpr (std::is_same_v<Item, OutboundUser>) {
-      if (done_with.capacity() > 0) emptied = std::move(done_with);
+  while (has_system() && !channel.HasUnsent(limits::kUnsentBytesHigh)) {
+    OutboundSystem item = PopSystem();
+    const uint64_t id = item.request_id;
+    if (id != 0 && !env_.requests.calls().Contains(id)) continue;
+    const Status status =
+        channel.connection().encoder().AddSystem(id, &item.body, item.deadline, now);
+    if (status.ok()) {
+      env_.requests.calls().MarkSent(id, channel.id);
+    } else {
+      env_.requests.FailCall(id, status);
     }
   }
-  env_.outbox->Release(entry_, messages, bytes, std::move(emptied));
   channel.connection().Flush();
 }
 
-void PeerQueue::WriteOne(OutboundUser& item, Channel& channel, Time now) {
-  const bool is_ask = item.request_id != 0;
-  if (is_ask ? !env_.requests.IsPending(item) : item.message.deadline <= now) return;
-  if (env_.fence.ClosedAt(now)) {
-    env_.counters.user_messages_fenced.Add(1);
-    return env_.requests.Fail(item, absl::UnavailableError("cannot send to " + peer.address +
-                                                           ": this node lost its lease"));
-  }
-  const Status status = channel.connection().encoder().AddUser(item.request_id, &item.message, now);
-  if (!status.ok()) return env_.requests.Fail(item, status);
-  env_.counters.user_messages_sent.Add(1);
-  if (is_ask) env_.requests.MarkSent(item, channel.id);
-}
-
-void PeerQueue::WriteOne(OutboundSystem& item, Channel& channel, Time now) {
-  const bool is_call = item.request_id != 0;
-  if (is_call && !env_.requests.IsPending(item)) return;
-  const Status status =
-      channel.connection().encoder().AddSystem(item.request_id, &item.body, item.deadline, now);
-  if (!status.ok()) return env_.requests.Fail(item, status);
-  if (is_call) env_.requests.MarkSent(item, channel.id);
-}
-
 void PeerQueue::Fail(uint16_t lane, const Status& status) {
-  if (lane == kUserLane) return FailEach(user_, status);
-  FailEach(system_, status);
-}
-
-template <typename Item>
-void PeerQueue::FailEach(Backlog<Item>& backlog, const Status& status) {
-  size_t bytes = 0;
-  std::vector<Item> messages;
-  while (!backlog.empty()) {
-    bytes += backlog.front().bytes();
-    messages.push_back(std::move(backlog.front()));
-    backlog.Pop();
+  while (lane == kSystemLane && has_system())
+    env_.requests.FailCall(PopSystem().request_id, status);
+  for (LaneQueue& queue : user_) {
+    if (LaneFor(queue) != lane) continue;
+    queue.Fail(status);
+    queue.Commit(SendWindow::kUnlimited, name);
   }
-  env_.outbox->Release(entry_, messages.size(), bytes);
-  for (const Item& item : messages) env_.requests.Fail(item, status);
 }
 
 void PeerQueue::SetDown(bool down) {
@@ -112,11 +97,13 @@ PeerQueue& Peers::QueueOf(Outbox::Entry* entry) {
 void Peers::Attach(PeerQueue& queue, const ProcessId& process) {
   queue.process = &processes_[process];
   queue.process->queues.push_back(&queue);
+  queue.name = queue.process->identity.node_id;
 }
 
 Process& Peers::Join(Channel& channel, const NodeIdentity& peer) {
   Process& process = processes_[peer.process_id];
   process.identity = peer;
+  for (PeerQueue* queue : process.queues) queue->name = peer.node_id;
   process.channels.push_back(&channel);
   channel.process = &process;
   return process;
@@ -127,7 +114,8 @@ Process& Peers::Join(Channel& channel, const NodeIdentity& peer) {
 std::vector<PeerQueue*> Peers::Leave(Channel& channel) {
   Process& process = *std::exchange(channel.process, nullptr);
   const uint16_t lane = channel.connection().lane();
-  if (process.lanes[lane].sending == &channel) process.lanes[lane].sending = nullptr;
+  if (lane < kLanes && process.lanes[lane].sending == &channel)
+    process.lanes[lane].sending = nullptr;
   if (lane == kSystemLane) --process.sessions;
   std::erase(process.channels, &channel);
   std::vector<PeerQueue*> queues = process.queues;
@@ -154,6 +142,12 @@ std::vector<PeerQueue*> Peers::Refuse(const ProcessId& process) {
     if (queue->peer.process_id == process) queues.push_back(queue.get());
   }
   return queues;
+}
+
+bool Peers::HasQueuedMessages() const {
+  return std::ranges::any_of(queues_, [](const std::unique_ptr<PeerQueue>& queue) {
+    return !std::ranges::all_of(queue->user(), &LaneQueue::empty);
+  });
 }
 
 void Peers::ForgetClients() {

@@ -15,9 +15,10 @@
 #include <map>
 #include <memory>
 #include <set>
-#include <utility>
+#include <string>
 #include <vector>
 
+#include "network/lane_queue.h"
 #include "network/network_context.h"
 
 namespace quern::remoting {
@@ -25,52 +26,28 @@ namespace quern::remoting {
 class Channel;
 struct Process;
 
-// A queue made of the vectors taken from the Outbox.
-template <typename Item>
-class Backlog {
- public:
-  void Push(std::vector<Item> items) {
-    if (!items.empty()) chunks_.push_back(std::move(items));
-  }
-  bool empty() const { return chunks_.empty(); }
-  Item& front() { return chunks_.front()[at_]; }
-
-  // Removes the first item. If it was the last one of its vector, returns that vector, whose
-  // capacity can be reused.
-  std::vector<Item> Pop() {
-    if (++at_ < chunks_.front().size()) return {};
-    std::vector<Item> emptied = std::move(chunks_.front());
-    chunks_.pop_front();
-    at_ = 0;
-    emptied.clear();
-    return emptied;
-  }
-
- private:
-  std::deque<std::vector<Item>> chunks_;
-  size_t at_ = 0;
-};
-
 // The messages that wait for one peer, and the state of dialling it.
 //
-//   queue.Push(std::move(user), std::move(system));   // taken from the outbox
-//   queue.Write(kUserLane, channel);                  // as much as the channel takes
-//   queue.Fail(kUserLane, status);                    // the peer cannot be reached
+//   queue.Fetch();                   // from the outbox
+//   queue.WriteSystem(channel);      // as much as the channel takes
+//   queue.Fail(kUserLane, status);   // the peer cannot be reached
 class PeerQueue {
  public:
-  PeerQueue(NetworkContext& env, Outbox::Entry* entry)
-      : peer(entry->address), env_(env), entry_(entry) {}
+  PeerQueue(NetworkContext& env, Outbox::Entry* entry);
 
-  void Push(std::vector<OutboundUser> user, std::vector<OutboundSystem> system) {
-    user_.Push(std::move(user));
-    system_.Push(std::move(system));
-  }
-  bool empty(uint16_t lane) const { return lane == kUserLane ? user_.empty() : system_.empty(); }
+  void Fetch();
 
-  // Writes messages of the lane, until none is left or the channel is congested.
-  void Write(uint16_t lane, Channel& channel);
+  std::vector<LaneQueue>& user() { return user_; }
+  // Returns the lane of the connection that carries a queue of user(). It is the first one unless
+  // the peer is known to accept others.
+  uint16_t LaneFor(const LaneQueue& queue) const;
 
-  // Drops the messages of the lane. Their asks and calls fail with `status`.
+  bool has_system() const { return !system_.empty(); }
+  // Writes system messages, until none is left or the channel is congested.
+  void WriteSystem(Channel& channel);
+
+  // Drops the messages that wait for a connection of the lane. Their asks and calls fail with
+  // `status`.
   void Fail(uint16_t lane, const Status& status);
 
   // Refuses new messages while the peer is down, so that senders get the error at once.
@@ -87,6 +64,7 @@ class PeerQueue {
 
   const PeerAddress peer;
   Process* process = nullptr;  // known from the start, or after a handshake
+  std::string name;            // of the node that has answered last
 
   // The state of dialling, which Channels maintains.
   std::array<bool, kLanes> dialling{};
@@ -95,17 +73,12 @@ class PeerQueue {
   bool keep_session = false;
 
  private:
-  template <typename Item>
-  void WriteEach(Backlog<Item>& backlog, Channel& channel);
-  void WriteOne(OutboundUser& item, Channel& channel, Time now);
-  void WriteOne(OutboundSystem& item, Channel& channel, Time now);
-  template <typename Item>
-  void FailEach(Backlog<Item>& backlog, const Status& status);
+  OutboundSystem PopSystem();
 
   NetworkContext& env_;
   Outbox::Entry* const entry_;
-  Backlog<OutboundUser> user_;
-  Backlog<OutboundSystem> system_;
+  std::vector<LaneQueue> user_;  // never resized
+  Fifo<OutboundSystem> system_;
   bool down_ = false;
   bool closed_ = false;
 };
@@ -127,7 +100,8 @@ struct Process {
   std::array<Lane, kLanes> lanes;
   std::vector<Channel*> channels;  // the open ones
   std::vector<PeerQueue*> queues;
-  int sessions = 0;  // number of open system lanes
+  int sessions = 0;         // number of open system lanes
+  uint64_t large_lane = 0;  // the last channel that we have dialled for it
 };
 
 class Peers {
@@ -149,6 +123,8 @@ class Peers {
   // Refuses the process from now on. Returns the queues that name it, which the caller closes.
   std::vector<PeerQueue*> Refuse(const ProcessId& process);
   bool IsRefused(const ProcessId& process) const { return refused_.contains(process); }
+
+  bool HasQueuedMessages() const;
 
   // Destroys the queues to clients that are not connected. A node cannot dial them, and without
   // this they would fill the outbox in the course of time.

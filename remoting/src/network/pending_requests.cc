@@ -10,30 +10,48 @@ namespace {
 
 template <typename Reply, typename Ended>
 void EndEach(std::vector<Ended> ended, const Status& unsent, const Status& unknown) {
-  for (Ended& request : ended) request.done(Reply{request.sent ? unknown : unsent});
+  for (Ended& request : ended) {
+    Reply reply{request.sent ? unknown : unsent};
+    request.done(reply);
+  }
 }
 
 }  // namespace
 
-std::vector<PendingRequests::Asks::Done> PendingRequests::Add(std::vector<OutboundUser>& messages) {
+uint64_t PendingRequests::Add(OutboundAsk ask) {
   const Time latest = clock_.Now() + limits::kDeadlineMax;
-  std::vector<Asks::Done> refused;
-  for (OutboundUser& message : messages) {
-    if (!message.done) continue;
-    message.request_id = asks_.Add(std::min(message.message.deadline, latest),
-                                   std::exchange(message.done, nullptr), message.message.number);
-    if (asks_.size() > limits::kRequestsOutstandingMax) {
-      refused.push_back(*asks_.TakeUnsent(message.request_id));
-    }
+  const uint64_t id = asks_.Add(std::min(ask.deadline, latest), std::move(ask.done), ask.number);
+  if (asks_.size() > limits::kRequestsOutstandingMax) {
+    FailAsk(id, absl::ResourceExhaustedError(
+                    "too many asks of this node await a reply; try again later"));
   }
-  return refused;
+  return id;
 }
 
-void PendingRequests::Add(std::vector<OutboundSystem>& messages) {
-  for (OutboundSystem& message : messages) {
-    if (!message.done) continue;
-    message.request_id = calls_.Add(message.deadline, std::exchange(message.done, nullptr));
+void PendingRequests::Add(OutboundSystem& message) {
+  if (!message.done) return;
+  message.request_id = calls_.Add(message.deadline, std::exchange(message.done, nullptr));
+}
+
+void PendingRequests::FailAsk(uint64_t request_id, const Status& status) {
+  if (auto done = asks_.TakeUnsent(request_id)) {
+    EndSoon([done = *std::move(done), reply = UserReply{status}]() mutable { done(reply); });
   }
+}
+
+void PendingRequests::FailCall(uint64_t request_id, const Status& status) {
+  if (auto done = calls_.TakeUnsent(request_id)) {
+    EndSoon([done = *std::move(done), status] { done(status); });
+  }
+}
+
+void PendingRequests::EndSoon(absl::AnyInvocable<void()> end) {
+  failed_.push_back(std::move(end));
+  if (failed_.size() == 1) executor_.Post(lifetime_.Guard([this] { EndFailed(); }));
+}
+
+void PendingRequests::EndFailed() {
+  for (auto& end : std::exchange(failed_, {})) end();
 }
 
 // One timer serves the earliest of all deadlines. It is only set again when an earlier one is
@@ -62,8 +80,8 @@ void PendingRequests::EndExpired() {
   EndEach<StatusOr<SystemBody>>(std::move(calls), unsent, unknown);
 }
 
-void PendingRequests::OnReply(uint64_t channel, uint64_t request_id, UserReply reply) {
-  if (auto done = asks_.Take(request_id, channel)) (*done)(std::move(reply));
+void PendingRequests::OnReply(uint64_t channel, uint64_t request_id, UserReply& reply) {
+  if (auto done = asks_.Take(request_id, channel)) (*done)(reply);
 }
 
 void PendingRequests::OnReply(uint64_t channel, uint64_t request_id, StatusOr<SystemBody> reply) {
@@ -76,6 +94,7 @@ void PendingRequests::EndChannel(uint64_t channel, const Status& unsent, const S
 }
 
 void PendingRequests::EndAll(const Status& unsent, const Status& unknown) {
+  EndFailed();
   EndEach<UserReply>(asks_.TakeAll(), unsent, unknown);
   EndEach<StatusOr<SystemBody>>(calls_.TakeAll(), unsent, unknown);
 }

@@ -1,11 +1,11 @@
 // The asks and system calls of this node that await a reply. Each ends exactly once: by its reply,
 // at its deadline, with its connection, or because it could not be sent or was cancelled.
 //
-//   requests.Add(messages);                  // taken from the outbox
+//   const uint64_t id = requests.Add(std::move(ask));   // taken from the outbox
 //   requests.ArmDeadline();
-//   if (requests.IsPending(message)) ..      // before it is written
-//   requests.MarkSent(message, channel.id);  // after it was written
-//   requests.OnReply(channel.id, request_id, std::move(reply));
+//   if (requests.asks().Contains(id)) ..                // before it is written
+//   requests.asks().MarkSent(id, channel.id);           // after it was written
+//   requests.OnReply(channel.id, id, reply);
 //
 // Executor only. Callbacks run inside the calls that end their requests, and may use this object.
 
@@ -24,36 +24,28 @@ namespace quern::remoting {
 
 class PendingRequests {
  public:
-  using Asks = RequestTable<UserReply>;
+  using Asks = RequestTable<UserReply, Network::OnReply>;
   using Calls = RequestTable<StatusOr<SystemBody>>;
 
   PendingRequests(Executor& executor, Clock& clock) : executor_(executor), clock_(clock) {}
 
-  // Take the callbacks out of the messages that have one, and number these messages. The first one
-  // returns the callbacks of asks above limits::kRequestsOutstandingMax, which are not pending.
-  std::vector<Asks::Done> Add(std::vector<OutboundUser>& messages);
-  void Add(std::vector<OutboundSystem>& messages);
+  // Returns the request id. An ask above limits::kRequestsOutstandingMax fails, and is not pending.
+  uint64_t Add(OutboundAsk ask);
+  // Takes the callback out of a message that has one, and numbers it.
+  void Add(OutboundSystem& message);
 
   // Sets the timer for the next deadline. Call it after Add().
   void ArmDeadline();
 
-  bool IsPending(const auto& message) { return Of(message).Contains(message.request_id); }
+  Asks& asks() { return asks_; }
+  Calls& calls() { return calls_; }
 
-  // Records the connection that carries the request, which is the only one that may reply.
-  void MarkSent(const auto& message, uint64_t channel) {
-    Of(message).MarkSent(message.request_id, channel);
-  }
+  // End a request that was not sent, if it is pending. Its callback runs later, because the caller
+  // is in the middle of a queue.
+  void FailAsk(uint64_t request_id, const Status& status);
+  void FailCall(uint64_t request_id, const Status& status);
 
-  // Ends the request of a message that was not sent. No effect on one-way messages.
-  void Fail(const auto& message, const Status& status) {
-    if (auto done = Of(message).TakeUnsent(message.request_id)) (*done)({status});
-  }
-
-  // Ends an ask by its UserMessage::number, without its callback. Returns the channel that carried
-  // it, or 0 if it was not sent or has ended.
-  uint64_t Forget(uint64_t number) { return asks_.Forget(number); }
-
-  void OnReply(uint64_t channel, uint64_t request_id, UserReply reply);
+  void OnReply(uint64_t channel, uint64_t request_id, UserReply& reply);
   void OnReply(uint64_t channel, uint64_t request_id, StatusOr<SystemBody> reply);
 
   // End the requests of a connection, or all of them: with `unsent` if they were guaranteed not
@@ -62,14 +54,15 @@ class PendingRequests {
   void EndAll(const Status& unsent, const Status& unknown);
 
  private:
-  Asks& Of(const OutboundUser&) { return asks_; }
-  Calls& Of(const OutboundSystem&) { return calls_; }
+  void EndSoon(absl::AnyInvocable<void()> end);
+  void EndFailed();
   void EndExpired();
 
   Executor& executor_;
   Clock& clock_;
   Asks asks_;
   Calls calls_;
+  std::vector<absl::AnyInvocable<void()>> failed_;
   Executor::TimerId deadline_timer_ = 0;
   Time deadline_armed_ = kNever;
   Lifetime lifetime_;

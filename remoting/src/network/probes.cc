@@ -40,7 +40,9 @@ class Probes::Probe final : public StreamEvents, private ConnectionActions {
     Finish(ProbeResult::kInconclusive);
   }
 
-  void Send(std::string bytes) override { stream_->Write(std::move(bytes)); }
+  void Send(std::span<const std::string_view> parts, bool) override {
+    stream_->WriteGathered(parts);
+  }
   CloseReason Admit(PeerHello&) override { return CloseReason::kNone; }
   void OnOpen(const PeerHello& peer) override {
     Finish(peer.identity.process_id == meant_ ? ProbeResult::kSameProcess
@@ -51,10 +53,9 @@ class Probes::Probe final : public StreamEvents, private ConnectionActions {
   // A probe lane carries no messages.
   void OnBatch(uint64_t) override {}
   CloseReason OnForward() override { return CloseReason::kUnexpectedFrame; }
-  bool OnUser(uint64_t, UserMessage) override { return false; }
-  bool OnRefused(uint64_t, const Status&) override { return false; }
+  bool OnUser(const Arrival&, UserMessage&, const Status&) override { return false; }
   bool OnCancel(uint64_t) override { return false; }
-  bool OnReply(uint64_t, UserReply) override { return false; }
+  bool OnReply(const Arrival&, UserReply&) override { return false; }
   bool OnSystem(uint64_t, SystemBody, Time) override { return false; }
   bool OnSystemReply(uint64_t, StatusOr<SystemBody>) override { return false; }
 

@@ -27,10 +27,10 @@
 
 namespace quern::remoting {
 
-template <typename Reply>
+template <typename Reply, typename Callback = std::function<void(Reply)>>
 class RequestTable {
  public:
-  using Done = std::function<void(Reply)>;
+  using Done = Callback;
 
   struct Ended {
     Done done;
@@ -139,7 +139,7 @@ class RequestTable {
         ++it;
         continue;
       }
-      found.push_back({it->first, {std::move(it->second.done), it->second.channel != 0}});
+      found.emplace_back(it->first, Ended{std::move(it->second.done), it->second.channel != 0});
       requests_.erase(it++);
     }
     std::ranges::sort(found, {}, [](const auto& entry) { return entry.first; });

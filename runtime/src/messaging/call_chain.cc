@@ -10,16 +10,21 @@
 
 namespace quern::internal {
 
-CallChain::CallChain(Cell* asker, std::string remote_path, CallChain* outer, Kind kind)
+CallChain::CallChain(Cell* asker, std::string_view remote_path, CallChain* outer, Kind kind)
     : depth_(outer == nullptr ? 1 : outer->depth_ + 1),
-      has_remote_(asker == nullptr || (outer != nullptr && outer->has_remote_)),
+      // An actor of another process has a path that begins with '#'.
+      has_remote_((asker == nullptr && !remote_path.starts_with('#')) ||
+                  (outer != nullptr && outer->has_remote_)),
       kind_(kind),
       has_links_(kind.is_link || (outer != nullptr && outer->has_links_)),
       link_(kind.is_link ? Link::kNone : Link::kWithAskers),
       asker_(asker),
-      remote_path_(std::move(remote_path)),
       outer_(outer) {
-  if (asker_ != nullptr) asker_->AddRef();
+  if (asker_ != nullptr) {
+    asker_->AddRef();
+  } else {
+    remote_path_ = remote_path;
+  }
   if (outer_ != nullptr) outer_->AddRef();
 }
 
@@ -28,16 +33,16 @@ CallChain::~CallChain() {
 }
 
 CallChain* CallChain::Local(Cell* asker, CallChain* outer, bool open) {
-  return new CallChain(asker, std::string(), outer, {.open = open});
+  return new CallChain(asker, {}, outer, {.open = open});
 }
 
 CallChain* CallChain::Unawaited(Cell* asker, CallChain* outer, bool open) {
   // Asks that are never awaited can extend a chain without limit. Cut off the far end.
   if (outer != nullptr && outer->depth() >= kCallChainMax) outer = nullptr;
-  return new CallChain(asker, std::string(), outer, {.is_link = true, .open = open});
+  return new CallChain(asker, {}, outer, {.is_link = true, .open = open});
 }
 
-CallChain* CallChain::FromPaths(const std::vector<std::string>& paths) {
+CallChain* CallChain::FromPaths(std::span<const std::string> paths) {
   CallChain* chain = nullptr;
   for (const std::string& path : paths) {
     auto* inner = new CallChain(nullptr, path, chain, {});
@@ -63,7 +68,9 @@ const CallChain* CallChain::NextWaiting() const {
 bool CallChain::Finds(const Cell& cell) const {
   const std::string path = has_remote_ ? cell.Path() : std::string();
   for (const CallChain* c = this; c != nullptr; c = c->NextWaiting()) {
-    if (c->asker_ != nullptr ? c->asker_->id() != cell.id() : c->remote_path_ != path) continue;
+    if (c->asker_ != nullptr ? c->asker_->id() != cell.id()
+                             : std::string_view(c->remote_path_) != path)
+      continue;
     if (c->kind_.open) continue;
     if (!c->kind_.is_link) return true;
     // Pairs with PendingReply::Link(), which marks the link as awaited and then reads asked_back_.
@@ -102,14 +109,21 @@ bool CallChain::LeadsThrough(const Cell& cell) const {
 
 std::vector<std::string> CallChain::Paths() const {
   std::vector<std::string> paths;
+  CopyPaths(&paths);
+  return paths;
+}
+
+void CallChain::CopyPaths(std::vector<std::string>* paths) const {
+  size_t count = 0;
   for (const CallChain* c = this; c != nullptr; c = c->NextWaiting()) {
     if (c->link_.load(std::memory_order_seq_cst) == Link::kNone) break;
-    std::string path = c->asker_ != nullptr ? c->asker_->Path() : c->remote_path_;
+    if (count == paths->size()) paths->emplace_back();
+    std::string& path = (*paths)[count++];
+    path = c->asker_ != nullptr ? c->asker_->PathView() : std::string_view(c->remote_path_);
     if (c->kind_.open) path.insert(0, kOpenMark);
-    paths.push_back(std::move(path));
   }
-  std::reverse(paths.begin(), paths.end());
-  return paths;
+  paths->resize(count);
+  std::ranges::reverse(*paths);
 }
 
 Status CycleError(const CallChain& chain, std::string_view target) {

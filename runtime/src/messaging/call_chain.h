@@ -10,12 +10,14 @@
 
 #include <atomic>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "memory/blocks.h"
 #include "quern/runtime/internal/cell.h"
+#include "quern/runtime/internal/reused_memory.h"
 #include "quern/runtime/status.h"
 
 namespace quern::internal {
@@ -30,7 +32,7 @@ class CallChain : public InBlock {
   static CallChain* Unawaited(Cell* asker, CallChain* outer, bool open);
   // Creates a chain from paths that came from a peer, the first asker first. Returns null if there
   // are none.
-  static CallChain* FromPaths(const std::vector<std::string>& paths);
+  static CallChain* FromPaths(std::span<const std::string> paths);
 
   void AddRef() { refs_.fetch_add(1, std::memory_order_relaxed); }
   static void Release(CallChain* chain);  // `chain` may be null
@@ -67,6 +69,8 @@ class CallChain : public InBlock {
   // Returns the paths of the askers that wait, the first one first. An open one is preceded by
   // "(reentrant) ": no path begins like that, so other nodes do not detect a cycle through it.
   std::vector<std::string> Paths() const;
+  // Assigns Paths() to `paths`, and reuses the memory of its strings.
+  void CopyPaths(std::vector<std::string>* paths) const;
 
  private:
   static constexpr std::string_view kOpenMark = "(reentrant) ";
@@ -75,20 +79,20 @@ class CallChain : public InBlock {
     bool is_link = false;
     bool open = false;
   };
-  CallChain(Cell* asker, std::string remote_path, CallChain* outer, Kind kind);
+  CallChain(Cell* asker, std::string_view remote_path, CallChain* outer, Kind kind);
   const CallChain* NextWaiting() const;
   bool Finds(const Cell& cell) const;
   ~CallChain();
 
   std::atomic<uint32_t> refs_{1};  // with the memory orders that Cell explains
   const int depth_;
-  const bool has_remote_;
+  const bool has_remote_;  // an asker that is known by a path which a cell here could have
   const Kind kind_;
   const bool has_links_;
   std::atomic<Link> link_;
   mutable std::atomic<bool> asked_back_{false};
   Cell* const asker_;  // counted; null for an asker on another node
-  const std::string remote_path_;
+  std::basic_string<char, std::char_traits<char>, BlockAllocator<char>> remote_path_;
   CallChain* const outer_;
 };
 

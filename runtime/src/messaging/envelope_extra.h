@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "memory/blocks.h"
+#include "quern/runtime/credit.h"
 #include "quern/runtime/headers.h"
 #include "quern/runtime/internal/cell.h"
 #include "quern/runtime/internal/envelope.h"
@@ -29,7 +30,8 @@ class EnvelopeExtra : public InBlock {
   EnvelopeExtra(const EnvelopeExtra&) = delete;
   EnvelopeExtra& operator=(const EnvelopeExtra&) = delete;
 
-  // Records the target of a message that came from a peer, and keeps its system alive.
+  // Records the target of a message that came from a peer, and keeps its system alive. `kind` lives
+  // as long as that.
   void ComesTo(Environment& system, std::string_view kind);
 
   // Returns the system of a message that came from a peer, else null.
@@ -38,12 +40,13 @@ class EnvelopeExtra : public InBlock {
   // peer.
   bool stamped() const { return target || receiver_ != nullptr; }
   // Returns the name of the target of a stamped message.
-  std::string TargetName() const { return target ? target->Path() : kind_; }
+  std::string TargetName() const { return target ? target->Path() : std::string(kind_); }
   // Returns the kind of the target of a message that came from a peer.
-  const std::string& kind() const { return kind_; }
+  std::string_view kind() const { return kind_; }
 
   SenderStamp sender;
   Headers headers;
+  Credit credit;                    // of a message from a peer
   const WireEntry* wire = nullptr;  // encodes the message and its reply
   CellPtr<Cell> target;  // set if the message was sent on this node; keeps the system alive
   std::vector<std::string> call_chain;  // paths; see RemoteMessage::call_chain()
@@ -58,7 +61,7 @@ class EnvelopeExtra : public InBlock {
 
  private:
   Environment* receiver_ = nullptr;  // counted
-  std::string kind_;
+  std::string_view kind_;
 };
 
 // Returns the envelope's extra, creating it if there is none. Keeps the sender's id.

@@ -53,13 +53,17 @@ Time RemoteMessage::deadline() const { return envelope_->deadline(); }
 
 const SenderStamp& RemoteMessage::sender() const { return Extra(envelope_).sender; }
 
-// A message from a peer carries the paths. For a message from this process, they are computed at
-// the first call.
+// The paths are computed at the first call.
 const std::vector<std::string>& RemoteMessage::call_chain() const {
   std::vector<std::string>& paths = envelope_->extra->call_chain;
-  const internal::CallChain* chain = envelope_->is_ask() ? envelope_->ask().chain : nullptr;
-  if (paths.empty() && chain != nullptr) paths = chain->Paths();
+  if (paths.empty()) CopyCallChain(&paths);
   return paths;
+}
+
+void RemoteMessage::CopyCallChain(std::vector<std::string>* paths) const {
+  const internal::CallChain* chain = envelope_->is_ask() ? envelope_->ask().chain : nullptr;
+  if (chain == nullptr) return paths->clear();
+  chain->CopyPaths(paths);
 }
 
 const Headers& RemoteMessage::headers() const { return Extra(envelope_).headers; }

@@ -1,74 +1,17 @@
 #include "system/system_network_port.h"
 
-#include <cstdlib>
 #include <memory>
 #include <utility>
 
 #include "actor/actor_cell.h"
-#include "ask/answer_wait.h"
-#include "cell/turn.h"
 #include "grain/grain_host.h"
-#include "messaging/call_chain.h"
-#include "messaging/envelope_extra.h"
 #include "network/codec_scope.h"
 #include "network/hosted_options.h"
 #include "system/actor_refs.h"
+#include "system/inbound_message.h"
 #include "system/system_core.h"
 
 namespace quern::internal {
-namespace {
-
-// Receives the reply to an ask from a peer. Provides memory for the reply, encodes it and passes it
-// on, all on the replier's thread.
-//
-// Either Done() or a successful GiveUp() ends the ask. The last user of this object releases the
-// asker's side of the envelope, so GiveUp() may access the envelope while Done() runs.
-class InboundAsk final : public Completion, public RemoteAsker {
- public:
-  InboundAsk(CellServices& services, Envelope* envelope, const WireEntry* wire,
-             std::function<void(EncodedReply)> on_reply)
-      : services_(services),
-        envelope_(envelope),
-        wire_(wire),
-        on_reply_(std::move(on_reply)),
-        slot_(std::malloc(wire->signature->reply_slot_bytes), &std::free) {}
-  ~InboundAsk() override {
-    if (!given_up_) ReleaseAsker(envelope_);
-  }
-
-  // Makes `asker` the asker of its envelope, and keeps it alive until the ask has ended.
-  static void Begin(const std::shared_ptr<InboundAsk>& asker) {
-    asker->envelope_->ask().slot = asker->slot_.get();
-    asker->envelope_->ask().completion = asker.get();
-    asker->self_ = asker;
-  }
-
-  void Done() override {
-    const std::shared_ptr<InboundAsk> self = std::move(self_);
-    EncodedReply reply;
-    reply.status = wire_->encode_reply(slot_.get(), &reply.body);
-    wire_->signature->destroy_slot(slot_.get());
-    if (Turn* turn = CurrentTurn(); turn != nullptr) turn->cell->FillSender(&reply.sender);
-    on_reply_(std::move(reply));
-  }
-
-  void GiveUp() override {
-    if (!GiveUpAsk(envelope_, services_)) return;
-    given_up_ = true;
-    const std::shared_ptr<InboundAsk> self = std::move(self_);
-  }
-
- private:
-  CellServices& services_;
-  Envelope* const envelope_;
-  const WireEntry* const wire_;
-  const std::function<void(EncodedReply)> on_reply_;
-  const std::unique_ptr<void, decltype(&std::free)> slot_;
-  bool given_up_ = false;
-  std::shared_ptr<InboundAsk> self_;
-};
-
-}  // namespace
 
 void SystemNetworkPort::SetRouter(MessageRouter* router) { core_.router().Set(router); }
 
@@ -86,65 +29,13 @@ bool SystemNetworkPort::Hosts(std::string_view kind) const {
   return core_.grain_kinds().Find(kind) != nullptr || core_.actor_kinds().Find(kind).has_value();
 }
 
-StatusOr<const WireTable*> SystemNetworkPort::TableFor(std::string_view kind,
-                                                       std::string_view type_name) const {
-  bool has_kind = false;
-  const auto has_type = [&](const WireTable& wire) {
-    has_kind = true;
-    return wire.FindType(type_name) != nullptr;
-  };
-  const GrainKind* const grain = core_.grain_kinds().Find(kind);
-  if (grain != nullptr && has_type(*grain->type.wire)) return grain->type.wire;
-  const auto actor = core_.actor_kinds().Find(kind);
-  if (actor.has_value() && has_type(*actor->wire)) return actor->wire;
-  const WireTable* const travelled = core_.travelled_apis().Find(kind, type_name, &has_kind);
-  if (travelled != nullptr) return travelled;
-  if (!has_kind) return absl::NotFoundError("kind " + std::string(kind) + " is not hosted here");
-  return absl::NotFoundError("kind " + std::string(kind) + " has no handler for " +
-                             std::string(type_name) +
-                             "; this node may run an older program than the sender");
-}
-
 StatusOr<RemoteMessage> SystemNetworkPort::Decode(InboundMessage inbound) {
-  const StatusOr<const WireTable*> wire = TableFor(inbound.kind, inbound.type_name);
-  if (!wire.ok()) return wire.status();
-  const WireEntry* const entry = (*wire)->FindType(inbound.type_name);
-  Status fresh = core_.sender_epochs().Check(inbound.sender);
-  if (!fresh.ok()) return fresh;
-
-  const bool ask = static_cast<bool>(inbound.on_reply);
-  const auto index = static_cast<uint16_t>(entry - (*wire)->entries);
-  Envelope* envelope = AllocateEnvelope(*entry->signature, index, ShapeOf(*entry->signature, ask));
-  Status decoded;
-  {
-    const CodecScope scope(core_);
-    decoded = entry->decode(inbound.body, envelope->message());
-  }
-  envelope->flags |= Envelope::kBuilt;
-  EnvelopeExtra& extra = ExtraOf(*envelope);
-  extra.sender = std::move(inbound.sender);
-  extra.headers = std::move(inbound.headers);
-  extra.wire = entry;
-  extra.ComesTo(core_, inbound.kind);
-  if (ask) {
-    AskBlock& block = envelope->ask();
-    block.deadline = inbound.deadline;
-    block.chain = CallChain::FromPaths(inbound.call_chain);
-    extra.call_chain = std::move(inbound.call_chain);
-  }
-  if (!decoded.ok()) {
-    // The caller reports the error to the peer. The envelope is dropped without an answer.
-    if (ask) envelope->ask_state.store(Envelope::kClaimed | Envelope::kAskerGone);
-    DropEnvelope(envelope, absl::OkStatus());
-    return absl::DataLossError(decoded.message());
-  }
-  if (ask) {
-    const auto asker =
-        std::make_shared<InboundAsk>(core_, envelope, entry, std::move(inbound.on_reply));
-    InboundAsk::Begin(asker);
-    if (inbound.asker != nullptr) *inbound.asker = asker;
-  }
-  return RemoteMessage(envelope);
+  const StatusOr<InboundType> type = FindInboundType(core_, inbound.kind, inbound.type_name);
+  if (!type.ok()) return type.status();
+  ArrivedMessage arrived{inbound.kind,   inbound.type_name,  inbound.body,    inbound.deadline,
+                         inbound.sender, inbound.call_chain, inbound.headers, inbound.asker};
+  if (inbound.on_reply) arrived.on_reply = std::move(inbound.on_reply);
+  return DecodeInbound(core_, *type, arrived);
 }
 
 void SystemNetworkPort::Activate(const GrainId& id, const Epoch& epoch,

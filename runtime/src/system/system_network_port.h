@@ -22,7 +22,6 @@
 namespace quern::internal {
 
 class SystemCore;
-struct WireTable;
 
 class SystemNetworkPort final : public NetworkPort {
  public:
@@ -50,6 +49,8 @@ class SystemNetworkPort final : public NetworkPort {
   void ForgetEnd(std::string_view actor, uint64_t watcher) override;
   void SetServingUntil(Time until) override;
 
+  SystemCore& core() const { return core_; }
+
   // Used by NetworkSeat. Each holder of the seat has a number of its own.
   StatusOr<uint64_t> TakeSeat(NetworkSeat::Holder holder);
   void OfferSeat(uint64_t number);
@@ -57,10 +58,6 @@ class SystemNetworkPort final : public NetworkPort {
   void SetKindsElsewhere(uint64_t number, std::set<std::string, std::less<>> kinds);
 
  private:
-  // Returns the table by which messages of this type for that kind are decoded.
-  //   NOT_FOUND  The kind is unknown here, or has no such message.
-  StatusOr<const WireTable*> TableFor(std::string_view kind, std::string_view type_name) const;
-
   SystemCore& core_;
 
   absl::Mutex seat_mutex_;

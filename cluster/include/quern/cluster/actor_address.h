@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "quern/cluster/process_id.h"
+#include "quern/remoting/limits.h"
 #include "quern/remoting/network.h"
 #include "quern/runtime/network_port.h"
 
@@ -24,6 +25,8 @@ struct ActorAddress {
   // Parses what ToString() returned.
   //   INVALID_ARGUMENT  `text` is not such a string.
   static StatusOr<ActorAddress> Parse(std::string_view text);
+  // As Parse(), into this object, whose memory is reused.
+  Status Assign(std::string_view text);
 
   remoting::PeerAddress peer;
   // As LocalActor::ToString(). Addresses of actors that a node of an older version has spawned
@@ -54,10 +57,11 @@ TellResult SendToActor(remoting::Network& network, const ActorAddress& address,
 
 // Returns why Network::Tell refused a message of `bytes` bytes. The text begins with `what`.
 //   INVALID_ARGUMENT    The message is too large (reason message_too_large).
-//   RESOURCE_EXHAUSTED  The peer's queue is full.
+//   RESOURCE_EXHAUSTED  There is no credit left.
 //   UNAVAILABLE         The peer cannot be reached.
 Status WhyNotSent(const std::string& what, size_t bytes, TellResult sent,
-                  const remoting::PeerAddress& peer);
+                  const remoting::PeerAddress& peer,
+                  size_t bytes_max = remoting::limits::kMessageBytesMax);
 
 // Sends a request to the node of an actor, given by its address, as ActorRouter::RequestActor().
 // Thread-safe; `network` must outlive the answer.

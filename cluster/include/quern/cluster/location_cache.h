@@ -51,6 +51,8 @@ class LocationCache {
 
   // Returns the location and marks it as used. Thread-safe.
   std::optional<Location> Find(const GrainId& id);
+  // The same into `out`, whose memory is reused. Returns false if there is none.
+  bool Find(const GrainId& id, Location* out);
 
   // Adds or replaces the location, unless the cached one has a higher epoch. Thread-safe.
   void Put(const GrainId& id, const Location& location);

@@ -21,6 +21,7 @@ inline constexpr uint32_t kHelloBytesMax = 4096;      // whole frame
 inline constexpr size_t kPendingHandshakesMax = 256;  // accepted connections without a Hello
 inline constexpr size_t kHelloNameBytesMax = 255;     // cluster, datacenter, node id, address
 inline constexpr size_t kConnectionsMax = 4096;       // of one Network, both directions
+inline constexpr size_t kLinksMax = 2048;             // the part of them that streams may take
 inline constexpr size_t kPeersMax = 65536;            // addresses that messages were sent to
 inline constexpr size_t kClosedProcessesMax = 4096;   // see ClosePeer; the oldest is dropped
 inline constexpr size_t kCloseDetailBytesMax = 256;
@@ -31,11 +32,33 @@ inline constexpr size_t kStrangersMax = 4096;  // accepted connections without a
 inline constexpr size_t kRoleBytesMax = 64;    // the role of a key or certificate
 
 // Frames.
-inline constexpr uint32_t kMessageBytesMax = 4u << 20;  // encoded body of one message
+inline constexpr uint32_t kMessageBytesMax = 4u << 20;  // a body that is not cut into chunks
 inline constexpr uint32_t kFrameBytesMax = kMessageBytesMax + (64u << 10);  // and its envelope
 inline constexpr size_t kBatchBytesSoft = 64u << 10;  // a batch above this starts a new frame
 inline constexpr Duration kFrameRatePatience = std::chrono::seconds(2);
 inline constexpr size_t kFrameRateBytesMin = 1024;  // bytes per second, after kFrameRatePatience
+
+// Compression.
+inline constexpr size_t kCompressorsMax = 16;  // of a node, the built-in ones included
+inline constexpr size_t kCompressorNameBytesMax = 32;
+
+// Large bodies.
+inline constexpr size_t kLargeBytesMax = 64u << 20;  // the highest WireOptions::message_bytes_max
+inline constexpr size_t kChunkBytes = 64u << 10;
+inline constexpr size_t kTransfersInterleaved = 8;  // per connection; further bodies wait
+inline constexpr size_t kTransferBytesMax = 2 * kLargeBytesMax;  // begun, and its message not sent
+// After this time without a large lane, chunks travel on the lane of their message.
+inline constexpr Duration kLargeLanePatience = std::chrono::seconds(2);
+inline constexpr Duration kLargeLaneIdle = std::chrono::seconds(60);  // then it is closed
+
+// Lanes and credits.
+inline constexpr int kUserLanesMax = 16;
+inline constexpr uint32_t kMessageOverheadBytes = 256;  // what a message costs besides its bytes
+inline constexpr size_t kWindowBytesMin = 256u << 10;   // of a connection, even on a full node
+// Handled messages are reported after this time, or at once when there are so many.
+inline constexpr Duration kReportPeriod = std::chrono::milliseconds(10);
+inline constexpr uint32_t kReportMessagesMax = 4096;
+inline constexpr uint32_t kReportBytesMax = 1u << 20;
 
 // Envelope.
 inline constexpr size_t kTypeNameBytesMax = 255;
@@ -46,8 +69,8 @@ inline constexpr size_t kStatusMessageBytesMax = 4096;            // longer ones
 inline constexpr Duration kDeadlineMax = std::chrono::hours(24);  // longer ones are clamped
 
 // Queues and tables.
-inline constexpr size_t kQueuedMessagesMax = 1u << 17;       // per peer, accepted but not written
-inline constexpr size_t kQueuedBytesMax = 64u << 20;         // per peer, accepted but not written
+inline constexpr size_t kQueuedMessagesMax = 1u << 17;       // unwritten system messages per peer
+inline constexpr size_t kQueuedBytesMax = 64u << 20;         // and their bytes
 inline constexpr size_t kRequestsOutstandingMax = 1u << 20;  // per Network, over all peers
 inline constexpr size_t kUnsentBytesHigh = 1u << 20;         // then a stream gets no more messages
 inline constexpr uint32_t kRequestsInFlightMax = 65536;      // per connection and direction

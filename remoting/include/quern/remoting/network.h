@@ -230,9 +230,9 @@ struct NetworkStats {
   uint64_t bytes_received = 0;
   std::map<CloseReason, uint64_t> closed{};  // connections closed or refused, by reason
   uint64_t user_messages_unsure = 0;
-  uint64_t bytes_saved = 0;     // by compression; bytes_sent is the size before it
-  uint64_t chunks_sent = 0;     // of large bodies
-  uint64_t connections = 0;     // at present
+  uint64_t bytes_saved = 0;      // by compression; bytes_sent is the size before it
+  uint64_t chunks_sent = 0;      // of large bodies
+  uint64_t connections = 0;      // at present
   uint64_t bytes_unhandled = 0;  // of received messages, at present
 };
 
@@ -250,8 +250,8 @@ class Network {
     WireOptions wire{};
   };
 
-  // Starts to listen. Fails as Transport::Listen(). All references must outlive the Network.
-  // Executor only (AsioIo::Run), and so is the destructor.
+  // Starts to listen. Fails as Transport::Listen() and WireOptions::Validate(). All references must
+  // outlive the Network. Executor only (AsioIo::Run), and so is the destructor.
   static StatusOr<std::unique_ptr<Network>> Start(Options options, Transport& transport,
                                                   Executor& executor, Clock& clock, Random& random,
                                                   NetworkHandler* handler);
@@ -330,6 +330,10 @@ class Network {
   virtual std::string bound_address() const { return identity().advertised_address; }
 
   virtual NetworkStats stats() const = 0;
+
+  // Returns true while a peer has not confirmed a user message that was accepted and may still reach
+  // it. An orderly stop waits for that. Executor only.
+  virtual bool HasUndeliveredMessages() { return false; }
 
   // Closes all connections (kShutdown) and fails outstanding requests. Idempotent. Executor only.
   virtual void Stop() = 0;

@@ -9,9 +9,9 @@
 
 namespace quern::remoting {
 
-// The tells and asks that a node has accepted for one peer and lane are numbered from 1. Each one
+// The tells and asks that a node has accepted for one peer and lane are numbered from 1. Each tell
 // that is lost on the way is in the range of an event; others in the range may have arrived. None is
-// sent again.
+// sent again. An ask also gets an error of its own.
 struct UnsureMessages {
   std::string node{};     // the peer's name; empty if it has never answered
   std::string address{};  // empty for a client

@@ -43,7 +43,7 @@ struct WireOptions {
   size_t receiver_messages_max = 131072;
   size_t receiver_bytes_max = 64 << 20;
   // The unhandled messages that this node holds: from one connection, and from all of them. The
-  // same budgets apply to the messages that wait to be sent.
+  // same budgets apply to its own messages that are not handled yet.
   size_t connection_bytes_max = 256 << 20;
   size_t node_bytes_max = 1 << 30;
 

@@ -1,0 +1,46 @@
+#include "node/outgoing_message.h"
+
+#include <string>
+#include <utility>
+
+#include "quern/cluster/actor_address.h"
+
+namespace quern::cluster {
+
+OutgoingMessage::OutgoingMessage(remoting::Network& network, const RemoteMessage& message)
+    : network_(network), wire_(message.expects_reply() ? memory_->ask : memory_->tell) {
+  wire_.grain.kind.clear();
+  wire_.grain.key.clear();
+  wire_.actor_path.clear();
+  wire_.target_epoch = {};
+  wire_.type_name = message.type_name();
+  wire_.body.clear();
+  message.Encode(&wire_.body);
+  wire_.sender = message.sender();
+  wire_.headers = message.headers();
+  if (!message.expects_reply()) return;
+  wire_.deadline = message.deadline();
+  wire_.number = message.ask_number();
+  message.CopyCallChain(&wire_.call_chain);
+  wire_.call_chain = AskersForOthers(std::move(wire_.call_chain), network.identity().process_id);
+}
+
+OutgoingMessage::~OutgoingMessage() {
+  if (wire_.body.capacity() > quern::internal::kScratchBytesKept) std::string().swap(wire_.body);
+}
+
+TellResult OutgoingMessage::Tell(const remoting::PeerAddress& peer, RemoteMessage message) {
+  const TellResult sent = network_.TellBorrowed(peer, wire_);
+  if (sent == TellResult::kAccepted) {
+    std::move(message).Complete({}, {});  // accepted for sending
+    return sent;
+  }
+  const std::string target = wire_.grain.kind.empty()
+                                 ? std::string(SplitActorPath(wire_.actor_path).path)
+                                 : wire_.grain.ToString();
+  std::move(message).Fail(WhyNotSent("tell " + target + " " + wire_.type_name, wire_.body.size(),
+                                     sent, peer, network_.message_bytes_max()));
+  return sent;
+}
+
+}  // namespace quern::cluster

@@ -1,0 +1,87 @@
+// Decides whether a sender may send another message on one lane. It counts each message from its
+// Tell() until the receiver has handled it.
+//
+// One slow receiver reaches its own limit first. Several could fill the budget of the lane or the
+// node, so the last quarter of each is kept for receivers that keep up: there, a receiver may have
+// a 64th of what is free (a dynamic threshold, after Choudhury and Hahne).
+//
+// No I/O. Used by one thread at a time.
+
+#ifndef QUERN_REMOTING_SRC_FLOW_ADMISSION_H_
+#define QUERN_REMOTING_SRC_FLOW_ADMISSION_H_
+
+#include <algorithm>
+#include <cstdint>
+
+#include <absl/container/flat_hash_map.h>
+
+#include "flow/credits.h"
+#include "quern/remoting/wire_options.h"
+
+namespace quern::remoting {
+
+class Admission {
+ public:
+  // `node_bytes` is the sum over all lanes. Both must outlive this object.
+  Admission(const WireOptions& options, uint64_t& node_bytes)
+      : options_(options), node_bytes_(node_bytes), budget_(options.connection_bytes_max) {}
+
+  // Counts a message and returns true if there is room for it.
+  bool Admit(uint64_t flow, uint32_t cost) {
+    Usage& usage = flows_[flow];
+    if (!HasRoom(usage, cost)) {
+      if (usage.messages == 0) flows_.erase(flow);
+      return false;
+    }
+    ++usage.messages;
+    usage.bytes += cost;
+    bytes_ += cost;
+    node_bytes_ += cost;
+    return true;
+  }
+
+  // Ends admitted messages: they were handled, dropped or lost.
+  void Release(const FlowAmount& amount) {
+    const auto found = flows_.find(amount.flow);
+    found->second.messages -= amount.messages;
+    found->second.bytes -= amount.bytes;
+    if (found->second.messages == 0) flows_.erase(found);
+    bytes_ -= amount.bytes;
+    node_bytes_ -= amount.bytes;
+  }
+
+  // Lowers the lane's budget to the peer's window.
+  void SetWindow(uint64_t bytes) {
+    budget_ = std::min<uint64_t>(bytes, options_.connection_bytes_max);
+  }
+
+  bool empty() const { return flows_.empty(); }
+
+ private:
+  struct Usage {
+    uint64_t messages = 0;
+    uint64_t bytes = 0;
+  };
+
+  static bool Fits(const Usage& receiver, uint64_t used, uint64_t budget) {
+    if (used < budget / 4 * 3) return true;
+    return used < budget && receiver.bytes <= (budget - used) / 64;
+  }
+
+  bool HasRoom(const Usage& receiver, uint32_t cost) const {
+    // Two messages of any size fit, because the reply to an ask arrives before its credit.
+    return receiver.messages < options_.receiver_messages_max &&
+           (receiver.messages < 2 || receiver.bytes + cost <= options_.receiver_bytes_max) &&
+           Fits(receiver, bytes_, budget_) && Fits(receiver, node_bytes_, options_.node_bytes_max);
+  }
+
+  const WireOptions& options_;
+  uint64_t& node_bytes_;
+  uint64_t budget_;
+  uint64_t bytes_ = 0;
+  absl::flat_hash_map<uint64_t, Usage> flows_;
+};
+
+}  // namespace quern::remoting
+
+#endif  // QUERN_REMOTING_SRC_FLOW_ADMISSION_H_

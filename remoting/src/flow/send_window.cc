@@ -1,0 +1,70 @@
+#include "flow/send_window.h"
+
+#include <algorithm>
+
+namespace quern::remoting {
+
+void SendWindow::Charge(MessageSource& source, uint64_t flow, uint32_t cost) {
+  Flow& charged = flows_[flow];
+  charged.source = &source;
+  ++charged.messages;
+  charged.bytes += cost;
+  used_ += cost;
+}
+
+void SendWindow::Refund(FlowAmount amount) {
+  const auto found = flows_.find(amount.flow);
+  if (found == flows_.end()) return;
+  Flow& flow = found->second;
+  amount.messages = std::min(amount.messages, flow.messages);
+  flow.messages -= amount.messages;
+  amount.bytes = flow.messages == 0 ? flow.bytes : std::min(amount.bytes, flow.bytes);
+  flow.bytes -= amount.bytes;
+  used_ -= amount.bytes;
+  flow.source->Release(amount);
+  if (flow.messages == 0) flows_.erase(found);
+}
+
+void SendWindow::OnWritten(MessageSource& source, uint64_t number) {
+  ++written_;
+  if (!has_credits_) {  // nothing is ever confirmed, so one run per source covers all
+    for (Run& run : unconfirmed_) {
+      if (run.source != &source) continue;
+      run.count = number - run.first + 1;
+      return;
+    }
+  } else if (!unconfirmed_.empty()) {
+    Run& last = unconfirmed_.back();
+    if (last.source == &source && last.first + last.count == number) {
+      ++last.count;
+      return;
+    }
+  }
+  unconfirmed_.Push({&source, number, 1});
+}
+
+bool SendWindow::OnCredits(const Credits& credits) {
+  if (!has_credits_ || credits.received < received_ || credits.received > written_) return false;
+  while (received_ < credits.received) {
+    Run& run = unconfirmed_.front();
+    const uint64_t confirmed = std::min(run.count, credits.received - received_);
+    received_ += confirmed;
+    run.first += confirmed;
+    run.count -= confirmed;
+    if (run.count == 0) unconfirmed_.Pop();
+  }
+  window_ = credits.window_bytes;
+  for (const FlowAmount& amount : credits.handled) Refund(amount);
+  return true;
+}
+
+void SendWindow::End(const std::string& why) {
+  for (const auto& [id, flow] : flows_) flow.source->Release({id, flow.messages, flow.bytes});
+  flows_.clear();
+  while (!unconfirmed_.empty()) {
+    const Run run = unconfirmed_.Pop();
+    run.source->Lose(run.first, run.first + run.count - 1, why);
+  }
+}
+
+}  // namespace quern::remoting

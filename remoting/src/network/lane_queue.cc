@@ -1,0 +1,71 @@
+#include "network/lane_queue.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "network/channel.h"
+
+namespace quern::remoting {
+
+void LaneQueue::Fetch() {
+  env_.outbox->TakeUser(entry_, lane_ - kUserLane, &messages_, &asks_);
+  for (OutboundAsk& ask : asks_) request_ids_.Push(env_.requests.Add(std::move(ask)));
+  asks_.clear();
+}
+
+// Returns the first message with its request id. The caller pops it.
+QueuedMessage LaneQueue::Next() {
+  QueuedMessage message = messages_.Front();
+  if (message.is_ask) message.encoded.request_id = request_ids_.Pop();
+  ++number_;
+  return message;
+}
+
+void LaneQueue::WriteTo(Channel& channel) {
+  const Time now = env_.clock.Now();
+  LaneSender& sender = *channel.sender();
+  while (!empty() && sender.window().has_room() && !channel.HasUnsent(limits::kUnsentBytesHigh)) {
+    const QueuedMessage message = Next();
+    sender.Send(message, {this, number_}, messages_.LargeBody(message), now);
+    messages_.Pop(message);
+  }
+  channel.connection().Flush();
+}
+
+void LaneQueue::Fail(const Status& status) {
+  const std::string why(status.message());
+  while (!empty()) {
+    const QueuedMessage message = Next();
+    Release({message.encoded.flow, 1, message.cost});
+    if (message.is_ask) {
+      env_.requests.FailAsk(message.encoded.request_id, status);
+    } else {
+      Lose(number_, number_, why);
+    }
+    messages_.Pop(message);
+  }
+}
+
+void LaneQueue::Lose(uint64_t first, uint64_t last, const std::string& why) {
+  if (!unsure_.has_value()) {
+    unsure_ = {.address = entry_->address.address, .lane = lane_, .first = first, .why = why};
+  }
+  unsure_->first = std::min(unsure_->first, first);
+  unsure_->last = std::max(unsure_->last, last);
+  env_.counters.user_messages_unsure.Add(last - first + 1);
+}
+
+void LaneQueue::Commit(uint64_t window_bytes, const std::string& peer_name) {
+  if (std::exchange(window_bytes_, window_bytes) != window_bytes || !released_.empty()) {
+    env_.outbox->Release(entry_, lane_ - kUserLane, released_, window_bytes);
+    released_.clear();
+  }
+  if (!unsure_.has_value()) return;
+  unsure_->node = peer_name;
+  // Posted, because the handler may call the Network.
+  env_.executor.Post(env_.lifetime.Guard(
+      [handler = env_.handler, event = *std::move(unsure_)] { handler->OnUnsure(event); }));
+  unsure_.reset();
+}
+
+}  // namespace quern::remoting

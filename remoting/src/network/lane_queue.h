@@ -1,0 +1,64 @@
+// The user messages that wait for one lane to one peer. It numbers them, returns their credits to
+// the outbox, and reports those that may be lost.
+//
+//   queue.Fetch();                    // from the outbox
+//   queue.WriteTo(channel);           // or: queue.Fail(status)
+//   queue.Commit(window_bytes, peer);
+//
+// Executor only.
+
+#ifndef QUERN_REMOTING_SRC_NETWORK_LANE_QUEUE_H_
+#define QUERN_REMOTING_SRC_NETWORK_LANE_QUEUE_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "flow/send_window.h"
+#include "network/network_context.h"
+
+namespace quern::remoting {
+
+class Channel;
+
+class LaneQueue final : public MessageSource {
+ public:
+  LaneQueue(NetworkContext& env, Outbox::Entry* entry, uint16_t lane)
+      : env_(env), entry_(entry), lane_(lane), messages_(*env.local.buffers) {}
+
+  uint16_t lane() const { return lane_; }
+  bool empty() const { return messages_.empty(); }
+
+  // Takes over accepted messages. From here on each ask is pending and ends exactly once.
+  void Fetch();
+
+  // Writes messages until none is left, the channel is congested or its window is full.
+  void WriteTo(Channel& channel);
+
+  // Drops all messages. Their asks fail with `status`.
+  void Fail(const Status& status);
+
+  // These two take effect at the next Commit(), which locks the outbox once for all of them.
+  void Release(const FlowAmount& amount) override { Accumulate(amount, &released_); }
+  void Lose(uint64_t first, uint64_t last, const std::string& why) override;
+  void Commit(uint64_t window_bytes, const std::string& peer_name);
+
+ private:
+  QueuedMessage Next();
+
+  NetworkContext& env_;
+  Outbox::Entry* const entry_;
+  const uint16_t lane_;
+  MessageQueue messages_;
+  Fifo<uint64_t> request_ids_;     // of the asks among them
+  std::vector<OutboundAsk> asks_;  // reused by Fetch()
+  uint64_t number_ = 0;            // of the message that Next() has returned
+  std::vector<FlowAmount> released_;
+  std::optional<UnsureMessages> unsure_;
+  uint64_t window_bytes_ = SendWindow::kUnlimited;  // as the outbox knows it
+};
+
+}  // namespace quern::remoting
+
+#endif  // QUERN_REMOTING_SRC_NETWORK_LANE_QUEUE_H_

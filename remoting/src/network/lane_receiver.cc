@@ -1,0 +1,110 @@
+#include "network/lane_receiver.h"
+
+#include <optional>
+#include <utility>
+
+namespace quern::remoting {
+
+Status TooManyRequests() {
+  return absl::ResourceExhaustedError(
+      "too many requests on this connection await a reply; try again later");
+}
+
+LaneReceiver::LaneReceiver(NetworkContext& env, Connection& connection, uint64_t window_bytes)
+    : env_(env),
+      connection_(connection),
+      has_credits_((connection.peer().features & kFeatureCredits) != 0),
+      window_(
+          env.budget,
+          {.window_bytes = window_bytes,
+           .report_messages = connection.peer().credits.report_messages,
+           .report_bytes = connection.peer().credits.report_bytes},
+          [outbox = env.outbox.get(), id = connection.generation()] { outbox->ReportCredits(id); }),
+      // More than a sender begins, because the messages of earlier bodies may be on their way.
+      bodies_(env.wire.connection_bytes_max + 2 * limits::kTransferBytesMax) {}
+
+bool LaneReceiver::TakeBody(uint64_t transfer, std::string* body) {
+  std::optional<std::string> taken = bodies_.Take(transfer);
+  if (!taken.has_value()) {
+    connection_.Close(CloseReason::kMalformedFrame, "a message came before its chunks");
+    return false;
+  }
+  *body = *std::move(taken);
+  return true;
+}
+
+void LaneReceiver::OnUser(const Arrival& arrival, UserMessage& message, const Status& refusal) {
+  if (arrival.transfer != 0 && !TakeBody(arrival.transfer, &message.body)) return;
+  if (window_.overdrawn()) return connection_.Close(CloseReason::kLimit, "the window was ignored");
+  env_.counters.user_messages_received.Add(1);
+  Credit credit = window_.Charge(has_credits_ ? arrival.flow : 0, CostOf(message));
+  Replier replier;
+  if (arrival.request_id != 0) {
+    replier = Replier(env_.outbox, connection_.generation(), arrival.request_id);
+    if (++asks_open_ > limits::kRequestsInFlightMax)
+      return Refuse(TooManyRequests(), std::move(replier));
+  }
+  if (!refusal.ok()) return Refuse(refusal, std::move(replier));
+  std::weak_ptr<RemoteAsker> asker;
+  message.asker = &asker;
+  env_.handler->OnBorrowedMessage(connection_.peer().identity, message, std::move(credit),
+                                  std::move(replier));
+  message.asker = nullptr;
+  if (!asker.expired()) askers_.insert_or_assign(arrival.request_id, std::move(asker));
+}
+
+void LaneReceiver::Refuse(const Status& why, Replier replier) {
+  UserReply reply{.status = why};
+  if (replier) return std::move(replier).Send(reply);
+  env_.logger.Log(LogLevel::kWarn, "a message from a peer was refused",
+                  {{"peer", connection_.peer().identity.node_id}, {"why", why.ToString()}});
+}
+
+void LaneReceiver::OnReply(const Arrival& arrival, UserReply& reply) {
+  if (arrival.transfer != 0 && !TakeBody(arrival.transfer, &reply.body)) return;
+  env_.requests.OnReply(connection_.generation(), arrival.request_id, reply);
+}
+
+// The Replier answers ABORTED when its handler has dropped it, which ends the request here as any
+// reply does. The peer ignores that reply.
+void LaneReceiver::OnCancel(uint64_t request_id) {
+  const auto found = askers_.find(request_id);
+  if (found == askers_.end()) return;
+  const std::shared_ptr<RemoteAsker> asker = found->second.lock();
+  askers_.erase(found);
+  if (asker != nullptr) asker->GiveUp();
+}
+
+void LaneReceiver::OnChunk(const Chunk& chunk) {
+  if (chunk.kind == Chunk::Kind::kDiscard) {
+    bodies_.Take(chunk.transfer);
+    return;
+  }
+  switch (bodies_.Add(chunk)) {
+    case ChunkAssembler::Result::kIncomplete:
+      return;
+    case ChunkAssembler::Result::kComplete:
+      return SendChunk({.kind = Chunk::Kind::kArrived, .transfer = chunk.transfer}, false,
+                       connection_.writer());
+    case ChunkAssembler::Result::kMalformed:
+      return connection_.Close(CloseReason::kMalformedFrame, "a chunk does not fit its body");
+    case ChunkAssembler::Result::kTooMuch:
+      return connection_.Close(CloseReason::kLimit, "too many large bodies at a time");
+  }
+}
+
+void LaneReceiver::OnAnswered(uint64_t request_id) {
+  --asks_open_;
+  askers_.erase(request_id);
+}
+
+bool LaneReceiver::Report(Credits* credits) {
+  if (!has_credits_) return false;
+  if (window_.Collect(credits)) {
+    WriteCredits(*credits, connection_.writer());
+    connection_.Flush();
+  }
+  return !window_.settled();
+}
+
+}  // namespace quern::remoting

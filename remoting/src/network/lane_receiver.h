@@ -1,0 +1,57 @@
+// The receiving half of a connection of a user lane: joins messages to their large bodies, charges
+// their credits, and passes them to the handler. At most limits::kRequestsInFlightMax asks await a
+// reply; further ones are refused.
+//
+// Executor only. A peer that breaks a rule makes it close the connection.
+
+#ifndef QUERN_REMOTING_SRC_NETWORK_LANE_RECEIVER_H_
+#define QUERN_REMOTING_SRC_NETWORK_LANE_RECEIVER_H_
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include <absl/container/flat_hash_map.h>
+
+#include "chunk/chunk_assembler.h"
+#include "network/network_context.h"
+
+namespace quern::remoting {
+
+// Returns the error for a request above limits::kRequestsInFlightMax.
+Status TooManyRequests();
+
+class LaneReceiver {
+ public:
+  // `connection` is open, and its Hello has announced `window_bytes`.
+  LaneReceiver(NetworkContext& env, Connection& connection, uint64_t window_bytes);
+
+  void OnUser(const Arrival& arrival, UserMessage& message, const Status& refusal);
+  void OnReply(const Arrival& arrival, UserReply& reply);
+  void OnCancel(uint64_t request_id);
+  // Handles a chunk of the kind kData, from any connection of the peer, or kDiscard.
+  void OnChunk(const Chunk& chunk);
+
+  // Records that an ask has been answered.
+  void OnAnswered(uint64_t request_id);
+
+  // Sends Credits if there is news. `credits` is memory to work in. Returns true if another report
+  // will be needed.
+  bool Report(Credits* credits);
+
+ private:
+  bool TakeBody(uint64_t transfer, std::string* body);
+  void Refuse(const Status& why, Replier replier);
+
+  NetworkContext& env_;
+  Connection& connection_;
+  const bool has_credits_;
+  ReceiveWindow window_;
+  ChunkAssembler bodies_;
+  uint32_t asks_open_ = 0;
+  absl::flat_hash_map<uint64_t, std::weak_ptr<RemoteAsker>> askers_;  // by request id
+};
+
+}  // namespace quern::remoting
+
+#endif  // QUERN_REMOTING_SRC_NETWORK_LANE_RECEIVER_H_

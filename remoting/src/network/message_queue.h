@@ -1,0 +1,57 @@
+// A queue of encoded messages or replies, which lie one after the other in pooled buffers. A whole
+// queue passes to another thread without a copy (Splice). Used by one thread at a time.
+
+#ifndef QUERN_REMOTING_SRC_NETWORK_MESSAGE_QUEUE_H_
+#define QUERN_REMOTING_SRC_NETWORK_MESSAGE_QUEUE_H_
+
+#include <cstdint>
+#include <string>
+
+#include "base/buffer_pool.h"
+#include "base/fifo.h"
+#include "connection/envelope.h"
+
+namespace quern::remoting {
+
+// A message with what the executor needs to send it.
+struct QueuedMessage {
+  EncodedMessage encoded{};
+  uint64_t pair = 0;     // the hash of its sender and receiver
+  uint64_t channel = 0;  // of a reply
+  uint32_t cost = 0;
+  bool is_ask = false;
+  bool is_error = false;  // of a reply
+  bool is_large = false;  // the body is kept apart
+};
+
+class MessageQueue {
+ public:
+  explicit MessageQueue(BufferPool& buffers) : buffers_(&buffers) {}
+
+  // Copies the message and `body`; moves `body` instead if the message is large.
+  void Push(const QueuedMessage& message, std::string& body);
+
+  // Moves all messages of `other` to the end. Pop() has not been called on `other`.
+  void Splice(MessageQueue& other);
+
+  bool empty() const { return size_ == 0; }
+
+  // Returns the first message, which is valid until Pop().
+  QueuedMessage Front();
+  // Returns the body of the first message if that is large, else null. It may be moved out.
+  std::string* LargeBody(const QueuedMessage& front) {
+    return front.is_large ? &large_.front() : nullptr;
+  }
+  void Pop(const QueuedMessage& front);
+
+ private:
+  BufferPool* buffers_;
+  Fifo<std::string> blocks_;
+  Fifo<std::string> large_;
+  size_t at_ = 0;  // in the first block
+  size_t size_ = 0;
+};
+
+}  // namespace quern::remoting
+
+#endif  // QUERN_REMOTING_SRC_NETWORK_MESSAGE_QUEUE_H_

@@ -1,0 +1,52 @@
+// A NetworkInbox decodes and delivers the messages that one thread receives from other nodes. It
+// does what NetworkPort::Decode() and DeliverToActor() do, but without locks and allocations: it
+// remembers the last kinds and actors, and gives its thread the pooled memory of a worker.
+//
+// Users never include this header. Only the thread that has created it may use it. It is destroyed
+// there, or after the end of that thread.
+
+#ifndef QUERN_RUNTIME_NETWORK_INBOX_H_
+#define QUERN_RUNTIME_NETWORK_INBOX_H_
+
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include <absl/functional/any_invocable.h>
+
+#include "quern/runtime/credit.h"
+#include "quern/runtime/network_port.h"
+
+namespace quern {
+
+// An InboundMessage that refers to the memory of its caller.
+struct ArrivedMessage {
+  std::string_view kind;
+  std::string_view type_name;
+  std::string_view body;
+  Time deadline;
+  const SenderStamp& sender;
+  std::span<const std::string> call_chain;
+  const Headers& headers;
+  std::weak_ptr<RemoteAsker>* asker;
+  Credit credit{};  // returned when the message has been handled or dropped
+  absl::AnyInvocable<void(EncodedReply&)> on_reply{};
+};
+
+class NetworkInbox {
+ public:
+  // `port` is System::network_port().
+  static std::unique_ptr<NetworkInbox> For(NetworkPort& port);
+
+  virtual ~NetworkInbox() = default;
+
+  // Takes `credit` and `on_reply` out of the message unless it fails.
+  virtual StatusOr<RemoteMessage> Decode(ArrivedMessage& message) = 0;
+
+  virtual TellResult DeliverToActor(std::string_view path, RemoteMessage message) = 0;
+};
+
+}  // namespace quern
+
+#endif  // QUERN_RUNTIME_NETWORK_INBOX_H_

@@ -1,0 +1,135 @@
+#include "system/inbound_message.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "ask/answer_wait.h"
+#include "cell/turn.h"
+#include "grain/grain_host.h"
+#include "messaging/call_chain.h"
+#include "messaging/envelope_extra.h"
+#include "network/codec_scope.h"
+#include "quern/runtime/internal/reused_memory.h"
+#include "system/system_core.h"
+
+namespace quern::internal {
+namespace {
+
+// Receives the reply to an ask from a peer. Provides memory for the reply, encodes it and passes it
+// on, all on the replier's thread.
+//
+// Either Done() or a successful GiveUp() ends the ask. The last user of this object releases the
+// asker's side of the envelope, so GiveUp() may access the envelope while Done() runs.
+class InboundAsk final : public Completion, public RemoteAsker {
+ public:
+  InboundAsk(CellServices& services, Envelope* envelope, const WireEntry* wire,
+             absl::AnyInvocable<void(EncodedReply&)> on_reply)
+      : services_(services),
+        envelope_(envelope),
+        wire_(wire),
+        on_reply_(std::move(on_reply)),
+        slot_(AllocateSmall(wire->signature->reply_slot_bytes)) {}
+  ~InboundAsk() override {
+    if (!given_up_) ReleaseAsker(envelope_);
+    FreeSmall(slot_, wire_->signature->reply_slot_bytes);
+  }
+
+  // Makes `asker` the asker of its envelope, and keeps it alive until the ask has ended.
+  static void Begin(const std::shared_ptr<InboundAsk>& asker) {
+    asker->envelope_->ask().slot = asker->slot_;
+    asker->envelope_->ask().completion = asker.get();
+    asker->self_ = asker;
+  }
+
+  void Done() override {
+    const std::shared_ptr<InboundAsk> self = std::move(self_);
+    const Scratch<EncodedReply> scratch;
+    EncodedReply& reply = *scratch;
+    reply.body.clear();
+    reply.sender = {};
+    reply.status = wire_->encode_reply(slot_, &reply.body);
+    wire_->signature->destroy_slot(slot_);
+    if (Turn* turn = CurrentTurn(); turn != nullptr) turn->cell->FillSender(&reply.sender);
+    on_reply_(reply);
+    if (reply.body.capacity() > kScratchBytesKept) std::string().swap(reply.body);
+  }
+
+  void GiveUp() override {
+    if (!GiveUpAsk(envelope_, services_)) return;
+    given_up_ = true;
+    const std::shared_ptr<InboundAsk> self = std::move(self_);
+  }
+
+ private:
+  CellServices& services_;
+  Envelope* const envelope_;
+  const WireEntry* const wire_;
+  absl::AnyInvocable<void(EncodedReply&)> on_reply_;
+  void* const slot_;
+  bool given_up_ = false;
+  std::shared_ptr<InboundAsk> self_;
+};
+
+}  // namespace
+
+StatusOr<InboundType> FindInboundType(SystemCore& core, std::string_view kind,
+                                      std::string_view type_name) {
+  bool has_kind = false;
+  InboundType type;
+  const auto has_type = [&](std::string_view lasting_kind, const WireTable& wire) {
+    has_kind = true;
+    const WireEntry* const entry = wire.FindType(type_name);
+    if (entry != nullptr) type = {lasting_kind, entry, static_cast<uint16_t>(entry - wire.entries)};
+    return entry != nullptr;
+  };
+  const GrainKind* const grain = core.grain_kinds().Find(kind);
+  if (grain != nullptr && has_type(grain->kind, *grain->type.wire)) return type;
+  const auto actor = core.actor_kinds().Find(kind);
+  if (actor.has_value() && has_type(actor->wire->kind, *actor->wire)) return type;
+  const WireTable* const travelled = core.travelled_apis().Find(kind, type_name, &has_kind);
+  if (travelled != nullptr && has_type(travelled->kind, *travelled)) return type;
+  if (!has_kind) return absl::NotFoundError("kind " + std::string(kind) + " is not hosted here");
+  return absl::NotFoundError("kind " + std::string(kind) + " has no handler for " +
+                             std::string(type_name) +
+                             "; this node may run an older program than the sender");
+}
+
+StatusOr<RemoteMessage> DecodeInbound(SystemCore& core, const InboundType& type,
+                                      ArrivedMessage& message) {
+  if (Status fresh = core.sender_epochs().Check(message.sender); !fresh.ok()) return fresh;
+  const WireEntry* const entry = type.entry;
+  const bool ask = static_cast<bool>(message.on_reply);
+  Envelope* envelope =
+      AllocateEnvelope(*entry->signature, type.index, ShapeOf(*entry->signature, ask));
+  const Status decoded = [&] {
+    const CodecScope scope(core);
+    return entry->decode(message.body, envelope->message());
+  }();
+  envelope->flags |= Envelope::kBuilt;
+  if (!decoded.ok()) {
+    // The caller reports the error to the peer. The envelope is dropped without an answer.
+    if (ask) envelope->ask_state.store(Envelope::kClaimed | Envelope::kAskerGone);
+    DropEnvelope(envelope, absl::OkStatus());
+    return absl::DataLossError(decoded.message());
+  }
+  EnvelopeExtra& extra = ExtraOf(*envelope);
+  if (!message.sender.grain.kind.empty()) extra.sender.grain = message.sender.grain;
+  extra.sender.epoch = message.sender.epoch;
+  extra.sender.actor_id = message.sender.actor_id;
+  extra.headers = message.headers;
+  extra.wire = entry;
+  extra.credit = std::move(message.credit);
+  extra.ComesTo(core, type.kind);
+  if (ask) {
+    envelope->ask().deadline = message.deadline;
+    envelope->ask().chain = CallChain::FromPaths(message.call_chain);
+    const auto asker =
+        SharedInBlock<InboundAsk>(core, envelope, entry, std::move(message.on_reply));
+    InboundAsk::Begin(asker);
+    if (message.asker != nullptr) *message.asker = asker;
+  }
+  return RemoteMessage(envelope);
+}
+
+}  // namespace quern::internal
