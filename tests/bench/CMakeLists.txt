@@ -1,7 +1,7 @@
 # Tests of the benchmark driver with fake systems, and runs of each workload at a tiny size. A workload checks its own
 # result.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-foreach(part suite measuring against)
+foreach(part suite measuring against remote)
   add_test(NAME bench.${part} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${part}_test.py)
   set_tests_properties(bench.${part} PROPERTIES LABELS unit TIMEOUT 120)
 endforeach()
@@ -13,6 +13,16 @@ foreach(program quern_workloads quern_floor)
                                          $<TARGET_FILE:${program}>)
   set_tests_properties(bench.${program} PROPERTIES LABELS unit TIMEOUT 300)
 endforeach()
+if(TARGET quern_node AND QUERN_BUILD_TLS AND QUERN_BUILD_ZSTD)
+  foreach(program quern_remote_workloads quern_remote_floor)
+    add_test(NAME bench.${program} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/workloads_test.py
+                                           $<TARGET_FILE:${program}>)
+  endforeach()
+  add_test(NAME bench.allocations COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/allocations_test.py
+                                          $<TARGET_FILE:quern_remote_workloads>)
+  set_tests_properties(bench.quern_remote_workloads bench.quern_remote_floor bench.allocations
+                       PROPERTIES LABELS integration TIMEOUT 300)
+endif()
 # Runs alone: beside other tests, a worker that lacks CPU time spins, and its instructions would count.
 add_test(NAME bench.instructions COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/instructions_test.py
                                          $<TARGET_FILE:quern_workloads>)

@@ -96,6 +96,18 @@ TEST(DemoTest, EveryNumberIsExactWithEncryptedConnections) {
   EXPECT_TRUE((*document.mutable_fields())["verified"].bool_value());
 }
 
+TEST(DemoTest, CompressionSavesBytesAndKeepsEveryNumberExact) {
+  for (const std::string compression : {"zstd", "none"}) {
+    DemoRun run(Short({"--tls", "--compress", compression, "--json"}));
+
+    EXPECT_EQ(run.Wait(), kExitOk) << run.output() << run.errors();
+
+    const Struct document = ParseJson(run.output());
+    EXPECT_TRUE(document.fields().at("verified").bool_value());
+    EXPECT_EQ(document.fields().at("bytes_saved").number_value() > 0, compression != "none");
+  }
+}
+
 // The nodes with readers are not known in advance, so the node to stop is found by trying.
 TEST(DemoTest, LateWritesOfAStoppedNodeAreRefused) {
   for (const NodeName& name : NodeNames(2)) {
