@@ -24,7 +24,8 @@ function(quern_sample)
   set_tests_properties(samples.${A_NAME} PROPERTIES LABELS unit TIMEOUT 60)
 endfunction()
 
-foreach(sample hello guide ask timers supervision pipeline router grain_counter cluster_hello chat outside_client tls_pair test_kit flights)
+foreach(sample hello guide ask timers supervision pipeline router grain_counter cluster_hello chat outside_client tls_pair
+               file_copy slow_consumer test_kit flights)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${sample}/CMakeLists.txt)
     add_subdirectory(${sample})
   endif()

@@ -57,6 +57,17 @@ Status CheckNames(const ClusterNodeOptions& options) {
   return valid;
 }
 
+// Validates the options of the wire, and adds the variable to the name that begins the error.
+Status CheckWire(const remoting::WireOptions& wire) {
+  constexpr std::string_view kPrefix = "wire.";
+  Status valid = wire.Validate();
+  const std::string text(valid.message());
+  if (!text.starts_with(kPrefix) || text.starts_with("wire.compressors")) return valid;
+  const size_t end = std::min(text.find_first_of(" :"), text.size());
+  const std::string option = text.substr(kPrefix.size(), end - kPrefix.size());
+  return Status(valid.code(), std::string(kPrefix) + OptionName(option) + text.substr(end));
+}
+
 // Adds the option that caused the failure of a join, and the way to a key if that is missing.
 Status Explain(const ClusterNodeOptions& options, const Status& joined) {
   const std::string text(joined.message());
@@ -152,6 +163,7 @@ StatusOr<Settings> CompleteOptions(ClusterNodeOptions given) {
   options.advertise = *std::move(advertise);
   if (Status valid = CheckNames(options); !valid.ok()) return valid;
   if (Status valid = CheckDatacenter(options); !valid.ok()) return valid;
+  if (Status valid = CheckWire(options.wire); !valid.ok()) return valid;
   auto security = SecurityOf(options);
   if (!security.ok()) return security.status();
   settings.security = *std::move(security);

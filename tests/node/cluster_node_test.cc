@@ -192,6 +192,28 @@ TEST_F(ClusterNodeTest, AnEvictedNodeRejoinsAndKeepsItsActors) {
   EXPECT_EQ(echo.Ask(7).value(), 7);
 }
 
+TEST_F(ClusterNodeTest, AnEvictionEndsStreamsButNotListeners) {
+  Lines watching;
+  ClusterNodeOptions options = Options("watching");
+  options.lease = 2s;
+  options.system.logger = &watching;
+  const auto other = Start(options);
+  options = Options("node");
+  options.lease = 2s;
+  const auto node = Start(options);
+  auto listener = node->ListenForStreams("files").value();
+  ASSERT_EQ(other->WaitForMembers(2, kPatience), absl::OkStatus());
+  const auto before = other->OpenStream("node", "files").value();
+
+  Evict("node", watching);
+  ASSERT_TRUE(log_.Await("joined the cluster again"));
+  ASSERT_EQ(other->WaitForMembers(2, kPatience), absl::OkStatus());
+
+  EXPECT_TRUE(absl::IsAborted(listener.Accept().value().Receive<int>().status()));
+  EXPECT_EQ(other->OpenStream("node", "files").value().Send(7), absl::OkStatus());
+  EXPECT_EQ(listener.Accept().value().Receive<int>().value(), 7);
+}
+
 TEST_F(ClusterNodeTest, RunUntilSignalReturnsAfterAnEviction) {
   Lines watching;
   ClusterNodeOptions options = Options("watching");

@@ -289,7 +289,9 @@ StatusOr<AppliedVariables> ApplyEnvironment(const char* const* environment,
 
 std::string OptionName(std::string_view option) {
   const std::string name(option);
-  return name + " (" + WithPrefix(absl::AsciiStrToUpper(name)) + ")";
+  std::string variable = absl::AsciiStrToUpper(name);
+  std::ranges::replace(variable, '.', '_');
+  return name + " (" + WithPrefix(variable) + ")";
 }
 
 }  // namespace quern::internal

@@ -4,6 +4,7 @@ quern_cc_test(
     stream/asio_byte_stream_test.cc
     stream/byte_stream_test.cc
     stream/socket_link_test.cc
+    stream/stream_network_test.cc
     stream/stream_protocol_test.cc
     stream/streams_test.cc
     ${PROJECT_SOURCE_DIR}/remoting/fuzz/stream_fuzz.cc
