@@ -16,7 +16,7 @@ set(hdrs)
 set(srcs)
 set(private_deps)
 foreach(part asio compression security stream transport)
-  include(src/${part}/files.cmake OPTIONAL)
+  include(src/${part}/files.cmake)
 endforeach()
 
 # remoting: protobuf over TCP. Frames and connections without I/O, the Network on top of them, and Asio in a folder of its own.

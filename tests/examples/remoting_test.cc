@@ -130,6 +130,12 @@ TEST(GrainWireExample, ReadsWhatItHasWritten) {
   EXPECT_EQ(id.value(), quern::GrainId("cart", "alice"));
 }
 
+TEST(WireOptionsExampleTest, IsValid) {
+  quern::remoting::WireOptions wire{.compression = "zstd", .message_bytes_max = 32 << 20};
+  quern::Status valid = wire.Validate();
+  EXPECT_TRUE(valid.ok()) << valid;
+}
+
 // ---- sim_transport.h
 
 void Simulate(const Network::Options& options, Random& random, NetworkHandler& handler) {

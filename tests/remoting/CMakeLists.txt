@@ -27,6 +27,7 @@ quern_cc_test(
     pending_requests_test.cc
     protocol_page_test.cc
     request_table_test.cc
+    wire_test.cc
     ${PROJECT_SOURCE_DIR}/remoting/fuzz/connection_fuzz.cc
   DEPS quern::remoting quern::remoting_testing quern::wire_proto absl::flat_hash_map
   LABELS unit)
@@ -66,5 +67,5 @@ quern_cc_test(
 target_include_directories(quern_remoting_asio_test PRIVATE ${PROJECT_SOURCE_DIR}/remoting/src)
 
 foreach(part compression io stream transport)
-  include(${part}/tests.cmake OPTIONAL)
+  include(${part}/tests.cmake)
 endforeach()

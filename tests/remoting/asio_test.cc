@@ -337,7 +337,7 @@ TEST(AsioTest, ANodeThatDialsItselfIsRefused) {
   EXPECT_THAT(std::string(reply.status.message()), HasSubstr("self_connection"));
 }
 
-TEST(AsioTest, ConnectionsBeyondTheHandshakeLimitAreRefused) {
+TEST(AsioTest, TheOldestStrangerGoesAtTheHandshakeLimit) {
   Node node("n");
   std::vector<std::unique_ptr<Intruder>> strangers;
 
@@ -345,7 +345,7 @@ TEST(AsioTest, ConnectionsBeyondTheHandshakeLimitAreRefused) {
     strangers.push_back(std::make_unique<Intruder>(node.identity.advertised_address));
   }
 
-  EXPECT_EQ(strangers.back()->Hear(), "");
+  EXPECT_EQ(strangers.front()->Hear(), "");
   EXPECT_EQ(node.closed(CloseReason::kLimit), 1u);
 }
 

@@ -57,7 +57,9 @@ struct SimPeer final : public NetworkHandler {
   std::vector<std::string> events;  // "up b", "down b reset none"
   std::vector<uint64_t> higher_views;
   std::vector<ReplyUser> unanswered;
-  bool answer = true;  // asks at once, with "re: " and the body
+  std::vector<UnsureMessages> unsure;
+  std::vector<Credit> unhandled;  // of messages for grains of the kind "slow"
+  bool answer = true;             // asks at once, with "re: " and the body
   Status admit = absl::OkStatus();
   std::function<void(const NodeIdentity&, UserMessage&, ReplyUser&)> on_user;
 
@@ -70,6 +72,14 @@ struct SimPeer final : public NetworkHandler {
     if (reply && !answer) unanswered.push_back(std::move(reply));
     received.emplace_back(from.node_id, std::move(message));
   }
+
+  void OnBorrowedMessage(const NodeIdentity& from, UserMessage& message, Credit credit,
+                         Replier replier) override {
+    if (message.grain.kind == "slow") unhandled.push_back(std::move(credit));
+    NetworkHandler::OnBorrowedMessage(from, message, {}, std::move(replier));
+  }
+
+  void OnUnsure(const UnsureMessages& messages) override { unsure.push_back(messages); }
 
   void OnSystemMessage(const NodeIdentity&, SystemBody body, ReplySystem reply) override {
     if (reply) reply(SystemBody{.type = body.type + "Reply", .bytes = body.bytes});
