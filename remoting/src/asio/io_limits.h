@@ -19,8 +19,8 @@ inline constexpr int kTurnAccepts = 4;
 
 // Received bytes that wait for the executor, per connection. The window grows with the bytes that
 // the executor has taken, so a stranger gets only the smallest.
-inline constexpr size_t kWindowBytesMin = 4096;
-inline constexpr size_t kWindowBytesMax = 512u << 10;
+inline constexpr size_t kReadAheadBytesMin = 4096;
+inline constexpr size_t kReadAheadBytesMax = 512u << 10;
 
 // Pooled buffers that were not needed for this long are freed.
 inline constexpr Duration kTrimPeriod = std::chrono::seconds(1);

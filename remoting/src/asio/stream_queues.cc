@@ -62,7 +62,7 @@ IncomingQueue::Next IncomingQueue::Take() {
   if (holds_ > 0) return {};
   if (bytes_.empty()) return {.end = end_};
   Next next{.bytes = bytes_.Pop()};
-  window_ = std::min(window_ + next.bytes.size(), limits::kWindowBytesMax);
+  window_ = std::min(window_ + next.bytes.size(), limits::kReadAheadBytesMax);
   next.more = !bytes_.empty() || end_.has_value();
   next.resume = bytes_.bytes() <= window_ / 2 && std::exchange(paused_, false);
   return next;

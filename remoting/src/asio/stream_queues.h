@@ -75,7 +75,7 @@ class IncomingQueue {
   ShortLock lock_;
   ByteQueue bytes_ ABSL_GUARDED_BY(lock_);
   std::optional<StreamEnd> end_ ABSL_GUARDED_BY(lock_);
-  size_t window_ ABSL_GUARDED_BY(lock_) = limits::kWindowBytesMin;
+  size_t window_ ABSL_GUARDED_BY(lock_) = limits::kReadAheadBytesMin;
   bool paused_ ABSL_GUARDED_BY(lock_) = false;
   int holds_ ABSL_GUARDED_BY(lock_) = 0;
 };

@@ -10,8 +10,8 @@ namespace quern::remoting {
 
 PeerQueue::PeerQueue(NetworkContext& env, Outbox::Entry* entry)
     : peer(entry->address), env_(env), entry_(entry) {
-  for (uint16_t lane = kUserLane; lane <= entry->user_lanes; ++lane)
-    user_.emplace_back(env, entry, lane);
+  for (size_t lane = kUserLane; lane <= entry->user_lanes; ++lane)
+    user_.emplace_back(env, entry, static_cast<uint16_t>(lane));
 }
 
 void PeerQueue::Fetch() {

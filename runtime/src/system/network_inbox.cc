@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "memory/magazine.h"
+#include "scheduler/scheduler.h"
 #include "system/actor_refs.h"
 #include "system/inbound_message.h"
 #include "system/system_core.h"

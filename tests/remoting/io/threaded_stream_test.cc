@@ -128,7 +128,7 @@ class StreamQueuesTest : public ::testing::Test {
 
 TEST_F(StreamQueuesTest, TheWindowGrowsToItsLimitAsBytesAreTaken) {
   IncomingQueue queue(pool_);
-  EXPECT_EQ(queue.Room(), limits::kWindowBytesMin);
+  EXPECT_EQ(queue.Room(), limits::kReadAheadBytesMin);
 
   for (int i = 0; i < 20; ++i) {
     queue.Push(std::string(queue.Room(), 'x'));
@@ -136,7 +136,7 @@ TEST_F(StreamQueuesTest, TheWindowGrowsToItsLimitAsBytesAreTaken) {
     EXPECT_TRUE(queue.Take().resume);
   }
 
-  EXPECT_EQ(queue.Room(), limits::kWindowBytesMax);
+  EXPECT_EQ(queue.Room(), limits::kReadAheadBytesMax);
 }
 
 TEST_F(StreamQueuesTest, HeldBytesAndTheEndAreRecalledInsteadOfTaken) {
