@@ -45,6 +45,8 @@
 
 namespace quern::remoting {
 
+class DatagramTransport;
+
 class AsioIo : public Executor {
  public:
   struct Options {
@@ -85,6 +87,9 @@ class AsioIo : public Executor {
 
   // Valid as long as this object.
   virtual Transport& transport() = 0;
+
+  // Returns the UDP sockets of this thread, or null if it has none. Valid as long as this object.
+  virtual DatagramTransport* datagrams() { return nullptr; }
 };
 
 }  // namespace quern::remoting
