@@ -3,6 +3,7 @@
 #include <functional>
 
 #include "quern/cluster/run_and_wait.h"
+#include "quern/runtime/event_stream.h"
 #include "quern/runtime/system.h"
 
 namespace quern::cluster {
