@@ -45,7 +45,7 @@ TEST(HandshakeTest, AnInvalidFirstFrameIsRefusedWithoutAnAnswer) {
   wire::v1::Hello control_name = GoodHello();
   control_name.set_node_id("line\nbreak");
   wire::v1::Hello bad_lane = GoodHello();
-  bad_lane.set_lane(2);
+  bad_lane.set_lane(kLanes);
   wire::v1::Hello bad_magic = GoodHello();
   bad_magic.set_magic(kMagic + 1);
   const Stranger kStrangers[] = {

@@ -13,15 +13,12 @@
 namespace quern::remoting {
 namespace {
 
-using SteadyTime = std::chrono::steady_clock::time_point;
 using boost::system::error_code;
 
 constexpr Duration kDelayMax = std::chrono::hours(24 * 365);
 constexpr size_t kThreadNameBytes = 15;
 
-// If a yield takes longer than this, another thread ran: the core is needed.
-constexpr Duration kYieldedAway = std::chrono::microseconds(10);
-// If it takes longer than this, the other thread has used a whole time slice. A thread that sleeps
+// If a yield takes longer than this, another thread has used a whole time slice. A thread that sleeps
 // instead gets the core back as soon as it has work.
 constexpr Duration kYieldedSlice = std::chrono::microseconds(500);
 
@@ -120,8 +117,8 @@ void EventLoop::Loop() {
     RunPosted();
     if (has_posted_.load()) {
       io_.poll();
-    } else if (!SpinFindsWork()) {
-      Sleep();
+    } else {
+      AwaitWork();
     }
   }
   thread_id_.store({});  // a later thread may get the same id
@@ -141,26 +138,27 @@ void EventLoop::RunPosted() {
   running_.clear();
 }
 
-// Polls for work for a moment, unless that was useless lately or another thread needs the core.
-bool EventLoop::SpinFindsWork() {
-  if (spin_ <= Duration::zero() || !spin_history_.WorthIt()) return false;
-  if (io_.poll_one() > 0) return true;
-  const SteadyTime begin = std::chrono::steady_clock::now();
-  for (SteadyTime now = begin; now - begin < spin_;) {
+void EventLoop::AwaitWork() {
+  const Time begin = SystemClock().Now();
+  const Duration limit = spin_.Next(begin);
+  if (limit > Duration::zero() && io_.poll_one() > 0) return;  // it was no wait
+  SpinPolicy::Wait wait = Spin(begin, limit);
+  if (wait.slept) Sleep();
+  const Time end = wait.slept ? SystemClock().Now() : TimeAfter(begin, wait.spun);
+  wait.total = end - begin;
+  spin_.OnEnded(wait, end);
+}
+
+// Polls for work, and yields in between, because the thread that brings it may need this core.
+SpinPolicy::Wait EventLoop::Spin(Time begin, Duration limit) {
+  SpinPolicy::Wait wait{.slept = true};
+  while (wait.slept && !wait.lost_core && wait.spun < limit) {
     ::sched_yield();
-    const SteadyTime then = std::exchange(now, std::chrono::steady_clock::now());
-    if (now - then > kYieldedSlice) {
-      spin_history_.OnCoreLost();
-      return false;
-    }
-    if (has_posted_.load() || io_.poll_one() > 0 || has_posted_.load() || stopped_.load()) {
-      spin_history_.OnFound();
-      return true;
-    }
-    if (now - then > kYieldedAway) break;
+    const Duration before = std::exchange(wait.spun, SystemClock().Now() - begin);
+    wait.lost_core = wait.spun - before > kYieldedSlice;
+    wait.slept = !has_posted_.load() && io_.poll_one() == 0 && !stopped_.load();
   }
-  spin_history_.OnInVain();
-  return false;
+  return wait;
 }
 
 // Returns after one handler, at once if a descriptor is ready.

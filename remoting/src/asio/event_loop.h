@@ -24,7 +24,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/posix/basic_stream_descriptor.hpp>
 
-#include "asio/spin_history.h"
+#include "asio/spin_policy.h"
 #include "asio/timer_queue.h"
 #include "asio/trimmed_pool.h"
 #include "asio/wait_memory.h"
@@ -74,7 +74,8 @@ class EventLoop final : public Executor {
 
   void Loop();
   void RunPosted();
-  bool SpinFindsWork();
+  void AwaitWork();
+  SpinPolicy::Wait Spin(Time begin, Duration limit);
   void Sleep();
   void AwaitWakeUp();
   void AwaitTimer();
@@ -95,8 +96,7 @@ class EventLoop final : public Executor {
   std::atomic<std::thread::id> thread_id_{};
   TrimmedPool pool_{*this};
 
-  const Duration spin_;
-  SpinHistory spin_history_;
+  SpinPolicy spin_;
   uint64_t turn_ = 0;
   std::vector<Posted> running_;
   std::vector<char> read_buffer_;

@@ -53,8 +53,8 @@ class AsioIo : public Executor {
     std::string name = "quern-io";  // thread name; the kernel shows 15 bytes
     // How long the thread polls for work before it sleeps. Waking a thread on another core costs
     // more than most exchanges, so short pauses in a conversation avoid it. The thread adapts:
-    // where polling finds nothing, or other threads need the core, it soon sleeps at once. 0
-    // disables polling.
+    // where polling finds nothing, or other threads need the core, it soon sleeps at once, and in a
+    // conversation it polls up to ten times as long, for 4 % of the time. 0 disables polling.
     Duration spin = std::chrono::microseconds(50);
     // Allows connections to and from other machines. Set it only if they are encrypted and
     // authenticated, or the network is trusted (SecurityOptions::beyond_loopback()).
