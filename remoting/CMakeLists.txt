@@ -71,6 +71,7 @@ quern_cc_library(
     src/network/peers.cc
     src/network/pending_requests.cc
     src/network/probes.cc
+    src/network/send_pacer.cc
   DEPS quern::runtime_base quern::grain_wire
   PRIVATE_DEPS quern::wire_proto absl::flat_hash_map absl::synchronization Boost::headers ${tls_deps}
                Threads::Threads PkgConfig::XXHASH ${private_deps})

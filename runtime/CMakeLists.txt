@@ -20,6 +20,7 @@ quern_cc_library(
     include/quern/runtime/internal/schema_compounds.h
     include/quern/runtime/internal/schema_of.h
     include/quern/runtime/internal/struct_fields.h
+    include/quern/runtime/internal/wake_batch.h
     include/quern/runtime/internal/wire_name.h
     include/quern/runtime/logger.h
     include/quern/runtime/memory_state_store.h
@@ -40,6 +41,7 @@ quern_cc_library(
     src/base/status.cc
     src/base/utf8.cc
     src/base/version.cc
+    src/base/wake_batch.cc
     src/codec/schema_names.cc
     src/codec/value_reader.cc
     src/codec/value_writer.cc

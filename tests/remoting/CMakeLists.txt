@@ -27,6 +27,7 @@ quern_cc_test(
     pending_requests_test.cc
     protocol_page_test.cc
     request_table_test.cc
+    send_pacer_test.cc
     spin_policy_test.cc
     wire_test.cc
     ${PROJECT_SOURCE_DIR}/remoting/fuzz/connection_fuzz.cc

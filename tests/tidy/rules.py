@@ -146,6 +146,8 @@ EXCEPTIONS = (
     Exception_("thread_local", "runtime/src/network/codec_scope.cc", "a scope in which no fiber suspends"),
     Exception_("thread_local", "remoting/src/security/tls_session.cc", "a buffer that is used up before the next call"),
     Exception_("thread_local", "runtime/include/quern/runtime/internal/reused_memory.h", "a scope in which no fiber suspends"),
+    Exception_("thread_local", "runtime/include/quern/runtime/internal/wake_batch.h", "it belongs to the thread, not to an actor"),
+    Exception_("thread_local", "runtime/src/base/wake_batch.cc", "it belongs to the thread, not to an actor"),
     Exception_("thread_local", "runtime/src/memory/", "blocks and stacks of a thread, which no fiber keeps across a switch"),
     Exception_("detach", "runtime/src/scheduler/runner_pool.cc", "fibers of a worker; the pool counts them and waits for them"),
     Exception_("detach", "remoting/src/asio/name_lookups.cc", "getaddrinfo() cannot be interrupted, and a stop must not wait for it"),

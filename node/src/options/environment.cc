@@ -196,6 +196,7 @@ constexpr Variable kVariables[] = {
     {"COMPRESSION", SetCompression},
     {"COMPRESS_ABOVE_BYTES", SetSize<&Options::wire, &Wire::compress_above_bytes>},
     {"USER_LANES", SetCount<&Options::wire, &Wire::user_lanes>},
+    {"BATCHING", SetFlag<&Options::wire, &Wire::batching>},
     {"IO_THREADS", SetCount<&Options::wire, &Wire::io_threads>},
     {"MESSAGE_BYTES_MAX", SetSize<&Options::wire, &Wire::message_bytes_max>},
     {"LARGE_ABOVE_BYTES", SetSize<&Options::wire, &Wire::large_above_bytes>},

@@ -8,6 +8,7 @@
 #include "network/options.h"
 #include "network/peers.h"
 #include "quern/remoting/limits.h"
+#include "quern/runtime/internal/wake_batch.h"
 
 namespace quern::remoting {
 namespace {
@@ -70,6 +71,7 @@ std::string Channel::peer_address() const {
 }
 
 void Channel::OnBytes(std::string_view bytes) {
+  const quern::internal::WakeBatch wake_ups(quern::internal::WakeBatch::Lasts::kBriefly);
   env_.counters.bytes_received.Add(bytes.size());
   const uint64_t frames = connection_.frames_received();
   connection_.OnBytes(bytes, env_.clock.Now());

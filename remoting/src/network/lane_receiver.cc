@@ -3,6 +3,8 @@
 #include <optional>
 #include <utility>
 
+#include "quern/runtime/internal/wake_batch.h"
+
 namespace quern::remoting {
 
 Status TooManyRequests() {
@@ -24,6 +26,8 @@ LaneReceiver::LaneReceiver(NetworkContext& env, Connection& connection, uint64_t
       bodies_(env.wire.connection_bytes_max + 2 * limits::kTransferBytesMax) {}
 
 bool LaneReceiver::TakeBody(uint64_t transfer, std::string* body) {
+  quern::internal::WakeBatch::
+      FlushThread();  // earlier messages do not wait while this one is decoded
   std::optional<std::string> taken = bodies_.Take(transfer);
   if (!taken.has_value()) {
     connection_.Close(CloseReason::kMalformedFrame, "a message came before its chunks");

@@ -146,6 +146,7 @@ void NetworkImpl::CallSystem(const PeerAddress& peer, SystemBody body, Duration 
 void NetworkImpl::Drain() {
   if (channels_.stopped()) return;
   env_.outbox->Take(&taken_);
+  pacer_.OnTaken(taken_);
   for (const uint64_t channel : taken_.reporting) channels_.reports().SendNow(channel);
   if (!taken_.replies.empty() || !taken_.system_replies.empty()) channels_.SendReplies(taken_);
   for (Outbox::Entry* entry : taken_.peers) {

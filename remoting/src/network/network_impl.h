@@ -37,6 +37,7 @@
 #include "network/network_context.h"
 #include "network/peers.h"
 #include "network/probes.h"
+#include "network/send_pacer.h"
 #include "quern/remoting/network.h"
 
 namespace quern::remoting {
@@ -92,6 +93,7 @@ class NetworkImpl final : public Network {
   Peers peers_;
   Channels channels_;
   Probes probes_;
+  SendPacer pacer_{env_, [this] { Drain(); }};
   Outbox::Taken taken_;  // kept for its memory
   std::unique_ptr<Listener> listener_;
   std::string bound_address_;

@@ -12,7 +12,11 @@
 namespace quern::remoting {
 namespace {
 
+using quern::internal::WakeBatch;
+
 constexpr uint64_t kGoldenRatio = 0x9E3779B97F4A7C15;  // spreads consecutive numbers
+
+WakeBatch* BatchOfWorker() { return WakeBatch::OfThread(WakeBatch::Lasts::kUntilIdle); }
 
 // An actor is named with a kind and an id that depend on the Ref, so only its path counts.
 uint64_t ReceiverOf(const UserMessage& message) {
@@ -59,22 +63,47 @@ Outbox::Entry* Outbox::Find(const PeerAddress& peer) {
   return FindLocked(peer);
 }
 
-// Calls `add` under the lock, and wakes the executor if it returns kAccepted.
+// Calls `add` under the lock, and wakes the executor if it returns kAccepted: at once, or when
+// `batch` ends.
 template <typename Add>
-Outbox::Push Outbox::AddAndWake(Add add) {
+Outbox::Push Outbox::AddAndWake(Add add, WakeBatch* batch) {
   {
     const ShortLock::Holder lock(lock_);
     const Push push = closed_ ? Push::kClosed : add();
-    if (push != Push::kAccepted || std::exchange(woken_, true)) return push;
+    if (push != Push::kAccepted) return push;
+    if (batch != nullptr) ++queued_.of_workers;
+    if (!batching_) batch = nullptr;
+    if (batch == nullptr && std::exchange(woken_, true)) return push;
+  }
+  if (batch == nullptr) {
+    Wake();
+  } else if (!batch->Has(this)) {
+    const auto wake = [](void* self) { static_cast<Outbox*>(self)->WakeForPostponed(); };
+    batch->Add(wake, this, shared_from_this());
+  }
+  return Push::kAccepted;
+}
+
+void Outbox::WakeForPostponed() {
+  {
+    const ShortLock::Holder lock(lock_);
+    if (queued_.of_workers == 0 || std::exchange(woken_, true)) return;
   }
   Wake();
-  return Push::kAccepted;
+}
+
+void Outbox::SetBatching(bool on) {
+  {
+    const ShortLock::Holder lock(lock_);
+    batching_ = on;
+  }
+  if (!on) WakeForPostponed();
 }
 
 // `add` gets the peer's entry, and returns false if that is full.
 template <typename Add>
-Outbox::Push Outbox::AddToPeer(const PeerAddress& peer, Add add) {
-  return AddAndWake([&] {
+Outbox::Push Outbox::AddToPeer(const PeerAddress& peer, Add add, WakeBatch* batch) {
+  const auto add_to_peer = [&] {
     Entry* const entry = FindLocked(peer);
     if (entry == nullptr) return Push::kFull;
     if (entry->closed) return Push::kClosed;
@@ -82,7 +111,8 @@ Outbox::Push Outbox::AddToPeer(const PeerAddress& peer, Add add) {
     if (!add(*entry)) return Push::kFull;
     if (!std::exchange(entry->dirty, true)) queued_.peers.push_back(entry);
     return Push::kAccepted;
-  });
+  };
+  return AddAndWake(add_to_peer, batch);
 }
 
 Outbox::Push Outbox::PushUser(const PeerAddress& peer, UserMessage& message,
@@ -96,14 +126,15 @@ Outbox::Push Outbox::PushUser(const PeerAddress& peer, UserMessage& message,
                        .cost = CostOf(message),
                        .is_ask = done != nullptr,
                        .is_large = message.body.size() > options_.large_above_bytes};
-  return AddToPeer(peer, [&](Entry& entry) {
+  const auto add = [&](Entry& entry) {
     Entry::Lane& lane = entry.lanes[((receiver >> 32) * entry.user_lanes) >> 32];
     queued.encoded.flow = (receiver ^ entry.salt) | 1;  // never 0
     if (!lane.admission.Admit(queued.encoded.flow, queued.cost)) return false;
     lane.messages.Push(queued, message.body);
     if (done != nullptr) lane.asks.push_back({std::move(*done), message.deadline, message.number});
     return true;
-  });
+  };
+  return AddToPeer(peer, add, BatchOfWorker());
 }
 
 Outbox::Push Outbox::PushSystem(const PeerAddress& peer, OutboundSystem& item) {
@@ -125,14 +156,15 @@ void Outbox::Reply(uint64_t channel, uint64_t request_id, UserReply& reply) {
     reply = UnsentReply(TooLarge("the reply", reply.body.size(), options_.message_bytes_max));
   }
   const EnvelopeFields fields(reply);
-  AddAndWake([&] {
+  const auto add = [&] {
     queued_.replies.Push({.encoded = {.fields = fields.bytes(), .request_id = request_id},
                           .channel = channel,
                           .is_error = !reply.status.ok(),
                           .is_large = reply.body.size() > options_.large_above_bytes},
                          reply.body);
     return Push::kAccepted;
-  });
+  };
+  AddAndWake(add, BatchOfWorker());
 }
 
 void Outbox::Reply(OutboundSystemReply reply) {
@@ -184,6 +216,7 @@ void Outbox::Take(Taken* taken) {
   taken->system_replies.clear();
   taken->cancelled.clear();
   taken->reporting.clear();
+  taken->of_workers = 0;
   const ShortLock::Holder lock(lock_);
   std::swap(*taken, queued_);
   for (Entry* entry : taken->peers) entry->dirty = false;

@@ -26,6 +26,7 @@
 #include "flow/admission.h"
 #include "network/message_queue.h"
 #include "quern/remoting/network.h"
+#include "quern/runtime/internal/wake_batch.h"
 
 namespace quern::remoting {
 
@@ -91,6 +92,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
     std::vector<OutboundSystemReply> system_replies;
     std::vector<uint64_t> cancelled;  // numbers of asks, which may have ended
     std::vector<uint64_t> reporting;  // channels whose credits are due
+    uint64_t of_workers = 0;          // the number of messages and replies that could be batched
   };
 
   // `drain` runs on `executor` after a push, once for everything queued since the last Take().
@@ -108,6 +110,10 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   void Reply(OutboundSystemReply reply);
   void Cancel(uint64_t ask);
   void ReportCredits(uint64_t channel);
+
+  // While it is on, the messages and replies of a worker run `drain` only when that worker is idle.
+  // The caller drains by a timer as well (SendPacer).
+  void SetBatching(bool on);
 
   // Refuses everything from now on, and runs `drain` no more.
   void Close();
@@ -133,9 +139,10 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
 
  private:
   template <typename Add>
-  Push AddAndWake(Add add);
+  Push AddAndWake(Add add, quern::internal::WakeBatch* batch = nullptr);
   template <typename Add>
-  Push AddToPeer(const PeerAddress& peer, Add add);
+  Push AddToPeer(const PeerAddress& peer, Add add, quern::internal::WakeBatch* batch = nullptr);
+  void WakeForPostponed();
   Entry* FindLocked(const PeerAddress& peer);
   void Wake();
   void OnWoken();
@@ -149,6 +156,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   ShortLock lock_;
   bool closed_ = false;  // written under both locks
   bool woken_ = false;   // a wake-up is on its way
+  bool batching_ = false;
   absl::flat_hash_map<PeerAddress, std::unique_ptr<Entry>, PeerAddressHash> peers_;
   Entry* last_found_ = nullptr;
   uint64_t entries_made_ = 0;

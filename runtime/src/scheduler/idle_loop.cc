@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "quern/runtime/internal/wake_batch.h"
 #include "quern/runtime/limits.h"
 #include "scheduler/admission.h"
 #include "scheduler/scheduler.h"
@@ -28,6 +29,7 @@ bool IdleLoop::HasOutsideWork() const {
 }
 
 void IdleLoop::Run(const std::chrono::steady_clock::time_point& limit) {
+  WakeBatch::FlushThread();
   SetIdle(true);
   LookForWork(limit);
   worker_.scheduler().monitor().ForwardRequest();
@@ -101,6 +103,7 @@ std::optional<Duration> IdleLoop::TimeToSleep() const {
 }
 
 Runnable* IdleLoop::SpinForCell() {
+  WakeBatch::FlushThread();
   // After stolen work the idle loop must run: it notes how long that work lasted.
   if (!MaySpin() || !serving_ || !on_duty() || steal_backoff_.began()) return nullptr;
   SetIdle(true);

@@ -1,7 +1,10 @@
 #include "scheduler/worker.h"
 
+#include <optional>
+
 #include <boost/fiber/operations.hpp>
 
+#include "quern/runtime/internal/wake_batch.h"
 #include "scheduler/admission.h"
 #include "scheduler/own_thread.h"
 #include "scheduler/scheduler.h"
@@ -41,6 +44,8 @@ void Worker::Run() {
   SetCurrent(this);
   boost::fibers::use_scheduling_algorithm<WorkerAlgorithm>(*this);
   const OwnThread own(scheduler_.environment(), this);
+  std::optional<WakeBatch> wake_ups;  // IdleLoop flushes it
+  if (driver_ == nullptr) wake_ups.emplace(WakeBatch::Lasts::kUntilIdle);
   idle_loop_.SetIdle(false);
   runners_.StartFirstRunner();
   runners_.AwaitEnd();

@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include <xxhash.h>
+
 #include "memory/magazine.h"
 #include "scheduler/scheduler.h"
 #include "system/actor_refs.h"
@@ -60,7 +62,7 @@ class SystemInbox final : public NetworkInbox {
 
  private:
   struct KnownActor {
-    std::string path;
+    uint64_t path_hash = 0;  // a string would cost another cache miss per message
     CellPtr<Cell> cell;
   };
 
@@ -74,10 +76,11 @@ class SystemInbox final : public NetworkInbox {
     if (id == 0) return nullptr;
     if (actors_.empty()) actors_.resize(kActorsKept);
     KnownActor& known = actors_[id % kActorsKept];
-    if (!known.cell || known.path != path) {
+    const uint64_t path_hash = XXH3_64bits(path.data(), path.size());
+    if (!known.cell || known.path_hash != path_hash) {
       const std::optional<LocalActor> actor = LocalActor::Parse(path);
       known.cell = actor.has_value() ? FindLocal(core_, *actor) : CellPtr<Cell>();
-      known.path = path;
+      known.path_hash = path_hash;
     }
     return known.cell.get();
   }

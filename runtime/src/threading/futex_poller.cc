@@ -1,11 +1,16 @@
 #include <atomic>
 #include <cstdint>
 
+#include "quern/runtime/internal/wake_batch.h"
 #include "quern/runtime/poller.h"
 #include "threading/futex.h"
 
 namespace quern {
 namespace {
+
+using internal::WakeBatch;
+
+void WakeAt(void* word) { internal::FutexWake(static_cast<std::atomic<uint32_t>*>(word)); }
 
 class FutexPollerImpl : public Poller {
  public:
@@ -19,7 +24,10 @@ class FutexPollerImpl : public Poller {
   }
 
   void Wake() override {
-    if (word_.exchange(1, std::memory_order_release) == 0) internal::FutexWake(&word_);
+    if (word_.exchange(1, std::memory_order_release) != 0) return;
+    WakeBatch* const batch = WakeBatch::OfThread(WakeBatch::Lasts::kBriefly);
+    if (batch == nullptr) return WakeAt(&word_);
+    batch->Add(&WakeAt, &word_);
   }
 
  private:

@@ -60,6 +60,13 @@ inline constexpr Duration kReportPeriod = std::chrono::milliseconds(10);
 inline constexpr uint32_t kReportMessagesMax = 4096;
 inline constexpr uint32_t kReportBytesMax = 1u << 20;
 
+// Batching. Traffic is dense if so many messages of workers come, at least one per kDenseGap.
+inline constexpr uint64_t kDenseMessages = 16;
+inline constexpr Duration kDenseGap = std::chrono::microseconds(12);
+// Each peer costs a write, so the delay grows with their number.
+inline constexpr Duration kBatchDelayPerPeer = std::chrono::microseconds(200);
+inline constexpr Duration kBatchDelayMax = std::chrono::milliseconds(1);
+
 // Envelope.
 inline constexpr size_t kTypeNameBytesMax = 255;
 inline constexpr uint32_t kTypesMax = 4096;        // declared per connection and direction

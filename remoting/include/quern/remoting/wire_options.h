@@ -33,6 +33,10 @@ struct WireOptions {
   // Connections per peer for ordinary messages, 1 to 16. All messages to one actor use the same.
   int user_lanes = 1;
 
+  // While this node sends more than about 80,000 messages a second, those of a worker that has more
+  // to do wait up to 0.2 ms per peer, 1 ms at most, so that one write carries many.
+  bool batching = true;
+
   // The largest encoded message or reply that this node sends, at most 64 MiB.
   size_t message_bytes_max = 4 << 20;
   // A larger message travels in chunks, on a connection of its own. 64 KiB to 4 MiB.
