@@ -3,7 +3,8 @@
 //
 // One slow receiver reaches its own limit first. Several could fill the budget of the lane or the
 // node, so the last quarter of each is kept for receivers that keep up: there, a receiver may have
-// a 64th of what is free (a dynamic threshold, after Choudhury and Hahne).
+// a 64th of what is free (a dynamic threshold, after Choudhury and Hahne), and one message may take
+// half of it.
 //
 // No I/O. Used by one thread at a time.
 
@@ -63,16 +64,18 @@ class Admission {
     uint64_t bytes = 0;
   };
 
-  static bool Fits(const Usage& receiver, uint64_t used, uint64_t budget) {
+  static bool Fits(const Usage& receiver, uint32_t cost, uint64_t used, uint64_t budget) {
     if (used < budget / 4 * 3) return true;
-    return used < budget && receiver.bytes <= (budget - used) / 64;
+    const uint64_t free = budget - std::min(used, budget);
+    return receiver.bytes <= free / 64 && cost <= free / 2;
   }
 
   bool HasRoom(const Usage& receiver, uint32_t cost) const {
     // Two messages of any size fit, because the reply to an ask arrives before its credit.
     return receiver.messages < options_.receiver_messages_max &&
            (receiver.messages < 2 || receiver.bytes + cost <= options_.receiver_bytes_max) &&
-           Fits(receiver, bytes_, budget_) && Fits(receiver, node_bytes_, options_.node_bytes_max);
+           Fits(receiver, cost, bytes_, budget_) &&
+           Fits(receiver, cost, node_bytes_, options_.node_bytes_max);
   }
 
   const WireOptions& options_;
