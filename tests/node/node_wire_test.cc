@@ -1,13 +1,16 @@
 // Streams and the options of the wire at nodes and clients: real connections in one process.
 
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <fstream>
 #include <future>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -47,6 +50,29 @@ struct Echo : Base {
 };
 using EchoActor = Echo<Actor<EchoApi>>;
 using EchoGrain = Echo<Grain<EchoApi>>;
+
+struct LogApi : Protocol<void(int), std::vector<int>(bool)> {
+  static constexpr std::string_view kKind = "wire.log";
+};
+struct Log : Actor<LogApi> {
+  void On(const int& number) { numbers.push_back(number); }
+  std::vector<int> On(const bool&) { return numbers; }
+  std::vector<int> numbers;
+};
+
+// Breaks the connections that this process has dialled to `address`. Returns their number.
+int BreakConnectionsTo(const std::string& address) {
+  const int port = std::stoi(address.substr(address.rfind(':') + 1));
+  int broken = 0;
+  for (int socket = 3; socket < 256; ++socket) {
+    sockaddr_in peer{};
+    socklen_t size = sizeof peer;
+    if (getpeername(socket, reinterpret_cast<sockaddr*>(&peer), &size) != 0) continue;
+    if (peer.sin_family != AF_INET || ntohs(peer.sin_port) != port) continue;
+    if (shutdown(socket, SHUT_RDWR) == 0) ++broken;
+  }
+  return broken;
+}
 
 class NodeWireTest : public ::testing::Test {
  protected:
@@ -214,6 +240,34 @@ TEST_F(NodeWireTest, TheOptionsReachTheNetworksOfNodesAndClients) {
 
   EXPECT_TRUE(client->Grain<EchoApi>("x").Ask(large, 30s).value() == large);
   EXPECT_GT(a->network_stats().chunks_sent, 0u);
+}
+
+TEST_F(NodeWireTest, EventsCoverEachTellThatAHundredBrokenConnectionsLose) {
+  constexpr int kTells = 1'000'000;
+  const auto a = Start("a");
+  const std::string address = a->Members().front().address;
+  ASSERT_EQ(a->Spawn<Log>("log").status(), Status());
+  const auto client = Connect(*a, {});
+  const auto log = client->Find<LogApi>("//a/log").value();
+  auto events = client->system().events().Subscribe<remoting::UnsureMessages>().value();
+
+  for (int number = 1, breaks = 0; number <= kTells; ++number) {
+    while (log.Tell(number) != TellResult::kAccepted) std::this_thread::yield();
+    if (number > breaks * 10'000 && BreakConnectionsTo(address) > 0) ++breaks;
+  }
+  StatusOr<std::vector<int>> arrived;
+  while (!arrived.ok()) arrived = log.Ask(true, 30s);
+
+  EXPECT_EQ(std::ranges::adjacent_find(*arrived, std::greater_equal<>()), arrived->end());
+  std::vector<bool> covered(kTells + 1);
+  for (const int number : *arrived) covered.at(number) = true;
+  EXPECT_GT(arrived->size(), 0u);
+  while (std::count(covered.begin(), covered.end(), true) < kTells) {
+    const remoting::UnsureMessages event = events.Next(10s).value();
+    EXPECT_EQ(event.node, "a");
+    for (uint64_t number = event.first; number <= std::min<uint64_t>(event.last, kTells); ++number)
+      covered[number] = true;
+  }
 }
 
 TEST_F(NodeWireTest, AnInvalidOptionIsRefusedWithItsVariable) {

@@ -12,9 +12,12 @@ quern_cc_test(
   SRCS
     address_test.cc
     ask_cancel_test.cc
+    buffer_pool_test.cc
     chaos_test.cc
+    chunk_test.cc
     connection_test.cc
     corpus_test.cc
+    frame_compression_test.cc
     frame_test.cc
     grain_wire_test.cc
     handshake_test.cc
@@ -22,6 +25,7 @@ quern_cc_test(
     network_fence_test.cc
     network_session_test.cc
     network_test.cc
+    older_peer_test.cc
     outbox_test.cc
     peers_test.cc
     pending_requests_test.cc
@@ -30,6 +34,8 @@ quern_cc_test(
     send_pacer_test.cc
     spin_policy_test.cc
     wire_test.cc
+    ${PROJECT_SOURCE_DIR}/remoting/fuzz/chunk_fuzz.cc
+    ${PROJECT_SOURCE_DIR}/remoting/fuzz/compression_fuzz.cc
     ${PROJECT_SOURCE_DIR}/remoting/fuzz/connection_fuzz.cc
   DEPS quern::remoting quern::remoting_testing quern::wire_proto absl::flat_hash_map
   LABELS unit)

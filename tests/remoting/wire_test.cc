@@ -210,6 +210,52 @@ TEST(WireTest, SlowReceiversStayWithinTheBudgetsAndLeaveRoom) {
   }
 }
 
+TEST(WireTest, ALargeMessageDoesNotTakeTheRoomThatIsKeptForOthers) {
+  SimCluster cluster(1);
+  SimPeer& a = cluster.Add("a", With({.connection_bytes_max = 8 * kMebibyte}));
+  SimPeer& b = cluster.Add("b");
+  const std::string large(3 * kMebibyte, 'x');
+  for (int key : {1, 2})
+    ASSERT_EQ(a.network->Tell(b.address(), For("slow", key, large)), TellResult::kAccepted);
+
+  EXPECT_EQ(a.network->Tell(b.address(), For("slow", 3, large)), TellResult::kFull);
+  EXPECT_EQ(a.network->Tell(b.address(), Letter("quick")), TellResult::kAccepted);
+}
+
+// With pieces of n bytes, each write is split after its nth byte. So the sizes up to the longest
+// write put a boundary into every header, Hello, batch, chunk and report, compressed or not.
+TEST(WireTest, AConversationMayBeSplitAtEveryByte) {
+  constexpr size_t kSentBytesMax = 800;
+  const std::string large(limits::kChunkBytes + 1, 'x');
+  const WireOptions wire{.compression = "drops-x",
+                         .compressors = {std::make_shared<DropsX>()},
+                         .large_above_bytes = limits::kChunkBytes};
+  for (size_t piece = 1; piece <= kSentBytesMax; ++piece) {
+    SimCluster cluster(1);
+    cluster.net.SplitWritesEvery(piece);
+    SimPeer& a = cluster.Add("a", With(wire));
+    SimPeer& b = cluster.Add("b", With(wire));
+    Outcome small;
+    Outcome chunked;
+
+    a.network->Tell(b.address(), Letter("first"));
+    a.network->Ask(b.address(), Letter(std::string(2000, 'x')), small.Take());
+    a.network->Ask(b.address(), Letter(large), chunked.Take());
+    cluster.time.RunFor(100ms);
+
+    ASSERT_TRUE(b.bodies() == (std::vector<std::string>{"first", std::string(2000, 'x'), large}))
+        << "in pieces of " << piece;
+    ASSERT_TRUE(small.reply.body == "re: " + std::string(2000, 'x'));
+    ASSERT_TRUE(chunked.reply.body == "re: " + large);
+    ASSERT_FALSE(a.network->HasUndeliveredMessages());
+    for (const SimPeer* peer : {&a, &b}) {
+      const NetworkStats stats = peer->network->stats();
+      ASSERT_EQ(stats.chunks_sent, 2u);
+      ASSERT_LT(stats.bytes_sent - stats.bytes_saved, kSentBytesMax);
+    }
+  }
+}
+
 TEST(WireTest, AMillionTellsUnderResetsKeepTheirOrderAndEachLossHasAnEvent) {
   constexpr uint64_t kTells = 1'000'000;
   auto [cluster, a, b] = TwoPeers();

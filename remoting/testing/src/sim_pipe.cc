@@ -44,7 +44,7 @@ void SimPipe::Write(size_t side, std::string bytes) {
   if (self.over || !self.node->alive || ends_[to].closing) return;
   size_t at = 0;
   while (at < bytes.size()) {
-    size_t taken = bytes.size() - at;
+    size_t taken = std::min(bytes.size() - at, network_.piece_bytes_);
     if (network_.split_writes_) {
       // Mostly use a few large pieces, and sometimes single bytes.
       const bool tiny = network_.random_->Below(4) == 0;

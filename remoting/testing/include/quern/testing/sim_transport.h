@@ -101,6 +101,9 @@ class SimNetwork {
   // Splits written data at random boundaries, down to single bytes.
   void SplitWrites(bool split) { split_writes_ = split; }
 
+  // Delivers each write in pieces of so many bytes, at least 1. With 1, it is split at every byte.
+  void SplitWritesEvery(size_t bytes) { piece_bytes_ = bytes == 0 ? 1 : bytes; }
+
   size_t streams() const { return pipes_.size(); }
 
  private:
@@ -120,6 +123,7 @@ class SimNetwork {
   const std::unique_ptr<VirtualExecutor> kernel_;  // runs while processes are frozen
   SimLink default_link_;
   bool split_writes_ = false;
+  size_t piece_bytes_ = SIZE_MAX;
   uint32_t last_port_ = 20000;
   std::map<Direction, SimLink> links_;
   std::set<Direction> cut_;
