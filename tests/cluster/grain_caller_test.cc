@@ -76,12 +76,15 @@ class QueueExecutor : public Executor {
   std::vector<Closure> later_ ABSL_GUARDED_BY(mutex_);
 };
 
-// A network that accepts each tell of a permitted size.
+// A network that accepts each tell of a permitted size, while it has credits.
 class TakingNetwork : public remoting::Network {
  public:
   TellResult Tell(const remoting::PeerAddress&, remoting::UserMessage message) override {
     const bool fits = message.body.size() <= remoting::limits::kMessageBytesMax;
-    return fits ? TellResult::kAccepted : TellResult::kUnreachable;
+    if (!fits) return TellResult::kUnreachable;
+    if (told.size() == credits) return TellResult::kFull;
+    told += message.body.back();
+    return TellResult::kAccepted;
   }
   void Ask(const remoting::PeerAddress&, remoting::UserMessage message,
            std::function<void(remoting::UserReply)>) override {
@@ -102,6 +105,8 @@ class TakingNetwork : public remoting::Network {
   void Stop() override {}
 
   std::vector<remoting::UserMessage> asked;
+  std::string told;  // the last byte of each tell
+  size_t credits = SIZE_MAX;
 
  private:
   remoting::NodeIdentity identity_;
@@ -227,6 +232,23 @@ TEST_F(GrainCallerTest, ATellThatIsTooLargeForTheNetworkIsRefused) {
   EXPECT_EQ(distant.Tell(std::string(remoting::limits::kMessageBytesMax + 1, 'x')),
             TellResult::kUnreachable);
   EXPECT_EQ(distant.Tell(std::string("small")), TellResult::kAccepted);
+}
+
+TEST_F(GrainCallerTest, TellsThatWereAcceptedWithoutALocationWaitForCredits) {
+  const Ref<LineApi> elsewhere = system_.Grain<LineApi>("b");
+  network_.credits = 2;
+  for (const char* text : {"1", "2", "3", "4", "5"})
+    ASSERT_EQ(elsewhere.Tell(std::string(text)), TellResult::kAccepted);
+  executor_.RunAll();
+
+  EXPECT_EQ(elsewhere.Tell(std::string("x")), TellResult::kFull);
+  for (const size_t credits : {2, 4, 9}) {
+    network_.credits = credits;
+    EXPECT_EQ(executor_.EndPauses(), 1u);
+  }
+
+  EXPECT_EQ(elsewhere.Tell(std::string("6")), TellResult::kAccepted);
+  EXPECT_EQ(network_.told, "123456");
 }
 
 TEST_F(GrainCallerTest, AnAskThatIsGivenUpBeforeItsGrainIsLocatedIsNotSent) {

@@ -127,7 +127,7 @@ TellResult SendToActor(remoting::Network& network, const ActorAddress& address,
   std::string& path = out.wire().actor_path;
   if (SplitActorPath(address.path).kind.empty()) path.append(message.kind()).push_back('@');
   path.append(address.path);
-  if (!message.expects_reply()) return out.Tell(address.peer, std::move(message));
+  if (!message.expects_reply()) return out.Tell(address.peer, message);
   network.AskBorrowed(address.peer, out.wire(),
                       [held = std::move(message)](remoting::UserReply& reply) mutable {
                         if (reply.status.ok())

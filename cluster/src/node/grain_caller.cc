@@ -23,6 +23,7 @@ struct GrainCaller::Call {
   Epoch asked;                 // the epoch of the location that it was last sent to
   std::weak_ptr<Impl> caller;  // for the reply, whose callback has room for one pointer only
   int redirects = 0;
+  bool lacks_credit = false;  // a tell that was accepted, and waits until its grain has room
   Duration backoff = Duration::zero();
   Time given_up = kNever;          // when to stop trying
   std::shared_ptr<const int> era;  // kept alive by all calls that began in the same era
@@ -32,6 +33,7 @@ struct GrainCaller::Call {
 class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl> {
  public:
   using CallPtr = std::shared_ptr<Call>;
+  using IfFull = OutgoingMessage::IfFull;
 
   Impl(Options options, Locator& locator, remoting::Network& network, NetworkPort* local,
        Executor& executor, Clock& clock)
@@ -61,10 +63,15 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
           return TellResult::kAccepted;
         }
         if (!location->is_local) {
-          if (!message.expects_reply()) return TellThere(id, std::move(message), *location);
-          return SendThere(NewCall(shard, id, std::move(message)), *location);
+          if (!message.expects_reply()) return TellThere(id, message, *location);
+          AskThere(NewCall(shard, id, std::move(message)), *location);
+          return TellResult::kAccepted;
         }
       }
+    } else if (waiting->second.front()->lacks_credit) {
+      std::move(message).Fail(absl::ResourceExhaustedError(
+          "call " + id.ToString() + ": too many earlier messages are not handled yet; slow down"));
+      return TellResult::kFull;
     } else if (waiting->second.size() >= options_.waiting_per_grain_max) {
       std::move(message).Fail(absl::ResourceExhaustedError(
           "call " + id.ToString() + ": " + std::to_string(waiting->second.size()) +
@@ -194,7 +201,8 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
       shard.waiting.erase(waiting);
       if (location.ok()) {
         locations_.Put(id, *location);
-        for (CallPtr& call : calls) SendInLine(shard, std::move(call), *location);
+        if (!location->is_local) return SendLineThere(shard, std::move(calls), *location);
+        for (CallPtr& call : calls) DeliverInLine(shard, std::move(call), *location);
         return;
       }
       if (ReasonOf(location.status()) == Reason::kStorageUnavailable) KeepTells(shard, &calls);
@@ -218,12 +226,30 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     calls->swap(failing);
   }
 
-  void SendInLine(Shard& shard, CallPtr call, const Location& location)
+  // More tells may have been accepted than the grain has credit for. Their senders cannot try again,
+  // so the rest stays in the queue for as long as the grain makes progress.
+  void SendLineThere(Shard& shard, std::deque<CallPtr> calls, const Location& location)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
-    if (!location.is_local) {
-      SendThere(std::move(call), location);
-      return;
+    for (bool progress = false; !calls.empty(); calls.pop_front()) {
+      Call& call = *calls.front();
+      if (call.message.expects_reply()) {
+        AskThere(calls.front(), location);
+        continue;
+      }
+      if (progress) call.given_up = TimeAfter(clock_.Now(), options_.tell_patience);
+      const std::optional<Duration> pause = NextPause(call);
+      const TellResult sent =
+          TellThere(call.id, call.message, location, pause ? IfFull::kKeep : IfFull::kFail);
+      progress = progress || sent == TellResult::kAccepted;
+      if (sent != TellResult::kFull || !pause) continue;
+      call.lacks_credit = true;
+      Wait(shard, calls.front(), *pause);
+      return shard.waiting[call.id].swap(calls);
     }
+  }
+
+  void DeliverInLine(Shard& shard, CallPtr call, const Location& location)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
     if (DeliverHere(call->id, location, call->message, DirectDelivery::kNotAllowed)) return;
     call->stale = location.epoch;
     if (++call->redirects <= options_.redirects_max) return Wait(shard, std::move(call));
@@ -256,11 +282,12 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     return false;
   }
 
-  TellResult TellThere(const GrainId& id, RemoteMessage message, const Location& location) {
+  TellResult TellThere(const GrainId& id, RemoteMessage& message, const Location& location,
+                       IfFull if_full = IfFull::kFail) {
     OutgoingMessage out(network_, message);
     out.wire().grain = id;
     out.wire().target_epoch = location.epoch;
-    const TellResult sent = out.Tell(location.peer, std::move(message));
+    const TellResult sent = out.Tell(location.peer, message, if_full);
     if (sent == TellResult::kUnreachable &&
         out.wire().body.size() <= network_.message_bytes_max()) {
       locations_.Erase(id, location.epoch);
@@ -268,23 +295,19 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     return sent;
   }
 
-  // Returns what became of a tell. The outcome of an ask reaches its asker.
-  TellResult SendThere(CallPtr call, const Location& location) {
-    if (!call->message.expects_reply())
-      return TellThere(call->id, std::move(call->message), location);
+  void AskThere(CallPtr call, const Location& location) {
     OutgoingMessage out(network_, call->message);
     out.wire().grain = call->id;
     out.wire().target_epoch = location.epoch;
     // The message may have waited for its location in vain. An asker that gives up later cancels the
     // ask by its number. If it does so at this very moment, the handler runs until the deadline.
-    if (call->message.given_up()) return TellResult::kAccepted;
+    if (call->message.given_up()) return;
     call->asked = location.epoch;
     call->caller = weak_from_this();
     network_.AskBorrowed(location.peer, out.wire(),
                          [call = std::move(call)](remoting::UserReply& reply) {
                            if (const auto self = call->caller.lock()) self->OnReply(call, reply);
                          });
-    return TellResult::kAccepted;
   }
 
   // Executor only.

@@ -29,8 +29,10 @@ OutgoingMessage::~OutgoingMessage() {
   if (wire_.body.capacity() > quern::internal::kScratchBytesKept) std::string().swap(wire_.body);
 }
 
-TellResult OutgoingMessage::Tell(const remoting::PeerAddress& peer, RemoteMessage message) {
+TellResult OutgoingMessage::Tell(const remoting::PeerAddress& peer, RemoteMessage& message,
+                                 IfFull if_full) {
   const TellResult sent = network_.TellBorrowed(peer, wire_);
+  if (sent == TellResult::kFull && if_full == IfFull::kKeep) return sent;
   if (sent == TellResult::kAccepted) {
     std::move(message).Complete({}, {});  // accepted for sending
     return sent;

@@ -3,7 +3,7 @@
 //
 //   OutgoingMessage out(network, message);
 //   out.wire().grain = id;
-//   TellResult sent = out.Tell(peer, std::move(message));
+//   TellResult sent = out.Tell(peer, message);
 
 #ifndef QUERN_CLUSTER_SRC_NODE_OUTGOING_MESSAGE_H_
 #define QUERN_CLUSTER_SRC_NODE_OUTGOING_MESSAGE_H_
@@ -22,8 +22,10 @@ class OutgoingMessage {
 
   remoting::UserMessage& wire() { return wire_; }
 
-  // Sends a tell, and completes or fails the message.
-  TellResult Tell(const remoting::PeerAddress& peer, RemoteMessage message);
+  // Sends a tell, and completes or fails the message. With kKeep, it is unchanged after kFull.
+  enum class IfFull { kFail, kKeep };
+  TellResult Tell(const remoting::PeerAddress& peer, RemoteMessage& message,
+                  IfFull if_full = IfFull::kFail);
 
  private:
   // Asks have memory of their own, because a tell would free the strings of the call chain.
