@@ -34,7 +34,8 @@ TEST(AddressOptionTest, UsualFormsAreCompleted) {
 }
 
 TEST(AddressOptionTest, TheErrorForAMalformedAddressNamesTheOption) {
-  const std::string forms = " is not an address: write HOST:PORT, [IPV6]:PORT or unix:/PATH";
+  const std::string forms =
+      " is not an address: write HOST:PORT, [IPV6]:PORT, unix:/PATH or ws://HOST:PORT/PATH";
 
   EXPECT_EQ(Listen("10.0.0.5:http"), "listen: \"10.0.0.5:http\"" + forms);
   EXPECT_EQ(Listen("http://web-1"), "listen: \"http://web-1\"" + forms);

@@ -48,7 +48,9 @@ TEST(AddressTest, AMalformedAddressIsRefusedWithTheValidForms) {
                            "a..b:80",
                            ".a:80",
                            "tcp://a:80"}) {
-    EXPECT_THAT(Usual(text), HasSubstr("write HOST:PORT, [IPV6]:PORT or unix:/PATH")) << text;
+    EXPECT_THAT(Usual(text),
+                HasSubstr("write HOST:PORT, [IPV6]:PORT, unix:/PATH or ws://HOST:PORT/PATH"))
+        << text;
   }
   for (const char* text : {"unix:", "unix:/", "unix:run/web-1.sock", "unix:/run/"}) {
     EXPECT_THAT(Usual(text), HasSubstr("is not the whole path of a socket")) << text;

@@ -27,6 +27,10 @@ Scope ScopeOf(const Member& member) {
   return address->IsLoopback() ? Scope::kNetwork : Scope::kEverywhere;
 }
 
+bool HasUrl(const Member& member) {
+  return remoting::Address::SchemeOf(member.address) != remoting::Address::Scheme::kNone;
+}
+
 bool Differ(const std::string& a, const std::string& b) {
   return !a.empty() && !b.empty() && a != b;
 }
@@ -63,6 +67,10 @@ std::string WhyUnreachable(const Member& self, const Member& member, bool refuse
   }
   if (refused) {
     return "lives, but nothing listens at this address: correct its advertised address (advertise)";
+  }
+  if (HasUrl(member)) {
+    return "does not accept this node's WebSocket: check that the URL leads there, and compare "
+           "wire.websocket (token_file, ca_file) and the keys of both";
   }
   if (self.secured) {
     return "refuses this node's key or certificate, or this node that of the member; the log says "
@@ -208,13 +216,16 @@ bool Joiner::IsDoubtful(const Member& member) const {
 
 std::vector<Member> Joiner::Doubtful(const View& view) const {
   std::vector<Member> doubtful;
-  // The key is tried with one member, because all members have the same.
+  // The key and the token of WebSockets are tried with one member, because all have the same.
   bool tries_key = context_.options.self.secured;
+  bool tries_token = true;
   for (const Member& member : view.members) {
     const auto found = reached_.find(member.process_id);
     const bool cleared = found != reached_.end() && found->second.cleared;
-    const bool tries_it = tries_key && member.state == MemberState::kActive;
+    const bool tries_it =
+        (tries_key || (tries_token && HasUrl(member))) && member.state == MemberState::kActive;
     if (tries_it) tries_key = false;
+    if (tries_it && HasUrl(member)) tries_token = false;
     if (!cleared && (tries_it || IsDoubtful(member))) doubtful.push_back(member);
   }
   return doubtful;

@@ -30,7 +30,8 @@ bool IsPlain(std::string_view text) {
 }
 
 Status NotAnAddress(std::string_view text) {
-  return Refused(text, "is not an address: write HOST:PORT, [IPV6]:PORT or unix:/PATH");
+  return Refused(
+      text, "is not an address: write HOST:PORT, [IPV6]:PORT, unix:/PATH or ws://HOST:PORT/PATH");
 }
 
 // Returns the usual form of an IPv6 address with its zone, or an empty string if `host` is none.

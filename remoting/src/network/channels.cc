@@ -325,7 +325,7 @@ void Channels::Dial(PeerQueue& queue, uint16_t lane) {
   if (is_client) ForgetClientsSoon();
   if (queue.closed() || is_client || queue.down()) {
     const auto why = queue.closed() ? Outbox::Push::kClosed : Outbox::Push::kDown;
-    return queue.Fail(lane, RefusedBy(why, queue.peer));
+    return queue.Fail(lane, env_.outbox->Refusal(why, queue.peer));
   }
   queue.dialling[lane] = true;
   Connect(queue.peer, lane).queue = &queue;
@@ -348,7 +348,13 @@ void Channels::OnDialled(uint64_t id, StatusOr<std::unique_ptr<Stream>> stream) 
   if (stream.ok()) return channel->Attach(*std::move(stream));
   channel->connection().Abandon();
   Retire(*channel);
-  OnDialFailed(*channel, std::string(stream.status().message()));
+  const std::string error(stream.status().message());
+  // Trying again does not help here, and a session has no caller that would see the error.
+  if (absl::IsPermissionDenied(stream.status()) && channel->queue != nullptr &&
+      channel->queue->SetDialError(error)) {
+    env_.logger.Log(LogLevel::kWarn, "a peer refuses this node", {{"why", error}});
+  }
+  OnDialFailed(*channel, error);
 }
 
 void Channels::OnDialFailed(Channel& channel, const std::string& error) {
@@ -357,6 +363,7 @@ void Channels::OnDialFailed(Channel& channel, const std::string& error) {
   const uint16_t lane = channel.connection().lane();
   queue.dialling[lane] = false;
   ++queue.failures;
+  queue.SetDialError(error);
   if (!stopped_ && !queue.closed()) {
     queue.SetDown(true);
     Pause(queue);

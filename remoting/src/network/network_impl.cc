@@ -115,7 +115,7 @@ void NetworkImpl::AskBorrowed(const PeerAddress& peer, UserMessage& message, OnR
   if (status.ok()) {
     const Outbox::Push push = env_.outbox->PushUser(peer, message, &done);
     if (push == Outbox::Push::kAccepted) return;
-    status = RefusedBy(push, peer);
+    status = env_.outbox->Refusal(push, peer);
   }
   // Shared, because a closure has to be copyable.
   env_.executor.Post([done = std::make_shared<OnReply>(std::move(done)), status] {
@@ -138,8 +138,9 @@ void NetworkImpl::CallSystem(const PeerAddress& peer, SystemBody body, Duration 
   const Outbox::Push push =
       valid.ok() ? env_.outbox->PushSystem(peer, item) : Outbox::Push::kClosed;
   if (push == Outbox::Push::kAccepted) return;
-  env_.executor.Post([done = std::move(item.done),
-                      status = valid.ok() ? RefusedBy(push, peer) : valid] { done(status); });
+  env_.executor.Post([done = std::move(item.done), status = valid.ok()
+                                                                ? env_.outbox->Refusal(push, peer)
+                                                                : valid] { done(status); });
 }
 
 // No callback runs in here, so it is never entered twice.

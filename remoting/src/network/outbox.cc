@@ -269,19 +269,27 @@ void Outbox::SetClosed(Entry* entry) {
   entry->closed = true;
 }
 
-Status RefusedBy(Outbox::Push push, const PeerAddress& peer) {
+bool Outbox::SetDialError(Entry* entry, const std::string& error) {
+  const ShortLock::Holder lock(lock_);
+  return std::exchange(entry->dial_error, error) != error;
+}
+
+Status Outbox::Refusal(Push push, const PeerAddress& peer) {
   const bool is_client = peer.address.empty();  // which dials, and cannot be dialled
   const std::string what = "cannot send to " + (is_client ? "a client" : peer.address) + ": ";
-  if (push == Outbox::Push::kFull) {
+  if (push == Push::kFull) {
     return absl::ResourceExhaustedError(
-        what + "too many earlier messages are not handled yet; send more slowly");
+        what + "too many earlier messages are not handled yet; send more slowly, or raise " +
+        "wire.receiver_messages_max or wire.receiver_bytes_max");
   }
-  if (push == Outbox::Push::kClosed) {
+  if (push == Push::kClosed) {
     return absl::UnavailableError(what + "this node no longer connects to it");
   }
-  return absl::UnavailableError(
-      what + (is_client ? "it is not connected to this node"
-                        : "the last attempt to connect failed, the next one follows soon"));
+  if (is_client) return absl::UnavailableError(what + "it is not connected to this node");
+  const ShortLock::Holder lock(lock_);
+  const auto found = peers_.find(peer);
+  return absl::UnavailableError(what + "the next attempt to connect follows soon; the last one: " +
+                                (found == peers_.end() ? "failed" : found->second->dial_error));
 }
 
 }  // namespace quern::remoting

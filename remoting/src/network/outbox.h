@@ -17,6 +17,7 @@
 #include <functional>
 #include <memory>
 #include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -82,6 +83,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
     bool dirty = false;   // listed in Taken::peers
     bool down = false;    // the last dial failed and the pause after it is not over
     bool closed = false;  // closed by ClosePeer
+    std::string dial_error{};
   };
 
   struct Taken {
@@ -136,6 +138,11 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
 
   void SetDown(Entry* entry, bool down);
   void SetClosed(Entry* entry);
+  // Records why the last dial has failed. Returns true if the one before had another reason.
+  bool SetDialError(Entry* entry, const std::string& error);
+
+  // Returns the error for a message that was refused. Thread-safe.
+  Status Refusal(Push push, const PeerAddress& peer);
 
  private:
   template <typename Add>
@@ -167,9 +174,6 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   // not lock_, because posting may take a system call.
   ShortLock wake_lock_;
 };
-
-// Returns the error for a message that the outbox has refused.
-Status RefusedBy(Outbox::Push push, const PeerAddress& peer);
 
 }  // namespace quern::remoting
 

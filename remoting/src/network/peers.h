@@ -52,6 +52,7 @@ class PeerQueue {
 
   // Refuses new messages while the peer is down, so that senders get the error at once.
   void SetDown(bool down);
+  bool SetDialError(const std::string& error) { return env_.outbox->SetDialError(entry_, error); }
   bool down() const { return down_; }
 
   // Refuses new messages from now on, and keeps no session.

@@ -86,6 +86,18 @@ TEST_F(WebSocketClusterTest, AClientWithoutTheTokenLearnsWhyItIsRefused) {
   EXPECT_THAT(refused.ToString(), ::testing::HasSubstr("websocket.token_file"));
 }
 
+TEST_F(WebSocketClusterTest, ANodeWithAnotherTokenDoesNotJoin) {
+  StartNode({.node = "a", .listen = "ws://127.0.0.1:0/quern"});
+  ClusterNodeOptions options{.cluster = cluster_, .node = "b"};
+  options.system.logger = &NullLogger();
+  options.wire.websocket.token_file = remoting::WriteFile(folder_, "other", "barley\n");
+
+  const Status refused = ClusterNode::Start(std::move(options)).status();
+
+  EXPECT_THAT(refused.ToString(), ::testing::HasSubstr("token_file"));
+  EXPECT_EQ(nodes_.front()->Members().size(), 1u);
+}
+
 TEST_F(WebSocketClusterTest, AMountedNodeJoinsOneThatListensOnTcp) {
   StartNode({.node = "a"});
   StartNode(
