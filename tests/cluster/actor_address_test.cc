@@ -50,7 +50,9 @@ TEST(ActorAddressTest, WhyNotSentReturnsTheCause) {
   const Status away = WhyNotSent("tell cart/42 Add", 10, TellResult::kUnreachable, peer);
 
   EXPECT_EQ(ReasonOf(large), Reason::kMessageTooLarge);
-  EXPECT_EQ(large.message(), "tell cart/42 Add: 4194305 bytes, and a message has at most 4194304");
+  EXPECT_EQ(large.message(),
+            "tell cart/42 Add: 4194305 bytes, and a message has at most 4194304; use a stream, or "
+            "raise wire.message_bytes_max (up to 64 MiB)");
   EXPECT_TRUE(absl::IsResourceExhausted(full)) << full;
   EXPECT_EQ(away.message(), "tell cart/42 Add: cannot reach 127.0.0.1:40123");
 }

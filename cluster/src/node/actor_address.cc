@@ -97,7 +97,8 @@ Status WhyNotSent(const std::string& what, size_t bytes, TellResult sent,
   const std::string to = peer.address.empty() ? "the client" : peer.address;
   if (sent == TellResult::kFull) {
     return absl::ResourceExhaustedError(what + ": too many earlier messages to " + to +
-                                        " are not handled yet; slow down");
+                                        " are not handled yet; slow down, or raise "
+                                        "wire.receiver_messages_max or wire.receiver_bytes_max");
   }
   return absl::UnavailableError(what + ": cannot reach " + to);
 }

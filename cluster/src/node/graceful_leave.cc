@@ -74,14 +74,19 @@ void GracefulLeave::CloseWhenDrained(Time deadline) {
 // Other members send tells here until they see that this node has left. These tells are forwarded
 // to the next activations of the grains, which may still have to be located.
 void GracefulLeave::LingerUntilQuiet(Time deadline) {
-  context_.io->PostAfter(
-      kLinger, [this, deadline, sent_on = parts_.caller.EarlierCallsHaveEnded()] {
-        const Time now = context_.options.clock->Now();
-        const bool quiet = TimeAfter(parts_.receiver.last_forwarded(), kLinger) <= now &&
-                           sent_on() && (stopped_ || !context_.network->HasUndeliveredMessages());
-        if (quiet || now >= deadline) return End(*closed_);
-        LingerUntilQuiet(deadline);
-      });
+  context_.io->PostAfter(kLinger, [this, deadline,
+                                   sent_on = parts_.caller.EarlierCallsHaveEnded()] {
+    const Time now = context_.options.clock->Now();
+    const bool delivered = sent_on() && (stopped_ || !context_.network->HasUndeliveredMessages());
+    const bool quiet = TimeAfter(parts_.receiver.last_forwarded(), kLinger) <= now;
+    if (!(quiet && delivered) && now < deadline) return LingerUntilQuiet(deadline);
+    if (!stopped_ && context_.network->HasUndeliveredMessages()) {
+      context_.options.logger->Log(
+          LogLevel::kWarn,
+          "the last messages may not arrive: a peer has not confirmed them within 0.8 s");
+    }
+    End(*closed_);
+  });
 }
 
 // Posted, because this node learns of its eviction only after its change of the view has failed.

@@ -24,7 +24,7 @@ StatusOr<std::unique_ptr<remoting::AsioIo>> StartIoFor(const remoting::Network::
 }
 
 void PublishUnsure(const remoting::UnsureMessages& messages, System& system, Logger& logger) {
-  logger.Log(LogLevel::kInfo, "messages may not have arrived",
+  logger.Log(LogLevel::kWarn, "messages may not have arrived",
              {{"peer", messages.node.empty() ? messages.address : messages.node},
               {"lane", messages.lane},
               {"first", messages.first},
