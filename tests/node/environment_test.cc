@@ -109,7 +109,7 @@ TEST_F(EnvironmentTest, TheDocumentationShowsAValidValueForEachVariable) {
   const auto applied = Apply(variables);
 
   ASSERT_TRUE(applied.ok()) << applied.status();
-  EXPECT_EQ(applied->set.size(), 51u);
+  EXPECT_EQ(applied->set.size(), 52u);
   EXPECT_THAT(applied->unknown, IsEmpty());
 }
 
@@ -121,11 +121,12 @@ TEST_F(EnvironmentTest, EachOptionOfTheWireHasAVariable) {
        "QUERN_IO_THREADS=8", "QUERN_SOCKETS_ACCEPTORS=9", "QUERN_SOCKETS_NO_DELAY=Off",
        "QUERN_SOCKETS_FAST_OPEN=on", "QUERN_SOCKETS_DEFER_ACCEPT=yes",
        "QUERN_WEBSOCKET_TOKEN_FILE=t", "QUERN_WEBSOCKET_CERTIFICATE_FILE=c",
-       "QUERN_WEBSOCKET_PRIVATE_KEY_FILE=p", "QUERN_WEBSOCKET_CA_FILE=a"});
+       "QUERN_WEBSOCKET_PRIVATE_KEY_FILE=p", "QUERN_WEBSOCKET_CA_FILE=a", "QUERN_BATCHING=no"});
 
   ASSERT_TRUE(applied.ok()) << applied.status();
   const remoting::WireOptions& wire = options_.wire;
   EXPECT_EQ(wire.compression, "brotli");
+  EXPECT_FALSE(wire.batching);
   EXPECT_THAT(
       (std::vector{wire.compress_above_bytes, wire.message_bytes_max, wire.large_above_bytes,
                    wire.receiver_messages_max, wire.receiver_bytes_max, wire.connection_bytes_max,
@@ -180,6 +181,13 @@ TEST_F(EnvironmentTest, AMisspeltVariableIsRefusedWithASuggestion) {
   EXPECT_EQ(Refusal("QUERN_NDOE=a"), meant("QUERN_NDOE", "QUERN_NODE"));
   EXPECT_EQ(Refusal("QUERN_LOG_LEVEL=info"), meant("QUERN_LOG_LEVEL", "QUERN_LOG"));
   EXPECT_EQ(Refusal("QUERN_LISTEN_ADDRESS=a"), meant("QUERN_LISTEN_ADDRESS", "QUERN_LISTEN"));
+  for (const auto& [typed, variable] : {std::pair{"WIRE_COMPRESSION", "COMPRESSION"},
+                                        {"MAX_MESSAGE_BYTES", "MESSAGE_BYTES_MAX"},
+                                        {"LANES", "USER_LANES"},
+                                        {"WEBSOCKET_TOKEN", "WEBSOCKET_TOKEN_FILE"}}) {
+    const std::string prefix = "QUERN_";
+    EXPECT_EQ(Refusal(prefix + typed + "=a"), meant(prefix + typed, prefix + variable));
+  }
 }
 
 TEST_F(EnvironmentTest, UnrelatedVariablesAreAccepted) {

@@ -4,11 +4,13 @@
 #include <array>
 #include <charconv>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <type_traits>
 #include <utility>
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_split.h>
 
 #include "options/byte_size.h"
 #include "quern/runtime/internal/edit_distance.h"
@@ -219,8 +221,18 @@ constexpr Variable kVariables[] = {
 // Variables that other parts of the project read.
 constexpr std::string_view kOthers[] = {"NATS_SERVER"};
 
+// Returns the words of a name, without those that people add or leave out.
+std::set<std::string> WordsOf(std::string_view name) {
+  std::set<std::string> words = absl::StrSplit(std::string(name), '_');
+  for (const char* optional : {"WIRE", "FILE", "USER", "SOCKETS", "TCP"}) words.erase(optional);
+  return words;
+}
+
 // Returns the variable that a misspelled name was probably meant to be (LISTN, LOG_LEVEL), or "".
 std::string_view Meant(std::string_view name) {
+  for (const Variable& variable : kVariables) {
+    if (WordsOf(variable.name) == WordsOf(name)) return variable.name;
+  }
   std::string_view best;
   size_t least = std::max<size_t>(name.size() / 4, 1) + 1;
   for (const Variable& variable : kVariables) {
