@@ -15,6 +15,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "../runtime/collecting_logger.h"
 #include "../runtime/temp_folder.h"
 #include "quern/cluster_client.h"
 #include "quern/cluster_node.h"
@@ -51,13 +52,32 @@ struct Echo : Base {
 using EchoActor = Echo<Actor<EchoApi>>;
 using EchoGrain = Echo<Grain<EchoApi>>;
 
-struct LogApi : Protocol<void(int), std::vector<int>(bool)> {
+struct GetNumbers {};
+struct LogApi : Protocol<void(int), std::vector<int>(GetNumbers)> {
   static constexpr std::string_view kKind = "wire.log";
 };
 struct Log : Actor<LogApi> {
   void On(const int& number) { numbers.push_back(number); }
-  std::vector<int> On(const bool&) { return numbers; }
+  std::vector<int> On(const GetNumbers&) { return numbers; }
   std::vector<int> numbers;
+};
+
+// Stashes numbers, and says how many it has seen.
+struct Hoard : Actor<LogApi> {
+  Status On(const int& number, Context& context) {
+    numbers.push_back(number);
+    return context.Stash();
+  }
+  std::vector<int> On(const GetNumbers&) { return numbers; }
+  std::vector<int> numbers;
+};
+
+struct AlikeApi : Protocol<int(int), int(bool)> {
+  static constexpr std::string_view kKind = "wire.alike";
+};
+struct Alike : Actor<AlikeApi> {
+  int On(const int& number) { return number; }
+  int On(const bool&) { return 0; }
 };
 
 // Breaks the connections that this process has dialled to `address`. Returns their number.
@@ -256,7 +276,7 @@ TEST_F(NodeWireTest, EventsCoverEachTellThatAHundredBrokenConnectionsLose) {
     if (number > breaks * 10'000 && BreakConnectionsTo(address) > 0) ++breaks;
   }
   StatusOr<std::vector<int>> arrived;
-  while (!arrived.ok()) arrived = log.Ask(true, 30s);
+  while (!arrived.ok()) arrived = log.Ask(GetNumbers{}, 30s);
 
   EXPECT_EQ(std::ranges::adjacent_find(*arrived, std::greater_equal<>()), arrived->end());
   std::vector<bool> covered(kTells + 1);
@@ -268,6 +288,33 @@ TEST_F(NodeWireTest, EventsCoverEachTellThatAHundredBrokenConnectionsLose) {
     for (uint64_t number = event.first; number <= std::min<uint64_t>(event.last, kTells); ++number)
       covered[number] = true;
   }
+}
+
+TEST_F(NodeWireTest, StashedMessagesReturnTheirCredit) {
+  const auto a = Start("a");
+  ASSERT_EQ(a->system().Spawn<Hoard>({.stash_capacity = 100}, "hoard").status(), Status());
+  const auto client = Connect(*a, {.wire = {.receiver_messages_max = 16}});
+  const auto hoard = client->Find<LogApi>("//a/hoard").value();
+
+  for (int number = 0; number < 100; ++number) {
+    while (hoard.Tell(number) == TellResult::kFull) std::this_thread::yield();
+  }
+  StatusOr<std::vector<int>> seen = absl::ResourceExhaustedError("");
+  while (absl::IsResourceExhausted(seen.status())) seen = hoard.Ask(GetNumbers{}, 30s);
+
+  EXPECT_EQ(seen.value().size(), 100u);
+}
+
+TEST_F(NodeWireTest, TwoMessagesWithOneNameOnTheWireAreLogged) {
+  CollectingLogger logger;
+  options_.system.logger = &logger;
+  const auto a = Start("a");
+  ASSERT_EQ(a->Spawn<Alike>("alike").status(), Status());
+  const auto client = Connect(*a, {});
+
+  EXPECT_EQ(client->Find<AlikeApi>("//a/alike").value().Ask(7, 30s).status(), Status());
+
+  EXPECT_EQ(logger.Count("wrap one of them in a struct kind=wire.alike"), 1u);
 }
 
 TEST_F(NodeWireTest, AnInvalidOptionIsRefusedWithItsVariable) {

@@ -4,7 +4,7 @@
 //   it would nearly have covered.
 // - Two ends of a conversation that both sleep answer each other so late that no short spin ever
 //   succeeds. So after a series of moderate waits, spins are ten times as long, as in Linux's
-//   haltpoll governor. Those that need the extra time may take kPatience per kPeriod, which bounds
+//   haltpoll governor. The extra time may add up to kPatience per kPeriod, which bounds
 //   the cost for traffic that does not get faster by it.
 // - If yields cost whole time slices, other threads need the core, and the thread does not spin for
 //   a while. It ignores single cases, because the host of a virtual machine causes them, too.

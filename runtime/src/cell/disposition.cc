@@ -89,6 +89,8 @@ void CarryOut(Turn& turn, Envelope* envelope) {
     extra->tick_begun = false;
   }
   if (disposition == Disposition::kStash) {
+    // The stash has a bound of its own, and the actor may wait for another message of that node.
+    if (EnvelopeExtra* extra = FindExtra(*envelope); extra != nullptr) extra->credit = {};
     cell.stash()->Keep(cell.Detach(turn, envelope));
   } else if (disposition == Disposition::kForward) {
     to->Post(cell.Detach(turn, envelope));

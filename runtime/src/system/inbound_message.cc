@@ -11,6 +11,7 @@
 #include "messaging/envelope_extra.h"
 #include "network/codec_scope.h"
 #include "quern/runtime/internal/reused_memory.h"
+#include "quern/runtime/logger.h"
 #include "system/system_core.h"
 
 namespace quern::internal {
@@ -71,6 +72,18 @@ class InboundAsk final : public Completion, public RemoteAsker {
   std::shared_ptr<InboundAsk> self_;
 };
 
+// All integers and bool have one name on the wire, and so have float and double.
+void WarnOfNamesakes(Logger& logger, const WireTable& wire, const WireEntry& first) {
+  for (const WireEntry* later = &first + 1; later < wire.entries + wire.count; ++later) {
+    if (later->type_name() != first.type_name()) continue;
+    logger.Log(LogLevel::kWarn,
+               "two messages of a protocol look alike between nodes; wrap one of them in a struct",
+               {{"kind", wire.kind},
+                {"sent", later->signature->message_name},
+                {"arrives_as", first.signature->message_name}});
+  }
+}
+
 }  // namespace
 
 StatusOr<InboundType> FindInboundType(SystemCore& core, std::string_view kind,
@@ -80,8 +93,10 @@ StatusOr<InboundType> FindInboundType(SystemCore& core, std::string_view kind,
   const auto has_type = [&](std::string_view lasting_kind, const WireTable& wire) {
     has_kind = true;
     const WireEntry* const entry = wire.FindType(type_name);
-    if (entry != nullptr) type = {lasting_kind, entry, static_cast<uint16_t>(entry - wire.entries)};
-    return entry != nullptr;
+    if (entry == nullptr) return false;
+    WarnOfNamesakes(core.logger(), wire, *entry);
+    type = {lasting_kind, entry, static_cast<uint16_t>(entry - wire.entries)};
+    return true;
   };
   const GrainKind* const grain = core.grain_kinds().Find(kind);
   if (grain != nullptr && has_type(grain->kind, *grain->type.wire)) return type;
