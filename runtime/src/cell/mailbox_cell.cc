@@ -8,6 +8,7 @@
 #include "cell/actor_timers.h"
 #include "cell/disposition.h"
 #include "cell/message_loop.h"
+#include "messaging/prefetch.h"
 #include "quern/runtime/context.h"
 #include "quern/runtime/limits.h"
 #include "scheduler/turn_sample.h"
@@ -109,6 +110,7 @@ bool MailboxCell::BudgetUsed(Turn& turn, int handled, Time* started, int* clock_
 bool MailboxCell::BeginAskOrExtra(Turn& turn, Envelope* envelope) {
   if ((envelope->flags & Envelope::kExtra) != 0) [[unlikely]] {
     const EnvelopeExtra& extra = *envelope->extra;
+    if (extra.receiver() != nullptr && turn.consuming) PrefetchWaiting(queue_.First());
     if (extra.timer != 0 && !extra.tick_begun && !BeginTick(*this, envelope)) return false;
     turn.headers = extra.headers;
     if (!envelope->is_ask()) return true;

@@ -9,6 +9,7 @@
 #include "grain/grain_host.h"
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
+#include "messaging/prefetch.h"
 #include "network/codec_scope.h"
 #include "quern/runtime/internal/reused_memory.h"
 #include "quern/runtime/logger.h"
@@ -129,6 +130,8 @@ StatusOr<RemoteMessage> DecodeInbound(SystemCore& core, const InboundType& type,
     return absl::DataLossError(decoded.message());
   }
   EnvelopeExtra& extra = ExtraOf(*envelope);
+  PrefetchNextBlock(envelope->size_class);
+  PrefetchNextBlock(BlockClassFor(sizeof(EnvelopeExtra)));
   if (!message.sender.grain.kind.empty()) extra.sender.grain = message.sender.grain;
   extra.sender.epoch = message.sender.epoch;
   extra.sender.actor_id = message.sender.actor_id;
