@@ -3,6 +3,9 @@ set(suites runtime runtime/scheduler examples samples bench compile_fail package
 if(TARGET quern_control_plane_nats)  # some tests of clusters need it, too
   list(APPEND suites remoting tools cluster cluster/nats cluster/membership datacenter simulation integration compat node)
 endif()
+if(TARGET quern_gossip)
+  list(APPEND suites gossip)
+endif()
 foreach(suite ${suites})
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${suite}/CMakeLists.txt)
     add_subdirectory(${suite})

@@ -6,11 +6,12 @@ Everything that a person may want to change is a table here; tidy.py only applie
 from dataclasses import dataclass
 
 # Arrows run one way: a module includes itself and those before it.
-MODULES = ("runtime", "remoting", "cluster", "datacenter", "node")
+MODULES = ("runtime", "remoting", "gossip", "cluster", "datacenter", "node")
 
 # Generated code: who may include quern/<name>/v1/*.pb.h.
 PROTO_USERS = {
-    "wire": ("remoting", "cluster", "datacenter"),
+    "wire": ("remoting", "gossip", "cluster", "datacenter"),
+    "gossip": ("gossip",),
     "cluster": ("cluster", "datacenter"),
     "datacenter": ("datacenter",),
 }
@@ -34,8 +35,10 @@ FENCES = (
     Fence("zstd", r"^zstd(_errors)?\.h$", ("samples/", "remoting/src/compression/")),
     Fence("brotli", r"^brotli/", ("remoting/src/compression/",)),
     Fence("OpenSSL", r"^openssl/",
-          ("remoting/src/security/", "remoting/src/asio/websocket/", "tools/", "cluster/providers/nats/src/", "tests/remoting/security/")),
-    Fence("NATS", r"^nats/|^nats\.h$", ("cluster/providers/nats/",)),
+          ("remoting/src/security/", "remoting/src/asio/websocket/", "tools/", "cluster/providers/nats/src/", "tests/remoting/security/",
+           "gossip/src/seal/")),
+    Fence("c-ares", r"^ares(_\w+)?\.h$", ("gossip/src/discovery/",)),
+    Fence("NATS", r"^nats/|^nats\.h$", ("cluster/providers/nats/", "gossip/providers/nats/")),
     Fence("SQLite", r"^sqlite3\.h$", ("runtime/providers/sqlite/",)),
 )
 

@@ -1,0 +1,33 @@
+# Each folder of src lists its files, relative to this folder, in `hdrs` and `srcs`, and its libraries in `private_deps`.
+# A folder uses only those before it.
+set(hdrs)
+set(srcs)
+set(private_deps)
+foreach(part base seal carrier discovery swim broadcast messaging group map node)
+  include(src/${part}/files.cmake OPTIONAL)
+endforeach()
+if(NOT srcs)
+  return()
+endif()
+if(TARGET quern_gossip_proto)
+  list(APPEND private_deps quern::gossip_proto)
+endif()
+
+# gossip: membership, metadata and messages without a server. It links neither the runtime nor a control plane.
+quern_cc_library(
+  NAME gossip
+  HDRS ${hdrs}
+  SRCS ${srcs}
+  DEPS quern::remoting quern::runtime_base
+  PRIVATE_DEPS absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization PkgConfig::XXHASH ${private_deps})
+
+foreach(part testing providers/nats)
+  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${part}/CMakeLists.txt)
+    add_subdirectory(${part})
+  endif()
+endforeach()
+if(QUERN_BUILD_FUZZ AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/CMakeLists.txt)
+  # The fuzzer needs coverage information from the code that it tests.
+  target_compile_options(quern_gossip PRIVATE -fsanitize=fuzzer-no-link)
+  add_subdirectory(fuzz)
+endif()
