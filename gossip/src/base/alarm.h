@@ -1,0 +1,50 @@
+// A timer with one fixed action, which ends with its owner.
+//
+// Executor only.
+
+#ifndef QUERN_GOSSIP_SRC_BASE_ALARM_H_
+#define QUERN_GOSSIP_SRC_BASE_ALARM_H_
+
+#include <functional>
+#include <utility>
+
+#include "quern/runtime/executor.h"
+
+namespace quern::gossip {
+
+class Alarm {
+ public:
+  Alarm(Executor& executor, std::function<void()> action)
+      : executor_(executor), action_(std::move(action)) {}
+  ~Alarm() { Cancel(); }
+  Alarm(const Alarm&) = delete;
+  Alarm& operator=(const Alarm&) = delete;
+
+  // Runs the action after `delay`, and not at a time that was set before. The action may destroy
+  // the alarm.
+  void Set(Duration delay) {
+    Cancel();
+    id_ = executor_.PostAfter(delay, [this] {
+      id_ = 0;
+      const std::function<void()> action = action_;
+      action();
+    });
+  }
+
+  void SetIfIdle(Duration delay) {
+    if (id_ == 0) Set(delay);
+  }
+
+  void Cancel() {
+    if (id_ != 0) executor_.Cancel(std::exchange(id_, 0));
+  }
+
+ private:
+  Executor& executor_;
+  const std::function<void()> action_;
+  Executor::TimerId id_ = 0;
+};
+
+}  // namespace quern::gossip
+
+#endif  // QUERN_GOSSIP_SRC_BASE_ALARM_H_
