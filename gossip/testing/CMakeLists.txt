@@ -1,8 +1,8 @@
 # The simulated carrier. It implements a private interface of the module, so it is not installed.
 quern_cc_library(
   NAME gossip_testing
-  HDRS include/quern/testing/sim_carrier.h include/quern/testing/sim_fabric.h
-  SRCS src/sim_carrier.cc src/sim_fabric.cc
+  HDRS include/quern/testing/sim_carrier.h include/quern/testing/sim_fabric.h include/quern/testing/sim_members.h
+  SRCS src/sim_carrier.cc src/sim_fabric.cc src/sim_members.cc
   DEPS quern::gossip quern::runtime_testing absl::flat_hash_map absl::flat_hash_set
   PRIVATE_DEPS absl::strings
   INTERNAL)
