@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "asio/asio_datagrams.h"
 #include "asio/asio_transport.h"
 #include "asio/event_loop.h"
 #include "asio/io_limits.h"
@@ -34,7 +35,8 @@ class AsioIoImpl final : public AsioIo {
                                .socket_loops = socket_loops_}),
         with_websockets_(NewWebSocketTransport(
             transport_, executor_,
-            {.websocket = options.websocket, .beyond_loopback = options.beyond_loopback})) {}
+            {.websocket = options.websocket, .beyond_loopback = options.beyond_loopback})),
+        datagrams_(executor_, options.beyond_loopback) {}
 
   ~AsioIoImpl() override { Stop(); }
 
@@ -54,6 +56,7 @@ class AsioIoImpl final : public AsioIo {
   bool Run(const std::function<void()>& closure) override { return executor_.Run(closure); }
   bool OnIoThread() const override { return executor_.OnIoThread(); }
   Transport& transport() override { return *with_websockets_; }
+  DatagramTransport* datagrams() override { return &datagrams_; }
 
  private:
   // These outlive the executor, whose last handlers may own streams.
@@ -61,6 +64,7 @@ class AsioIoImpl final : public AsioIo {
   EventLoop executor_;
   AsioTransport transport_;
   const std::unique_ptr<Transport> with_websockets_;
+  AsioDatagrams datagrams_;
 };
 
 Status CheckCount(const std::string& option, int count, int most) {

@@ -1,4 +1,6 @@
+list(APPEND hdrs include/quern/remoting/datagram_transport.h)
 list(APPEND srcs
+    src/asio/asio_datagrams.cc
     src/asio/asio_io.cc
     src/asio/asio_socket.cc
     src/asio/asio_transport.cc

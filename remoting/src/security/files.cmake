@@ -1,9 +1,11 @@
+list(APPEND hdrs include/quern/remoting/internal/node_keys.h)
 list(APPEND srcs src/security/security.cc)
 if(QUERN_BUILD_TLS)
   list(APPEND srcs
       src/security/client_hello.cc
       src/security/credentials.cc
       src/security/key_ring.cc
+      src/security/node_keys.cc
       src/security/secure_connection.cc
       src/security/secure_transport.cc
       src/security/tls_context.cc
