@@ -1,0 +1,7 @@
+list(APPEND srcs src/seal/key_files.cc src/seal/sealer.cc)
+if(QUERN_BUILD_TLS)
+  list(APPEND srcs src/seal/crypto.cc)
+  list(APPEND private_deps OpenSSL::Crypto)
+else()
+  list(APPEND srcs src/seal/without_openssl.cc)
+endif()

@@ -1,0 +1,62 @@
+#include "seal/key_files.h"
+
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <system_error>
+
+namespace quern::gossip {
+namespace {
+
+constexpr size_t kKeyFileBytesMax = 1 << 20;
+
+// Reads without a stream, whose buffer would keep a copy of the secrets.
+StatusOr<std::vector<Secret>> ReadKeys(const std::string& path, size_t bytes) {
+  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  std::string text(std::min(bytes, kKeyFileBytesMax), '\0');
+  const ssize_t got = fd < 0 ? -1 : ::read(fd, text.data(), text.size());
+  const int error = errno;
+  if (fd >= 0) ::close(fd);
+  if (got < 0) return absl::NotFoundError(std::generic_category().message(error));
+  StatusOr<std::vector<Secret>> keys = KeysInText({text.data(), static_cast<size_t>(got)});
+  Erase(text.data(), text.size());
+  return keys;
+}
+
+}  // namespace
+
+std::optional<StatusOr<std::vector<Secret>>> WatchedKeyFile::ReadIfChanged() {
+  struct stat info{};
+  if (::stat(path_.c_str(), &info) != 0) info = {};
+  const Stamp stamp(info.st_ino, info.st_size, info.st_ctim.tv_sec, info.st_ctim.tv_nsec);
+  if (std::exchange(stamp_, stamp) == stamp) return std::nullopt;
+  StatusOr<std::vector<Secret>> keys = ReadKeys(path_, static_cast<size_t>(info.st_size));
+  if (keys.ok()) return keys;
+  return Status(keys.status().code(),
+                "key_file \"" + path_ + "\": " + std::string(keys.status().message()));
+}
+
+StatusOr<std::unique_ptr<PassphraseKeyFile>> PassphraseKeyFile::Make(
+    std::span<const std::string> passphrases, std::string_view cluster) {
+  StatusOr<std::string> text = KeyTextOf(passphrases, cluster);
+  if (!text.ok()) return text.status();
+  const int fd = ::memfd_create("quern-gossip-keys", MFD_CLOEXEC);
+  auto file = std::make_unique<PassphraseKeyFile>(fd);
+  const bool written =
+      fd >= 0 && ::write(fd, text->data(), text->size()) == static_cast<ssize_t>(text->size());
+  const int error = errno;
+  Erase(text->data(), text->size());
+  if (written) return file;
+  return absl::ResourceExhaustedError("cannot keep the keys of the passphrases in memory: " +
+                                      std::generic_category().message(error));
+}
+
+PassphraseKeyFile::~PassphraseKeyFile() {
+  if (fd_ >= 0) ::close(fd_);
+}
+
+}  // namespace quern::gossip
