@@ -83,9 +83,10 @@ class Carrier {
 
   // Sends a request on a connection. `done` runs once, with the peer's answer, with a code of
   // SendReliable(), or with one of these:
-  //   UNAVAILABLE        The request was guaranteed not sent. The message says why.
-  //   DEADLINE_EXCEEDED  The outcome is unknown: no reply came in time, or the connection was lost.
-  //   ALREADY_EXISTS     `to` has no id, and its address is this member's own.
+  //   UNAVAILABLE          The request was guaranteed not sent. The message says why.
+  //   DEADLINE_EXCEEDED    The outcome is unknown: no reply came in time, or the connection was lost.
+  //   ALREADY_EXISTS       `to` has no id, and its address is this member's own.
+  //   FAILED_PRECONDITION  Another process with the id of this member answers there.
   virtual void Call(const Peer& to, Channel channel, std::string_view bytes, Duration timeout,
                     OnReply done) = 0;
 

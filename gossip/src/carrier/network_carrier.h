@@ -45,7 +45,8 @@ class NetworkCarrier : public Carrier {
                                                          const Parts& parts);
 
   // Starts a carrier on a running Network, which must outlive it. The cluster, the id and the
-  // addresses are those of the Network. Its handler and its lanes are not used. Fails as Start().
+  // addresses are those of the Network. Its handler and its lanes are not used. `options.security`
+  // must be that of the Network. Fails as Start().
   static StatusOr<std::unique_ptr<NetworkCarrier>> Attach(const TransportOptions& options,
                                                           remoting::Network& network,
                                                           const Parts& parts);

@@ -5,6 +5,7 @@
 #ifndef QUERN_GOSSIP_SRC_CARRIER_RESOLVER_H_
 #define QUERN_GOSSIP_SRC_CARRIER_RESOLVER_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -23,6 +24,7 @@ struct DnsRecord {
 struct DnsAnswer {
   std::vector<DnsRecord> records;  // at least one, in the order in which to try them
   Duration ttl{};
+  size_t omitted = 0;  // records beyond the limit of the resolver
 };
 
 class Resolver {

@@ -70,7 +70,7 @@ struct TransportOptions {
   Status Validate() const;
 };
 
-// What a member has sent, received and dropped since its start.
+// The counters of a member's traffic since its start.
 struct TransportStats {
   uint64_t datagrams_sent = 0;
   uint64_t datagrams_received = 0;
