@@ -171,6 +171,10 @@ EXCEPTIONS = (
     Exception_("thread", "remoting/src/asio/", "the I/O thread, and lookups that block"),
     Exception_("clock", "remoting/src/asio/", "Asio's timers run on the steady clock"),
     Exception_("socket", "remoting/src/asio/socket.cc", "close-on-exec and exclusive bind need the call itself"),
+    Exception_("socket", "remoting/src/asio/asio_datagrams.cc", "close-on-exec needs the call itself"),
+    Exception_("thread", "gossip/src/discovery/dns_resolver.cc", "c-ares needs a loop that waits for its sockets"),
+    Exception_("spread class", "gossip/src/seal/without_openssl.cc", "it is built instead of crypto.cc"),
+    Exception_("thread", "gossip/providers/nats/", "blocking calls of the client"),
     Exception_("random", "tests/remoting/asio_test.cc", "a forked process has a copy of SystemRandom's state"),
     Exception_("clock", "tests/cluster/thread_executor.h", "timers of tests that run against real processes"),
 )

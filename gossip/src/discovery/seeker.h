@@ -28,7 +28,7 @@ class Seeker {
    public:
     // Returns true while the member is alone, or has fewer peers than it expects.
     virtual bool LacksPeers() const = 0;
-    // Returns true if another live member advertises this address.
+    // Returns true if the member that advertises this address is alive, or has left on purpose.
     virtual bool HasMemberAt(const std::string& address) const = 0;
     // Joins the member at `address`, and calls `done` once. ALREADY_EXISTS: the address is its own.
     virtual void JoinAddress(const std::string& address, std::function<void(Status)> done) = 0;
@@ -53,7 +53,8 @@ class Seeker {
   virtual ~Seeker() = default;
 
   // Joins these seeds now, and keeps them for later rounds. `done` gets the number of seeds that
-  // were joined or are members already. That is 0 if all of them are this member's own address.
+  // have accepted. That is 0 if all of them are this member's own address. After the first one it
+  // waits limits::kJoinGrace for the others.
   //   INVALID_ARGUMENT  The list is empty, or a seed is malformed.
   //   UNAVAILABLE       No seed has accepted. The message has the reasons.
   //   Other codes       All seeds have failed with that code.

@@ -81,7 +81,7 @@ struct DiscoveryOptions {
   uint16_t default_port = 0;  // of seeds without one; 0: the port that this member advertises
 
   // While the member lacks peers, the pause between rounds doubles from retry_min to retry_max.
-  Duration retry_min = std::chrono::milliseconds(250);
+  Duration retry_min = std::chrono::milliseconds(100);
   Duration retry_max = std::chrono::seconds(30);
   // Otherwise it looks for seeds that are no members this often, which joins separate clusters.
   // Duration::max() switches that off.
