@@ -21,6 +21,11 @@ quern_cc_library(
   DEPS quern::remoting quern::runtime_base
   PRIVATE_DEPS absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization PkgConfig::XXHASH ${private_deps})
 
+# A call that waits inside an actor suspends the handler, through weak references to the runtime (src/messaging/bridge.cc).
+# A weak reference takes nothing from an archive, so this asks for the object with AwaitCall(), if the program links the runtime.
+# It names the other function of that object, because GNU ld would make a reference to AwaitCall() itself a strong one.
+target_link_options(quern_gossip INTERFACE LINKER:-u,_ZN5quern8internal7OnFiberEv)
+
 foreach(part testing providers/nats)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${part}/CMakeLists.txt)
     add_subdirectory(${part})

@@ -1,0 +1,146 @@
+#include "messaging/bridge.h"
+
+#include <exception>
+
+#include "quern/remoting/streams.h"
+
+// This module does not link the runtime, so it refers to these two of its functions weakly: they
+// are null in a program without actors. Every program with actors has the first one, and
+// gossip/CMakeLists.txt asks the linker for the second.
+namespace quern::internal {
+struct ScheduledTurn;
+[[gnu::weak]] ScheduledTurn* CurrentScheduledTurn();
+[[gnu::weak]] bool AwaitCall(Duration timeout, const gossip::ArmWake& arm);
+}  // namespace quern::internal
+
+namespace quern::gossip {
+
+void Wakeups::NotifyAll() {
+  std::map<const void*, std::function<void()>> waiters;
+  {
+    const absl::MutexLock lock(&mutex_);
+    ++epoch_;
+    waiters.swap(waiters_);
+  }
+  for (const auto& [key, wake] : waiters) wake();
+}
+
+Bridge::Bridge(Executor& executor, const Clock& clock, Logger& logger, WaitFunction simulated_wait)
+    : clock_(clock),
+      simulated_wait_(std::move(simulated_wait)),
+      executor_(&executor),
+      logger_(&logger),
+      handlers_(simulated_wait_ ? &executor : nullptr) {
+  handlers_.WhenFinished([this] { handlers_finished_.NotifyAll(); });
+}
+
+void Bridge::Post(Executor::Closure closure) {
+  const absl::MutexLock lock(&mutex_);
+  if (executor_ != nullptr) executor_->Post(std::move(closure));
+}
+
+void Bridge::PostAfter(Duration delay, Executor::Closure closure) {
+  const absl::MutexLock lock(&mutex_);
+  if (executor_ != nullptr) executor_->PostAfter(delay, std::move(closure));
+}
+
+bool Bridge::WaitOnce(Duration timeout, const ArmWake& arm, WaitKind kind) {
+  using ::quern::internal::AwaitCall, ::quern::internal::CurrentScheduledTurn;
+  if (simulated_wait_) return simulated_wait_(timeout, arm);
+  const bool in_actor = CurrentScheduledTurn != nullptr && CurrentScheduledTurn() != nullptr;
+  if (in_actor && AwaitCall == nullptr) {
+    Report("worker_blocked", "a call blocks the worker of an actor: link as docs/install.md says");
+  } else if (in_actor) {
+    if (AwaitCall(timeout, arm)) return true;
+    if (kind != WaitKind::kFinal) return false;
+  }
+  const auto block = [&] { remoting::Streams::BlockThread(timeout, arm); };
+  kind == WaitKind::kLong ? handlers_.Yield(block) : block();
+  return true;
+}
+
+bool Bridge::Wait(Duration timeout, const ArmWake& arm) {
+  return WaitOnce(timeout, arm, WaitKind::kLong);
+}
+
+Status Bridge::Await(Wakeups& wakeups, Time deadline, absl::FunctionRef<bool()> ready,
+                     std::string_view what, WaitKind kind) {
+  for (;;) {
+    uint64_t epoch = 0;  // its address also names this waiter
+    {
+      const absl::MutexLock lock(&wakeups.mutex_);
+      epoch = wakeups.epoch_;
+    }
+    if (ready()) return absl::OkStatus();
+    const Time now = clock_.Now();
+    if (now >= deadline) return absl::DeadlineExceededError(std::string(what) + " in time");
+
+    const auto arm = [&](std::function<void()> wake) {
+      absl::ReleasableMutexLock lock(&wakeups.mutex_);
+      if (wakeups.epoch_ == epoch) {
+        wakeups.waiters_[&epoch] = std::move(wake);
+        return;
+      }
+      lock.Release();
+      wake();  // a notification has come since ready() was tried
+    };
+    const bool continues =
+        WaitOnce(deadline == kNever ? Duration::max() : deadline - now, arm, kind);
+    const absl::MutexLock lock(&wakeups.mutex_);
+    wakeups.waiters_.erase(&epoch);
+    if (!continues) {
+      return WithReason(absl::CancelledError("the actor was asked to stop"), Reason::kCancelled);
+    }
+  }
+}
+
+void Bridge::Report(std::string_view kind, std::string_view advice, std::string_view detail) {
+  const absl::MutexLock lock(&mutex_);
+  if (++problems_[std::string(kind)] > 1 || logger_ == nullptr) return;
+  logger_->Log(LogLevel::kWarn, advice, {{"problem", kind}, {"detail", detail}});
+}
+
+std::map<std::string, uint64_t> Bridge::problems() const {
+  const absl::MutexLock lock(&mutex_);
+  return problems_;
+}
+
+Status Bridge::Guard(absl::FunctionRef<void()> function) {
+  std::string text;
+  try {
+    function();
+    return absl::OkStatus();
+  } catch (const std::exception& error) {
+    text = error.what();
+  } catch (...) {
+    text = "something that is not a std::exception";
+  }
+  Report("exception", "a handler or callback has thrown; catch the exception there", text);
+  return absl::UnknownError("the handler threw: " + text);
+}
+
+void Bridge::SetStopped(const Status& why) {
+  const absl::MutexLock lock(&mutex_);
+  stopped_.Update(why);
+}
+
+Status Bridge::stopped() const {
+  const absl::MutexLock lock(&mutex_);
+  return stopped_;
+}
+
+void Bridge::FinishHandlers() {
+  handlers_.Close();
+  if (handlers_.InJob()) return;
+  const auto finished = [this] { return handlers_.finished(); };
+  Await(handlers_finished_, kNever, finished, {}, WaitKind::kFinal).IgnoreError();
+}
+
+void Bridge::Close() {
+  handlers_.Join();
+  const absl::MutexLock lock(&mutex_);
+  executor_ = nullptr;
+  logger_ = nullptr;
+}
+
+}  // namespace quern::gossip
