@@ -1,0 +1,2 @@
+list(APPEND hdrs include/quern/gossip/replicated_map.h)
+list(APPEND srcs src/map/map_service.cc src/map/replica.cc)
