@@ -1,0 +1,2 @@
+list(APPEND hdrs include/quern/gossip/gossip.h include/quern/gossip/options.h)
+list(APPEND srcs src/node/engine.cc src/node/gossip.cc src/node/lifecycle.cc src/node/own_io.cc)

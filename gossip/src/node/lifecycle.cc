@@ -1,0 +1,75 @@
+#include "node/lifecycle.h"
+
+namespace quern::gossip {
+
+Status Lifecycle::Start(const GossipOptions& options, const GossipParts* parts) {
+  // This wait cannot be cancelled, so the closure may refer to the caller's stack.
+  return shared_.bridge->Call<Status>(Bridge::WaitKind::kFinal, [&](const Done& done) {
+    if (parts != nullptr) return done(StartEngine(options, *parts));
+    const StatusOr<GossipParts> own = own_io_->Open(options, logger_, shared_.bridge);
+    done(own.ok() ? StartEngine(options, *own) : own.status());
+  });
+}
+
+Status Lifecycle::StartEngine(const GossipOptions& options, const GossipParts& parts) {
+  const MemberId id = IdOf(parts.carrier.self());
+  shared_.roster = std::make_shared<Roster>(shared_.bridge, id, options.expected_members,
+                                            parts.random.Fork("roster " + id.ToString()));
+  shared_.roster->SetSelf({.id = id});
+  shared_.sender = std::make_shared<Sender>(shared_.bridge, shared_.roster);
+  shared_.dispatcher = std::make_shared<Dispatcher>(shared_.bridge, options.inbox);
+  shared_.streams = parts.streams;
+  shared_.secure = parts.secure;
+  const auto expelled = [this](const Status& why) {
+    BeginStop(/*announce=*/false,
+              absl::UnavailableError("this member has stopped: " + std::string(why.message())));
+  };
+  engine_ = std::make_unique<Engine>(
+      parts, Engine::Front{shared_.bridge, *shared_.roster, *shared_.sender, *shared_.dispatcher,
+                           logger_, expelled});
+  return engine_->Start(options);
+}
+
+void Lifecycle::Rediscover() {
+  shared_.bridge->Post([self = shared_from_this()] {
+    if (self->engine_ != nullptr) self->engine_->Rediscover();
+  });
+}
+
+Status Lifecycle::Stop(bool announce) {
+  Status result = shared_.bridge->Call<Status>(
+      Bridge::WaitKind::kFinal, [self = shared_from_this(), announce](Done done) {
+        if (self->result_.has_value()) return done(*self->result_);
+        self->waiting_.push_back(std::move(done));
+        if (self->stopping_) return;
+        self->BeginStop(announce, absl::UnavailableError("this member has left its cluster"));
+      });
+  shared_.bridge->FinishHandlers();
+  return result;
+}
+
+void Lifecycle::BeginStop(bool announce, const Status& why) {
+  stopping_ = true;
+  shared_.bridge->SetStopped(why);
+  if (shared_.sender != nullptr) shared_.sender->queues().Close(why);
+  // The engine calls this, and so it is destroyed in a later closure.
+  const auto finish = [this](const Status& result) {
+    shared_.bridge->Post([self = shared_from_this(), result] { self->FinishStop(result); });
+  };
+  announce ? engine_->Leave(finish) : finish(absl::OkStatus());
+}
+
+void Lifecycle::FinishStop(const Status& result) {
+  if (result_.has_value()) return;
+  result_ = result;
+  if (own_io_ != nullptr) own_io_->EndStreams();
+  if (engine_ != nullptr) {
+    engine_.reset();
+    shared_.roster->Close();
+    shared_.dispatcher->Close();
+  }
+  if (own_io_ != nullptr) own_io_->Close();
+  for (const Done& done : std::exchange(waiting_, {})) done(result);
+}
+
+}  // namespace quern::gossip

@@ -1,0 +1,45 @@
+#include "node/own_io.h"
+
+#include "discovery/dns_resolver.h"
+
+namespace quern::gossip {
+
+StatusOr<GossipParts> OwnIo::Open(const GossipOptions& options, Logger& logger,
+                                  const std::shared_ptr<Bridge>& bridge) {
+  const TransportOptions& transport = options.transport;
+  const MemberId id = options.id.empty() ? MemberId::Generate(SystemRandom()) : options.id;
+  resolver_ = NewDnsResolver({transport.name_servers, transport.prefer_ipv6}, *io_);
+  auto carrier = NetworkCarrier::Start(
+      transport, options.cluster, id.bytes, io_->transport(),
+      {*io_, SystemClock(), SystemRandom(), logger, *resolver_, io_->datagrams()});
+  if (!carrier.ok()) return carrier.status();
+  carrier_ = *std::move(carrier);
+
+  streams_ = std::make_unique<remoting::Streams>(
+      remoting::Streams::Options{.wait = std::bind_front(&Bridge::Wait, bridge)});
+  streams_->Attach({carrier_->links(), carrier_->identity(), *io_, io_->transport()});
+  return GossipParts{.executor = *io_,
+                     .carrier = *carrier_,
+                     .resolver = *resolver_,
+                     .clock = SystemClock(),
+                     .random = SystemRandom(),
+                     .streams = streams_.get(),
+                     .datagrams = io_->datagrams(),
+                     .bound_address = carrier_->bound_address(),
+                     .secure = transport.security.on() || !transport.passphrases.empty(),
+                     .transport_stats = [this] { return carrier_->stats(); }};
+}
+
+void OwnIo::EndStreams() {
+  if (streams_ == nullptr) return;
+  streams_->CloseListeners();
+  streams_->Detach();
+}
+
+void OwnIo::Close() {
+  EndStreams();
+  carrier_.reset();
+  resolver_.reset();
+}
+
+}  // namespace quern::gossip

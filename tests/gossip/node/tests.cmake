@@ -1,0 +1,11 @@
+quern_cc_test(
+  NAME quern_gossip_api_test
+  SRCS node/gossip_test.cc node/messaging_test.cc node/replicated_map_test.cc
+  DEPS quern::gossip quern::gossip_proto quern::gossip_testing)
+
+# The same class on sockets and threads, and in actors.
+quern_cc_test(
+  NAME quern_gossip_loopback_test
+  SRCS node/loopback_test.cc ../examples/gossip_api_test.cc
+  DEPS quern::gossip quern::runtime quern::runtime_testing
+  LABELS integration)
