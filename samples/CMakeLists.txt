@@ -8,10 +8,13 @@ function(quern_sample_program)
   set_target_properties(quern_sample_${A_NAME} PROPERTIES OUTPUT_NAME ${A_NAME})
 endfunction()
 
-# quern_sample(NAME n SRCS .. DEPS .. [ARGUMENTS ..]): also adds the test samples.<n>, which
-# compares the output of the program with the file expected.txt next to it.
+# quern_sample(NAME n SRCS .. DEPS .. [ARGUMENTS ..] [EXPECTED file]): also adds the test samples.<n>, which
+# compares the output of the program with that file, by default expected.txt next to it.
 function(quern_sample)
-  cmake_parse_arguments(A "" "NAME" "SRCS;DEPS;ARGUMENTS" ${ARGN})
+  cmake_parse_arguments(A "" "NAME;EXPECTED" "SRCS;DEPS;ARGUMENTS" ${ARGN})
+  if(NOT A_EXPECTED)
+    set(A_EXPECTED expected.txt)
+  endif()
   quern_sample_program(NAME ${A_NAME} SRCS ${A_SRCS} DEPS ${A_DEPS})
   if(NOT QUERN_BUILD_TESTS)
     return()
@@ -20,12 +23,12 @@ function(quern_sample)
     NAME samples.${A_NAME}
     COMMAND
       ${CMAKE_COMMAND} -DPROGRAM=$<TARGET_FILE:quern_sample_${A_NAME}> "-DARGUMENTS=${A_ARGUMENTS}"
-      -DEXPECTED=${CMAKE_CURRENT_SOURCE_DIR}/expected.txt -P ${PROJECT_SOURCE_DIR}/samples/run_sample.cmake)
+      -DEXPECTED=${CMAKE_CURRENT_SOURCE_DIR}/${A_EXPECTED} -P ${PROJECT_SOURCE_DIR}/samples/run_sample.cmake)
   set_tests_properties(samples.${A_NAME} PROPERTIES LABELS unit TIMEOUT 60)
 endfunction()
 
 foreach(sample hello guide ask timers supervision pipeline router grain_counter cluster_hello chat outside_client tls_pair
-               file_copy slow_consumer test_kit flights)
+               file_copy slow_consumer gossip test_kit flights)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${sample}/CMakeLists.txt)
     add_subdirectory(${sample})
   endif()

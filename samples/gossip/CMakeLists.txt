@@ -1,0 +1,11 @@
+if(NOT TARGET quern_gossip)
+  return()
+endif()
+set(names basic events messages key_value stream from_alan from_cluster)
+if(QUERN_BUILD_TLS)
+  list(APPEND names from_gossip)
+endif()
+foreach(name ${names})
+  quern_sample(NAME gossip_${name} SRCS ${name}.cc DEPS quern::gossip EXPECTED expected/${name}.txt)
+  target_compile_options(quern_sample_gossip_${name} PRIVATE -O0)  # they run for moments, and there are many
+endforeach()
