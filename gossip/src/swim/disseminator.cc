@@ -6,6 +6,12 @@
 #include <vector>
 
 namespace quern::gossip {
+namespace {
+
+// Leaves come first, then failures, suspicions and all others.
+int Urgency(MemberState state) { return -static_cast<int>(state); }
+
+}  // namespace
 
 void Disseminator::Spread(const MemberEntry& entry, uint64_t since) {
   if (!view_.active()) return;
@@ -21,7 +27,7 @@ void Disseminator::Spread(const MemberEntry& entry, uint64_t since) {
     view_.Write(entry, packet, since);
     oldest = since;
   }
-  const Rank rank(0, -static_cast<int>(entry.member.state), --arrivals_);
+  const Rank rank(0, Urgency(entry.member.state), --arrivals_);
   ranks_[id] = rank;
   queue_[rank] = {id, oldest, packet.SerializeAsString()};
 
@@ -79,6 +85,15 @@ void Disseminator::Gossip() {
     context_.carrier.Send(PeerOf(peers[cursor_]->member), Channel::kSwim, bytes);
   }
   Retime();
+}
+
+void Disseminator::DropKnown() {
+  std::erase_if(queue_, [this](const auto& rumor) {
+    // A suspicion does not change the hash.
+    if (std::get<1>(rumor.first) == Urgency(MemberState::kSuspect)) return false;
+    ranks_.erase(rumor.second.id);
+    return true;
+  });
 }
 
 void Disseminator::Retime() {

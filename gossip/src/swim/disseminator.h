@@ -29,6 +29,9 @@ class Disseminator {
   // Sends a packet, and fills its datagram with news.
   void Send(const Peer& to, const v1::SwimPacket& packet);
 
+  // Drops the rumors that equal hashes prove to be known. After a cold start these are thousands.
+  void DropKnown();
+
   void Retime();
   void Stop();
   size_t size() const { return queue_.size(); }

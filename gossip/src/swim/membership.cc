@@ -160,7 +160,7 @@ class Swim final : public Membership, Receiver, View::Listener {
 
  private:
   void OnPacket(const Packet& packet) override {
-    if (!Parse(packet, incoming_)) return;
+    if (!Parse(packet, incoming_) || incoming_.has_hello()) return;
     if (incoming_.has_sync()) return synchronizer_.Apply(packet.from, incoming_);
     bool accused = false;
     for (const v1::MemberRecord& record : incoming_.records()) {
@@ -184,6 +184,7 @@ class Swim final : public Membership, Receiver, View::Listener {
     } else if (packet.has_ack()) {
       prober_.OnAck(IdOf(from), packet.ack().sequence());
       synchronizer_.OnAck(from, packet.ack());
+      if (synchronizer_.Agreed()) disseminator_.DropKnown();
     } else if (packet.has_probe_request()) {
       prober_.OnProbeRequest(from, packet.probe_request());
     } else if (packet.has_report()) {
@@ -230,17 +231,17 @@ class Swim final : public Membership, Receiver, View::Listener {
 
   bool Parse(const Packet& packet, v1::SwimPacket& parsed) {
     if (expelled_) return false;
-    const MemberId sender = IdOf(packet.from);
-    if (sender.empty() || sender == self().id) {
-      context_.Report("bad_sender",
-                      "dropped a packet without an id or with this member's; give each its own",
+    if (!parsed.ParseFromArray(packet.bytes.data(), static_cast<int>(packet.bytes.size()))) {
+      context_.Report("malformed", "dropped a packet; check the peer's version",
                       packet.from.address);
       return false;
     }
-    if (parsed.ParseFromArray(packet.bytes.data(), static_cast<int>(packet.bytes.size()))) {
-      return true;
-    }
-    context_.Report("malformed", "dropped a packet; check the peer's version", packet.from.address);
+    // A joiner with this member's id is refused with a reason.
+    const MemberId sender = IdOf(packet.from);
+    if (!sender.empty() && (sender != self().id || parsed.has_hello())) return true;
+    context_.Report("bad_sender",
+                    "dropped a packet without an id or with this member's; give each its own",
+                    packet.from.address);
     return false;
   }
 
@@ -254,6 +255,7 @@ class Swim final : public Membership, Receiver, View::Listener {
                        View::Source source) override {
     fetcher_.Want(entry, version, holder, source);
   }
+  void OnUnconfirmed(const MemberEntry& suspect) override { prober_.Notify(suspect); }
   void OnTombstone(MemberEntry& entry) override { reconnector_.OnTombstone(entry); }
   void OnExpelled() override {
     expelled_ = true;

@@ -100,6 +100,12 @@ void Prober::Confront(const MemberEntry& entry, const v1::MemberRecord& record) 
   Ping(entry, std::move(packet));
 }
 
+void Prober::Notify(const MemberEntry& suspect) {
+  v1::SwimPacket notice;
+  view_.WriteAccusation(suspect.member.id, notice);
+  context_.carrier.Send(PeerOf(suspect.member), Channel::kSwim, notice.SerializeAsString());
+}
+
 v1::SwimPacket Prober::AckFor(const Peer& from, const v1::SwimPacket::Ping& ping) const {
   v1::SwimPacket packet;
   packet.mutable_ack()->set_sequence(ping.sequence());
@@ -136,11 +142,7 @@ void Prober::OnTimeout(uint32_t sequence) {
       // A helper that has not even sent a nack points to a fault on this side.
       if (!probe.helpers.empty()) context_.health.Add(1);
       view_.Suspect(*entry);
-      if (context_.timing.lifeguard) {
-        v1::SwimPacket notice;
-        view_.WriteAccusation(entry->member.id, notice);
-        context_.carrier.Send(probe.target, Channel::kSwim, notice.SerializeAsString());
-      }
+      if (context_.timing.lifeguard) Notify(*entry);
     }
   }
   probes_.erase(sequence);

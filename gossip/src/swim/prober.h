@@ -26,8 +26,11 @@ class Prober {
   void Retime();
   void Stop();
 
-  // Shows a member the record which says that it has failed, and probes it out of turn.
+  // Shows a member a record that accuses it, and probes it out of turn.
   void Confront(const MemberEntry& entry, const v1::MemberRecord& record);
+
+  // Sends a suspect its record, which it answers with a refutation (Lifeguard's buddy system).
+  void Notify(const MemberEntry& suspect);
 
   // Finds out whether the member's process has ended, and declares it failed if so.
   void CheckExit(MemberEntry& entry);

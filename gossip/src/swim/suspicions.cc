@@ -50,7 +50,10 @@ void Suspicions::Retime() {
 
 void Suspicions::Arm(Suspect& suspect) {
   const size_t confirmations = std::max<size_t>(suspect.accusers.size(), 1) - 1;
-  const Duration timeout = SuspicionTimeout(context_.timing, table_.live_count(), confirmations);
+  Duration timeout = SuspicionTimeout(context_.timing, table_.live_count(), confirmations);
+  const Duration shortest = SuspicionTimeout(context_.timing, table_.live_count(), SIZE_MAX);
+  suspect.reminding = !suspect.reminded && timeout > shortest;
+  if (suspect.reminding) timeout = shortest / 2;
   const Time now = context_.clock.Now();
   suspect.due = std::max(now, TimeAfter(suspect.start, timeout));
   suspect.alarm.Set(suspect.due - now);
@@ -58,6 +61,11 @@ void Suspicions::Arm(Suspect& suspect) {
 
 void Suspicions::OnTimeout(const MemberId& id) {
   Suspect& suspect = suspects_.at(id);
+  if (suspect.reminding) {
+    suspect.reminded = true;
+    Arm(suspect);
+    return actions_.unconfirmed(id);
+  }
   const Time now = context_.clock.Now();
   context_.health.CheckLag(suspect.due, now);
   if (context_.health.Recovering(now) && ++suspect.postponements <= kPostponementsMax) {
@@ -66,7 +74,7 @@ void Suspicions::OnTimeout(const MemberId& id) {
     suspect.alarm.Set(pause);
     return;
   }
-  expired_(id);
+  actions_.expired(id);
 }
 
 }  // namespace quern::gossip

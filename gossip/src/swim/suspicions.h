@@ -24,10 +24,15 @@ Duration SuspicionTimeout(const Timing& timing, size_t members, size_t confirmat
 
 class Suspicions {
  public:
-  using Expired = std::function<void(const MemberId&)>;
+  struct Actions {
+    // Half of the shortest timeout is over, and confirmations are missing. This member may have
+    // missed the refutation.
+    std::function<void(const MemberId&)> unconfirmed;
+    std::function<void(const MemberId&)> expired;
+  };
 
-  Suspicions(SwimContext& context, const MemberTable& table, Expired expired)
-      : context_(context), table_(table), expired_(std::move(expired)) {}
+  Suspicions(SwimContext& context, const MemberTable& table, Actions actions)
+      : context_(context), table_(table), actions_(std::move(actions)) {}
 
   // Starts the timer of a suspect unless it runs, and adds accusers. Returns true if one counts.
   bool Accuse(const MemberId& id, std::span<const uint64_t> accusers);
@@ -46,6 +51,8 @@ class Suspicions {
 
     Time start;
     Time due{};
+    bool reminded = false;   // Actions::unconfirmed has run
+    bool reminding = false;  // the alarm is set for that
     int postponements = 0;
     std::vector<uint64_t> accusers;
     Alarm alarm;
@@ -56,7 +63,7 @@ class Suspicions {
 
   SwimContext& context_;
   const MemberTable& table_;
-  const Expired expired_;
+  const Actions actions_;
   std::map<MemberId, Suspect> suspects_;
 };
 

@@ -22,6 +22,7 @@ void Synchronizer::OnAck(const Peer& from, const v1::SwimPacket::Ack& ack) {
   const Time now = context_.clock.Now();
   const bool unchanged = std::exchange(hash_at_last_ack_, table.hash()) == table.hash();
   const bool differed = std::exchange(differing_, ack.view_hash() != table.hash());
+  agreeing_ = !differing_ && unchanged ? std::min(agreeing_ + 1, 16) : 0;
   if (!differing_) {
     futile_ = 0;
     return;

@@ -19,6 +19,9 @@ class Synchronizer {
 
   void OnAck(const Peer& from, const v1::SwimPacket::Ack& ack);
 
+  // Returns true if the last few acks have all shown the view that this member has.
+  bool Agreed() const { return agreeing_ >= 3; }
+
   // Exchanges state with a peer. `done` gets a code of Carrier::Call(), or DATA_LOSS.
   void Sync(const Peer& peer, Membership::Done done);
 
@@ -38,6 +41,7 @@ class Synchronizer {
   View& view_;
   bool syncing_ = false;  // on its own initiative
   bool differing_ = false;
+  int agreeing_ = 0;  // acks in a row
   Time differing_since_{};
   uint64_t hash_at_last_ack_ = 0;
   int futile_ = 0;  // exchanges in a row that have changed nothing here

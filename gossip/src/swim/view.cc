@@ -35,8 +35,11 @@ View::View(SwimContext& context, MembershipOptions options, MemberEvents& events
       listener_(listener),
       accept_version_(std::move(options.accept_version)),
       table_(IdOf(context.carrier.self()), context.random),
-      suspicions_(context, table_,
-                  [this](const MemberId& id) { Declare(*table_.Find(id), MemberState::kFailed); }) {
+      suspicions_(
+          context, table_,
+          {.unconfirmed = [this](const MemberId& id) { listener_.OnUnconfirmed(*table_.Find(id)); },
+           .expired =
+               [this](const MemberId& id) { Declare(*table_.Find(id), MemberState::kFailed); }}) {
   MemberEntry& own = table_.self();
   own.run = context.stamps.Next() + context.random.Below(1024);  // differs for simultaneous starts
   own.protocol_min = options.protocol_min;

@@ -35,6 +35,7 @@ class View {
     // `holder` has this newer version of the member's metadata.
     virtual void OnStaleMetadata(const MemberEntry& entry, uint64_t version, const Peer& holder,
                                  Source source) = 0;
+    virtual void OnUnconfirmed(const MemberEntry& suspect) = 0;  // see Suspicions::Actions
     virtual void OnTombstone(MemberEntry& entry) = 0;
     virtual void OnExpelled() = 0;
 
