@@ -61,7 +61,7 @@ class SimCarrier::Responder {
     callee_.host_.sent.reliable_packets += 1;
     callee_.host_.sent.bytes += kSegmentOverheadBytes + (reply.ok() ? reply->size() : 0);
     if (!fabric.Passes(callee_.host_, caller_.host_)) return;
-    caller_.After(fabric.ReliableDelay(kSegmentRetry),
+    caller_.After(fabric.Hold(callee_.host_, caller_.host_) + fabric.ReliableDelay(kSegmentRetry),
                   [caller = &caller_, call = call_, reply = std::move(reply)]() mutable {
                     caller->Finish(call, std::move(reply));
                   });
@@ -122,9 +122,9 @@ void SimCarrier::Send(const Peer& to, Channel channel, std::string_view bytes) {
     if (!fabric_.Passes(host, host_) || fabric_.Chance(fabric_.faults_.loss)) return;
     After(fabric_.Delay() + fabric_.Delay(), [this, to] { ReportReset(to); });
   } else if (Matches(to, host.carrier->self())) {
-    Deliver(*host.carrier, fabric_.Delay(), channel, bytes);
+    Deliver(*host.carrier, fabric_.Hold(host_, host) + fabric_.Delay(), channel, bytes);
     if (fabric_.Chance(fabric_.faults_.duplication)) {
-      Deliver(*host.carrier, fabric_.Delay(), channel, bytes);
+      Deliver(*host.carrier, fabric_.Hold(host_, host) + fabric_.Delay(), channel, bytes);
     }
   }
 }
@@ -152,6 +152,7 @@ SimCarrier::Passage SimCarrier::Transmit(const Peer& to, size_t bytes) {
 
   host_.sent.reliable_packets += 1;
   host_.sent.bytes += kSegmentOverheadBytes + bytes + (passage.was_open ? 0 : kDialBytes);
+  passage.delay += fabric_.Hold(host_, host);
   Time& last = connections_[to.address];
   last = std::max(last, TimeAfter(now, passage.delay + fabric_.ReliableDelay(kSegmentRetry)));
   Time& back = host.carrier->connections_[self_->address];
@@ -218,6 +219,7 @@ void SimCarrier::Probe(const Peer& peer, Duration timeout,
   ProbeResult result = ProbeResult::kRefused;
   if (host.carrier != nullptr) {
     host_.sent.bytes += kDialBytes;
+    delay += fabric_.Hold(host_, host);
     delay += fabric_.ReliableDelay(kSegmentRetry) + fabric_.ReliableDelay(kSegmentRetry);
     result = Matches(peer, host.carrier->self()) ? ProbeResult::kSameProcess
                                                  : ProbeResult::kOtherProcess;

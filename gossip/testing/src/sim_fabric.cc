@@ -1,5 +1,7 @@
 #include "quern/testing/sim_fabric.h"
 
+#include <algorithm>
+
 namespace quern::testing {
 
 SimHost& SimFabric::Host(const std::string& address) {
@@ -25,6 +27,10 @@ void SimFabric::Heal() {
 bool SimFabric::Passes(const SimHost& from, const SimHost& to) const {
   return !from.down && !to.down && from.side == to.side &&
          (blocked_.empty() || !blocked_.contains(std::pair(&from, &to)));
+}
+
+Duration SimFabric::Hold(const SimHost& from, const SimHost& to) const {
+  return std::max({from.held_until, to.held_until, time_.Now()}) - time_.Now();
 }
 
 bool SimFabric::Chance(double probability) {

@@ -14,7 +14,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <string>
 #include <utility>
 
@@ -48,6 +47,7 @@ struct SimHost {
   bool down = false;              // it answers nothing
   bool drops_datagrams = false;   // in both directions, like a firewall that passes only TCP
   int side = 0;                   // hosts on different sides cannot reach each other
+  Time held_until{};  // its packets wait until then in both directions, while its timers run
   SimTraffic sent{};
 };
 
@@ -77,6 +77,7 @@ class SimFabric {
   friend class SimCarrier;
 
   bool Passes(const SimHost& from, const SimHost& to) const;
+  Duration Hold(const SimHost& from, const SimHost& to) const;
   bool Chance(double probability);
   Duration Delay();
   // Returns the time until a packet of a connection arrives, retransmissions included.
