@@ -40,8 +40,9 @@ size_t FuzzDatagrams(std::string_view script, uint8_t suite) {
     const std::string_view change = script.empty() ? script : NextPart(&script);
     std::string changed = sealed;
     if (!change.empty() && change[0] != 0) changed.resize(static_cast<uint8_t>(change[0]));
-    for (size_t i = 1; i < std::min(change.size(), changed.size() + 1); ++i)
-      changed[i - 1] ^= change[i];
+    for (size_t i = 1; i < std::min(change.size(), changed.size() + 1); ++i) {
+      changed[i - 1] = static_cast<char>(changed[i - 1] ^ change[i]);
+    }
     if (changed != sealed)
       QUERN_CHECK(receiver.Open(changed, now, &contents) != Verdict::kAccepted);
     QUERN_CHECK(receiver.Open(sealed, now, &contents) == Verdict::kAccepted);

@@ -74,7 +74,7 @@ class Carrier {
   // sides use datagrams; otherwise it travels on a connection.
   virtual void Send(const Peer& to, Channel channel, std::string_view bytes) = 0;
 
-  // Sends a packet on a connection. Packets and calls to one peer arrive in order, and are lost only
+  // Sends a packet on a connection. Packets and calls to one id arrive in order, and are lost only
   // if the connection fails.
   //   INVALID_ARGUMENT    The packet is larger than packet_bytes_max().
   //   RESOURCE_EXHAUSTED  Too much is queued for this peer, or too many connections are busy.

@@ -39,7 +39,7 @@ inline constexpr size_t kServiceTargetsMax = 64;  // of one SRV name
 inline constexpr Duration kNameTtlMin = std::chrono::seconds(1);
 inline constexpr Duration kNameTtlMax = std::chrono::seconds(60);
 
-inline constexpr size_t kLoggedProblemsMax = 256;  // later ones are only counted
+inline constexpr size_t kLoggedSubjectsMax = 16;  // of one kind of problem; later ones are counted
 
 }  // namespace quern::gossip::limits
 

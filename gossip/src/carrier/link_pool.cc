@@ -96,13 +96,21 @@ StatusOr<PeerLink*> LinkPool::LinkFor(const Peer& to, size_t bytes) {
                    "all connections are busy; try again later");
   }
   const std::shared_ptr<PeerLink> link = dialled_[KeyOf(to)] = NewLink(to);
-  parts_.dialler.Dial(to, [link](StatusOr<std::unique_ptr<remoting::Link>> dialled) {
+  parts_.dialler.Dial(to, [this, link](StatusOr<std::unique_ptr<remoting::Link>> dialled) {
     if (!dialled.ok()) return link->Fail(dialled.status());
     const Peer sender = SenderOf(**dialled);
     link->Open(*std::move(dialled), sender);
+    FileUnderId(link, sender);
   });
   idle_alarm_.SetIfIdle(parts_.idle_timeout);
   return link.get();
+}
+
+// A link that was dialled without an id then serves that member, which saves a join one handshake.
+void LinkPool::FileUnderId(const std::shared_ptr<PeerLink>& link, const Peer& member) {
+  if (HasStopped() || !dialled_.try_emplace(KeyOf(member), link).second) return;
+  dialled_.erase(KeyOf(link->peer()));
+  link->set_peer(member);
 }
 
 // Adds up the backlogs only for a link that would have more than its share of the whole.

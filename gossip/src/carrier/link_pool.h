@@ -55,6 +55,7 @@ class LinkPool final : private PeerLink::Owner {
 
   std::shared_ptr<PeerLink> NewLink(const Peer& peer);
   StatusOr<PeerLink*> LinkFor(const Peer& to, size_t bytes);
+  void FileUnderId(const std::shared_ptr<PeerLink>& link, const Peer& member);
   bool HasRoomFor(size_t bytes) const;
   bool CloseLongestIdle();
   void CloseIdle();

@@ -58,6 +58,7 @@ class PeerLink final : public std::enable_shared_from_this<PeerLink>, private re
   void SayGoodbye();
 
   const Peer& peer() const { return peer_; }
+  void set_peer(const Peer& peer) { peer_ = peer; }
   bool is_open() const { return link_ != nullptr; }
   size_t calls() const { return calls_.size(); }
   size_t backlog_bytes() const { return is_open() ? link_->unsent_bytes() : waiting_bytes_; }
@@ -86,7 +87,7 @@ class PeerLink final : public std::enable_shared_from_this<PeerLink>, private re
   void OnTimeout(uint32_t call);
 
   const Parts parts_;
-  const Peer peer_;  // as it was dialled or accepted
+  Peer peer_;  // under which the pool has filed it
   Peer sender_;
   std::unique_ptr<remoting::Link> link_;
   LinkFrameReader reader_;

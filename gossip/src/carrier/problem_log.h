@@ -40,8 +40,10 @@ class ProblemLog {
   // Counts a problem, and logs it if it is the first of its kind with this subject, such as a seed.
   void ReportOf(std::string_view subject, const Problem& problem, std::string_view detail) {
     ++counts_[std::string(problem.kind)];
-    if (logged_.size() >= limits::kLoggedProblemsMax) return;
-    if (logged_.emplace(problem.kind, subject).second) Log(problem, detail);
+    std::set<std::string>& logged = subjects_[std::string(problem.kind)];
+    if (logged.size() < limits::kLoggedSubjectsMax && logged.emplace(subject).second) {
+      Log(problem, detail);
+    }
   }
 
   const std::map<std::string, uint64_t>& counts() const { return counts_; }
@@ -53,7 +55,7 @@ class ProblemLog {
 
   Logger& logger_;
   std::map<std::string, uint64_t> counts_;
-  std::set<std::pair<std::string, std::string>> logged_;
+  std::map<std::string, std::set<std::string>> subjects_;  // that were logged, by kind
 };
 
 }  // namespace quern::gossip

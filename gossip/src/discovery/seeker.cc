@@ -195,7 +195,7 @@ void SeekerImpl::EndRound() {
   Duration pause = options_.refresh;
   if (shared_.owner.LacksPeers()) {
     pause = retry_pause_;
-    retry_pause_ = std::min(SaturatingMultiply(pause, 2), options_.retry_max);
+    retry_pause_ = std::min(SaturatingMultiply(pause / 2, 3), options_.retry_max);
   } else {
     retry_pause_ = options_.retry_min;
   }
@@ -207,9 +207,10 @@ void SeekerImpl::EndRound() {
 }  // namespace
 
 Status DiscoveryOptions::Validate() const {
-  if (retry_min <= Duration::zero() || retry_max < retry_min || refresh <= Duration::zero()) {
+  if (retry_min < std::chrono::milliseconds(1) || retry_max < retry_min ||
+      refresh <= Duration::zero()) {
     return absl::InvalidArgumentError(
-        "retry_min and refresh must be above 0, and retry_max at least retry_min");
+        "retry_min must be at least 1 ms, retry_max at least retry_min, and refresh above 0");
   }
   if (std::ranges::count(providers, std::shared_ptr<Discovery>()) > 0) {
     return absl::InvalidArgumentError("providers has a null pointer; remove it");

@@ -29,16 +29,19 @@ constexpr size_t kKeyLineBytesMax = 64;
 const uint8_t* Unsigned(const char* bytes) { return reinterpret_cast<const uint8_t*>(bytes); }
 uint8_t* Unsigned(char* bytes) { return reinterpret_cast<uint8_t*>(bytes); }
 
+enum class Mode : uint8_t { kOpen, kSeal, kSealWithLastKey };
+
 // Encrypts or decrypts `in`, up to the tag.
-bool Transform(EVP_CIPHER_CTX* context, const Aead::Parameters& parameters, bool encrypt,
+bool Transform(EVP_CIPHER_CTX* context, const Aead::Parameters& parameters, Mode mode,
                std::string_view in, char* out) {
   std::array<uint8_t, 12> nonce{};
   for (size_t i = 0; i < 4; ++i) nonce[i] = static_cast<uint8_t>(parameters.nonce >> (8 * i));
   const std::string_view associated = parameters.associated;
+  const uint8_t* const key = mode == Mode::kSealWithLastKey ? nullptr : parameters.key.bytes.data();
   int written = 0;
   return context != nullptr &&
-         EVP_CipherInit_ex2(context, nullptr, parameters.key.bytes.data(), nonce.data(),
-                            encrypt ? 1 : 0, nullptr) == 1 &&
+         EVP_CipherInit_ex2(context, nullptr, key, nonce.data(), mode == Mode::kOpen ? 0 : 1,
+                            nullptr) == 1 &&
          EVP_CipherUpdate(context, nullptr, &written, Unsigned(associated.data()),
                           static_cast<int>(associated.size())) == 1 &&
          EVP_CipherUpdate(context, Unsigned(out), &written, Unsigned(in.data()),
@@ -95,9 +98,11 @@ StatusOr<std::string> KeyTextOf(std::span<const std::string> passphrases,
   return text;
 }
 
-// One context per suite, which gets its key with each datagram. A context per peer would take 1 KiB.
-struct Aead::Contexts {
-  ~Contexts() {
+namespace {
+
+// One context per suite, made when it is first needed.
+struct SuiteContexts {
+  ~SuiteContexts() {
     for (EVP_CIPHER_CTX* context : by_suite) EVP_CIPHER_CTX_free(context);
   }
 
@@ -119,30 +124,47 @@ struct Aead::Contexts {
   std::array<EVP_CIPHER_CTX*, kCipherNames.size()> by_suite{};
 };
 
+}  // namespace
+
+// A context for opening gets its key with each datagram, because one per peer would take 1 KiB.
+struct Aead::Contexts {
+  SuiteContexts opening;
+  SuiteContexts sealing;
+  CipherSuite sealing_suite{};
+  Secret sealing_key;
+};
+
 Aead::Aead() : contexts_(std::make_unique<Contexts>()) {}
 
 Aead::~Aead() = default;
 
-bool Aead::Has(CipherSuite suite) { return contexts_->Of(suite) != nullptr; }
+bool Aead::Has(CipherSuite suite) { return contexts_->sealing.Of(suite) != nullptr; }
 
 void Aead::Seal(const Parameters& parameters, std::string_view plain, char* out) {
-  EVP_CIPHER_CTX* const context = contexts_->Of(parameters.suite);
+  EVP_CIPHER_CTX* const context = contexts_->sealing.Of(parameters.suite);
+  Secret& last_key = contexts_->sealing_key;
+  const bool has_key =
+      contexts_->sealing_suite == parameters.suite &&
+      CRYPTO_memcmp(last_key.bytes.data(), parameters.key.bytes.data(), last_key.bytes.size()) == 0;
+  contexts_->sealing_suite = parameters.suite;
+  last_key = parameters.key;
   char* const tag = out + plain.size();
   int written = 0;
-  const bool sealed = Transform(context, parameters, /*encrypt=*/true, plain, out) &&
-                      EVP_CipherFinal_ex(context, Unsigned(tag), &written) == 1 &&
-                      EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_GET_TAG, kTagBytes, tag) == 1;
+  const bool sealed =
+      Transform(context, parameters, has_key ? Mode::kSealWithLastKey : Mode::kSeal, plain, out) &&
+      EVP_CipherFinal_ex(context, Unsigned(tag), &written) == 1 &&
+      EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_GET_TAG, kTagBytes, tag) == 1;
   QUERN_CHECK(sealed);
 }
 
 bool Aead::Open(const Parameters& parameters, std::string_view sealed, char* out) {
   if (sealed.size() < kTagBytes) return false;
-  EVP_CIPHER_CTX* const context = contexts_->Of(parameters.suite);
+  EVP_CIPHER_CTX* const context = contexts_->opening.Of(parameters.suite);
   const std::string_view text = sealed.substr(0, sealed.size() - kTagBytes);
   std::array<char, kTagBytes> tag;
   std::memcpy(tag.data(), sealed.data() + text.size(), kTagBytes);
   int written = 0;
-  if (Transform(context, parameters, /*encrypt=*/false, text, out) &&
+  if (Transform(context, parameters, Mode::kOpen, text, out) &&
       EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_SET_TAG, kTagBytes, tag.data()) == 1 &&
       EVP_CipherFinal_ex(context, Unsigned(out + text.size()), &written) == 1) {
     return true;

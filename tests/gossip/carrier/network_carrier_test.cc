@@ -78,6 +78,7 @@ TEST_F(NetworkCarrierTest, ACallGetsTheAnswerOrSaysWhyNot) {
 
   EXPECT_THAT(Call(ann, bob.AnyId()), IsOkAndHolds("re:x"));
   EXPECT_THAT(Call(ann, bob->self(), "fail"), StatusIs(kNotFound, "no such thing"));
+  EXPECT_EQ(ann->stats().connections, 1);
   EXPECT_THAT(Call(ann, bob->self(), "drop"), StatusIs(kAborted));
   EXPECT_THAT(Call(ann, bob->self(), "hold"), StatusIs(kDeadlineExceeded));
   EXPECT_THAT(Call(ann, bob->self(), std::string(ann->packet_bytes_max(), 'x')),
@@ -195,6 +196,31 @@ TEST_F(NetworkCarrierTest, QueuesAndConnectionsAreBounded) {
   EXPECT_THAT(ann->SendReliable(silent, kChannel, "x"), StatusIs(kResourceExhausted));
   EXPECT_THAT(send_to(limits::kDialledLinksMax), StatusIs(kResourceExhausted));
   EXPECT_THAT(ann->stats().dropped, ElementsAre(Pair("backlog", 1)));
+}
+
+TEST_F(NetworkCarrierTest, OutstandingCallsAreBounded) {
+  Host& ann = Add();
+  const Peer bob = Add()->self();
+
+  for (size_t i = 0; i < limits::kLinkCallsMax; ++i) ann->Call(bob, kChannel, "", 1h, [](auto) {});
+
+  EXPECT_THAT(Call(ann, bob), StatusIs(kResourceExhausted));
+}
+
+TEST_F(NetworkCarrierTest, NamesAndThePacketsThatWaitForThemAreBounded) {
+  Host& ann = Add();
+  Host& bob = Add({.listen = "127.0.0.2:7000", .advertise = "bob.shop"});
+  resolver.records["bob.shop"] = {{"127.0.0.2"}};
+
+  for (size_t i = 0; i <= limits::kNameWaitersMax; ++i) ann->Send(bob->self(), kChannel, "x");
+  time.RunFor(FakeResolver::kTtl);
+  for (size_t i = 0; i < limits::kNamesMax; ++i) {
+    ann->Send({"m" + std::to_string(i) + ".shop:1", {}}, kChannel, "x");
+  }
+  resolver.stalls = {"bob.shop"};
+  Send(ann, bob->self(), "waits, because its name was forgotten");
+
+  EXPECT_EQ(bob.packets.size(), limits::kNameWaitersMax);
 }
 
 TEST_F(NetworkCarrierTest, TellsItsOwnAddressFromAnotherProcessWithItsId) {

@@ -156,7 +156,7 @@ TEST_F(SeekerTest, FollowsServiceRecordsInTheirOrder) {
 TEST_F(SeekerTest, RetriesWithBackoffForAsLongAsItRuns) {
   Start({.seeds = {"7001"}});
   time.RunFor(4s);
-  EXPECT_THAT(tried.size(), ::testing::AllOf(::testing::Ge(5), ::testing::Le(7)));
+  EXPECT_THAT(tried.size(), ::testing::AllOf(::testing::Ge(8), ::testing::Le(9)));
   time.RunFor(24h);
   EXPECT_LT(tried.size(), 24 * 3600 / 22);
 
@@ -242,6 +242,7 @@ TEST_F(SeekerTest, TenThousandSeedsCostABoundedNumberOfJoins) {
   EXPECT_EQ(tried.size(), limits::kRetryRound.attempts);
   EXPECT_EQ(resolver.lookups, 2 + 64);
   EXPECT_EQ(log.Count("takes a sample"), 1);
+  EXPECT_EQ(log.Count("check that it runs"), 16);
 }
 
 TEST_F(SeekerTest, AFileIsReadInEveryRoundAsEditorsWriteIt) {

@@ -209,7 +209,8 @@ class InOwnNetworkTest : public CarrierOnSocketsTest {
     }
     for (const std::string command :
          {"link set lo up", "link add near type veth peer name far", "link set far up",
-          "link set near up", "address add 10.213.0.1/24 broadcast + dev near"}) {
+          "link set near up", "address add 10.213.0.1/24 broadcast + dev near",
+          "route add default dev near"}) {
       ASSERT_EQ(std::system(("ip " + command).c_str()), 0);
     }
     io = remoting::AsioIo::Start({.spin = {}, .beyond_loopback = true}).value();
@@ -264,7 +265,8 @@ TEST_F(InOwnNetworkTest, UdpStaysOnThisMachineUnlessItIsAllowedToLeave) {
 TEST_F(InOwnNetworkTest, ABroadcastFindsTheMembersOfTheSameCluster) {
   std::vector<std::shared_ptr<Discovery>> lan;
   for (const char* cluster : {"shop", "shop", "shop", "shop", "bank"}) {
-    lan.push_back(LanDiscovery({.broadcast_address = "10.213.0.255"}));
+    lan.push_back(lan.empty() ? LanDiscovery()
+                              : LanDiscovery({.broadcast_address = "10.213.0.255"}));
     ASSERT_THAT(StartProvider(*lan.back(), cluster, "10.213.0.1:" + std::to_string(lan.size())),
                 IsOk());
   }

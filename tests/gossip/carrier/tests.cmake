@@ -6,6 +6,7 @@ quern_cc_test(
   NAME quern_gossip_carrier_test
   SRCS
     carrier/network_carrier_test.cc
+    carrier/real_cluster_test.cc
     carrier/sealer_test.cc
     carrier/seeker_test.cc
     carrier/sockets_test.cc

@@ -80,7 +80,7 @@ struct DiscoveryOptions {
   std::vector<std::shared_ptr<Discovery>> providers{};
   uint16_t default_port = 0;  // of seeds without one; 0: the port that this member advertises
 
-  // While the member lacks peers, the pause between rounds doubles from retry_min to retry_max.
+  // While the member lacks peers, the pause between rounds grows from retry_min to retry_max.
   Duration retry_min = std::chrono::milliseconds(100);
   Duration retry_max = std::chrono::seconds(30);
   // Otherwise it looks for seeds that are no members this often, which joins separate clusters.
