@@ -1,0 +1,219 @@
+"""Measures clusters of real processes in network namespaces: Quern's gossip, and hashicorp/memberlist if Go is there.
+
+`./dev gossip` builds and runs it; RESULTS.md has the method. It needs root and ip, and ends with status 77 without them.
+"""
+
+from __future__ import annotations
+
+import argparse
+import base64
+import collections
+import os
+import pathlib
+import random
+import shutil
+import signal
+import statistics
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+import hosts
+
+PATIENCE = 60.0
+SETTLE = 10.0  # before the traffic at rest is counted
+SKIPPED = 77
+SIZE_MAX = 200
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+
+
+class Cluster:
+    """One member per host. Host 0 is the seed, and is never a victim. The methods return the seconds until all agree."""
+
+    def __init__(self, program: str, network: hosts.Hosts, key_file: pathlib.Path) -> None:
+        self._program = program
+        self._network = network
+        self._key_file = key_file
+        self._changed = threading.Condition()
+        self._started = 0
+        self.members: dict[int, hosts.Member] = {}
+
+    def _start(self, host: int) -> hosts.Member:
+        self._started += 1
+        name = f"m{self._started}"
+        self.members[host] = hosts.Member(name, ["ip", "netns", "exec", self._network.names[host], self._program, name,
+                                                 hosts.address_of(host), hosts.address_of(0), str(self._key_file)], self._changed)
+        return self.members[host]
+
+    def _await(self, member: hosts.Member, kinds: tuple[str, ...], name: str) -> float:
+        """Returns the time at which `member` has reported one of these events about `name`."""
+        def times() -> list[float]:
+            return [member.events[kind, name] for kind in kinds if (kind, name) in member.events]
+
+        with self._changed:
+            if not self._changed.wait_for(times, PATIENCE):
+                raise hosts.Failure("\n".join([f"{member.name} has not reported {name} as {kinds[0]} within {PATIENCE:.0f} s",
+                                               str([kind for kind, other in member.events if other == name]),
+                                               *member.other_lines[-10:]]))
+            return min(times())
+
+    def _await_all(self, kinds: tuple[str, ...], names: list[str]) -> float:
+        return max(self._await(member, kinds, name) for member in self.members.values() for name in names)
+
+    def join(self, newcomers: list[int]) -> float:
+        """Counts from the start of the last process."""
+        started = [self._start(host) for host in newcomers]
+        began = max(self._await(member, ("starting",), member.name) for member in started)
+        return self._await_all(("joined",), [member.name for member in self.members.values()]) - began
+
+    def kill(self, host: int) -> float:
+        victim = self.members.pop(host)
+        began = time.time()
+        victim.kill()
+        return self._await_all(("failed", "gone"), [victim.name]) - began
+
+    def cut(self, host: int) -> float:
+        victim = self.members.pop(host)
+        self._network.plug(host, False)
+        began = time.time()
+        try:
+            return self._await_all(("failed", "gone"), [victim.name]) - began
+        finally:
+            victim.kill()
+            self._network.plug(host, True)
+
+    def leave(self, host: int) -> float:
+        victim = self.members.pop(host)
+        began = time.time()
+        victim.leave()
+        try:
+            return self._await_all(("left", "gone"), [victim.name]) - began
+        finally:
+            victim.kill()
+
+    def at_rest(self, seconds: float) -> dict[str, float]:
+        """Returns the means per member."""
+        def totals() -> list[float]:
+            rows = [(*member.sent(), member.cpu_seconds()) for member in self.members.values()]
+            return [sum(column) for column in zip(*rows, strict=True)]
+
+        time.sleep(SETTLE)
+        before = totals()
+        time.sleep(seconds)
+        sent, packets, cpu = ((after - first) / seconds / len(self.members)
+                              for first, after in zip(before, totals(), strict=True))
+        return {"at rest, bytes/s": sent, "at rest, packets/s": packets, "at rest, % of a core": 100 * cpu}
+
+    def wrong_verdicts(self) -> int:
+        """Counts the reports that a member which still runs has ended."""
+        running = {member.name for member in self.members.values()}
+        with self._changed:
+            return sum(kind in ("failed", "left", "gone") and name in running
+                       for member in self.members.values() for kind, name in member.events)
+
+    def stop(self) -> None:
+        while self.members:
+            self.members.popitem()[1].kill()
+
+
+def measure(cluster: Cluster, size: int, trials: int, rest: float) -> dict[str, list[float]]:
+    figures: dict[str, list[float]] = collections.defaultdict(list)
+    for _ in range(trials):
+        cluster.stop()
+        figures["cold start, s"].append(cluster.join(random.sample(range(size), size)))
+    for name, value in (cluster.at_rest(rest) if rest > 0 else {}).items():
+        figures[name].append(value)
+    wrong = 0
+    for _ in range(trials):
+        for name, fault in (("kill -9, s", cluster.kill), ("cut host, s", cluster.cut), ("leave, s", cluster.leave)):
+            time.sleep(random.uniform(0.5, 1.5))  # any moment of the probe period
+            wrong += cluster.wrong_verdicts()
+            host = random.randrange(1, size)
+            figures[name].append(fault(host))
+            figures["join, s"].append(cluster.join([host]))
+    figures["wrong verdicts"].append(wrong + cluster.wrong_verdicts())
+    return figures
+
+
+def build_memberlist() -> str | None:
+    """Returns the program, or says why there is none."""
+    if shutil.which("go") is None:
+        print("without memberlist: Go is not installed")
+        return None
+    folder = ROOT / "build/bench/memberlist"
+    shutil.copytree(ROOT / "bench/peers/memberlist", folder, dirs_exist_ok=True)
+    built = subprocess.run(["go", "build", "-mod=mod", "-o", "member", "."], cwd=folder, check=False, capture_output=True, text=True)
+    if built.returncode != 0:
+        print(f"without memberlist: {built.stderr.strip()}")
+        return None
+    return str(folder / "member")
+
+
+def cell(values: list[float]) -> str:
+    return f"{values[0]:.3g}" if len(values) == 1 else f"{statistics.median(values):.3f} / {max(values):.3f}"
+
+
+def compare(programs: dict[str, str], network: hosts.Hosts, size: int, options: argparse.Namespace) -> None:
+    columns = {}
+    with tempfile.TemporaryDirectory(prefix="quern-hosts-") as folder:
+        key_file = pathlib.Path(folder, "keys")
+        key_file.write_text(f"quern-key:node:{base64.urlsafe_b64encode(os.urandom(32)).decode().rstrip('=')}\n")
+        for system, program in programs.items():
+            cluster = Cluster(program, network, key_file)
+            try:
+                columns[system] = measure(cluster, size, options.trials, options.rest)
+            finally:
+                cluster.stop()
+    print(f"\n| {size} members, median / worst | {' | '.join(columns)} |\n|{' --- |' * (1 + len(columns))}")
+    for row in next(iter(columns.values())):
+        print(f"| {row} | {' | '.join(cell(figures[row]) for figures in columns.values())} |")
+    print(f"\n{options.trials} trials; load average {os.getloadavg()[0]:.1f} on {os.cpu_count()} cores", flush=True)
+    if options.check and columns["quern"]["wrong verdicts"] != [0]:
+        raise hosts.Failure("a member that runs was reported as failed or left")
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="./dev gossip", description=__doc__)
+    parser.add_argument("--member", required=True, help="the program quern_gossip_member")
+    parser.add_argument("--sizes", type=int, nargs="+", default=[5, 32], metavar="N")
+    parser.add_argument("--systems", nargs="+", choices=["quern", "memberlist"], default=["quern", "memberlist"])
+    parser.add_argument("--trials", type=int, default=5)
+    parser.add_argument("--rest", type=float, default=30, help="the seconds for which the traffic at rest is counted")
+    parser.add_argument("--check", action="store_true", help="a short test of Quern alone")
+    options = parser.parse_args()
+    if options.trials < 1 or not all(3 <= size <= SIZE_MAX for size in options.sizes):
+        parser.error(f"it needs at least one trial, and sizes from 3 to {SIZE_MAX}")
+    if options.check:
+        options.sizes, options.systems, options.trials, options.rest = [4], ["quern"], 1, 0
+    return options
+
+
+def main() -> int:
+    options = parse_options()
+    if shutil.which("ip") is None or os.geteuid() != 0:
+        print("network namespaces need root and the program ip")
+        return SKIPPED
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the namespaces are removed
+    programs = {"quern": options.member} if "quern" in options.systems else {}
+    if "memberlist" in options.systems and (peer := build_memberlist()):
+        programs["memberlist"] = peer
+    for size in options.sizes if programs else []:
+        network = hosts.Hosts(size)
+        try:
+            network.connect()
+            compare(programs, network, size, options)
+        except subprocess.CalledProcessError as error:
+            print(f"cannot make network namespaces: {error.stderr.strip()}")
+            return SKIPPED
+        except hosts.Failure as failure:
+            print(failure)
+            return 1
+        finally:
+            network.remove()
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

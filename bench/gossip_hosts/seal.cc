@@ -1,0 +1,46 @@
+// The time to seal and to open one datagram of 1 KiB, in each suite.
+
+#include <string>
+
+#include <benchmark/benchmark.h>
+
+#include "quern/bench/target.h"
+#include "seal/sealer.h"
+
+namespace quern::gossip {
+namespace {
+
+constexpr double kTargetNs = 2000;
+
+void SealAndOpen(benchmark::State& state, CipherSuite suite) {
+  Sealer sender({.cluster = "bench", .self = {1}, .suite = suite});
+  Sealer receiver({.cluster = "bench", .self = {2}});
+  const Secret key;
+  sender.SetKeys({&key, 1});
+  receiver.SetKeys({&key, 1});
+  const std::string packet(1024, 'x');
+  Sealer::Contents contents;
+  for ([[maybe_unused]] auto iteration : state) {
+    if (receiver.Open(sender.Seal({{2}, 1, packet}, {}), {}, &contents) != Verdict::kAccepted) {
+      return state.SkipWithError("the datagram was dropped");
+    }
+  }
+}
+
+BENCHMARK_CAPTURE(SealAndOpen, aes_256_gcm, CipherSuite::kAes256Gcm);
+BENCHMARK_CAPTURE(SealAndOpen, aes_192_gcm, CipherSuite::kAes192Gcm);
+BENCHMARK_CAPTURE(SealAndOpen, aes_128_gcm, CipherSuite::kAes128Gcm);
+BENCHMARK_CAPTURE(SealAndOpen, chacha20_poly1305, CipherSuite::kChaCha20Poly1305);
+
+}  // namespace
+}  // namespace quern::gossip
+
+int main(int argc, char** argv) {
+  std::vector<quern::bench::Target> targets;
+  for (const char* suite : {"aes_256_gcm", "aes_192_gcm", "aes_128_gcm", "chacha20_poly1305"}) {
+    targets.push_back({.benchmark = std::string("SealAndOpen/") + suite,
+                       .at_most = quern::gossip::kTargetNs,
+                       .unit = "ns"});
+  }
+  return quern::bench::Run(argc, argv, targets);
+}
