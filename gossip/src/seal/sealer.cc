@@ -141,7 +141,7 @@ std::string_view Sealer::Seal(const Contents& contents, WallTime now) {
   char* const body = outgoing_.data() + kHeaderBytes;
   const size_t body_bytes = 1 + contents.bytes.size();
   body[0] = static_cast<char>(contents.channel);
-  std::ranges::copy(contents.bytes, body + 1);
+  contents.bytes.copy(body + 1, contents.bytes.size());  // std::ranges::copy moves single bytes
   if (keys_.empty()) {
     std::ranges::copy(ChecksumOf({outgoing_.data(), kHeaderBytes + body_bytes}), body + body_bytes);
   } else {

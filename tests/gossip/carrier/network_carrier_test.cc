@@ -1,7 +1,6 @@
 #include "carrier/network_carrier.h"
 
 #include <gmock/gmock.h>
-#include <gtest/gtest.h>
 
 #include "carrier/carrier_limits.h"
 #include "carrier_world.h"
@@ -24,7 +23,6 @@ using testing::IsOk;
 using testing::IsOkAndHolds;
 using ::testing::Pair;
 using testing::StatusIs;
-
 using NetworkCarrierTest = CarrierWorld;
 
 std::string Key(uint8_t number) { return SecretFiles::KeyLine("node", number); }
