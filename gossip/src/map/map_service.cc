@@ -83,13 +83,15 @@ class MapService : public std::enable_shared_from_this<MapService> {
 
 Status MapService::Write(std::string_view key, std::optional<std::string> value) {
   if (Status stopped = parts_.bridge->stopped(); !stopped.ok()) return stopped;
-  absl::ReleasableMutexLock lock(&mutex_);
-  const std::string* const old = replica_.Find(key);
-  const bool changes = old == nullptr ? value.has_value() : *old != value;
-  const StatusOr<v1::MapEntries> written = replica_.Write(key, std::move(value));
-  if (!written.ok()) return written.status();
-  if (changes) NoteChange(std::string(key));
-  lock.Release();
+  StatusOr<v1::MapEntries> written;
+  {
+    const absl::MutexLock lock(&mutex_);
+    const std::string* const old = replica_.Find(key);
+    const bool changes = old == nullptr ? value.has_value() : *old != value;
+    written = replica_.Write(key, std::move(value));
+    if (!written.ok()) return written.status();
+    if (changes) NoteChange(std::string(key));
+  }
   // If the queue of broadcasts is full, anti-entropy delivers the write.
   parts_.sender->Broadcast(Payload::Raw(put_type_, written->SerializeAsString())).IgnoreError();
   return absl::OkStatus();
@@ -156,10 +158,11 @@ void MapService::OnTickDone(Status synced) {
 
 void MapService::Pull(std::vector<SharedMember> peers, uint32_t first_bucket, Time deadline,
                       Done done) {
-  absl::ReleasableMutexLock lock(&mutex_);
-  const Payload digest =
-      Payload::Raw(sync_type_, replica_.Digest(first_bucket).SerializeAsString());
-  lock.Release();
+  Payload digest;
+  {
+    const absl::MutexLock lock(&mutex_);
+    digest = Payload::Raw(sync_type_, replica_.Digest(first_bucket).SerializeAsString());
+  }
   const OnAnswer next = [weak = weak_from_this(), peers, first_bucket, deadline,
                          done = std::move(done)](StatusOr<Payload> reply) mutable {
     const auto self = weak.lock();

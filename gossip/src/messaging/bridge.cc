@@ -76,12 +76,10 @@ Status Bridge::Await(Wakeups& wakeups, Time deadline, absl::FunctionRef<bool()> 
     if (now >= deadline) return absl::DeadlineExceededError(std::string(what) + " in time");
 
     const auto arm = [&](std::function<void()> wake) {
-      absl::ReleasableMutexLock lock(&wakeups.mutex_);
-      if (wakeups.epoch_ == epoch) {
+      if (const absl::MutexLock lock(&wakeups.mutex_); wakeups.epoch_ == epoch) {
         wakeups.waiters_[&epoch] = std::move(wake);
         return;
       }
-      lock.Release();
       wake();  // a notification has come since ready() was tried
     };
     const bool continues =

@@ -50,46 +50,51 @@ bool Dispatcher::Accepts(std::string_view type) const {
   return has_inbox_ || type.starts_with(kServicePrefix) || FindHandler(type) != nullptr;
 }
 
+Dispatcher::Route Dispatcher::Admit(const Message& message) {
+  const absl::MutexLock lock(&mutex_);
+  if (FindHandler(message.payload().type()) != nullptr) {
+    return handler_budget_.Take(message.from().id, SizeOf(message)) ? Route::kHandler
+                                                                    : Route::kFull;
+  }
+  if (!has_inbox_) return Route::kNone;
+  if (!inbox_budget_.Take(message.from().id, SizeOf(message))) return Route::kFull;
+  inbox_.push_back(message);
+  return Route::kInbox;
+}
+
 void Dispatcher::Dispatch(Message message) {
   if (message.payload().type().starts_with(kServicePrefix)) return RunService(message);
-
-  absl::ReleasableMutexLock lock(&mutex_);
-  const bool has_handler = FindHandler(message.payload().type()) != nullptr;
-  if (!has_handler && !has_inbox_) {
-    lock.Release();
-    return RefuseUnhandled(message);
+  switch (Admit(message)) {
+    case Route::kHandler:
+      bridge_->handlers().Post([this, message = std::move(message)] { RunHandler(message); });
+      return;
+    case Route::kInbox:
+      return inbox_changed_.NotifyAll();
+    case Route::kNone:
+      return RefuseUnhandled(message);
+    case Route::kFull:
+      bridge_->Report("queue_full", "messages are dropped: handle them faster, or send requests",
+                      Describe(message));
+      message.Fail(absl::ResourceExhaustedError("the recipient's queue is full")).IgnoreError();
   }
-  if (!(has_handler ? handler_budget_ : inbox_budget_).Take(message.from().id, SizeOf(message))) {
-    lock.Release();
-    bridge_->Report("queue_full", "messages are dropped: handle them faster, or send requests",
-                    Describe(message));
-    return message.Fail(absl::ResourceExhaustedError("the recipient's queue is full"))
-        .IgnoreError();
-  }
-  if (has_handler) {
-    lock.Release();
-    bridge_->handlers().Post([this, message = std::move(message)] { RunHandler(message); });
-    return;
-  }
-  inbox_.push_back(std::move(message));
-  lock.Release();
-  inbox_changed_.NotifyAll();
 }
 
 void Dispatcher::RunService(const Message& message) {
-  absl::ReleasableMutexLock lock(&mutex_);
-  const auto found = services_.find(message.payload().type());
-  const Service service = found == services_.end() ? nullptr : found->second;
-  lock.Release();
+  Service service;
+  if (const absl::MutexLock lock(&mutex_); services_.contains(message.payload().type())) {
+    service = services_.at(message.payload().type());
+  }
   if (service) return service(message);
   message.Fail(absl::NotFoundError("the peer has not opened the map")).IgnoreError();
 }
 
 void Dispatcher::RunHandler(const Message& message) {
-  absl::ReleasableMutexLock lock(&mutex_);
-  handler_budget_.Release(message.from().id, SizeOf(message));
-  const SharedHandler handler = FindHandler(message.payload().type());
-  lock.Release();
+  SharedHandler handler;
+  {
+    const absl::MutexLock lock(&mutex_);
+    handler_budget_.Release(message.from().id, SizeOf(message));
+    handler = FindHandler(message.payload().type());
+  }
   if (handler == nullptr) return RefuseUnhandled(message);
 
   std::optional<StatusOr<Payload>> answer;

@@ -58,6 +58,10 @@ class Dispatcher {
   // Shared, because a handler may be replaced while it runs.
   using SharedHandler = std::shared_ptr<const typed::Stored>;
 
+  enum class Route : uint8_t { kHandler, kInbox, kNone, kFull };
+
+  // Takes the message's room in a budget, and appends it to the inbox if it belongs there.
+  Route Admit(const Message& message);
   SharedHandler FindHandler(std::string_view type) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   void RunService(const Message& message);
   void RunHandler(const Message& message);

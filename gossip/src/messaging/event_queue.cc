@@ -35,9 +35,11 @@ void EventQueue::Close() {
 
 void EventQueue::Notify() {
   wakeups_.NotifyAll();
-  absl::ReleasableMutexLock lock(&mutex_);
-  const std::function<void()> readable = readable_;
-  lock.Release();
+  std::function<void()> readable;
+  {
+    const absl::MutexLock lock(&mutex_);
+    readable = readable_;
+  }
   if (readable) readable();
 }
 

@@ -282,13 +282,21 @@ TEST_F(GroupTest, FollowsMetadataAndFailures) {
   EXPECT_EQ(west.size(), 1);
 }
 
+TEST_F(GroupTest, IsNeverBehindTheListOfMembers) {
+  const Group<> group = Add().MakeGroup(Where("ready").Exists());
+
+  EXPECT_THAT(at(0).SetMetadata("ready", true), IsOk());
+
+  EXPECT_THAT(Names(group.Members()), ElementsAre("a"));
+}
+
 TEST_F(GroupTest, KeepsAValuePerMemberUntilItDropsOut) {
   Form(2);
   const auto token = std::make_shared<int>();
   using Value = std::pair<std::string, std::shared_ptr<int>>;
   auto group = at(0).MakeGroup<Value>({}, [&](const Member& m) { return Value(m.name, token); });
 
-  EXPECT_TRUE(group.Update(id(1), [](Value& value) { value.first += "!"; }));
+  EXPECT_TRUE(group.Update(id(1), [](Value& value) { value.first += '!'; }));
   EXPECT_THAT(at(1).SetMetadata("load", 1), IsOk());
   Run(1s);
   EXPECT_EQ(group.Get(id(1))->first, "b!");

@@ -1,8 +1,8 @@
 // Messages, broadcasts and requests between simulated members.
 
-#include <map>
 #include <numeric>
 
+#include "messaging/byte_budget.h"
 #include "quern/gossip/json.h"
 #include "sim_gossip.h"
 
@@ -323,6 +323,34 @@ TEST_F(GossipMessagingTest, AFullSendQueueRefusesOnlyItsOwnRecipient) {
   EXPECT_THAT(at(0).Send(id(1), large), IsOk());
   Run(10s);
   EXPECT_EQ(heard_.size(), 31);
+}
+
+TEST_F(GossipMessagingTest, EarlyMessagesAndUnansweredRequestsAreBounded) {
+  AddJoined();
+  AddJoined();
+  for (int i = 0; i < 9; ++i) EXPECT_THAT(at(0).Send(id(1), std::string(1000000, 'x')), IsOk());
+  Run(5s);
+  EXPECT_EQ(Problems(1, "too_early"), 1);
+  EXPECT_EQ(Problems(1, "no_handler"), 8);
+
+  HoldRequests(1);
+  const Peer b{AddressOf(1), id(1).bytes};
+  for (size_t i = 0; i < limits::kUnansweredRequestsMax; ++i) {
+    carrier(0).Call(b, Channel::kMessaging, "\x0a\x08shop.Ask", 1min, [](const auto&) {});
+    if (i % 4096 == 0) Run(10ms);
+  }
+  EXPECT_THAT(at(0).Request(id(1), Ask{}),
+              StatusIs(Code::kResourceExhausted, HasSubstr("unanswered")));
+}
+
+TEST(ByteBudgetTest, AllPeersTogetherAreBounded) {
+  ByteBudget budget;
+  const size_t share = limits::kPeerQueueBytesMax - limits::kMessageOverheadBytes;
+  for (uint8_t peer = 0; peer < 16; ++peer) EXPECT_TRUE(budget.Take({{peer}}, share));
+
+  EXPECT_FALSE(budget.Take({{16}}, 0));
+  budget.Release({{3}}, share);
+  EXPECT_TRUE(budget.Take({{16}}, 0));
 }
 
 TEST_F(GossipMessagingTest, MessagesOfStrangersAndMalformedOnesAreDroppedAndCounted) {
