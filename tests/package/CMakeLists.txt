@@ -4,6 +4,10 @@ if(QUERN_SANITIZE OR NOT $CACHE{QUERN_INSTALL})
   return()
 endif()
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-add_test(NAME package.installed COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/main.py installed --quern
+set(ways installed)
+if(TARGET quern_gossip)
+  list(APPEND ways gossip)
+endif()
+add_test(NAME package.installed COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/main.py ${ways} --quern
                                         ${PROJECT_BINARY_DIR})
 set_tests_properties(package.installed PROPERTIES LABELS integration TIMEOUT 600)

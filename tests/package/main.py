@@ -78,7 +78,7 @@ def use(name: str, *options: str) -> None:
 def check_installed(prefix: Path) -> None:
     """Checks that every public header is installed, and that no symbol of Boost is visible."""
     headers = {str(path.relative_to(prefix / "include")) for path in (prefix / "include").rglob("*.h")}
-    public = [path for path in run("git", "ls-files", "*/include/*.h").split() if not re.match("bench|cluster/testing", path)]
+    public = [path for path in run("git", "ls-files", "*/include/*.h").split() if not re.match("bench|(cluster|gossip)/testing", path)]
     run(prefix / "bin/quern", "--version")
     missing = {path.split("/include/")[1] for path in public} - headers
     if missing:
@@ -112,6 +112,20 @@ def components(build: Path) -> None:
     without = [f"-DCMAKE_DISABLE_FIND_PACKAGE_{package}=ON" for package in ("Protobuf", "OpenSSL")]
     without += [f"-DQUERN_LIB_{library}=OFF" for library in ("nats", "sqlite3", "zstd", "brotlienc", "z")]
     use("components", f"-DCMAKE_PREFIX_PATH={PREFIX}", "-DQUERN_PARTS=runtime;runtime_testing", *without)
+
+
+def gossip(build: Path) -> None:
+    """find_package(quern COMPONENTS gossip) on a machine without NATS and SQLite"""
+    install(build)
+    folder = WORK / "gossip"
+    without = [f"-DQUERN_LIB_{library}=OFF" for library in ("nats", "sqlite3")]
+    configure(ROOT / "tests/package/gossip_only", folder, f"-DCMAKE_PREFIX_PATH={PREFIX}", *without)
+    run("cmake", "--build", folder)
+    link = run("ninja", "-C", folder, "-t", "commands", "members").splitlines()[-1]
+    needless = re.findall(r"libnats|libquern_(?:runtime\.a|cluster|control_plane)", link)
+    if needless:
+        raise Failed(f"quern::gossip links {', '.join(needless)}")
+    run(folder / "members")
 
 
 def clang(build: Path) -> None:
@@ -162,7 +176,7 @@ def fetch_content(_: Path) -> None:
 
 
 FROM_SOURCE = (subdirectory, fetch_content)
-WAYS = (installed, components, clang, pkg_config, deb, subdirectory, fetch_content)
+WAYS = (installed, components, gossip, clang, pkg_config, deb, subdirectory, fetch_content)
 
 
 def own_build() -> Path:
