@@ -106,6 +106,20 @@ PAGES_WITH_PROOF = {
     "docs/features.md": ("no test yet",),
     "docs/failures.md": ("no test yet",),
     "docs/goakt.md": ("Not wanted:", "Planned"),
+    "docs/gossip/from-alan.md": ("Not wanted:", "Planned"),
+    "docs/gossip/from-cluster.md": ("Not wanted:", "Planned"),
+    "docs/gossip/from-gossip.md": ("Not wanted:", "Planned"),
+    "tests/tidy/gossip_rows.md": ("Planned",),
+}
+
+# Pages that map requirements to tests, with the rows that they must have.
+REQUIRED_ROWS = {
+    "tests/tidy/gossip_rows.md": (
+        *(f"A{n}" for n in (*range(1, 16), *range(22, 28))),
+        *(f"B{n}" for n in range(1, 22)),
+        *(f"G{n}" for n in range(1, 44) if n != 37),
+        *(f"L{n}" for n in range(1, 50) if n not in (2, 5, 8, 11, 14, 17, 20, 23, 26, 29, 32, 35, 38, 41, 44, 47)),
+    ),
 }
 
 
@@ -120,6 +134,7 @@ class ShownCode:
 PAGES_WITH_CODE = {
     "README.md": ShownCode(("samples/hello/", "samples/cluster_hello/"), whole=True),
     "docs/guide.md": ShownCode(("samples/guide/", "samples/cluster_hello/"), whole=False),
+    "docs/gossip/README.md": ShownCode(("samples/gossip/",), whole=False),
 }
 
 LINES_WARN = 500

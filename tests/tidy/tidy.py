@@ -315,6 +315,14 @@ def check_proofs(documents, sources):
                     yield Finding("proof", path, number, f"there is no test {name}")
 
 
+def check_required_rows(documents):
+    """A page that maps requirements to tests has a row for each of them."""
+    for path, rows in rules.REQUIRED_ROWS.items():
+        for row in rows:
+            if path in documents and f"\n| {row} |" not in documents[path]:
+                yield Finding("proof", path, 1, f"the row {row} is missing")
+
+
 def check_code_blocks(documents, sources):
     """The C++ blocks of some pages are code that compiles: whole samples, or consecutive lines of one."""
     for path, shown in rules.PAGES_WITH_CODE.items():
@@ -338,7 +346,9 @@ def check_links(documents, exists):
     for path, text in documents.items():
         if not path.endswith(".md"):
             continue
-        for number, line in enumerate(text.split("\n"), 1):
+        # A lambda in a block of C++ looks like a link.
+        prose = re.sub(r"^```cpp\n.*?^```", lambda block: "\n" * block.group().count("\n"), text, flags=re.DOTALL | re.MULTILINE)
+        for number, line in enumerate(prose.split("\n"), 1):
             for target in re.findall(r"\]\(([^)#\s]+)[^)]*\)", line):
                 if not re.match(r"[a-z]+:", target) and not exists(os.path.normpath(os.path.join(os.path.dirname(path), target))):
                     yield Finding("links", path, number, f"{target} does not exist")
@@ -368,6 +378,7 @@ def check_tree(files, exceptions=rules.EXCEPTIONS):
     findings += check_dead_headers(sources)
     findings += check_guards_unique(sources)
     findings += check_proofs(documents, sources)
+    findings += check_required_rows(documents)
     findings += check_code_blocks(documents, sources)
     findings += check_links(documents, lambda path: path in files or any(f.startswith(path + "/") for f in files))
     return sorted(excuse(findings, exceptions), key=lambda f: (f.warning, f.path, f.line))
