@@ -4,14 +4,8 @@ set(hdrs)
 set(srcs)
 set(private_deps)
 foreach(part base seal carrier discovery swim broadcast messaging group map node)
-  include(src/${part}/files.cmake OPTIONAL)
+  include(src/${part}/files.cmake)
 endforeach()
-if(NOT srcs)
-  return()
-endif()
-if(TARGET quern_gossip_proto)
-  list(APPEND private_deps quern::gossip_proto)
-endif()
 
 # gossip: membership, metadata and messages without a server. It links neither the runtime nor a control plane.
 quern_cc_library(
@@ -19,19 +13,17 @@ quern_cc_library(
   HDRS ${hdrs}
   SRCS ${srcs}
   DEPS quern::remoting quern::runtime_base
-  PRIVATE_DEPS absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization PkgConfig::XXHASH ${private_deps})
+  PRIVATE_DEPS quern::gossip_proto absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization PkgConfig::XXHASH
+               ${private_deps})
 
 # A call that waits inside an actor suspends the handler, through weak references to the runtime (src/messaging/bridge.cc).
 # A weak reference takes nothing from an archive, so this asks for the object with AwaitCall(), if the program links the runtime.
 # It names the other function of that object, because GNU ld would make a reference to AwaitCall() itself a strong one.
 target_link_options(quern_gossip INTERFACE LINKER:-u,_ZN5quern8internal7OnFiberEv)
 
-foreach(part testing providers/nats)
-  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${part}/CMakeLists.txt)
-    add_subdirectory(${part})
-  endif()
-endforeach()
-if(QUERN_BUILD_FUZZ AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/CMakeLists.txt)
+add_subdirectory(testing)
+add_subdirectory(providers/nats)
+if(QUERN_BUILD_FUZZ)
   # The fuzzer needs coverage information from the code that it tests.
   target_compile_options(quern_gossip PRIVATE -fsanitize=fuzzer-no-link)
   add_subdirectory(fuzz)
