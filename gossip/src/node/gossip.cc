@@ -64,6 +64,11 @@ struct Gossip::State : SharedParts {
 
 StatusOr<std::unique_ptr<Gossip>> Gossip::Start(GossipOptions options) {
   if (Status valid = options.transport.Validate(); !valid.ok()) return valid;
+#if defined(NDEBUG)
+  // Debian builds Abseil with lock-order checking, which updates a global graph at each lock. A
+  // System disables it, too. The setting applies to the whole process.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+#endif
   auto io = remoting::AsioIo::Start(IoOptionsFor(options.transport));
   if (!io.ok()) return io.status();
   auto state = std::make_unique<State>(options, SystemClock());
