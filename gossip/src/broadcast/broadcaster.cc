@@ -40,7 +40,7 @@ struct Origin {
   Time used{};
   // The present gap.
   uint64_t gap = 0;  // its first message
-  Time gap_since{};
+  Time give_up{};
   Time graft_due{};
   int grafts = 0;
 };
@@ -277,11 +277,24 @@ class Plumtree final : public Broadcaster, Receiver, Membership::Observer {
         origin.tree.To(from).lazy = true;
         return;
       case Item::KIND_FLOOR:
-        if (!own) origin.log.NoteFloor(item.sequence(), BornOf(item, Now()), joined_);
-        return MarkBusy(origin);
+        if (!own) OnFloor(origin, from, item);
+        return;
       default:
         return;
     }
+  }
+
+  void OnFloor(Origin& origin, const Peer& from, const Item& item) {
+    if (item.sequence() <= origin.log.next()) return;
+    const Time born = BornOf(item, Now());
+    origin.log.NoteFloor(item.sequence(), born, joined_);
+    // A peer that has joined late lacks messages that other members still have. A peer that was
+    // stalled takes a graft for more recent than it is, and withholds messages that it has.
+    const bool origin_lacks = IdOf(from) == origin.key.first && item.end() > origin.log.next();
+    if (origin_lacks || Now() - born >= timing().broadcast_retention) {
+      origin.give_up = std::min(origin.give_up, TimeAfter(Now(), timing().call_timeout));
+    }
+    MarkBusy(origin);
   }
 
   void OnMessage(Origin& origin, const Peer& from, Item& item) {
@@ -339,6 +352,7 @@ class Plumtree final : public Broadcaster, Receiver, Membership::Observer {
     const Time too_old = BornOf(graft, Now()) - timing().call_timeout;
     const auto& messages = origin.log.messages();
     auto next = messages.lower_bound(graft.sequence());
+    const uint64_t held = next == messages.end() ? origin.log.next() : next->first;
     Time dropped_born = origin.log.dropped_born();
     for (; next != messages.end() && next->first < origin.log.next() && next->second.born < too_old;
          ++next) {
@@ -348,7 +362,9 @@ class Plumtree final : public Broadcaster, Receiver, Membership::Observer {
         std::min(origin.log.next(), next == messages.end() ? OriginLog::kNone : next->first);
     v1::BroadcastPacket packet;
     if (floor > graft.sequence()) {
-      AddItem(packet, Item::KIND_FLOOR, origin, floor).set_age_us(AgeUs(dropped_born, Now()));
+      Item& item = AddItem(packet, Item::KIND_FLOOR, origin, floor);
+      item.set_end(held);
+      item.set_age_us(AgeUs(dropped_born, Now()));
     }
     const size_t budget = std::min(limits::kBroadcastRepairBytesMax, payload_bytes_max());
     for (size_t bytes = 0; next != messages.end() && next->first < graft.end(); ++next) {
@@ -397,24 +413,25 @@ class Plumtree final : public Broadcaster, Receiver, Membership::Observer {
   // Waits one interval for the tree, then grafts to one source after the other, and gives up at last.
   void CloseGap(Origin& origin) {
     if (std::exchange(origin.gap, origin.log.next()) != origin.log.next()) {
-      origin.gap_since = Now();
+      origin.give_up = TimeAfter(Now(), timing().broadcast_retention);
       origin.graft_due = Now();
       origin.grafts = 0;
       return;
     }
     if (Now() < origin.graft_due) return;
-    const Duration patience =
-        origin.log.has_floor() ? timing().call_timeout : timing().broadcast_retention;
-    if (Now() - origin.gap_since >= patience) return GiveUp(origin);
+    if (Now() >= origin.give_up) return GiveUp(origin);
 
     std::vector<Peer> sources;
     for (const Edge& edge : origin.tree.edges()) {
       if (edge.next > origin.log.next()) sources.push_back(edge.peer);
     }
-    const Member* member = membership_.Find(origin.key.first);
-    if (member != nullptr && member->live() && member != &membership_.self() &&
-        origin.grafts >= std::max<int>(2, static_cast<int>(sources.size()))) {
-      sources.push_back(PeerOf(*member));
+    if (origin.grafts >= std::max<int>(2, static_cast<int>(sources.size()))) {
+      const Member* member = membership_.Find(origin.key.first);
+      if (member != nullptr && member->live() && member != &membership_.self()) {
+        sources.push_back(PeerOf(*member));
+      } else {
+        for (const Member* other : membership_.RandomPeers(1)) sources.push_back(PeerOf(*other));
+      }
     }
     origin.grafts += 1;
     const int intervals = std::min(origin.grafts, kGraftIntervalsMax);

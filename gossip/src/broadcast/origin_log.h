@@ -47,12 +47,13 @@ class OriginLog {
   // Takes a peer's word that it has nothing below `floor`, and that the message before was `born`
   // then. Messages from before the member `joined` are skipped at once.
   void NoteFloor(uint64_t floor, Time born, Time joined);
-  bool has_floor() const { return floor_ > next_ && floor_ != kNone; }
 
   // Skips the gap, or its part below the lowest floor. Returns how many messages are known to be lost.
   uint64_t GiveUp(Time now);
 
  private:
+  bool has_floor() const { return floor_ > next_ && floor_ != kNone; }
+
   std::map<uint64_t, Message> messages_;
   uint64_t next_ = 1;
   uint64_t known_end_ = 1;

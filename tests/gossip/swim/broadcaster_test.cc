@@ -225,5 +225,51 @@ TEST_F(BroadcasterTest, AReceiverMayBroadcast) {
   EXPECT_THAT(Received(2, 1), ElementsAre("there back"));
 }
 
+// Members join, stall and are cut off for seconds, and the cluster grows from direct sends to trees.
+TEST(BroadcasterChaosTest, EachMemberGetsEveryMessageSinceItsJoin) {
+  constexpr size_t kOrigins = 3;
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    testing::SimMembers cluster(seed, {.reconnect_max = 4s});
+    std::map<std::pair<size_t, MemberId>, int> next;
+    std::map<size_t, int> joined_at;
+    int round = 0;
+    cluster.OnStart([&](testing::SimMember& member) {
+      member.on_change = [&](MemberChange, const Member&) {
+        joined_at.emplace(member.index, round);
+      };
+      member.on_broadcast = [&](const Member& origin, std::string_view payload) {
+        const int number = std::stoi(std::string(payload));
+        const auto [place, is_first] = next.try_emplace({member.index, origin.id}, number);
+        EXPECT_EQ(place->second++, number) << "seed " << seed;
+        EXPECT_TRUE(!is_first || number <= joined_at[member.index]) << "seed " << seed;
+      };
+    });
+    ASSERT_TRUE(cluster.Grow(10));
+    cluster.fabric().faults() = {.loss = 0.05, .duplication = 0.1, .jitter = 20ms};
+
+    for (; round < 100; cluster.time().RunFor(100ms)) {
+      for (size_t origin = 0; origin < kOrigins; ++origin) {
+        ASSERT_THAT(cluster[origin].broadcaster->Broadcast(std::to_string(round)), IsOk());
+      }
+      ++round;
+      testing::SimMember& member = cluster[cluster.random().Below(10)];
+      const uint64_t fault = cluster.random().Below(12);
+      if (fault == 0) cluster.fabric().Host(member.address).side ^= 1;
+      if (fault == 1) member.executor->Freeze();
+      if (fault < 4 && round < 50) cluster.KeepJoining(cluster.Start(), member.address);
+    }
+    cluster.fabric().Heal();
+    for (const testing::SimMember* member : cluster.running()) member->executor->Thaw();
+    cluster.time().RunFor(25s);
+
+    for (const auto& [member, since] : joined_at) {
+      for (size_t origin = 0; origin < kOrigins && since < round; ++origin) {
+        if (origin == member) continue;
+        EXPECT_EQ((next[{member, cluster[origin].id}]), round) << "seed " << seed;
+      }
+    }
+  }
+}
+
 }  // namespace
 }  // namespace quern::gossip
