@@ -74,7 +74,7 @@ int Main(const std::vector<std::string>& arguments) {
     if (argument == "--help" || argument == "-h") return Usage("");
     if (argument == "--json") {
       experiment.json = true;
-    } else if (argument.starts_with("-")) {
+    } else if (argument.starts_with('-')) {
       if (++i == arguments.size() || !ParseOption(argument, arguments[i], experiment)) {
         return Usage(argument + " is unknown, or lacks a valid value");
       }

@@ -99,7 +99,10 @@ void MeasureJoin(Experiment& experiment) {
   for (const size_t size : experiment.sizes) {
     std::map<int, std::pair<Samples, Samples>> samples;
     experiment.Repeat(size - 1, experiment.Trials(size), {}, [&](SimMembers& cluster) {
+      const bool last = samples[0].first.size() + 1 == experiment.Trials(size);
       for (const auto& [percent, limit] : limits) {
+        // At this size and loss, suspicions fill every datagram, which takes minutes to simulate.
+        if (size == 1000 && percent == 30 && !last) continue;
         cluster.fabric().faults().loss = percent / 100.0;
         const SimMember& seed = AnyMember(cluster);
         SimMember& joiner = cluster.Start();
