@@ -35,7 +35,8 @@ struct Origin {
   OriginKey key;
   OriginLog log;
   OriginTree tree;
-  uint64_t announced = 1;  // log.next() in the last KIND_HAVE
+  uint64_t announced = 1;             // log.next() in the last KIND_HAVE
+  Time announce_until = Time::min();  // then no member has the last message any more
   Time ask_due{};
   Time used{};
   // The present gap.
@@ -154,7 +155,7 @@ class Plumtree final : public Broadcaster, Receiver, Membership::Observer {
   void OnMemberChange(MemberChange change, const Member& /*member*/) override {
     if (change == MemberChange::kJoined) joined_ = std::min(joined_, Now());
     neighbors_stale_ = true;
-    if (!stored_.empty()) tick_.SetIfIdle(timing().gossip_interval);
+    if (!origins_.empty()) tick_.SetIfIdle(timing().gossip_interval);
   }
 
   void RefreshNeighbors() {
@@ -165,7 +166,7 @@ class Plumtree final : public Broadcaster, Receiver, Membership::Observer {
     neighbors_ = std::move(neighbors);
     for (auto& [key, origin] : origins_) {
       origin.tree.SetNeighbors(neighbors_);
-      if (!origin.log.messages().empty()) MarkBusy(origin);
+      if (Now() < origin.announce_until) MarkBusy(origin);
     }
   }
 
@@ -396,12 +397,14 @@ class Plumtree final : public Broadcaster, Receiver, Membership::Observer {
   bool Announce(Origin& origin, std::map<Peer, v1::BroadcastPacket>& announcements) {
     const uint64_t next = origin.log.next();
     const bool advanced = std::exchange(origin.announced, next) != next;
+    // A late joiner has no messages, but may be a neighbor's only way to learn that they exist.
+    if (advanced) origin.announce_until = TimeAfter(Now(), timing().broadcast_retention);
     const bool ask = !advanced && Now() >= origin.ask_due;
     if (advanced || ask)
       origin.ask_due = TimeAfter(Now(), kAskIntervals * timing().gossip_interval);
     bool waiting = false;
     for (const Edge& edge : origin.tree.edges()) {
-      const bool behind = edge.neighbor && edge.next < next && !origin.log.messages().empty();
+      const bool behind = edge.neighbor && edge.next < next && Now() < origin.announce_until;
       waiting |= behind;
       if (edge.neighbor && (advanced || (ask && behind))) {
         AddItem(announcements[edge.peer], ask ? Item::KIND_ASK : Item::KIND_HAVE, origin, next);
