@@ -16,11 +16,6 @@ quern_cc_library(
   PRIVATE_DEPS quern::gossip_proto absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization PkgConfig::XXHASH
                ${private_deps})
 
-# A call that waits inside an actor suspends the handler, through weak references to the runtime (src/messaging/bridge.cc).
-# A weak reference takes nothing from an archive, so this asks for the object with AwaitCall(), if the program links the runtime.
-# It names the other function of that object, because GNU ld would make a reference to AwaitCall() itself a strong one.
-target_link_options(quern_gossip INTERFACE LINKER:-u,_ZN5quern8internal7OnFiberEv)
-
 add_subdirectory(testing)
 add_subdirectory(providers/nats)
 if(QUERN_BUILD_FUZZ)

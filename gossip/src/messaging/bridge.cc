@@ -5,11 +5,9 @@
 #include "quern/remoting/streams.h"
 
 // This module does not link the runtime, so it refers to these two of its functions weakly: they
-// are null in a program without actors. Every program with actors has the first one, and
-// gossip/CMakeLists.txt asks the linker for the second.
+// are null in a program without actors (quern/runtime/internal/await_call.h).
 namespace quern::internal {
-struct ScheduledTurn;
-[[gnu::weak]] ScheduledTurn* CurrentScheduledTurn();
+[[gnu::weak]] bool OnFiber();
 [[gnu::weak]] bool AwaitCall(Duration timeout, const gossip::ArmWake& arm);
 }  // namespace quern::internal
 
@@ -45,12 +43,9 @@ void Bridge::PostAfter(Duration delay, Executor::Closure closure) {
 }
 
 bool Bridge::WaitOnce(Duration timeout, const ArmWake& arm, WaitKind kind) {
-  using ::quern::internal::AwaitCall, ::quern::internal::CurrentScheduledTurn;
+  using ::quern::internal::AwaitCall, ::quern::internal::OnFiber;
   if (simulated_wait_) return simulated_wait_(timeout, arm);
-  const bool in_actor = CurrentScheduledTurn != nullptr && CurrentScheduledTurn() != nullptr;
-  if (in_actor && AwaitCall == nullptr) {
-    Report("worker_blocked", "a call blocks the worker of an actor: link as docs/install.md says");
-  } else if (in_actor) {
+  if (OnFiber != nullptr && OnFiber()) {
     if (AwaitCall(timeout, arm)) return true;
     if (kind != WaitKind::kFinal) return false;
   }

@@ -4,6 +4,7 @@
 #include "cell/dead_letters.h"
 #include "grain/grain_host.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/internal/await_call.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/network_port.h"
 #include "scheduler/scheduler.h"
@@ -15,6 +16,10 @@ namespace quern {
 namespace {
 
 using Caller = internal::SystemCore::StopCaller;
+
+// Links await_call.cc into every program with a System. Libraries that also work without one, such
+// as gossip, refer to its functions weakly, and a weak reference takes nothing from an archive.
+[[gnu::used]] constexpr auto kLinksAwaitCall = &internal::AwaitCall;
 
 SystemOptions Named(std::string_view name) {
   SystemOptions options;
