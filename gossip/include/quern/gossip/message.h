@@ -29,12 +29,19 @@ namespace quern::gossip {
 template <typename T>
 using Outcome = std::conditional_t<std::is_void_v<T>, Status, StatusOr<T>>;
 
+// StatusOr<Payload> asks whether it converts to Payload while it is still being defined. Clang
+// refuses to look for its codec then.
+template <typename T>
+inline constexpr bool kIsStatusOr = false;
+template <typename T>
+inline constexpr bool kIsStatusOr<absl::StatusOr<T>> = true;
+
 // An encoded value with the name of its type. Values convert to it where one is expected.
 class Payload {
  public:
   Payload() = default;  // the reply of a handler that returns nothing
   template <typename M>
-    requires(!std::is_same_v<M, Payload> && !std::is_array_v<M> && HasCodec<M>)
+    requires(!std::is_same_v<M, Payload> && !std::is_array_v<M> && !kIsStatusOr<M> && HasCodec<M>)
   Payload(const M& message) : Payload(Of(message)) {}
   Payload(std::string_view text) : Payload(Raw(TypeOf<std::string>(), std::string(text))) {}
   Payload(const char* text) : Payload(std::string_view(text)) {}
