@@ -200,6 +200,7 @@ TEST_F(GossipLoopbackTest, ARequestInAnActorSuspendsTheHandlerAndNotItsWorker) {
 
 TEST_F(GossipLoopbackTest, TheStopOfAnActorCancelsItsWait) {
   Form();
+  Subscription events = b_->Subscribe();
   std::promise<void> waiting;
   Status waited;
   {
@@ -215,7 +216,11 @@ TEST_F(GossipLoopbackTest, TheStopOfAnActorCancelsItsWait) {
   }
 
   EXPECT_THAT(waited, StatusIs(Code::kCancelled));
-  EXPECT_EQ(b_->AllMembers(InState(MemberState::kLeft)).size(), 1);
+  // A member acknowledges a leave before its program sees it.
+  Event event = events.Next(30s).value();
+  while (event.kind != Event::kLeft && event.kind != Event::kFailed)
+    event = events.Next(30s).value();
+  EXPECT_EQ(event.kind, Event::kLeft);
 }
 
 }  // namespace
