@@ -84,6 +84,7 @@ quern_cc_library(
     include/quern/cluster/locate_request.h
     include/quern/cluster/network_host.h
     include/quern/cluster/node.h
+    include/quern/cluster/node_gossip_options.h
     include/quern/cluster/option_text.h
     include/quern/cluster/run_and_wait.h
   SRCS
@@ -109,7 +110,7 @@ quern_cc_library(
     src/node/process_identity.cc
     src/node/remote_actors.cc
     src/node/run_and_wait.cc
-  DEPS quern::runtime quern::remoting quern::cluster_control_plane quern::cluster_protocol absl::synchronization
+  DEPS quern::runtime quern::remoting quern::gossip quern::cluster_control_plane quern::cluster_protocol absl::synchronization
   PRIVATE_DEPS quern::cluster_proto)
 
 add_subdirectory(testing)

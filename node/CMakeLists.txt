@@ -34,5 +34,5 @@ quern_cc_library(
     src/process/start_signals.cc
     src/wire/node_wire.cc
     ${sources}
-  DEPS quern::runtime quern::remoting
-  PRIVATE_DEPS quern::cluster quern::datacenter ${parts} absl::strings absl::synchronization absl::time)
+  DEPS quern::runtime quern::remoting quern::gossip quern::cluster
+  PRIVATE_DEPS quern::datacenter ${parts} absl::strings absl::synchronization absl::time)

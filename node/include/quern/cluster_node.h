@@ -55,6 +55,7 @@
 #include <utility>
 #include <vector>
 
+#include "quern/cluster/node_gossip_options.h"
 #include "quern/cluster_member.h"
 #include "quern/remoting/streams.h"
 #include "quern/remoting/wire_options.h"
@@ -166,6 +167,10 @@ struct ClusterNodeOptions {
   // Compression, connections, sizes and flow control. The variables have the names of its fields:
   // QUERN_COMPRESSION=zstd, QUERN_MESSAGE_BYTES_MAX=16MiB, QUERN_SOCKETS_FAST_OPEN=yes
   remoting::WireOptions wire = {};
+
+  // Handlers and timing of the gossip between the nodes. QUERN_GOSSIP_PROFILE=wan,
+  // QUERN_GOSSIP_STREAMS_ONLY=yes
+  cluster::NodeGossipOptions gossip = {};
 };
 
 class ClusterNode {
@@ -234,6 +239,10 @@ class ClusterNode {
   // Returns when the cluster has at least `count` active nodes. Blocks the thread.
   // DEADLINE_EXCEEDED names the nodes that are active.
   Status WaitForMembers(size_t count, Duration timeout);
+
+  // Returns this node's member of the cluster's gossip (quern/gossip/gossip.h); never null. After an
+  // eviction that member has stopped, and this returns a new one once the node has joined again.
+  std::shared_ptr<gossip::Gossip> gossip() const;
 
   // Opens a byte stream to a listener (docs/streams.md). `node` is the name of a member, or the address
   // of any node, such as one of another datacenter. Suspends a handler; blocks a plain thread. Fails as

@@ -24,8 +24,8 @@
 //     OnSessionDown and Probe, by two witnesses if the view has three or more members; or the
 //     operating system's answer on the same machine.
 //   - Each member reads the leases of the next few live members after it, and of those whose
-//     sessions with it have ended. Each lease is judged by the length that its holder wrote into
-//     the view.
+//     sessions with it have ended or that it suspects. Each lease is judged by the length that its
+//     holder wrote into the view.
 //
 // No I/O of its own. Every method and callback runs on one executor, to which callbacks of the
 // control planes are posted. Destroying the object stops it; nothing is called afterwards.
@@ -167,6 +167,10 @@ class Membership {
   // Reports that the liveness session with a peer was established, or has ended.
   void OnSessionUp(const remoting::NodeIdentity& peer);
   void OnSessionDown(const remoting::SessionEnd& end);
+
+  // Reports that the failure detector suspects a member, or no longer does. A suspicion starts the
+  // search for evidence, and is no evidence itself.
+  void OnSuspicion(const remoting::ProcessId& process, bool suspected);
 
  private:
   class Impl;

@@ -30,6 +30,7 @@
 
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/membership.h"
+#include "quern/cluster/node_gossip_options.h"
 #include "quern/remoting/network.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/executor.h"
@@ -78,6 +79,7 @@ struct NodeOptions {
   Random* random = &SystemRandom();
   Logger* logger = nullptr;  // null: the System's logger
   remoting::WireOptions wire{};
+  NodeGossipOptions gossip{};
 };
 
 // A member as other nodes see it.
@@ -138,6 +140,11 @@ class Node {
   virtual ViewInfo view() const = 0;
   virtual Executor& executor() = 0;
   virtual remoting::Network& network() = 0;
+
+  // Returns this node's member of the cluster's gossip (docs/gossip/clusters.md): metadata, groups,
+  // broadcasts, requests and streams. It stops when the node leaves, is evicted or is destroyed; its
+  // calls then fail with UNAVAILABLE. Null only in a Node of another implementation.
+  virtual std::shared_ptr<gossip::Gossip> gossip() { return nullptr; }
 };
 
 }  // namespace quern::cluster

@@ -54,6 +54,7 @@ struct Member {
   // from processes with the same one. Empty: unknown, as for members of older versions.
   std::string network_id{};
   bool secured = false;  // its connections need a key or certificate
+  bool gossips = false;  // it takes part in gossip; members of older versions do not
 
   remoting::PeerAddress peer() const { return {address, process_id}; }
   bool Hosts(std::string_view kind) const;

@@ -303,6 +303,11 @@ class Network {
   // A client also keeps the user lane open, on which the peer can send to it. Executor only.
   virtual void KeepSession(const PeerAddress& peer) = 0;
 
+  // Ends KeepSession() for a process whose life is watched by other means. Its connections stay open.
+  // While they are idle, those of all such processes share a few pings per second, so the traffic at
+  // rest does not grow with their number. KeepSession() undoes it. Executor only.
+  virtual void RelaxSession(const ProcessId& /*process*/) {}
+
   // Closes all connections of a process that was removed from the view, and refuses it from now on.
   // Calls OnSessionDown() before it returns. Executor only.
   virtual void ClosePeer(const ProcessId& process, CloseReason reason) = 0;

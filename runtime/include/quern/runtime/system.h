@@ -44,6 +44,10 @@ class EventStream;
 class Logger;
 class MetricsSnapshot;
 class NetworkPort;
+class System;
+class SystemChannels;
+class SystemService;
+class SystemTopics;
 
 namespace internal {
 template <typename List>
@@ -62,6 +66,7 @@ StatusOr<CellPtr<Cell>> FindElsewhere(SystemCore* core, std::string_view path,
 Status HostGrain(SystemCore* core, const GrainType& type, GrainOptions options);
 std::optional<GrainInfo> PeekGrain(SystemCore* core, const GrainId& id);
 Status DeactivateGrain(SystemCore* core, Cell* grain);
+SystemService& ServiceOf(System& system, const void* type, SystemService* (*make)(System&));
 }  // namespace internal
 
 class System : public Spawner<System> {
@@ -178,6 +183,31 @@ class System : public Spawner<System> {
     T* const found = extensions().template Find<T>();
     if (found == nullptr) internal::NoteMissing(core_, nullptr, internal::kTypeMark<T>);
     return found;
+  }
+
+  // Open the receiving or the sending end of the channel `name`, in this process and in its cluster.
+  // They need "quern/channels.h", which has their contracts. Thread-safe.
+  template <typename T, typename S = SystemChannels>
+  auto Receive(std::string_view name, const typename S::ReceiveOptions& options = {}) {
+    return Service<S>().template Receive<T>(name, options);
+  }
+  template <typename T, typename S = SystemChannels>
+  auto Send(std::string_view name, const typename S::SendOptions& options = {}) {
+    return Service<S>().template Send<T>(name, options);
+  }
+
+  // Returns the topics of this process and its cluster. It needs "quern/topics.h". Thread-safe.
+  template <typename S = SystemTopics>
+  S& topics() {
+    return Service<S>();
+  }
+
+  // Returns the service S of a higher module (system_service.h), which the first call makes with
+  // S(System&). Valid as long as the System. Thread-safe.
+  template <typename S>
+  S& Service() {
+    const auto make = [](System& system) -> SystemService* { return new S(system); };
+    return static_cast<S&>(internal::ServiceOf(*this, &internal::kTypeMark<S>, make));
   }
 
   // For network layers.
