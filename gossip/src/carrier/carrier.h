@@ -27,6 +27,7 @@ enum class Channel : uint8_t {
   kBroadcast = 2,
   kMessaging = 3,
   kMap = 4,
+  // 5 and 6 are those of ExtensionId.
 };
 
 // A received packet. It is valid during the callback.

@@ -18,6 +18,7 @@ Engine::Engine(GossipParts parts, Front front)
       flush_(parts_.executor, [this] { ContinueLeave(); }) {}
 
 Engine::~Engine() {
+  extensions_.reset();
   parts_.carrier.SetReceiver(Channel::kMessaging, nullptr);
   parts_.carrier.Stop();
 }
@@ -56,8 +57,12 @@ void Engine::StartMessaging(const Membership::Parts& parts) {
       Reception::Parts{front_.bridge, parts_.executor, front_.roster, front_.dispatcher,
                        parts_.carrier.packet_bytes_max(),
                        [this](const MemberId& to) { transmitter_->NoteUnconfirmed(to); }});
-  broadcaster_ = Broadcaster::Start(*membership_, parts,
-                                    std::bind_front(&Reception::OnBroadcast, reception_.get()));
+  broadcaster_ =
+      Broadcaster::Start(*membership_, parts, [this](const Member& origin, std::string_view bytes) {
+        if (!extensions_->OnBroadcast(origin, bytes)) reception_->OnBroadcast(origin, bytes);
+      });
+  extensions_ = std::make_unique<Extensions>(
+      Extensions::Parts{parts, *membership_, *broadcaster_, *front_.bridge});
   transmitter_ = std::make_shared<Transmitter>(Transmitter::Parts{
       front_.bridge, parts_.executor, front_.sender, parts_.carrier, *broadcaster_, *reception_});
   transmitter_->Open();
@@ -112,7 +117,8 @@ void Engine::Leave(Membership::Done done) {
 }
 
 void Engine::ContinueLeave() {
-  const bool delivered = transmitter_->Flush() && reception_->unanswered() == 0;
+  const bool drained = extensions_->Drain();
+  const bool delivered = transmitter_->Flush() && reception_->unanswered() == 0 && drained;
   if (!delivered && parts_.clock.Now() < flush_ends_) return flush_.Set(kFlushPause);
   membership_->Leave(std::move(left_));
 }

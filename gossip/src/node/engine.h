@@ -17,6 +17,7 @@
 #include "discovery/seeker.h"
 #include "messaging/reception.h"
 #include "messaging/transmitter.h"
+#include "node/extensions.h"
 #include "node/gossip_parts.h"
 #include "quern/gossip/options.h"
 #include "swim/membership.h"
@@ -52,6 +53,7 @@ class Engine final : private Membership::Observer, private Seeker::Owner {
   Status Change(const std::function<Status(Membership&)>& change);
 
   GossipStats stats() const;
+  Extensions& extensions() { return *extensions_; }
 
  private:
   void OnMemberChange(MemberChange change, const Member& member) override;
@@ -71,6 +73,7 @@ class Engine final : private Membership::Observer, private Seeker::Owner {
   std::unique_ptr<Broadcaster> broadcaster_;
   std::shared_ptr<Reception> reception_;
   std::shared_ptr<Transmitter> transmitter_;
+  std::unique_ptr<Extensions> extensions_;
   std::unique_ptr<Seeker> seeker_;  // null once the member is leaving
   size_t explicit_joins_ = 0;       // under way; only they end a Disconnect()
   Membership::Done left_;

@@ -85,6 +85,13 @@ StatusOr<std::unique_ptr<Gossip>> Gossip::StartOn(const GossipParts& parts, Goss
 
 Gossip::Gossip(std::unique_ptr<State> state) : state_(std::move(state)) {}
 
+std::shared_ptr<ExtensionLink> Gossip::Extend(ExtensionId id,
+                                              std::shared_ptr<Extension> extension) {
+  return Extensions::Install(
+      state_->bridge, [lifecycle = state_->lifecycle] { return lifecycle->extensions(); }, id,
+      std::move(extension));
+}
+
 Gossip::~Gossip() {
   Leave().IgnoreError();
   QUERN_CHECK(state_->bridge->handlers().finished());  // else one of them destroys its Gossip
@@ -192,12 +199,14 @@ Status Gossip::WaitForMembers(size_t count, Duration timeout, const Filter& filt
 // ---- Metadata
 
 Status Gossip::SetMetadata(std::string key, MetadataValue value) {
+  if (Status allowed = Extensions::CheckUserKey(key); !allowed.ok()) return allowed;
   return state_->Change([key = std::move(key), value = std::move(value)](Membership& membership) {
     return membership.SetMetadata(key, value);
   });
 }
 
 Status Gossip::EraseMetadata(std::string key) {
+  if (Status allowed = Extensions::CheckUserKey(key); !allowed.ok()) return allowed;
   return state_->Change([key = std::move(key)](Membership& membership) {
     membership.EraseMetadata(key);
     return absl::OkStatus();

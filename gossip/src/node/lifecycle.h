@@ -51,6 +51,9 @@ class Lifecycle : public std::enable_shared_from_this<Lifecycle> {
 
   void Rediscover();
 
+  // Returns null if the member stops. Executor only.
+  Extensions* extensions() { return engine_ && !stopping_ ? &engine_->extensions() : nullptr; }
+
   const SharedParts& shared() const { return shared_; }
 
  private:

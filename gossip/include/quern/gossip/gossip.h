@@ -20,6 +20,7 @@
 #define QUERN_GOSSIP_GOSSIP_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -44,6 +45,9 @@
 
 namespace quern::gossip {
 
+class Extension;
+class ExtensionLink;
+enum class ExtensionId : uint8_t;
 struct GossipParts;
 
 class Gossip {
@@ -57,6 +61,10 @@ class Gossip {
 
   // Starts on an executor and a carrier that exist already. For Quern's own modules and simulations.
   static StatusOr<std::unique_ptr<Gossip>> StartOn(const GossipParts& parts, GossipOptions options);
+
+  // Runs a protocol of one of Quern's own modules on this member (internal/extension.h), in place of
+  // the one that has the same id. Never waits.
+  std::shared_ptr<ExtensionLink> Extend(ExtensionId id, std::shared_ptr<Extension> extension);
 
   // Calls Leave(). Destroying a Gossip in one of its handlers is a bug and terminates the program.
   ~Gossip();
@@ -134,6 +142,7 @@ class Gossip {
   // ---- The metadata of this member. These wait for the I/O thread, and not for peers.
 
   // Sets a key, and fails as Metadata::Set(). Changes within Timing::metadata_delay travel together.
+  // Keys that begin with "quern.ch/" or "quern.to/" are reserved, and fail with INVALID_ARGUMENT.
   Status SetMetadata(std::string key, MetadataValue value);
   Status EraseMetadata(std::string key);
   Status FlushMetadata();  // sends the changes now
