@@ -16,6 +16,7 @@ quern_cc_library(
     include/quern/runtime/grain_info.h
     include/quern/runtime/headers.h
     include/quern/runtime/internal/edit_distance.h
+    include/quern/runtime/internal/runtime_waits.h
     include/quern/runtime/internal/schema.h
     include/quern/runtime/internal/schema_compounds.h
     include/quern/runtime/internal/schema_of.h
@@ -127,6 +128,7 @@ quern_cc_library(
     include/quern/runtime/supervision.h
     include/quern/runtime/system.h
     include/quern/runtime/system_options.h
+    include/quern/runtime/system_service.h
     include/quern/runtime/timer.h
   SRCS
     src/actor/actor_cell.cc

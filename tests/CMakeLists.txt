@@ -4,7 +4,7 @@ if(TARGET quern_control_plane_nats)  # some tests of clusters need it, too
   list(APPEND suites remoting tools cluster cluster/nats cluster/membership datacenter simulation integration compat node)
 endif()
 if(TARGET quern_gossip)
-  list(APPEND suites gossip)
+  list(APPEND suites gossip channel)
 endif()
 foreach(suite ${suites})
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${suite}/CMakeLists.txt)

@@ -6,13 +6,14 @@ Everything that a person may want to change is a table here; tidy.py only applie
 from dataclasses import dataclass
 
 # Arrows run one way: a module includes itself and those before it.
-MODULES = ("runtime", "remoting", "gossip", "cluster", "datacenter", "node")
+MODULES = ("runtime", "remoting", "gossip", "cluster", "channel", "datacenter", "node")
 
 # Generated code: who may include quern/<name>/v1/*.pb.h.
 PROTO_USERS = {
     "wire": ("remoting", "gossip", "cluster", "datacenter"),
     "gossip": ("gossip",),
     "cluster": ("cluster", "datacenter"),
+    "channel": ("channel",),
     "datacenter": ("datacenter",),
 }
 
@@ -38,7 +39,7 @@ FENCES = (
           ("remoting/src/security/", "remoting/src/asio/websocket/", "tools/", "cluster/providers/nats/src/", "tests/remoting/security/",
            "gossip/src/seal/")),
     Fence("c-ares", r"^ares(_\w+)?\.h$", ("gossip/src/discovery/",)),
-    Fence("NATS", r"^nats/|^nats\.h$", ("cluster/providers/nats/", "gossip/providers/nats/")),
+    Fence("NATS", r"^nats/|^nats\.h$", ("cluster/providers/nats/", "gossip/providers/nats/", "channel/providers/nats/")),
     Fence("SQLite", r"^sqlite3\.h$", ("runtime/providers/sqlite/",)),
 )
 

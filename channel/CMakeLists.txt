@@ -1,0 +1,38 @@
+# Each folder of src lists its files, relative to this folder, in `hdrs` and `srcs`, and its libraries in `private_deps`. The
+# files that need actors are in `actor_hdrs` and `actor_srcs`. A folder uses only those before it.
+set(hdrs)
+set(srcs)
+set(private_deps)
+set(actor_hdrs)
+set(actor_srcs)
+set(actor_private_deps)
+foreach(part wait local wire stream hub durable topic system delivery)
+  include(src/${part}/files.cmake OPTIONAL)
+endforeach()
+
+# channel: channels and topics for plain threads, in one process and over a Gossip. It links neither the runtime nor a control plane.
+quern_cc_library(
+  NAME channel
+  HDRS ${hdrs}
+  SRCS ${srcs}
+  DEPS quern::gossip quern::runtime_base
+  PRIVATE_DEPS absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization PkgConfig::XXHASH ${private_deps})
+
+# channel_actors: the channels and topics of a System, and reliable delivery between actors.
+quern_cc_library(
+  NAME channel_actors
+  HDRS ${actor_hdrs}
+  SRCS ${actor_srcs}
+  DEPS quern::channel quern::runtime
+  PRIVATE_DEPS absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization ${actor_private_deps})
+
+foreach(folder testing providers/nats)
+  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
+    add_subdirectory(${folder})
+  endif()
+endforeach()
+if(QUERN_BUILD_FUZZ AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/CMakeLists.txt)
+  # The fuzzer needs coverage information from the code that it tests.
+  target_compile_options(quern_channel PRIVATE -fsanitize=fuzzer-no-link)
+  add_subdirectory(fuzz)
+endif()

@@ -1,0 +1,30 @@
+// The limits and defaults of channels within one process.
+
+#ifndef QUERN_CHANNEL_LIMITS_H_
+#define QUERN_CHANNEL_LIMITS_H_
+
+#include <chrono>
+#include <cstddef>
+
+#include "quern/runtime/clock.h"
+
+namespace quern {
+
+inline constexpr size_t kChannelNameBytesMax = 255;
+inline constexpr size_t kChannelsMax = 4096;      // names that are open in one hub
+inline constexpr size_t kChannelEndsMax = 4096;   // results of Receive(), or of Send(), for one name
+inline constexpr size_t kChannelBufferMax = 1u << 24;      // values; memory is taken as they come
+inline constexpr size_t kChannelValueBytesMax = 4u << 20;  // encoded, if it may leave the process
+inline constexpr size_t kCloseReasonBytesMax = 1024;       // a longer text is cut
+inline constexpr size_t kChannelMetricNamesMax = 256;      // further channels share "(others)"
+
+inline constexpr size_t kChannelBufferDefault = 64;
+inline constexpr size_t kChannelBufferBytesDefault = 8u << 20;
+inline constexpr Duration kChannelSendTimeoutDefault = std::chrono::minutes(2);
+
+// How often a Select looks at a quern::StopToken, which cannot wake it.
+inline constexpr Duration kSelectPollEvery = std::chrono::milliseconds(20);
+
+}  // namespace quern
+
+#endif  // QUERN_CHANNEL_LIMITS_H_

@@ -1,0 +1,37 @@
+// The runtime's waiting primitive as a table of functions, for libraries that also work without the
+// runtime and cannot afford the allocations of AwaitCall(). Users never include this header.
+//
+// The contract is that of scheduler/waiter.h.
+
+#ifndef QUERN_RUNTIME_INTERNAL_RUNTIME_WAITS_H_
+#define QUERN_RUNTIME_INTERNAL_RUNTIME_WAITS_H_
+
+#include <cstddef>
+#include <cstdint>
+
+#include "quern/runtime/clock.h"
+
+namespace quern::internal {
+
+// Room for one waiter on the stack of its fiber.
+struct WaiterMemory {
+  alignas(void*) std::byte bytes[128];
+};
+
+struct RuntimeWaits {
+  enum class End : uint8_t { kWoken, kTimedOut, kCancelled };
+
+  bool on_fiber;  // false on the thread that drives a StepSystem
+  Time (*now)();  // reads the clock of the caller's System, which `wait` follows
+  void (*construct)(WaiterMemory& waiter);
+  End (*wait)(WaiterMemory& waiter, Time deadline, bool cancellable);
+  void (*wake)(WaiterMemory& waiter);
+  void (*destroy)(WaiterMemory& waiter);
+};
+
+// Returns the table on a worker and on the thread that drives a StepSystem, and null elsewhere.
+const RuntimeWaits* WaitsOfCaller();
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_INTERNAL_RUNTIME_WAITS_H_

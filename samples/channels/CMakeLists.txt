@@ -1,0 +1,6 @@
+if(NOT TARGET quern_channel)
+  return()
+endif()
+foreach(part local wire topics delivery)
+  include(${part}.cmake OPTIONAL)
+endforeach()
