@@ -47,6 +47,13 @@ struct Outgoing {
 struct Incoming {
   std::string_view bytes{};
   Origin origin{};
+  uint64_t ticket = 0;  // if it is not 0, it returns through TakeHandled()
+};
+
+// A value that the program has dealt with. One that is destroyed unread is never reported.
+struct Handled {
+  uint64_t ticket = 0;
+  Status status{};  // the argument of Nack(), or the error of the handler; else OK
 };
 
 // The state of an end, for the network.
@@ -130,6 +137,13 @@ class Inlet : public NetworkEnd {
   // that wait. If some do not fit, senders of this process leave every second free slot to the next
   // Offer(). So that call must follow the wake, even if it has no values any more.
   virtual Offered Offer(std::span<const Incoming> values, size_t wake_after) = 0;
+
+  // Returns how many more encoded bytes it would take. One value may exceed that.
+  virtual size_t RoomBytes() const = 0;
+
+  // Appends the values that were handled since the last call. The next one wakes the network. Call
+  // it once more after state() has reported the close.
+  virtual void TakeHandled(std::vector<Handled>* out) = 0;
 
   // Tells the number of senders in other processes. `reason` is set if the last one has called
   // Close(), and not if it was lost. Receives then fail once the buffer is empty, unless this process

@@ -5,6 +5,7 @@
 #ifndef QUERN_CHANNEL_OPTIONS_H_
 #define QUERN_CHANNEL_OPTIONS_H_
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -16,11 +17,12 @@
 namespace quern {
 
 // Says what a sender does with a value that has left the process and was not confirmed. Within one
-// process all modes are alike, because no confirmation can be lost there.
+// process the first three modes are alike, because no confirmation can be lost there.
 enum class DeliveryMode : uint8_t {
   kAtMostOnce,       // nothing: the outcome is unknown, and one receiver has the value, or none
   kAtLeastOnce,      // sends it again until its deadline; receivers may get it twice
   kEffectivelyOnce,  // the same, and a receiver drops the duplicates
+  kDurable,          // values pass through a DurableStore, where they outlive every process
 };
 
 // Says which receiver gets a value. Receivers in this process and in others count alike.
@@ -49,6 +51,12 @@ struct ReceiveOptions {
   size_t buffer_bytes = kChannelBufferBytesDefault;
   // Whether receives wait for a new sender after the last one has called Close(), instead of failing.
   bool stay_open = false;
+  // With kDurable, the values come from the DurableStore. Among the other modes the sender decides.
+  DeliveryMode delivery = DeliveryMode::kAtMostOnce;
+  // For kDurable: a value that is not acknowledged within `visibility` is delivered again, and
+  // becomes a dead letter after `tries_max` deliveries.
+  Duration visibility = std::chrono::seconds(30);
+  int tries_max = 3;
 };
 
 // The options of one send. If both times are given, the earlier one counts.
