@@ -116,6 +116,52 @@ TEST(NetworkSessionTest, ASilentPeerLosesItsSession) {
   EXPECT_THAT(a.events, ElementsAre("up b", "down b local idle"));
 }
 
+TEST(NetworkSessionTest, RelaxedSessionsShareTheirPings) {
+  for (const int peers : {10, 100}) {
+    SimCluster cluster;
+    SimPeer& hub = cluster.Add("hub");
+    for (int i = 0; i < peers; ++i) {
+      SimPeer& peer = cluster.Add("peer" + std::to_string(i));
+      hub.network->KeepSession(peer.address());
+      hub.network->RelaxSession(peer.identity.process_id);
+      peer.network->RelaxSession(hub.identity.process_id);
+      cluster.time.RunFor(100ms);
+      peer.executor->Freeze();  // with its one connection, it would ping at the usual pace
+    }
+    cluster.time.RunFor(1s);
+    const uint64_t before = hub.network->stats().frames_sent;
+
+    cluster.time.RunFor(8s);
+
+    EXPECT_LE(hub.network->stats().frames_sent - before, 12u) << peers << " peers";
+  }
+}
+
+TEST(NetworkSessionTest, ARelaxedSessionEndsSoonOnlyIfAMessageGetsNoAnswer) {
+  SimCluster cluster;
+  SimPeer& hub = cluster.Add("hub");
+  std::vector<PeerAddress> peers;
+  for (int i = 0; i < 60; ++i) {
+    peers.push_back(cluster.Add("peer" + std::to_string(i)).address());
+    hub.network->KeepSession(peers.back());
+    hub.network->RelaxSession(peers.back().process_id);
+  }
+  cluster.time.RunFor(5s);
+  hub.events.clear();
+  cluster.net.CutBoth("hub", "peer0");
+  cluster.net.CutBoth("hub", "peer1");
+  cluster.time.RunFor(20s);
+
+  hub.network->SendSystem(peers[1], {"test.Hello", ""});
+  cluster.time.RunFor(11s);
+  EXPECT_THAT(hub.events, ElementsAre("down peer1 local idle"));
+  cluster.time.RunFor(45s);
+  cluster.net.HealAll();
+  cluster.time.RunFor(10s);
+
+  EXPECT_THAT(hub.events, ElementsAre("down peer1 local idle", "down peer0 local idle"));
+}
+
 TEST(NetworkSessionTest, AFrozenProcessGetsANewSessionWhenItResumes) {
   auto [cluster, a, b] = TwoPeers();
   a.network->KeepSession(b.address());

@@ -65,6 +65,7 @@ void Connection::OnBytes(std::string_view bytes, Time now) {
   now_ = now;
   last_heard_ = now;
   ping_outstanding_ = false;
+  frames_answered_ = writer_.frames();
   if (!hello_received_ && !decoder_.in_frame() && LooksLikeTls(bytes)) {
     return Close(CloseReason::kTlsMismatch);
   }
@@ -156,10 +157,15 @@ CloseReason Connection::OnHello(std::string_view body) {
 CloseReason Connection::OnPing(std::string_view body) {
   wire::v1::Ping ping;
   if (!Parse(body, &ping)) return CloseReason::kMalformedFrame;
-  wire::v1::Pong pong;
-  pong.set_token(ping.token());
-  SendControl(FrameType::kPong, pong);
+  SendPong(ping.token());
   return CloseReason::kNone;
+}
+
+void Connection::SendPong(uint64_t token) {
+  wire::v1::Pong pong;
+  pong.set_token(token);
+  ++frames_answered_;
+  SendControl(FrameType::kPong, pong);
 }
 
 CloseReason Connection::OnCloseFrame(std::string_view body) {
@@ -195,7 +201,7 @@ void Connection::Close(CloseReason reason, std::string_view detail) {
   actions_.OnClosed(reason, false);
 }
 
-void Connection::Tick(Time now) {
+void Connection::Tick(Time now, Duration rest) {
   if (state_ == State::kClosed) return;
   const Duration since_tick = now - last_tick_;
   now_ = now;
@@ -209,10 +215,10 @@ void Connection::Tick(Time now) {
     if (now - began_ >= options_.local->handshake_timeout) Close(CloseReason::kHandshakeTimeout);
     return;
   }
-  TickOpen(now);
+  TickOpen(now, rest);
 }
 
-void Connection::TickOpen(Time now) {
+void Connection::TickOpen(Time now, Duration rest) {
   if (!decoder_.in_frame()) {
     frame_began_ = kNever;
   } else if (frame_began_ == kNever || frames_at_tick_ != decoder_.frames()) {
@@ -225,12 +231,14 @@ void Connection::TickOpen(Time now) {
       return;
     }
   }
-  KeepAlive(now);
+  KeepAlive(now, rest);
 }
 
-void Connection::KeepAlive(Time now) {
+void Connection::KeepAlive(Time now, Duration rest) {
   if (std::exchange(frames_spoken_, writer_.frames()) != writer_.frames()) last_spoke_ = now;
-  const Duration silence = now - last_heard_;
+  const Duration unheard = now - last_heard_;
+  if (unheard < rest && frames_answered_ == writer_.frames()) rested_until_ = now;
+  const Duration silence = now - std::max(last_heard_, rested_until_);
   if (silence >= options_.local->idle_timeout) {
     Close(CloseReason::kIdle);
   } else if (silence >= options_.local->idle_ping && !ping_outstanding_) {
@@ -238,9 +246,10 @@ void Connection::KeepAlive(Time now) {
     wire::v1::Ping ping;
     ping.set_token(++ping_token_);
     SendControl(FrameType::kPing, ping);
-  } else if (!ping_outstanding_ && (now - last_spoke_) / 2 >= options_.local->idle_ping) {
+  } else if (unheard < options_.local->idle_ping &&
+             (now - last_spoke_) / 2 >= options_.local->idle_ping) {
     // The peer sends and hears nothing. On a slow line, its ping waits behind its data.
-    SendControl(FrameType::kPong, wire::v1::Pong());
+    SendPong(0);
   }
 }
 

@@ -79,8 +79,9 @@ class Connection final : private FrameSink {
   // Sends everything that was added, in one piece. Call it when the stream is writable.
   void Flush();
 
-  // Checks timeouts and sends pings. Call it every LocalNode::tick_period.
-  void Tick(Time now);
+  // Checks timeouts and sends pings. Call it every LocalNode::tick_period. If the peer has been heard
+  // since the last frame was sent to it, the first `rest` of its silence does not count.
+  void Tick(Time now, Duration rest = Duration::zero());
 
   // Closes the connection. Sends the reason, unless the peer has not sent a valid Hello.
   void Close(CloseReason reason, std::string_view detail = {});
@@ -113,8 +114,9 @@ class Connection final : private FrameSink {
   void SendHello();
   template <typename Body>
   void SendControl(FrameType type, const Body& body);
-  void TickOpen(Time now);
-  void KeepAlive(Time now);
+  void TickOpen(Time now, Duration rest);
+  void KeepAlive(Time now, Duration rest);
+  void SendPong(uint64_t token);
 
   const ConnectionOptions options_;
   ConnectionActions& actions_;
@@ -134,6 +136,8 @@ class Connection final : private FrameSink {
   Time last_heard_;
   Time last_spoke_;  // when a tick last saw that frames had been sent
   uint64_t frames_spoken_ = 0;
+  uint64_t frames_answered_ = 0;  // pongs, and all that were sent before the peer was last heard
+  Time rested_until_ = Time::min();
   bool ping_outstanding_ = false;
   uint64_t ping_token_ = 0;
   uint64_t frames_at_tick_ = 0;  // the decoder's frame count at the last tick

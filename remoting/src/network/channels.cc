@@ -97,8 +97,15 @@ void Channels::Tick() {
   if (stopped_) return;
   env_.executor.PostAfter(env_.local.tick_period, lifetime_.Guard([this] { Tick(); }));
   const Time now = env_.clock.Now();
-  for (Channel* channel : InOrder()) {
-    if (!channel->ended) channel->connection().Tick(now);
+  const std::vector<Channel*> channels = InOrder();
+  const auto is_relaxed = [this](const Channel* channel) {
+    return channel->process != nullptr && relaxed_.contains(channel->process->identity.process_id);
+  };
+  // Together, the relaxed connections cost about as many pings as two others.
+  const Duration rest =
+      SaturatingMultiply(env_.local.idle_ping, std::ranges::count_if(channels, is_relaxed) / 2);
+  for (Channel* channel : channels) {
+    if (!channel->ended) channel->connection().Tick(now, is_relaxed(channel) ? rest : Duration());
   }
   large_.Tick(now);
   env_.local.buffers->Trim();
@@ -184,11 +191,19 @@ void Channels::CancelAsks(const std::vector<uint64_t>& numbers) {
 }
 
 void Channels::KeepSession(PeerQueue& queue) {
+  relaxed_.erase(queue.peer.process_id);
   queue.keep_session = true;
   EnsureSession(queue);
 }
 
+void Channels::RelaxSession(const ProcessId& process) {
+  if (peers_.IsRefused(process)) return;
+  relaxed_.insert(process);
+  for (PeerQueue* queue : peers_.QueuesOf(process)) queue->keep_session = false;
+}
+
 void Channels::ClosePeer(const ProcessId& process, CloseReason reason) {
+  relaxed_.erase(process);
   const std::string why =
       ": this node has closed its connections to it (" + std::string(CloseReasonName(reason)) + ")";
   for (PeerQueue* queue : peers_.Refuse(process)) {

@@ -57,6 +57,7 @@ class Channels {
   void CancelAsks(const std::vector<uint64_t>& numbers);
 
   void KeepSession(PeerQueue& queue);
+  void RelaxSession(const ProcessId& process);
 
   // Closes the channels of a process and the queues that name it, and refuses it from now on.
   void ClosePeer(const ProcessId& process, CloseReason reason);
@@ -96,6 +97,7 @@ class Channels {
   std::vector<std::unique_ptr<Channel>> retired_;
   uint64_t last_id_ = 0;
   std::set<uint64_t> handshakes_;  // accepted connections that are not open yet
+  std::set<ProcessId> relaxed_;
   bool stopped_ = false;
   bool forgets_clients_ = false;  // ForgetClients() has been posted
   uint64_t view_told_ = 0;        // the highest version reported to the handler

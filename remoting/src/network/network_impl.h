@@ -70,6 +70,7 @@ class NetworkImpl final : public Network {
   void CallSystem(const PeerAddress& peer, SystemBody body, Duration timeout,
                   std::function<void(StatusOr<SystemBody>)> done) override;
   void KeepSession(const PeerAddress& peer) override;
+  void RelaxSession(const ProcessId& process) override { channels_.RelaxSession(process); }
   void ClosePeer(const ProcessId& process, CloseReason reason) override;
   void Probe(const PeerAddress& peer, Duration timeout,
              std::function<void(ProbeResult)> done) override {

@@ -100,6 +100,11 @@ void Peers::Attach(PeerQueue& queue, const ProcessId& process) {
   queue.name = queue.process->identity.node_id;
 }
 
+std::vector<PeerQueue*> Peers::QueuesOf(const ProcessId& process) const {
+  const auto found = processes_.find(process);
+  return found == processes_.end() ? std::vector<PeerQueue*>() : found->second.queues;
+}
+
 Process& Peers::Join(Channel& channel, const NodeIdentity& peer) {
   Process& process = processes_[peer.process_id];
   process.identity = peer;

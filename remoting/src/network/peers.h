@@ -115,6 +115,9 @@ class Peers {
   // Lets the queue use the channels of the process.
   void Attach(PeerQueue& queue, const ProcessId& process);
 
+  // Returns the queues that lead to a process.
+  std::vector<PeerQueue*> QueuesOf(const ProcessId& process) const;
+
   // Adds an open channel to the process at its other end.
   Process& Join(Channel& channel, const NodeIdentity& peer);
 
