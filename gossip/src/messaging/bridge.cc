@@ -2,6 +2,7 @@
 
 #include <exception>
 
+#include "quern/gossip/internal/wait.h"
 #include "quern/remoting/streams.h"
 
 // This module does not link the runtime, so it refers to these two of its functions weakly: they
@@ -12,6 +13,13 @@ namespace quern::internal {
 }  // namespace quern::internal
 
 namespace quern::gossip {
+
+bool SuspendOrBlock(Duration timeout, const ArmWake& arm) {
+  using ::quern::internal::AwaitCall, ::quern::internal::OnFiber;
+  if (OnFiber != nullptr && OnFiber()) return AwaitCall(timeout, arm);
+  HandlerQueue::Yield([&] { remoting::Streams::BlockThread(timeout, arm); });
+  return true;
+}
 
 void Wakeups::NotifyAll() {
   std::map<const void*, std::function<void()>> waiters;
@@ -45,17 +53,12 @@ void Bridge::PostAfter(Duration delay, Executor::Closure closure) {
 bool Bridge::WaitOnce(Duration timeout, const ArmWake& arm, WaitKind kind) {
   using ::quern::internal::AwaitCall, ::quern::internal::OnFiber;
   if (simulated_wait_) return simulated_wait_(timeout, arm);
+  if (kind == WaitKind::kLong) return SuspendOrBlock(timeout, arm);
   if (OnFiber != nullptr && OnFiber()) {
     if (AwaitCall(timeout, arm)) return true;
     if (kind != WaitKind::kFinal) return false;
   }
-  const auto block = [&] { remoting::Streams::BlockThread(timeout, arm); };
-  kind == WaitKind::kLong ? handlers_.Yield(block) : block();
-  return true;
-}
-
-bool Bridge::Wait(Duration timeout, const ArmWake& arm) {
-  return WaitOnce(timeout, arm, WaitKind::kLong);
+  return remoting::Streams::BlockThread(timeout, arm);
 }
 
 Status Bridge::Await(Wakeups& wakeups, Time deadline, absl::FunctionRef<bool()> ready,

@@ -74,9 +74,6 @@ class Bridge {
   template <typename Result>
   Result Call(WaitKind kind, std::function<void(std::function<void(Result)>)> start);
 
-  // A WaitFunction for long waits.
-  bool Wait(Duration timeout, const ArmWake& arm);
-
   Time DeadlineAfter(Duration timeout) const { return TimeAfter(clock_.Now(), timeout); }
 
   // Counts a problem, and logs the first of its kind. `kind` is a literal.

@@ -6,6 +6,11 @@
 #include "quern/gossip/message_limits.h"
 
 namespace quern::gossip {
+namespace {
+
+thread_local HandlerQueue* own_queue = nullptr;  // the queue that this thread serves
+
+}  // namespace
 
 bool HandlerQueue::Post(std::function<void()> job) {
   const absl::MutexLock lock(&mutex_);
@@ -36,6 +41,7 @@ bool HandlerQueue::HasWork() const {
 }
 
 void HandlerQueue::Work() {
+  own_queue = this;
   mutex_.Lock();
   for (;;) {
     mutex_.Await(absl::Condition(this, &HandlerQueue::HasWork));
@@ -56,7 +62,10 @@ void HandlerQueue::Work() {
 }
 
 void HandlerQueue::Yield(absl::FunctionRef<void()> wait) {
-  if (simulation_ != nullptr || !InJob()) return wait();
+  own_queue != nullptr && own_queue->InJob() ? own_queue->WithoutTurn(wait) : wait();
+}
+
+void HandlerQueue::WithoutTurn(absl::FunctionRef<void()> wait) {
   {
     const absl::MutexLock lock(&mutex_);
     turn_ = {};

@@ -32,8 +32,8 @@ class HandlerQueue {
   // Returns false after Close(). A job must not throw.
   bool Post(std::function<void()> job);
 
-  // Calls `wait`. If the caller is a job, other jobs run during that call.
-  void Yield(absl::FunctionRef<void()> wait);
+  // Calls `wait`. If the caller is a job on a thread of any queue, other jobs run during that call.
+  static void Yield(absl::FunctionRef<void()> wait);
 
   // Returns true if the caller is a job. In a simulation, all code counts as one.
   bool InJob() const;
@@ -52,6 +52,7 @@ class HandlerQueue {
 
  private:
   void Work();
+  void WithoutTurn(absl::FunctionRef<void()> wait);
   void EnsureThread() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool TurnIsFree() const ABSL_SHARED_LOCKS_REQUIRED(mutex_) { return turn_ == std::thread::id(); }
   bool HasWork() const ABSL_SHARED_LOCKS_REQUIRED(mutex_);

@@ -71,6 +71,7 @@ void Engine::StartMessaging(const Membership::Parts& parts) {
 
 void Engine::OnMemberChange(MemberChange change, const Member& member) {
   front_.roster.Apply(change, member);
+  if (parts_.host != nullptr) parts_.host->OnMemberChange(change, member);
   if (member.live()) return;
   transmitter_->OnMemberLost(member);
   if (change == MemberChange::kFailed && membership_->live_count() == 1) Rediscover();

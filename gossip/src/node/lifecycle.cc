@@ -1,12 +1,19 @@
 #include "node/lifecycle.h"
 
 namespace quern::gossip {
+namespace {
+
+Status BelongsToNode() {
+  return absl::FailedPreconditionError("this member belongs to a node: stop the node instead");
+}
+
+}  // namespace
 
 Status Lifecycle::Start(const GossipOptions& options, const GossipParts* parts) {
   // This wait cannot be cancelled, so the closure may refer to the caller's stack.
   return shared_.bridge->Call<Status>(Bridge::WaitKind::kFinal, [&](const Done& done) {
     if (parts != nullptr) return done(StartEngine(options, *parts));
-    const StatusOr<GossipParts> own = own_io_->Open(options, logger_, shared_.bridge);
+    const StatusOr<GossipParts> own = own_io_->Open(options, logger_);
     done(own.ok() ? StartEngine(options, *own) : own.status());
   });
 }
@@ -27,7 +34,10 @@ Status Lifecycle::StartEngine(const GossipOptions& options, const GossipParts& p
   engine_ = std::make_unique<Engine>(
       parts, Engine::Front{shared_.bridge, *shared_.roster, *shared_.sender, *shared_.dispatcher,
                            logger_, expelled});
-  return engine_->Start(options);
+  if (Status started = engine_->Start(options); !started.ok()) return started;
+  host_ = parts.host;
+  if (host_ != nullptr) host_->OnStart(shared_from_this());
+  return absl::OkStatus();
 }
 
 void Lifecycle::Rediscover() {
@@ -40,12 +50,17 @@ Status Lifecycle::Stop(bool announce) {
   Status result = shared_.bridge->Call<Status>(
       Bridge::WaitKind::kFinal, [self = shared_from_this(), announce](Done done) {
         if (self->result_.has_value()) return done(*self->result_);
+        if (self->host_ != nullptr && !self->stopping_) return done(BelongsToNode());
         self->waiting_.push_back(std::move(done));
         if (self->stopping_) return;
         self->BeginStop(announce, absl::UnavailableError("this member has left its cluster"));
       });
-  shared_.bridge->FinishHandlers();
+  if (result != BelongsToNode()) shared_.bridge->FinishHandlers();
   return result;
+}
+
+void Lifecycle::StopSoon(bool announce, const Status& why) {
+  if (!result_.has_value() && !(announce && stopping_)) BeginStop(announce, why);
 }
 
 void Lifecycle::BeginStop(bool announce, const Status& why) {
@@ -63,6 +78,7 @@ void Lifecycle::FinishStop(const Status& result) {
   if (result_.has_value()) return;
   result_ = result;
   if (own_io_ != nullptr) own_io_->EndStreams();
+  if (host_ != nullptr) std::exchange(host_, nullptr)->OnStop();
   if (engine_ != nullptr) {
     engine_.reset();
     shared_.roster->Close();

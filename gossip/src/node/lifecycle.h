@@ -37,7 +37,13 @@ class Lifecycle : public std::enable_shared_from_this<Lifecycle> {
   Status Start(const GossipOptions& options, const GossipParts* parts);
 
   // Stops the member, and waits for that. All callers get the result of the first.
+  //   FAILED_PRECONDITION  It has a host, which has not stopped it.
   Status Stop(bool announce);
+
+  // For the host: begins to stop the member, or cuts its leave short. Executor only.
+  void StopSoon(bool announce, const Status& why);
+  // Returns null once the member is stopping. Executor only.
+  Engine* engine() { return stopping_ ? nullptr : engine_.get(); }
 
   // Runs `use` on the executor, and waits for its result; or returns why the member has stopped.
   template <typename Result>
@@ -67,6 +73,7 @@ class Lifecycle : public std::enable_shared_from_this<Lifecycle> {
   OwnIo* const own_io_;
   Logger& logger_;
   // Executor only.
+  Host* host_ = nullptr;
   std::unique_ptr<Engine> engine_;
   bool stopping_ = false;
   std::optional<Status> result_;  // of the stop, once it is complete

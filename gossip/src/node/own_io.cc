@@ -1,11 +1,11 @@
 #include "node/own_io.h"
 
 #include "discovery/dns_resolver.h"
+#include "quern/gossip/internal/wait.h"
 
 namespace quern::gossip {
 
-StatusOr<GossipParts> OwnIo::Open(const GossipOptions& options, Logger& logger,
-                                  const std::shared_ptr<Bridge>& bridge) {
+StatusOr<GossipParts> OwnIo::Open(const GossipOptions& options, Logger& logger) {
   const TransportOptions& transport = options.transport;
   const MemberId id = options.id.empty() ? MemberId::Generate(SystemRandom()) : options.id;
   resolver_ = NewDnsResolver({transport.name_servers, transport.prefer_ipv6}, *io_);
@@ -15,8 +15,8 @@ StatusOr<GossipParts> OwnIo::Open(const GossipOptions& options, Logger& logger,
   if (!carrier.ok()) return carrier.status();
   carrier_ = *std::move(carrier);
 
-  streams_ = std::make_unique<remoting::Streams>(
-      remoting::Streams::Options{.wait = std::bind_front(&Bridge::Wait, bridge)});
+  streams_ =
+      std::make_unique<remoting::Streams>(remoting::Streams::Options{.wait = SuspendOrBlock});
   streams_->Attach({carrier_->links(), carrier_->identity(), *io_, io_->transport()});
   return GossipParts{.executor = *io_,
                      .carrier = *carrier_,

@@ -21,8 +21,7 @@ class OwnIo {
   Executor& executor() { return *io_; }
 
   // Listens, and returns the parts. Fails as Gossip::Start(). Executor only.
-  StatusOr<GossipParts> Open(const GossipOptions& options, Logger& logger,
-                             const std::shared_ptr<Bridge>& bridge);
+  StatusOr<GossipParts> Open(const GossipOptions& options, Logger& logger);
 
   // Ends the streams and the listeners, before the carrier stops. Idempotent. Executor only.
   void EndStreams();

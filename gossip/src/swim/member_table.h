@@ -21,7 +21,7 @@ namespace quern::gossip {
 
 struct MemberEntry {
   // A shunned member's record is kept and passed on, but the member is neither listed nor contacted.
-  enum class Shun : uint8_t { kNo, kDisconnected, kVersion };
+  enum class Shun : uint8_t { kNo, kDisconnected, kVersion, kBanned };
 
   bool usable() const { return member.live() && shun == Shun::kNo; }
 

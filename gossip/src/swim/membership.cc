@@ -74,6 +74,11 @@ class Swim final : public Membership, Receiver, View::Listener {
     return absl::OkStatus();
   }
 
+  void Ban(const MemberId& id, MemberState end) override {
+    MemberEntry* entry = view_.table().Find(id);
+    if (entry != nullptr && entry != &view_.self()) view_.Ban(*entry, end);
+  }
+
   Status SetMetadata(std::string_view key, MetadataValue value) override {
     Metadata metadata = self().metadata;
     Status result = metadata.Set(key, std::move(value), context_.stamps.Next());

@@ -122,6 +122,10 @@ class Membership {
   //   FAILED_PRECONDITION  It is live.
   virtual Status Forget(const MemberId& id) = 0;
 
+  // Ends a member in the state `end`, kFailed or kLeft, and removes it for good. Nothing is sent: each
+  // member is meant to learn it from the same source.
+  virtual void Ban(const MemberId& id, MemberState end) = 0;
+
   // Change the own metadata; they fail as those of Metadata. Changes are sent after
   // Timing::metadata_delay, or at FlushMetadata().
   virtual Status SetMetadata(std::string_view key, MetadataValue value) = 0;

@@ -244,6 +244,14 @@ void View::Disconnect(MemberEntry& entry) {
   table_.Update(entry);
 }
 
+void View::Ban(MemberEntry& entry, MemberState end) {
+  if (entry.member.live()) SetState(entry, end);
+  Unlist(entry);
+  entry.shun = Shun::kBanned;
+  entry.reconnect_due = kNever;
+  table_.Update(entry);
+}
+
 void View::Reconnect(MemberEntry& entry) {
   if (entry.shun != Shun::kDisconnected) return;
   entry.shun = Shun::kNo;

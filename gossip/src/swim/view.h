@@ -59,6 +59,7 @@ class View {
 
   // These are local.
   void Disconnect(MemberEntry& entry);
+  void Ban(MemberEntry& entry, MemberState end);
   void Reconnect(MemberEntry& entry);
   void Unlist(MemberEntry& entry);  // a tombstone
   void Remove(MemberEntry& entry);  // a tombstone
