@@ -57,6 +57,7 @@ set(protocol_srcs
     src/membership/lease_observer.cc
     src/membership/lease_times.cc
     src/membership/membership.cc
+    src/membership/session_plan.cc
     src/membership/view_tracker.cc
     src/membership/view_writer.cc
     src/view/process_id.cc
@@ -104,6 +105,7 @@ quern_cc_library(
     src/node/member_list.cc
     src/node/network_host.cc
     src/node/outgoing_message.cc
+    src/node/node_gossip.cc
     src/node/node_impl.cc
     src/node/node_router.cc
     src/node/option_text.cc

@@ -16,6 +16,7 @@
 #include "quern/cluster/delete_in_process.h"
 #include "quern/cluster/option_text.h"
 #include "quern/cluster/option_timeout.h"
+#include "quern/gossip/gossip.h"
 #include "wire/node_wire.h"
 
 namespace quern {
@@ -27,6 +28,7 @@ using internal::MembershipKeeper;
 using internal::OptionName;
 
 constexpr Duration kExitAfter = std::chrono::seconds(10);
+constexpr Duration kGossipPatience = std::chrono::seconds(1);
 
 Status Missing(const char* option, const char* advice) {
   return absl::InvalidArgumentError(OptionName(option) + " is missing: " + advice);
@@ -338,6 +340,7 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
   options.cluster.join_timeout = options_.join_timeout;
   options.cluster.logger = logger_;
   options.cluster.wire = options_.wire;
+  options.cluster.gossip = options_.gossip;
   options.global = global_.get();
   options.home = options_.home;
   options.region = options_.region;
@@ -421,8 +424,15 @@ System& ClusterNode::system() { return impl_->system(); }
 const std::string& ClusterNode::name() const { return impl_->name(); }
 std::vector<ClusterMember> ClusterNode::Members() const { return impl_->membership().Members(); }
 Status ClusterNode::WaitForMembers(size_t count, Duration timeout) {
-  return impl_->membership().WaitForMembers(count, timeout);
+  const Time deadline = TimeAfter(SystemClock().Now(), timeout);
+  if (Status there = impl_->membership().WaitForMembers(count, timeout); !there.ok()) return there;
+  // A member may be in the view a moment before gossip lists it. One of an older version never is.
+  const Duration rest = std::min(deadline - SystemClock().Now(), kGossipPatience);
+  gossip()->WaitForMembers(count, rest).IgnoreError();
+  return absl::OkStatus();
 }
+
+std::shared_ptr<gossip::Gossip> ClusterNode::gossip() const { return impl_->membership().gossip(); }
 
 StatusOr<remoting::ByteStream> ClusterNode::OpenStream(std::string_view node, std::string_view name,
                                                        const remoting::StreamOptions& options) {

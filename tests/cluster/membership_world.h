@@ -84,6 +84,9 @@ class Process : public MembershipPort, public MembershipObserver {
     executor->Post([this, done] { done(probe); });
   }
   bool ProcessIsGone(const Member& member) override { return gone.contains(member.node_id); }
+  void SetSession(const remoting::PeerAddress& member, bool keep) override {
+    sessions[member.process_id[0]] = keep;
+  }
 
   void OnView(const ViewPtr& view, bool continuous) override {
     views.push_back(std::to_string(view->version) + (continuous ? "+" : ""));
@@ -113,6 +116,7 @@ class Process : public MembershipPort, public MembershipObserver {
   Status frozen;
   remoting::ProbeResult probe = remoting::ProbeResult::kInconclusive;
   std::set<std::string> gone;
+  std::map<int, bool> sessions;  // by the number of the process: it is kept
 };
 
 class World {
@@ -249,6 +253,7 @@ class World {
   uint64_t requests = 0;
   bool exit_provable = true;
   bool proof_of_exit = true;
+  bool gossips = true;
   uint32_t partition_count = kPartitionCount;
   // For processes created from now on. If there is a machine, its host is part of their addresses.
   std::string machine;
@@ -269,6 +274,7 @@ inline Process::Process(World& world_in, const std::string& name, uint8_t number
   self.boot_id = world.machine;
   self.network_id = world.network;
   self.exit_provable = world.exit_provable;
+  self.gossips = world.gossips;
   executor = world.time.NewExecutor();
   records = std::make_unique<CountingPlane>(world.store.Connect(name, *executor), &world.requests);
   leases = std::make_unique<CountingPlane>(world.store.Connect(name + ".lease", *executor),

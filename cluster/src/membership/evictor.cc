@@ -35,6 +35,11 @@ void Evictor::OnSessionDown(const remoting::SessionEnd& end) {
   leases_.OnSession(end.peer.process_id, false);
 }
 
+void Evictor::OnSuspicion(const remoting::ProcessId& process, bool suspected) {
+  leases_.OnSuspicion(process, suspected);
+  if (suspected && context_.phase == Phase::kMember) witness_.OnSuspicion(process);
+}
+
 void Evictor::EvictIfSilent(const Member& member) {
   if (leases_.HasEnded(member)) {
     Evict({member, "its lease has ended", false});

@@ -36,6 +36,9 @@ class Evictor {
   }
   void OnOwnRenewal(Time sent, uint64_t revision) { leases_.OnOwnRenewal(sent, revision); }
 
+  // As Membership::OnSuspicion().
+  void OnSuspicion(const remoting::ProcessId& process, bool suspected);
+
   // Evicts the member if its lease has ended or run out.
   void EvictIfSilent(const Member& member);
 

@@ -49,6 +49,17 @@ void ExitWitness::OnSessionDown(const remoting::SessionEnd& end) {
   Probe(process);
 }
 
+void ExitWitness::OnSuspicion(const remoting::ProcessId& process) {
+  const Member* member = Subject(process);
+  if (member == nullptr) return;
+  if (IsGone(*member)) return proved_(*member, "its process is gone from this machine");
+  const auto found = cases_.find(process);
+  const bool gave_up = found != cases_.end() && found->second.probes > kExitProbesMax;
+  if (!gave_up) return;
+  found->second.probes = 0;
+  Probe(process);
+}
+
 void ExitWitness::Recheck(const remoting::ProcessId& process) {
   const auto found = cases_.find(process);
   const Member* member = Subject(process);

@@ -26,6 +26,8 @@ class ExitWitness {
 
   void OnSessionUp(const remoting::ProcessId& process) { cases_.erase(process); }
   void OnSessionDown(const remoting::SessionEnd& end);
+  // Looks for the proof anew. A refusal alone remains no proof, because a firewall may have sent it.
+  void OnSuspicion(const remoting::ProcessId& process);
   void OnWitness(const remoting::NodeIdentity& from, const v1::ExitWitnessed& message);
 
   // Forgets processes that have left the view.

@@ -26,12 +26,23 @@ void LeaseObserver::Track(const View& view) {
 }
 
 void LeaseObserver::OnSession(const remoting::ProcessId& process, bool stands) {
+  SetDoubt(process, &SeenLease::session_ended, !stands);
+}
+
+void LeaseObserver::OnSuspicion(const remoting::ProcessId& process, bool suspected) {
+  SetDoubt(process, &SeenLease::suspected, suspected);
+}
+
+void LeaseObserver::SetDoubt(const remoting::ProcessId& process, bool SeenLease::* cause,
+                             bool holds) {
   const auto found = seen_.find(process);
   if (found == seen_.end()) return;
-  if (stands) {
-    found->second.session_ended_at.reset();
-  } else if (!found->second.session_ended_at) {
-    found->second.session_ended_at = history_.total();
+  SeenLease& seen = found->second;
+  seen.*cause = holds;
+  if (!seen.session_ended && !seen.suspected) {
+    seen.doubted_at.reset();
+  } else if (!seen.doubted_at) {
+    seen.doubted_at = history_.total();
   }
 }
 
@@ -57,7 +68,7 @@ void LeaseObserver::Visit(Duration pause_max, bool only_unread) {
   int rank = 0;
   const auto visit = [&](const remoting::ProcessId& process, SeenLease& seen) {
     seen.rank = rank;
-    if (seen.can_observe && !seen.session_ended_at && !IsLate(seen)) ++rank;
+    if (seen.can_observe && !seen.doubted_at && !IsLate(seen)) ++rank;
     if (seen.reading || (only_unread && seen.read_at) || !IsDue(seen)) return;
     seen.reading = true;
     const auto pause = static_cast<uint64_t>(pause_max.count());
@@ -76,11 +87,11 @@ bool LeaseObserver::IsDue(const SeenLease& seen) const {
   if (seen.rank < kLeaseObservers) {
     return !seen.read_at || Silence(seen) + 3 * step / 2 >= seen.length;
   }
-  if (!seen.session_ended_at) return false;
+  if (!seen.doubted_at) return false;
   // Beyond the regular observers, the threshold grows with the distance, so that one member at a
   // time joins in.
   const Duration written = seen.read_at ? history_.At(seen.revision) : Duration::zero();
-  const Duration since = std::max({*seen.session_ended_at, seen.known_at, written});
+  const Duration since = std::max({*seen.doubted_at, seen.known_at, written});
   return history_.total() - since >= seen.length + (seen.rank - kLeaseObservers + 1) * step / 8;
 }
 

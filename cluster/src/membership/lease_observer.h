@@ -26,12 +26,14 @@ struct SeenLease {
   uint64_t revision = 0;  // 0: there is none, or it has not been read
   int moves = 0;
 
-  uint64_t lease_id = 0;        // as named by the view
-  Duration length{};            // silence after which the lease has run out
-  Duration known_at{};          // silence is counted from then on
-  std::optional<Time> read_at;  // when this state was first read
-  Duration silent_when_read{};  // the silence at the last read
-  std::optional<Duration> session_ended_at;
+  uint64_t lease_id = 0;               // as named by the view
+  Duration length{};                   // silence after which the lease has run out
+  Duration known_at{};                 // silence is counted from then on
+  std::optional<Time> read_at;         // when this state was first read
+  Duration silent_when_read{};         // the silence at the last read
+  std::optional<Duration> doubted_at;  // since when one of the next two holds
+  bool session_ended = false;
+  bool suspected = false;
   bool can_observe = false;  // it has joined
   bool reading = false;
   int rank = 0;  // number of live members between us and it
@@ -48,8 +50,9 @@ class LeaseObserver {
   // Updates the set of observed leases to the members of `view`.
   void Track(const View& view);
 
-  // Records that the session with a member exists or has ended.
+  // Records that the session with a member exists or has ended, and whether gossip suspects it.
   void OnSession(const remoting::ProcessId& process, bool stands);
+  void OnSuspicion(const remoting::ProcessId& process, bool suspected);
 
   // Records that a renewal of our own, sent at `sent`, has just succeeded.
   void OnOwnRenewal(Time sent, uint64_t revision);
@@ -71,6 +74,7 @@ class LeaseObserver {
   const SeenLease* Find(const remoting::ProcessId& process) const;
 
  private:
+  void SetDoubt(const remoting::ProcessId& process, bool SeenLease::* cause, bool holds);
   using Seen = std::map<remoting::ProcessId, SeenLease>;  // in the order of the ring
 
   // Reads the leases that are due, each after a random pause of at most `pause_max`.

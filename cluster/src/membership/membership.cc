@@ -6,6 +6,7 @@
 #include "membership/evictor.h"
 #include "membership/joiner.h"
 #include "membership/lease_keeper.h"
+#include "membership/session_plan.h"
 #include "membership/view_writer.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "view/view_record.h"
@@ -96,6 +97,7 @@ class Membership::Impl {
     context_.alive = std::make_shared<const int>(0);
     views_.Reset(absl::CancelledError("a new incarnation begins"));
     evictor_.Reset();
+    sessions_.Reset();
     tracker_.StopWatching();
     self.incarnation = 0;
     self.state = MemberState::kJoining;
@@ -123,8 +125,17 @@ class Membership::Impl {
                         {{"type", body.type}, {"from", from.node_id}});
   }
   void OnHigherVersion(uint64_t version) { tracker_.OnHigherVersion(version); }
-  void OnSessionUp(const remoting::NodeIdentity& peer) { evictor_.OnSessionUp(peer.process_id); }
-  void OnSessionDown(const remoting::SessionEnd& end) { evictor_.OnSessionDown(end); }
+  void OnSessionUp(const remoting::NodeIdentity& peer) {
+    sessions_.OnSession(peer.process_id, true);
+    evictor_.OnSessionUp(peer.process_id);
+  }
+  void OnSessionDown(const remoting::SessionEnd& end) {
+    sessions_.OnSession(end.peer.process_id, false);
+    evictor_.OnSessionDown(end);
+  }
+  void OnSuspicion(const remoting::ProcessId& process, bool suspected) {
+    evictor_.OnSuspicion(process, suspected);
+  }
 
   const ViewPtr& view() const { return context_.view; }
   const Member& self() const { return context_.options.self; }
@@ -166,6 +177,7 @@ class Membership::Impl {
   void OnView(bool continuous) {
     const ViewPtr view = context_.view;
     evictor_.OnView(*view);
+    sessions_.OnView(*view);
     const Member* self_now = view->Find(context_.self());
     if (self_now != nullptr) context_.options.self.state = self_now->state;
     const bool removed = self_now == nullptr &&
@@ -248,6 +260,7 @@ class Membership::Impl {
   }
 
   internal::MembershipContext context_;
+  internal::SessionPlan sessions_{context_};
   MembershipObserver* const observer_;
   internal::ViewTracker tracker_;
   internal::ViewWriter views_;
@@ -287,5 +300,8 @@ void Membership::OnMessage(const remoting::NodeIdentity& from, const remoting::S
 }
 void Membership::OnSessionUp(const remoting::NodeIdentity& peer) { impl_->OnSessionUp(peer); }
 void Membership::OnSessionDown(const remoting::SessionEnd& end) { impl_->OnSessionDown(end); }
+void Membership::OnSuspicion(const remoting::ProcessId& process, bool suspected) {
+  impl_->OnSuspicion(process, suspected);
+}
 
 }  // namespace quern::cluster

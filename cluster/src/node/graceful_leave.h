@@ -13,6 +13,7 @@
 
 #include "node/inbound_messages.h"
 #include "node/node_context.h"
+#include "node/node_gossip.h"
 #include "quern/cluster/grain_caller.h"
 #include "quern/cluster/grain_directory.h"
 #include "quern/runtime/network_seat.h"
@@ -29,6 +30,7 @@ class GracefulLeave {
     GrainCaller& caller;
     InboundMessages& receiver;
     NetworkSeat& seat;
+    NodeGossip& gossip;
   };
 
   // All references must outlive this object, but `membership` and `directory` only until Stop(),

@@ -71,6 +71,9 @@ Status Validate(const NodeOptions& options) {
       !valid.ok()) {
     return valid;
   }
+  if (Status valid = options.gossip.timing.Validate(); !valid.ok()) {
+    return absl::InvalidArgumentError("node: gossip.timing: " + std::string(valid.message()));
+  }
   return options.lease.Validate();
 }
 
@@ -87,11 +90,16 @@ StatusOr<std::unique_ptr<Node>> Node::Start(System& system, NodeOptions options)
 }
 
 NodeImpl::NodeImpl(System& system, NodeOptions options)
-    : system_(system), context_{.options = std::move(options), .port = system.network_port()} {}
+    : system_(system),
+      context_{.options = std::move(options), .port = system.network_port()},
+      gossip_(context_, [this](const remoting::ProcessId& process, bool suspected) {
+        if (membership_ != nullptr) membership_->OnSuspicion(process, suspected);
+      }) {}
 
 NodeImpl::~NodeImpl() {
   if (seat_.has_value()) seat_->Leave();
   if (context_.io == nullptr) return;
+  gossip_.Destroy();
   context_.scoped_io->Cut();
   context_.io->Run([this] {
     if (caller_ != nullptr) caller_->Stop();
@@ -112,8 +120,10 @@ Status NodeImpl::Start() {
   if (!seat.ok()) return seat.status();
   seat_.emplace(*std::move(seat));
   if (Status status = StartNetwork(); !status.ok()) return status;
+  if (Status status = gossip_.Start(); !status.ok()) return status;
   if (Status status = Join(); !status.ok()) return status;
   context_.port.SetRouter(router_.get());
+  gossip_.AwaitPeers();
   executor().Post([this] { CheckOwnAddress(); });
   return absl::OkStatus();
 }
@@ -217,7 +227,8 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
                                              *options_.clock, *options_.random, *options_.logger,
                                              protocol_port_.get(), observer);
   leave_ = std::make_unique<GracefulLeave>(
-      context_, GracefulLeave::Parts{*membership_, *directory_, *caller_, *receiver_, *seat_});
+      context_,
+      GracefulLeave::Parts{*membership_, *directory_, *caller_, *receiver_, *seat_, gossip_});
 }
 
 Member NodeImpl::DescribeSelf() const {
@@ -237,6 +248,7 @@ Member NodeImpl::DescribeSelf() const {
   self.boot_id = context_.process.boot_id;
   self.network_id = context_.process.network_id;
   self.secured = options_.security.on();
+  self.gossips = true;
   return self;
 }
 
@@ -297,12 +309,12 @@ void NodeImpl::OnView(const ViewPtr& view, bool continuous) {
   }
   for (const Member& member : view->members) {
     if (member.process_id == context_.process_id) continue;
-    network.KeepSession(member.peer());
     if (previous != nullptr && previous->Find(member.process_id) == nullptr) {
       options_.logger->Log(LogLevel::kInfo, "member joined the view",
                            {{"member", member.node_id}, {"incarnation", member.incarnation}});
     }
   }
+  gossip_.OnView();
   directory_->OnView(view, continuous);
   views_.Publish(*view);
 }
@@ -314,14 +326,13 @@ void NodeImpl::Remove(const Member& member) {
                        {{"member", member.node_id}, {"incarnation", member.incarnation}});
   caller_->ForgetProcess(member.process_id);
   actors_->ForgetProcess(member.process_id);
-  if (member.state == MemberState::kLeaving) {
-    executor().PostAfter(kGoodbye, [this, process = member.process_id] {
-      if (context_.network != nullptr)
-        context_.network->ClosePeer(process, remoting::CloseReason::kRemoved);
-    });
-  } else {
+  const auto close = [this, member] {
+    if (context_.network == nullptr) return;
+    gossip_.OnRemoved(member);
     context_.network->ClosePeer(member.process_id, remoting::CloseReason::kRemoved);
-  }
+  };
+  if (member.state != MemberState::kLeaving) return close();
+  executor().PostAfter(kGoodbye, close);
 }
 
 void NodeImpl::OnServingUntil(Time until) {
@@ -341,6 +352,7 @@ void NodeImpl::OnEvicted(const Status& why) {
     context_.port.Deactivate(activation.id, why);
   }
   seat_->Offer();
+  gossip_.OnEvicted();
   // Stop the network, so that peers that are still connected, such as those in other datacenters,
   // locate the grains again at once.
   executor().Post([this, why] {

@@ -13,6 +13,7 @@
 #include "node/inbound_messages.h"
 #include "node/kinds_of_others.h"
 #include "node/node_context.h"
+#include "node/node_gossip.h"
 #include "node/node_router.h"
 #include "node/protocol_port.h"
 #include "node/remote_actors.h"
@@ -46,6 +47,7 @@ class NodeImpl : public Node,
   ViewInfo view() const override { return views_.latest(); }
   Executor& executor() override { return *context_.io; }
   remoting::Network& network() override { return *context_.network; }
+  std::shared_ptr<gossip::Gossip> gossip() override { return gossip_.gossip(); }
 
  private:
   // ---- Everything below: executor only
@@ -100,6 +102,7 @@ class NodeImpl : public Node,
   ScopedControlPlane leases_{*options_.leases};
 
   // Executor only. The protocols and the network are destroyed there, before the other parts.
+  NodeGossip gossip_;
   KindsOfOthers kinds_of_others_;
   std::unique_ptr<GrainCaller> caller_;
   std::unique_ptr<InboundMessages> receiver_;

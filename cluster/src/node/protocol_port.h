@@ -25,6 +25,10 @@ class ProtocolPort : public MembershipPort, public DirectoryPort {
                    std::function<void(remoting::ProbeResult)> done) override {
     context_.network->Probe(member, timeout, std::move(done));
   }
+  void SetSession(const remoting::PeerAddress& member, bool keep) override {
+    keep ? context_.network->KeepSession(member)
+         : context_.network->RelaxSession(member.process_id);
+  }
   bool ProcessIsGone(const Member& member) override {
     return cluster::ProcessIsGone(member, context_.process);
   }

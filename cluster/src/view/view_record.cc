@@ -42,6 +42,7 @@ Member ToMember(const v1::Member& record) {
   member.lease_id = record.lease_id();
   member.network_id = record.network_id();
   member.secured = record.secured();
+  member.gossips = record.gossips();
   return member;
 }
 
@@ -105,6 +106,7 @@ void FillMember(const Member& member, v1::Member* record) {
   record->set_lease_id(member.lease_id);
   record->set_network_id(member.network_id);
   record->set_secured(member.secured);
+  record->set_gossips(member.gossips);
 }
 
 v1::Member* FindMember(v1::View* record, const remoting::ProcessId& process) {

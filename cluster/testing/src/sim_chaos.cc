@@ -38,6 +38,7 @@ class Storm {
       : options_(options),
         random_(SeededRandom(seed)),
         faults_(random_->Fork("faults")),
+        gossip_(SeededRandom(~seed)),
         sim_(seed, OptionsFor(*random_, options)),
         executor_(sim_.time().NewExecutor()) {
     if (forgets_) age_.emplace(sim_.time(), sim_.store(), lease_age_);
@@ -50,6 +51,7 @@ class Storm {
     stormy_ = true;
     AskLater();
     FaultLater();
+    SuspectLater();
     if (forgets_) OutageLater();
     sim_.RunFor(options_.storm);
     stormy_ = false;
@@ -116,6 +118,21 @@ class Storm {
         default:
           return Passivate(name);
       }
+    });
+  }
+
+  // Stands for a failure detector whose verdicts have nothing to do with the truth.
+  void SuspectLater() {
+    executor_->PostAfter(milliseconds(1 + gossip_->Below(400)), [this] {
+      if (!stormy_) return;
+      SuspectLater();
+      const std::string& name = names_[gossip_->Below(names_.size())];
+      if (!sim_.Has(name) || sim_.node(name).frozen()) return;
+      cluster::Membership& membership = sim_.node(name).membership();
+      const cluster::ViewPtr view = membership.view();
+      if (view == nullptr || view->members.empty()) return;
+      membership.OnSuspicion(view->members[gossip_->Below(view->members.size())].process_id,
+                             gossip_->Below(3) != 0);
     });
   }
 
@@ -209,6 +226,7 @@ class Storm {
   const ChaosOptions options_;
   const std::unique_ptr<Random> random_;
   const std::unique_ptr<Random> faults_;
+  const std::unique_ptr<Random> gossip_;
   SimCluster sim_;
   const std::unique_ptr<VirtualExecutor> executor_;
   // Shorter than in production, where it is ten lease lengths. No rule of the protocol depends on

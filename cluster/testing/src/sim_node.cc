@@ -106,6 +106,7 @@ cluster::Member SimNode::Self() const {
   self.process_id = process();
   self.address = self.bound_address = endpoint_->identity.advertised_address;
   self.kinds = {"sim"};
+  self.gossips = true;
   self.exit_provable = world_.options.exit_provable;
   return self;
 }

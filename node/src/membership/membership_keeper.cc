@@ -44,6 +44,7 @@ Status MembershipKeeper::Join() {
 Status MembershipKeeper::Start(Duration timeout) {
   datacenter::NodeOptions options = options_.node;
   options.cluster.join_timeout = timeout;
+  options.cluster.streams = wire_.shared_streams();
   options.cluster.on_evicted = [this](const Status& why) {
     thread_->Post([this, why] { OnEvicted(why); });
   };
@@ -58,7 +59,11 @@ Status MembershipKeeper::Start(Duration timeout) {
   }
   cluster::Node& node =
       joined_.datacenter != nullptr ? joined_.datacenter->cluster() : *joined_.cluster;
-  wire_.Attach(node.network(), node.executor());
+  wire_.Attach(node);
+  {
+    absl::MutexLock lock(&mutex_);
+    gossip_ = node.gossip();
+  }
   OnView(node.view());
   node.ObserveViews([this](const cluster::ViewInfo& view) { OnView(view); });
   joined_at_ = options_.node.cluster.clock->Now();
@@ -144,6 +149,11 @@ Status MembershipKeeper::Leave() {
 Status MembershipKeeper::eviction() const {
   absl::MutexLock lock(&mutex_);
   return eviction_;
+}
+
+std::shared_ptr<gossip::Gossip> MembershipKeeper::gossip() const {
+  absl::MutexLock lock(&mutex_);
+  return gossip_;
 }
 
 std::vector<ClusterMember> MembershipKeeper::Members() const {

@@ -54,6 +54,7 @@ class MembershipKeeper {
   // Returns why the process has to end, with AfterEviction::kExit; OK if it does not.
   Status eviction() const;
 
+  std::shared_ptr<gossip::Gossip> gossip() const;  // of the last node that has joined
   std::vector<ClusterMember> Members() const;
   std::vector<cluster::MemberInfo> ActiveMembers() const;
   Status WaitForMembers(size_t count, Duration timeout) const;
@@ -83,6 +84,7 @@ class MembershipKeeper {
   std::vector<cluster::MemberInfo> members_ ABSL_GUARDED_BY(mutex_);
   mutable std::vector<cluster::WakeEvent*> waiting_ ABSL_GUARDED_BY(mutex_);  // in WaitForMembers
   Status eviction_ ABSL_GUARDED_BY(mutex_);
+  std::shared_ptr<gossip::Gossip> gossip_ ABSL_GUARDED_BY(mutex_);
 
   // Used by the thread only.
   Joined joined_;

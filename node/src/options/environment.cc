@@ -147,6 +147,13 @@ Advice SetLogFormat(std::string_view text, ClusterNodeOptions& options) {
   return SetChoice(text, kChoices, options.log_format, "text or json");
 }
 
+Advice SetGossipProfile(std::string_view text, ClusterNodeOptions& options) {
+  const StatusOr<gossip::Timing> timing = gossip::Timing::Profile(text);
+  if (!timing.ok()) return "local, lan or wan";
+  options.gossip.timing = *timing;
+  return {};
+}
+
 // ---- Names
 
 struct Variable {
@@ -195,6 +202,8 @@ constexpr Variable kVariables[] = {
     {"LOG_FORMAT", SetLogFormat},
     {"WORKERS", SetCount<&Options::system, &SystemOptions::workers>},
     {"STOP_TIMEOUT", SetTime<&Options::system, &SystemOptions::stop_timeout>},
+    {"GOSSIP_PROFILE", SetGossipProfile},
+    {"GOSSIP_STREAMS_ONLY", SetFlag<&Options::gossip, &cluster::NodeGossipOptions::streams_only>},
     {"COMPRESSION", SetCompression},
     {"COMPRESS_ABOVE_BYTES", SetSize<&Options::wire, &Wire::compress_above_bytes>},
     {"USER_LANES", SetCount<&Options::wire, &Wire::user_lanes>},

@@ -5,20 +5,14 @@
 
 #include <absl/strings/ascii.h>
 
+#include "quern/gossip/internal/wait.h"
 #include "quern/remoting/internal/address.h"
-#include "quern/runtime/internal/await_call.h"
 
 namespace quern::internal {
-namespace {
-
-bool SuspendOrBlock(Duration timeout, const remoting::Streams::Arm& arm) {
-  return OnFiber() ? AwaitCall(timeout, arm) : remoting::Streams::BlockThread(timeout, arm);
-}
-
-}  // namespace
 
 NodeWire::NodeWire(std::vector<remoting::ClientRule> client_rules)
-    : streams_({.client_rules = std::move(client_rules), .wait = SuspendOrBlock}) {}
+    : streams_(std::make_shared<remoting::Streams>(remoting::Streams::Options{
+          .client_rules = std::move(client_rules), .wait = gossip::SuspendOrBlock})) {}
 
 void NodeWire::Attach(remoting::Network& network, Executor& executor) {
   auto& io = dynamic_cast<remoting::AsioIo&>(executor);
@@ -28,22 +22,29 @@ void NodeWire::Attach(remoting::Network& network, Executor& executor) {
   io_ = &io;
   io.Run([&] {
     remoting::Links* const links = network.links();
-    if (links != nullptr) streams_.Attach({*links, network.identity(), io, io.transport()});
+    if (links != nullptr) streams_->Attach({*links, network.identity(), io, io.transport()});
   });
+}
+
+void NodeWire::Attach(cluster::Node& node) {
+  const absl::MutexLock lock(&mutex_);
+  network_ = &node.network();
+  io_ = &dynamic_cast<remoting::AsioIo&>(node.executor());
+  if (closed_) io_->Run([this] { streams_->Detach(); });
 }
 
 void NodeWire::Detach() {
   const absl::MutexLock lock(&mutex_);
-  if (io_ != nullptr) io_->Run([this] { streams_.Detach(); });
+  if (io_ != nullptr) io_->Run([this] { streams_->Detach(); });
   network_ = nullptr;
   io_ = nullptr;
 }
 
 void NodeWire::Close() {
-  streams_.CloseListeners();
+  streams_->CloseListeners();
   const absl::MutexLock lock(&mutex_);
   closed_ = true;
-  if (io_ != nullptr) io_->Run([this] { streams_.Detach(); });
+  if (io_ != nullptr) io_->Run([this] { streams_->Detach(); });
 }
 
 remoting::NetworkStats NodeWire::stats() {

@@ -4,6 +4,7 @@
 #ifndef QUERN_NODE_SRC_WIRE_NODE_WIRE_H_
 #define QUERN_NODE_SRC_WIRE_NODE_WIRE_H_
 
+#include <memory>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -23,15 +24,17 @@ class NodeWire {
   ~NodeWire() { Detach(); }
 
   // These block the thread until the network's executor, which is an AsioIo, has done the work.
-  void Attach(remoting::Network& network, Executor& executor);  // no effect after Close()
+  void Attach(remoting::Network& network, Executor& executor);  // of a client
+  void Attach(cluster::Node& node);  // whose NodeOptions::streams is shared_streams()
   void Detach();
   void Close();  // ends the streams and the listeners for good
   remoting::NetworkStats stats();
 
-  remoting::Streams& streams() { return streams_; }
+  remoting::Streams& streams() { return *streams_; }
+  const std::shared_ptr<remoting::Streams>& shared_streams() const { return streams_; }
 
  private:
-  remoting::Streams streams_;
+  const std::shared_ptr<remoting::Streams> streams_;
   absl::Mutex mutex_;
   remoting::Network* network_ ABSL_GUARDED_BY(mutex_) = nullptr;
   remoting::AsioIo* io_ ABSL_GUARDED_BY(mutex_) = nullptr;

@@ -7,6 +7,7 @@ quern_cc_test(
     observers_test.cc
     reach_check_test.cc
     renewal_history_test.cc
+    suspicion_test.cc
   DEPS quern::cluster_protocol quern::control_plane_embedded quern::cluster_proto quern::runtime_testing
   TIMEOUT 300)
 target_include_directories(quern_membership_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src

@@ -68,6 +68,9 @@ class MembershipPort {
   // Returns true only if the member ran on this machine, in this boot and pid namespace (equal
   // boot_id), and no process has its pid and start time any more. False when in doubt.
   virtual bool ProcessIsGone(const Member& member) = 0;
+
+  // As Network::KeepSession() if `keep` is true, else as Network::RelaxSession().
+  virtual void SetSession(const remoting::PeerAddress& /*member*/, bool /*keep*/) {}
 };
 
 // Notified of changes by a Membership. Executor only; must outlive the Membership.

@@ -40,7 +40,10 @@
 
 namespace quern {
 class System;
+namespace remoting {
+class Streams;
 }
+}  // namespace quern
 
 namespace quern::cluster {
 
@@ -80,6 +83,9 @@ struct NodeOptions {
   Logger* logger = nullptr;  // null: the System's logger
   remoting::WireOptions wire{};
   NodeGossipOptions gossip{};
+  // The byte streams of gossip(), for listeners that outlive the node. Null: it makes its own. The
+  // node attaches and detaches them; the links of network() are not for other Streams.
+  std::shared_ptr<remoting::Streams> streams{};
 };
 
 // A member as other nodes see it.

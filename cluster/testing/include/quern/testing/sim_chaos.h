@@ -1,5 +1,5 @@
 // A randomized test of a simulated cluster, determined by one seed. It injects crashes, pauses,
-// partitions, message loss, late and repeated messages, a control plane that stalls, returns stale
+// partitions, false suspicions, message loss, late and repeated messages, a control plane that stalls, returns stale
 // reads, drops events or loses answers, nodes that leave, and grains that passivate, while every
 // node keeps asking grains. Then all faults end, and the cluster must converge to a correct state.
 //
