@@ -7,6 +7,7 @@ endif()
 quern_cc_library(
   NAME control_plane_nats
   HDRS
+    include/quern/cluster/internal/nats_client.h
     include/quern/cluster/local_nats_server.h
     include/quern/cluster/nats_control_plane.h
     include/quern/cluster/nats_server.h
@@ -18,6 +19,7 @@ quern_cc_library(
     src/jetstream_wire.cc
     src/local_nats_server.cc
     src/nats_bucket.cc
+    src/nats_client.cc
     src/nats_connection.cc
     src/nats_control_plane.cc
     src/nats_dial_error.cc
