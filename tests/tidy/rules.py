@@ -181,6 +181,7 @@ EXCEPTIONS = (
     Exception_("environment", "cluster/providers/nats/src/nats_server.cc", "where nats-server is"),
     Exception_("layers", "remoting/fuzz/chunk_fuzz.cc", "a fuzz target is a test, and runs on the simulated network"),
     Exception_("layers", "node/src/control_plane/", "picks the provider by url, in the program's place"),
+    Exception_("layers", "channel/providers/nats/", "shares the connection, login and TLS of the control plane's provider"),
     Exception_("layers", "gossip/fuzz/membership_fuzz.cc", "a fuzz target is a test, and runs in virtual time"),
     Exception_("environment", "node/src/control_plane/nats.cc", "the user's folder"),
     Exception_("guard", "node/include/quern/cluster_node.h", "quern/cluster/node.h has the guard of this name"),

@@ -1,0 +1,16 @@
+if(NOT QUERN_BUILD_NATS)
+  return()
+endif()
+
+# channel_nats: durable queues and logs on JetStream. The control plane's provider has the connection, and the compiled
+# part of Boost.JSON.
+quern_cc_library(
+  NAME channel_nats
+  HDRS include/quern/channel/jetstream_store.h
+  SRCS
+    src/jetstream_calls.cc
+    src/jetstream_format.cc
+    src/jetstream_pulls.cc
+    src/jetstream_store.cc
+  DEPS quern::channel quern::control_plane_nats
+  PRIVATE_DEPS absl::strings absl::time Boost::headers PkgConfig::XXHASH)

@@ -1,0 +1,37 @@
+// A DurableStore on NATS JetStream, 2.9 or later (docs/channels/durable.md). Link
+// quern::channel_nats.
+//
+// The store connects at its first call; until then it has no thread. A connection that ends is
+// replaced, and calls are repeated until their timeout, which never stores a record twice unless the
+// server has restarted and that job was already done. A record that was accepted survives the death
+// of the server; quern/cluster/nats_control_plane.h says when it survives a power failure.
+//
+// Thread-safe.
+
+#ifndef QUERN_CHANNEL_JETSTREAM_STORE_H_
+#define QUERN_CHANNEL_JETSTREAM_STORE_H_
+
+#include <memory>
+#include <string>
+
+#include "quern/channel/durable_store.h"
+#include "quern/cluster/nats_control_plane.h"
+#include "quern/runtime/logger.h"
+
+namespace quern {
+
+struct JetStreamStoreOptions {
+  std::string url;                // as cluster::NatsControlPlaneOptions::url
+  std::string cluster = "quern";  // stores with the same name share their queues and logs
+  int replicas = 1;               // of the streams that this store creates
+  Logger* logger = nullptr;       // null: warnings and errors to standard error
+  cluster::NatsSecurity security = {};
+};
+
+// Returns a store. Never waits for a server.
+//   INVALID_ARGUMENT  An option, or a file that it names, is invalid.
+StatusOr<std::shared_ptr<DurableStore>> JetStreamStore(JetStreamStoreOptions options);
+
+}  // namespace quern
+
+#endif  // QUERN_CHANNEL_JETSTREAM_STORE_H_

@@ -1,0 +1,151 @@
+#include "jetstream_calls.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "jetstream_limits.h"
+#include "quern/channel/internal/durable_checks.h"
+
+namespace quern::jetstream {
+namespace {
+
+bool IsTransient(const Status& why) {
+  return absl::IsUnavailable(why) || absl::IsNotFound(why) || absl::IsDeadlineExceeded(why);
+}
+
+Status CheckStream(const Resource& resource, const Answer& answer) {
+  if (!answer.error.ok() || !resource.queue.has_value()) return answer.error;
+  if (const auto type = TypeOfQueue(answer.description)) {
+    return durable::CheckQueueType(*type, *resource.queue);
+  }
+  return absl::InvalidArgumentError("the description of stream " + resource.name +
+                                    " is not that of a queue of this version of Quern");
+}
+
+}  // namespace
+
+void Calls::Start(const CallPtr& call) {
+  if (closed_) return Abort(call, absl::UnavailableError("the store was destroyed"));
+  if (calls_.size() >= durable_limits::kCallsMax) {
+    return Abort(call, absl::ResourceExhaustedError("too many calls wait for the server"));
+  }
+  calls_[call->id] = call;
+  call->deadline_timer =
+      client_.After(call->deadline - clock_.Now(), [this, call] { Abort(call, call->last_error); });
+  Attempt(call);
+}
+
+void Calls::Attempt(const CallPtr& call) {
+  if (call->finished) return;
+  client_.Cancel(std::exchange(call->retry_timer, 0));
+  if (Status state = client_.state(); !state.ok()) return Failed(call, state);
+  for (const Resource& resource : call->needs) {
+    if (prepared_.contains(resource.request)) continue;
+    auto& waiting = preparing_[resource.request];
+    waiting.push_back(call);
+    if (waiting.size() == 1) Create(resource);
+    return;
+  }
+  if (clock_.Now() < call->deadline) call->attempt(call);
+}
+
+// Creating is idempotent. A stream that exists with other limits is used as it is.
+void Calls::Create(const Resource& resource) {
+  Send({resource.subject, resource.request}, kRequestTimeout, [=, this](const Answer& created) {
+    if (created.error_code != kStreamNameInUse) {
+      return Created(resource, CheckStream(resource, created));
+    }
+    Send({"$JS.API.STREAM.INFO." + resource.name}, kRequestTimeout,
+         [=, this](const Answer& found) { Created(resource, CheckStream(resource, found)); });
+  });
+}
+
+void Calls::Created(const Resource& resource, const Status& result) {
+  if (prepared_.size() >= kPreparedMax) prepared_.clear();
+  if (result.ok()) prepared_.insert(resource.request);
+  const auto waiting = preparing_.extract(resource.request);
+  for (const std::weak_ptr<Call>& weak : waiting.mapped()) {
+    const CallPtr call = weak.lock();
+    if (call == nullptr) continue;
+    if (result.ok()) {
+      Attempt(call);
+    } else {
+      Failed(call, result);
+    }
+  }
+}
+
+void Calls::Send(const Request& request, Duration timeout, OnAnswer then) {
+  cluster::NatsClient::Headers headers;
+  if (!request.id.empty()) headers.emplace_back("Nats-Msg-Id", request.id);
+  client_.Request(request.subject, std::move(headers), request.payload, timeout,
+                  [then = std::move(then)](StatusOr<std::string_view> text) {
+                    Answer answer = ParseAnswer(text.value_or(""));
+                    if (!text.ok()) answer.error = text.status();
+                    then(answer);
+                  });
+}
+
+void Calls::Ask(const CallPtr& call, Request request, OnAnswer then) {
+  call->writing = request.writes;
+  Send(request, std::min(kRequestTimeout, call->deadline - clock_.Now()),
+       [this, call, expected = request.expected, then = std::move(then)](const Answer& answer) {
+         if (call->finished) return;
+         // A write that succeeded counts as well: a later step of its call may fail.
+         const bool applied = answer.error.ok() || absl::IsDeadlineExceeded(answer.error);
+         call->may_be_done |= std::exchange(call->writing, false) && applied;
+         if (answer.error.ok() || expected.contains(answer.error_code)) return then(answer);
+         Failed(call, answer.error);
+       });
+}
+
+void Calls::Finish(const CallPtr& call) {
+  call->finished = true;
+  client_.Cancel(call->deadline_timer);
+  client_.Cancel(call->retry_timer);
+  if (const auto release = std::exchange(call->release, nullptr)) release();
+  calls_.erase(call->id);
+}
+
+void Calls::Failed(const CallPtr& call, const Status& why) {
+  if (call->finished) return;
+  if (!IsTransient(why)) return Abort(call, why);
+  if (const auto release = std::exchange(call->release, nullptr)) release();
+  // The server is silent about a consumer that is gone, so any failure may mean that.
+  for (const Resource& resource : call->needs) prepared_.erase(resource.request);
+  call->last_error = why;
+  call->retry_timer = client_.After(kRetryPause, [this, call] { Attempt(call); });
+}
+
+void Calls::Abort(const CallPtr& call, const Status& why) {
+  Finish(call);
+  const std::string text(why.message());
+  if (call->writing || call->may_be_done) {
+    call->fail(absl::DeadlineExceededError("the outcome is unknown: " + text));
+  } else if (IsTransient(why)) {
+    call->fail(WithReason(absl::UnavailableError(text), Reason::kStorageUnavailable));
+  } else {
+    call->fail(why);
+  }
+}
+
+CallPtr Calls::Find(uint64_t id) const {
+  const auto found = calls_.find(id);
+  return found == calls_.end() ? nullptr : found->second;
+}
+
+void Calls::OnConnectionChanged() {
+  prepared_.clear();
+  for (const auto& [id, call] : std::map(calls_)) {
+    if (call->retry_timer != 0) Attempt(call);
+  }
+}
+
+void Calls::Close() {
+  closed_ = true;
+  for (const auto& [id, call] : std::map(calls_)) {
+    Abort(call, absl::UnavailableError("the store was destroyed"));
+  }
+}
+
+}  // namespace quern::jetstream

@@ -1,0 +1,94 @@
+// The calls of a JetStreamStore that are in progress. A call makes attempts until one of them ends
+// it, or until its deadline. It knows whether a write may have been applied, so that its error is
+// true.
+//
+// For the client's loop.
+
+#ifndef QUERN_CHANNEL_SRC_JETSTREAM_CALLS_H_
+#define QUERN_CHANNEL_SRC_JETSTREAM_CALLS_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "jetstream_format.h"
+#include "quern/cluster/internal/nats_client.h"
+
+namespace quern::jetstream {
+
+struct Call;
+using CallPtr = std::shared_ptr<Call>;  // shared with the requests that it has made
+
+struct Call {
+  uint64_t id = 0;
+  Time deadline{};
+  std::vector<Resource> needs;                  // created before each attempt, in this order
+  std::function<void(const CallPtr&)> attempt;  // it leads to Finish() or Failed()
+  std::function<void(Status)> fail;
+  std::function<void()> give_up;  // ends a call that waits for records, with none
+  std::function<void()> release;  // frees what the present attempt holds
+
+  bool finished = false;
+  bool writing = false;      // a write has not been answered yet
+  bool may_be_done = false;  // an earlier write had no clear answer
+  Status last_error = absl::UnavailableError("the server does not answer");
+  uint64_t deadline_timer = 0;
+  uint64_t retry_timer = 0;
+};
+
+struct Request {
+  std::string subject;
+  std::string payload = {};
+  bool writes = false;
+  std::string id = {};          // by which the server drops duplicates
+  std::set<int> expected = {};  // error codes that are answers, not failures
+};
+
+class Calls {
+ public:
+  using OnAnswer = std::function<void(const Answer&)>;
+
+  Calls(cluster::NatsClient& client, const Clock& clock) : client_(client), clock_(clock) {}
+
+  void Start(const CallPtr& call);
+
+  // Sends a request. Unless the call has ended, the answer goes to `then`, or the error to Failed().
+  void Ask(const CallPtr& call, Request request, OnAnswer then);
+
+  // Ends a call, whose result the caller then passes on.
+  void Finish(const CallPtr& call);
+
+  // Ends an attempt. The call is repeated if that can help.
+  void Failed(const CallPtr& call, const Status& why);
+
+  // Returns the call with this id if it is in progress, or null.
+  CallPtr Find(uint64_t id) const;
+
+  void OnConnectionChanged();
+
+  // Ends all calls with an error, and refuses later ones.
+  void Close();
+
+ private:
+  void Attempt(const CallPtr& call);
+  void Create(const Resource& resource);
+  void Created(const Resource& resource, const Status& result);
+  void Send(const Request& request, Duration timeout, OnAnswer then);
+  void Abort(const CallPtr& call, const Status& why);
+
+  cluster::NatsClient& client_;
+  const Clock& clock_;
+  std::map<uint64_t, CallPtr> calls_;
+  // These two are keyed by Resource::request, so other options prepare a resource anew.
+  std::set<std::string> prepared_;
+  std::map<std::string, std::vector<std::weak_ptr<Call>>> preparing_;
+  bool closed_ = false;
+};
+
+}  // namespace quern::jetstream
+
+#endif  // QUERN_CHANNEL_SRC_JETSTREAM_CALLS_H_

@@ -1,0 +1,295 @@
+#include "jetstream_format.h"
+
+#include <algorithm>
+#include <vector>
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
+#include <absl/strings/numbers.h>
+#include <absl/strings/str_cat.h>
+#include <absl/strings/str_split.h>
+#include <absl/time/time.h>
+#include <xxhash.h>
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+
+#include "jetstream_limits.h"
+#include "quern/runtime/codec.h"
+
+namespace quern::jetstream {
+
+// A stored payload is kFormatVersion, and then this as a protobuf message.
+struct Payload {
+  std::string type;
+  std::string bytes;
+  std::string id;
+  std::string topic;
+  int32_t tries = 0;
+  std::string reason;
+};
+
+namespace {
+
+namespace json = boost::json;
+
+constexpr char kFormatVersion = 1;
+constexpr std::string_view kQueueDescription = "quern queue 1 ";  // and the type, in base64
+
+bool IsPlain(char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_'; }
+
+int64_t Count(size_t count) { return static_cast<int64_t>(std::min<size_t>(count, INT64_MAX)); }
+
+Resource Stream(const std::string& name, int replicas, json::object config) {
+  config["name"] = name;
+  config["subjects"] = json::array{json::value(name + ".>")};
+  config["storage"] = "file";
+  config["num_replicas"] = replicas;
+  return {name, "$JS.API.STREAM.CREATE." + name, json::serialize(config)};
+}
+
+std::string ConsumerRequest(const std::string& stream, json::object config) {
+  return json::serialize(json::object{{"stream_name", stream}, {"config", std::move(config)}});
+}
+
+std::string EphemeralRequest(const std::string& stream, json::object config) {
+  config["ack_policy"] = "none";
+  config["inactive_threshold"] = kReaderInactiveTime.count();
+  config["mem_storage"] = true;
+  config["num_replicas"] = 1;
+  return ConsumerRequest(stream, std::move(config));
+}
+
+// Returns a member of an object, or null.
+const json::value& Field(const json::value& value, const char* name) {
+  static const json::value kNull;
+  const json::value* found = value.is_object() ? value.get_object().if_contains(name) : nullptr;
+  return found == nullptr ? kNull : *found;
+}
+
+uint64_t Number(const json::value& value) {
+  boost::system::error_code error;
+  const auto number = value.to_number<uint64_t>(error);
+  return error ? 0 : number;
+}
+
+std::string Text(const json::value& value) {
+  return value.is_string() ? std::string(value.get_string().data(), value.get_string().size()) : "";
+}
+
+Status ErrorOf(int code, const std::string& description) {
+  const std::string text = absl::StrCat("JetStream says: ", description, " (", code, ")");
+  switch (code) {
+    case 10014:  // no such consumer
+    case 10059:  // no such stream
+      return absl::NotFoundError(text);
+    case 10008:  // temporarily unavailable
+    case 10009:  // not the leader
+    case 10118:  // stream offline
+    case 10167:  // too many requests
+      return absl::UnavailableError(text);
+    case 10039:  // not enabled for the account
+    case 10076:  // not enabled
+      return absl::UnavailableError(text + ": start the server with JetStream (-js)");
+    case 10002:  // resources of the account
+    case 10026:  // its consumers
+    case 10027:  // its streams
+    case 10028:  // memory
+    case 10047:  // storage
+    case 10077:  // storing failed, as in a stream with max_msgs messages
+      return absl::ResourceExhaustedError(text);
+    case 10054:  // larger than the stream takes
+      return WithReason(absl::InvalidArgumentError(text), Reason::kMessageTooLarge);
+    case 10052:  // invalid configuration
+    case 10074:  // replicas without a cluster
+      return absl::InvalidArgumentError(text);
+    default:
+      return absl::DeadlineExceededError(text);
+  }
+}
+
+StoredRecord MessageOf(const json::value& message) {
+  std::string payload;
+  absl::Base64Unescape(Text(Field(message, "data")), &payload);
+  StoredRecord stored = DecodeRecord(payload);
+  stored.sequence = Number(Field(message, "seq"));
+  absl::Time time;
+  absl::ParseTime(absl::RFC3339_full, Text(Field(message, "time")), &time, nullptr);
+  stored.stored_at = WallTime(Duration(absl::ToUnixNanos(time)));
+  return stored;
+}
+
+}  // namespace
+
+std::string Token(std::string_view text) {
+  std::string token;
+  for (const char c : text) {
+    if (IsPlain(c)) {
+      token += c;
+    } else {
+      absl::StrAppend(&token, "%", absl::Hex(static_cast<unsigned char>(c), absl::kZeroPad2));
+    }
+  }
+  return token;
+}
+
+std::string Tokens(std::string_view levels, bool wildcards) {
+  std::string tokens;
+  const std::vector<std::string> split = absl::StrSplit(std::string(levels), '.');
+  for (const std::string& level : split) {
+    if (!tokens.empty()) tokens += '.';
+    tokens += wildcards && (level == "*" || level == ">") ? level : Token(level);
+  }
+  return tokens;
+}
+
+// A stream's name is also that of a folder, so it is short. The hash tells names apart; the rest is
+// for people.
+std::string Layout::Name(std::string_view kind, std::string_view name) const {
+  const auto readable = [](std::string_view text) {
+    std::string part(text.substr(0, kReadableNameBytesMax));
+    std::ranges::replace_if(part, [](char c) { return !IsPlain(c); }, '_');
+    return part;
+  };
+  const std::string both = Token(cluster_) + "." + Token(name);
+  const XXH128_hash_t hash = XXH3_128bits(both.data(), both.size());
+  return absl::StrCat(readable(cluster_), "-", std::string(kind), "-", readable(name), "-",
+                      absl::Hex(hash.high64, absl::kZeroPad16),
+                      absl::Hex(hash.low64, absl::kZeroPad16));
+}
+
+Resource Layout::Jobs(const QueueSpec& queue) const {
+  Resource stream =
+      Stream(Name("jobs", queue.name), replicas_,
+             {{"description", std::string(kQueueDescription) + absl::Base64Escape(queue.type)},
+              {"retention", "workqueue"},
+              {"max_msgs", Count(queue.jobs_max)},
+              {"discard", "new"},
+              {"duplicate_window", durable_limits::kDuplicateWindow.count()}});
+  stream.queue = queue;
+  return stream;
+}
+
+// The consumer has no max_deliver, because the server would then leave the job in the stream and
+// only publish an advisory, which is lost without a listener (server/consumer.go, getNextMsg).
+Resource Layout::Workers(const QueueSpec& queue) const {
+  const std::string stream = Name("jobs", queue.name);
+  return {"workers", "$JS.API.CONSUMER.DURABLE.CREATE." + stream + ".workers",
+          ConsumerRequest(stream, {{"durable_name", "workers"},
+                                   {"deliver_policy", "all"},
+                                   {"ack_policy", "explicit"},
+                                   {"ack_wait", queue.visibility.count()},
+                                   {"max_ack_pending", -1},
+                                   {"max_waiting", kWaitingPullsMax}})};
+}
+
+Resource Layout::DeadLetters(const QueueSpec& queue) const {
+  return Stream(Name("dead", queue.name), replicas_,
+                {{"max_msgs", Count(queue.jobs_max)}, {"discard", "new"}});
+}
+
+Resource Layout::Records(const LogSpec& log) const {
+  return Stream(
+      Name("log", log.name), replicas_,
+      {{"max_msgs", Count(log.records_max)},
+       {"max_age", log.retention == Duration::max() ? 0 : log.retention.count()},
+       {"duplicate_window", std::min(log.retention, durable_limits::kDuplicateWindow).count()}});
+}
+
+Resource Layout::Positions(const LogSpec& log) const {
+  return Stream(Name("positions", log.name), replicas_, {{"max_msgs_per_subject", 1}});
+}
+
+std::optional<std::string> TypeOfQueue(std::string_view description) {
+  std::string type;
+  if (!description.starts_with(kQueueDescription) ||
+      !absl::Base64Unescape(std::string(description.substr(kQueueDescription.size())), &type)) {
+    return std::nullopt;
+  }
+  return type;
+}
+
+std::string ReaderRequest(const std::string& stream, std::string_view pattern, uint64_t from) {
+  return EphemeralRequest(stream, {{"deliver_policy", "by_start_sequence"},
+                                   {"opt_start_seq", from},
+                                   {"filter_subject", stream + "." + Tokens(pattern, true)}});
+}
+
+std::string SeekRequest(const std::string& stream, WallTime time) {
+  const absl::Time start = absl::FromUnixNanos(time.time_since_epoch().count());
+  return EphemeralRequest(
+      stream,
+      {{"deliver_policy", "by_start_time"},
+       {"opt_start_time", absl::FormatTime(absl::RFC3339_full, start, absl::UTCTimeZone())}});
+}
+
+std::string EncodeRecord(DurableRecord record, int tries, std::string_view reason) {
+  std::string payload(1, kFormatVersion);
+  Codec<Payload>::Encode({std::move(record.type), std::move(record.bytes), std::move(record.id),
+                          std::move(record.topic), tries,
+                          std::string(reason.substr(0, durable_limits::kReasonBytesMax))},
+                         &payload);
+  return payload;
+}
+
+StoredRecord DecodeRecord(std::string_view payload) {
+  Payload read;
+  if (!payload.starts_with(kFormatVersion) ||
+      !Codec<Payload>::Decode(payload.substr(1), &read).ok()) {
+    return {.record = {.type = std::string(kUnknownFormat), .bytes = std::string(payload)}};
+  }
+  return {.record = {std::move(read.type), std::move(read.bytes), std::move(read.id),
+                     std::move(read.topic)},
+          .tries = read.tries,
+          .reason = std::move(read.reason)};
+}
+
+// The subject is $JS.ACK.stream.consumer.tries.sequence.delivery.time.pending (server/consumer.go,
+// ackReply). Its second form has a domain and an account before the stream, and may go on.
+std::optional<AckSubject> ParseAckSubject(std::string_view subject) {
+  if (!subject.starts_with("$JS.ACK.") || std::ranges::any_of(subject, absl::ascii_isspace)) {
+    return std::nullopt;
+  }
+  const std::vector<std::string> tokens = absl::StrSplit(std::string(subject), '.');
+  if (tokens.size() != 9 && tokens.size() < 11) return std::nullopt;
+  const size_t first = tokens.size() == 9 ? 4 : 6;
+  AckSubject facts;
+  int64_t time = 0;
+  if (!absl::SimpleAtoi(tokens[first], &facts.tries) ||
+      !absl::SimpleAtoi(tokens[first + 1], &facts.sequence) ||
+      !absl::SimpleAtoi(tokens[first + 2], &facts.delivery) ||
+      !absl::SimpleAtoi(tokens[first + 3], &time)) {
+    return std::nullopt;
+  }
+  facts.stored_at = WallTime(Duration(time));
+  return facts;
+}
+
+Answer ParseAnswer(std::string_view text) {
+  Answer answer;
+  if (text.empty()) return answer;
+  boost::system::error_code malformed;
+  const json::value root = json::parse(json::string_view(text.data(), text.size()), malformed);
+  if (malformed || !root.is_object()) {
+    answer.error = absl::DeadlineExceededError("the answer is not one of JetStream");
+    return answer;
+  }
+  if (const json::value& error = Field(root, "error"); !error.is_null()) {
+    answer.error_code = static_cast<int>(Number(Field(error, "err_code")));
+    answer.error = ErrorOf(answer.error_code, Text(Field(error, "description")));
+    return answer;
+  }
+  answer.write = {Number(Field(root, "seq")), Field(root, "duplicate") == json::value(true)};
+  answer.description = Text(Field(Field(root, "config"), "description"));
+  answer.messages = Number(Field(Field(root, "state"), "messages"));
+  answer.first_sequence = Number(Field(Field(root, "state"), "first_seq"));
+  answer.last_sequence = Number(Field(Field(root, "state"), "last_seq"));
+  answer.consumer = Text(Field(root, "name"));
+  answer.delivered_sequence = Number(Field(Field(root, "delivered"), "stream_seq"));
+  answer.deliveries = Number(Field(Field(root, "delivered"), "consumer_seq"));
+  if (const json::value& message = Field(root, "message"); message.is_object()) {
+    answer.message = MessageOf(message);
+  }
+  return answer;
+}
+
+}  // namespace quern::jetstream

@@ -1,0 +1,98 @@
+// The names, records and requests that Quern stores in JetStream, and the answers of the server
+// (docs/internals/durable.md). Pure functions. Answers and records may be malformed.
+
+#ifndef QUERN_CHANNEL_SRC_JETSTREAM_FORMAT_H_
+#define QUERN_CHANNEL_SRC_JETSTREAM_FORMAT_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "quern/channel/durable_store.h"
+
+namespace quern::jetstream {
+
+// Returns `text` as one token of a subject, or as the value of a header.
+std::string Token(std::string_view text);
+
+// Returns the tokens of a topic or, with `wildcards`, of a pattern.
+std::string Tokens(std::string_view levels, bool wildcards);
+
+// A stream or a consumer, and the request that creates it.
+struct Resource {
+  std::string name;
+  std::string subject;
+  std::string request;
+  std::optional<QueueSpec> queue = {};  // the stream must have its type
+};
+
+// The streams of one cluster. Each has the subjects that begin with its name.
+class Layout {
+ public:
+  Layout(std::string cluster, int replicas) : cluster_(std::move(cluster)), replicas_(replicas) {}
+
+  Resource Jobs(const QueueSpec& queue) const;
+  Resource Workers(const QueueSpec& queue) const;  // the consumer that all takers share
+  Resource DeadLetters(const QueueSpec& queue) const;
+  Resource Records(const LogSpec& log) const;
+  Resource Positions(const LogSpec& log) const;
+
+ private:
+  std::string Name(std::string_view kind, std::string_view name) const;
+
+  const std::string cluster_;
+  const int replicas_;
+};
+
+// Returns the type that the description of a queue's stream names.
+std::optional<std::string> TypeOfQueue(std::string_view description);
+
+// Return the requests that create the consumer of a log's reader.
+std::string ReaderRequest(const std::string& stream, std::string_view pattern, uint64_t from);
+std::string SeekRequest(const std::string& stream, WallTime time);
+
+// Returns the payload of a record, with the tries and the reason of a dead letter.
+std::string EncodeRecord(DurableRecord record, int tries = 0, std::string_view reason = {});
+
+// Returns a record without its sequence and time. A payload of another format becomes the bytes of a
+// record of the type kUnknownFormat, so that it ends among the dead letters and blocks nothing.
+StoredRecord DecodeRecord(std::string_view payload);
+inline constexpr std::string_view kUnknownFormat = "quern.UnknownFormat";
+
+// The facts in the reply subject of a delivered message.
+struct AckSubject {
+  uint64_t tries = 0;
+  uint64_t sequence = 0;
+  uint64_t delivery = 0;  // counts the consumer's deliveries
+  WallTime stored_at{};
+};
+std::optional<AckSubject> ParseAckSubject(std::string_view subject);
+
+// Error codes of nats-server (server/errors.json) that callers branch on.
+inline constexpr int kNoMessageFound = 10037;
+inline constexpr int kStreamNameInUse = 10058;
+
+// The fields that Quern reads in any answer of the server. Missing ones are 0 or empty.
+struct Answer {
+  // NOT_FOUND: the stream or the consumer is gone. UNAVAILABLE: a retry may help. DEADLINE_EXCEEDED:
+  // the same, but a write may have been applied. Other codes are final.
+  Status error;
+  int error_code = 0;
+  DurableWrite write;       // of a publish
+  std::string description;  // of a stream, as the next three
+  uint64_t messages = 0;
+  uint64_t first_sequence = 0;
+  uint64_t last_sequence = 0;
+  std::string consumer;  // its name, and what it has delivered or skipped
+  uint64_t delivered_sequence = 0;
+  uint64_t deliveries = 0;
+  StoredRecord message;  // that was requested by its sequence or subject
+};
+
+// An empty text is a success: it confirms an acknowledgement.
+Answer ParseAnswer(std::string_view text);
+
+}  // namespace quern::jetstream
+
+#endif  // QUERN_CHANNEL_SRC_JETSTREAM_FORMAT_H_

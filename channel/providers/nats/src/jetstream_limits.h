@@ -1,0 +1,35 @@
+// The limits of the JetStream provider.
+
+#ifndef QUERN_CHANNEL_SRC_JETSTREAM_LIMITS_H_
+#define QUERN_CHANNEL_SRC_JETSTREAM_LIMITS_H_
+
+#include <chrono>
+#include <cstddef>
+
+#include "quern/runtime/clock.h"
+
+namespace quern::jetstream {
+
+// The time limit of one request, and the pause before a call is repeated.
+inline constexpr Duration kRequestTimeout = std::chrono::seconds(2);
+inline constexpr Duration kRetryPause = std::chrono::milliseconds(100);
+
+// The wait of one pull. Without one, a pull could stay at the server for ever. The upper bound is
+// the time after which a pull is repeated that a server has lost.
+inline constexpr Duration kPullWaitMin = std::chrono::milliseconds(20);
+inline constexpr Duration kPullWaitMax = std::chrono::seconds(5);
+
+// Inboxes that wait for the next pull, and for how long. Each has a thread of libnats.
+inline constexpr size_t kIdlePullersMax = 256;
+inline constexpr Duration kPullerIdleTime = std::chrono::seconds(10);
+
+// The server removes the consumer of a log's reader that was not used for this long.
+inline constexpr Duration kReaderInactiveTime = std::chrono::seconds(30);
+
+inline constexpr int kWaitingPullsMax = 16'384;  // of all takers of one queue
+inline constexpr size_t kPreparedMax = 4096;     // streams and consumers that are known to exist
+inline constexpr size_t kReadableNameBytesMax = 32;
+
+}  // namespace quern::jetstream
+
+#endif  // QUERN_CHANNEL_SRC_JETSTREAM_LIMITS_H_

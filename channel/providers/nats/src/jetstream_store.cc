@@ -1,0 +1,438 @@
+#include "quern/channel/jetstream_store.h"
+
+#include <algorithm>
+#include <atomic>
+#include <optional>
+#include <utility>
+
+#include <absl/strings/numbers.h>
+#include <absl/strings/str_cat.h>
+
+#include "jetstream_calls.h"
+#include "jetstream_format.h"
+#include "jetstream_pulls.h"
+#include "quern/channel/internal/durable_checks.h"
+#include "quern/channel/topic_name.h"
+#include "quern/runtime/random.h"
+
+namespace quern {
+namespace jetstream {
+namespace {
+
+using durable::FirstError;
+using Records = std::vector<StoredRecord>;
+
+constexpr int kReplicasMax = 5;  // nats-server, server/stream.go, StreamMaxReplicas
+
+class Store final : public DurableStore {
+ public:
+  explicit Store(const JetStreamStoreOptions& options)
+      : layout_(options.cluster, options.replicas) {}
+
+  Status Open(const JetStreamStoreOptions& options) {
+    auto client = cluster::NatsClient::Create({.url = options.url,
+                                               .security = options.security,
+                                               .logger = options.logger,
+                                               .role = "the durable store"},
+                                              [this] {
+                                                pulls_->DropAll();
+                                                calls_->OnConnectionChanged();
+                                              });
+    if (!client.ok()) return client.status();
+    owned_client_ = *std::move(client);
+    client_ = owned_client_.get();
+    calls_.emplace(*client_, clock());
+    pulls_.emplace(*client_, *calls_);
+    return absl::OkStatus();
+  }
+
+  ~Store() override {
+    if (used_) {
+      client_->Post([this] {
+        calls_->Close();
+        pulls_->DropAll();
+      });
+    }
+    owned_client_.reset();
+  }
+
+  void Enqueue(const QueueSpec& queue, DurableRecord record, Duration timeout,
+               Done<DurableWrite> done) override {
+    const CallPtr call = NewCall(queue, timeout, done);
+    const Status valid = FirstError({durable::CheckQueue(queue), durable::CheckRecord(record)});
+    call->attempt = Writer(call->needs[0].name + ".job", std::move(record), std::move(done));
+    Start(call, valid);
+  }
+
+  CallId Take(const QueueSpec& queue, size_t count, Duration wait, Duration timeout,
+              Done<Records> done) override {
+    const CallPtr first = NewCall(queue, timeout, done);
+    const Time wait_end = AddWait(*first, wait);
+    const std::string consumer = first->needs[0].name + "." + layout_.Workers(queue).name;
+    first->needs.push_back(layout_.Workers(queue));
+    first->give_up = [done] { done(Records()); };
+    first->attempt = [=, this](const CallPtr& call) {
+      PullerPtr puller = pulls_->Reuse(call, consumer);
+      if (puller == nullptr) puller = pulls_->Open(call, consumer, /*is_reader=*/false);
+      pulls_->Pull(call, puller, count, wait_end - clock().Now(), [=, this](Records jobs) {
+        pulls_->Keep(call, puller, consumer);
+        calls_->Finish(call);
+        BuryExhausted(queue, jobs);
+        done(std::move(jobs));
+      });
+    };
+    return Start(first, FirstError({durable::CheckQueue(queue), durable::CheckCount(count)}));
+  }
+
+  void Settle(const QueueSpec& queue, StoredRecord job, Settlement how, Duration timeout,
+              StatusDone done) override {
+    using enum Settlement::Kind;
+    const CallPtr first = NewCall(queue, timeout, done);
+    Status valid = FirstError({durable::CheckQueue(queue), durable::CheckSettlement(how)});
+    if (!ParseAckSubject(job.lease)) {
+      valid = absl::InvalidArgumentError("the job does not come from Take()");
+    }
+    Request verdict{.subject = job.lease, .payload = "+ACK", .writes = true};
+    std::optional<Request> burial;
+    if (how.kind == kDead || (how.kind == kRetry && job.tries >= queue.tries_max)) {
+      first->needs.push_back(layout_.DeadLetters(queue));
+      burial = {.subject = first->needs[1].name + ".job",
+                .payload = EncodeRecord(std::move(job.record), job.tries, how.reason),
+                .writes = true,
+                .id = absl::StrCat(job.sequence, "-", job.stored_at.time_since_epoch().count())};
+    } else if (how.kind == kRetry) {
+      verdict.payload = how.delay > Duration::zero()
+                            ? absl::StrCat(R"(-NAK {"delay":)", how.delay.count(), "}")
+                            : "-NAK";
+    } else if (how.kind == kExtend) {
+      verdict.payload = "+WPI";
+    }
+    // The dead letter is stored before the job is removed, so a crash between them loses nothing.
+    first->attempt = [=, this](const CallPtr& call) {
+      const auto settle = [=, this](const Answer&) { Last(call, verdict, done, Succeeded); };
+      burial.has_value() ? calls_->Ask(call, *burial, settle) : settle({});
+    };
+    Start(first, valid);
+  }
+
+  void Depth(const QueueSpec& queue, Duration timeout, Done<QueueDepth> done) override {
+    const CallPtr first = NewCall(queue, timeout, done);
+    first->needs.push_back(layout_.DeadLetters(queue));
+    first->attempt = [=, this](const CallPtr& call) {
+      calls_->Ask(call, Info(call->needs[0]), [=, this](const Answer& jobs) {
+        Last(call, Info(call->needs[1]), done, [count = jobs.messages](const Answer& dead) {
+          return QueueDepth{.jobs = count, .dead_letters = dead.messages};
+        });
+      });
+    };
+    Start(first, durable::CheckQueue(queue));
+  }
+
+  void ReadDeadLetters(const QueueSpec& queue, uint64_t from, size_t count, Duration timeout,
+                       Done<Records> done) override {
+    const CallPtr first = NewCall(queue, timeout, done);
+    first->needs.push_back(layout_.DeadLetters(queue));
+    first->attempt = [=, this](const CallPtr& call) {
+      ReadFrom(call, from, std::min(count, durable_limits::kBatchMax), std::make_shared<Records>(),
+               done);
+    };
+    Start(first, FirstError({durable::CheckQueue(queue), durable::CheckCount(count)}));
+  }
+
+  void RemoveDeadLetter(const QueueSpec& queue, uint64_t sequence, Duration timeout,
+                        StatusDone done) override {
+    const CallPtr first = NewCall(queue, timeout, done);
+    first->needs.push_back(layout_.DeadLetters(queue));
+    // The server has one code for "no such message" and for real failures, so a read tells them apart.
+    first->attempt = [=, this](const CallPtr& call) {
+      const std::string& stream = call->needs[1].name;
+      const Request removal{.subject = "$JS.API.STREAM.MSG.DELETE." + stream,
+                            .payload = absl::StrCat(R"({"no_erase":true,"seq":)", sequence, "}"),
+                            .writes = true};
+      calls_->Ask(call,
+                  Get(call->needs[1], absl::StrCat(R"("seq":)", sequence ? sequence : UINT64_MAX)),
+                  [=, this](const Answer& found) {
+                    if (found.error.ok()) return Last(call, removal, done, Succeeded);
+                    calls_->Finish(call);
+                    done(absl::OkStatus());
+                  });
+    };
+    Start(first, durable::CheckQueue(queue));
+  }
+
+  void Append(const LogSpec& log, DurableRecord record, Duration timeout,
+              Done<DurableWrite> done) override {
+    const CallPtr call = NewCall(log, timeout, done);
+    const Status valid = FirstError(
+        {durable::CheckLog(log), ValidateTopic(record.topic), durable::CheckRecord(record)});
+    std::string subject = call->needs[0].name + "." + Tokens(record.topic, false);
+    call->attempt = Writer(std::move(subject), std::move(record), std::move(done));
+    Start(call, valid);
+  }
+
+  CallId Read(const LogSpec& log, LogQuery query, Duration timeout, Done<LogBatch> done) override {
+    query.from = std::max<uint64_t>(query.from, 1);
+    const CallPtr first = NewCall(log, timeout, done);
+    const Time wait_end = AddWait(*first, query.wait);
+    first->give_up = [done, from = query.from] { done(LogBatch{.records = {}, .next = from}); };
+    first->attempt = [=, this](const CallPtr& call) {
+      const auto pull = [=, this](const PullerPtr& puller) {
+        pulls_->Pull(call, puller, query.count, wait_end - clock().Now(), [=, this](Records got) {
+          Complete(call, puller, query, std::move(got), done);
+        });
+      };
+      const std::string& stream = call->needs[0].name;
+      if (PullerPtr kept = pulls_->Reuse(call, ReaderKey(*call, query, query.from))) {
+        return pull(kept);
+      }
+      calls_->Ask(
+          call,
+          {"$JS.API.CONSUMER.CREATE." + stream, ReaderRequest(stream, query.pattern, query.from)},
+          [=, this](const Answer& created) {
+            pull(pulls_->Open(call, stream + "." + Token(created.consumer), /*is_reader=*/true));
+          });
+    };
+    return Start(first, FirstError({durable::CheckLog(log), ValidateTopicPattern(query.pattern),
+                                    durable::CheckCount(query.count)}));
+  }
+
+  void Seek(const LogSpec& log, WallTime time, Duration timeout, Done<uint64_t> done) override {
+    const CallPtr first = NewCall(log, timeout, done);
+    first->attempt = [=, this](const CallPtr& call) {
+      if (time == WallTime::max() || time <= WallTime()) {
+        return Last(call, Info(call->needs[0]), done, [time](const Answer& info) {
+          const bool end = time == WallTime::max() || info.messages == 0;
+          return end ? info.last_sequence + 1 : info.first_sequence;
+        });
+      }
+      const std::string stream = call->needs[0].name;
+      Last(call, {"$JS.API.CONSUMER.CREATE." + stream, SeekRequest(stream, time)}, done,
+           [=, this](const Answer& made) {
+             client_->Publish("$JS.API.CONSUMER.DELETE." + stream + "." + Token(made.consumer), "",
+                              "");
+             return made.delivered_sequence + 1;
+           });
+    };
+    Start(first, durable::CheckLog(log));
+  }
+
+  void SavePosition(const LogSpec& log, std::string subscriber, uint64_t next, Duration timeout,
+                    StatusDone done) override {
+    const CallPtr first = NewCall(log, timeout, done);
+    first->needs = {layout_.Positions(log)};
+    const Request write{.subject = first->needs[0].name + "." + Token(subscriber),
+                        .payload = EncodeRecord({.bytes = std::to_string(next)}),
+                        .writes = true};
+    first->attempt = [=, this](const CallPtr& call) { Last(call, write, done, Succeeded); };
+    Start(first, CheckSubscriber(log, subscriber));
+  }
+
+  void LoadPosition(const LogSpec& log, std::string subscriber, Duration timeout,
+                    Done<uint64_t> done) override {
+    const CallPtr first = NewCall(log, timeout, done);
+    first->needs = {layout_.Positions(log)};
+    const Request read = Get(
+        first->needs[0],
+        absl::StrCat(R"("last_by_subj":")", first->needs[0].name, ".", Token(subscriber), "\""));
+    first->attempt = [=, this](const CallPtr& call) {
+      Last(call, read, done, [=](const Answer& found) -> StatusOr<uint64_t> {
+        uint64_t next = 0;
+        if (!found.error.ok() || absl::SimpleAtoi(found.message.record.bytes, &next)) return next;
+        return absl::DataLossError("the position of " + durable::Quote(subscriber) +
+                                   " is malformed");
+      });
+    };
+    Start(first, CheckSubscriber(log, subscriber));
+  }
+
+  void Cancel(CallId id) override {
+    Post([this, id] {
+      const CallPtr call = calls_->Find(id);
+      if (call == nullptr || !call->give_up || pulls_->Interrupt(call)) return;
+      calls_->Finish(call);
+      call->give_up();
+    });
+  }
+
+  void After(Duration delay, std::function<void()> closure) override {
+    Post([this, delay, closure = std::move(closure)] { client_->After(delay, closure); });
+  }
+
+  const Clock& clock() const override { return SystemClock(); }
+
+ private:
+  static Status Succeeded(const Answer&) { return absl::OkStatus(); }
+
+  static Request Info(const Resource& stream) { return {"$JS.API.STREAM.INFO." + stream.name}; }
+
+  static Request Get(const Resource& stream, const std::string& fields) {
+    return {.subject = "$JS.API.STREAM.MSG.GET." + stream.name,
+            .payload = "{" + fields + "}",
+            .expected = {kNoMessageFound}};
+  }
+
+  static Status CheckSubscriber(const LogSpec& log, const std::string& subscriber) {
+    return FirstError(
+        {durable::CheckLog(log), durable::CheckName("name of the subscriber", subscriber)});
+  }
+
+  static std::string ReaderKey(const Call& call, const LogQuery& query, uint64_t next) {
+    return absl::StrCat(call.needs[0].name, " ", next, " ", query.pattern);
+  }
+
+  CallPtr NewCall(Resource stream, Duration timeout, StatusDone fail) {
+    auto call = std::make_shared<Call>();
+    call->id = ++last_call_;
+    call->deadline = TimeAfter(clock().Now(), std::max(timeout, Duration::zero()));
+    call->needs.push_back(std::move(stream));
+    call->fail = std::move(fail);
+    return call;
+  }
+
+  CallPtr NewCall(const QueueSpec& queue, Duration timeout, StatusDone fail) {
+    return NewCall(layout_.Jobs(queue), timeout, [name = queue.name, fail](const Status& why) {
+      fail(durable::Explain(why, "durable queue", name));
+    });
+  }
+
+  CallPtr NewCall(const LogSpec& log, Duration timeout, StatusDone fail) {
+    return NewCall(layout_.Records(log), timeout, [name = log.name, fail](const Status& why) {
+      fail(durable::Explain(why, "durable log", name));
+    });
+  }
+
+  // Moves the deadline of a call that waits for records, and returns the end of that wait.
+  Time AddWait(Call& call, Duration wait) const {
+    wait = std::max(wait, Duration::zero());
+    call.deadline = TimeAfter(call.deadline, wait);
+    return TimeAfter(clock().Now(), wait);
+  }
+
+  void Post(std::function<void()> closure) {
+    used_ = true;
+    client_->Post(std::move(closure));
+  }
+
+  CallId Start(const CallPtr& call, const Status& valid) {
+    Post([this, call, valid] { valid.ok() ? calls_->Start(call) : call->fail(valid); });
+    return call->id;
+  }
+
+  // Sends the last request of a call, and ends it with what `result` makes of the answer.
+  template <typename Callback, typename Result>
+  void Last(const CallPtr& call, const Request& request, const Callback& done, Result result) {
+    calls_->Ask(call, request, [=, this](const Answer& answer) {
+      calls_->Finish(call);
+      done(result(answer));
+    });
+  }
+
+  // Returns the attempt of a write. Each record has an id for the server, so that it can be repeated.
+  std::function<void(const CallPtr&)> Writer(std::string subject, DurableRecord record,
+                                             Done<DurableWrite> done) {
+    const size_t size = record.bytes.size();
+    const bool has_id = !record.id.empty();
+    Request write{.subject = std::move(subject), .writes = true};
+    write.id = has_id ? Token(record.id) : absl::StrCat(id_prefix_, ++last_call_);
+    write.payload = EncodeRecord(std::move(record));
+    return [=, this, write = std::move(write)](const CallPtr& call) {
+      const size_t limit = client_->payload_bytes_max();
+      const Status fits = durable::CheckValueSize(
+          size, limit - std::min(limit, durable_limits::kRecordOverheadBytes));
+      if (!fits.ok()) return calls_->Failed(call, fits);
+      Last(call, write, done, [has_id](const Answer& answer) -> StatusOr<DurableWrite> {
+        if (answer.write.sequence == 0) {
+          return absl::DeadlineExceededError("the outcome is unknown: JetStream names no sequence");
+        }
+        return DurableWrite{answer.write.sequence, has_id && answer.write.duplicate};
+      });
+    };
+  }
+
+  // Takes the jobs without tries out of `jobs`. If one cannot be buried, it comes again.
+  void BuryExhausted(const QueueSpec& queue, Records& jobs) {
+    const auto exhausted = [&](const StoredRecord& job) { return job.tries > queue.tries_max; };
+    for (const StoredRecord& job : jobs) {
+      if (!exhausted(job)) continue;
+      StoredRecord last = job;
+      --last.tries;
+      Settle(queue, std::move(last),
+             {.kind = Settlement::Kind::kDead, .reason = std::string(durable::kNotSettled)},
+             durable_limits::kCallTimeout, [](const Status&) {});
+    }
+    std::erase_if(jobs, exhausted);
+  }
+
+  void ReadFrom(const CallPtr& call, uint64_t from, size_t count,
+                const std::shared_ptr<Records>& letters, const Done<Records>& done) {
+    const Resource& stream = call->needs[1];
+    const std::string next = absl::StrCat(R"("seq":)", std::max<uint64_t>(from, 1),
+                                          R"(,"next_by_subj":")", stream.name, R"(.job")");
+    calls_->Ask(call, Get(stream, next), [=, this](const Answer& found) {
+      if (found.error.ok()) letters->push_back(found.message);
+      if (found.error.ok() && letters->size() < count) {
+        return ReadFrom(call, found.message.sequence + 1, count, letters, done);
+      }
+      calls_->Finish(call);
+      done(std::move(*letters));
+    });
+  }
+
+  // Ends a Read(). A reader that has got nothing asks how far its consumer has skipped. Where there
+  // is a gap, the stream says whether its limits have caused that.
+  void Complete(const CallPtr& call, const PullerPtr& puller, const LogQuery& query, Records got,
+                const Done<LogBatch>& done) {
+    const auto batch = std::make_shared<LogBatch>();
+    batch->next = got.empty() ? query.from : std::max(query.from, got.back().sequence + 1);
+    // A consumer that is asked to start beyond the end starts at the end.
+    std::erase_if(got, [&](const StoredRecord& stored) { return stored.sequence < query.from; });
+    batch->records = std::move(got);
+    const auto finish = [=, this](uint64_t expired) {
+      batch->expired = expired;
+      pulls_->Keep(call, puller, ReaderKey(*call, query, batch->next));
+      calls_->Finish(call);
+      done(std::move(*batch));
+    };
+    const auto check_gap = [=, this](uint64_t gap_end) {
+      if (gap_end <= query.from) return finish(0);
+      calls_->Ask(call, Info(call->needs[0]), [=](const Answer& info) {
+        finish(std::clamp(info.first_sequence, query.from, gap_end) - query.from);
+      });
+    };
+    if (!batch->records.empty()) return check_gap(batch->records.front().sequence);
+    calls_->Ask(call, {"$JS.API.CONSUMER.INFO." + puller->consumer}, [=, this](const Answer& info) {
+      if (info.deliveries != puller->deliveries) {
+        return calls_->Failed(call, absl::UnavailableError("a record was lost on its way"));
+      }
+      batch->next = std::max(batch->next, info.delivered_sequence + 1);
+      check_gap(batch->next);
+    });
+  }
+
+  const Layout layout_;
+  // A token has no colon, so these ids differ from those of users.
+  const std::string id_prefix_ =
+      absl::StrCat(absl::Hex(SystemRandom().Next()), absl::Hex(SystemRandom().Next()), ":");
+  std::atomic<CallId> last_call_{0};
+  std::atomic<bool> used_{false};
+  std::unique_ptr<cluster::NatsClient> owned_client_;
+  cluster::NatsClient* client_ = nullptr;  // the loop still uses it while its destructor runs
+  std::optional<Calls> calls_;
+  std::optional<Pulls> pulls_;
+};
+
+}  // namespace
+}  // namespace jetstream
+
+StatusOr<std::shared_ptr<DurableStore>> JetStreamStore(JetStreamStoreOptions options) {
+  Status valid = durable::CheckName("name of the cluster", options.cluster);
+  if (options.replicas < 1 || options.replicas > jetstream::kReplicasMax) {
+    valid = absl::InvalidArgumentError("replicas is not between 1 and 5");
+  }
+  auto store = std::make_shared<jetstream::Store>(options);
+  if (valid.ok()) valid = store->Open(options);
+  if (!valid.ok()) return durable::Explain(valid, "JetStream store", options.cluster);
+  return store;
+}
+
+}  // namespace quern

@@ -1,0 +1,87 @@
+#include "quern/channel/internal/durable_checks.h"
+
+#include <absl/strings/escaping.h>
+#include <absl/strings/str_cat.h>
+
+namespace quern::durable {
+namespace {
+
+using durable_limits::kNameBytesMax;
+
+Status CheckLength(std::string_view what, std::string_view text) {
+  if (text.size() <= kNameBytesMax) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat("the ", std::string(what), " has ", text.size(),
+                                                 " bytes, and the limit is ", kNameBytesMax));
+}
+
+Status Require(bool holds, const char* otherwise) {
+  return holds ? absl::OkStatus() : absl::InvalidArgumentError(otherwise);
+}
+
+}  // namespace
+
+std::string Quote(std::string_view name) {
+  return "\"" + absl::Utf8SafeCEscape(std::string(name.substr(0, kNameBytesMax))) + "\"";
+}
+
+Status CheckName(std::string_view what, std::string_view name) {
+  if (name.empty()) return absl::InvalidArgumentError("the " + std::string(what) + " is empty");
+  return CheckLength(what, name);
+}
+
+Status CheckQueue(const QueueSpec& queue) {
+  return FirstError({CheckName("name", queue.name), CheckLength("name of the type", queue.type),
+                     Require(queue.visibility >= durable_limits::kVisibilityMin &&
+                                 queue.visibility <= durable_limits::kVisibilityMax,
+                             "visibility is not between 100 ms and 24 h"),
+                     Require(queue.tries_max >= 1, "tries_max is less than 1"),
+                     Require(queue.jobs_max >= 1, "jobs_max is 0")});
+}
+
+Status CheckLog(const LogSpec& log) {
+  return FirstError(
+      {CheckName("name", log.name),
+       Require(log.retention >= durable_limits::kRetentionMin, "retention is less than 100 ms"),
+       Require(log.records_max >= 1, "records_max is 0")});
+}
+
+Status CheckRecord(const DurableRecord& record) {
+  return FirstError({CheckLength("name of the type", record.type), CheckLength("id", record.id),
+                     CheckLength("topic", record.topic)});
+}
+
+Status CheckValueSize(size_t bytes, size_t bytes_max) {
+  if (bytes <= bytes_max) return absl::OkStatus();
+  return WithReason(absl::InvalidArgumentError(absl::StrCat(
+                        "the value has ", bytes, " bytes, and the store takes ", bytes_max)),
+                    Reason::kMessageTooLarge);
+}
+
+Status CheckCount(size_t count) { return Require(count >= 1, "count is 0"); }
+
+Status CheckSettlement(const Settlement& how) {
+  return Require(how.delay <= durable_limits::kVisibilityMax, "the delay is longer than 24 h");
+}
+
+Status CheckQueueType(std::string_view stored, const QueueSpec& queue) {
+  if (stored == queue.type) return absl::OkStatus();
+  return absl::InvalidArgumentError("it holds values of type " + Quote(stored) +
+                                    ", and is opened here with " + Quote(queue.type));
+}
+
+Status FirstError(std::initializer_list<Status> results) {
+  for (const Status& result : results) {
+    if (!result.ok()) return result;
+  }
+  return absl::OkStatus();
+}
+
+Status Explain(const Status& status, std::string_view what, std::string_view name) {
+  if (status.ok()) return status;
+  Status explained(status.code(),
+                   absl::StrCat(std::string(what), " ", Quote(name), ": ", status.message()));
+  const Reason reason = ReasonOf(status);
+  return reason == Reason::kNone ? explained : WithReason(explained, reason);
+}
+
+}  // namespace quern::durable

@@ -1,0 +1,82 @@
+// One log of a MemoryDurableStore, with the positions of its subscribers. The methods are those of
+// DurableStore.
+//
+// Owner only.
+
+#ifndef QUERN_CHANNEL_SRC_DURABLE_MEMORY_LOG_H_
+#define QUERN_CHANNEL_SRC_DURABLE_MEMORY_LOG_H_
+
+#include <algorithm>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "durable/recent_ids.h"
+#include "quern/channel/durable_store.h"
+#include "quern/channel/topic_name.h"
+
+namespace quern::durable {
+
+class MemoryLog {
+ public:
+  MemoryLog(const LogSpec& spec, const Clock& clock)
+      : clock_(clock),
+        spec_(spec),
+        ids_(std::min(spec.retention, durable_limits::kDuplicateWindow)) {}
+
+  DurableWrite Append(DurableRecord record) {
+    if (const auto first = ids_.Find(record.id, clock_.Now())) return *first;
+    const uint64_t sequence = end();
+    ids_.Add(record.id, sequence, clock_.Now());
+    records_.push_back(
+        {.record = std::move(record), .sequence = sequence, .stored_at = clock_.WallNow()});
+    Expire();
+    return {.sequence = sequence};
+  }
+
+  LogBatch Read(const LogQuery& query) {
+    Expire();
+    const uint64_t from = std::max<uint64_t>(query.from, 1);
+    LogBatch batch{.records = {}, .next = std::max(from, first_)};
+    batch.expired = batch.next - from;
+    for (; batch.next < end() && batch.records.size() < query.count; ++batch.next) {
+      const StoredRecord& stored = records_[batch.next - first_];
+      if (TopicMatches(query.pattern, stored.record.topic)) batch.records.push_back(stored);
+    }
+    return batch;
+  }
+
+  uint64_t Seek(WallTime time) {
+    Expire();
+    const auto found = std::ranges::find_if(
+        records_, [time](const StoredRecord& stored) { return stored.stored_at >= time; });
+    return found == records_.end() ? end() : found->sequence;
+  }
+
+  uint64_t& position(const std::string& subscriber) { return positions_[subscriber]; }
+
+ private:
+  uint64_t end() const { return first_ + records_.size(); }
+
+  void Expire() {
+    while (!records_.empty() &&
+           (records_.size() > spec_.records_max ||
+            clock_.WallNow() - records_.front().stored_at >= spec_.retention)) {
+      records_.pop_front();
+      ++first_;
+    }
+  }
+
+  const Clock& clock_;
+  const LogSpec spec_;
+  RecentIds ids_;
+  std::deque<StoredRecord> records_;
+  uint64_t first_ = 1;  // the sequence of records_.front()
+  std::map<std::string, uint64_t> positions_;
+};
+
+}  // namespace quern::durable
+
+#endif  // QUERN_CHANNEL_SRC_DURABLE_MEMORY_LOG_H_

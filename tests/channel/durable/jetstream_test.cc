@@ -1,0 +1,140 @@
+// JetStreamStore while its server is away, and the bytes that it stores.
+
+#include <sys/wait.h>
+
+#include <set>
+
+#include "jetstream_format.h"
+#include "quern/runtime/random.h"
+#include "store_world.h"
+
+namespace quern::durable {
+namespace {
+
+using namespace std::chrono_literals;
+using namespace std::string_literals;
+
+class JetStreamStoreTest : public ::testing::Test, public StoreWorld {
+ protected:
+  ~JetStreamStoreTest() override { store_.reset(); }
+};
+
+TEST_F(JetStreamStoreTest, RefusesBadOptionsWithoutShowingCredentials) {
+  EXPECT_THAT(JetStreamStore({.url = ""}), StatusIs(Code::kInvalidArgument));
+  EXPECT_THAT(JetStreamStore({.url = "nats://me:secret@127.0.0.1:port"}),
+              StatusIs(Code::kInvalidArgument, ::testing::Not(HasSubstr("secret"))));
+  cluster::NatsTestServer server;
+  EXPECT_THAT(JetStreamStore({.url = server.url(), .replicas = 0}),
+              StatusIs(Code::kInvalidArgument, HasSubstr("replicas")));
+  EXPECT_THAT(
+      JetStreamStore({.url = server.url(), .security = {.ca_file = server.folder() + "/no"}}),
+      StatusIs(Code::kInvalidArgument, HasSubstr("ca_file")));
+  store_ = JetStreamStore({.url = server.url(), .replicas = 3}).value();
+  EXPECT_THAT(Enqueue("x"), StatusIs(Code::kInvalidArgument, HasSubstr("replicas")));
+  store_.reset();
+}
+
+TEST_F(JetStreamStoreTest, APausedServerGivesAnUnknownOutcomeAndADeadOneACertainFailure) {
+  cluster::NatsTestServer server(/*restarts_max=*/0);
+  UseJetStream(server.url());
+  ASSERT_THAT(Enqueue("before"), IsOk());
+  const int pid = server.server().pid();
+
+  kill(pid, SIGSTOP);
+  siginfo_t stopped{};
+  waitid(P_PID, pid, &stopped, WSTOPPED | WNOWAIT);
+  EXPECT_THAT(Enqueue("paused", "id", 100ms),
+              StatusIs(Code::kDeadlineExceeded, HasSubstr("the outcome is unknown")));
+  kill(pid, SIGCONT);
+  EXPECT_THAT(Enqueue("paused", "id"), IsOk());
+  EXPECT_EQ(Depth().jobs, 2);
+
+  kill(pid, SIGKILL);
+  Status failure;
+  while (!absl::IsUnavailable(failure)) failure = Enqueue("dead", {}, 100ms).status();
+  const Time start = SystemClock().Now();
+  failure = Enqueue("dead", {}, 100ms).status();
+  EXPECT_THAT(failure, StatusIs(Code::kUnavailable,
+                                HasSubstr("durable queue \"jobs\": cannot reach 127.0.0.1:")));
+  EXPECT_EQ(ReasonOf(failure), Reason::kStorageUnavailable);
+  EXPECT_LT(SystemClock().Now() - start, 5s);
+  store_.reset();
+}
+
+TEST_F(JetStreamStoreTest, KillsOfTheServerLoseNothingThatWasAccepted) {
+  constexpr int kRounds = 3;
+  constexpr int kEach = 200;
+  cluster::NatsTestServer server;
+  UseJetStream(server.url());
+  queue_.visibility = 300ms;
+  queue_.tries_max = 1000;
+  std::set<std::string> done;
+  Strings logged;
+  uint64_t next = 1;
+  const auto work = [&] {
+    for (const StoredRecord& job : Take(50, 100ms)) {
+      done.insert(job.record.bytes);
+      store_->Settle(queue_, job, {}, kPatience, [](const Status&) {});
+    }
+    const LogBatch batch = Read({.from = next, .count = 50}).value();
+    for (const std::string& value : Values(batch.records)) logged.push_back(value);
+    next = batch.next;
+  };
+
+  for (int round = 0; round < kRounds; ++round) {
+    std::vector<Later<StatusOr<DurableWrite>>> writes;
+    for (int i = 0; i < kEach; ++i) {
+      const DurableRecord record{.bytes = std::to_string(round * kEach + i), .topic = "t"};
+      store_->Enqueue(queue_, record, kPatience, writes.emplace_back());
+      store_->Append(log_, record, kPatience, writes.emplace_back());
+      if (i == kEach / 2) work();
+    }
+    server.KillAndAwaitRestart();
+    for (const auto& write : writes) ASSERT_THAT(Await(write), IsOk());
+  }
+  const Time end = SystemClock().Now() + kPatience;
+  while ((Depth().jobs > 0 || next < Seek(WallTime::max())) && SystemClock().Now() < end) work();
+
+  EXPECT_EQ(done.size(), kRounds * kEach);
+  EXPECT_EQ(Depth().jobs, 0);
+  EXPECT_EQ(logged.size(), kRounds * kEach);
+  EXPECT_EQ(std::set(logged.begin(), logged.end()).size(), kRounds * kEach);
+  store_.reset();
+}
+
+TEST(JetStreamFormatTest, StoredBytesAndNamesNeverChange) {
+  const std::string bytes = "\x01\x0a\x01T\x12\x02\xff\x00\x1a\x01i\x22\x01t\x28\x03\x32\x01r"s;
+  EXPECT_EQ(jetstream::EncodeRecord({"T", "\xff\x00"s, "i", "t"}, 3, "r"), bytes);
+  const StoredRecord read = jetstream::DecodeRecord(bytes + "\x38\x01");  // a later field
+  EXPECT_EQ(read.record.type + read.record.id + read.record.topic + read.reason, "Titr");
+  EXPECT_EQ(jetstream::DecodeRecord("\x02new").record.type, jetstream::kUnknownFormat);
+
+  const jetstream::Resource jobs =
+      jetstream::Layout("shop", 1).Jobs({.name = "new orders", .type = "shop.Order"});
+  EXPECT_EQ(jobs.name, "shop-jobs-new_orders-0e0c29b330544767739463bddae87c79");
+  EXPECT_THAT(jobs.request, HasSubstr(R"("description":"quern queue 1 c2hvcC5PcmRlcg==")"));
+  EXPECT_EQ(jetstream::Tokens("a b.*.é.>", true), "a%20b.*.%c3%a9.>");
+}
+
+TEST(JetStreamFormatTest, DamagedInputIsReadWithoutACrash) {
+  const Strings samples = {
+      jetstream::EncodeRecord({"T", "value", "i", "t"}, 3, "r"),
+      "$JS.ACK.domain.account.stream.workers.2.17.30.1700000000000000000.5.x",
+      R"({"message":{"seq":1,"data":"AQ==","time":"2026-01-01T00:00:00Z"},"state":{"messages":2}})",
+      R"({"error":{"err_code":10077,"description":"full"}})"};
+  EXPECT_EQ(jetstream::ParseAckSubject(samples[1]).value().sequence, 17);
+  EXPECT_THAT(jetstream::ParseAnswer(samples[3]).error, StatusIs(Code::kResourceExhausted));
+  EXPECT_THAT(jetstream::ParseAnswer("[]").error, StatusIs(Code::kDeadlineExceeded));
+  const auto random = SeededRandom(1);
+  for (int i = 0; i < 20'000; ++i) {
+    std::string text = samples[i % samples.size()];
+    text[random->Below(text.size())] = static_cast<char>(random->Next());
+    if (i % 3 == 0) text.erase(random->Below(text.size()), random->Below(8));
+    jetstream::DecodeRecord(text);
+    jetstream::ParseAckSubject(text);
+    jetstream::ParseAnswer(text);
+  }
+}
+
+}  // namespace
+}  // namespace quern::durable

@@ -1,0 +1,9 @@
+# The conformance suite runs on the store in memory, in virtual time, and on a real nats-server.
+quern_cc_test(
+  NAME quern_durable_test
+  SRCS durable/jetstream_test.cc durable/store_conformance_test.cc
+  DEPS quern::channel_nats quern::runtime_testing
+  LABELS integration)
+if(TARGET quern_durable_test)
+  target_include_directories(quern_durable_test PRIVATE ${PROJECT_SOURCE_DIR}/channel/providers/nats/src)
+endif()
