@@ -3,3 +3,4 @@ quern_proto_library(NAME cluster_proto SRCS quern/cluster/v1/cluster.proto DEPS 
 quern_proto_library(NAME datacenter_proto SRCS quern/datacenter/v1/datacenter.proto
                     DEPS quern::cluster_proto)
 quern_proto_library(NAME gossip_proto SRCS quern/gossip/v1/messaging.proto quern/gossip/v1/swim.proto DEPS quern::wire_proto)
+quern_proto_library(NAME channel_wire_proto SRCS quern/channel/v1/channel.proto)

@@ -138,6 +138,10 @@ class Inlet : public NetworkEnd {
   // Offer(). So that call must follow the wake, even if it has no values any more.
   virtual Offered Offer(std::span<const Incoming> values, size_t wake_after) = 0;
 
+  // Tells whether a sender in another process waits for credit. Senders of this process then leave
+  // every second freed slot, so that Room() shows it.
+  virtual void SetContended(bool /*contended*/) {}
+
   // Returns how many more encoded bytes it would take. One value may exceed that.
   virtual size_t RoomBytes() const = 0;
 
