@@ -75,20 +75,23 @@ void GracefulLeave::CloseWhenDrained(Time deadline) {
 // Other members send tells here until they see that this node has left. These tells are forwarded
 // to the next activations of the grains, which may still have to be located.
 void GracefulLeave::LingerUntilQuiet(Time deadline) {
-  context_.io->PostAfter(
-      kLinger, [this, deadline, sent_on = parts_.caller.EarlierCallsHaveEnded()] {
-        const Time now = context_.options.clock->Now();
-        const bool delivered = sent_on() && parts_.gossip.stopped() &&
-                               (stopped_ || !context_.network->HasUndeliveredMessages());
-        const bool quiet = TimeAfter(parts_.receiver.last_forwarded(), kLinger) <= now;
-        if (!(quiet && delivered) && now < deadline) return LingerUntilQuiet(deadline);
-        if (!stopped_ && context_.network->HasUndeliveredMessages()) {
-          context_.options.logger->Log(
-              LogLevel::kWarn,
-              "the last messages may not arrive: a peer has not confirmed them within 0.8 s");
-        }
-        End(*closed_);
-      });
+  // Each of these functions knows only the calls that began after the one before was made.
+  sent_on_ = [earlier = std::move(sent_on_), later = parts_.caller.EarlierCallsHaveEnded()] {
+    return (!earlier || earlier()) && later();
+  };
+  context_.io->PostAfter(kLinger, [this, deadline, began = context_.options.clock->Now()] {
+    const Time now = context_.options.clock->Now();
+    const bool delivered = sent_on_() && parts_.gossip.stopped() &&
+                           (stopped_ || !context_.network->HasUndeliveredMessages());
+    const bool quiet = parts_.receiver.last_forwarded() <= began;
+    if (!(quiet && delivered) && now < deadline) return LingerUntilQuiet(deadline);
+    if (!stopped_ && context_.network->HasUndeliveredMessages()) {
+      context_.options.logger->Log(
+          LogLevel::kWarn,
+          "the last messages may not arrive: a peer has not confirmed them within 0.8 s");
+    }
+    End(*closed_);
+  });
 }
 
 // Posted, because this node learns of its eviction only after its change of the view has failed.
