@@ -22,8 +22,13 @@ Peer KeyOf(const Peer& peer) {
   return peer.process_id == remoting::ProcessId{} ? peer : Peer{"", peer.process_id};
 }
 
+// An answer to a packet of a connection takes a connection, too: its sender may have no UDP.
 Peer SenderOf(const remoting::Link& link) {
-  return {link.peer().advertised_address, link.peer().process_id};
+  const remoting::NodeIdentity& peer = link.peer();
+  StatusOr<MemberAddress> address = MemberAddress::Parse(peer.advertised_address, 0);
+  if (!address.ok()) return {peer.advertised_address, peer.process_id};
+  address->tcp_only = true;
+  return {address->ToString(), peer.process_id};
 }
 
 }  // namespace

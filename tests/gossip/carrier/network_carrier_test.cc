@@ -37,7 +37,7 @@ TEST_F(NetworkCarrierTest, WhatExceedsADatagramTakesAConnection) {
   Send(ann, bob->self(), fits + "x");
 
   EXPECT_THAT(bob.packets, ElementsAre(fits, fits + "x"));
-  EXPECT_EQ(bob.last_sender, ann->self());
+  EXPECT_EQ(bob.last_sender, (Peer{"tcp://" + ann->self().address, ann->self().process_id}));
   EXPECT_THAT(datagrams.sent, ElementsAre(::testing::SizeIs(1400)));
 }
 
@@ -47,9 +47,11 @@ TEST_F(NetworkCarrierTest, AMemberWithStreamsOnlyMixesWithOthers) {
 
   Send(ann, bob->self(), "ping");
   Send(bob, bob.last_sender, "ack");
+  Send(ann, ann.last_sender, "answer to the ack");
 
   EXPECT_THAT(bob->self().address, ::testing::StartsWith("tcp://"));
   EXPECT_THAT(ann.packets, ElementsAre("ack"));
+  EXPECT_THAT(bob.packets, ElementsAre("ping", "answer to the ack"));
   EXPECT_THAT(datagrams.sent, IsEmpty());
   EXPECT_EQ(bob->stats().connections, 1);
 }
