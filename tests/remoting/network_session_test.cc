@@ -118,7 +118,7 @@ TEST(NetworkSessionTest, ASilentPeerLosesItsSession) {
 
 TEST(NetworkSessionTest, RelaxedSessionsShareTheirPings) {
   for (const int peers : {10, 100}) {
-    SimCluster cluster;
+    SimCluster cluster(1);
     SimPeer& hub = cluster.Add("hub");
     for (int i = 0; i < peers; ++i) {
       SimPeer& peer = cluster.Add("peer" + std::to_string(i));
@@ -138,7 +138,7 @@ TEST(NetworkSessionTest, RelaxedSessionsShareTheirPings) {
 }
 
 TEST(NetworkSessionTest, ARelaxedSessionEndsSoonOnlyIfAMessageGetsNoAnswer) {
-  SimCluster cluster;
+  SimCluster cluster(1);
   SimPeer& hub = cluster.Add("hub");
   std::vector<PeerAddress> peers;
   for (int i = 0; i < 60; ++i) {

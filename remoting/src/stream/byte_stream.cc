@@ -81,6 +81,8 @@ void ByteStream::SetReadDeadline(Duration from_now) {
   pipe_->SetDeadline(StreamPipe::kReadable, from_now);
 }
 
+void ByteStream::SetCompression(bool on) { pipe_->SetCompression(on); }
+
 void ByteStream::SetWriteDeadline(Duration from_now) {
   pipe_->SetDeadline(StreamPipe::kWritable, from_now);
   pipe_->SetDeadline(StreamPipe::kDrained, from_now);

@@ -65,7 +65,7 @@ void StreamLink::OnEnd(const Status& why) {
 void StreamLink::SendFrame(std::string_view head, std::string_view data) {
   using enum Link::Compress;
   if (data.empty()) return link_->Send(std::array{head}, kNo);
-  const std::optional<bool>& compress = pipe_->options().compress;
+  const std::optional<bool> compress = pipe_->compress();
   link_->Send(std::array{head, data}, !compress.has_value() ? kAsMessages : *compress ? kYes : kNo);
 }
 

@@ -7,6 +7,7 @@
 #define QUERN_REMOTING_SRC_STREAM_STREAM_PIPE_H_
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -54,6 +55,8 @@ class StreamPipe {
   void When(Event event, Wake wake);
   void SetDeadline(Event event, Duration from_now);
   Duration TimeLeft(Event event) const { return context_->TimeLeft(DeadlineOf(event)); }
+  void SetCompression(bool on) { compress_.store(on, std::memory_order_relaxed); }
+  std::optional<bool> compress() const { return compress_.load(std::memory_order_relaxed); }
   void CloseWrite();
   void Close(Status why);  // OK: without a reason
   StreamEnds ends() const;
@@ -93,6 +96,7 @@ class StreamPipe {
   const std::shared_ptr<StreamContext> context_;
   const std::string label_;
   const StreamOptions options_;
+  std::atomic<std::optional<bool>> compress_{options_.compress};
 
   // The reader alone uses the chunk that it is copying.
   std::string reading_;

@@ -98,5 +98,23 @@ TEST_F(StreamNetworkTest, CompressionIsChosenPerStreamOnOneConnection) {
   EXPECT_EQ(cluster_.net.streams(), 1u);
 }
 
+TEST_F(StreamNetworkTest, CompressionCanBeSwitchedWhileAStreamRuns) {
+  if (BuiltInCompressors().empty()) GTEST_SKIP() << "built without compression";
+  ByteStream near = a_.streams.Open(b_.peer.any_process(), "files").value();
+  ByteStream far = listener_.Accept().value();
+  const std::string page(20'000, 'x');
+  std::string saves;
+
+  for (const bool on : {false, true, false}) {
+    const uint64_t before = a_.peer.network->stats().bytes_saved;
+    near.SetCompression(on);
+    ASSERT_EQ(near.Send(page), Status());
+    ASSERT_TRUE(far.Receive<std::string>().value() == page);
+    saves += a_.peer.network->stats().bytes_saved > before ? "yes " : "no ";
+  }
+
+  EXPECT_EQ(saves, "no yes no ");
+}
+
 }  // namespace
 }  // namespace quern::remoting

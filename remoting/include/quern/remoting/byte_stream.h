@@ -109,6 +109,9 @@ class ByteStream {
   Duration read_time_left() const;
   Duration write_time_left() const;
 
+  // Replaces StreamOptions::compress of this end, also for written bytes that have not left yet.
+  void SetCompression(bool on);
+
   StreamEnds ends() const;
 
   // ---- For event loops
