@@ -4,6 +4,10 @@ endif()
 quern_cc_binary(NAME quern_gossip_seal SRCS seal.cc DEPS quern::gossip quern::bench_report benchmark::benchmark absl::flat_hash_map)
 target_include_directories(quern_gossip_seal PRIVATE ${PROJECT_SOURCE_DIR}/gossip/src)
 
+if(TARGET quern_node)
+  quern_cc_binary(NAME quern_nodes_at_rest SRCS nodes_at_rest.cc DEPS quern::node)
+endif()
+
 quern_cc_binary(NAME quern_gossip_member SRCS member.cc DEPS quern::gossip)
 find_package(Python3 COMPONENTS Interpreter)
 if(QUERN_BUILD_TESTS AND Python3_FOUND)

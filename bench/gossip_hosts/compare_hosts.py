@@ -1,4 +1,4 @@
-"""Measures clusters of real processes in network namespaces: Quern's gossip, and hashicorp/memberlist if Go is there.
+"""Measures clusters of real processes in network namespaces: Quern's gossip, and two libraries for Go if that is there.
 
 `./dev gossip` builds and runs it; RESULTS.md has the method. It needs root and ip, and ends with status 77 without them.
 """
@@ -22,10 +22,11 @@ import time
 
 import hosts
 
-PATIENCE = 60.0
+PATIENCE = 180.0
 SETTLE = 10.0  # before the traffic at rest is counted
 SKIPPED = 77
 SIZE_MAX = 200
+PEERS = {"memberlist": "github.com/hashicorp/memberlist", "paularlott": "github.com/paularlott/gossip"}
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
@@ -137,17 +138,21 @@ def measure(cluster: Cluster, size: int, trials: int, rest: float) -> dict[str, 
     return figures
 
 
-def build_memberlist() -> str | None:
+def build_peer(name: str) -> str | None:
     """Returns the program, or says why there is none."""
     if shutil.which("go") is None:
-        print("without memberlist: Go is not installed")
+        print(f"without {name}: Go is not installed")
         return None
-    folder = ROOT / "build/bench/memberlist"
-    shutil.copytree(ROOT / "bench/peers/memberlist", folder, dirs_exist_ok=True)
-    built = subprocess.run(["go", "build", "-mod=mod", "-o", "member", "."], cwd=folder, check=False, capture_output=True, text=True)
-    if built.returncode != 0:
-        print(f"without memberlist: {built.stderr.strip()}")
-        return None
+    folder = ROOT / "build/bench" / name
+    shutil.copytree(ROOT / "bench/peers" / name, folder, dirs_exist_ok=True)
+    commands = [["go", "build", "-mod=mod", "-o", "member", "."]]
+    if checkout := os.environ.get(f"{name.upper()}_DIR"):
+        commands.insert(0, ["go", "mod", "edit", f"-replace={PEERS[name]}={pathlib.Path(checkout).resolve()}"])
+    for command in commands:
+        built = subprocess.run(command, cwd=folder, check=False, capture_output=True, text=True)
+        if built.returncode != 0:
+            print(f"without {name}: {built.stderr.strip()}\n{name.upper()}_DIR may name a checkout of it")
+            return None
     return str(folder / "member")
 
 
@@ -178,7 +183,7 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev gossip", description=__doc__)
     parser.add_argument("--member", required=True, help="the program quern_gossip_member")
     parser.add_argument("--sizes", type=int, nargs="+", default=[5, 32], metavar="N")
-    parser.add_argument("--systems", nargs="+", choices=["quern", "memberlist"], default=["quern", "memberlist"])
+    parser.add_argument("--systems", nargs="+", choices=["quern", *PEERS], default=["quern", *PEERS])
     parser.add_argument("--trials", type=int, default=5)
     parser.add_argument("--rest", type=float, default=30, help="the seconds for which the traffic at rest is counted")
     parser.add_argument("--check", action="store_true", help="a short test of Quern alone")
@@ -197,8 +202,7 @@ def main() -> int:
         return SKIPPED
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the namespaces are removed
     programs = {"quern": options.member} if "quern" in options.systems else {}
-    if "memberlist" in options.systems and (peer := build_memberlist()):
-        programs["memberlist"] = peer
+    programs |= {name: peer for name in PEERS if name in options.systems and (peer := build_peer(name))}
     for size in options.sizes if programs else []:
         network = hosts.Hosts(size)
         try:
