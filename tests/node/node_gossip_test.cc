@@ -5,9 +5,9 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <atomic>
 #include <fstream>
 #include <future>
+#include <mutex>
 #include <sstream>
 #include <string>
 #include <vector>
@@ -104,7 +104,7 @@ TEST_F(NodeGossipTest, NodesShareMetadataGroupsBroadcastsRequestsAndStreams) {
   EXPECT_EQ(stream.Send(7), Status());
   EXPECT_EQ(listener.Accept().value().Receive<int>().value(), 7);
   EXPECT_EQ(b->gossip()->address(), a->Members()[1].address) << "there is no second port";
-  EXPECT_THAT(log_.lines(), IsEmpty());
+  EXPECT_THAT(a->gossip()->Stats().value().problems, IsEmpty());
 }
 
 TEST_F(NodeGossipTest, AStartedNodeKnowsItsPeers) {
@@ -178,7 +178,13 @@ TEST_F(NodeGossipTest, NodesWithAndWithoutUdpGossipWithEachOther) {
   EXPECT_THAT(AskAll(*a, 2), ElementsAre("b1"));
   EXPECT_EQ(Spread(*a, *b), Status());
   EXPECT_EQ(Spread(*b, *a), Status());
-  EXPECT_EQ(a->gossip()->Stats().value().transport.datagrams_sent, 0u);
+  std::promise<void> probed;
+  std::once_flag once;
+  const gossip::Registration watching = b->gossip()->OnTick(10ms, [&] {
+    if (b->gossip()->Stats().value().probes >= 3) std::call_once(once, [&] { probed.set_value(); });
+  });
+  probed.get_future().wait();
+  EXPECT_EQ(a->gossip()->Stats().value().transport.datagrams_sent, 0u) << "b cannot receive them";
 }
 
 TEST_F(NodeGossipTest, ANodeStartsAlthoughItsPortIsTakenForUdp) {

@@ -63,7 +63,7 @@ void GroupTable::CatchUp() {
   while (const std::optional<QueuedEvent> event = events_->Pop()) {
     for (const auto& change : selection_.Apply(*event)) {
       const Member& member = *change.second;
-      if (change.first == GroupChange::kRemoved) values_.erase(member.id);
+      if (change.first == GroupChange::kRemoved) Remove(change.second);
       if (change.first != GroupChange::kAdded) continue;
       std::shared_ptr<void>& value = values_[member.id];  // stays null if the function throws
       bridge_->Guard([&] { value = make_(member); }).IgnoreError();
@@ -72,6 +72,21 @@ void GroupTable::CatchUp() {
   if (roster_->live() > 0) return;
   selection_.Apply({Event::kSnapshot, nullptr, {}, false});  // the member has stopped
   values_.clear();
+}
+
+void GroupTable::Remove(const SharedMember& member) {
+  const auto entry = values_.extract(member->id);
+  if (entry.empty() || entry.mapped() == nullptr || !on_removal_) return;
+  bridge_->handlers().Post(
+      [bridge = bridge_.get(), callback = on_removal_, member, value = entry.mapped()] {
+        bridge->Guard([&] { callback(*member, value.get()); }).IgnoreError();
+      });
+}
+
+void GroupBase::SetOnRemoval(std::function<void(const Member&, void*)> callback) {
+  const absl::MutexLock lock(&table_->mutex_);
+  table_->CatchUp();
+  table_->on_removal_ = std::move(callback);
 }
 
 std::vector<Member> GroupBase::Members() const {

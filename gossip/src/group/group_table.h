@@ -46,6 +46,7 @@ class GroupTable {
   friend class GroupBase;
 
   void CatchUp() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Remove(const SharedMember& member) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const std::shared_ptr<Bridge> bridge_;
   const std::shared_ptr<Roster> roster_;
@@ -55,6 +56,7 @@ class GroupTable {
   absl::Mutex mutex_;
   Selection selection_ ABSL_GUARDED_BY(mutex_);
   std::map<MemberId, std::shared_ptr<void>> values_ ABSL_GUARDED_BY(mutex_);
+  std::function<void(const Member&, void*)> on_removal_ ABSL_GUARDED_BY(mutex_);
   Registration follower_;  // catches up without a query; last, so that it ends first
 };
 

@@ -16,6 +16,7 @@ std::ostream& operator<<(std::ostream& out, Event::Kind kind) {
 
 Event QueuedEvent::Copy() const {
   Event event{.kind = kind, .member = *member, .has_quorum = has_quorum};
+  if (before != nullptr) event.before = *before;
   for (const SharedMember& each : members) event.members.push_back(*each);
   return event;
 }

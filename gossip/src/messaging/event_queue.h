@@ -26,6 +26,7 @@ struct QueuedEvent {
   SharedMember member;
   std::vector<SharedMember> members;
   bool has_quorum;
+  SharedMember before{};
 
   Event Copy() const;
 };

@@ -45,13 +45,13 @@ void Roster::Apply(MemberChange change, const Member& member) {
     mutex_.AssertHeld();
     SharedMember& entry = members_[member.id];
     if (entry != nullptr && entry->live()) --live_;
-    entry = shared;
+    SharedMember before = std::exchange(entry, shared);
     if (change == MemberChange::kRemoved) {
       members_.erase(member.id);
     } else if (member.live()) {
       ++live_;
     }
-    return QueuedEvent{KindOf(change), shared, {}, QuorumHolds()};
+    return QueuedEvent{KindOf(change), shared, {}, QuorumHolds(), std::move(before)};
   });
 }
 

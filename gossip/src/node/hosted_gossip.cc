@@ -26,7 +26,12 @@ class HostedGossipImpl final : public HostedGossip, private Host {
   std::shared_ptr<Gossip> gossip() const override { return gossip_; }
 
   void Join(const std::string& address, std::function<void(Status)> done) override {
-    Change([&](Membership& members) { members.Join(address, /*reconnect=*/false, done); });
+    Change([&](Membership& members) {
+      members.Join(address, /*reconnect=*/false, [&members, done](const Status& joined) {
+        members.Settle();
+        done(joined);
+      });
+    });
   }
   void Ban(const MemberId& id, MemberState end) override {
     Change([&](Membership& members) { members.Ban(id, end); });

@@ -9,9 +9,15 @@ StatusOr<GossipParts> OwnIo::Open(const GossipOptions& options, Logger& logger) 
   const TransportOptions& transport = options.transport;
   const MemberId id = options.id.empty() ? MemberId::Generate(SystemRandom()) : options.id;
   resolver_ = NewDnsResolver({transport.name_servers, transport.prefer_ipv6}, *io_);
-  auto carrier = NetworkCarrier::Start(
-      transport, options.cluster, id.bytes, io_->transport(),
-      {*io_, SystemClock(), SystemRandom(), logger, *resolver_, io_->datagrams()});
+  if (transport.make_transport) {
+    transport_ = transport.make_transport(*io_, io_->transport());
+    if (transport_ == nullptr)
+      return absl::InvalidArgumentError("make_transport has returned null");
+  }
+  auto carrier = NetworkCarrier::Start(transport, options.cluster, id.bytes,
+                                       transport_ ? *transport_ : io_->transport(),
+                                       {*io_, SystemClock(), SystemRandom(), logger, *resolver_,
+                                        transport_ ? nullptr : io_->datagrams()});
   if (!carrier.ok()) return carrier.status();
   carrier_ = *std::move(carrier);
 
@@ -39,6 +45,7 @@ void OwnIo::EndStreams() {
 void OwnIo::Close() {
   EndStreams();
   carrier_.reset();
+  transport_.reset();
   resolver_.reset();
 }
 

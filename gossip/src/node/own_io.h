@@ -31,6 +31,7 @@ class OwnIo {
  private:
   const std::unique_ptr<remoting::AsioIo> io_;
   std::unique_ptr<Resolver> resolver_;
+  std::unique_ptr<remoting::Transport> transport_;  // of the program, or null
   std::unique_ptr<NetworkCarrier> carrier_;
   std::unique_ptr<remoting::Streams> streams_;  // stays after Close(), because any thread uses it
 };

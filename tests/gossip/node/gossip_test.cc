@@ -96,6 +96,25 @@ TEST_F(GossipTest, AFailedMemberIsSuspectFirstAndCanBeForgotten) {
   EXPECT_EQ(at(0).Find(id(2)), std::nullopt);
 }
 
+TEST_F(GossipTest, AnEventHasTheMemberAsItWasBefore) {
+  Form(2);
+  ASSERT_THAT(at(1).SetMetadata("load", 1), IsOk());
+  Run(1s);
+  Strings before;
+  const Registration watching = at(0).OnEvent([&](const Event& event) {
+    if (!event.before.has_value()) return;
+    before.push_back(std::string(MemberStateName(event.before->state)) +
+                     (Where("load").Equals(1).Matches(*event.before) ? " 1" : " 2"));
+  });
+
+  ASSERT_THAT(at(1).SetMetadata("load", 2), IsOk());
+  Run(1s);
+  host(1).down = true;
+  Run(30s);
+
+  EXPECT_THAT(before, ElementsAre("alive 1", "alive 2", "suspect 2"));
+}
+
 TEST_F(GossipTest, DisconnectedMembersStayApartUntilOneJoins) {
   Form(2);
 
@@ -302,8 +321,12 @@ TEST_F(GroupTest, KeepsAValuePerMemberUntilItDropsOut) {
   EXPECT_EQ(group.Get(id(1))->first, "b!");
   EXPECT_EQ(token.use_count(), 3);
 
+  std::string last;
+  group.OnRemoval(
+      [&](const Member& member, const Value& value) { last = member.name + value.first; });
   EXPECT_THAT(at(1).Leave(), IsOk());
   Run(1s);
+  EXPECT_EQ(last, "bb!");
   EXPECT_EQ(token.use_count(), 2);
   EXPECT_EQ(group.Get(id(1)), std::nullopt);
   EXPECT_FALSE(group.Update(id(1), [](Value&) {}));

@@ -44,6 +44,36 @@ TEST_F(GossipLoopbackTest, StartFailsWithTheCause) {
   EXPECT_FALSE(a_->secure());
 }
 
+TEST_F(GossipLoopbackTest, ATransportOfTheProgramCarriesAllTraffic) {
+  struct Counting final : remoting::Transport {
+    Counting(Transport& inner, std::atomic<int>& count) : sockets(inner), dials(count) {}
+    StatusOr<std::unique_ptr<remoting::Listener>> Listen(const std::string& address,
+                                                         AcceptCallback on_accept) override {
+      return sockets.Listen(address, std::move(on_accept));
+    }
+    void Connect(const std::string& address, Duration timeout, remoting::StreamEvents* events,
+                 std::function<void(StatusOr<std::unique_ptr<remoting::Stream>>)> done) override {
+      ++dials;
+      sockets.Connect(address, timeout, events, std::move(done));
+    }
+    Transport& sockets;
+    std::atomic<int>& dials;
+  };
+  const auto dials = std::make_shared<std::atomic<int>>(0);
+  GossipOptions options;
+  options.transport.make_transport = [dials](Executor&, remoting::Transport& sockets) {
+    return std::make_unique<Counting>(sockets, *dials);
+  };
+  Form(options);
+  b_->On<int>([](int n) { return n + 1; });
+
+  EXPECT_THAT(a_->Request<int>(b(), 1, patient_), IsOkAndHolds(2));
+  EXPECT_GT(*dials, 0);
+  EXPECT_EQ(a_->Stats()->transport.datagrams_sent, 0u);
+  a_.reset();
+  b_.reset();
+}
+
 TEST_F(GossipLoopbackTest, AHandlerMayAskItsCallerAndWait) {
   Form();
   for (Gossip* gossip : {a_.get(), b_.get()}) {

@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <iosfwd>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -41,9 +42,10 @@ struct Event {
   };
 
   Kind kind = kSnapshot;
-  Member member{};                // after the change; this member in snapshots and quorum events
-  std::vector<Member> members{};  // of a snapshot: the live members, this one included
-  bool has_quorum = false;        // after the event
+  Member member{};                 // after the change; this member in snapshots and quorum events
+  std::vector<Member> members{};   // of a snapshot: the live members, this one included
+  bool has_quorum = false;         // after the event
+  std::optional<Member> before{};  // `member` before the change, if it was listed
 };
 
 // Prints "snapshot", "joined", "quorum gained" and so on.

@@ -60,6 +60,7 @@ class GroupBase {
 
  protected:
   bool WithValue(const MemberId& id, const std::function<void(void*)>& use) const;
+  void SetOnRemoval(std::function<void(const Member&, void*)> callback);
 
  private:
   std::shared_ptr<GroupTable> table_;
@@ -80,6 +81,14 @@ class Group : public GroupBase {
   // Changes a member's value under the group's lock. Returns false if it is not in the group.
   bool Update(const MemberId& id, const std::function<void(T&)>& update) {
     return WithValue(id, [&](void* value) { update(*static_cast<T*>(value)); });
+  }
+
+  // Sets the function that gets the last value of each member that drops out from now on. It is
+  // called as a handler, and not after the Gossip has stopped.
+  void OnRemoval(std::function<void(const Member&, T)> callback) {
+    SetOnRemoval([callback = std::move(callback)](const Member& member, void* value) {
+      callback(member, std::move(*static_cast<T*>(value)));
+    });
   }
 };
 

@@ -13,13 +13,17 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "quern/remoting/security.h"
+#include "quern/remoting/transport.h"
 #include "quern/remoting/wire_options.h"
 #include "quern/runtime/clock.h"
+#include "quern/runtime/executor.h"
 #include "quern/runtime/status.h"
 
 namespace quern::gossip {
@@ -62,6 +66,12 @@ struct TransportOptions {
   bool prefer_ipv6 = false;  // if a name has addresses of both families
 
   remoting::WireOptions wire{};  // compression, the largest message, sockets and WebSockets
+
+  // Makes a transport of the program's own (docs/transports.md), on the I/O thread. It may build on
+  // `sockets`. It carries all traffic, so no UDP is used, and keys and TLS apply on top of it.
+  std::function<std::unique_ptr<remoting::Transport>(Executor& executor,
+                                                     remoting::Transport& sockets)>
+      make_transport{};
 
   // Returns true if this member may listen and dial beyond this machine.
   bool beyond_loopback() const { return security.beyond_loopback() || !passphrases.empty(); }
