@@ -102,6 +102,7 @@ quern_cc_library(
     include/quern/runtime/internal/signature.h
     include/quern/runtime/internal/spawn.h
     include/quern/runtime/internal/state_table.h
+    include/quern/runtime/internal/system_access.h
     include/quern/runtime/internal/wire_table.h
     include/quern/runtime/lifecycle_events.h
     include/quern/runtime/limits.h
@@ -232,6 +233,7 @@ quern_cc_library(
     src/sync/fiber_group.cc
     src/sync/fiber_sync.cc
     src/sync/gate.cc
+    src/sync/runtime_waits.cc
     src/system/actor_listing.cc
     src/system/actor_refs.cc
     src/system/backlog.cc
@@ -246,6 +248,7 @@ quern_cc_library(
     src/system/network_seat.cc
     src/system/ref_codec.cc
     src/system/refs.cc
+    src/system/service_table.cc
     src/system/shutdown.cc
     src/system/signals.cc
     src/system/system.cc

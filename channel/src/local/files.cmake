@@ -1,3 +1,8 @@
-foreach(header close_reason limits options origin receipt internal/value_type)
+foreach(header channel close_reason limits options origin receipt receiver select sender stats internal/handles
+               internal/select_case internal/value_type)
   list(APPEND hdrs include/quern/channel/${header}.h)
+endforeach()
+foreach(source channel_core close_reason identity inbox network_ends receipt receive_handle roster select send_handle
+               send_queue value_ring)
+  list(APPEND srcs src/local/${source}.cc)
 endforeach()

@@ -134,13 +134,12 @@ class Inlet : public NetworkEnd {
   virtual size_t Room(size_t wake_after) = 0;
 
   // Decodes values on the calling thread, and puts them into the buffer or hands them to receives
-  // that wait. If some do not fit, senders of this process leave every second free slot to the next
-  // Offer(). So that call must follow the wake, even if it has no values any more.
+  // that wait.
   virtual Offered Offer(std::span<const Incoming> values, size_t wake_after) = 0;
 
   // Tells whether a sender in another process waits for credit. Senders of this process then leave
   // every second freed slot, so that Room() shows it.
-  virtual void SetContended(bool /*contended*/) {}
+  virtual void SetContended(bool contended) = 0;
 
   // Returns how many more encoded bytes it would take. One value may exceed that.
   virtual size_t RoomBytes() const = 0;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "quern/gossip/internal/wait.h"
 #include "wait/futex.h"
 
 // This library does not link the runtime, so it refers to this function weakly: it is null in a
@@ -80,6 +81,16 @@ WaitEnd Parker::ParkThread(Time deadline) {
     if ((word_.load(std::memory_order_acquire) & kUnparked) != 0) return WaitEnd::kWoken;
     PauseProcessor();
   }
+  // The sleep runs within this call so that a handler of a Gossip gives up its turn meanwhile.
+  WaitEnd end = WaitEnd::kWoken;
+  gossip::SuspendOrBlock(Duration::max(), [&](const std::function<void()>& wake) {
+    end = Sleep(deadline);
+    wake();
+  });
+  return end;
+}
+
+WaitEnd Parker::Sleep(Time deadline) {
   Clock& clock = context_.clock != nullptr ? *context_.clock : SystemClock();
   const auto moved = [this] {
     word_.fetch_or(kClockMoved, std::memory_order_release);

@@ -64,6 +64,7 @@ class Parker {
 
  private:
   WaitEnd ParkThread(Time deadline);
+  WaitEnd Sleep(Time deadline);
   WaitEnd ParkSimulated(Time deadline, bool cancellable);
 
   const WaitContext& context_;

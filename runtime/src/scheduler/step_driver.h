@@ -83,6 +83,9 @@ class StepDriver {
   // The work that other threads do for the system. Thread-safe.
   OutsideBoard& outside() { return *outside_; }
 
+  // Valid between Begin() and End().
+  Scheduler& scheduler() const { return *scheduler_; }
+
   uint64_t steps() const { return steps_; }
 
   // Called by the running worker between two actions: other workers may run first.

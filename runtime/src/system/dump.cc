@@ -84,6 +84,7 @@ std::string DumpActors(const System& system, size_t actors_max) {
   for (const auto& [path, handler] : by_path) {  // grains, and actors created since the listing
     absl::StrAppend(&text, path, Describe(*handler, std::nullopt), "\n");
   }
+  for (const SystemService* service : core.service_table().All()) service->AddToDump(text);
   return text;
 }
 

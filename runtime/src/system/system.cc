@@ -3,8 +3,11 @@
 #include "actor/actor_cell.h"
 #include "cell/dead_letters.h"
 #include "grain/grain_host.h"
+#include "network/codec_scope.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/await_call.h"
+#include "quern/runtime/internal/runtime_waits.h"
+#include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/network_port.h"
 #include "scheduler/scheduler.h"
@@ -17,9 +20,10 @@ namespace {
 
 using Caller = internal::SystemCore::StopCaller;
 
-// Links await_call.cc into every program with a System. Libraries that also work without one, such
-// as gossip, refer to its functions weakly, and a weak reference takes nothing from an archive.
+// Links these functions into every program with a System. Libraries that also work without one, such
+// as gossip, refer to them weakly, and a weak reference takes nothing from an archive.
 [[gnu::used]] constexpr auto kLinksAwaitCall = &internal::AwaitCall;
+[[gnu::used]] constexpr auto kLinksRuntimeWaits = &internal::WaitsOfCaller;
 
 SystemOptions Named(std::string_view name) {
   SystemOptions options;
@@ -50,6 +54,7 @@ System::~System() {
     internal::CheckFailed(__FILE__, __LINE__, why.c_str());
   }
   core_->StopBy(kNever).IgnoreError();
+  core_->service_table().Destroy();
   core_->Release();
 }
 
@@ -82,7 +87,14 @@ void System::RequestStop() { core_->RequestStop(); }
 
 Shutdown& System::shutdown() { return core_->shutdown(); }
 const Extensions& System::extensions() const { return core_->options().extensions; }
-MetricsSnapshot System::Metrics() const { return internal::CollectMetrics(*core_); }
+
+MetricsSnapshot System::Metrics() const {
+  MetricsSnapshot snapshot = internal::CollectMetrics(*core_);
+  if (core_->forked()) return snapshot;  // a thread of the parent may have held a service's lock
+  for (const SystemService* service : core_->service_table().All()) service->AddMetrics(snapshot);
+  return snapshot;
+}
+
 Duration System::uptime() const { return core_->uptime(); }
 
 ActorPage System::ListActors(const ListOptions& options) const {
@@ -124,6 +136,22 @@ std::vector<DeadLetter> System::RecentDeadLetters() const { return core_->dead_l
 uint64_t System::late_replies() const { return core_->asks().late(); }
 void System::WaitUntilQuiet() {
   if (!core_->forked()) core_->schedulers().WaitUntilQuiet();
+}
+
+SystemService& internal::ServiceOf(System& system, const void* type,
+                                   SystemService* (*make)(System&)) {
+  return system.core()->service_table().Get(type, [&] { return make(system); });
+}
+
+System* internal::SystemOf(const Cell& cell) {
+  return cell.services().stopped() ? nullptr : &cell.services().system();
+}
+
+Random& internal::RandomOf(const System& system) { return system.core()->random(); }
+
+void internal::DecodeFor(const System& system, absl::FunctionRef<void()> decode) {
+  const CodecScope scope(*system.core());
+  decode();
 }
 
 }  // namespace quern

@@ -155,6 +155,7 @@ Status SystemCore::StopBy(Time deadline) {
   if (Status left = grain_host().CloseBy(deadline); !left.ok()) return left;
   LogUnhandled();
   shutdown_->Run(ShutdownPhase::kAfterActorsStop, deadline);
+  service_table_.Stop();
   events().Close();
   schedulers().Stop();
   SetStopped();

@@ -21,6 +21,7 @@
 #include "quern/runtime/status.h"
 #include "quern/runtime/system_options.h"
 #include "scheduler/waiter.h"
+#include "system/service_table.h"
 
 namespace quern::internal {
 
@@ -69,6 +70,8 @@ class SystemCore final : public GrainServices, private SystemHooks {
   // Returns null once the system has stopped. Thread-safe.
   CellPtr<ActorNode> SharedRoot() const;
 
+  ServiceTable& service_table() { return service_table_; }
+
   // The word that RunUntilSignal() waits on: the number of a signal, and a bit that is set when a
   // stop begins.
   static constexpr uint32_t kSignalMask = 0xff;
@@ -104,6 +107,7 @@ class SystemCore final : public GrainServices, private SystemHooks {
   const std::unique_ptr<StateStore> own_state_store_;  // likewise
   std::unique_ptr<NetworkPort> network_port_;
   std::unique_ptr<Shutdown> shutdown_;
+  ServiceTable service_table_;
   const Time started_;
   std::atomic<uint32_t> signal_word_{0};
   std::atomic<bool> stop_inside_{false};

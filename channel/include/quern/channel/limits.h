@@ -11,8 +11,8 @@
 namespace quern {
 
 inline constexpr size_t kChannelNameBytesMax = 255;
-inline constexpr size_t kChannelsMax = 4096;      // names that are open in one hub
-inline constexpr size_t kChannelEndsMax = 4096;   // results of Receive(), or of Send(), for one name
+inline constexpr size_t kChannelsMax = 4096;     // names that are open in one hub
+inline constexpr size_t kChannelEndsMax = 4096;  // results of Receive(), or of Send(), for one name
 inline constexpr size_t kChannelBufferMax = 1u << 24;      // values; memory is taken as they come
 inline constexpr size_t kChannelValueBytesMax = 4u << 20;  // encoded, if it may leave the process
 inline constexpr size_t kCloseReasonBytesMax = 1024;       // a longer text is cut
@@ -21,6 +21,12 @@ inline constexpr size_t kChannelMetricNamesMax = 256;      // further channels s
 inline constexpr size_t kChannelBufferDefault = 64;
 inline constexpr size_t kChannelBufferBytesDefault = 8u << 20;
 inline constexpr Duration kChannelSendTimeoutDefault = std::chrono::minutes(2);
+
+// How long a hub that stops waits for the outcomes of values that are on their way to other nodes.
+inline constexpr Duration kChannelStopTimeout = std::chrono::seconds(1);
+
+// The pause of a Feed after its actor has refused a value.
+inline constexpr Duration kFeedPause = std::chrono::milliseconds(10);
 
 // How often a Select looks at a quern::StopToken, which cannot wake it.
 inline constexpr Duration kSelectPollEvery = std::chrono::milliseconds(20);

@@ -81,6 +81,13 @@ template <typename T>
 concept CanTravel =
     HasWireTypeName<T> && internal::CanEncodeAndDecode<T> && std::is_default_constructible_v<T>;
 
+// True for types that are known to be copyable: plain bytes, types with a codec, and shared pointers.
+// The trait alone also holds for a vector of move-only elements, whose copy does not compile.
+template <typename T>
+concept CanCopy = std::is_copy_constructible_v<T> &&
+                  (std::is_trivially_copy_constructible_v<T> || internal::CanEncodeAndDecode<T> ||
+                   requires { typename T::element_type; });
+
 // Describes T for a channel without a name.
 template <typename T>
 constexpr ValueType LocalValueType() {
@@ -88,11 +95,12 @@ constexpr ValueType LocalValueType() {
                 "the values of a channel must be movable, and neither const nor references");
   static_assert(!std::is_same_v<T, Status>,
                 "Receive() could not tell a Status that was sent from its own: put it in a struct");
-  return {.id = &typeid(T),
-          .size = sizeof(T),
-          .alignment = alignof(T),
-          .move = [](void* to, void* from) noexcept { new (to) T(std::move(*static_cast<T*>(from))); },
-          .destroy = [](void* value) noexcept { std::destroy_at(static_cast<T*>(value)); }};
+  return {
+      .id = &typeid(T),
+      .size = sizeof(T),
+      .alignment = alignof(T),
+      .move = [](void* to, void* from) noexcept { new (to) T(std::move(*static_cast<T*>(from))); },
+      .destroy = [](void* value) noexcept { std::destroy_at(static_cast<T*>(value)); }};
 }
 
 // Describes T for a named channel.
@@ -111,10 +119,7 @@ constexpr ValueType NamedValueType() {
       return status;
     };
   }
-  // The trait alone is true for a vector of move-only elements as well, whose copy does not compile.
-  if constexpr (std::is_copy_constructible_v<T> &&
-                (std::is_trivially_copy_constructible_v<T> || internal::CanEncodeAndDecode<T> ||
-                 requires { typename T::element_type; })) {
+  if constexpr (CanCopy<T>) {
     type.copy = [](void* to, const void* from) { new (to) T(*static_cast<const T*>(from)); };
   }
   return type;

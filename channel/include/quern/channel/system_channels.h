@@ -1,0 +1,31 @@
+// SystemChannels is the hub behind System::Receive() and System::Send(). It has the clock and the
+// logger of its System, stops with it, and appears in its metrics and dumps. A ClusterNode attaches
+// it to the cluster. System::Service<SystemChannels>() returns it, for Stats() or Attach().
+//
+// Thread-safe.
+
+#ifndef QUERN_CHANNEL_SYSTEM_CHANNELS_H_
+#define QUERN_CHANNEL_SYSTEM_CHANNELS_H_
+
+#include <string>
+
+#include "quern/channel/hub.h"
+#include "quern/runtime/system_service.h"
+
+namespace quern {
+
+class System;
+
+class SystemChannels final : public SystemService, public Channels {
+ public:
+  // For System::Service().
+  explicit SystemChannels(System& system);
+
+  void Stop() override { Channels::Stop(); }
+  void AddMetrics(MetricsSnapshot& snapshot) const override;
+  void AddToDump(std::string& text) const override { text += Stats().ToString(); }
+};
+
+}  // namespace quern
+
+#endif  // QUERN_CHANNEL_SYSTEM_CHANNELS_H_

@@ -1,0 +1,35 @@
+#include "quern/channel/hub.h"
+
+#include "hub/hub_state.h"
+
+namespace quern {
+
+Channels::Channels(const ChannelsOptions& options, channel::HubHooks hooks)
+    : state_(std::make_shared<channel::HubState>(options, std::move(hooks))) {}
+
+Channels::~Channels() { Stop(); }
+
+Status Channels::Attach(gossip::Gossip& gossip) { return state_->Attach(gossip); }
+void Channels::Detach() { state_->Detach(); }
+void Channels::Stop() { state_->Stop(); }
+ChannelsStats Channels::Stats() const { return state_->Stats(); }
+gossip::Gossip* Channels::gossip() const { return state_->gossip(); }
+const channel::WaitContext& Channels::wait_context() const { return state_->context(); }
+
+void Channels::SetDurableBackend(std::shared_ptr<channel::DurableBackend> backend) {
+  state_->SetDurableBackend(std::move(backend));
+}
+
+StatusOr<channel::ReceiveHandle> Channels::OpenReceiver(std::string_view name,
+                                                        const channel::ValueType& type,
+                                                        const ReceiveOptions& options) {
+  return state_->Open(name, type, options);
+}
+
+StatusOr<channel::SendHandle> Channels::OpenSender(std::string_view name,
+                                                   const channel::ValueType& type,
+                                                   const SendOptions& options) {
+  return state_->Open(name, type, options);
+}
+
+}  // namespace quern

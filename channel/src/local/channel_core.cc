@@ -1,0 +1,183 @@
+#include "local/channel_core.h"
+
+#include <algorithm>
+
+#include <absl/strings/str_cat.h>
+
+#include "local/seam.h"
+
+namespace quern::channel {
+namespace {
+
+Status TooMany(const Identity& identity, const char* ends) {
+  return identity.Error(absl::StatusCode::kResourceExhausted,
+                        absl::StrCat("it has ", kChannelEndsMax, " ", ends,
+                                     " in this process, the maximum; copy a handle instead"));
+}
+
+}  // namespace
+
+StatusOr<std::shared_ptr<SendEnd>> ChannelCore::OpenSender(const SendOptions& options,
+                                                           uint64_t id) {
+  auto end = std::make_shared<SendEnd>(shared_from_this(), options, id);
+  Locked locked(*this);
+  queue_.Expire(locked);
+  if (roster_.senders().size() >= kChannelEndsMax) return TooMany(identity_, "senders");
+  roster_.Add(end);
+  return end;
+}
+
+StatusOr<std::shared_ptr<ReceiveEnd>> ChannelCore::OpenReceiver(const ReceiveOptions& options,
+                                                                uint64_t id) {
+  auto end = std::make_shared<ReceiveEnd>(shared_from_this(), identity_.type, options, id);
+  Locked locked(*this);
+  if (roster_.receivers().size() >= kChannelEndsMax) return TooMany(identity_, "receivers");
+  queue_.Expire(locked);
+  roster_.Add(end);
+  if (!roster_.senders().empty()) queue_.Review(locked);
+  return end;
+}
+
+void ChannelCore::Shut(const CloseReason& reason) {
+  Locked locked(*this);
+  roster_.Shut(reason, locked);
+  queue_.Review(locked);
+}
+
+void ChannelCore::SetNode(NodeName node) {
+  const Locked locked(*this);
+  queue_.SetNode(std::move(node));
+}
+
+bool ChannelCore::Unused() {
+  Locked locked(*this);
+  queue_.Expire(locked);
+  return roster_.senders().empty() && roster_.receivers().empty();
+}
+
+ChannelStats ChannelCore::Stats() {
+  const ValueType& type = identity_.type;
+  ChannelStats stats{.name = identity_.name,
+                     .type = type.wire_name != nullptr ? type.wire_name() : CppName(type),
+                     .travels = type.wire_name != nullptr};
+  Locked locked(*this);
+  queue_.Expire(locked);
+  stats.waiting_sends = queue_.size();
+  for (const auto& end : roster_.senders()) {
+    stats.senders += end->handles;
+    if (end->remote()) stats.waiting_sends += end->held;
+  }
+  for (const auto& end : roster_.receivers()) {
+    Inbox& inbox = end->inbox;
+    stats.receivers.push_back(
+        {end->handles, inbox.size(), inbox.capacity(), inbox.waiting().size()});
+  }
+  stats.accepted = queue_.count(SendOutcome::kAccepted);
+  stats.rejected = queue_.count(SendOutcome::kRejected);
+  stats.expired = queue_.count(SendOutcome::kExpired);
+  stats.unknown = queue_.count(SendOutcome::kUnknown);
+  stats.received = roster_.received();
+  return stats;
+}
+
+// Offers an empty inbox to the sends that wait. Only a rendezvous can have any that fit.
+bool ChannelCore::TryMeet(ReceiveEnd& end, ReceivePlace& place, Aftermath& after) {
+  Inbox& inbox = end.inbox;
+  if (inbox.capacity() == 0 && end.handles > 0) {
+    inbox.NoteRoom(!roster_.senders().empty(), after);
+    if (queue_.size() > 0) {
+      inbox.waiting().PushFront(place);
+      queue_.Pump(after);
+      if (place.filled) return true;
+      inbox.waiting().Remove(place);
+    }
+  }
+  inbox.NoteEmpty(after);
+  if (queue_.next_expiry() != kNever) queue_.Expire(after);  // a closed sender may wait for that
+  return false;
+}
+
+void ChannelCore::Enqueue(ReceiveEnd& end, ReceivePlace& place, Aftermath& after) {
+  end.inbox.waiting().PushBack(place);
+  if (end.inbox.capacity() == 0) queue_.NoteWaitingReceive(after);
+}
+
+std::optional<CloseReason> ChannelCore::Ending(const ReceiveEnd& end,
+                                               const HandleState& handle) const {
+  if (handle.closed) return CloseReason{};
+  const CloseReason* reason = roster_.Ending(end);
+  return reason == nullptr ? std::nullopt : std::optional(*reason);
+}
+
+Status ChannelCore::EndError(const CloseReason& reason) const {
+  return identity_.Error(absl::StatusCode::kOutOfRange, reason.ToString());
+}
+
+std::optional<CloseReason> ChannelCore::Refusal(const SendEnd& end,
+                                                const HandleState& handle) const {
+  if (handle.closed) return CloseReason{};
+  const CloseReason* reason = roster_.Refusal(end);
+  return reason == nullptr ? std::nullopt : std::optional(*reason);
+}
+
+std::optional<Receipt> ChannelCore::TrySend(SendPlace& send, Duration timeout, Aftermath& after) {
+  SendEnd& end = *send.end;
+  if (const std::optional<CloseReason> reason = Refusal(end, *send.handle)) {
+    return queue_.Conclude(identity_.Closed(*reason));
+  }
+  if (queue_.TryDirect(end, send.value, send.key_hash, after)) return queue_.Accepted();
+  if (!end.packs()) return std::nullopt;
+  if (!queue_.HasRoomForParcel(end)) queue_.Expire(after);
+  if (!queue_.HasRoomForParcel(end)) return std::nullopt;
+  send.deadline = std::min(send.deadline, identity_.context.DeadlineAfter(timeout));
+  StatusOr<std::shared_ptr<Parcel>> parcel = queue_.Pack(send, end.remote());
+  if (!parcel.ok()) {
+    return queue_.Conclude({.outcome = SendOutcome::kRejected, .status = parcel.status()});
+  }
+  queue_.Admit(*parcel, /*waits=*/false, after);
+  return ReceiptOf(*std::move(parcel));
+}
+
+Receipt ChannelCore::ReceiptOf(std::shared_ptr<Parcel> parcel) {
+  const bool settled = parcel->settled.load(std::memory_order_acquire);
+  return settled ? Receipt(parcel->verdict) : Receipt(std::move(parcel));
+}
+
+WaitEnd ChannelCore::Await(IntrusiveList<Place>& places, Time deadline,
+                           absl::FunctionRef<bool()> done) {
+  for (WaitEnd end = WaitEnd::kWoken;;) {
+    Waiting waiting(identity_.context, /*shared=*/false);
+    Place place{{}, &waiting};
+    Time until = deadline;
+    {
+      Locked locked(*this);
+      if (!done()) queue_.Expire(locked);
+      if (done()) return WaitEnd::kWoken;
+      if (end != WaitEnd::kWoken) return end;
+      places.PushBack(place);
+      until = std::min(until, queue_.next_expiry());
+    }
+    end = ParkOrWithdraw(*this, waiting, until, [&] { places.Remove(place); });
+    if (end == WaitEnd::kTimedOut && until != deadline) end = WaitEnd::kWoken;
+  }
+}
+
+uint64_t ChannelCore::NextRandom() {
+  constexpr uint64_t kGamma = 0x9e3779b97f4a7c15;  // with this step, KeyWeight() is SplitMix64
+  random_ += kGamma;
+  return KeyWeight(random_, 0);
+}
+
+WaitEnd ParkOrWithdraw(ChannelCore& core, Waiting& waiting, Time deadline,
+                       absl::FunctionRef<void()> withdraw) {
+  const WaitEnd end = waiting.parker().Park(deadline);
+  if (end == WaitEnd::kWoken) return end;
+  if (const Locked locked(core); waiting.winner() == Waiting::kOpen) {
+    withdraw();
+    return end;
+  }
+  waiting.parker().AwaitUnpark();
+  return WaitEnd::kWoken;
+}
+
+}  // namespace quern::channel

@@ -1,0 +1,105 @@
+// A ChannelCore is one channel in this process: its ends, its waiting values, and the one lock that
+// guards them all (docs/internals/channels.md). It has the steps that plain calls and Select share.
+//
+// Its ends own it together. Functions that take an Aftermath need the lock; the others take it.
+
+#ifndef QUERN_CHANNEL_SRC_LOCAL_CHANNEL_CORE_H_
+#define QUERN_CHANNEL_SRC_LOCAL_CHANNEL_CORE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include <absl/functional/function_ref.h>
+
+#include "local/ends.h"
+#include "local/identity.h"
+#include "local/roster.h"
+#include "local/send_queue.h"
+#include "quern/channel/stats.h"
+#include "wait/spin_lock.h"
+
+namespace quern::channel {
+
+class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
+ public:
+  ChannelCore(Identity identity, uint64_t seed) : identity_(std::move(identity)), random_(seed) {}
+
+  const Identity& identity() const { return identity_; }
+  SpinLock& lock() { return lock_; }
+  Roster& roster() { return roster_; }
+  SendQueue& queue() { return queue_; }
+
+  // These count one handle, which the caller must create. `id` is 0 on a channel without a name.
+  //   RESOURCE_EXHAUSTED  The channel has kChannelEndsMax such ends.
+  StatusOr<std::shared_ptr<SendEnd>> OpenSender(const SendOptions& options, uint64_t id);
+  StatusOr<std::shared_ptr<ReceiveEnd>> OpenReceiver(const ReceiveOptions& options, uint64_t id);
+
+  // Closes the channel for all ends and for good.
+  void Shut(const CloseReason& reason);
+  // Sets the name of this process in receipts.
+  void SetNode(NodeName node);
+  // Returns true if no end is left.
+  bool Unused();
+  ChannelStats Stats();
+
+  // Completes a receive if that needs no wait.
+  bool TryTake(ReceiveEnd& end, ReceivePlace& place, Aftermath& after) {
+    if (place.handle->ticket != 0) end.inbox.Confirm(*place.handle, absl::OkStatus(), after);
+    if (place.handle->closed && end.handles > 0) return false;
+    if (end.inbox.size() == 0) return TryMeet(end, place, after);
+    const bool was_full = end.inbox.room() == 0;
+    end.inbox.Take(place);
+    end.inbox.NoteRoom(!roster_.senders().empty(), after);
+    if (was_full) queue_.Pump(after);
+    return true;
+  }
+  // Queues a receive for which TryTake() has failed.
+  void Enqueue(ReceiveEnd& end, ReceivePlace& place, Aftermath& after);
+  // Returns why a receive that has found no value must not wait, if so. It needs the lock.
+  std::optional<CloseReason> Ending(const ReceiveEnd& end, const HandleState& handle) const;
+  Status EndError(const CloseReason& reason) const;
+
+  // Returns why a send is rejected, if it is. It needs the lock.
+  std::optional<CloseReason> Refusal(const SendEnd& end, const HandleState& handle) const;
+  // Completes a send if that needs no wait, or rejects it because the channel is closed. A parcel
+  // gets the deadline of `send`, or the one after `timeout` if that is earlier.
+  std::optional<Receipt> TrySend(SendPlace& send, Duration timeout, Aftermath& after);
+  // Returns the receipt of a parcel.
+  static Receipt ReceiptOf(std::shared_ptr<Parcel> parcel);
+
+  // Waits in `places` until `done()`, which runs under the lock. Parcels expire meanwhile.
+  WaitEnd Await(IntrusiveList<Place>& places, Time deadline, absl::FunctionRef<bool()> done);
+
+  // Returns the next number of a random stream. It needs the lock.
+  uint64_t NextRandom();
+
+ private:
+  bool TryMeet(ReceiveEnd& end, ReceivePlace& place, Aftermath& after);
+
+  const Identity identity_;
+  SpinLock lock_;
+  Roster roster_;
+  SendQueue queue_{identity_, roster_};
+  uint64_t random_;
+};
+
+// Holds the lock of a channel for a scope, and runs the aftermath when it has released it.
+class Locked : public Aftermath {
+ public:
+  explicit Locked(ChannelCore& core) : holder_(core.lock()) {}
+
+ private:
+  const SpinLockHolder holder_;
+};
+
+// Parks a call that waits in one place. After a timeout or a cancellation it calls `withdraw` under
+// the lock, unless the other side has completed the call meanwhile; it then returns kWoken.
+WaitEnd ParkOrWithdraw(ChannelCore& core, Waiting& waiting, Time deadline,
+                       absl::FunctionRef<void()> withdraw);
+
+}  // namespace quern::channel
+
+#endif  // QUERN_CHANNEL_SRC_LOCAL_CHANNEL_CORE_H_

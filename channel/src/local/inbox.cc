@@ -1,0 +1,91 @@
+#include "local/inbox.h"
+
+#include <iterator>
+#include <memory>
+#include <utility>
+
+namespace quern::channel {
+
+bool Inbox::HandOver(void* value, const ValueTag& tag, Aftermath& after) {
+  while (ReceivePlace* place = waiting_.PopFront()) {
+    if (!place->Claim()) continue;
+    type_.move(place->slot, value);
+    Confirm(*place->handle, absl::OkStatus(), after);  // if several callers share the handle
+    Fill(*place, tag);
+    after.Wake(*place);
+    return true;
+  }
+  return false;
+}
+
+void Inbox::NoteRoomForNetwork(bool has_senders, Aftermath& after) {
+  if (has_senders && contended_) {
+    networks_turn_ = !networks_turn_;
+    if (networks_turn_ && kept_ < std::max<size_t>(capacity_, 1)) ++kept_;
+  }
+  if (++grown_ < wake_after_ || wake_after_ == 0) return;
+  wake_after_ = 0;
+  after.Wake(wake_);
+}
+
+void Inbox::NoteEmpty(Aftermath& after) {
+  if (wake_after_ == 0 || grown_ == 0) return;
+  wake_after_ = 0;
+  after.Wake(wake_);
+}
+
+void Inbox::Confirm(HandleState& handle, const Status& status, Aftermath& after) {
+  const uint64_t ticket = std::exchange(handle.ticket, 0);
+  if (ticket == 0 || handle.binding != binding_) return;
+  if (handled_.empty()) after.Wake(wake_);
+  handled_.push_back({ticket, status});
+}
+
+void Inbox::Dismiss(const HandleState* handle, Aftermath& after) {
+  for (ReceivePlace* next = waiting_.front(); next != nullptr;) {
+    ReceivePlace& place = *std::exchange(next, waiting_.After(*next));
+    if (handle != nullptr && place.handle != handle) continue;
+    waiting_.Remove(place);
+    after.Retry(place);
+  }
+}
+
+void Inbox::Close(Aftermath& after) {
+  Dismiss(nullptr, after);
+  after.Wake(wake_);
+  if (ring_.empty() || binding_ == 0) return;
+  const auto dropped = std::make_shared<ValueRing>(type_, /*tagged=*/false);
+  const ValueMemory slot(type_, 1);
+  for (size_t left = ring_.size(); left > 0; --left) {
+    ValueTag tag;
+    ring_.Pop(slot.get(), &tag);
+    (tag.ticket == 0 ? ring_ : *dropped).Push(slot.get(), tag);
+    type_.destroy(slot.get());
+  }
+  after.Keep(dropped);
+}
+
+void Inbox::Bind(NetworkWake wake) {
+  wake_ = std::move(wake);
+  ++binding_;
+  handled_.clear();
+  WakeAfter(0);
+  SetContended(false);
+}
+
+void Inbox::WakeAfter(size_t room) {
+  wake_after_ = room;
+  grown_ = 0;
+}
+
+void Inbox::SetContended(bool contended) {
+  contended_ = contended;
+  if (!contended) kept_ = 0;
+}
+
+void Inbox::TakeHandled(std::vector<Handled>* out) {
+  out->insert(out->end(), std::move_iterator(handled_.begin()), std::move_iterator(handled_.end()));
+  handled_.clear();
+}
+
+}  // namespace quern::channel

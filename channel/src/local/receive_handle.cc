@@ -1,0 +1,115 @@
+#include <algorithm>
+#include <utility>
+
+#include "local/channel_core.h"
+#include "quern/channel/internal/handles.h"
+
+namespace quern::channel {
+namespace {
+
+[[gnu::noinline]] Status ReceiveSlowly(ReceiveEnd& end, ReceivePlace& place, Duration timeout,
+                                       Time deadline) {
+  ChannelCore& core = *end.core;
+  const Identity& identity = core.identity();
+  deadline = std::min(deadline, identity.context.DeadlineAfter(timeout));
+  while (!place.filled) {
+    Waiting waiting(identity.context, /*shared=*/false);
+    {
+      Locked locked(core);
+      place.waiting = nullptr;
+      if (core.TryTake(end, place, locked)) break;
+      if (const auto reason = core.Ending(end, *place.handle)) return core.EndError(*reason);
+      place.waiting = &waiting;
+      core.Enqueue(end, place, locked);
+    }
+    const WaitEnd ended =
+        ParkOrWithdraw(core, waiting, deadline, [&] { end.inbox.waiting().Remove(place); });
+    if (ended == WaitEnd::kCancelled) return CancelledWait();
+    if (ended == WaitEnd::kTimedOut) {
+      return identity.Error(absl::StatusCode::kDeadlineExceeded, "no value has come in time");
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+ReceiveHandle::ReceiveHandle(const ReceiveHandle& other) : end_(other.end_) {
+  if (end_ == nullptr) return;
+  const Locked locked(*end_->core);
+  state_.closed = other.state_.closed;
+  if (!state_.closed) ++end_->handles;
+}
+
+Status ReceiveHandle::Receive(void* slot, Origin* origin, Duration timeout, Time deadline) const {
+  if (end_ == nullptr) return absl::OutOfRangeError("receive: the Receiver is empty");
+  ReceivePlace place{{}, &state_, slot};
+  if (end_->inbox.capacity() > 0) {
+    Locked locked(*end_->core);
+    end_->core->TryTake(*end_, place, locked);
+  }
+  if (!place.filled) {
+    if (Status status = ReceiveSlowly(*end_, place, timeout, deadline); !status.ok()) return status;
+  }
+  if (origin != nullptr) *origin = place.origin;
+  return absl::OkStatus();
+}
+
+bool ReceiveHandle::TryReceive(void* slot) const {
+  if (end_ == nullptr) return false;
+  ReceivePlace place{{}, &state_, slot};
+  Locked locked(*end_->core);
+  return end_->core->TryTake(*end_, place, locked);
+}
+
+void ReceiveHandle::Confirm(const Status& status) const {
+  if (end_ == nullptr) return;
+  Locked locked(*end_->core);
+  end_->inbox.Confirm(state_, status, locked);
+}
+
+void ReceiveHandle::Release(const Status* reason) const {
+  ReceiveEnd& end = *end_;
+  ChannelCore& core = *end.core;
+  Locked locked(core);
+  if (std::exchange(state_.closed, true)) return;
+  if (reason != nullptr || end.id == 0) KeepReason(end.reason, reason ? *reason : Status());
+  if (reason != nullptr) {
+    end.inbox.Confirm(state_, *reason, locked);
+    end.inbox.Dismiss(&state_, locked);
+  } else if (state_.ticket != 0) {
+    end.inbox.Confirm(state_, absl::AbortedError("the receiver was destroyed before Ack()"),
+                      locked);
+  }
+  if (--end.handles > 0) return;
+  core.roster().Remove(end, locked);
+  core.queue().Review(locked);
+}
+
+void ReceiveHandle::Close(const Status& reason) const {
+  if (end_ == nullptr) return;
+  const Status bounded = BoundedReason(reason);
+  Release(&bounded);
+}
+
+std::optional<CloseReason> ReceiveHandle::close_reason() const {
+  if (end_ == nullptr) return CloseReason{};
+  const Locked locked(*end_->core);
+  const bool reads = !state_.closed || end_->handles == 0;
+  if (reads && end_->inbox.size() > 0) return std::nullopt;
+  return end_->core->Ending(*end_, state_);
+}
+
+size_t ReceiveHandle::size() const {
+  if (end_ == nullptr) return 0;
+  const Locked locked(*end_->core);
+  return end_->inbox.size();
+}
+
+size_t ReceiveHandle::capacity() const { return end_ == nullptr ? 0 : end_->inbox.capacity(); }
+
+std::string_view ReceiveHandle::name() const {
+  return end_ == nullptr ? std::string_view() : end_->core->identity().name;
+}
+
+}  // namespace quern::channel

@@ -1,0 +1,155 @@
+// A feed is an actor without a name that watches the target. A piped function of it receives each
+// value and asks the target with it; the reply is the back-pressure.
+
+#include "quern/channel/feed.h"
+
+#include <atomic>
+
+#include "quern/channel/limits.h"
+#include "quern/runtime/death_watch.h"
+#include "quern/runtime/internal/system_access.h"
+#include "quern/runtime/system.h"
+#include "wait/event_count.h"
+
+namespace quern {
+namespace channel {
+namespace {
+
+struct FeedDone {};
+struct FeedApi : Protocol<void(FeedDone)> {};
+
+}  // namespace
+
+struct FeedState {
+  internal::CellPtr<internal::Cell> actor;
+  std::atomic<bool> stopping{false};
+  std::atomic<bool> ended{false};
+  bool completed = false;  // read after `ended`
+  EventCount on_end;
+};
+
+namespace {
+
+// The work of one feed. It ends at the latest when it is destroyed, which also covers an actor that
+// is stopped before it has started.
+class FeedLoop {
+ public:
+  FeedLoop(std::unique_ptr<Courier> courier, internal::CellPtr<internal::Cell> target,
+           std::shared_ptr<FeedState> state)
+      : courier_(std::move(courier)), target_(std::move(target)), state_(std::move(state)) {}
+  ~FeedLoop() { End(); }
+  FeedLoop(const FeedLoop&) = delete;
+  FeedLoop& operator=(const FeedLoop&) = delete;
+
+  // Returns the target with any Api, which is enough for a watch.
+  Ref<FeedApi> target() const { return Ref<FeedApi>::FromCell(target_); }
+  void Stop() { state_->stopping.store(true, std::memory_order_relaxed); }
+
+  void Run() {
+    while (!state_->stopping.load(std::memory_order_relaxed)) {
+      if (const Status taken = courier_->Take(); !taken.ok()) {
+        if (absl::IsOutOfRange(taken)) Complete();
+        break;
+      }
+      if (!Deliver()) break;
+    }
+    End();
+  }
+
+ private:
+  // Returns false if the feed was cancelled.
+  bool Deliver() {
+    // A stop must not take the value out of a local mailbox, nor wait for another node.
+    const AskOptions options{.timeout = Duration::max(), .uninterruptible = !target_->is_proxy()};
+    Status status = courier_->Deliver(options);
+    while (absl::IsResourceExhausted(status) && courier_->CanRepeat() && Pause()) {
+      status = courier_->Deliver(options);
+    }
+    courier_->handle().Confirm(status);
+    // If the target has stopped, the watch ends this pause before another value is taken.
+    return (!absl::IsUnavailable(status) && !absl::IsResourceExhausted(status)) || Pause();
+  }
+
+  static bool Pause() {
+    const WaitContext context;
+    return Parker(context).Park(context.DeadlineAfter(kFeedPause)) != WaitEnd::kCancelled;
+  }
+
+  void Complete() {
+    const ReceiveHandle& handle = courier_->handle();
+    const CloseReason reason = handle.close_reason().value_or(CloseReason{CloseCause::kSenders});
+    courier_->Announce({std::string(handle.name()), reason.ToString(), !reason.status.ok()});
+    state_->completed = true;
+  }
+
+  void End() {
+    courier_.reset();
+    state_->ended.store(true, std::memory_order_release);
+    state_->on_end.NotifyAll();
+  }
+
+  std::unique_ptr<Courier> courier_;
+  const internal::CellPtr<internal::Cell> target_;
+  const std::shared_ptr<FeedState> state_;
+};
+
+class ChannelFeed : public Actor<FeedApi> {
+ public:
+  explicit ChannelFeed(std::shared_ptr<FeedLoop> loop) : loop_(std::move(loop)) {}
+
+  void OnStart(Context& context) {
+    context.Watch(*this, loop_->target()).IgnoreError();  // grains and routers never end
+    const auto run = [loop = loop_] { loop->Run(); };
+    const auto done = [](const Status& /*status*/) { return FeedDone{}; };
+    if (!context.PipeTo(Self(), run, done).ok()) context.Stop();
+  }
+
+  void On(const FeedDone& /*done*/, Context& context) { context.Stop(); }
+  void On(const Terminated& /*terminated*/, Context& context) {
+    loop_->Stop();
+    context.Stop();
+  }
+
+ private:
+  const std::shared_ptr<FeedLoop> loop_;
+};
+
+}  // namespace
+}  // namespace channel
+
+StatusOr<Feed> Feed::Start(std::unique_ptr<channel::Courier> courier,
+                           const internal::CellPtr<internal::Cell>& target) {
+  if (!target) return absl::NotFoundError("receive into an actor: the Ref is empty");
+  System* const system = internal::SystemOf(*target);
+  if (system == nullptr) {
+    return absl::UnavailableError("receive into " + target->Path() + ": its system has stopped");
+  }
+  auto state = std::make_shared<channel::FeedState>();
+  const auto actor = system->SpawnUnnamed<channel::ChannelFeed>(
+      std::make_shared<channel::FeedLoop>(std::move(courier), target, state));
+  if (!actor.ok()) return actor.status();
+  state->actor = actor->cell();
+  return Feed(std::move(state));
+}
+
+void Feed::Stop() const {
+  if (state_ == nullptr) return;
+  state_->stopping.store(true, std::memory_order_relaxed);
+  state_->actor->RequestStop();
+}
+
+Status Feed::Wait(Duration timeout) const {
+  if (state_ != nullptr) {
+    const channel::WaitContext context;
+    const channel::WaitEnd end = state_->on_end.Await(context, context.DeadlineAfter(timeout), [&] {
+      return state_->ended.load(std::memory_order_acquire);
+    });
+    if (end == channel::WaitEnd::kCancelled) return channel::CancelledWait();
+    if (end == channel::WaitEnd::kTimedOut)
+      return absl::DeadlineExceededError("the feed still runs");
+    if (state_->completed) return absl::OkStatus();
+  }
+  return absl::AbortedError("the feed was stopped before its channel was closed");
+}
+
+}  // namespace quern

@@ -1,0 +1,30 @@
+// The parts of a System that higher modules need, and that users do not. Users never include this
+// header. Thread-safe.
+
+#ifndef QUERN_RUNTIME_INTERNAL_SYSTEM_ACCESS_H_
+#define QUERN_RUNTIME_INTERNAL_SYSTEM_ACCESS_H_
+
+#include <absl/functional/function_ref.h>
+
+#include "quern/runtime/random.h"
+
+namespace quern {
+class System;
+}
+
+namespace quern::internal {
+
+class Cell;
+
+// Returns the System that a Ref belongs to, or null if that has stopped.
+System* SystemOf(const Cell& cell);
+
+// Returns SystemOptions::random, or its default.
+Random& RandomOf(const System& system);
+
+// Calls `decode`, which must not suspend. The Refs that it decodes belong to `system`.
+void DecodeFor(const System& system, absl::FunctionRef<void()> decode);
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_INTERNAL_SYSTEM_ACCESS_H_

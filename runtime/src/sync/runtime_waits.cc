@@ -1,0 +1,57 @@
+#include "quern/runtime/internal/runtime_waits.h"
+
+#include <memory>
+#include <new>
+
+#include "scheduler/environment.h"
+#include "scheduler/scheduler.h"
+#include "scheduler/step_driver.h"
+#include "scheduler/waiter.h"
+#include "scheduler/worker.h"
+
+namespace quern::internal {
+namespace {
+
+using End = RuntimeWaits::End;
+
+static_assert(sizeof(Waiter) <= sizeof(WaiterMemory) && alignof(Waiter) <= alignof(WaiterMemory));
+static_assert(static_cast<End>(Waiter::Outcome::kWoken) == End::kWoken &&
+              static_cast<End>(Waiter::Outcome::kTimedOut) == End::kTimedOut &&
+              static_cast<End>(Waiter::Outcome::kCancelled) == End::kCancelled);
+
+Waiter& WaiterIn(WaiterMemory& memory) {
+  return *std::launder(reinterpret_cast<Waiter*>(memory.bytes));
+}
+
+Scheduler& SchedulerOfCaller() {
+  const Worker* const worker = Worker::Current();
+  return worker != nullptr ? worker->scheduler() : StepDriver::OfThread()->scheduler();
+}
+
+constexpr RuntimeWaits Table(bool on_fiber) {
+  return {.on_fiber = on_fiber,
+          // Worker::ReadClock() would be a preemption point, and the caller may hold a lock.
+          .now = [] { return SchedulerOfCaller().clock().Now(); },
+          .construct =
+              [](WaiterMemory& memory) {
+                new (memory.bytes) Waiter(&SchedulerOfCaller().environment());
+              },
+          .wait =
+              [](WaiterMemory& memory, Time deadline, bool cancellable) {
+                return static_cast<End>(WaiterIn(memory).Wait(deadline, cancellable));
+              },
+          .wake = [](WaiterMemory& memory) { WaiterIn(memory).Wake(); },
+          .destroy = [](WaiterMemory& memory) { std::destroy_at(&WaiterIn(memory)); }};
+}
+
+constexpr RuntimeWaits kOnFiber = Table(/*on_fiber=*/true);
+constexpr RuntimeWaits kOnSteppingThread = Table(/*on_fiber=*/false);
+
+}  // namespace
+
+const RuntimeWaits* WaitsOfCaller() {
+  if (Worker::Current() != nullptr) return &kOnFiber;
+  return StepDriver::OfThread() != nullptr ? &kOnSteppingThread : nullptr;
+}
+
+}  // namespace quern::internal
