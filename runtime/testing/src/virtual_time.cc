@@ -74,7 +74,12 @@ bool VirtualExecutor::Cancel(TimerId id) { return held_.erase(id) > 0 || time_->
 
 void VirtualExecutor::Thaw() {
   frozen_ = false;
-  for (auto& [id, closure] : std::exchange(held_, {})) Post(std::move(closure));
+  // They keep their ids, because one of them may cancel another.
+  for (auto& [id, closure] : std::exchange(held_, {})) {
+    time_->due_[id] = time_->now_;
+    time_->events_.emplace(VirtualTime::Key(time_->now_, id),
+                           VirtualTime::Event{this, std::move(closure)});
+  }
 }
 
 }  // namespace quern::testing

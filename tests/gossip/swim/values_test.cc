@@ -5,11 +5,13 @@
 #include <limits>
 #include <string>
 
+#include "base/alarm.h"
 #include "base/hybrid_clock.h"
 #include "quern/gossip/limits.h"
 #include "quern/gossip/member.h"
 #include "quern/gossip/timing.h"
 #include "quern/testing/status_matchers.h"
+#include "quern/testing/virtual_time.h"
 #include "swim/suspicions.h"
 
 namespace quern::gossip {
@@ -157,6 +159,24 @@ TEST(SuspicionsTest, ConfirmationsShortenTheTimeout) {
   EXPECT_EQ(milliseconds(3, 1), 2000);
   EXPECT_EQ(milliseconds(2, 0), 2000);
   EXPECT_EQ(milliseconds(100, 0, {.lifeguard = false}), 4000);
+}
+
+TEST(AlarmTest, EndsWithItsOwnerAlsoIfItBecameDueDuringAPause) {
+  testing::VirtualTime time;
+  const auto executor = time.NewExecutor();
+  bool rang = false;
+  {
+    Alarm alarm(*executor, [&] { rang = true; });
+    alarm.Set(Duration(1));
+    executor->Freeze();
+    time.RunFor(Duration(2));
+    executor->Thaw();
+  }
+
+  time.RunFor(Duration(2));
+
+  EXPECT_FALSE(rang);
+  EXPECT_FALSE(time.Step());
 }
 
 }  // namespace
