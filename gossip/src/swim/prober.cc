@@ -155,10 +155,12 @@ void Prober::GoIndirect(uint32_t sequence, Probe& probe, const MemberEntry& entr
   probe.alarm.Set(rest);
   context_.stats.indirect_probes += 1;
   AskHelpers(sequence, probe, entry);
-  if (!timing.reliable_probes) return;
-
   v1::SwimPacket packet;
   packet.mutable_ping()->set_sequence(sequence);
+  // Under random loss, a second ping is more likely to be answered than any one helper's.
+  disseminator_.Send(probe.target, packet);
+  if (!timing.reliable_probes) return;
+
   const auto on_reply = [this, sequence,
                          target = probe.target](const StatusOr<std::string>& bytes) {
     v1::SwimPacket reply;
