@@ -9,8 +9,9 @@
 #include "quern/runtime/random.h"
 
 namespace quern {
+class StateStore;
 class System;
-}
+}  // namespace quern
 
 namespace quern::internal {
 
@@ -21,6 +22,9 @@ System* SystemOf(const Cell& cell);
 
 // Returns SystemOptions::random, or its default.
 Random& RandomOf(const System& system);
+
+// Returns SystemOptions::state_store, or its default.
+StateStore& StateStoreOf(const System& system);
 
 // Calls `decode`, which must not suspend. The Refs that it decodes belong to `system`.
 void DecodeFor(const System& system, absl::FunctionRef<void()> decode);
