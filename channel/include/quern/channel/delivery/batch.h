@@ -1,0 +1,83 @@
+// A Batch<T> is the message in which a ReliableProducer<T> sends, and a Confirmation is the reply. A
+// consumer lists both in its Api, and passes each batch to its Marks (marks.h).
+//
+//   struct LedgerApi : quern::Protocol<quern::Confirmation(quern::Batch<Booking>), int64_t(Total)> {
+//     static constexpr std::string_view kKind = "ledger";
+//   };
+//
+// T needs a Codec, and a name if the consumer may be on another node (quern/runtime/codec.h). A
+// std::variant carries several types in one order. Batch and Confirmation are value types.
+
+#ifndef QUERN_CHANNEL_DELIVERY_BATCH_H_
+#define QUERN_CHANNEL_DELIVERY_BATCH_H_
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "quern/channel/internal/value_type.h"
+#include "quern/runtime/codec.h"
+#include "quern/runtime/status.h"
+
+namespace quern {
+
+namespace delivery {
+
+// Consecutive encoded messages of one producer. Every message before `first` has been confirmed or
+// given up. This struct is the format on the wire: add fields only at its end.
+struct Parcel {
+  uint64_t stream = 0;  // a random number that identifies the producer
+  uint64_t first = 0;   // messages are numbered from 1
+  std::vector<std::string> messages = {};
+};
+
+void EncodeParcel(const Parcel& parcel, std::string* out);
+Status DecodeParcel(std::string_view bytes, Parcel* parcel);
+
+// The name of Batch<T> on the wire. It is made on first use, because the name of T is a variable that
+// may be initialised after this one.
+template <typename T>
+struct BatchNameText {
+  operator std::string_view() const {  // NOLINT: it stands in for a string
+    static const std::string name = "quern.Batch." + channel::WireTypeName<T>::Get();
+    return name;
+  }
+};
+template <typename T>
+struct BatchName {};
+template <channel::HasWireTypeName T>
+struct BatchName<T> {
+  static constexpr BatchNameText<T> kName{};
+};
+
+}  // namespace delivery
+
+template <typename T>
+struct Batch {
+  delivery::Parcel parcel;  // for Marks and ReliableProducer
+};
+
+// A consumer's answer to a batch, as Marks::Apply() returns it. This struct is the format on the wire:
+// add fields only at its end.
+struct [[nodiscard]] Confirmation {
+  uint64_t mark = 0;        // the last message that the consumer needs no more
+  uint32_t duplicates = 0;  // messages of the batch that it had applied before
+  // If not 0, the consumer has refused the message after `mark` with this absl::StatusCode.
+  int32_t refusal_code = 0;
+  std::string refusal = {};
+};
+
+template <typename T>
+struct Codec<Batch<T>> : delivery::BatchName<T> {
+  static void Encode(const Batch<T>& batch, std::string* out) {
+    delivery::EncodeParcel(batch.parcel, out);
+  }
+  static Status Decode(std::string_view bytes, Batch<T>* batch) {
+    return delivery::DecodeParcel(bytes, &batch->parcel);
+  }
+};
+
+}  // namespace quern
+
+#endif  // QUERN_CHANNEL_DELIVERY_BATCH_H_

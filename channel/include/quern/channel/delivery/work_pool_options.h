@@ -1,0 +1,40 @@
+// The options and the counters of a WorkPool (work_pool.h). Value types.
+
+#ifndef QUERN_CHANNEL_DELIVERY_WORK_POOL_OPTIONS_H_
+#define QUERN_CHANNEL_DELIVERY_WORK_POOL_OPTIONS_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "quern/channel/delivery/limits.h"
+#include "quern/runtime/clock.h"
+
+namespace quern {
+
+struct WorkPoolOptions {
+  // The name of the pool's actor under the root, by which workers find it:
+  // system.Find<WorkPoolApi>("//node/name"). Empty: it has none.
+  std::string name = {};
+  // Submit() waits while this many jobs wait or run.
+  size_t capacity = kPoolJobsDefault;
+  // A job is given up after it has failed this often: its handler returned an error or threw, its
+  // worker died, or its time was over. UNAVAILABLE and RESOURCE_EXHAUSTED mean that it has not run,
+  // and use no try.
+  int tries = kJobTriesDefault;
+  // Bounds each try. It is how long a worker that hangs keeps its job.
+  Duration job_timeout = kJobTimeoutDefault;
+};
+
+struct WorkPoolStats {
+  size_t workers = 0;
+  size_t waiting = 0;
+  size_t running = 0;
+  uint64_t done = 0;
+  uint64_t given_up = 0;
+  uint64_t resent = 0;  // counts a job each time it goes to a worker again
+};
+
+}  // namespace quern
+
+#endif  // QUERN_CHANNEL_DELIVERY_WORK_POOL_OPTIONS_H_

@@ -1,0 +1,17 @@
+// Reliable delivery between actors and grains, and work pulling (docs/channels/delivery.md).
+//
+//   ReliableProducer  sends messages to one consumer: in order, once, until they are confirmed
+//   Batch, Marks      the consumer's side of it
+//   WorkPool          gives jobs to whichever worker is free, and to another one if that dies
+
+#ifndef QUERN_DELIVERY_H_
+#define QUERN_DELIVERY_H_
+
+#include "quern/channel/delivery/batch.h"
+#include "quern/channel/delivery/limits.h"
+#include "quern/channel/delivery/marks.h"
+#include "quern/channel/delivery/metric_names.h"
+#include "quern/channel/delivery/reliable_producer.h"
+#include "quern/channel/delivery/work_pool.h"
+
+#endif  // QUERN_DELIVERY_H_

@@ -1,0 +1,93 @@
+// Small parts that the actors behind producers and work pools share.
+
+#ifndef QUERN_CHANNEL_SRC_DELIVERY_ACTOR_PARTS_H_
+#define QUERN_CHANNEL_SRC_DELIVERY_ACTOR_PARTS_H_
+
+#include <cstdint>
+#include <exception>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <absl/base/thread_annotations.h>
+#include <absl/functional/function_ref.h>
+
+#include "quern/channel/delivery/limits.h"
+#include "quern/runtime/deferred.h"
+#include "quern/runtime/fiber_sync.h"
+#include "quern/runtime/logger.h"
+#include "quern/runtime/status.h"
+
+namespace quern::delivery {
+
+// The handle has changed the data that it shares with the actor.
+struct Wake {};
+
+// The ask by which a handle waits. As an ask it suspends a handler, blocks a thread, has a deadline,
+// and is cancelled by a stop.
+struct Await {
+  enum class Event : uint8_t { kOpened, kRoom, kStored, kSettled, kEnded };
+
+  Event event = Event::kRoom;
+  uint64_t number = 0;  // the last message or job that has to be stored or settled
+};
+
+// The open Awaits of one actor. Owner only.
+class Waiters {
+ public:
+  void Add(const Await& await, Deferred<void> reply) {
+    if (waiting_.size() < kDeliveryWaitersMax) return waiting_.push_back({await, std::move(reply)});
+    reply.Answer(absl::ResourceExhaustedError(std::to_string(kDeliveryWaitersMax) +
+                                              " callers wait already"));
+  }
+
+  // Answers each waiter for which `result` has one, and drops those that have given up.
+  void Answer(absl::FunctionRef<std::optional<Status>(const Await&)> result) {
+    std::erase_if(waiting_, [&](Waiter& waiter) {
+      if (!waiter.reply.wanted()) return true;
+      const std::optional<Status> status = result(waiter.await);
+      if (status.has_value()) waiter.reply.Answer(*status);
+      return status.has_value();
+    });
+  }
+
+ private:
+  struct Waiter {
+    Await await;
+    Deferred<void> reply;
+  };
+
+  std::vector<Waiter> waiting_;
+};
+
+// A CallbackGate keeps callbacks of the program from running after their handle is destroyed.
+// Thread-safe.
+class CallbackGate {
+ public:
+  // Calls `callback` unless the gate is closed, and logs an exception.
+  void Run(Logger& logger, const std::string& label, absl::FunctionRef<void()> callback) {
+    const FiberMutexLock lock(mutex_);
+    if (closed_) return;
+    try {
+      callback();
+    } catch (const std::exception& error) {
+      logger.Log(LogLevel::kError, "a callback has thrown",
+                 {{"of", label}, {"what", error.what()}});
+    }
+  }
+
+  // Waits for a callback that runs.
+  void Close() {
+    const FiberMutexLock lock(mutex_);
+    closed_ = true;
+  }
+
+ private:
+  FiberMutex mutex_;
+  bool closed_ ABSL_GUARDED_BY(mutex_) = false;
+};
+
+}  // namespace quern::delivery
+
+#endif  // QUERN_CHANNEL_SRC_DELIVERY_ACTOR_PARTS_H_

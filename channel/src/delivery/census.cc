@@ -1,0 +1,96 @@
+#include "delivery/census.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "quern/channel/delivery/limits.h"
+#include "quern/channel/delivery/metric_names.h"
+#include "quern/runtime/metrics.h"
+
+namespace quern::delivery {
+namespace {
+
+// Errors come from consumers, and may have several lines.
+std::string OneLine(std::string text) {
+  std::ranges::replace_if(text, [](char c) { return static_cast<unsigned char>(c) < 0x20; }, ' ');
+  return text;
+}
+
+}  // namespace
+
+void Totals::Add(const ProducerStats& one) {
+  ++producers;
+  messages.unconfirmed += one.unconfirmed;
+  messages.confirmed += one.confirmed;
+  messages.resent += one.resent;
+  messages.duplicates += one.duplicates;
+  messages.given_up += one.given_up;
+}
+
+void Totals::Add(const WorkPoolStats& one) {
+  jobs.workers += one.workers;
+  jobs.waiting += one.waiting;
+  jobs.running += one.running;
+  jobs.done += one.done;
+  jobs.resent += one.resent;
+  jobs.given_up += one.given_up;
+}
+
+void Census::Add(std::shared_ptr<Counted> member) {
+  const absl::MutexLock lock(&mutex_);
+  members_.insert(std::move(member));
+}
+
+void Census::Remove(const std::shared_ptr<Counted>& member) {
+  const absl::MutexLock lock(&mutex_);
+  if (members_.erase(member) == 0) return;
+  member->AddTo(ended_);
+  ended_.producers = ended_.messages.unconfirmed = 0;
+  ended_.jobs.workers = ended_.jobs.waiting = ended_.jobs.running = 0;
+}
+
+void Census::Stop() {
+  const absl::MutexLock lock(&mutex_);
+  for (const auto& member : members_) member->OnSystemStop();
+}
+
+void Census::AddMetrics(MetricsSnapshot& snapshot) const {
+  Totals totals;
+  {
+    const absl::MutexLock lock(&mutex_);
+    totals = ended_;
+    for (const auto& member : members_) member->AddTo(totals);
+  }
+  const auto add = [&](MetricKind kind, std::string_view name, uint64_t value) {
+    snapshot.metrics.push_back({.name = name, .kind = kind, .value = static_cast<double>(value)});
+  };
+  add(MetricKind::kGauge, metric_names::kDeliveryProducers, totals.producers);
+  add(MetricKind::kGauge, metric_names::kDeliveryUnconfirmed, totals.messages.unconfirmed);
+  add(MetricKind::kCounter, metric_names::kDeliveryConfirmed, totals.messages.confirmed);
+  add(MetricKind::kCounter, metric_names::kDeliveryResent, totals.messages.resent);
+  add(MetricKind::kCounter, metric_names::kDeliveryDuplicates, totals.messages.duplicates);
+  add(MetricKind::kCounter, metric_names::kDeliveryGivenUp, totals.messages.given_up);
+  add(MetricKind::kGauge, metric_names::kWorkWorkers, totals.jobs.workers);
+  add(MetricKind::kGauge, metric_names::kWorkWaiting, totals.jobs.waiting);
+  add(MetricKind::kGauge, metric_names::kWorkRunning, totals.jobs.running);
+  add(MetricKind::kCounter, metric_names::kWorkDone, totals.jobs.done);
+  add(MetricKind::kCounter, metric_names::kWorkResent, totals.jobs.resent);
+  add(MetricKind::kCounter, metric_names::kWorkGivenUp, totals.jobs.given_up);
+}
+
+void Census::AddToDump(std::string& text) const {
+  const absl::MutexLock lock(&mutex_);
+  std::vector<std::string> lines;
+  for (const auto& member : members_) {
+    if (lines.size() == kDeliveryDumpLinesMax) break;
+    lines.push_back(OneLine(member->Describe()));
+  }
+  std::ranges::sort(lines);
+  for (const std::string& line : lines) text += line + "\n";
+  if (lines.size() < members_.size()) {
+    text += std::to_string(members_.size() - lines.size()) + " more producers and work pools\n";
+  }
+}
+
+}  // namespace quern::delivery

@@ -1,0 +1,225 @@
+#include "delivery/producer_actor.h"
+
+#include <chrono>
+#include <utility>
+
+#include "delivery/census.h"
+#include "delivery/retry.h"
+#include "quern/runtime/header_scope.h"
+#include "quern/runtime/internal/system_access.h"
+#include "quern/runtime/random.h"
+#include "quern/runtime/state_store.h"
+#include "quern/runtime/system.h"
+
+namespace quern::delivery {
+namespace {
+
+// A consumer drops the messages of a producer that has the number of another. Forked processes, and
+// the systems of a test, draw the same random numbers, so the name and the time take part.
+Parcel NewStream(const System& system) {
+  Random& random = internal::RandomOf(system);
+  const std::string now = std::to_string(system.clock().Now().time_since_epoch().count());
+  return {.stream = random.Next() ^ random.Fork(system.name() + "@" + now)->Next(), .first = 1};
+}
+
+struct Claimed {
+  StatusOr<ClaimedState> state;
+};
+struct Saved {
+  StatusOr<StateClaim> claim;
+};
+struct Replied {
+  StatusOr<Confirmation> answer;
+};
+struct Tick {};
+struct LingerOver {};
+
+class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void(Replied),
+                                   void(Tick), void(LingerOver)> {
+ public:
+  ProducerActor(std::shared_ptr<ProducerQueue> queue, ConsumerLink consumer,
+                EncodedCallbacks callbacks)
+      : queue_(std::move(queue)),
+        consumer_(std::move(consumer)),
+        callbacks_(std::move(callbacks)) {}
+
+  void OnStart(Context& context) {
+    context.PausePassivation();
+    if (!queue_->ended().ok()) return context.Stop();  // it was restarted
+    if (!options().durable) return;
+    store(context).Claim(GrainId(kQueueKind, options().name), options().epoch, kStateTimeoutDefault,
+                         [self = Self()](auto state) { self.Tell(Claimed{std::move(state)}); });
+  }
+
+  void OnStop(Context& context) {
+    End(absl::CancelledError("it was stopped, alone or with its system"), context);
+  }
+
+  void On(const Wake&, Context& context) { Advance(context); }
+
+  void On(const Tick&, Context& context) {
+    tick_at_ = kNever;
+    Advance(context);
+  }
+
+  void On(const Await& await, Deferred<void> reply) {
+    waiters_.Add(await, std::move(reply));
+    AnswerWaiters();
+  }
+
+  void On(ConsumerLink consumer, Context& context) {
+    consumer_ = std::move(consumer);
+    queue_->Redirect(consumer_.path);
+    ask_.Cancel();
+    Advance(context);
+  }
+
+  void On(const Linger&, Context& context) {
+    After(options().linger, LingerOver{});
+    Advance(context);
+  }
+
+  void On(const LingerOver&, Context& context) {
+    End(absl::DeadlineExceededError("its handle was destroyed with " + queue_->Backlog()), context);
+  }
+
+  void On(Claimed claimed, Context& context) {
+    if (!claimed.state.ok()) return End(claimed.state.status(), context);
+    StatusOr<Parcel> record = claimed.state->exists
+                                  ? DecodeQueue(claimed.state->snapshot, consumer_.type)
+                                  : NewStream(context.system());
+    if (!record.ok()) return End(record.status(), context);
+    queue_->Begin(*std::move(record), std::move(claimed.state->claim));
+    Advance(context);
+  }
+
+  void On(Saved saved, Context& context) {
+    const Status lost = queue_->OnSaved(std::move(saved.claim), context.clock().Now());
+    if (!lost.ok()) return End(Prefixed("it has lost its queue", lost), context);
+    Advance(context);
+  }
+
+  void On(const Replied& replied, Context& context) {
+    ask_ = {};
+    const ProducerQueue::Answered answered =
+        queue_->OnAnswer(replied.answer, context.clock().Now());
+    const SendWindow::Outcome& outcome = answered.outcome;
+    if (outcome.superseded) {
+      return End(absl::AbortedError("its consumer has later messages than it has sent: another "
+                                    "producer has its queue, or the store has lost writes"),
+                 context);
+    }
+    if (outcome.confirmed != 0 && callbacks_.on_confirmed != nullptr) {
+      Call(context, [&] { callbacks_.on_confirmed(outcome.confirmed); });
+    }
+    if (outcome.given_up.has_value()) {
+      context.logger().Log(LogLevel::kError, "a reliable message is lost",
+                           {{"of", queue_->label()},
+                            {"sequence", outcome.given_up->sequence},
+                            {"why", outcome.given_up->why.ToString()}});
+      Report(*outcome.given_up, context);
+    }
+    if (!answered.last_error.ok() && answered.stalled_for >= options().give_up_after) {
+      return End(absl::DeadlineExceededError("no progress within give_up_after: " +
+                                             answered.last_error.ToString()),
+                 context);
+    }
+    WarnIfStalled(answered, context);
+    Advance(context);
+  }
+
+ private:
+  const ProducerOptions& options() const { return queue_->options(); }
+
+  StateStore& store(Context& context) const {
+    if (options().store != nullptr) return *options().store;
+    return internal::StateStoreOf(context.system());
+  }
+
+  void Advance(Context& context) {
+    // A batch belongs to many senders, so it does not carry the headers of the one that woke it.
+    const HeaderScope no_headers{Headers()};
+    const Time now = context.clock().Now();
+    ProducerQueue::Step step = queue_->Next(now);
+    if (step.finished) return End(absl::OkStatus(), context);
+    if (step.send.has_value()) {
+      ask_ = consumer_.ask(*std::move(step.send), options().confirm_timeout,
+                           [self = Self()](auto answer) { self.Tell(Replied{std::move(answer)}); });
+    }
+    if (step.save.has_value()) {
+      store(context).Save(step.claim, EncodeQueue(*std::move(step.save), consumer_.type),
+                          kStateTimeoutDefault,
+                          [self = Self()](auto claim) { self.Tell(Saved{std::move(claim)}); });
+    }
+    if (step.due < tick_at_) {
+      Cancel(tick_);
+      tick_ = After(step.due - now, Tick{});
+      tick_at_ = step.due;
+    }
+    AnswerWaiters();
+  }
+
+  void End(const Status& why, Context& context) {
+    const size_t unconfirmed = queue_->stats().unconfirmed;
+    if (const std::optional<std::vector<GivenUp>> lost = queue_->End(why)) {
+      if (unconfirmed != 0) {
+        context.logger().Log(lost->empty() ? LogLevel::kInfo : LogLevel::kError,
+                             "a producer has ended with unconfirmed messages",
+                             {{"of", queue_->label()},
+                              {"lost", lost->size()},
+                              {"stored", unconfirmed - std::min(unconfirmed, lost->size())},
+                              {"why", why.ToString()}});
+      }
+      for (const GivenUp& message : *lost) Report(message, context);
+    }
+    ask_.Cancel();
+    context.system().Service<Census>().Remove(queue_);
+    AnswerWaiters();
+    context.Stop();
+  }
+
+  void WarnIfStalled(const ProducerQueue::Answered& answered, Context& context) {
+    const bool stalled = answered.stalled_for >= kStalledWarningAfter;
+    if (!std::exchange(stalled_, stalled) && stalled) {
+      context.logger().Log(LogLevel::kWarn,
+                           "a consumer does not confirm; its producer keeps trying",
+                           {{"of", queue_->label()}, {"why", answered.last_error.ToString()}});
+    }
+  }
+
+  void Report(const GivenUp& message, Context& context) {
+    if (callbacks_.on_given_up == nullptr) return;
+    Call(context, [&] { callbacks_.on_given_up(message.sequence, message.bytes, message.why); });
+  }
+
+  void Call(Context& context, absl::FunctionRef<void()> callback) {
+    queue_->gate().Run(context.logger(), consumer_.path, callback);
+  }
+
+  void AnswerWaiters() {
+    waiters_.Answer([&](const Await& await) { return queue_->Result(await); });
+  }
+
+  const std::shared_ptr<ProducerQueue> queue_;
+  ConsumerLink consumer_;
+  const EncodedCallbacks callbacks_;
+  Waiters waiters_;
+  PendingAsk ask_;
+  TimerId tick_ = 0;
+  Time tick_at_ = kNever;
+  bool stalled_ = false;
+};
+
+}  // namespace
+
+StatusOr<Ref<ProducerApi>> SpawnProducer(System& system, std::shared_ptr<ProducerQueue> queue,
+                                         ConsumerLink consumer, EncodedCallbacks callbacks) {
+  if (!queue->options().durable) queue->Begin(NewStream(system), std::nullopt);
+  auto& census = system.Service<Census>();
+  census.Add(queue);
+  auto actor = system.SpawnUnnamed<ProducerActor>(queue, std::move(consumer), std::move(callbacks));
+  if (!actor.ok()) census.Remove(queue);
+  return actor;
+}
+
+}  // namespace quern::delivery

@@ -1,0 +1,162 @@
+#include "delivery/producer_queue.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <absl/strings/str_cat.h>
+
+#include "delivery/retry.h"
+
+namespace quern::delivery {
+
+ProducerQueue::ProducerQueue(ProducerOptions options, std::string consumer)
+    : options_(std::move(options)), consumer_(std::move(consumer)) {}
+
+void ProducerQueue::Begin(Parcel record, std::optional<StateClaim> claim) {
+  WindowOptions window{options_.window, options_.window_bytes, options_.confirm_timeout,
+                       options_.tries};
+  if (options_.durable) window.bytes_max = std::min(window.bytes_max, kDurableWindowBytesMax);
+  const absl::MutexLock lock(&mutex_);
+  window_.emplace(window, std::move(record));
+  if (claim.has_value()) stored_.emplace(*std::move(claim), *window_);
+}
+
+StatusOr<ProducerQueue::Pushed> ProducerQueue::Push(std::string& bytes) {
+  const absl::MutexLock lock(&mutex_);
+  if (closed_) return Ended();
+  if (window_->full()) return Pushed();
+  const uint64_t sequence = window_->Push(std::move(bytes));
+  if (!stored_.has_value()) window_->Release(sequence);
+  return Pushed{sequence, std::exchange(asleep_, false)};
+}
+
+bool ProducerQueue::Close() {
+  const absl::MutexLock lock(&mutex_);
+  closed_ = true;
+  return !end_.has_value();
+}
+
+ProducerQueue::Step ProducerQueue::Next(Time now) {
+  const absl::MutexLock lock(&mutex_);
+  Step step;
+  if (!window_.has_value() || end_.has_value()) return step;
+  step.send = window_->Next(now);
+  step.due = window_->due();
+  step.finished = closed_ && window_->empty();
+  asleep_ = window_->empty();
+  if (stored_.has_value()) {
+    step.save = stored_->Next(*window_, now, /*hurry=*/step.finished);
+    if (step.save.has_value()) step.claim = stored_->claim();
+    step.due = std::min(step.due, stored_->due());
+    step.finished = step.finished && stored_->Holds(*window_);
+    asleep_ = !stored_->saving();
+  }
+  return step;
+}
+
+ProducerQueue::Answered ProducerQueue::OnAnswer(const StatusOr<Confirmation>& answer, Time now) {
+  const absl::MutexLock lock(&mutex_);
+  SendWindow::Outcome outcome = window_->OnAnswer(answer, now);
+  if (outcome.given_up.has_value() && unreported_.ok()) {
+    unreported_ = absl::FailedPreconditionError(absl::StrCat(Label(), ": message ",
+                                                             outcome.given_up->sequence, " was ",
+                                                             outcome.given_up->why.message()));
+  }
+  return {std::move(outcome), window_->stalled_for(now), window_->stats().last_error};
+}
+
+Status ProducerQueue::OnSaved(StatusOr<StateClaim> saved, Time now) {
+  const absl::MutexLock lock(&mutex_);
+  return stored_->OnSaved(std::move(saved), *window_, now);
+}
+
+void ProducerQueue::Redirect(std::string consumer) {
+  const absl::MutexLock lock(&mutex_);
+  consumer_ = std::move(consumer);
+  window_->ForgetFailures();
+}
+
+std::optional<std::vector<GivenUp>> ProducerQueue::End(const Status& why) {
+  const absl::MutexLock lock(&mutex_);
+  if (end_.has_value()) return std::nullopt;
+  end_ = why;
+  closed_ = true;
+  if (!window_.has_value()) return std::vector<GivenUp>();
+  if (!window_->empty()) unreported_ = Ended();
+  return window_->Abandon(stored_.has_value() ? window_->released() : 0, why);
+}
+
+std::optional<Status> ProducerQueue::Result(const Await& await) {
+  const absl::MutexLock lock(&mutex_);
+  const bool ended = end_.has_value();
+  switch (await.event) {
+    case Await::Event::kOpened:
+      if (ended) return Prefixed("open " + Label(), *end_);
+      if (window_.has_value()) return absl::OkStatus();
+      break;
+    case Await::Event::kRoom:
+      if (closed_ || !window_->full()) return absl::OkStatus();
+      break;
+    case Await::Event::kStored:
+      if (await.number <= window_->released()) return absl::OkStatus();
+      break;
+    case Await::Event::kEnded:
+      if (!ended) break;
+      [[fallthrough]];
+    case Await::Event::kSettled:
+      if (await.number < window_->first()) return std::exchange(unreported_, absl::OkStatus());
+      break;
+  }
+  if (ended) return Ended();
+  return std::nullopt;
+}
+
+std::string ProducerQueue::Backlog() const {
+  const absl::MutexLock lock(&mutex_);
+  if (!window_.has_value()) return "it waits for its store";
+  const ProducerStats stats = window_->stats();
+  std::string text = absl::StrCat(stats.unconfirmed, " unconfirmed");
+  if (!stats.last_error.ok()) absl::StrAppend(&text, ": ", stats.last_error.ToString());
+  if (stored_.has_value() && !stored_->last_error().ok()) {
+    absl::StrAppend(&text, "; the store fails: ", stored_->last_error().ToString());
+  }
+  return text;
+}
+
+Status ProducerQueue::ended() const {
+  const absl::MutexLock lock(&mutex_);
+  return end_.has_value() ? Ended() : absl::OkStatus();
+}
+
+std::string ProducerQueue::label() const {
+  const absl::MutexLock lock(&mutex_);
+  return Label();
+}
+
+uint64_t ProducerQueue::last() const {
+  const absl::MutexLock lock(&mutex_);
+  return window_->last();
+}
+
+ProducerStats ProducerQueue::stats() const {
+  const absl::MutexLock lock(&mutex_);
+  return window_.has_value() ? window_->stats() : ProducerStats();
+}
+
+std::string ProducerQueue::Describe() const {
+  const ProducerStats now = stats();
+  return absl::StrCat(label(), "  ", now.confirmed, " confirmed, ", now.resent, " resent, ",
+                      now.duplicates, " duplicates, ", now.given_up, " given up, ", Backlog());
+}
+
+std::string ProducerQueue::Label() const {
+  const std::string name = options_.name.empty() ? "" : "\"" + options_.name + "\" ";
+  return "producer " + name + "to " + consumer_;
+}
+
+Status ProducerQueue::Ended() const {
+  if (!end_.has_value() || end_->ok()) return absl::FailedPreconditionError(Label() + " is closed");
+  return absl::FailedPreconditionError(absl::StrCat(Label(), " has ended: ", end_->message()));
+}
+
+}  // namespace quern::delivery

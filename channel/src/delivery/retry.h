@@ -1,0 +1,44 @@
+// Rules for trying again that producers and work pools share. Thread-safe.
+
+#ifndef QUERN_CHANNEL_SRC_DELIVERY_RETRY_H_
+#define QUERN_CHANNEL_SRC_DELIVERY_RETRY_H_
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+
+#include "quern/channel/delivery/limits.h"
+#include "quern/runtime/clock.h"
+#include "quern/runtime/status.h"
+
+namespace quern::delivery {
+
+// Returns the pause after `failures` failures in a row: an exponential backoff. `jitter` takes up to
+// a quarter off, so that the senders of one receiver do not return together.
+inline Duration PauseAfter(uint64_t failures, uint64_t jitter) {
+  if (failures == 0) return Duration::zero();
+  const int64_t factor = int64_t{1} << std::min<uint64_t>(failures - 1, 30);
+  const Duration pause = std::min(SaturatingMultiply(kResendPauseMin, factor), kResendPauseMax);
+  return pause - pause * static_cast<int64_t>(jitter % 256) / 1024;
+}
+
+// Returns true for an error that says nothing about the message, and may pass.
+inline bool MayPass(const Status& error) {
+  return absl::IsUnavailable(error) || absl::IsDeadlineExceeded(error) ||
+         absl::IsResourceExhausted(error) || absl::IsAborted(error) || absl::IsCancelled(error);
+}
+
+// Returns `error` with `what` in front of its message.
+inline Status Prefixed(const std::string& what, const Status& error) {
+  const Status longer(error.code(), what + ": " + std::string(error.message()));
+  return ReasonOf(error) == Reason::kNone ? longer : WithReason(longer, ReasonOf(error));
+}
+
+inline Status GivenUpAfter(int tries, const Status& last_error) {
+  return Prefixed("given up after " + std::to_string(tries) + (tries == 1 ? " try" : " tries"),
+                  last_error);
+}
+
+}  // namespace quern::delivery
+
+#endif  // QUERN_CHANNEL_SRC_DELIVERY_RETRY_H_

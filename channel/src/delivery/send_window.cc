@@ -1,0 +1,187 @@
+#include "delivery/send_window.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "delivery/retry.h"
+#include "quern/runtime/check.h"
+
+namespace quern::delivery {
+namespace {
+
+// The code comes from a peer, and may be any number.
+Status RefusalOf(const Confirmation& confirmation) {
+  const bool known =
+      confirmation.refusal_code > 0 &&
+      confirmation.refusal_code <= static_cast<int>(absl::StatusCode::kUnauthenticated);
+  return {
+      known ? static_cast<absl::StatusCode>(confirmation.refusal_code) : absl::StatusCode::kUnknown,
+      confirmation.refusal};
+}
+
+}  // namespace
+
+SendWindow::SendWindow(const WindowOptions& options, Parcel record)
+    : options_(options), stream_(record.stream), first_(record.first) {
+  QUERN_CHECK(first_ != 0);
+  for (std::string& message : record.messages) Push(std::move(message));
+  released_ = last();
+  sent_ = last();  // the former window may have sent them
+}
+
+uint64_t SendWindow::Push(std::string bytes) {
+  bytes_ += bytes.size() + kWindowEntryBytes;
+  messages_.push_back(std::move(bytes));
+  ++stats_.accepted;
+  return last();
+}
+
+void SendWindow::Release(uint64_t sequence) {
+  released_ = std::max(released_, std::min(sequence, last()));
+}
+
+std::optional<Parcel> SendWindow::Next(Time now) {
+  if (now < due()) return std::nullopt;
+  asked_ = true;
+  asked_at_ = now;
+  asked_messages_ = NextBatchSize();
+  const uint64_t end = first_ - 1 + asked_messages_;
+  if (sent_ >= first_) stats_.resent += std::min(sent_, end) + 1 - first_;
+  sent_ = std::max(sent_, end);
+  return Slice(asked_messages_);
+}
+
+size_t SendWindow::NextBatchSize() const {
+  if (probing_) return 0;
+  if (first_ <= alone_until_) return 1;
+  const size_t limit = std::min<size_t>(batch_limit_, released_ + 1 - first_);
+  size_t count = 1;
+  for (size_t bytes = messages_[0].size(); count < limit; ++count) {
+    bytes += messages_[count].size();
+    if (bytes > kBatchBytesMax) break;
+  }
+  return count;
+}
+
+Parcel SendWindow::Slice(size_t count) const {
+  return {stream_, first_, {messages_.begin(), messages_.begin() + static_cast<ptrdiff_t>(count)}};
+}
+
+std::string SendWindow::PopFront() {
+  std::string bytes = std::move(messages_.front());
+  messages_.pop_front();
+  bytes_ -= bytes.size() + kWindowEntryBytes;
+  ++first_;
+  return bytes;
+}
+
+SendWindow::Outcome SendWindow::OnAnswer(const StatusOr<Confirmation>& answer, Time now) {
+  QUERN_CHECK(asked_);
+  asked_ = false;
+  Outcome outcome;
+  if (!answer.ok()) {
+    OnError(answer.status(), now);
+  } else if (answer->mark > released_) {
+    outcome.superseded = true;
+  } else {
+    OnConfirmation(*answer, now, &outcome);
+  }
+  return outcome;
+}
+
+void SendWindow::OnConfirmation(const Confirmation& confirmation, Time now, Outcome* outcome) {
+  const bool probed = std::exchange(probing_, false);
+  const Status suspicion = std::exchange(suspicion_, absl::OkStatus());
+  stats_.duplicates += confirmation.duplicates;
+  const bool progress = confirmation.mark >= first_;
+  if (progress) {
+    stats_.confirmed += confirmation.mark + 1 - first_;
+    while (first_ <= confirmation.mark) PopFront();
+    outcome->confirmed = confirmation.mark;
+    NoteProgress();
+  }
+  if (confirmation.refusal_code != 0 && first_ <= released_) {
+    const Status refusal = RefusalOf(confirmation);
+    return MayPass(refusal) ? Pause(refusal, now) : Blame(refusal, now, outcome);
+  }
+  if (probed) {
+    if (!progress && !suspicion.ok()) Blame(suspicion, now, outcome);
+    return;
+  }
+  if (!progress) {
+    return Pause(absl::FailedPreconditionError(
+                     "the consumer confirms nothing: it must return the result of Marks::Apply()"),
+                 now);
+  }
+  // A batch holds up the other messages of its consumer, and must end well within the timeout.
+  if (now - asked_at_ > options_.confirm_timeout / 4) {
+    batch_limit_ = std::max<size_t>(asked_messages_ / 2, 1);
+  } else if (asked_messages_ == batch_limit_) {
+    batch_limit_ = std::min(batch_limit_ * 2, kBatchMessagesMax);
+  }
+}
+
+void SendWindow::OnError(const Status& error, Time now) {
+  // A slow consumer answers a single message, which it has applied, in time. A whole batch might time
+  // out again and again.
+  batch_limit_ = 1;
+  Pause(error, now);
+  if (MayPass(error)) return;
+  if (probing_) {
+    suspicion_ = absl::OkStatus();  // the consumer fails without the message, too
+  } else if (asked_messages_ == 1) {
+    probing_ = true;
+    suspicion_ = error;
+  } else {
+    alone_until_ = first_ - 1 + asked_messages_;
+  }
+}
+
+void SendWindow::Blame(const Status& why, Time now, Outcome* outcome) {
+  if (options_.tries == 0 || ++tries_ < options_.tries) return Pause(why, now);
+  const uint64_t sequence = first_;
+  outcome->given_up = {sequence, PopFront(), GivenUpAfter(tries_, why)};
+  ++stats_.given_up;
+  alone_until_ = 0;
+  NoteProgress();
+}
+
+void SendWindow::Pause(const Status& why, Time now) {
+  if (failures_++ == 0) failing_since_ = now;
+  paused_until_ = TimeAfter(now, PauseAfter(failures_, stream_));
+  stats_.last_error = why;
+}
+
+void SendWindow::NoteProgress() {
+  tries_ = 0;
+  failures_ = 0;
+  paused_until_ = Time::min();
+  stats_.last_error = absl::OkStatus();
+}
+
+void SendWindow::ForgetFailures() {
+  NoteProgress();
+  suspicion_ = absl::OkStatus();
+}
+
+std::vector<GivenUp> SendWindow::Abandon(uint64_t sequence, const Status& why) {
+  std::vector<GivenUp> given_up;
+  for (size_t i = 0; i < messages_.size(); ++i) {
+    if (first_ + i > sequence) given_up.push_back({first_ + i, std::move(messages_[i]), why});
+  }
+  stats_.given_up += given_up.size();
+  abandoned_ = messages_.size();
+  messages_.clear();
+  bytes_ = 0;
+  paused_until_ = kNever;
+  return given_up;
+}
+
+ProducerStats SendWindow::stats() const {
+  ProducerStats stats = stats_;
+  stats.unconfirmed = messages_.size();
+  stats.unconfirmed_bytes = bytes_ - messages_.size() * kWindowEntryBytes;
+  return stats;
+}
+
+}  // namespace quern::delivery

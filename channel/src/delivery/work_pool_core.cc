@@ -1,0 +1,108 @@
+#include "quern/channel/delivery/internal/work_pool_core.h"
+
+#include <utility>
+
+#include <absl/strings/str_cat.h>
+
+#include "delivery/pool_actor.h"
+#include "delivery/pool_tally.h"
+#include "delivery/retry.h"
+#include "quern/runtime/header_scope.h"
+#include "quern/runtime/system.h"
+
+namespace quern::delivery {
+namespace {
+
+Status Validate(const WorkPoolOptions& options) {
+  const auto wrong = [](const std::string& what) {
+    return absl::InvalidArgumentError("open work pool: " + what);
+  };
+  if (options.capacity == 0 || options.capacity > kPoolJobsMax) {
+    return wrong(absl::StrCat("capacity must be 1 to ", kPoolJobsMax));
+  }
+  if (options.tries < 1) return wrong("tries must be at least 1");
+  if (options.job_timeout <= Duration::zero()) return wrong("job_timeout must be above zero");
+  return absl::OkStatus();
+}
+
+// The handle of a pool: it admits jobs, and waits by asking the actor.
+class PoolHandle final : public WorkPoolCore {
+ public:
+  PoolHandle(const Clock& clock, std::shared_ptr<PoolTally> tally, Ref<PoolOwnerApi> actor)
+      : clock_(clock), tally_(std::move(tally)), actor_(std::move(actor)) {}
+
+  // A pool with a name waits for its actor, so that the name is free for its successor.
+  ~PoolHandle() override {
+    tally_->gate().Close();
+    if (tally_->ended()) return;
+    actor_.Stop();
+    if (!tally_->options().name.empty()) actor_.StopAndWait(kAskTimeoutDefault).IgnoreError();
+  }
+
+  Status Submit(std::shared_ptr<AnyJob> job, Duration timeout) override {
+    using Admission = PoolTally::Admission;
+    NewJob added{std::move(job), CurrentHeaders()};
+    std::optional<Time> deadline;
+    for (;;) {
+      const Admission admission = tally_->Admit(added);
+      if (admission == Admission::kEnded) return tally_->EndedError();
+      if (admission == Admission::kAdmittedFirst) actor_.Tell(Wake{});
+      if (admission != Admission::kFull) return absl::OkStatus();
+      const Time now = clock_.Now();
+      if (!deadline.has_value()) deadline = TimeAfter(now, timeout);
+      Status waited = *deadline > now ? Ask(Await{Await::Event::kRoom}, *deadline - now)
+                                      : absl::DeadlineExceededError("");
+      if (absl::IsDeadlineExceeded(waited)) {
+        return absl::ResourceExhaustedError(tally_->label() + " is full: " + tally_->Backlog());
+      }
+      if (!waited.ok()) return waited;
+    }
+  }
+
+  Status Flush(Duration timeout) override {
+    const WorkPoolStats now = tally_->stats();
+    // Without open jobs the actor answers at once, so a timeout of zero is enough.
+    if (now.waiting + now.running == 0) timeout = std::max(timeout, kAskTimeoutDefault);
+    Status waited = timeout > Duration::zero() ? Ask(Await{Await::Event::kSettled}, timeout)
+                                               : absl::DeadlineExceededError("");
+    if (!absl::IsDeadlineExceeded(waited)) return waited;
+    return absl::DeadlineExceededError(tally_->label() + ": the time is over with " +
+                                       tally_->Backlog());
+  }
+
+  Status AddWorker(AnyWorker worker, int slots) override {
+    return Ask(Hire{std::move(worker), slots}, kAskTimeoutDefault);
+  }
+
+  Status RemoveWorker(AnyWorker worker) override {
+    return Ask(Dismiss{std::move(worker)}, kAskTimeoutDefault);
+  }
+
+  Ref<WorkPoolApi> ref() const override { return actor_; }
+  WorkPoolStats stats() const override { return tally_->stats(); }
+
+ private:
+  template <typename M>
+  Status Ask(M message, Duration timeout) {
+    if (tally_->ended()) return tally_->EndedError();
+    const Status answer = actor_.Ask(std::move(message), timeout);
+    return absl::IsUnavailable(answer) ? tally_->EndedError() : answer;
+  }
+
+  const Clock& clock_;  // read only while the pool has not ended
+  const std::shared_ptr<PoolTally> tally_;
+  const Ref<PoolOwnerApi> actor_;
+};
+
+}  // namespace
+
+StatusOr<std::unique_ptr<WorkPoolCore>> WorkPoolCore::Open(System& system, WorkPoolOptions options,
+                                                           JobType type) {
+  if (Status valid = Validate(options); !valid.ok()) return valid;
+  auto tally = std::make_shared<PoolTally>(std::move(options));
+  auto actor = SpawnPool(system, tally, std::move(type));
+  if (!actor.ok()) return Prefixed("open work pool", actor.status());
+  return std::make_unique<PoolHandle>(system.clock(), std::move(tally), *std::move(actor));
+}
+
+}  // namespace quern::delivery
