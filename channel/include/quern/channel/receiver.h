@@ -115,7 +115,7 @@ class Receiver {
     if (Status status = handle_.Receive(slot.get(), nullptr, timeout, deadline); !status.ok()) {
       return status;
     }
-    return slot.template Take<StatusOr<T>>(std::in_place);
+    return slot.template Take<StatusOr<T>>(absl::in_place);
   }
 
   channel::ReceiveHandle handle_;

@@ -78,7 +78,7 @@ class ReceiveCase : public Case<ReceiveCase<T, F>> {
     return {.kind = CaseSpec::Kind::kReceive, .receiver = handle_, .object = slot_.get()};
   }
   void Run(Selected& selected) {
-    handler_(selected.status.ok() ? slot_.template Take<StatusOr<T>>(std::in_place)
+    handler_(selected.status.ok() ? slot_.template Take<StatusOr<T>>(absl::in_place)
                                   : StatusOr<T>(std::move(selected.status)));
   }
 
