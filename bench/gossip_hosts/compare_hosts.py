@@ -39,6 +39,7 @@ class Cluster:
         self._key_file = key_file
         self._changed = threading.Condition()
         self._started = 0
+        self._left: set[str] = set()
         self.members: dict[int, hosts.Member] = {}
 
     def _start(self, host: int) -> hosts.Member:
@@ -90,7 +91,9 @@ class Cluster:
         began = time.time()
         victim.leave()
         try:
-            return self._await_all(("left", "gone"), [victim.name]) - began
+            ended = self._await_all(("left", "gone", "failed"), [victim.name])
+            self._left.add(victim.name)
+            return ended - began
         finally:
             victim.kill()
 
@@ -107,12 +110,12 @@ class Cluster:
                               for first, after in zip(before, totals(), strict=True))
         return {"at rest, bytes/s": sent, "at rest, packets/s": packets, "at rest, % of a core": 100 * cpu}
 
-    def wrong_verdicts(self) -> int:
-        """Counts the reports that a member which still runs has ended."""
+    def wrong_verdicts(self) -> set[tuple[str, str]]:
+        """Returns author and subject of each report that a running member has ended, or that a leaver has failed."""
         running = {member.name for member in self.members.values()}
         with self._changed:
-            return sum(kind in ("failed", "left", "gone") and name in running
-                       for member in self.members.values() for kind, name in member.events)
+            return {(member.name, name) for member in self.members.values() for kind, name in member.events
+                    if (kind in ("failed", "left", "gone") and name in running) or (kind == "failed" and name in self._left)}
 
     def stop(self) -> None:
         while self.members:
@@ -126,15 +129,15 @@ def measure(cluster: Cluster, size: int, trials: int, rest: float) -> dict[str, 
         figures["cold start, s"].append(cluster.join(random.sample(range(size), size)))
     for name, value in (cluster.at_rest(rest) if rest > 0 else {}).items():
         figures[name].append(value)
-    wrong = 0
+    wrong: set[tuple[str, str]] = set()
     for _ in range(trials):
         for name, fault in (("kill -9, s", cluster.kill), ("cut host, s", cluster.cut), ("leave, s", cluster.leave)):
             time.sleep(random.uniform(0.5, 1.5))  # any moment of the probe period
-            wrong += cluster.wrong_verdicts()
+            wrong |= cluster.wrong_verdicts()
             host = random.randrange(1, size)
             figures[name].append(fault(host))
             figures["join, s"].append(cluster.join([host]))
-    figures["wrong verdicts"].append(wrong + cluster.wrong_verdicts())
+    figures["wrong verdicts"].append(len(wrong | cluster.wrong_verdicts()))
     return figures
 
 

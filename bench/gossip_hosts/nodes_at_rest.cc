@@ -70,9 +70,6 @@ quern::Status Measure(int count) {
   const double share = 1.0 / count / static_cast<double>(kRest.count());
   std::printf("%d nodes: %.0f bytes and %.1f packets per node and second\n", count,
               (after.bytes - before.bytes) * share, (after.packets - before.packets) * share);
-  std::vector<std::jthread> stops;
-  stops.reserve(nodes.size());
-  for (auto& node : nodes) stops.emplace_back([&node] { node.reset(); });
   return absl::OkStatus();
 }
 
