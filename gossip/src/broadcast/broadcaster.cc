@@ -89,7 +89,8 @@ class Plumtree final : public Broadcaster, Receiver, Membership::Observer {
       return absl::FailedPreconditionError("cannot broadcast: this member has left");
     }
     const size_t bytes = payload.size() + limits::kBroadcastOverheadBytes;
-    if (!Acknowledged() && window_bytes_ + bytes > limits::kBroadcastWindowBytesMax) {
+    if (!Acknowledged() && has_window_ &&
+        window_bytes_ + bytes > limits::kBroadcastWindowBytesMax) {
       return absl::ResourceExhaustedError(
           absl::StrCat("cannot broadcast: ", window_bytes_, " bytes are not yet acknowledged, and ",
                        "the limit is ", limits::kBroadcastWindowBytesMax, "; send more slowly"));
@@ -118,6 +119,8 @@ class Plumtree final : public Broadcaster, Receiver, Membership::Observer {
   size_t payload_bytes_max() const override {
     return std::min(limits::kBroadcastBytesMax, parts_.carrier.packet_bytes_max() - kItemBytesMax);
   }
+
+  void IgnoreWindow() override { has_window_ = false; }
 
   bool Acknowledged() override {
     if (window_.empty()) return true;
@@ -472,6 +475,7 @@ class Plumtree final : public Broadcaster, Receiver, Membership::Observer {
   std::deque<Stored> stored_;                   // in the order of arrival
   std::deque<std::pair<size_t, Time>> window_;  // size and time of own unacknowledged messages
   size_t window_bytes_ = 0;
+  bool has_window_ = true;
   BroadcastStats stats_;
   Alarm tick_{parts_.executor, [this] { Tick(); }};
   Alarm sweep_{parts_.executor, [this] { Sweep(); }};

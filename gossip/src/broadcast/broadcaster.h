@@ -48,6 +48,10 @@ class Broadcaster {
   //   FAILED_PRECONDITION  This member has left.
   virtual Status Broadcast(std::string_view payload) = 0;
 
+  // Accepts payloads from now on although earlier ones are not acknowledged. A member that leaves
+  // cannot wait for a neighbor that has stalled.
+  virtual void IgnoreWindow() = 0;
+
   virtual size_t payload_bytes_max() const = 0;
 
   // Returns true if the neighbors have all own messages, which then survive this member's end.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include <absl/strings/escaping.h>
+#include <absl/strings/str_replace.h>
 
 #include "carrier/datagram_path.h"
 #include "carrier/link_pool.h"
@@ -32,13 +33,23 @@ bool UsesDatagrams(const TransportOptions& options, const std::string& listen,
          address.ok() && address->TakesDatagrams();
 }
 
+// The Network knows only the key file, which was made of the passphrases and the cluster's name.
+Status ForPassphrases(const Status& status) {
+  return Status(status.code(),
+                absl::StrReplaceAll(status.message(), {{"the same key_file",
+                                                        "the same passphrase and cluster name"}}));
+}
+
 // A name is left to the transport, which knows its addresses.
 Status CheckExposure(const TransportOptions& options, const remoting::Address& listen) {
   using Kind = remoting::Address::Kind;
   const bool is_ip = listen.kind == Kind::kIpv4 || listen.kind == Kind::kIpv6;
   if (options.beyond_loopback() || !is_ip || listen.IsLoopback()) return absl::OkStatus();
+  const bool lacks_brackets =
+      listen.kind == Kind::kIpv6 && options.listen.find('[') == std::string::npos;
   return absl::FailedPreconditionError(
       "cannot listen on " + listen.ToString() +
+      (lacks_brackets ? " (a port is written [IPV6]:PORT)" : "") +
       ": beyond loopback a member needs security.key_file (\"quern keys FILE\" makes one), "
       "passphrases or certificates; on a trusted network, set security.insecure");
 }
@@ -96,7 +107,11 @@ class NetworkCarrierImpl final : public NetworkCarrier, private PacketSink {
   }
   void Call(const Peer& to, Channel channel, std::string_view bytes, Duration timeout,
             OnReply done) override {
-    pool_->Call(to, channel, bytes, timeout, std::move(done));
+    if (passphrase_keys_ == nullptr)
+      return pool_->Call(to, channel, bytes, timeout, std::move(done));
+    pool_->Call(to, channel, bytes, timeout, [done = std::move(done)](StatusOr<std::string> reply) {
+      done(reply.ok() ? std::move(reply) : ForPassphrases(reply.status()));
+    });
   }
   void Probe(const Peer& peer, Duration timeout,
              std::function<void(remoting::ProbeResult)> done) override {

@@ -63,6 +63,14 @@ void Roster::SetExpected(size_t expected) {
   });
 }
 
+void Roster::SetIsolated(bool isolated) {
+  Change([&] {
+    mutex_.AssertHeld();
+    isolated_ = isolated;
+    return std::nullopt;
+  });
+}
+
 void Roster::Close() {
   Change([&]() -> std::optional<QueuedEvent> {
     mutex_.AssertHeld();

@@ -34,6 +34,7 @@ class Roster {
   void SetSelf(const Member& self);
   void Apply(MemberChange change, const Member& member);
   void SetExpected(size_t expected);
+  void SetIsolated(bool isolated);  // then only this member counts for the quorum
   // Forgets all peers, and ends subscriptions and waits.
   void Close();
 
@@ -58,7 +59,9 @@ class Roster {
   Registration OnEvent(std::function<void(const QueuedEvent&)> callback);
 
  private:
-  bool QuorumHolds() const ABSL_SHARED_LOCKS_REQUIRED(mutex_) { return live_ > expected_ / 2; }
+  bool QuorumHolds() const ABSL_SHARED_LOCKS_REQUIRED(mutex_) {
+    return (isolated_ && !closed_ ? 1 : live_) > expected_ / 2;
+  }
   QueuedEvent Snapshot() const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   // Runs `change`, which returns its event if it has one, and publishes that and a change of quorum.
   void Change(absl::FunctionRef<std::optional<QueuedEvent>()> change);
@@ -71,6 +74,7 @@ class Roster {
   const std::unique_ptr<Random> random_ ABSL_PT_GUARDED_BY(mutex_);
   size_t live_ ABSL_GUARDED_BY(mutex_) = 1;
   size_t expected_ ABSL_GUARDED_BY(mutex_);
+  bool isolated_ ABSL_GUARDED_BY(mutex_) = false;
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
   Wakeups changed_;
 };

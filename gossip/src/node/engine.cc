@@ -112,6 +112,7 @@ Status Engine::Change(const std::function<Status(Membership&)>& change) {
 
 void Engine::Leave(Membership::Done done) {
   seeker_.reset();
+  broadcaster_->IgnoreWindow();
   left_ = std::move(done);
   flush_ends_ = front_.bridge->DeadlineAfter(membership_->timing().leave_timeout);
   ContinueLeave();
@@ -119,9 +120,16 @@ void Engine::Leave(Membership::Done done) {
 
 void Engine::ContinueLeave() {
   const bool drained = extensions_->Drain();
-  const bool delivered = transmitter_->Flush() && reception_->unanswered() == 0 && drained;
-  if (!delivered && parts_.clock.Now() < flush_ends_) return flush_.Set(kFlushPause);
-  membership_->Leave(std::move(left_));
+  const bool delivered = transmitter_->Flush() && drained;
+  if (!(delivered && reception_->unanswered() == 0) && parts_.clock.Now() < flush_ends_) {
+    return flush_.Set(kFlushPause);
+  }
+  membership_->Leave([delivered, left = std::move(left_)](const Status& result) {
+    if (!result.ok() || delivered) return left(result);
+    left(
+        absl::DeadlineExceededError("this member has left, but a peer has not confirmed its last "
+                                    "messages within leave_timeout"));
+  });
 }
 
 GossipStats Engine::stats() const {

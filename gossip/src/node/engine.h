@@ -58,6 +58,7 @@ class Engine final : private Membership::Observer, private Seeker::Owner {
  private:
   void OnMemberChange(MemberChange change, const Member& member) override;
   void OnExpelled(const Status& why) override { front_.expelled(why); }
+  void OnIsolation(bool isolated) override { front_.roster.SetIsolated(isolated); }
   bool LacksPeers() const override;
   bool HasMemberAt(const std::string& address) const override;
   void JoinAddress(const std::string& address, std::function<void(Status)> done) override;

@@ -39,11 +39,19 @@ class MemberEvents {
     alarm_.SetIfIdle({});
   }
 
+  void SetIsolated(bool isolated) {
+    isolated_ = isolated;
+    alarm_.SetIfIdle({});
+  }
+
   void Flush() {
     if (std::exchange(flushing_, true)) return;
     for (; !changes_.empty(); changes_.pop_front()) {
       const auto& event = changes_.front();
       Notify([&](auto& observer) { observer.OnMemberChange(event.first, event.second); });
+    }
+    if (const std::optional<bool> isolated = std::exchange(isolated_, std::nullopt)) {
+      Notify([&](auto& observer) { observer.OnIsolation(*isolated); });
     }
     if (const std::optional<Status> why = std::exchange(expulsion_, std::nullopt)) {
       Notify([&](auto& observer) { observer.OnExpelled(*why); });
@@ -63,6 +71,7 @@ class MemberEvents {
   std::vector<Membership::Observer*> observers_;
   std::deque<std::pair<MemberChange, Member>> changes_;
   std::optional<Status> expulsion_;
+  std::optional<bool> isolated_;
   bool flushing_ = false;
   Alarm alarm_;
 };

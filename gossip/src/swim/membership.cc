@@ -7,6 +7,7 @@
 #include "swim/admission.h"
 #include "swim/departure.h"
 #include "swim/disseminator.h"
+#include "swim/hearing.h"
 #include "swim/metadata_fetcher.h"
 #include "swim/prober.h"
 #include "swim/reconnector.h"
@@ -136,11 +137,9 @@ class Swim final : public Membership, Receiver, View::Listener {
   std::vector<const Member*> Neighbors() override { return MembersOf(view_.table().Neighbors()); }
 
   bool IsSettledAddress(std::string_view address) const override {
-    const Time now = context_.clock.Now();
     const auto settles = [&](const std::unique_ptr<MemberEntry>& entry) {
-      if (entry->member.address != address || entry.get() == &view_.self()) return false;
-      return entry->member.live() || (entry->member.state == MemberState::kLeft &&
-                                      now - entry->ended < context_.timing.reconnect_max);
+      return entry->member.address == address && entry.get() != &view_.self() &&
+             entry->member.live();
     };
     return std::ranges::any_of(view_.table().buckets(), [&](const MemberTable::Bucket& bucket) {
       return std::ranges::any_of(bucket, settles);
@@ -187,9 +186,7 @@ class Swim final : public Membership, Receiver, View::Listener {
       disseminator_.Send(from, prober_.AckFor(from, packet.ping()));
       if (sender != nullptr && sender->shun == Shun::kDisconnected) SendDisconnect(from);
     } else if (packet.has_ack()) {
-      prober_.OnAck(IdOf(from), packet.ack().sequence());
-      synchronizer_.OnAck(from, packet.ack());
-      if (synchronizer_.Agreed()) disseminator_.DropKnown();
+      OnAck(from, packet.ack(), /*to_the_fallback=*/false);
     } else if (packet.has_probe_request()) {
       prober_.OnProbeRequest(from, packet.probe_request());
     } else if (packet.has_report()) {
@@ -205,10 +202,19 @@ class Swim final : public Membership, Receiver, View::Listener {
     }
   }
 
+  void OnAck(const Peer& from, const v1::SwimPacket::Ack& ack, bool to_the_fallback) {
+    hearing_.OnHeard();
+    hearing_.OnAck(from, to_the_fallback);
+    prober_.OnAck(IdOf(from), ack.sequence());
+    synchronizer_.OnAck(from, ack);
+    if (synchronizer_.Agreed()) disseminator_.DropKnown();
+  }
+
   void OnCall(const Packet& packet, Respond respond) override {
     v1::SwimPacket call;
     if (expelled_) return respond(absl::FailedPreconditionError("the member has stopped"));
-    if (!Parse(packet, call)) return respond(absl::DataLossError("the call is malformed"));
+    if (!Parse(packet, call))
+      return respond(absl::DataLossError("the call is malformed, or its sender is banned"));
     if (call.has_ping()) {
       respond(prober_.AckFor(packet.from, call.ping()).SerializeAsString());
     } else if (call.has_hello()) {
@@ -243,7 +249,12 @@ class Swim final : public Membership, Receiver, View::Listener {
     }
     // A joiner with this member's id is refused with a reason.
     const MemberId sender = IdOf(packet.from);
-    if (!sender.empty() && (sender != self().id || parsed.has_hello())) return true;
+    const MemberEntry* entry = view_.table().Find(sender);
+    if (entry != nullptr && entry->shun == Shun::kBanned) return false;
+    if (!sender.empty() && (sender != self().id || parsed.has_hello())) {
+      hearing_.OnHeard();
+      return true;
+    }
     context_.Report("bad_sender",
                     "dropped a packet without an id or with this member's; give each its own",
                     packet.from.address);
@@ -289,7 +300,9 @@ class Swim final : public Membership, Receiver, View::Listener {
   MemberEvents events_{context_.executor};
   View view_;
   Disseminator disseminator_{context_, view_};
-  Prober prober_{context_, view_, disseminator_};
+  Hearing hearing_{context_, view_, events_};
+  Prober prober_{context_, view_, disseminator_,
+                 [this](const Peer& from, const auto& ack) { OnAck(from, ack, true); }};
   Synchronizer synchronizer_{context_, view_};
   MetadataFetcher fetcher_{context_, view_};
   Admission admission_{context_, view_, prober_, synchronizer_};

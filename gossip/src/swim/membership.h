@@ -68,6 +68,9 @@ class Membership {
     // Called if an older process turns out to have this member's id. The membership has stopped.
     virtual void OnExpelled(const Status& /*why*/) {}
 
+    // Called when this member has peers and hears none of them any more, and when that ends.
+    virtual void OnIsolation(bool /*isolated*/) {}
+
    protected:
     ~Observer() = default;
   };
@@ -143,8 +146,8 @@ class Membership {
   virtual size_t live_count() const = 0;                     // alive or suspect, self included
   virtual std::vector<const Member*> LivePeers() const = 0;  // without self
   virtual std::vector<const Member*> RandomPeers(size_t count) = 0;  // some of LivePeers()
-  // Returns true if another member has this address and is live or disconnected, or has left within
-  // Timing::reconnect_max. Discovery does not need to join such an address, or must not.
+  // Returns true if another member has this address and is live or disconnected. Discovery does not
+  // need to join such an address, or must not.
   virtual bool IsSettledAddress(std::string_view address) const = 0;
 
   // Returns up to six live peers. If views agree, the relation is symmetric and connects them all.

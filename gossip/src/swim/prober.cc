@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <string>
+#include <utility>
 
 namespace quern::gossip {
 namespace {
@@ -15,10 +16,12 @@ constexpr size_t kWitnesses = 2;
 
 }  // namespace
 
-Prober::Prober(SwimContext& context, View& view, Disseminator& disseminator)
+Prober::Prober(SwimContext& context, View& view, Disseminator& disseminator,
+               OnFallbackAck on_fallback_ack)
     : context_(context),
       view_(view),
       disseminator_(disseminator),
+      on_fallback_ack_(std::move(on_fallback_ack)),
       tick_(context.executor, [this] { Tick(); }),
       knock_(context.executor, [this] { Knock(); }) {}
 
@@ -161,12 +164,11 @@ void Prober::GoIndirect(uint32_t sequence, Probe& probe, const MemberEntry& entr
   disseminator_.Send(probe.target, packet);
   if (!timing.reliable_probes) return;
 
-  const auto on_reply = [this, sequence,
-                         target = probe.target](const StatusOr<std::string>& bytes) {
+  const auto on_reply = [this, target = probe.target](const StatusOr<std::string>& bytes) {
     v1::SwimPacket reply;
     if (!bytes.ok() || !reply.ParseFromString(*bytes) || !reply.has_ack()) return;
     for (const auto& record : reply.records()) view_.Apply(record, target, View::Source::kRumor);
-    OnAck(IdOf(target), sequence);
+    on_fallback_ack_(target, reply.ack());
   };
   context_.carrier.Call(probe.target, Channel::kSwim, packet.SerializeAsString(), rest,
                         context_.Guard(on_reply));

@@ -20,7 +20,11 @@ namespace quern::gossip {
 
 class Prober {
  public:
-  Prober(SwimContext& context, View& view, Disseminator& disseminator);
+  // Gets the answers to the pings that took a connection, and passes them to OnAck().
+  using OnFallbackAck = std::function<void(const Peer& from, const v1::SwimPacket::Ack& ack)>;
+
+  Prober(SwimContext& context, View& view, Disseminator& disseminator,
+         OnFallbackAck on_fallback_ack);
 
   // Starts to probe, or applies a changed Timing.
   void Retime();
@@ -76,6 +80,7 @@ class Prober {
   SwimContext& context_;
   View& view_;
   Disseminator& disseminator_;
+  const OnFallbackAck on_fallback_ack_;
   std::map<uint32_t, Probe> probes_;
   uint32_t sequence_ = 0;
   size_t cursor_ = 0;  // the next target among the peers

@@ -81,7 +81,10 @@ void View::Apply(const v1::MemberRecord& record, const Peer& from, Source source
 
 void View::ApplyNewer(MemberEntry* known, const v1::MemberRecord& record, const Peer& from,
                       Source source) {
-  const auto state = static_cast<MemberState>(record.state());
+  auto state = static_cast<MemberState>(record.state());
+  // A banned member may have refuted its end before all had banned it.
+  if (known != nullptr && known->shun == Shun::kBanned)
+    state = std::max(state, MemberState::kFailed);
   // After a partition, each side holds the other for failed. That must not spread to the other side.
   if (source == Source::kSync && state == MemberState::kFailed && known != nullptr &&
       known->usable() && known->member.state == MemberState::kAlive && known->run == record.run()) {

@@ -30,12 +30,18 @@ CreditTerms TermsOf(const NetworkContext& env) {
           .report_bytes = quarter(bytes)};
 }
 
+std::string AdviceFor(CloseReason reason) {
+  if (reason == CloseReason::kClusterId) return "; the peer has another name for its cluster";
+  if (reason != CloseReason::kTlsMismatch) return "";
+  return "; only one side has a key or certificates, so give both the same";
+}
+
 std::string WhyNotOpened(const Channel& channel, CloseReason reason) {
   std::string why = channel.end_reason();
   if (why.empty()) {
     why = reason == CloseReason::kNone
               ? "the connection was lost during the handshake"
-              : "the handshake failed: " + std::string(CloseReasonName(reason));
+              : "the handshake failed: " + std::string(CloseReasonName(reason)) + AdviceFor(reason);
   }
   return "cannot reach " + channel.dialled.address + ": " + why;
 }

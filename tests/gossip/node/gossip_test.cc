@@ -115,6 +115,62 @@ TEST_F(GossipTest, AnEventHasTheMemberAsItWasBefore) {
   EXPECT_THAT(before, ElementsAre("alive 1", "alive 2", "suspect 2"));
 }
 
+TEST_F(GossipTest, ASeedThatHasLeftAndStartsAgainIsJoinedAgain) {
+  Form(4);
+  ASSERT_THAT(at(0).Leave(), IsOk());
+  Run(2s);
+
+  Gossip& again = *TryAdd({}, AddressOf(0)).value();
+  Run(31s);
+
+  EXPECT_THAT(Names(again.Members()), ElementsAre("b", "c", "d", "e"));
+}
+
+TEST_F(GossipTest, NewsSpreadAndTheLogWarnsWhereOnlyConnectionsPass) {
+  for (size_t i = 0; i < 5; ++i) host(i).drops_datagrams = true;
+  for (size_t i = 0; i < 4; ++i) AddJoined();
+  Run(10s);
+
+  ASSERT_THAT(at(1).SetMetadata("load", 1), IsOk());
+  AddJoined();
+  Run(10s);
+
+  for (size_t i = 0; i < 5; ++i) {
+    EXPECT_EQ(at(i).size(), 5u) << i;
+    EXPECT_THAT(Names(at(i).Members(Where("load").Exists())), ElementsAre("b")) << i;
+    EXPECT_EQ(Problems(i, "no_datagrams"), 1u) << i;
+  }
+}
+
+TEST_F(GossipTest, AnIsolatedMemberLosesItsQuorumBeforeTheOthersDropIt) {
+  Form(7, {.expected_members = 7});
+
+  for (int cut = 0; cut < 3; ++cut) {
+    host(6).side = 1;
+    ASSERT_TRUE(time_.RunUntil([&] { return !at(6).HasQuorum(); }, 2100ms)) << cut;
+    EXPECT_EQ(at(0).size(), 7u);
+    Run(10s);
+    EXPECT_TRUE(at(0).HasQuorum());
+    host(6).side = 0;
+    ASSERT_THAT(at(6).WaitForQuorum(30s), IsOk());
+    Run(30s);
+  }
+}
+
+TEST_F(GossipTest, AStalledPeerDoesNotCostTheOthersTheLastBroadcastsOfALeaver) {
+  Form(4);
+  int received = 0;
+  at(1).On<std::string>([&](const std::string&) { ++received; });
+  host(3).down = true;
+  for (int i = 0; i < 12; ++i) ASSERT_THAT(at(0).Broadcast(std::string(1'000'000, 'x')), IsOk());
+
+  const Status left = at(0).Leave();
+  Run(1s);
+
+  EXPECT_EQ(received, 12);
+  EXPECT_THAT(left, StatusIs(Code::kDeadlineExceeded, HasSubstr("has not confirmed")));
+}
+
 TEST_F(GossipTest, DisconnectedMembersStayApartUntilOneJoins) {
   Form(2);
 

@@ -18,6 +18,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using Code = absl::StatusCode;
+using ::testing::HasSubstr;
 using testing::IsOk, testing::IsOkAndHolds, testing::StatusIs;
 
 class GossipLoopbackTest : public ::testing::Test {
@@ -42,6 +43,23 @@ TEST_F(GossipLoopbackTest, StartFailsWithTheCause) {
               StatusIs(Code::kUnavailable));
   EXPECT_THAT(Gossip::Start({.name = std::string(999, 'n')}), StatusIs(Code::kInvalidArgument));
   EXPECT_FALSE(a_->secure());
+}
+
+TEST_F(GossipLoopbackTest, AJoinerLearnsWhetherItsKeyOrItsClusterIsWrong) {
+  const auto join = [&](const GossipOptions& options) {
+    return Gossip::Start(options).value()->Join({a_->address()}).status();
+  };
+  a_ = Gossip::Start().value();
+  EXPECT_THAT(join({.cluster = "other"}), StatusIs(Code::kUnavailable, HasSubstr("another name")));
+  EXPECT_THAT(Gossip::Start({.transport = {.listen = "::1:7946"}}),
+              StatusIs(Code::kFailedPrecondition, HasSubstr("[IPV6]:PORT")));
+  if (!remoting::NewKey().ok()) GTEST_SKIP() << "built without OpenSSL";
+
+  a_ = Gossip::Start({.transport = {.passphrases = {"the right passphrase"}}}).value();
+
+  EXPECT_THAT(join({}), StatusIs(Code::kUnavailable, HasSubstr("only one side has a key")));
+  EXPECT_THAT(join({.transport = {.passphrases = {"a wrong passphrase"}}}),
+              StatusIs(Code::kUnavailable, HasSubstr("the same passphrase and cluster name")));
 }
 
 TEST_F(GossipLoopbackTest, ATransportOfTheProgramCarriesAllTraffic) {

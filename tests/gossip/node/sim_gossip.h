@@ -33,7 +33,7 @@ class SimGossip : public ::testing::Test {
   }
 
   // Starts a member that is named "a", "b" and so on, and from the 27th on by its number.
-  StatusOr<Gossip*> TryAdd(GossipOptions options) {
+  StatusOr<Gossip*> TryAdd(GossipOptions options, const std::string& address = {}) {
     const size_t index = nodes_.size();
     options.name =
         index < 26 ? std::string(1, static_cast<char>('a' + index)) : std::to_string(index);
@@ -41,7 +41,9 @@ class SimGossip : public ::testing::Test {
     auto node = std::make_unique<Node>();
     node->executor = time_.NewExecutor();
     node->carrier = std::make_unique<testing::SimCarrier>(
-        fabric_, Peer{AddressOf(index), MemberId::Generate(*random_).bytes}, *node->executor);
+        fabric_,
+        Peer{address.empty() ? AddressOf(index) : address, MemberId::Generate(*random_).bytes},
+        *node->executor);
     auto gossip = Gossip::StartOn({.executor = *node->executor,
                                    .carrier = *node->carrier,
                                    .resolver = no_dns_,

@@ -168,7 +168,6 @@ TEST_F(MembershipTest, AMemberThatLeavesIsNeitherSuspectedNorChased) {
 
   RunFor({});
   EXPECT_EQ(StoriesAbout(cluster_[7].id), Stories{"left"});
-  EXPECT_TRUE(cluster_[0]->IsSettledAddress("h7"));
   const uint64_t dials = Dials();
   RunFor(2min);
   EXPECT_EQ(Dials(), dials);

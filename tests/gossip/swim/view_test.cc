@@ -255,6 +255,24 @@ TEST_F(ViewTest, StartRefusesARecordAboveItsLimits) {
               FailsWith(StatusCode::kInvalidArgument, "call_timeout"));
 }
 
+using BanTest = MembersFixture;
+
+TEST_F(BanTest, ABannedMemberThatStillRunsIsNotPassedOnToAJoiner) {
+  Grow(4);
+  const MemberId banned = cluster_[3].id;
+  cluster_[0]->Ban(banned, MemberState::kFailed);
+  RunFor(3s);  // it refutes that to the members that have not banned it yet
+  for (const size_t i : {1, 2}) cluster_[i]->Ban(banned, MemberState::kFailed);
+  RunFor(3s);
+
+  SimMember& joiner = cluster_.Start();
+  cluster_.KeepJoining(joiner, cluster_[0].address);
+  RunFor(1s);
+
+  EXPECT_EQ(joiner->live_count(), 4U);
+  for (const size_t i : {0, 1, 2}) EXPECT_EQ(cluster_[i]->Find(banned), nullptr);
+}
+
 TEST(MembershipFuzzTest, TheCorpusReachesTheMember) {
   size_t files = 0;
   for (const auto& file : std::filesystem::directory_iterator(QUERN_CORPUS)) {

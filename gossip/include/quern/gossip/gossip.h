@@ -76,8 +76,9 @@ class Gossip {
   // Joins the cluster of these seeds (DiscoveryOptions::seeds has their forms), and returns how many
   // were reached. Seeds that cannot be reached are tried again for as long as the member runs.
   //   INVALID_ARGUMENT     The list is empty, or a seed is malformed.
-  //   UNAVAILABLE          No seed was reached. The message has the reasons.
-  //   FAILED_PRECONDITION  The seeds refuse this member, or it refuses them. The message says why.
+  //   UNAVAILABLE          No seed was reached, or none has this cluster's name and key. The message
+  //                        has the reasons.
+  //   FAILED_PRECONDITION  A version, name, id or address is refused. The message says why.
   StatusOr<size_t> Join(std::vector<std::string> seeds);
 
   // Looks for seeds now, and not only in the next round of discovery.
@@ -85,7 +86,8 @@ class Gossip {
 
   // Delivers what was sent, announces that this member leaves, and stops it for good. Handlers that
   // have begun are waited for, unless one of them is the caller; no others begin. Idempotent.
-  //   DEADLINE_EXCEEDED  No peer has acknowledged it within Timing::leave_timeout.
+  //   DEADLINE_EXCEEDED  No peer has acknowledged it within Timing::leave_timeout, or one has not
+  //                      confirmed the last messages.
   Status Leave();
 
   // Stops as Leave() does, but without a word, so peers see a failure. It is meant for tests.
@@ -127,6 +129,7 @@ class Gossip {
 
   // ---- Quorum. All counts include this member: 2 of 3 are a quorum, so one peer is enough. A quorum
   // is this member's view, which lags behind failures; it cannot decide which member owns something.
+  // A member that hears no peer for 2 s (suspicion_factor probe intervals) counts only itself.
 
   size_t quorum_size() const;  // expected_members / 2 + 1
   bool HasQuorum() const;
