@@ -1,5 +1,5 @@
-// A feed is an actor without a name that watches the target. A piped function of it receives each
-// value and asks the target with it; the reply is the back-pressure.
+// A feed is an actor without a name. Its one handler receives each value and asks the target with it;
+// the reply is the back-pressure.
 
 #include "quern/channel/feed.h"
 
@@ -15,13 +15,21 @@ namespace quern {
 namespace channel {
 namespace {
 
-struct FeedDone {};
-struct FeedApi : Protocol<void(FeedDone)> {};
+struct RunFeed {};
+struct FeedApi : Protocol<void(RunFeed)> {};
 
 }  // namespace
 
 struct FeedState {
+  // An actor that has not begun ends by itself; stopping it would make its message a dead letter.
+  // Both sides store their flag and then load the other, so at least one of them sees both.
+  void Stop(internal::Cell& feed) {
+    stopping.store(true, std::memory_order_seq_cst);
+    if (begun.load(std::memory_order_seq_cst)) feed.RequestStop();
+  }
+
   internal::CellPtr<internal::Cell> actor;
+  std::atomic<bool> begun{false};
   std::atomic<bool> stopping{false};
   std::atomic<bool> ended{false};
   bool completed = false;  // read after `ended`
@@ -43,10 +51,11 @@ class FeedLoop {
 
   // Returns the target with any Api, which is enough for a watch.
   Ref<FeedApi> target() const { return Ref<FeedApi>::FromCell(target_); }
-  void Stop() { state_->stopping.store(true, std::memory_order_relaxed); }
+  FeedState& state() const { return *state_; }
 
   void Run() {
-    while (!state_->stopping.load(std::memory_order_relaxed)) {
+    state_->begun.store(true, std::memory_order_seq_cst);
+    while (!state_->stopping.load(std::memory_order_seq_cst)) {
       if (const Status taken = courier_->Take(); !taken.ok()) {
         if (absl::IsOutOfRange(taken)) Complete();
         break;
@@ -93,20 +102,33 @@ class FeedLoop {
   const std::shared_ptr<FeedState> state_;
 };
 
+// Ends the feed when its target has stopped. The actor of the feed cannot watch the target itself,
+// because it never leaves its handler.
+class FeedWatch : public Actor<Protocol<>> {
+ public:
+  FeedWatch(std::shared_ptr<FeedLoop> loop, Ref<FeedApi> feed)
+      : loop_(std::move(loop)), feed_(std::move(feed)) {}
+
+  void OnStart(Context& context) {
+    context.Watch(*this, loop_->target()).IgnoreError();  // grains and routers never end
+  }
+  void On(const Terminated& /*terminated*/) { loop_->state().Stop(*feed_.cell()); }
+
+ private:
+  const std::shared_ptr<FeedLoop> loop_;
+  const Ref<FeedApi> feed_;
+};
+
 class ChannelFeed : public Actor<FeedApi> {
  public:
   explicit ChannelFeed(std::shared_ptr<FeedLoop> loop) : loop_(std::move(loop)) {}
 
   void OnStart(Context& context) {
-    context.Watch(*this, loop_->target()).IgnoreError();  // grains and routers never end
-    const auto run = [loop = loop_] { loop->Run(); };
-    const auto done = [](const Status& /*status*/) { return FeedDone{}; };
-    if (!context.PipeTo(Self(), run, done).ok()) context.Stop();
+    if (!context.SpawnUnnamed<FeedWatch>(loop_, Self()).ok()) return context.Stop();
+    Self().Tell(RunFeed{});
   }
-
-  void On(const FeedDone& /*done*/, Context& context) { context.Stop(); }
-  void On(const Terminated& /*terminated*/, Context& context) {
-    loop_->Stop();
+  void On(const RunFeed& /*run*/, Context& context) {
+    loop_->Run();
     context.Stop();
   }
 
@@ -133,9 +155,7 @@ StatusOr<Feed> Feed::Start(std::unique_ptr<channel::Courier> courier,
 }
 
 void Feed::Stop() const {
-  if (state_ == nullptr) return;
-  state_->stopping.store(true, std::memory_order_relaxed);
-  state_->actor->RequestStop();
+  if (state_ != nullptr) state_->Stop(*state_->actor);
 }
 
 Status Feed::Wait(Duration timeout) const {

@@ -2,7 +2,7 @@
 // request to stop. It performs exactly one of them, and calls the handler of that case.
 //
 //   quern::StatusOr<size_t> chosen = quern::Select(
-//       quern::OnReceive(orders, [&](quern::StatusOr<Order> order) { open = order.ok(); }),
+//       quern::OnReceive(orders, [&](const auto& order) { open = order.ok(); }),
 //       quern::OnSend(invoices, next_invoice, [&](const quern::Receipt&) { ++sent; }),
 //       quern::OnTimeout(1s, [&] { std::cout << "idle\n"; }),
 //       quern::OnStopRequest(token, [&] { open = false; }));

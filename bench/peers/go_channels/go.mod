@@ -1,0 +1,3 @@
+module quern.bench/go_channels
+
+go 1.22
