@@ -6,7 +6,7 @@ set(private_deps)
 set(actor_hdrs)
 set(actor_srcs)
 set(actor_private_deps)
-foreach(part wait local wire stream hub durable topic system delivery)
+foreach(part wait local wire stream durable hub topic system delivery)
   include(src/${part}/files.cmake OPTIONAL)
 endforeach()
 

@@ -1,11 +1,17 @@
 list(APPEND hdrs
      include/quern/channel/durable_limits.h
+     include/quern/channel/durable_queue.h
      include/quern/channel/durable_store.h
      include/quern/channel/internal/durable_checks.h
      include/quern/channel/memory_durable_store.h
      include/quern/channel/topic_name.h)
 list(APPEND srcs
      src/durable/durable_checks.cc
+     src/durable/durable_queue.cc
+     src/durable/job_taker.cc
+     src/durable/job_writer.cc
      src/durable/memory_durable_store.cc
      src/durable/memory_queue.cc
+     src/durable/store_backend.cc
+     src/durable/store_task.cc
      src/durable/topic_name.cc)

@@ -1,5 +1,6 @@
 #include "quern/channel/hub.h"
 
+#include "durable/store_backend.h"
 #include "hub/hub_state.h"
 
 namespace quern {
@@ -16,8 +17,9 @@ ChannelsStats Channels::Stats() const { return state_->Stats(); }
 gossip::Gossip* Channels::gossip() const { return state_->gossip(); }
 const channel::WaitContext& Channels::wait_context() const { return state_->context(); }
 
-void Channels::SetDurableBackend(std::shared_ptr<channel::DurableBackend> backend) {
-  state_->SetDurableBackend(std::move(backend));
+void Channels::SetDurableStore(std::shared_ptr<DurableStore> store) {
+  state_->SetDurableBackend(
+      store == nullptr ? nullptr : durable::MakeStoreBackend(std::move(store), wait_context()));
 }
 
 StatusOr<channel::ReceiveHandle> Channels::OpenReceiver(std::string_view name,

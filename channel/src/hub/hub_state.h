@@ -16,7 +16,7 @@
 #include <absl/synchronization/mutex.h>
 
 #include "hub/channel_table.h"
-#include "hub/durable_backend.h"
+#include "local/durable_backend.h"
 #include "quern/channel/hub.h"
 #include "wait/event_count.h"
 #include "wire/wire.h"

@@ -16,6 +16,7 @@ inline constexpr size_t kNameBytesMax = 255;     // of a queue, log, topic, type
 inline constexpr size_t kReasonBytesMax = 1024;  // of a dead letter; a longer text is cut
 inline constexpr size_t kBatchMax = 256;         // records in one answer
 inline constexpr size_t kCallsMax = 1 << 16;     // in progress in one store
+inline constexpr size_t kPrefetchMax = 1024;     // jobs that one receiver holds
 
 // A stored record has at most so many bytes beside its value.
 inline constexpr size_t kRecordOverheadBytes = 4096;
@@ -33,6 +34,9 @@ inline constexpr Duration kFailurePause = std::chrono::milliseconds(250);
 
 // The time limit of the calls that a receiver or a subscriber makes by itself.
 inline constexpr Duration kCallTimeout = std::chrono::seconds(5);
+
+// A hub that stops waits this long for the answers to its last writes.
+inline constexpr Duration kStopWait = std::chrono::seconds(2);
 
 }  // namespace quern::durable_limits
 

@@ -42,8 +42,9 @@ namespace gossip {
 class Gossip;
 }
 
+class DurableStore;
+
 namespace channel {
-class DurableBackend;
 class HubState;
 struct WaitContext;
 
@@ -102,6 +103,11 @@ class Channels {
   // Leaves the channels of the cluster; those of this process continue. Idempotent. Waits briefly.
   void Detach();
 
+  // Sets the store of the ends with DeliveryMode::kDurable (docs/channels/durable.md), or removes it
+  // with null. Call it before they are opened: those on an earlier store get and pass no more values.
+  // Opening a durable end waits for the store, and fails as DurableStore does.
+  void SetDurableStore(std::shared_ptr<DurableStore> store);
+
   // Waits up to kChannelStopTimeout for the values that are on their way to other nodes, detaches,
   // and closes all channels with CloseCause::kStopped. Buffered values can still be received.
   // Idempotent.
@@ -113,7 +119,6 @@ class Channels {
   // For Quern's own modules.
   gossip::Gossip* gossip() const;  // null unless one is attached and runs
   const channel::WaitContext& wait_context() const;
-  void SetDurableBackend(std::shared_ptr<channel::DurableBackend> backend);
 
  private:
   StatusOr<channel::ReceiveHandle> OpenReceiver(std::string_view name,

@@ -57,6 +57,11 @@ struct ReceiveOptions {
   // becomes a dead letter after `tries_max` deliveries.
   Duration visibility = std::chrono::seconds(30);
   int tries_max = 3;
+  // For kDurable: the values that this receiver holds unacknowledged, the pause after a failed try,
+  // and for how long the visibility of a value is extended while this process runs.
+  size_t prefetch = 1;
+  Duration retry_delay = std::chrono::seconds(1);
+  Duration extend_up_to{};
 };
 
 // The options of one send. If both times are given, the earlier one counts.

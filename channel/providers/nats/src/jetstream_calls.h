@@ -32,6 +32,7 @@ struct Call {
   std::function<void()> give_up;  // ends a call that waits for records, with none
   std::function<void()> release;  // frees what the present attempt holds
 
+  Time cancel_from{};  // an earlier Cancel() takes effect then
   bool finished = false;
   bool writing = false;      // a write has not been answered yet
   bool may_be_done = false;  // an earlier write had no clear answer

@@ -19,6 +19,10 @@ inline constexpr Duration kRetryPause = std::chrono::milliseconds(100);
 inline constexpr Duration kPullWaitMin = std::chrono::milliseconds(20);
 inline constexpr Duration kPullWaitMax = std::chrono::seconds(5);
 
+// A job that is on its way when its pull is cancelled stays hidden for its whole visibility. So a pull
+// for jobs lasts at least this long, in which a queue that is not empty answers it.
+inline constexpr Duration kCancelGrace = std::chrono::milliseconds(100);
+
 // Inboxes that wait for the next pull, and for how long. Each has a thread of libnats.
 inline constexpr size_t kIdlePullersMax = 256;
 inline constexpr Duration kPullerIdleTime = std::chrono::seconds(10);

@@ -10,6 +10,7 @@
 
 #include "jetstream_calls.h"
 #include "jetstream_format.h"
+#include "jetstream_limits.h"
 #include "jetstream_pulls.h"
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/topic_name.h"
@@ -72,6 +73,7 @@ class Store final : public DurableStore {
     first->needs.push_back(layout_.Workers(queue));
     first->give_up = [done] { done(Records()); };
     first->attempt = [=, this](const CallPtr& call) {
+      call->cancel_from = clock().Now() + kCancelGrace;
       PullerPtr puller = pulls_->Reuse(call, consumer);
       if (puller == nullptr) puller = pulls_->Open(call, consumer, /*is_reader=*/false);
       pulls_->Pull(call, puller, count, wait_end - clock().Now(), [=, this](Records jobs) {
@@ -249,6 +251,9 @@ class Store final : public DurableStore {
     Post([this, id] {
       const CallPtr call = calls_->Find(id);
       if (call == nullptr || !call->give_up || pulls_->Interrupt(call)) return;
+      if (const Duration early = call->cancel_from - clock().Now(); early > Duration::zero()) {
+        return After(early, [this, id] { Cancel(id); });
+      }
       calls_->Finish(call);
       call->give_up();
     });

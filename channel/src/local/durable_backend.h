@@ -4,8 +4,8 @@
 //
 // Thread-safe. The hub holds no lock during these calls.
 
-#ifndef QUERN_CHANNEL_SRC_HUB_DURABLE_BACKEND_H_
-#define QUERN_CHANNEL_SRC_HUB_DURABLE_BACKEND_H_
+#ifndef QUERN_CHANNEL_SRC_LOCAL_DURABLE_BACKEND_H_
+#define QUERN_CHANNEL_SRC_LOCAL_DURABLE_BACKEND_H_
 
 #include <memory>
 
@@ -28,4 +28,4 @@ class DurableBackend {
 
 }  // namespace quern::channel
 
-#endif  // QUERN_CHANNEL_SRC_HUB_DURABLE_BACKEND_H_
+#endif  // QUERN_CHANNEL_SRC_LOCAL_DURABLE_BACKEND_H_

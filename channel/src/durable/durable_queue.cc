@@ -1,0 +1,27 @@
+#include "quern/channel/durable_queue.h"
+
+#include "durable/store_link.h"
+
+namespace quern::durable {
+
+StatusOr<DurableWrite> QueueView::Add(DurableRecord record) const {
+  return AwaitStore<StatusOr<DurableWrite>>(
+      {}, [&](auto done) { store->Enqueue(queue, std::move(record), timeout, done); });
+}
+
+StatusOr<QueueDepth> QueueView::Depth() const {
+  return AwaitStore<StatusOr<QueueDepth>>({},
+                                          [&](auto done) { store->Depth(queue, timeout, done); });
+}
+
+StatusOr<std::vector<StoredRecord>> QueueView::DeadLetters(uint64_t from, size_t count) const {
+  return AwaitStore<StatusOr<std::vector<StoredRecord>>>(
+      {}, [&](auto done) { store->ReadDeadLetters(queue, from, count, timeout, done); });
+}
+
+Status QueueView::Remove(uint64_t sequence) const {
+  return AwaitStore<Status>(
+      {}, [&](auto done) { store->RemoveDeadLetter(queue, sequence, timeout, done); });
+}
+
+}  // namespace quern::durable

@@ -1,0 +1,149 @@
+#include "durable/job_taker.h"
+
+#include <algorithm>
+
+#include "quern/channel/internal/durable_checks.h"
+
+namespace quern::durable {
+
+using durable_limits::kCallTimeout;
+using enum Settlement::Kind;
+
+bool JobTaker::Step() {
+  const bool closed = stopping() || inlet_->state().closed;
+  SettleHandled();
+  if (!closed) {
+    Offer();
+    Take();
+    Extend();
+    return false;
+  }
+  if (take_ != 0) link().With([&](DurableStore& store) { store.Cancel(take_); });
+  for (const auto& [ticket, held] : std::exchange(held_, {})) GiveBack(held);
+  if (take_ != 0 || writes_ > 0) return false;
+  inlet_->Unbind();
+  return true;
+}
+
+void JobTaker::SettleHandled() {
+  std::vector<channel::Handled> handled;
+  inlet_->TakeHandled(&handled);
+  for (const auto& [ticket, status] : handled) {
+    const auto held = held_.extract(ticket);
+    if (held.empty()) continue;
+    if (status.ok()) {
+      Settle(held.mapped(), {.kind = kDone});
+    } else if (link().Now() < held.mapped().hidden_until) {
+      Settle(held.mapped(),
+             {.kind = kRetry, .delay = inlet_->options().retry_delay, .reason = status.ToString()});
+    }
+  }
+}
+
+void JobTaker::Offer() {
+  for (auto next = held_.upper_bound(last_offered_); next != held_.end();) {
+    const auto& [ticket, held] = *next;
+    const StoredRecord& job = held.job;
+    const channel::Incoming value{
+        .bytes = job.record.bytes,
+        .origin = {.sequence = job.sequence, .redelivered = job.tries > 1},
+        .ticket = ticket};
+    channel::Inlet::Offered offered;
+    if (job.record.type == queue_.type) {
+      offered = inlet_->Offer({&value, 1}, /*wake_after=*/1);
+    } else {
+      offered.status = absl::DataLossError("the job has the type " + Quote(job.record.type));
+    }
+    if (absl::IsDataLoss(offered.status)) {
+      Settle(held, {.kind = kDead, .reason = offered.status.ToString()});
+      next = held_.erase(next);
+    } else if (offered.taken == 1) {
+      last_offered_ = (next++)->first;
+    } else {
+      return;
+    }
+  }
+}
+
+void JobTaker::Take() {
+  if (take_ != 0 || pausing_ || held_.upper_bound(last_offered_) != held_.end()) return;
+  const size_t count =
+      std::min(inlet_->options().prefetch - held_.size(), inlet_->Room(/*wake_after=*/1));
+  if (count == 0) return;
+  link().With([&](DurableStore& store) {
+    take_ = store.Take(queue_, count, durable_limits::kPollWait, kCallTimeout,
+                       Then([this](auto jobs) { Took(std::move(jobs)); }));
+  });
+}
+
+void JobTaker::Took(StatusOr<std::vector<StoredRecord>> jobs) {
+  take_ = 0;
+  if (!jobs.ok()) {
+    // The queue was deleted, and made anew with another type. Other failures may pass.
+    if (absl::IsInvalidArgument(jobs.status())) {
+      inlet_->SetSenders(0, CloseReason{.cause = CloseCause::kOtherType, .status = jobs.status()});
+    }
+    pausing_ = true;
+    return link().After(durable_limits::kFailurePause, Then([this] { pausing_ = false; }));
+  }
+  const Time now = link().Now();
+  for (StoredRecord& job : *jobs) {
+    held_[++last_ticket_] = {std::move(job), now, TimeAfter(now, queue_.visibility)};
+  }
+}
+
+// Three extensions fit into one visibility, so one of them may fail.
+void JobTaker::Extend() {
+  const Duration longest = inlet_->options().extend_up_to;
+  const auto due = [this, longest](const auto& entry) {
+    const Time now = link().Now();
+    return now < entry.second.hidden_until && now < TimeAfter(entry.second.taken, longest);
+  };
+  if (extending_ || std::ranges::none_of(held_, due)) return;
+  extending_ = true;
+  link().After(queue_.visibility / 3, Then([this, due] {
+                 extending_ = false;
+                 const Time until = TimeAfter(link().Now(), queue_.visibility);
+                 for (const auto& entry : held_) {
+                   if (due(entry)) ExtendOne(entry.first, entry.second.job, until);
+                 }
+               }));
+}
+
+void JobTaker::ExtendOne(uint64_t ticket, const StoredRecord& job, Time until) {
+  link().With([&](DurableStore& store) {
+    store.Settle(queue_, {.record = {}, .sequence = job.sequence, .lease = job.lease},
+                 {.kind = kExtend}, queue_.visibility / 3,
+                 Then([this, ticket, until](const Status& extended) {
+                   const auto held = held_.find(ticket);
+                   if (extended.ok() && held != held_.end()) held->second.hidden_until = until;
+                 }));
+  });
+}
+
+// A job that no handler has seen must not become a dead letter. On its last try, a copy replaces it.
+void JobTaker::GiveBack(const Held& held) {
+  if (link().Now() >= held.hidden_until) return;
+  if (held.job.tries < queue_.tries_max) return Settle(held, {.kind = kRetry});
+  DurableRecord copy = held.job.record;
+  copy.id.clear();
+  ++writes_;
+  link().With([&](DurableStore& store) {
+    store.Enqueue(queue_, std::move(copy), kCallTimeout,
+                  Then([this, held](const StatusOr<DurableWrite>& written) {
+                    --writes_;
+                    if (written.ok()) Settle(held, {.kind = kDone});
+                  }));
+  });
+}
+
+// If this fails, the job comes again after its visibility.
+void JobTaker::Settle(const Held& held, Settlement how) {
+  ++writes_;
+  link().With([&](DurableStore& store) {
+    store.Settle(queue_, held.job, std::move(how), kCallTimeout,
+                 Then([this](const Status&) { --writes_; }));
+  });
+}
+
+}  // namespace quern::durable

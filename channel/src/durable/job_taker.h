@@ -1,0 +1,55 @@
+// A JobTaker feeds a durable Receiver from a queue, and settles each job when the program has dealt
+// with it. It never holds more than ReceiveOptions::prefetch jobs, whether or not their visibility has
+// passed, so a receiver that never reads costs each of them one try.
+
+#ifndef QUERN_CHANNEL_SRC_DURABLE_JOB_TAKER_H_
+#define QUERN_CHANNEL_SRC_DURABLE_JOB_TAKER_H_
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "durable/store_task.h"
+#include "local/seam.h"
+
+namespace quern::durable {
+
+class JobTaker final : public StoreTask {
+ public:
+  JobTaker(std::shared_ptr<StoreLink> link, QueueSpec queue, std::shared_ptr<channel::Inlet> inlet)
+      : StoreTask(std::move(link)), queue_(std::move(queue)), inlet_(std::move(inlet)) {}
+
+ private:
+  struct Held {
+    StoredRecord job;
+    Time taken{};
+    Time hidden_until{};  // after that, another taker may have it
+  };
+
+  bool Step() override;
+  void Abandon() override { inlet_->Unbind(); }
+  void SettleHandled();
+  void Offer();
+  void Take();
+  void Took(StatusOr<std::vector<StoredRecord>> jobs);
+  void Extend();
+  void ExtendOne(uint64_t ticket, const StoredRecord& job, Time until);
+  void GiveBack(const Held& held);
+  void Settle(const Held& held, Settlement how);
+
+  const QueueSpec queue_;
+  const std::shared_ptr<channel::Inlet> inlet_;
+  std::map<uint64_t, Held> held_;  // by their tickets
+  uint64_t last_ticket_ = 0;
+  uint64_t last_offered_ = 0;
+  DurableStore::CallId take_ = 0;
+  size_t writes_ = 0;  // that the store has not answered
+  bool pausing_ = false;
+  bool extending_ = false;
+};
+
+}  // namespace quern::durable
+
+#endif  // QUERN_CHANNEL_SRC_DURABLE_JOB_TAKER_H_

@@ -1,0 +1,72 @@
+#include "durable/store_backend.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "durable/job_taker.h"
+#include "durable/job_writer.h"
+#include "quern/channel/internal/durable_checks.h"
+
+namespace quern::durable {
+namespace {
+
+class StoreBackend final : public channel::DurableBackend {
+ public:
+  StoreBackend(std::shared_ptr<DurableStore> store, const channel::WaitContext& context)
+      : context_(context), tasks_(std::move(store), context) {}
+
+  Status AddOutlet(std::shared_ptr<channel::Outlet> outlet) override {
+    const QueueSpec queue{.name = outlet->name(), .type = outlet->type_name()};
+    const ReceiverChoice choice = outlet->options().choice;
+    if (choice == ReceiverChoice::kByKey || choice == ReceiverChoice::kBroadcast) {
+      return Refuse(queue, "its jobs go to any receiver that is free; use a durable topic instead");
+    }
+    return Start(queue, *outlet,
+                 std::make_shared<JobWriter>(tasks_.link(), queue, outlet, context_));
+  }
+
+  Status AddInlet(std::shared_ptr<channel::Inlet> inlet) override {
+    const ReceiveOptions& options = inlet->options();
+    const QueueSpec queue{.name = inlet->name(),
+                          .type = inlet->type_name(),
+                          .visibility = options.visibility,
+                          .tries_max = options.tries_max};
+    if (options.prefetch == 0 || options.prefetch > durable_limits::kPrefetchMax) {
+      return Refuse(queue, "prefetch is not between 1 and 1024");
+    }
+    if (options.retry_delay > durable_limits::kVisibilityMax) {
+      return Refuse(queue, "retry_delay is longer than 24 h");
+    }
+    return Start(queue, *inlet, std::make_shared<JobTaker>(tasks_.link(), queue, inlet));
+  }
+
+  void Stop() override { tasks_.Stop(); }
+
+ private:
+  static Status Refuse(const QueueSpec& queue, const char* why) {
+    return Explain(absl::InvalidArgumentError(why), "durable queue", queue.name);
+  }
+
+  // The first call checks the options and the type, and shows that the store can be reached.
+  Status Start(const QueueSpec& queue, channel::NetworkEnd& end,
+               const std::shared_ptr<StoreTask>& task) {
+    const auto depth = tasks_.Call<StatusOr<QueueDepth>>([&](DurableStore& store, auto done) {
+      store.Depth(queue, durable_limits::kCallTimeout, std::move(done));
+    });
+    if (!depth.ok()) return depth.status();
+    end.Bind(task->Waker());
+    return tasks_.Add(task);
+  }
+
+  const channel::WaitContext context_;
+  StoreTasks tasks_;
+};
+
+}  // namespace
+
+std::shared_ptr<channel::DurableBackend> MakeStoreBackend(std::shared_ptr<DurableStore> store,
+                                                          const channel::WaitContext& context) {
+  return std::make_shared<StoreBackend>(std::move(store), context);
+}
+
+}  // namespace quern::durable

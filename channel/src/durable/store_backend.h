@@ -1,0 +1,19 @@
+// The DurableBackend of a hub on a DurableStore. Each channel is the queue of its name.
+
+#ifndef QUERN_CHANNEL_SRC_DURABLE_STORE_BACKEND_H_
+#define QUERN_CHANNEL_SRC_DURABLE_STORE_BACKEND_H_
+
+#include <memory>
+
+#include "local/durable_backend.h"
+#include "quern/channel/durable_store.h"
+#include "wait/parker.h"
+
+namespace quern::durable {
+
+std::shared_ptr<channel::DurableBackend> MakeStoreBackend(std::shared_ptr<DurableStore> store,
+                                                          const channel::WaitContext& context);
+
+}  // namespace quern::durable
+
+#endif  // QUERN_CHANNEL_SRC_DURABLE_STORE_BACKEND_H_
