@@ -133,6 +133,8 @@ class ShownCode:
 
 
 PAGES_WITH_CODE = {
+    "docs/channels/durable.md": ShownCode(("samples/channels/", "tests/examples/"), whole=False),
+    "docs/channels/topics.md": ShownCode(("tests/examples/",), whole=False),
     "README.md": ShownCode(("samples/hello/", "samples/cluster_hello/"), whole=True),
     "docs/guide.md": ShownCode(("samples/guide/", "samples/cluster_hello/"), whole=False),
     "docs/gossip/README.md": ShownCode(("samples/gossip/",), whole=False),

@@ -158,6 +158,10 @@ void Feed::Stop() const {
   if (state_ != nullptr) state_->Stop(*state_->actor);
 }
 
+bool Feed::ended() const {
+  return state_ == nullptr || state_->ended.load(std::memory_order_acquire);
+}
+
 Status Feed::Wait(Duration timeout) const {
   if (state_ != nullptr) {
     const channel::WaitContext context;

@@ -5,6 +5,8 @@
 #include <set>
 
 #include "jetstream_format.h"
+#include "quern/channel/hub.h"
+#include "quern/channel/topics.h"
 #include "quern/runtime/random.h"
 #include "store_world.h"
 
@@ -100,6 +102,60 @@ TEST_F(JetStreamStoreTest, KillsOfTheServerLoseNothingThatWasAccepted) {
   EXPECT_EQ(logged.size(), kRounds * kEach);
   EXPECT_EQ(std::set(logged.begin(), logged.end()).size(), kRounds * kEach);
   store_.reset();
+}
+
+TEST_F(JetStreamStoreTest, AJobThatTheServerHasStrandedInAKillIsQueuedAgain) {
+  cluster::NatsTestServer server;
+  UseJetStream(server.url());
+  for (const char* job : {"a", "b", "c", "d"}) ASSERT_THAT(Enqueue(job), IsOk());
+  for (int i = 0; i < 3; ++i) ASSERT_THAT(Settle(Take().at(0)), IsOk());
+  Pass(300ms);  // in which nats-server 2.9 writes the consumer, and not the stream's index
+
+  server.KillAndAwaitRestart();
+
+  Strings done;
+  const Time end = SystemClock().Now() + kPatience;
+  while (Depth().jobs > 0 && SystemClock().Now() < end) {
+    for (const StoredRecord& job : Take(1, 100ms)) {
+      done.push_back(job.record.bytes);
+      ASSERT_THAT(Settle(job), IsOk());
+    }
+  }
+  EXPECT_THAT(done, ::testing::Contains("d"));
+  EXPECT_EQ(Depth().jobs, 0);
+  RecordProperty("done", ::testing::PrintToString(done));
+  store_.reset();
+}
+
+TEST_F(JetStreamStoreTest, ChannelsAndTopicsSurviveARestartAndSayWhenTheServerIsGone) {
+  cluster::NatsTestServer server;
+  UseJetStream(server.url());
+  Channels channels;
+  Topics topics;
+  channels.SetDurableStore(store_);
+  ASSERT_THAT(topics.SetDurableStore(store_), IsOk());
+  const auto jobs = channels.Send<int>("jobs", {.delivery = DeliveryMode::kDurable}).value();
+  ASSERT_TRUE(jobs.Send(1).accepted());
+  const auto news = topics.Subscribe<int>("news.>", {.name = "reader"}).value();
+  ASSERT_THAT(topics.Publish("news.a", 1, {.durable = true}), IsOk());
+  EXPECT_EQ(news.Receive(kPatience)->value, 1);
+
+  server.KillAndAwaitRestart();
+  ASSERT_TRUE(jobs.Send(2).accepted());
+  ASSERT_THAT(topics.Publish("news.b", 2, {.timeout = kPatience, .durable = true}), IsOk());
+  const auto worker = channels.Receive<int>("jobs", {.delivery = DeliveryMode::kDurable}).value();
+  EXPECT_THAT(worker.Receive(kPatience), IsOkAndHolds(1));
+  EXPECT_THAT(worker.Receive(kPatience), IsOkAndHolds(2));
+  EXPECT_EQ(news.Receive(kPatience)->value, 2);
+  worker.Close();
+
+  server.server().Stop();
+  while (jobs.Send(3, 100ms).outcome() == SendOutcome::kUnknown) continue;
+  const Receipt receipt = jobs.Send(3, 100ms);
+  EXPECT_EQ(receipt.outcome(), SendOutcome::kExpired);
+  EXPECT_THAT(receipt.status(), StatusIs(Code::kUnavailable, HasSubstr("cannot reach")));
+  EXPECT_THAT(topics.Publish("news.c", 3, {.timeout = 100ms, .durable = true}),
+              StatusIs(Code::kUnavailable, HasSubstr("cannot reach")));
 }
 
 TEST(JetStreamFormatTest, StoredBytesAndNamesNeverChange) {

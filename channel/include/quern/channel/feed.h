@@ -134,6 +134,9 @@ class [[nodiscard]] Feed {
   // Asks the feed to end. A value that it has taken is still delivered. Idempotent. Never waits.
   void Stop() const;
 
+  // Returns true if the feed has ended. Never waits.
+  bool ended() const;
+
   // Waits until the feed has ended. Returns OK if the channel was closed and all of its values were
   // delivered. Suspends; blocks a plain thread.
   //   ABORTED            The feed, its actor or its System was stopped first.

@@ -1,0 +1,48 @@
+// The limits of topics. The length of their names is in topic_name.h.
+//
+// Constants only.
+
+#ifndef QUERN_CHANNEL_TOPIC_LIMITS_H_
+#define QUERN_CHANNEL_TOPIC_LIMITS_H_
+
+#include <chrono>
+#include <cstddef>
+
+#include "quern/runtime/clock.h"
+
+namespace quern::topic_limits {
+
+inline constexpr size_t kValueBytesMax = 1u << 20;     // encoded
+inline constexpr size_t kSubscriptionsMax = 1u << 20;  // of one hub
+inline constexpr size_t kDurableSubscriptionsMax = 256;
+inline constexpr size_t kReadBatch = 64;  // records that a durable one holds beside its buffer
+inline constexpr size_t kUnhandledMax = 1u << 16;  // messages between its position and its reading
+inline constexpr size_t kListedMax = 256;          // patterns in metrics, and lines in a dump
+
+// The patterns in a member's metadata. Beyond these limits it announces fewer and wider ones.
+inline constexpr size_t kInterestsMax = 128;
+inline constexpr size_t kInterestBytesMax = 16u << 10;
+
+// The stream to one member. Each entry counts kEntryOverheadBytes beside its own bytes.
+inline constexpr size_t kStreamBytesMax = 4u << 20;  // unacknowledged; one entry may exceed it
+inline constexpr size_t kWindowBytesMax = 1u << 20;  // of these, sent; the same
+inline constexpr size_t kPacketBytes = 64u << 10;    // entries are batched up to this size
+inline constexpr size_t kEntryOverheadBytes = 64;
+inline constexpr size_t kHeaderBytesMax = 1024;  // of a packet with one entry, beside the value
+inline constexpr size_t kLostTopicsMax = 256;    // further losses are told without their topic
+
+// A stream without an acknowledgement is probed at this interval. After kSilenceMax, a full stream
+// drops messages and no longer makes publishers wait.
+inline constexpr Duration kProbeInterval = std::chrono::milliseconds(200);
+inline constexpr Duration kSilenceMax = std::chrono::seconds(3);
+
+// A stream is forgotten when its member has been failed, or silent without a pattern, for this long.
+inline constexpr Duration kStreamRetention = std::chrono::minutes(10);
+inline constexpr size_t kInboundStreamsMax = 16'384;  // the one that was idle longest is forgotten
+
+// Detach() waits this long for acknowledgements.
+inline constexpr Duration kDetachWait = std::chrono::seconds(2);
+
+}  // namespace quern::topic_limits
+
+#endif  // QUERN_CHANNEL_TOPIC_LIMITS_H_

@@ -1,0 +1,22 @@
+list(APPEND hdrs
+     include/quern/channel/internal/topic_type.h
+     include/quern/channel/topic_limits.h
+     include/quern/channel/topic_options.h
+     include/quern/channel/topic_stats.h
+     include/quern/channel/topics.h)
+list(APPEND srcs
+     src/topic/broker.cc
+     src/topic/in_streams.cc
+     src/topic/interests.cc
+     src/topic/log_reader.cc
+     src/topic/out_stream.cc
+     src/topic/routes.cc
+     src/topic/subscribers.cc
+     src/topic/subscription.cc
+     src/topic/topic_log.cc
+     src/topic/topic_network.cc
+     src/topic/topic_stats.cc
+     src/topic/topics.cc)
+list(APPEND private_deps quern::topic_proto)
+list(APPEND actor_hdrs include/quern/channel/system_topics.h include/quern/topics.h)
+list(APPEND actor_srcs src/topic/system_topics.cc)

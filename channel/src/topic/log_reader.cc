@@ -1,0 +1,123 @@
+#include "topic/log_reader.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "quern/channel/internal/durable_checks.h"
+#include "quern/channel/topic_limits.h"
+
+namespace quern::topic {
+
+using durable_limits::kCallTimeout;
+
+TopicStats::Subscription LogReader::Stats() const {
+  TopicStats::Subscription stats = subscription_->Stats();
+  stats.durable = true;
+  const absl::MutexLock lock(&trouble_mutex_);
+  stats.trouble = trouble_;
+  return stats;
+}
+
+bool LogReader::Step() {
+  if (stopping()) End();
+  const bool ended = subscription_->ended();
+  NoteHandled();
+  if (!ended) {
+    Feed();
+    Read();
+    if (!pausing_) Save();
+    return false;
+  }
+  if (reading_ != 0) link().With([&](DurableStore& store) { store.Cancel(reading_); });
+  if (!gave_up_) Save();
+  return reading_ == 0 && !saving_;
+}
+
+// A message whose handler has failed comes again at the next start, unless a later one is handled.
+void LogReader::NoteHandled() {
+  std::vector<channel::Handled> handled;
+  subscription_->inlet().TakeHandled(&handled);
+  for (const auto& [sequence, status] : handled) {
+    fates_[sequence] = status.ok() ? Fate::kHandled : Fate::kFailed;
+  }
+  for (; !fates_.empty() && fates_.begin()->second != Fate::kOpen; fates_.erase(fates_.begin())) {
+    last_failed_ = fates_.begin()->second == Fate::kFailed;
+    if (!last_failed_) position_ = fates_.begin()->first + 1;
+  }
+  if (fates_.empty() && read_.empty() && !last_failed_) position_ = next_;
+}
+
+void LogReader::Feed() {
+  const Interest& interest = subscription_->interest();
+  for (; !read_.empty(); read_.pop_front()) {
+    const auto& [type, bytes, id, topic] = read_.front().record;
+    const uint64_t sequence = read_.front().sequence;
+    if (type != interest.type) {
+      ++subscription_->totals().other_type;
+      if (topic != interest.pattern) continue;
+      subscription_->Lose(1);
+      SetTrouble("a message has the type " + durable::Quote(type));
+      continue;
+    }
+    if (subscription_->inlet().Room(/*wake_after=*/1) == 0) return;
+    if (fates_.size() >= topic_limits::kUnhandledMax) return;
+    const uint64_t ticket = name_.empty() ? 0 : sequence;
+    const bool delivered = subscription_->Deliver(
+        {.topic = topic, .type = type, .value = bytes, .log_sequence = sequence}, 0, ticket);
+    if (!delivered && subscription_->ended()) return;
+    if (delivered && ticket != 0) fates_[ticket] = Fate::kOpen;
+  }
+}
+
+void LogReader::Read() {
+  if (reading_ != 0 || pausing_ || !read_.empty()) return;
+  link().With([&](DurableStore& store) {
+    reading_ = store.Read(log_,
+                          {.pattern = subscription_->interest().pattern,
+                           .from = next_,
+                           .count = topic_limits::kReadBatch,
+                           .wait = durable_limits::kPollWait},
+                          kCallTimeout, Then([this](auto batch) { Took(std::move(batch)); }));
+  });
+}
+
+void LogReader::Took(StatusOr<LogBatch> batch) {
+  reading_ = 0;
+  if (!batch.ok()) return Fail(batch.status());
+  if (std::exchange(failing_, false)) SetTrouble({});
+  subscription_->Lose(batch->expired);
+  next_ = batch->next;
+  read_.assign(std::move_iterator(batch->records.begin()),
+               std::move_iterator(batch->records.end()));
+}
+
+void LogReader::Save() {
+  if (name_.empty() || saving_ || position_ == saved_) return;
+  saving_ = true;
+  link().With([&](DurableStore& store) {
+    store.SavePosition(log_, name_, position_, kCallTimeout,
+                       Then([this, position = position_](const Status& result) {
+                         saving_ = false;
+                         if (result.ok()) {
+                           saved_ = position;
+                         } else {
+                           gave_up_ = subscription_->ended();
+                           Fail(result);
+                         }
+                       }));
+  });
+}
+
+void LogReader::Fail(const Status& why) {
+  failing_ = true;
+  SetTrouble(std::string(why.message()));
+  if (std::exchange(pausing_, true)) return;
+  link().After(durable_limits::kFailurePause, Then([this] { pausing_ = false; }));
+}
+
+void LogReader::SetTrouble(std::string text) {
+  const absl::MutexLock lock(&trouble_mutex_);
+  trouble_ = std::move(text);
+}
+
+}  // namespace quern::topic

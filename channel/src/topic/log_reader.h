@@ -1,0 +1,80 @@
+// A LogReader feeds a durable subscription from the log, as fast as its subscriber reads. If the
+// subscription has a name, it saves the position behind the last message that was handled.
+
+#ifndef QUERN_CHANNEL_SRC_TOPIC_LOG_READER_H_
+#define QUERN_CHANNEL_SRC_TOPIC_LOG_READER_H_
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include <absl/base/thread_annotations.h>
+#include <absl/synchronization/mutex.h>
+
+#include "durable/store_task.h"
+#include "topic/subscription.h"
+
+namespace quern::topic {
+
+class LogReader final : public durable::StoreTask {
+ public:
+  struct Start {
+    LogSpec log;
+    std::string name;  // empty: no position is saved
+    uint64_t from = 1;
+  };
+
+  LogReader(std::shared_ptr<durable::StoreLink> link, std::unique_ptr<Subscription> subscription,
+            Start start)
+      : StoreTask(std::move(link)),
+        subscription_(std::move(subscription)),
+        log_(std::move(start.log)),
+        name_(std::move(start.name)),
+        next_(start.from),
+        position_(start.from),
+        saved_(start.from) {}
+
+  // These are thread-safe.
+  const std::string& name() const { return name_; }
+  Subscription& subscription() { return *subscription_; }
+  TopicStats::Subscription Stats() const;
+
+ private:
+  enum class Fate : uint8_t { kOpen, kHandled, kFailed };
+
+  bool Step() override;
+  void Abandon() override { End(); }
+  void End() { subscription_->End({.cause = CloseCause::kStopped}); }
+  void NoteHandled();
+  void Feed();
+  void Read();
+  void Took(StatusOr<LogBatch> batch);
+  void Save();
+  void Fail(const Status& why);
+  void SetTrouble(std::string text);
+
+  const std::unique_ptr<Subscription> subscription_;
+  const LogSpec log_;
+  const std::string name_;
+  std::deque<StoredRecord> read_;   // one batch, on its way into the buffer
+  std::map<uint64_t, Fate> fates_;  // of the messages that the position has not passed
+  bool last_failed_ = false;        // the last message that has left fates_
+  uint64_t next_;                   // of the next Read()
+  uint64_t position_;
+  uint64_t saved_;
+  DurableStore::CallId reading_ = 0;
+  bool saving_ = false;
+  bool pausing_ = false;
+  bool failing_ = false;  // trouble_ is an error of the store
+  bool gave_up_ = false;  // a save has failed after the subscription had ended
+
+  mutable absl::Mutex trouble_mutex_;
+  std::string trouble_ ABSL_GUARDED_BY(trouble_mutex_);
+};
+
+}  // namespace quern::topic
+
+#endif  // QUERN_CHANNEL_SRC_TOPIC_LOG_READER_H_

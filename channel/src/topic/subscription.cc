@@ -1,0 +1,103 @@
+#include "topic/subscription.h"
+
+#include <utility>
+
+#include <absl/strings/str_cat.h>
+
+#include "local/channel_core.h"
+#include "local/network_ends.h"
+
+namespace quern::topic {
+
+Subscription::Subscription(Setup setup, channel::ReceiveHandle* handle)
+    : type_(setup.type),
+      interest_{setup.identity.name, type_.message.wire_name()},
+      name_(std::move(setup.name)),
+      when_full_(setup.options.when_full),
+      totals_(std::move(setup.totals)),
+      slots_(type_.message, 2) {
+  const auto core = std::make_shared<channel::ChannelCore>(std::move(setup.identity), /*seed=*/0);
+  const ReceiveOptions options{.buffer = setup.options.buffer,
+                               .buffer_bytes = setup.options.buffer_bytes};
+  end_ = core->OpenReceiver(options, /*id=*/1).value();  // a new channel has room for it
+  inlet_ = channel::MakeInlet(end_);
+  *handle = channel::ReceiveHandle(end_);
+}
+
+bool Subscription::Deliver(const Publication& publication, uint64_t interruptions,
+                           uint64_t ticket) {
+  void* const message = slots_.get();
+  if (publication.lost > 0 || !end_->core->identity().Decode(publication.value, message).ok()) {
+    Lose(std::max<uint64_t>(publication.lost, 1));
+    return false;
+  }
+  if (TopicHeader* header = type_.header(message)) {
+    header->topic = publication.topic;
+    header->node = publication.node;
+    header->sequence = publication.log_sequence;
+    header->interruptions = interruptions;
+  }
+  const channel::ValueTag tag{.ticket = ticket,
+                              .bytes = static_cast<uint32_t>(publication.value.size())};
+  Put put = TryPut(tag);
+  for (; put == Put::kFull && when_full_ == SlowSubscriber::kDropOldest; put = TryPut(tag))
+    DropOldest();
+  type_.message.destroy(message);
+  if (put == Put::kDone) {
+    ++delivered_;
+    ++totals_->delivered;
+  } else if (put == Put::kFull) {
+    Lose(1);
+    if (when_full_ == SlowSubscriber::kDisconnect) {
+      End({.cause = CloseCause::kSenders,
+           .status = absl::ResourceExhaustedError(absl::StrCat(
+               "the subscriber is too slow for its buffer of ", end_->inbox.capacity()))});
+    }
+  }
+  return put == Put::kDone;
+}
+
+void Subscription::Lose(uint64_t count) {
+  lost_ += count;
+  totals_->lost += count;
+}
+
+Subscription::Put Subscription::TryPut(channel::ValueTag tag) {
+  if (TopicHeader* header = type_.header(slots_.get())) header->lost = lost_;
+  channel::Locked locked(*end_->core);
+  if (end_->handles == 0 || ended_) return Put::kClosed;
+  if (end_->inbox.NetworkRoom() == 0) return Put::kFull;
+  tag.binding = end_->inbox.binding();
+  end_->inbox.Put(slots_.get(), tag, locked);
+  return Put::kDone;
+}
+
+void Subscription::DropOldest() {
+  channel::HandleState no_handle;
+  channel::ReceivePlace place{{}, &no_handle, slots_.get() + type_.message.size};
+  {
+    const channel::Locked locked(*end_->core);
+    if (end_->inbox.NetworkRoom() > 0) return;  // the subscriber has read meanwhile
+    end_->inbox.Take(place);
+  }
+  type_.message.destroy(place.slot);
+  Lose(1);
+}
+
+void Subscription::End(const CloseReason& reason) {
+  if (!ended_.exchange(true)) end_->core->Shut(reason);
+}
+
+TopicStats::Subscription Subscription::Stats() const {
+  TopicStats::Subscription stats{.pattern = interest_.pattern,
+                                 .type = interest_.type,
+                                 .name = name_,
+                                 .capacity = end_->inbox.capacity(),
+                                 .delivered = delivered_,
+                                 .lost = lost_};
+  const channel::Locked locked(*end_->core);
+  stats.queued = end_->inbox.size();
+  return stats;
+}
+
+}  // namespace quern::topic

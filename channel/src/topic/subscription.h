@@ -1,0 +1,84 @@
+// A Subscription is the hub's side of a Subscriber: it fills the receive buffer of a channel that has
+// no senders, and counts what does not arrive there.
+//
+// One thread at a time, except for Stats() and End(), which are thread-safe. Nothing waits.
+
+#ifndef QUERN_CHANNEL_SRC_TOPIC_SUBSCRIPTION_H_
+#define QUERN_CHANNEL_SRC_TOPIC_SUBSCRIPTION_H_
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "local/identity.h"
+#include "local/seam.h"
+#include "local/value_ring.h"
+#include "quern/channel/internal/handles.h"
+#include "quern/channel/internal/topic_type.h"
+#include "quern/channel/topic_stats.h"
+#include "topic/interests.h"
+#include "topic/publication.h"
+
+namespace quern::topic {
+
+// The counters that all subscriptions of a hub share.
+struct Totals {
+  std::atomic<uint64_t> delivered{0};
+  std::atomic<uint64_t> lost{0};
+  std::atomic<uint64_t> other_type{0};
+};
+
+class Subscription {
+ public:
+  struct Setup {
+    channel::Identity identity;  // its name is the pattern
+    const TopicType& type;
+    const SubscriptionOptions& options;
+    std::string name;  // for the stats
+    std::shared_ptr<Totals> totals;
+  };
+
+  // Writes the subscriber's handle to `handle`.
+  Subscription(Setup setup, channel::ReceiveHandle* handle);
+
+  const Interest& interest() const { return interest_; }
+  SlowSubscriber when_full() const { return when_full_; }
+  Totals& totals() { return *totals_; }
+
+  // Returns the buffer's side for the network: its room, its wake, its tickets and its state.
+  channel::Inlet& inlet() { return *inlet_; }
+
+  // Puts a message into the buffer, or applies the policy, or counts a notice. With SlowSubscriber::kBlock,
+  // a full buffer loses the message. Returns true if the message is in the buffer.
+  bool Deliver(const Publication& publication, uint64_t interruptions, uint64_t ticket = 0);
+  void Lose(uint64_t count);
+
+  // Closes the buffer for the subscriber, after the messages in it.
+  void End(const CloseReason& reason);
+  bool ended() const { return ended_ || inlet_->state().closed; }
+
+  TopicStats::Subscription Stats() const;
+
+ private:
+  enum class Put : uint8_t { kDone, kFull, kClosed };
+
+  Put TryPut(channel::ValueTag tag);
+  void DropOldest();
+
+  const TopicType& type_;
+  const Interest interest_;
+  const std::string name_;
+  const SlowSubscriber when_full_;
+  const std::shared_ptr<Totals> totals_;  // a reader of the log may outlive its hub
+  std::shared_ptr<channel::ReceiveEnd> end_;
+  std::shared_ptr<channel::Inlet> inlet_;
+  const channel::ValueMemory slots_;  // for the new message, and for one that is dropped
+  std::atomic<uint64_t> delivered_{0};
+  std::atomic<uint64_t> lost_{0};
+  std::atomic<bool> ended_{false};
+};
+
+}  // namespace quern::topic
+
+#endif  // QUERN_CHANNEL_SRC_TOPIC_SUBSCRIPTION_H_

@@ -1,0 +1,148 @@
+#include "quern/channel/system_topics.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <tuple>
+
+#include <absl/base/thread_annotations.h>
+#include <absl/synchronization/mutex.h>
+
+#include "quern/channel/internal/durable_checks.h"
+#include "quern/runtime/internal/system_access.h"
+#include "quern/runtime/metrics.h"
+#include "quern/runtime/system.h"
+
+namespace quern {
+namespace {
+
+struct NoApi : Protocol<> {};
+using Key = std::tuple<Ref<NoApi>, std::string, std::string>;  // the target, a pattern and a type
+
+// Adds a gauge per pattern. The subscriptions of one pattern are adjacent.
+template <typename Read>
+void AddPerPattern(MetricsSnapshot& snapshot, const TopicStats& stats, std::string_view name,
+                   Read read) {
+  size_t patterns = 0;
+  const std::string* last = nullptr;
+  for (const TopicStats::Subscription& one : stats.subscriptions) {
+    if ((last == nullptr || *last != one.pattern) && patterns <= topic_limits::kListedMax) {
+      const bool listed = patterns++ < topic_limits::kListedMax;
+      snapshot.metrics.push_back({.name = name,
+                                  .kind = MetricKind::kGauge,
+                                  .label = "pattern",
+                                  .label_value = listed ? one.pattern : "(others)"});
+    }
+    last = &one.pattern;
+    snapshot.metrics.back().value += static_cast<double>(read(one));
+  }
+}
+
+}  // namespace
+
+// The feeds of the actors and grains that subscribe.
+class SystemTopics::Listeners {
+ public:
+  // Returns false if the key has a feed that runs, or is about to get one.
+  bool Reserve(const Key& key) {
+    const absl::MutexLock lock(&mutex_);
+    if (feeds_.size() >= sweep_at_) {
+      std::erase_if(feeds_, [](const auto& entry) { return Ended(entry.second); });
+      sweep_at_ = 2 * feeds_.size() + 1;
+    }
+    const auto [entry, added] = feeds_.try_emplace(key);
+    if (!added && !Ended(entry->second)) return false;
+    entry->second.reset();
+    return true;
+  }
+
+  // Keeps a feed, unless its reservation has been removed meanwhile.
+  void Fill(const Key& key, Feed feed) {
+    const absl::MutexLock lock(&mutex_);
+    if (const auto found = feeds_.find(key); found != feeds_.end()) found->second = std::move(feed);
+  }
+
+  bool Remove(const Key& key) {
+    const absl::MutexLock lock(&mutex_);
+    const auto entry = feeds_.extract(key);
+    return !entry.empty() && !Ended(entry.mapped());
+  }
+
+  void Clear() {
+    const absl::MutexLock lock(&mutex_);
+    feeds_.clear();
+  }
+
+ private:
+  static bool Ended(const std::optional<Feed>& feed) { return feed.has_value() && feed->ended(); }
+
+  absl::Mutex mutex_;
+  std::map<Key, std::optional<Feed>> feeds_ ABSL_GUARDED_BY(mutex_);
+  size_t sweep_at_ ABSL_GUARDED_BY(mutex_) = 1;
+};
+
+SystemTopics::SystemTopics(System& system)
+    : Topics({.clock = &system.clock()}, {.decode_scope =
+                                              [&system](absl::FunctionRef<void()> decode) {
+                                                internal::DecodeFor(system, decode);
+                                              }}),
+      listeners_(std::make_unique<Listeners>()) {}
+
+SystemTopics::~SystemTopics() = default;
+
+Status SystemTopics::Listen(std::string_view pattern, const topic::TopicType& type,
+                            const Target& target, const SubscriptionOptions& options,
+                            absl::FunctionRef<StatusOr<Feed>(channel::ReceiveHandle)> start) {
+  if (!target) return durable::Explain(absl::NotFoundError("the Ref is empty"), "topic", pattern);
+  const Key key(Ref<NoApi>::FromCell(target), pattern, type.message.wire_name());
+  if (!listeners_->Reserve(key)) return absl::OkStatus();
+  StatusOr<channel::ReceiveHandle> handle = Open(pattern, type, options, target->Path());
+  StatusOr<Feed> feed = handle.ok() ? start(*std::move(handle)) : handle.status();
+  if (!feed.ok()) {
+    listeners_->Remove(key);
+    return feed.status();
+  }
+  listeners_->Fill(key, *std::move(feed));
+  return absl::OkStatus();
+}
+
+Status SystemTopics::Forget(std::string_view pattern, const std::string& type,
+                            const Target& target) {
+  if (listeners_->Remove(Key(Ref<NoApi>::FromCell(target), pattern, type))) return absl::OkStatus();
+  return durable::Explain(absl::NotFoundError("the target does not subscribe to it in this System"),
+                          "topic", pattern);
+}
+
+void SystemTopics::Stop() {
+  listeners_->Clear();
+  Topics::Stop();
+}
+
+void SystemTopics::AddMetrics(MetricsSnapshot& snapshot) const {
+  namespace names = metric_names;
+  const TopicStats stats = Stats();
+  for (const auto& [event, count] : {std::pair("published", stats.published),
+                                     {"delivered", stats.delivered},
+                                     {"lost", stats.lost},
+                                     {"other_type", stats.other_type},
+                                     {"dropped", stats.dropped},
+                                     {"resent", stats.resent},
+                                     {"unconfirmed", stats.unconfirmed}}) {
+    snapshot.metrics.push_back({.name = names::kTopicMessages,
+                                .label = "event",
+                                .label_value = event,
+                                .value = static_cast<double>(count)});
+  }
+  AddPerPattern(snapshot, stats, names::kTopicSubscribers, [](const auto&) { return 1; });
+  AddPerPattern(snapshot, stats, names::kTopicDepth, [](const auto& one) { return one.queued; });
+  AddPerPattern(snapshot, stats, names::kTopicLost, [](const auto& one) { return one.lost; });
+  size_t in_flight = 0;
+  for (const TopicStats::Member& member : stats.members) in_flight += member.queued;
+  for (const auto& [name, value] : {std::pair(names::kTopicMembers, stats.members.size()),
+                                    {names::kTopicInFlight, in_flight}}) {
+    snapshot.metrics.push_back(
+        {.name = name, .kind = MetricKind::kGauge, .value = static_cast<double>(value)});
+  }
+}
+
+}  // namespace quern

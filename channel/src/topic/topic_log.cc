@@ -1,0 +1,91 @@
+#include "topic/topic_log.h"
+
+#include <algorithm>
+
+#include "quern/channel/internal/durable_checks.h"
+#include "quern/channel/topic_limits.h"
+
+namespace quern::topic {
+namespace {
+
+using durable_limits::kCallTimeout;
+
+Status NameTaken(const std::string& name) {
+  return absl::AlreadyExistsError("the subscription " + durable::Quote(name) + " is open already");
+}
+
+}  // namespace
+
+StatusOr<DurableWrite> TopicLog::Append(const Publication& publication,
+                                        const PublishOptions& options) {
+  return tasks_.Call<StatusOr<DurableWrite>>([&](DurableStore& store, auto done) {
+    store.Append(log_,
+                 {std::string(publication.type), std::string(publication.value),
+                  std::string(options.id), std::string(publication.topic)},
+                 options.timeout, std::move(done));
+  });
+}
+
+Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
+                           const SubscriptionOptions& options) {
+  // A predecessor that was just closed saves its last position first.
+  if (const auto before = Named(options.name)) {
+    if (!before->subscription().ended()) return NameTaken(options.name);
+    tasks_.AwaitEnd(*before, 2 * kCallTimeout);
+  }
+  const StatusOr<uint64_t> from = FindStart(options);
+  if (!from.ok()) return from.status();
+  const auto reader = std::make_shared<LogReader>(tasks_.link(), std::move(subscription),
+                                                  LogReader::Start{log_, options.name, *from});
+  reader->subscription().inlet().Bind(reader->Waker());
+  const absl::MutexLock lock(&adding_);
+  if (Named(options.name) != nullptr) return NameTaken(options.name);
+  if (Readers().size() >= topic_limits::kDurableSubscriptionsMax) {
+    return absl::ResourceExhaustedError("the hub has 256 durable subscriptions, the maximum");
+  }
+  return tasks_.Add(reader);
+}
+
+// A new name is saved at once, so that it misses nothing even if its first run handles no message.
+StatusOr<uint64_t> TopicLog::FindStart(const SubscriptionOptions& options) {
+  if (!options.name.empty()) {
+    auto saved = tasks_.Call<StatusOr<uint64_t>>([&](DurableStore& store, auto done) {
+      store.LoadPosition(log_, options.name, kCallTimeout, std::move(done));
+    });
+    if (!saved.ok() || *saved != 0) return saved;
+  }
+  const Replay replay = options.replay.value_or(Replay::FromNow());
+  // A start at a sequence needs no answer, but shows that the store can be reached.
+  auto from = tasks_.Call<StatusOr<uint64_t>>([&](DurableStore& store, auto done) {
+    store.Seek(log_, replay.time.value_or(WallTime::max()), kCallTimeout, std::move(done));
+  });
+  if (from.ok() && !replay.time.has_value()) from = std::max<uint64_t>(replay.sequence, 1);
+  if (!from.ok() || options.name.empty()) return from;
+  const auto saved = tasks_.Call<Status>([&](DurableStore& store, auto done) {
+    store.SavePosition(log_, options.name, *from, kCallTimeout, std::move(done));
+  });
+  return saved.ok() ? from : saved;
+}
+
+void TopicLog::AddTo(TopicStats* stats) {
+  for (const auto& reader : Readers()) {
+    if (!reader->subscription().ended()) stats->subscriptions.push_back(reader->Stats());
+  }
+}
+
+std::vector<std::shared_ptr<LogReader>> TopicLog::Readers() {
+  std::vector<std::shared_ptr<LogReader>> readers;
+  for (const auto& task : tasks_.List()) {
+    readers.push_back(std::static_pointer_cast<LogReader>(task));
+  }
+  return readers;
+}
+
+std::shared_ptr<LogReader> TopicLog::Named(const std::string& name) {
+  if (name.empty()) return nullptr;
+  const auto readers = Readers();
+  const auto found = std::ranges::find(readers, name, &LogReader::name);
+  return found == readers.end() ? nullptr : *found;
+}
+
+}  // namespace quern::topic

@@ -1,0 +1,45 @@
+// The TopicLog is the durable part of a hub: the log of its messages, and the readers of that log.
+//
+// Thread-safe. The contracts are those of Topics.
+
+#ifndef QUERN_CHANNEL_SRC_TOPIC_TOPIC_LOG_H_
+#define QUERN_CHANNEL_SRC_TOPIC_TOPIC_LOG_H_
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <absl/synchronization/mutex.h>
+
+#include "durable/store_task.h"
+#include "topic/log_reader.h"
+
+namespace quern::topic {
+
+class TopicLog {
+ public:
+  TopicLog(std::shared_ptr<DurableStore> store, LogSpec log, const channel::WaitContext& context)
+      : log_(std::move(log)), tasks_(std::move(store), context) {}
+
+  // These wait.
+  StatusOr<DurableWrite> Append(const Publication& publication, const PublishOptions& options);
+  Status Subscribe(std::unique_ptr<Subscription> subscription, const SubscriptionOptions& options);
+  void Stop() { tasks_.Stop(); }
+
+  void AddTo(TopicStats* stats);
+
+ private:
+  std::vector<std::shared_ptr<LogReader>> Readers();
+  // Returns the reader with this name that has not finished, or null.
+  std::shared_ptr<LogReader> Named(const std::string& name);
+  StatusOr<uint64_t> FindStart(const SubscriptionOptions& options);
+
+  const LogSpec log_;
+  durable::StoreTasks tasks_;
+  absl::Mutex adding_;  // makes the check of a name and the addition of its reader one step
+};
+
+}  // namespace quern::topic
+
+#endif  // QUERN_CHANNEL_SRC_TOPIC_TOPIC_LOG_H_

@@ -1,0 +1,189 @@
+#include "quern/channel/topics.h"
+
+#include <algorithm>
+
+#include <absl/base/thread_annotations.h>
+#include <absl/synchronization/mutex.h>
+
+#include "quern/channel/internal/durable_checks.h"
+#include "quern/gossip/gossip.h"
+#include "topic/broker.h"
+#include "topic/topic_log.h"
+#include "topic/topic_network.h"
+
+namespace quern {
+namespace {
+
+Status Refuse(std::string_view topic, const char* why) {
+  return durable::Explain(absl::InvalidArgumentError(why), "topic", topic);
+}
+
+Status CheckTypeName(std::string_view topic, std::string_view type) {
+  return durable::Explain(durable::CheckName("name of the type", type), "topic", topic);
+}
+
+}  // namespace
+
+struct Topics::State {
+  State(const TopicsOptions& options, channel::HubHooks given)
+      : hooks(std::move(given)),
+        broker(std::make_shared<topic::Broker>(
+            channel::WaitContext{options.clock, hooks.simulated_wait})) {}
+
+  // Returns the log, which can no longer be replaced then.
+  StatusOr<topic::TopicLog*> UseLog(std::string_view topic) {
+    const absl::MutexLock lock(&mutex);
+    if (log == nullptr) {
+      return durable::Explain(
+          absl::FailedPreconditionError("the hub has no durable store: call SetDurableStore(), or "
+                                        "run the node with a NATS control plane"),
+          "topic", topic);
+    }
+    log_used = true;
+    return log.get();
+  }
+
+  void Unlink() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
+    broker->signals().SetNetwork(nullptr);
+    if (link != nullptr) std::exchange(link, nullptr)->Remove();
+    broker->EndAttachment(attachment);
+  }
+
+  const channel::HubHooks hooks;
+  const std::shared_ptr<topic::Broker> broker;
+  absl::Mutex mutex;
+  std::shared_ptr<gossip::ExtensionLink> link ABSL_GUARDED_BY(mutex);
+  uint64_t attachment ABSL_GUARDED_BY(mutex) = 0;
+  std::unique_ptr<topic::TopicLog> log ABSL_GUARDED_BY(mutex);
+  bool log_used ABSL_GUARDED_BY(mutex) = false;
+  bool stopped ABSL_GUARDED_BY(mutex) = false;
+};
+
+Topics::Topics(const TopicsOptions& options, channel::HubHooks hooks)
+    : state_(std::make_unique<State>(options, std::move(hooks))) {}
+
+Topics::~Topics() { Stop(); }
+
+void Topics::Attach(gossip::Gossip& gossip) {
+  State& state = *state_;
+  const absl::MutexLock lock(&state.mutex);
+  if (state.stopped) return;
+  state.Unlink();
+  state.attachment = state.broker->NextAttachment();
+  const auto network = std::make_shared<topic::TopicNetwork>(state.broker, state.attachment);
+  state.link = gossip.Extend(gossip::ExtensionId::kTopics, network);
+  // The Gossip keeps the extension for as long as it runs the closures of its link.
+  state.broker->signals().SetNetwork(
+      [link = state.link, raw = network.get()] { link->Post([raw] { raw->Serve(); }); });
+  state.broker->signals().Poke();
+}
+
+void Topics::Detach() {
+  state_->broker->Flush(topic_limits::kDetachWait, /*cancellable=*/false).IgnoreError();
+  const absl::MutexLock lock(&state_->mutex);
+  state_->Unlink();
+}
+
+Status Topics::SetDurableStore(std::shared_ptr<DurableStore> store, LogSpec log) {
+  if (store == nullptr) return absl::InvalidArgumentError("topics: the durable store is null");
+  if (Status valid = durable::CheckLog(log); !valid.ok()) {
+    return durable::Explain(valid, "durable log", log.name);
+  }
+  auto next = std::make_unique<topic::TopicLog>(std::move(store), std::move(log),
+                                                state_->broker->context());
+  const absl::MutexLock lock(&state_->mutex);
+  if (state_->stopped) return absl::UnavailableError("topics: the hub has stopped");
+  if (state_->log_used) {
+    return absl::FailedPreconditionError("topics: another durable store has been used already");
+  }
+  state_->log.swap(next);
+  return absl::OkStatus();
+}
+
+StatusOr<Published> Topics::PublishBytes(std::string_view topic, std::string_view type,
+                                         std::string_view bytes, const PublishOptions& options) {
+  if (Status valid = ValidateTopic(topic); !valid.ok()) return valid;
+  if (Status valid = CheckTypeName(topic, type); !valid.ok()) return valid;
+  topic::Broker& broker = *state_->broker;
+  topic::Publication publication{.topic = topic, .type = type, .value = bytes};
+  if (!options.durable) {
+    if (!options.id.empty()) return Refuse(topic, "only a durable message can have an id");
+    return broker.Publish(publication, options.timeout, /*always=*/false);
+  }
+  const Time deadline = broker.context().DeadlineAfter(options.timeout);
+  if (Status valid = broker.Check(publication); !valid.ok()) return valid;
+  const StatusOr<topic::TopicLog*> log = state_->UseLog(topic);
+  if (!log.ok()) return log.status();
+  const StatusOr<DurableWrite> written = (*log)->Append(publication, options);
+  if (!written.ok()) return written.status();
+  if (written->duplicate) return Published{.sequence = written->sequence, .duplicate = true};
+  // The message is stored, so the call has succeeded whatever the other subscribers do.
+  publication.log_sequence = written->sequence;
+  const Duration left = deadline == kNever ? Duration::max() : deadline - broker.context().Now();
+  Published published = broker.Publish(publication, left, /*always=*/true).value_or(Published());
+  published.sequence = written->sequence;
+  return published;
+}
+
+StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
+                                              const topic::TopicType& type,
+                                              const SubscriptionOptions& options,
+                                              std::string listener) {
+  if (Status valid = ValidateTopicPattern(pattern); !valid.ok()) return valid;
+  if (Status valid = CheckTypeName(pattern, type.message.wire_name()); !valid.ok()) return valid;
+  if (options.buffer == 0 || options.buffer > kChannelBufferMax || options.buffer_bytes == 0) {
+    return Refuse(pattern, "buffer is not between 1 and 16,777,216, or buffer_bytes is 0");
+  }
+  channel::ReceiveHandle handle;
+  auto subscription = std::make_unique<topic::Subscription>(
+      topic::Subscription::Setup{{type.message, std::string(pattern), state_->broker->context(),
+                                  state_->hooks.decode_scope},
+                                 type,
+                                 options,
+                                 options.name.empty() ? std::move(listener) : options.name,
+                                 state_->broker->totals()},
+      &handle);
+  Status added;
+  if (options.replay.has_value() || !options.name.empty()) {
+    const StatusOr<topic::TopicLog*> log = state_->UseLog(pattern);
+    added = log.ok() ? (*log)->Subscribe(std::move(subscription), options) : log.status();
+  } else {
+    added = state_->broker->Subscribe(std::move(subscription));
+  }
+  if (!added.ok()) return added;
+  return handle;
+}
+
+Status Topics::AwaitSubscribers(std::string_view topic, std::string_view type, size_t count,
+                                Duration timeout) {
+  if (Status valid = ValidateTopic(topic); !valid.ok()) return valid;
+  return state_->broker->AwaitSubscribers(topic, type, count, timeout);
+}
+
+Status Topics::Flush(Duration timeout) {
+  return state_->broker->Flush(timeout, /*cancellable=*/true);
+}
+
+TopicStats Topics::Stats() const {
+  TopicStats stats = state_->broker->Stats();
+  {
+    const absl::MutexLock lock(&state_->mutex);
+    if (state_->log != nullptr) state_->log->AddTo(&stats);
+  }
+  std::ranges::stable_sort(stats.subscriptions, {}, &TopicStats::Subscription::pattern);
+  return stats;
+}
+
+void Topics::Stop() {
+  topic::TopicLog* log = nullptr;
+  {
+    const absl::MutexLock lock(&state_->mutex);
+    if (std::exchange(state_->stopped, true)) return;
+    log = state_->log.get();
+  }
+  Detach();
+  state_->broker->Stop();
+  if (log != nullptr) log->Stop();
+}
+
+}  // namespace quern

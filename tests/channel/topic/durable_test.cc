@@ -1,0 +1,249 @@
+// Durable channels and durable topics on the store in memory, in virtual time.
+
+#include "quern/channel/hub.h"
+#include "quern/channel/memory_durable_store.h"
+#include "sim_topics.h"
+
+namespace quern::topic {
+namespace {
+
+using namespace std::chrono_literals;
+using Text = std::string;
+constexpr DeliveryMode kDurable = DeliveryMode::kDurable;
+
+class WithStore : public SimTopics {
+ protected:
+  ~WithStore() override { hubs_.clear(); }
+
+  const std::shared_ptr<DurableStore> store_ =
+      MemoryDurableStore({.clock = &time_, .executor = own_.get(), .value_bytes_max = 1000});
+};
+
+class DurableChannelTest : public WithStore {
+ protected:
+  std::unique_ptr<Channels> NewProcess() {
+    auto process = std::make_unique<Channels>(ChannelsOptions{.clock = &time_}, Hooks());
+    process->SetDurableStore(store_);
+    return process;
+  }
+
+  void Send(const Strings& jobs) {
+    const auto process = NewProcess();
+    const auto sender = process->Send<Text>("jobs", {.delivery = kDurable}).value();
+    for (const Text& job : jobs) EXPECT_TRUE(sender.Send(job).accepted());
+  }
+
+  Receiver<Text> Worker(ReceiveOptions options = {}) {
+    options.delivery = kDurable;
+    return process_->Receive<Text>("jobs", options).value();
+  }
+
+  // Returns the number of jobs, and then each dead letter as "value, tries, reason".
+  Strings State() {
+    Strings lines;
+    Run(1ms);
+    store_->Depth(queue_, 1s, [&](auto depth) { lines.push_back(std::to_string(depth->jobs)); });
+    store_->ReadDeadLetters(queue_, 1, 100, 1s, [&](auto letters) {
+      for (const StoredRecord& dead : *letters) {
+        lines.push_back(dead.record.bytes + ", " + std::to_string(dead.tries) + ", " + dead.reason);
+      }
+    });
+    Run(1ms);
+    return lines;
+  }
+
+  QueueSpec queue_{.name = "jobs", .type = "string"};
+  std::unique_ptr<Channels> process_ = NewProcess();
+};
+
+TEST_F(DurableChannelTest, AJobOutlivesItsSenderAndIsAcknowledgedAfterItsHandler) {
+  Send({"a", "b", "c"});
+  const auto worker = Worker();
+
+  EXPECT_THAT(worker.Receive(), IsOkAndHolds("a"));
+  EXPECT_THAT(State(), ElementsAre("3"));
+  EXPECT_THAT(worker.Receive(), IsOkAndHolds("b"));
+  EXPECT_THAT(State(), ElementsAre("2"));
+  EXPECT_THAT(Worker().Receive(), IsOkAndHolds("c"));  // and it is destroyed before an ack
+  worker.Ack();
+  const auto again = worker.ReceiveWithOrigin().value();
+  EXPECT_EQ(again.value, "c");
+  EXPECT_EQ(again.origin, (Origin{.sequence = 3, .redelivered = true}));
+  worker.Close();
+  process_.reset();
+  EXPECT_THAT(State(), ElementsAre("0"));
+}
+
+TEST_F(DurableChannelTest, AJobOfAWorkerThatHangsGoesToAnotherAfterTheVisibility) {
+  Send({"a", "b", "c"});
+  const auto never_reads = Worker({.visibility = 10s});
+  Run(1s);
+  const auto worker = Worker({.buffer = 0, .visibility = 10s});
+
+  EXPECT_THAT(worker.Receive(), IsOkAndHolds("b"));
+  EXPECT_THAT(worker.Receive(), IsOkAndHolds("c"));
+  EXPECT_THAT(worker.Receive(8s), StatusIs(Code::kDeadlineExceeded));
+  EXPECT_THAT(worker.Receive(2s), IsOkAndHolds("a"));
+  worker.Ack();
+  EXPECT_THAT(State(), ElementsAre("0"));
+  EXPECT_EQ(never_reads.size(), 1);
+}
+
+TEST_F(DurableChannelTest, ALongHandlerKeepsItsJobForAsLongAsItHasAskedFor) {
+  Send({"long"});
+  const auto slow = Worker({.visibility = 3s, .extend_up_to = 1min});
+  EXPECT_THAT(slow.Receive(), IsOkAndHolds("long"));
+  const auto other = Worker({.visibility = 3s});
+
+  EXPECT_THAT(other.Receive(1min), StatusIs(Code::kDeadlineExceeded));
+  EXPECT_THAT(other.Receive(4s), IsOkAndHolds("long"));
+  slow.Nack(absl::InternalError("too late to matter"));
+  EXPECT_THAT(slow.Receive(2s), StatusIs(Code::kDeadlineExceeded));
+}
+
+TEST_F(DurableChannelTest, AJobThatFailsIsRetriedAfterADelayAndThenDeadLettered) {
+  Send({"bad"});
+  store_->Enqueue(queue_, {.type = "other", .bytes = "foreign"}, 1s, [](auto) {});
+  const auto worker = Worker({.tries_max = 2, .retry_delay = 5s});
+
+  EXPECT_THAT(worker.Receive(), IsOkAndHolds("bad"));
+  worker.Nack(absl::InternalError("first"));
+  EXPECT_THAT(worker.Receive(4s), StatusIs(Code::kDeadlineExceeded));
+  EXPECT_THAT(worker.Receive(2s), IsOkAndHolds("bad"));
+  worker.Nack(absl::InternalError("second"));
+
+  EXPECT_THAT(State(), ElementsAre("0", "foreign, 1, DATA_LOSS: the job has the type \"other\"",
+                                   "bad, 2, INTERNAL: second"));
+}
+
+TEST_F(DurableChannelTest, JobsThatAClosedWorkerHasNotReadReturnAtOnceAndNeverDie) {
+  Send({"a", "b", "c"});
+  const auto first = Worker({.tries_max = 1, .prefetch = 3});
+  EXPECT_THAT(first.Receive(), IsOkAndHolds("a"));
+  EXPECT_EQ(first.size(), 2);
+
+  first.Close();
+
+  const auto second = Worker({.tries_max = 1});
+  EXPECT_THAT(second.Receive(1s), IsOkAndHolds("b"));
+  EXPECT_THAT(second.Receive(1s), IsOkAndHolds("c"));
+  EXPECT_THAT(State(), ElementsAre("1"));
+}
+
+TEST_F(DurableChannelTest, RefusalsHaveTheirReasons) {
+  queue_.jobs_max = 1;
+  State();
+  const auto sender = process_->Send<Text>("jobs", {.delivery = kDurable}).value();
+  EXPECT_THAT(sender.Send(Text(1001, 'x')).status(),
+              StatusIs(Code::kInvalidArgument, HasSubstr("1001 bytes")));
+  EXPECT_TRUE(sender.Send("fits").accepted());
+  const Receipt full = sender.Send("one too many");
+  EXPECT_EQ(full.outcome(), SendOutcome::kRejected);
+  EXPECT_THAT(full.status(), StatusIs(Code::kResourceExhausted));
+
+  EXPECT_THAT(NewProcess()->Receive<int>("jobs", {.delivery = kDurable}),
+              StatusIs(Code::kInvalidArgument, AllOf(HasSubstr("string"), HasSubstr("int64"))));
+  EXPECT_THAT(process_->Receive<Text>("jobs", {.delivery = kDurable, .prefetch = 0}),
+              StatusIs(Code::kInvalidArgument, HasSubstr("prefetch")));
+  EXPECT_THAT(
+      process_->Send<Text>("jobs", {.delivery = kDurable, .choice = ReceiverChoice::kBroadcast}),
+      StatusIs(Code::kInvalidArgument, HasSubstr("durable topic")));
+}
+
+TEST_F(DurableChannelTest, AStopWritesWhatIsBuffered) {
+  const auto sender = process_->Send<Text>("jobs", {.buffer = 1000, .delivery = kDurable}).value();
+  for (int i = 0; i < 999; ++i) sender.Send("job");
+  const Receipt last = sender.Send("job");
+  EXPECT_EQ(last.outcome(), SendOutcome::kPending);
+
+  process_.reset();
+
+  EXPECT_TRUE(last.accepted());
+  EXPECT_THAT(State(), ElementsAre("1000"));
+}
+
+class DurableTopicTest : public WithStore {
+ protected:
+  Topics& NewProcess(LogSpec log = {.name = "topics"}) {
+    Topics& topics = NewHub();
+    EXPECT_THAT(topics.SetDurableStore(store_, std::move(log)), IsOk());
+    return topics;
+  }
+
+  static void Publish(Topics& topics, const Strings& values, const char* topic = "t") {
+    for (const Text& value : values) {
+      EXPECT_THAT(topics.Publish(topic, value, {.durable = true}), IsOk());
+    }
+  }
+
+  static Text Read(const Subscriber<Text>& subscriber, size_t count = SIZE_MAX) {
+    Text values;
+    for (; count > 0; --count) {
+      const auto message = subscriber.Receive(1s);
+      if (!message.ok()) break;
+      values += message->value;
+    }
+    return values;
+  }
+};
+
+TEST_F(DurableTopicTest, ReplaysFromTheStartASequenceOrATimeAndThenFollows) {
+  Topics& topics = NewProcess();
+  const auto live = topics.Subscribe<Text>("t.*").value();
+  Publish(topics, {"a", "b"}, "t.1");
+  Run(1s);
+  const WallTime later = time_.WallNow();
+  Publish(topics, {"c"}, "t.2");
+  Publish(topics, {"-"}, "u");
+  ASSERT_THAT(topics.Publish("t.3", 7, {.durable = true}), IsOk());
+  ASSERT_THAT(topics.Publish("t.1", "fleeting"), IsOk());
+  const auto from = [&](Replay replay) {
+    return NewProcess().Subscribe<Text>("t.*", {.buffer = 1, .replay = replay}).value();
+  };
+  const auto start = from(Replay::FromStart());
+  const auto second = from(Replay::FromSequence(2));
+  const auto timed = from(Replay::FromTime(later));
+  const auto now = from(Replay::FromNow());
+
+  EXPECT_EQ(topics.Publish("t.1", "d", {.durable = true, .id = "d"})->sequence, 6);
+  EXPECT_TRUE(topics.Publish("t.1", "d", {.durable = true, .id = "d"})->duplicate);
+
+  EXPECT_EQ(Read(start), "abcd");
+  EXPECT_EQ(Read(second), "bcd");
+  EXPECT_EQ(Read(timed), "cd");
+  EXPECT_EQ(now.Receive()->sequence, 6);
+  EXPECT_EQ(Read(live), "abcfleetingd");
+  EXPECT_THAT(topics.SetDurableStore(store_), StatusIs(Code::kFailedPrecondition));
+}
+
+TEST_F(DurableTopicTest, ANamedSubscriberContinuesBehindWhatItHasHandled) {
+  Topics& topics = NewProcess();
+  const auto open = [](Topics& process) { return process.Subscribe<Text>("t", {.name = "audit"}); };
+  Publish(topics, {"-"});
+  open(topics)->Close();
+  Publish(topics, {"a", "b", "c", "d"});
+
+  EXPECT_EQ(Read(*open(topics), 2), "ab");  // destroyed before "b" is acknowledged
+  const auto second = open(topics).value();
+  EXPECT_THAT(open(topics), StatusIs(Code::kAlreadyExists));
+  EXPECT_EQ(Read(second, 2), "bc");
+  EXPECT_THAT(topics.Stats().ToString(), HasSubstr("durable  \"audit\"  1 of 1024 queued"));
+  second.Ack();
+  topics.Stop();
+
+  EXPECT_EQ(Read(*open(NewProcess())), "d");
+}
+
+TEST_F(DurableTopicTest, ASubscriberThatTheRetentionOvertakesIsTold) {
+  Topics& topics = NewProcess({.name = "short", .records_max = 2});
+  topics.Subscribe<Text>("t", {.name = "late"})->Close();
+  Publish(topics, {"a", "b", "c", "d", "e"});
+
+  const auto late = topics.Subscribe<Text>("t", {.name = "late"}).value();
+  Run(1s);
+
+  EXPECT_THAT(Drain(late), ElementsAre("t=d (lost 3)", "t=e (lost 3)"));
+}
+
+}  // namespace
+}  // namespace quern::topic

@@ -1,0 +1,176 @@
+// The topics of a System: actors and grains as subscribers, metrics, and real sockets.
+
+#include <thread>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "quern/channel/memory_durable_store.h"
+#include "quern/channels.h"
+#include "quern/gossip/gossip.h"
+#include "quern/quern.h"
+#include "quern/runtime/dump.h"
+#include "quern/runtime/metrics.h"
+#include "quern/testing/status_matchers.h"
+#include "quern/topics.h"
+
+namespace quern::topic_test {
+
+using namespace std::chrono_literals;
+using Code = absl::StatusCode;
+using ::testing::HasSubstr;
+using testing::IsOk, testing::IsOkAndHolds, testing::StatusIs;
+
+constexpr Duration kPatience = 30s;
+
+struct Note {
+  std::string text;
+};
+
+// It takes the bare value, and passes it on to the test. A note "fail" fails.
+struct RelayApi : Protocol<void(Note)> {};
+struct Relay : Actor<RelayApi> {
+  explicit Relay(Sender<std::string> out) : out_(std::move(out)) {}
+  Status On(const Note& note) const {
+    out_.Send(note.text);
+    return note.text == "fail" ? absl::InternalError("it has failed") : absl::OkStatus();
+  }
+  Sender<std::string> out_;
+};
+
+struct RoomApi : Protocol<void(TopicMessage<Note>)> {
+  static constexpr std::string_view kKind = "topic_test.room";
+};
+struct Room : Grain<RoomApi> {
+  explicit Room(Topics* topics) : topics_(topics) {}
+  Status OnActivate() override { return topics_->Publish("seen", "activated").status(); }
+  Status On(const TopicMessage<Note>& message) {
+    return topics_->Publish("seen", message.topic + ": " + message.value.text).status();
+  }
+  Topics* topics_;
+};
+
+// Yields until a condition holds that no call waits for.
+template <typename Condition>
+bool Eventually(Condition condition) {
+  const Time end = TimeAfter(SystemClock().Now(), kPatience);
+  while (!condition() && SystemClock().Now() < end) std::this_thread::yield();
+  return condition();
+}
+
+TEST(SystemTopicsTest, AnActorSubscribesOnceAndUntilItStops) {
+  System system("test");
+  SystemTopics& topics = system.topics();
+  const auto [out, seen] = MakeChannel<std::string>(10);
+  const Ref<RelayApi> relay = system.Spawn<Relay>("relay", out).value();
+  ASSERT_THAT(topics.Subscribe<Note>("notes.*", relay), IsOk());
+  ASSERT_THAT(topics.Subscribe<Note>("notes.*", relay), IsOk());
+  ASSERT_THAT(topics.Subscribe<Note>("more", relay), IsOk());
+  EXPECT_THAT(topics.Subscribe<Note>("more", Ref<RelayApi>()), StatusIs(Code::kNotFound));
+
+  EXPECT_EQ(topics.Publish("notes.a", Note{"hello"})->subscribers, 1);
+  EXPECT_THAT(seen.Receive(kPatience), IsOkAndHolds("hello"));
+  EXPECT_THAT(DumpActors(system), HasSubstr(R"("notes.*"  quern.topic_test.Note  "/relay"  0 of)"));
+  EXPECT_EQ(system.Metrics().Value(metric_names::kTopicSubscribers, "notes.*"), 1);
+  EXPECT_EQ(system.Metrics().Value(metric_names::kTopicMessages, "published"), 1);
+
+  EXPECT_THAT(topics.Unsubscribe<Note>("more", relay), IsOk());
+  EXPECT_THAT(topics.Unsubscribe<Note>("more", relay), StatusIs(Code::kNotFound));
+  EXPECT_TRUE(Eventually([&] { return topics.Stats().subscriptions.size() == 1; }));
+  ASSERT_THAT(relay.StopAndWait(kPatience), IsOk());
+  EXPECT_TRUE(Eventually([&] { return topics.Stats().subscriptions.empty(); }));
+}
+
+TEST(SystemTopicsTest, AMessageActivatesAGrainAgainAndAgain) {
+  System system("test");
+  ASSERT_THAT(system.Host<Room>({}, &system.topics()), IsOk());
+  const auto seen = system.topics().Subscribe<std::string>("seen").value();
+  const auto room = system.Grain<RoomApi>("lobby");
+  ASSERT_THAT(system.topics().Subscribe<Note>("room.lobby", room), IsOk());
+
+  for (const std::string text : {"one", "two"}) {
+    ASSERT_THAT(system.topics().Publish("room.lobby", Note{text}), IsOk());
+    EXPECT_EQ(seen.Receive(kPatience)->value, "activated");
+    EXPECT_EQ(seen.Receive(kPatience)->value, "room.lobby: " + text);
+    ASSERT_THAT(system.Deactivate(room), IsOk());
+  }
+}
+
+TEST(SystemTopicsTest, AMessageCanTravelToAGrainOnAnotherNode) {
+  std::string bytes;
+  TopicMessage<Note> read;
+
+  Codec<TopicMessage<Note>>::Encode({{.topic = "t", .lost = 2}, {"x"}}, &bytes);
+
+  ASSERT_THAT(Codec<TopicMessage<Note>>::Decode(bytes, &read), IsOk());
+  EXPECT_EQ(read.topic + read.value.text + std::to_string(read.lost), "tx2");
+  EXPECT_EQ(std::string_view(Codec<TopicMessage<Note>>::kName),
+            "quern.TopicMessage<quern.topic_test.Note>");
+}
+
+TEST(SystemTopicsTest, ManyPatternsShareOneLabel) {
+  System system("test");
+  std::vector<Subscriber<int>> subscribers;
+  for (size_t i = 0; i < topic_limits::kListedMax + 10; ++i) {
+    subscribers.push_back(system.topics().Subscribe<int>("a\"\n" + std::to_string(i)).value());
+  }
+
+  EXPECT_EQ(system.Metrics().Value(metric_names::kTopicSubscribers, "(others)"), 10);
+  EXPECT_THAT(system.Metrics().ToPrometheus(),
+              HasSubstr(R"(quern_topic_depth{pattern="a\"\n0"} 0)"));
+  EXPECT_THAT(DumpActors(system), HasSubstr("  and 10 more\n"));
+}
+
+TEST(SystemTopicsTest, ADurableJobIsAcknowledgedByTheHandlerOfAnActor) {
+  System system("test");
+  system.Service<SystemChannels>().SetDurableStore(MemoryDurableStore());
+  const auto [out, seen] = MakeChannel<std::string>(10);
+  const auto jobs = system.Send<Note>("jobs", {.delivery = DeliveryMode::kDurable}).value();
+  for (const char* text : {"fail", "good"}) ASSERT_TRUE(jobs.Send(Note{text}).accepted());
+
+  const auto feed =
+      system.Receive<Note>("jobs", {.delivery = DeliveryMode::kDurable, .retry_delay = 0s})
+          ->ReceiveInto(system.Spawn<Relay>("relay", out).value());
+
+  for (const char* text : {"fail", "fail", "fail", "good"}) {
+    EXPECT_THAT(seen.Receive(kPatience), IsOkAndHolds(text));
+  }
+}
+
+TEST(TopicsOnSocketsTest, ThreadsOfThreeMembersGetAllMessagesInOrder) {
+  constexpr int kMembers = 3;
+  constexpr int kEach = 5000;
+  std::vector<std::unique_ptr<gossip::Gossip>> members;
+  std::array<Topics, kMembers> hubs;
+  std::vector<Subscriber<int>> subscribers;
+  for (Topics& hub : hubs) {
+    members.push_back(gossip::Gossip::Start().value());
+    if (members.size() > 1) {
+      ASSERT_THAT(members.back()->Join({members[0]->address()}), IsOk());
+    }
+    hub.Attach(*members.back());
+    subscribers.push_back(
+        *hub.Subscribe<int>("from.*", {.buffer = 16, .when_full = SlowSubscriber::kBlock}));
+  }
+
+  std::vector<std::jthread> threads;
+  for (int i = 0; i < kMembers; ++i) {
+    threads.emplace_back([&, i] {
+      const std::string topic = "from." + std::to_string(i);
+      ASSERT_THAT(hubs[i].WaitForSubscribers<int>(topic, kMembers, kPatience), IsOk());
+      for (int n = 0; n < kEach; ++n) {
+        ASSERT_THAT(hubs[i].Publish(topic, n, {.timeout = kPatience}), IsOk());
+      }
+    });
+    threads.emplace_back([&, i] {
+      std::map<std::string, int> next;
+      for (int n = 0; n < kMembers * kEach; ++n) {
+        const auto message = subscribers[i].Receive(kPatience);
+        ASSERT_THAT(message, IsOk());
+        ASSERT_EQ(message->value, next[message->topic]++);
+      }
+    });
+  }
+}
+
+}  // namespace quern::topic_test
