@@ -12,5 +12,6 @@ quern_cc_library(
     src/jetstream_format.cc
     src/jetstream_pulls.cc
     src/jetstream_store.cc
+    src/jetstream_sweeper.cc
   DEPS quern::channel quern::control_plane_nats
   PRIVATE_DEPS absl::strings absl::time Boost::headers PkgConfig::XXHASH)

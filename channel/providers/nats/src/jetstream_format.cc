@@ -285,6 +285,7 @@ Answer ParseAnswer(std::string_view text) {
   answer.last_sequence = Number(Field(Field(root, "state"), "last_seq"));
   answer.consumer = Text(Field(root, "name"));
   answer.delivered_sequence = Number(Field(Field(root, "delivered"), "stream_seq"));
+  answer.acknowledged_sequence = Number(Field(Field(root, "ack_floor"), "stream_seq"));
   answer.deliveries = Number(Field(Field(root, "delivered"), "consumer_seq"));
   if (const json::value& message = Field(root, "message"); message.is_object()) {
     answer.message = MessageOf(message);

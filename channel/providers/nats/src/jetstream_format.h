@@ -87,7 +87,8 @@ struct Answer {
   std::string consumer;  // its name, and what it has delivered or skipped
   uint64_t delivered_sequence = 0;
   uint64_t deliveries = 0;
-  StoredRecord message;  // that was requested by its sequence or subject
+  uint64_t acknowledged_sequence = 0;  // all messages up to this one
+  StoredRecord message;                // that was requested by its sequence or subject
 };
 
 // An empty text is a success: it confirms an acknowledgement.

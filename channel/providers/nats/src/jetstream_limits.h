@@ -23,6 +23,11 @@ inline constexpr Duration kPullWaitMax = std::chrono::seconds(5);
 // for jobs lasts at least this long, in which a queue that is not empty answers it.
 inline constexpr Duration kCancelGrace = std::chrono::milliseconds(100);
 
+// A taker looks for stranded jobs at most this often. A job is stranded if it is still stored so long
+// after its consumer has passed it.
+inline constexpr Duration kSweepInterval = std::chrono::seconds(2);
+inline constexpr Duration kSweepPause = std::chrono::milliseconds(500);
+
 // Inboxes that wait for the next pull, and for how long. Each has a thread of libnats.
 inline constexpr size_t kIdlePullersMax = 256;
 inline constexpr Duration kPullerIdleTime = std::chrono::seconds(10);

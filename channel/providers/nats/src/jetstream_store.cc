@@ -12,6 +12,7 @@
 #include "jetstream_format.h"
 #include "jetstream_limits.h"
 #include "jetstream_pulls.h"
+#include "jetstream_sweeper.h"
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/topic_name.h"
 #include "quern/runtime/random.h"
@@ -44,6 +45,7 @@ class Store final : public DurableStore {
     client_ = owned_client_.get();
     calls_.emplace(*client_, clock());
     pulls_.emplace(*client_, *calls_);
+    sweeper_.emplace(*client_, *calls_, clock());
     return absl::OkStatus();
   }
 
@@ -73,6 +75,7 @@ class Store final : public DurableStore {
     first->needs.push_back(layout_.Workers(queue));
     first->give_up = [done] { done(Records()); };
     first->attempt = [=, this](const CallPtr& call) {
+      sweeper_->Sweep(call->needs[0].name, consumer, ++last_call_);
       call->cancel_from = clock().Now() + kCancelGrace;
       PullerPtr puller = pulls_->Reuse(call, consumer);
       if (puller == nullptr) puller = pulls_->Open(call, consumer, /*is_reader=*/false);
@@ -424,6 +427,7 @@ class Store final : public DurableStore {
   cluster::NatsClient* client_ = nullptr;  // the loop still uses it while its destructor runs
   std::optional<Calls> calls_;
   std::optional<Pulls> pulls_;
+  std::optional<Sweeper> sweeper_;
 };
 
 }  // namespace
