@@ -3,7 +3,7 @@
 set(parts quern::control_plane_embedded)
 set(sources)
 if(TARGET quern_control_plane_nats)
-  list(APPEND parts quern::control_plane_nats)
+  list(APPEND parts quern::control_plane_nats quern::channel_nats)
   list(APPEND sources src/control_plane/nats.cc)
 else()
   list(APPEND sources src/control_plane/without_nats.cc)
@@ -32,7 +32,8 @@ quern_cc_library(
     src/options/default_name.cc
     src/options/environment.cc
     src/process/start_signals.cc
+    src/wire/node_channels.cc
     src/wire/node_wire.cc
     ${sources}
-  DEPS quern::runtime quern::remoting quern::gossip quern::cluster
+  DEPS quern::runtime quern::remoting quern::gossip quern::cluster quern::channel_actors
   PRIVATE_DEPS quern::datacenter ${parts} absl::strings absl::synchronization absl::time)

@@ -17,6 +17,7 @@
 #include "quern/cluster/option_text.h"
 #include "quern/cluster/option_timeout.h"
 #include "quern/gossip/gossip.h"
+#include "wire/node_channels.h"
 #include "wire/node_wire.h"
 
 namespace quern {
@@ -319,6 +320,7 @@ Status ClusterNode::Impl::StartSystem() {
   auto system = System::Start(std::move(options));
   if (!system.ok()) return system.status();
   system_ = *std::move(system);
+  internal::UseDurableStore(*system_, source_->Queues());
   for (const HostedKind& kind : options_.kinds) {
     if (Status hosted = kind(*system_); !hosted.ok()) return hosted;
   }
@@ -340,7 +342,7 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
   options.cluster.join_timeout = options_.join_timeout;
   options.cluster.logger = logger_;
   options.cluster.wire = options_.wire;
-  options.cluster.gossip = options_.gossip;
+  options.cluster.gossip = internal::WithChannels(*system_, options_.gossip);
   options.global = global_.get();
   options.home = options_.home;
   options.region = options_.region;

@@ -14,6 +14,7 @@ if(TARGET quern_node)
       control_plane_url_test.cc
       datacenter_node_test.cc
       environment_test.cc
+      node_channels_test.cc
       node_gossip_test.cc
       node_wire_test.cc
       plain_struct_test.cc

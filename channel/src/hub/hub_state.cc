@@ -81,7 +81,8 @@ StatusOr<Handle> HubState::OpenEnd(std::string_view name, const ValueType& type,
   if (stopped_) return Stopped();
   if (durable && durable_ == nullptr) {
     return identity.Error(absl::StatusCode::kFailedPrecondition,
-                          "it is durable, and the hub has no store: call SetDurableStore() first");
+                          "it is durable, and the hub has no store: call SetDurableStore(), or run "
+                          "the node with a NATS control plane");
   }
   const StatusOr<ChannelTable::Entry> entry = table_.Find(identity, durable, random_.Next());
   if (!entry.ok()) return entry.status();

@@ -13,6 +13,7 @@
 #include <string>
 
 #include "options/control_plane_url.h"
+#include "quern/channel/durable_store.h"
 #include "quern/cluster/control_plane.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/logger.h"
@@ -57,6 +58,9 @@ class ControlPlaneSource {
 
   // Returns the state store, which lives as long as this object. Blocks the thread.
   virtual StatusOr<StateStore*> States() = 0;
+
+  // Returns the store of durable channels and topics, or null if it has none. Never waits.
+  virtual StatusOr<std::shared_ptr<DurableStore>> Queues() = 0;
 
   // Returns its address without credentials, for logs.
   virtual std::string ToString() const = 0;

@@ -7,6 +7,7 @@
 #include <absl/synchronization/notification.h>
 
 #include "options/environment.h"
+#include "quern/channel/memory_durable_store.h"
 #include "quern/cluster/embedded_control_plane.h"
 #include "quern/cluster/store_incarnation.h"
 #include "quern/runtime/memory_state_store.h"
@@ -48,6 +49,10 @@ class EmbeddedSource : public ControlPlaneSource {
     return cluster_->Connect(options_.node);
   }
   StatusOr<StateStore*> States() override { return cluster_->States(options_); }
+  StatusOr<std::shared_ptr<DurableStore>> Queues() override {
+    DurableStore* const store = cluster_->Queues();
+    return store == nullptr ? nullptr : std::shared_ptr<DurableStore>(cluster_, store);
+  }
   std::string ToString() const override { return "embedded"; }
 
  private:
@@ -71,7 +76,18 @@ StatusOr<std::shared_ptr<EmbeddedCluster>> EmbeddedCluster::Find(const std::stri
 }
 
 EmbeddedCluster::EmbeddedCluster(std::unique_ptr<remoting::AsioIo> io)
-    : io_(std::move(io)), store_(*io_, SeededRandom(SystemRandom().Next())) {}
+    : io_(std::move(io)),
+      store_(*io_, SeededRandom(SystemRandom().Next())),
+      queues_(MemoryDurableStore({.executor = io_.get()})) {}
+
+EmbeddedCluster::~EmbeddedCluster() {
+  io_->Run([this] { queues_.reset(); });
+}
+
+DurableStore* EmbeddedCluster::Queues() {
+  absl::MutexLock lock(&mutex_);
+  return data_.empty() ? queues_.get() : nullptr;
+}
 
 std::unique_ptr<cluster::ControlPlane> EmbeddedCluster::Connect(const std::string& node) {
   return store_.Connect(node, *io_);

@@ -27,13 +27,18 @@ class EmbeddedCluster {
   // else to refer to.
   static StatusOr<std::shared_ptr<EmbeddedCluster>> Find(const std::string& place);
 
-  EmbeddedCluster(std::unique_ptr<remoting::AsioIo> io);
+  explicit EmbeddedCluster(std::unique_ptr<remoting::AsioIo> io);
+  ~EmbeddedCluster();
 
   std::unique_ptr<cluster::ControlPlane> Connect(const std::string& node);
 
   // Returns the state store: SQLite in the folder `data`, or memory if that is empty. The first
   // node decides. Blocks the thread.
   StatusOr<StateStore*> States(const ControlPlaneSource::Options& options);
+
+  // Returns a store in memory; or null after States() has opened a folder, because the program then
+  // counts on its data to outlive it.
+  DurableStore* Queues();
 
   cluster::EmbeddedStore& store() { return store_; }  // for tests that inject faults
 
@@ -44,6 +49,7 @@ class EmbeddedCluster {
 
   const std::unique_ptr<remoting::AsioIo> io_;
   cluster::EmbeddedStore store_;
+  std::shared_ptr<DurableStore> queues_;  // runs on `io_`
   absl::Mutex mutex_;
   std::string data_ ABSL_GUARDED_BY(mutex_);
   std::unique_ptr<StateStore> states_ ABSL_GUARDED_BY(mutex_);

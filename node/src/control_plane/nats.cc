@@ -6,6 +6,7 @@
 
 #include "control_plane/control_plane_source.h"
 #include "options/environment.h"
+#include "quern/channel/jetstream_store.h"
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/cluster/local_nats_server.h"
 #include "quern/cluster/nats_control_plane.h"
@@ -71,6 +72,14 @@ class NatsSource : public ControlPlaneSource {
         cluster::ControlPlaneStateStoreOptions{.cluster = options_.cluster,
                                                .writer = options_.node});
     return states_.get();
+  }
+
+  StatusOr<std::shared_ptr<DurableStore>> Queues() override {
+    return JetStreamStore({.url = url_,
+                           .cluster = options_.Place(),
+                           .replicas = options_.replicas,
+                           .logger = options_.logger,
+                           .security = Security()});
   }
 
   std::string ToString() const override { return shown_; }

@@ -48,10 +48,10 @@ class SystemTopics final : public SystemService, public Topics {
   Status Subscribe(std::string_view pattern, const Ref<Api>& target,
                    const SubscriptionOptions& options = {}) {
     constexpr bool kWhole = Accepts<Api, TopicMessage<T>>;
-    using Message = std::conditional_t<kWhole, TopicMessage<T>, T>;
+    using Delivered = std::conditional_t<kWhole, TopicMessage<T>, T>;
     return Listen(pattern, kWhole ? topic::kTopicType<T> : topic::kBareTopicType<T>, target.cell(),
                   options, [&](channel::ReceiveHandle handle) {
-                    return Feed::Start(Receiver<Message>(std::move(handle)), target);
+                    return Feed::Start(Receiver<Delivered>(std::move(handle)), target);
                   });
   }
 
