@@ -106,9 +106,11 @@ Time Collector::Run(Time now) {
   }
   for (auto& [key, source] : senders_) {
     if (!ended_) source.flow->Advance();
-    if (source.flow->Answer(late, now)) answer_at_ = std::min(answer_at_, now + limits::kAnswerDelay);
+    if (source.flow->Answer(late, now))
+      answer_at_ = std::min(answer_at_, now + limits::kAnswerDelay);
   }
-  return std::min(answer_at_, sweep_at_);
+  // Room that is kept for a sender which has stalled must return to the others.
+  return std::min({answer_at_, sweep_at_, contended_ ? now + limits::kCreditLease : kNever});
 }
 
 void Collector::TakeHandled() {
@@ -126,23 +128,26 @@ void Collector::TakeHandled() {
 }
 
 void Collector::ShareRoom(Time now) {
-  const auto starves = [](auto& entry) {
-    const CreditAccount& account = entry.second.flow->account();
-    return entry.second.present && account.demand.values > 0 && !account.CanSend();
-  };
   if (pool_.size() > 0) {
     const size_t room = inlet_->Room(0);
     pool_.Share({room, inlet_->RoomBytes()}, now);
   }
-  const bool contended = std::ranges::any_of(senders_, starves);
+  bool contended = false;
+  bool starves = false;
+  for (auto& [key, source] : senders_) {
+    const CreditAccount& account = source.flow->account();
+    if (!source.present || account.demand.values == 0) continue;
+    contended = true;
+    starves = starves || !account.CanSend();
+  }
   if (std::exchange(contended_, contended) != contended) inlet_->SetContended(contended);
   if (pool_.size() == 0) return;
 
   // A wake costs the receiver a system call. With plenty of room, the next answer is early enough.
   const size_t buffer = inlet_->options().buffer;
   const size_t before = pool_.room().slots;
-  if (!contended && answer_at_ != kNever && 2 * before > buffer) return;
-  const size_t room = inlet_->Room(contended ? 1 : std::max<size_t>(1, buffer / 4));
+  if (!starves && answer_at_ != kNever && 2 * before > buffer) return;
+  const size_t room = inlet_->Room(starves ? 1 : std::max<size_t>(1, buffer / 4));
   if (room > before) pool_.Share({room, inlet_->RoomBytes()}, now);
 }
 

@@ -33,14 +33,14 @@ void CreditPool::Share(const Credit& room, Time now) {
   assigned_ = {};
   idle_.clear();
   for (CreditAccount* account : turns_) {
-    if (account->CanSend() && now - account->used_at > limits::kCreditLease) account->demand = {};
+    if (account->CanSend() && now - account->used_at >= limits::kCreditLease) account->demand = {};
     if (!account->CanSend()) account->credit = {};
     if (account->demand.values == 0) idle_.push_back(account);
     assigned_.slots += account->credit.slots;
     assigned_.bytes += account->credit.bytes;
     if (room.bytes > 0) room_.bytes = std::max(room_.bytes, account->demand.first_bytes);
   }
-  std::ranges::stable_sort(idle_, std::greater<>(), &CreditAccount::used_at);
+  std::ranges::sort(idle_, std::greater<>(), &CreditAccount::used_at);
 
   RevokeExcess();
   if (!ServeDemand(room, now)) return;

@@ -99,7 +99,7 @@ Time Distributor::Run(Time now) {
   CollectEnded(now);
   OpenFlows(now);
   UpdateReceivers();
-  if (receivers_ > 0 && CountRemote() > 0) Take();
+  if (!closed_ && CountRemote() > 0) Take();
   if (now >= expires_at_) Expire(now);
   Assign(now);
 
@@ -231,9 +231,9 @@ void Distributor::UpdateReceivers() {
 
 // Rejects the values that have come back from receivers which are all closed.
 void Distributor::Release() {
-  const Status why = conflict_ ? conflict_->status
-                               : absl::FailedPreconditionError("the channel is closed: " +
-                                                               departure_->ToString());
+  const Status why =
+      conflict_ ? conflict_->status
+                : absl::FailedPreconditionError("the channel is closed: " + departure_->ToString());
   for (Shipment& shipment : waiting_) {
     outcomes_.Fail(shipment, SendOutcome::kRejected, nullptr, why);
   }

@@ -72,8 +72,8 @@ class Distributor {
   const SendOptions options_;
   Outcomes outcomes_;
 
-  std::vector<Listing> listings_;        // with this type
-  std::optional<CloseReason> conflict_;  // set if a listed receiver has another type
+  std::vector<Listing> listings_;         // with this type
+  std::optional<CloseReason> conflict_;   // set if a listed receiver has another type
   std::optional<CloseReason> departure_;  // of the remote receiver that has ended last
   bool lacks_flows_ = false;
   Flows flows_;
@@ -82,7 +82,7 @@ class Distributor {
   size_t turn_;  // of round robin
 
   // As the outlet knows them.
-  size_t receivers_ = 0;
+  std::optional<size_t> receivers_;
   std::optional<CloseReason> reason_;
 
   Shipments waiting_;  // in the order of their sequences

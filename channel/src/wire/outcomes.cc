@@ -1,5 +1,6 @@
 #include "wire/outcomes.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -38,6 +39,11 @@ Shipments Outcomes::Copy(Shipment original, size_t count) {
   const auto shared =
       std::make_shared<BroadcastValue>(BroadcastValue{std::move(original.value), count, count});
   return Shipments(count, Shipment{.value = head, .broadcast = shared});
+}
+
+void Outcomes::Depart(Shipment& shipment) {
+  departed_ = std::max(departed_, shipment.value.sequence);
+  Free(shipment);
 }
 
 void Outcomes::Free(Shipment& shipment) {
@@ -79,9 +85,10 @@ void Outcomes::Finish(Shipment& shipment, const Verdict* verdict) {
   if (verdict != nullptr) Merge(*verdict, whole.verdict);
   if (--whole.unfinished > 0) return;
   if (whole.verdict.outcome == SendOutcome::kAccepted && whole.verdict.copies == 0) {
-    whole.verdict = {.outcome = SendOutcome::kRejected,
-                     .status = absl::FailedPreconditionError(
-                         "all receivers of the broadcast have closed or failed before they got it")};
+    whole.verdict = {
+        .outcome = SendOutcome::kRejected,
+        .status = absl::FailedPreconditionError(
+            "all receivers of the broadcast have closed or failed before they got it")};
   }
   Report(whole.value, whole.verdict);
 }
@@ -101,7 +108,7 @@ void Outcomes::Report(Outgoing& value, const Verdict& verdict) {
 void Outcomes::GiveBack(Shipments& shipments) {
   std::vector<Outgoing> values;
   for (Shipment& shipment : shipments) {
-    if (shipment.freed || shipment.broadcast) continue;
+    if (shipment.value.sequence <= departed_ || shipment.broadcast) continue;
     End(shipment.value);
     values.push_back(std::move(shipment.value));
     shipment.finished = true;

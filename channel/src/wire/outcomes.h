@@ -52,8 +52,8 @@ class Outcomes {
   // Returns `count` copies of a value, which must not have left.
   static Shipments Copy(Shipment original, size_t count);
 
-  // Frees the slot of a value that leaves. Idempotent.
-  void Free(Shipment& shipment);
+  // Frees the slot of a value that leaves, unless it has left before.
+  void Depart(Shipment& shipment);
 
   // These give the final outcome, unless there is one. A failure becomes kUnknown if the value is
   // uncertain. They leave the bytes in the shipment.
@@ -62,7 +62,8 @@ class Outcomes {
   // Ends a copy whose receiver is gone. The other copies decide the outcome.
   void Drop(Shipment& copy, const NodeName& node);
 
-  // Returns the values that have never left to the outlet, and removes them from `shipments`.
+  // Returns the values that have never left to the outlet, and removes them from `shipments`. A value
+  // that a later one has overtaken stays, because the outlet would not mark it as out of order.
   void GiveBack(Shipments& shipments);
 
   // Passes the batches to the outlet. `window` is as in Outlet::Free().
@@ -73,6 +74,7 @@ class Outcomes {
   uint64_t floor() const { return sequences_.empty() ? 0 : *sequences_.begin(); }
 
  private:
+  void Free(Shipment& shipment);
   void Finish(Shipment& shipment, const Verdict* verdict);
   void Report(Outgoing& value, const Verdict& verdict);
   void End(const Outgoing& value);
@@ -82,6 +84,7 @@ class Outcomes {
   const bool keeps_sequences_;
   absl::btree_set<uint64_t> sequences_;  // of the unfinished values, for effectively once
   size_t unfinished_ = 0;
+  uint64_t departed_ = 0;  // the highest sequence
   size_t freed_ = 0;
   size_t window_ = 0;               // as the outlet knows it
   std::vector<Outgoing> finished_;  // all with `verdict_`

@@ -22,7 +22,8 @@ bool ReceivingFlow::IsWellFormed(const v1::Data& data) {
   const int count = data.sizes_size();
   return data.sequences_size() == count && data.redelivered_size() == count &&
          data.remaining_us_size() == count && (count > 0 || data.payload().empty()) &&
-         std::ranges::all_of(data.sizes(), [](size_t size) { return size <= kChannelValueBytesMax; });
+         std::ranges::all_of(data.sizes(),
+                             [](size_t size) { return size <= kChannelValueBytesMax; });
 }
 
 void ReceivingFlow::OnData(const v1::Data& data, Time now) {

@@ -9,8 +9,8 @@
 namespace quern::channel {
 namespace {
 
-constexpr size_t kValueHeadBytes = 24;          // at most, in the lists of a frame
-constexpr int64_t kClockDriftDivisor = 1000;    // two clocks drift apart by less than 1 in this
+constexpr size_t kValueHeadBytes = 24;           // at most, in the lists of a frame
+constexpr int64_t kClockDriftDivisor = 1000;     // two clocks drift apart by less than 1 in this
 constexpr int64_t kStampMax = int64_t{1} << 60;  // so that sums of stamps cannot overflow
 
 uint64_t SequenceOf(const Shipment& shipment) { return shipment.value.sequence; }
@@ -119,8 +119,9 @@ void SendingFlow::OnState(const v1::Frame& frame, Time now) {
   token_ = frame.token();
   version_ = state.version();
   doubted_ = false;
-  credit_ = {std::min<size_t>(state.slots(), limits::kCreditSlotsMax),
-             std::min<size_t>(state.bytes(), std::max(limits::kCreditBytesMax, kChannelValueBytesMax))};
+  credit_ = {
+      std::min<size_t>(state.slots(), limits::kCreditSlotsMax),
+      std::min<size_t>(state.bytes(), std::max(limits::kCreditBytesMax, kChannelValueBytesMax))};
   Settle(state);
   if (state.round() > round_ || state.phase() == v1::State::PHASE_ENDED) Rewind(state);
   if (progress) {
@@ -340,7 +341,7 @@ void SendingFlow::FinishData(const Demand& shared) {
 Shipment& SendingFlow::Depart() {
   Shipment& shipment = sent_.emplace_back(TakeFirst());
   unaccepted_bytes_ += shipment.bytes().size();
-  parts_.outcomes.Free(shipment);
+  parts_.outcomes.Depart(shipment);
   ++parts_.context.counters.values_sent;
   return shipment;
 }
@@ -351,8 +352,9 @@ void SendingFlow::Describe(const Shipment& shipment, v1::Data& data, Time now) c
   data.add_sequences(shipment.value.sequence);
   data.add_redelivered(shipment.uncertain || shipment.rerouted);
   // It is rounded up, so that a value is not refused while it has time left here.
-  data.add_remaining_us(
-      deadline == kNever ? 0 : std::max<int64_t>(Microseconds(deadline) - Microseconds(now), 0) + 1);
+  data.add_remaining_us(deadline == kNever
+                            ? 0
+                            : std::max<int64_t>(Microseconds(deadline) - Microseconds(now), 0) + 1);
 }
 
 void SendingFlow::AppendChunk(v1::Data& data, Time now) {

@@ -33,6 +33,7 @@ class GossipWire final : public Wire, public gossip::Extension, private Switchbo
 
   Status AddOutlet(std::shared_ptr<Outlet> outlet) override {
     if (Status fits = CheckType(*outlet); !fits.ok()) return fits;
+    AnnounceReceivers(*outlet);
     link_->Post([this, outlet = std::move(outlet)] {
       Bind(*outlet);
       board_->AddOutlet(outlet);
@@ -101,6 +102,14 @@ class GossipWire final : public Wire, public gossip::Extension, private Switchbo
     const auto fits = [&](const Listing& listing) { return listing.type == end.type_name(); };
     if (listings.empty() || std::ranges::any_of(listings, fits)) return absl::OkStatus();
     return OtherType(end, *listings.front().node, listings.front().type);
+  }
+
+  // Keeps the first values from going to this process alone, before the executor knows the outlet.
+  void AnnounceReceivers(Outlet& outlet) {
+    const absl::MutexLock lock(&mutex_);
+    const size_t count = std::ranges::count(registry_.Find(Registry::HashOf(outlet.name())),
+                                            outlet.type_name(), &Listing::type);
+    if (count > 0) outlet.SetReceivers(count, std::nullopt);
   }
 
   Status ReserveListing(const Inlet& inlet) {

@@ -20,7 +20,7 @@ inline constexpr size_t kListedReceiversMax = 512;
 
 // One flow, which leads from a sender to a receiver.
 inline constexpr size_t kCreditSlotsMax = 8192;
-inline constexpr size_t kCreditBytesMax = 2u << 20;  // unless a single value is larger
+inline constexpr size_t kCreditBytesMax = 2u << 20;      // unless a single value is larger
 inline constexpr size_t kUnhandledValuesMax = 1u << 16;  // accepted, and not yet acknowledged
 inline constexpr size_t kChunkBytes = 64u << 10;         // the payload of one frame
 inline constexpr size_t kChunksInFlightMax = 4;
@@ -37,7 +37,8 @@ inline constexpr Duration kProbePauseMax = std::chrono::seconds(3);
 // A new sender waits this long for all of its receivers to answer, so that the fastest one does not
 // get all of the first values.
 inline constexpr Duration kFirstAnswersWait = std::chrono::milliseconds(50);
-inline constexpr Duration kAnswerDelay = std::chrono::milliseconds(2);  // if no receipt waits for it
+inline constexpr Duration kAnswerDelay =
+    std::chrono::milliseconds(2);  // if no receipt waits for it
 
 // Unused credit may be revoked after the first time if another sender has too little, and after the
 // second one even if its holder has asked for it.
