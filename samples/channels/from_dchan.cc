@@ -37,7 +37,8 @@ int main(int argc, char** argv) {
     const quern::Receipt receipt = outbox.Send(greeting, 5s).Wait();
     std::cout << "sent " << greeting << ": " << receipt.outcome() << " " << receipt.node() << "\n";
 
-    for (auto got = inbox.Receive(20ms); got.ok(); got = inbox.Receive(0ms)) {
+    const quern::Time next = quern::SystemClock().Now() + 20ms;
+    for (auto got = inbox.Receive(next); got.ok(); got = inbox.Receive(next)) {
       std::cout << "got " << *got << "\n";
     }
     std::cout.flush();

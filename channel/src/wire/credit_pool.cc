@@ -46,6 +46,19 @@ void CreditPool::Share(const Credit& room, Time now) {
   if (!ServeDemand(room, now)) return;
   const Credit share = ShareOf(room, turns_.size());
   for (CreditAccount* account : idle_) Grant(*account, share);
+
+  // A sender with other receivers never asks, so it would skip this one for as long as it has none.
+  const auto has_none = [](const CreditAccount* account) {
+    return account->credit.slots == 0 || account->credit.bytes == 0;
+  };
+  if (room.slots < turns_.size() || std::ranges::none_of(idle_, has_none)) return;
+  for (CreditAccount* account : idle_) {
+    const Credit excess{Lack(account->credit.slots, share.slots),
+                        Lack(account->credit.bytes, share.bytes)};
+    account->credit.Spend(excess.slots, excess.bytes);
+    assigned_.Spend(excess.slots, excess.bytes);
+  }
+  for (CreditAccount* account : idle_) Grant(*account, share);
 }
 
 // The room shrinks if values come from elsewhere, or if a receiver of a rendezvous stops waiting.

@@ -284,6 +284,19 @@ TEST_F(WireTest, RoundRobinCountsLocalAndRemoteReceiversAlike) {
   }
 }
 
+TEST_F(WireTest, AnIdleSenderDoesNotKeepOthersFromAReceiver) {
+  Form(4);
+  const auto first = ReceiveOn(2);
+  const auto idle = SendOn(1, {.choice = ReceiverChoice::kByKey});
+  const auto sender = SendOn(0);
+  const auto second = ReceiveOn(3);
+
+  SendAll(sender, Range(0, 20));
+
+  EXPECT_EQ(Drain(first).size(), 10);
+  EXPECT_EQ(Drain(second).size(), 10);
+}
+
 TEST_F(WireTest, RoundRobinBeginsAtRandom) {
   Form(4);
   const std::array receivers = {ReceiveOn(1), ReceiveOn(2), ReceiveOn(3)};
