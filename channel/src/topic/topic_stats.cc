@@ -24,7 +24,7 @@ void AddLine(const TopicStats::Member& member, std::string* text) {
   absl::StrAppend(text, "  member ", Quote(member.node), member.reachable ? "" : " (unreachable)",
                   "  ", member.queued, " queued, ", member.dropped, " dropped; listens on");
   for (const std::string& pattern : member.patterns) absl::StrAppend(text, " ", Quote(pattern));
-  *text += "\n";
+  *text += '\n';
 }
 
 template <typename Item>

@@ -134,19 +134,21 @@ StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
   if (options.buffer == 0 || options.buffer > kChannelBufferMax || options.buffer_bytes == 0) {
     return Refuse(pattern, "buffer is not between 1 and 16,777,216, or buffer_bytes is 0");
   }
+  if (!options.name.empty()) listener = options.name;
   channel::ReceiveHandle handle;
   auto subscription = std::make_unique<topic::Subscription>(
       topic::Subscription::Setup{{type.message, std::string(pattern), state_->broker->context(),
                                   state_->hooks.decode_scope},
                                  type,
                                  options,
-                                 options.name.empty() ? std::move(listener) : options.name,
+                                 std::move(listener),
                                  state_->broker->totals()},
       &handle);
   Status added;
   if (options.replay.has_value() || !options.name.empty()) {
     const StatusOr<topic::TopicLog*> log = state_->UseLog(pattern);
-    added = log.ok() ? (*log)->Subscribe(std::move(subscription), options) : log.status();
+    if (!log.ok()) return log.status();
+    added = (*log)->Subscribe(std::move(subscription), options);
   } else {
     added = state_->broker->Subscribe(std::move(subscription));
   }
