@@ -95,7 +95,12 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
 
   void On(Saved saved, Context& context) {
     const Status lost = queue_->OnSaved(std::move(saved.claim), context.clock().Now());
-    if (!lost.ok()) return End(Prefixed("it has lost its queue", lost), context);
+    if (absl::IsAborted(lost)) {  // the text of the store is about grains
+      return End(absl::AbortedError("it has lost its queue to another producer with its name, or "
+                                    "after a write with an unknown outcome"),
+                 context);
+    }
+    if (!lost.ok()) return End(Prefixed("its store refuses the queue", lost), context);
     Advance(context);
   }
 

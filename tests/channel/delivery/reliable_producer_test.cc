@@ -1,6 +1,7 @@
 // Reliable producers with real actors and grains, in virtual time.
 
 #include <chrono>
+#include <map>
 #include <numeric>
 #include <stdexcept>
 #include <string>
@@ -12,6 +13,7 @@
 #include "quern/delivery.h"
 #include "quern/quern.h"
 #include "quern/runtime/dump.h"
+#include "quern/runtime/function_actor.h"
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/memory_state_store.h"
 #include "quern/runtime/metrics.h"
@@ -199,6 +201,25 @@ TEST_F(ReliableProducerTest, AFullWindowHoldsTheSenderBackUntilTheConsumerTakesM
   EXPECT_EQ(actor.Ask(Read{}).value(), UpTo(3));
   EXPECT_THAT(producer.Send(4), StatusIs(Code::kFailedPrecondition, "producer to /log is closed"));
   EXPECT_THAT(producer.Flush(0s), IsOk());
+}
+
+TEST_F(ReliableProducerTest, WaitingSendersAreBoundedAndAStopCancelsThem) {
+  const Producer producer = Open(Stopped(), {.window = 1});
+  SendAll(producer, {1});
+  std::map<Code, size_t> results;
+  const auto send = [&](const Read&) { ++results[producer.Send(2, 1h).status().code()]; };
+
+  for (size_t i = 0; i <= kDeliveryWaitersMax; ++i) {
+    SpawnFunction<Protocol<void(Read)>>(system_, std::to_string(i), send)->Tell(Read{});
+  }
+  system_.RunUntilIdle();
+  EXPECT_THAT(results, ElementsAre(::testing::Pair(Code::kResourceExhausted, 1)));
+  const Status killed = system_.Kill("/7");
+  system_.RunUntilIdle();
+
+  EXPECT_THAT(killed, IsOk());
+  EXPECT_EQ(results[Code::kCancelled], 1);
+  system_.Stop();  // the senders use this scope
 }
 
 TEST_F(ReliableProducerTest, AConsumerSlowerThanTheTimeoutAppliesEachMessageOnce) {
