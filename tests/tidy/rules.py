@@ -106,6 +106,7 @@ MACHINE_PATH = r"(?<![\w.])/(?:work|root|home)/\w"
 PAGES_WITH_PROOF = {
     "docs/features.md": ("no test yet",),
     "docs/failures.md": ("no test yet",),
+    "docs/channels/delivery-faults.md": ("no test yet",),
     "docs/goakt.md": ("Not wanted:", "Planned"),
     "docs/gossip/from-alan.md": ("Not wanted:", "Planned"),
     "docs/gossip/from-cluster.md": ("Not wanted:", "Planned"),
@@ -135,6 +136,7 @@ class ShownCode:
 PAGES_WITH_CODE = {
     "docs/channels/durable.md": ShownCode(("samples/channels/", "tests/examples/"), whole=False),
     "docs/channels/topics.md": ShownCode(("tests/examples/",), whole=False),
+    "docs/channels/delivery.md": ShownCode(("samples/channels/",), whole=False),
     "README.md": ShownCode(("samples/hello/", "samples/cluster_hello/"), whole=True),
     "docs/guide.md": ShownCode(("samples/guide/", "samples/cluster_hello/"), whole=False),
     "docs/gossip/README.md": ShownCode(("samples/gossip/",), whole=False),
