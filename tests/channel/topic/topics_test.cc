@@ -319,8 +319,8 @@ class TopicsUnderFaults : public SimTopics {
     }
     fabric_.Heal();
     fabric_.faults() = {};
-    for (int i = 0; i < 60; ++i) {
-      Run(3s);
+    for (int i = 0; i < 1800; ++i) {  // a blocking subscriber may take one message per round
+      Run(100ms);
       Collect();
     }
     Check();
