@@ -18,6 +18,7 @@
 
 #include "quern/quern.h"
 #include "quern/runtime/fiber_group.h"
+#include "quern/runtime/random.h"
 
 namespace quern {
 
@@ -327,6 +328,23 @@ TEST_F(ProcessEndTest, ASignalDuringTheStartOfAProgramStopsItLater) {
 
   EXPECT_EXIT(run(1), ExitedWithCode(kStatus), "");
   EXPECT_EXIT(run(2), ExitedWithCode(128 + SIGTERM), "");
+}
+
+TEST(SystemRandomTest, TheChildOfAForkDrawsOtherNumbers) {
+  SystemRandom().Next();
+  int ends[2];
+  ASSERT_EQ(pipe(ends), 0);
+
+  const pid_t child = fork();
+  const uint64_t drawn = SystemRandom().Next();
+  if (child == 0) _exit(write(ends[1], &drawn, sizeof drawn) == sizeof drawn ? 0 : 1);
+
+  uint64_t by_child = drawn;
+  close(ends[1]);
+  EXPECT_EQ(read(ends[0], &by_child, sizeof by_child), static_cast<ssize_t>(sizeof by_child));
+  EXPECT_NE(by_child, drawn);
+  close(ends[0]);
+  waitpid(child, nullptr, 0);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <atomic>
 
+#include <pthread.h>
 #include <sys/random.h>
 #include <xxhash.h>
 
@@ -30,8 +31,11 @@ class SplitMix : public Random {
     return std::make_unique<SplitMix>(XXH3_64bits_withSeed(name.data(), name.size(), seed_));
   }
 
+  // Only for a process with one thread.
+  void Reseed(uint64_t seed) { state_ = seed_ = seed; }
+
  private:
-  const uint64_t seed_;
+  uint64_t seed_;
   std::atomic<uint64_t> state_;
 };
 
@@ -47,7 +51,10 @@ uint64_t KernelSeed() {
 std::unique_ptr<Random> SeededRandom(uint64_t seed) { return std::make_unique<SplitMix>(seed); }
 
 Random& SystemRandom() {
-  static Random& random = *new SplitMix(KernelSeed());  // never destroyed, like SystemClock()
+  static SplitMix& random = *new SplitMix(KernelSeed());  // never destroyed, like SystemClock()
+  // The children of a fork() would otherwise draw the same ids as their parent and each other.
+  [[maybe_unused]] static const int registered =
+      pthread_atfork(nullptr, nullptr, [] { random.Reseed(KernelSeed()); });
   return random;
 }
 
