@@ -108,7 +108,10 @@ void Outcomes::Report(Outgoing& value, const Verdict& verdict) {
 void Outcomes::GiveBack(Shipments& shipments) {
   std::vector<Outgoing> values;
   for (Shipment& shipment : shipments) {
-    if (shipment.value.sequence <= departed_ || shipment.broadcast) continue;
+    if (shipment.value.sequence <= departed_ || shipment.broadcast) {
+      shipment.rerouted = true;  // the outlet may deliver later values before it
+      continue;
+    }
     End(shipment.value);
     values.push_back(std::move(shipment.value));
     shipment.finished = true;

@@ -69,6 +69,7 @@ class Outcomes {
   // Passes the batches to the outlet. `window` is as in Outlet::Free().
   void Flush(size_t window);
 
+  uint64_t departed() const { return departed_; }
   size_t unfinished() const { return unfinished_; }
   // Returns a sequence below which all values are finished, or 0.
   uint64_t floor() const { return sequences_.empty() ? 0 : *sequences_.begin(); }

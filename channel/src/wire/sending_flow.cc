@@ -28,6 +28,7 @@ SendingFlow::SendingFlow(const Parts& parts, Listing receiver, uint64_t number, 
     : parts_(parts),
       receiver_(std::move(receiver)),
       number_(number),
+      highest_(parts.outcomes.departed()),
       heard_at_(now),
       probe_at_(now),
       pause_(limits::kProbePauseMin) {}

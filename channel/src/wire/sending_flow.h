@@ -112,9 +112,9 @@ class SendingFlow {
 
   Shipments queue_;  // in the order of their sequences
   size_t queue_bytes_ = 0;
-  uint64_t highest_ = 0;  // sequence that was added
-  Shipments sent_;        // the values after `done_`; the last one may be incomplete
-  size_t offset_ = 0;     // the bytes of the last one that were sent, if it is incomplete
+  uint64_t highest_;   // sequence that the receiver may have, also from an earlier flow
+  Shipments sent_;     // the values after `done_`; the last one may be incomplete
+  size_t offset_ = 0;  // the bytes of the last one that were sent, if it is incomplete
   size_t unaccepted_bytes_ = 0;
   Demand announced_;
 
