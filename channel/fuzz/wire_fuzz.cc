@@ -256,8 +256,11 @@ class Trial final : gossip::ExtensionPort, Switchboard::Front {
   Status Send(const MemberId&, std::string_view bytes) override {
     v1::Frame frame;
     QUERN_CHECK(frame.ParseFromString(std::string(bytes)));
-    if (!frame.has_state()) request_ = frame;
-    if (frame.state().version() > 0) state_ = frame;
+    if (!frame.has_state()) {
+      request_ = std::move(frame);
+    } else if (frame.state().version() > 0) {
+      state_ = std::move(frame);
+    }
     return absl::OkStatus();
   }
   void Call(const MemberId&, std::string_view, Duration, OnReply) override {}

@@ -206,7 +206,7 @@ TEST_F(WireTest, ARendezvousTakesAValueOnlyWhileAReceiveWaits) {
 TEST_F(WireTest, ManySendersShareASmallBufferInTurns) {
   Form(5);
   for (const size_t buffer : {0, 1, 3}) {
-    name_ += "x";
+    name_ += 'x';
     const auto receiver = ReceiveOn(0, {.buffer = buffer});
     std::vector<Sender<int>> senders;
     for (int i = 0; i < 12; ++i) senders.push_back(SendOn(1 + i % 4, {.buffer = 20}));
