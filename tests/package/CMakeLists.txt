@@ -6,7 +6,7 @@ endif()
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(ways installed)
 if(TARGET quern_gossip)
-  list(APPEND ways gossip)
+  list(APPEND ways gossip channel)
 endif()
 add_test(NAME package.installed COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/main.py ${ways} --quern
                                         ${PROJECT_BINARY_DIR})

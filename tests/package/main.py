@@ -78,7 +78,7 @@ def use(name: str, *options: str) -> None:
 def check_installed(prefix: Path) -> None:
     """Checks that every public header is installed, and that no symbol of Boost is visible."""
     headers = {str(path.relative_to(prefix / "include")) for path in (prefix / "include").rglob("*.h")}
-    public = [path for path in run("git", "ls-files", "*/include/*.h").split() if not re.match("bench|(cluster|gossip)/testing", path)]
+    public = [path for path in run("git", "ls-files", "*/include/*.h").split() if not re.match("bench|(cluster|gossip|channel)/testing", path)]
     run(prefix / "bin/quern", "--version")
     missing = {path.split("/include/")[1] for path in public} - headers
     if missing:
@@ -114,18 +114,28 @@ def components(build: Path) -> None:
     use("components", f"-DCMAKE_PREFIX_PATH={PREFIX}", "-DQUERN_PARTS=runtime;runtime_testing", *without)
 
 
-def gossip(build: Path) -> None:
-    """find_package(quern COMPONENTS gossip) on a machine without NATS and SQLite"""
+def without_actors(build: Path, component: str, program: str) -> None:
+    """Builds and runs the project that uses only `component`, and checks what it links."""
     install(build)
-    folder = WORK / "gossip"
+    folder = WORK / component
     without = [f"-DQUERN_LIB_{library}=OFF" for library in ("nats", "sqlite3")]
-    configure(ROOT / "tests/package/gossip_only", folder, f"-DCMAKE_PREFIX_PATH={PREFIX}", *without)
+    configure(ROOT / f"tests/package/{component}_only", folder, f"-DCMAKE_PREFIX_PATH={PREFIX}", *without)
     run("cmake", "--build", folder)
-    link = run("ninja", "-C", folder, "-t", "commands", "members").splitlines()[-1]
+    link = run("ninja", "-C", folder, "-t", "commands", program).splitlines()[-1]
     needless = re.findall(r"libnats|libquern_(?:runtime\.a|cluster|control_plane)", link)
     if needless:
-        raise Failed(f"quern::gossip links {', '.join(needless)}")
-    run(folder / "members")
+        raise Failed(f"quern::{component} links {', '.join(needless)}")
+    run(folder / program)
+
+
+def gossip(build: Path) -> None:
+    """find_package(quern COMPONENTS gossip) on a machine without NATS and SQLite"""
+    without_actors(build, "gossip", "members")
+
+
+def channel(build: Path) -> None:
+    """find_package(quern COMPONENTS channel) on a machine without NATS and SQLite"""
+    without_actors(build, "channel", "basics")
 
 
 def clang(build: Path) -> None:
@@ -176,7 +186,7 @@ def fetch_content(_: Path) -> None:
 
 
 FROM_SOURCE = (subdirectory, fetch_content)
-WAYS = (installed, components, gossip, clang, pkg_config, deb, subdirectory, fetch_content)
+WAYS = (installed, components, gossip, channel, clang, pkg_config, deb, subdirectory, fetch_content)
 
 
 def own_build() -> Path:

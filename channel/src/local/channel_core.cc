@@ -89,7 +89,7 @@ bool ChannelCore::TryMeet(ReceiveEnd& end, ReceivePlace& place, Aftermath& after
       inbox.waiting().PushFront(place);
       queue_.Pump(after);
       if (place.filled) return true;
-      inbox.waiting().Remove(place);
+      if (inbox.waiting().Has(place)) inbox.waiting().Remove(place);  // else the channel has ended
     }
   }
   inbox.NoteEmpty(after);

@@ -83,7 +83,7 @@ class Aftermath {
 
   // Wakes the call of a place without a result, unless it is decided already.
   void Retry(const Place& place) {
-    if (place.waiting->Claim(Waiting::kNoCase)) Wake(place);
+    if (place.waiting != nullptr && place.waiting->Claim(Waiting::kNoCase)) Wake(place);
   }
 
   void Wake(const NetworkWake& wake) {

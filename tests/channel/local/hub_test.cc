@@ -188,6 +188,17 @@ TEST_F(ChannelsTest, TheCloseOfASenderWaitsForItsValuesAndFollowsThem) {
   EXPECT_EQ(receiver.close_reason(), CloseReason{CloseCause::kSenders});
 }
 
+TEST_F(ChannelsTest, AReceiveThatFindsTheLastValueExpiredSeesTheClose) {
+  const Receiver<int> receiver = Rx({.buffer = 0});
+  Sender<int> sender = Tx({.buffer = 1});
+  sender.Send(1, 1s);
+  EXPECT_THAT(Sender<int>(sender).Close(), IsOk());
+  sender = {};
+  system_.RunFor(1s);
+
+  EXPECT_THAT(receiver.Receive(), StatusIs(Code::kOutOfRange));
+}
+
 TEST_F(ChannelsTest, OnlyCloseEndsANamedChannelAndANewEndReopensIt) {
   const Receiver<int> receiver = Rx();
   const Receiver<int> service = Rx({.stay_open = true});

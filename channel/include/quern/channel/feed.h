@@ -75,6 +75,7 @@ class CourierOf final : public Courier {
   const ReceiveHandle& handle() const override { return receiver_.handle(); }
 
   Status Take() override {
+    value_.reset();
     StatusOr<T> value = receiver_.Receive();
     if (!value.ok()) return value.status();
     value_.emplace(*std::move(value));

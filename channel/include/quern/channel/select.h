@@ -7,7 +7,7 @@
 //       quern::OnTimeout(1s, [&] { std::cout << "idle\n"; }),
 //       quern::OnStopRequest(token, [&] { open = false; }));
 //
-// Of the cases that are ready, each has the same chance. The others take and send nothing, so no
+// All cases that are ready have the same chance. The others take and send nothing, so no
 // value is lost. `OnReceive(..).If(condition)` leaves a case out, and so does an empty handle. An
 // argument may also be a container of cases.
 //
