@@ -124,7 +124,7 @@ constexpr Placement kPlacements[] = {{"one worker", OnOneWorker},
 }  // namespace
 
 int main(int argc, char** argv) {
-  int64_t messages = 1'000'000;
+  int64_t messages = 300'000;
   if (argc > 1 && (!absl::SimpleAtoi(argv[1], &messages) || messages < 100)) {
     absl::FPrintF(stderr, "usage: %s [messages, at least 100] [part of a workload's name]\n",
                   argv[0]);

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-const messages = 1_000_000
+const messages = 300_000
 
 func produce(channel chan int64, count int64) func() {
 	return func() {

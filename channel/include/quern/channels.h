@@ -17,6 +17,7 @@
 #include "quern/channel/metric_names.h"
 #include "quern/channel/select.h"
 #include "quern/channel/system_channels.h"
+#include "quern/runtime/metrics.h"
 #include "quern/runtime/system.h"
 // IWYU pragma: end_exports
 

@@ -77,21 +77,27 @@ StatusOr<Handle> HubState::OpenEnd(std::string_view name, const ValueType& type,
   if (Status valid = Check(identity, options); !valid.ok()) return valid;
   const bool durable = options.delivery == DeliveryMode::kDurable;
 
-  absl::ReleasableMutexLock lock(&mutex_);
-  if (stopped_) return Stopped();
-  if (durable && durable_ == nullptr) {
-    return identity.Error(absl::StatusCode::kFailedPrecondition,
-                          "it is durable, and the hub has no store: call SetDurableStore(), or run "
-                          "the node with a NATS control plane");
+  StatusOr<ChannelTable::Entry> entry;
+  decltype(OpenIn(*entry->core, options, 0)) end;
+  std::shared_ptr<Wire> wire;
+  std::shared_ptr<DurableBackend> backend;
+  {
+    const absl::MutexLock lock(&mutex_);
+    if (stopped_) return Stopped();
+    if (durable && durable_ == nullptr) {
+      return identity.Error(
+          absl::StatusCode::kFailedPrecondition,
+          "it is durable, and the hub has no store: call SetDurableStore(), or run the node "
+          "with a NATS control plane");
+    }
+    entry = table_.Find(identity, durable, random_.Next());
+    if (!entry.ok()) return entry.status();
+    if (entry->is_new && !durable) entry->core->SetNode(node_);
+    end = OpenIn(*entry->core, options, random_.Next() | 1);
+    if (!end.ok()) return end.status();
+    wire = wire_;
+    backend = durable_;
   }
-  const StatusOr<ChannelTable::Entry> entry = table_.Find(identity, durable, random_.Next());
-  if (!entry.ok()) return entry.status();
-  if (entry->is_new && !durable) entry->core->SetNode(node_);
-  const auto end = OpenIn(*entry->core, options, random_.Next() | 1);
-  if (!end.ok()) return end.status();
-  const std::shared_ptr<Wire> wire = wire_;
-  const std::shared_ptr<DurableBackend> backend = durable_;
-  lock.Release();
 
   Handle handle(*end);
   Status served;
@@ -204,10 +210,12 @@ void HubState::OnWireStopped() {
 
 void HubState::Detach() {
   const auto detached = [this] {
-    absl::ReleasableMutexLock lock(&mutex_);
-    if (gossip_ == nullptr && !attaching_) return true;
-    const std::shared_ptr<Wire> wire = wire_;
-    lock.Release();
+    std::shared_ptr<Wire> wire;
+    {
+      const absl::MutexLock lock(&mutex_);
+      if (gossip_ == nullptr && !attaching_) return true;
+      wire = wire_;
+    }
     if (wire != nullptr) wire->Detach();
     return false;
   };
@@ -236,10 +244,13 @@ void HubState::Stop() {
 }
 
 ChannelsStats HubState::Stats() const {
-  absl::ReleasableMutexLock lock(&mutex_);
-  const std::vector<ChannelTable::Entry> entries = table_.All();
-  const std::shared_ptr<Wire> wire = wire_;
-  lock.Release();
+  std::vector<ChannelTable::Entry> entries;
+  std::shared_ptr<Wire> wire;
+  {
+    const absl::MutexLock lock(&mutex_);
+    entries = table_.All();
+    wire = wire_;
+  }
 
   ChannelsStats stats;
   for (const ChannelTable::Entry& entry : entries) {
