@@ -18,8 +18,11 @@ namespace quern::channel {
 
 // A receive, which may have to wait.
 struct ReceivePlace : Place {
-  HandleState* handle = nullptr;
-  void* slot = nullptr;
+  // As an aggregate it would be zeroed with `rep stos`, which takes a tenth of a message's time.
+  ReceivePlace(HandleState* of, void* into) : handle(of), slot(into) {}
+
+  HandleState* handle;
+  void* slot;
   Origin origin{};
   bool filled = false;
 };

@@ -43,7 +43,7 @@ ReceiveHandle::ReceiveHandle(const ReceiveHandle& other) : end_(other.end_) {
 
 Status ReceiveHandle::Receive(void* slot, Origin* origin, Duration timeout, Time deadline) const {
   if (end_ == nullptr) return absl::OutOfRangeError("receive: the Receiver is empty");
-  ReceivePlace place{{}, &state_, slot};
+  ReceivePlace place(&state_, slot);
   if (end_->inbox.capacity() > 0) {
     Locked locked(*end_->core);
     end_->core->TryTake(*end_, place, locked);
@@ -57,7 +57,7 @@ Status ReceiveHandle::Receive(void* slot, Origin* origin, Duration timeout, Time
 
 bool ReceiveHandle::TryReceive(void* slot) const {
   if (end_ == nullptr) return false;
-  ReceivePlace place{{}, &state_, slot};
+  ReceivePlace place(&state_, slot);
   Locked locked(*end_->core);
   return end_->core->TryTake(*end_, place, locked);
 }

@@ -61,6 +61,9 @@ class Selection {
 
  private:
   struct Entry {
+    // With a defaulted constructor the whole variant would be zeroed, for a fifth of the time.
+    Entry() : place(std::monostate()) {}
+
     std::variant<std::monostate, ReceivePlace, SendCallPlace> place;
     Time due = kNever;
   };
@@ -133,7 +136,7 @@ void Selection::Shuffle() {
                             ? first_core_->NextRandom()
                             : static_cast<uint64_t>(context_->Now().time_since_epoch().count());
   for (size_t i = order_.size(); i > 1; --i) {
-    std::swap(order_[i - 1], order_[KeyWeight(seed, i) % i]);
+    std::swap(order_[i - 1], order_[(KeyWeight(seed, i) >> 32) * i >> 32]);
   }
 }
 
@@ -154,7 +157,7 @@ bool Selection::Try(size_t index, Aftermath& after) {
   if (spec.kind == kReceive) {
     ReceiveEnd& end = *spec.receiver->end();
     HandleState& handle = spec.receiver->state();
-    auto& place = entry.place.emplace<ReceivePlace>(ReceivePlace{{}, &handle, spec.object});
+    auto& place = entry.place.emplace<ReceivePlace>(&handle, spec.object);
     if (end.core->TryTake(end, place, after)) return true;
     const std::optional<CloseReason> reason = end.core->Ending(end, handle);
     if (reason.has_value()) selected_.status = end.core->EndError(*reason);

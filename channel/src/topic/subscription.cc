@@ -74,7 +74,7 @@ Subscription::Put Subscription::TryPut(channel::ValueTag tag) {
 
 void Subscription::DropOldest() {
   channel::HandleState no_handle;
-  channel::ReceivePlace place{{}, &no_handle, slots_.get() + type_.message.size};
+  channel::ReceivePlace place(&no_handle, slots_.get() + type_.message.size);
   {
     const channel::Locked locked(*end_->core);
     if (end_->inbox.NetworkRoom() > 0) return;  // the subscriber has read meanwhile
