@@ -7,7 +7,7 @@ set(actor_hdrs)
 set(actor_srcs)
 set(actor_private_deps)
 foreach(part wait local wire stream durable hub topic system delivery)
-  include(src/${part}/files.cmake OPTIONAL)
+  include(src/${part}/files.cmake)
 endforeach()
 
 # channel: channels and topics for plain threads, in one process and over a Gossip. It links neither the runtime nor a control plane.
@@ -26,12 +26,8 @@ quern_cc_library(
   DEPS quern::channel quern::runtime
   PRIVATE_DEPS absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization ${actor_private_deps})
 
-foreach(folder testing providers/nats)
-  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
-    add_subdirectory(${folder})
-  endif()
-endforeach()
-if(QUERN_BUILD_FUZZ AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/CMakeLists.txt)
+add_subdirectory(providers/nats)
+if(QUERN_BUILD_FUZZ)
   # The fuzzer needs coverage information from the code that it tests.
   target_compile_options(quern_channel PRIVATE -fsanitize=fuzzer-no-link)
   add_subdirectory(fuzz)

@@ -87,8 +87,10 @@ Tasks Stream(quern::System& /*system*/, int64_t count) {
 }
 
 Tasks Named(quern::System& system, int64_t count) {
-  return {Produce(system.Send<int64_t>("numbers").value(), count),
-          Consume(system.Receive<int64_t>("numbers", {.buffer = 128}).value(), count)};
+  // The receiver of the previous run may still be open for a moment, and would take values.
+  const std::string name = "numbers " + std::to_string(system.uptime().count());
+  return {Produce(system.Send<int64_t>(name).value(), count),
+          Consume(system.Receive<int64_t>(name, {.buffer = 128}).value(), count)};
 }
 
 Tasks SelectOfTwo(quern::System& /*system*/, int64_t count) {

@@ -2,5 +2,5 @@
 include_directories(${PROJECT_SOURCE_DIR}/channel/src ${PROJECT_SOURCE_DIR}/gossip/src)
 
 foreach(part local wire topic durable delivery)
-  include(${part}/tests.cmake OPTIONAL)
+  include(${part}/tests.cmake)
 endforeach()

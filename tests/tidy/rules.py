@@ -112,10 +112,13 @@ PAGES_WITH_PROOF = {
     "docs/gossip/from-cluster.md": ("Not wanted:", "Planned"),
     "docs/gossip/from-gossip.md": ("Not wanted:", "Planned"),
     "tests/tidy/gossip_rows.md": ("Planned",),
+    "docs/channels/from-dchan.md": ("Not wanted:", "Planned"),
+    "tests/tidy/channel_rows.md": ("Not wanted:", "Planned"),
 }
 
 # Pages that map requirements to tests, with the rows that they must have.
 REQUIRED_ROWS = {
+    "tests/tidy/channel_rows.md": tuple(f"D{n}" for n in range(1, 35)),
     "tests/tidy/gossip_rows.md": (
         *(f"A{n}" for n in (*range(1, 16), *range(22, 28))),
         *(f"B{n}" for n in range(1, 22)),
@@ -139,6 +142,7 @@ PAGES_WITH_CODE = {
     "docs/channels/delivery.md": ShownCode(("samples/channels/",), whole=False),
     "README.md": ShownCode(("samples/hello/", "samples/cluster_hello/"), whole=True),
     "docs/guide.md": ShownCode(("samples/guide/", "samples/cluster_hello/"), whole=False),
+    "docs/channels/README.md": ShownCode(("samples/channels/",), whole=False),
     "docs/gossip/README.md": ShownCode(("samples/gossip/",), whole=False),
 }
 

@@ -16,6 +16,7 @@
 #include "quern/channel/hub.h"
 #include "quern/channel/metric_names.h"
 #include "quern/channel/select.h"
+#include "quern/channel/stream_channel.h"
 #include "quern/channel/system_channels.h"
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/system.h"

@@ -77,7 +77,9 @@ void ReceiveHandle::Release(const Status* reason) const {
   if (reason != nullptr) {
     end.inbox.Confirm(state_, *reason, locked);
     end.inbox.Dismiss(&state_, locked);
-  } else if (state_.ticket != 0) {
+  } else if (state_.ticket != 0 &&
+             (end.handles > 1 || end.options.delivery == DeliveryMode::kDurable)) {
+    // With the last handle, the network sends the value elsewhere. Here it would never learn of it.
     end.inbox.Confirm(state_, absl::AbortedError("the receiver was destroyed before Ack()"),
                       locked);
   }

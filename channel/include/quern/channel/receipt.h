@@ -68,6 +68,7 @@ class Receipt {
   //   RESOURCE_EXHAUSTED   TrySend() found no room.
   //   INVALID_ARGUMENT     It is too large, or the receivers have opened the name with another type.
   //   DATA_LOSS            The receiver cannot decode it.
+  //   Other codes          The receiver has passed this status to Nack().
   // For an expired one:
   //   RESOURCE_EXHAUSTED   The receivers stayed full.
   //   UNAVAILABLE          There was no receiver, or the deadline had passed before the call.

@@ -81,7 +81,8 @@ class Receiver {
   // In the modes beyond at most once, a value that came from another process or from a durable
   // store is delivered again until it is acknowledged. Ack() does that for the value that this handle
   // has received last, and so does its next receive and its Close(), but not its destructor. Nack()
-  // reports a failure instead. Threads that rely on this need a copy of the handle each.
+  // reports a failure instead, and so does a Close() with an error: the sender's receipt is then
+  // rejected, and a durable value is tried again. Threads need a copy of the handle each for this.
   void Ack() const { handle_.Confirm(absl::OkStatus()); }
   void Nack(const Status& why) const {
     handle_.Confirm(why.ok() ? absl::AbortedError("the receiver has refused the value") : why);
