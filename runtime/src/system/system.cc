@@ -149,7 +149,9 @@ System* internal::SystemOf(const Cell& cell) {
 
 Random& internal::RandomOf(const System& system) { return system.core()->random(); }
 
-StateStore& internal::StateStoreOf(const System& system) { return *system.core()->options().state_store; }
+StateStore& internal::StateStoreOf(const System& system) {
+  return *system.core()->options().state_store;
+}
 
 void internal::DecodeFor(const System& system, absl::FunctionRef<void()> decode) {
   const CodecScope scope(*system.core());
