@@ -16,6 +16,7 @@
 #include "quern/datacenter/client.h"
 #include "quern/datacenter/node.h"
 #include "quern/datacenter/registry.h"
+#include "quern/gossip/gossip.h"
 #include "quern/quern.h"
 
 namespace node_examples {
@@ -137,6 +138,34 @@ void CallWithASystem() {
   auto client = quern::cluster::Client::Connect(
       system, {.cluster_id = "shop", .nodes = {"10.0.0.5:7000", "10.0.0.6:7000"}});
   auto count = system.Grain<CartApi>("alice").Ask(Add{"tea"});
+}
+
+// ---- cluster/node_gossip_options.h, docs/gossip/clusters.md
+
+struct Ping {
+  int number = 0;
+};
+struct Invalidate {
+  std::string url;
+};
+struct Cache {
+  void Erase(const std::string& /*url*/) {}
+} cache;
+
+void AnswerPings(quern::ClusterNodeOptions& options) {
+  options.gossip.on_start = [](quern::gossip::Gossip& gossip) {
+    gossip.On<Ping>([](const Ping& ping) { return ping.number + 1; });
+  };
+}
+
+TEST(NodeGossipExample, Broadcasts) {
+  quern::ClusterNodeOptions options{.cluster = "shop", .roles = {"web"}};
+  options.gossip.on_start = [](quern::gossip::Gossip& gossip) {
+    gossip.On<Invalidate>([](const Invalidate& page) { cache.Erase(page.url); });
+  };
+  auto node = quern::ClusterNode::Start(options).value();
+  quern::Status sent = node->gossip()->Broadcast(Invalidate{"/prices"});
+  EXPECT_EQ(sent, quern::Status());
 }
 
 // ---- datacenter/registry.h

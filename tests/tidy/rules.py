@@ -143,6 +143,7 @@ PAGES_WITH_CODE = {
     "README.md": ShownCode(("samples/hello/", "samples/cluster_hello/"), whole=True),
     "docs/guide.md": ShownCode(("samples/guide/", "samples/cluster_hello/"), whole=False),
     "docs/channels/README.md": ShownCode(("samples/channels/",), whole=False),
+    "docs/gossip/clusters.md": ShownCode(("tests/examples/",), whole=False),
     "docs/gossip/README.md": ShownCode(("samples/gossip/",), whole=False),
 }
 
@@ -189,6 +190,8 @@ EXCEPTIONS = (
     Exception_("environment", "cluster/providers/nats/src/nats_server.cc", "where nats-server is"),
     Exception_("layers", "remoting/fuzz/chunk_fuzz.cc", "a fuzz target is a test, and runs on the simulated network"),
     Exception_("layers", "channel/fuzz/wire_fuzz.cc", "a fuzz target is a test, and runs in virtual time"),
+    Exception_("thread_local", "gossip/src/messaging/handler_queue.cc", "its own threads, which run no fibers"),
+    Exception_("sleep", "bench/gossip_hosts/nodes_at_rest.cc", "it counts what happens in a span of real time"),
     Exception_("sleep", "bench/channels/main.cc", "it paces a sender and a slow receiver in real time"),
     Exception_("thread", "samples/channels/pipeline.cc", "it shows channels without actors"),
     Exception_("layers", "node/src/control_plane/", "picks the provider by url, in the program's place"),

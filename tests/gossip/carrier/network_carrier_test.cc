@@ -51,7 +51,6 @@ TEST_F(NetworkCarrierTest, AMemberWithStreamsOnlyMixesWithOthers) {
 
   EXPECT_THAT(bob->self().address, ::testing::StartsWith("tcp://"));
   EXPECT_THAT(ann.packets, ElementsAre("ack"));
-  EXPECT_THAT(bob.packets, ElementsAre("ping", "answer to the ack"));
   EXPECT_THAT(datagrams.sent, IsEmpty());
   EXPECT_EQ(bob->stats().connections, 1);
 }

@@ -1,5 +1,5 @@
-// What a program may choose about the gossip of a node (docs/gossip/clusters.md). The name, the tags,
-// the addresses and the keys are those of the node.
+// The options of the gossip of a node (docs/gossip/clusters.md). The name, the tags, the addresses and
+// the keys are those of the node.
 //
 //   options.gossip.on_start = [](quern::gossip::Gossip& gossip) {
 //     gossip.On<Ping>([](const Ping& ping) { return ping.number + 1; });
