@@ -10,6 +10,8 @@
 namespace quern::channel {
 namespace {
 
+using namespace std::chrono_literals;
+
 struct Order {
   static constexpr std::string_view kQuernName = "shop.Order";
   std::string item;

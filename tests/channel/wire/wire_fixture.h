@@ -16,7 +16,6 @@
 
 namespace quern::channel {
 
-using namespace std::chrono_literals;
 using Code = absl::StatusCode;
 using Numbers = std::vector<int>;
 using enum SendOutcome;
@@ -31,13 +30,13 @@ class WireTest : public ::testing::Test, protected SimNodes {
   template <typename T = int>
   Receiver<T> ReceiveOn(size_t node, const ReceiveOptions& options = {}) {
     Receiver<T> receiver = at(node).channels->Receive<T>(name_, options).value();
-    Run(100ms);
+    Run(std::chrono::milliseconds(100));
     return receiver;
   }
   template <typename T = int>
   Sender<T> SendOn(size_t node, const SendOptions& options = {}) {
     Sender<T> sender = at(node).channels->Send<T>(name_, options).value();
-    Run(20ms);
+    Run(std::chrono::milliseconds(20));
     return sender;
   }
 
@@ -56,14 +55,15 @@ class WireTest : public ::testing::Test, protected SimNodes {
   }
   // Receives until nothing has come for a second.
   static Numbers Drain(const Receiver<int>& receiver) {
+    constexpr std::chrono::seconds kSecond(1);
     Numbers numbers;
-    for (auto next = receiver.Receive(1s); next.ok(); next = receiver.Receive(1s)) {
+    for (auto next = receiver.Receive(kSecond); next.ok(); next = receiver.Receive(kSecond)) {
       numbers.push_back(*next);
     }
     return numbers;
   }
   uint64_t Counter(size_t node, const std::string& name) {
-    Run(200ms);
+    Run(std::chrono::milliseconds(200));
     return at(node).channels->Stats().network.at(name);
   }
   void CutFor(size_t from, size_t to, Duration duration) {

@@ -9,6 +9,8 @@
 namespace quern::channel {
 namespace {
 
+using namespace std::chrono_literals;
+
 // ---- Receipts and back-pressure
 
 TEST_F(WireTest, AReceiptNamesTheNodeThatAccepted) {
