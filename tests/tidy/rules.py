@@ -104,7 +104,7 @@ MACHINE_PATH = r"(?<![\w.])/(?:work|root|home)/\w"
 
 # Pages whose table rows end with the tests that show them, or with one of these words.
 PAGES_WITH_PROOF = {
-    "docs/features.md": ("no test yet",),
+    "tests/tidy/capabilities.md": ("no test yet",),
     "docs/failures.md": ("no test yet",),
     "docs/channels/delivery-faults.md": ("no test yet",),
     "docs/goakt.md": ("Not wanted:", "Planned"),

@@ -293,7 +293,7 @@ def check_guards_unique(sources):
 
 
 def check_proofs(documents, sources):
-    """docs/features.md and docs/failures.md: each row of a table names tests in its last column, and they exist."""
+    """In the pages of PAGES_WITH_PROOF, each row of a table names tests in its last column, and they exist."""
     known = {f"{m.group(1)}.{m.group(2)}" for source in sources for m in TEST_CASE.finditer(source.text)}
     patterns = []  # of names made in a loop: samples.${NAME}
     for path, text in documents.items():

@@ -235,10 +235,10 @@ class ExamplesTest(unittest.TestCase):
 class PagesTest(unittest.TestCase):
     def test_a_feature_names_tests_that_exist(self):
         page = "| Capability | Tests |\n| --- | --- |\n| a | `GateTest.Closes`, `tidy.tree`, `samples.hello` |\n| b | `GateTest.Gone` |\n| c | none |\n| d | no test yet |\n"
-        files = {"docs/features.md": page, "tests/runtime/gate_test.cc": "TEST_F(GateTest, Closes) {}\n",
+        files = {"tests/tidy/capabilities.md": page, "tests/runtime/gate_test.cc": "TEST_F(GateTest, Closes) {}\n",
                  "tests/tidy/CMakeLists.txt": "add_test(NAME tidy.tree COMMAND x)\n",
                  "samples/CMakeLists.txt": "add_test(\n  NAME samples.${A_NAME} COMMAND y)\n"}
-        self.assertEqual(findings(files), ["proof docs/features.md:4", "proof docs/features.md:5"])
+        self.assertEqual(findings(files), ["proof tests/tidy/capabilities.md:4", "proof tests/tidy/capabilities.md:5"])
 
     def test_a_row_of_another_systems_names_gives_a_test_or_a_reason(self):
         page = "| Theirs | Ours | Shown by |\n| --- | --- | --- |\n| a | b | Planned |\n| c | d | Not wanted: e |\n| f | g | no test yet |\n"
