@@ -1,0 +1,113 @@
+"""Makes docs/reference/limits.md from all headers that are named limits.h or *_limits.h."""
+
+import re
+from dataclasses import dataclass
+
+import comments
+import constants
+import declarations
+import tree
+from declarations import Declaration
+
+MODULES = {"runtime": "Actors and grains", "remoting": "Messages between nodes", "gossip": "Gossip", "cluster": "Clusters",
+           "channel": "Channels", "datacenter": "Datacenters", "node": "Nodes"}
+CAPTION_WORDS_MAX = 4  # a comment that begins with so short a sentence, such as "Frames.", is the caption of a table
+SHARED_ROW_MAX = 3  # so many constants under one comment share a row, if none has a comment of its own
+
+INTRODUCTION = """\
+# Limits and defaults
+
+<!-- tools/docs/reference.py writes this page from the headers. -->
+
+Every queue, table, retry and frame has a named bound. This page lists them by header. A constant that initialises an
+option names that option in its row. The [API reference](api.md) shows all options with their defaults,
+and [Errors](errors.md) says what to do when a call reaches a limit.
+"""
+
+
+@dataclass
+class Row:
+    names: list[str]
+    values: list[str]
+    meaning: str
+
+
+def is_limits_header(path: str) -> bool:
+    return bool(re.search(r"[/_]limits\.h$", path)) and path.split("/")[0] not in ("samples", "tests", "bench", "third_party")
+
+
+def _prose(text: str) -> str:
+    text = re.sub(r"(?<![`\w:])(?:\w+::)*(?:k[A-Z]\w+|\w+::\w+)(?:\(\))?(?![`\w])", r"`\g<0>`", text)
+    return text.replace("|", "\\|").replace("<", "&lt;")
+
+
+def _options(files: tree.Files) -> dict[tuple[str, str], list[str]]:
+    """Returns the options by their module and the constant that is their default."""
+    found: dict[tuple[str, str], list[str]] = {}
+    for path in sorted(filter(tree.is_public_header, files)):
+        for scope, member in declarations.walk(declarations.parse(path, files[path]).members):
+            default = re.fullmatch(r"[\w:]+ ([a-z]\w*[a-z]) = (?:\w+::)*(k\w+);", member.flat)
+            if default and "internal" not in scope:
+                found.setdefault((path.split("/")[0], default[2]), []).append(f"`{scope[-1]}::{default[1]}`")
+    return found
+
+
+def _groups(members: list[Declaration]) -> list[list[Declaration]]:
+    """Returns the constants in runs: each begins with a comment or after an empty line."""
+    groups: list[list[Declaration]] = []
+    begins = True
+    for member in members:
+        begins = begins or member.after_gap or bool(member.comment)
+        if re.search(r"\bconstexpr\b", member.flat) and not member.kind and "QUERN_DEPRECATED" not in member.code:
+            groups += [[]] if begins else []
+            groups[-1].append(member)
+            begins = False
+    return groups
+
+
+def _table(rows: list[Row]) -> str:
+    lines = [f"| {'<br>'.join(f'`{name}`' for name in row.names)} | {'<br>'.join(row.values)} | {row.meaning} |" for row in rows]
+    return "\n| Constant | Value | Meaning |\n| --- | --- | --- |\n" + "\n".join(lines).replace("|  |", "| |") + "\n" if rows else ""
+
+
+def _row(path: str, member: Declaration, known: dict[str, int], options: list[str]) -> Row:
+    try:
+        value = constants.readable(member.flat, known)
+    except ValueError as error:
+        raise tree.DocsError(f"{path}:{member.line}: {error}; tools/docs/constants.py says what it can read") from None
+    notes = [_prose(member.trailing)] if member.trailing else []
+    return Row([member.name], [value], "; ".join(notes + ([f"default of {', '.join(options)}"] if options else [])))
+
+
+def _section(path: str, header: declarations.Header, known: dict[str, int], options: dict[tuple[str, str], list[str]]) -> str:
+    found = [(scope, member) for scope, member in declarations.walk(header.members) if not member.kind]
+    namespace = next(("::".join(scope) for scope, member in found if "constexpr" in member.code), "quern")
+    summary = " ".join(header.banner[:(header.banner + [""]).index("")]).replace(" Constants only.", "")
+    where = f"in the namespace `{namespace}`" if tree.is_public_header(path) else "which programs do not include"
+    text = f"\n### {tree.include_name(path)}\n\n{_prose(summary)} From [{path.rsplit('/')[-1]}](../../{path}), {where}.\n"
+    rows: list[Row] = []
+    for group in _groups([member for _, member in found]):
+        own = [_row(path, member, known, options.get((path.split("/")[0], member.name), [])) for member in group]
+        comment = _prose(" ".join(group[0].comment))
+        if len(own) > 1 and comment and len(comments.first_sentence([comment]).split()) <= CAPTION_WORDS_MAX:
+            text += f"{_table(rows)}\n{comment}\n{_table(own)}"
+            rows = []
+        elif comment and len(own) <= SHARED_ROW_MAX and not any(row.meaning for row in own):
+            rows.append(Row([row.names[0] for row in own], [row.values[0] for row in own], comment))
+        else:
+            own[0].meaning = f"{comment} ({own[0].meaning})" if comment and own[0].meaning else comment or own[0].meaning
+            rows += own
+    return text + _table(rows)
+
+
+def make(files: tree.Files) -> str:
+    options = _options(files)
+    headers = sorted(filter(is_limits_header, files), key=lambda path: (not tree.is_public_header(path), len(path), path))
+    text = INTRODUCTION
+    known: dict[str, int] = {}  # a later constant of the same name hides the earlier one, as an inner namespace does
+    for module in dict.fromkeys([*MODULES, *sorted(path.split("/")[0] for path in headers)]):
+        own = [path for path in headers if path.startswith(f"{module}/")]
+        if own:
+            text += f"\n## {MODULES.get(module, module.capitalize())}\n"
+            text += "".join(_section(path, declarations.parse(path, files[path]), known, options) for path in own)
+    return text
