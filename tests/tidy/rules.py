@@ -107,13 +107,25 @@ PAGES_WITH_PROOF = {
     "tests/tidy/capabilities.md": ("no test yet",),
     "docs/failures.md": ("no test yet",),
     "docs/channels/delivery-faults.md": ("no test yet",),
-    "docs/goakt.md": ("Not wanted:", "Planned"),
+    "tests/tidy/goakt_rows.md": ("Not wanted:", "Planned"),
     "docs/gossip/from-alan.md": ("Not wanted:", "Planned"),
     "docs/gossip/from-cluster.md": ("Not wanted:", "Planned"),
     "docs/gossip/from-gossip.md": ("Not wanted:", "Planned"),
     "tests/tidy/gossip_rows.md": ("Planned",),
     "docs/channels/from-dchan.md": ("Not wanted:", "Planned"),
     "tests/tidy/channel_rows.md": ("Not wanted:", "Planned"),
+}
+
+# Pages whose tables give names of the API, with the first column that has them.
+PAGES_WITH_NAMES = {
+    "docs/akka.md": 1,
+    "docs/caf.md": 1,
+    "docs/erlang.md": 1,
+    "docs/goakt.md": 1,
+    "docs/orleans.md": 1,
+    "docs/features.md": 0,
+    "docs/reference/errors.md": 0,
+    "tests/tidy/goakt_rows.md": 1,
 }
 
 # Pages that map requirements to tests, with the rows that they must have.

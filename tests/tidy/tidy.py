@@ -13,6 +13,8 @@ from dataclasses import dataclass, field
 
 import examples
 import folders
+import links
+import names
 import rules
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -307,10 +309,10 @@ def check_proofs(documents, sources):
             if not is_row or is_head:
                 continue
             proof = line.strip().strip("|").split("|")[-1]
-            names = re.findall(r"`([\w.-]+)`", proof)
-            if not names and not any(word in proof for word in without):
+            tests = re.findall(r"`([\w.-]+)`", proof)
+            if not tests and not any(word in proof for word in without):
                 yield Finding("proof", path, number, f"the row names no test; write \"{without[0]}\" if that is so")
-            for name in names:
+            for name in tests:
                 if name not in known and not any(re.fullmatch(pattern, name) for pattern in patterns):
                     yield Finding("proof", path, number, f"there is no test {name}")
 
@@ -341,17 +343,18 @@ def check_code_blocks(documents, sources):
                 yield Finding("code block", path, line, f"this code is not in {' or '.join(shown.folders)}; copy it from there")
 
 
-def check_links(documents, exists):
-    """Relative links of the Markdown pages lead somewhere."""
-    for path, text in documents.items():
-        if not path.endswith(".md"):
-            continue
-        # A lambda in a block of C++ looks like a link.
-        prose = re.sub(r"^```cpp\n.*?^```", lambda block: "\n" * block.group().count("\n"), text, flags=re.DOTALL | re.MULTILINE)
-        for number, line in enumerate(prose.split("\n"), 1):
-            for target in re.findall(r"\]\(([^)#\s]+)[^)]*\)", line):
-                if not re.match(r"[a-z]+:", target) and not exists(os.path.normpath(os.path.join(os.path.dirname(path), target))):
-                    yield Finding("links", path, number, f"{target} does not exist")
+def check_links(files):
+    """Relative links of the Markdown pages lead to a file, and to a heading if they name one."""
+    for path, line, text in links.broken(files):
+        yield Finding("links", path, line, text)
+
+
+def check_names(documents, sources):
+    """The names that some pages give to Quern's classes, functions and options exist."""
+    api = names.Api("\n".join(source.code) for source in sources if source.is_public and source.module and "/internal/" not in source.path)
+    for path, first_column in rules.PAGES_WITH_NAMES.items():
+        for line, name in names.unknown(documents.get(path, ""), first_column, api):
+            yield Finding("names", path, line, f"no public header has {name}")
 
 
 # --- the walk -------------------------------------------------------------------------------------------------------------
@@ -380,7 +383,8 @@ def check_tree(files, exceptions=rules.EXCEPTIONS):
     findings += check_proofs(documents, sources)
     findings += check_required_rows(documents)
     findings += check_code_blocks(documents, sources)
-    findings += check_links(documents, lambda path: path in files or any(f.startswith(path + "/") for f in files))
+    findings += check_links(files)
+    findings += check_names(documents, sources)
     return sorted(excuse(findings, exceptions), key=lambda f: (f.warning, f.path, f.line))
 
 
@@ -407,9 +411,9 @@ def tracked_files():
         paths = [path for path in listed if path]
     except (OSError, subprocess.CalledProcessError):
         paths = []
-        for folder, inside, names in os.walk(ROOT):
+        for folder, inside, file_names in os.walk(ROOT):
             inside[:] = [name for name in inside if name not in ("build", ".git")]
-            paths += [os.path.relpath(os.path.join(folder, name), ROOT) for name in names]
+            paths += [os.path.relpath(os.path.join(folder, name), ROOT) for name in file_names]
     return sorted(path for path in paths if os.path.isfile(os.path.join(ROOT, path)))
 
 

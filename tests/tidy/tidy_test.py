@@ -242,7 +242,7 @@ class PagesTest(unittest.TestCase):
 
     def test_a_row_of_another_systems_names_gives_a_test_or_a_reason(self):
         page = "| Theirs | Ours | Shown by |\n| --- | --- | --- |\n| a | b | Planned |\n| c | d | Not wanted: e |\n| f | g | no test yet |\n"
-        self.assertEqual(findings({"docs/goakt.md": page}), ["proof docs/goakt.md:5"])
+        self.assertEqual(findings({"tests/tidy/goakt_rows.md": page}), ["proof tests/tidy/goakt_rows.md:5"])
 
     def test_a_map_of_requirements_has_every_row(self):
         path = "tests/tidy/gossip_rows.md"
@@ -272,6 +272,26 @@ class PagesTest(unittest.TestCase):
     def test_a_link_leads_somewhere(self):
         files = {"docs/a.md": "[x](../README.md) [y](gone.md) [z](https://example.org/q)\n", "README.md": ""}
         self.assertEqual(findings(files), ["links docs/a.md:1"])
+
+    def test_a_link_names_a_heading_that_exists(self):
+        target = '# Tell, `Ask` or both?\n## Same\n## Same\n### <a id="d5"></a>D5: Cells\n```sh\n# comment\n```\n'
+        for anchor in ("tell-ask-or-both", "same", "same-1", "d5", "d5-cells"):
+            self.assertEqual(findings({"a.md": f"[x](b.md#{anchor})\n", "b.md": target}), [], anchor)
+        for anchor in ("same-2", "comment", "Same"):
+            self.assertEqual(findings({"a.md": f"[x](b.md#{anchor})\n", "b.md": target}), ["links a.md:1"], anchor)
+        self.assertEqual(findings({"a.md": "# Here\n[x](#here) `[&](int x)`\n[y](#there)\n"}), ["links a.md:3"])
+
+    def test_a_table_gives_names_that_a_public_header_has(self):
+        path = "runtime/include/quern/runtime/gate.h"
+        body = "class Door {\n  void Knock();\n};\nclass Gate : public Door {\n  void Close();  // not Shut()\n};\nvoid Paint();"
+
+        def table(name):
+            return findings({path: header(tidy.expected_guard(path), body), "docs/akka.md": f"| `Theirs` | `{name}` |\n"})
+
+        for name in ("Gate", "Gate::Close()", "Gate::Knock", "Paint", "std::mutex"):
+            self.assertEqual(table(name), [], name)
+        for name in ("Fence", "Shut()", "Gate::Paint", "Door::Close", "Fence<T>"):
+            self.assertEqual(table(name), ["names docs/akka.md:1"], name)
 
 
 class ExceptionsTest(unittest.TestCase):
