@@ -38,10 +38,10 @@ In C++, NOT_FOUND is `absl::StatusCode::kNotFound`, and `absl::IsNotFound(status
 
 ## Reasons
 
-`ReasonName()` returns the name in the second column, under which a reason travels between nodes.
+The first column has the `Reason`, the name that `ReasonName()` returns for it, and the code that it comes with.
 
-| `Reason` | Name | Code | Meaning | What to do |
-| --- | --- | --- | --- | --- |
+| Reason | Meaning | What to do |
+| --- | --- | --- |
 {reasons}
 
 ## Results of a tell
@@ -57,8 +57,8 @@ In C++, NOT_FOUND is `absl::StatusCode::kNotFound`, and `absl::IsNotFound(status
 A message that was not handled is a [dead letter](../../{dead_letter}). The log shows its reason with this advice, and
 `System::RecentDeadLetters()` returns the latest ones.
 
-| `DeadLetterReason` | Name | Meaning | What to do |
-| --- | --- | --- | --- |
+| `DeadLetterReason`, and its name in the log | Meaning | What to do |
+| --- | --- | --- |
 {dead_letters}
 """
 
@@ -110,7 +110,7 @@ def _dead_letters(files: tree.Files) -> list[tuple[str, ...]]:
     for name, meaning in _enumerators(files, DEAD_LETTER, "DeadLetterReason").items():
         if _snake_case(name) not in texts:
             raise tree.DocsError(f"{DEAD_LETTER_TEXTS}: {name} has no advice")
-        rows.append((f"`{name}`", f"`{_snake_case(name)}`", meaning, texts[_snake_case(name)]))
+        rows.append((f"`{name}`<br>`{_snake_case(name)}`", meaning, texts[_snake_case(name)]))
     return rows
 
 
@@ -123,7 +123,7 @@ def make(files: tree.Files) -> str:
     return PAGE.format(
         status=STATUS, tell_result=TELL_RESULT, dead_letter=DEAD_LETTER,
         codes=_rows((code, _meaning("code", code, for_codes[code], text), for_codes[code]["do"]) for code, text in codes.items()),
-        reasons=_rows((f"`{name}`", f"`{_snake_case(name)}`", code, _meaning("reason", name, for_reasons[name]),
+        reasons=_rows((f"`{name}`<br>`{_snake_case(name)}`<br>{code}", _meaning("reason", name, for_reasons[name]),
                        for_reasons[name]["do"]) for name, code in reasons.items()),
         results=_rows((f"`{name}`", text, for_results[name]["do"]) for name, text in results.items()),
         dead_letters=_rows(_dead_letters(files)))
