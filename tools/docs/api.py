@@ -53,6 +53,8 @@ def _names(tag_file: Path, include: Path) -> list[Name]:
             if (kind != "file" or what == "define") and not own.startswith(("~", "operator")) and not name.endswith(f"::{own}"):
                 full = own if kind == "file" else f"{name}::{own}"
                 found.setdefault((full, what), Name(full, what, member.findtext("anchorfile", ""), member.findtext("anchor", "")))
+                for value in member.iter("enumvalue"):
+                    found[f"{full}::{value.text}", what] = Name(f"{full}::{value.text}", "enumerator", value.get("file", ""), value.get("anchor", ""))
     return list(found.values())
 
 
