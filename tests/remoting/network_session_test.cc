@@ -287,6 +287,23 @@ TEST(NetworkSessionTest, TheHandlerMayStopTheNetworkDuringAMessage) {
   EXPECT_TRUE(absl::IsDeadlineExceeded(outcome.reply.status)) << outcome.reply.status;
 }
 
+TEST(NetworkSessionTest, AnAskThatCrossesTheStopOfItsPeerIsGuaranteedNotToHaveRun) {
+  auto [cluster, a, b] = TwoPeers();
+  b.answer = false;
+  Outcome read, crossed;
+  a.network->Tell(b.address(), Letter("t"));
+  a.network->Ask(b.address(), Letter("x", cluster.time.Now() + 5s), read.Take());
+  cluster.time.RunFor(1s);
+
+  a.network->Ask(b.address(), Letter("y", cluster.time.Now() + 5s), crossed.Take());
+  b.network->Stop();
+  cluster.time.RunFor(1s);
+
+  EXPECT_TRUE(absl::IsDeadlineExceeded(read.reply.status)) << read.reply.status;
+  EXPECT_EQ(crossed.reply.status,
+            absl::UnavailableError("the connection to b was lost before the message was read"));
+}
+
 TEST(NetworkSessionTest, AReplyFunctionMayOutliveItsNetwork) {
   auto [cluster, a, b] = TwoPeers();
   b.answer = false;

@@ -56,6 +56,9 @@ class BatchDecoder {
   //   any other         The reason returned by the sink.
   CloseReason Read(FrameType type, std::string_view body, Time now, BatchSink& sink);
 
+  // Returns the number of user messages so far, including the one that the sink has now.
+  uint64_t user_messages() const { return sequences_[0]; }
+
  private:
   struct Batch;
 

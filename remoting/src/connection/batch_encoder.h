@@ -45,6 +45,9 @@ class BatchEncoder {
   // Says that the reply to a request, which was added before, is no longer wanted.
   void AddCancel(uint64_t request_id);
 
+  // Returns the number of user messages that were added.
+  uint64_t user_messages() const { return sequences_[0]; }
+
  private:
   Status Add(const wire::v1::SystemMessage& message);
   bool MakeRoom(FrameType type, size_t bytes);

@@ -172,6 +172,7 @@ CloseReason Connection::OnCloseFrame(std::string_view body) {
   wire::v1::Close close;
   const bool parsed = Parse(body, &close);
   const bool known = parsed && close.reason() <= static_cast<uint32_t>(CloseReason::kWrongIdentity);
+  if (parsed && close.has_user_messages_read()) read_by_peer_ = close.user_messages_read();
   state_ = State::kClosed;
   actions_.OnClosed(known ? static_cast<CloseReason>(close.reason()) : CloseReason::kNone, true);
   return CloseReason::kNone;
@@ -195,6 +196,7 @@ void Connection::Close(CloseReason reason, std::string_view detail) {
     wire::v1::Close close;
     close.set_reason(static_cast<uint32_t>(reason));
     close.set_detail(std::string(detail.substr(0, limits::kCloseDetailBytesMax)));
+    close.set_user_messages_read(batches_.user_messages());
     SendControl(FrameType::kClose, close);
   }
   state_ = State::kClosed;

@@ -100,6 +100,8 @@ class Connection final : private FrameSink {
   const PeerHello& peer() const { return peer_; }
   uint64_t frames_received() const { return decoder_.frames(); }
   uint64_t frames_sent() const { return writer_.frames(); }
+  // Returns how many user messages the peer has read at most. Only its Close frame sets a bound.
+  uint64_t read_by_peer() const { return read_by_peer_; }
 
  private:
   enum class State { kHandshake, kOpen, kClosed };
@@ -125,6 +127,7 @@ class Connection final : private FrameSink {
   bool hello_sent_ = false;
   bool hello_received_ = false;
   PeerHello peer_;
+  uint64_t read_by_peer_ = UINT64_MAX;
   FrameDecoder decoder_;
   BatchDecoder batches_;
   FrameWriter writer_;

@@ -13,7 +13,7 @@ namespace {
 // Returns true for reasons that every cluster sees, while nodes come and go or are busy.
 bool IsOrdinary(CloseReason reason) {
   return reason == CloseReason::kIdle || reason == CloseReason::kShutdown ||
-         reason == CloseReason::kHandshakeTimeout;
+         reason == CloseReason::kRemoved || reason == CloseReason::kHandshakeTimeout;
 }
 
 // The peer reports when a quarter of the smallest limit is handled, so that a sender to a quick
@@ -329,8 +329,9 @@ void Channels::OnOpenEnd(Channel& channel, StreamEnd how, CloseReason reason) {
   if (channel.sender() != nullptr) channel.sender()->End(lost);
   large_.Continue();
   env_.requests.EndChannel(
-      channel.id, absl::UnavailableError(lost + " before the message was sent"),
-      absl::DeadlineExceededError(lost + " before the reply arrived: outcome unknown"));
+      channel.id, absl::UnavailableError(lost + " before the message was read"),
+      absl::DeadlineExceededError(lost + " before the reply arrived: outcome unknown"),
+      channel.connection().read_by_peer());
   if (session_is_down && !stopped_) env_.handler->OnSessionDown(end);
   for (PeerQueue* queue : queues) {
     if (!stopped_) Flush(*queue);

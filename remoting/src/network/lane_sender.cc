@@ -114,8 +114,10 @@ bool LaneSender::Write(const QueuedMessage& message, Origin origin, Time now) {
   env_.counters.user_messages_sent.Add(1);
   window_.OnWritten(*origin.source, origin.number);
   if (!window_.has_credits()) window_.Refund({message.encoded.flow, 1, message.cost});
-  if (message.is_ask)
-    env_.requests.asks().MarkSent(message.encoded.request_id, connection_.generation());
+  if (message.is_ask) {
+    env_.requests.asks().MarkSent(message.encoded.request_id, connection_.generation(),
+                                  connection_.encoder().user_messages());
+  }
   return true;
 }
 

@@ -88,8 +88,9 @@ void PendingRequests::OnReply(uint64_t channel, uint64_t request_id, StatusOr<Sy
   if (auto done = calls_.Take(request_id, channel)) (*done)(std::move(reply));
 }
 
-void PendingRequests::EndChannel(uint64_t channel, const Status& unsent, const Status& unknown) {
-  EndEach<UserReply>(asks_.TakeChannel(channel), unsent, unknown);
+void PendingRequests::EndChannel(uint64_t channel, const Status& unsent, const Status& unknown,
+                                 uint64_t read) {
+  EndEach<UserReply>(asks_.TakeChannel(channel, read), unsent, unknown);
   EndEach<StatusOr<SystemBody>>(calls_.TakeChannel(channel), unsent, unknown);
 }
 

@@ -49,8 +49,9 @@ class PendingRequests {
   void OnReply(uint64_t channel, uint64_t request_id, StatusOr<SystemBody> reply);
 
   // End the requests of a connection, or all of them: with `unsent` if they were guaranteed not
-  // sent, else with `unknown`.
-  void EndChannel(uint64_t channel, const Status& unsent, const Status& unknown);
+  // sent, else with `unknown`. The peer has read at most `read` user messages of the connection.
+  void EndChannel(uint64_t channel, const Status& unsent, const Status& unknown,
+                  uint64_t read = UINT64_MAX);
   void EndAll(const Status& unsent, const Status& unknown);
 
  private:

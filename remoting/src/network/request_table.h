@@ -51,10 +51,12 @@ class RequestTable {
     return id;
   }
 
-  bool MarkSent(uint64_t id, uint64_t channel) {
+  // `position` counts the messages of the channel from 1; 0 if they are not counted.
+  bool MarkSent(uint64_t id, uint64_t channel, uint64_t position = 0) {
     const auto found = requests_.find(id);
     if (found == requests_.end()) return false;
     found->second.channel = channel;
+    found->second.position = position;
     return true;
   }
 
@@ -100,12 +102,13 @@ class RequestTable {
     return ended;
   }
 
-  std::vector<Ended> TakeChannel(uint64_t channel) {
-    return TakeIf([channel](const Request& request) { return request.channel == channel; });
+  // The requests behind the position `read` count as not sent.
+  std::vector<Ended> TakeChannel(uint64_t channel, uint64_t read = UINT64_MAX) {
+    return TakeIf([channel](const Request& request) { return request.channel == channel; }, read);
   }
 
   std::vector<Ended> TakeAll() {
-    return TakeIf([](const Request&) { return true; });
+    return TakeIf([](const Request&) { return true; }, UINT64_MAX);
   }
 
   // Returns when TakeExpired() may next return something; kNever if there are no deadlines.
@@ -119,6 +122,7 @@ class RequestTable {
     Done done;
     Time deadline;
     uint64_t channel;  // 0: not sent
+    uint64_t position = 0;
   };
   struct Deadline {
     Time at;
@@ -132,14 +136,15 @@ class RequestTable {
   // Returns them in the order of their requests, so that the order of callbacks does not depend on
   // hashing.
   template <typename Predicate>
-  std::vector<Ended> TakeIf(Predicate predicate) {
+  std::vector<Ended> TakeIf(Predicate predicate, uint64_t read) {
     std::vector<std::pair<uint64_t, Ended>> found;
     for (auto it = requests_.begin(); it != requests_.end();) {
       if (!predicate(it->second)) {
         ++it;
         continue;
       }
-      found.emplace_back(it->first, Ended{std::move(it->second.done), it->second.channel != 0});
+      const bool sent = it->second.channel != 0 && it->second.position <= read;
+      found.emplace_back(it->first, Ended{std::move(it->second.done), sent});
       requests_.erase(it++);
     }
     std::ranges::sort(found, {}, [](const auto& entry) { return entry.first; });
