@@ -66,6 +66,9 @@ struct FakeOutlet final : FakeEnd<Outlet, kOutletId> {
     QUERN_CHECK(count <= unfreed);
     unfreed -= count;
   }
+  void SetFull(bool) override {}
+  Requests TakeRequests() override { return {.room = taken.size() == 1, .withdrawal = true}; }
+  bool IsWithdrawn(const Outgoing& value) const override { return value.bytes.size() == 17; }
   void Finish(std::span<Outgoing> values, const Verdict& verdict) override {
     QUERN_CHECK(verdict.status.ok() == (verdict.outcome == SendOutcome::kAccepted));
     for (const Outgoing& value : values) QUERN_CHECK(taken.erase(value.sequence) == 1);
@@ -100,6 +103,9 @@ struct FakeInlet final : FakeEnd<Inlet, kInletId> {
   void TakeHandled(std::vector<Handled>* out) override { *out = std::exchange(handled, {}); }
   void SetContended(bool) override {}
   void SetSenders(size_t, std::optional<CloseReason>) override {}
+  std::shared_ptr<CollectorMemory> Exchange(std::shared_ptr<CollectorMemory>) override {
+    return nullptr;
+  }
 
   ReceiveOptions receive_options{.buffer = kBuffer};
   std::deque<uint64_t> buffer;  // of tickets

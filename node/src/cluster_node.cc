@@ -380,8 +380,12 @@ Status ClusterNode::Impl::Join() {
 void ClusterNode::Impl::LeaveWithTheSystem() {
   if (membership_ == nullptr || leaves_.exchange(true)) return;
   // If the stop has already begun, this fails, and the hook added in Join() leaves the cluster.
+  const auto leave = [this] {
+    internal::FinishChannelWork(*system_);
+    return membership_->Leave();
+  };
   system_->shutdown()
-      .On(ShutdownPhase::kBeforeStop, "leave the cluster", [this] { return membership_->Leave(); },
+      .On(ShutdownPhase::kBeforeStop, "leave the cluster", leave,
           {.on_failure = HookFailure::kSkip})
       .IgnoreError();
 }

@@ -27,7 +27,9 @@ class Worker : public quern::Actor<WorkerApi> {
 
   // Each job arrives as a message, and the next one is taken when the handler has returned.
   void OnStart() { feed_ = jobs_.ReceiveInto(Self()).value(); }
-  void On(const Job& job) { results_.Send({job.number, job.number * job.number}); }
+  quern::Status On(const Job& job) {
+    return results_.Send({job.number, job.number * job.number}).status();
+  }
 
  private:
   quern::Receiver<Job> jobs_;

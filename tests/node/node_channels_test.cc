@@ -1,7 +1,9 @@
 // The channels and topics of ClusterNodes: real connections in one process.
 
 #include <string>
+#include <thread>
 
+#include <absl/strings/match.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -20,6 +22,10 @@ using ::testing::HasSubstr;
 
 constexpr Duration kPatience = 30s;
 constexpr DeliveryMode kDurable = DeliveryMode::kDurable;
+
+bool IsLeftOut(const Status& started) {
+  return absl::StrContains(started.message(), "built without");
+}
 
 class NodeChannelsTest : public ::testing::Test {
  protected:
@@ -75,6 +81,76 @@ TEST_F(NodeChannelsTest, AChannelAndATopicReachAnotherNodeAlsoAfterAnEviction) {
   expect_both(2);
 }
 
+struct WorkerApi : Protocol<void(int)> {};
+
+constexpr size_t kParts = 300;  // these round trips take longer than a node needs to leave
+
+// Sends the result of a job when `go` has a value, and ignores all errors.
+struct Worker : Actor<WorkerApi> {
+  Worker(Sender<int> on_begin, Receiver<int> on_go, Sender<int> on_result)
+      : begun(std::move(on_begin)), go(std::move(on_go)), results(std::move(on_result)) {}
+
+  void On(const int& job) const {
+    begun.Send(job);
+    if (!go.Receive().ok()) return;
+    for (size_t part = 0; part < kParts; ++part) results.Send(job).Wait();
+  }
+
+  const Sender<int> begun;
+  const Receiver<int> go;
+  const Sender<int> results;
+};
+
+class StoppingWorkerTest : public NodeChannelsTest {
+ protected:
+  // Starts the node "worker", and returns when it is handling the first of two jobs.
+  void StartWorker() {
+    const auto sender = stays_->system().Send<int>("jobs", {.delivery = kDurable}).value();
+    for (const int job : {1, 2}) ASSERT_TRUE(sender.Send(job, kPatience).Wait().accepted());
+    worker_ = Start("worker");
+    System& system = worker_->system();
+    const auto actor = system.Spawn<Worker>("worker", begun_.sender(), go_.receiver(),
+                                            system.Send<int>("results").value());
+    feed_ = Jobs(system).ReceiveInto(actor.value()).value();
+    ASSERT_EQ(begun_.Receive(kPatience).value_or(0), 1);
+  }
+  static Receiver<int> Jobs(System& system) {
+    return system.Receive<int>("jobs", {.delivery = kDurable, .tries_max = 1}).value();
+  }
+
+  const std::unique_ptr<ClusterNode> stays_ = Start("stays");
+  const Receiver<int> results_ =
+      stays_->system().Receive<int>("results", {.buffer = kParts}).value();
+  const Channel<int> begun_{1};
+  const Channel<int> go_{1};
+  std::unique_ptr<ClusterNode> worker_;
+  Feed feed_;
+};
+
+TEST_F(StoppingWorkerTest, ItsResultArrivesBeforeItsNodeLeavesAndTheNextJobStaysQueued) {
+  StartWorker();
+  std::jthread finishes([&] {
+    worker_->system().WaitUntilStopping().IgnoreError();
+    go_.Send(0);
+  });
+
+  EXPECT_EQ(worker_->Stop(), Status());
+
+  EXPECT_EQ(results_.size(), kParts);
+  EXPECT_EQ(Jobs(stays_->system()).Receive(kPatience).value_or(0), 2);
+}
+
+TEST_F(StoppingWorkerTest, AJobWhoseHandlerIsCancelledIsNotAcknowledged) {
+  options_.system.stop_timeout = 4s;
+  StartWorker();
+
+  EXPECT_EQ(worker_->Stop(), Status());
+
+  const auto jobs = Jobs(stays_->system());
+  const int first = jobs.Receive(kPatience).value_or(0);
+  EXPECT_EQ(first + jobs.Receive(kPatience).value_or(0), 1 + 2);
+}
+
 TEST_F(NodeChannelsTest, TheNodesOfAnEmbeddedClusterShareAStoreInMemory) {
   const auto stays = Start("stays");
 
@@ -84,8 +160,8 @@ TEST_F(NodeChannelsTest, TheNodesOfAnEmbeddedClusterShareAStoreInMemory) {
 TEST_F(NodeChannelsTest, AJobOutlivesAllNodesInJetStream) {
   const TempFolder folder;
   options_.control_plane = "local:" + folder.path();
-  if (absl::IsFailedPrecondition(ClusterNode::Start(options_).status())) {
-    GTEST_SKIP() << "built without NATS";
+  if (const Status tried = ClusterNode::Start(options_).status(); IsLeftOut(tried)) {
+    GTEST_SKIP() << tried;
   }
 
   ExpectAJobToOutliveItsNode();
@@ -95,7 +171,7 @@ TEST_F(NodeChannelsTest, ANodeWithADataFolderKeepsNoDurableJobsInMemory) {
   const TempFolder folder;
   options_.data = folder.path();
   const auto node = ClusterNode::Start(options_);
-  if (absl::IsFailedPrecondition(node.status())) GTEST_SKIP() << "built without SQLite";
+  if (IsLeftOut(node.status())) GTEST_SKIP() << node.status();
 
   const auto sender = (*node)->system().Send<int>("jobs", {.delivery = kDurable});
 

@@ -34,6 +34,7 @@ void JobTaker::SettleHandled() {
     if (status.ok()) {
       Settle(held.mapped(), {.kind = kDone});
     } else if (link().Now() < held.mapped().hidden_until) {
+      if (held.mapped().job.tries >= queue_.tries_max) LogDeadLetter(held.mapped(), status);
       Settle(held.mapped(),
              {.kind = kRetry, .delay = inlet_->options().retry_delay, .reason = status.ToString()});
     }
@@ -55,6 +56,7 @@ void JobTaker::Offer() {
       offered.status = absl::DataLossError("the job has the type " + Quote(job.record.type));
     }
     if (absl::IsDataLoss(offered.status)) {
+      LogDeadLetter(held, offered.status);
       Settle(held, {.kind = kDead, .reason = offered.status.ToString()});
       next = held_.erase(next);
     } else if (offered.taken == 1) {
@@ -119,6 +121,14 @@ void JobTaker::ExtendOne(uint64_t ticket, const StoredRecord& job, Time until) {
                    if (extended.ok() && held != held_.end()) held->second.hidden_until = until;
                  }));
   });
+}
+
+void JobTaker::LogDeadLetter(const Held& held, const Status& why) {
+  logger_.Log(LogLevel::kWarn, "a job of a durable channel becomes a dead letter",
+              {{"channel", queue_.name},
+               {"sequence", held.job.sequence},
+               {"tries", held.job.tries},
+               {"why", why}});
 }
 
 // A job that no handler has seen must not become a dead letter. On its last try, a copy replaces it.

@@ -13,13 +13,18 @@
 
 #include "durable/store_task.h"
 #include "local/seam.h"
+#include "quern/runtime/logger.h"
 
 namespace quern::durable {
 
 class JobTaker final : public StoreTask {
  public:
-  JobTaker(std::shared_ptr<StoreLink> link, QueueSpec queue, std::shared_ptr<channel::Inlet> inlet)
-      : StoreTask(std::move(link)), queue_(std::move(queue)), inlet_(std::move(inlet)) {}
+  JobTaker(std::shared_ptr<StoreLink> link, QueueSpec queue, std::shared_ptr<channel::Inlet> inlet,
+           Logger& logger)
+      : StoreTask(std::move(link)),
+        queue_(std::move(queue)),
+        inlet_(std::move(inlet)),
+        logger_(logger) {}
 
  private:
   struct Held {
@@ -36,11 +41,13 @@ class JobTaker final : public StoreTask {
   void Took(StatusOr<std::vector<StoredRecord>> jobs);
   void Extend();
   void ExtendOne(uint64_t ticket, const StoredRecord& job, Time until);
+  void LogDeadLetter(const Held& held, const Status& why);
   void GiveBack(const Held& held);
   void Settle(const Held& held, Settlement how);
 
   const QueueSpec queue_;
   const std::shared_ptr<channel::Inlet> inlet_;
+  Logger& logger_;                 // used only within Step()
   std::map<uint64_t, Held> held_;  // by their tickets
   uint64_t last_ticket_ = 0;
   uint64_t last_offered_ = 0;

@@ -12,8 +12,9 @@ namespace {
 
 class StoreBackend final : public channel::DurableBackend {
  public:
-  StoreBackend(std::shared_ptr<DurableStore> store, const channel::WaitContext& context)
-      : context_(context), tasks_(std::move(store), context) {}
+  StoreBackend(std::shared_ptr<DurableStore> store, const channel::WaitContext& context,
+               Logger& logger)
+      : context_(context), logger_(logger), tasks_(std::move(store), context) {}
 
   Status AddOutlet(std::shared_ptr<channel::Outlet> outlet) override {
     const QueueSpec queue{.name = outlet->name(), .type = outlet->type_name()};
@@ -37,7 +38,7 @@ class StoreBackend final : public channel::DurableBackend {
     if (options.retry_delay > durable_limits::kVisibilityMax) {
       return Refuse(queue, "retry_delay is longer than 24 h");
     }
-    return Start(queue, *inlet, std::make_shared<JobTaker>(tasks_.link(), queue, inlet));
+    return Start(queue, *inlet, std::make_shared<JobTaker>(tasks_.link(), queue, inlet, logger_));
   }
 
   void Stop() override { tasks_.Stop(); }
@@ -59,14 +60,16 @@ class StoreBackend final : public channel::DurableBackend {
   }
 
   const channel::WaitContext context_;
+  Logger& logger_;
   StoreTasks tasks_;
 };
 
 }  // namespace
 
 std::shared_ptr<channel::DurableBackend> MakeStoreBackend(std::shared_ptr<DurableStore> store,
-                                                          const channel::WaitContext& context) {
-  return std::make_shared<StoreBackend>(std::move(store), context);
+                                                          const channel::WaitContext& context,
+                                                          Logger& logger) {
+  return std::make_shared<StoreBackend>(std::move(store), context, logger);
 }
 
 }  // namespace quern::durable

@@ -7,12 +7,14 @@
 
 #include "local/durable_backend.h"
 #include "quern/channel/durable_store.h"
+#include "quern/runtime/logger.h"
 #include "wait/parker.h"
 
 namespace quern::durable {
 
 std::shared_ptr<channel::DurableBackend> MakeStoreBackend(std::shared_ptr<DurableStore> store,
-                                                          const channel::WaitContext& context);
+                                                          const channel::WaitContext& context,
+                                                          Logger& logger);
 
 }  // namespace quern::durable
 

@@ -19,7 +19,9 @@ const channel::WaitContext& Channels::wait_context() const { return state_->cont
 
 void Channels::SetDurableStore(std::shared_ptr<DurableStore> store) {
   state_->SetDurableBackend(
-      store == nullptr ? nullptr : durable::MakeStoreBackend(std::move(store), wait_context()));
+      store == nullptr
+          ? nullptr
+          : durable::MakeStoreBackend(std::move(store), wait_context(), state_->logger()));
 }
 
 StatusOr<channel::ReceiveHandle> Channels::OpenReceiver(std::string_view name,

@@ -35,6 +35,12 @@ Status Serve(Server& server, const std::shared_ptr<ReceiveEnd>& end) {
   return server.AddInlet(MakeInlet(end));
 }
 
+// Returns how many sends have ended without being accepted.
+uint64_t Failed(ChannelCore& core) {
+  const ChannelStats stats = core.Stats();
+  return stats.rejected + stats.expired + stats.unknown;
+}
+
 // Adds the numbers of a further durable end to those of its name.
 void Merge(const ChannelStats& from, ChannelStats* into) {
   into->senders += from.senders;
@@ -233,6 +239,8 @@ void HubState::Stop() {
     backend.swap(durable_);
     entries = table_.All();
   }
+  std::vector<uint64_t> failed_before;
+  for (const ChannelTable::Entry& entry : entries) failed_before.push_back(Failed(*entry.core));
   const Time deadline = context_.DeadlineAfter(kChannelStopTimeout);
   for (const auto& end : ends.senders) {
     end->core->Await(end->flushers, deadline,
@@ -240,7 +248,16 @@ void HubState::Stop() {
   }
   Detach();
   if (backend != nullptr) backend->Stop();
-  for (const ChannelTable::Entry& entry : entries) entry.core->Shut({CloseCause::kStopped});
+  for (size_t i = 0; i < entries.size(); ++i) {
+    ChannelCore& core = *entries[i].core;
+    core.Shut({CloseCause::kStopped});
+    const uint64_t lost = Failed(core) - failed_before[i];
+    if (lost == 0) continue;
+    logger_.Log(LogLevel::kWarn, "a channel has stopped before its values were accepted",
+                {{"channel", core.identity().name},
+                 {"values", lost},
+                 {"advice", "Call Flush() or Close() on the sender before the process stops."}});
+  }
 }
 
 ChannelsStats HubState::Stats() const {

@@ -128,7 +128,10 @@ std::optional<Receipt> ChannelCore::TrySend(SendPlace& send, Duration timeout, A
   if (queue_.TryDirect(end, send.value, send.key_hash, after)) return queue_.Accepted();
   if (!end.packs()) return std::nullopt;
   if (!queue_.HasRoomForParcel(end)) queue_.Expire(after);
-  if (!queue_.HasRoomForParcel(end)) return std::nullopt;
+  if (!queue_.HasRoomForParcel(end)) {
+    if (end.remote() && !std::exchange(end.asks_room, true)) after.Wake(end.wake);
+    return std::nullopt;
+  }
   send.deadline = std::min(send.deadline, identity_.context.DeadlineAfter(timeout));
   StatusOr<std::shared_ptr<Parcel>> parcel = queue_.Pack(send, end.remote());
   if (!parcel.ok()) {
@@ -144,7 +147,7 @@ Receipt ChannelCore::ReceiptOf(std::shared_ptr<Parcel> parcel) {
 }
 
 WaitEnd ChannelCore::Await(IntrusiveList<Place>& places, Time deadline,
-                           absl::FunctionRef<bool()> done) {
+                           absl::FunctionRef<bool()> done, bool cancellable) {
   for (WaitEnd end = WaitEnd::kWoken;;) {
     Waiting waiting(identity_.context, /*shared=*/false);
     Place place{{}, &waiting};
@@ -157,7 +160,7 @@ WaitEnd ChannelCore::Await(IntrusiveList<Place>& places, Time deadline,
       places.PushBack(place);
       until = std::min(until, queue_.next_expiry());
     }
-    end = ParkOrWithdraw(*this, waiting, until, [&] { places.Remove(place); });
+    end = ParkOrWithdraw(*this, waiting, until, [&] { places.Remove(place); }, cancellable);
     if (end == WaitEnd::kTimedOut && until != deadline) end = WaitEnd::kWoken;
   }
 }
@@ -169,8 +172,8 @@ uint64_t ChannelCore::NextRandom() {
 }
 
 WaitEnd ParkOrWithdraw(ChannelCore& core, Waiting& waiting, Time deadline,
-                       absl::FunctionRef<void()> withdraw) {
-  const WaitEnd end = waiting.parker().Park(deadline);
+                       absl::FunctionRef<void()> withdraw, bool cancellable) {
+  const WaitEnd end = waiting.parker().Park(deadline, cancellable);
   if (end == WaitEnd::kWoken) return end;
   if (const Locked locked(core); waiting.winner() == Waiting::kOpen) {
     withdraw();

@@ -71,7 +71,8 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
   static Receipt ReceiptOf(std::shared_ptr<Parcel> parcel);
 
   // Waits in `places` until `done()`, which runs under the lock. Parcels expire meanwhile.
-  WaitEnd Await(IntrusiveList<Place>& places, Time deadline, absl::FunctionRef<bool()> done);
+  WaitEnd Await(IntrusiveList<Place>& places, Time deadline, absl::FunctionRef<bool()> done,
+                bool cancellable = true);
 
   // Returns the next number of a random stream. It needs the lock.
   uint64_t NextRandom();
@@ -98,7 +99,7 @@ class Locked : public Aftermath {
 // Parks a call that waits in one place. After a timeout or a cancellation it calls `withdraw` under
 // the lock, unless the other side has completed the call meanwhile; it then returns kWoken.
 WaitEnd ParkOrWithdraw(ChannelCore& core, Waiting& waiting, Time deadline,
-                       absl::FunctionRef<void()> withdraw);
+                       absl::FunctionRef<void()> withdraw, bool cancellable = true);
 
 }  // namespace quern::channel
 

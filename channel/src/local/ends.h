@@ -23,6 +23,7 @@
 namespace quern::channel {
 
 class ChannelCore;
+struct CollectorMemory;
 
 // A receive buffer, which the copies of a Receiver share.
 struct ReceiveEnd {
@@ -39,6 +40,7 @@ struct ReceiveEnd {
   size_t remote_senders = 0;
   std::optional<CloseReason> senders_reason{};  // given since the last sender has opened
   size_t copies_waiting = 0;                    // of broadcasts, in the SendQueue
+  std::shared_ptr<CollectorMemory> memory{};    // between two networks
 };
 
 // A value that waits for a receiver. It is on the stack of its sender, or else part of a Parcel.
@@ -79,7 +81,8 @@ class Parcel : public SendPlace {
   std::shared_ptr<Parcel> self{};  // while it is in a queue
   std::string bytes{};
   uint64_t sequence = 0;
-  bool blocks = false;  // its Send() may not return yet
+  bool blocks = false;                 // its Send() may not return yet
+  std::atomic<bool> withdrawn{false};  // its Send() was cancelled while the network had it
 
   // Set with release after the last write to `verdict`, which receipts then read without the lock.
   std::atomic<bool> settled{false};
@@ -126,6 +129,10 @@ struct SendEnd : std::enable_shared_from_this<SendEnd> {
 
   IntrusiveList<SendPlace> outgoing{};  // parcels for Outlet::Take()
   size_t window = 0;
+  bool full = false;       // Outlet::SetFull()
+  bool asks_room = false;  // these two are the Outlet::Requests
+  bool withdraws = false;
+  Time grace_ends = Time::min();  // until then, cancelled sends still wait for the network
   NetworkWake wake{};
   bool wakes = false;  // the next outgoing parcel wakes the network
 };

@@ -36,7 +36,7 @@ void Inbox::NoteEmpty(Aftermath& after) {
 
 void Inbox::Confirm(HandleState& handle, const Status& status, Aftermath& after) {
   const uint64_t ticket = std::exchange(handle.ticket, 0);
-  if (ticket == 0 || handle.binding != binding_) return;
+  if (ticket == 0) return;
   if (handled_.empty()) after.Wake(wake_);
   handled_.push_back({ticket, status});
 }
@@ -53,7 +53,7 @@ void Inbox::Dismiss(const HandleState* handle, Aftermath& after) {
 void Inbox::Close(Aftermath& after) {
   Dismiss(nullptr, after);
   after.Wake(wake_);
-  if (ring_.empty() || binding_ == 0) return;
+  if (ring_.empty() || !was_bound_) return;
   const auto dropped = std::make_shared<ValueRing>(type_, /*tagged=*/false);
   const ValueMemory slot(type_, 1);
   for (size_t left = ring_.size(); left > 0; --left) {
@@ -67,8 +67,7 @@ void Inbox::Close(Aftermath& after) {
 
 void Inbox::Bind(NetworkWake wake) {
   wake_ = std::move(wake);
-  ++binding_;
-  handled_.clear();
+  was_bound_ = true;
   WakeAfter(0);
   SetContended(false);
 }

@@ -86,10 +86,9 @@ class Inbox {
 
   // ---- For the network (seam.h)
 
-  // Replaces the function that wakes it, and forgets the account with the previous one.
+  // Replaces the function that wakes it, and forgets what the previous one has waited for. Tickets
+  // stay valid.
   void Bind(NetworkWake wake);
-  // Counts the calls of Bind(), so that a ticket never returns to another network than its own.
-  uint32_t binding() const { return binding_; }
   size_t NetworkRoom() const { return NetworkRoomBytes() == 0 ? 0 : Free(); }
   size_t NetworkRoomBytes() const { return bytes_ < bytes_max_ ? bytes_max_ - bytes_ : 0; }
   void WakeAfter(size_t room);
@@ -105,7 +104,6 @@ class Inbox {
     place.filled = true;
     place.origin = tag.origin;
     place.handle->ticket = tag.ticket;
-    place.handle->binding = tag.binding;
     ++received_;
   }
   void NoteRoomForNetwork(bool has_senders, Aftermath& after);
@@ -125,7 +123,7 @@ class Inbox {
   bool contended_ = false;
   bool networks_turn_ = false;
   std::vector<Handled> handled_;  // at most the tickets that the network has given out
-  uint32_t binding_ = 0;
+  bool was_bound_ = false;
 };
 
 }  // namespace quern::channel

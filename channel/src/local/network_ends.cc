@@ -77,6 +77,24 @@ class OutletAdapter final : public EndAdapter<Outlet, SendEnd> {
     core_.queue().Free(*end_, count, locked);
   }
 
+  void SetFull(bool full) override {
+    Locked locked(core_);
+    end_->full = full && end_->remote();
+    core_.queue().Free(*end_, 0, locked);
+  }
+
+  Requests TakeRequests() override {
+    const Locked locked(core_);
+    const bool asked = std::exchange(end_->asks_room, false);
+    return {.room = asked || (end_->full && core_.queue().SelectWaitsFor(*end_)),
+            .withdrawal = std::exchange(end_->withdraws, false)};
+  }
+
+  bool IsWithdrawn(const Outgoing& value) const override {
+    // Relaxed is enough: the lock in TakeRequests() has ordered the store before this load.
+    return value.receipt != nullptr && value.receipt->withdrawn.load(std::memory_order_relaxed);
+  }
+
   void Finish(std::span<Outgoing> values, const Verdict& verdict) override {
     Locked locked(core_);
     for (const Outgoing& value : values) core_.queue().Settle(*value.receipt, verdict, locked);
@@ -100,7 +118,10 @@ class OutletAdapter final : public EndAdapter<Outlet, SendEnd> {
         end.receivers_reason.has_value() && end.receivers_reason->cause == CloseCause::kOtherType;
     if (count > before || conflicted) end.receivers_reason.reset();
     if (reason.has_value()) KeepReason(end.receivers_reason, *reason);
-    if (count == 0) end.window = 0;
+    if (count == 0) {
+      end.window = 0;
+      end.full = false;
+    }
     if (count == 0 || before == 0) core_.queue().Review(after);
   }
 };
@@ -170,6 +191,11 @@ class InletAdapter final : public EndAdapter<Inlet, ReceiveEnd> {
     Count(count, reason, locked);
   }
 
+  std::shared_ptr<CollectorMemory> Exchange(std::shared_ptr<CollectorMemory> memory) override {
+    const Locked locked(core_);
+    return std::exchange(end_->memory, std::move(memory));
+  }
+
  private:
   // Values are decoded without the lock, and then put into the buffer this many at a time.
   static constexpr size_t kBatchMax = 64;
@@ -197,8 +223,7 @@ class InletAdapter final : public EndAdapter<Inlet, ReceiveEnd> {
     size_t taken = 0;
     for (; taken < decoded && RoomNow() > 0; ++taken) {
       const Incoming& value = values[taken];
-      const ValueTag tag{value.origin, value.ticket, inbox.binding(),
-                         static_cast<uint32_t>(value.bytes.size())};
+      const ValueTag tag{value.origin, value.ticket, static_cast<uint32_t>(value.bytes.size())};
       if (!inbox.Put(Scratch(taken), tag, locked)) break;
     }
     if (taken < decoded) offered->status = absl::OkStatus();  // the bad value is not the next one

@@ -68,6 +68,18 @@ void ReceiveHandle::Confirm(const Status& status) const {
   end_->inbox.Confirm(state_, status, locked);
 }
 
+bool ReceiveHandle::owes_confirmation() const {
+  if (end_ == nullptr) return false;
+  const Locked locked(*end_->core);
+  return state_.ticket != 0;
+}
+
+void ReceiveHandle::Disown() const {
+  if (end_ == nullptr) return;
+  const Locked locked(*end_->core);
+  state_.ticket = 0;
+}
+
 void ReceiveHandle::Release(const Status* reason) const {
   ReceiveEnd& end = *end_;
   ChannelCore& core = *end.core;

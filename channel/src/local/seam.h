@@ -26,6 +26,8 @@
 
 namespace quern::channel {
 
+struct CollectorMemory;
+
 // Returns the weight of a receiver for a key: the heaviest one gets the value (rendezvous hashing;
 // Thaler and Ravishankar, 1998). The mixing function is that of SplitMix64.
 constexpr uint64_t KeyWeight(uint64_t key_hash, uint64_t receiver_id) {
@@ -76,7 +78,7 @@ class NetworkEnd {
   // Sets the function that announces news. It is called on any thread and without a lock, possibly
   // within a call of the network itself, and for a moment after Unbind(). It must only post.
   virtual void Bind(std::function<void()> wake) = 0;
-  // Forgets the function and everything that the network has set. Values that were taken must have
+  // Forgets the function and the state that the network has set. Values that were taken must have
   // been finished or given back. The hub calls it after the network has detached; idempotent.
   virtual void Unbind() = 0;
 
@@ -86,6 +88,11 @@ class NetworkEnd {
 
 class Outlet : public NetworkEnd {
  public:
+  struct Requests {
+    bool room = false;  // a TrySend() has found the receivers full, or a Select waits for them
+    bool withdrawal = false;  // IsWithdrawn() has become true for a value
+  };
+
   virtual const SendOptions& options() const = 0;
 
   // Tells the number of receivers in other processes. While it is above 0, all values go through
@@ -102,8 +109,16 @@ class Outlet : public NetworkEnd {
   // Tells that `count` taken values have left the node, or have ended without leaving it. A Send()
   // returns once the values that are not freed fit into options().buffer + `window`, its own
   // included. So `window` is the number of values that could leave at once: the unused credits.
-  // TrySend() and Select count a window of 0 as 1.
+  // TrySend() and Select count a window of 0 as 1, unless the receivers are full.
   virtual void Free(size_t count, size_t window) = 0;
+
+  // Tells whether all receivers have said that they have no credit for this sender.
+  virtual void SetFull(bool full) = 0;
+
+  // Returns what has happened since the last call. Each of these wakes the network.
+  virtual Requests TakeRequests() = 0;
+  // Returns true if the Send() of a taken value was cancelled. It should end unless it has left.
+  virtual bool IsWithdrawn(const Outgoing& value) const = 0;
 
   // Gives the same final outcome to several values. It does not free them. The network owes each
   // taken value an outcome soon after its deadline, and after Close() as well.
@@ -152,6 +167,10 @@ class Inlet : public NetworkEnd {
   // Close(), and not if it was lost. Receives then fail once the buffer is empty, unless this process
   // has a sender; the inlet itself applies ReceiveOptions::stay_open.
   virtual void SetSenders(size_t count, std::optional<CloseReason> reason) = 0;
+
+  // Keeps `memory` for the next network of this end, and returns what was kept before. The tickets
+  // of one network return to the next.
+  virtual std::shared_ptr<CollectorMemory> Exchange(std::shared_ptr<CollectorMemory> memory) = 0;
 };
 
 }  // namespace quern::channel

@@ -25,12 +25,40 @@ Receipt TooLate(ChannelCore& core) {
 
 Verdict Cancelled() { return {.outcome = SendOutcome::kExpired, .status = CancelledWait()}; }
 
+// Returns false if the Send() of the parcel still has to wait.
+bool AwaitUnblocked(ChannelCore& core, Parcel& parcel, Time deadline, bool cancellable) {
+  return core.Await(
+             parcel.watchers, deadline, [&] { return !parcel.blocks; }, cancellable) ==
+         WaitEnd::kWoken;
+}
+
+// Returns until when a cancelled send waits on. The sends of one end share that time, and a period
+// without grace follows it, so that a loop of sends sees its cancellation.
+Time GraceEnd(ChannelCore& core, SendEnd& end) {
+  const Time now = core.identity().context.Now();
+  const Locked locked(core);
+  if (!end.remote()) return now;
+  if (now - kChannelSendGrace >= end.grace_ends) end.grace_ends = now + kChannelSendGrace;
+  return end.grace_ends;
+}
+
+// A stop does not cancel a send to a receiver of this process that has room. Another process needs a
+// round trip to show its room, so the send waits that long before it is withdrawn.
+[[gnu::cold]] void EndCancelledSend(ChannelCore& core, Parcel& parcel) {
+  if (AwaitUnblocked(core, parcel, GraceEnd(core, *parcel.end), /*cancellable=*/false)) return;
+  {
+    Locked locked(core);
+    if (!parcel.blocks || core.queue().Withdraw(parcel, Cancelled(), locked)) return;
+  }
+  const Time deadline = core.identity().context.DeadlineAfter(kChannelWithdrawalTimeout);
+  if (AwaitUnblocked(core, parcel, deadline, /*cancellable=*/false)) return;
+  Locked locked(core);
+  SendQueue::LetGo(parcel, locked);  // a durable store is writing it
+}
+
 // Waits until a parcel has left, has ended or fits into the buffer of its sender.
 Receipt AwaitParcel(ChannelCore& core, std::shared_ptr<Parcel> parcel) {
-  if (core.Await(parcel->watchers, kNever, [&] { return !parcel->blocks; }) != WaitEnd::kWoken) {
-    Locked locked(core);
-    if (parcel->blocks) core.queue().Withdraw(*parcel, Cancelled(), locked);
-  }
+  if (!AwaitUnblocked(core, *parcel, kNever, /*cancellable=*/true)) EndCancelledSend(core, *parcel);
   return ChannelCore::ReceiptOf(std::move(parcel));
 }
 

@@ -35,8 +35,16 @@ void Unblock(Parcel& parcel, Aftermath& after) {
 }  // namespace
 
 bool SendQueue::HasRoomForParcel(const SendEnd& end) const {
-  if (end.remote()) return end.held < end.options.buffer + std::max<size_t>(end.window, 1);
+  if (end.remote()) {
+    return end.held < end.options.buffer + std::max<size_t>(end.window, end.full ? 0 : 1);
+  }
   return end.held < end.options.buffer || (end.broadcasts() && roster_.AllHaveRoom());
+}
+
+bool SendQueue::SelectWaitsFor(const SendEnd& end) const {
+  bool found = false;
+  ForEach(selects_, [&](const SendPlace& place) { found = found || place.end == &end; });
+  return found;
 }
 
 StatusOr<std::shared_ptr<Parcel>> SendQueue::Pack(const SendPlace& send, bool encode) const {
@@ -92,12 +100,15 @@ bool SendQueue::Withdraw(Parcel& parcel, const Verdict& verdict, Aftermath& afte
   } else if (parcel.list != nullptr) {
     End(parcel, verdict, after);
   } else {
-    Unblock(parcel, after);
+    parcel.withdrawn.store(true, std::memory_order_relaxed);
+    if (!std::exchange(parcel.end->withdraws, true)) after.Wake(parcel.end->wake);
     return false;
   }
   WakeSelects(after);
   return true;
 }
+
+void SendQueue::LetGo(Parcel& parcel, Aftermath& after) { Unblock(parcel, after); }
 
 void SendQueue::PumpWaiting(Aftermath& after) {
   for (SendPlace* next = queue_.front(); next != nullptr && roster_.AnyHasRoom();) {

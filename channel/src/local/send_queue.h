@@ -49,6 +49,7 @@ class SendQueue {
 
   // Returns true if the end takes another parcel from a call that does not wait.
   bool HasRoomForParcel(const SendEnd& end) const;
+  bool SelectWaitsFor(const SendEnd& end) const;
 
   // Makes a parcel of a value. It is encoded for an end that is remote, and moved otherwise. This
   // function alone needs no lock.
@@ -61,8 +62,10 @@ class SendQueue {
   void Enqueue(SendCallPlace& place);
   // Removes a call, unless it has left the queue.
   void Withdraw(SendCallPlace& place);
-  // Ends a parcel that has not left. Returns false if the network or a receiver has it.
+  // Ends a parcel that has not left. If the network has it, asks that to end it, and returns false.
   bool Withdraw(Parcel& parcel, const Verdict& verdict, Aftermath& after);
+  // Notes that the Send() of a parcel waits no longer.
+  static void LetGo(Parcel& parcel, Aftermath& after);
 
   // Hands on the values that fit now.
   void Pump(Aftermath& after) {

@@ -17,9 +17,8 @@ namespace quern::channel {
 // The facts that stay with a value while it is in a buffer.
 struct ValueTag {
   Origin origin{};
-  uint64_t ticket = 0;   // Incoming::ticket
-  uint32_t binding = 0;  // Inbox::binding() when it came
-  uint32_t bytes = 0;    // its encoded size, if it came from the network
+  uint64_t ticket = 0;  // Incoming::ticket
+  uint32_t bytes = 0;   // its encoded size, if it came from the network
 };
 
 // Uninitialised memory for `count` values.

@@ -9,6 +9,7 @@
 #include "quern/runtime/death_watch.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
+#include "system/feed_gate.h"
 #include "wait/event_count.h"
 
 namespace quern {
@@ -43,8 +44,11 @@ namespace {
 class FeedLoop {
  public:
   FeedLoop(std::unique_ptr<Courier> courier, internal::CellPtr<internal::Cell> target,
-           std::shared_ptr<FeedState> state)
-      : courier_(std::move(courier)), target_(std::move(target)), state_(std::move(state)) {}
+           std::shared_ptr<FeedState> state, FeedGate& gate)
+      : courier_(std::move(courier)),
+        target_(std::move(target)),
+        state_(std::move(state)),
+        gate_(gate) {}
   ~FeedLoop() { End(); }
   FeedLoop(const FeedLoop&) = delete;
   FeedLoop& operator=(const FeedLoop&) = delete;
@@ -60,23 +64,40 @@ class FeedLoop {
         if (absl::IsOutOfRange(taken)) Complete();
         break;
       }
-      if (!Deliver()) break;
+      const bool goes_on =
+          courier_->handle().owes_confirmation() ? DeliverAndConfirm() : MayGoOn(Deliver());
+      if (!goes_on) break;
     }
     End();
   }
 
  private:
-  // Returns false if the feed was cancelled.
-  bool Deliver() {
+  // Returns false if the feed must end.
+  bool DeliverAndConfirm() {
+    const ReceiveHandle& handle = courier_->handle();
+    Status status;
+    if (gate_.Enter()) {
+      status = Deliver();
+      gate_.Leave([&] { handle.Confirm(status); });
+    }
+    if (!gate_.closed()) return MayGoOn(status);
+    handle.Disown();
+    return false;
+  }
+
+  Status Deliver() {
     // A stop must not take the value out of a local mailbox, nor wait for another node.
     const AskOptions options{.timeout = Duration::max(), .uninterruptible = !target_->is_proxy()};
     Status status = courier_->Deliver(options);
     while (absl::IsResourceExhausted(status) && courier_->CanRepeat() && Pause()) {
       status = courier_->Deliver(options);
     }
-    courier_->handle().Confirm(status);
-    // If the target has stopped, the watch ends this pause before another value is taken.
-    return (!absl::IsUnavailable(status) && !absl::IsResourceExhausted(status)) || Pause();
+    return status;
+  }
+
+  // If the target has stopped, the watch ends this pause before another value is taken.
+  static bool MayGoOn(const Status& delivered) {
+    return (!absl::IsUnavailable(delivered) && !absl::IsResourceExhausted(delivered)) || Pause();
   }
 
   static bool Pause() {
@@ -100,6 +121,7 @@ class FeedLoop {
   std::unique_ptr<Courier> courier_;
   const internal::CellPtr<internal::Cell> target_;
   const std::shared_ptr<FeedState> state_;
+  FeedGate& gate_;
 };
 
 // Ends the feed when its target has stopped. The actor of the feed cannot watch the target itself,
@@ -146,9 +168,11 @@ StatusOr<Feed> Feed::Start(std::unique_ptr<channel::Courier> courier,
   if (system == nullptr) {
     return absl::UnavailableError("receive into " + target->Path() + ": its system has stopped");
   }
+  auto& gate = system->Service<channel::FeedGate>();
+  gate.CloseWithTheSystem();
   auto state = std::make_shared<channel::FeedState>();
   const auto actor = system->SpawnUnnamed<channel::ChannelFeed>(
-      std::make_shared<channel::FeedLoop>(std::move(courier), target, state));
+      std::make_shared<channel::FeedLoop>(std::move(courier), target, state, gate));
   if (!actor.ok()) return actor.status();
   state->actor = actor->cell();
   return Feed(std::move(state));

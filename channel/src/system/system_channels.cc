@@ -7,6 +7,7 @@
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/system.h"
+#include "system/feed_gate.h"
 
 namespace quern {
 namespace {
@@ -41,9 +42,13 @@ auto Sum(std::vector<End> ChannelStats::* list, size_t End::* field) {
 
 SystemChannels::SystemChannels(System& system)
     : Channels({&system.clock(), &internal::RandomOf(system), &system.logger()},
-               {.decode_scope = [&system](absl::FunctionRef<void()> decode) {
-                 internal::DecodeFor(system, decode);
-               }}) {}
+               {.decode_scope =
+                    [&system](absl::FunctionRef<void()> decode) {
+                      internal::DecodeFor(system, decode);
+                    }}),
+      system_(system) {}
+
+void SystemChannels::FinishFeeds() { system_.Service<channel::FeedGate>().Close(); }
 
 void SystemChannels::AddMetrics(MetricsSnapshot& snapshot) const {
   namespace names = metric_names;

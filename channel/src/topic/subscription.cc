@@ -49,7 +49,7 @@ bool Subscription::Deliver(const Publication& publication, uint64_t interruption
   } else if (put == Put::kFull) {
     Lose(1);
     if (when_full_ == SlowSubscriber::kDisconnect) {
-      End({.cause = CloseCause::kSenders,
+      End({.cause = CloseCause::kTooSlow,
            .status = absl::ResourceExhaustedError(absl::StrCat(
                "the subscriber is too slow for its buffer of ", end_->inbox.capacity()))});
     }
@@ -67,7 +67,6 @@ Subscription::Put Subscription::TryPut(channel::ValueTag tag) {
   channel::Locked locked(*end_->core);
   if (end_->handles == 0 || ended_) return Put::kClosed;
   if (end_->inbox.NetworkRoom() == 0) return Put::kFull;
-  tag.binding = end_->inbox.binding();
   end_->inbox.Put(slots_.get(), tag, locked);
   return Put::kDone;
 }

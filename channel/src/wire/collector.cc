@@ -11,9 +11,22 @@ constexpr Duration kSweepPause = limits::kSenderSilenceMax / 4;
 
 }  // namespace
 
-// The inlet may still return tickets of an earlier Collector, so they begin at a random number.
 Collector::Collector(FlowContext& context, std::shared_ptr<Inlet> inlet)
-    : context_(context), inlet_(std::move(inlet)), tickets_{.last = context.random.Next() / 2} {}
+    : context_(context), inlet_(std::move(inlet)) {
+  const std::shared_ptr<CollectorMemory> memory = inlet_->Exchange(nullptr);
+  if (memory == nullptr) return;
+  tickets_ = std::move(memory->tickets);
+  recalled_ = std::move(memory->senders);
+  sweep_at_ = Time();
+}
+
+Collector::~Collector() {
+  for (auto& [key, source] : senders_) {
+    if (!source.seen.empty()) recalled_[key] = {std::move(source.seen), source.heard_at};
+  }
+  inlet_->Exchange(std::make_shared<CollectorMemory>(
+      CollectorMemory{std::move(tickets_), std::move(recalled_)}));
+}
 
 bool Collector::OnFrame(const gossip::Member& from, const v1::Frame& frame, Time now) {
   if (frame.has_open()) return OnOpen(from, frame, now);
@@ -35,10 +48,11 @@ bool Collector::OnOpen(const gossip::Member& from, const v1::Frame& frame, Time 
   // The sender has compared the types, and only the hashes of the names.
   const v1::Open& open = frame.open();
   if (open.channel() != inlet_->name() || open.type() != inlet_->type_name()) return false;
-  const Key key(from.id, frame.sender());
+  const SenderKey key(from.id, frame.sender());
   if (!senders_.contains(key) && senders_.size() >= limits::kReceivingFlowsMax) return false;
 
   Source& source = senders_[key];
+  if (auto earlier = recalled_.extract(key)) source.seen = std::move(earlier.mapped().seen);
   if (source.flow && frame.flow() < source.flow->number()) return false;
   if (!source.flow || frame.flow() > source.flow->number()) {
     SetPresent(from.id, source, false);
@@ -155,10 +169,12 @@ void Collector::Sweep(Time now) {
   for (auto& [key, source] : senders_) {
     if (now - source.heard_at > limits::kSenderSilenceMax) SetPresent(key.first, source, false);
   }
-  std::erase_if(senders_, [now](const auto& entry) {
+  const auto is_old = [now](const auto& entry) {
     return now - entry.second.heard_at > limits::kSenderRetention;
-  });
-  sweep_at_ = senders_.empty() ? kNever : now + kSweepPause;
+  };
+  std::erase_if(senders_, is_old);
+  std::erase_if(recalled_, is_old);
+  sweep_at_ = senders_.empty() && recalled_.empty() ? kNever : now + kSweepPause;
 }
 
 void Collector::Describe(std::vector<RemoteEnd>& ends) const {

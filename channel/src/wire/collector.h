@@ -18,9 +18,27 @@
 
 namespace quern::channel {
 
+using SenderKey = std::pair<MemberId, uint64_t>;
+
+// The values that a receiver has had. They outlive a Collector, because a node that joins its cluster
+// again has a new Gossip and the same receivers, and their senders repeat what was not confirmed.
+struct CollectorMemory {
+  struct Sender {
+    SeenValues seen;
+    Time heard_at;
+  };
+
+  Tickets tickets;
+  std::map<SenderKey, Sender> senders;
+};
+
 class Collector {
  public:
+  // Continues with the memory that an earlier Collector has left in the inlet, and leaves its own.
   Collector(FlowContext& context, std::shared_ptr<Inlet> inlet);
+  ~Collector();
+  Collector(const Collector&) = delete;
+  Collector& operator=(const Collector&) = delete;
 
   // ---- Events. Each must be followed by Run().
 
@@ -49,7 +67,6 @@ class Collector {
     Time heard_at;
     bool present = false;  // it is in the pool
   };
-  using Key = std::pair<MemberId, uint64_t>;
 
   bool OnOpen(const gossip::Member& from, const v1::Frame& frame, Time now);
   void OnClose(const gossip::Member& from, const v1::Frame& frame);
@@ -61,8 +78,9 @@ class Collector {
 
   FlowContext& context_;
   const std::shared_ptr<Inlet> inlet_;
-  std::map<Key, Source> senders_;
-  size_t remote_senders_ = 0;  // that are present
+  std::map<SenderKey, Source> senders_;
+  std::map<SenderKey, CollectorMemory::Sender> recalled_;  // have not opened a flow to this one
+  size_t remote_senders_ = 0;                              // that are present
   CreditPool pool_;
   Tickets tickets_;
   std::vector<Handled> handled_;

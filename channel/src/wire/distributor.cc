@@ -101,13 +101,17 @@ Time Distributor::Run(Time now) {
   UpdateReceivers();
   if (!closed_ && CountRemote() > 0) Take();
   if (now >= expires_at_) Expire(now);
+  ServeRequests(now);
   Assign(now);
 
   Demand shared;
+  if (asks_until_) shared = {1, 1};
   if (!waiting_.empty()) shared = {waiting_.size(), waiting_.front().bytes().size()};
   for (const auto& flow : flows_) {
     flow->Transmit(flow->receiver().suspect || !flow->listed() ? Demand() : shared, now);
   }
+  // The outlet must know that the receivers are full before it has free slots.
+  if (const bool full = IsFull(); std::exchange(full_, full) != full) outlet_->SetFull(full);
   outcomes_.Flush(Window());
 
   if (const EndState state = closed_ ? EndState() : outlet_->state(); state.closed) {
@@ -122,6 +126,7 @@ Time Distributor::Run(Time now) {
 
 Time Distributor::NextRun(Time now) const {
   Time next = outcomes_.unfinished() > 0 ? expires_at_ : kNever;
+  if (asks_until_) next = std::min(next, *asks_until_);
   if (!started_ && !waiting_.empty() && starts_at_ > now) next = std::min(next, starts_at_);
   for (const auto& flow : flows_) {
     next = std::min(next, flow->phase() == Phase::kEnded ? now : flow->due());
@@ -257,6 +262,16 @@ void Distributor::Expire(Time now) {
   expires_at_ = std::max(next, now + kExpiryPauseMin);
 }
 
+void Distributor::ServeRequests(Time now) {
+  const Outlet::Requests requests = outlet_->TakeRequests();
+  if (requests.room) asks_until_ = now + limits::kCreditLease;
+  if (asks_until_ <= now) asks_until_.reset();
+  if (!requests.withdrawal) return;
+  for (const auto& flow : flows_) flow->DropWithdrawn();
+  for (Shipment& shipment : waiting_) outcomes_.EndIfWithdrawn(shipment);
+  std::erase_if(waiting_, [](const Shipment& shipment) { return shipment.finished; });
+}
+
 // ---- The choice of the receiver
 
 void Distributor::Assign(Time now) {
@@ -344,6 +359,19 @@ size_t Distributor::Window() const {
     window = needs_all ? std::min(window.value_or(values), values) : window.value_or(0) + values;
   }
   return window.value_or(0);
+}
+
+// A receiver that has not answered yet may have room. A broadcast needs room in all.
+bool Distributor::IsFull() const {
+  if (CountRemote() == 0) return false;
+  const bool needs_all = options_.choice == ReceiverChoice::kBroadcast;
+  for (const auto& flow : flows_) {
+    if (!IsCandidate(*flow) || (flow->receiver().suspect && !needs_all)) continue;
+    const Credit spare = flow->spare();
+    const bool full = flow->phase() == Phase::kOpen && (spare.slots == 0 || spare.bytes == 0);
+    if (full == needs_all) return full;
+  }
+  return !needs_all;
 }
 
 // ---- The end

@@ -55,6 +55,7 @@ class Distributor {
   void Requeue(Shipments shipments);
   void OpenFlows(Time now);
   void Expire(Time now);
+  void ServeRequests(Time now);
 
   void Assign(Time now);
   SendingFlow* Choose(const Shipment& shipment, bool in_order);
@@ -62,6 +63,7 @@ class Distributor {
   bool AssignCopies();
   void MoveBlocked();
   size_t Window() const;
+  bool IsFull() const;
 
   void UpdateReceivers();
   void Release();
@@ -84,12 +86,14 @@ class Distributor {
   // As the outlet knows them.
   std::optional<size_t> receivers_;
   std::optional<CloseReason> reason_;
+  bool full_ = false;
 
   Shipments waiting_;  // in the order of their sequences
   std::vector<Outgoing> taken_;
   size_t typical_bytes_;
   Time expires_at_ = kNever;
-  Time starts_at_ = kNever;  // of the first values, unless all receivers answer earlier
+  Time starts_at_ = kNever;         // of the first values, unless all receivers answer earlier
+  std::optional<Time> asks_until_;  // for credit, for a value that the program still holds
   bool started_ = false;
   bool closed_ = false;
 };

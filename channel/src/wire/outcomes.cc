@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "wait/parker.h"
+
 namespace quern::channel {
 namespace {
 
@@ -74,6 +76,12 @@ void Outcomes::Fail(Shipment& shipment, SendOutcome outcome, const NodeName& nod
 void Outcomes::Drop(Shipment& copy, const NodeName& node) {
   if (!copy.uncertain) return Finish(copy, nullptr);
   Fail(copy, SendOutcome::kUnknown, node, absl::UnavailableError(*node + " is gone"));
+}
+
+void Outcomes::EndIfWithdrawn(Shipment& shipment) {
+  const Outgoing& value = shipment.broadcast ? shipment.broadcast->value : shipment.value;
+  if (shipment.freed || !outlet_.IsWithdrawn(value)) return;
+  Fail(shipment, SendOutcome::kExpired, nullptr, CancelledWait());
 }
 
 void Outcomes::Finish(Shipment& shipment, const Verdict* verdict) {

@@ -61,6 +61,8 @@ class Outcomes {
   void Fail(Shipment& shipment, SendOutcome outcome, const NodeName& node, const Status& why);
   // Ends a copy whose receiver is gone. The other copies decide the outcome.
   void Drop(Shipment& copy, const NodeName& node);
+  // Ends a value that has never left, if its Send() was cancelled.
+  void EndIfWithdrawn(Shipment& shipment);
 
   // Returns the values that have never left to the outlet, and removes them from `shipments`. A value
   // that a later one has overtaken stays, because the outlet would not mark it as out of order.

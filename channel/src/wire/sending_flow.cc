@@ -83,6 +83,15 @@ void SendingFlow::TakeUnsent(Shipments& out) {
   }
 }
 
+void SendingFlow::DropWithdrawn() {
+  for (Shipment& shipment : queue_) {
+    const size_t bytes = shipment.bytes().size();
+    parts_.outcomes.EndIfWithdrawn(shipment);
+    if (shipment.finished) queue_bytes_ -= bytes;
+  }
+  std::erase_if(queue_, [](const Shipment& shipment) { return shipment.finished; });
+}
+
 void SendingFlow::TakeAll(Shipments& out) {
   for (Shipments* shipments : {&sent_, &queue_}) {
     for (Shipment& shipment : *shipments) {

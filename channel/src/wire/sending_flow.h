@@ -53,6 +53,8 @@ class SendingFlow {
   Shipment TakeFirst();
   // Removes the queued values that have never left, and appends them to `out`.
   void TakeUnsent(Shipments& out);
+  // Ends the queued values whose Send() was cancelled.
+  void DropWithdrawn();
 
   // ---- Events
 

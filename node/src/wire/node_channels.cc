@@ -28,4 +28,6 @@ cluster::NodeGossipOptions WithChannels(System& system, cluster::NodeGossipOptio
   return options;
 }
 
+void FinishChannelWork(System& system) { system.Service<SystemChannels>().FinishFeeds(); }
+
 }  // namespace quern::internal

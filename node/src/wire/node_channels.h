@@ -17,6 +17,9 @@ void UseDurableStore(System& system, const StatusOr<std::shared_ptr<DurableStore
 // Returns `options` with an on_start that first attaches both to the Gossip.
 cluster::NodeGossipOptions WithChannels(System& system, cluster::NodeGossipOptions options);
 
+// Lets the handlers of channel values finish, which may need the cluster. Blocks the thread.
+void FinishChannelWork(System& system);
+
 }  // namespace quern::internal
 
 #endif  // QUERN_NODE_SRC_WIRE_NODE_CHANNELS_H_

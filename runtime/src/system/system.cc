@@ -147,6 +147,7 @@ System* internal::SystemOf(const Cell& cell) {
   return cell.services().stopped() ? nullptr : &cell.services().system();
 }
 
+Time internal::StopDeadlineOf(const System& system) { return system.core()->stop_deadline(); }
 Random& internal::RandomOf(const System& system) { return system.core()->random(); }
 
 StateStore& internal::StateStoreOf(const System& system) {

@@ -144,6 +144,7 @@ Status SystemCore::StopBy(Time deadline) {
   if (stopped()) return Outcome();
   // Marks this thread, because it runs the shutdown hooks.
   const OwnThread own(*this, /*worker=*/nullptr);
+  stop_deadline_ = deadline;
   RequestStop();
   shutdown_->Run(ShutdownPhase::kBeforeStop, deadline);
   SetStopping();

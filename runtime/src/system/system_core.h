@@ -52,6 +52,8 @@ class SystemCore final : public GrainServices, private SystemHooks {
   // Stops every grain and actor, then the workers. Waits for the actors until `deadline` at most,
   // like System::StopWithin(). Idempotent. Only for callers of type kOutside. Blocks the thread.
   Status StopBy(Time deadline);
+  // Returns that deadline. Only for the thread in StopBy().
+  Time stop_deadline() const { return stop_deadline_; }
   // Implements System::RequestStop(). Thread-safe. Never suspends.
   void RequestStop();
   // Waits until a stop has begun or until a failure has stopped every actor, and returns that
@@ -113,6 +115,7 @@ class SystemCore final : public GrainServices, private SystemHooks {
   std::atomic<bool> stop_inside_{false};
 
   absl::Mutex stop_mutex_;  // held during a stop, by a plain thread
+  Time stop_deadline_ = kNever;
   mutable absl::Mutex end_mutex_;
   LiveCells live_root_{*this};
   CellPtr<ActorNode> root_;  // set before the start, reset under end_mutex_

@@ -2,6 +2,7 @@
 #include <string>
 #include <variant>
 
+#include "../../runtime/collecting_logger.h"
 #include "local_kit.h"
 #include "quern/runtime/dump.h"
 #include "quern/runtime/fiber_group.h"
@@ -173,6 +174,18 @@ TEST(SystemChannelsTest, HandlesOutliveTheSystemAndSayThatItHasStopped) {
   EXPECT_THAT(receiver.Receive(), IsOkAndHolds(1));
   EXPECT_EQ(receiver.close_reason(), CloseReason{CloseCause::kStopped});
   EXPECT_EQ(sender.close_reason(), CloseReason{CloseCause::kStopped});
+}
+
+TEST(SystemChannelsTest, AStopWarnsOfTheValuesThatItDrops) {
+  CollectingLogger log;
+  StepSystem system({.system = {.logger = &log}});
+  const auto sender = system.Send<int>("orders", {.buffer = 5}).value();
+  const auto unused = system.Send<int>("bills").value();
+  for (int i = 0; i < 3; ++i) sender.Send(i);
+
+  system.Stop();
+
+  EXPECT_THAT(log.lines(), ElementsAre(HasSubstr("were accepted channel=orders values=3")));
 }
 
 // Service number n uses number n - 1.

@@ -1,5 +1,6 @@
 // Durable channels and durable topics on the store in memory, in virtual time.
 
+#include "../../runtime/collecting_logger.h"
 #include "quern/channel/hub.h"
 #include "quern/channel/memory_durable_store.h"
 #include "sim_topics.h"
@@ -22,7 +23,8 @@ class WithStore : public SimTopics {
 class DurableChannelTest : public WithStore {
  protected:
   std::unique_ptr<Channels> NewProcess() {
-    auto process = std::make_unique<Channels>(ChannelsOptions{.clock = &time_}, Hooks());
+    auto process =
+        std::make_unique<Channels>(ChannelsOptions{.clock = &time_, .logger = &log_}, Hooks());
     process->SetDurableStore(store_);
     return process;
   }
@@ -52,6 +54,7 @@ class DurableChannelTest : public WithStore {
     return lines;
   }
 
+  CollectingLogger log_;
   QueueSpec queue_{.name = "jobs", .type = "string"};
   std::unique_ptr<Channels> process_ = NewProcess();
 };
@@ -114,6 +117,7 @@ TEST_F(DurableChannelTest, AJobThatFailsIsRetriedAfterADelayAndThenDeadLettered)
 
   EXPECT_THAT(State(), ElementsAre("0", "foreign, 1, DATA_LOSS: the job has the type \"other\"",
                                    "bad, 2, INTERNAL: second"));
+  EXPECT_EQ(log_.Count("becomes a dead letter channel=jobs"), 2);
 }
 
 TEST_F(DurableChannelTest, JobsThatAClosedWorkerHasNotReadReturnAtOnceAndNeverDie) {

@@ -112,6 +112,7 @@ TEST_F(TopicsTest, ASlowSubscriberGetsItsPolicyAndHarmsNoOther) {
   EXPECT_THAT(Drain(newest), ElementsAre("t=1", "t=2"));
   EXPECT_THAT(Drain(cut), ElementsAre("t=1", "t=2"));
   EXPECT_THAT(cut.Receive(), StatusIs(Code::kOutOfRange, HasSubstr("too slow")));
+  EXPECT_EQ(cut.close_reason().value_or(CloseReason()).cause, CloseCause::kTooSlow);
   EXPECT_THAT(Drain(roomy), ElementsAre("t=1", "t=2", "t=3", "t=4"));
   EXPECT_EQ(hub(1).Publish("t", "5")->subscribers, 4);
   EXPECT_THAT(Drain(newest), ElementsAre("t=5 (lost 2)"));

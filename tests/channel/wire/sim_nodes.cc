@@ -68,6 +68,10 @@ void SimNodes::Kill(SimNode& node, bool with_host) {
 }
 
 bool SimNodes::Wait(Duration timeout, const std::function<void(std::function<void()>)>& arm) {
+  if (cancels_) {
+    Run(10us);  // a wait that cannot be cancelled calls again, and must see time pass
+    return false;
+  }
   const auto woken = std::make_shared<bool>(false);
   const auto wake = [woken] { *woken = true; };
   const Executor::TimerId timer =

@@ -47,6 +47,8 @@ class SimNodes : private gossip::Resolver, private Logger {
   void After(Duration delay, std::function<void()> action) {
     timers_->PostAfter(delay, std::move(action));
   }
+  // Makes the waits of channels behave as in an actor that was asked to stop.
+  void CancelWaits(bool cancel = true) { cancels_ = cancel; }
 
  private:
   void Lookup(Query, const std::string&, Done) override {}
@@ -60,6 +62,7 @@ class SimNodes : private gossip::Resolver, private Logger {
   const gossip::Timing timing_;
   const std::unique_ptr<testing::VirtualExecutor> timers_ = time_.NewExecutor();
   std::vector<std::unique_ptr<SimNode>> nodes_;
+  bool cancels_ = false;
 };
 
 }  // namespace quern::channel

@@ -100,6 +100,26 @@ TEST_F(WireTest, OnlyEffectivelyOnceDropsDuplicatesAfterAPartition) {
   EXPECT_THAT(run(DeliveryMode::kEffectivelyOnce), ElementsAre(0, 1));
 }
 
+TEST_F(WireTest, EffectivelyOnceHasNoDuplicatesAfterTheReceiversNodeHasJoinedAgain) {
+  Form(2);
+  const auto receiver = ReceiveOn(1);
+  const auto sender = SendOn(0, {.delivery = DeliveryMode::kEffectivelyOnce});
+  const auto receipts = SendAll(sender, Range(0, 4));
+  EXPECT_THAT(receiver.Receive(), IsOkAndHolds(0));
+  Kill(at(1));
+  EXPECT_THAT(receiver.Receive(), IsOkAndHolds(1));  // acknowledges 0 while there is no network
+  receiver.Nack(absl::InternalError("one"));
+
+  EXPECT_THAT(at(1).channels->Attach(*Add(/*attach=*/false).gossip), IsOk());
+  Run(30s);
+
+  EXPECT_EQ(receipts[0].outcome(), kAccepted);
+  EXPECT_EQ(receipts[2].outcome(), kPending);
+  EXPECT_THAT(Drain(receiver), ElementsAre(2, 3));
+  EXPECT_THAT(receipts[1].status().ToString(), HasSubstr("one"));
+  EXPECT_EQ(Count(receipts, kAccepted), 3);
+}
+
 TEST_F(WireTest, ANackRejectsTheValueWithItsStatus) {
   Form(2);
   const auto receiver = ReceiveOn(1, {.buffer = 100});

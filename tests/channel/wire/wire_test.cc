@@ -3,6 +3,7 @@
 #include <map>
 #include <set>
 
+#include "quern/channel/select.h"
 #include "quern/channel/wire_limits.h"
 #include "wire_fixture.h"
 
@@ -46,6 +47,73 @@ TEST_F(WireTest, AReceiverThatNeverReadsMakesSendsExpire) {
   EXPECT_THAT(late.status(), StatusIs(Code::kResourceExhausted));
   EXPECT_EQ(Count(receipts, kAccepted), 3);
   EXPECT_EQ(Drain(receiver), Range(0, 3));
+}
+
+TEST_F(WireTest, TrySendAndSelectTakeNoMoreValuesThanTheReceiverHasRoomFor) {
+  Form(2);
+  const auto receiver = ReceiveOn(1, {.buffer = 3});
+  const auto sender = SendOn(0);
+  Numbers taken;
+
+  for (int i = 0; i < 6; ++i, Run(50ms)) {
+    if (sender.TrySend(i).ok()) taken.push_back(i);
+  }
+
+  EXPECT_EQ(taken, Range(0, 3));
+  EXPECT_THAT(Select(OnSend(sender, 7, [] {}), OnTimeout(5s, [] {})), IsOkAndHolds(1));
+  After(5s, [&] { receiver.TryReceive(); });
+  EXPECT_THAT(Select(OnSend(sender, 8, [] {}), OnTimeout(6s, [] {})), IsOkAndHolds(0));
+  EXPECT_THAT(Drain(receiver), ElementsAre(1, 2, 8));
+}
+
+TEST_F(WireTest, TrySendAndSelectGetCreditThatAnIdleSenderHolds) {
+  Form(3);
+  const auto receiver = ReceiveOn(2, {.buffer = 1});
+  const std::vector<Sender<int>> senders = {SendOn(0), SendOn(1)};
+
+  for (int i = 0; i < 8; ++i) {
+    const Sender<int>& sender = senders[i / 2 % 2];
+    Run(2s);
+    if (i >= 4) {
+      EXPECT_THAT(Select(OnSend(sender, i, [] {}), OnTimeout(50ms, [] {})), IsOkAndHolds(0));
+    } else if (!sender.TrySend(i).ok()) {
+      Run(50ms);
+      EXPECT_TRUE(sender.TrySend(i).ok());
+    }
+    EXPECT_THAT(receiver.Receive(1s), IsOkAndHolds(i));
+  }
+}
+
+TEST_F(WireTest, TheSendOfAStoppingActorNeedsRoomButNoCreditInAdvance) {
+  Form(2);
+  const auto receiver = ReceiveOn(1, {.buffer = 1});
+  const auto sender = at(0).channels->Send<int>(name_).value();
+
+  CancelWaits();
+  const Receipt fits = sender.Send(1);
+  const Time begin = Now();
+  const std::vector<Receipt> surplus = SendAll(sender, Range(2, 100));
+  const Duration waited = Now() - begin;
+  CancelWaits(false);
+
+  EXPECT_TRUE(fits.Wait().accepted());
+  EXPECT_EQ(Count(surplus, kExpired), 100);
+  EXPECT_THAT(surplus[0].status(), StatusIs(Code::kCancelled));
+  EXPECT_LT(waited, 2 * kChannelSendGrace);
+  EXPECT_THAT(Drain(receiver), ElementsAre(1));
+}
+
+TEST_F(WireTest, ACancelledSendIsWithdrawnWhateverTheChoiceOfTheReceiver) {
+  Form(2);
+  const auto receiver = ReceiveOn(1, {.buffer = 0});
+
+  for (const auto choice : {ReceiverChoice::kByKey, ReceiverChoice::kBroadcast}) {
+    const auto sender = SendOn(0, {.choice = choice});
+    CancelWaits();
+    EXPECT_THAT(sender.Send(1).status(), StatusIs(Code::kCancelled));
+    CancelWaits(false);
+    EXPECT_THAT(Drain(receiver), IsEmpty());
+  }
 }
 
 TEST_F(WireTest, AProducerFollowsASlowConsumer) {
@@ -102,9 +170,9 @@ TEST_F(WireTest, ARendezvousTakesAValueOnlyWhileAReceiveWaits) {
   ASSERT_THAT(receiver.Receive(100ms), StatusIs(Code::kDeadlineExceeded));  // its credit is stale
 
   EXPECT_EQ(sender.Send(1, 1s).Wait().outcome(), kExpired);
-  const Receipt receipt = sender.TrySend(2);
-  EXPECT_THAT(receiver.Receive(1s), IsOkAndHolds(2));
-  EXPECT_TRUE(receipt.Wait().accepted());
+  EXPECT_EQ(sender.TrySend(2).outcome(), kRejected);
+  After(100ms, [&] { EXPECT_TRUE(sender.TrySend(3).ok()); });
+  EXPECT_THAT(receiver.Receive(1s), IsOkAndHolds(3));
 }
 
 TEST_F(WireTest, ManySendersShareASmallBufferInTurns) {

@@ -13,6 +13,10 @@
 // message follows the last value. A value is acknowledged when its handler has returned without an
 // error. After RESOURCE_EXHAUSTED, as from a full mailbox, it is offered again if it can be copied.
 //
+// When the System stops, a handler whose value needs an acknowledgement gets kFeedFinishTimeout to
+// return, while the node is still in its cluster. After that it is cancelled, and the value comes
+// again whatever the handler returns.
+//
 // The feed has its own reference to the receive buffer. It ends when this object is destroyed, the
 // channel is closed, or the actor has stopped; values that it has not taken stay in the buffer.
 //

@@ -25,6 +25,15 @@ inline constexpr Duration kChannelSendTimeoutDefault = std::chrono::minutes(2);
 // How long a hub that stops waits for the outcomes of values that are on their way to other nodes.
 inline constexpr Duration kChannelStopTimeout = std::chrono::seconds(1);
 
+// How long the sends of a stopping actor still wait for credit from other nodes, and how long each
+// then waits for the network to give its value up.
+inline constexpr Duration kChannelSendGrace = std::chrono::milliseconds(500);
+inline constexpr Duration kChannelWithdrawalTimeout = std::chrono::milliseconds(100);
+
+// How long a System that stops lets actors finish the values of their Feeds that need an
+// acknowledgement. They get at most half of the time that the stop has left.
+inline constexpr Duration kFeedFinishTimeout = std::chrono::seconds(10);
+
 // The pause of a Feed after its actor has refused a value.
 inline constexpr Duration kFeedPause = std::chrono::milliseconds(10);
 

@@ -21,9 +21,16 @@ class SystemChannels final : public SystemService, public Channels {
   // For System::Service().
   explicit SystemChannels(System& system);
 
+  // Lets actors finish the values of their Feeds (feed.h). The stop of the System does that itself; a
+  // shutdown hook calls it if it must happen earlier. Idempotent. Blocks the thread.
+  void FinishFeeds();
+
   void Stop() override { Channels::Stop(); }
   void AddMetrics(MetricsSnapshot& snapshot) const override;
   void AddToDump(std::string& text) const override { text += Stats().ToString(); }
+
+ private:
+  System& system_;
 };
 
 }  // namespace quern

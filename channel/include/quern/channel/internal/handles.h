@@ -28,8 +28,7 @@ struct SendEnd;
 // The lock of the channel guards the state of a handle.
 struct HandleState {
   bool closed = false;
-  uint32_t binding = 0;  // says which network `ticket` belongs to
-  uint64_t ticket = 0;   // of the value that was received last, until it is confirmed
+  uint64_t ticket = 0;  // of the value that was received last, until it is confirmed
 };
 
 // One reference to a sending end.
@@ -91,6 +90,10 @@ class ReceiveHandle {
   bool TryReceive(void* slot) const;
 
   void Confirm(const Status& status) const;
+  // Returns true if the value that was received last comes again unless it is confirmed.
+  bool owes_confirmation() const;
+  // Makes that value count as unread: it comes again once the buffer has closed.
+  void Disown() const;
   void Close(const Status& reason) const;
   std::optional<CloseReason> close_reason() const;
   size_t size() const;

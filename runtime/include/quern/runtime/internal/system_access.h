@@ -6,6 +6,7 @@
 
 #include <absl/functional/function_ref.h>
 
+#include "quern/runtime/clock.h"
 #include "quern/runtime/random.h"
 
 namespace quern {
@@ -25,6 +26,9 @@ Random& RandomOf(const System& system);
 
 // Returns SystemOptions::state_store, or its default.
 StateStore& StateStoreOf(const System& system);
+
+// Returns the time by which the present stop should be over. Only shutdown hooks may call it.
+Time StopDeadlineOf(const System& system);
 
 // Calls `decode`, which must not suspend. The Refs that it decodes belong to `system`.
 void DecodeFor(const System& system, absl::FunctionRef<void()> decode);
