@@ -40,7 +40,8 @@ class InstructionsTest(unittest.TestCase):
                 self.assertLessEqual(each, limit)
 
     def test_an_idle_actor_takes_little_memory(self):
-        ended = subprocess.run([PROGRAM, "idle-actors", "--size", "200000"], capture_output=True, text=True, timeout=60, check=True)
+        # Up to 100 kB of the growth are stacks and pages of code. With fewer actors, they decide the rounding.
+        ended = subprocess.run([PROGRAM, "idle-actors", "--size", "1000000"], capture_output=True, text=True, timeout=60, check=True)
         self.assertLessEqual(round(json.loads(ended.stdout)["bytes_each"]), IDLE_ACTOR_BYTES_MAX)  # whole pages are counted
 
 
