@@ -46,7 +46,10 @@ set(protocol_srcs
     src/directory/directory_client.cc
     src/directory/activation_host.cc
     src/directory/host_selector.cc
+    src/directory/inspector.cc
     src/directory/location_cache.cc
+    src/directory/mover.cc
+    src/directory/placement_rule.cc
     src/directory/owned_partitions.cc
     src/directory/partition_owner.cc
     src/directory/partition_map.cc
@@ -81,6 +84,7 @@ quern_cc_library(
     include/quern/cluster/actor_address.h
     include/quern/cluster/client.h
     include/quern/cluster/delete_in_process.h
+    include/quern/cluster/events.h
     include/quern/cluster/grain_caller.h
     include/quern/cluster/locate_request.h
     include/quern/cluster/network_host.h
@@ -112,6 +116,14 @@ quern_cc_library(
     src/node/process_identity.cc
     src/node/remote_actors.cc
     src/node/run_and_wait.cc
+    src/node/cluster_report.cc
+    src/node/load_meter.cc
+    src/node/member_router.cc
+    src/node/node_options.cc
+    src/node/relocator.cc
+    src/node/self_description.cc
+    src/relocation/eager_list.cc
+    src/relocation/eager_restorer.cc
   DEPS quern::runtime quern::remoting quern::gossip quern::cluster_control_plane quern::cluster_protocol absl::synchronization
   PRIVATE_DEPS quern::cluster_proto)
 

@@ -14,6 +14,8 @@ quern_cc_library(
     include/quern/runtime/executor.h
     include/quern/runtime/grain_id.h
     include/quern/runtime/grain_info.h
+    include/quern/runtime/grain_finder.h
+    include/quern/runtime/placement.h
     include/quern/runtime/headers.h
     include/quern/runtime/internal/edit_distance.h
     include/quern/runtime/internal/runtime_waits.h
@@ -240,6 +242,7 @@ quern_cc_library(
     src/system/crash_reporter.cc
     src/system/debugger_types.cc
     src/system/dump.cc
+    src/system/explain.cc
     src/system/extensions.cc
     src/system/fork_watch.cc
     src/system/metrics.cc

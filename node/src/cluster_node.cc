@@ -214,7 +214,7 @@ class ClusterNode::Impl {
   Status Stop();
 
   System& system() { return *system_; }
-  const MembershipKeeper& membership() const { return *membership_; }
+  MembershipKeeper& membership() const { return *membership_; }
   internal::NodeWire& wire() { return wire_; }
   const std::string& name() const { return options_.node; }
 
@@ -333,6 +333,11 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
   options.cluster.datacenter = options_.datacenter;
   options.cluster.node_id = options_.node;
   options.cluster.roles = options_.roles;
+  options.cluster.labels = options_.labels;
+  options.cluster.min_members = options_.min_members;
+  options.cluster.min_members_timeout = options_.min_members_timeout;
+  options.cluster.moves_per_second = options_.moves_per_second;
+  options.cluster.disable_relocation = options_.disable_relocation;
   options.cluster.listen_address = options_.listen;
   options.cluster.advertised_address = options_.advertise;
   options.cluster.security = security_;
@@ -426,6 +431,8 @@ ClusterNode::~ClusterNode() = default;
 
 Status ClusterNode::RunUntilSignal() { return impl_->RunUntilSignal(); }
 Status ClusterNode::Stop() { return impl_->Stop(); }
+Status ClusterNode::Drain(Duration timeout) { return impl_->membership().Drain(timeout); }
+Status ClusterNode::Undrain() { return impl_->membership().Undrain(); }
 System& ClusterNode::system() { return impl_->system(); }
 const std::string& ClusterNode::name() const { return impl_->name(); }
 std::vector<ClusterMember> ClusterNode::Members() const { return impl_->membership().Members(); }

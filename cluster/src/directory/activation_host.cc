@@ -62,6 +62,7 @@ void ActivationHost::Report(const Member& owner, const std::set<uint32_t>& parti
     report.set_view_version(core_.version());
     report.set_node_id(self.node_id);
     report.set_node_incarnation(self.incarnation);
+    report.set_serves_grains(!hosted_.empty());
   };
   start();
   for (const uint32_t partition : partitions) {
@@ -179,6 +180,7 @@ void ActivationHost::OnStarted(const GrainId& id, const Order& order,
   }
   if (!status.ok()) return OnNotStarted(id, order, status);
   found->second.state = ActivationState::kActive;
+  core_.port->OnHosted(id);
   Answer(id, order);
   for (const Callback& callback : std::exchange(found->second.settling, {})) callback();
 }

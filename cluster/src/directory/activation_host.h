@@ -37,6 +37,7 @@ class ActivationHost {
   void OnDeactivated(const GrainId& id, const Epoch& epoch);
 
   std::vector<ActivationInfo> hosted() const;
+  bool Hosts(const GrainId& id) const { return hosted_.contains(id); }
   size_t size() const { return hosted_.size(); }
 
  private:

@@ -68,6 +68,7 @@ struct DirectoryCore {
   Clock& clock;
   Random& random;
   DirectoryPort* const port;
+  Logger& logger;
 
   // Delivers a message that this member sends to itself. Set by GrainDirectory.
   std::function<void(remoting::SystemBody, GrainDirectory::Reply)> to_self{};

@@ -6,12 +6,15 @@
 #include "directory/activation_host.h"
 #include "directory/directory_client.h"
 #include "directory/directory_core.h"
+#include "directory/inspector.h"
+#include "directory/mover.h"
 #include "directory/partition_owner.h"
 #include "fault_injection.h"
 
 namespace quern::cluster {
 
 using internal::ActivationHost;
+using internal::Inspector;
 using internal::PartitionOwner;
 
 // Owns the roles. Parses messages, holds those that refer to a later view, and passes the others to
@@ -27,9 +30,9 @@ class GrainDirectory::Impl {
     Reply reply;
   };
 
-  Impl(DirectoryOptions options, Executor& executor, Clock& clock, Random& random,
+  Impl(DirectoryOptions options, Executor& executor, Clock& clock, Random& random, Logger& logger,
        DirectoryPort* port)
-      : core{std::move(options), executor, clock, random, port} {
+      : core{std::move(options), executor, clock, random, port, logger} {
     core.to_self = [this](remoting::SystemBody body, Reply reply) {
       remoting::NodeIdentity self;
       self.process_id = core.self;
@@ -55,6 +58,8 @@ class GrainDirectory::Impl {
   PartitionOwner owner{core};
   ActivationHost host{core};
   internal::DirectoryClient client{core};
+  Inspector inspector{core};
+  internal::Mover mover{core, host};
   std::vector<Held> held;
 
  private:
@@ -85,6 +90,10 @@ class GrainDirectory::Impl {
         On(&Impl::host, &ActivationHost::OnSurplus),
         On(&Impl::host, &ActivationHost::OnReportWanted),
         On(&Impl::owner, &PartitionOwner::OnUnregister),
+        On(&Impl::owner, &PartitionOwner::OnInspect),
+        On(&Impl::owner, &PartitionOwner::OnMoveAnnounced),
+        On(&Impl::inspector, &Inspector::OnChoose),
+        On(&Impl::inspector, &Inspector::OnLoad),
     };
     return *handlers;
   }
@@ -126,8 +135,8 @@ class GrainDirectory::Impl {
 };
 
 GrainDirectory::GrainDirectory(DirectoryOptions options, Executor& executor, Clock& clock,
-                               Random& random, Logger&, DirectoryPort* port)
-    : impl_(std::make_unique<Impl>(std::move(options), executor, clock, random, port)) {}
+                               Random& random, Logger& logger, DirectoryPort* port)
+    : impl_(std::make_unique<Impl>(std::move(options), executor, clock, random, logger, port)) {}
 GrainDirectory::~GrainDirectory() = default;
 
 void GrainDirectory::OnView(const ViewPtr& view, bool continuous) {
@@ -137,11 +146,12 @@ void GrainDirectory::OnView(const ViewPtr& view, bool continuous) {
       (continuous && core.view != nullptr && core.view->partition_count == view->partition_count) ||
       internal::Injected(internal::ProtocolFault::kOwnAcrossSkippedView);
   const internal::PartitionMap before = std::exchange(core.map, internal::PartitionMap(view));
-  core.view = view;
+  const ViewPtr previous = std::exchange(core.view, view);
   // The host must refuse orders of the old view before the owner places grains under the new one.
   impl_->host.OnView(continuous ? &before : nullptr);
   impl_->owner.OnView(continuous);
   impl_->client.OnView();
+  impl_->mover.OnView(previous.get());
   const auto is_due = [&view](const Impl::Held& held) { return held.version <= view->version; };
   for (Impl::Held& held : internal::TakeIf(&impl_->held, is_due)) {
     core.After(Duration::zero(), std::move(held.run));
@@ -172,6 +182,7 @@ void GrainDirectory::Reset(const remoting::ProcessId& new_self) {
   impl_->owner.Reset();
   impl_->host.Reset();
   impl_->client.Reset();
+  impl_->mover.Reset();
   impl_->held.clear();
   core.self = new_self;
   core.view = nullptr;
@@ -189,6 +200,14 @@ void GrainDirectory::OnDeactivated(const GrainId& id, const Epoch& epoch) {
 void GrainDirectory::Locate(const GrainId& id, const Epoch& stale, Time deadline, LocateDone done) {
   impl_->client.Locate(id, stale, deadline, std::move(done));
 }
+
+void GrainDirectory::Inspect(const GrainId& id, Time deadline, LocateDone done) {
+  impl_->inspector.Inspect(id, deadline, std::move(done));
+}
+Explanation GrainDirectory::Explain(const GrainId& id, const Location* where) const {
+  return impl_->inspector.Explain(id, where);
+}
+bool GrainDirectory::CanMove(const GrainId& id) const { return impl_->mover.CanMove(id); }
 
 DirectoryStats GrainDirectory::stats() const {
   DirectoryStats stats = impl_->core.stats;

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <xxhash.h>
-
 #include "quern/cluster/limits.h"
 
 namespace quern::cluster::internal {
@@ -15,24 +13,23 @@ void HostSelector::OnView(const View& view) {
       if (known_kinds_.size() < kKnownKindsMax) known_kinds_.insert(kind);
     }
   }
+  std::erase_if(loads_, [&view](const auto& load) { return view.Find(load.first) == nullptr; });
+  preferred_.clear();
 }
 
-const Member* HostSelector::Choose(const GrainId& id, const Placement& placement,
-                                   const remoting::ProcessId& asker,
-                                   const std::set<remoting::ProcessId>& refused_by) {
-  std::vector<const Member*> candidates;
-  const MemberState serving = ServingState(*core_.view);
-  for (const Member& member : core_.view->members) {
-    const bool fits = member.state == serving && member.Hosts(id.kind) &&
-                      member.HasRole(placement.role) && !refused_by.contains(member.process_id);
-    if (fits) candidates.push_back(&member);
+const Member* HostSelector::Choose(const GrainId& id, const PlacementRule& rule,
+                                   const remoting::ProcessId& asker) {
+  const std::vector<const Member*>& candidates = rule.candidates;
+  const auto candidate = [&](const remoting::ProcessId& process) -> const Member* {
+    const auto found = std::ranges::find(candidates, process, &Member::process_id);
+    return found == candidates.end() ? nullptr : *found;
+  };
+  if (const auto preferred = preferred_.extract(id)) {
+    if (const Member* member = candidate(preferred.mapped())) return member;
   }
-  if (candidates.empty()) return nullptr;
-  switch (placement.strategy) {
+  switch (rule.strategy) {
     case PlacementStrategy::kLocal:
-      for (const Member* member : candidates) {
-        if (member->process_id == asker) return member;
-      }
+      if (const Member* member = candidate(asker)) return member;
       break;  // the asker cannot host it: fall back to the hash
     case PlacementStrategy::kRandom:
       return candidates[core_.random.Below(candidates.size())];
@@ -43,29 +40,62 @@ const Member* HostSelector::Choose(const GrainId& id, const Placement& placement
     case PlacementStrategy::kHash:
       break;
   }
-  const uint64_t hash = StableHash(id, core_.view->hash_seed);
-  return *std::ranges::max_element(candidates, {}, [hash](const Member* member) {
-    const std::string& name = member->node_id;
-    return std::pair(XXH3_64bits_withSeed(name.data(), name.size(), hash), member->process_id);
+  return HostByHash(id, *core_.view, candidates);
+}
+
+void HostSelector::Prefer(const GrainId& id, const remoting::ProcessId& host) {
+  if (preferred_.size() < kAnnouncedMovesMax) preferred_[id] = host;
+}
+
+void HostSelector::RemoveActivation(const remoting::ProcessId& host) {
+  if (const auto found = loads_.find(host); found != loads_.end()) --found->second.activations;
+}
+
+// The power of two choices (Mitzenmacher, 2001): loads are up to a second old, and all owners would
+// send their grains to the one member that was the best then.
+const Member* HostSelector::LeastLoaded(std::vector<const Member*> candidates) {
+  constexpr size_t kAllAreCompared = 3;
+  if (candidates.size() > kAllAreCompared) {
+    for (size_t i = 0; i < 2; ++i) {
+      std::swap(candidates[i], candidates[i + core_.random.Below(candidates.size() - i)]);
+    }
+    candidates.resize(2);
+  }
+  return *std::ranges::min_element(candidates, {}, [this](const Member* member) {
+    const Load& load = LoadOf(*member);
+    return std::pair(load.pressure, load.activations);
   });
 }
 
-const Member* HostSelector::LeastLoaded(const std::vector<const Member*>& candidates) const {
-  const auto load = [this](const Member* member) {
-    const auto found = activations_.find(member->process_id);
-    return found == activations_.end() ? size_t{0} : found->second;
-  };
-  return *std::ranges::min_element(candidates, {}, load);
+// Returns what is known now, and asks the member for later placements.
+const HostSelector::Load& HostSelector::LoadOf(const Member& member) {
+  Load& load = loads_[member.process_id];
+  const Time now = core_.clock.Now();
+  if (now < load.stale_at || member.protocol_max == 0) return load;
+  load.stale_at = now + kLoadLifetime;
+  v1::LoadRequest request;
+  request.set_view_version(core_.version());
+  core_.Call<v1::LoadReply>(member.peer(), request,
+                            [this, process = member.process_id](const auto& reply) {
+                              const auto found = loads_.find(process);
+                              if (found == loads_.end()) return;
+                              found->second.pressure = reply.ok() ? reply->pressure() : UINT32_MAX;
+                            });
+  return load;
 }
 
-Status HostSelector::WhyNone(const GrainId& id, const Placement& placement) const {
-  const std::string what = "place " + id.ToString() + ": ";
-  const std::string role = placement.role.empty() ? "" : " with role " + placement.role;
+Status HostSelector::WhyNone(const GrainId& id, const PlacementRule& rule) const {
+  const std::string what = "place " + id.ToString() + ": no active member" +
+                           (rule.needs.empty() ? "" : " with " + rule.needs) + " hosts kind " +
+                           id.kind;
   if (known_kinds_.contains(id.kind)) {
-    return absl::UnavailableError(what + "no active member" + role + " hosts kind " + id.kind +
-                                  " now; one that did has left or restarts");
+    return absl::UnavailableError(what + " now; one that did has left, restarts or is drained");
   }
-  return absl::NotFoundError(what + "no active member" + role + " hosts kind " + id.kind +
+  const auto lacks_needs = [&](const Member& member) { return member.PlacementOf(id.kind); };
+  if (std::ranges::any_of(core_.view->members, lacks_needs)) {
+    return absl::UnavailableError(what + "; start one with these roles and labels");
+  }
+  return absl::NotFoundError(what +
                              "; a member hosts the kinds in ClusterNodeOptions::kinds, and those "
                              "that System::Host() was called for before its Node::Start()");
 }

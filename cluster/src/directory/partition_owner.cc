@@ -20,6 +20,7 @@ void PartitionOwner::OnView(bool continuous) {
   }
   const std::vector<bool> kept = partitions_.OnView(continuous, hosts);
   hosts_.OnView(*core_.view);
+  barrier_.OnView();
   for (auto it = entries_.begin(); it != entries_.end();) {
     Entry& entry = it->second;
     if (!partitions_.Owns(it->first)) {
@@ -53,6 +54,7 @@ void PartitionOwner::Reset() {
   entries_.clear();
   hosts_.ForgetActivations();
   partitions_.Reset();
+  barrier_.Reset();
   expiring_ = false;
 }
 
@@ -72,7 +74,7 @@ void PartitionOwner::OnReport(const remoting::NodeIdentity& from, const v1::Repo
   for (const v1::Activation& activation : report.activations()) {
     Merge(from.process_id, activation, &answer);
   }
-  bool completed = false;
+  bool completed = report.serves_grains() && barrier_.Open();
   for (const uint32_t number : report.partitions()) {
     completed |= partitions_.AddReport(number, from.process_id);
   }
@@ -165,6 +167,23 @@ void PartitionOwner::OnLocate(const remoting::NodeIdentity& from, const v1::Loca
   Advance(*id);
 }
 
+void PartitionOwner::OnInspect(const remoting::NodeIdentity&, const v1::InspectRequest& request,
+                               const GrainDirectory::Reply& reply) {
+  const StatusOr<GrainId> id = FromProto(request.grain());
+  if (!id.ok()) return reply(id.status());
+  if (!partitions_.Owns(*id) || !partitions_.Serves(PartitionOf(*id, *core_.view))) {
+    return reply(absl::UnavailableError("its partition is being handed over"));
+  }
+  const auto found = entries_.find(*id);
+  reply(Pack(found == entries_.end() ? LocationOf(*id, {}) : LocationOf(*id, found->second)));
+}
+
+void PartitionOwner::OnMoveAnnounced(const remoting::NodeIdentity&, const v1::MoveAnnounced& move,
+                                     const GrainDirectory::Reply&) {
+  const StatusOr<GrainId> id = FromProto(move.grain());
+  if (id.ok() && partitions_.Owns(*id)) hosts_.Prefer(*id, ProcessIdFromBytes(move.process_id()));
+}
+
 void PartitionOwner::Advance(const GrainId& id) {
   const auto found = entries_.find(id);
   if (found == entries_.end()) return;
@@ -191,11 +210,13 @@ void PartitionOwner::Advance(const GrainId& id) {
 // ---- Placing, and asking whether an activation has ended
 
 void PartitionOwner::Place(const GrainId& id, Entry& entry) {
-  const Placement placement =
-      core_.options.placement_of ? core_.options.placement_of(id.kind) : Placement{};
-  const Member* host = hosts_.Choose(id, placement, entry.waiters.front().asker, entry.refused_by);
-  if (core_.frozen || host == nullptr) {
-    Status why = entry.refusal.ok() ? hosts_.WhyNone(id, placement) : entry.refusal;
+  if (entry.choosing || !barrier_.open()) return;
+  PlacementRule rule(core_, id.kind);
+  std::erase_if(rule.candidates, [&](const Member* member) {
+    return entry.refused_by.contains(member->process_id);
+  });
+  if (core_.frozen || rule.candidates.empty()) {
+    Status why = entry.refusal.ok() ? hosts_.WhyNone(id, rule) : entry.refusal;
     if (core_.frozen) {
       why = absl::UnavailableError("place " + id.ToString() +
                                    ": the control plane has lost writes; nothing is claimed");
@@ -203,11 +224,38 @@ void PartitionOwner::Place(const GrainId& id, Entry& entry) {
     FailWaiters(entry, why);
     return Advance(id);  // removes the entry, which has no waiters now
   }
+  if (rule.chooser != nullptr) return AskChooser(id, entry, rule);
+  PlaceOn(id, entry, *hosts_.Choose(id, rule, entry.waiters.front().asker));
+}
+
+// A new view frees the entry, so an answer that counts belongs to the present one.
+void PartitionOwner::AskChooser(const GrainId& id, Entry& entry, const PlacementRule& rule) {
+  v1::ChooseRequest request;
+  request.set_view_version(core_.version());
+  ToProto(id, request.mutable_grain());
+  for (const Member* member : rule.candidates) request.add_candidates(ToBytes(member->process_id));
+  entry.choosing = true;
+  const uint64_t ticket = entry.ticket = ++last_ticket_;
+  const auto done = [this, id, ticket](const StatusOr<v1::ChooseReply>& reply) {
+    Entry* const asked = Awaiting(id, ticket);
+    if (asked == nullptr) return;
+    asked->choosing = false;
+    const Member* const host =
+        reply.ok() ? core_.view->Find(ProcessIdFromBytes(reply->process_id())) : nullptr;
+    const bool may_place = partitions_.Serves(PartitionOf(id, *core_.view)) && !core_.frozen;
+    if (host != nullptr && may_place) return PlaceOn(id, *asked, *host);
+    if (absl::IsFailedPrecondition(reply.status())) FailWaiters(*asked, reply.status());
+    Pause(id, *asked);
+  };
+  core_.Call<v1::ChooseReply>(rule.chooser->peer(), request, done);
+}
+
+void PartitionOwner::PlaceOn(const GrainId& id, Entry& entry, const Member& host) {
   if (!Injected(ProtocolFault::kMintSameEpoch)) ++counter_;
   ++core_.stats.placements;
   entry.phase = Phase::kOrdered;
   entry.ordered = core_.clock.Now();
-  SetHost(entry, host->process_id,
+  SetHost(entry, host.process_id,
           {0, core_.view->control_plane_incarnation, core_.version(), counter_});
   Order(id, entry);
 }
@@ -343,11 +391,11 @@ void PartitionOwner::OnAnswered(const GrainId& id, Entry& entry,
 
 // ---- Waiting callers
 
-void PartitionOwner::Answer(const GrainId& id, Entry& entry) {
-  const Member* host = core_.view->Find(entry.host);
-  if (host == nullptr) return Free(entry);
+v1::LocateReply PartitionOwner::LocationOf(const GrainId& id, const Entry& entry) const {
   v1::LocateReply answer;
   answer.set_view_version(core_.version());
+  const Member* host = entry.phase == Phase::kUnplaced ? nullptr : core_.view->Find(entry.host);
+  if (host == nullptr) return answer;
   v1::Activation& activation = *answer.mutable_activation();
   ToProto(id, activation.mutable_grain());
   ToProto(entry.epoch, activation.mutable_epoch());
@@ -356,6 +404,12 @@ void PartitionOwner::Answer(const GrainId& id, Entry& entry) {
   activation.set_state(v1::ACTIVATION_STATE_ACTIVE);
   activation.set_address(host->address);
   activation.set_process_id(ToBytes(host->process_id));
+  return answer;
+}
+
+void PartitionOwner::Answer(const GrainId& id, Entry& entry) {
+  const v1::LocateReply answer = LocationOf(id, entry);
+  if (!answer.has_activation()) return Free(entry);
   entry.backoff = {};
   const remoting::SystemBody body = Pack(answer);
   for (const Waiter& waiter : TakeWaiters(entry)) waiter.reply(body);
@@ -380,7 +434,7 @@ void PartitionOwner::Free(Entry& entry) {
   if (entry.phase != Phase::kUnplaced) hosts_.RemoveActivation(entry.host);
   entry.phase = Phase::kUnplaced;
   entry.ticket = ++last_ticket_;
-  entry.confirmed = false;
+  entry.confirmed = entry.choosing = false;
   entry.claimed_gone = {};
 }
 
@@ -436,6 +490,7 @@ std::string PartitionOwner::WhyWaiting(const GrainId& id) const {
     }
     return why;
   }
+  if (!barrier_.open()) return why + barrier_.WhyClosed();
   const auto found = entries_.find(id);
   const Member* host = found == entries_.end() ? nullptr : core_.view->Find(found->second.host);
   if (host == nullptr) return why + "no answer from any host";

@@ -22,6 +22,7 @@
 #include "directory/directory_core.h"
 #include "directory/host_selector.h"
 #include "directory/owned_partitions.h"
+#include "directory/start_barrier.h"
 
 namespace quern::cluster::internal {
 
@@ -43,6 +44,11 @@ class PartitionOwner {
   void OnUnregister(const remoting::NodeIdentity& from, const v1::UnregisterRequest& request,
                     const GrainDirectory::Reply& reply);
 
+  void OnInspect(const remoting::NodeIdentity& from, const v1::InspectRequest& request,
+                 const GrainDirectory::Reply& reply);
+  void OnMoveAnnounced(const remoting::NodeIdentity& from, const v1::MoveAnnounced& move,
+                       const GrainDirectory::Reply& reply);
+
   std::vector<DirectoryEntry> entries() const;
   void FillStats(DirectoryStats* stats) const;
 
@@ -59,6 +65,7 @@ class PartitionOwner {
   struct Entry {
     Phase phase = Phase::kUnplaced;
     bool confirmed = false;  // kActive: the host has said that it serves
+    bool choosing = false;   // kUnplaced: the program's strategy is being asked
     Epoch epoch;
     Epoch claimed_gone;           // kAsking: the epoch that a caller did not find there
     std::optional<Time> ordered;  // when the host was told to activate it; unset after use
@@ -79,6 +86,8 @@ class PartitionOwner {
   void Free(Entry& entry);  // the grain has no activation any more
 
   void Place(const GrainId& id, Entry& entry);
+  void AskChooser(const GrainId& id, Entry& entry, const PlacementRule& rule);
+  void PlaceOn(const GrainId& id, Entry& entry, const Member& host);
   void Order(const GrainId& id, Entry& entry);
   void OnOrdered(const GrainId& id, Entry& entry, const StatusOr<v1::ActivateReply>& reply);
   void OnRefused(const GrainId& id, Entry& entry, const Status& status);
@@ -88,6 +97,7 @@ class PartitionOwner {
   void OnAnswered(const GrainId& id, Entry& entry, const StatusOr<v1::Redirect>& reply);
 
   void Answer(const GrainId& id, Entry& entry);
+  v1::LocateReply LocationOf(const GrainId& id, const Entry& entry) const;
   void FailWaiters(Entry& entry, const Status& status);
   std::vector<Waiter> TakeWaiters(Entry& entry);
   void Merge(const remoting::ProcessId& host, const v1::Activation& activation,
@@ -102,6 +112,7 @@ class PartitionOwner {
   DirectoryCore& core_;
   OwnedPartitions partitions_;
   HostSelector hosts_;
+  StartBarrier barrier_{core_, [this] { AdvanceAll(); }};
   Entries entries_;
   size_t waiting_ = 0;
   uint64_t counter_ = 0;  // of the epochs that it assigns

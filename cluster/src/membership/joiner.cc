@@ -45,6 +45,14 @@ bool MayMiss(const Member& from, const Member& to) {
   return Differ(from.boot_id, to.boot_id);
 }
 
+bool ShareALevel(const Member& a, const Member& b) {
+  return a.protocol_min <= b.protocol_max && b.protocol_min <= a.protocol_max;
+}
+
+std::string LevelsOf(const Member& member) {
+  return std::to_string(member.protocol_min) + " to " + std::to_string(member.protocol_max);
+}
+
 // Returns why the two cannot work together, and the way out, as the end of a sentence.
 std::string Obstacle(const Member& self, const Member& member) {
   const std::string advice = " listen on 0.0.0.0:PORT, or on an address of the machine";
@@ -55,6 +63,10 @@ std::string Obstacle(const Member& self, const Member& member) {
 
 // Returns the end of the sentence that begins with the member.
 std::string WhyUnreachable(const Member& self, const Member& member, bool refused) {
+  if (!ShareALevel(self, member)) {
+    return "speaks the protocol levels " + LevelsOf(member) + ", and this node " + LevelsOf(self) +
+           ": upgrade by way of a version that speaks both, or stop all nodes first";
+  }
   if (member.secured && !self.secured) {
     return "accepts only nodes with the cluster's key: set key_file (or certificate_file, "
            "private_key_file and ca_file) as it does";
@@ -211,7 +223,7 @@ bool Joiner::NeedsKey(const Member& member) const {
 bool Joiner::IsDoubtful(const Member& member) const {
   const Member& self = context_.options.self;
   return NeedsKey(member) || self.secured != member.secured || MayMiss(self, member) ||
-         MayMiss(member, self);
+         MayMiss(member, self) || !ShareALevel(self, member);
 }
 
 std::vector<Member> Joiner::Doubtful(const View& view) const {
@@ -243,7 +255,8 @@ Status Joiner::CheckReach(const Member& member) {
     look.moves = moves;
     // If both addresses have the same scope, a process that can dial one of them can dial the other.
     const Member& self = context_.options.self;
-    const bool settles = ScopeOf(self) == ScopeOf(member) || !MayMiss(member, self);
+    const bool settles =
+        ShareALevel(self, member) && (ScopeOf(self) == ScopeOf(member) || !MayMiss(member, self));
     context_.port->ProbeMember(
         member.peer(), context_.options.lease.renew_timeout,
         context_.Posted([this, process, settles](remoting::ProbeResult result) {

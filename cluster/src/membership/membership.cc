@@ -75,6 +75,14 @@ class Membership::Impl {
                        });
   }
 
+  void SetDrained(bool drained, Done done) {
+    if (context_.phase != Phase::kMember) {
+      return done(absl::FailedPreconditionError("drain: not a member of the view"));
+    }
+    views_.SetOwnState(drained ? v1::MEMBER_STATE_LEAVING : v1::MEMBER_STATE_ACTIVE,
+                       context_.options.lease.length, std::move(done), drained);
+  }
+
   void Close(Done done) {
     if (context_.phase == Phase::kOut) return done(absl::OkStatus());
     if (context_.phase != Phase::kMember && context_.phase != Phase::kEntered) {
@@ -282,6 +290,9 @@ Membership::~Membership() = default;
 
 void Membership::Join(Duration timeout, Done done) { impl_->Join(timeout, std::move(done)); }
 void Membership::Leave(Done done) { impl_->Leave(std::move(done)); }
+void Membership::SetDrained(bool drained, Done done) {
+  impl_->SetDrained(drained, std::move(done));
+}
 void Membership::Close(Done done) { impl_->Close(std::move(done)); }
 void Membership::Rejoin(Member self, Duration timeout, Done done) {
   impl_->Rejoin(std::move(self), timeout, std::move(done));

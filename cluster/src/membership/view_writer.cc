@@ -18,16 +18,17 @@ void ViewWriter::Change(Duration timeout, Edit edit, Done done) {
   if (queue_.size() == 1) Read();
 }
 
-void ViewWriter::SetOwnState(v1::MemberState state, Duration timeout, Done done) {
+void ViewWriter::SetOwnState(v1::MemberState state, Duration timeout, Done done, bool drained) {
   Change(
       timeout,
-      [this, state](v1::View* record, bool) -> StatusOr<bool> {
+      [this, state, drained](v1::View* record, bool) -> StatusOr<bool> {
         v1::Member* here = FindMember(record, context_.self());
         if (here == nullptr) {
           return absl::AbortedError(context_.options.self.node_id + " is not in the view any more");
         }
-        if (here->state() == state) return false;
+        if (here->state() == state && here->drained() == drained) return false;
         here->set_state(state);
+        here->set_drained(drained);
         return true;
       },
       std::move(done));

@@ -32,7 +32,7 @@ class ViewWriter {
   void Change(Duration timeout, Edit edit, Done done);
 
   // Change the entry of this process. ABORTED if the view does not have it any more.
-  void SetOwnState(v1::MemberState state, Duration timeout, Done done);
+  void SetOwnState(v1::MemberState state, Duration timeout, Done done, bool drained = false);
   void SetOwnLease(uint64_t lease_id, Done done);
 
   // Removes the entry of this process. OK if there is none.

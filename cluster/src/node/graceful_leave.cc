@@ -60,7 +60,9 @@ void GracefulLeave::CloseWhenDrained(Time deadline) {
     parts_.receiver.SetDrained();
     sent_on_ = parts_.caller.EarlierCallsHaveEnded();
   }
-  if ((parts_.receiver.drained() && sent_on_()) || context_.options.clock->Now() >= deadline) {
+  const bool moved = parts_.receiver.drained() && sent_on_() &&
+                     parts_.directory.stats().hosted == 0 && parts_.relocator.Settle();
+  if (moved || context_.options.clock->Now() >= deadline) {
     parts_.gossip.Leave();
     return parts_.membership.Close([this](const Status& status) {
       closed_ = status;

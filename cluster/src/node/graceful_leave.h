@@ -14,6 +14,7 @@
 #include "node/inbound_messages.h"
 #include "node/node_context.h"
 #include "node/node_gossip.h"
+#include "node/relocator.h"
 #include "quern/cluster/grain_caller.h"
 #include "quern/cluster/grain_directory.h"
 #include "quern/runtime/network_seat.h"
@@ -31,15 +32,18 @@ class GracefulLeave {
     InboundMessages& receiver;
     NetworkSeat& seat;
     NodeGossip& gossip;
+    Relocator& relocator;
   };
 
-  // All references must outlive this object, but `membership` and `directory` only until Stop(),
+  // All references must outlive this object, but `membership`, `directory` and `relocator` only until Stop(),
   // and the executor must be stopped before this object is destroyed.
   GracefulLeave(NodeContext& context, Parts parts) : context_(context), parts_(parts) {}
 
   // Leaves. The first call starts the attempt, and all calls get its result. OK if the node is out
   // already. After a failure the next call tries again.
   void Leave(Done done);
+
+  bool has_begun() const { return !waiting_.empty() || closed_.has_value(); }
 
   // Returns true if the node was evicted or is no longer in the view.
   bool IsOut() const;

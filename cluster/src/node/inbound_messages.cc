@@ -4,6 +4,7 @@
 
 #include <absl/strings/cord.h>
 
+#include "node/member_router.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/runtime/internal/reused_memory.h"
 
@@ -90,6 +91,9 @@ void InboundMessages::Receive(remoting::UserMessage& wire, Credit credit,
 }
 
 void InboundMessages::DeliverToGrain(const remoting::UserMessage& wire, RemoteMessage message) {
+  if (wire.target_epoch == kIfActive) {
+    return DeliverIfActive(context_.port, wire.grain, std::move(message));
+  }
   std::optional<Epoch> expected;
   if (!wire.target_epoch.IsZero()) expected = wire.target_epoch;
   GrainDelivery delivery{GrainDelivery::Outcome::kNotHere, expected.value_or(Epoch())};

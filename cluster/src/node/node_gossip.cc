@@ -116,7 +116,7 @@ void NodeGossip::OnEvicted() {
 
 void NodeGossip::OnRemoved(const Member& member) {
   if (!running_) return;
-  const bool left = member.state == MemberState::kLeaving;
+  const bool left = member.departs();
   hosted_->Ban({member.process_id},
                left ? gossip::MemberState::kLeft : gossip::MemberState::kFailed);
 }
@@ -147,7 +147,7 @@ std::vector<const Member*> NodeGossip::Missing() const {
     if (!member.gossips || member.process_id == context_.process_id) continue;
     const auto found = states_.find(member.process_id);
     const bool is_listed = found != states_.end() && IsLive(found->second);
-    if (!is_listed && member.state != MemberState::kLeaving) missing.push_back(&member);
+    if (!is_listed && !member.departs()) missing.push_back(&member);
   }
   return missing;
 }

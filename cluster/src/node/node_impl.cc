@@ -3,15 +3,14 @@
 #include <utility>
 
 #include "node/member_list.h"
+#include "node/node_options.h"
+#include "node/self_description.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/network_host.h"
-#include "quern/cluster/option_text.h"
-#include "quern/cluster/option_timeout.h"
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/run_and_wait.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/cluster/wire_convert.h"
-#include "quern/remoting/internal/address.h"
 #include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/system.h"
 
@@ -25,57 +24,6 @@ constexpr Duration kGoodbye = std::chrono::seconds(1);
 // Requests from outside the cluster carry no deadline. Their callers give up earlier and ask
 // another gateway.
 constexpr Duration kOutsiderPatience = std::chrono::seconds(5);
-
-// These names go into handshakes and the view record, which are text. If they were not UTF-8, the
-// node could not be reached, or no node could change the view any more.
-Status ValidateNames(const NodeOptions& options) {
-  if (options.cluster_id.empty())
-    return absl::InvalidArgumentError("node: NodeOptions::cluster_id is empty");
-  if (options.node_id.empty())
-    return absl::InvalidArgumentError("node: NodeOptions::node_id is empty");
-  Status valid = CheckName("node: NodeOptions::cluster_id", options.cluster_id);
-  if (valid.ok()) valid = CheckName("node: NodeOptions::datacenter", options.datacenter);
-  if (valid.ok()) valid = CheckName("node: NodeOptions::node_id", options.node_id);
-  for (size_t i = 0; valid.ok() && i < options.roles.size(); ++i) {
-    valid = CheckText("node: NodeOptions::roles[" + std::to_string(i) + "]", options.roles[i]);
-  }
-  return valid;
-}
-
-Status ValidateAdvertised(const std::string& text) {
-  if (text.empty()) return absl::OkStatus();
-  const std::string option = "node: NodeOptions::advertised_address: ";
-  const StatusOr<remoting::Address> address = remoting::Address::Parse(text);
-  if (!address.ok()) {
-    return absl::InvalidArgumentError(option + std::string(address.status().message()));
-  }
-  if (!address->IsWildcard()) return absl::OkStatus();
-  return absl::InvalidArgumentError(option + "no node can dial " + text +
-                                    ": name one address of this machine");
-}
-
-Status Validate(const NodeOptions& options) {
-  if (Status valid = ValidateNames(options); !valid.ok()) return valid;
-  if (options.listen_address.empty()) {
-    return absl::InvalidArgumentError(
-        "node: NodeOptions::listen_address is empty, and the other members could not reach this "
-        "node; use HOST:PORT, with port 0 for any free one");
-  }
-  if (Status valid = ValidateAdvertised(options.advertised_address); !valid.ok()) return valid;
-  if (options.records == nullptr || options.leases == nullptr) {
-    return absl::InvalidArgumentError(
-        "node: NodeOptions::records and ::leases, two connections to the control "
-        "plane, are required");
-  }
-  if (Status valid = CheckTimeout("node: NodeOptions::join_timeout", options.join_timeout);
-      !valid.ok()) {
-    return valid;
-  }
-  if (Status valid = options.gossip.timing.Validate(); !valid.ok()) {
-    return absl::InvalidArgumentError("node: gossip.timing: " + std::string(valid.message()));
-  }
-  return options.lease.Validate();
-}
 
 }  // namespace
 
@@ -106,6 +54,7 @@ NodeImpl::~NodeImpl() {
     if (actors_ != nullptr) actors_->Stop();
     if (directory_ != nullptr) directory_->Close();  // peers repeat their requests at other members
     directory_.reset();
+    relocator_.reset();
     membership_.reset();
     if (leave_ != nullptr) leave_->Stop();
     if (context_.network != nullptr) context_.network->Stop();
@@ -181,9 +130,12 @@ void NodeImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
   receiver_ = std::make_unique<InboundMessages>(context_, *caller_);
   actors_ = std::make_unique<RemoteActors>(context_);
   const auto on_deactivated = [this](const GrainId& id, const Epoch& epoch) {
-    if (directory_ != nullptr) directory_->OnDeactivated(id, epoch);
+    if (directory_ == nullptr) return;
+    directory_->OnDeactivated(id, epoch);
+    relocator_->OnDeactivated(id, epoch);
   };
-  router_ = std::make_unique<NodeRouter>(context_, *caller_, *actors_, on_deactivated);
+  router_ =
+      std::make_unique<MemberRouter>(context_, *caller_, *actors_, on_deactivated, directory_);
 }
 
 Status NodeImpl::Join() {
@@ -209,17 +161,23 @@ Status NodeImpl::Join() {
 
 void NodeImpl::StartProtocols(const StoreIdentity& store) {
   protocol_port_ = std::make_unique<ProtocolPort>(
-      context_, [this](uint64_t at_least) { membership_->OnHigherVersion(at_least); });
+      context_, system_, [this](uint64_t at_least) { membership_->OnHigherVersion(at_least); });
   DirectoryOptions directory;
   directory.self = context_.process_id;
+  directory.moves_per_second = options_.disable_relocation ? 0 : options_.moves_per_second;
+  directory.min_members = options_.min_members;
+  directory.min_members_timeout = options_.min_members_timeout;
   directory_ =
       std::make_unique<GrainDirectory>(directory, executor(), *options_.clock, *options_.random,
                                        *options_.logger, protocol_port_.get());
+  relocator_ = std::make_unique<Relocator>(context_, system_, *directory_, records_,
+                                           KeySpace(options_.cluster_id, store.id));
+  protocol_port_->SetRelocator(relocator_.get());
   MembershipObserver* const observer = this;
   MembershipOptions membership;
   membership.cluster_id = options_.cluster_id;
   membership.store = store;
-  membership.self = DescribeSelf();
+  membership.self = DescribeSelf(context_, system_);
   membership.lease = options_.lease;
   membership.proof_of_exit = options_.proof_of_exit;
   membership.beyond_loopback = options_.security.beyond_loopback();
@@ -227,29 +185,8 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
                                              *options_.clock, *options_.random, *options_.logger,
                                              protocol_port_.get(), observer);
   leave_ = std::make_unique<GracefulLeave>(
-      context_,
-      GracefulLeave::Parts{*membership_, *directory_, *caller_, *receiver_, *seat_, gossip_});
-}
-
-Member NodeImpl::DescribeSelf() const {
-  Member self;
-  self.node_id = options_.node_id;
-  self.process_id = context_.process_id;
-  self.bound_address = context_.network->bound_address();
-  self.address = context_.network->identity().advertised_address;
-  self.roles = options_.roles;
-  self.kinds = context_.port.HostedKinds();
-  // The port or path is exclusive, and this node listens before it joins. At another address, a
-  // proxy or another machine may refuse connections while this node lives. A port with several
-  // acceptors is not exclusive: another process may answer there.
-  self.exit_provable = self.address == self.bound_address && options_.wire.sockets.acceptors == 1;
-  self.pid = context_.process.pid;
-  self.pid_start_time = context_.process.start_time;
-  self.boot_id = context_.process.boot_id;
-  self.network_id = context_.process.network_id;
-  self.secured = options_.security.on();
-  self.gossips = true;
-  return self;
+      context_, GracefulLeave::Parts{*membership_, *directory_, *caller_, *receiver_, *seat_,
+                                     gossip_, *relocator_});
 }
 
 Status NodeImpl::RunOnExecutor(Duration limit, std::function<void(Membership::Done)> work) {
@@ -286,6 +223,23 @@ Status NodeImpl::LeaveWithin(Duration timeout) {
                                      "for it, call Leave() on another thread");
 }
 
+Status NodeImpl::SetDrained(bool drained, Duration timeout) {
+  const std::string what = "drain " + options_.node_id + ": ";
+  if (context_.io->OnIoThread()) {
+    return absl::FailedPreconditionError(what + "a callback of the node cannot wait for it");
+  }
+  const Time deadline = TimeAfter(options_.clock->Now(), timeout);
+  const Duration patience = std::max(timeout, options_.lease.length);
+  return RunOnExecutor(SaturatingMultiply(patience, 2), [=, this](const Membership::Done& done) {
+    if (leave_->has_begun() || leave_->IsOut()) {
+      return done(absl::FailedPreconditionError(what + "it has left its cluster"));
+    }
+    membership_->SetDrained(drained, [=, this](const Status& status) {
+      status.ok() && drained ? relocator_->AwaitDrained(deadline, done) : done(status);
+    });
+  });
+}
+
 // ---- Views
 
 void NodeImpl::ObserveViews(std::function<void(const ViewInfo&)> on_view) {
@@ -316,6 +270,7 @@ void NodeImpl::OnView(const ViewPtr& view, bool continuous) {
   }
   gossip_.OnView();
   directory_->OnView(view, continuous);
+  relocator_->OnView(previous.get());
   views_.Publish(*view);
 }
 
@@ -331,7 +286,7 @@ void NodeImpl::Remove(const Member& member) {
     gossip_.OnRemoved(member);
     context_.network->ClosePeer(member.process_id, remoting::CloseReason::kRemoved);
   };
-  if (member.state != MemberState::kLeaving) return close();
+  if (!member.departs()) return close();
   executor().PostAfter(kGoodbye, close);
 }
 

@@ -12,9 +12,9 @@
 #include "node/graceful_leave.h"
 #include "node/inbound_messages.h"
 #include "node/kinds_of_others.h"
+#include "node/member_router.h"
 #include "node/node_context.h"
 #include "node/node_gossip.h"
-#include "node/node_router.h"
 #include "node/protocol_port.h"
 #include "node/remote_actors.h"
 #include "node/view_publisher.h"
@@ -42,6 +42,8 @@ class NodeImpl : public Node,
   // ---- Node
   Status Leave() override;
   Status LeaveWithin(Duration timeout) override;
+  Status Drain(Duration timeout) override { return SetDrained(true, timeout); }
+  Status Undrain() override { return SetDrained(false, options_.lease.length); }
   MessageRouter& router() override { return *router_; }
   void ObserveViews(std::function<void(const ViewInfo&)> on_view) override;
   ViewInfo view() const override { return views_.latest(); }
@@ -81,7 +83,7 @@ class NodeImpl : public Node,
   void LocateForOutsider(const remoting::SystemBody& body, const ReplySystem& reply);
   void Remove(const Member& member);
 
-  Member DescribeSelf() const;
+  Status SetDrained(bool drained, Duration timeout);
   Status StartNetwork();
   void CheckOwnAddress();
   void ConnectNetwork(std::unique_ptr<remoting::Network> network);
@@ -107,9 +109,10 @@ class NodeImpl : public Node,
   std::unique_ptr<GrainCaller> caller_;
   std::unique_ptr<InboundMessages> receiver_;
   std::unique_ptr<RemoteActors> actors_;
-  std::unique_ptr<NodeRouter> router_;  // thread-safe
+  std::unique_ptr<MemberRouter> router_;  // thread-safe
   std::unique_ptr<ProtocolPort> protocol_port_;
   std::unique_ptr<GrainDirectory> directory_;
+  std::unique_ptr<Relocator> relocator_;
   std::unique_ptr<Membership> membership_;
   std::unique_ptr<GracefulLeave> leave_;
 };

@@ -7,15 +7,22 @@
 #include <functional>
 #include <utility>
 
+#include "node/load_meter.h"
 #include "node/node_context.h"
+#include "node/relocator.h"
 #include "quern/cluster/grain_directory.h"
+#include "quern/runtime/internal/system_access.h"
 
 namespace quern::cluster {
 
 class ProtocolPort : public MembershipPort, public DirectoryPort {
  public:
-  ProtocolPort(NodeContext& context, std::function<void(uint64_t at_least)> fetch_view)
-      : context_(context), fetch_view_(std::move(fetch_view)) {}
+  ProtocolPort(NodeContext& context, const System& system,
+               std::function<void(uint64_t at_least)> fetch_view)
+      : context_(context), system_(system), fetch_view_(std::move(fetch_view)) {}
+
+  // Must be called before the directory has a view.
+  void SetRelocator(Relocator* relocator) { relocator_ = relocator; }
 
   // MembershipPort
   void SendToMember(const remoting::PeerAddress& to, remoting::SystemBody body) override {
@@ -53,10 +60,19 @@ class ProtocolPort : public MembershipPort, public DirectoryPort {
     context_.port.Deactivate(id, why);
   }
   void FetchView(uint64_t at_least) override { fetch_view_(at_least); }
+  const GrainPlacement* PlacementOf(std::string_view kind) override {
+    return quern::internal::PlacementOf(system_, kind);
+  }
+  uint32_t Pressure() override { return load_.Pressure(); }
+  void OnHosted(const GrainId& id) override { relocator_->OnHosted(id); }
+  void OnMoving(const GrainId& id) override { relocator_->OnMoving(id); }
 
  private:
   NodeContext& context_;
+  const System& system_;
   const std::function<void(uint64_t at_least)> fetch_view_;
+  LoadMeter load_{system_};
+  Relocator* relocator_ = nullptr;
 };
 
 }  // namespace quern::cluster

@@ -58,8 +58,10 @@ class ViewPublisher {
                               .address = member.peer(),
                               .incarnation = member.incarnation,
                               .active = member.state == MemberState::kActive,
-                              .kinds = member.kinds});
+                              .kinds = member.kinds,
+                              .drained = member.drained});
     }
+    info.level = view.Level();
     const Member* coordinator = view.Coordinator();
     info.is_coordinator = coordinator != nullptr && coordinator->process_id == self_;
     return info;

@@ -18,6 +18,17 @@ bool Member::HasRole(std::string_view role) const {
   return role.empty() || std::ranges::count(roles, role) > 0;
 }
 
+const KindPlacement* Member::PlacementOf(std::string_view kind) const {
+  const auto found = std::ranges::find(placements, kind, &KindPlacement::kind);
+  return found == placements.end() ? nullptr : &*found;
+}
+
+const Member* View::Oldest() const {
+  return members.empty() ? nullptr : &*std::ranges::min_element(members, {}, &Member::protocol_max);
+}
+
+uint32_t View::Level() const { return members.empty() ? 0 : Oldest()->protocol_max; }
+
 const Member* View::Find(const remoting::ProcessId& process) const {
   const auto found = std::ranges::find(members, process, &Member::process_id);
   return found == members.end() ? nullptr : &*found;

@@ -43,6 +43,17 @@ Member ToMember(const v1::Member& record) {
   member.network_id = record.network_id();
   member.secured = record.secured();
   member.gossips = record.gossips();
+  member.protocol_min = record.protocol_min();
+  member.protocol_max = record.protocol_max();
+  member.labels.assign(record.labels().begin(), record.labels().end());
+  member.drained = record.drained();
+  for (const v1::KindPlacement& placement : record.placements()) {
+    const bool known =
+        placement.strategy() <= static_cast<uint32_t>(PlacementStrategy::kLeastLoaded);
+    member.placements.push_back({placement.kind(),
+                                 static_cast<PlacementStrategy>(known ? placement.strategy() : 0),
+                                 placement.chooses(), placement.needs(), placement.eager()});
+  }
   return member;
 }
 
@@ -107,6 +118,19 @@ void FillMember(const Member& member, v1::Member* record) {
   record->set_network_id(member.network_id);
   record->set_secured(member.secured);
   record->set_gossips(member.gossips);
+  record->set_protocol_min(member.protocol_min);
+  record->set_protocol_max(member.protocol_max);
+  record->mutable_labels()->Assign(member.labels.begin(), member.labels.end());
+  record->set_drained(member.drained);
+  record->clear_placements();
+  for (const KindPlacement& placement : member.placements) {
+    v1::KindPlacement& added = *record->add_placements();
+    added.set_kind(placement.kind);
+    added.set_strategy(static_cast<uint32_t>(placement.strategy));
+    added.set_chooses(placement.chooses);
+    added.set_needs(placement.needs);
+    added.set_eager(placement.eager);
+  }
 }
 
 v1::Member* FindMember(v1::View* record, const remoting::ProcessId& process) {

@@ -33,6 +33,22 @@ TellResult DatacenterRouter::RouteGrain(const GrainId& target, RemoteMessage mes
   return caller_.Route(target, std::move(message));
 }
 
+GrainFinder* DatacenterRouter::FinderOf(const GrainId& id) const {
+  const bool is_own = IsOwn(options_.home ? options_.home(id) : std::string());
+  return is_own ? dynamic_cast<GrainFinder*>(options_.own_cluster) : nullptr;
+}
+
+TellResult DatacenterRouter::RouteIfActive(const GrainId& target, RemoteMessage message) {
+  if (GrainFinder* own = FinderOf(target)) return own->RouteIfActive(target, std::move(message));
+  std::move(message).Fail(NeedsMember(target));
+  return TellResult::kUnreachable;
+}
+
+void DatacenterRouter::Explain(const GrainId& target, Duration timeout, Explained done) {
+  if (GrainFinder* own = FinderOf(target)) return own->Explain(target, timeout, std::move(done));
+  done(NeedsMember(target));
+}
+
 TellResult DatacenterRouter::RouteActor(const std::string& address, RemoteMessage message) {
   if (options_.own_cluster != nullptr) {
     return options_.own_cluster->RouteActor(address, std::move(message));

@@ -12,12 +12,13 @@
 #include "quern/cluster/grain_caller.h"
 #include "quern/datacenter/node.h"
 #include "quern/datacenter/registry.h"
+#include "quern/runtime/grain_finder.h"
 #include "quern/runtime/network_port.h"
 #include "router/gateway_locator.h"
 
 namespace quern::datacenter {
 
-class DatacenterRouter : public MessageRouter {
+class DatacenterRouter : public MessageRouter, public GrainFinder {
  public:
   struct Options {
     std::string datacenter;  // empty for a client
@@ -42,6 +43,8 @@ class DatacenterRouter : public MessageRouter {
   void UnwatchActor(const std::string& address, std::shared_ptr<const ActorWatch> watch) override;
   void OnDeactivated(const GrainId& id, const Epoch& epoch) override;
   void OnAskGivenUp(uint64_t number) override { network_.CancelAsk(number); }
+  TellResult RouteIfActive(const GrainId& target, RemoteMessage message) override;
+  void Explain(const GrainId& target, Duration timeout, Explained done) override;
 
   // Fails what waits, and sends nothing to other datacenters any more. Must be called before the
   // network is stopped. Executor only.
@@ -55,6 +58,9 @@ class DatacenterRouter : public MessageRouter {
     return options_.own_cluster != nullptr &&
            (datacenter.empty() || datacenter == options_.datacenter);
   }
+
+  // Returns null unless the grain belongs to the own cluster.
+  GrainFinder* FinderOf(const GrainId& id) const;
 
   const Options options_;
   Registry& registry_;

@@ -55,6 +55,8 @@
 #include <utility>
 #include <vector>
 
+#include "quern/cluster/events.h"
+#include "quern/cluster/limits.h"
 #include "quern/cluster/node_gossip_options.h"
 #include "quern/cluster_member.h"
 #include "quern/remoting/streams.h"
@@ -171,6 +173,17 @@ struct ClusterNodeOptions {
   // Handlers and timing of the gossip between the nodes. QUERN_GOSSIP_PROFILE=wan,
   // QUERN_GOSSIP_STREAMS_ONLY=yes
   cluster::NodeGossipOptions gossip = {};
+
+  // "key=value", for GrainPlacement::labels. QUERN_LABELS=zone=a,gpu=yes
+  std::vector<std::string> labels = {};
+  // No grain of a new cluster is activated until so many nodes have joined; calls wait for that. After
+  // the timeout the node logs a warning and places grains on the nodes that there are.
+  int min_members = 1;
+  Duration min_members_timeout = std::chrono::minutes(1);
+  // How many grains this node gives up per second when another one has joined, or while it is drained.
+  int moves_per_second = cluster::kMovesPerSecondDefault;
+  // Sets GrainPlacement::disable_relocation for all kinds on this node.
+  bool disable_relocation = false;
 };
 
 class ClusterNode {
@@ -206,6 +219,17 @@ class ClusterNode {
   // the System within its stop_timeout. While the kBeforeStop hooks of system().shutdown() run, the
   // node is still a member. Idempotent. Blocks the thread.
   Status Stop();
+
+  // Stops placing grains and actors on this node, and waits until its grains have moved to other
+  // nodes. It stays a member and answers. Grains stay if their relocation is disabled, or if no other
+  // node hosts their kind. Blocks the thread.
+  //   DEADLINE_EXCEEDED    Grains are left after `timeout`; they continue to move.
+  //   UNAVAILABLE          The control plane did not answer.
+  //   FAILED_PRECONDITION  The node has left, or was evicted.
+  Status Drain(Duration timeout = std::chrono::minutes(1));
+
+  // Ends a drain, so that the node gets its share of the grains again. An eviction ends it, too.
+  Status Undrain();
 
   // Returns the System, which lives as long as this object, across evictions. Prefer Stop() above
   // to the System's own Stop(), which leaves the cluster later, so that calls that grains make in

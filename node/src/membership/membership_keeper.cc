@@ -15,6 +15,7 @@ constexpr Duration kPauseMax = seconds(30);
 constexpr Duration kSettled = std::chrono::minutes(1);
 // Time limit for joining again. A stop has to wait for it.
 constexpr Duration kRejoinTimeout = seconds(5);
+constexpr Duration kDrainSlice = seconds(1);
 // The clock includes the time for which the machine is suspended, but the timeout of a sleeping
 // thread does not. Limiting each sleep bounds the difference.
 constexpr Duration kSleepMax = std::chrono::minutes(1);
@@ -81,6 +82,7 @@ void MembershipKeeper::OnView(const cluster::ViewInfo& view) {
 }
 
 void MembershipKeeper::OnEvicted(const Status& why) {
+  ++drains_ended_;
   DestroyNode();
   {
     absl::MutexLock lock(&mutex_);
@@ -144,6 +146,36 @@ Status MembershipKeeper::Leave() {
     }
   });
   return left;
+}
+
+Status MembershipKeeper::WithNode(const std::function<Status(cluster::Node&)>& call) {
+  Status status = absl::FailedPreconditionError("drain " + options_.node.cluster.node_id +
+                                                ": it is no member of its cluster at present");
+  thread_->Run([&] {
+    if (joined_.datacenter != nullptr) status = call(joined_.datacenter->cluster());
+    if (joined_.cluster != nullptr) status = call(*joined_.cluster);
+  });
+  return status;
+}
+
+// It waits in slices, so that the thread is free for a leave or an eviction.
+Status MembershipKeeper::Drain(Duration timeout) {
+  const Time deadline = TimeAfter(SystemClock().Now(), timeout);
+  const uint64_t ended = drains_ended_;
+  for (;;) {
+    const Duration slice = std::min(deadline - SystemClock().Now(), kDrainSlice);
+    Status status = WithNode([&](cluster::Node& node) {
+      if (drains_ended_ == ended) return node.Drain(slice);
+      return absl::FailedPreconditionError("drain " + options_.node.cluster.node_id +
+                                           ": Undrain() or an eviction has ended it");
+    });
+    if (!absl::IsDeadlineExceeded(status) || slice < kDrainSlice) return status;
+  }
+}
+
+Status MembershipKeeper::Undrain() {
+  ++drains_ended_;
+  return WithNode([](cluster::Node& node) { return node.Undrain(); });
 }
 
 Status MembershipKeeper::eviction() const {

@@ -54,6 +54,10 @@ class MembershipKeeper {
   // Returns why the process has to end, with AfterEviction::kExit; OK if it does not.
   Status eviction() const;
 
+  // These are as in ClusterNode.
+  Status Drain(Duration timeout);
+  Status Undrain();
+
   std::shared_ptr<gossip::Gossip> gossip() const;  // of the last node that has joined
   std::vector<ClusterMember> Members() const;
   std::vector<cluster::MemberInfo> ActiveMembers() const;
@@ -73,6 +77,8 @@ class MembershipKeeper {
   void Rejoin();
   void Exit(const Status& why);
 
+  // Calls `call` with the present node, on the thread.
+  Status WithNode(const std::function<Status(cluster::Node&)>& call);
   void OnView(const cluster::ViewInfo& view);
 
   System& system_;
@@ -80,6 +86,7 @@ class MembershipKeeper {
   const Options options_;
   Logger& logger_;
   std::atomic<bool> leaving_{false};
+  std::atomic<uint64_t> drains_ended_{0};  // by Undrain() or an eviction
   mutable absl::Mutex mutex_;
   std::vector<cluster::MemberInfo> members_ ABSL_GUARDED_BY(mutex_);
   mutable std::vector<cluster::WakeEvent*> waiting_ ABSL_GUARDED_BY(mutex_);  // in WaitForMembers

@@ -42,7 +42,8 @@ Advice SetList(std::string_view text, ClusterNodeOptions& options) {
   list.clear();
   for (size_t begin = 0; begin <= text.size();) {
     const size_t end = std::min(text.find(',', begin), text.size());
-    if (end > begin) list.emplace_back(text.substr(begin, end - begin));
+    const absl::string_view item = absl::StripAsciiWhitespace({text.data() + begin, end - begin});
+    if (!item.empty()) list.emplace_back(item.data(), item.size());
     begin = end + 1;
   }
   return {};
@@ -178,6 +179,11 @@ constexpr Variable kVariables[] = {
     {"ADVERTISE", SetText<&Options::advertise>},
     {"INSECURE", SetFlag<&Options::insecure>},
     {"ROLES", SetList<&Options::roles>},
+    {"LABELS", SetList<&Options::labels>},
+    {"MIN_MEMBERS", SetCount<&Options::min_members>},
+    {"MIN_MEMBERS_TIMEOUT", SetTime<&Options::min_members_timeout>},
+    {"MOVES_PER_SECOND", SetCount<&Options::moves_per_second>},
+    {"DISABLE_RELOCATION", SetFlag<&Options::disable_relocation>},
     {"KEY_FILE", SetText<&Options::key_file>},
     {"CERTIFICATE_FILE", SetText<&Options::certificate_file>},
     {"PRIVATE_KEY_FILE", SetText<&Options::private_key_file>},

@@ -25,6 +25,12 @@ Status GrainKind::Check() const {
     return wrong("stateless_workers must be from 0 (an ordinary grain) to ", kStatelessWorkersMax);
   }
   if (std::ranges::count(options.filters, nullptr) != 0) return wrong("a filter is null");
+  for (const std::string& label : options.placement.labels) {
+    const size_t equals = label.find('=');
+    if (equals == 0 || equals == std::string::npos) {
+      return wrong("the label \"", label, "\" of its placement is not of the form key=value");
+    }
+  }
   return absl::OkStatus();
 }
 

@@ -4,8 +4,64 @@
 
 #include "grain/filtered_call.h"
 #include "grain/grain_host.h"
+#include "quern/runtime/grain_finder.h"
 
 namespace quern::internal {
+namespace {
+
+// Fails the message and returns false if the identity is invalid, or a filter refuses the call.
+bool MayLeave(GrainServices& grains, const GrainId& id, const Status& valid,
+              RemoteMessage& message) {
+  const GrainFilters& filters = grains.options().grain_filters;
+  if (valid.ok() && filters.empty()) [[likely]]
+    return true;
+  Status refused = valid.ok() ? CheckOutbound(filters, id, *message.get()) : valid;
+  if (refused.ok()) return true;
+  std::move(message).Fail(std::move(refused));
+  return false;
+}
+
+// The proxy for one call of System::AskIfActive() or TellIfActive().
+class IfActiveCell final : public ProxyCell {
+ public:
+  IfActiveCell(GrainServices& services, const WireTable* table, GrainId id)
+      : ProxyCell(services, table, StableHash(id, SeedOf(services))), id_(std::move(id)) {}
+
+  std::string_view kind() const override { return id_.kind; }
+  std::string Path() const override { return id_.ToString(); }
+  std::string_view PathView() override {
+    return path_.Get([this] { return Path(); });
+  }
+
+ private:
+  TellResult Route(RemoteMessage message) override {
+    auto& grains = static_cast<GrainServices&>(services());
+    if (!MayLeave(grains, id_, id_.Validate(), message)) return TellResult::kUnreachable;
+    if (grains.grain_kinds().FindStateless(id_.kind) != nullptr) {
+      std::move(message).Fail(absl::FailedPreconditionError(
+          Path() + ": stateless workers have no single activation that could be active"));
+      return TellResult::kUnreachable;
+    }
+    if (const RouterSlot::Use router = grains.router().Enter()) {
+      auto* const finder = dynamic_cast<GrainFinder*>(router.operator->());
+      if (finder != nullptr) return finder->RouteIfActive(id_, std::move(message));
+      std::move(message).Fail(GrainFinder::NeedsMember(id_));
+      return TellResult::kUnreachable;
+    }
+    using enum GrainDelivery::Outcome;
+    const GrainDelivery delivery =
+        grains.grain_host().DeliverToGrain(id_, std::nullopt, message, DirectDelivery::kNotAllowed);
+    if (delivery.outcome == kAccepted) return TellResult::kAccepted;
+    if (delivery.outcome == kRefused) return TellResult::kFull;
+    std::move(message).Fail(absl::NotFoundError(Path() + " is not active"));
+    return TellResult::kStopped;
+  }
+
+  const GrainId id_;
+  Lazy<const std::string> path_;
+};
+
+}  // namespace
 
 GrainProxyCell::GrainProxyCell(GrainServices& services, const WireTable* wire, GrainId id)
     : ProxyCell(services, wire, StableHash(id, SeedOf(services))),
@@ -28,18 +84,12 @@ CellPtr<Cell> GrainProxyCell::Handler() {
   return CellPtr<Cell>::Adopt(grains().grain_host().Find(id_).release());
 }
 
+CellPtr<Cell> GrainProxyCell::IfActive() const {
+  return CellPtr<Cell>::Adopt(new IfActiveCell(grains(), wire(), id_));
+}
+
 TellResult GrainProxyCell::Route(RemoteMessage message) {
-  if (!valid_.ok()) {
-    std::move(message).Fail(valid_);
-    return TellResult::kUnreachable;
-  }
-  const GrainFilters& filters = grains().options().grain_filters;
-  if (!filters.empty()) [[unlikely]] {
-    if (Status refused = CheckOutbound(filters, id_, *message.get()); !refused.ok()) {
-      std::move(message).Fail(std::move(refused));
-      return TellResult::kUnreachable;
-    }
-  }
+  if (!MayLeave(grains(), id_, valid_, message)) return TellResult::kUnreachable;
   // The message has its sender's stamp now.
   if (direct_route_.PostStamped(message.get())) {
     std::move(message).release();

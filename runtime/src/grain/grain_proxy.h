@@ -31,6 +31,8 @@ class GrainProxyCell final : public ProxyCell {
   CellPtr<Cell> Handler() override;
   const GrainId& grain_id() const { return id_; }
   DirectRoute& direct_route() { return direct_route_; }
+  // Returns a proxy that never activates the grain.
+  CellPtr<Cell> IfActive() const;
 
  private:
   TellResult Route(RemoteMessage message) override;

@@ -34,6 +34,8 @@ class ProxyCell : public Cell {
     return reinterpret_cast<uintptr_t>(&services);
   }
 
+  const WireTable* wire() const { return wire_; }
+
   // Delivers the message or fails it. Always takes it.
   virtual TellResult Route(RemoteMessage message) = 0;
 

@@ -177,6 +177,11 @@ std::optional<GrainInfo> PeekGrain(SystemCore* core, const GrainId& id) {
   return core->grain_host().Peek(id);
 }
 
+CellPtr<Cell> IfActive(const CellPtr<Cell>& grain) {
+  const auto* proxy = dynamic_cast<const GrainProxyCell*>(grain.get());
+  return proxy == nullptr ? grain : proxy->IfActive();
+}
+
 Status DeactivateGrain(SystemCore* core, Cell* grain) {
   auto* proxy = dynamic_cast<GrainProxyCell*>(grain);
   if (proxy == nullptr || &proxy->services() != core) {

@@ -47,15 +47,9 @@
 
 namespace quern::cluster {
 
-// How an owner chooses among the members that host the kind (and have the role).
-enum class PlacementStrategy : uint8_t {
-  kHash,   // rendezvous hashing: the same member as long as the view does not change
-  kLocal,  // the member that asked, if it hosts the kind
-  kRandom,
-  kRoundRobin,
-  kLeastLoaded,  // fewest activations, as far as this owner knows
-};
+using quern::PlacementStrategy;
 
+// Says how an owner chooses among the members that host a kind.
 struct Placement {
   PlacementStrategy strategy = PlacementStrategy::kHash;
   std::string role;  // empty: any
@@ -82,12 +76,20 @@ class DirectoryPort {
 
   // As Membership::OnHigherVersion.
   virtual void FetchView(uint64_t at_least) = 0;
+
+  // Returns the option of a kind that this member hosts, or null.
+  virtual const GrainPlacement* PlacementOf(std::string_view /*kind*/) { return nullptr; }
+  // Returns how busy this member is, as LoadReply.pressure in cluster.proto.
+  virtual uint32_t Pressure() { return 0; }
+  // Reports that a grain has become active here, or is about to be deactivated so that it can move.
+  virtual void OnHosted(const GrainId& /*id*/) {}
+  virtual void OnMoving(const GrainId& /*id*/) {}
 };
 
 struct DirectoryOptions {
   remoting::ProcessId self{};
-  // Returns how grains of a kind are placed. Every member must return the same. An empty function
-  // means Placement{} for all kinds.
+  // Returns how grains of a kind are placed. Every member must return the same. With an empty
+  // function, the view decides (Member::placements).
   std::function<Placement(std::string_view kind)> placement_of;
   Duration call_timeout = std::chrono::seconds(5);       // of one call between members
   Duration retry_first = std::chrono::milliseconds(20);  // pause before a request is repeated
@@ -95,6 +97,12 @@ struct DirectoryOptions {
   size_t ended_epochs_max = kEndedActivationsMax;
   size_t locates_waiting_max = kLocatesWaitingMax;
   size_t held_messages_max = kHeldMessagesMax;
+  // Grains that this member gives up per second after a join, or while it is drained. 0: none.
+  int moves_per_second = 0;
+  // It places no grain before it has seen so many active members or an active grain, or before the
+  // timeout has passed since its first view.
+  size_t min_members = 1;
+  Duration min_members_timeout = Duration::max();
 };
 
 struct DirectoryStats {
@@ -174,6 +182,20 @@ class GrainDirectory {
   //                       that code, the status has the mark of runtime/activation_outcome.h.
   void Locate(const GrainId& id, const Epoch& stale, Time deadline, LocateDone done);
 
+  // Finds the grain without placing it. `done` runs as in Locate().
+  //   NOT_FOUND            The grain is not active.
+  //   FAILED_PRECONDITION  A member runs an older version.
+  //   UNAVAILABLE          Its owner has not answered by the deadline.
+  void Inspect(const GrainId& id, Time deadline, LocateDone done);
+
+  // Returns how a grain is placed in the present view. `where` is the result of Inspect(), or null.
+  Explanation Explain(const GrainId& id, const Location* where) const;
+
+  // ---- As host
+
+  // Returns true if a grain here could move to another member, were this one drained.
+  bool CanMove(const GrainId& id) const;
+
   // ---- For tools and tests
 
   DirectoryStats stats() const;
@@ -189,6 +211,9 @@ class GrainDirectory {
 // member, or a leaving one if no active member is left, or nullptr. Every node computes the same.
 uint32_t PartitionOf(const GrainId& id, const View& view);
 const Member* OwnerOf(uint32_t partition, const View& view);
+
+// Returns true if the options of its kind keep a grain where it is.
+bool RelocationIsDisabled(const GrainPlacement& placement, const GrainId& id);
 
 }  // namespace quern::cluster
 

@@ -15,6 +15,10 @@ namespace quern::cluster {
 // Members of one view. Further joins are refused.
 inline constexpr size_t kMembersMax = 1024;
 
+// The protocol levels that this version speaks (proto/README.md).
+inline constexpr uint32_t kProtocolLevelMin = 0;
+inline constexpr uint32_t kProtocolLevelMax = 1;
+
 // Partitions of the grain directory in a new cluster. The number never changes afterwards.
 inline constexpr uint32_t kPartitionCount = 256;
 
@@ -71,6 +75,25 @@ inline constexpr size_t kUnregistersMax = 100'000;
 
 // Hosts that an owner tries for one placement before it fails the callers.
 inline constexpr int kPlacementAttemptsMax = 3;
+
+// Grains that a node gives up per second after a join, or while it is drained.
+inline constexpr int kMovesPerSecondDefault = 1'000;
+
+// The time after the last join at which grains begin to move, so that several joins cause one move.
+inline constexpr Duration kMoveDelay = std::chrono::seconds(2);
+
+// Announced moves that an owner remembers. Further grains are placed by the strategy of their kind.
+inline constexpr size_t kAnnouncedMovesMax = 100'000;
+
+// How long an owner uses the load that a member has reported.
+inline constexpr Duration kLoadLifetime = std::chrono::seconds(1);
+
+// How often a node writes the changes of its list of eager grains, and the size of one such record.
+inline constexpr Duration kEagerWriteEvery = std::chrono::seconds(1);
+inline constexpr size_t kEagerRecordBytesMax = 256u << 10;
+
+// Eager grains of a lost node that are being activated at one time.
+inline constexpr size_t kEagerRestoresMax = 512;
 
 // Kinds without a host that an owner remembers. Calls to others fail with NOT_FOUND.
 inline constexpr size_t kKnownKindsMax = 10'000;

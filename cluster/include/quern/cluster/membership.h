@@ -127,8 +127,8 @@ class Membership {
   //   ABORTED              This process was admitted, but evicted before it became active.
   //   RESOURCE_EXHAUSTED   The view has kMembersMax members.
   //   FAILED_PRECONDITION  The view belongs to another incarnation of the control plane, a live
-  //                        member cannot be reached or cannot reach this one, or this member has
-  //                        joined already.
+  //                        member cannot be reached or cannot reach this one or speaks none of its
+  //                        protocol levels, or this member has joined already.
   //   INVALID_ARGUMENT     The lease times, or what the view would say about this process, are
   //                        invalid.
   void Join(Duration timeout, Done done);
@@ -137,6 +137,12 @@ class Membership {
   // partitions. The lease continues. OK for an evicted process, which has nothing to leave.
   //   UNAVAILABLE  The control plane did not answer. The call may be repeated.
   void Leave(Done done);
+
+  // Gives this member the state leaving although it stays, or makes it active again. Not after
+  // Leave().
+  //   UNAVAILABLE          The control plane did not answer. The call may be repeated.
+  //   FAILED_PRECONDITION  This process is no member.
+  void SetDrained(bool drained, Done done);
 
   // Leaves the view, then closes the lease. Fences at once (OnServingUntil(min)). OK for an evicted
   // process.

@@ -86,6 +86,16 @@ struct NodeOptions {
   // The byte streams of gossip(), for listeners that outlive the node. Null: it makes its own. The
   // node attaches and detaches them; the links of network() are not for other Streams.
   std::shared_ptr<remoting::Streams> streams{};
+  // "key=value", for GrainPlacement::labels.
+  std::vector<std::string> labels{};
+  // No grain of a new cluster is activated until so many nodes have joined; calls wait for that. After
+  // the timeout the node logs a warning and places grains on the nodes that there are.
+  int min_members = 1;
+  Duration min_members_timeout = std::chrono::minutes(1);
+  // How many grains this node gives up per second when another one has joined, or while it is drained.
+  int moves_per_second = kMovesPerSecondDefault;
+  // Sets GrainPlacement::disable_relocation for all kinds on this node.
+  bool disable_relocation = false;
 };
 
 // A member as other nodes see it.
@@ -95,6 +105,7 @@ struct MemberInfo {
   uint64_t incarnation = 0;
   bool active = false;
   std::vector<std::string> kinds;
+  bool drained = false;  // it is not active, but stays
 };
 
 // A view, reduced to what higher layers need.
@@ -103,6 +114,7 @@ struct ViewInfo {
   uint64_t control_plane_incarnation = 0;
   std::vector<MemberInfo> members;  // in the order of joining
   bool is_coordinator = false;      // this node is the active member that joined first
+  uint32_t level = 0;               // of the protocol, which all members speak
 };
 
 class Node {
@@ -136,6 +148,17 @@ class Node {
     (void)timeout;
     return Leave();
   }
+
+  // Stops placing grains and actors on this node, and waits until its grains have moved to other
+  // nodes. It stays a member and answers. Grains stay if their relocation is disabled, or if no other
+  // node hosts their kind. Blocks the thread.
+  //   DEADLINE_EXCEEDED    Grains are left after `timeout`; they continue to move.
+  //   UNAVAILABLE          The control plane did not answer.
+  //   FAILED_PRECONDITION  The node has left, or was evicted.
+  virtual Status Drain(Duration /*timeout*/) { return absl::UnimplementedError("drain"); }
+
+  // Ends a drain, so that the node gets its share of the grains again. Fails as Drain().
+  virtual Status Undrain() { return absl::UnimplementedError("undrain"); }
 
   // Returns the cluster's router, which Start() has installed in the System.
   virtual MessageRouter& router() = 0;

@@ -17,6 +17,7 @@
 
 #include "quern/remoting/network.h"
 #include "quern/runtime/clock.h"
+#include "quern/runtime/placement.h"
 
 namespace quern::cluster {
 
@@ -28,6 +29,17 @@ enum class MemberState : uint8_t {
 
 // "joining", "active", "leaving".
 std::string_view MemberStateName(MemberState state);
+
+// The placement of a kind of grains, as a member announces it.
+struct KindPlacement {
+  std::string kind{};
+  PlacementStrategy strategy = PlacementStrategy::kHash;
+  bool chooses = false;  // the member has the program's own strategy
+  std::string needs{};   // "role render, label gpu=yes": the filter of its hosts, for messages
+  bool eager = false;    // Relocation::kEager
+
+  bool operator==(const KindPlacement&) const = default;
+};
 
 struct Member {
   std::string node_id;
@@ -55,7 +67,16 @@ struct Member {
   std::string network_id{};
   bool secured = false;  // its connections need a key or certificate
   bool gossips = false;  // it takes part in gossip; members of older versions do not
+  // The protocol levels that it speaks.
+  uint32_t protocol_min = 0;
+  uint32_t protocol_max = 0;
+  std::vector<std::string> labels{};  // "key=value"
+  bool drained = false;               // with kLeaving: it gives up its grains, but stays a member
+  std::vector<KindPlacement> placements{};  // of the kinds that do not have the default
 
+  // Returns true if it is on its way out of the view.
+  bool departs() const { return state == MemberState::kLeaving && !drained; }
+  const KindPlacement* PlacementOf(std::string_view kind) const;  // or null
   remoting::PeerAddress peer() const { return {address, process_id}; }
   bool Hosts(std::string_view kind) const;
   bool HasRole(std::string_view role) const;
@@ -81,6 +102,10 @@ struct View {
 
   // Returns the active member that joined first, or nullptr if none is active.
   const Member* Coordinator() const;
+
+  // Returns the member that speaks the fewest protocol levels, or nullptr, and its highest level.
+  const Member* Oldest() const;
+  uint32_t Level() const;
 
   bool operator==(const View&) const = default;
 };

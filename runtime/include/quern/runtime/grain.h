@@ -55,6 +55,7 @@
 #include "quern/runtime/internal/handler_table.h"
 #include "quern/runtime/internal/wire_table.h"
 #include "quern/runtime/limits.h"
+#include "quern/runtime/placement.h"
 #include "quern/runtime/protocol.h"
 #include "quern/runtime/reentrancy.h"
 #include "quern/runtime/ref.h"
@@ -111,6 +112,8 @@ struct GrainOptions {
   std::string dispatcher = {};
   // The store for State; null: the system's. It must outlive the system.
   StateStore* state_store = nullptr;
+  // The nodes of a cluster on which the grains run, and when they move.
+  GrainPlacement placement = {};
 };
 
 // The base of every grain class. A grain that is constructed outside a System, as in a unit test,

@@ -66,6 +66,9 @@ StatusOr<CellPtr<Cell>> FindElsewhere(SystemCore* core, std::string_view path,
 Status HostGrain(SystemCore* core, const GrainType& type, GrainOptions options);
 std::optional<GrainInfo> PeekGrain(SystemCore* core, const GrainId& id);
 Status DeactivateGrain(SystemCore* core, Cell* grain);
+StatusOr<Explanation> ExplainRef(SystemCore* core, Cell* target, Duration timeout);
+// Returns a cell that reaches the grain only while it is active; any other cell is returned as it is.
+CellPtr<Cell> IfActive(const CellPtr<Cell>& grain);
 SystemService& ServiceOf(System& system, const void* type, SystemService* (*make)(System&));
 }  // namespace internal
 
@@ -130,6 +133,32 @@ class System : public Spawner<System> {
   template <typename Api>
   Status Deactivate(const Ref<Api>& grain) {
     return internal::DeactivateGrain(core_, grain.cell().get());
+  }
+
+  // Like Ref::Ask() and Ref::Tell(), but they reach a grain only if it is active, on any node, and
+  // never activate it. Otherwise the ask fails with NOT_FOUND, and the tell is a dead letter. In a
+  // cluster each call asks the directory first, so it may be overtaken by later ones. Thread-safe.
+  template <typename Api, typename M, typename... Options>
+  auto AskIfActive(const Ref<Api>& grain, M&& message, const Options&... options) const {
+    return Ref<Api>::FromCell(internal::IfActive(grain.cell()))
+        .Ask(std::forward<M>(message), options...);
+  }
+  template <typename Api, typename M>
+  TellResult TellIfActive(const Ref<Api>& grain, M&& message) const {
+    return Ref<Api>::FromCell(internal::IfActive(grain.cell())).Tell(std::forward<M>(message));
+  }
+
+  // Says where a grain or an actor is, why, and where it would go (placement.h). Never activates a
+  // grain. Thread-safe. In a cluster it suspends a handler, and blocks a plain thread.
+  //   NOT_FOUND            The Ref is empty.
+  //   FAILED_PRECONDITION  The node that knows runs an older version.
+  //   UNIMPLEMENTED        This is a client, or the grain belongs to another datacenter.
+  //   UNAVAILABLE          That node cannot be reached.
+  //   DEADLINE_EXCEEDED    It has not answered within `timeout`; by default, that of asks.
+  template <typename Api>
+  StatusOr<Explanation> Explain(const Ref<Api>& target,
+                                Duration timeout = internal::kDefaultTimeout) const {
+    return internal::ExplainRef(core_, target.cell().get(), timeout);
   }
 
   // Returns a page of the grains that are active in this process, ordered by kind and key

@@ -4,12 +4,15 @@
 #ifndef QUERN_RUNTIME_INTERNAL_SYSTEM_ACCESS_H_
 #define QUERN_RUNTIME_INTERNAL_SYSTEM_ACCESS_H_
 
+#include <string_view>
+
 #include <absl/functional/function_ref.h>
 
 #include "quern/runtime/clock.h"
 #include "quern/runtime/random.h"
 
 namespace quern {
+struct GrainPlacement;
 class StateStore;
 class System;
 }  // namespace quern
@@ -26,6 +29,9 @@ Random& RandomOf(const System& system);
 
 // Returns SystemOptions::state_store, or its default.
 StateStore& StateStoreOf(const System& system);
+
+// Returns the option of a hosted kind of grains, or null. Valid as long as the System.
+const GrainPlacement* PlacementOf(const System& system, std::string_view kind);
 
 // Returns the time by which the present stop should be over. Only shutdown hooks may call it.
 Time StopDeadlineOf(const System& system);

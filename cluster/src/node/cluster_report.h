@@ -1,0 +1,50 @@
+// The ClusterReport publishes the events of events.h and counts them. It belongs to the System, so
+// that its counters continue when the node joins again.
+//
+// Thread-safe. Subscribers run within the calls.
+
+#ifndef QUERN_CLUSTER_SRC_NODE_CLUSTER_REPORT_H_
+#define QUERN_CLUSTER_SRC_NODE_CLUSTER_REPORT_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string_view>
+#include <utility>
+
+#include <absl/base/thread_annotations.h>
+#include <absl/synchronization/mutex.h>
+
+#include "quern/cluster/events.h"
+#include "quern/cluster/view.h"
+#include "quern/runtime/system.h"
+#include "quern/runtime/system_service.h"
+
+namespace quern::cluster {
+
+class ClusterReport final : public SystemService {
+ public:
+  explicit ClusterReport(System& system) : system_(system) {}
+
+  // Reports the differences between two views of the process `self`. `before` may be null.
+  void OnView(const View* before, const View& view, const remoting::ProcessId& self);
+  void OnMove(const GrainId& id, MoveCause cause, const Status& result);
+
+  void Stop() override {}
+  void AddMetrics(MetricsSnapshot& snapshot) const override;
+
+ private:
+  template <typename Event>
+  void Publish(std::string_view metric, std::string_view label, const Event& event);
+
+  System& system_;
+  mutable absl::Mutex mutex_;
+  // By the name of the metric and the value of its label, which are all constants.
+  std::map<std::pair<std::string_view, std::string_view>, uint64_t> counts_ ABSL_GUARDED_BY(mutex_);
+  size_t members_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint32_t level_ ABSL_GUARDED_BY(mutex_) = 0;
+};
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_NODE_CLUSTER_REPORT_H_

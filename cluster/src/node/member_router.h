@@ -1,0 +1,44 @@
+// The router of a member of a cluster. Unlike that of a client, it can ask the directory about a grain
+// without activating it. Thread-safe.
+
+#ifndef QUERN_CLUSTER_SRC_NODE_MEMBER_ROUTER_H_
+#define QUERN_CLUSTER_SRC_NODE_MEMBER_ROUTER_H_
+
+#include <cstdint>
+#include <memory>
+
+#include "node/node_router.h"
+#include "quern/cluster/grain_directory.h"
+#include "quern/runtime/grain_finder.h"
+
+namespace quern::cluster {
+
+// The target epoch of a message for whichever activation there is, and for no later one.
+inline constexpr Epoch kIfActive{.counter = UINT64_MAX};
+
+class MemberRouter final : public NodeRouter, public GrainFinder {
+ public:
+  // `directory` is read on the executor, and is null while the node has none.
+  MemberRouter(NodeContext& context, GrainCaller& caller, RemoteActors& actors,
+               EndOfActivation on_deactivated, const std::unique_ptr<GrainDirectory>& directory)
+      : NodeRouter(context, caller, actors, std::move(on_deactivated)),
+        node_(context),
+        directory_(directory) {}
+
+  TellResult RouteIfActive(const GrainId& target, RemoteMessage message) override;
+  void Explain(const GrainId& target, Duration timeout, Explained done) override;
+
+ private:
+  void Inspect(const GrainId& id, Time deadline, GrainDirectory::LocateDone done);
+  void Send(const GrainId& id, const Location& where, RemoteMessage message);
+
+  NodeContext& node_;
+  const std::unique_ptr<GrainDirectory>& directory_;
+};
+
+// Delivers a message to a grain if it is active in this process, and fails it otherwise.
+void DeliverIfActive(NetworkPort& port, const GrainId& id, RemoteMessage message);
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_NODE_MEMBER_ROUTER_H_

@@ -1,0 +1,15 @@
+// Checks the options of a Node.
+
+#ifndef QUERN_CLUSTER_SRC_NODE_NODE_OPTIONS_H_
+#define QUERN_CLUSTER_SRC_NODE_NODE_OPTIONS_H_
+
+#include "quern/cluster/node.h"
+
+namespace quern::cluster {
+
+// Returns INVALID_ARGUMENT with the name of the first option that is wrong.
+Status Validate(const NodeOptions& options);
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_NODE_NODE_OPTIONS_H_

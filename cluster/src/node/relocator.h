@@ -1,0 +1,63 @@
+// The Relocator follows the grains of a node that move. It activates eager ones elsewhere as soon as
+// they have ended here, keeps their list in the control plane, and reports each move.
+//
+// Executor only. The directory must not call it after it was destroyed.
+
+#ifndef QUERN_CLUSTER_SRC_NODE_RELOCATOR_H_
+#define QUERN_CLUSTER_SRC_NODE_RELOCATOR_H_
+
+#include <cstddef>
+#include <functional>
+#include <optional>
+#include <unordered_map>
+
+#include "node/cluster_report.h"
+#include "node/node_context.h"
+#include "quern/cluster/grain_directory.h"
+#include "relocation/eager_list.h"
+#include "relocation/eager_restorer.h"
+
+namespace quern::cluster {
+
+class Relocator {
+ public:
+  Relocator(NodeContext& context, System& system, GrainDirectory& directory, ControlPlane& records,
+            const KeySpace& keys);
+
+  // Follows a new view, which is already in the context and the directory.
+  void OnView(const View* before);
+
+  void OnHosted(const GrainId& id);
+  void OnMoving(const GrainId& id);
+  void OnDeactivated(const GrainId& id, const Epoch& epoch);
+
+  // Returns true if no eager grain is on its way to another node, and the list is written. Begins
+  // that write.
+  bool Settle();
+
+  // Calls `done` when no grain is left here that could move.
+  //   DEADLINE_EXCEEDED    Some are left at the deadline.
+  //   FAILED_PRECONDITION  This node is not drained any more.
+  void AwaitDrained(Time deadline, std::function<void(Status)> done);
+
+ private:
+  const Member* self() const { return context_.view->Find(context_.process_id); }
+  void Activate(const GrainId& id, std::function<void(const Status&)> done);
+  void HandOver(const GrainId& id, const Epoch& epoch, MoveCause cause);
+  void Report(const GrainId& id, MoveCause cause, const Status& result);
+
+  NodeContext& context_;
+  System& system_;
+  GrainDirectory& directory_;
+  ClusterReport& report_;
+  const EagerRecords records_;
+  EagerRestorer restorer_;
+  std::optional<EagerList> list_;                               // from the first eager grain on
+  std::unordered_map<GrainId, MoveCause, GrainIdHash> moving_;  // have been told to end
+  size_t handing_over_ = 0;
+  Time warned_at_ = Time::min();
+};
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_NODE_RELOCATOR_H_

@@ -1,0 +1,16 @@
+// Makes the entry of a node in the view.
+
+#ifndef QUERN_CLUSTER_SRC_NODE_SELF_DESCRIPTION_H_
+#define QUERN_CLUSTER_SRC_NODE_SELF_DESCRIPTION_H_
+
+#include "node/node_context.h"
+#include "quern/runtime/system.h"
+
+namespace quern::cluster {
+
+// The network of `context` must have started.
+Member DescribeSelf(const NodeContext& context, const System& system);
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_NODE_SELF_DESCRIPTION_H_
