@@ -1,51 +1,102 @@
-// The tests of docs/guide.md.
+// The tests of docs/guide/testing.md.
 
+// begin: test-includes
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <quern/testing/probe.h>
+#include <quern/testing/status_matchers.h>
 #include <quern/testing/step_system.h>
 
+#include "account.h"
 #include "shop.h"
 
-namespace {
-
+using quern::testing::IsOkAndHolds, quern::testing::StatusIs;
 using quern::testing::Probe, quern::testing::StepSystem;
+// end: test-includes
 
-TEST(GuideTest, ASilentSupplierDelaysNoPrice) {
+// begin: test-plain
+TEST(GuideTest, AnEmptyStockIsSoldOut) {
+  Stock stock;
+
+  EXPECT_THAT(stock.On(Take{"tea"}), StatusIs(absl::StatusCode::kFailedPrecondition));
+}
+// end: test-plain
+
+// begin: test-probe
+TEST(GuideTest, AClerkTakesWhatItSellsFromTheStock) {
   StepSystem system;
-  Probe<SupplierApi> near(system, "near"), far(system, "far");
-  auto buyer = system.Spawn<Buyer>("buyer", near.ref(), far.ref()).value();
-  near.Answer<Price>(300);  // the far one never answers
+  Probe<StockApi> stock(system);
+  stock.Answer<Take>(9);
+  const auto clerk = system.Spawn<Clerk>("clerk", stock.ref()).value();
 
-  EXPECT_EQ(buyer.Ask(Price{"tea"}).value(), 300);
+  EXPECT_THAT(clerk.Ask(Sell{"ann", "tea"}), IsOkAndHolds("/clerk sells tea to ann"));
+
+  stock.Expect<Take>(testing::Field(&Take::item, "tea"));
+  stock.ExpectNothing();
 }
 
-TEST(GuideTest, ThePriceOfTeaIsRefreshedEveryHour) {
+TEST(GuideTest, TheBuyerDoesWithoutASilentSupplier) {
   StepSystem system;
-  Probe<SupplierApi> near(system, "near"), far(system, "far");
-  auto buyer = system.Spawn<Buyer>("buyer", near.ref(), far.ref()).value();
-  far.Answer<Price>(280);
+  Probe<SupplierApi> near(system, "near"), silent(system, "silent");
+  near.Answer<Price>(300);
+  const auto buyer = system.Spawn<Buyer>("buyer", std::vector{near.ref(), silent.ref()}).value();
 
-  system.RunFor(1h);  // takes no real time
-
-  EXPECT_EQ(buyer.Ask(TeaPrice{}).value(), 280);
+  EXPECT_THAT(buyer.Ask(Price{"tea"}), IsOkAndHolds(300));  // after 2 s of virtual time
 }
+// end: test-probe
 
-TEST(GuideTest, ARepeatedChargeCountsOnce) {
+// begin: test-time
+TEST(GuideTest, AWeekBringsSconesEachHourAndTeaOnWorkingDays) {
   StepSystem system;
-  ASSERT_TRUE(system.Host<Account>().ok());
-  auto bob = system.Grain<AccountApi>("bob");
+  const auto stock = system.Spawn<Stock>("stock").value();
+  system.Spawn<Restocker>("restocker", stock).value();
 
-  EXPECT_EQ(bob.Ask(Charge{"till", 1, 250}).value(), 250);
-  EXPECT_EQ(bob.Ask(Charge{"till", 1, 250}).value(), 250);
-  EXPECT_EQ(bob.Ask(Charge{"till", 2, 250}).value(), 500);
+  system.RunFor(7 * 24h);
+
+  EXPECT_THAT(stock.Ask(Count{"scones"}), IsOkAndHolds(7 * 24));
+  EXPECT_THAT(stock.Ask(Count{"tea"}), IsOkAndHolds(5 * 10));
 }
 
-TEST(GuideTest, TheEurosOfVersion1AreReadAsCents) {
-  std::string stored;
-  quern::Codec<int64_t>::Encode(7, &stored);
-  Book book;
-  ASSERT_TRUE(FromEuros(1, stored, &book).ok());
-  EXPECT_EQ(book.cents, 700);
-}
+TEST(GuideTest, ACourierShipsTenParcelsASecond) {
+  StepSystem system;
+  const std::shared_ptr limiter =
+      quern::RateLimiter::New(system.clock(), {.permits = 10, .per = 1s, .burst = 1}).value();
+  const auto courier = system.Spawn<Courier>("courier", limiter).value();
+  const quern::Time start = system.clock().Now();
 
-}  // namespace
+  for (int parcel = 1; parcel <= 30; ++parcel) courier.Tell(Ship{parcel});
+  ASSERT_TRUE(courier.Ask(Ship{31}).ok());
+
+  EXPECT_EQ(system.clock().Now() - start, 3s);
+}
+// end: test-time
+
+// begin: test-seeds
+TEST(GuideTest, TheLastTeaIsSoldOnceInAnyOrderOfEvents) {
+  for (uint64_t seed = 1; seed <= 100; ++seed) {
+    StepSystem system({.seed = seed});
+    const auto stock = system.Spawn<Stock>("stock").value();
+    ASSERT_TRUE(stock.Ask(Deliver{"tea", 1}).ok());
+
+    auto ann = system.Spawn<Clerk>("one", stock).value().AskAsync(Sell{"ann", "tea"});
+    auto bob = system.Spawn<Clerk>("other", stock).value().AskAsync(Sell{"bob", "tea"});
+
+    EXPECT_NE(ann.Await().ok(), bob.Await().ok());
+  }
+}
+// end: test-seeds
+
+// begin: test-grain
+TEST(GuideTest, ARepeatedChargeCountsOnceAlsoAfterADeactivation) {
+  StepSystem system;
+  ASSERT_TRUE(system.Host<Account>({.idle_timeout = 5min}).ok());
+  const auto ann = system.Grain<AccountApi>("ann");
+  ASSERT_THAT(ann.Ask(Charge{"till", 1, 250}), IsOkAndHolds(250));
+
+  system.RunFor(6min);
+
+  EXPECT_EQ(system.CountGrains(), 0u);
+  EXPECT_THAT(ann.Ask(Charge{"till", 1, 250}), IsOkAndHolds(250));
+  EXPECT_THAT(ann.Ask(Charge{"till", 2, 250}), IsOkAndHolds(500));
+}
+// end: test-grain

@@ -1,166 +1,169 @@
-// The messages, actors and grains of docs/guide.md. Each code block of the guide is a part of a
-// program here or in cluster_hello; tests/tidy compares them.
+// The actors of the shop that several chapters of the guide (docs/guide) use.
 
 #ifndef QUERN_SAMPLES_GUIDE_SHOP_H_
 #define QUERN_SAMPLES_GUIDE_SHOP_H_
 
 #include <quern/quern.h>
+// begin: courier
+#include <quern/runtime/rate_limiter.h>
 
-#include <algorithm>
+// end: courier
+
 #include <chrono>
 #include <map>
-#include <stdexcept>
+#include <memory>
 #include <string>
 #include <utility>
+#include <vector>
+
+#include "first/stock.h"
 
 using std::literals::operator""ms, std::literals::operator""s;
 using std::literals::operator""min, std::literals::operator""h;
 
-// ---- Messages and an actor
-
-struct Deliver {
-  std::string item;
-  int amount = 0;
-};
-struct Take {
+// begin: clerk
+struct Sell {
+  std::string customer;
   std::string item;
 };
-struct StockApi : quern::Protocol<void(Deliver), int(Take)> {};  // Take: how many are left
+struct ClerkApi : quern::Protocol<std::string(Sell)> {};
 
-struct Stock : quern::Actor<StockApi> {
-  void On(const Deliver& m) {
-    if (m.amount < 0) throw std::invalid_argument("a negative delivery");
-    items[m.item] += m.amount;
+class Clerk : public quern::Actor<ClerkApi> {
+ public:
+  explicit Clerk(quern::Ref<StockApi> stock) : stock_(std::move(stock)) {}
+
+  quern::StatusOr<std::string> On(const Sell& m, quern::Context& context) {
+    const quern::StatusOr<int> left = stock_.Ask(Take{m.item}, 2s);  // waits here
+    if (!left.ok()) return left.status();
+    return context.path() + " sells " + m.item + " to " + m.customer;
   }
-  quern::StatusOr<int> On(const Take& m) {
-    if (items[m.item] == 0) return absl::FailedPreconditionError("sold out: " + m.item);
-    return --items[m.item];
-  }
-  std::map<std::string, int> items;
+
+ private:
+  const quern::Ref<StockApi> stock_;
 };
+// end: clerk
 
-// ---- AskAsync, PipeTo and timers
-
+// begin: supplier
 struct Price {
   std::string item;
 };
-struct SupplierApi : quern::Protocol<int(Price)> {};
+struct SupplierApi : quern::Protocol<int(Price)> {};  // answers in cents
 
-struct TeaPrice {};
-struct BuyerApi : quern::Protocol<int(Price), int(TeaPrice)> {};
+class Supplier : public quern::Actor<SupplierApi> {
+ public:
+  explicit Supplier(int cents, quern::Duration delay = 0s) : cents_(cents), delay_(delay) {}
 
-struct Refresh {};
-struct Refreshed {
-  quern::StatusOr<int> price;
+  quern::StatusOr<int> On(const Price&, quern::Context& context) {
+    if (delay_ > 0s) {
+      if (quern::Status slept = context.Sleep(delay_); !slept.ok()) return slept;
+    }
+    return cents_;
+  }
+
+ private:
+  const int cents_;
+  const quern::Duration delay_;
 };
+// end: supplier
 
-struct Buyer : quern::Actor<BuyerApi, void(Refresh), void(Refreshed)> {
-  Buyer(quern::Ref<SupplierApi> near, quern::Ref<SupplierApi> far)
-      : near_(std::move(near)), far_(std::move(far)) {}
+// begin: buyer
+class Buyer : public quern::Actor<SupplierApi> {
+ public:
+  explicit Buyer(std::vector<quern::Ref<SupplierApi>> all) : suppliers_(std::move(all)) {}
 
   quern::StatusOr<int> On(const Price& m) {
-    quern::Pending<int> near = near_.AskAsync(m, 200ms);  // sent, not awaited
-    quern::Pending<int> far = far_.AskAsync(m, 200ms);
-    auto [one, other] = quern::AwaitAll(near, far);
-    if (!one.ok()) return other;
-    if (!other.ok()) return one;
-    return std::min(*one, *other);
+    std::vector<quern::Pending<int>> offers;
+    offers.reserve(suppliers_.size());
+    for (const auto& supplier : suppliers_) offers.push_back(supplier.AskAsync(m, 2s));
+
+    quern::StatusOr<int> best = absl::NotFoundError("no offer for " + m.item);
+    for (const quern::StatusOr<int>& offer : quern::AwaitAll(offers)) {
+      if (offer.ok() && (!best.ok() || *offer < *best)) best = offer;
+    }
+    return best;
   }
 
-  quern::Status On(const Refresh&, quern::Context& context) {
-    auto ask = [far = far_] { return far.Ask(Price{"tea"}, 30s); };
-    auto result = [](quern::StatusOr<int> price) { return Refreshed{std::move(price)}; };
-    return context.PipeTo(Self(), ask, result);  // returns at once
+ private:
+  const std::vector<quern::Ref<SupplierApi>> suppliers_;
+};
+// end: buyer
+
+// begin: reservations
+struct Reserve {
+  std::string customer;
+  quern::Duration time;
+};
+struct Collect {
+  std::string customer;
+};
+struct ReservationsApi : quern::Protocol<void(Reserve), bool(Collect)> {};
+
+struct Expired {
+  std::string customer;
+};
+
+class Reservations : public quern::Actor<ReservationsApi, void(Expired)> {
+ public:
+  void On(const Reserve& m) {
+    quern::TimerId& timer = timers_[m.customer];
+    Cancel(timer);  // of an earlier reservation, if there is one
+    timer = After(m.time, Expired{m.customer});
   }
-  void On(const Refreshed& m) {
-    if (m.price.ok()) tea_ = *m.price;
+  bool On(const Collect& m) {
+    const auto reservation = timers_.extract(m.customer);
+    if (reservation) Cancel(reservation.mapped());
+    return !reservation.empty();
   }
-  int On(const TeaPrice&) { return tea_; }
-
-  const quern::Ref<SupplierApi> near_, far_;
-  int tea_ = 0;
-  const quern::TimerId refresh_ = Every(1h, Refresh{});
-};
-
-// ---- A grain
-
-struct Book {
-  int64_t cents = 0;
-};
-
-// Version 1 of the state was a number of euros.
-inline quern::Status FromEuros(uint32_t, std::string_view bytes, Book* book) {
-  int64_t euros = 0;
-  quern::Status read = quern::Codec<int64_t>::Decode(bytes, &euros);
-  book->cents = euros * 100;
-  return read;
-}
-
-struct Charge {
-  std::string from;     // the sender, which numbers its requests
-  uint64_t number = 0;  // 1, 2, 3 ..
-  int64_t cents = 0;
-};
-struct AccountApi : quern::Protocol<int64_t(Charge)> {  // answers what the customer owes
-  static constexpr std::string_view kKind = "account";
-};
-
-struct Account : quern::Grain<AccountApi> {
-  quern::StatusOr<int64_t> On(const Charge& m) {
-    if (m.number <= book.mark(m.from)) return book->cents;  // a repeated request
-    book->cents += m.cents;
-    book.set_mark(m.from, m.number);
-    return book.SaveThen(book->cents);  // answers after the state is saved
+  void On(const Expired& m, quern::Context& context) {
+    timers_.erase(m.customer);
+    context.system().events().Publish(m);
   }
-  quern::State<Book> book{this, 2, &FromEuros};
+
+ private:
+  std::map<std::string, quern::TimerId> timers_;
 };
+// end: reservations
 
-// ---- An actor that asks an actor and a grain; children
+// begin: restocker
+struct RestockerApi : quern::Protocol<> {};  // it gets only messages of its own
 
-struct Sell {
-  uint64_t number = 0;
-  std::string item, customer;
-};
-struct ClerkApi : quern::Protocol<int64_t(Sell)> {};
+struct Hourly {};
+struct Morning {};
 
-struct Clerk : quern::Actor<ClerkApi> {
-  explicit Clerk(quern::Ref<StockApi> stock) : stock_(std::move(stock)) {}
+class Restocker : public quern::Actor<RestockerApi, void(Hourly), void(Morning)> {
+ public:
+  explicit Restocker(quern::Ref<StockApi> stock) : stock_(std::move(stock)) {}
 
-  quern::StatusOr<int64_t> On(const Sell& m, quern::Context& context) {
-    quern::StatusOr<int> left = stock_.Ask(Take{m.item}, 500ms);
-    if (!left.ok()) return left.status();
-    return context.Grain<AccountApi>(m.customer).Ask(Charge{context.path(), m.number, 250});
+  quern::Status OnStart() {
+    Every(1h, Hourly{});
+    return Cron("0 30 8 * * MON-FRI", "UTC", Morning{}).status();
   }
+  void On(const Hourly&) { stock_.Tell(Deliver{"scones", 1}); }
+  void On(const Morning&) { stock_.Tell(Deliver{"tea", 10}); }
+
+ private:
   const quern::Ref<StockApi> stock_;
 };
+// end: restocker
 
-struct FindClerk {
-  std::string name;
+// begin: courier
+struct Ship {
+  int parcel = 0;
 };
-struct ShopApi : quern::Protocol<quern::Ref<ClerkApi>(FindClerk)> {};
+struct CourierApi : quern::Protocol<std::string(Ship)> {};
 
-struct Shop : quern::Actor<ShopApi> {
-  explicit Shop(quern::Ref<StockApi> stock) : stock_(std::move(stock)) {}
+class Courier : public quern::Actor<CourierApi> {
+ public:
+  explicit Courier(std::shared_ptr<quern::RateLimiter> limiter) : limiter_(std::move(limiter)) {}
 
-  quern::StatusOr<quern::Ref<ClerkApi>> On(const FindClerk& m, quern::Context& context) {
-    auto clerk = context.Child<ClerkApi>(m.name);
-    if (!clerk.ok()) clerk = context.Spawn<Clerk>(m.name, stock_);
-    return clerk;
+  quern::StatusOr<std::string> On(const Ship& m) {
+    if (quern::Status permit = limiter_->Acquire(1min); !permit.ok()) return permit;  // waits
+    return "shipped parcel " + std::to_string(m.parcel);
   }
-  const quern::Ref<StockApi> stock_;
-};
 
-// ---- Headers
-
-struct Sold {
-  std::string item;
+ private:
+  const std::shared_ptr<quern::RateLimiter> limiter_;  // shared by all couriers
 };
-struct JournalApi : quern::Protocol<std::string(Sold)> {};
-
-struct Journal : quern::Actor<JournalApi> {
-  std::string On(const Sold& m, quern::Context& context) {
-    return "request " + std::string(context.Header("request-id")) + ": " + m.item;
-  }
-};
+// end: courier
 
 #endif  // QUERN_SAMPLES_GUIDE_SHOP_H_

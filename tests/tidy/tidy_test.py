@@ -258,16 +258,16 @@ class PagesTest(unittest.TestCase):
         self.assertEqual(findings({"README.md": good, "samples/hello/hello.cc": sample.replace("main", "moin")}), ["code block README.md:2"])
         self.assertEqual(findings({"README.md": good, "samples/hello/hello.cc": sample + "// more\n"}), ["code block README.md:2"])
 
-    def test_the_code_of_the_guide_is_a_part_of_its_sample(self):
+    def test_the_code_of_a_manual_is_a_part_of_its_sample(self):
         sample = "#include <quern/quern.h>\nint main() {\n  First();\n\n  Second();\n  Third();\n}\n"
 
-        def guide(code):
-            return findings({"docs/guide.md": f"# Guide\n```cpp\n{code}```\n", "samples/guide/guide.cc": sample})
+        def manual(code):
+            return findings({"docs/gossip/clusters.md": f"# Gossip\n```cpp\n{code}```\n", "tests/examples/a.cc": sample})
 
-        self.assertEqual(guide("First();\n\nSecond();\n"), [])
-        self.assertEqual(guide("int main() {\n  First();\n"), [])
+        self.assertEqual(manual("First();\n\nSecond();\n"), [])
+        self.assertEqual(manual("int main() {\n  First();\n"), [])
         for differs in ("First();\nSecond();\n", "Fourth();\n", "st();\n", "Third()\n"):
-            self.assertEqual(guide(differs), ["code block docs/guide.md:2"], differs)
+            self.assertEqual(manual(differs), ["code block docs/gossip/clusters.md:2"], differs)
 
     def test_a_link_leads_somewhere(self):
         files = {"docs/a.md": "[x](../README.md) [y](gone.md) [z](https://example.org/q)\n", "README.md": ""}

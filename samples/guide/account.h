@@ -1,0 +1,40 @@
+// The grain of the guide (docs/guide/grains.md).
+
+#ifndef QUERN_SAMPLES_GUIDE_ACCOUNT_H_
+#define QUERN_SAMPLES_GUIDE_ACCOUNT_H_
+
+#include <quern/quern.h>
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+// begin: account
+struct Charge {
+  std::string till;      // the sender
+  uint64_t receipt = 0;  // each till counts 1, 2, 3 ..
+  int64_t cents = 0;
+};
+struct AccountApi : quern::Protocol<int64_t(Charge)> {  // answers what the customer owes
+  static constexpr std::string_view kKind = "account";
+};
+
+struct Book {
+  int64_t cents = 0;
+};
+
+class Account : public quern::Grain<AccountApi> {
+ public:
+  quern::StatusOr<int64_t> On(const Charge& m) {
+    if (m.receipt <= book_.mark(m.till)) return book_->cents;  // a repeated request
+    book_->cents += m.cents;
+    book_.set_mark(m.till, m.receipt);
+    return book_.SaveThen(book_->cents);  // answers after the state is saved
+  }
+
+ private:
+  quern::State<Book> book_{this};
+};
+// end: account
+
+#endif  // QUERN_SAMPLES_GUIDE_ACCOUNT_H_
