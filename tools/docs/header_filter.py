@@ -71,7 +71,7 @@ def _shares_comment(first: Declaration, member: Declaration) -> bool:
         return not member.flat.endswith("= delete;")
     if re.search(rf"`{member.name}`|\b{member.name}\(\)", text):
         return True
-    in_plural = re.match(r"These |Both |(?:Return|Put|Keep|Call|Set|Add|Make|Wait|Send|Take|Read|Write)\b", text)
+    in_plural = re.match(r"These |Both |Like .*, but they |(?:Return|Put|Keep|Call|Set|Add|Make|Wait|Send|Take|Read|Write)\b", text)
     return bool(in_plural) and first.is_function and member.is_function
 
 
