@@ -19,11 +19,12 @@ API_PAGE = "docs/reference/api.md"
 NAVIGATION = {
     "Start": ("docs/guide/README.md", "docs/install.md", "docs/features.md"),
     "Manuals": ("docs/cluster.md", "docs/security.md", "docs/codec.md", "docs/wire.md", "docs/streams.md", "docs/transports.md",
-                "docs/gossip/README.md", "docs/channels/README.md", "docs/failures.md", "docs/debugging.md", "runtime/FIBERS.md"),
+                "docs/gossip/README.md", "docs/channels/README.md", "docs/failures.md", "docs/debugging.md"),
     "Reference": (API_PAGE, "docs/reference/limits.md", "docs/reference/errors.md", "docs/performance.md", "CHANGELOG.md",
                   "docs/roadmap.md"),
     "Coming from": ("docs/akka.md", "docs/caf.md", "docs/erlang.md", "docs/goakt.md", "docs/orleans.md"),
-    "Project": ("ARCHITECTURE.md", "bench/README.md", "proto/README.md", "samples/flights/README.md", "CONTRIBUTING.md"),
+    "Project": ("ARCHITECTURE.md", "runtime/FIBERS.md", "bench/README.md", "proto/README.md", "samples/flights/README.md",
+                "CONTRIBUTING.md"),
 }
 OTHER_MANUALS = re.compile(r"docs/(?:[^/]+\.md|[^/]+/README\.md)")  # they follow the manuals above
 CHILDREN = {"ARCHITECTURE.md": "docs/internals/*.md"}
