@@ -1,3 +1,17 @@
+# The test kit for control planes, also those of users: the conformance suite and the linearizability checker.
+quern_cc_library(
+  NAME control_plane_testing
+  HDRS
+    include/quern/testing/cas_workload.h
+    include/quern/testing/control_plane_calls.h
+    include/quern/testing/control_plane_conformance.h
+    include/quern/testing/control_plane_harness.h
+    include/quern/testing/linearizability.h
+  SRCS src/cas_workload.cc src/linearizability.cc
+  DEPS quern::cluster_control_plane Threads::Threads)
+# The suite reports to GoogleTest: the one that the program uses, fetched or installed.
+target_link_libraries(quern_control_plane_testing INTERFACE $<TARGET_NAME_IF_EXISTS:GTest::gtest>)
+
 # A simulated cluster in one thread and virtual time. It links the protocol variant with injected faults, so never link it
 # together with quern::cluster.
 quern_cc_library(

@@ -17,23 +17,23 @@ target_include_directories(quern_cluster_test PRIVATE ${PROJECT_SOURCE_DIR}/clus
 quern_cc_test(
   NAME quern_control_plane_test
   SRCS
-    control_plane_conformance_test.cc
     control_plane_state_store_fault_test.cc
     control_plane_state_store_test.cc
     embedded_control_plane_test.cc
     keys_test.cc
+    linearizability_test.cc
     scoped_control_plane_test.cc
     store_incarnation_test.cc
     stored_text_test.cc
     unknown_write_test.cc
     wake_event_test.cc
-  DEPS quern::control_plane_embedded quern::cluster_proto quern::runtime_testing)
+    ../examples/control_plane_kit_test.cc
+  DEPS quern::control_plane_embedded quern::control_plane_testing quern::cluster_proto quern::runtime_testing)
 
 # These tests run a real nats-server: the one in PATH, or the program named by QUERN_NATS_SERVER.
 quern_cc_test(
   NAME quern_nats_test
   SRCS
-    control_plane_conformance_test.cc
     jetstream_wire_test.cc
     local_nats_server_test.cc
     nats_conformance_test.cc
@@ -41,7 +41,7 @@ quern_cc_test(
     nats_load_test.cc
     nats_server_fault_test.cc
     nats_server_test.cc
-  DEPS quern::control_plane_nats quern::cluster_proto quern::runtime_testing
+  DEPS quern::control_plane_nats quern::control_plane_testing quern::cluster_proto quern::runtime_testing
   LABELS integration
   TIMEOUT 120)
 target_include_directories(quern_nats_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/providers/nats/src)

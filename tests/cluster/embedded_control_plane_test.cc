@@ -3,7 +3,7 @@
 #include <optional>
 
 #include "../runtime/state_store_conformance.h"
-#include "control_plane_conformance.h"
+#include "plane_calls.h"
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/testing/virtual_time.h"
 #include "thread_executor.h"
@@ -12,24 +12,6 @@ namespace quern::cluster {
 namespace {
 
 using namespace std::chrono_literals;
-
-class EmbeddedHarness : public ControlPlaneHarness {
- public:
-  static std::unique_ptr<ControlPlaneHarness> Make() { return std::make_unique<EmbeddedHarness>(); }
-
-  std::unique_ptr<ControlPlane> Connect() override { return store_.Connect("node", executor_); }
-  void Interrupt() override {
-    store_.CutOff("node", true);
-    store_.CutOff("node", false);
-  }
-
- private:
-  testing::ThreadExecutor executor_;
-  EmbeddedStore store_{executor_, SeededRandom(1)};
-};
-
-INSTANTIATE_TEST_SUITE_P(Embedded, ControlPlaneConformance,
-                         ::testing::Values(Harness{"Embedded", &EmbeddedHarness::Make}));
 
 class EmbeddedStateHarness {
  public:

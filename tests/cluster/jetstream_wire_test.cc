@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "control_plane_conformance.h"
 #include "free_port.h"
+#include "plane_calls.h"
 
 namespace quern::cluster {
 namespace {

@@ -9,8 +9,8 @@
 #include <string>
 #include <utility>
 
-#include "control_plane_conformance.h"
 #include "nats_test_server.h"
+#include "plane_calls.h"
 #include "server_holder.h"
 
 namespace quern::cluster {

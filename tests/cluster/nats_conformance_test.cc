@@ -1,9 +1,10 @@
 // Runs the conformance suites of all providers on a real nats-server.
 
 #include "../runtime/state_store_conformance.h"
-#include "control_plane_conformance.h"
 #include "nats_test_server.h"
+#include "plane_calls.h"
 #include "quern/cluster/control_plane_state_store.h"
+#include "quern/testing/control_plane_conformance.h"
 #include "thread_executor.h"
 
 namespace quern::cluster {
@@ -12,6 +13,9 @@ SharedNatsServer* const SharedNatsServer::instance_ =
     static_cast<SharedNatsServer*>(::testing::AddGlobalTestEnvironment(new SharedNatsServer));
 
 namespace {
+
+using testing::ControlPlaneConformance;
+using testing::ControlPlaneHarness;
 
 class NatsHarness : public ControlPlaneHarness {
  public:
@@ -27,7 +31,25 @@ class NatsHarness : public ControlPlaneHarness {
 };
 
 INSTANTIATE_TEST_SUITE_P(Nats, ControlPlaneConformance,
-                         ::testing::Values(Harness{"Nats", &NatsHarness::Make}));
+                         ::testing::Values(testing::ControlPlaneProvider{"Nats",
+                                                                         &NatsHarness::Make}));
+
+TEST(NatsLinearizabilityTest, WritesAreLinearizableWhileTheServerHangsAndDies) {
+  NatsTestServer server;
+  const auto first = server.Connect({.url = {}, .cluster = "c"});
+  const auto second = server.Connect({.url = {}, .cluster = "c"});
+  testing::CasWorkload workload({first.get(), second.get()});
+  ASSERT_TRUE(workload.AwaitApplied(50));
+
+  kill(server.server().pid(), SIGSTOP);
+  EXPECT_TRUE(workload.AwaitUnknown(4));
+  kill(server.server().pid(), SIGCONT);  // it now applies writes that have timed out
+  ASSERT_TRUE(workload.AwaitApplied(50));
+  server.KillAndAwaitRestart();
+  ASSERT_TRUE(workload.AwaitApplied(50));
+
+  EXPECT_EQ(testing::CheckLinearizable(workload.Stop()), absl::OkStatus());
+}
 
 class NatsStateHarness {
  public:

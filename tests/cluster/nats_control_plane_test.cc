@@ -7,8 +7,8 @@
 
 #include <future>
 
-#include "control_plane_conformance.h"
 #include "nats_test_server.h"
+#include "plane_calls.h"
 #include "quern/cluster/store_incarnation.h"
 #include "thread_executor.h"
 

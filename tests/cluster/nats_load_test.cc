@@ -3,8 +3,8 @@
 #include <atomic>
 #include <future>
 
-#include "control_plane_conformance.h"
 #include "nats_test_server.h"
+#include "plane_calls.h"
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/cluster/nats_control_plane.h"
 #include "quern/runtime/random.h"

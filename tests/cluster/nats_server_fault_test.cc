@@ -14,8 +14,8 @@
 #include <fstream>
 #include <future>
 
-#include "control_plane_conformance.h"
 #include "nats_test_server.h"
+#include "plane_calls.h"
 #include "server_holder.h"
 
 namespace quern::cluster {

@@ -11,9 +11,9 @@
 #include <fstream>
 #include <semaphore>
 
-#include "control_plane_conformance.h"
 #include "free_port.h"
 #include "nats_test_server.h"
+#include "plane_calls.h"
 
 namespace quern::cluster {
 namespace {

@@ -174,6 +174,10 @@ class Exception_:
 # One line each, with the reason. An exception that no longer excuses anything is itself a finding.
 EXCEPTIONS = (
     Exception_("timed wait", "runtime/testing/src/probe_log.cc", "looks again after a moment, by the clock that it was given"),
+    Exception_("mutex", "cluster/testing/include/quern/testing/control_plane_calls.h", "plain threads of a test wait for real servers"),
+    Exception_("mutex", "cluster/testing/src/cas_workload.cc", "plain threads of a test wait for real servers"),
+    Exception_("thread", "cluster/testing/src/cas_workload.cc", "its clients block, as those of a real store do"),
+    Exception_("thread", "cluster/testing/include/quern/testing/control_plane_conformance.h", "it tests a destructor that waits"),
     Exception_("public", "remoting/include/quern/remoting/asio_bridge.h", "its users bring their own Asio objects"),
     Exception_("public", "remoting/include/quern/remoting/asio_byte_stream.h", "its users bring their own Asio objects"),
     Exception_("clock", "runtime/src/base/clock.cc", "the production Clock"),

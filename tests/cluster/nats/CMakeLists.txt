@@ -17,7 +17,7 @@ quern_cc_test(
     nats_tls_test.cc
     nats_url_test.cc
     ${tls_srcs}
-  DEPS quern::control_plane_nats quern::cluster_proto ${tls_deps} PkgConfig::NATS
+  DEPS quern::control_plane_nats quern::control_plane_testing quern::cluster_proto ${tls_deps} PkgConfig::NATS
   LABELS integration
   TIMEOUT 300)
 target_include_directories(quern_nats_fault_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/providers/nats/src)

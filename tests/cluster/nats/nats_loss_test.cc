@@ -2,8 +2,8 @@
 
 #include <filesystem>
 
-#include "../control_plane_conformance.h"
 #include "../nats_test_server.h"
+#include "../plane_calls.h"
 #include "../thread_executor.h"
 #include "collected_log.h"
 #include "configured_nats_server.h"

@@ -14,7 +14,7 @@
 #include <thread>
 #include <vector>
 
-#include "../control_plane_conformance.h"
+#include "../plane_calls.h"
 #include "collected_log.h"
 #include "configured_nats_server.h"
 #include "nats_server_info.h"

@@ -1,27 +1,48 @@
-#include "control_plane_conformance.h"
+// The conformance suite for a ControlPlane: the promises of quern/cluster/control_plane.h as cases
+// of GoogleTest. Quern's own providers pass it. Include it in exactly one source of a test program,
+// and instantiate it there with a ControlPlaneHarness for your store:
+//
+//   using quern::testing::ControlPlaneConformance;
+//   using quern::testing::ControlPlaneProvider;
+//   INSTANTIATE_TEST_SUITE_P(Embedded, ControlPlaneConformance,
+//                            ::testing::Values(ControlPlaneProvider{"Embedded", &MakeHarness}));
+//
+// tests/examples/control_plane_kit_test.cc has the rest. The cases run in real time. Link quern::control_plane_testing and GoogleTest.
 
-#include <algorithm>
+#ifndef QUERN_TESTING_CONTROL_PLANE_CONFORMANCE_H_
+#define QUERN_TESTING_CONTROL_PLANE_CONFORMANCE_H_
+
 #include <atomic>
 #include <set>
 #include <thread>
 
-namespace quern::cluster {
-namespace {
+#include "quern/testing/cas_workload.h"
+#include "quern/testing/control_plane_calls.h"
+#include "quern/testing/control_plane_harness.h"
 
-GTEST_ALLOW_UNINSTANTIATED_PARAMETERIZED_TEST(ControlPlaneConformance);
+namespace quern::testing::control_plane_cases {
 
-std::string AllBytes() {
+using cluster::CasOutcome;
+using cluster::CasResult;
+using cluster::ControlPlane;
+using cluster::EscapeKeyToken;
+using cluster::Record;
+using cluster::Table;
+using cluster::WatchEvent;
+using cluster::WatchHandle;
+
+inline std::string AllBytes() {
   std::string bytes;
   for (int b = 0; b < 256; ++b) bytes.push_back(static_cast<char>(b));
   return bytes;
 }
 
 TEST_P(ControlPlaneConformance, GetReturnsACreatedRecord) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
 
   const CasResult created = calls.Create("c.1.view.main", "one");
 
-  EXPECT_STREQ(Name(created.outcome), "applied") << created.detail;
+  EXPECT_STREQ(OutcomeName(created.outcome), "applied") << created.detail;
   EXPECT_GT(created.revision, 0u);
   const auto read = calls.Get("c.1.view.main");
   ASSERT_TRUE(read.ok()) << read.status();
@@ -31,134 +52,134 @@ TEST_P(ControlPlaneConformance, GetReturnsACreatedRecord) {
 }
 
 TEST_P(ControlPlaneConformance, GetOfAMissingRecordIsNotFound) {
-  EXPECT_TRUE(absl::IsNotFound(Calls(*plane_).Get("c.1.view.main").status()));
+  EXPECT_TRUE(absl::IsNotFound(ControlPlaneCalls(*plane_).Get("c.1.view.main").status()));
 }
 
 TEST_P(ControlPlaneConformance, CreateNeverOverwritesARecord) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
   calls.Create("c.a", "first");
 
-  EXPECT_STREQ(Name(calls.Create("c.a", "second").outcome), "refused");
+  EXPECT_STREQ(OutcomeName(calls.Create("c.a", "second").outcome), "refused");
 
   EXPECT_EQ(calls.Get("c.a")->value, "first");
 }
 
 TEST_P(ControlPlaneConformance, UpdateAtTheCurrentRevisionIsApplied) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
   const CasResult created = calls.Create("c.a", "first");
 
   const CasResult updated = calls.Update("c.a", "second", created.revision);
 
-  EXPECT_STREQ(Name(updated.outcome), "applied") << updated.detail;
+  EXPECT_STREQ(OutcomeName(updated.outcome), "applied") << updated.detail;
   EXPECT_GT(updated.revision, created.revision);
   EXPECT_EQ(calls.Get("c.a")->value, "second");
   EXPECT_EQ(calls.Get("c.a")->revision, updated.revision);
 }
 
 TEST_P(ControlPlaneConformance, UpdateAtAnotherRevisionIsRefused) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
   const CasResult created = calls.Create("c.a", "first");
   const CasResult updated = calls.Update("c.a", "second", created.revision);
 
-  EXPECT_STREQ(Name(calls.Update("c.a", "x", created.revision).outcome), "refused");
-  EXPECT_STREQ(Name(calls.Update("c.a", "x", updated.revision + 1).outcome), "refused");
-  EXPECT_STREQ(Name(calls.Update("c.a", "x", 0).outcome), "refused");
+  EXPECT_STREQ(OutcomeName(calls.Update("c.a", "x", created.revision).outcome), "refused");
+  EXPECT_STREQ(OutcomeName(calls.Update("c.a", "x", updated.revision + 1).outcome), "refused");
+  EXPECT_STREQ(OutcomeName(calls.Update("c.a", "x", 0).outcome), "refused");
 
   EXPECT_EQ(calls.Get("c.a")->value, "second");
 }
 
 TEST_P(ControlPlaneConformance, UpdateOfAMissingRecordIsRefused) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
 
-  EXPECT_STREQ(Name(calls.Update("c.a", "x", 1).outcome), "refused");
-  EXPECT_STREQ(Name(calls.Update("c.a", "x", 0).outcome), "refused");
+  EXPECT_STREQ(OutcomeName(calls.Update("c.a", "x", 1).outcome), "refused");
+  EXPECT_STREQ(OutcomeName(calls.Update("c.a", "x", 0).outcome), "refused");
 
   EXPECT_TRUE(absl::IsNotFound(calls.Get("c.a").status()));
 }
 
 TEST_P(ControlPlaneConformance, DeleteAtTheCurrentRevisionRemovesTheRecord) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
   const CasResult created = calls.Create("c.a", "first");
 
-  EXPECT_STREQ(Name(calls.Delete("c.a", created.revision + 1).outcome), "refused");
+  EXPECT_STREQ(OutcomeName(calls.Delete("c.a", created.revision + 1).outcome), "refused");
   EXPECT_EQ(calls.Get("c.a")->value, "first");
   const CasResult deleted = calls.Delete("c.a", created.revision);
 
-  EXPECT_STREQ(Name(deleted.outcome), "applied") << deleted.detail;
+  EXPECT_STREQ(OutcomeName(deleted.outcome), "applied") << deleted.detail;
   EXPECT_GT(deleted.revision, created.revision);
   EXPECT_TRUE(absl::IsNotFound(calls.Get("c.a").status()));
-  EXPECT_STREQ(Name(calls.Delete("c.a", created.revision).outcome), "refused");
+  EXPECT_STREQ(OutcomeName(calls.Delete("c.a", created.revision).outcome), "refused");
 }
 
 TEST_P(ControlPlaneConformance, OldRevisionsCannotChangeARecreatedRecord) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
   const CasResult created = calls.Create("c.a", "first");
   const CasResult deleted = calls.Delete("c.a", created.revision);
 
   const CasResult again = calls.Create("c.a", "second");
 
-  EXPECT_STREQ(Name(again.outcome), "applied") << again.detail;
+  EXPECT_STREQ(OutcomeName(again.outcome), "applied") << again.detail;
   EXPECT_GT(again.revision, deleted.revision);
-  EXPECT_STREQ(Name(calls.Update("c.a", "x", created.revision).outcome), "refused");
-  EXPECT_STREQ(Name(calls.Update("c.a", "x", deleted.revision).outcome), "refused");
-  EXPECT_STREQ(Name(calls.Create("c.a", "x").outcome), "refused");
+  EXPECT_STREQ(OutcomeName(calls.Update("c.a", "x", created.revision).outcome), "refused");
+  EXPECT_STREQ(OutcomeName(calls.Update("c.a", "x", deleted.revision).outcome), "refused");
+  EXPECT_STREQ(OutcomeName(calls.Create("c.a", "x").outcome), "refused");
   EXPECT_EQ(calls.Get("c.a")->value, "second");
 }
 
 TEST_P(ControlPlaneConformance, AValueMayHoldAnyBytes) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
 
   const CasResult all = calls.Create("c.all", AllBytes());
   const CasResult none = calls.Create("c.none", "");
   const CasResult large = calls.Create("c.large", std::string(200'000, 'x'));
 
-  EXPECT_STREQ(Name(all.outcome), "applied") << all.detail;
-  EXPECT_STREQ(Name(none.outcome), "applied") << none.detail;
-  EXPECT_STREQ(Name(large.outcome), "applied") << large.detail;
+  EXPECT_STREQ(OutcomeName(all.outcome), "applied") << all.detail;
+  EXPECT_STREQ(OutcomeName(none.outcome), "applied") << none.detail;
+  EXPECT_STREQ(OutcomeName(large.outcome), "applied") << large.detail;
   EXPECT_EQ(calls.Get("c.all")->value, AllBytes());
   EXPECT_EQ(calls.Get("c.none")->value, "");
   EXPECT_EQ(calls.Get("c.large")->value, std::string(200'000, 'x'));
 }
 
 TEST_P(ControlPlaneConformance, AKeyMayHoldAnyEscapedBytes) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
   const std::string key = "c." + EscapeKeyToken(AllBytes()) + "." + EscapeKeyToken("");
 
   const CasResult created = calls.Create(key, "here");
 
-  EXPECT_STREQ(Name(created.outcome), "applied") << created.detail;
+  EXPECT_STREQ(OutcomeName(created.outcome), "applied") << created.detail;
   EXPECT_EQ(calls.Get(key)->value, "here");
   EXPECT_EQ(calls.List("c"), key + "=here");
 }
 
 TEST_P(ControlPlaneConformance, RequestsWithAnInvalidKeyAreNotSent) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
 
   for (const char* key : {"", ".", "c.", ".c", "c..d", "c.*", "c.>", "c d", "c/\r\n"}) {
-    EXPECT_STREQ(Name(calls.Create(key, "x").outcome), "unsent") << key;
-    EXPECT_STREQ(Name(calls.Update(key, "x", 1).outcome), "unsent") << key;
-    EXPECT_STREQ(Name(calls.Delete(key, 1).outcome), "unsent") << key;
+    EXPECT_STREQ(OutcomeName(calls.Create(key, "x").outcome), "unsent") << key;
+    EXPECT_STREQ(OutcomeName(calls.Update(key, "x", 1).outcome), "unsent") << key;
+    EXPECT_STREQ(OutcomeName(calls.Delete(key, 1).outcome), "unsent") << key;
     EXPECT_TRUE(absl::IsInvalidArgument(calls.Get(key).status())) << key;
   }
 }
 
 TEST_P(ControlPlaneConformance, EachTableHasItsOwnRecords) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
   const CasResult control = calls.Create("c.a", "control", Table::kControl);
   const CasResult lease = calls.Create("c.a", "lease", Table::kLease);
   const CasResult state = calls.Create("c.a", "state", Table::kState);
 
   calls.Delete("c.a", lease.revision, Table::kLease);
 
-  EXPECT_STREQ(Name(control.outcome), "applied");
-  EXPECT_STREQ(Name(state.outcome), "applied");
+  EXPECT_STREQ(OutcomeName(control.outcome), "applied");
+  EXPECT_STREQ(OutcomeName(state.outcome), "applied");
   EXPECT_EQ(calls.Get("c.a", Table::kControl)->value, "control");
   EXPECT_TRUE(absl::IsNotFound(calls.Get("c.a", Table::kLease).status()));
   EXPECT_EQ(calls.Get("c.a", Table::kState)->value, "state");
 }
 
 TEST_P(ControlPlaneConformance, ListMatchesWholeTokensAndSkipsDeletedRecords) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
   for (const char* key : {"c.1.lease.a", "c.1.lease.b", "c.1.lease", "c.1.leases.c", "c.2.lease.d"})
     calls.Create(key, "v");
   calls.Delete("c.1.lease.b", calls.Get("c.1.lease.b")->revision);
@@ -190,12 +211,12 @@ TEST_P(ControlPlaneConformance, ExactlyOneConcurrentCreateWins) {
       ++applied;
       winner = std::to_string(i);
     } else {
-      EXPECT_STREQ(Name(result.outcome), "refused") << result.detail;
+      EXPECT_STREQ(OutcomeName(result.outcome), "refused") << result.detail;
     }
   }
 
   EXPECT_EQ(applied, 1);
-  EXPECT_EQ(Calls(*plane_).Get("c.a")->value, winner);
+  EXPECT_EQ(ControlPlaneCalls(*plane_).Get("c.a")->value, winner);
 }
 
 // A client that reads a number and updates it to the next one until `rounds` updates were applied.
@@ -225,7 +246,7 @@ class Incrementer {
 
 TEST_P(ControlPlaneConformance, ConcurrentUpdatesLoseNoIncrement) {
   const auto other = harness_->Connect();
-  Calls(*plane_).Create("c.sum", "0");
+  ControlPlaneCalls(*plane_).Create("c.sum", "0");
 
   std::vector<std::unique_ptr<Incrementer>> clients;
   for (int i = 0; i < 6; ++i) {
@@ -233,7 +254,7 @@ TEST_P(ControlPlaneConformance, ConcurrentUpdatesLoseNoIncrement) {
   }
   for (const auto& client : clients) client->Wait();
 
-  EXPECT_EQ(Calls(*plane_).Get("c.sum")->value, "150");
+  EXPECT_EQ(ControlPlaneCalls(*plane_).Get("c.sum")->value, "150");
 }
 
 TEST_P(ControlPlaneConformance, ManyWritesInFlightGetDistinctRevisions) {
@@ -249,7 +270,7 @@ TEST_P(ControlPlaneConformance, ManyWritesInFlightGetDistinctRevisions) {
   std::set<uint64_t> revisions;
   for (auto& result : results) {
     const CasResult r = result.get();
-    ASSERT_STREQ(Name(r.outcome), "applied") << r.detail;
+    ASSERT_STREQ(OutcomeName(r.outcome), "applied") << r.detail;
     revisions.insert(r.revision);
   }
 
@@ -261,7 +282,7 @@ TEST_P(ControlPlaneConformance, ManyWritesInFlightGetDistinctRevisions) {
 }
 
 TEST_P(ControlPlaneConformance, AWatchReportsExistingRecordsThenChanges) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
   calls.Create("c.1.lease.a", "1");
   calls.Create("c.1.other.a", "1");
   const auto observer = harness_->Connect();
@@ -290,7 +311,7 @@ TEST_P(ControlPlaneConformance, AWatchWithoutRecordsIsDoneAtOnce) {
 }
 
 TEST_P(ControlPlaneConformance, ARefusedWriteIsNotSeenByAWatch) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
   calls.Create("c.a", "1");
   WatchLog log;
   const auto watch = plane_->Watch(Table::kControl, "c", log.callback());
@@ -304,7 +325,7 @@ TEST_P(ControlPlaneConformance, ARefusedWriteIsNotSeenByAWatch) {
 }
 
 TEST_P(ControlPlaneConformance, AWatchReportsTheLastValueOfEachKeyAfterABurst) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
   const auto observer = harness_->Connect();
   WatchLog log;
   const auto watch = observer->Watch(Table::kControl, "c", log.callback());
@@ -325,7 +346,7 @@ TEST_P(ControlPlaneConformance, AWatchReportsTheLastValueOfEachKeyAfterABurst) {
 }
 
 TEST_P(ControlPlaneConformance, AnEndedWatchReportsNothing) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
   WatchLog ended;
   WatchLog other;
   auto watch = plane_->Watch(Table::kControl, "c", ended.callback());
@@ -340,7 +361,7 @@ TEST_P(ControlPlaneConformance, AnEndedWatchReportsNothing) {
 }
 
 TEST_P(ControlPlaneConformance, AWatchMayEndItselfFromItsCallback) {
-  Calls calls(*plane_);
+  ControlPlaneCalls calls(*plane_);
   std::promise<void> ended;
   std::promise<std::unique_ptr<WatchHandle>> handed;
   std::future<std::unique_ptr<WatchHandle>> handle = handed.get_future();
@@ -357,20 +378,37 @@ TEST_P(ControlPlaneConformance, AWatchMayEndItselfFromItsCallback) {
   EXPECT_EQ(ended.get_future().wait_for(std::chrono::seconds(30)), std::future_status::ready);
 }
 
-TEST_P(ControlPlaneConformance, AfterAnInterruptionAWatchReportsAGapAndAllRecords) {
-  Calls calls(*plane_);
+TEST_P(ControlPlaneConformance, AfterAnInterruptionAWatchResumesOrReportsAGap) {
+  ControlPlaneCalls calls(*plane_);
   calls.Create("c.a", "1");
   WatchLog log;
   const auto watch = plane_->Watch(Table::kControl, "c", log.callback());
   ASSERT_TRUE(log.Await("done"));
+  const bool resumes = GetParam().resumes_watches;
 
   harness_->Interrupt();
-  ASSERT_TRUE(log.Await("done", 2)) << log.Text();
+  ASSERT_TRUE(log.Await("done", resumes ? 1 : 2)) << log.Text();
 
-  EXPECT_EQ(log.Text(), "put c.a=1; done; gap; put c.a=1; done");
+  // A read shows that the plane has reconnected.
+  ASSERT_TRUE(calls.Get("c.a").ok());
   const CasResult created = calls.Create("c.b", "1");
-  EXPECT_STREQ(Name(created.outcome), "applied") << created.detail;
+  EXPECT_STREQ(OutcomeName(created.outcome), "applied") << created.detail;
   EXPECT_TRUE(log.Await("put c.b=1"));
+  EXPECT_EQ(log.Text(), resumes ? "put c.a=1; done; put c.b=1"
+                                : "put c.a=1; done; gap; put c.a=1; done; put c.b=1");
+}
+
+TEST_P(ControlPlaneConformance, WritesAreLinearizableAcrossInterruptions) {
+  const auto other = harness_->Connect();
+  CasWorkload workload({plane_.get(), other.get()});
+
+  for (int round = 0; round < 2; ++round) {
+    ASSERT_TRUE(workload.AwaitApplied(50));
+    harness_->Interrupt();
+  }
+  ASSERT_TRUE(workload.AwaitApplied(50));
+
+  EXPECT_EQ(CheckLinearizable(workload.Stop()), absl::OkStatus());
 }
 
 TEST_P(ControlPlaneConformance, DestroyingThePlaneAnswersEachPendingCallOnce) {
@@ -412,5 +450,6 @@ TEST_P(ControlPlaneConformance, DestroyingThePlaneWaitsForARunningCallback) {
   let_it_go.join();
 }
 
-}  // namespace
-}  // namespace quern::cluster
+}  // namespace quern::testing::control_plane_cases
+
+#endif  // QUERN_TESTING_CONTROL_PLANE_CONFORMANCE_H_

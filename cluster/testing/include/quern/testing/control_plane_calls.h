@@ -1,11 +1,9 @@
-// The conformance suite for every ControlPlane. control_plane_conformance_test.cc is compiled into
-// the test binary of each provider, which instantiates the suite with its own store:
+// Blocking calls of a ControlPlane, and a log of a watch's events, for tests that run in real time.
 //
-//   INSTANTIATE_TEST_SUITE_P(Embedded, ControlPlaneConformance,
-//                            ::testing::Values(Harness{"Embedded", &EmbeddedHarness::Make}));
+// Thread-safe. They block the thread, so neither a fiber nor a callback of the plane may use them.
 
-#ifndef QUERN_TESTS_CLUSTER_CONTROL_PLANE_CONFORMANCE_H_
-#define QUERN_TESTS_CLUSTER_CONTROL_PLANE_CONFORMANCE_H_
+#ifndef QUERN_TESTING_CONTROL_PLANE_CALLS_H_
+#define QUERN_TESTING_CONTROL_PLANE_CALLS_H_
 
 #include <algorithm>
 #include <condition_variable>
@@ -14,42 +12,13 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <ostream>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include <gtest/gtest.h>
-
 #include "quern/cluster/control_plane.h"
 
-namespace quern::cluster {
-
-// An empty store to which a test can connect control planes.
-class ControlPlaneHarness {
- public:
-  virtual ~ControlPlaneHarness() = default;
-
-  // Returns a new control plane with its own connection, as another node has it.
-  virtual std::unique_ptr<ControlPlane> Connect() = 0;
-
-  // Disconnects all planes from the store and reconnects them. The store keeps its records.
-  virtual void Interrupt() = 0;
-};
-
-struct Harness {
-  const char* name;
-  std::unique_ptr<ControlPlaneHarness> (*make)();
-};
-inline void PrintTo(const Harness& harness, std::ostream* out) { *out << harness.name; }
-
-class ControlPlaneConformance : public ::testing::TestWithParam<Harness> {
- protected:
-  static constexpr Duration kTimeout = std::chrono::seconds(10);
-
-  std::unique_ptr<ControlPlaneHarness> harness_ = GetParam().make();
-  std::unique_ptr<ControlPlane> plane_ = harness_->Connect();
-};
+namespace quern::testing {
 
 // Starts a call that takes a callback and waits for its result. A second callback throws.
 template <typename T, typename Start>
@@ -61,54 +30,58 @@ T AwaitResult(Start start) {
 }
 
 // Calls a control plane and blocks until each result arrives.
-class Calls {
+class ControlPlaneCalls {
  public:
-  explicit Calls(ControlPlane& plane, Duration timeout = std::chrono::seconds(10))
+  explicit ControlPlaneCalls(cluster::ControlPlane& plane,
+                             Duration timeout = std::chrono::seconds(10))
       : plane_(plane), timeout_(timeout) {}
 
-  CasResult Create(std::string_view key, std::string value, Table table = Table::kControl) {
-    return AwaitResult<CasResult>(
+  cluster::CasResult Create(std::string_view key, std::string value,
+                            cluster::Table table = cluster::Table::kControl) {
+    return AwaitResult<cluster::CasResult>(
         [&](auto done) { plane_.Create(table, key, std::move(value), timeout_, done); });
   }
-  CasResult Update(std::string_view key, std::string value, uint64_t expected,
-                   Table table = Table::kControl) {
-    return AwaitResult<CasResult>(
+  cluster::CasResult Update(std::string_view key, std::string value, uint64_t expected,
+                            cluster::Table table = cluster::Table::kControl) {
+    return AwaitResult<cluster::CasResult>(
         [&](auto done) { plane_.Update(table, key, std::move(value), expected, timeout_, done); });
   }
-  CasResult Delete(std::string_view key, uint64_t expected, Table table = Table::kControl) {
-    return AwaitResult<CasResult>(
+  cluster::CasResult Delete(std::string_view key, uint64_t expected,
+                            cluster::Table table = cluster::Table::kControl) {
+    return AwaitResult<cluster::CasResult>(
         [&](auto done) { plane_.Delete(table, key, expected, timeout_, done); });
   }
-  StatusOr<Record> Get(std::string_view key, Table table = Table::kControl) {
-    return AwaitResult<StatusOr<Record>>(
+  StatusOr<cluster::Record> Get(std::string_view key,
+                                cluster::Table table = cluster::Table::kControl) {
+    return AwaitResult<StatusOr<cluster::Record>>(
         [&](auto done) { plane_.Get(table, key, timeout_, done); });
   }
   // Returns "key=value key=value", sorted by key, or the name of the error code.
-  std::string List(std::string_view prefix, Table table = Table::kControl) {
-    const auto listed = AwaitResult<StatusOr<std::vector<Record>>>(
+  std::string List(std::string_view prefix, cluster::Table table = cluster::Table::kControl) {
+    const auto listed = AwaitResult<StatusOr<std::vector<cluster::Record>>>(
         [&](auto done) { plane_.List(table, prefix, timeout_, done); });
     if (!listed.ok()) return absl::StatusCodeToString(listed.status().code());
     std::map<std::string, std::string> sorted;
-    for (const Record& record : *listed) sorted[record.key] = record.value;
+    for (const cluster::Record& record : *listed) sorted[record.key] = record.value;
     std::string text;
     for (const auto& [key, value] : sorted) text += (text.empty() ? "" : " ") + key + "=" + value;
     return text;
   }
 
  private:
-  ControlPlane& plane_;
+  cluster::ControlPlane& plane_;
   const Duration timeout_;
 };
 
-inline const char* Name(CasOutcome outcome) {
+inline const char* OutcomeName(cluster::CasOutcome outcome) {
   switch (outcome) {
-    case CasOutcome::kApplied:
+    case cluster::CasOutcome::kApplied:
       return "applied";
-    case CasOutcome::kRefused:
+    case cluster::CasOutcome::kRefused:
       return "refused";
-    case CasOutcome::kUnsent:
+    case cluster::CasOutcome::kUnsent:
       return "unsent";
-    case CasOutcome::kUnknown:
+    case cluster::CasOutcome::kUnknown:
       return "unknown";
   }
   return "?";
@@ -117,8 +90,8 @@ inline const char* Name(CasOutcome outcome) {
 // Records the events of a watch as text, so that a test can wait for one.
 class WatchLog {
  public:
-  ControlPlane::WatchCallback callback() {
-    return [this](const WatchEvent& event) { Took(event); };
+  cluster::ControlPlane::WatchCallback callback() {
+    return [this](const cluster::WatchEvent& event) { Took(event); };
   }
 
   // Returns the events, such as "put a=1", "deleted a", "done" and "gap", separated by "; ".
@@ -163,24 +136,24 @@ class WatchLog {
   }
 
  private:
-  void Took(const WatchEvent& event) {
+  void Took(const cluster::WatchEvent& event) {
     std::lock_guard lock(mutex_);
     const std::string& key = event.record.key;
     switch (event.kind) {
-      case WatchEvent::Kind::kPut:
+      case cluster::WatchEvent::Kind::kPut:
         lines_.push_back("put " + key + "=" + event.record.value);
         values_[key] = event.record.value;
         revisions_never_fell_ &= event.record.revision >= revisions_[key];
         revisions_[key] = event.record.revision;
         break;
-      case WatchEvent::Kind::kDeleted:
+      case cluster::WatchEvent::Kind::kDeleted:
         lines_.push_back("deleted " + key);
         values_.erase(key);
         break;
-      case WatchEvent::Kind::kInitialDone:
+      case cluster::WatchEvent::Kind::kInitialDone:
         lines_.push_back("done");
         break;
-      case WatchEvent::Kind::kGap:
+      case cluster::WatchEvent::Kind::kGap:
         lines_.push_back("gap");
         break;
     }
@@ -200,6 +173,6 @@ class WatchLog {
   bool revisions_never_fell_ = true;
 };
 
-}  // namespace quern::cluster
+}  // namespace quern::testing
 
-#endif  // QUERN_TESTS_CLUSTER_CONTROL_PLANE_CONFORMANCE_H_
+#endif  // QUERN_TESTING_CONTROL_PLANE_CALLS_H_
