@@ -13,6 +13,7 @@ option(QUERN_BUILD_TOOLS "Build the program quern (needs CLI11)" ${PROJECT_IS_TO
 option(QUERN_BUILD_FUZZ "Build the fuzz targets (needs clang)" OFF)
 option(QUERN_BUILD_CLUSTER "Remoting, clusters and datacenters (needs protobuf)" ON)
 option(QUERN_BUILD_NATS "NATS as a control plane (needs libnats)" ON)
+option(QUERN_BUILD_ETCD "etcd as a control plane (needs libnghttp2)" ON)
 option(QUERN_BUILD_TLS "keys and certificates between nodes (needs OpenSSL)" ON)
 option(QUERN_BUILD_ZSTD "zstd between nodes (needs libzstd)" ON)
 option(QUERN_BUILD_BROTLI "brotli between nodes (needs libbrotli)" ON)

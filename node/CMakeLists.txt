@@ -8,6 +8,12 @@ if(TARGET quern_control_plane_nats)
 else()
   list(APPEND sources src/control_plane/without_nats.cc)
 endif()
+if(TARGET quern_control_plane_etcd)
+  list(APPEND parts quern::control_plane_etcd)
+  list(APPEND sources src/control_plane/etcd.cc)
+else()
+  list(APPEND sources src/control_plane/without_etcd.cc)
+endif()
 if(TARGET quern_sqlite_state_store)
   list(APPEND parts quern::sqlite_state_store)
   list(APPEND sources src/control_plane/sqlite.cc)
@@ -25,6 +31,7 @@ quern_cc_library(
     src/cluster_node.cc
     src/control_plane/control_plane_source.cc
     src/control_plane/embedded_cluster.cc
+    src/control_plane/server_source.cc
     src/membership/membership_keeper.cc
     src/options/address_option.cc
     src/options/byte_size.cc

@@ -110,7 +110,7 @@ def components(build: Path) -> None:
     """find_package(quern COMPONENTS runtime) on a machine without protobuf, OpenSSL and NATS"""
     install(build)
     without = [f"-DCMAKE_DISABLE_FIND_PACKAGE_{package}=ON" for package in ("Protobuf", "OpenSSL")]
-    without += [f"-DQUERN_LIB_{library}=OFF" for library in ("nats", "sqlite3", "zstd", "brotlienc", "z")]
+    without += [f"-DQUERN_LIB_{library}=OFF" for library in ("nats", "nghttp2", "sqlite3", "zstd", "brotlienc", "z")]
     use("components", f"-DCMAKE_PREFIX_PATH={PREFIX}", "-DQUERN_PARTS=runtime;runtime_testing", *without)
 
 
@@ -118,7 +118,7 @@ def without_actors(build: Path, component: str, program: str) -> None:
     """Builds and runs the project that uses only `component`, and checks what it links."""
     install(build)
     folder = WORK / component
-    without = [f"-DQUERN_LIB_{library}=OFF" for library in ("nats", "sqlite3")]
+    without = [f"-DQUERN_LIB_{library}=OFF" for library in ("nats", "nghttp2", "sqlite3")]
     configure(ROOT / f"tests/package/{component}_only", folder, f"-DCMAKE_PREFIX_PATH={PREFIX}", *without)
     run("cmake", "--build", folder)
     link = run("ninja", "-C", folder, "-t", "commands", program).splitlines()[-1]

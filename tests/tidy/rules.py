@@ -13,6 +13,7 @@ PROTO_USERS = {
     "wire": ("remoting", "gossip", "cluster", "datacenter"),
     "gossip": ("gossip",),
     "cluster": ("cluster", "datacenter"),
+    "etcd": ("cluster",),
     "channel": ("channel",),
     "datacenter": ("datacenter",),
 }
@@ -37,7 +38,8 @@ FENCES = (
     Fence("brotli", r"^brotli/", ("remoting/src/compression/",)),
     Fence("OpenSSL", r"^openssl/",
           ("remoting/src/security/", "remoting/src/asio/websocket/", "tools/", "cluster/providers/nats/src/", "tests/remoting/security/",
-           "gossip/src/seal/")),
+           "gossip/src/seal/", "cluster/providers/etcd/src/tls_client.cc")),
+    Fence("nghttp2", r"^nghttp2/", ("cluster/providers/etcd/src/grpc_connection.cc",)),
     Fence("c-ares", r"^ares(_\w+)?\.h$", ("gossip/src/discovery/",)),
     Fence("NATS", r"^nats/|^nats\.h$", ("cluster/providers/nats/", "gossip/providers/nats/", "channel/providers/nats/")),
     Fence("SQLite", r"^sqlite3\.h$", ("runtime/providers/sqlite/",)),

@@ -25,6 +25,8 @@
 //                            password, or a token, precede the host and an '@'. Logs never show
 //                            them.
 //   tls://HOST:PORT          The same, and refuses servers without TLS.
+//   etcd://HOST:PORT         The members of an etcd cluster, separated by commas; etcds:// for TLS
+//                            (docs/etcd.md).
 //
 // Each option that is text or a number can also be set by an environment variable, named QUERN_ and
 // the option in capitals (docs/cluster.md has the table). The environment overrides the program,
@@ -99,8 +101,8 @@ struct ClusterNodeOptions {
   std::string control_plane = "embedded";
   // A folder for persistent data, created if missing. `embedded` keeps grain state there, in
   // SQLite; without a folder it keeps it in memory. `local` stores the data of its nats-server
-  // there. With nats:// the folder is not used, because grain state is in JetStream, where every
-  // node finds it.
+  // there. With nats:// and etcd:// the folder is not used, because grain state is in those
+  // servers, where every node finds it.
   std::string data = {};
   std::vector<HostedKind> kinds = {};  // hosted before the node joins; no variable
 
@@ -128,8 +130,8 @@ struct ClusterNodeOptions {
   // "web ask cart". QUERN_CLIENT_RULES="web ask cart, admin * *"
   std::vector<std::string> client_rules = {};
 
-  // Files for the connections to nats:// and tls:// control planes (NatsSecurity in
-  // quern/cluster/nats_control_plane.h). They are read again for each new connection.
+  // Files for the connections to NATS or etcd (NatsSecurity in
+  // quern/cluster/nats_control_plane.h, EtcdSecurity). They are read again for each new connection.
   std::string control_plane_ca_file = {};           // PEM: authorities besides the system's
   std::string control_plane_certificate_file = {};  // PEM: for servers that ask for one
   std::string control_plane_private_key_file = {};

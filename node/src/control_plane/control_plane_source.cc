@@ -11,6 +11,8 @@ StatusOr<std::unique_ptr<ControlPlaneSource>> OpenControlPlane(
       return OpenEmbedded(std::move(options));
     case ControlPlaneUrl::Kind::kLocal:
       return OpenLocal(url.address, std::move(options));
+    case ControlPlaneUrl::Kind::kEtcd:
+      return OpenEtcd(url.address, std::move(options));
     case ControlPlaneUrl::Kind::kNats:
       break;
   }

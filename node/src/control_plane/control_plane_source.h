@@ -70,11 +70,13 @@ class ControlPlaneSource {
 StatusOr<std::unique_ptr<ControlPlaneSource>> OpenControlPlane(const ControlPlaneUrl& url,
                                                                ControlPlaneSource::Options options);
 
-// Open each kind of control plane. A build without NATS supports only the first.
+// Open each kind of control plane. A build without NATS or etcd refuses those that need it.
 StatusOr<std::unique_ptr<ControlPlaneSource>> OpenEmbedded(ControlPlaneSource::Options options);
 StatusOr<std::unique_ptr<ControlPlaneSource>> OpenLocal(std::string folder,
                                                         ControlPlaneSource::Options options);
 StatusOr<std::unique_ptr<ControlPlaneSource>> OpenNats(const std::string& url,
+                                                       ControlPlaneSource::Options options);
+StatusOr<std::unique_ptr<ControlPlaneSource>> OpenEtcd(const std::string& url,
                                                        ControlPlaneSource::Options options);
 
 }  // namespace quern::internal

@@ -1,16 +1,14 @@
 #include <algorithm>
 #include <cstdlib>
 #include <string>
-#include <string_view>
 #include <utility>
 
 #include "control_plane/control_plane_source.h"
+#include "control_plane/server_source.h"
 #include "options/environment.h"
 #include "quern/channel/jetstream_store.h"
-#include "quern/cluster/control_plane_state_store.h"
 #include "quern/cluster/local_nats_server.h"
 #include "quern/cluster/nats_control_plane.h"
-#include "quern/remoting/asio_io.h"
 
 namespace quern::internal {
 namespace {
@@ -20,22 +18,6 @@ using cluster::NatsControlPlane;
 
 // After this time a warning says what is missing, and the program continues to wait.
 constexpr Duration kFirstTry = std::chrono::seconds(1);
-
-constexpr std::string_view kProvidersOption = "the control plane's ";
-
-// The provider calls its options "the control plane's ca_file". This returns `text` with their
-// names here, such as "control_plane_ca_file (QUERN_CONTROL_PLANE_CA_FILE)".
-std::string WithOptionNames(std::string text, const std::string& option) {
-  for (size_t at = 0; (at = text.find(kProvidersOption, at)) != std::string::npos;) {
-    const size_t name = at + kProvidersOption.size();
-    const size_t end =
-        std::min(text.find_first_not_of("abcdefghijklmnopqrstuvwxyz_", name), text.size());
-    const std::string here = OptionName(option + "_" + text.substr(name, end - name));
-    text.replace(at, end - at, here);
-    at += here.size();
-  }
-  return text;
-}
 
 class NatsSource : public ControlPlaneSource {
  public:
@@ -59,20 +41,7 @@ class NatsSource : public ControlPlaneSource {
     return *std::move(plane);
   }
 
-  StatusOr<StateStore*> States() override {
-    if (states_ != nullptr) return states_.get();
-    auto plane = Connect();
-    if (!plane.ok()) return plane.status();
-    auto io = remoting::AsioIo::Start({.name = "quern-state"});
-    if (!io.ok()) return io.status();
-    state_plane_ = *std::move(plane);
-    io_ = *std::move(io);
-    states_ = std::make_unique<cluster::ControlPlaneStateStore>(
-        *state_plane_, *io_,
-        cluster::ControlPlaneStateStoreOptions{.cluster = options_.cluster,
-                                               .writer = options_.node});
-    return states_.get();
-  }
+  StatusOr<StateStore*> States() override { return states_.Open(*this, options_); }
 
   StatusOr<std::shared_ptr<DurableStore>> Queues() override {
     return JetStreamStore({.url = url_,
@@ -95,14 +64,11 @@ class NatsSource : public ControlPlaneSource {
                                             .security = Security()});
     if (plane.ok()) return plane;
     const Status& why = plane.status();
-    std::string text(why.message());
-    const bool names_an_option = text.starts_with(kProvidersOption);
-    text = WithOptionNames(std::move(text), options_.option);
-    if (names_an_option) return Status(why.code(), text);
-    if (absl::IsUnavailable(why) && text.find("no server answers") != std::string::npos) {
-      text = "no server answers at " + shown_ + ": start one with `nats-server -js`";
+    if (absl::IsUnavailable(why) && why.message().find("no server answers") != std::string::npos) {
+      return absl::UnavailableError(OptionName(options_.option) + ": no server answers at " +
+                                    shown_ + ": start one with `nats-server -js`");
     }
-    return Status(why.code(), OptionName(options_.option) + ": " + text);
+    return WithOptionNames(why, options_.option);
   }
 
   cluster::NatsSecurity Security() const {
@@ -116,9 +82,8 @@ class NatsSource : public ControlPlaneSource {
   const std::string url_;
   const std::string shown_;
   const std::unique_ptr<LocalNatsServer> server_;
-  std::unique_ptr<cluster::ControlPlane> state_plane_;
-  std::unique_ptr<remoting::AsioIo> io_;  // for the pauses of the state store
-  std::unique_ptr<StateStore> states_;
+  // It is destroyed before the server.
+  ServerStates states_;
 };
 
 // Returns the user's folder for persistent state, as defined in

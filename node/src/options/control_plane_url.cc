@@ -7,7 +7,7 @@ namespace {
 
 using Kind = ControlPlaneUrl::Kind;
 
-constexpr std::string_view kForms = "embedded, local or nats://HOST:PORT";
+constexpr std::string_view kForms = "embedded, local, nats://HOST:PORT or etcd://HOST:PORT";
 
 // Returns true for a host without a scheme: "127.0.0.1:4222", "user:secret@nats".
 bool LooksLikeAHost(std::string_view text) {
@@ -32,6 +32,14 @@ StatusOr<ControlPlaneUrl> ParseControlPlaneUrl(const std::string& option, std::s
   if ((scheme == "nats" || scheme == "tls") && has_slashes) {
     return ControlPlaneUrl{Kind::kNats, scheme + "://" + std::string(rest)};
   }
+  if ((scheme == "etcd" || scheme == "etcds") && has_slashes) {
+    return ControlPlaneUrl{Kind::kEtcd, scheme + "://" + std::string(rest)};
+  }
+  if ((scheme == "http" || scheme == "https") && has_slashes) {
+    return absl::InvalidArgumentError(option + " begins with " + scheme +
+                                      "://: if these are endpoints of etcd, write " +
+                                      (scheme == "http" ? "etcd" : "etcds") + ":// instead");
+  }
   if (text.empty()) {
     return absl::InvalidArgumentError(option + " is empty: write " + std::string(kForms));
   }
@@ -45,7 +53,9 @@ StatusOr<ControlPlaneUrl> ParseControlPlaneUrl(const std::string& option, std::s
   if (scheme == "local" && !is_port) return ControlPlaneUrl{Kind::kLocal, std::string(rest)};
   if (LooksLikeAHost(text)) {
     const std::string host(text.substr(text.rfind('@') + 1));
-    return absl::InvalidArgumentError(option + " has no scheme: write nats:// before " + host);
+    const std::string likely = host.find(":2379") == std::string::npos ? "nats" : "etcd";
+    return absl::InvalidArgumentError(option + " has no scheme: write " + likely + ":// before " +
+                                      host);
   }
   return absl::InvalidArgumentError(option + " is \"" + std::string(text) + "\": write " +
                                     std::string(kForms));

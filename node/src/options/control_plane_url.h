@@ -17,10 +17,10 @@
 namespace quern::internal {
 
 struct ControlPlaneUrl {
-  enum class Kind : uint8_t { kEmbedded, kLocal, kNats };
+  enum class Kind : uint8_t { kEmbedded, kLocal, kNats, kEtcd };
 
   Kind kind = Kind::kEmbedded;
-  std::string address;  // kLocal: folder or empty; kNats: complete url, with credentials
+  std::string address;  // kLocal: folder or empty; kNats, kEtcd: the url, with credentials
 };
 
 // Returns INVALID_ARGUMENT if `text` is malformed. The message begins with `option`, says what to

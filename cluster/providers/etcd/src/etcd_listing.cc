@@ -1,0 +1,94 @@
+#include "etcd_listing.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "etcd_limits.h"
+#include "quern/cluster/keys.h"
+
+namespace quern::cluster {
+namespace {
+
+// It is owned by the callback of its current read.
+class Pager : public std::enable_shared_from_this<Pager> {
+ public:
+  Pager(EtcdCalls& calls, EtcdRange range, Time deadline,
+        std::function<void(StatusOr<EtcdListing>)> done)
+      : calls_(calls), range_(std::move(range)), deadline_(deadline), done_(std::move(done)) {}
+
+  void Start() {
+    listing_ = {};
+    next_key_ = range_.begin();
+    Read();
+  }
+
+ private:
+  void Read() {
+    etcd::v1::RangeRequest request;
+    request.set_key(next_key_);
+    request.set_range_end(range_.end());
+    request.set_limit(static_cast<int64_t>(page_keys_));
+    request.set_revision(listing_.revision);
+    calls_.Read(request, deadline_,
+                [self = shared_from_this()](const EtcdAnswer& answer) { self->OnPage(answer); });
+  }
+
+  void OnPage(const EtcdAnswer& answer) {
+    const bool revision_gone =
+        answer.error == EtcdError::kCompacted || answer.error == EtcdError::kFutureRevision;
+    if (revision_gone && ++restarts_ <= kEtcdListRestartsMax) return Start();
+    if (answer.error == EtcdError::kAnswerTooLarge && page_keys_ > 1) {
+      page_keys_ = std::max<size_t>(page_keys_ / 8, 1);
+      return Read();
+    }
+    if (!answer.status.ok()) return done_(answer.status);
+    etcd::v1::RangeResponse page;
+    if (!page.ParseFromString(answer.response)) {
+      return done_(absl::UnavailableError("etcd's answer is malformed"));
+    }
+    if (listing_.revision == 0) listing_.revision = page.header().revision();
+    for (const etcd::v1::KeyValue& stored : page.kvs()) {
+      if (auto record = range_.RecordOf(stored)) listing_.records.push_back(*std::move(record));
+    }
+    if (!page.more() || page.kvs().empty()) return done_(std::move(listing_));
+    next_key_ = page.kvs().rbegin()->key() + '\0';
+    page_keys_ = std::clamp<size_t>(page_keys_ * kEtcdPageBytes / answer.response.size(), 1,
+                                    kEtcdPageKeysMax);
+    Read();
+  }
+
+  EtcdCalls& calls_;
+  const EtcdRange range_;
+  const Time deadline_;
+  const std::function<void(StatusOr<EtcdListing>)> done_;
+  EtcdListing listing_;
+  std::string next_key_;
+  size_t page_keys_ = kEtcdPageKeysFirst;
+  int restarts_ = 0;
+};
+
+}  // namespace
+
+EtcdRange::EtcdRange(std::string table, std::string_view prefix)
+    : table_(std::move(table)),
+      prefix_(prefix.substr(0, prefix.size() - (prefix.ends_with('.') ? 1 : 0))) {}
+
+// In ASCII the slash follows the dot, and the zero follows the slash.
+std::string EtcdRange::end() const {
+  return prefix_.empty() ? table_.substr(0, table_.size() - 1) + '0' : begin() + '/';
+}
+
+std::optional<Record> EtcdRange::RecordOf(const etcd::v1::KeyValue& stored) const {
+  if (!stored.key().starts_with(table_)) return std::nullopt;
+  std::string key = stored.key().substr(table_.size());
+  if (!KeyHasPrefix(key, prefix_) || !ValidateKey(key).ok()) return std::nullopt;
+  return Record{std::move(key), stored.value(), static_cast<uint64_t>(stored.mod_revision())};
+}
+
+void ListEtcdRange(EtcdCalls& calls, EtcdRange range, Time deadline,
+                   std::function<void(StatusOr<EtcdListing>)> done) {
+  std::make_shared<Pager>(calls, std::move(range), deadline, std::move(done))->Start();
+}
+
+}  // namespace quern::cluster

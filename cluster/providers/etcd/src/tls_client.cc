@@ -1,0 +1,167 @@
+#include "tls_client.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+#include <array>
+#include <utility>
+#include <vector>
+
+#include "etcd_files.h"
+
+namespace quern::cluster {
+namespace {
+
+struct Free {
+  void operator()(BIO* p) const { BIO_free(p); }
+  void operator()(EVP_PKEY* p) const { EVP_PKEY_free(p); }
+  void operator()(SSL* p) const { SSL_free(p); }
+  void operator()(SSL_CTX* p) const { SSL_CTX_free(p); }
+  void operator()(X509* p) const { X509_free(p); }
+};
+template <typename T>
+using Owned = std::unique_ptr<T, Free>;
+
+// Keeps OpenSSL from asking for a passphrase on the terminal.
+int NoPassphrase(char*, int, int, void*) { return -1; }
+
+Owned<BIO> Reader(const std::string& text) {
+  return Owned<BIO>(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
+}
+
+StatusOr<std::vector<Owned<X509>>> ReadCertificates(const char* option, const std::string& path) {
+  const StatusOr<std::string> text = ReadEtcdFile(option, path);
+  if (!text.ok()) return text.status();
+  const Owned<BIO> in = Reader(*text);
+  std::vector<Owned<X509>> certificates;
+  while (X509* const next = PEM_read_bio_X509(in.get(), nullptr, NoPassphrase, nullptr)) {
+    certificates.emplace_back(next);
+  }
+  if (certificates.empty()) return EtcdFileError(option, path + " has no certificate in PEM");
+  return certificates;
+}
+
+Status Trust(SSL_CTX* context, const std::string& ca_file) {
+  SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
+  SSL_CTX_set_default_verify_paths(context);
+  if (ca_file.empty()) return absl::OkStatus();
+  const auto authorities = ReadCertificates("ca_file", ca_file);
+  if (!authorities.ok()) return authorities.status();
+  X509_STORE* const store = SSL_CTX_get_cert_store(context);
+  for (const Owned<X509>& authority : *authorities) X509_STORE_add_cert(store, authority.get());
+  // The file may hold an intermediate authority without its root, as it may for etcdctl.
+  X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
+  return absl::OkStatus();
+}
+
+Status Identify(SSL_CTX* context, const EtcdSecurity& security) {
+  const std::string& key_file = security.private_key_file;
+  if (security.certificate_file.empty() && key_file.empty()) return absl::OkStatus();
+  if (key_file.empty()) return EtcdFileError("private_key_file", "a certificate needs its key");
+  if (security.certificate_file.empty()) {
+    return EtcdFileError("certificate_file", "a key needs its certificate");
+  }
+  const auto chain = ReadCertificates("certificate_file", security.certificate_file);
+  if (!chain.ok()) return chain.status();
+  const StatusOr<std::string> text = ReadEtcdFile("private_key_file", key_file);
+  if (!text.ok()) return text.status();
+  const Owned<EVP_PKEY> key(
+      PEM_read_bio_PrivateKey(Reader(*text).get(), nullptr, NoPassphrase, nullptr));
+  if (key == nullptr) {
+    return EtcdFileError("private_key_file", key_file + " has no key in PEM without a passphrase");
+  }
+  if (SSL_CTX_use_certificate(context, chain->front().get()) != 1) {
+    return EtcdFileError("certificate_file", security.certificate_file + " is too weak for TLS");
+  }
+  for (size_t i = 1; i < chain->size(); ++i) SSL_CTX_add1_chain_cert(context, (*chain)[i].get());
+  if (SSL_CTX_use_PrivateKey(context, key.get()) != 1 || SSL_CTX_check_private_key(context) != 1) {
+    return EtcdFileError("private_key_file",
+                         key_file + " is not the key of " + security.certificate_file);
+  }
+  return absl::OkStatus();
+}
+
+class OpenSslClient : public TlsClient {
+ public:
+  OpenSslClient(Owned<SSL> ssl, const std::string& host) : ssl_(std::move(ssl)) {
+    static constexpr unsigned char kHttp2[] = {2, 'h', '2'};
+    SSL_set_bio(ssl_.get(), BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+    SSL_set_alpn_protos(ssl_.get(), kHttp2, sizeof kHttp2);
+    const std::string without_zone = host.substr(0, host.find('%'));
+    if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl_.get()), without_zone.c_str()) != 1) {
+      SSL_set1_host(ssl_.get(), host.c_str());
+      SSL_set_tlsext_host_name(ssl_.get(), host.c_str());
+    }
+    SSL_connect(ssl_.get());
+  }
+
+  Status Receive(std::string_view bytes, std::string* plain) override {
+    ERR_clear_error();
+    BIO_write(SSL_get_rbio(ssl_.get()), bytes.data(), static_cast<int>(bytes.size()));
+    std::array<char, 16 << 10> buffer;
+    int count = 0;
+    while ((count = SSL_read(ssl_.get(), buffer.data(), static_cast<int>(buffer.size()))) > 0) {
+      plain->append(buffer.data(), static_cast<size_t>(count));
+    }
+    return SSL_get_error(ssl_.get(), count) == SSL_ERROR_WANT_READ ? absl::OkStatus() : Failure();
+  }
+
+  bool established() const override { return SSL_is_init_finished(ssl_.get()) == 1; }
+
+  std::string Send(std::string_view plain) override {
+    if (!plain.empty()) SSL_write(ssl_.get(), plain.data(), static_cast<int>(plain.size()));
+    BIO* const out = SSL_get_wbio(ssl_.get());
+    std::string bytes(BIO_ctrl_pending(out), '\0');
+    BIO_read(out, bytes.data(), static_cast<int>(bytes.size()));
+    return bytes;
+  }
+
+ private:
+  Status Failure() const {
+    if (const long verdict = SSL_get_verify_result(ssl_.get()); verdict != X509_V_OK) {
+      return absl::PermissionDeniedError(
+          std::string("its certificate is not trusted (") + X509_verify_cert_error_string(verdict) +
+          "): check the host in the url and the control plane's ca_file");
+    }
+    const unsigned long error = ERR_peek_error();
+    const char* const words = ERR_reason_error_string(error);
+    const std::string reason = words == nullptr ? "the server has closed the connection" : words;
+    switch (ERR_GET_REASON(error)) {
+      case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
+      case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
+      case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
+      case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
+      case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+        return absl::PermissionDeniedError("it wants a client certificate that it trusts (" +
+                                           reason + "): set the control plane's certificate_file");
+      case SSL_R_WRONG_VERSION_NUMBER:
+        return absl::UnavailableError(
+            "it does not speak TLS: write etcd:// and set no certificate");
+      default:
+        return absl::UnavailableError("TLS: " + reason);
+    }
+  }
+
+  const Owned<SSL> ssl_;
+};
+
+}  // namespace
+
+StatusOr<std::unique_ptr<TlsClient>> StartTlsClient(const EtcdSecurity& security,
+                                                    const std::string& host) {
+  const Owned<SSL_CTX> context(SSL_CTX_new(TLS_client_method()));
+  if (context == nullptr) return absl::FailedPreconditionError("OpenSSL cannot make a context");
+  SSL_CTX_set_min_proto_version(context.get(), TLS1_2_VERSION);
+  SSL_CTX_set_options(context.get(), SSL_OP_NO_RENEGOTIATION);
+  Status valid = Trust(context.get(), security.ca_file);
+  if (valid.ok()) valid = Identify(context.get(), security);
+  ERR_clear_error();
+  if (!valid.ok()) return valid;
+  Owned<SSL> ssl(SSL_new(context.get()));
+  if (ssl == nullptr) return absl::FailedPreconditionError("OpenSSL cannot make a connection");
+  return std::make_unique<OpenSslClient>(std::move(ssl), host);
+}
+
+}  // namespace quern::cluster

@@ -1,0 +1,74 @@
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "control_plane/control_plane_source.h"
+#include "control_plane/server_source.h"
+#include "options/environment.h"
+#include "quern/cluster/etcd_control_plane.h"
+
+namespace quern::internal {
+namespace {
+
+using cluster::EtcdControlPlane;
+
+// A silent endpoint is left after a tenth of the lease, within these bounds, so that the lease
+// outlasts the change to another one.
+constexpr Duration kEndpointTimeoutMin = std::chrono::milliseconds(500);
+constexpr Duration kEndpointTimeoutMax = std::chrono::seconds(2);
+
+class EtcdSource : public ControlPlaneSource {
+ public:
+  // `shown` is `url` without credentials.
+  EtcdSource(Options options, std::string url, std::string shown)
+      : options_(std::move(options)), url_(std::move(url)), shown_(std::move(shown)) {}
+
+  StatusOr<std::unique_ptr<cluster::ControlPlane>> Connect() override {
+    const ControlPlaneFiles& files = options_.files;
+    auto plane = EtcdControlPlane::Connect(
+        {.url = url_,
+         .cluster = options_.Place(),
+         .lease_ttl = options_.lease,
+         .connect_timeout = options_.timeout,
+         .endpoint_timeout =
+             std::clamp(options_.lease / 10, kEndpointTimeoutMin, kEndpointTimeoutMax),
+         .logger = options_.logger,
+         .security = {.ca_file = files.ca,
+                      .certificate_file = files.certificate,
+                      .private_key_file = files.private_key,
+                      .credentials_file = files.credentials}});
+    if (!plane.ok()) return WithOptionNames(plane.status(), options_.option);
+    return *std::move(plane);
+  }
+
+  StatusOr<StateStore*> States() override { return states_.Open(*this, options_); }
+
+  // etcd is not made for the volume of queues.
+  StatusOr<std::shared_ptr<DurableStore>> Queues() override {
+    return std::shared_ptr<DurableStore>();
+  }
+
+  std::string ToString() const override { return shown_; }
+
+ private:
+  const Options options_;
+  const std::string url_;
+  const std::string shown_;
+  ServerStates states_;
+};
+
+}  // namespace
+
+StatusOr<std::unique_ptr<ControlPlaneSource>> OpenEtcd(const std::string& url,
+                                                       ControlPlaneSource::Options options) {
+  StatusOr<std::string> shown = EtcdControlPlane::Endpoints(url);
+  if (!shown.ok()) return WithOptionNames(shown.status(), options.option);
+  if (!options.data.empty() && options.option == "control_plane") {
+    options.logger->Log(LogLevel::kInfo,
+                        "the data folder is not used, because grain state is stored in etcd",
+                        {{"option", OptionName("data")}});
+  }
+  return std::make_unique<EtcdSource>(std::move(options), url, *std::move(shown));
+}
+
+}  // namespace quern::internal

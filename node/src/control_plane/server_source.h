@@ -1,0 +1,34 @@
+// The common parts of the sources whose control plane is a server: NATS and etcd. For a single
+// thread.
+
+#ifndef QUERN_NODE_SRC_CONTROL_PLANE_SERVER_SOURCE_H_
+#define QUERN_NODE_SRC_CONTROL_PLANE_SERVER_SOURCE_H_
+
+#include <memory>
+#include <string>
+
+#include "control_plane/control_plane_source.h"
+#include "quern/remoting/asio_io.h"
+
+namespace quern::internal {
+
+// The store of grain state in a control plane, on a connection of its own.
+class ServerStates {
+ public:
+  // Connects on the first call. Blocks the thread.
+  StatusOr<StateStore*> Open(ControlPlaneSource& source,
+                             const ControlPlaneSource::Options& options);
+
+ private:
+  std::unique_ptr<cluster::ControlPlane> plane_;
+  std::unique_ptr<remoting::AsioIo> io_;  // for the pauses of the state store
+  std::unique_ptr<StateStore> states_;
+};
+
+// Returns a provider's error so that it begins with the option at fault. A provider calls its files
+// "the control plane's ca_file"; here that is "control_plane_ca_file (QUERN_CONTROL_PLANE_CA_FILE)".
+Status WithOptionNames(const Status& error, const std::string& option);
+
+}  // namespace quern::internal
+
+#endif  // QUERN_NODE_SRC_CONTROL_PLANE_SERVER_SOURCE_H_

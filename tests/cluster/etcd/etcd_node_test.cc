@@ -1,0 +1,159 @@
+// Clusters of Quern nodes on etcd.
+
+#include <signal.h>
+
+#include <set>
+#include <string>
+
+#include <gmock/gmock.h>
+
+#include "etcd_test_cluster.h"
+#include "quern/cluster_client.h"
+#include "quern/cluster_node.h"
+#include "quern/quern.h"
+
+namespace quern::cluster {
+namespace {
+
+using namespace std::chrono_literals;
+using ::testing::HasSubstr;
+
+// Appends so many bytes to its state, and answers the size of that.
+struct TextApi : Protocol<int64_t(int64_t)> {
+  static constexpr std::string_view kKind = "text";
+};
+struct Text : Grain<TextApi> {
+  StatusOr<int64_t> On(const int64_t& bytes) {
+    text->append(static_cast<size_t>(bytes), 'x');
+    return text.SaveThen(static_cast<int64_t>(text->size()));
+  }
+  State<std::string> text{this};
+};
+
+class EtcdNodeTest : public ::testing::Test {
+ protected:
+  ClusterNodeOptions Options() {
+    ClusterNodeOptions options{
+        .cluster = "shop", .control_plane = etcd_.url(), .kinds = {KindOf<Text>()}};
+    options.system.logger = &etcd_.log();
+    return options;
+  }
+  template <typename Node>
+  static StatusOr<int64_t> Append(Node& node, const char* key, int64_t bytes) {
+    return node.template Grain<TextApi>(key).Ask(bytes);
+  }
+
+  EtcdTestCluster etcd_;
+};
+
+TEST_F(EtcdNodeTest, StateOutlivesItsNodesAndAClientReachesIt) {
+  EXPECT_EQ(Append(*ClusterNode::Start(Options()).value(), "a", 2).value(), 2);
+
+  const auto node = ClusterNode::Start(Options()).value();
+  const auto client =
+      ClusterClient::Connect({.cluster = "shop", .nodes = {node->Members().at(0).address}}).value();
+
+  EXPECT_EQ(Append(*client, "a", 3).value(), 5);
+}
+
+TEST_F(EtcdNodeTest, AStateAboveTheRequestSizeIsRefusedWithBothSizes) {
+  const auto node = ClusterNode::Start(Options()).value();
+
+  const StatusOr<int64_t> fits = Append(*node, "fits", 1'500'000);
+  const Status refused = Append(*node, "large", 2'000'000).status();
+
+  EXPECT_TRUE(fits.ok()) << fits.status();
+  EXPECT_THAT(refused.ToString(),
+              ::testing::ContainsRegex("the state has 20000.. bytes, the store takes 1563648"));
+}
+
+TEST_F(EtcdNodeTest, DatacentersFindEachOtherInEtcd) {
+  const auto start = [this](const char* datacenter) {
+    ClusterNodeOptions options = Options();
+    options.datacenter = datacenter;
+    options.global_control_plane = etcd_.url();
+    options.home = [](const GrainId&) { return "west"; };
+    return ClusterNode::Start(options).value();
+  };
+  const auto west = start("west");
+  const auto east = start("east");
+
+  EXPECT_EQ(Append(*west, "a", 2).value(), 2);
+  EXPECT_EQ(Append(*east, "a", 3).value(), 5);
+}
+
+TEST_F(EtcdNodeTest, AfterARestoreNoStateIsClaimedUntilTheNodesRestart) {
+  const std::string backup = etcd_.folder() + "/backup.db";
+  ClusterNodeOptions options = Options();
+  options.lease = 3s;
+  auto node = ClusterNode::Start(options).value();
+  ASSERT_TRUE(Append(*node, "a", 2).ok());
+  etcd_.Ctl({"snapshot", "save", backup});
+  ASSERT_TRUE(Append(*node, "a", 3).ok());
+
+  etcd_.Restore(backup);
+  ASSERT_TRUE(etcd_.log().Await("lost writes that it had acknowledged"));
+  const StatusOr<int64_t> frozen = Append(*node, "b", 1);
+  node.reset();
+  node = ClusterNode::Start(options).value();
+
+  EXPECT_FALSE(frozen.ok());
+  EXPECT_EQ(Append(*node, "a", 1).value(), 3);
+}
+
+#ifdef QUERN_CLUSTER_HELLO
+
+// Processes of the sample cluster_hello. Each adds one to the same grain once a second.
+class EtcdProcessesTest : public ::testing::Test {
+ protected:
+  std::unique_ptr<TestChild> Start() {
+    return std::make_unique<TestChild>(
+        std::vector<std::string>{QUERN_CLUSTER_HELLO},
+        std::vector<std::string>{"QUERN_CONTROL_PLANE=" + etcd_.url(leader_)});
+  }
+
+  // Reads the output until a visit above `above` is counted. Returns it, or 0 if none comes.
+  int Visit(TestChild& node, int above = 0) {
+    for (std::string line; node.ReadLine(line);) {
+      output_ += line + "\n";
+      if (!line.starts_with("visit ")) continue;
+      const int visit = std::stoi(line.substr(6));
+      EXPECT_TRUE(visits_.insert(visit).second) << "counted twice:\n" << output_;
+      if (visit > above) return visit;
+    }
+    return 0;
+  }
+  int highest() const { return *visits_.rbegin(); }
+
+  EtcdTestCluster etcd_{{.members = 3}};
+  const size_t leader_ = etcd_.Leader();
+  std::set<int> visits_;
+  std::string output_;
+};
+
+TEST_F(EtcdProcessesTest, TheCountContinuesWhenTheLeaderOfEtcdAndTheNodeOfTheGrainAreKilled) {
+  const auto first = Start();
+  ASSERT_EQ(Visit(*first), 1) << output_;
+  const auto second = Start();
+  const auto third = Start();
+  ASSERT_GT(Visit(*second), 1) << output_;
+  ASSERT_GT(Visit(*third), 1) << output_;
+
+  etcd_.Kill(leader_);
+  first->Signal(SIGKILL);
+  Visit(*first, INT_MAX);
+
+  // Each node may have one visit from before in its pipe.
+  EXPECT_GT(Visit(*second, highest() + 2), 0) << output_;
+  EXPECT_GT(Visit(*third, highest()), 0) << output_;
+  for (TestChild* const node : {second.get(), third.get()}) {
+    node->Signal(SIGTERM);
+    Visit(*node, INT_MAX);
+    EXPECT_EQ(node->Wait(), 0) << output_;
+  }
+}
+
+#endif
+
+}  // namespace
+}  // namespace quern::cluster
