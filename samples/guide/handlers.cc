@@ -2,6 +2,7 @@
 // purpose; do not copy them.
 
 #include <absl/synchronization/notification.h>
+#include <quern/runtime/fiber_sync.h>
 
 #include <cstdlib>
 #include <iostream>
@@ -23,6 +24,8 @@ struct Till : quern::Actor<TillApi> {
 
 struct Ledger {
   std::mutex mutex;
+  std::recursive_mutex recursive_mutex;
+  quern::FiberMutex fiber_mutex;
   int cents = 0;
 };
 Ledger ledger;
@@ -79,6 +82,18 @@ struct LockingTill : Till {
     return Bill(m.customer, cents);
   }
   // end: lock-wrong
+};
+
+struct SummingTill : Till {
+  using Till::Till;
+  // begin: recursive-wrong
+  std::string On(const Pay&) {
+    const std::lock_guard lock(ledger.recursive_mutex);  // WRONG: excludes only other threads
+    const int before = ledger.cents;
+    ledger.cents = before + supplier_.Ask(Price{"tea"}).value();
+    return "the ledger has " + std::to_string(ledger.cents);
+  }
+  // end: recursive-wrong
 };
 
 struct RememberingTill : Till {
@@ -181,6 +196,18 @@ struct LockingTill : Till {
     return Bill(m.customer, cents);
   }
   // end: lock-right
+};
+
+struct SummingTill : Till {
+  using Till::Till;
+  // begin: recursive-right
+  std::string On(const Pay&) {
+    const quern::FiberMutexLock lock(ledger.fiber_mutex);
+    const int before = ledger.cents;
+    ledger.cents = before + supplier_.Ask(Price{"tea"}).value();
+    return "the ledger has " + std::to_string(ledger.cents);
+  }
+  // end: recursive-right
 };
 
 struct RememberingTill : Till {
@@ -286,6 +313,7 @@ struct Stage {
 
 template <typename T>
 void ShowTwoTills(std::string_view name) {
+  ledger.cents = 0;
   Stage stage(name);
   stage.Overlap(stage.system.Spawn<T>("till-1", stage.supplier).value(),
                 stage.system.Spawn<T>("till-2", stage.supplier).value());
@@ -364,6 +392,8 @@ void ShowCycle(quern::System& system) {
 
 void Handlers() {
   ShowTwoTills<right::LockingTill>("lock-right");
+  ShowTwoTills<wrong::SummingTill>("recursive-wrong");
+  ShowTwoTills<right::SummingTill>("recursive-right");
   ShowTwoTills<wrong::RememberingTill>("thread-local-wrong");
   ShowTwoTills<right::RememberingTill>("thread-local-right");
   ShowCardTill<wrong::CardTill>("blocking-wrong", 50ms);

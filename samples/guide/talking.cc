@@ -183,6 +183,41 @@ void ShowStash(quern::System& system) {
   // end: stash
 }
 
+// begin: table
+struct Sit {
+  std::string guest;
+};
+struct Leave {};
+struct TableApi : quern::Protocol<std::string(Sit), void(Leave)> {};
+
+class Table : public quern::Actor<TableApi> {
+ public:
+  struct Taken {
+    static std::string On(Table& table, const Sit&) { return "taken by " + table.guest_; }
+  };
+
+  std::string On(const Sit& m) {
+    guest_ = m.guest;
+    Become<Taken>();
+    return m.guest + " sits down";
+  }
+  void On(const Leave&) { Unbecome(); }
+
+ private:
+  std::string guest_;
+};
+// end: table
+
+void ShowBecome(quern::System& system) {
+  // begin: become
+  const auto table = system.Spawn<Table>("table").value();
+  std::cout << table.Ask(Sit{"ann"}).value() << "\n";
+  std::cout << table.Ask(Sit{"bob"}).value() << "\n";
+  table.Tell(Leave{});
+  std::cout << table.Ask(Sit{"bob"}).value() << "\n";
+  // end: become
+}
+
 void Talking() {
   Show("tell", ShowTell);
   Show("ask", ShowAsk);
@@ -192,4 +227,5 @@ void Talking() {
   Show("deferred", ShowDeferred);
   Show("pipe", ShowPipe);
   Show("stash", ShowStash);
+  Show("become", ShowBecome);
 }
