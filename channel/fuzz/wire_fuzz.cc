@@ -103,9 +103,7 @@ struct FakeInlet final : FakeEnd<Inlet, kInletId> {
   void TakeHandled(std::vector<Handled>* out) override { *out = std::exchange(handled, {}); }
   void SetContended(bool) override {}
   void SetSenders(size_t, std::optional<CloseReason>) override {}
-  std::shared_ptr<CollectorMemory> Exchange(std::shared_ptr<CollectorMemory>) override {
-    return nullptr;
-  }
+  std::shared_ptr<InletMemory> Exchange(std::shared_ptr<InletMemory>) override { return nullptr; }
 
   ReceiveOptions receive_options{.buffer = kBuffer};
   std::deque<uint64_t> buffer;  // of tickets

@@ -23,7 +23,6 @@
 namespace quern::channel {
 
 class ChannelCore;
-struct CollectorMemory;
 
 // A receive buffer, which the copies of a Receiver share.
 struct ReceiveEnd {
@@ -40,7 +39,7 @@ struct ReceiveEnd {
   size_t remote_senders = 0;
   std::optional<CloseReason> senders_reason{};  // given since the last sender has opened
   size_t copies_waiting = 0;                    // of broadcasts, in the SendQueue
-  std::shared_ptr<CollectorMemory> memory{};    // between two networks
+  std::shared_ptr<InletMemory> memory{};        // between two networks
 };
 
 // A value that waits for a receiver. It is on the stack of its sender, or else part of a Parcel.

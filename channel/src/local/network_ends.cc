@@ -191,7 +191,7 @@ class InletAdapter final : public EndAdapter<Inlet, ReceiveEnd> {
     Count(count, reason, locked);
   }
 
-  std::shared_ptr<CollectorMemory> Exchange(std::shared_ptr<CollectorMemory> memory) override {
+  std::shared_ptr<InletMemory> Exchange(std::shared_ptr<InletMemory> memory) override {
     const Locked locked(core_);
     return std::exchange(end_->memory, std::move(memory));
   }

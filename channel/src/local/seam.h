@@ -26,8 +26,6 @@
 
 namespace quern::channel {
 
-struct CollectorMemory;
-
 // Returns the weight of a receiver for a key: the heaviest one gets the value (rendezvous hashing;
 // Thaler and Ravishankar, 1998). The mixing function is that of SplitMix64.
 constexpr uint64_t KeyWeight(uint64_t key_hash, uint64_t receiver_id) {
@@ -131,6 +129,11 @@ class Outlet : public NetworkEnd {
   // value.
 };
 
+// The knowledge of a network about an inlet, which outlives that network.
+struct InletMemory {
+  virtual ~InletMemory() = default;
+};
+
 class Inlet : public NetworkEnd {
  public:
   struct Offered {
@@ -170,7 +173,7 @@ class Inlet : public NetworkEnd {
 
   // Keeps `memory` for the next network of this end, and returns what was kept before. The tickets
   // of one network return to the next.
-  virtual std::shared_ptr<CollectorMemory> Exchange(std::shared_ptr<CollectorMemory> memory) = 0;
+  virtual std::shared_ptr<InletMemory> Exchange(std::shared_ptr<InletMemory> memory) = 0;
 };
 
 }  // namespace quern::channel

@@ -49,7 +49,7 @@ void FeedGate::Close() {
   const Time stop_ends =
       std::clamp(internal::StopDeadlineOf(system_), now, TimeAfter(now, 2 * kFeedFinishTimeout));
   size_t inside = 0;
-  left_.Await(context, now + (stop_ends - now) / 2, [&] {
+  left_.Await(context, TimeAfter(now, (stop_ends - now) / 2), [&] {
     const absl::MutexLock lock(&mutex_);
     inside = inside_;
     return inside == 0;

@@ -13,7 +13,7 @@ constexpr Duration kSweepPause = limits::kSenderSilenceMax / 4;
 
 Collector::Collector(FlowContext& context, std::shared_ptr<Inlet> inlet)
     : context_(context), inlet_(std::move(inlet)) {
-  const std::shared_ptr<CollectorMemory> memory = inlet_->Exchange(nullptr);
+  const auto memory = std::static_pointer_cast<CollectorMemory>(inlet_->Exchange(nullptr));
   if (memory == nullptr) return;
   tickets_ = std::move(memory->tickets);
   recalled_ = std::move(memory->senders);
@@ -24,8 +24,10 @@ Collector::~Collector() {
   for (auto& [key, source] : senders_) {
     if (!source.seen.empty()) recalled_[key] = {std::move(source.seen), source.heard_at};
   }
-  inlet_->Exchange(std::make_shared<CollectorMemory>(
-      CollectorMemory{std::move(tickets_), std::move(recalled_)}));
+  auto memory = std::make_shared<CollectorMemory>();
+  memory->tickets = std::move(tickets_);
+  memory->senders = std::move(recalled_);
+  inlet_->Exchange(std::move(memory));
 }
 
 bool Collector::OnFrame(const gossip::Member& from, const v1::Frame& frame, Time now) {

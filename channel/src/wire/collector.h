@@ -22,7 +22,7 @@ using SenderKey = std::pair<MemberId, uint64_t>;
 
 // The values that a receiver has had. They outlive a Collector, because a node that joins its cluster
 // again has a new Gossip and the same receivers, and their senders repeat what was not confirmed.
-struct CollectorMemory {
+struct CollectorMemory final : InletMemory {
   struct Sender {
     SeenValues seen;
     Time heard_at;
