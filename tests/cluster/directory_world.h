@@ -38,6 +38,8 @@ class Node : public DirectoryPort {
   void Activate(const GrainId& id, const Epoch& epoch, ActivateDone done) override;
   void Deactivate(const GrainId& id, const Status& why) override;
   void FetchView(uint64_t at_least) override { fetched = std::max(fetched, at_least); }
+  const GrainPlacement* PlacementOf(std::string_view) override { return &placement; }
+  uint32_t Pressure() override { return pressure; }
 
   // Ends the activation and reports that to the directory, as the runtime does on passivation.
   void End(const GrainId& id);
@@ -45,6 +47,8 @@ class Node : public DirectoryPort {
   Cluster& cluster;
   const std::string name;
   Member member;
+  GrainPlacement placement;
+  uint32_t pressure = 0;
   std::map<GrainId, Epoch> running;
   std::vector<std::string> deactivated;
   Status refuse_activation;  // what OnActivate returns, if not OK

@@ -166,6 +166,48 @@ TEST_F(MembershipTest, AJoinWithTheNameOfALiveMemberFails) {
   EXPECT_THAT(std::string(second.joined->message()), HasSubstr("a live member at a:1"));
 }
 
+TEST_F(MembershipTest, AClusterRunsAtTheLevelThatAllSpeakAndRefusesAJoinerWithoutOne) {
+  world_.protocol_max = 1;
+  const Process& a = world_.Joined("a");
+  world_.protocol_min = 1;
+  world_.protocol_max = 2;
+  world_.Joined("b");
+
+  world_.protocol_min = 2;
+  const Process& c = world_.Join("c");
+  time().RunFor(seconds(9));
+
+  EXPECT_EQ(a.membership->view()->Level(), 1);
+  EXPECT_THAT(c.joined.value_or(Status()).ToString(),
+              HasSubstr("member a at a:1 speaks the protocol levels 0 to 1, and this node 2 to 2"));
+}
+
+TEST_F(MembershipTest, ADeadMemberOfAnotherLevelKeepsNoJoinerOut) {
+  world_.Kill(world_.Joined("a"));
+  world_.protocol_min = world_.protocol_max = 2;
+
+  const Process& b = world_.Join("b");
+  time().RunFor(seconds(9));
+
+  EXPECT_EQ(b.joined, absl::OkStatus());
+}
+
+TEST_F(MembershipTest, ADrainCanBeUndoneButNotALeave) {
+  Process& a = world_.Joined("a");
+  const auto self_after = [&](const auto& change) {
+    change([](const Status&) {});
+    time().RunFor(seconds(1));
+    const Member& self = a.membership->view()->members.at(0);
+    return std::string(MemberStateName(self.state)) + (self.drained ? ", drained" : "");
+  };
+
+  EXPECT_EQ(self_after([&](auto done) { a.membership->SetDrained(true, done); }),
+            "leaving, drained");
+  EXPECT_EQ(self_after([&](auto done) { a.membership->SetDrained(false, done); }), "active");
+  EXPECT_EQ(self_after([&](auto done) { a.membership->Leave(done); }), "leaving");
+  EXPECT_EQ(self_after([&](auto done) { a.membership->SetDrained(false, done); }), "leaving");
+}
+
 TEST_F(MembershipTest, ADeadPredecessorOnTheSameMachineIsReplacedAtOnce) {
   world_.Kill(world_.Joined("a"));
 

@@ -254,6 +254,8 @@ class World {
   bool exit_provable = true;
   bool proof_of_exit = true;
   bool gossips = true;
+  uint32_t protocol_min = 0;
+  uint32_t protocol_max = 0;
   uint32_t partition_count = kPartitionCount;
   // For processes created from now on. If there is a machine, its host is part of their addresses.
   std::string machine;
@@ -275,6 +277,8 @@ inline Process::Process(World& world_in, const std::string& name, uint8_t number
   self.network_id = world.network;
   self.exit_provable = world.exit_provable;
   self.gossips = world.gossips;
+  self.protocol_min = world.protocol_min;
+  self.protocol_max = world.protocol_max;
   executor = world.time.NewExecutor();
   records = std::make_unique<CountingPlane>(world.store.Connect(name, *executor), &world.requests);
   leases = std::make_unique<CountingPlane>(world.store.Connect(name + ".lease", *executor),

@@ -82,6 +82,30 @@ TEST(GrainInfoExample, ListsActiveGrains) {
   EXPECT_EQ(GetCapturedStdout(), "0 wait\ncart/42\n");
 }
 
+// ---- placement.h
+
+TEST(PlacementExample, OutsideAClusterAllGrainsRunHere) {
+  StepSystem system;
+  CaptureStdout();
+  // clang-format off
+  quern::GrainPlacement placement{.strategy = quern::PlacementStrategy::kLeastLoaded,
+                                  .role = "render",
+                                  .labels = {"gpu=yes"}};
+  quern::Status hosted = system.Host<Cart>({.placement = placement});
+  std::cout << system.Explain(system.Grain<CartApi>("alice")).value() << "\n";
+  // clang-format on
+  EXPECT_TRUE(hosted.ok());
+  EXPECT_EQ(GetCapturedStdout(),
+            "cart/alice is not active: outside a cluster, all grains run in this process.\n");
+
+  const auto cart = system.Grain<CartApi>("alice");
+  EXPECT_TRUE(absl::IsNotFound(system.AskIfActive(cart, Get{}).status()));
+  EXPECT_TRUE(cart.Ask(Get{}).ok());
+  EXPECT_EQ(system.AskIfActive(cart, Get{}).value_or(0), 3);
+  EXPECT_TRUE(system.Explain(cart).value().active);
+  EXPECT_TRUE(absl::IsNotFound(system.Explain(quern::Ref<CartApi>()).status()));
+}
+
 // ---- grain_filter.h
 
 TEST(GrainFilterExample, LetsOtherGrainsAndActorsPass) {

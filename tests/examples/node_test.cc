@@ -36,6 +36,14 @@ struct Cart : quern::Grain<CartApi> {
   quern::State<int> count{this};
 };
 
+// ---- cluster/events.h
+
+TEST(ClusterEventsExample, NoNodeIsEvictedOutsideACluster) {
+  quern::System system("shop");
+  auto evictions = system.events().Subscribe<quern::cluster::MemberEvicted>().value();
+  EXPECT_FALSE(evictions.TryNext().has_value());
+}
+
 // ---- cluster_node.h
 
 namespace program {

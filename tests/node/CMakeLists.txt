@@ -16,6 +16,7 @@ if(TARGET quern_node)
       environment_test.cc
       node_channels_test.cc
       node_gossip_test.cc
+      node_placement_test.cc
       node_wire_test.cc
       plain_struct_test.cc
       ${nats_sources}

@@ -69,6 +69,7 @@ class Membership::Impl {
     if (context_.phase != Phase::kMember) {
       return done(absl::FailedPreconditionError("leave: not a member of the view"));
     }
+    leaves_ = true;
     views_.SetOwnState(v1::MEMBER_STATE_LEAVING, context_.options.lease.length,
                        [this, done = std::move(done)](const Status& status) {
                          done(context_.phase == Phase::kOut ? absl::OkStatus() : status);
@@ -76,8 +77,9 @@ class Membership::Impl {
   }
 
   void SetDrained(bool drained, Done done) {
-    if (context_.phase != Phase::kMember) {
-      return done(absl::FailedPreconditionError("drain: not a member of the view"));
+    if (context_.phase != Phase::kMember || leaves_) {
+      return done(
+          absl::FailedPreconditionError("drain: this member leaves, or is not in the view"));
     }
     views_.SetOwnState(drained ? v1::MEMBER_STATE_LEAVING : v1::MEMBER_STATE_ACTIVE,
                        context_.options.lease.length, std::move(done), drained);
@@ -107,6 +109,7 @@ class Membership::Impl {
     evictor_.Reset();
     sessions_.Reset();
     tracker_.StopWatching();
+    leaves_ = false;
     self.incarnation = 0;
     self.state = MemberState::kJoining;
     context_.options.self = std::move(self);
@@ -279,6 +282,7 @@ class Membership::Impl {
   Time serving_until_ = Time::min();
   Executor::TimerId fence_timer_ = 0;
   bool told_fenced_ = false;
+  bool leaves_ = false;  // Leave() was called in this incarnation
 };
 
 Membership::Membership(MembershipOptions options, ControlPlane& records, ControlPlane& leases,

@@ -43,8 +43,6 @@ class GracefulLeave {
   // already. After a failure the next call tries again.
   void Leave(Done done);
 
-  bool has_begun() const { return !waiting_.empty() || closed_.has_value(); }
-
   // Returns true if the node was evicted or is no longer in the view.
   bool IsOut() const;
 

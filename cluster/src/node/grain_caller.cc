@@ -12,6 +12,8 @@
 
 namespace quern::cluster {
 
+constexpr Duration kLocateLeadMax = std::chrono::milliseconds(100);
+
 // A message on its way to a grain, and what has been tried so far.
 struct GrainCaller::Call {
   Call(GrainId id_in, RemoteMessage message_in)
@@ -182,6 +184,10 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
         deadline = std::max(deadline, call->given_up);
         stale = std::max(stale, call->stale);
       }
+    }
+    // The search ends a little before the ask does, so that the asker learns why it has failed.
+    if (const Time now = clock_.Now(); deadline > now) {
+      deadline -= std::min((deadline - now) / 10, kLocateLeadMax);
     }
     locator_.Locate(id, stale, deadline,
                     [weak = weak_from_this(), id](StatusOr<Location> location) {

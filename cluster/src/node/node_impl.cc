@@ -224,16 +224,12 @@ Status NodeImpl::LeaveWithin(Duration timeout) {
 }
 
 Status NodeImpl::SetDrained(bool drained, Duration timeout) {
-  const std::string what = "drain " + options_.node_id + ": ";
   if (context_.io->OnIoThread()) {
-    return absl::FailedPreconditionError(what + "a callback of the node cannot wait for it");
+    return absl::FailedPreconditionError("drain: a callback of the node cannot wait for it");
   }
   const Time deadline = TimeAfter(options_.clock->Now(), timeout);
   const Duration patience = std::max(timeout, options_.lease.length);
   return RunOnExecutor(SaturatingMultiply(patience, 2), [=, this](const Membership::Done& done) {
-    if (leave_->has_begun() || leave_->IsOut()) {
-      return done(absl::FailedPreconditionError(what + "it has left its cluster"));
-    }
     membership_->SetDrained(drained, [=, this](const Status& status) {
       status.ok() && drained ? relocator_->AwaitDrained(deadline, done) : done(status);
     });

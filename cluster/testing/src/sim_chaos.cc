@@ -28,6 +28,7 @@ SimOptions OptionsFor(Random& random, const ChaosOptions& chaos) {
   options.net.loss = random.Below(3) == 0 ? 0.02 : 0;
   options.net.repeat = random.Below(3) == 0 ? 0.02 : 0;
   options.store_delay_max = milliseconds(1 + random.Below(random.Below(4) == 0 ? 40 : 4));
+  options.moves_per_second = 40;
   options.blind_saves = chaos.blind_saves;
   return options;
 }
@@ -39,6 +40,7 @@ class Storm {
         random_(SeededRandom(seed)),
         faults_(random_->Fork("faults")),
         gossip_(SeededRandom(~seed)),
+        drains_(SeededRandom(seed ^ 0xd7a1)),
         sim_(seed, OptionsFor(*random_, options)),
         executor_(sim_.time().NewExecutor()) {
     if (forgets_) age_.emplace(sim_.time(), sim_.store(), lease_age_);
@@ -52,6 +54,7 @@ class Storm {
     AskLater();
     FaultLater();
     SuspectLater();
+    DrainLater();
     if (forgets_) OutageLater();
     sim_.RunFor(options_.storm);
     stormy_ = false;
@@ -64,6 +67,7 @@ class Storm {
     sim_.RunFor(seconds(12));  // pending asks end and pending faults are undone
     for (const std::string& name : names_) {
       if (!sim_.Has(name) || sim_.node(name).left()) sim_.Boot(name);
+      SetDrained(name, false);
     }
     sim_.HealAll();
     sim_.RunUntilQuiet();
@@ -134,6 +138,20 @@ class Storm {
       membership.OnSuspicion(view->members[gossip_->Below(view->members.size())].process_id,
                              gossip_->Below(3) != 0);
     });
+  }
+
+  // Drains a node, or ends its drain.
+  void DrainLater() {
+    executor_->PostAfter(milliseconds(1 + drains_->Below(6000)), [this] {
+      if (!stormy_) return;
+      DrainLater();
+      SetDrained(names_[drains_->Below(names_.size())], drains_->Below(2) == 0);
+    });
+  }
+
+  void SetDrained(const std::string& name, bool drained) {
+    if (!sim_.Has(name) || sim_.node(name).frozen()) return;
+    sim_.node(name).membership().SetDrained(drained, [](const Status&) {});
   }
 
   // Disconnects all nodes from the store, for longer than it keeps leases.
@@ -227,6 +245,7 @@ class Storm {
   const std::unique_ptr<Random> random_;
   const std::unique_ptr<Random> faults_;
   const std::unique_ptr<Random> gossip_;
+  const std::unique_ptr<Random> drains_;
   SimCluster sim_;
   const std::unique_ptr<VirtualExecutor> executor_;
   // Shorter than in production, where it is ten lease lengths. No rule of the protocol depends on

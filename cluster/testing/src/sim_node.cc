@@ -51,6 +51,7 @@ SimNode::SimNode(SimWorld world, std::string name, uint64_t seed)
   directory.placement_of = [this](std::string_view) {
     return cluster::Placement{world_.options.placement, ""};
   };
+  directory.moves_per_second = world_.options.moves_per_second;
   directory.call_timeout = world_.options.call_timeout;
   directory.retry_max = std::chrono::milliseconds(100);
   directory.ended_epochs_max = world_.options.ended_epochs_max;
@@ -107,6 +108,7 @@ cluster::Member SimNode::Self() const {
   self.address = self.bound_address = endpoint_->identity.advertised_address;
   self.kinds = {"sim"};
   self.gossips = true;
+  self.protocol_max = cluster::kProtocolLevelMax;
   self.exit_provable = world_.options.exit_provable;
   return self;
 }

@@ -30,6 +30,7 @@ struct SimOptions {
   Duration store_delay_max = std::chrono::milliseconds(2);
   // Injected fault in the state store: saves overwrite without comparing revisions.
   bool blind_saves = false;
+  int moves_per_second = 0;  // as in cluster::DirectoryOptions
 };
 
 // The parts of a simulation that its nodes share.
