@@ -81,10 +81,10 @@ Status Explain(const ClusterNodeOptions& options, const Status& joined) {
   }
   const auto mentions = [&](std::string_view words) { return text.find(words) != text.npos; };
   const bool needs_key = absl::IsFailedPrecondition(joined) && text.ends_with("the cluster's key");
-  const char* const option = absl::IsAlreadyExists(joined) ? "node"
-                             : mentions("listen on ")      ? "listen"
-                             : needs_key                   ? "key_file"
-                                                           : "cluster";
+  const char* const option = absl::IsAlreadyExists(joined)           ? "node"
+                             : mentions("listen on ")                ? "listen"
+                             : needs_key || mentions("set key_file") ? "key_file"
+                                                                     : "cluster";
   const std::string advice = "; make one with \"quern keys " + options.cluster +
                              ".keys\" and set " + OptionName("key_file");
   return Status(joined.code(), OptionName(option) + ": " + text + (needs_key ? advice : ""));

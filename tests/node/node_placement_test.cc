@@ -174,6 +174,17 @@ TEST_F(NodePlacementTest, ADrainedNodeAnswersButKeepsNoGrainUntilItServesAgain) 
               IsOkAndHolds("a"));
 }
 
+TEST_F(NodePlacementTest, ANodeWithoutRelocationKeepsItsGrainsThroughADrain) {
+  options_.disable_relocation = true;
+  ClusterNode& a = Start("a");
+  Call("a", 10);
+  Start("b");
+
+  ASSERT_THAT(a.Drain(kPatience), IsOk());
+
+  EXPECT_EQ(Call("b", 30), (Counts{{"a", 10}, {"b", 20}}));
+}
+
 TEST_F(NodePlacementTest, ADrainThatTakesTooLongSaysHowManyGrainsAreLeft) {
   options_.moves_per_second = 1;
   placement_.strategy = PlacementStrategy::kLocal;
