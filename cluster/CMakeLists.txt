@@ -6,6 +6,7 @@ quern_cc_library(
     include/quern/cluster/callback_gate.h
     include/quern/cluster/control_plane.h
     include/quern/cluster/control_plane_limits.h
+    include/quern/cluster/control_plane_state_catalog.h
     include/quern/cluster/control_plane_state_store.h
     include/quern/cluster/keys.h
     include/quern/cluster/option_timeout.h
@@ -17,6 +18,7 @@ quern_cc_library(
     include/quern/cluster/wake_event.h
     include/quern/cluster/wire_convert.h
   SRCS
+    src/control_plane/control_plane_state_catalog.cc
     src/control_plane/control_plane_state_store.cc
     src/control_plane/grain_state_record.cc
     src/control_plane/keys.cc

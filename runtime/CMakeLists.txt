@@ -26,11 +26,14 @@ quern_cc_library(
     include/quern/runtime/internal/wake_batch.h
     include/quern/runtime/internal/wire_name.h
     include/quern/runtime/logger.h
+    include/quern/runtime/memory_state_catalog.h
     include/quern/runtime/memory_state_store.h
     include/quern/runtime/network_port.h
     include/quern/runtime/random.h
     include/quern/runtime/remote_actor.h
+    include/quern/runtime/state_catalog.h
     include/quern/runtime/state_store.h
+    include/quern/runtime/state_transfer.h
     include/quern/runtime/status.h
     include/quern/runtime/tell_result.h
   SRCS
@@ -51,7 +54,11 @@ quern_cc_library(
     src/codec/wire_name.cc
     src/codec/wire_time.cc
     src/logger/logger.cc
+    src/state/export_format.cc
+    src/state/memory_records.cc
+    src/state/memory_state_catalog.cc
     src/state/memory_state_store.cc
+    src/state/state_transfer.cc
   DEPS absl::status absl::statusor
   PRIVATE_DEPS absl::synchronization PkgConfig::XXHASH)
 

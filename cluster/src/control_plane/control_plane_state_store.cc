@@ -268,7 +268,7 @@ class RunOperation : public std::enable_shared_from_this<RunOperation> {
     auto took = [self = shared_from_this()](StatusOr<ClaimedState> claimed) {
       self->OnClaimed(std::move(claimed));
     };
-    const GrainId record("quern.runs", "runs");
+    const GrainId record(kRunsKind, "runs");
     std::make_shared<ClaimOperation>(core_, record, Epoch{.counter = 1}, Left(), std::move(took))
         ->Start();
   }

@@ -14,6 +14,9 @@
 
 namespace quern::cluster {
 
+// The kind of the record in which a store counts its runs. It is no grain.
+inline constexpr std::string_view kRunsKind = "quern.runs";
+
 class GrainStateRecord {
  public:
   // A record that does not exist yet: revision 0.

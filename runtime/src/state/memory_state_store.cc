@@ -1,68 +1,12 @@
 #include "quern/runtime/memory_state_store.h"
 
-#include <string>
-#include <unordered_map>
 #include <utility>
 
-#include <absl/base/thread_annotations.h>
-#include <absl/synchronization/mutex.h>
+#include "state/memory_records.h"
 
 namespace quern {
-namespace {
 
-struct Record {
-  Epoch epoch;
-  uint64_t revision = 0;  // the last write; 0: never written
-  bool exists = false;    // false with a revision: cleared, or claimed and never saved
-  StateSnapshot snapshot;
-};
-
-Status Refusal(const char* operation, const GrainId& id, const Epoch& epoch, const Epoch& stored) {
-  return WithReason(
-      absl::AbortedError(std::string(operation) + " " + id.ToString() + " at epoch " +
-                         epoch.ToString() + ": claimed by epoch " + stored.ToString()),
-      Reason::kStaleEpoch);
-}
-
-}  // namespace
-
-struct MemoryStateStore::Records {
-  StatusOr<ClaimedState> Claim(const GrainId& id, const Epoch& epoch) ABSL_LOCKS_EXCLUDED(mutex) {
-    absl::MutexLock lock(&mutex);
-    Record& record = by_id[id];
-    if (epoch < record.epoch) {
-      ++refused;
-      return Refusal("claim", id, epoch, record.epoch);
-    }
-    record.epoch = epoch;
-    record.revision = ++last_revision;
-    return ClaimedState{{id, epoch, record.revision}, record.exists, record.snapshot};
-  }
-
-  // Writes `snapshot`. If it is null, leaves a tombstone that keeps the epoch, so that stale owners
-  // are still rejected.
-  StatusOr<StateClaim> Write(const StateClaim& claim, StateSnapshot* snapshot)
-      ABSL_LOCKS_EXCLUDED(mutex) {
-    absl::MutexLock lock(&mutex);
-    const auto found = by_id.find(claim.id);
-    if (found == by_id.end() || found->second.revision != claim.revision) {
-      ++refused;
-      const Epoch stored = found == by_id.end() ? Epoch{} : found->second.epoch;
-      return Refusal(snapshot != nullptr ? "save" : "clear", claim.id, claim.epoch, stored);
-    }
-    Record& record = found->second;
-    record.exists = snapshot != nullptr;
-    record.snapshot = snapshot != nullptr ? std::move(*snapshot) : StateSnapshot{};
-    record.revision = ++last_revision;
-    return StateClaim{claim.id, claim.epoch, record.revision};
-  }
-
-  mutable absl::Mutex mutex;
-  std::unordered_map<GrainId, Record, GrainIdHash> by_id ABSL_GUARDED_BY(mutex);
-  uint64_t last_revision ABSL_GUARDED_BY(mutex) = 0;
-  uint64_t last_run ABSL_GUARDED_BY(mutex) = 0;
-  uint64_t refused ABSL_GUARDED_BY(mutex) = 0;
-};
+struct MemoryStateStore::Records : internal::MemoryRecords {};
 
 MemoryStateStore::MemoryStateStore(Executor* executor)
     : executor_(executor), records_(std::make_shared<Records>()) {}
@@ -97,24 +41,11 @@ void MemoryStateStore::Clear(const StateClaim& claim, Duration /*timeout*/,
 
 void MemoryStateStore::BeginRun(Duration /*timeout*/,
                                 std::function<void(StatusOr<uint64_t>)> done) {
-  Run([records = records_, done = std::move(done)] {
-    uint64_t run = 0;
-    {
-      absl::MutexLock lock(&records->mutex);
-      run = ++records->last_run;
-    }
-    done(run);
-  });
+  Run([records = records_, done = std::move(done)] { done(records->NextRun()); });
 }
 
-uint64_t MemoryStateStore::refused_writes() const {
-  absl::MutexLock lock(&records_->mutex);
-  return records_->refused;
-}
+uint64_t MemoryStateStore::refused_writes() const { return records_->refused(); }
 
-size_t MemoryStateStore::size() const {
-  absl::MutexLock lock(&records_->mutex);
-  return records_->by_id.size();
-}
+size_t MemoryStateStore::size() const { return records_->size(); }
 
 }  // namespace quern

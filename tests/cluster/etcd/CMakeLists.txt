@@ -21,6 +21,10 @@ quern_cc_test(
   LABELS integration
   TIMEOUT 120)
 target_include_directories(quern_etcd_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/providers/etcd/src)
+if(TARGET quern_sqlite_state_store)
+  target_sources(quern_etcd_test PRIVATE ../../examples/state_transfer_test.cc)
+  target_link_libraries(quern_etcd_test PRIVATE quern::sqlite_state_store)
+endif()
 if(TARGET quern_sample_cluster_hello)
   target_compile_definitions(quern_etcd_test PRIVATE QUERN_CLUSTER_HELLO="$<TARGET_FILE:quern_sample_cluster_hello>")
   add_dependencies(quern_etcd_test quern_sample_cluster_hello)

@@ -48,6 +48,9 @@ class SqliteStatement {
     return status;
   }
 
+  // Reads the next row. Returns false if there is none.
+  StatusOr<bool> Step();
+
   // Return a column of the current row. Views are valid until Finish().
   int64_t Number(int column) const { return sqlite3_column_int64(statement_.get(), column); }
   bool IsNull(int column) const;
@@ -68,7 +71,6 @@ class SqliteStatement {
   void Bind(int index, std::string_view text);
   void Bind(int index, Blob blob);
   void Bind(int index, int64_t number);
-  StatusOr<bool> Step();
 
   std::unique_ptr<sqlite3_stmt, Finalize> statement_;
   const std::string* path_;  // the path of the database, for error messages

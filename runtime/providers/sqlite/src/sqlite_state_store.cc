@@ -13,6 +13,7 @@
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
+#include <absl/synchronization/notification.h>
 
 #include "file_lock.h"
 #include "quern/runtime/outside_work.h"
@@ -74,7 +75,9 @@ class CallFor : public Call {
     if (!stored.ok()) result_ = stored;
     done_(std::move(result_));
   }
-  bool durable() const override { return !std::is_same_v<T, ClaimedState>; }
+  bool durable() const override {
+    return std::is_same_v<T, StateClaim> || std::is_same_v<T, uint64_t>;
+  }
 
  private:
   const Work work_;
@@ -239,6 +242,33 @@ void SqliteStateStore::Clear(const StateClaim& claim, Duration timeout,
 void SqliteStateStore::BeginRun(Duration timeout, std::function<void(StatusOr<uint64_t>)> done) {
   writer_->Add<uint64_t>(
       timeout, [](StateTable& table) { return table.NextRun(); }, std::move(done));
+}
+
+void SqliteStateStore::Find(const GrainId& id, Duration timeout,
+                            std::function<void(StatusOr<StoredState>)> done) {
+  writer_->Add<StoredState>(
+      timeout, [id](StateTable& table) { return table.Find(id); }, std::move(done));
+}
+
+// Reads in pages, so that saves get their turn in between.
+Status SqliteStateStore::ForEach(std::string_view kind, Duration timeout, const Visitor& visit) {
+  for (GrainId after(kind, "");;) {
+    StatusOr<std::vector<StoredState>> page;
+    absl::Notification read;
+    writer_->Add<std::vector<StoredState>>(
+        timeout, [&after](StateTable& table) { return table.Page(after); },
+        [&](StatusOr<std::vector<StoredState>> found) {
+          page = std::move(found);
+          read.Notify();
+        });
+    read.WaitForNotification();
+    if (!page.ok() || page->empty()) return page.status();
+    for (const StoredState& state : *page) {
+      if (!kind.empty() && state.id.kind != kind) return absl::OkStatus();
+      if (Status visited = visit(state); !visited.ok()) return visited;
+    }
+    after = page->back().id;
+  }
 }
 
 uint64_t SqliteStateStore::refused_writes() const { return writer_->refused(); }

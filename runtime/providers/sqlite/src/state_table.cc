@@ -11,6 +11,10 @@ namespace {
 constexpr int64_t kApplicationId = 0x5175726E;  // "Qurn"; identifies our files, also to file(1)
 constexpr int64_t kFormat = 1;
 
+// A page of states ends when it has reached one of these.
+constexpr size_t kPageStatesMax = 256;
+constexpr size_t kPageBytesMax = 4 << 20;
+
 // A row without a schema version has no state: it was claimed but never saved, or it was cleared.
 constexpr const char* kCreate = R"(
 CREATE TABLE grain_state (
@@ -67,7 +71,7 @@ Status Refusal(const char* operation, const GrainId& id, const Epoch& epoch, con
       Reason::kStaleEpoch);
 }
 
-// Returns the epoch in the current row of find_.
+// Returns the epoch in the current row of find_ or page_.
 Epoch StoredEpoch(const SqliteStatement& row) {
   return {Unsigned(row.Number(2)), Unsigned(row.Number(3)), Unsigned(row.Number(4)),
           Unsigned(row.Number(5))};
@@ -141,6 +145,10 @@ Status StateTable::PrepareAll() {
       {&find_,
        "SELECT revision, opening, home_term, incarnation, view_version, counter, schema_version, "
        "data, marks FROM grain_state WHERE kind = ? AND key = ?"},
+      {&page_,
+       "SELECT revision, opening, home_term, incarnation, view_version, counter, schema_version, "
+       "data, marks, kind, key FROM grain_state WHERE (kind, key) > (?, ?) AND schema_version IS "
+       "NOT NULL ORDER BY kind, key"},
       {&claim_,
        "INSERT INTO grain_state (kind, key, revision, opening, home_term, incarnation, "
        "view_version, counter) VALUES (?, ?, 1, ?, ?, ?, ?, ?) ON CONFLICT (kind, key) DO UPDATE "
@@ -187,26 +195,55 @@ void StateTable::Rollback() {
   if (database_->in_transaction()) database_->Execute("ROLLBACK").IgnoreError();
 }
 
+// The epoch of an earlier opening counts as zero.
+StatusOr<StoredState> StateTable::StateIn(const SqliteStatement& row, GrainId id) const {
+  StoredState state{.id = std::move(id), .exists = !row.IsNull(6)};
+  if (Unsigned(row.Number(1)) == opening_) state.epoch = StoredEpoch(row);
+  if (!state.exists) return state;
+  auto marks = DecodeMarks(row.Bytes(8));
+  if (!marks) return absl::DataLossError("read " + state.id.ToString() + ": its marks are damaged");
+  state.snapshot = {std::string(row.Bytes(7)), static_cast<uint32_t>(row.Number(6)),
+                    *std::move(marks)};
+  return state;
+}
+
+StatusOr<StoredState> StateTable::Find(const GrainId& id) {
+  const StatusOr<bool> found = find_->Start(id.kind, id.key);
+  if (!found.ok()) return found.status();
+  StatusOr<StoredState> state = *found ? StateIn(*find_, id) : StoredState{.id = id};
+  find_->Finish();
+  return state;
+}
+
+StatusOr<std::vector<StoredState>> StateTable::Page(const GrainId& after) {
+  std::vector<StoredState> page;
+  size_t bytes = 0;
+  StatusOr<bool> more = page_->Start(after.kind, after.key);
+  while (more.value_or(false) && page.size() < kPageStatesMax && bytes < kPageBytesMax) {
+    StatusOr<StoredState> state = StateIn(*page_, GrainId(page_->Bytes(9), page_->Bytes(10)));
+    more = state.ok() ? page_->Step() : state.status();
+    if (!state.ok()) break;
+    bytes += state->snapshot.data.size();
+    page.push_back(*std::move(state));
+  }
+  page_->Finish();
+  if (!more.ok()) return more.status();
+  return page;
+}
+
 StatusOr<ClaimedState> StateTable::Claim(const GrainId& id, const Epoch& epoch) {
   const StatusOr<bool> found = find_->Start(id.kind, id.key);
   if (!found.ok()) return found.status();
   ClaimedState claimed;
   claimed.claim = {id, epoch, 1};
   if (*found) {
-    const Epoch stored = StoredEpoch(*find_);
-    if (Unsigned(find_->Number(1)) == opening_ && epoch < stored) {
-      find_->Finish();
-      return Refusal("claim", id, epoch, stored);
-    }
+    StatusOr<StoredState> stored = StateIn(*find_, id);
     claimed.claim.revision = Unsigned(find_->Number(0)) + 1;
-    claimed.exists = !find_->IsNull(6);
-  }
-  if (claimed.exists) {
-    claimed.snapshot.schema_version = static_cast<uint32_t>(find_->Number(6));
-    claimed.snapshot.data = find_->Bytes(7);
-    auto marks = DecodeMarks(find_->Bytes(8));
-    if (!marks) return absl::DataLossError("claim " + id.ToString() + ": its marks are damaged");
-    claimed.snapshot.marks = *std::move(marks);
+    find_->Finish();
+    if (!stored.ok()) return stored.status();
+    if (epoch < stored->epoch) return Refusal("claim", id, epoch, stored->epoch);
+    claimed.exists = stored->exists;
+    claimed.snapshot = std::move(stored->snapshot);
   }
   find_->Finish();
   const Status written =

@@ -17,9 +17,10 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "quern/runtime/logger.h"
-#include "quern/runtime/state_store.h"
+#include "quern/runtime/state_catalog.h"
 #include "quern/runtime/status.h"
 #include "sqlite_database.h"
 
@@ -46,6 +47,9 @@ class StateTable {
   StatusOr<StateClaim> Save(const StateClaim& claim, const StateSnapshot& snapshot);
   StatusOr<StateClaim> Clear(const StateClaim& claim);
   StatusOr<uint64_t> NextRun();
+  StatusOr<StoredState> Find(const GrainId& id);
+  // Returns some of the states that exist and whose id follows `after`, in order; none at the end.
+  StatusOr<std::vector<StoredState>> Page(const GrainId& after);
 
   size_t value_bytes_max() const { return database_->value_bytes_max(); }
 
@@ -56,13 +60,14 @@ class StateTable {
   Status CheckFormat();
   Status PrepareAll();
   Status BeginOpening();
+  StatusOr<StoredState> StateIn(const SqliteStatement& row, GrainId id) const;
   StatusOr<StateClaim> Wrote(const char* operation, const StateClaim& claim);
 
   const std::unique_ptr<SqliteDatabase> database_;
   uint64_t opening_ = 0;
   bool write_ahead_ = false;
   bool synced_ = true;  // the current setting of the connection
-  std::optional<SqliteStatement> find_, claim_, save_, clear_, next_run_;
+  std::optional<SqliteStatement> find_, page_, claim_, save_, clear_, next_run_;
 };
 
 }  // namespace quern::internal

@@ -20,7 +20,7 @@
 // To back up a file that is in use, run `sqlite3 data/state.db ".backup copy.db"`. A copy made by
 // cp is complete only if no program is using the file.
 //
-// Thread-safe. Only Open() and the destructor block. SQLite runs on a thread that the store owns,
+// Thread-safe. Only Open(), ForEach() and the destructor block. SQLite runs on a thread that the store owns,
 // and callbacks are called on that thread.
 
 #ifndef QUERN_RUNTIME_SQLITE_STATE_STORE_H_
@@ -33,6 +33,7 @@
 
 #include "quern/runtime/clock.h"
 #include "quern/runtime/logger.h"
+#include "quern/runtime/state_catalog.h"
 #include "quern/runtime/state_store.h"
 #include "quern/runtime/status.h"
 
@@ -44,7 +45,7 @@ struct SqliteStateStoreOptions {
   Logger* logger = &NullLogger();
 };
 
-class SqliteStateStore : public StateStore {
+class SqliteStateStore : public StateStore, public StateCatalog {
  public:
   // Opens the file. Blocks the thread, for up to a second if the file is in use. The message of
   // each error names the cause and the way out.
@@ -81,6 +82,11 @@ class SqliteStateStore : public StateStore {
 
   uint64_t refused_writes() const override;
   bool seen_by_other_processes() const override { return false; }
+
+  StateStore& store() override { return *this; }
+  void Find(const GrainId& id, Duration timeout,
+            std::function<void(StatusOr<StoredState>)> done) override;
+  Status ForEach(std::string_view kind, Duration timeout, const Visitor& visit) override;
 
  private:
   class Writer;

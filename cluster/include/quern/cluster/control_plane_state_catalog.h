@@ -1,0 +1,37 @@
+// The grain state of a cluster in its control plane, as a StateCatalog: for the functions of
+// quern/runtime/state_transfer.h. Any process may make one, also while the cluster runs.
+//
+// ForEach() holds all states of the kind in memory, because a control plane lists them in one answer.
+// A record that is not a state is DATA_LOSS. Thread-safe; the plane and the executor must outlive it.
+
+#ifndef QUERN_CLUSTER_CONTROL_PLANE_STATE_CATALOG_H_
+#define QUERN_CLUSTER_CONTROL_PLANE_STATE_CATALOG_H_
+
+#include <string>
+
+#include "quern/cluster/control_plane_state_store.h"
+#include "quern/runtime/state_catalog.h"
+
+namespace quern::cluster {
+
+class ControlPlaneStateCatalog : public StateCatalog {
+ public:
+  // The arguments are those of a ControlPlaneStateStore.
+  ControlPlaneStateCatalog(ControlPlane& plane, Executor& executor,
+                           const ControlPlaneStateStoreOptions& options)
+      : plane_(plane), cluster_(options.cluster), store_(plane, executor, options) {}
+
+  StateStore& store() override { return store_; }
+  void Find(const GrainId& id, Duration timeout,
+            std::function<void(StatusOr<StoredState>)> done) override;
+  Status ForEach(std::string_view kind, Duration timeout, const Visitor& visit) override;
+
+ private:
+  ControlPlane& plane_;
+  const std::string cluster_;
+  ControlPlaneStateStore store_;
+};
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_CONTROL_PLANE_STATE_CATALOG_H_

@@ -1,0 +1,74 @@
+// Lists, deletes, exports and imports the state of grains, also between different stores
+// (docs/state-stores.md).
+//
+//   std::ofstream out(path, std::ios::binary);
+//   quern::StatusOr<size_t> exported = quern::ExportStates(sqlite, out);
+//   std::ifstream in(path, std::ios::binary);
+//   quern::StatusOr<quern::ImportedStates> imported = quern::ImportStates(in, etcd);
+//
+// A state travels with its schema version and its marks. Its epoch stays behind, because each
+// cluster numbers its own. Deleting or replacing a state fences the grain's activation, as another
+// owner would: it keeps its value until its next save, which fails and ends it.
+//
+// Thread-safe. All functions block the thread, and also fail with the codes of the stores.
+
+#ifndef QUERN_RUNTIME_STATE_TRANSFER_H_
+#define QUERN_RUNTIME_STATE_TRANSFER_H_
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <iosfwd>
+#include <string>
+#include <vector>
+
+#include "quern/runtime/state_catalog.h"
+
+namespace quern {
+
+struct StateTransferOptions {
+  std::string kind = {};                        // empty: all kinds
+  bool replace = false;                         // imports also replace states that exist
+  Duration timeout = std::chrono::seconds(60);  // of each read or write
+};
+
+struct StateSummary {
+  GrainId id;
+  size_t bytes = 0;
+  uint32_t schema_version = 0;
+};
+
+struct ImportedStates {
+  size_t written = 0;
+  size_t kept = 0;  // the target had a state for the grain already
+};
+
+// Returns the states that exist, in the order of their ids.
+StatusOr<std::vector<StateSummary>> ListStates(StateCatalog& catalog,
+                                               const StateTransferOptions& options = {});
+
+// Deletes a state. The store keeps the epoch, so that stale owners stay fenced.
+//   NOT_FOUND  The grain has no state.
+//   ABORTED    The grain was activated meanwhile; try again.
+Status DeleteState(StateCatalog& catalog, const GrainId& id,
+                   const StateTransferOptions& options = {});
+
+// Writes the states to `out`, flushes it, and returns their number.
+//   UNAVAILABLE  `out` has failed.
+StatusOr<size_t> ExportStates(StateCatalog& from, std::ostream& out,
+                              const StateTransferOptions& options = {});
+
+// Saves the states of an export. It stops at the first error, and the states before that stay; it
+// may be run again.
+//   INVALID_ARGUMENT  `in` is not an export, or a state is too large for the target.
+//   DATA_LOSS         `in` is damaged or incomplete. No damaged state is saved.
+StatusOr<ImportedStates> ImportStates(std::istream& in, StateCatalog& to,
+                                      const StateTransferOptions& options = {});
+
+// Exports and imports in one step.
+StatusOr<ImportedStates> CopyStates(StateCatalog& from, StateCatalog& to,
+                                    const StateTransferOptions& options = {});
+
+}  // namespace quern
+
+#endif  // QUERN_RUNTIME_STATE_TRANSFER_H_

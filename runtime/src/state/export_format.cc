@@ -1,0 +1,150 @@
+#include "state/export_format.h"
+
+#include <algorithm>
+#include <istream>
+#include <ostream>
+#include <string>
+#include <string_view>
+
+#include <xxhash.h>
+
+namespace quern::internal {
+namespace {
+
+constexpr std::string_view kMagic = "quern states ";
+constexpr std::string_view kVersion = "1\n";
+constexpr size_t kNumberBytes = 8;
+// A frame is read in such pieces, so that a damaged length allocates no more than the stream has.
+constexpr size_t kPieceBytes = 1 << 20;
+
+void PutNumber(uint64_t number, std::string& out) {
+  for (size_t i = 0; i < kNumberBytes; ++i) out.push_back(static_cast<char>(number >> (8 * i)));
+}
+
+void PutText(std::string_view text, std::string& out) {
+  PutNumber(text.size(), out);
+  out.append(text);
+}
+
+// Takes numbers and texts from the front of some bytes. Past their end it is no longer ok().
+class Fields {
+ public:
+  explicit Fields(std::string_view bytes) : rest_(bytes) {}
+
+  uint64_t Number() {
+    uint64_t number = 0;
+    const std::string_view bytes = Take(kNumberBytes);
+    for (size_t i = 0; i < bytes.size(); ++i) {
+      number |= uint64_t{static_cast<uint8_t>(bytes[i])} << (8 * i);
+    }
+    return number;
+  }
+  std::string Text() { return std::string(Take(Number())); }
+
+  bool ok() const { return ok_; }
+  bool empty() const { return rest_.empty(); }
+
+ private:
+  std::string_view Take(size_t count) {
+    ok_ &= count <= rest_.size();
+    const std::string_view taken = rest_.substr(0, count);
+    rest_.remove_prefix(taken.size());
+    return taken;
+  }
+
+  std::string_view rest_;
+  bool ok_ = true;
+};
+
+Status Checked(const std::ostream& out) {
+  if (out) return absl::OkStatus();
+  return absl::UnavailableError(
+      "export states: cannot write: is the file open, and is there space?");
+}
+
+Status WriteFrame(const std::string& body, std::ostream& out) {
+  std::string frame;
+  PutText(body, frame);
+  PutNumber(XXH3_64bits(body.data(), body.size()), frame);
+  return Checked(out << frame);
+}
+
+// Returns fewer bytes at the end of the stream, which has then failed.
+std::string ReadBytes(std::istream& in, uint64_t count) {
+  std::string bytes;
+  while (in && bytes.size() < count) {
+    const size_t had = bytes.size();
+    bytes.resize(had + std::min<uint64_t>(count - had, kPieceBytes));
+    in.read(bytes.data() + had, static_cast<std::streamsize>(bytes.size() - had));
+    bytes.resize(had + static_cast<size_t>(in.gcount()));
+  }
+  return bytes;
+}
+
+uint64_t ReadNumber(std::istream& in) { return Fields(ReadBytes(in, kNumberBytes)).Number(); }
+
+Status Damaged(const char* problem, size_t count) {
+  return absl::DataLossError(std::string("import states: the export ") + problem + " after " +
+                             std::to_string(count) + " states: export them again");
+}
+
+}  // namespace
+
+ExportWriter::ExportWriter(std::ostream& out) : out_(out) { out_ << kMagic << kVersion; }
+
+Status ExportWriter::Add(const StoredState& state) {
+  std::string body;
+  PutText(state.id.kind, body);
+  PutText(state.id.key, body);
+  PutText(state.snapshot.data, body);
+  PutNumber(state.snapshot.schema_version, body);
+  for (const auto& [source, sequence] : state.snapshot.marks) {
+    PutText(source, body);
+    PutNumber(sequence, body);
+  }
+  ++count_;
+  return WriteFrame(body, out_);
+}
+
+StatusOr<size_t> ExportWriter::Finish() {
+  std::string body;
+  PutText("", body);
+  PutNumber(count_, body);
+  Status written = WriteFrame(body, out_);
+  written.Update(Checked(out_.flush()));
+  if (!written.ok()) return written;
+  return count_;
+}
+
+Status ReadExport(std::istream& in, const StateCatalog::Visitor& visit) {
+  if (!in) return absl::InvalidArgumentError("import states: cannot read: is the file open?");
+  if (ReadBytes(in, kMagic.size()) != kMagic) {
+    return absl::InvalidArgumentError("import states: the input was not made by ExportStates()");
+  }
+  if (ReadBytes(in, kVersion.size()) != kVersion) {
+    return absl::InvalidArgumentError("import states: the export needs a newer version of Quern");
+  }
+  for (size_t count = 0;; ++count) {
+    const std::string body = ReadBytes(in, ReadNumber(in));
+    const uint64_t hash = ReadNumber(in);
+    if (!in) return Damaged("ends too early", count);
+    if (hash != XXH3_64bits(body.data(), body.size())) return Damaged("is damaged", count);
+    Fields fields(body);
+    StoredState state{.id = {}, .exists = true};
+    state.id.kind = fields.Text();
+    if (state.id.kind.empty()) {
+      return fields.Number() == count ? absl::OkStatus() : Damaged("has a wrong count", count);
+    }
+    state.id.key = fields.Text();
+    state.snapshot.data = fields.Text();
+    state.snapshot.schema_version = static_cast<uint32_t>(fields.Number());
+    while (!fields.empty()) {
+      const std::string source = fields.Text();
+      state.snapshot.marks[source] = fields.Number();
+    }
+    if (!fields.ok()) return Damaged("is damaged", count);
+    if (Status visited = visit(state); !visited.ok()) return visited;
+  }
+}
+
+}  // namespace quern::internal

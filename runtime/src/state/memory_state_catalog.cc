@@ -1,0 +1,53 @@
+#include "quern/runtime/memory_state_catalog.h"
+
+#include "state/memory_records.h"
+
+namespace quern {
+
+class MemoryStateCatalog::Store : public StateStore {
+ public:
+  void Claim(const GrainId& id, const Epoch& epoch, Duration,
+             std::function<void(StatusOr<ClaimedState>)> done) override {
+    done(records_.Claim(id, epoch));
+  }
+  void Save(const StateClaim& claim, StateSnapshot snapshot, Duration,
+            std::function<void(StatusOr<StateClaim>)> done) override {
+    done(records_.Write(claim, &snapshot));
+  }
+  void Clear(const StateClaim& claim, Duration,
+             std::function<void(StatusOr<StateClaim>)> done) override {
+    done(records_.Write(claim, nullptr));
+  }
+  void BeginRun(Duration, std::function<void(StatusOr<uint64_t>)> done) override {
+    done(records_.NextRun());
+  }
+  uint64_t refused_writes() const override { return records_.refused(); }
+  bool seen_by_other_processes() const override { return false; }
+
+  const internal::MemoryRecords& records() const { return records_; }
+
+ private:
+  internal::MemoryRecords records_;
+};
+
+MemoryStateCatalog::MemoryStateCatalog() : store_(std::make_unique<Store>()) {}
+MemoryStateCatalog::~MemoryStateCatalog() = default;
+
+StateStore& MemoryStateCatalog::store() { return *store_; }
+
+void MemoryStateCatalog::Find(const GrainId& id, Duration /*timeout*/,
+                              std::function<void(StatusOr<StoredState>)> done) {
+  done(store_->records().Find(id));
+}
+
+Status MemoryStateCatalog::ForEach(std::string_view kind, Duration /*timeout*/,
+                                   const Visitor& visit) {
+  for (const GrainId& id : store_->records().Ids(kind)) {
+    const StoredState state = store_->records().Find(id);
+    if (!state.exists) continue;
+    if (Status visited = visit(state); !visited.ok()) return visited;
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace quern

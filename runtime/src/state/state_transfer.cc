@@ -1,0 +1,134 @@
+#include "quern/runtime/state_transfer.h"
+
+#include <memory>
+#include <utility>
+
+#include <absl/base/thread_annotations.h>
+#include <absl/synchronization/mutex.h>
+
+#include "state/export_format.h"
+
+namespace quern {
+namespace {
+
+// States that are written at once, so that the target can commit them together.
+constexpr size_t kWritesMax = 64;
+
+// Writes states into a store. Each is a read, a claim at the epoch that it has found, and a save.
+// That epoch never exceeds the one of the grain's next activation.
+class StateWriter {
+ public:
+  StateWriter(StateCatalog& to, const StateTransferOptions& options) : to_(to), options_(options) {}
+
+  // Begins to write a state, or to delete it if it does not exist. Waits while kWritesMax are under
+  // way. Returns the first error so far.
+  Status Add(const StoredState& state) {
+    {
+      absl::MutexLock lock(&mutex_);
+      AwaitFewerThan(kWritesMax);
+      if (!status_.ok()) return status_;
+      ++running_;
+    }
+    // The callbacks of the three steps share it.
+    const auto next = std::make_shared<StoredState>(state);
+    to_.Find(state.id, options_.timeout,
+             [this, next](const StatusOr<StoredState>& found) { OnFound(next, found); });
+    return absl::OkStatus();
+  }
+
+  // Waits for all writes. `source` is the result of the reader that has called Add().
+  StatusOr<ImportedStates> Finish(const Status& source) {
+    absl::MutexLock lock(&mutex_);
+    AwaitFewerThan(1);
+    status_.Update(source);
+    if (!status_.ok()) return status_;
+    return counts_;
+  }
+
+ private:
+  using Next = std::shared_ptr<StoredState>;
+
+  bool Keeps(const StoredState& next, bool exists) const {
+    return next.exists ? exists && !options_.replace : !exists;
+  }
+
+  void OnFound(const Next& next, const StatusOr<StoredState>& found) {
+    if (!found.ok() || Keeps(*next, found->exists)) return End(found.status(), false);
+    to_.store().Claim(next->id, found->epoch, options_.timeout,
+                      [this, next](const StatusOr<ClaimedState>& c) { OnClaimed(next, c); });
+  }
+
+  void OnClaimed(const Next& next, const StatusOr<ClaimedState>& claimed) {
+    if (!claimed.ok() || Keeps(*next, claimed->exists)) return End(claimed.status(), false);
+    const auto done = [this](const StatusOr<StateClaim>& saved) { End(saved.status(), true); };
+    if (!next->exists) return to_.store().Clear(claimed->claim, options_.timeout, done);
+    to_.store().Save(claimed->claim, std::move(next->snapshot), options_.timeout, done);
+  }
+
+  void End(const Status& status, bool written) {
+    absl::MutexLock lock(&mutex_);
+    status_.Update(status);
+    ++(written ? counts_.written : counts_.kept);
+    --running_;
+  }
+
+  void AwaitFewerThan(size_t count) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    const auto fewer = [this, count]() ABSL_NO_THREAD_SAFETY_ANALYSIS { return running_ < count; };
+    mutex_.Await(absl::Condition(&fewer));
+  }
+
+  StateCatalog& to_;
+  const StateTransferOptions& options_;
+  absl::Mutex mutex_;
+  size_t running_ ABSL_GUARDED_BY(mutex_) = 0;
+  ImportedStates counts_ ABSL_GUARDED_BY(mutex_);
+  Status status_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace
+
+StatusOr<std::vector<StateSummary>> ListStates(StateCatalog& catalog,
+                                               const StateTransferOptions& options) {
+  std::vector<StateSummary> states;
+  Status listed = catalog.ForEach(options.kind, options.timeout, [&](const StoredState& state) {
+    states.push_back({state.id, state.snapshot.data.size(), state.snapshot.schema_version});
+    return absl::OkStatus();
+  });
+  if (!listed.ok()) return listed;
+  return states;
+}
+
+Status DeleteState(StateCatalog& catalog, const GrainId& id, const StateTransferOptions& options) {
+  if (Status valid = id.Validate(); !valid.ok()) return valid;
+  StateWriter writer(catalog, options);
+  const StatusOr<ImportedStates> deleted = writer.Finish(writer.Add({.id = id}));
+  if (!deleted.ok() || deleted->written > 0) return deleted.status();
+  return absl::NotFoundError("delete " + id.ToString() + ": the grain has no state");
+}
+
+StatusOr<size_t> ExportStates(StateCatalog& from, std::ostream& out,
+                              const StateTransferOptions& options) {
+  internal::ExportWriter writer(out);
+  Status read = from.ForEach(options.kind, options.timeout,
+                             [&](const StoredState& state) { return writer.Add(state); });
+  if (!read.ok()) return read;
+  return writer.Finish();
+}
+
+StatusOr<ImportedStates> ImportStates(std::istream& in, StateCatalog& to,
+                                      const StateTransferOptions& options) {
+  StateWriter writer(to, options);
+  return writer.Finish(internal::ReadExport(in, [&](const StoredState& state) {
+    const bool wanted = options.kind.empty() || state.id.kind == options.kind;
+    return wanted ? writer.Add(state) : absl::OkStatus();
+  }));
+}
+
+StatusOr<ImportedStates> CopyStates(StateCatalog& from, StateCatalog& to,
+                                    const StateTransferOptions& options) {
+  StateWriter writer(to, options);
+  return writer.Finish(from.ForEach(options.kind, options.timeout,
+                                    [&](const StoredState& state) { return writer.Add(state); }));
+}
+
+}  // namespace quern
