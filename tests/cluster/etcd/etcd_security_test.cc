@@ -59,10 +59,15 @@ TEST_F(EtcdTlsTest, EachMismatchWithTheServerNamesItsCure) {
   etcd.Connect({.url = {}, .security = Files(client_)});
   plain.Connect();
   const std::string by_name = "etcds://localhost" + etcd.address().substr(etcd.address().find(':'));
+  // A failure that may be temporary is only returned after the timeout, so that starts small.
   const auto error = [&](const std::string& url, const EtcdSecurity& security, Duration patience) {
-    return etcd.TryToConnect({.url = url, .connect_timeout = patience, .security = security})
-        .status()
-        .ToString();
+    std::string text = "no answer yet";
+    for (; text.ends_with("no answer yet") && patience <= 30s; patience *= 2) {
+      const EtcdControlPlaneOptions options{
+          .url = url, .connect_timeout = patience, .security = security};
+      text = etcd.TryToConnect(options).status().ToString();
+    }
+    return text;
   };
   const auto denied = [](const char* words) {
     return ::testing::AllOf(StartsWith("PERMISSION_DENIED"), HasSubstr(words));
@@ -73,8 +78,8 @@ TEST_F(EtcdTlsTest, EachMismatchWithTheServerNamesItsCure) {
   EXPECT_THAT(error(etcd.url(), {.ca_file = authority_.file()}, 30s), denied("client certificate"));
   EXPECT_THAT(error(etcd.url(), Files(stranger_.Issue({.name = "other"})), 30s),
               denied("client certificate"));
-  EXPECT_THAT(error("etcd://" + etcd.address(), {}, 700ms), HasSubstr("write etcds://"));
-  EXPECT_THAT(error(plain.url(), Files(client_), 700ms), HasSubstr("write etcd://"));
+  EXPECT_THAT(error("etcd://" + etcd.address(), {}, 300ms), HasSubstr("write etcds://"));
+  EXPECT_THAT(error(plain.url(), Files(client_), 300ms), HasSubstr("write etcd://"));
 }
 
 TEST_F(EtcdTlsTest, InvalidFilesAreNamedBeforeAnythingIsSent) {

@@ -105,8 +105,9 @@ Status AddEndpoint(std::string_view text, bool last, EtcdUrl& url) {
     text = text.substr(0, slash);
   }
   StatusOr<EtcdEndpoint> endpoint = ParseEndpoint(text);
-  if (endpoint.ok()) url.endpoints.push_back(*std::move(endpoint));
-  return endpoint.ok() ? absl::OkStatus() : endpoint.status();
+  if (!endpoint.ok()) return endpoint.status();
+  url.endpoints.push_back(*std::move(endpoint));
+  return absl::OkStatus();
 }
 
 }  // namespace

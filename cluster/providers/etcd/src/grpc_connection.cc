@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cstring>
 #include <optional>
 
 #include "etcd_limits.h"
@@ -90,7 +89,7 @@ struct GrpcConnection::Callbacks {
     OpenCall* const call = Find(self, id);
     if (call == nullptr) return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;  // cancelled
     const size_t count = std::min(room, call->request.size() - call->sent);
-    std::memcpy(buffer, call->request.data() + call->sent, count);
+    call->request.copy(reinterpret_cast<char*>(buffer), count, call->sent);
     call->sent += count;
     if (!call->unsent()) {
       *flags |= NGHTTP2_DATA_FLAG_EOF;
