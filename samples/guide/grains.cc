@@ -97,6 +97,60 @@ class AccountV2 : public quern::Grain<AccountApi> {
 };
 // end: migration
 
+// begin: saved-timer
+struct Steep {
+  std::chrono::milliseconds time{};
+};
+struct Ring {};
+struct TeapotApi : quern::Protocol<void(Steep), void(Ring)> {
+  static constexpr std::string_view kKind = "teapot";
+};
+
+class Teapot : public quern::Grain<TeapotApi> {
+ public:
+  explicit Teapot(quern::Clock* clock) : clock_(clock) {}
+
+  quern::Status OnActivate() override {
+    if (plan_->due.has_value()) StartTimer();
+    return absl::OkStatus();
+  }
+  quern::Status On(const Steep& m) {
+    plan_->due = clock_->WallNow() + m.time;
+    StartTimer();
+    return plan_.Save();
+  }
+  quern::Status On(const Ring& m, quern::Context& context) {
+    std::cout << key() << " is ready\n";
+    context.system().events().Publish(m);
+    SetIdleTimeout(2min);
+    plan_->due.reset();
+    return plan_.Save();  // a crash before this line rings again
+  }
+
+ private:
+  struct Plan {
+    std::optional<quern::WallTime> due;
+  };
+
+  void StartTimer() {
+    StayActive();
+    Cancel(timer_);
+    timer_ = After(std::max(*plan_->due - clock_->WallNow(), quern::Duration::zero()), Ring{});
+  }
+
+  quern::Clock* const clock_;
+  quern::State<Plan> plan_{this};
+  quern::TimerId timer_{};
+};
+
+void ShowSavedTimer(quern::System& system) {
+  system.Host<Teapot>({.idle_timeout = 10ms}, &system.clock()).IgnoreError();
+  auto rings = system.events().Subscribe<Ring>().value();
+  system.Grain<TeapotApi>("earl grey").Ask(Steep{100ms}).IgnoreError();
+  rings.Next(30s).IgnoreError();
+}
+// end: saved-timer
+
 template <typename G>
 void OpenShop(const std::string& folder, uint64_t day) {
   const auto store = quern::SqliteStateStore::Open({.path = folder + "/state.db"}).value();
@@ -110,6 +164,7 @@ void OpenShop(const std::string& folder, uint64_t day) {
 void Grains() {
   Show("grain", ShowGrain);
   Show("checkout", ShowCheckout);
+  Show("saved-timer", ShowSavedTimer);
 
   std::string folder = std::filesystem::temp_directory_path() / "quern-guide-XXXXXX";
   if (mkdtemp(folder.data()) == nullptr) {

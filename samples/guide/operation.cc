@@ -2,6 +2,7 @@
 
 #include <quern/runtime/header_scope.h>
 
+#include <cstdlib>
 #include <iostream>
 #include <sstream>
 
@@ -20,7 +21,10 @@ int RunShop(quern::System& system) {
       system.shutdown().On(quern::ShutdownPhase::kBeforeActorsStop, "inventory", take_inventory);
   if (!added.ok()) return 1;
 
-  return system.RunUntilSignal().ok() ? 0 : 1;
+  const quern::Status stopped = system.RunUntilSignal();
+  if (stopped.ok()) return 0;
+  std::cerr << stopped << "\n";
+  std::_Exit(1);  // a handler may be stuck
   // end: stop
 }
 
