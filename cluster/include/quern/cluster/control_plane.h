@@ -10,7 +10,7 @@
 // Thread-safe. No call blocks or suspends. Each callback runs exactly once, on a thread of the
 // provider: post to an Executor first. The destructor answers outstanding requests with kUnknown or
 // CANCELLED and stops the provider's threads. One conformance suite,
-// tests/cluster/control_plane_conformance_test.cc, runs on every provider.
+// quern/testing/control_plane_conformance.h, runs on every provider.
 
 #ifndef QUERN_CLUSTER_CONTROL_PLANE_H_
 #define QUERN_CLUSTER_CONTROL_PLANE_H_
