@@ -101,6 +101,7 @@ struct FakeInlet final : FakeEnd<Inlet, kInletId> {
     return offered;
   }
   void TakeHandled(std::vector<Handled>* out) override { *out = std::exchange(handled, {}); }
+  std::vector<uint64_t> TakeBack() override { return {}; }
   void SetContended(bool) override {}
   void SetSenders(size_t, std::optional<CloseReason>) override {}
   std::shared_ptr<InletMemory> Exchange(std::shared_ptr<InletMemory>) override { return nullptr; }

@@ -28,7 +28,7 @@ class Worker : public quern::Actor<WorkerApi> {
   // Each job arrives as a message, and the next one is taken when the handler has returned.
   void OnStart() { feed_ = jobs_.ReceiveInto(Self()).value(); }
   quern::Status On(const Job& job) {
-    return results_.Send({job.number, job.number * job.number}).status();
+    return results_.Send({job.number, job.number * job.number}).Wait().status();
   }
 
  private:

@@ -11,6 +11,7 @@ using enum Settlement::Kind;
 
 bool JobTaker::Step() {
   const bool closed = stopping() || inlet_->state().closed;
+  if (closed) inlet_->TakeBack();
   SettleHandled();
   if (!closed) {
     Offer();

@@ -53,7 +53,12 @@ void Inbox::Dismiss(const HandleState* handle, Aftermath& after) {
 void Inbox::Close(Aftermath& after) {
   Dismiss(nullptr, after);
   after.Wake(wake_);
-  if (ring_.empty() || !was_bound_) return;
+  if (was_bound_) DropTicketed(after);
+}
+
+std::vector<uint64_t> Inbox::DropTicketed(Aftermath& after) {
+  std::vector<uint64_t> tickets;
+  if (ring_.empty()) return tickets;
   const auto dropped = std::make_shared<ValueRing>(type_, /*tagged=*/false);
   const ValueMemory slot(type_, 1);
   for (size_t left = ring_.size(); left > 0; --left) {
@@ -61,8 +66,12 @@ void Inbox::Close(Aftermath& after) {
     ring_.Pop(slot.get(), &tag);
     (tag.ticket == 0 ? ring_ : *dropped).Push(slot.get(), tag);
     type_.destroy(slot.get());
+    if (tag.ticket == 0) continue;
+    tickets.push_back(tag.ticket);
+    bytes_ -= tag.bytes;
   }
   after.Keep(dropped);
+  return tickets;
 }
 
 void Inbox::Bind(NetworkWake wake) {

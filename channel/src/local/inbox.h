@@ -83,6 +83,8 @@ class Inbox {
 
   // Removes the values that will be delivered again, and wakes the network for the last time.
   void Close(Aftermath& after);
+  // Removes those values, and returns their tickets.
+  std::vector<uint64_t> DropTicketed(Aftermath& after);
 
   // ---- For the network (seam.h)
 

@@ -186,6 +186,13 @@ class InletAdapter final : public EndAdapter<Inlet, ReceiveEnd> {
     end_->inbox.TakeHandled(out);
   }
 
+  std::vector<uint64_t> TakeBack() override {
+    Locked locked(core_);
+    std::vector<uint64_t> tickets = end_->inbox.DropTicketed(locked);
+    core_.queue().Pump(locked);
+    return tickets;
+  }
+
   void SetSenders(size_t count, std::optional<CloseReason> reason) override {
     Locked locked(core_);
     Count(count, reason, locked);

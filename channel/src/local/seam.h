@@ -166,6 +166,10 @@ class Inlet : public NetworkEnd {
   // it once more after state() has reported the close.
   virtual void TakeHandled(std::vector<Handled>* out) = 0;
 
+  // Removes the unread values that have a ticket, because another receiver will get them. Returns
+  // their tickets.
+  virtual std::vector<uint64_t> TakeBack() = 0;
+
   // Tells the number of senders in other processes. `reason` is set if the last one has called
   // Close(), and not if it was lost. Receives then fail once the buffer is empty, unless this process
   // has a sender; the inlet itself applies ReceiveOptions::stay_open.

@@ -101,6 +101,7 @@ void Collector::SetPresent(const MemberId& member, Source& source, bool present,
 
 void Collector::End(const std::optional<Status>& reason) {
   if (ended_) return;
+  const std::vector<uint64_t> unread = inlet_->TakeBack();
   TakeHandled();
   ended_ = true;
   reason_ = reason;
@@ -109,6 +110,17 @@ void Collector::End(const std::optional<Status>& reason) {
     source.flow->End(reason);
   }
   if (std::exchange(contended_, false)) inlet_->SetContended(false);
+  Forget(unread);
+}
+
+// A later Collector must take these values again, and not drop them as duplicates.
+void Collector::Forget(const std::vector<uint64_t>& tickets) {
+  if (tickets.empty()) return;
+  const absl::flat_hash_set<uint64_t> unread(tickets.begin(), tickets.end());
+  const auto is_unread = [&unread](const auto& seen) { return unread.contains(seen.second); };
+  for (auto& [key, source] : senders_) absl::erase_if(source.seen, is_unread);
+  for (auto& [key, sender] : recalled_) absl::erase_if(sender.seen, is_unread);
+  for (const uint64_t ticket : tickets) tickets_.open.erase(ticket);
 }
 
 Time Collector::Run(Time now) {

@@ -73,6 +73,7 @@ class Collector {
   void SetPresent(const MemberId& member, Source& source, bool present,
                   std::optional<CloseReason> reason = {});
   void TakeHandled();
+  void Forget(const std::vector<uint64_t>& tickets);
   void ShareRoom(Time now);
   void Sweep(Time now);
 

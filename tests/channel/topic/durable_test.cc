@@ -134,6 +134,18 @@ TEST_F(DurableChannelTest, JobsThatAClosedWorkerHasNotReadReturnAtOnceAndNeverDi
   EXPECT_THAT(State(), ElementsAre("1"));
 }
 
+TEST_F(DurableChannelTest, JobsThatAStoppedHubHasGivenBackCannotBeReceivedThere) {
+  Send({"a", "b"});
+  const auto worker = Worker({.prefetch = 2});
+  Run(1s);
+  ASSERT_EQ(worker.size(), 2);
+
+  process_->Stop();
+
+  EXPECT_THAT(worker.Receive(), StatusIs(Code::kOutOfRange));
+  EXPECT_THAT(State(), ElementsAre("2"));
+}
+
 TEST_F(DurableChannelTest, RefusalsHaveTheirReasons) {
   queue_.jobs_max = 1;
   State();

@@ -120,6 +120,36 @@ TEST_F(WireTest, EffectivelyOnceHasNoDuplicatesAfterTheReceiversNodeHasJoinedAga
   EXPECT_EQ(Count(receipts, kAccepted), 3);
 }
 
+TEST_F(WireTest, AReceiverThatLeavesGivesUpTheUnreadValuesThatAnotherWillGet) {
+  Form(3);
+  const auto leaver = ReceiveOn(1);
+  const auto sender = SendOn(0, {.delivery = DeliveryMode::kEffectivelyOnce});
+  const auto receipts = SendAll(sender, Range(0, 5));
+  EXPECT_THAT(leaver.Receive(), IsOkAndHolds(0));
+  leaver.Ack();
+  const auto heir = ReceiveOn(2);
+
+  EXPECT_THAT(at(1).gossip->Leave(), IsOk());
+
+  EXPECT_THAT(Drain(leaver), IsEmpty());
+  EXPECT_EQ(Drain(heir), Range(1, 4));
+  EXPECT_EQ(Count(receipts, kAccepted), 5);
+}
+
+TEST_F(WireTest, ValuesThatAReceiverHasGivenUpAreNoDuplicatesWhenItReturns) {
+  Form(2);
+  const auto receiver = ReceiveOn(1);
+  const auto sender = SendOn(0, {.delivery = DeliveryMode::kEffectivelyOnce});
+  const auto receipts = SendAll(sender, Range(0, 3));
+  Run(100ms);
+
+  EXPECT_THAT(at(1).channels->Attach(*at(1).gossip), IsOk());
+  Run(30s);
+
+  EXPECT_EQ(Drain(receiver), Range(0, 3));
+  EXPECT_EQ(Count(receipts, kAccepted), 3);
+}
+
 TEST_F(WireTest, ANackRejectsTheValueWithItsStatus) {
   Form(2);
   const auto receiver = ReceiveOn(1, {.buffer = 100});

@@ -32,7 +32,7 @@ inline constexpr Duration kChannelWithdrawalTimeout = std::chrono::milliseconds(
 
 // How long a System that stops lets actors finish the values of their Feeds that need an
 // acknowledgement. They get at most half of the time that the stop has left.
-inline constexpr Duration kFeedFinishTimeout = std::chrono::seconds(10);
+inline constexpr Duration kFeedFinishTimeout = std::chrono::seconds(5);
 
 // The pause of a Feed after its actor has refused a value.
 inline constexpr Duration kFeedPause = std::chrono::milliseconds(10);
