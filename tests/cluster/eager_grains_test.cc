@@ -70,7 +70,8 @@ class EagerGrainsTest : public ::testing::Test {
     for (const auto& [other, process] : processes_) {
       Member& member = view->members.emplace_back();
       member.process_id = IdOf(other);
-      member.state = MemberState::kActive;
+      member.state = drained_ ? MemberState::kLeaving : MemberState::kActive;
+      member.drained = drained_;
       member.protocol_max = kProtocolLevelMax;
       member.placements = {{.kind = "job", .eager = true}};
     }
@@ -103,6 +104,7 @@ class EagerGrainsTest : public ::testing::Test {
   Keys activated_;
   Keys failed_;
   bool leased_ = true;
+  bool drained_ = false;
   bool spreads_ = false;  // the processes 2 and 3 host the restored grains
   uint64_t version_ = 1;
   uint64_t probes_ = 0;
@@ -202,6 +204,18 @@ TEST_F(EagerGrainsTest, TheNextCoordinatorFinishesTheWorkOfOneThatCrashes) {
     EXPECT_EQ(Records(), 0);
     Crash(2);
   }
+}
+
+TEST_F(EagerGrainsTest, ADrainedMemberRestoresThemIfNoActiveOneIsLeft) {
+  for (const size_t number : {1U, 2U, 3U}) Start(number);
+  Add(1, {"a"});
+  time_.RunFor(2s);
+  drained_ = true;
+
+  Crash(1);
+  time_.RunFor(60s);
+
+  EXPECT_THAT(activated_, ElementsAre("a"));
 }
 
 TEST_F(EagerGrainsTest, TheListOfAProcessThatHasJoinedAfterTheViewIsLeftAlone) {

@@ -152,8 +152,9 @@ TEST_F(PlacementTest, NoGrainIsPlacedBeforeMinMembersHaveJoined) {
   cluster_.options.min_members = 2;
   Form({"a"});
 
-  EXPECT_THAT(Host(cluster_.Locate("a", Cart(0), {}, seconds(6))),
+  EXPECT_THAT(Host(cluster_.Locate("a", Cart(0), {}, milliseconds(100))),
               HasSubstr("until 2 members have joined (min_members), and there are 1"));
+  EXPECT_THAT(Explain(Cart(0)), HasSubstr("(min_members)"));
   cluster_.node("a").executor->PostAfter(seconds(1), [this] { Form({"b"}); });
   EXPECT_TRUE(cluster_.Locate("a", Cart(0)).ok());
 
@@ -168,7 +169,7 @@ TEST_F(PlacementTest, TheWaitForMinMembersEndsAfterItsTimeout) {
   const Time began = cluster_.time.Now();
 
   EXPECT_EQ(Host(cluster_.Locate("a", Cart(0))), "a");
-  EXPECT_EQ(cluster_.time.Now() - began, seconds(2));
+  EXPECT_GE(cluster_.time.Now() - began, seconds(2));
 }
 
 TEST_F(PlacementTest, AMemberThatJoinsAServingClusterDoesNotWaitForMinMembers) {

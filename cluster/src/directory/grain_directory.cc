@@ -205,7 +205,13 @@ void GrainDirectory::Inspect(const GrainId& id, Time deadline, LocateDone done) 
   impl_->inspector.Inspect(id, deadline, std::move(done));
 }
 Explanation GrainDirectory::Explain(const GrainId& id, const Location* where) const {
-  return impl_->inspector.Explain(id, where);
+  Explanation explanation = impl_->inspector.Explain(id, where);
+  const internal::StartBarrier& barrier = impl_->owner.barrier();
+  if (where == nullptr && !barrier.open()) {
+    explanation.why += "; " + barrier.WhyClosed();
+    explanation.next_node.clear();
+  }
+  return explanation;
 }
 bool GrainDirectory::CanMove(const GrainId& id) const { return impl_->mover.CanMove(id); }
 

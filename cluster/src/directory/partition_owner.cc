@@ -74,7 +74,8 @@ void PartitionOwner::OnReport(const remoting::NodeIdentity& from, const v1::Repo
   for (const v1::Activation& activation : report.activations()) {
     Merge(from.process_id, activation, &answer);
   }
-  bool completed = report.serves_grains() && barrier_.Open();
+  if (report.serves_grains()) barrier_.Open();
+  bool completed = false;
   for (const uint32_t number : report.partitions()) {
     completed |= partitions_.AddReport(number, from.process_id);
   }
@@ -210,13 +211,14 @@ void PartitionOwner::Advance(const GrainId& id) {
 // ---- Placing, and asking whether an activation has ended
 
 void PartitionOwner::Place(const GrainId& id, Entry& entry) {
-  if (entry.choosing || !barrier_.open()) return;
+  if (entry.choosing) return;
   PlacementRule rule(core_, id.kind);
   std::erase_if(rule.candidates, [&](const Member* member) {
     return entry.refused_by.contains(member->process_id);
   });
-  if (core_.frozen || rule.candidates.empty()) {
+  if (core_.frozen || !barrier_.open() || rule.candidates.empty()) {
     Status why = entry.refusal.ok() ? hosts_.WhyNone(id, rule) : entry.refusal;
+    if (!barrier_.open()) why = absl::UnavailableError(barrier_.WhyClosed());
     if (core_.frozen) {
       why = absl::UnavailableError("place " + id.ToString() +
                                    ": the control plane has lost writes; nothing is claimed");
@@ -490,7 +492,6 @@ std::string PartitionOwner::WhyWaiting(const GrainId& id) const {
     }
     return why;
   }
-  if (!barrier_.open()) return why + barrier_.WhyClosed();
   const auto found = entries_.find(id);
   const Member* host = found == entries_.end() ? nullptr : core_.view->Find(found->second.host);
   if (host == nullptr) return why + "no answer from any host";

@@ -49,6 +49,7 @@ class PartitionOwner {
   void OnMoveAnnounced(const remoting::NodeIdentity& from, const v1::MoveAnnounced& move,
                        const GrainDirectory::Reply& reply);
 
+  const StartBarrier& barrier() const { return barrier_; }
   std::vector<DirectoryEntry> entries() const;
   void FillStats(DirectoryStats* stats) const;
 
@@ -112,7 +113,7 @@ class PartitionOwner {
   DirectoryCore& core_;
   OwnedPartitions partitions_;
   HostSelector hosts_;
-  StartBarrier barrier_{core_, [this] { AdvanceAll(); }};
+  StartBarrier barrier_{core_};
   Entries entries_;
   size_t waiting_ = 0;
   uint64_t counter_ = 0;  // of the epochs that it assigns

@@ -5,7 +5,6 @@
 #define QUERN_CLUSTER_SRC_DIRECTORY_START_BARRIER_H_
 
 #include <algorithm>
-#include <functional>
 #include <string>
 #include <utility>
 
@@ -15,26 +14,22 @@ namespace quern::cluster::internal {
 
 class StartBarrier {
  public:
-  // `on_timeout` is called if the barrier opens because its time has passed.
-  StartBarrier(DirectoryCore& core, std::function<void()> on_timeout)
-      : core_(core), on_timeout_(std::move(on_timeout)) {}
+  explicit StartBarrier(DirectoryCore& core) : core_(core) {}
 
   bool open() const { return open_; }
 
-  // Opens it, because the cluster has served grains before this member joined. Returns true if it was
-  // closed.
-  bool Open() { return !std::exchange(open_, true); }
+  // Opens it, because the cluster has served grains before this member joined.
+  void Open() { open_ = true; }
 
   void OnView() {
     open_ = open_ || Active() >= core_.options.min_members;
     const Duration timeout = core_.options.min_members_timeout;
     if (open_ || timeout == Duration::max() || std::exchange(armed_, true)) return;
     core_.After(timeout, [this] {
-      if (!Open()) return;
+      if (std::exchange(open_, true)) return;
       core_.logger.Log(LogLevel::kWarn,
                        "grains are placed although fewer than min_members have joined",
                        {{"members", Active()}, {"min_members", core_.options.min_members}});
-      on_timeout_();
     });
   }
 
@@ -51,7 +46,6 @@ class StartBarrier {
   }
 
   DirectoryCore& core_;
-  const std::function<void()> on_timeout_;
   bool open_ = core_.options.min_members <= 1;
   bool armed_ = false;
 };

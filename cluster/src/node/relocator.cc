@@ -66,10 +66,10 @@ void Relocator::OnDeactivated(const GrainId& id, const Epoch& epoch) {
 }
 
 void Relocator::HandOver(const GrainId& id, const Epoch& epoch, MoveCause cause) {
-  ++handing_over_;
+  ++handing_over_[id.kind];
   directory_.Locate(id, epoch, TimeAfter(context_.options.clock->Now(), kActivateTimeout),
                     [this, id, cause](const StatusOr<Location>& location) {
-                      --handing_over_;
+                      --handing_over_[id.kind];
                       Report(id, cause, location.status());
                       const bool stays = location.ok() ? location->is_local
                                                        : EagerRestorer::MayPass(location.status());
@@ -92,7 +92,19 @@ void Relocator::Report(const GrainId& id, MoveCause cause, const Status& result)
                                {{"grain", id.ToString()}, {"why", WithoutOutcomeMark(result)}});
 }
 
-bool Relocator::Settle() { return handing_over_ == 0 && (!list_ || list_->Flush()); }
+// When all nodes leave at once, a grain may lose its last host on the way. It is still in the list.
+size_t Relocator::HandOversWithAHost() const {
+  size_t count = 0;
+  for (const auto& [kind, grains] : handing_over_) {
+    const auto can_host = [&kind](const Member& member) {
+      return member.state == MemberState::kActive && member.Hosts(kind);
+    };
+    if (std::ranges::any_of(context_.view->members, can_host)) count += grains;
+  }
+  return count;
+}
+
+bool Relocator::Settle() { return HandOversWithAHost() == 0 && (!list_ || list_->Flush()); }
 
 void Relocator::AwaitDrained(Time deadline, std::function<void(Status)> done) {
   const std::string what = "drain " + context_.options.node_id + ": ";
@@ -102,9 +114,10 @@ void Relocator::AwaitDrained(Time deadline, std::function<void(Status)> done) {
   const auto can_move = [this](const ActivationInfo& grain) {
     return directory_.CanMove(grain.id);
   };
-  const size_t left = handing_over_ + (context_.options.disable_relocation
-                                           ? 0
-                                           : std::ranges::count_if(directory_.hosted(), can_move));
+  const size_t left =
+      HandOversWithAHost() + (context_.options.disable_relocation
+                                  ? 0
+                                  : std::ranges::count_if(directory_.hosted(), can_move));
   if (left == 0) return done(absl::OkStatus());
   if (context_.options.clock->Now() >= deadline) {
     return done(absl::DeadlineExceededError(what + std::to_string(left) +

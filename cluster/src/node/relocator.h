@@ -8,7 +8,9 @@
 
 #include <cstddef>
 #include <functional>
+#include <map>
 #include <optional>
+#include <string>
 #include <unordered_map>
 
 #include "node/cluster_report.h"
@@ -44,6 +46,7 @@ class Relocator {
   const Member* self() const { return context_.view->Find(context_.process_id); }
   void Activate(const GrainId& id, std::function<void(const Status&)> done);
   void HandOver(const GrainId& id, const Epoch& epoch, MoveCause cause);
+  size_t HandOversWithAHost() const;
   void Report(const GrainId& id, MoveCause cause, const Status& result);
 
   NodeContext& context_;
@@ -54,7 +57,7 @@ class Relocator {
   EagerRestorer restorer_;
   std::optional<EagerList> list_;                               // from the first eager grain on
   std::unordered_map<GrainId, MoveCause, GrainIdHash> moving_;  // have been told to end
-  size_t handing_over_ = 0;
+  std::map<std::string, size_t> handing_over_;                  // by kind
   Time warned_at_ = Time::min();
 };
 

@@ -37,7 +37,10 @@ bool EagerRestorer::MayPass(const Status& failure) {
 
 // A cluster without eager kinds reads nothing.
 bool EagerRestorer::IsResponsible() const {
-  const Member* const coordinator = view_->Coordinator();
+  const Member* coordinator = view_->Coordinator();
+  for (const Member& member : view_->members) {
+    if (coordinator == nullptr && member.drained) coordinator = &member;  // all are drained
+  }
   return coordinator != nullptr && coordinator->process_id == self_ && view_->Level() >= 1 &&
          std::ranges::any_of(view_->members, [](const Member& member) {
            return std::ranges::any_of(member.placements, &KindPlacement::eager);
