@@ -1,3 +1,6 @@
+// All transitions of a directory entry are in this one file. Each of them changes the phase, the
+// ticket and the waiters of the entry together, so they have to be read and checked together.
+
 #include "directory/partition_owner.h"
 
 #include <algorithm>
