@@ -1,4 +1,4 @@
-// The processes of the fault cases, one role each. cases.py starts them and reads what they print.
+// The processes of the fault cases, one role each. stage.py starts them and reads what they print.
 //
 //   quern_faults broker|node|client|watches NAME=VALUE..
 

@@ -2,7 +2,7 @@
 
     main.py --program quern_faults --nats-server PATH [--quick] [--list] [CASE..]
 
-The cases are in cases.py. A case that fails names the promise that broke and shows the history around it.
+The cases are in *_cases.py. A case that fails names the promise that broke and shows the history around it.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ import time
 
 import cases
 from processes import Failure
+from stage import Stage
 
 
 def find_nats_server() -> str | None:
@@ -33,6 +34,7 @@ def main() -> int:
     parser.add_argument("cases", nargs="*", metavar="CASE")
     options = parser.parse_args()
 
+    cases.load()
     unknown = set(options.cases) - set(cases.CASES)
     if unknown:
         parser.error(f"no such case: {', '.join(sorted(unknown))} (--list names them)")
@@ -60,7 +62,7 @@ def run(case: cases.Case, program: pathlib.Path, nats_server: str) -> bool:
 
     print(f"==> {case.name}: {case.about}", flush=True)
     with tempfile.TemporaryDirectory(prefix="quern-faults-") as folder:
-        stage = cases.Stage(program, nats_server, pathlib.Path(folder), say)
+        stage = Stage(program, nats_server, pathlib.Path(folder), say)
         try:
             case.play(stage)
         except Failure as failure:
