@@ -9,6 +9,10 @@ quern_cc_binary(
   NAME quern_faults
   SRCS broker.cc client.cc main.cc member.cc node.cc watches.cc
   DEPS quern::cluster quern::control_plane_nats)
+if(TARGET quern_control_plane_etcd)
+  target_link_libraries(quern_faults PRIVATE quern::control_plane_etcd)
+  target_compile_definitions(quern_faults PRIVATE QUERN_FAULTS_WITH_ETCD)
+endif()
 
 add_test(NAME faults.history COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/history_test.py)
 set_tests_properties(faults.history PROPERTIES LABELS unit TIMEOUT 60)
@@ -22,8 +26,8 @@ endif()
 
 # The cases that are not listed here take long.
 foreach(case broker_restarts handshake_refused wrong_password broker_hangs member_killed watches text_that_is_not_utf8
-             state_too_large memory_store_on_a_cluster own_stores_on_a_cluster)
+             state_too_large memory_store_on_a_cluster own_stores_on_a_cluster member_is_not_heard)
   add_test(NAME faults.${case} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/main.py
                                        --program $<TARGET_FILE:quern_faults> ${case})
-  set_tests_properties(faults.${case} PROPERTIES LABELS integration TIMEOUT 300)
+  set_tests_properties(faults.${case} PROPERTIES LABELS integration TIMEOUT 300 SKIP_REGULAR_EXPRESSION "SKIPPED: ")
 endforeach()

@@ -9,7 +9,7 @@ import signal
 import subprocess
 
 from cases import case
-from processes import Failure, Process, Refuser
+from processes import Failure, Process, Refuser, Skipped
 from stage import AGAIN, START, Stage, let_pass
 
 
@@ -120,8 +120,7 @@ def disk_full(stage: Stage) -> None:
     own = ["unshare", "-m" if os.getuid() == 0 else "-Urm", "sh", "-c",
            'mount -t tmpfs -o size=24m tmpfs "$0" && exec "$@"', os.fspath(disk)]
     if subprocess.run([*own, "true"], check=False).returncode != 0:
-        stage.say("skipped: this needs the right to mount a small file system")
-        return
+        raise Skipped("this needs the right to mount a small file system")
     broker, url, _ = supervised(stage, "hang_ms=3000", before=own)
     stage.nodes(url, 3)
     client = stage.client(url)

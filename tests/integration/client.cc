@@ -1,14 +1,18 @@
-// A member that hosts nothing and sends asks to counters all the time. It records every ask, reads
+// A member that sends asks to counters all the time. It records every ask, reads
 // the stored state of the grains at the end, and writes both to a file, which history.py checks.
 //
 // Prints "joined", then one line for each line on its standard input:
 //   check          waits until every grain has answered an ask that began after now; "all answered"
 //   work COUNT     waits until COUNT further asks were answered; "worked"
 //   tell KEY WORDS sends a Command to the blob KEY; "told MILLISECONDS ok SIZE" or "told .. STATUS"
+//   now            "now MICROSECONDS", on the clock of the history
+//   follow NODE    finds a grain on NODE, "following"; asks it until another node answers, "moved
+//                  NANOSECONDS" on the monotonic clock of the machine
 //   end            stops asking, writes the history; "written"
 
 #include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <fstream>
 #include <iostream>
@@ -29,6 +33,8 @@ constexpr Duration kPause = 5ms;
 constexpr Duration kCheckTimeout = 1s;
 constexpr Duration kAuditTimeout = 5s;
 constexpr int kAuditTries = 6;
+constexpr int kFollowKeysMax = 1000;
+constexpr Duration kFollowMax = 2min;
 
 std::string OneLine(const Status& status) {
   std::string text = status.ToString();
@@ -70,10 +76,10 @@ class Load {
     }
   }
 
-  // Returns when `count` further asks were answered.
+  // Returns when `count` further asks were answered, or at once if no thread asks.
   void AwaitAnswers(uint64_t count) {
     const uint64_t enough = answers_ + count;
-    while (answers_ < enough) Pause();
+    while (!threads_.empty() && answers_ < enough) Pause();
   }
 
   // Writes lines of tab-separated fields: the asks in the order of their replies, then the stored
@@ -93,20 +99,39 @@ class Load {
     }
   }
 
+  // Asks a grain of `node` until another node answers for it. The grain is not in the history.
+  void Follow(const std::string& node) {
+    for (int i = 0; i < kFollowKeysMax; ++i) {
+      const Ref<CounterApi> grain = Grain(grains_ + followed_++);
+      StatusOr<Answer> answer = grain.Ask(Add{0}, timeout_);
+      if (!answer.ok() || answer->node != node) continue;
+      std::cout << "following" << std::endl;
+      const Time deadline = SystemClock().Now() + kFollowMax;
+      while (!answer.ok() || answer->node == node) {
+        if (SystemClock().Now() > deadline || !Pause(1ms)) return;
+        answer = grain.Ask(Read{}, timeout_);
+      }
+      const auto now = std::chrono::steady_clock::now().time_since_epoch();
+      std::cout << "moved " << std::chrono::nanoseconds(now).count() << std::endl;
+      return;
+    }
+  }
+
+  // Returns the time of the history, in microseconds.
+  int64_t Now() const {
+    return std::chrono::duration_cast<std::chrono::microseconds>(SystemClock().Now() - started_)
+        .count();
+  }
+
  private:
   Ref<CounterApi> Grain(int grain) {
     return system_.Grain<CounterApi>("g" + std::to_string(grain));
   }
 
-  // Waits for kPause. Returns false once stopped.
-  bool Pause() {
+  // Returns false once stopped.
+  bool Pause(Duration length = kPause) {
     std::unique_lock lock(mutex_);
-    return !stopped_.wait_for(lock, kPause, [this] { return stopping_; });
-  }
-
-  int64_t Now() const {
-    return std::chrono::duration_cast<std::chrono::microseconds>(SystemClock().Now() - started_)
-        .count();
+    return !stopped_.wait_for(lock, length, [this] { return stopping_; });
   }
 
   void Run(int thread) {
@@ -136,6 +161,7 @@ class Load {
   const int grains_;
   const Duration timeout_;
   const Time started_;
+  int followed_ = 0;
   std::atomic<uint64_t> last_id_{0};
   std::atomic<uint64_t> answers_{0};
   std::vector<std::vector<std::string>> histories_;  // one per thread
@@ -156,9 +182,13 @@ void Tell(System& system, const std::string& key, const std::string& words, Dura
 }  // namespace
 
 // Takes the options of a member, and: history=FILE [grains=N] [threads=N] [timeout_ms=N]
+// [host=yes: it hosts counters, too]
 int RunClient(const Options& options) {
   auto member = Member::Connect(options);
   Status ready = member.status();
+  if (ready.ok() && options.Text("host") == "yes") {
+    ready = (*member)->system().Host<Counter>({}, (*member)->id());
+  }
   if (ready.ok()) {
     ready = (*member)->Join([](const Status& why) { std::cout << "evicted " << why << std::endl; });
   }
@@ -177,6 +207,10 @@ int RunClient(const Options& options) {
     } else if (line.starts_with("work ")) {
       load.AwaitAnswers(std::stoull(line.substr(5)));
       std::cout << "worked" << std::endl;
+    } else if (line == "now") {
+      std::cout << "now " << load.Now() << std::endl;
+    } else if (line.starts_with("follow ")) {
+      load.Follow(line.substr(7));
     } else if (line.starts_with("tell ")) {
       const size_t end = line.find(' ', 5);
       Tell((*member)->system(), line.substr(5, end - 5), line.substr(end + 1), 10s);

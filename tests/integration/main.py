@@ -8,21 +8,15 @@ The cases are in *_cases.py. A case that fails names the promise that broke and 
 from __future__ import annotations
 
 import argparse
-import os
 import pathlib
-import shutil
+import signal
 import sys
 import tempfile
 import time
 
 import cases
-from processes import Failure
+from processes import Failure, Skipped, find_nats_server
 from stage import Stage
-
-
-def find_nats_server() -> str | None:
-    """Searches as quern::cluster::NatsServer does: Debian installs it in /usr/sbin, which is on few users' PATH."""
-    return os.environ.get("QUERN_NATS_SERVER") or shutil.which("nats-server", path=f"{os.environ['PATH']}:/usr/sbin")
 
 
 def main() -> int:
@@ -49,12 +43,17 @@ def main() -> int:
     if options.nats_server is None:
         parser.error("no nats-server was found: apt-get install nats-server, or set QUERN_NATS_SERVER")
 
-    failed = [case.name for case in chosen if not run(case, options.program, options.nats_server)]
-    print(f"{len(chosen) - len(failed)} of {len(chosen)} cases passed" + (f"; failed: {' '.join(failed)}" if failed else ""))
-    return 1 if failed else 0
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the namespaces of a case are removed
+    names: dict[str, list[str]] = {"passed": [], "skipped": [], "failed": []}
+    for case in chosen:
+        names[run(case, options.program, options.nats_server)].append(case.name)
+    others = "".join(f"; {outcome}: {' '.join(names[outcome])}" for outcome in ("skipped", "failed") if names[outcome])
+    print(f"{len(names['passed'])} of {len(chosen)} cases passed{others}")
+    return 1 if names["failed"] else 0
 
 
-def run(case: cases.Case, program: pathlib.Path, nats_server: str) -> bool:
+def run(case: cases.Case, program: pathlib.Path, nats_server: str) -> str:
+    """Returns "passed", "skipped" or "failed"."""
     begin = time.monotonic()
 
     def say(text: str) -> None:
@@ -69,11 +68,14 @@ def run(case: cases.Case, program: pathlib.Path, nats_server: str) -> bool:
             say(f"BROKEN: {failure}")
             for line in failure.shown:
                 print(f"           {line}", flush=True)
-            return False
+            return "failed"
+        except Skipped as missing:
+            say(f"SKIPPED: {missing}")
+            return "skipped"
         finally:
             stage.clear()
     say("passed")
-    return True
+    return "passed"
 
 
 if __name__ == "__main__":

@@ -2,10 +2,27 @@
 
 #include <utility>
 
+#include "quern/cluster/nats_control_plane.h"
+#ifdef QUERN_FAULTS_WITH_ETCD
+#include "quern/cluster/etcd_control_plane.h"
+#endif
+
 namespace quern::faults {
 namespace {
 
 constexpr const char* kCluster = "faults";
+
+StatusOr<std::unique_ptr<cluster::ControlPlane>> ConnectTo(const std::string& url, Duration lease,
+                                                           Logger* logger) {
+#ifdef QUERN_FAULTS_WITH_ETCD
+  if (url.starts_with("etcd:")) {
+    return cluster::EtcdControlPlane::Connect(
+        {.url = url, .cluster = kCluster, .lease_ttl = lease, .logger = logger});
+  }
+#endif
+  return cluster::NatsControlPlane::Connect(
+      {.url = url, .cluster = kCluster, .lease_ttl = lease, .logger = logger});
+}
 
 }  // namespace
 
@@ -13,13 +30,11 @@ StatusOr<std::unique_ptr<Member>> Member::Connect(const Options& options) {
   std::unique_ptr<Member> member(new Member);
   member->id_ = options.Text("id");
   member->role_ = options.Text("roles");
+  member->listen_ = options.Text("listen");
   member->lease_ = cluster::LeaseTimes().DividedBy(options.Number("divide", 1));
   member->logger_ = StderrLogger(member->id_, LogLevel::kWarn, LogFormat::kText, SystemClock());
   for (auto* plane : {&member->records_, &member->leases_, &member->states_}) {
-    auto connected = cluster::NatsControlPlane::Connect({.url = options.Text("url"),
-                                                         .cluster = kCluster,
-                                                         .lease_ttl = member->lease_.length,
-                                                         .logger = member->logger_.get()});
+    auto connected = ConnectTo(options.Text("url"), member->lease_.length, member->logger_.get());
     if (!connected.ok()) return connected.status();
     *plane = *std::move(connected);
   }
@@ -45,6 +60,12 @@ Status Member::Join(std::function<void(const Status& why)> on_evicted) {
   options.cluster_id = kCluster;
   options.node_id = id_;
   if (!role_.empty()) options.roles = {role_};
+#ifndef QUERN_FAULTS_FIRST_VERSION
+  if (!listen_.empty()) {
+    options.listen_address = listen_;
+    options.security.insecure = true;  // the namespaces reach nothing but each other
+  }
+#endif
   options.records = records_.get();
   options.leases = leases_.get();
   options.lease = lease_;

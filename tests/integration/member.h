@@ -11,7 +11,6 @@
 #include "counter.h"
 #include "options.h"
 #include "quern/cluster/control_plane_state_store.h"
-#include "quern/cluster/nats_control_plane.h"
 #include "quern/cluster/node.h"
 #include "quern/remoting/asio_io.h"
 #include "quern/runtime/memory_state_store.h"
@@ -21,7 +20,7 @@ namespace quern::faults {
 class Member {
  public:
   // url=.. id=.. [divide=N: the lease times, divided] [roles=TEXT] [store=memory: the System's
-  // default, or own: one that is given to it]
+  // default, or own: one that is given to it] [listen=HOST:PORT, in a network namespace]
   static StatusOr<std::unique_ptr<Member>> Connect(const Options& options);
 
   Member(const Member&) = delete;
@@ -39,11 +38,12 @@ class Member {
 
   std::string id_;
   std::string role_;
+  std::string listen_;
   cluster::LeaseTimes lease_;
   std::unique_ptr<Logger> logger_;
-  std::unique_ptr<cluster::NatsControlPlane> records_;
-  std::unique_ptr<cluster::NatsControlPlane> leases_;
-  std::unique_ptr<cluster::NatsControlPlane> states_;
+  std::unique_ptr<cluster::ControlPlane> records_;
+  std::unique_ptr<cluster::ControlPlane> leases_;
+  std::unique_ptr<cluster::ControlPlane> states_;
   std::unique_ptr<remoting::AsioIo> io_;
   std::unique_ptr<cluster::ControlPlaneStateStore> store_;
   MemoryStateStore own_store_;

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import collections.abc
+import contextlib
 import os
 import pathlib
 import random
+import shutil
 import signal
 import socket
 import subprocess
@@ -24,6 +26,15 @@ class Failure(Exception):
         self.shown = list(shown)
 
 
+class Skipped(Exception):
+    """This machine or user cannot run the case. The text says what is missing."""
+
+
+def find_nats_server() -> str | None:
+    """Searches as quern::cluster::NatsServer does: Debian installs it in /usr/sbin, which is on few users' PATH."""
+    return os.environ.get("QUERN_NATS_SERVER") or shutil.which("nats-server", path=f"{os.environ['PATH']}:/usr/sbin")
+
+
 def free_port() -> int:
     """Returns a free port below the range of outgoing connections."""
     while True:
@@ -37,15 +48,19 @@ def free_port() -> int:
 
 
 class Process:
-    """A program whose output is stored line by line. It is killed when this process ends."""
+    """A program whose output is stored line by line. It is killed when the thread that started it ends.
 
-    def __init__(self, name: str, arguments: list[str | bytes]) -> None:
+    With `group`, signals also reach its children, such as a program that `unshare --fork` has started.
+    """
+
+    def __init__(self, name: str, arguments: collections.abc.Sequence[str | bytes], group: bool = False) -> None:
         self.name = name
+        self._group = group
         self.lines: list[str] = []
         self._read = 0  # number of lines that a wait has consumed
         self._changed = threading.Condition()
         self._process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *arguments], stdin=subprocess.PIPE,
-                                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, process_group=0 if group else None)
         self.pid = self._process.pid
         self._reader = threading.Thread(target=self._take_lines)
         self._reader.start()
@@ -79,7 +94,7 @@ class Process:
                     raise Failure(promise, [f"{self.name} {why}; its last lines:", *self.tail()])
                 self._changed.wait(min(left, 1.0))
 
-    def command(self, line: str | bytes, answer: str, patience: float, promise: str) -> str:
+    def command(self, line: str | bytes, answer: str | tuple[str, ...], patience: float, promise: str) -> str:
         """Writes to its standard input and waits for the answer."""
         with self._changed:
             self._read = len(self.lines)
@@ -99,7 +114,11 @@ class Process:
         return [f"  {self.name}: {line[:300]}" for line in self.lines[-LINES_SHOWN:]]
 
     def signal(self, number: signal.Signals) -> None:
-        self._process.send_signal(number)
+        if not self._group:
+            self._process.send_signal(number)
+        elif self._process.poll() is None:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(self.pid, number)
 
     def end(self, patience: float = END_PATIENCE) -> int | None:
         """Sends SIGTERM, and SIGKILL after `patience`. Returns the exit status, or None if the process was killed."""
@@ -122,7 +141,10 @@ class Process:
 class Broker:
     """A nats-server as an operator runs it: on a fixed port, with a configuration that may change."""
 
-    def __init__(self, program: str, folder: pathlib.Path, port: int | None = None, configuration: str = "") -> None:
+    def __init__(self, program: str, folder: pathlib.Path, port: int | None = None, configuration: str = "",
+                 host: str = "127.0.0.1", before: collections.abc.Sequence[str] = ()) -> None:
+        self._host = host
+        self._before = before
         self._program = program
         self._folder = folder
         self._configuration = folder / "nats.conf"
@@ -131,14 +153,14 @@ class Broker:
         self.write(configuration)
 
     def write(self, configuration: str) -> None:
-        self._configuration.write_text(f'listen: "127.0.0.1:{self.port}"\n'
+        self._configuration.write_text(f'listen: "{self._host}:{self.port}"\n'
                                        f'jetstream {{ store_dir: "{self._folder}/jetstream" }}\n{configuration}\n')
 
     def url(self, user: str = "") -> str:
-        return f"nats://{user}127.0.0.1:{self.port}"
+        return f"nats://{user}{self._host}:{self.port}"
 
     def start(self) -> Process:
-        self.process = Process("broker", [self._program, "-c", os.fspath(self._configuration)])
+        self.process = Process("broker", [*self._before, self._program, "-c", os.fspath(self._configuration)], bool(self._before))
         self.process.wait_for("Server is ready", 30, "nats-server starts")
         return self.process
 

@@ -8,6 +8,7 @@ import pathlib
 import time
 
 from history import History
+from machines import Machines
 from processes import Broker, Failure, Process
 
 # Lease times are divided by this: a lease of 5 s, which a loaded machine can still renew.
@@ -32,18 +33,27 @@ class Stage:
         self.say = say
         self._processes: list[Process] = []
         self._brokers: list[Broker] = []
+        self._machines: list[Machines] = []
 
-    def broker(self, port: int | None = None, configuration: str = "") -> Broker:
-        broker = Broker(self.nats_server, self.folder, port, configuration)
+    def machines(self, names: list[str]) -> Machines:
+        self._machines.append(Machines(names))
+        return self._machines[-1]
+
+    def start(self, name: str, arguments: collections.abc.Sequence[str | bytes], before: collections.abc.Sequence[str] = ()) -> Process:
+        """Starts a program, by way of the command `before` if there is one."""
+        self._processes.append(Process(name, [*before, *arguments], group="--fork" in before))
+        return self._processes[-1]
+
+    def broker(self, port: int | None = None, configuration: str = "", host: str = "127.0.0.1",
+               before: collections.abc.Sequence[str] = ()) -> Broker:
+        broker = Broker(self.nats_server, self.folder, port, configuration, host, before)
         self._brokers.append(broker)
         return broker
 
     def role(self, role: str, name: str, *options: str | bytes, before: collections.abc.Sequence[str] = (),
              program: str = "") -> Process:
         os.environ["QUERN_NATS_SERVER"] = self.nats_server
-        process = Process(name, [*before, program or self.program, role, f"id={name}", *options])
-        self._processes.append(process)
-        return process
+        return self.start(name, [program or self.program, role, f"id={name}", *options], before)
 
     def node(self, name: str, url: str, *options: str | bytes, divide: int = DIVIDE) -> Process:
         return self.role("node", name, f"url={url}", f"divide={divide}", *options)
@@ -54,8 +64,9 @@ class Stage:
             node.wait_for("joined", START, STARTS)
         return nodes
 
-    def client(self, url: str, *options: str, divide: int = DIVIDE) -> Process:
-        client = self.role("client", "client", f"url={url}", f"history={self.folder}/history", f"divide={divide}", *options)
+    def client(self, url: str, *options: str, divide: int = DIVIDE, before: collections.abc.Sequence[str] = ()) -> Process:
+        client = self.role("client", "client", f"url={url}", f"history={self.folder}/history", f"divide={divide}", *options,
+                           before=before)
         client.wait_for("joined", START, STARTS)
         self.check(client, START)
         self.work(client)
@@ -87,6 +98,8 @@ class Stage:
     def clear(self) -> None:
         for process in self._processes + [broker.process for broker in self._brokers if broker.process]:
             process.kill()
+        for machines in self._machines:
+            machines.remove()
 
 
 def let_pass(stage: Stage, seconds: float, why: str) -> None:

@@ -8,7 +8,6 @@ status 77 without it.
 
 from __future__ import annotations
 
-import os
 import pathlib
 import shutil
 import subprocess
@@ -16,10 +15,11 @@ import sys
 import tempfile
 
 import processes
+from machines import Machines
 
 PATIENCE = 30.0
 SKIPPED = 77
-EAST = "10.213.0.1"
+EAST = "10.213.0.1"  # Machines numbers them in order
 WEST = "10.213.0.2"
 NATS_CONFIG = """
 host: {host}
@@ -34,31 +34,9 @@ def run(*arguments: str) -> None:
     subprocess.run(arguments, check=True, capture_output=True, text=True)
 
 
-class Machines:
-    """Two network namespaces with a cable between them. Nothing outside is reachable."""
-
-    def __init__(self) -> None:
-        self.east = f"quern-east-{os.getpid()}"
-        self.west = f"quern-west-{os.getpid()}"
-        self._made: list[str] = []
-
-    def connect(self) -> None:
-        for name in (self.east, self.west):
-            run("ip", "netns", "add", name)
-            self._made.append(name)
-        run("ip", "-n", self.east, "link", "add", "cable", "type", "veth", "peer", "name", "cable", "netns", self.west)
-        for name, address in ((self.east, EAST), (self.west, WEST)):
-            run("ip", "-n", name, "address", "add", f"{address}/24", "dev", "cable")
-            run("ip", "-n", name, "link", "set", "cable", "up")
-            run("ip", "-n", name, "link", "set", "lo", "up")
-
-    def start(self, machine: str, name: str, arguments: list[str], variables: dict[str, str]) -> processes.Process:
-        settings = [f"{key}={value}" for key, value in variables.items()]
-        return processes.Process(name, ["ip", "netns", "exec", machine, "env", *settings, *arguments])
-
-    def remove(self) -> None:
-        for name in self._made:
-            subprocess.run(["ip", "netns", "delete", name], check=False)
+def start(machines: Machines, machine: str, name: str, arguments: list[str], variables: dict[str, str]) -> processes.Process:
+    settings = [f"{key}={value}" for key, value in variables.items()]
+    return processes.Process(name, [*machines.enter(machine), "env", *settings, *arguments], group=True)
 
 
 def visit(process: processes.Process) -> int:
@@ -72,21 +50,21 @@ def try_cluster(machines: Machines, program: str, quern: str, folder: pathlib.Pa
         "/CN=nats", "-addext", f"subjectAltName=IP:{EAST}", "-keyout", f"{folder}/nats-key.pem", "-out", f"{folder}/nats.pem")
     (folder / "nats.conf").write_text(NATS_CONFIG.format(host=EAST, folder=folder))
     (folder / "nats-login").write_text("shop:open sesame\n")
-    nats = machines.start(machines.east, "nats", ["nats-server", "-c", f"{folder}/nats.conf"], {})
+    nats = start(machines, "east", "nats", ["nats-server", "-c", f"{folder}/nats.conf"], {})
     nats.wait_for("Server is ready", PATIENCE, "the nats-server starts")
 
     shared = {"QUERN_CONTROL_PLANE": f"tls://{EAST}:4222", "QUERN_CONTROL_PLANE_CA_FILE": f"{folder}/nats.pem",
               "QUERN_CONTROL_PLANE_CREDENTIALS_FILE": f"{folder}/nats-login", "QUERN_LEASE": "5s"}
     key = {"QUERN_KEY_FILE": f"{folder}/shop.keys"}
-    east = machines.start(machines.east, "east", [program], shared | key | {"QUERN_LISTEN": f"{EAST}:7000"})
+    east = start(machines, "east", "east", [program], shared | key | {"QUERN_LISTEN": f"{EAST}:7000"})
     visit(east)
-    west = machines.start(machines.west, "west", [program], shared | key | {"QUERN_LISTEN": "0.0.0.0:7000"})
+    west = start(machines, "west", "west", [program], shared | key | {"QUERN_LISTEN": "0.0.0.0:7000"})
     visit(west)
     visit(east)
 
-    no_key = machines.start(machines.west, "no key", [program], shared | {"QUERN_LISTEN": f"{WEST}:7001"})
+    no_key = start(machines, "west", "no key", [program], shared | {"QUERN_LISTEN": f"{WEST}:7001"})
     no_key.wait_for("key_file", PATIENCE, "a node without a key is told what to set")
-    open_node = machines.start(machines.west, "insecure", [program], shared | {"QUERN_LISTEN": f"{WEST}:7002", "QUERN_INSECURE": "yes"})
+    open_node = start(machines, "west", "insecure", [program], shared | {"QUERN_LISTEN": f"{WEST}:7002", "QUERN_INSECURE": "yes"})
     open_node.wait_for("accepts only nodes with the cluster's key: set key_file", PATIENCE,
                        "a node that gives up security is refused with advice")
 
@@ -99,17 +77,15 @@ def try_cluster(machines: Machines, program: str, quern: str, folder: pathlib.Pa
 
 
 def main() -> int:
-    if shutil.which("ip") is None or shutil.which("openssl") is None or os.geteuid() != 0:
-        print("needs root, ip and openssl")
+    try:
+        if shutil.which("openssl") is None:
+            raise processes.Skipped("this needs the program openssl")
+        machines = Machines(["east", "west"])
+    except processes.Skipped as missing:
+        print(missing)
         return SKIPPED
-    machines = Machines()
     try:
         with tempfile.TemporaryDirectory(prefix="quern-machines-") as folder:
-            try:
-                machines.connect()
-            except subprocess.CalledProcessError as error:
-                print(f"cannot create network namespaces: {error.stderr}")
-                return SKIPPED
             try_cluster(machines, sys.argv[1], sys.argv[2], pathlib.Path(folder))
     except processes.Failure as failure:
         print(f"BROKEN: {failure}", *failure.shown, sep="\n")

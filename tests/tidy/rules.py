@@ -184,6 +184,7 @@ EXCEPTIONS = (
     Exception_("public", "remoting/include/quern/remoting/asio_bridge.h", "its users bring their own Asio objects"),
     Exception_("public", "remoting/include/quern/remoting/asio_byte_stream.h", "its users bring their own Asio objects"),
     Exception_("clock", "runtime/src/base/clock.cc", "the production Clock"),
+    Exception_("clock", "tests/integration/client.cc", "a script compares the time with its own, for two versions of Quern"),
     Exception_("random", "runtime/src/base/random.cc", "the production Random"),
     Exception_("thread", "runtime/src/scheduler/", "the workers"),
     Exception_("thread_local", "runtime/src/scheduler/", "the worker pointer"),

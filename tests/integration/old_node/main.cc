@@ -1,7 +1,11 @@
-// The role `node` of the fault cases, for a build with the first version of Quern.
+// The roles `node` and `client` of the fault cases, for a build with the first version of Quern.
+
+#include <string_view>
 
 #include "../options.h"
 
 int main(int argc, char** argv) {
-  return quern::faults::RunNode(quern::faults::Options(argc, argv));
+  const quern::faults::Options options(argc, argv);
+  const bool is_client = argc > 1 && std::string_view(argv[1]) == "client";
+  return is_client ? quern::faults::RunClient(options) : quern::faults::RunNode(options);
 }
