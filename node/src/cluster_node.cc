@@ -174,6 +174,11 @@ StatusOr<Settings> CompleteOptions(ClusterNodeOptions given) {
     auto global = internal::ParseControlPlaneUrl(OptionName("global_control_plane"),
                                                  options.global_control_plane);
     if (!global.ok()) return global.status();
+    if (global->kind == ControlPlaneUrl::Kind::kMembers) {
+      return absl::InvalidArgumentError(
+          OptionName("global_control_plane") +
+          ": members:// serves one datacenter: name nats:// or etcd://");
+    }
     settings.global_url = *std::move(global);
   }
   if (Status valid = LeaseOf(options.lease).Validate(); !valid.ok()) {
@@ -284,7 +289,10 @@ ControlPlaneSource::Options ClusterNode::Impl::SourceOptions(const char* option)
           .files = {.ca = options_.control_plane_ca_file,
                     .certificate = options_.control_plane_certificate_file,
                     .private_key = options_.control_plane_private_key_file,
-                    .credentials = options_.control_plane_credentials_file}};
+                    .credentials = options_.control_plane_credentials_file},
+          .key_file = options_.key_file,
+          .insecure = options_.insecure,
+          .listen = options_.listen};
 }
 
 Status ClusterNode::Impl::Connect() {
@@ -387,7 +395,9 @@ void ClusterNode::Impl::LeaveWithTheSystem() {
   // If the stop has already begun, this fails, and the hook added in Join() leaves the cluster.
   const auto leave = [this] {
     internal::FinishChannelWork(*system_);
-    return membership_->Leave();
+    Status left = membership_->Leave();
+    if (left.ok() && source_->ServesOthers()) membership_->AwaitOtherLeaves();
+    return left;
   };
   system_->shutdown()
       .On(ShutdownPhase::kBeforeStop, "leave the cluster", leave,

@@ -5,6 +5,7 @@
 
 #include "quern/cluster/local_nats_server.h"
 #include "quern/cluster/nats_control_plane.h"
+#include "quern/cluster/nats_members.h"
 #include "quern/cluster/nats_server.h"
 
 namespace quern::cluster::examples {
@@ -31,6 +32,20 @@ Status ShareServer() {
   auto server = LocalNatsServer::Start({.data_folder = "/var/tmp/shop"});
   if (!server.ok()) return server.status();
   auto plane = NatsControlPlane::Connect({.url = (*server)->url(), .cluster = "shop"});
+  return plane.status();
+}
+
+Status RunOneOfThreeServers() {
+  auto members = NatsMembers::Start({.cluster = "shop",
+                                     .members = "web-1,web-2,web-3",
+                                     .node = "web-1",
+                                     .data = "/var/lib/shop",
+                                     .key_file = "shop.keys"});
+  if (!members.ok()) return members.status();
+  auto plane = NatsControlPlane::Connect({.url = (*members)->url(),
+                                          .cluster = "shop",
+                                          .replicas = NatsMembers::kCount,
+                                          .security = (*members)->security()});
   return plane.status();
 }
 

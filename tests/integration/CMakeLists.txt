@@ -14,6 +14,8 @@ if(TARGET quern_control_plane_etcd)
   target_compile_definitions(quern_faults PRIVATE QUERN_FAULTS_WITH_ETCD)
 endif()
 
+quern_cc_binary(NAME quern_whole_node SRCS whole_node.cc DEPS quern::node)
+
 add_test(NAME faults.history COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/history_test.py)
 set_tests_properties(faults.history PROPERTIES LABELS unit TIMEOUT 60)
 

@@ -17,6 +17,8 @@ std::string Parsed(const std::string& text) {
       return "local [" + url->address + "]";
     case ControlPlaneUrl::Kind::kEtcd:
       return "etcd [" + url->address + "]";
+    case ControlPlaneUrl::Kind::kMembers:
+      return "members [" + url->address + "]";
     case ControlPlaneUrl::Kind::kNats:
       break;
   }
@@ -31,13 +33,15 @@ TEST(ControlPlaneUrlTest, EachAcceptedFormOfAUrlIsParsed) {
   EXPECT_EQ(Parsed("local:///var/lib"), "local [/var/lib]");
   EXPECT_EQ(Parsed("nats://10.0.0.5:4222"), "nats [nats://10.0.0.5:4222]");
   EXPECT_EQ(Parsed("NATS://User:Pa:ss@a/,b:4223"), "nats [nats://User:Pa:ss@a/,b:4223]");
+  EXPECT_EQ(Parsed("Members://a,b=c:7100,d"), "members [a,b=c:7100,d]");
   EXPECT_EQ(Parsed("tls://a"), "nats [tls://a]");
   EXPECT_EQ(Parsed("etcd://a:2379,b:2379"), "etcd [etcd://a:2379,b:2379]");
   EXPECT_EQ(Parsed("ETCDS://u:P@a"), "etcd [etcds://u:P@a]");
 }
 
 TEST(ControlPlaneUrlTest, TheErrorNamesTheFixAndHidesThePassword) {
-  const std::string forms = "embedded, local, nats://HOST:PORT or etcd://HOST:PORT";
+  const std::string forms =
+      "embedded, local, members://HOST,HOST,HOST, nats://HOST:PORT or etcd://HOST:PORT";
   EXPECT_EQ(Parsed(""), "control_plane is empty: write " + forms);
   EXPECT_EQ(Parsed("embeded"), "control_plane is \"embeded\": write " + forms);
   EXPECT_EQ(Parsed("redis://u:secret@a:6379"),
@@ -45,6 +49,9 @@ TEST(ControlPlaneUrlTest, TheErrorNamesTheFixAndHidesThePassword) {
   EXPECT_EQ(
       Parsed("https://u:secret@a:2379"),
       "control_plane begins with https://: if these are endpoints of etcd, write etcds:// instead");
+  EXPECT_EQ(
+      Parsed("members"),
+      "control_plane needs the three nodes that run a server: write members://web-1,web-2,web-3");
   EXPECT_EQ(Parsed("a:2379"), "control_plane has no scheme: write etcd:// before a:2379");
   EXPECT_EQ(Parsed("127.0.0.1:4222"),
             "control_plane has no scheme: write nats:// before 127.0.0.1:4222");

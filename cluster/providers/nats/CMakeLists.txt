@@ -1,7 +1,7 @@
 set(tls_srcs src/without_openssl.cc)
 set(tls_deps)
 if(QUERN_BUILD_TLS)
-  set(tls_srcs src/certificate_files.cc src/tls_watch.cc)
+  set(tls_srcs src/certificate_files.cc src/members/derived_certificates.cc src/tls_watch.cc)
   set(tls_deps OpenSSL::Crypto OpenSSL::SSL)
 endif()
 quern_cc_library(
@@ -10,14 +10,20 @@ quern_cc_library(
     include/quern/cluster/internal/nats_client.h
     include/quern/cluster/local_nats_server.h
     include/quern/cluster/nats_control_plane.h
+    include/quern/cluster/nats_members.h
     include/quern/cluster/nats_server.h
   SRCS
     src/child_process.cc
+    src/cluster_configuration.cc
     src/data_folder.cc
     src/detached_process.cc
     src/free_port.cc
     src/jetstream_wire.cc
     src/local_nats_server.cc
+    src/members/key_certificates.cc
+    src/members/member_checks.cc
+    src/members/nats_members.cc
+    src/members/server_list.cc
     src/nats_bucket.cc
     src/nats_client.cc
     src/nats_connection.cc
@@ -41,4 +47,4 @@ quern_cc_library(
     src/server_probe.cc
     ${tls_srcs}
   DEPS quern::cluster_control_plane
-  PRIVATE_DEPS absl::synchronization absl::time Boost::headers ${tls_deps} PkgConfig::NATS)
+  PRIVATE_DEPS quern::remoting absl::strings absl::synchronization absl::time Boost::headers ${tls_deps} PkgConfig::NATS)

@@ -59,7 +59,8 @@ class ViewPublisher {
                               .incarnation = member.incarnation,
                               .active = member.state == MemberState::kActive,
                               .kinds = member.kinds,
-                              .drained = member.drained});
+                              .drained = member.drained,
+                              .departs = member.departs()});
     }
     info.level = view.Level();
     const Member* coordinator = view.Coordinator();

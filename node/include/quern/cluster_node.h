@@ -21,6 +21,9 @@
 //   local                    The processes of this user on this machine. The first one starts a
 //                            nats-server, which ends with the last. local:FOLDER keeps its data in
 //                            FOLDER (quern/cluster/local_nats_server.h).
+//   members://A,B,C          The nodes named A, B and C each run one server of a JetStream cluster in
+//                            their data folder, and further nodes connect to these
+//                            (docs/members.md).
 //   nats://HOST:PORT         A nats-server with JetStream; separate several with commas. User and
 //                            password, or a token, precede the host and an '@'. Logs never show
 //                            them.
@@ -100,8 +103,8 @@ struct ClusterNodeOptions {
   std::string cluster = {};
   std::string control_plane = "embedded";
   // A folder for persistent data, created if missing. `embedded` keeps grain state there, in
-  // SQLite; without a folder it keeps it in memory. `local` stores the data of its nats-server
-  // there. With nats:// and etcd:// the folder is not used, because grain state is in those
+  // SQLite; without a folder it keeps it in memory. `local` and members:// store the data of their
+  // nats-server there. With nats:// and etcd:// the folder is not used, because grain state is in those
   // servers, where every node finds it.
   std::string data = {};
   std::vector<HostedKind> kinds = {};  // hosted before the node joins; no variable

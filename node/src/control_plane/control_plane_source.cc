@@ -13,6 +13,8 @@ StatusOr<std::unique_ptr<ControlPlaneSource>> OpenControlPlane(
       return OpenLocal(url.address, std::move(options));
     case ControlPlaneUrl::Kind::kEtcd:
       return OpenEtcd(url.address, std::move(options));
+    case ControlPlaneUrl::Kind::kMembers:
+      return OpenMembers(url.address, std::move(options));
     case ControlPlaneUrl::Kind::kNats:
       break;
   }

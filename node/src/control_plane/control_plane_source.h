@@ -45,6 +45,10 @@ class ControlPlaneSource {
     int replicas = 1;
     Logger* logger = nullptr;
     ControlPlaneFiles files = {};
+    // As in ClusterNodeOptions, for the servers of `members`.
+    std::string key_file = {};
+    bool insecure = false;
+    std::string listen = {};
 
     // Returns the namespace of its records.
     std::string Place() const { return datacenter.empty() ? cluster : cluster + "." + datacenter; }
@@ -62,6 +66,9 @@ class ControlPlaneSource {
   // Returns the store of durable channels and topics, or null if it has none. Never waits.
   virtual StatusOr<std::shared_ptr<DurableStore>> Queues() = 0;
 
+  // Returns true if other nodes depend on a server that ends with this object.
+  virtual bool ServesOthers() const { return false; }
+
   // Returns its address without credentials, for logs.
   virtual std::string ToString() const = 0;
 };
@@ -76,6 +83,8 @@ StatusOr<std::unique_ptr<ControlPlaneSource>> OpenLocal(std::string folder,
                                                         ControlPlaneSource::Options options);
 StatusOr<std::unique_ptr<ControlPlaneSource>> OpenNats(const std::string& url,
                                                        ControlPlaneSource::Options options);
+StatusOr<std::unique_ptr<ControlPlaneSource>> OpenMembers(const std::string& list,
+                                                          ControlPlaneSource::Options options);
 StatusOr<std::unique_ptr<ControlPlaneSource>> OpenEtcd(const std::string& url,
                                                        ControlPlaneSource::Options options);
 

@@ -23,4 +23,9 @@ StatusOr<std::unique_ptr<ControlPlaneSource>> OpenNats(const std::string&,
   return WithoutNats(options);
 }
 
+StatusOr<std::unique_ptr<ControlPlaneSource>> OpenMembers(const std::string&,
+                                                          ControlPlaneSource::Options options) {
+  return WithoutNats(options);
+}
+
 }  // namespace quern::internal

@@ -73,10 +73,13 @@ Status MembershipKeeper::Start(Duration timeout) {
 
 void MembershipKeeper::OnView(const cluster::ViewInfo& view) {
   std::vector<cluster::MemberInfo> members;
+  bool others_leave = false;
   for (const cluster::MemberInfo& member : view.members) {
     if (member.active) members.push_back(member);
+    others_leave |= member.departs && member.node_id != options_.node.cluster.node_id;
   }
   absl::MutexLock lock(&mutex_);
+  others_leave_ = others_leave;
   members_ = std::move(members);
   for (cluster::WakeEvent* waiting : waiting_) waiting->Signal();
 }
@@ -87,6 +90,7 @@ void MembershipKeeper::OnEvicted(const Status& why) {
   {
     absl::MutexLock lock(&mutex_);
     members_.clear();
+    others_leave_ = false;
   }
   if (leaving_) return;
   if (options_.after_eviction == AfterEviction::kExit) return Exit(why);
@@ -201,17 +205,28 @@ std::vector<cluster::MemberInfo> MembershipKeeper::ActiveMembers() const {
   return members_;
 }
 
-Status MembershipKeeper::WaitForMembers(size_t count, Duration timeout) const {
+void MembershipKeeper::AwaitView(const std::function<bool()>& done, Duration timeout) const {
   const Time deadline = TimeAfter(SystemClock().Now(), timeout);
   cluster::WakeEvent changed;
-  absl::MutexLock lock(&mutex_);
   waiting_.push_back(&changed);
-  while (members_.size() < count && SystemClock().Now() < deadline) {
+  while (!done() && SystemClock().Now() < deadline) {
     mutex_.Unlock();
     changed.Wait(std::min(deadline - SystemClock().Now(), kSleepMax));
     mutex_.Lock();
   }
   std::erase(waiting_, &changed);
+}
+
+void MembershipKeeper::AwaitOtherLeaves() const {
+  absl::MutexLock lock(&mutex_);
+  AwaitView([this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return !others_leave_; },
+            options_.node.cluster.lease.length);
+}
+
+Status MembershipKeeper::WaitForMembers(size_t count, Duration timeout) const {
+  absl::MutexLock lock(&mutex_);
+  AwaitView([&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return members_.size() >= count; },
+            timeout);
   if (members_.size() >= count) return absl::OkStatus();
   std::string there;
   for (const cluster::MemberInfo& member : members_) there += " " + member.node_id;

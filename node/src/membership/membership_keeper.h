@@ -51,6 +51,9 @@ class MembershipKeeper {
   // calls after the first.
   Status Leave();
 
+  // Blocks until no other member is leaving, for the length of a lease at most. Call it after Leave().
+  void AwaitOtherLeaves() const;
+
   // Returns why the process has to end, with AfterEviction::kExit; OK if it does not.
   Status eviction() const;
 
@@ -80,6 +83,9 @@ class MembershipKeeper {
   // Calls `call` with the present node, on the thread.
   Status WithNode(const std::function<Status(cluster::Node&)>& call);
   void OnView(const cluster::ViewInfo& view);
+  // Blocks until `done` is true, which is asked after each view, or until the timeout.
+  void AwaitView(const std::function<bool()>& done, Duration timeout) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   System& system_;
   NodeWire& wire_;  // attached to the current node
@@ -89,7 +95,8 @@ class MembershipKeeper {
   std::atomic<uint64_t> drains_ended_{0};  // by Undrain() or an eviction
   mutable absl::Mutex mutex_;
   std::vector<cluster::MemberInfo> members_ ABSL_GUARDED_BY(mutex_);
-  mutable std::vector<cluster::WakeEvent*> waiting_ ABSL_GUARDED_BY(mutex_);  // in WaitForMembers
+  mutable std::vector<cluster::WakeEvent*> waiting_ ABSL_GUARDED_BY(mutex_);  // in AwaitView
+  bool others_leave_ ABSL_GUARDED_BY(mutex_) = false;
   Status eviction_ ABSL_GUARDED_BY(mutex_);
   std::shared_ptr<gossip::Gossip> gossip_ ABSL_GUARDED_BY(mutex_);
 

@@ -7,7 +7,8 @@ namespace {
 
 using Kind = ControlPlaneUrl::Kind;
 
-constexpr std::string_view kForms = "embedded, local, nats://HOST:PORT or etcd://HOST:PORT";
+constexpr std::string_view kForms =
+    "embedded, local, members://HOST,HOST,HOST, nats://HOST:PORT or etcd://HOST:PORT";
 
 // Returns true for a host without a scheme: "127.0.0.1:4222", "user:secret@nats".
 bool LooksLikeAHost(std::string_view text) {
@@ -34,6 +35,12 @@ StatusOr<ControlPlaneUrl> ParseControlPlaneUrl(const std::string& option, std::s
   }
   if ((scheme == "etcd" || scheme == "etcds") && has_slashes) {
     return ControlPlaneUrl{Kind::kEtcd, scheme + "://" + std::string(rest)};
+  }
+  if (scheme == "members" && !rest.empty())
+    return ControlPlaneUrl{Kind::kMembers, std::string(rest)};
+  if (scheme == "members") {
+    return absl::InvalidArgumentError(
+        option + " needs the three nodes that run a server: write members://web-1,web-2,web-3");
   }
   if ((scheme == "http" || scheme == "https") && has_slashes) {
     return absl::InvalidArgumentError(option + " begins with " + scheme +

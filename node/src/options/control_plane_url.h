@@ -17,10 +17,11 @@
 namespace quern::internal {
 
 struct ControlPlaneUrl {
-  enum class Kind : uint8_t { kEmbedded, kLocal, kNats, kEtcd };
+  enum class Kind : uint8_t { kEmbedded, kLocal, kNats, kEtcd, kMembers };
 
   Kind kind = Kind::kEmbedded;
-  std::string address;  // kLocal: folder or empty; kNats, kEtcd: the url, with credentials
+  // kLocal: folder or empty; kNats, kEtcd: the url, with credentials; kMembers: the list
+  std::string address;
 };
 
 // Returns INVALID_ARGUMENT if `text` is malformed. The message begins with `option`, says what to

@@ -2,7 +2,7 @@
 set(tls_srcs)
 set(tls_deps)
 if(QUERN_BUILD_TLS)
-  set(tls_srcs nats_login_test.cc nats_security_test.cc security_files_test.cc)
+  set(tls_srcs nats_login_test.cc nats_members_test.cc nats_security_test.cc security_files_test.cc)
   set(tls_deps OpenSSL::Crypto OpenSSL::SSL)
 endif()
 quern_cc_test(
@@ -17,7 +17,17 @@ quern_cc_test(
     nats_tls_test.cc
     nats_url_test.cc
     ${tls_srcs}
-  DEPS quern::control_plane_nats quern::control_plane_testing quern::cluster_proto ${tls_deps} PkgConfig::NATS
+  DEPS quern::control_plane_nats quern::control_plane_testing quern::cluster_proto quern::remoting ${tls_deps} PkgConfig::NATS
   LABELS integration
   TIMEOUT 300)
 target_include_directories(quern_nats_fault_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/providers/nats/src)
+
+# Three servers elect their leaders for minutes, so only `./dev faults` runs this program.
+if(QUERN_BUILD_TLS)
+  quern_cc_binary(
+    NAME quern_three_servers_test
+    SRCS three_servers_test.cc
+    DEPS quern::control_plane_nats quern::control_plane_testing quern::remoting GTest::gmock GTest::gtest_main)
+  target_compile_options(quern_three_servers_test PRIVATE -O1)
+  target_include_directories(quern_three_servers_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/providers/nats/src)
+endif()

@@ -106,6 +106,7 @@ struct MemberInfo {
   bool active = false;
   std::vector<std::string> kinds;
   bool drained = false;  // it is not active, but stays
+  bool departs = false;  // it is on its way out of the view
 };
 
 // A view, reduced to what higher layers need.

@@ -209,6 +209,10 @@ StatusOr<ServerInfo> ParseServerInfo(std::string_view text) {
   ServerInfo info;
   if (answer) info.version = TextOf(*answer, "version");
   if (info.version.empty()) return absl::DataLossError("not the greeting of a nats-server");
+  info.name = TextOf(*answer, "server_name");
+  info.cluster = TextOf(*answer, "cluster");
+  const json::value* const tls = answer->if_contains("tls_required");
+  info.tls_required = tls != nullptr && tls->is_bool() && tls->get_bool();
   const json::value* const urls = answer->if_contains("connect_urls");
   if (urls == nullptr || !urls->is_array()) return info;
   for (const json::value& url : urls->get_array()) {

@@ -70,6 +70,9 @@ StatusOr<StreamSummary> ParseStreamSummary(std::string_view json);
 struct ServerInfo {
   std::string version;
   std::vector<std::string> cluster_addresses;  // "host:port" of the servers open to clients
+  std::string name = {};
+  std::string cluster = {};  // empty for a single server
+  bool tls_required = false;
 };
 
 // `json` is the text after INFO. DATA_LOSS if it is not a greeting.

@@ -294,7 +294,7 @@ void LocalNatsServer::Share::Signal(int number, const char* why) const {
 bool LocalNatsServer::Share::AwaitEnd() {
   const bool asks = options_.hang_timeout > 0ns && options_.hang_timeout != Duration::max();
   const Duration pause = asks ? options_.hang_timeout / kUnansweredMax : kLookEvery;
-  ServerProbe probe(port_);
+  ServerProbe probe("127.0.0.1", port_, ServerProbe::Sign::kJetStream);
   bool write_failed = false;
   while (true) {
     if (asks) probe.Ask();

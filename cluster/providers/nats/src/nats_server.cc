@@ -86,8 +86,12 @@ void NatsServer::Stop() {
   if (process_ == getpid()) supervisor_->Stop();
 }
 
+void NatsServer::Reload() { supervisor_->Reload(); }
+
 std::string NatsServer::url() const {
-  return "nats://127.0.0.1:" + std::to_string(supervisor_->port());
+  const std::string& host = supervisor_->host();
+  const bool is_ipv6 = host.find(':') != std::string::npos;
+  return "nats://" + (is_ipv6 ? "[" + host + "]" : host) + ":" + std::to_string(port());
 }
 uint16_t NatsServer::port() const { return supervisor_->port(); }
 int NatsServer::pid() const { return supervisor_->pid(); }

@@ -11,12 +11,17 @@ bool Contains(const std::string& line, const char* words) {
 
 Status DiagnoseNatsServer(const std::vector<std::string>& lines, const std::string& ended,
                           uint16_t port, const std::string& folder) {
-  const std::string at = std::to_string(port);
   std::string last_words;
   for (const std::string& line : lines) {
     if (Contains(line, "address already in use")) {
-      return absl::AlreadyExistsError("nats-server: port " + at +
+      const bool for_routes = Contains(line, "router port");
+      return absl::AlreadyExistsError("nats-server: port " +
+                                      std::to_string(port + (for_routes ? 1 : 0)) +
                                       " is taken: stop what listens there or choose another port");
+    }
+    if (Contains(line, "cannot assign requested address")) {
+      return absl::FailedPreconditionError(
+          "nats-server: its host is no address of this machine: correct it, or listen on 0.0.0.0");
     }
     if (Contains(line, "no space left") || Contains(line, "insufficient storage")) {
       return absl::ResourceExhaustedError("nats-server: no space for its data in " + folder +

@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "cluster_configuration.h"
 #include "nats_server_diagnosis.h"
 
 namespace quern::cluster {
@@ -41,6 +42,7 @@ NatsServer::Supervisor::Supervisor(NatsServerOptions options, std::string progra
                                    DataFolder folder)
     : options_(std::move(options)),
       program_(std::move(program)),
+      host_(options_.cluster ? options_.cluster->host : "127.0.0.1"),
       port_(port),
       stop_(eventfd(0, EFD_CLOEXEC)),
       folder_(std::move(folder)),
@@ -90,7 +92,9 @@ void NatsServer::Supervisor::Serve() {
 bool NatsServer::Supervisor::AwaitDeath(std::string* how) {
   const bool asks = options_.hang_timeout > 0ns && options_.hang_timeout != Duration::max();
   const Duration pause = asks ? options_.hang_timeout / kUnansweredMax : kRoomPause;
-  probe_ = std::make_unique<ServerProbe>(port_);
+  probe_ = std::make_unique<ServerProbe>(
+      host_, port_,
+      options_.cluster ? ServerProbe::Sign::kGreeting : ServerProbe::Sign::kJetStream);
   while (true) {
     if (asks) probe_->Ask();
     const Wait wait = WaitFor(TimeAfter(SystemClock().Now(), pause), false);
@@ -99,6 +103,7 @@ bool NatsServer::Supervisor::AwaitDeath(std::string* how) {
       *how = Reap();
       return true;
     }
+    if (reload_.exchange(false)) child_->Signal(SIGHUP);
     if (probe_->unanswered() >= kUnansweredMax) {
       child_->Signal(SIGKILL);
       *how = Reap() + " after it had stopped answering";
@@ -129,6 +134,10 @@ bool NatsServer::Supervisor::Restarted() {
   const Status status = StartOne();
   if (!status.ok()) {
     options_.logger->Log(LogLevel::kError, std::string(status.message()), {});
+    // A server of a cluster is started again without limit.
+    if (options_.cluster && WaitFor(SystemClock().Now() + kRoomPause, false) == Wait::kStop) {
+      return true;
+    }
     return absl::IsCancelled(status);  // Stop() was called; the next wait notices it
   }
   Tell(NatsServerEvent::Kind::kRestarted, "nats-server serves again");
@@ -139,7 +148,7 @@ Status NatsServer::Supervisor::StartOne() {
   while (true) {
     const Status status = StartConfigured();
     const bool understood = std::none_of(lines_.begin(), lines_.end(), RejectsConfiguration);
-    if (!absl::IsUnavailable(status) || understood) return status;
+    if (!absl::IsUnavailable(status) || understood || options_.cluster) return status;
     if (configuration_ == Configuration::kCapacityAndSync) {
       options_.logger->Log(LogLevel::kInfo,
                            "this nats-server has no sync_interval: a power loss may take the "
@@ -156,11 +165,15 @@ Status NatsServer::Supervisor::StartConfigured() {
   write_failed_ = false;
   probe_.reset();
   std::vector<std::string> arguments = {program_, "-js",
-                                        "-a",     "127.0.0.1",
+                                        "-a",     host_,
                                         "-p",     std::to_string(port_),
                                         "-sd",    options_.data_folder,
                                         "-n",     options_.name.empty() ? "quern" : options_.name};
   std::vector<int> inherited = {folder_.lock_fd()};
+  if (options_.cluster) {
+    const std::vector<int>& files = options_.cluster->descriptors;
+    inherited.insert(inherited.end(), files.begin(), files.end());
+  }
   UniqueFd configuration;
   if (configuration_ != Configuration::kNone) {
     StatusOr<UniqueFd> written = WriteConfiguration();
@@ -201,6 +214,7 @@ StatusOr<UniqueFd> NatsServer::Supervisor::WriteConfiguration() {
   std::string text = "jetstream {\n  max_file_store: " + std::to_string(capacity_);
   if (configuration_ == Configuration::kCapacityAndSync) text += "\n  sync_interval: always";
   text += "\n}\n";
+  if (options_.cluster) text += ClusterConfiguration(*options_.cluster, options_.name, port_);
   UniqueFd file = AboveStandardStreams(UniqueFd(memfd_create("nats-server.conf", MFD_CLOEXEC)));
   if (file.get() < 0 ||
       write(file.get(), text.data(), text.size()) != static_cast<ssize_t>(text.size())) {
@@ -231,9 +245,13 @@ bool NatsServer::Supervisor::TakeLines() {
   bool ready = false;
   if (!child_) return ready;
   for (std::string& line : child_->ReadLines()) {
-    ready |= Contains(line, "Server is ready");
+    // A server of a cluster says that it is ready before it has bound the port for routes.
+    ready |=
+        Contains(line, options_.cluster ? "Listening for route connections" : "Server is ready");
     write_failed_ |= Contains(line, kWriteFailed);
-    options_.logger->Log(LogLevel::kDebug, line, {{"port", port_}});
+    write_failed_ |= options_.cluster && Contains(line, kJetStreamDisabled);
+    const bool alarms = Contains(line, "Failed to reload");
+    options_.logger->Log(alarms ? LogLevel::kError : LogLevel::kDebug, line, {{"port", port_}});
     lines_.push_back(std::move(line));
     if (lines_.size() > kLinesKept) lines_.pop_front();
   }

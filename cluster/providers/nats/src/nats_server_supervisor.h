@@ -30,6 +30,9 @@ class NatsServer::Supervisor {
   // Ends the child and the thread. Blocks the thread. Idempotent.
   void Stop();
 
+  void Reload() { reload_ = true; }
+
+  const std::string& host() const { return host_; }
   uint16_t port() const { return port_; }
   int pid() const { return pid_; }
   int restarts() const { return restarts_; }
@@ -69,10 +72,12 @@ class NatsServer::Supervisor {
 
   const NatsServerOptions options_;
   const std::string program_;
+  const std::string host_;
   const uint16_t port_;
   const UniqueFd stop_;
   std::atomic<int> pid_{0};
   std::atomic<int> restarts_{0};
+  std::atomic<bool> reload_{false};
   absl::Notification ready_;
   Status start_status_;
 

@@ -166,7 +166,8 @@ void NatsControlPlane::Session::OnRefused(const Status& why) {
 void NatsControlPlane::Session::SetUp() {
   if (set_up_ || opened_.HasBeenNotified() || connection_.get() == nullptr) return;
   if (options_.replicas > 1) {
-    if (Status atomic = CheckReplicatedWrites(addresses_, *options_.logger); !atomic.ok())
+    // Servers may still be starting. The check after the setup warns about those that stay silent.
+    if (Status atomic = CheckReplicatedWrites(addresses_, NullLogger()); !atomic.ok())
       return AnswerOpen(atomic);
   }
   for (const NatsBucket& bucket : buckets_) {
@@ -204,7 +205,7 @@ void NatsControlPlane::Session::TookBucket(NatsBucket& bucket,
     }
   }
   if (!set_up_) {
-    if (!summary.ok()) return SetUpLater(summary.status());
+    if (!summary.ok()) return SetUpLater(absl::UnavailableError(summary.status().message()));
     bucket.created = summary->created;
     bucket.Saw(summary->last_sequence);
     set_up_ = std::ranges::none_of(buckets_, [](const auto& b) { return b.created.empty(); });
@@ -212,9 +213,8 @@ void NatsControlPlane::Session::TookBucket(NatsBucket& bucket,
     // Existing buckets may have replicas that this call did not request.
     const bool replicated =
         std::ranges::any_of(buckets_, [](const auto& b) { return b.replicas > 1; });
-    return AnswerOpen(replicated && options_.replicas == 1
-                          ? CheckReplicatedWrites(addresses_, *options_.logger)
-                          : absl::OkStatus());
+    return AnswerOpen(replicated ? CheckReplicatedWrites(addresses_, *options_.logger)
+                                 : absl::OkStatus());
   }
   if (absl::IsNotFound(summary.status())) {
     return LostWrites(bucket, "control plane lost a bucket: its records are gone");

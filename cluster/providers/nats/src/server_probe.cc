@@ -1,10 +1,10 @@
 #include "server_probe.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
+#include <netdb.h>
 #include <sys/socket.h>
 
 #include <cerrno>
+#include <cstring>
 
 namespace quern::cluster {
 namespace {
@@ -19,7 +19,23 @@ constexpr std::string_view kQuestion = "PUB $JS.API.INFO _INBOX.quern.supervisor
 
 }  // namespace
 
+// Like Go's net.Listen, it prefers the first IPv4 address of a name.
+ServerProbe::ServerProbe(const std::string& host, uint16_t port, Sign sign) : sign_(sign) {
+  for (const int family : {AF_INET, AF_INET6}) {
+    addrinfo hints{};
+    hints.ai_family = family;
+    hints.ai_socktype = SOCK_STREAM;
+    addrinfo* found = nullptr;
+    if (getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found) != 0) continue;
+    address_bytes_ = found->ai_addrlen;
+    std::memcpy(&address_, found->ai_addr, address_bytes_);
+    freeaddrinfo(found);
+    return;
+  }
+}
+
 void ServerProbe::Ask() {
+  if (address_bytes_ == 0) return;
   ++unanswered_;
   if (connection_.get() < 0) return Connect();
   if (greeted_) Send(kQuestion);
@@ -43,13 +59,9 @@ void ServerProbe::Read() {
 }
 
 void ServerProbe::Connect() {
-  connection_ = UniqueFd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  address.sin_port = htons(port_);
+  connection_ = UniqueFd(socket(address_.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   const int connected =
-      connect(connection_.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address);
+      connect(connection_.get(), reinterpret_cast<const sockaddr*>(&address_), address_bytes_);
   if (connected != 0 && errno != EINPROGRESS) Disconnect();
 }
 
@@ -72,6 +84,9 @@ void ServerProbe::Take(std::string_view line) {
     // A server that has disabled JetStream, as some do when the disk is full, answers with an
     // error. That does not count as an answer.
     if (line.find("\"error\":") == std::string_view::npos) unanswered_ = 0;
+  } else if (line.starts_with("INFO ") && sign_ == Sign::kGreeting) {
+    unanswered_ = 0;
+    Disconnect();
   } else if (line.starts_with("INFO ") && !greeted_) {
     greeted_ = true;
     Send(kGreeting);

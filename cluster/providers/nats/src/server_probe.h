@@ -1,12 +1,14 @@
-// Checks over one connection whether the JetStream of a nats-server on loopback still answers.
+// Checks over one connection whether the JetStream of a nats-server on this machine still answers.
 //
 // A hanging server keeps its connections and may even answer pings, so the probe sends a request to
 // JetStream. The supervisor polls fd() and calls Ask() at regular intervals.
 //
-// For a single thread. No call blocks.
+// For a single thread. Only the constructor blocks, to look up the host.
 
 #ifndef QUERN_CLUSTER_SRC_SERVER_PROBE_H_
 #define QUERN_CLUSTER_SRC_SERVER_PROBE_H_
+
+#include <sys/socket.h>
 
 #include <cstdint>
 #include <string>
@@ -24,9 +26,15 @@ inline constexpr int kUnansweredMax = 5;
 // one has failed.
 inline constexpr const char* kWriteFailed = "ritical write error";
 
+// Part of the log line of a server that has switched JetStream off, because its disk is full.
+inline constexpr const char* kJetStreamDisabled = "will be DISABLED";
+
 class ServerProbe {
  public:
-  explicit ServerProbe(uint16_t port) : port_(port) {}
+  // The sign of life. A greeting needs no login, and does not depend on other servers.
+  enum class Sign : uint8_t { kJetStream, kGreeting };
+
+  ServerProbe(const std::string& host, uint16_t port, Sign sign);
 
   // Sends a request. Connects first if necessary.
   void Ask();
@@ -45,7 +53,9 @@ class ServerProbe {
   void Send(std::string_view text);
   void Take(std::string_view line);
 
-  const uint16_t port_;
+  const Sign sign_;
+  sockaddr_storage address_{};
+  socklen_t address_bytes_ = 0;  // 0: the host is unknown
   UniqueFd connection_;
   std::string received_;  // the beginning of an incomplete line
   bool greeted_ = false;

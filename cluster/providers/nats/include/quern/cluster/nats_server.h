@@ -35,8 +35,11 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
+#include <vector>
 
+#include "quern/cluster/nats_control_plane.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/status.h"
@@ -52,6 +55,18 @@ struct NatsServerEvent {
   Kind kind = Kind::kDied;
   std::string detail;  // one line
   int restarts = 0;    // so far
+};
+
+// Makes a server one of a cluster; NatsMembers (nats_members.h) fills it in. The server then takes
+// the other servers on the port after its own, and counts as hanging only if it does not greet new
+// connections, because its JetStream also depends on the others.
+struct NatsServerCluster {
+  std::string name;
+  std::string host;                      // on which it listens
+  std::string advertise;                 // "host:port" that the other servers dial
+  std::vector<std::string> routes = {};  // those of all servers, this one included
+  NatsSecurity security = {};            // with a certificate, clients and servers need one as well
+  std::vector<int> descriptors = {};     // that it inherits, for files below /proc/self/fd
 };
 
 struct NatsServerOptions {
@@ -71,6 +86,7 @@ struct NatsServerOptions {
   bool sync_always = true;
   // After serving for this long, the server has all of restarts_max available again.
   Duration restarts_forgotten_after = std::chrono::minutes(10);
+  std::optional<NatsServerCluster> cluster = std::nullopt;
 };
 
 class NatsServer {
@@ -93,6 +109,9 @@ class NatsServer {
   // Asks the server to end, kills it if it does not, and waits for its end. Blocks the thread.
   // Idempotent.
   void Stop();
+
+  // Makes the server read its certificates again, within a fifth of hang_timeout.
+  void Reload();
 
   std::string url() const;  // "nats://127.0.0.1:21042"
   uint16_t port() const;

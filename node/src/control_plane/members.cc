@@ -1,0 +1,104 @@
+// The control plane members://, whose servers the nodes run themselves.
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "control_plane/control_plane_source.h"
+#include "control_plane/server_source.h"
+#include "options/environment.h"
+#include "quern/channel/jetstream_store.h"
+#include "quern/cluster/nats_members.h"
+#include "quern/remoting/internal/address.h"
+
+namespace quern::internal {
+namespace {
+
+using cluster::NatsControlPlane;
+using cluster::NatsMembers;
+
+// After each such time the log says what is missing, and the program continues to wait. An election
+// takes up to 9 s (nats-server 2.15.2, server/raft.go, maxElectionTimeoutDefault).
+constexpr Duration kTry = std::chrono::seconds(10);
+
+// Replaces the option with which an error of NatsMembers begins by that of ClusterNodeOptions.
+Status WithOptionName(const Status& error, const std::string& members_option) {
+  const std::string text(error.message());
+  const size_t colon = std::min(text.find(':'), text.size());
+  const std::string option = text.substr(0, colon);
+  return Status(error.code(),
+                OptionName(option == "members" ? members_option : option) + text.substr(colon));
+}
+
+class MembersSource : public ControlPlaneSource {
+ public:
+  MembersSource(Options options, std::string list, std::unique_ptr<NatsMembers> members)
+      : options_(std::move(options)), list_(std::move(list)), members_(std::move(members)) {}
+
+  StatusOr<std::unique_ptr<cluster::ControlPlane>> Connect() override {
+    for (Duration left = options_.timeout;; left -= kTry) {
+      auto plane = NatsControlPlane::Connect({.url = members_->url(),
+                                              .cluster = options_.Place(),
+                                              .replicas = NatsMembers::kCount,
+                                              .lease_ttl = options_.lease,
+                                              .connect_timeout = std::min(left, kTry),
+                                              .logger = options_.logger,
+                                              .security = members_->security()});
+      if (plane.ok()) return *std::move(plane);
+      const Status why = WithOptionName(members_->Diagnose(), options_.option);
+      if (!absl::IsUnavailable(why)) return why;
+      if (!absl::IsUnavailable(plane.status())) {
+        return WithOptionNames(plane.status(), options_.option);
+      }
+      if (left <= kTry) return why;
+      options_.logger->Log(LogLevel::kWarn, std::string(why.message()),
+                           {{"waiting_s", (left - kTry) / std::chrono::seconds(1)},
+                            {"why", std::string(plane.status().message())}});
+    }
+  }
+
+  StatusOr<StateStore*> States() override { return states_.Open(*this, options_); }
+
+  StatusOr<std::shared_ptr<DurableStore>> Queues() override {
+    return JetStreamStore({.url = members_->url(),
+                           .cluster = options_.Place(),
+                           .replicas = NatsMembers::kCount,
+                           .logger = options_.logger,
+                           .security = members_->security()});
+  }
+
+  bool ServesOthers() const override { return members_->has_server(); }
+
+  std::string ToString() const override { return "members://" + list_; }
+
+ private:
+  const Options options_;
+  const std::string list_;
+  const std::unique_ptr<NatsMembers> members_;
+  // It is destroyed before the server.
+  ServerStates states_;
+};
+
+// Returns the host of `listen` if that stands for all addresses of the machine, else "".
+std::string WildcardOf(const std::string& listen) {
+  const StatusOr<remoting::Address> address = remoting::Address::Parse(listen);
+  return address.ok() && address->IsWildcard() ? address->host : "";
+}
+
+}  // namespace
+
+StatusOr<std::unique_ptr<ControlPlaneSource>> OpenMembers(const std::string& list,
+                                                          ControlPlaneSource::Options options) {
+  auto members = NatsMembers::Start({.cluster = options.Place(),
+                                     .members = list,
+                                     .node = options.node,
+                                     .data = options.data,
+                                     .key_file = options.key_file,
+                                     .insecure = options.insecure,
+                                     .listen_host = WildcardOf(options.listen),
+                                     .logger = options.logger});
+  if (!members.ok()) return WithOptionName(members.status(), options.option);
+  return std::make_unique<MembersSource>(std::move(options), list, *std::move(members));
+}
+
+}  // namespace quern::internal
