@@ -99,6 +99,23 @@ TEST(TimerWheelTest, AFiredTimerMayArmItselfAgain) {
   wheel.Cancel(&periodic);
 }
 
+TEST(TimerWheelTest, ACrowdedSlotIsNotSearchedAndCostsFewEarlyWakeUps) {
+  Time now = kStart;
+  TimerWheel wheel(now);
+  std::vector<Probe> probes(1000);
+  for (Probe& probe : probes) wheel.Arm(&probe, kStart + 10min, &Probe::Fire);
+
+  int wake_ups = 0;
+  for (; probes[0].fired == 0 && wake_ups < 100; ++wake_ups) {
+    now = wheel.NextDue();
+    wheel.Advance(now);
+  }
+
+  EXPECT_EQ(now, kStart + 10min);
+  EXPECT_GT(wake_ups, 1);
+  EXPECT_LE(wake_ups, 6);
+}
+
 // Against the plainest reference: a vector of due times.
 TEST(TimerWheelTest, AgreesWithASortedListOnRandomTimers) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {

@@ -7,6 +7,8 @@
 namespace quern::internal {
 namespace {
 
+constexpr int kSearchedMax = 64;  // nodes of one slot, in NextDue()
+
 void Unlink(TimerNode* node) {
   node->prev->following = node->following;
   node->following->prev = node->prev;
@@ -130,9 +132,29 @@ TimerNode* TimerWheel::First() {
   return nullptr;
 }
 
+// A worker calls this before each sleep, and one slot may hold the idle timeouts of a million grains.
+// Such a slot is not searched. The worker wakes at its beginning, where its nodes are sorted finer.
 Time TimerWheel::NextDue() {
-  const TimerNode* first = First();
-  return first == nullptr ? kNever : first->due;
+  while (TimerNode* node = fresh_.Pop()) Place(node);
+  for (int level = 0; level < kLevels && size_ != 0; ++level) {
+    const int shift = level * kSlotBits;
+    const uint64_t digit = (tick_ >> shift) & (kSlots - 1);
+    for (uint64_t ahead = occupied_[level] >> digit << digit; ahead != 0; ahead &= ahead - 1) {
+      const int slot = std::countr_zero(ahead);
+      const TimerNode& head = slots_[level][slot].head;
+      Time due = kNever;
+      int searched = 0;
+      for (const TimerNode* node = head.following; node != &head; node = node->following) {
+        if (level > 0 && ++searched > kSearchedMax) {
+          const uint64_t first_tick = ((tick_ >> shift) - digit + slot) << shift;
+          return std::min(due, Time(Duration(first_tick << kTickBits)));
+        }
+        due = std::min(due, node->due);
+      }
+      if (due != kNever) return due;
+    }
+  }
+  return kNever;
 }
 
 }  // namespace quern::internal

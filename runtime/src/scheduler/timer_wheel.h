@@ -47,7 +47,7 @@ class TimerWheel {
   // Returns the armed node that is due first, or null.
   TimerNode* First();
 
-  // Returns when First() is due; kNever if nothing is armed.
+  // Returns when First() is due, or earlier if it is one of many; kNever if nothing is armed.
   Time NextDue();
 
   size_t size() const { return size_; }
