@@ -119,7 +119,9 @@ void ActivationHost::OnActivate(const remoting::NodeIdentity& from,
   const StatusOr<GrainId> id = FromProto(request.grain());
   if (!id.ok()) return reply(id.status());
   const Epoch epoch = FromProto(request.epoch());
-  const std::string what = "activate " + id->ToString() + " at epoch " + epoch.ToString() + ": ";
+  const auto what = [&] {
+    return "activate " + id->ToString() + " at epoch " + epoch.ToString() + ": ";
+  };
   const Member* owner = core_.map.Owner(PartitionOf(*id, *core_.view));
   const bool of_this_view = request.view_version() == core_.version() && owner != nullptr &&
                             owner->process_id == from.process_id;
@@ -127,13 +129,13 @@ void ActivationHost::OnActivate(const remoting::NodeIdentity& from,
     // The order is older than our report to the new owner, or its sender does not own the
     // partition.
     ++core_.stats.orders_refused;
-    return reply(NotOwner(what + "ordered under view " + std::to_string(request.view_version()) +
+    return reply(NotOwner(what() + "ordered under view " + std::to_string(request.view_version()) +
                           ", here is view " + std::to_string(core_.version())));
   }
   const Member* self = core_.self_member();
   if (core_.fenced() || core_.retired || self == nullptr ||
       self->state != ServingState(*core_.view)) {
-    return reply(absl::UnavailableError(what + "this member may not serve"));
+    return reply(absl::UnavailableError(what() + "this member may not serve"));
   }
   Order order{epoch, request.reads_failure(), reply};
   if (const auto found = hosted_.find(*id); found != hosted_.end()) {

@@ -24,18 +24,21 @@ void DirectoryCore::CallBytes(const remoting::PeerAddress& to, remoting::SystemB
     return port->Call(to, std::move(body), options.call_timeout, std::move(guarded));
   // Post the request, and post the reply as well, because it may come from inside to_self or from
   // any later closure. Otherwise one role could be called while another iterates over its entries.
-  After(Duration::zero(), [this, body = std::move(body), guarded = std::move(guarded)]() mutable {
-    to_self(std::move(body),
-            [this, guarded = std::move(guarded)](StatusOr<remoting::SystemBody> reply) {
-              executor.Post([guarded, reply = std::move(reply)] { guarded(reply); });
-            });
+  // The roles copy the reply function, so it holds only a pointer.
+  executor.Post([this, weak = std::weak_ptr<const int>(alive), body = std::move(body),
+                 shared = std::make_shared<decltype(guarded)>(std::move(guarded))]() mutable {
+    if (weak.expired()) return;
+    to_self(std::move(body), [this, shared](StatusOr<remoting::SystemBody> reply) {
+      executor.Post([shared, reply = std::move(reply)]() mutable { (*shared)(std::move(reply)); });
+    });
   });
 }
 
 void DirectoryCore::Send(const remoting::PeerAddress& to, remoting::SystemBody body) {
   if (to.process_id != self) return port->Send(to, std::move(body));
-  After(Duration::zero(),
-        [this, body = std::move(body)]() mutable { to_self(std::move(body), nullptr); });
+  executor.Post([this, weak = std::weak_ptr<const int>(alive), body = std::move(body)]() mutable {
+    if (!weak.expired()) to_self(std::move(body), nullptr);
+  });
 }
 
 }  // namespace quern::cluster::internal

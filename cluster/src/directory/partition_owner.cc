@@ -55,6 +55,7 @@ void PartitionOwner::Reset() {
                                               ": this member has left the view"));
   }
   entries_.clear();
+  expiries_.clear();
   hosts_.ForgetActivations();
   partitions_.Reset();
   barrier_.Reset();
@@ -167,6 +168,7 @@ void PartitionOwner::OnLocate(const remoting::NodeIdentity& from, const v1::Loca
   // Expires a little earlier than the caller's request, so that the caller receives the reason.
   const Time expires = TimeAfter(core_.clock.Now(), core_.options.call_timeout / 4 * 3);
   entry.waiters.push_back({expires, from.process_id, request.reads_failure(), reply});
+  expiries_.emplace_back(expires, *id);
   ExpireWaiters();
   Advance(*id);
 }
@@ -304,6 +306,8 @@ void PartitionOwner::OnRefused(const GrainId& id, Entry& entry, const Status& st
   if (absl::IsAborted(status)) {
     // The host is in another view and has started nothing. Place the grain again.
     core_.port->FetchView(core_.version() + 1);
+    // A state with a higher epoch may refuse every claim. The callers try again, and can report it.
+    if (ReasonOf(status) == Reason::kStaleEpoch) FailWaiters(entry, status);
     Free(entry);
     return Pause(id, entry);
   }
@@ -471,15 +475,18 @@ void PartitionOwner::ExpireWaiters() {
   core_.After(core_.options.call_timeout / 8, [this] {
     expiring_ = false;
     const Time now = core_.clock.Now();
-    for (auto& [id, entry] : entries_) {
-      const std::vector<Waiter> gone =
-          TakeIf(&entry.waiters, [now](const Waiter& waiter) { return waiter.expires <= now; });
+    if (waiting_ == 0) expiries_.clear();
+    for (; !expiries_.empty() && expiries_.front().first <= now; expiries_.pop_front()) {
+      const auto found = entries_.find(expiries_.front().second);
+      if (found == entries_.end()) continue;
+      const std::vector<Waiter> gone = TakeIf(
+          &found->second.waiters, [now](const Waiter& waiter) { return waiter.expires <= now; });
       if (gone.empty()) continue;
-      const Status status = absl::UnavailableError(WhyWaiting(id));
+      const Status status = absl::UnavailableError(WhyWaiting(found->first));
       waiting_ -= gone.size();
       for (const Waiter& waiter : gone) waiter.reply(status);
     }
-    if (waiting_ > 0) ExpireWaiters();
+    if (!expiries_.empty()) ExpireWaiters();
   });
 }
 

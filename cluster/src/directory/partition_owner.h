@@ -13,6 +13,7 @@
 #ifndef QUERN_CLUSTER_SRC_DIRECTORY_PARTITION_OWNER_H_
 #define QUERN_CLUSTER_SRC_DIRECTORY_PARTITION_OWNER_H_
 
+#include <deque>
 #include <optional>
 #include <set>
 #include <string>
@@ -116,7 +117,8 @@ class PartitionOwner {
   StartBarrier barrier_{core_};
   Entries entries_;
   size_t waiting_ = 0;
-  uint64_t counter_ = 0;  // of the epochs that it assigns
+  std::deque<std::pair<Time, GrainId>> expiries_;  // of the waiters, in order; some are answered
+  uint64_t counter_ = 0;                           // of the epochs that it assigns
   uint64_t last_ticket_ = 0;
   bool expiring_ = false;
 };

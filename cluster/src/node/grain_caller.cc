@@ -1,6 +1,7 @@
 #include "quern/cluster/grain_caller.h"
 
 #include <algorithm>
+#include <list>
 #include <string>
 #include <utility>
 #include <vector>
@@ -35,6 +36,7 @@ struct GrainCaller::Call {
 class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl> {
  public:
   using CallPtr = std::shared_ptr<Call>;
+  using Line = std::list<CallPtr>;  // mostly one call; an empty deque would allocate 600 bytes
   using IfFull = OutgoingMessage::IfFull;
 
   Impl(Options options, Locator& locator, remoting::Network& network, NetworkPort* local,
@@ -106,7 +108,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
 
   void Stop() {
     for (Shard& shard : shards_) {
-      std::unordered_map<GrainId, std::deque<CallPtr>, GrainIdHash> waiting;
+      std::unordered_map<GrainId, Line, GrainIdHash> waiting;
       {
         absl::MutexLock lock(&shard.mutex);
         shard.stopped = true;
@@ -124,7 +126,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
   // lock: a subscriber to dead letters may send to a grain of the same shard.
   struct Shard {
     absl::Mutex mutex;
-    std::unordered_map<GrainId, std::deque<CallPtr>, GrainIdHash> waiting ABSL_GUARDED_BY(mutex);
+    std::unordered_map<GrainId, Line, GrainIdHash> waiting ABSL_GUARDED_BY(mutex);
     bool stopped ABSL_GUARDED_BY(mutex) = false;
     std::shared_ptr<const int> era ABSL_GUARDED_BY(mutex) = std::make_shared<const int>(0);
   };
@@ -157,7 +159,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
   void Wait(Shard& shard, CallPtr call, Duration pause = Duration::zero())
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
     const GrainId id = call->id;
-    std::deque<CallPtr>& line = shard.waiting[id];
+    Line& line = shard.waiting[id];
     line.push_back(std::move(call));
     if (line.size() > 1) return;
     if (local_ != nullptr) local_->RevokeDirect(id);
@@ -197,7 +199,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
 
   void OnLocated(const GrainId& id, const StatusOr<Location>& location) {
     Shard& shard = ShardOf(id);
-    std::deque<CallPtr> calls;
+    Line calls;
     {
       DeadLetterHold hold;
       absl::MutexLock lock(&shard.mutex);
@@ -218,9 +220,8 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
 
   // The grain's state could not be claimed, because the store is away or busy. Asks fail, but the
   // senders of tells cannot try again, so those wait in the queue, in order, with growing pauses.
-  void KeepTells(Shard& shard, std::deque<CallPtr>* calls)
-      ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
-    std::deque<CallPtr> failing;
+  void KeepTells(Shard& shard, Line* calls) ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
+    Line failing;
     for (CallPtr& call : *calls) {
       const std::optional<Duration> pause = NextPause(*call);
       if (!pause || call->message.expects_reply()) {
@@ -234,7 +235,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
 
   // More tells may have been accepted than the grain has credit for. Their senders cannot try again,
   // so the rest stays in the queue for as long as the grain makes progress.
-  void SendLineThere(Shard& shard, std::deque<CallPtr> calls, const Location& location)
+  void SendLineThere(Shard& shard, Line calls, const Location& location)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
     for (bool progress = false; !calls.empty(); calls.pop_front()) {
       Call& call = *calls.front();
@@ -369,7 +370,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
         Reason::kMoved);
   }
 
-  static void FailAll(std::deque<CallPtr>& calls, const Status& status) {
+  static void FailAll(Line& calls, const Status& status) {
     for (const CallPtr& call : calls) std::move(call->message).Fail(status);
   }
 
