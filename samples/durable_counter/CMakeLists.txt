@@ -1,0 +1,6 @@
+if(TARGET quern_node AND TARGET quern_control_plane_nats)
+  quern_sample(NAME durable_counter SRCS durable_counter.cc DEPS quern::node)
+  if(QUERN_BUILD_TESTS)
+    set_tests_properties(samples.durable_counter PROPERTIES LABELS integration)
+  endif()
+endif()
