@@ -84,7 +84,7 @@ def kill_between_machines(programs: Programs) -> list[Row]:
         for turn in range(KILLS_BETWEEN_MACHINES):
             name = f"n{1 + turn % 2}"
             times.append(1000 * kill(caller, cluster.nodes[name]))
-            cluster.start_node(name)
+            cluster.start_nodes([name])
     p50, p99 = percentile(times, 50), percentile(times, 99)
     return [Row("`kill -9` between namespaces", f"p50 {p50:,.0f} ms, p99 {p99:,.0f} ms (worst {max(times):,.0f}, {len(times)} runs)",
                 "p50 1 s, p99 2 s", p50 <= 1000 and p99 <= 2000)]

@@ -10,31 +10,37 @@
 namespace quern::faults {
 namespace {
 
-constexpr const char* kCluster = "faults";
-
-StatusOr<std::unique_ptr<cluster::ControlPlane>> ConnectTo(const std::string& url, Duration lease,
+StatusOr<std::unique_ptr<cluster::ControlPlane>> ConnectTo(const Options& given,
+                                                           const std::string& name, Duration lease,
                                                            Logger* logger) {
+  const std::string url = given.Text("url");
 #ifdef QUERN_FAULTS_WITH_ETCD
   if (url.starts_with("etcd:")) {
     return cluster::EtcdControlPlane::Connect(
-        {.url = url, .cluster = kCluster, .lease_ttl = lease, .logger = logger});
+        {.url = url, .cluster = name, .lease_ttl = lease, .logger = logger});
   }
 #endif
-  return cluster::NatsControlPlane::Connect(
-      {.url = url, .cluster = kCluster, .lease_ttl = lease, .logger = logger});
+  cluster::NatsControlPlaneOptions options{
+      .url = url, .cluster = name, .lease_ttl = lease, .logger = logger};
+#ifndef QUERN_FAULTS_FIRST_VERSION
+  options.bucket = given.Text("bucket");
+#endif
+  return cluster::NatsControlPlane::Connect(options);
 }
 
 }  // namespace
 
 StatusOr<std::unique_ptr<Member>> Member::Connect(const Options& options) {
   std::unique_ptr<Member> member(new Member);
+  member->cluster_ = options.Text("cluster", "faults");
   member->id_ = options.Text("id");
   member->role_ = options.Text("roles");
   member->listen_ = options.Text("listen");
   member->lease_ = cluster::LeaseTimes().DividedBy(options.Number("divide", 1));
   member->logger_ = StderrLogger(member->id_, LogLevel::kWarn, LogFormat::kText, SystemClock());
   for (auto* plane : {&member->records_, &member->leases_, &member->states_}) {
-    auto connected = ConnectTo(options.Text("url"), member->lease_.length, member->logger_.get());
+    auto connected =
+        ConnectTo(options, member->cluster_, member->lease_.length, member->logger_.get());
     if (!connected.ok()) return connected.status();
     *plane = *std::move(connected);
   }
@@ -43,7 +49,7 @@ StatusOr<std::unique_ptr<Member>> Member::Connect(const Options& options) {
   member->io_ = *std::move(io);
   member->store_ = std::make_unique<cluster::ControlPlaneStateStore>(
       *member->states_, *member->io_,
-      cluster::ControlPlaneStateStoreOptions{.cluster = kCluster, .writer = member->id_});
+      cluster::ControlPlaneStateStoreOptions{.cluster = member->cluster_, .writer = member->id_});
 
   SystemOptions system{.name = member->id_};
   system.logger = member->logger_.get();
@@ -57,7 +63,7 @@ StatusOr<std::unique_ptr<Member>> Member::Connect(const Options& options) {
 Status Member::Join(std::function<void(const Status& why)> on_evicted) {
   node_.reset();
   cluster::NodeOptions options;
-  options.cluster_id = kCluster;
+  options.cluster_id = cluster_;
   options.node_id = id_;
   if (!role_.empty()) options.roles = {role_};
 #ifndef QUERN_FAULTS_FIRST_VERSION

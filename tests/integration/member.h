@@ -21,6 +21,7 @@ class Member {
  public:
   // url=.. id=.. [divide=N: the lease times, divided] [roles=TEXT] [store=memory: the System's
   // default, or own: one that is given to it] [listen=HOST:PORT, in a network namespace]
+  // [cluster=NAME] [bucket=NAME]
   static StatusOr<std::unique_ptr<Member>> Connect(const Options& options);
 
   Member(const Member&) = delete;
@@ -36,6 +37,7 @@ class Member {
  private:
   Member() = default;
 
+  std::string cluster_;
   std::string id_;
   std::string role_;
   std::string listen_;

@@ -124,6 +124,10 @@ class Process:
         """Sends SIGTERM, and SIGKILL after `patience`. Returns the exit status, or None if the process was killed."""
         self.signal(signal.SIGCONT)
         self.signal(signal.SIGTERM)
+        return self.wait(patience)
+
+    def wait(self, patience: float) -> int | None:
+        """As end(), for a process that has its signal already."""
         try:
             status = self._process.wait(patience)
         except subprocess.TimeoutExpired:

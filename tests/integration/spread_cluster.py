@@ -22,8 +22,7 @@ class SpreadCluster:
         self.machines = stage.machines([STORE, CLIENT, *names])
         self._url = self._start_etcd() if etcd else self._start_nats()
         self.nodes: dict[str, Process] = {}
-        for name in names:
-            self.start_node(name)
+        self.start_nodes(names)
 
     def _start_nats(self) -> str:
         broker = self._stage.broker(host=self.machines.address(STORE), before=self.machines.enter(STORE))
@@ -42,11 +41,13 @@ class SpreadCluster:
     def _listen(self, name: str) -> str:
         return f"listen={self.machines.address(name)}:{PORT}"
 
-    def start_node(self, name: str) -> None:
-        """Starts the node, or starts it again."""
-        self.nodes[name] = self._stage.role("node", name, f"url={self._url}", f"divide={self._divide}", self._listen(name),
-                                            before=self.machines.enter(name))
-        self.nodes[name].wait_for("joined", START, STARTS)
+    def start_nodes(self, names: list[str]) -> None:
+        """Starts these nodes at the same time, or starts them again."""
+        for name in names:
+            self.nodes[name] = self._stage.role("node", name, f"url={self._url}", f"divide={self._divide}", self._listen(name),
+                                                before=self.machines.enter(name))
+        for name in names:
+            self.nodes[name].wait_for("joined", START, STARTS)
 
     def client(self, *options: str) -> Process:
         """Starts the client. It does not join again after an eviction, so it has a lease of the full length."""

@@ -9,6 +9,7 @@ if(TARGET quern_node)
     NAME quern_cluster_node_test
     SRCS
       address_option_test.cc
+      bad_input_test.cc
       cluster_client_test.cc
       cluster_node_test.cc
       control_plane_url_test.cc
@@ -16,11 +17,13 @@ if(TARGET quern_node)
       environment_test.cc
       node_channels_test.cc
       node_gossip_test.cc
+      node_life_test.cc
       node_placement_test.cc
       node_wire_test.cc
       plain_struct_test.cc
       ${nats_sources}
-    DEPS quern::node quern::cluster quern::control_plane_embedded quern::datacenter quern::runtime_testing ${nats_deps}
+    DEPS quern::node quern::cluster quern::cluster_proto quern::control_plane_testing
+         quern::control_plane_embedded quern::datacenter quern::runtime_testing ${nats_deps}
     LABELS integration
     TIMEOUT 120)
   target_compile_definitions(quern_cluster_node_test PRIVATE QUERN_CLUSTER_PAGE="${PROJECT_SOURCE_DIR}/docs/cluster.md")

@@ -1,14 +1,33 @@
 #include "grain_state_record.h"
 
+#include <google/protobuf/unknown_field_set.h>
+
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/wire_convert.h"
 
 namespace quern::cluster {
+namespace {
+
+// Protobuf parses most messages of other types, too: it keeps a field whose number it knows, but
+// whose wire type differs, among the unknown ones. A newer version only adds numbers.
+bool HasFieldOfAnotherType(const google::protobuf::Message& message) {
+  const google::protobuf::UnknownFieldSet& unknown =
+      message.GetReflection()->GetUnknownFields(message);
+  for (int i = 0; i < unknown.field_count(); ++i) {
+    if (message.GetDescriptor()->FindFieldByNumber(unknown.field(i).number()) != nullptr)
+      return true;
+  }
+  return false;
+}
+
+}  // namespace
 
 StatusOr<GrainStateRecord> GrainStateRecord::Parse(std::string_view bytes, uint64_t revision) {
   GrainStateRecord record;
   record.revision_ = revision;
-  if (!record.state_.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+  if (bytes.empty() ||
+      !record.state_.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) ||
+      HasFieldOfAnotherType(record.state_) || HasFieldOfAnotherType(record.state_.epoch())) {
     return absl::DataLossError("the stored bytes are not a grain's state");
   }
   return record;

@@ -92,7 +92,8 @@ void StateOperation::TookRead(StatusOr<Record> record) {
     return Later([this] { Read(); });
   }
   StatusOr<GrainStateRecord> parsed = GrainStateRecord::Parse(record->value, record->revision);
-  if (!parsed.ok()) return Fail(absl::DataLossError(Tried() + ": the record is not a state"));
+  if (!parsed.ok())
+    return Fail(absl::DataLossError(Tried() + ": the record " + key_ + " is not a state"));
   OnRead(*std::move(parsed));
 }
 

@@ -105,7 +105,9 @@ void LeaseKeeper::OnRead(const StatusOr<Record>& read) {
     return Retry();
   }
   v1::Lease record;
-  if (!record.ParseFromString(read->value)) return Lost("the record is not a lease");
+  if (!record.ParseFromString(read->value) || record.process_id() != record_.process_id()) {
+    return Lost("the record is not a lease of this process");
+  }
   if (record.lease_id() != lease_id_) {  // the lease that we replaced, or its eviction
     if (std::exchange(revision_, read->revision) == read->revision) return Retry();  // stale
     return Schedule(Duration::zero());

@@ -105,7 +105,7 @@ void LeaseObserver::Read(const remoting::ProcessId& process,
         const bool answered = read.ok() || absl::IsNotFound(read.status());
         if (const auto found = seen_.find(process); found != seen_.end()) {
           found->second.reading = false;
-          if (answered) Took(found->second, read);
+          if (answered) Took(process, found->second, read);
         }
         if (done) return done(answered ? absl::OkStatus() : read.status());
         const auto found = seen_.find(process);
@@ -116,7 +116,8 @@ void LeaseObserver::Read(const remoting::ProcessId& process,
       }));
 }
 
-void LeaseObserver::Took(SeenLease& seen, const StatusOr<Record>& read) {
+void LeaseObserver::Took(const remoting::ProcessId& process, SeenLease& seen,
+                         const StatusOr<Record>& read) {
   const uint64_t revision = read.ok() ? read->revision : 0;
   const bool news = !seen.read_at || seen.revision != revision;
   if (news) seen.read_at = context_.clock.Now();
@@ -125,7 +126,10 @@ void LeaseObserver::Took(SeenLease& seen, const StatusOr<Record>& read) {
   if (news && revision == 0) seen.known_at = history_.total();
   if (seen.revision != 0 && revision > seen.revision) ++seen.moves;
   seen.revision = revision;
-  if (!read.ok() || !seen.record.ParseFromString(read->value)) seen.record.Clear();
+  // Any other record says nothing about the member, and an evictor must not copy its fields.
+  const bool is_its_lease = read.ok() && seen.record.ParseFromString(read->value) &&
+                            seen.record.process_id() == ToBytes(process);
+  if (!is_its_lease) seen.record.Clear();
   seen.silent_when_read = Silence(seen);
 }
 

@@ -82,7 +82,7 @@ class LeaseObserver {
   bool IsDue(const SeenLease& seen) const;
   bool IsLate(const SeenLease& seen) const { return seen.silent_when_read >= seen.length / 2; }
   Duration Silence(const SeenLease& seen) const;
-  void Took(SeenLease& seen, const StatusOr<Record>& read);
+  void Took(const remoting::ProcessId& process, SeenLease& seen, const StatusOr<Record>& read);
 
   MembershipContext& context_;
   const Ended ended_;

@@ -79,7 +79,10 @@ void ViewWriter::OnRead(const StatusOr<Record>& read) {
   uint64_t revision = 0;
   if (read.ok()) {
     StatusOr<v1::View> parsed = ParseViewRecord(read->value);
-    if (!parsed.ok()) return Finish(parsed.status());
+    if (!parsed.ok()) {
+      return Finish(absl::DataLossError("change view: the record " + context_.view_key +
+                                        " is damaged: " + std::string(parsed.status().message())));
+    }
     record = *std::move(parsed);
     revision = read->revision;
     const bool ours = tracker_.Learn(record, false);

@@ -2,8 +2,10 @@
 quern_cc_test(
   NAME quern_membership_test
   SRCS
+    bad_records_test.cc
     lease_times_test.cc
     lost_lease_test.cc
+    many_at_once_test.cc
     observers_test.cc
     reach_check_test.cc
     renewal_history_test.cc

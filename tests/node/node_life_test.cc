@@ -1,0 +1,146 @@
+// Nodes and grains that end at the same time, or are called while they end.
+
+#include <array>
+#include <atomic>
+#include <future>
+#include <string>
+#include <vector>
+
+#include "ledger_cluster.h"
+#include "quern/channels.h"
+
+namespace quern::ledger {
+namespace {
+
+using namespace std::chrono_literals;
+using ::testing::AnyOf, ::testing::Contains;
+using testing::IsOk, testing::IsOkAndHolds, testing::StatusIs;
+using Code = absl::StatusCode;
+
+std::future<Status> StopAsync(ClusterNode& node) {
+  return std::async(std::launch::async, [&node] { return node.Stop(); });
+}
+
+TEST(NodeLifeTest, AllNodesStopAtTheSameTimeAndStartAgainAtTheSameTime) {
+  const LedgerCluster cluster;
+  for (int run = 1; run <= 2; ++run) {
+    std::vector<std::future<std::unique_ptr<ClusterNode>>> starting;
+    for (const char* name : {"a", "b", "c"}) {
+      starting.push_back(
+          std::async(std::launch::async, [&, name] { return cluster.Start(name, 3); }));
+    }
+    const std::array nodes = {starting[0].get(), starting[1].get(), starting[2].get()};
+
+    for (size_t i = 0; i < 30; ++i) {
+      EXPECT_THAT(Add(*nodes.at(i % 3), std::to_string(i), 1), IsOkAndHolds(run));
+    }
+
+    std::array stopping = {StopAsync(*nodes[0]), StopAsync(*nodes[1]), StopAsync(*nodes[2])};
+    for (std::future<Status>& stopped : stopping) EXPECT_THAT(stopped.get(), IsOk());
+  }
+}
+
+TEST(NodeLifeTest, ALeavingNodePlacesNewGrainsOnOtherNodes) {
+  const Channel<int> ending(1);
+  const Channel<int> may_end(1);
+  LedgerCluster cluster;
+  cluster.placement.strategy = PlacementStrategy::kLocal;
+  const auto staying = cluster.Start("staying");
+  cluster.on_end = [&](const std::string&) {
+    ending.TrySend(0);
+    EXPECT_THAT(may_end.Receive(kPatience), IsOk());
+  };
+  const auto leaving = cluster.Start("leaving", 2);
+  ASSERT_THAT(Where(*leaving, "slow"), IsOkAndHolds("leaving"));
+
+  std::future<Status> stopped = StopAsync(*leaving);
+  ASSERT_THAT(ending.Receive(kPatience), IsOk());
+
+  for (int i = 0; i < 20; ++i) {
+    EXPECT_THAT(Where(*leaving, "new-" + std::to_string(i)), IsOkAndHolds("staying"));
+  }
+  may_end.TrySend(0);
+  EXPECT_THAT(stopped.get(), IsOk());
+}
+
+// The grains "a" and "b" are on the nodes of those names, and call each other in OnDeactivate.
+class MutualEndTest : public ::testing::Test {
+ protected:
+  using Call = std::function<Status(const Ref<LedgerApi>& other)>;
+
+  // Ends both grains. Each makes its call once both are in OnDeactivate. Returns the two results.
+  std::vector<Status> EndBoth(Call call) {
+    cluster_.placement.strategy = PlacementStrategy::kLocal;
+    cluster_.on_end = [this, call = std::move(call)](const std::string& key) {
+      if (++ends_ > 2) return;
+      const size_t self = key == "a" ? 0 : 1;
+      arrived_.at(self).TrySend(0);
+      EXPECT_THAT(arrived_.at(1 - self).Receive(kPatience), IsOk());
+      results_.TrySend({call(nodes_.at(self)->Grain<LedgerApi>(self == 0 ? "b" : "a"))});
+    };
+    nodes_ = {cluster_.Start("a"), cluster_.Start("b", 2)};
+    EXPECT_THAT(nodes_[0]->WaitForMembers(2, kPatience), IsOk());
+    for (const auto& node : nodes_) EXPECT_THAT(Add(*node, node->name(), 1), IsOkAndHolds(1));
+    for (const auto& node : nodes_) {
+      EXPECT_THAT(node->system().Deactivate(node->Grain<LedgerApi>(node->name())), IsOk());
+    }
+    return {results_.Receive(kPatience).value().status, results_.Receive(kPatience).value().status};
+  }
+
+  struct Result {
+    Status status;
+  };
+
+  std::atomic<int> ends_{0};
+  const std::array<Channel<int>, 2> arrived_{Channel<int>(1), Channel<int>(1)};
+  const Channel<Result> results_{2};
+  LedgerCluster cluster_;
+  std::array<std::unique_ptr<ClusterNode>, 2> nodes_;
+};
+
+TEST_F(MutualEndTest, AsksBetweenTwoEndingGrainsEndByTheirTimeoutAndBothGrainsReturn) {
+  const std::vector<Status> results =
+      EndBoth([](const Ref<LedgerApi>& other) { return other.Ask(int64_t{0}, 500ms).status(); });
+
+  EXPECT_THAT(results,
+              Contains(AnyOf(StatusIs(Code::kDeadlineExceeded), StatusIs(Code::kUnavailable))));
+  EXPECT_THAT(Add(*nodes_[0], "b", 1), IsOkAndHolds(2));
+  EXPECT_THAT(Add(*nodes_[1], "a", 1), IsOkAndHolds(2));
+}
+
+TEST_F(MutualEndTest, TellsBetweenTwoEndingGrainsReachTheirNextActivations) {
+  EndBoth([](const Ref<LedgerApi>& other) {
+    EXPECT_EQ(other.Tell(int64_t{10}), TellResult::kAccepted);
+    return absl::OkStatus();
+  });
+
+  // An ask may overtake a tell that is forwarded.
+  const Time deadline = SystemClock().Now() + kPatience;
+  for (const char* key : {"a", "b"}) {
+    StatusOr<int64_t> sum = 1;
+    while (sum.value_or(0) == 1 && SystemClock().Now() < deadline) sum = Add(*nodes_[0], key, 0);
+    EXPECT_THAT(sum, IsOkAndHolds(11));
+  }
+}
+
+TEST(NodeLifeTest, TwoClustersInOneProcessShareNothingDespiteEqualNames) {
+  const LedgerCluster east("-east");
+  const LedgerCluster west("-west");
+  std::array east_nodes = {east.Start("a"), east.Start("b", 2)};
+  const std::array west_nodes = {west.Start("a"), west.Start("b", 2)};
+  for (int i = 0; i < 10; ++i) {
+    EXPECT_THAT(Add(*east_nodes[0], std::to_string(i), 1), IsOkAndHolds(1));
+    EXPECT_THAT(Add(*west_nodes[0], std::to_string(i), 100), IsOkAndHolds(100));
+  }
+
+  east_nodes[0].reset();
+
+  EXPECT_EQ(west_nodes[1]->Members().size(), 2);
+  for (int i = 0; i < 10; ++i) {
+    EXPECT_THAT(Add(*east_nodes[1], std::to_string(i), 1), IsOkAndHolds(2));
+    EXPECT_THAT(Add(*west_nodes[1], std::to_string(i), 100), IsOkAndHolds(200));
+  }
+}
+
+}  // namespace
+}  // namespace quern::ledger
