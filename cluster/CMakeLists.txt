@@ -94,6 +94,7 @@ quern_cc_library(
     include/quern/cluster/node_gossip_options.h
     include/quern/cluster/option_text.h
     include/quern/cluster/run_and_wait.h
+    include/quern/cluster/simulated_node.h
   SRCS
     src/client/client_impl.cc
     src/client/contacts.cc

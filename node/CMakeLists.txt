@@ -44,3 +44,5 @@ quern_cc_library(
     ${sources}
   DEPS quern::runtime quern::remoting quern::gossip quern::cluster quern::channel_actors
   PRIVATE_DEPS quern::datacenter ${parts} absl::strings absl::synchronization absl::time)
+
+add_subdirectory(testing)

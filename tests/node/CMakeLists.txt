@@ -30,3 +30,10 @@ if(TARGET quern_node)
   # Some tests include private headers of the module.
   target_include_directories(quern_cluster_node_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
 endif()
+if(TARGET quern_node_testing)
+  quern_cc_test(
+    NAME quern_test_cluster_test
+    SRCS testing/node_storm_test.cc testing/test_cluster_test.cc
+    DEPS quern::node_testing
+    TIMEOUT 120)
+endif()

@@ -33,6 +33,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = Path("docs/guide")
 SOURCES = Path("samples/guide")
+FURTHER_SOURCES = (Path("samples/test_cluster"),)
 COMMAND_SECONDS_MAX = 240.0
 
 TAG = re.compile(r"\s*(?://|#) (begin|end): (\S+)\s*")
@@ -68,7 +69,7 @@ class Block:
 def read_snippets(root: Path, problems: list[str]) -> dict[str, Snippet]:
     """Returns the snippets of all sources by their tags."""
     snippets: dict[str, Snippet] = {}
-    for file in sorted((root / SOURCES).rglob("*")):
+    for file in sorted(file for folder in (SOURCES, *FURTHER_SOURCES) for file in (root / folder).rglob("*")):
         if file.suffix not in (".h", ".cc", ".sh") and file.name != "CMakeLists.txt":
             continue
         path = file.relative_to(root)

@@ -27,7 +27,7 @@ uint32_t Reached(const std::array<double, 3>& thresholds, double value) {
 LoadMeter::Reading LoadMeter::Read() const {
   Reading reading{.at = system_.clock().Now()};
   rusage usage{};
-  getrusage(RUSAGE_SELF, &usage);
+  if (counts_cpu_) getrusage(RUSAGE_SELF, &usage);
   for (const timeval& time : {usage.ru_utime, usage.ru_stime}) {
     reading.cpu += std::chrono::seconds(time.tv_sec) + std::chrono::microseconds(time.tv_usec);
   }

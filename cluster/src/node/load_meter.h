@@ -14,7 +14,8 @@ namespace quern::cluster {
 
 class LoadMeter {
  public:
-  explicit LoadMeter(const System& system) : system_(system), last_(Read()) {}
+  LoadMeter(const System& system, bool counts_cpu)
+      : system_(system), counts_cpu_(counts_cpu), last_(Read()) {}
 
   // Returns LoadReply.pressure of cluster.proto. It reads anew at most twice per kLoadLifetime.
   uint32_t Pressure();
@@ -30,6 +31,7 @@ class LoadMeter {
   Reading Read() const;
 
   const System& system_;
+  const bool counts_cpu_;
   Reading last_;
   uint32_t pressure_ = 0;
 };

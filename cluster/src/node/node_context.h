@@ -51,9 +51,11 @@ class ScopedExecutor {
 
 struct NodeContext {
   const NodeOptions options;
-  NetworkPort& port;  // to the System; for the holder of its NetworkSeat
+  NetworkPort& port;             // to the System; for the holder of its NetworkSeat
+  const bool simulated = false;  // quern/cluster/simulated_node.h
   NodeFence fence{options.node_id, *options.clock};
-  const ProcessIdentity process = OwnProcessIdentity();
+  const ProcessIdentity process =
+      simulated ? ProcessIdentity{.pid = OwnProcessIdentity().pid} : OwnProcessIdentity();
   const remoting::ProcessId process_id = NewProcessId(*options.random);
   const LivingNode living{process_id};
   std::unique_ptr<remoting::AsioIo> io{};

@@ -33,14 +33,14 @@ class NodeGossip {
   // Stops the member and waits for its handlers, before the network ends. Blocks the thread.
   void Destroy();
 
-  // Thread-safe, between Start() and Destroy().
-  std::shared_ptr<gossip::Gossip> gossip() const { return hosted_->gossip(); }
+  // Returns null without Start(). Thread-safe, between Start() and Destroy().
+  std::shared_ptr<gossip::Gossip> gossip() const { return hosted_ ? hosted_->gossip() : nullptr; }
 
   void OnView();
   void OnRemoved(const Member& member);
   void OnEvicted();
   void Leave();
-  bool stopped() const { return ended_ || hosted_->stopped(); }
+  bool stopped() const { return ended_ || hosted_ == nullptr || hosted_->stopped(); }
 
  private:
   void OnChange(gossip::MemberChange change, const gossip::Member& member);

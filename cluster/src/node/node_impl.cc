@@ -37,16 +37,29 @@ StatusOr<std::unique_ptr<Node>> Node::Start(System& system, NodeOptions options)
   return node;
 }
 
-NodeImpl::NodeImpl(System& system, NodeOptions options)
+StatusOr<std::unique_ptr<Node>> StartSimulatedNode(System& system, NodeOptions options,
+                                                   std::unique_ptr<SimulatedIo> io,
+                                                   std::function<void(const Status&)> joined) {
+  if (Status status = Validate(options); !status.ok()) return status;
+  if (options.logger == nullptr) options.logger = &system.logger();
+  auto node = std::make_unique<NodeImpl>(system, std::move(options), std::move(io));
+  if (Status status = node->StartSimulated(std::move(joined)); !status.ok()) return status;
+  return node;
+}
+
+NodeImpl::NodeImpl(System& system, NodeOptions options, std::unique_ptr<SimulatedIo> io)
     : system_(system),
-      context_{.options = std::move(options), .port = system.network_port()},
+      context_{.options = std::move(options),
+               .port = system.network_port(),
+               .simulated = io != nullptr,
+               .io = std::move(io)},
       gossip_(context_, [this](const remoting::ProcessId& process, bool suspected) {
         if (membership_ != nullptr) membership_->OnSuspicion(process, suspected);
       }) {}
 
 NodeImpl::~NodeImpl() {
   if (seat_.has_value()) seat_->Leave();
-  if (context_.io == nullptr) return;
+  if (context_.scoped_io == nullptr) return;
   gossip_.Destroy();
   context_.scoped_io->Cut();
   context_.io->Run([this] {
@@ -63,11 +76,28 @@ NodeImpl::~NodeImpl() {
   context_.io->Stop();
 }
 
-Status NodeImpl::Start() {
+Status NodeImpl::TakeSeat() {
   StatusOr<NetworkSeat> seat =
       NetworkSeat::Take(system_, {.name = "node " + options_.node_id, .has_lease = true});
   if (!seat.ok()) return seat.status();
   seat_.emplace(*std::move(seat));
+  return absl::OkStatus();
+}
+
+Status NodeImpl::StartSimulated(std::function<void(const Status&)> joined) {
+  if (Status status = TakeSeat(); !status.ok()) return status;
+  if (Status status = StartNetwork(); !status.ok()) return status;
+  executor().Post([this, joined = std::move(joined)] {
+    BeginJoin([this, joined](const Status& status) {
+      if (status.ok()) context_.port.SetRouter(router_.get());
+      joined(status);
+    });
+  });
+  return absl::OkStatus();
+}
+
+Status NodeImpl::Start() {
+  if (Status status = TakeSeat(); !status.ok()) return status;
   if (Status status = StartNetwork(); !status.ok()) return status;
   if (Status status = gossip_.Start(); !status.ok()) return status;
   if (Status status = Join(); !status.ok()) return status;
@@ -104,9 +134,11 @@ Status NodeImpl::StartNetwork() {
   network.security = options_.security;
   network.logger = options_.logger;
   network.wire = options_.wire;
-  auto io = StartIoFor(network);
-  if (!io.ok()) return io.status();
-  context_.io = *std::move(io);
+  if (!context_.simulated) {
+    auto io = StartIoFor(network);
+    if (!io.ok()) return io.status();
+    context_.io = *std::move(io);
+  }
   context_.scoped_io = std::make_shared<ScopedExecutor>(*context_.io);
   Status status;
   context_.io->Run([&] {
@@ -139,24 +171,26 @@ void NodeImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
 }
 
 Status NodeImpl::Join() {
+  const Duration patience = SaturatingMultiply(options_.join_timeout / 2, 3);
+  return RunOnExecutor(patience, [this](const Membership::Done& done) { BeginJoin(done); });
+}
+
+void NodeImpl::BeginJoin(const Membership::Done& done) {
   const Duration limit = options_.join_timeout;
-  const Duration patience = SaturatingMultiply(limit / 2, 3);
-  return RunOnExecutor(patience, [this, limit](const Membership::Done& done) {
-    const StoreIncarnationOptions store{.cluster = options_.cluster_id,
-                                        .timeout = limit,
-                                        .clock = options_.clock,
-                                        .random = options_.random};
-    const auto join = [this, limit, done](const StatusOr<StoreIdentity>& id) {
-      if (!id.ok()) return done(id.status());
-      StartProtocols(*id);
-      membership_->Join(limit, done);
-    };
-    // The control plane answers on a thread of its own, while messages of peers already arrive.
-    OpenStoreIncarnation(records_, executor(), store,
-                         [scoped = context_.scoped_io, join](const StatusOr<StoreIdentity>& id) {
-                           scoped->Post([join, id] { join(id); });
-                         });
-  });
+  const StoreIncarnationOptions store{.cluster = options_.cluster_id,
+                                      .timeout = limit,
+                                      .clock = options_.clock,
+                                      .random = options_.random};
+  const auto join = [this, limit, done](const StatusOr<StoreIdentity>& id) {
+    if (!id.ok()) return done(id.status());
+    StartProtocols(*id);
+    membership_->Join(limit, done);
+  };
+  // The control plane answers on a thread of its own, while messages of peers already arrive.
+  OpenStoreIncarnation(records_, executor(), store,
+                       [scoped = context_.scoped_io, join](const StatusOr<StoreIdentity>& id) {
+                         scoped->Post([join, id] { join(id); });
+                       });
 }
 
 void NodeImpl::StartProtocols(const StoreIdentity& store) {

@@ -20,6 +20,7 @@
 #include "node/view_publisher.h"
 #include "quern/cluster/delete_in_process.h"
 #include "quern/cluster/scoped_control_plane.h"
+#include "quern/cluster/simulated_node.h"
 #include "quern/cluster/store_incarnation.h"
 #include "quern/runtime/network_seat.h"
 
@@ -30,7 +31,7 @@ class NodeImpl : public Node,
                  private remoting::NetworkHandler,
                  private MembershipObserver {
  public:
-  NodeImpl(System& system, NodeOptions options);
+  NodeImpl(System& system, NodeOptions options, std::unique_ptr<SimulatedIo> io = nullptr);
   ~NodeImpl() override;
   static void operator delete(NodeImpl* node, std::destroying_delete_t) {
     DeleteInProcess(node, static_cast<pid_t>(node->context_.process.pid));
@@ -38,6 +39,8 @@ class NodeImpl : public Node,
 
   // Listens and joins; blocks the thread. Called once, before anything else.
   Status Start();
+  // Replaces Start() for a node with a SimulatedIo.
+  Status StartSimulated(std::function<void(const Status&)> joined);
 
   // ---- Node
   Status Leave() override;
@@ -84,10 +87,12 @@ class NodeImpl : public Node,
   void Remove(const Member& member);
 
   Status SetDrained(bool drained, Duration timeout);
+  Status TakeSeat();
   Status StartNetwork();
   void CheckOwnAddress();
   void ConnectNetwork(std::unique_ptr<remoting::Network> network);
   Status Join();
+  void BeginJoin(const Membership::Done& done);
   void StartProtocols(const StoreIdentity& store);
 
   // Runs `work` on the executor and waits until it has called back. DEADLINE_EXCEEDED after

@@ -71,7 +71,7 @@ class ProtocolPort : public MembershipPort, public DirectoryPort {
   NodeContext& context_;
   const System& system_;
   const std::function<void(uint64_t at_least)> fetch_view_;
-  LoadMeter load_{system_};
+  LoadMeter load_{system_, /*counts_cpu=*/!context_.simulated};
   Relocator* relocator_ = nullptr;
 };
 

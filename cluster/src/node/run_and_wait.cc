@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "quern/cluster/simulated_node.h"
 #include "quern/cluster/wake_event.h"
 #include "quern/remoting/asio_io.h"
 
@@ -32,6 +33,9 @@ bool RunAndWait(Executor& executor, Duration limit,
   });
   const auto* io = dynamic_cast<const remoting::AsioIo*>(&executor);
   if (io != nullptr && io->OnIoThread()) return false;  // `work` starts after this function returns
+  if (auto* simulated = dynamic_cast<SimulatedIo*>(&executor)) {
+    return simulated->RunUntil([&wait] { return wait->over.load(); }, limit);
+  }
   const Time deadline = TimeAfter(SystemClock().Now(), limit);
   while (!wait->over) {
     const Duration left = deadline - SystemClock().Now();

@@ -44,12 +44,12 @@ Member DescribeSelf(const NodeContext& context, const System& system) {
   // proxy or another machine may refuse connections while this node lives. A port with several
   // acceptors is not exclusive: another process may answer there.
   self.exit_provable = self.address == self.bound_address && options.wire.sockets.acceptors == 1;
-  self.pid = context.process.pid;
+  self.pid = context.simulated ? 0 : context.process.pid;
   self.pid_start_time = context.process.start_time;
   self.boot_id = context.process.boot_id;
   self.network_id = context.process.network_id;
   self.secured = options.security.on();
-  self.gossips = true;
+  self.gossips = !context.simulated;
   self.protocol_min = kProtocolLevelMin;
   self.protocol_max = kProtocolLevelMax;
   return self;

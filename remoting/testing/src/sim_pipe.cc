@@ -182,7 +182,7 @@ void SimPipe::OnKilled(const std::string& node, bool by_reset) {
 }
 
 void SimPipe::ForgetWhenOver() {
-  if (IsOver()) network_.pipes_.erase(shared_from_this());
+  if (IsOver()) std::erase(network_.pipes_, shared_from_this());
 }
 
 }  // namespace quern::testing

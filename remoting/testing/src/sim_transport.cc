@@ -105,7 +105,7 @@ void SimNetwork::Cut(const std::string& from, const std::string& to) { cut_.inse
 
 void SimNetwork::Heal(const std::string& from, const std::string& to) {
   cut_.erase({from, to});
-  for (const auto& pipe : std::vector(pipes_.begin(), pipes_.end())) pipe->Pump();
+  for (const auto& pipe : std::vector(pipes_)) pipe->Pump();
 }
 
 void SimNetwork::CutBoth(const std::string& a, const std::string& b) {
@@ -120,17 +120,17 @@ void SimNetwork::HealBoth(const std::string& a, const std::string& b) {
 
 void SimNetwork::HealAll() {
   cut_.clear();
-  for (const auto& pipe : std::vector(pipes_.begin(), pipes_.end())) pipe->Pump();
+  for (const auto& pipe : std::vector(pipes_)) pipe->Pump();
 }
 
 void SimNetwork::Reset(const std::string& a, const std::string& b) {
-  for (const auto& pipe : std::vector(pipes_.begin(), pipes_.end())) {
+  for (const auto& pipe : std::vector(pipes_)) {
     if (pipe->Between(a, b)) pipe->ResetBoth();
   }
 }
 
 void SimNetwork::Sever(const std::string& from, const std::string& to) {
-  for (const auto& pipe : std::vector(pipes_.begin(), pipes_.end())) {
+  for (const auto& pipe : std::vector(pipes_)) {
     if (pipe->Between(from, to)) pipe->SeverAt(from);
   }
 }
@@ -149,7 +149,7 @@ void SimNetwork::Kill(const std::string& node) {
   found->second->alive = false;
   std::erase_if(listeners_,
                 [&](const auto& entry) { return entry.second->node() == found->second; });
-  for (const auto& pipe : std::vector(pipes_.begin(), pipes_.end())) {
+  for (const auto& pipe : std::vector(pipes_)) {
     if (pipe->Has(node)) pipe->OnKilled(node, random_->Below(2) == 0);
   }
 }
@@ -181,7 +181,7 @@ void SimNetwork::Arrive(std::shared_ptr<SimEndpoint> dialler, const std::string&
     if (listens) {
       pipe = std::make_shared<SimPipe>(*this, dialler, found->second->node(), address,
                                        "sim:" + dialler->name);
-      pipes_.insert(pipe);
+      pipes_.push_back(pipe);
       found->second->Accept(pipe);
     }
     const Duration delay = DelayOf(back);

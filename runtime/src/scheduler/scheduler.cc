@@ -163,7 +163,7 @@ void Scheduler::Stop() {
   // The watchdog uses the workers and adds spare ones, so it ends first.
   watchdog_.reset();
   for (const auto& worker : workers()) worker->Stop();
-  if (driver_ != nullptr) driver_->End();
+  if (driver_ != nullptr) driver_->End(*this);
   for (std::thread& thread : threads_) thread.join();
   threads_.clear();
   if (listener_ != 0) clock_->RemoveListener(listener_);

@@ -24,11 +24,18 @@ constexpr uint64_t kAnyCellOneIn = 2;  // otherwise the worker's own order
 constexpr uint64_t kStrikeOneIn = 16;
 constexpr uint64_t kRescueOneIn = 4;     // steals that take everything, as from a blocked worker
 constexpr uint64_t kDispatchEvery = 64;  // steps; the dispatcher frees ended fibers
+constexpr Duration kWorldPatience = std::chrono::hours(1);
 
 // Returns whether another turn of the cell would run a handler at once.
 bool WouldRunHandler(const Runnable& cell) {
   const NextStep next = cell.LookAhead();
   return !cell.closed() && !cell.reentrant() && !next.signals && next.message != nullptr;
+}
+
+bool CanSteal(Scheduler& scheduler) {
+  return BiasedLock::Available() &&
+         std::ranges::any_of(scheduler.workers(),
+                             [](const auto& worker) { return !worker->queue().empty(); });
 }
 
 }  // namespace
@@ -52,37 +59,48 @@ class StepAlgorithm : public boost::fibers::algo::algorithm {
 
 thread_local StepDriver* StepDriver::of_thread_ = nullptr;
 
-StepDriver::StepDriver(uint64_t seed, std::function<void(Duration)> advance)
-    : seed_(seed), random_(SeededRandom(seed)), advance_(std::move(advance)) {}
+StepDriver::StepDriver(uint64_t seed, std::function<void(Duration)> advance, StepWorld* world)
+    : seed_(seed), random_(SeededRandom(seed)), advance_(std::move(advance)), world_(world) {}
 
-StepDriver::~StepDriver() { QUERN_CHECK(scheduler_ == nullptr); }
+StepDriver::~StepDriver() { QUERN_CHECK(systems_.empty()); }
 
 void StepDriver::Begin(Scheduler& scheduler) {
-  QUERN_CHECK(of_thread_ == nullptr && scheduler_ == nullptr);
-  of_thread_ = this;
-  scheduler_ = &scheduler;
-  stepped_.resize(scheduler.workers().size());
-  boost::fibers::use_scheduling_algorithm<StepAlgorithm>(this);
-  main_ = Context::active();
+  QUERN_CHECK(of_thread_ == (systems_.empty() ? nullptr : this));
+  if (systems_.empty()) {
+    of_thread_ = this;
+    clock_ = &scheduler.clock();
+    boost::fibers::use_scheduling_algorithm<StepAlgorithm>(this);
+    main_ = Context::active();
+  }
+  QUERN_CHECK(clock_ == &scheduler.clock());
+  systems_.push_back({&scheduler, std::vector<Stepped>(scheduler.workers().size())});
   for (const auto& worker : scheduler.workers()) {
     As(*worker, [&] { worker->runners().StartFirstRunner(); });
   }
 }
 
-void StepDriver::End() {
-  if (scheduler_ == nullptr) return;
-  for (const auto& worker : scheduler_->workers()) {
+void StepDriver::End(Scheduler& scheduler) {
+  const auto is_it = [&](const SteppedSystem& system) { return system.scheduler == &scheduler; };
+  if (std::ranges::none_of(systems_, is_it)) return;
+  for (const auto& worker : scheduler.workers()) {
     while (worker->runners().size() != 0) QUERN_CHECK(Step());
   }
   RunDispatcher();
-  stepped_.clear();
+  std::erase_if(systems_, is_it);
+  if (!systems_.empty()) return;
   boost::fibers::use_scheduling_algorithm<boost::fibers::algo::round_robin>();
-  scheduler_ = nullptr;
   of_thread_ = nullptr;
 }
 
+void StepDriver::SetPaused(const Scheduler& scheduler, bool paused) {
+  for (SteppedSystem& system : systems_) {
+    if (system.scheduler == &scheduler) system.paused = paused;
+  }
+}
+
 StepDriver::Stepped& StepDriver::StateOf(const Worker& worker) {
-  return stepped_[static_cast<size_t>(worker.index())];
+  const auto system = std::ranges::find(systems_, &worker.scheduler(), &SteppedSystem::scheduler);
+  return system->workers[static_cast<size_t>(worker.index())];
 }
 
 bool StepDriver::Step() {
@@ -96,25 +114,34 @@ bool StepDriver::Step() {
 bool StepDriver::CollectActions() {
   for (;;) {
     // Looked at first: what ends later may have brought something to do since.
-    const bool others_run = outside_->Settle(scheduler_->clock().Now());
+    const bool others_run = outside_->Settle(clock_->Now());
     actions_.clear();
-    for (const auto& worker : scheduler_->workers()) Collect(*worker);
+    for (SteppedSystem& system : systems_) {
+      if (system.paused) continue;
+      for (const auto& worker : system.scheduler->workers()) {
+        Collect(*worker, system.workers[static_cast<size_t>(worker->index())]);
+      }
+    }
+    if (world_ != nullptr && world_->NextDue() <= clock_->Now() &&
+        std::ranges::count(actions_, Kind::kContinue, &Action::kind) == 0) {
+      actions_.push_back({Kind::kWorld, nullptr});
+    }
     if (!actions_.empty()) return true;
     if (!others_run) return false;
     if (outside_->AwaitChange()) continue;
-    scheduler_->environment().logger().Log(
+    scheduler().environment().logger().Log(
         LogLevel::kWarn, "work on another thread does not end: the test's clock goes on without it",
         {{"seed", seed_}, {"parked", DescribeParked()}});
   }
 }
 
-void StepDriver::Collect(Worker& worker) {
+void StepDriver::Collect(Worker& worker, Stepped& state) {
   if (worker.parker().parked()) return;
-  Stepped& state = StateOf(worker);
+  Scheduler& scheduler = worker.scheduler();
   // The worker was parked and has been notified since: undo what Park() and Notify() have counted.
   if (std::exchange(state.counted_idle, false)) {
-    scheduler_->idle_workers().Leave();
-    scheduler_->waker().EndWakeUp();
+    scheduler.idle_workers().Leave();
+    scheduler.waker().EndWakeUp();
   }
   if (state.preempted != nullptr) return actions_.push_back({Kind::kContinue, &worker});
   const size_t before = actions_.size();
@@ -124,10 +151,9 @@ void StepDriver::Collect(Worker& worker) {
   const bool has_cells = !worker.queue().empty();
   add_if(has_cells && worker.runners().has_idle(), Kind::kRunCell);
   add_if(!worker.fibers().empty(), Kind::kResume);
-  add_if(worker.HasMail() || worker.timers().NextDue() <= scheduler_->clock().Now(),
-         Kind::kPollSources);
-  add_if(!scheduler_->injected().empty(), Kind::kTakeInjected);
-  add_if(!has_cells && worker.idle_loop().CanTake() && CanSteal(), Kind::kSteal);
+  add_if(worker.HasMail() || worker.timers().NextDue() <= clock_->Now(), Kind::kPollSources);
+  add_if(!scheduler.injected().empty(), Kind::kTakeInjected);
+  add_if(!has_cells && worker.idle_loop().CanTake() && CanSteal(scheduler), Kind::kSteal);
   if (actions_.size() == before) Park(worker);
 }
 
@@ -136,10 +162,10 @@ void StepDriver::Park(Worker& worker) {
   worker.parker().Announce();
   if (worker.idle_loop().HasOutsideWork()) {
     // Another thread may have woken it meanwhile, and counts on being noticed.
-    if (worker.parker().Withdraw()) scheduler_->waker().EndWakeUp();
+    if (worker.parker().Withdraw()) worker.scheduler().waker().EndWakeUp();
     return;
   }
-  scheduler_->idle_workers().Enter();
+  worker.scheduler().idle_workers().Enter();
   StateOf(worker).counted_idle = true;
 }
 
@@ -151,8 +177,11 @@ void StepDriver::As(Worker& worker, Fn&& fn) {
 }
 
 void StepDriver::Perform(Action action) {
+  if (action.worker == nullptr) return world_->RunNext();
   Worker& worker = *action.worker;
   switch (action.kind) {
+    case Kind::kWorld:
+      break;
     case Kind::kRunCell:
       RunCell(worker);
       break;
@@ -170,7 +199,7 @@ void StepDriver::Perform(Action action) {
       As(worker, [&] { worker.turn_loop().TakeInjected(); });
       break;
     case Kind::kSteal: {
-      const auto& workers = scheduler_->workers();
+      const auto& workers = worker.scheduler().workers();
       Worker& victim = *workers[random_->Below(workers.size())];
       if (&victim != &worker) {
         const bool all = Chance(kRescueOneIn);
@@ -194,7 +223,7 @@ void StepDriver::RunCell(Worker& worker) {
   if (Strikes(StepFault::kLoseReadyActor)) return;
   for (const StepFault fault : {StepFault::kSwapMessages, StepFault::kLoseMessage,
                                 StepFault::kForgetActivation, StepFault::kLoseWaiting}) {
-    if (Strikes(fault)) scheduler_->environment().hooks().Inject(fault, *cell);
+    if (Strikes(fault)) worker.scheduler().environment().hooks().Inject(fault, *cell);
   }
   if (Strikes(StepFault::kRunBeside)) {
     if (Runnable* suspended = SuspendedCell(); suspended != nullptr) {
@@ -227,22 +256,17 @@ void StepDriver::PollSources(Worker& worker) {
   timers.Advance(now);
 }
 
-bool StepDriver::CanSteal() const {
-  return BiasedLock::Available() &&
-         std::ranges::any_of(scheduler_->workers(),
-                             [](const auto& worker) { return !worker->queue().empty(); });
-}
-
 bool StepDriver::Strikes(StepFault fault) { return fault_ == fault && Chance(kStrikeOneIn); }
 
 std::vector<const ScheduledTurn*> StepDriver::Turns() const {
   std::vector<const ScheduledTurn*> turns;
-  if (scheduler_ == nullptr) return turns;
-  for (const auto& worker : scheduler_->workers()) {
-    for (const Runner* runner = worker->runners().first(); runner != nullptr;
-         runner = runner->next) {
-      const ScheduledTurn* turn = runner->turn;
-      if (turn != nullptr && turn->runnable != nullptr) turns.push_back(turn);
+  for (const SteppedSystem& system : systems_) {
+    for (const auto& worker : system.scheduler->workers()) {
+      for (const Runner* runner = worker->runners().first(); runner != nullptr;
+           runner = runner->next) {
+        const ScheduledTurn* turn = runner->turn;
+        if (turn != nullptr && turn->runnable != nullptr) turns.push_back(turn);
+      }
     }
   }
   return turns;
@@ -313,14 +337,19 @@ boost::fibers::context* StepDriver::PickNext() {
 
 Time StepDriver::NextDue() const {
   Time due = outside_->NextDue();
-  for (const auto& worker : scheduler_->workers()) due = std::min(due, worker->timers().NextDue());
-  return due;
+  for (const SteppedSystem& system : systems_) {
+    if (system.paused) continue;
+    for (const auto& worker : system.scheduler->workers()) {
+      due = std::min(due, worker->timers().NextDue());
+    }
+  }
+  return world_ == nullptr ? due : std::min(due, world_->NextDue());
 }
 
 bool StepDriver::RunUntil(const std::function<bool()>& done, Time deadline) {
   while (!done()) {
     if (Step()) continue;
-    const Time now = scheduler_->clock().Now();
+    const Time now = clock_->Now();
     const Time due = std::min(NextDue(), deadline);
     if (due == kNever || (due == deadline && now >= deadline)) return false;
     advance_(std::max(due - now, Duration(1)));
@@ -329,10 +358,11 @@ bool StepDriver::RunUntil(const std::function<bool()>& done, Time deadline) {
 }
 
 void StepDriver::RunUntilCertainly(const std::function<bool()>& done) {
-  if (RunUntil(done, kNever)) return;
+  const Time limit = world_ == nullptr ? kNever : TimeAfter(clock_->Now(), kWorldPatience);
+  if (RunUntil(done, limit)) return;
   outside_->Resume();  // without a deadline there is nothing better to wait for
-  if (RunUntil(done, kNever)) return;
-  scheduler_->environment().logger().Log(LogLevel::kError, "nothing can move, and the test waits",
+  if (RunUntil(done, limit)) return;
+  scheduler().environment().logger().Log(LogLevel::kError, "nothing can move, and the test waits",
                                          {{"seed", seed_}, {"parked", DescribeParked()}});
   constexpr bool kSomethingCanEndThisWait = false;
   QUERN_CHECK(kSomethingCanEndThisWait);

@@ -12,12 +12,16 @@
 //   - a worker looks into its inbox and at its timers
 //   - a worker takes cells from the shared queue, or steals from another worker
 //   - a preempted fiber continues
+//   - the StepWorld, if there is one, runs an event
 //
 // Workers park and are notified as their threads would be, so a missing wake-up leaves the system
 // stuck. A fiber may be preempted wherever the runtime reads the clock (between messages, before an
 // ask). Its worker then does nothing until the fiber continues, like a descheduled thread.
 //
-// Everything belongs to the thread that created the driver. That thread runs fibers until End().
+// Several systems with one clock may share a driver; a wait for one of them then steps all.
+//
+// Everything belongs to the thread that created the driver. That thread runs fibers until the last
+// End().
 
 #ifndef QUERN_RUNTIME_SRC_SCHEDULER_STEP_DRIVER_H_
 #define QUERN_RUNTIME_SRC_SCHEDULER_STEP_DRIVER_H_
@@ -40,9 +44,22 @@ namespace quern::internal {
 
 class StepAlgorithm;
 
+// The events around the systems of a driver, such as those of a simulated network. They run on the
+// driver's thread, and only while no fiber is preempted, so they may wait for what a thread holds
+// for a moment.
+class StepWorld {
+ public:
+  // Returns when the next event is due; kNever without one.
+  virtual Time NextDue() = 0;
+  virtual void RunNext() = 0;
+
+ protected:
+  ~StepWorld() = default;
+};
+
 class StepDriver {
  public:
-  StepDriver(uint64_t seed, std::function<void(Duration)> advance);
+  StepDriver(uint64_t seed, std::function<void(Duration)> advance, StepWorld* world = nullptr);
   ~StepDriver();
   StepDriver(const StepDriver&) = delete;
   StepDriver& operator=(const StepDriver&) = delete;
@@ -53,7 +70,11 @@ class StepDriver {
   // Called by the scheduler: Begin() once it has created its workers, End() once it has told them
   // to stop.
   void Begin(Scheduler& scheduler);
-  void End();
+  void End(Scheduler& scheduler);
+
+  // Keeps the workers of a system from moving, like those of a stopped process, or lets them
+  // continue. Does nothing after End().
+  void SetPaused(const Scheduler& scheduler, bool paused);
 
   // Runs one step at the present time. Returns false if nothing can move until the clock does and
   // no work runs on other threads.
@@ -64,7 +85,8 @@ class StepDriver {
   bool RunUntil(const std::function<bool()>& done, Time deadline);
 
   // Like RunUntil() without a deadline, for waits that cannot be given up. If the system is stuck,
-  // logs which handlers are parked and terminates the program.
+  // logs which handlers are parked and terminates the program. A StepWorld may have events forever,
+  // so with one the system counts as stuck after an hour.
   void RunUntilCertainly(const std::function<bool()>& done);
 
   // Returns when the first timer of any worker, or the first deadline of a thread that works for
@@ -83,8 +105,8 @@ class StepDriver {
   // The work that other threads do for the system. Thread-safe.
   OutsideBoard& outside() { return *outside_; }
 
-  // Valid between Begin() and End().
-  Scheduler& scheduler() const { return *scheduler_; }
+  // Returns the first scheduler that has begun and not ended. There must be one.
+  Scheduler& scheduler() const { return *systems_.front().scheduler; }
 
   uint64_t steps() const { return steps_; }
 
@@ -95,7 +117,15 @@ class StepDriver {
   friend class StepAlgorithm;
   using Context = boost::fibers::context;
 
-  enum class Kind : uint8_t { kRunCell, kResume, kPollSources, kTakeInjected, kSteal, kContinue };
+  enum class Kind : uint8_t {
+    kRunCell,
+    kResume,
+    kPollSources,
+    kTakeInjected,
+    kSteal,
+    kContinue,
+    kWorld
+  };
   struct Action {
     Kind kind;
     Worker* worker;
@@ -104,10 +134,15 @@ class StepDriver {
     Context* preempted = nullptr;
     bool counted_idle = false;
   };
+  struct SteppedSystem {
+    Scheduler* scheduler;
+    std::vector<Stepped> workers;
+    bool paused = false;
+  };
 
   // Whether anything can move at the present time, or will once other threads have done their work.
   bool CollectActions();
-  void Collect(Worker& worker);
+  void Collect(Worker& worker, Stepped& state);
   void Perform(Action action);
   void Park(Worker& worker);
   // Runs `fn` on this thread as the worker's idle loop would.
@@ -118,7 +153,6 @@ class StepDriver {
   Stepped& StateOf(const Worker& worker);
   bool Chance(uint64_t one_in) { return random_->Below(one_in) == 0; }
 
-  bool CanSteal() const;
   bool Strikes(StepFault fault);
   void RunCell(Worker& worker);
   void PollSources(Worker& worker);
@@ -135,9 +169,10 @@ class StepDriver {
   const uint64_t seed_;
   const std::unique_ptr<Random> random_;
   const std::function<void(Duration)> advance_;
+  StepWorld* const world_;
   const std::shared_ptr<OutsideBoard> outside_ = std::make_shared<OutsideBoard>();
-  Scheduler* scheduler_ = nullptr;
-  std::vector<Stepped> stepped_;
+  const Clock* clock_ = nullptr;  // of all systems; null before the first
+  std::vector<SteppedSystem> systems_;
   std::vector<Action> actions_;  // candidates for the next step
   Context* main_ = nullptr;
   Context* dispatcher_ = nullptr;  // null while the dispatcher runs

@@ -30,15 +30,19 @@ Status ProbeLog::Take(Context& context, Entry entry, void* slot, const Answering
   Waiter waiter;
   Pending pending{entry.name, slot, &waiter};
   std::shared_ptr<const void> function;
+  bool unanswered = false;
   {
     absl::MutexLock lock(&mutex_);
     ++arrived_;
     if (auto it = answers_.find(entry.name); it != answers_.end()) function = it->second;
-    waits = waits && function == nullptr && context.turn().envelope->is_ask();
+    unanswered = waits && function == nullptr;
+    waits = unanswered && context.turn().envelope->is_ask();
     if (waits) pending_ = &pending;
     entries_.push_back(std::move(entry));
   }
   if (function != nullptr) answer(function.get());
+  // The handler of a tell has to return a value or an error as well, although it is dropped.
+  if (unanswered && !waits) return absl::NotFoundError(context.path() + ": the test has no Answer");
   if (!waits) return absl::OkStatus();
   const Waiter::Outcome outcome = waiter.Wait(context.deadline(), /*cancellable=*/true);
   if (outcome == Waiter::Outcome::kWoken) return absl::OkStatus();

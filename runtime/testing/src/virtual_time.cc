@@ -1,64 +1,104 @@
 #include "quern/testing/virtual_time.h"
 
 #include <algorithm>
+#include <utility>
+
+#include "quern/runtime/check.h"
 
 namespace quern::testing {
+namespace {
+
+constexpr int kIndexBits = 26;
+constexpr size_t kCancelledKept = 64;
+
+uint32_t IndexOf(uint64_t id) { return static_cast<uint32_t>(id % (uint64_t{1} << kIndexBits)); }
+
+}  // namespace
 
 std::unique_ptr<VirtualExecutor> VirtualTime::NewExecutor() {
   return std::unique_ptr<VirtualExecutor>(new VirtualExecutor(this));
 }
 
 uint64_t VirtualTime::Schedule(VirtualExecutor* owner, Time due, Executor::Closure closure) {
-  const uint64_t id = ++last_id_;
-  due_[id] = due;
-  events_.emplace(Key(due, id), Event{owner, std::move(closure)});
+  if (free_.empty()) {
+    QUERN_CHECK(events_.size() < (size_t{1} << kIndexBits));
+    free_.push_back(static_cast<uint32_t>(events_.size()));
+    events_.emplace_back();
+  }
+  const uint64_t id = (++posted_ << kIndexBits) | free_.back();
+  free_.pop_back();
+  events_[IndexOf(id)] = {id, owner, std::move(closure)};
+  Push({due, id});
   return id;
 }
 
-bool VirtualTime::Cancel(uint64_t id) {
-  const auto found = due_.find(id);
-  if (found == due_.end()) return false;
-  events_.erase(Key(found->second, id));
-  due_.erase(found);
-  return true;
+void VirtualTime::Push(Due due) {
+  if (heap_.size() > 2 * (events_.size() - free_.size()) + kCancelledKept) {
+    std::erase_if(heap_, [this](const Due& each) { return !IsPending(each.id); });
+    std::ranges::make_heap(heap_, std::greater());
+  }
+  heap_.push_back(due);
+  std::ranges::push_heap(heap_, std::greater());
+}
+
+void VirtualTime::Pop() {
+  std::ranges::pop_heap(heap_, std::greater());
+  heap_.pop_back();
+}
+
+bool VirtualTime::IsPending(uint64_t id) const {
+  return id != 0 && IndexOf(id) < events_.size() && events_[IndexOf(id)].id == id;
+}
+
+// The caller destroys the closure, whose destructor may post or cancel others.
+Executor::Closure VirtualTime::Take(uint64_t id) {
+  free_.push_back(IndexOf(id));
+  return std::exchange(events_[IndexOf(id)], {}).closure;
+}
+
+Time VirtualTime::NextDue() {
+  while (!heap_.empty() && !IsPending(heap_.front().id)) Pop();
+  return heap_.empty() ? kNever : heap_.front().at;
 }
 
 bool VirtualTime::Step() {
-  if (events_.empty()) return false;
-  auto node = events_.extract(events_.begin());
-  const auto [due, id] = node.key();
-  due_.erase(id);
+  const Time due = NextDue();
+  if (heap_.empty()) return false;
+  const uint64_t id = heap_.front().id;
+  Pop();
   now_ = std::max(now_, due);
-  Event& event = node.mapped();
-  if (event.owner->frozen_) {
-    event.owner->held_.emplace(id, std::move(event.closure));
+  if (VirtualExecutor& owner = *events_[IndexOf(id)].owner; owner.frozen_) {
+    owner.held_.push_back(id);
   } else {
-    event.closure();
+    Take(id)();
   }
   return true;
 }
 
 void VirtualTime::RunFor(Duration duration) {
   const Time end = TimeAfter(now_, duration);
-  while (!events_.empty() && events_.begin()->first.first <= end) Step();
+  while (NextDue() <= end && Step()) {
+  }
   now_ = end;
 }
 
 bool VirtualTime::RunUntil(const std::function<bool()>& done, Duration limit) {
   const Time end = TimeAfter(now_, limit);
   while (!done()) {
-    if (events_.empty() || events_.begin()->first.first > end) return false;
-    Step();
+    if (NextDue() > end || !Step()) return false;
   }
   return true;
 }
 
 VirtualExecutor::~VirtualExecutor() {
-  std::erase_if(time_->events_, [this](const auto& entry) {
-    if (entry.second.owner != this) return false;
-    time_->due_.erase(entry.first.second);
-    return true;
-  });
+  for (bool found = true; std::exchange(found, false);) {
+    // NOLINTNEXTLINE(modernize-loop-convert): destructors of closures may add events
+    for (size_t i = 0; i < time_->events_.size(); ++i) {
+      if (time_->events_[i].owner != this) continue;
+      time_->Take(time_->events_[i].id);
+      found = true;
+    }
+  }
 }
 
 void VirtualExecutor::Post(Closure closure) {
@@ -70,16 +110,16 @@ Executor::TimerId VirtualExecutor::PostAfter(Duration delay, Closure closure) {
                          std::move(closure));
 }
 
-bool VirtualExecutor::Cancel(TimerId id) { return held_.erase(id) > 0 || time_->Cancel(id); }
+bool VirtualExecutor::Cancel(TimerId id) {
+  if (!time_->IsPending(id)) return false;
+  time_->Take(id);
+  return true;
+}
 
 void VirtualExecutor::Thaw() {
   frozen_ = false;
-  // They keep their ids, because one of them may cancel another.
-  for (auto& [id, closure] : std::exchange(held_, {})) {
-    time_->due_[id] = time_->now_;
-    time_->events_.emplace(VirtualTime::Key(time_->now_, id),
-                           VirtualTime::Event{this, std::move(closure)});
-  }
+  // They keep their ids, which give their order, and because one of them may cancel another.
+  for (const TimerId id : std::exchange(held_, {})) time_->Push({time_->now_, id});
 }
 
 }  // namespace quern::testing

@@ -25,6 +25,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "quern/remoting/transport.h"
 #include "quern/runtime/executor.h"
@@ -130,7 +131,7 @@ class SimNetwork {
   std::set<std::string> refusing_;
   std::map<std::string, std::shared_ptr<SimEndpoint>> nodes_;  // the newest process of each name
   std::map<std::string, SimListener*> listeners_;              // by address
-  std::set<std::shared_ptr<SimPipe>> pipes_;                   // still open on at least one side
+  std::vector<std::shared_ptr<SimPipe>> pipes_;  // open on at least one side; the oldest first
 };
 
 }  // namespace quern::testing

@@ -14,10 +14,8 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
-#include <unordered_map>
-#include <utility>
+#include <vector>
 
 #include "quern/runtime/clock.h"
 #include "quern/runtime/executor.h"
@@ -49,21 +47,37 @@ class VirtualTime : public Clock {
   // run.
   bool RunUntil(const std::function<bool()>& done, Duration limit);
 
+  // Returns when the next closure is due, also that of a frozen executor; kNever without one.
+  Time NextDue();
+
+  // Moves the clock without running anything.
+  void Skip(Duration duration) { now_ = TimeAfter(now_, duration); }
+
  private:
   friend class VirtualExecutor;
-  using Key = std::pair<Time, uint64_t>;
+  // The high bits of an id count the closures, and the low bits are the index of its Event.
   struct Event {
-    VirtualExecutor* owner;
+    uint64_t id = 0;  // 0: the slot is free
+    VirtualExecutor* owner = nullptr;
     Executor::Closure closure;
+  };
+  struct Due {
+    Time at;
+    uint64_t id;
+    auto operator<=>(const Due&) const = default;
   };
 
   uint64_t Schedule(VirtualExecutor* owner, Time due, Executor::Closure closure);
-  bool Cancel(uint64_t id);
+  void Push(Due due);
+  void Pop();
+  bool IsPending(uint64_t id) const;
+  Executor::Closure Take(uint64_t id);
 
   Time now_{std::chrono::seconds(1)};
-  uint64_t last_id_ = 0;
-  std::map<Key, Event> events_;
-  std::unordered_map<uint64_t, Time> due_;
+  uint64_t posted_ = 0;
+  std::vector<Event> events_;
+  std::vector<uint32_t> free_;  // indexes into events_
+  std::vector<Due> heap_;       // the earliest first; cancelled ones are removed lazily
 };
 
 class VirtualExecutor : public Executor {
@@ -84,7 +98,7 @@ class VirtualExecutor : public Executor {
 
   VirtualTime* const time_;
   bool frozen_ = false;
-  std::map<uint64_t, Closure> held_;  // fell due while frozen, in posting order
+  std::vector<TimerId> held_;  // fell due while frozen
 };
 
 }  // namespace quern::testing

@@ -1,0 +1,166 @@
+#include "test_process.h"
+
+#include <chrono>
+
+#include "system/system_core.h"
+
+namespace quern::testing::internal {
+namespace {
+
+constexpr int kWorkersDefault = 2;
+constexpr Duration kRejoinPause = std::chrono::seconds(1);
+
+}  // namespace
+
+TestProcess::TestProcess(TestWorld& world, ClusterNodeOptions options)
+    : world_(world),
+      options_(std::move(options)),
+      random_(world.NewRandom()),
+      own_logger_(StderrLogger(options_.node, options_.log, options_.log_format, world.clock())),
+      logger_(options_.system.logger != nullptr ? *options_.system.logger : *own_logger_),
+      executor_(world.time().NewExecutor()),
+      records_(world.store().Connect(options_.node, *executor_)),
+      leases_(world.store().Connect(options_.node, *executor_)),
+      states_(*records_, *executor_,
+              {.cluster = options_.cluster,
+               .writer = options_.node,
+               .clock = &world.clock(),
+               .random = random_.get()}),
+      system_(std::make_unique<System>(OptionsOfSystem())) {
+  failure_ = options_.wire.Validate();
+  for (const HostedKind& host : options_.kinds) failure_.Update(host(*system_));
+  if (failure_.ok()) Join();
+}
+
+SystemOptions TestProcess::OptionsOfSystem() {
+  SystemOptions system = options_.system;
+  system.name = options_.node;
+  if (system.workers == 0) system.workers = kWorkersDefault;
+  system.clock = &world_.clock();
+  system.random = random_.get();
+  system.logger = &logger_;
+  if (system.state_store == nullptr) system.state_store = &states_;
+  system.step_driver = &world_.driver();
+  return system;
+}
+
+cluster::NodeOptions TestProcess::OptionsOfNode() {
+  cluster::NodeOptions node;
+  node.cluster_id = options_.cluster;
+  node.node_id = options_.node;
+  node.roles = options_.roles;
+  node.labels = options_.labels;
+  node.min_members = options_.min_members;
+  node.min_members_timeout = options_.min_members_timeout;
+  node.moves_per_second = options_.moves_per_second;
+  node.disable_relocation = options_.disable_relocation;
+  node.records = records_.get();
+  node.leases = leases_.get();
+  node.lease = {.length = options_.lease,
+                .renew_every = options_.lease / 10,
+                .renew_timeout = options_.lease / 20,
+                .fence_at = options_.lease / 5 * 4};
+  node.join_timeout = options_.join_timeout;
+  node.wire = options_.wire;
+  node.clock = &world_.clock();
+  node.random = random_.get();
+  node.on_evicted = [this](const Status&) { JoinAgain(Duration::zero()); };
+  return node;
+}
+
+void TestProcess::Join() {
+  auto io = std::make_unique<TestIo>(world_, options_.node);
+  TestIo* const kept = io.get();
+  auto node = cluster::StartSimulatedNode(*system_, OptionsOfNode(), std::move(io),
+                                          [this](const Status& status) { OnJoined(status); });
+  failure_ = node.status();
+  if (!node.ok()) return;
+  node_ = *std::move(node);
+  io_ = kept;
+}
+
+void TestProcess::OnJoined(const Status& status) {
+  last_join_ = status;
+  if (!status.ok()) return JoinAgain(kRejoinPause);
+  joined_ = true;
+  view_ = node_->view();
+  node_->ObserveViews([this](const cluster::ViewInfo& view) { view_ = view; });
+}
+
+// Posted, because a node cannot be destroyed by its own callback. A node that fails to join may also
+// report an eviction, and is replaced only once.
+void TestProcess::JoinAgain(Duration pause) {
+  joined_ = false;
+  executor_->Post([this, pause] {
+    if (!running_ || node_ == nullptr) return;
+    if (in_call_) {
+      executor_->PostAfter(kRejoinPause, [this, pause] { JoinAgain(pause); });
+      return;
+    }
+    DestroyNode();
+    executor_->PostAfter(pause, [this] {
+      if (running_) Join();
+    });
+  });
+}
+
+void TestProcess::DestroyNode() {
+  joined_ = false;
+  io_ = nullptr;
+  node_.reset();
+}
+
+void TestProcess::Freeze(bool frozen) {
+  frozen ? executor_->Freeze() : executor_->Thaw();
+  if (io_ != nullptr) io_->SetPaused(frozen);
+  world_.driver().SetPaused(system_->core()->scheduler(), frozen);
+}
+
+void TestProcess::SetPaused(bool paused) {
+  if (!running_) return;
+  paused_ = paused;
+  Freeze(paused);
+}
+
+void TestProcess::Crash() {
+  if (!std::exchange(running_, false)) return;
+  world_.network().Kill(options_.node);
+  Freeze(true);
+}
+
+Status TestProcess::WithNode(const std::function<Status(cluster::Node&)>& call) {
+  if (!running_ || paused_ || !joined_) {
+    return absl::FailedPreconditionError(options_.node + " is paused, or no member at present");
+  }
+  in_call_ = true;
+  Status status = call(*node_);
+  in_call_ = false;
+  return status;
+}
+
+Status TestProcess::Stop() {
+  if (!running_) return absl::OkStatus();
+  SetPaused(false);
+  Status left;
+  if (joined_) {
+    left = WithNode([this](cluster::Node& node) { return node.LeaveWithin(options_.lease); });
+  }
+  running_ = false;
+  system_->Stop();
+  DestroyNode();
+  return left;
+}
+
+// The node is destroyed in an event, because no handler is preempted inside its router then.
+void TestProcess::CleanUp() {
+  logger_.Mute();
+  Freeze(false);
+  if (node_ != nullptr) {
+    io_->SetPaused(true);
+    executor_->Post([this] { DestroyNode(); });
+    world_.driver().RunUntilCertainly([this] { return node_ == nullptr; });
+  }
+  system_->Stop();
+}
+
+}  // namespace quern::testing::internal

@@ -1,0 +1,66 @@
+// The things that all processes of a TestCluster share: time, the network, the control plane, and the
+// driver that chooses between their events and the steps of the workers.
+
+#ifndef QUERN_NODE_TESTING_SRC_TEST_WORLD_H_
+#define QUERN_NODE_TESTING_SRC_TEST_WORLD_H_
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+#include "quern/cluster/embedded_store.h"
+#include "quern/testing/fake_clock.h"
+#include "quern/testing/sim_transport.h"
+#include "quern/testing/virtual_time.h"
+#include "scheduler/step_driver.h"
+
+namespace quern::testing::internal {
+
+class TestWorld final : private quern::internal::StepWorld {
+ public:
+  explicit TestWorld(uint64_t seed)
+      : random_(SeededRandom(seed)),
+        network_(time_, random_->Next()),
+        store_(*store_executor_, random_->Fork("store"),
+               {.latency_min = std::chrono::microseconds(200),
+                .latency_max = std::chrono::milliseconds(2)}),
+        driver_(seed, [this](Duration by) { Advance(by); }, this) {
+    network_.SetDefaultLink(
+        {.delay = std::chrono::microseconds(50), .jitter = std::chrono::microseconds(500)});
+  }
+
+  // Returns false if `done()` is still false after `limit`.
+  bool RunUntil(const std::function<bool()>& done, Duration limit) {
+    return driver_.RunUntil(done, TimeAfter(time_.Now(), limit));
+  }
+
+  std::unique_ptr<Random> NewRandom() { return SeededRandom(random_->Next()); }
+
+  VirtualTime& time() { return time_; }
+  Clock& clock() { return clock_; }
+  SimNetwork& network() { return network_; }
+  cluster::EmbeddedStore& store() { return store_; }
+  quern::internal::StepDriver& driver() { return driver_; }
+
+ private:
+  Time NextDue() override { return time_.NextDue(); }
+  void RunNext() override { time_.Step(); }
+
+  void Advance(Duration by) {
+    time_.Skip(by);
+    clock_.AdvanceBy(by);
+  }
+
+  VirtualTime time_;
+  FakeClock clock_;  // shows the same time, and notifies the workers when it moves
+  const std::unique_ptr<Random> random_;
+  const std::unique_ptr<VirtualExecutor> store_executor_ = time_.NewExecutor();
+  SimNetwork network_;
+  cluster::EmbeddedStore store_;
+  quern::internal::StepDriver driver_;
+};
+
+}  // namespace quern::testing::internal
+
+#endif  // QUERN_NODE_TESTING_SRC_TEST_WORLD_H_
