@@ -19,7 +19,7 @@ RENEW_EVERY = 2.0
 KILLS_ON_ONE_MACHINE = 21
 KILLS_BETWEEN_MACHINES = 100
 PARTITIONS = 7
-LEAVES = 7
+LEAVES = 5
 CALLER = ("host=yes", "threads=0")  # the third node, which asks only the grain that it follows
 
 

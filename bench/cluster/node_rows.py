@@ -15,10 +15,10 @@ from stage import STARTS, Stage
 
 RUNS = 5
 EAGER_GRAINS = 10_000
-NEW_GRAINS = 100_000
+NEW_GRAINS = 50_000
 ASK_PAIRS = 15
 LOCAL_ASKS = 500_000
-REMOTE_ASKS = 5_000
+REMOTE_ASKS = 3_000
 
 
 def run(node: Process, command: str) -> list[int]:

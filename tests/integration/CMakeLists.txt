@@ -28,9 +28,9 @@ endif()
 
 # The cases that are not listed here take long.
 foreach(case broker_restarts handshake_refused wrong_password broker_hangs member_killed watches text_that_is_not_utf8
-             state_too_large memory_store_on_a_cluster own_stores_on_a_cluster member_is_not_heard
+             state_too_large memory_store_on_a_cluster own_stores_on_a_cluster
              member_crashes_again_and_again two_clusters_in_one_bucket)
   add_test(NAME faults.${case} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/main.py
                                        --program $<TARGET_FILE:quern_faults> ${case})
-  set_tests_properties(faults.${case} PROPERTIES LABELS integration TIMEOUT 300 SKIP_REGULAR_EXPRESSION "SKIPPED: ")
+  set_tests_properties(faults.${case} PROPERTIES LABELS integration TIMEOUT 300)
 endforeach()

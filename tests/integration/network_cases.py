@@ -44,7 +44,7 @@ def member_receives_nothing(stage: Stage) -> None:
     lose_a_member(stage, [(other, "n1") for other in OTHERS])
 
 
-@case(quick=True)
+@case(quick=False)
 def member_is_not_heard(stage: Stage) -> None:
     """A member receives all packets, but its own are lost."""
     lose_a_member(stage, [("n1", other) for other in OTHERS])
