@@ -437,6 +437,18 @@ TEST_F(LossyStoreTest, AStoreThatLostWritesRefusesClaimsButAcceptsSaves) {
   EXPECT_EQ(Stored().data(), "two");
 }
 
+TEST_F(LossyStoreTest, AClaimThatBeganBeforeTheLossWritesNothing) {
+  Status claimed;
+  poor_store_.Claim(id_, Epoch{0, 1, 9, 1}, kTimeout,
+                    [&](const StatusOr<ClaimedState>& c) { claimed = c.status(); });
+
+  poor_.lost_writes = true;
+  time_.RunFor(1s);
+
+  EXPECT_TRUE(absl::IsFailedPrecondition(claimed)) << claimed;
+  EXPECT_EQ(store_.size(Table::kState), 0u);
+}
+
 TEST_F(ControlPlaneStateStoreTest, FieldsOfANewerWriterSurvive) {
   Claim(a_, 1);
   v1::GrainState newer = Stored();

@@ -71,6 +71,8 @@ class ClaimOperation : public StateOperation {
   void OnRead(GrainStateRecord record) override {
     if (record.revision() != 0 && record.nonce() == nonce_) return Granted(record);
     if (epoch_ < record.epoch()) return Fail(Refused(record.epoch()));
+    // The store may have been rebuilt since the claim began. This epoch would block all lower ones there.
+    if (Status may_write = MayBegin(); !may_write.ok()) return Fail(std::move(may_write));
     if (refused_ && record.revision() == tried_at_) {  // the read is older than the refusal
       return Later([this] { Read(); });
     }
