@@ -144,10 +144,10 @@ if(QUERN_BUILD_TESTS)
   target_precompile_headers(quern_test_headers PRIVATE <gmock/gmock.h> <gtest/gtest.h> <quern/quern.h>)
 endif()
 
-# quern_cc_test(NAME n SRCS .. DEPS .. [LABELS ..] [TIMEOUT s] [SERIAL] [OWN_OPTIONS]): a gtest binary, each case a ctest
+# quern_cc_test(NAME n SRCS .. DEPS .. [LABELS ..] [TIMEOUT s] [ENVIRONMENT A=b] [SERIAL] [OWN_OPTIONS]): a gtest binary, each case a ctest
 # case. OWN_OPTIONS: the caller sets compiler options that do not go with the common precompiled headers.
 function(quern_cc_test)
-  cmake_parse_arguments(A "SERIAL;OWN_OPTIONS" "NAME;TIMEOUT" "SRCS;DEPS;LABELS" ${ARGN})
+  cmake_parse_arguments(A "SERIAL;OWN_OPTIONS" "NAME;TIMEOUT;ENVIRONMENT" "SRCS;DEPS;LABELS" ${ARGN})
   if(NOT QUERN_BUILD_TESTS)
     return()
   endif()
@@ -170,5 +170,9 @@ function(quern_cc_test)
   if(A_SERIAL)
     set(serial RUN_SERIAL TRUE)
   endif()
-  gtest_discover_tests(${A_NAME} DISCOVERY_MODE PRE_TEST PROPERTIES LABELS "${A_LABELS}" TIMEOUT ${A_TIMEOUT} ${serial})
+  if(A_ENVIRONMENT)
+    set(environment ENVIRONMENT ${A_ENVIRONMENT})
+  endif()
+  gtest_discover_tests(${A_NAME} DISCOVERY_MODE PRE_TEST PROPERTIES LABELS "${A_LABELS}" TIMEOUT ${A_TIMEOUT} ${serial}
+                       ${environment})
 endfunction()

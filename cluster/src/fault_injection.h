@@ -20,6 +20,11 @@ enum class ProtocolFault : uint8_t {
   kJoinTrustsLastWrite,   // resolves a join by the last write alone, not by ring and members
   kReturnWithoutView,     // recreates a lost lease without asking the view
   kEvictAnyLease,         // removes a member even if it has replaced its lease
+  kLeaseFromAnswer,       // counts a lease from the answer to its renewal, not from the request
+  kPlaceBeforeReports,    // serves a partition before all members have reported
+  kTimeoutIsRefusal,      // takes an unanswered order for one that has started nothing
+  kTrustCaller,           // believes a caller that an activation is gone, without asking its host
+  kUnregisterAnyEpoch,    // lets a late notice of an end remove a newer activation
 };
 
 #ifdef QUERN_FAULT_INJECTION

@@ -24,6 +24,7 @@ quern_cc_library(
     include/quern/testing/sim_net.h
     include/quern/testing/sim_node.h
     include/quern/testing/sim_oracles.h
+    include/quern/testing/sim_plane.h
   SRCS
     src/sim_caller.cc
     src/sim_chaos.cc
@@ -33,6 +34,7 @@ quern_cc_library(
     src/sim_net.cc
     src/sim_node.cc
     src/sim_oracles.cc
+    src/sim_plane.cc
   DEPS quern::runtime_testing quern::cluster_protocol_with_faults quern::control_plane_embedded
   PRIVATE_DEPS quern::cluster_proto
   INTERNAL)

@@ -1,9 +1,11 @@
 # Simulations in virtual time and one thread. `quern_simulation_run` runs any number of seeds.
 quern_cc_test(
   NAME quern_simulation_test
-  SRCS chaos_test.cc lost_lease_test.cc scenarios_test.cc
+  SRCS chaos_test.cc lost_lease_test.cc planted_bugs_test.cc scenarios_test.cc
   DEPS quern::cluster_testing
-  TIMEOUT 120)
+  # A larger cache of glibc's malloc saves a quarter of the time.
+  ENVIRONMENT GLIBC_TUNABLES=glibc.malloc.tcache_count=8192
+  TIMEOUT 600)
 target_include_directories(quern_simulation_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src)
 
 quern_cc_binary(NAME quern_simulation_run SRCS run.cc DEPS quern::cluster_testing)

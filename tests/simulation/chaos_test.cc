@@ -1,29 +1,56 @@
-#include <cstdlib>
+// Storms over simulated clusters. The seeds are split into shards, which ctest runs side by side. The
+// program quern_simulation_run accepts any range of seeds.
 
 #include <gtest/gtest.h>
+
+#include <chrono>
+#include <map>
+#include <string>
 
 #include "quern/testing/sim_chaos.h"
 
 namespace quern::testing {
 namespace {
 
-// QUERN_SIM_SEEDS sets another number. The program quern_simulation_run accepts any range of seeds.
-uint64_t Seeds() {
-  const char* more = std::getenv("QUERN_SIM_SEEDS");
-  return more == nullptr ? 40 : std::strtoull(more, nullptr, 10);
-}
-
-TEST(ChaosTest, NoSeedCausesAViolation) {
+// Expects that no seed breaks a promise, and that each kind of fault has taken effect in some.
+void ExpectSafeStorms(uint64_t first, uint64_t count, const ChaosOptions& options) {
   uint64_t effects = 0;
-  for (uint64_t seed = 1; seed <= Seeds(); ++seed) {
-    const ChaosResult result = RunChaos(seed);
+  std::map<std::string, uint64_t> happened;
+  for (uint64_t seed = first; seed < first + count; ++seed) {
+    const ChaosResult result = RunChaos(seed, options);
 
-    EXPECT_EQ(result.violations, "") << "seed " << seed;
+    EXPECT_EQ(result.violations, "") << "seed " << seed << " with " << options.nodes << " nodes";
     effects += result.effects;
+    for (const auto& [kind, times] : result.happened) happened[kind] += times;
   }
 
-  EXPECT_GT(effects, Seeds() * 100) << "the faults let almost no event through";
+  EXPECT_GT(effects, count * 100) << "the faults let almost no event through";
+  EXPECT_FALSE(happened.empty());
+  for (const auto& [kind, times] : happened) EXPECT_GT(times, 0u) << "no " << kind;
 }
+
+TEST(ChaosTest, NoSeedCausesAViolation) { ExpectSafeStorms(1, 50, {}); }
+
+class FiveNodesChaosTest : public ::testing::TestWithParam<uint64_t> {};
+
+TEST_P(FiveNodesChaosTest, AHundredSeedsCauseNoViolation) {
+  ExpectSafeStorms(GetParam(), 100, {.nodes = 5});
+}
+
+INSTANTIATE_TEST_SUITE_P(FirstSeed, FiveNodesChaosTest, ::testing::Range<uint64_t>(1, 1001, 100),
+                         ::testing::PrintToStringParamName());
+
+class FiftyNodesChaosTest : public ::testing::TestWithParam<uint64_t> {};
+
+TEST_P(FiftyNodesChaosTest, TenSeedsCauseNoViolation) {
+  ExpectSafeStorms(GetParam(), 10,
+                   {.storm = std::chrono::seconds(5),
+                    .fault_every_max = std::chrono::milliseconds(300),
+                    .nodes = 50});
+}
+
+INSTANTIATE_TEST_SUITE_P(FirstSeed, FiftyNodesChaosTest, ::testing::Values<uint64_t>(1, 11),
+                         ::testing::PrintToStringParamName());
 
 TEST(ChaosTest, TheSameSeedCausesTheSameTrace) {
   for (const uint64_t seed : {3u, 11u, 29u}) {

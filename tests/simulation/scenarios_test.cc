@@ -195,7 +195,7 @@ TEST(ScenarioTest, ASaveThatArrivesAfterTheClaimIsRefused) {
 
 TEST(ScenarioTest, ASaveWithoutAComparisonIsDetected) {
   uint64_t refused = 0;
-  EXPECT_THAT(LateSave(true, &refused), ::testing::HasSubstr("events acknowledged"));
+  EXPECT_THAT(LateSave(true, &refused), ::testing::HasSubstr("is acknowledged twice"));
 }
 
 // ---- 5

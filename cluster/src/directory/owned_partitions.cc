@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "fault_injection.h"
+
 namespace quern::cluster::internal {
 
 std::vector<bool> OwnedPartitions::OnView(bool continuous, const Processes& hosts) {
@@ -62,7 +64,8 @@ bool OwnedPartitions::Owns(const GrainId& id) const {
 
 bool OwnedPartitions::Serves(uint32_t partition) const {
   return partition < partitions_.size() && partitions_[partition].owned &&
-         partitions_[partition].missing.empty() && !core_.fenced();
+         (partitions_[partition].missing.empty() || Injected(ProtocolFault::kPlaceBeforeReports)) &&
+         !core_.fenced();
 }
 
 void OwnedPartitions::FillStats(DirectoryStats* stats) const {

@@ -130,7 +130,8 @@ void PartitionOwner::OnUnregister(const remoting::NodeIdentity& from,
   const auto found = entries_.find(*id);
   const bool ours = found != entries_.end() && found->second.phase != Phase::kUnplaced &&
                     found->second.host == from.process_id &&
-                    found->second.epoch <= FromProto(request.epoch());
+                    (found->second.epoch <= FromProto(request.epoch()) ||
+                     Injected(ProtocolFault::kUnregisterAnyEpoch));
   if (ours) {
     Free(found->second);
     Advance(*id);
@@ -163,6 +164,7 @@ void PartitionOwner::OnLocate(const remoting::NodeIdentity& from, const v1::Loca
     entry.confirmed = false;
     entry.claimed_gone = stale;
     entry.ordered.reset();
+    if (Injected(ProtocolFault::kTrustCaller)) Free(entry);
   }
   ++waiting_;
   // Expires a little earlier than the caller's request, so that the caller receives the reason.
@@ -311,7 +313,7 @@ void PartitionOwner::OnRefused(const GrainId& id, Entry& entry, const Status& st
     Free(entry);
     return Pause(id, entry);
   }
-  if (absl::IsDeadlineExceeded(status)) {
+  if (absl::IsDeadlineExceeded(status) && !Injected(ProtocolFault::kTimeoutIsRefusal)) {
     // The grain may be running there, now or later. Only that host can tell, until it leaves the
     // view.
     return Ask(id, entry);

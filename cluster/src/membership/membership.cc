@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "fault_injection.h"
 #include "membership/context.h"
 #include "membership/evictor.h"
 #include "membership/joiner.h"
@@ -204,7 +205,9 @@ class Membership::Impl {
   // ---- The lease
 
   void OnRenewed(const internal::LeaseKeeper::Renewal& renewal, uint64_t revision) {
-    const Time until = renewal.sent + context_.options.lease.fence_at;
+    const bool late = internal::Injected(internal::ProtocolFault::kLeaseFromAnswer);
+    const Time until =
+        (late ? context_.clock.Now() : renewal.sent) + context_.options.lease.fence_at;
     if (context_.phase != Phase::kClosing && until > serving_until_) {
       serving_until_ = until;
       observer_->OnServingUntil(until);

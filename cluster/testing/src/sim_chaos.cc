@@ -13,8 +13,16 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-SimOptions OptionsFor(Random& random, const ChaosOptions& chaos) {
+enum class Loss : uint8_t { kNone, kSuffix, kAll };
+
+Loss LossFor(uint64_t seed, const ChaosOptions& chaos) {
+  if (!chaos.store_loses) return Loss::kNone;
+  return seed % 5 == 3 ? Loss::kSuffix : seed % 5 == 4 ? Loss::kAll : Loss::kNone;
+}
+
+SimOptions OptionsFor(Random& random, const ChaosOptions& chaos, Loss loss) {
   SimOptions options;
+  options.opens_store = loss != Loss::kNone;
   constexpr cluster::PlacementStrategy kStrategies[] = {
       cluster::PlacementStrategy::kHash, cluster::PlacementStrategy::kLocal,
       cluster::PlacementStrategy::kRandom, cluster::PlacementStrategy::kRoundRobin,
@@ -37,17 +45,18 @@ class Storm {
  public:
   Storm(uint64_t seed, const ChaosOptions& options)
       : options_(options),
+        loss_(LossFor(seed, options)),
         random_(SeededRandom(seed)),
         faults_(random_->Fork("faults")),
         gossip_(SeededRandom(~seed)),
         drains_(SeededRandom(seed ^ 0xd7a1)),
-        sim_(seed, OptionsFor(*random_, options)),
+        sim_(seed, OptionsFor(*random_, options, loss_)),
         executor_(sim_.time().NewExecutor()) {
     if (forgets_) age_.emplace(sim_.time(), sim_.store(), lease_age_);
   }
 
   ChaosResult Run() {
-    const uint64_t count = 2 + random_->Below(4);
+    const uint64_t count = options_.nodes != 0 ? options_.nodes : 2 + random_->Below(4);
     for (uint64_t i = 0; i < count; ++i) names_.push_back("n" + std::to_string(i));
     if (!sim_.Start(names_)) sim_.oracles().Fail("the cluster did not start");
     stormy_ = true;
@@ -56,29 +65,49 @@ class Storm {
     SuspectLater();
     DrainLater();
     if (forgets_) OutageLater();
+    if (loss_ != Loss::kNone) LoseLater();
     sim_.RunFor(options_.storm);
     stormy_ = false;
+    if (loss_ != Loss::kNone) RestartAll();
     sim_.HealAll();
-    for (const std::string& name : names_) {
-      if (!sim_.Has(name) || sim_.node(name).left()) sim_.Boot(name);
-      // Its call of Leave() failed but was applied. Repeat it, as the contract of Leave() demands.
-      if (sim_.node(name).half_left()) sim_.node(name).Leave();
+    for (int round = 0; round < 2; ++round) {
+      CompleteLeaves();
+      sim_.RunFor(seconds(3));  // pending calls end and pending faults are undone
     }
-    sim_.RunFor(seconds(12));  // pending asks end and pending faults are undone
     for (const std::string& name : names_) {
       if (!sim_.Has(name) || sim_.node(name).left()) sim_.Boot(name);
       SetDrained(name, false);
     }
     sim_.HealAll();
     sim_.RunUntilQuiet();
-    result_.violations = sim_.oracles().violations();
-    result_.trace_hash = sim_.oracles().trace_hash();
-    result_.effects = sim_.oracles().effects();
-    result_.activations = sim_.oracles().activations();
-    return result_;
+    return Result();
   }
 
  private:
+  ChaosResult Result() {
+    const SimOracles& oracles = sim_.oracles();
+    result_.violations = oracles.violations();
+    result_.trace_hash = oracles.trace_hash();
+    result_.effects = oracles.effects();
+    result_.activations = oracles.activations();
+    result_.views = oracles.views();
+    result_.duplicates = oracles.duplicates();
+    result_.duplicates_after_loss = oracles.duplicates_after_loss();
+    result_.happened = {{"crashes", crashes_},
+                        {"pauses", pauses_},
+                        {"messages lost in cuts", sim_.net().lost_in_cuts()},
+                        {"evictions", sim_.counts().evictions},
+                        {"moves to joiners", sim_.counts().moves_to_joiners},
+                        {"moves by drains", sim_.counts().moves_by_drains},
+                        {"stalled requests", sim_.store_log().stalled_requests},
+                        {"unknown outcomes", sim_.store_log().unknown_outcomes},
+                        {"stale reads", sim_.store_log().stale_reads},
+                        {"forgotten leases", age_ ? age_->forgotten() : 0},
+                        {"writes lost as a suffix", loss_ == Loss::kSuffix ? lost_writes_ : 0},
+                        {"writes lost with the store", loss_ == Loss::kAll ? lost_writes_ : 0}};
+    return result_;
+  }
+
   static constexpr const char* kLinks[] = {"", ".lease", ".state"};
 
   const std::string& Anyone() { return names_[faults_->Below(names_.size())]; }
@@ -142,11 +171,13 @@ class Storm {
 
   // Drains a node, or ends its drain.
   void DrainLater() {
-    executor_->PostAfter(milliseconds(1 + drains_->Below(6000)), [this] {
-      if (!stormy_) return;
-      DrainLater();
-      SetDrained(names_[drains_->Below(names_.size())], drains_->Below(2) == 0);
-    });
+    executor_->PostAfter(
+        milliseconds(1 + drains_->Below(static_cast<uint64_t>(options_.storm / milliseconds(2)))),
+        [this] {
+          if (!stormy_) return;
+          DrainLater();
+          SetDrained(names_[drains_->Below(names_.size())], drains_->Below(2) == 0);
+        });
   }
 
   void SetDrained(const std::string& name, bool drained) {
@@ -166,6 +197,32 @@ class Storm {
     });
   }
 
+  // Restarts the store from a backup that is up to a quarter of the storm old, or without one.
+  void LoseLater() {
+    executor_->PostAfter(Some(0, options_.storm / milliseconds(3)), [this] {
+      if (loss_ == Loss::kSuffix) sim_.BackUpStore();
+      const uint64_t kept = loss_ == Loss::kSuffix ? sim_.store_log().acknowledged_writes : 0;
+      Undo(Some(1, faults_->Below(2) == 0 ? 200 : options_.storm / milliseconds(4)), [this, kept] {
+        lost_writes_ = sim_.store_log().acknowledged_writes - kept;
+        sim_.RestoreStore();
+      });
+    });
+  }
+
+  void CompleteLeaves() {
+    for (const std::string& name : names_) {
+      if (!sim_.Has(name) || sim_.node(name).left()) sim_.Boot(name);
+      // Its call of Leave() failed but was applied. Repeat it, as the contract of Leave() demands.
+      if (sim_.node(name).half_left()) sim_.node(name).Leave();
+    }
+  }
+
+  // Does what docs/failures.md demands of the operator after the store has lost writes.
+  void RestartAll() {
+    for (const std::string& name : names_) sim_.Kill(name);
+    for (const std::string& name : names_) sim_.Boot(name);
+  }
+
   void CutAllOff(bool on) {
     for (const std::string& name : names_) {
       for (const char* const link : kLinks) sim_.store().CutOff(name + link, on);
@@ -177,6 +234,7 @@ class Storm {
     switch (faults_->Below(4)) {
       case 0:
         sim_.Kill(name);
+        ++crashes_;
         return Undo(Some(20, 3000), [this, name] {
           if (!sim_.Has(name)) sim_.Boot(name);
         });
@@ -187,6 +245,7 @@ class Storm {
         });
       default:
         node.Freeze();
+        ++pauses_;
         return Undo(Some(50, 4000), [this, name] {
           if (sim_.Has(name)) sim_.node(name).Thaw();
         });
@@ -217,14 +276,14 @@ class Storm {
     cluster::EmbeddedStore& store = sim_.store();
     switch (faults_->Below(5)) {
       case 0:
-        store.Stall(link, true);
-        return Undo(Some(50, 4000), [&store, link] { store.Stall(link, false); });
+        sim_.Stall(link, true);
+        return Undo(Some(50, 4000), [this, link] { sim_.Stall(link, false); });
       case 1:
         store.CutOff(link, true);
         return Undo(Some(50, 4000), [&store, link] { store.CutOff(link, false); });
       case 2:
-        store.ServeStaleReads(link, true);
-        return Undo(Some(50, 2000), [&store, link] { store.ServeStaleReads(link, false); });
+        ServeStaleReads(name, true);
+        return Undo(Some(50, 2000), [this, name] { ServeStaleReads(name, false); });
       case 3:
         store.Deafen(link, true);
         return Undo(Some(500, 5000), [&store, link] { store.Deafen(link, false); });
@@ -232,6 +291,10 @@ class Storm {
         store.SetFaultShares(link, {0.1, 0.1, 0.1, 0.05});
         return Undo(Some(500, 3000), [&store, link] { store.SetFaultShares(link, {}); });
     }
+  }
+
+  void ServeStaleReads(const std::string& name, bool on) {
+    for (const char* const link : kLinks) sim_.store().ServeStaleReads(name + link, on);
   }
 
   void Passivate(const std::string& name) {
@@ -242,6 +305,7 @@ class Storm {
   }
 
   const ChaosOptions options_;
+  const Loss loss_;
   const std::unique_ptr<Random> random_;
   const std::unique_ptr<Random> faults_;
   const std::unique_ptr<Random> gossip_;
@@ -255,6 +319,9 @@ class Storm {
   std::optional<SimLeaseAge> age_;
   std::vector<std::string> names_;
   bool stormy_ = false;
+  uint64_t crashes_ = 0;
+  uint64_t pauses_ = 0;
+  uint64_t lost_writes_ = 0;
   ChaosResult result_;
 };
 

@@ -3,10 +3,19 @@
 #include <algorithm>
 #include <utility>
 
+#include <absl/synchronization/mutex.h>
+
 #include "quern/cluster/keys.h"
 #include "quern/cluster/v1/cluster.pb.h"
+#include "quern/runtime/check.h"
 
 namespace quern::testing {
+namespace {
+
+constexpr cluster::Table kTables[] = {cluster::Table::kControl, cluster::Table::kLease,
+                                      cluster::Table::kState};
+
+}  // namespace
 
 SimCluster::SimCluster(uint64_t seed, SimOptions options)
     : seed_(seed),
@@ -22,7 +31,10 @@ SimCluster::SimCluster(uint64_t seed, SimOptions options)
       store_(*store_executor_, random_->Fork("store"),
              {.latency_min = std::chrono::microseconds(200),
               .latency_max = options_.store_delay_max,
-              .late_by = std::chrono::seconds(1)}) {}
+              .late_by = std::chrono::seconds(1)}) {
+  // Debian's Abseil checks the order of locks, which one thread does not need.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+}
 
 SimCluster::~SimCluster() { nodes_.clear(); }
 
@@ -35,10 +47,8 @@ SimNode* SimCluster::FindProcess(const remoting::ProcessId& process) const {
 
 SimNode& SimCluster::Boot(const std::string& name) {
   Kill(name);
-  const SimWorld world{
-      time_,    net_,
-      store_,   oracles_,
-      options_, [this](const remoting::ProcessId& p) { return FindProcess(p) != nullptr; }};
+  const auto lives = [this](const remoting::ProcessId& p) { return FindProcess(p) != nullptr; };
+  const SimWorld world{time_, net_, store_, store_log_, oracles_, counts_, options_, lives};
   auto& node = nodes_[name];
   node = std::make_unique<SimNode>(world, name, random_->Next() ^ seed_);
   node->Join();
@@ -47,7 +57,12 @@ SimNode& SimCluster::Boot(const std::string& name) {
 
 bool SimCluster::Start(const std::vector<std::string>& names) {
   for (const std::string& name : names) Boot(name);
-  return RunUntil([this] { return WhyNotQuiet().empty(); }, std::chrono::seconds(30));
+  return AwaitQuiet(std::chrono::seconds(30));
+}
+
+// Looks once per point in time, because a look costs far more than a step.
+bool SimCluster::AwaitQuiet(Duration limit) {
+  return RunUntil([this] { return time_.NextDue() > time_.Now() && WhyNotQuiet().empty(); }, limit);
 }
 
 Status SimCluster::AskFrom(const std::string& name, const GrainId& id, Duration timeout) {
@@ -97,13 +112,38 @@ void SimCluster::HealAll() {
   for (const auto& [name, node] : nodes_) {
     if (node->frozen()) node->Thaw();
     for (const std::string& link : {name, name + ".lease", name + ".state"}) {
-      store_.Stall(link, false);
+      Stall(link, false);
       store_.CutOff(link, false);
       store_.ServeStaleReads(link, false);
       store_.Deafen(link, false);
       store_.SetFaultShares(link, {});
     }
     net_.Refuse(node->peer().address, false);
+  }
+}
+
+void SimCluster::Stall(const std::string& link, bool on) {
+  if (on) store_log_.stalled.insert(link);
+  if (!on) store_log_.stalled.erase(link);
+  store_.Stall(link, on);
+}
+
+void SimCluster::BackUpStore() {
+  for (const cluster::Table table : kTables) store_.Flush(table);
+}
+
+void SimCluster::RestoreStore() {
+  QUERN_CHECK(options_.opens_store);
+  for (const std::string& link : std::set(store_log_.stalled)) Stall(link, false);
+  for (const cluster::Table table : kTables) store_.LoseUnflushed(table);
+  ++store_log_.losses;
+  oracles_.StoreLostWrites(options_.lease.length);
+  for (const auto& [name, node] : nodes_) {
+    for (const std::string& link : {name, name + ".lease", name + ".state"}) {
+      store_.ServeStaleReads(link, false);
+      store_.CutOff(link, true);
+      store_.CutOff(link, false);
+    }
   }
 }
 
@@ -134,21 +174,28 @@ std::string SimCluster::WhyNotQuiet() const {
 }
 
 bool SimCluster::RunUntilQuiet(Duration limit) {
-  const bool quiet = RunUntil([this] { return WhyNotQuiet().empty(); }, limit);
+  const bool quiet = AwaitQuiet(limit);
   if (!quiet) {
     oracles_.Fail("no convergence: " + WhyNotQuiet());
     return false;
   }
-  for (const auto& [name, node] : nodes_) {
-    std::vector<GrainId> ids;
-    for (const auto& [id, count] : oracles_.acknowledged()) ids.push_back(id);
-    for (const GrainId& id : ids) {
-      const Status status = AskFrom(name, id);
-      if (!status.ok()) oracles_.Fail("after all: " + id.ToString() + ": " + status.ToString());
-    }
-  }
+  for (const auto& [name, node] : nodes_) AskAllFrom(*node);
   CheckStored();
   return oracles_.violations().empty();
+}
+
+void SimCluster::AskAllFrom(SimNode& node) {
+  constexpr Duration kTimeout = std::chrono::seconds(10);
+  const auto open = std::make_shared<size_t>(0);  // an answer may arrive after this function
+  for (const auto& [id, highest] : oracles_.acknowledged()) {
+    ++*open;
+    node.Ask(id, kTimeout, [this, open, grain = id](const Status& status) {
+      --*open;
+      if (!status.ok()) oracles_.Fail("after all: " + grain.ToString() + ": " + status.ToString());
+    });
+  }
+  if (RunUntil([&] { return *open == 0; }, 2 * kTimeout)) return;
+  oracles_.Fail("after all: an ask of " + node.name() + " is never answered");
 }
 
 void SimCluster::CheckStored() {

@@ -77,12 +77,12 @@ void SimHost::NextTurn(const GrainId& id, const ActivationPtr& activation) {
   activation->saving = true;
   ++activation->snapshot.marks["events"];
   store_.Save(activation->claim, activation->snapshot, kStoreTimeout,
-              [this, id, activation, done](StatusOr<StateClaim> saved) {
-                executor_.Post([this, id, activation, done, saved = std::move(saved)] {
+              [this, id, activation, done, began = time_.Now()](StatusOr<StateClaim> saved) {
+                executor_.Post([this, id, activation, done, began, saved = std::move(saved)] {
                   activation->saving = false;
                   if (saved.ok()) {
                     activation->claim = *saved;
-                    oracles_.Acknowledged(id);
+                    oracles_.Acknowledged(id, activation->snapshot.marks["events"], began);
                     done(absl::OkStatus());
                   } else {
                     if (absl::IsAborted(saved.status())) ++refused_saves_;

@@ -23,10 +23,17 @@ SimEndpoint* SimNet::Find(const remoting::ProcessId& process) const {
 }
 
 bool SimNet::IsCut(const remoting::ProcessId& from, const remoting::ProcessId& to) const {
+  if (cuts_.empty()) return false;
   const auto a = known_.find(from);
   const auto b = known_.find(to);
   if (a == known_.end() || b == known_.end()) return false;
   return cuts_.contains({a->second.node_id, b->second.node_id});
+}
+
+bool SimNet::Loses(const remoting::ProcessId& from, const remoting::ProcessId& to) {
+  if (!IsCut(from, to)) return Chance(options_.loss);
+  ++lost_in_cuts_;
+  return true;
 }
 
 Duration SimNet::Delay() {
@@ -97,6 +104,7 @@ void SimNet::EndSession(const remoting::ProcessId& a, const remoting::ProcessId&
 // Ends sessions that have been cut for idle_timeout, and restores those that are possible again.
 void SimNet::CheckSessions() {
   executor_->PostAfter(kSessionCheckEvery, [this] { CheckSessions(); });
+  if (cuts_.empty() && cut_since_.empty() && down_.empty()) return;
   for (auto a = open_.begin(); a != open_.end(); ++a) {
     for (auto b = std::next(a); b != open_.end(); ++b) {
       const Pair pair(a->first, b->first);
@@ -127,11 +135,11 @@ void SimNet::Deliver(const remoting::ProcessId& from, const remoting::ProcessId&
   Time due = TimeAfter(time_.Now(), Delay());
   Time& last = last_due_[{from, to}];
   due = last = std::max(due, last);
-  executor_->PostAfter(due - time_.Now(), [this, from, to, arrive = std::move(arrive)] {
+  executor_->PostAfter(due - time_.Now(), [this, from, to, arrive = std::move(arrive)]() mutable {
     SimEndpoint* endpoint = Find(to);
     if (endpoint == nullptr || IsCut(from, to)) return;
     ++delivered_;
-    endpoint->executor->Post([this, to, arrive] {
+    endpoint->executor->Post([this, to, arrive = std::move(arrive)] {
       if (SimEndpoint* alive = Find(to)) arrive(*alive);
     });
   });
@@ -140,7 +148,7 @@ void SimNet::Deliver(const remoting::ProcessId& from, const remoting::ProcessId&
 void SimNet::Send(const remoting::ProcessId& from, const remoting::PeerAddress& to,
                   remoting::SystemBody body) {
   const SimEndpoint* sender = Find(from);
-  if (sender == nullptr || IsCut(from, to.process_id) || Chance(options_.loss)) return;
+  if (sender == nullptr || Loses(from, to.process_id)) return;
   Deliver(from, to.process_id,
           [identity = sender->identity, body = std::move(body)](SimEndpoint& endpoint) {
             endpoint.on_message(identity, body, nullptr);
@@ -165,7 +173,7 @@ void SimNet::Call(const remoting::ProcessId& from, const remoting::PeerAddress& 
   call.timer = sender->executor->PostAfter(timeout, [this, id] {
     Answer(id, absl::DeadlineExceededError("no answer in time; the outcome is unknown"));
   });
-  if (IsCut(from, to.process_id) || Chance(options_.loss)) return;
+  if (Loses(from, to.process_id)) return;
   Carry(id, from, to.process_id, body);
   if (!Chance(options_.repeat)) return;
   executor_->PostAfter(options_.repeat_after,
@@ -181,7 +189,7 @@ void SimNet::Carry(uint64_t call, const remoting::ProcessId& from, const remotin
   Deliver(from, to, [this, call, from, to, body](SimEndpoint& endpoint) {
     endpoint.on_message(
         known_.at(from), body, [this, call, from, to](StatusOr<remoting::SystemBody> reply) {
-          if (IsCut(to, from) || Chance(options_.loss)) return;
+          if (Loses(to, from)) return;
           Deliver(to, from,
                   [this, call, reply = std::move(reply)](SimEndpoint&) { Answer(call, reply); });
         });

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "blind_saves.h"
+#include "quern/cluster/store_incarnation.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/cluster/wire_convert.h"
 #include "sim_caller.h"
@@ -13,6 +14,7 @@ namespace {
 
 constexpr Duration kRetryEvery = std::chrono::milliseconds(20);
 constexpr Duration kJoinTimeout = std::chrono::seconds(30);
+constexpr cluster::StoreIdentity kFixedStore{42, 1};
 
 uint64_t NameHash(std::string_view name) { return StableHash(GrainId("node", name), 0); }
 
@@ -22,6 +24,10 @@ remoting::ProcessId NewProcess(Random& random) {
   return process;
 }
 
+std::unique_ptr<SimPlane> Connect(const SimWorld& world, std::string link, Executor& executor) {
+  return std::make_unique<SimPlane>(world.store, std::move(link), executor, world.store_log);
+}
+
 }  // namespace
 
 SimNode::SimNode(SimWorld world, std::string name, uint64_t seed)
@@ -29,9 +35,9 @@ SimNode::SimNode(SimWorld world, std::string name, uint64_t seed)
       name_(std::move(name)),
       random_(SeededRandom(seed ^ NameHash(name_))),
       executor_(world_.time.NewExecutor()),
-      records_(world_.store.Connect(name_, *executor_)),
-      leases_(world_.store.Connect(name_ + ".lease", *executor_)),
-      state_records_(world_.store.Connect(name_ + ".state", *executor_)),
+      records_(Connect(world_, name_, *executor_)),
+      leases_(Connect(world_, name_ + ".lease", *executor_)),
+      state_records_(Connect(world_, name_ + ".state", *executor_)),
       blind_(world_.options.blind_saves ? std::make_unique<BlindSaves>(*state_records_) : nullptr) {
   cluster::ControlPlane& plane =
       blind_ ? *blind_ : static_cast<cluster::ControlPlane&>(*state_records_);
@@ -46,6 +52,11 @@ SimNode::SimNode(SimWorld world, std::string name, uint64_t seed)
   };
   caller_ = std::make_unique<SimCaller>(*this, world_);
   OpenEndpoint();
+  CreateProtocols(kFixedStore);
+}
+
+void SimNode::CreateProtocols(const cluster::StoreIdentity& store) {
+  if (directory_ != nullptr) directory_->Close();
   cluster::DirectoryOptions directory;
   directory.self = process();
   directory.placement_of = [this](std::string_view) {
@@ -59,7 +70,7 @@ SimNode::SimNode(SimWorld world, std::string name, uint64_t seed)
                                                          *random_, NullLogger(), this);
   cluster::MembershipOptions membership;
   membership.cluster_id = "sim";
-  membership.store = {42, 1};
+  membership.store = store;
   membership.self = Self();
   membership.lease = world_.options.lease;
   membership.partition_count = world_.options.partitions;
@@ -114,10 +125,23 @@ cluster::Member SimNode::Self() const {
 }
 
 void SimNode::Join() {
-  membership_->Join(kJoinTimeout, [this](const Status& status) {
-    last_join_ = status;
-    if (!status.ok()) JoinAgain();
-  });
+  const auto joined = std::bind_front(&SimNode::OnJoined, this);
+  if (!world_.options.opens_store) return membership_->Join(kJoinTimeout, joined);
+  const auto opened = [this, joined](const StatusOr<cluster::StoreIdentity>& store) {
+    if (!store.ok()) return joined(store.status());
+    CreateProtocols(*store);
+    membership_->Join(kJoinTimeout, joined);
+  };
+  cluster::OpenStoreIncarnation(
+      *records_, *executor_, {.cluster = "sim", .clock = &world_.time, .random = random_.get()},
+      [&executor = *executor_, opened](const StatusOr<cluster::StoreIdentity>& store) {
+        executor.Post([opened, store] { opened(store); });
+      });
+}
+
+void SimNode::OnJoined(const Status& status) {
+  last_join_ = status;
+  if (!status.ok()) JoinAgain();
 }
 
 void SimNode::JoinAgain() {
@@ -127,10 +151,11 @@ void SimNode::JoinAgain() {
     world_.net.Close(process());
     OpenEndpoint();
     directory_->Reset(process());
-    membership_->Rejoin(Self(), kJoinTimeout, [this](const Status& status) {
-      last_join_ = status;
-      if (!status.ok()) JoinAgain();
-    });
+    if (!world_.options.opens_store) {
+      return membership_->Rejoin(Self(), kJoinTimeout, std::bind_front(&SimNode::OnJoined, this));
+    }
+    CreateProtocols(kFixedStore);  // idle until the store is open
+    Join();
   });
 }
 
@@ -229,6 +254,11 @@ void SimNode::Deactivate(const GrainId& id, const Status&) { host_->Deactivate(i
 
 void SimNode::FetchView(uint64_t at_least) { membership_->OnHigherVersion(at_least); }
 
+void SimNode::OnMoving(const GrainId&) {
+  const bool drained = membership_->view()->Find(process())->drained;
+  ++(drained ? world_.counts.moves_by_drains : world_.counts.moves_to_joiners);
+}
+
 // MembershipObserver
 
 void SimNode::OnView(const cluster::ViewPtr& view, bool continuous) {
@@ -243,12 +273,15 @@ void SimNode::OnServingUntil(Time until) {
 
 void SimNode::OnEvicted(const Status&) {
   ++evictions_;
+  ++world_.counts.evictions;
   world_.oracles.Trace(name_, "evicted");
   JoinAgain();
 }
 
 void SimNode::OnFrozen(const Status& why) {
-  world_.oracles.Fail(name_ + " froze: " + std::string(why.message()));
+  if (world_.store_log.losses == 0) {
+    world_.oracles.Fail(name_ + " froze: " + std::string(why.message()));
+  }
   directory_->Freeze();
 }
 

@@ -1,6 +1,8 @@
 #include "quern/testing/sim_oracles.h"
 
+#include <algorithm>
 #include <set>
+#include <utility>
 
 namespace quern::testing {
 namespace {
@@ -26,18 +28,55 @@ void SimOracles::Trace(std::string_view node, std::string_view event) {
   for (const char c : event) add(static_cast<unsigned char>(c));
 }
 
+void SimOracles::TraceEpoch(std::string_view node, std::string_view event, const GrainId& id,
+                            const Epoch& epoch) {
+  hash_ += (epoch.view_version << 32) + epoch.counter;
+  Trace(node, event);
+  Trace(id.kind, id.key);
+}
+
+void SimOracles::StoreLostWrites(Duration lease) {
+  Trace("store", "lost writes");
+  lost_at_ = clock_.Now();
+  unchecked_until_ = TimeAfter(lost_at_, lease);
+  views_.clear();
+  incarnations_.clear();
+  for (auto& [id, highest] : acknowledged_) highest = 0;
+  for (auto& [id, grain] : grains_) {
+    grain.last_activated = grain.last_effect = {};
+    grain.acknowledged.clear();
+  }
+}
+
+void SimOracles::Acknowledged(const GrainId& id, uint64_t position, Time began) {
+  uint64_t& highest = acknowledged_[id];
+  if (began <= lost_at_) return;
+  if (began >= unchecked_until_) highest = std::max(highest, position);
+  std::vector<Time>& seen = grains_[id].acknowledged;
+  if (seen.size() <= position) seen.resize(position + 1, Time::min());
+  const Time other = std::exchange(seen[position], began);
+  if (other == Time::min()) return;
+  if (std::min(other, began) < unchecked_until_) {
+    ++duplicates_after_loss_;
+    return;
+  }
+  ++duplicates_;
+  Fail(id.ToString() + ": event " + std::to_string(position) + " is acknowledged twice");
+}
+
 void SimOracles::Activated(std::string_view node, const remoting::ProcessId& process,
                            const GrainId& id, const Epoch& epoch) {
-  Trace(node, "active " + id.ToString() + " " + epoch.ToString());
+  TraceEpoch(node, "active", id, epoch);
   ++activations_;
   Grain& grain = grains_[id];
+  grain.active[process] = epoch;
+  if (AfterLoss()) return;
   if (epoch <= grain.last_activated) {
     Fail(std::string(node) + " activates " + id.ToString() + " at epoch " + epoch.ToString() +
          ", after one at " + grain.last_activated.ToString());
   }
   grain.last_activated = std::max(grain.last_activated, epoch);
   CheckAlone(grain, node, process, id);
-  grain.active[process] = epoch;
 }
 
 void SimOracles::CheckAlone(const Grain& grain, std::string_view node,
@@ -51,14 +90,15 @@ void SimOracles::CheckAlone(const Grain& grain, std::string_view node,
 
 void SimOracles::Ended(std::string_view node, const remoting::ProcessId& process, const GrainId& id,
                        const Epoch& epoch) {
-  Trace(node, "ended " + id.ToString() + " " + epoch.ToString());
+  TraceEpoch(node, "ended", id, epoch);
   grains_[id].active.erase(process);
 }
 
 void SimOracles::Effect(std::string_view node, const remoting::ProcessId& process,
                         const GrainId& id, const Epoch& epoch) {
-  Trace(node, "effect " + id.ToString() + " " + epoch.ToString());
+  TraceEpoch(node, "effect", id, epoch);
   ++effects_;
+  if (AfterLoss()) return;
   Grain& grain = grains_[id];
   if (epoch < grain.last_effect) {
     Fail(std::string(node) + " acts for " + id.ToString() + " at epoch " + epoch.ToString() +
@@ -74,11 +114,9 @@ void SimOracles::Died(const remoting::ProcessId& process) {
 
 void SimOracles::SeesView(std::string_view node, const cluster::View& view) {
   Trace(node, "view " + std::to_string(view.version));
+  if (!view_ids_.insert(view.id).second || AfterLoss()) return;
   const auto [known, is_new] = views_.try_emplace(view.version, view);
-  if (!is_new) {
-    if (known->second.id != view.id) Fail("two views of version " + std::to_string(view.version));
-    return;
-  }
+  if (!is_new) return Fail("two views of version " + std::to_string(view.version));
   std::set<std::string> names;
   for (const cluster::Member& member : view.members) {
     if (!names.insert(member.node_id).second) {

@@ -1,7 +1,8 @@
 // A randomized test of a simulated cluster, determined by one seed. It injects crashes, pauses,
-// partitions, false suspicions, message loss, late and repeated messages, a control plane that stalls, returns stale
-// reads, drops events or loses answers, nodes that leave, and grains that passivate, while every
-// node keeps asking grains. Then all faults end, and the cluster must converge to a correct state.
+// partitions, false suspicions, message loss, late and repeated messages, a control plane that stalls,
+// returns stale reads, drops events, loses answers, loses its last writes or is recreated, nodes that
+// leave or drain, and grains that passivate, while every node keeps asking grains. Then all faults
+// end, and the cluster must converge to a correct state.
 //
 //   ChaosResult result = RunChaos(17);
 //   EXPECT_EQ(result.violations, "") << "seed 17";
@@ -10,6 +11,7 @@
 #define QUERN_TESTING_SIM_CHAOS_H_
 
 #include <cstdint>
+#include <map>
 #include <string>
 
 #include "quern/testing/sim_cluster.h"
@@ -18,10 +20,12 @@ namespace quern::testing {
 
 struct ChaosOptions {
   Duration storm = std::chrono::seconds(12);
-  Duration ask_every = std::chrono::milliseconds(7);
+  Duration ask_every = std::chrono::milliseconds(10);
   Duration fault_every_max = std::chrono::milliseconds(700);
   uint64_t grains = 24;
   bool blind_saves = false;
+  uint64_t nodes = 0;       // 0: two to five, by the seed
+  bool store_loses = true;  // in two seeds of five, once
 };
 
 struct ChaosResult {
@@ -33,6 +37,10 @@ struct ChaosResult {
   uint64_t answered = 0;
   uint64_t faults = 0;
   uint64_t views = 0;
+  uint64_t duplicates = 0;  // acknowledged saves that built on the same state; also violations
+  uint64_t duplicates_after_loss = 0;  // the same within a lease after lost writes; no violations
+  // How often each kind of fault or move has really taken effect. All kinds are listed.
+  std::map<std::string, uint64_t> happened;
 };
 
 ChaosResult RunChaos(uint64_t seed, const ChaosOptions& options = {});

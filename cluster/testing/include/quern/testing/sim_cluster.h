@@ -63,6 +63,15 @@ class SimCluster {
   void CutBoth(const std::string& a, const std::string& b);
   void HealAll();
 
+  // Acts as EmbeddedStore::Stall(), and counts the requests that it holds.
+  void Stall(const std::string& link, bool on);
+
+  // Takes a backup of the whole store.
+  void BackUpStore();
+  // Restarts the store with its last backup, or empty without one. All connections to it break.
+  // Requires SimOptions::opens_store.
+  void RestoreStore();
+
   // Call it after faults have ended. Runs until all nodes are in one shared view and every
   // directory entry refers to an existing activation. Then asks every grain from every node and
   // checks the stored state. Records each failure as a violation.
@@ -73,10 +82,14 @@ class SimCluster {
   SimNet& net() { return net_; }
   cluster::EmbeddedStore& store() { return store_; }
   SimOracles& oracles() { return oracles_; }
+  const SimStoreLog& store_log() const { return store_log_; }
+  const SimNodeCounts& counts() const { return counts_; }
   SimOptions& options() { return options_; }
 
  private:
   SimNode* FindProcess(const remoting::ProcessId& process) const;
+  bool AwaitQuiet(Duration limit);
+  void AskAllFrom(SimNode& node);
   void CheckStored();
 
   const uint64_t seed_;
@@ -87,6 +100,8 @@ class SimCluster {
   const std::unique_ptr<Random> random_;
   SimNet net_;
   cluster::EmbeddedStore store_;
+  SimStoreLog store_log_;
+  SimNodeCounts counts_;
   std::map<std::string, std::unique_ptr<SimNode>> nodes_;
 };
 

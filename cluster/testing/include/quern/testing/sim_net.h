@@ -90,6 +90,7 @@ class SimNet {
   void set_options(const Options& options) { options_ = options; }
   const Options& options() const { return options_; }
   uint64_t delivered() const { return delivered_; }
+  uint64_t lost_in_cuts() const { return lost_in_cuts_; }
 
  private:
   using Pair = std::pair<remoting::ProcessId, remoting::ProcessId>;
@@ -102,6 +103,8 @@ class SimNet {
 
   SimEndpoint* Find(const remoting::ProcessId& process) const;
   bool IsCut(const remoting::ProcessId& from, const remoting::ProcessId& to) const;
+  // Returns true, and counts the message, if a cut or chance loses it.
+  bool Loses(const remoting::ProcessId& from, const remoting::ProcessId& to);
   Duration Delay();
   bool Chance(double share);
   void Deliver(const remoting::ProcessId& from, const remoting::ProcessId& to,
@@ -129,6 +132,7 @@ class SimNet {
   std::map<uint64_t, Waiting> calls_;
   uint64_t last_call_ = 0;
   uint64_t delivered_ = 0;
+  uint64_t lost_in_cuts_ = 0;
 };
 
 }  // namespace quern::testing

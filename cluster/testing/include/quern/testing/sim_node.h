@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "quern/cluster/control_plane_state_store.h"
-#include "quern/cluster/embedded_control_plane.h"
 #include "quern/cluster/grain_directory.h"
 #include "quern/cluster/membership.h"
 #include "quern/testing/sim_host.h"
 #include "quern/testing/sim_net.h"
+#include "quern/testing/sim_plane.h"
 
 namespace quern::testing {
 
@@ -31,6 +31,16 @@ struct SimOptions {
   // Injected fault in the state store: saves overwrite without comparing revisions.
   bool blind_saves = false;
   int moves_per_second = 0;  // as in cluster::DirectoryOptions
+  // Each join reads the identity of the store and begins with a new Membership and GrainDirectory, as
+  // in production. Required if the store loses writes. Otherwise the node uses Membership::Rejoin().
+  bool opens_store = false;
+};
+
+// Events on all nodes of a simulation.
+struct SimNodeCounts {
+  uint64_t evictions = 0;
+  uint64_t moves_to_joiners = 0;
+  uint64_t moves_by_drains = 0;
 };
 
 // The parts of a simulation that its nodes share.
@@ -38,7 +48,9 @@ struct SimWorld {
   VirtualTime& time;
   SimNet& net;
   cluster::EmbeddedStore& store;
+  SimStoreLog& store_log;
   SimOracles& oracles;
+  SimNodeCounts& counts;
   const SimOptions& options;
   std::function<bool(const remoting::ProcessId&)> lives;
 };
@@ -99,6 +111,7 @@ class SimNode : public cluster::MembershipPort,
   void Activate(const GrainId& id, const Epoch& epoch, ActivateDone done) override;
   void Deactivate(const GrainId& id, const Status& why) override;
   void FetchView(uint64_t at_least) override;
+  void OnMoving(const GrainId& id) override;
 
   // MembershipObserver
   void OnView(const cluster::ViewPtr& view, bool continuous) override;
@@ -108,6 +121,8 @@ class SimNode : public cluster::MembershipPort,
 
  private:
   void OpenEndpoint();
+  void CreateProtocols(const cluster::StoreIdentity& store);
+  void OnJoined(const Status& status);
   cluster::Member Self() const;
   void OnMessage(const remoting::NodeIdentity& from, const remoting::SystemBody& body,
                  const remoting::NetworkHandler::ReplySystem& reply);
@@ -121,9 +136,9 @@ class SimNode : public cluster::MembershipPort,
   const std::unique_ptr<VirtualExecutor> executor_;
   std::unique_ptr<SimEndpoint> endpoint_;
   std::unique_ptr<SimHost> host_;  // outlives the planes, whose last answers still reach it
-  const std::unique_ptr<cluster::EmbeddedControlPlane> records_;
-  const std::unique_ptr<cluster::EmbeddedControlPlane> leases_;
-  const std::unique_ptr<cluster::EmbeddedControlPlane> state_records_;
+  const std::unique_ptr<SimPlane> records_;
+  const std::unique_ptr<SimPlane> leases_;
+  const std::unique_ptr<SimPlane> state_records_;
   const std::unique_ptr<cluster::ControlPlane> blind_;  // over state_records_; may be null
   std::unique_ptr<cluster::ControlPlaneStateStore> state_;
   std::unique_ptr<SimCaller> caller_;

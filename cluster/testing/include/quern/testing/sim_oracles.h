@@ -6,7 +6,8 @@
 // For each grain: epochs of activations rise, effects never go back to an older epoch, and it is
 // never active on two members that may both serve. Views: one id per version, each name and process
 // once per view, and no member is removed while it may still serve. State: every acknowledged write
-// is stored. All events go into a trace hash, which is the same for the same seed.
+// is stored, and no two build on the same earlier state (a duplicate effect). All events go into a
+// trace hash, which is the same for the same seed.
 
 #ifndef QUERN_TESTING_SIM_ORACLES_H_
 #define QUERN_TESTING_SIM_ORACLES_H_
@@ -14,8 +15,10 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "quern/cluster/view.h"
 #include "quern/runtime/clock.h"
@@ -38,9 +41,14 @@ class SimOracles {
              const Epoch& epoch);
   void Effect(std::string_view node, const remoting::ProcessId& process, const GrainId& id,
               const Epoch& epoch);
-  void Acknowledged(const GrainId& id) { ++acknowledged_[id]; }
+  // Reports that the save of the grain's event number `position`, begun at `began`, has succeeded.
+  void Acknowledged(const GrainId& id, uint64_t position, Time began);
   void SeesView(std::string_view node, const cluster::View& view);
   void Died(const remoting::ProcessId& process);
+
+  // Reports that the store has lost writes. It cannot revoke the leases that it has forgotten, so
+  // the checks pause for `lease`, and then begin anew. Duplicate effects of that time are only counted.
+  void StoreLostWrites(Duration lease);
 
   // Checks that a grain's record has all acknowledged events: `stored` is the number in it.
   void CheckStored(const GrainId& id, uint64_t acknowledged, uint64_t stored);
@@ -55,6 +63,10 @@ class SimOracles {
   uint64_t trace_hash() const { return hash_; }
   uint64_t effects() const { return effects_; }
   uint64_t activations() const { return activations_; }
+  uint64_t duplicates() const { return duplicates_; }
+  uint64_t duplicates_after_loss() const { return duplicates_after_loss_; }
+  uint64_t views() const { return view_ids_.size(); }
+  // Returns the highest acknowledged position of each grain.
   const std::map<GrainId, uint64_t>& acknowledged() const { return acknowledged_; }
 
  private:
@@ -62,7 +74,12 @@ class SimOracles {
     Epoch last_activated;
     Epoch last_effect;
     std::map<remoting::ProcessId, Epoch> active;
+    std::vector<Time> acknowledged;  // by position: when its save began, or Time::min()
   };
+
+  bool AfterLoss() const { return clock_.Now() < unchecked_until_; }
+  void TraceEpoch(std::string_view node, std::string_view event, const GrainId& id,
+                  const Epoch& epoch);
 
   void CheckAlone(const Grain& grain, std::string_view node, const remoting::ProcessId& process,
                   const GrainId& id);
@@ -71,7 +88,8 @@ class SimOracles {
   const Clock& clock_;
   const MayServe may_serve_;
   std::map<GrainId, Grain> grains_;
-  std::map<uint64_t, cluster::View> views_;
+  std::map<uint64_t, cluster::View> views_;  // by version
+  std::set<uint64_t> view_ids_;
   std::map<remoting::ProcessId, uint64_t> incarnations_;
   std::map<GrainId, uint64_t> acknowledged_;
   std::string violations_;
@@ -79,6 +97,10 @@ class SimOracles {
   uint64_t hash_ = 0xcbf29ce484222325;
   uint64_t effects_ = 0;
   uint64_t activations_ = 0;
+  uint64_t duplicates_ = 0;
+  uint64_t duplicates_after_loss_ = 0;
+  Time lost_at_ = Time::min();
+  Time unchecked_until_ = Time::min();
 };
 
 }  // namespace quern::testing
