@@ -96,6 +96,8 @@ quern_cc_library(
     include/quern/cluster/run_and_wait.h
     include/quern/cluster/simulated_node.h
   SRCS
+    src/batch/batch_receiver.cc
+    src/batch/batch_sender.cc
     src/client/client_impl.cc
     src/client/contacts.cc
     src/node/actor_address.cc

@@ -4,6 +4,7 @@ quern_cc_library(
   HDRS
     include/quern/version.h
     include/quern/runtime/activation_outcome.h
+    include/quern/runtime/batch_router.h
     include/quern/runtime/check.h
     include/quern/runtime/clock.h
     include/quern/runtime/codec.h
@@ -67,6 +68,8 @@ quern_cc_library(
   NAME runtime
   HDRS
     include/quern/api.h
+    include/quern/ask_many.h
+    include/quern/named_actors.h
     include/quern/quern.h
     include/quern/runtime/actor.h
     include/quern/runtime/actor_info.h
@@ -108,6 +111,7 @@ quern_cc_library(
     include/quern/runtime/internal/result_of.h
     include/quern/runtime/internal/reused_memory.h
     include/quern/runtime/internal/routing.h
+    include/quern/runtime/internal/named_kind.h
     include/quern/runtime/internal/signature.h
     include/quern/runtime/internal/spawn.h
     include/quern/runtime/internal/state_table.h
@@ -178,6 +182,7 @@ quern_cc_library(
     src/event/event_hub.cc
     src/event/event_stream.cc
     src/grain/activation.cc
+    src/grain/ask_batch.cc
     src/grain/deactivation.cc
     src/grain/direct_route.cc
     src/grain/filtered_call.cc
@@ -202,6 +207,10 @@ quern_cc_library(
     src/messaging/call_chain.cc
     src/messaging/envelope.cc
     src/metrics/histogram.cc
+    src/named/name_grain.cc
+    src/named/named_actors.cc
+    src/named/named_kinds.cc
+    src/named/tenancy.cc
     src/network/codec_scope.cc
     src/network/epoch_guard.cc
     src/network/hosted_options.cc

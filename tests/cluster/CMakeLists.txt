@@ -65,6 +65,7 @@ if(TARGET quern_cluster)
       actor_spawner_test.cc
       actor_watch_test.cc
       actor_wire_test.cc
+      ask_many_test.cc
       client_rules_test.cc
       client_test.cc
       contacts_test.cc
@@ -72,6 +73,7 @@ if(TARGET quern_cluster)
       grain_caller_test.cc
       kinds_of_others_test.cc
       member_list_test.cc
+      named_actors_test.cc
       node_activation_test.cc
       node_address_test.cc
       node_context_test.cc

@@ -45,6 +45,25 @@ remoting::SystemBody Body(const Request& request) {
   return {.type = request.descriptor()->full_name(), .bytes = request.SerializeAsString()};
 }
 
+TEST(ClientRulesTest, ANamedActorNeedsTheRulesOfItsOwnKind) {
+  const ClientRules rules(Secured({"web ask room", "admin spawn room"}));
+  const auto may = [&](const std::string& role, const std::string& type) {
+    const remoting::UserMessage message{.grain = GrainId("quern.named.room", "a"),
+                                        .type_name = type};
+    return rules.CheckUser(Client(role), message, /*is_ask=*/true).ok();
+  };
+  v1::LocateRequest locate;
+  locate.mutable_grain()->set_kind("quern.named.room");
+
+  EXPECT_TRUE(may("web", "chat.Say"));
+  for (const char* type : {"Spawn", "Find", "Stop", "Order"}) {
+    EXPECT_FALSE(may("web", std::string("quern.named.") + type)) << type;
+  }
+  EXPECT_TRUE(may("admin", "quern.named.Spawn"));
+  EXPECT_TRUE(rules.CheckSystem(Client("admin"), Body(locate)).ok());
+  EXPECT_FALSE(rules.CheckSystem(Client("other"), Body(locate)).ok());
+}
+
 TEST(ClientRulesTest, RequestsToTheNodeNeedRulesToo) {
   const ClientRules rules(Secured({"web ask cart", "web spawn reader", "admin * *"}));
   v1::SpawnRequest spawn;

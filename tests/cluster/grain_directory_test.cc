@@ -25,6 +25,18 @@ TEST_F(GrainDirectoryTest, EveryCallerFindsTheSameActivation) {
   EXPECT_EQ(cluster_.node(Host(first)).running.at(id), first->epoch);
 }
 
+TEST_F(GrainDirectoryTest, AnOwnerWithAnOlderViewCannotNameAHostThatIsGone) {
+  StartThree();
+  cluster_.node("a").member.kinds = cluster_.node("b").member.kinds = {};
+  cluster_.ShowView({"a", "b", "c"});
+  const GrainId id = cluster_.OwnedBy("b");
+  ASSERT_EQ(Host(cluster_.Locate("a", id)), "c");
+
+  cluster_.ShowView({"a", "b"}, /*told=*/{"a"});
+
+  EXPECT_EQ(cluster_.Locate("a", id).status().code(), absl::StatusCode::kUnavailable);
+}
+
 TEST_F(GrainDirectoryTest, OnlyMembersThatHostTheKindAreChosen) {
   StartThree();
   cluster_.node("a").member.kinds = cluster_.node("b").member.kinds = {};

@@ -9,6 +9,7 @@ quern_cc_test(
     asks_test.cc
     grains_test.cc
     kit_test.cc
+    named_actors_test.cc
     network_layer_test.cc
     systems_test.cc
     tools_test.cc

@@ -33,7 +33,7 @@ endif()
 if(TARGET quern_node_testing)
   quern_cc_test(
     NAME quern_test_cluster_test
-    SRCS testing/node_storm_test.cc testing/test_cluster_test.cc
+    SRCS testing/named_storm_test.cc testing/node_storm_test.cc testing/test_cluster_test.cc
     DEPS quern::node_testing
     TIMEOUT 120)
 endif()

@@ -97,6 +97,7 @@ quern_runtime_test(
     grain_stress_test.cc
     grain_timers_test.cc
     grain_workers_test.cc
+    named_actor_test.cc
     hazard_pointers_test.cc
     state_migration_test.cc)
 

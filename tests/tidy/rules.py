@@ -152,6 +152,7 @@ class ShownCode:
 
 PAGES_WITH_CODE = {
     "docs/channels/durable.md": ShownCode(("samples/channels/", "tests/examples/"), whole=False),
+    "docs/named-actors.md": ShownCode(("tests/examples/",), whole=False),
     "docs/state-stores.md": ShownCode(("tests/examples/",), whole=False),
     "docs/channels/topics.md": ShownCode(("tests/examples/",), whole=False),
     "docs/channels/delivery.md": ShownCode(("samples/channels/",), whole=False),

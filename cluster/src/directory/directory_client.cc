@@ -82,6 +82,12 @@ void DirectoryClient::OnReply(const GrainId& id, const StatusOr<v1::LocateReply>
     search.last = process.status();
     return RetryLater(id, search);
   }
+  // An owner that lags behind may name a host that is gone. A caller would notice that, but the
+  // restoration of an eager grain would take it for done.
+  if (reply->view_version() < core_.version() && core_.view->Find(*process) == nullptr) {
+    search.last = absl::UnavailableError("its partition's owner has an older view");
+    return RetryLater(id, search);
+  }
   Finish(id, Location{{reply->activation().address(), *process},
                       FromProto(reply->activation().epoch()),
                       *process == core_.self});

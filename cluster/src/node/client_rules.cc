@@ -5,11 +5,23 @@
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/remoting/internal/client_rule_check.h"
+#include "quern/runtime/internal/named_kind.h"
 
 namespace quern::cluster {
 namespace {
 
 constexpr std::string_view kAnyKind = "*";  // only a rule for all kinds allows it
+
+using quern::internal::ActorKindOf;
+
+// The requests about a named actor travel as messages to a grain.
+std::string_view OperationOf(std::string_view type_name, bool is_ask) {
+  using namespace quern::internal;
+  if (type_name == kSpawnNamedType) return "spawn";
+  if (type_name == kFindNamedType) return "find";
+  if (type_name == kStopNamedType || type_name == kOrderNamedType) return "stop";
+  return is_ask ? "ask" : "tell";
+}
 
 }  // namespace
 
@@ -25,7 +37,7 @@ Status ClientRules::CheckUser(const remoting::NodeIdentity& from,
   if (!enforced_ || from.client_role.empty()) return absl::OkStatus();
   const std::string_view kind =
       message.grain.kind.empty() ? SplitActorPath(message.actor_path).kind : message.grain.kind;
-  return Check(from, is_ask ? "ask" : "tell", kind);
+  return Check(from, OperationOf(message.type_name, is_ask), ActorKindOf(kind));
 }
 
 Status ClientRules::CheckSystem(const remoting::NodeIdentity& from,
@@ -43,8 +55,11 @@ Status ClientRules::CheckSystem(const remoting::NodeIdentity& from,
   if (parsed(spawn_with_options)) return Check(from, "spawn", spawn_with_options.spawn().kind());
   v1::LocateRequest locate;
   if (parsed(locate)) {
-    const std::string& kind = locate.grain().kind();
-    return Check(from, "tell", kind).ok() ? absl::OkStatus() : Check(from, "ask", kind);
+    const std::string_view kind = ActorKindOf(locate.grain().kind());
+    const auto may = [&](std::string_view operation) { return Check(from, operation, kind).ok(); };
+    const bool is_name = quern::internal::IsNamedKind(locate.grain().kind());
+    if (may("tell") || (is_name && (may("spawn") || may("find") || may("stop")))) return {};
+    return Check(from, "ask", kind);
   }
   v1::ActorRequest request;
   if (parsed(request)) {

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <list>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "batch/batch_limits.h"
+#include "batch/batch_sender.h"
 #include "node/outgoing_message.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/runtime/activation_outcome.h"
@@ -90,6 +93,25 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     return TellResult::kAccepted;
   }
 
+  void RouteBatch(std::vector<GrainAsk> asks) {
+    std::map<std::pair<remoting::ProcessId, std::string>, Group> groups;
+    for (GrainAsk& ask : asks) {
+      Location location;
+      CallPtr call = CallIfElsewhere(ask, &location);
+      if (call == nullptr) {
+        Route(ask.target, std::move(ask.message));
+        continue;
+      }
+      Group& group = groups[{location.peer.process_id, ask.target.kind}];
+      group.peer = location.peer;
+      group.calls.push_back(std::move(call));
+      if (group.calls.size() == kBatchTargetsMax) AskTogether(std::exchange(group, {}));
+    }
+    for (auto& [place, group] : groups) {
+      if (!group.calls.empty()) AskTogether(std::move(group));
+    }
+  }
+
   void Forget(const GrainId& id, const Epoch& epoch) { locations_.Erase(id, epoch); }
 
   void ForgetProcess(const remoting::ProcessId& process) { locations_.EraseProcess(process); }
@@ -130,6 +152,44 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     bool stopped ABSL_GUARDED_BY(mutex) = false;
     std::shared_ptr<const int> era ABSL_GUARDED_BY(mutex) = std::make_shared<const int>(0);
   };
+
+  // Calls to grains of one kind on one node.
+  struct Group {
+    remoting::PeerAddress peer;
+    std::vector<CallPtr> calls;
+  };
+
+  // Takes the message if it can be sent to another node now. Otherwise returns null.
+  CallPtr CallIfElsewhere(GrainAsk& ask, Location* location) {
+    Shard& shard = ShardOf(ask.target);
+    absl::MutexLock lock(&shard.mutex);
+    if (shard.stopped || shard.waiting.contains(ask.target) ||
+        !locations_.Find(ask.target, location) || location->is_local) {
+      return nullptr;
+    }
+    CallPtr call = NewCall(shard, ask.target, std::move(ask.message));
+    call->asked = location->epoch;
+    return call;
+  }
+
+  void AskTogether(Group group) {
+    const auto calls = std::make_shared<const std::vector<CallPtr>>(std::move(group.calls));
+    OutgoingBatch batch{
+        .peer = std::move(group.peer),
+        .ask = OutgoingMessage(network_, calls->back()->message).wire(),  // has the latest deadline
+        .targets = {},
+        .on_reply =
+            [weak = weak_from_this(), calls](size_t target, const remoting::UserReply& reply) {
+              if (const auto self = weak.lock()) self->OnReply((*calls)[target], reply);
+            },
+        .on_unsent =
+            [weak = weak_from_this(), calls](size_t target) {
+              if (const auto self = weak.lock()) self->GetInLine((*calls)[target]);
+            }};
+    batch.ask.grain = calls->front()->id;
+    for (const CallPtr& call : *calls) batch.targets.push_back({call->id.key, call->asked});
+    SendBatch(network_, std::move(batch));
+  }
 
   // Checks a tell whose grain is not located yet, but certain to be on another node, because its kind
   // is not hosted here. The sender would otherwise not learn that it is too large.
@@ -393,6 +453,7 @@ GrainCaller::~GrainCaller() { impl_->Stop(); }
 TellResult GrainCaller::Route(const GrainId& id, RemoteMessage message) {
   return impl_->Route(id, std::move(message));
 }
+void GrainCaller::RouteBatch(std::vector<GrainAsk> asks) { impl_->RouteBatch(std::move(asks)); }
 void GrainCaller::Forget(const GrainId& id, const Epoch& epoch) { impl_->Forget(id, epoch); }
 void GrainCaller::ForgetProcess(const remoting::ProcessId& process) {
   impl_->ForgetProcess(process);

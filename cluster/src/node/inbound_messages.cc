@@ -4,8 +4,11 @@
 
 #include <absl/strings/cord.h>
 
+#include "batch/batch_limits.h"
+#include "batch/batch_receiver.h"
 #include "node/member_router.h"
 #include "quern/cluster/actor_address.h"
+#include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/reused_memory.h"
 
 namespace quern::cluster {
@@ -24,16 +27,31 @@ Status NotHere(const GrainId& id, const Epoch& last) {
   return status;
 }
 
+// A caller repeats messages that were not run. A handler may fail with the same reason, so replies that
+// come from a grain are signed with its identity.
+void Sign(EncodedReply& answer, const GrainId& asked) {
+  if (answer.status.GetPayload(kNotRun).has_value()) {
+    answer.sender = {};
+  } else if (!answer.status.ok() && answer.sender.grain.kind.empty()) {
+    answer.sender.grain = asked;  // answered by another thread, or forwarded from here
+  }
+}
+
+ArrivedMessage Arrived(const remoting::UserMessage& wire, std::string_view kind) {
+  return {.kind = kind,
+          .type_name = wire.type_name,
+          .body = wire.body,
+          .deadline = wire.deadline,
+          .sender = wire.sender,
+          .call_chain = wire.call_chain,
+          .headers = wire.headers,
+          .asker = wire.asker};
+}
+
 // The way back for the answer to one ask.
 struct WayBack {
-  // A caller repeats messages that were not run. A handler may fail with the same reason, so replies
-  // that come from a grain are signed with its identity.
   void Send(EncodedReply& answer) {
-    if (answer.status.GetPayload(kNotRun).has_value()) {
-      answer.sender = {};
-    } else if (!answer.status.ok() && answer.sender.grain.kind.empty()) {
-      answer.sender.grain = asked;  // answered by another thread, or forwarded from here
-    }
+    Sign(answer, asked);
     remoting::UserReply reply{.status = answer.status,
                               .body = std::move(answer.body),
                               .sender = std::move(answer.sender)};
@@ -54,21 +72,28 @@ Status Named(const std::string& node, const Status& status) {
 
 }  // namespace
 
+InboundMessages::InboundMessages(NodeContext& context, GrainCaller& caller)
+    : context_(context),
+      caller_(caller),
+      batches_(std::make_unique<BatchReceiver>(
+          *context.io, *context.options.clock, *context.options.random,
+          context.network->message_bytes_max(), [this](const auto& ask, auto on_answer) {
+            DeliverFromBatch(ask, std::move(on_answer));
+          })) {}
+
+InboundMessages::~InboundMessages() = default;
+
 void InboundMessages::Receive(remoting::UserMessage& wire, Credit credit,
                               remoting::Replier replier) {
   if (!wire.call_chain.empty()) {
     wire.call_chain = AskersFromOthers(std::move(wire.call_chain), context_.process_id);
   }
+  if (wire.type_name == kAskBatchType) {
+    return batches_->Receive(wire, std::move(credit), std::move(replier));
+  }
   const ActorPath actor = SplitActorPath(wire.actor_path);
-  ArrivedMessage arrived{.kind = wire.grain.kind.empty() ? actor.kind : wire.grain.kind,
-                         .type_name = wire.type_name,
-                         .body = wire.body,
-                         .deadline = wire.deadline,
-                         .sender = wire.sender,
-                         .call_chain = wire.call_chain,
-                         .headers = wire.headers,
-                         .asker = wire.asker,
-                         .credit = std::move(credit)};
+  ArrivedMessage arrived = Arrived(wire, wire.grain.kind.empty() ? actor.kind : wire.grain.kind);
+  arrived.credit = std::move(credit);
   WayBack* back = nullptr;
   if (replier) {
     auto owned = quern::internal::SharedInBlock<WayBack>(WayBack{std::move(replier), wire.grain});
@@ -88,6 +113,32 @@ void InboundMessages::Receive(remoting::UserMessage& wire, Credit credit,
   } else {
     DeliverToGrain(wire, *std::move(message));
   }
+}
+
+void InboundMessages::DeliverFromBatch(const remoting::UserMessage& ask,
+                                       std::function<void(remoting::UserReply)> on_answer) {
+  ArrivedMessage arrived = Arrived(ask, ask.grain.kind);
+  arrived.on_reply = [io = context_.scoped_io, asked = ask.grain,
+                      on_answer = std::move(on_answer)](EncodedReply& answer) {
+    Sign(answer, asked);
+    io->Post([on_answer, reply = remoting::UserReply{.status = answer.status,
+                                                     .body = std::move(answer.body),
+                                                     .sender = answer.sender}]() mutable {
+      on_answer(std::move(reply));
+    });
+  };
+  // The requests about named actors need permissions of their own, which a batch would bypass.
+  Status refused = ask.type_name.starts_with(quern::internal::kNamedKindPrefix)
+                       ? absl::InvalidArgumentError(ask.type_name + " cannot be sent in a batch")
+                       : ask.grain.Validate();
+  if (refused.ok()) {
+    StatusOr<RemoteMessage> message = inbox_->Decode(arrived);
+    if (message.ok()) return DeliverToGrain(ask, *std::move(message));
+    refused = message.status();
+  }
+  EncodedReply refusal{
+      .status = Named(context_.options.node_id, refused), .body = {}, .sender = {}};
+  arrived.on_reply(refusal);
 }
 
 void InboundMessages::DeliverToGrain(const remoting::UserMessage& wire, RemoteMessage message) {

@@ -7,6 +7,7 @@
 #ifndef QUERN_CLUSTER_SRC_NODE_INBOUND_MESSAGES_H_
 #define QUERN_CLUSTER_SRC_NODE_INBOUND_MESSAGES_H_
 
+#include <functional>
 #include <memory>
 
 #include "node/node_context.h"
@@ -15,10 +16,13 @@
 
 namespace quern::cluster {
 
+class BatchReceiver;
+
 class InboundMessages {
  public:
   // `caller` forwards tells, and must outlive this object.
-  InboundMessages(NodeContext& context, GrainCaller& caller) : context_(context), caller_(caller) {}
+  InboundMessages(NodeContext& context, GrainCaller& caller);
+  ~InboundMessages();
 
   // Delivers a message. `replier` is empty for a tell.
   void Receive(remoting::UserMessage& wire, Credit credit, remoting::Replier replier);
@@ -32,11 +36,14 @@ class InboundMessages {
   Time last_forwarded() const { return last_forwarded_; }
 
  private:
+  void DeliverFromBatch(const remoting::UserMessage& ask,
+                        std::function<void(remoting::UserReply)> on_answer);
   void DeliverToGrain(const remoting::UserMessage& wire, RemoteMessage message);
 
   NodeContext& context_;
   GrainCaller& caller_;
   const std::unique_ptr<NetworkInbox> inbox_ = NetworkInbox::For(context_.port);
+  const std::unique_ptr<BatchReceiver> batches_;
   bool drained_ = false;
   Time last_forwarded_ = Time::min();
 };

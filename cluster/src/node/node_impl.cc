@@ -327,6 +327,7 @@ void NodeImpl::OnServingUntil(Time until) {
   context_.network->SetSendingUntil(receiver_->drained() ? kNever : until);
   directory_->OnServingUntil(until);
   context_.fence.SetServingUntil(until, executor());
+  relocator_->OnServingUntil(until);
 }
 
 void NodeImpl::OnEvicted(const Status& why) {

@@ -29,6 +29,11 @@ TellResult NodeRouter::RouteGrain(const GrainId& target, RemoteMessage message) 
   return caller_.Route(target, std::move(message));
 }
 
+void NodeRouter::RouteBatch(std::vector<GrainAsk> asks) {
+  if (!context_.fence.IsUp()) return caller_.RouteBatch(std::move(asks));
+  for (GrainAsk& ask : asks) RouteGrain(ask.target, std::move(ask.message));
+}
+
 TellResult NodeRouter::RouteActor(const std::string& text, RemoteMessage message) {
   const quern::internal::Scratch<LastAddress> last;
   if (Status status = last->Set(text); !status.ok()) {

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "node/node_context.h"
 #include "node/remote_actors.h"
@@ -15,7 +16,7 @@
 
 namespace quern::cluster {
 
-class NodeRouter : public MessageRouter {
+class NodeRouter : public MessageRouter, public BatchRouter {
  public:
   using EndOfActivation = std::function<void(const GrainId& id, const Epoch& epoch)>;
 
@@ -29,6 +30,7 @@ class NodeRouter : public MessageRouter {
         on_deactivated_(std::move(on_deactivated)) {}
 
   TellResult RouteGrain(const GrainId& target, RemoteMessage message) override;
+  void RouteBatch(std::vector<GrainAsk> asks) override;
   TellResult RouteActor(const std::string& address, RemoteMessage message) override;
   void Spawn(std::string_view where, std::string_view kind, std::string_view name,
              std::string encoded_arguments, Duration timeout,

@@ -1,10 +1,12 @@
 #include "node/relocator.h"
 
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <utility>
 
 #include "quern/runtime/activation_outcome.h"
+#include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/system_access.h"
 
 namespace quern::cluster {
@@ -13,8 +15,28 @@ namespace {
 constexpr Duration kActivateTimeout = std::chrono::seconds(10);
 constexpr Duration kDrainCheckEvery = std::chrono::milliseconds(50);
 constexpr Duration kWarnEvery = std::chrono::seconds(10);
+constexpr Duration kReviveEvery = std::chrono::seconds(1);
 
 }  // namespace
+
+// Takes the requests of the runtime to the executor. It may outlive the Relocator.
+class Relocator::Keeper final : public quern::internal::NameKeeper {
+ public:
+  explicit Keeper(Relocator& relocator)
+      : relocator_(relocator), io_(relocator.context_.scoped_io) {}
+
+  void Keep(const GrainId& id, const Epoch& epoch, std::function<void(bool)> done) override {
+    io_->Post(
+        [&to = relocator_, id, epoch, done = std::move(done)] { to.KeepName(id, epoch, done); });
+  }
+  void Release(const GrainId& id) override {
+    io_->Post([&to = relocator_, id] { to.ReleaseName(id); });
+  }
+
+ private:
+  Relocator& relocator_;
+  const std::shared_ptr<ScopedExecutor> io_;  // is cut before the Relocator is destroyed
+};
 
 Relocator::Relocator(NodeContext& context, System& system, GrainDirectory& directory,
                      ControlPlane& records, const KeySpace& keys)
@@ -27,24 +49,84 @@ Relocator::Relocator(NodeContext& context, System& system, GrainDirectory& direc
           records_, context.process_id,
           {.activate = [this](const GrainId& id, auto done) { Activate(id, std::move(done)); },
            .report = [this](const GrainId& id,
-                            const Status& result) { Report(id, MoveCause::kLoss, result); }}) {}
+                            const Status& result) { Report(id, MoveCause::kLoss, result); }}) {
+  quern::internal::SetNameKeeper(system, std::make_shared<Keeper>(*this));
+}
 
 void Relocator::OnView(const View* before) {
   report_.OnView(before, *context_.view, context_.process_id);
   if (!context_.options.disable_relocation) restorer_.OnView(context_.view);
 }
 
+void Relocator::OnServingUntil(Time until) {
+  serving_until_ = until;
+  const Time now = context_.options.clock->Now();
+  if (until == kNever) return;
+  records_.After(until > now ? until - now : Duration::zero(), [this, until] {
+    if (serving_until_ == until) StopNamedActors();
+  });
+}
+
+void Relocator::StopNamedActors() {
+  for (const ActivationInfo& activation : context_.port.Activations()) {
+    if (!quern::internal::IsNamedKind(activation.id.kind)) continue;
+    context_.port.Deactivate(activation.id, context_.fence.Why(activation.id.ToString()));
+  }
+}
+
+EagerList& Relocator::list() {
+  if (!list_) {
+    list_.emplace(records_, context_.process_id, self()->incarnation,
+                  [this] { return !context_.fence.IsUp(); });
+  }
+  return *list_;
+}
+
+void Relocator::KeepName(const GrainId& id, const Epoch& epoch,
+                         const std::function<void(bool)>& done) {
+  if (context_.options.disable_relocation) return done(false);
+  if (self() == nullptr) return;  // evicted: the activation is about to end
+  names_[id] = epoch;
+  list().AddNow(id, [done] { done(true); });
+}
+
+void Relocator::ReleaseName(const GrainId& id) {
+  if (names_.erase(id) != 0) list_->Remove(id);
+}
+
+bool Relocator::KeepsName(const GrainId& id, const Epoch& epoch) const {
+  const auto kept = names_.find(id);
+  return kept != names_.end() && kept->second == epoch;
+}
+
+// An activation is located only after its own node has listed it, so the name is always in a list.
+void Relocator::Revive(const GrainId& id, const Epoch& epoch, MoveCause cause) {
+  if (!KeepsName(id, epoch) || self() == nullptr || context_.fence.evicted()) return;
+  const auto again = [=, this] {
+    records_.After(kReviveEvery, [=, this] { Revive(id, epoch, cause); });
+  };
+  if (context_.fence.IsUp() || (self()->departs() && !directory_.CanMove(id))) return again();
+  ++handing_over_[id.kind];
+  directory_.Locate(id, epoch, TimeAfter(context_.options.clock->Now(), kActivateTimeout),
+                    [=, this](const StatusOr<Location>& location) {
+                      --handing_over_[id.kind];
+                      if (!KeepsName(id, epoch)) return;  // it is active here again
+                      // The owner may have answered before it had learned of the end.
+                      if (location.ok() && location->epoch <= epoch)
+                        return Revive(id, epoch, cause);
+                      Report(id, cause, location.status());
+                      location.ok() ? ReleaseName(id) : again();
+                    });
+}
+
 void Relocator::OnHosted(const GrainId& id) {
+  if (quern::internal::IsNamedKind(id.kind)) return;  // listed by KeepName(), if it has an actor
   const GrainPlacement* const placement = quern::internal::PlacementOf(system_, id.kind);
   if (placement == nullptr || placement->relocation != Relocation::kEager || self() == nullptr ||
       context_.options.disable_relocation || RelocationIsDisabled(*placement, id)) {
     return;
   }
-  if (!list_) {
-    list_.emplace(records_, context_.process_id, self()->incarnation,
-                  [this] { return !context_.fence.IsUp(); });
-  }
-  list_->Add(id);
+  list().Add(id);
 }
 
 void Relocator::OnMoving(const GrainId& id) {
@@ -54,6 +136,10 @@ void Relocator::OnMoving(const GrainId& id) {
 void Relocator::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   const auto moved = moving_.extract(id);
   if (context_.view == nullptr || self() == nullptr || context_.fence.evicted()) return;
+  if (quern::internal::IsNamedKind(id.kind)) {
+    const MoveCause otherwise = self()->departs() ? MoveCause::kLeave : MoveCause::kLoss;
+    return Revive(id, epoch, moved.empty() ? otherwise : moved.mapped());
+  }
   const bool is_eager = list_ && list_->Contains(id);
   if (moved.empty() && !self()->departs()) {
     if (is_eager) list_->Remove(id);

@@ -1,5 +1,6 @@
 // The Relocator follows the grains of a node that move. It activates eager ones elsewhere as soon as
-// they have ended here, keeps their list in the control plane, and reports each move.
+// they have ended here, keeps their list in the control plane, and reports each move. It also keeps
+// the names of named actors: they are in that list, and are activated again however they have ended.
 //
 // Executor only. The directory must not call it after it was destroyed.
 
@@ -26,8 +27,13 @@ class Relocator {
   Relocator(NodeContext& context, System& system, GrainDirectory& directory, ControlPlane& records,
             const KeySpace& keys);
 
+  ~Relocator() { StopNamedActors(); }
+
   // Follows a new view, which is already in the context and the directory.
   void OnView(const View* before);
+
+  // Stops the named actors when the lease ends, so that they are gone before they start elsewhere.
+  void OnServingUntil(Time until);
 
   void OnHosted(const GrainId& id);
   void OnMoving(const GrainId& id);
@@ -43,6 +49,16 @@ class Relocator {
   void AwaitDrained(Time deadline, std::function<void(Status)> done);
 
  private:
+  class Keeper;
+
+  EagerList& list();
+  void StopNamedActors();
+  void KeepName(const GrainId& id, const Epoch& epoch, const std::function<void(bool)>& done);
+  void ReleaseName(const GrainId& id);
+  bool KeepsName(const GrainId& id, const Epoch& epoch) const;
+  // Activates a name again whose activation has ended here, and tries until that has succeeded.
+  void Revive(const GrainId& id, const Epoch& epoch, MoveCause cause);
+
   const Member* self() const { return context_.view->Find(context_.process_id); }
   void Activate(const GrainId& id, std::function<void(const Status&)> done);
   void HandOver(const GrainId& id, const Epoch& epoch, MoveCause cause);
@@ -58,6 +74,8 @@ class Relocator {
   std::optional<EagerList> list_;                               // from the first eager grain on
   std::unordered_map<GrainId, MoveCause, GrainIdHash> moving_;  // have been told to end
   std::map<std::string, size_t> handing_over_;                  // by kind
+  std::unordered_map<GrainId, Epoch, GrainIdHash> names_;       // with the epoch that has kept each
+  Time serving_until_ = kNever;
   Time warned_at_ = Time::min();
 };
 

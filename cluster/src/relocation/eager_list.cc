@@ -3,11 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "quern/cluster/limits.h"
 #include "quern/cluster/v1/cluster.pb.h"
 
 namespace quern::cluster {
 namespace {
+
+constexpr size_t kSmallPartBytesMax = size_t{8} << 10;
 
 size_t BytesOf(const GrainId& id) {
   constexpr size_t kFieldBytesMax = 9;
@@ -23,15 +24,25 @@ EagerList::EagerList(EagerRecords records, const remoting::ProcessId& self, uint
       may_write_(std::move(may_write)),
       host_{.key = records_.HostKey(self)} {}
 
-void EagerList::Add(const GrainId& id) {
+void EagerList::AddNow(const GrainId& id, std::function<void()> done) {
+  AddTo(id, kSmallPartBytesMax);
+  Part& part = *part_of_[id];
+  part.await_next.push_back(std::move(done));
+  Changed(part);
+  Flush();
+}
+
+void EagerList::AddTo(const GrainId& id, size_t part_bytes_max) {
   if (Contains(id)) return;
   if (parts_.empty()) Changed(host_);
-  const size_t limit = std::min(kEagerRecordBytesMax, records_.plane().value_bytes_max());
-  auto part = std::ranges::find_if(
-      parts_, [&](const Part& one) { return one.bytes + BytesOf(id) <= limit; });
+  const size_t limit = std::min(part_bytes_max, records_.plane().value_bytes_max());
+  auto part = std::ranges::find_if(parts_, [&](const Part& one) {
+    return one.bytes_max == limit && one.bytes + BytesOf(id) <= limit;
+  });
   if (part == parts_.end()) {
     const std::string number = std::to_string(parts_.size());
     part = parts_.insert(part, Part{{.key = records_.PartsPrefix(host_.key) + "." + number}});
+    part->bytes_max = limit;
   }
   part->grains.insert(id);
   part->bytes += BytesOf(id);
@@ -86,11 +97,13 @@ void EagerList::Write(Stored& record, std::optional<std::string> value) {
   record.changed = false;
   if (!value && record.revision == 0) return;
   record.writing = true;
+  for (auto& waiting : std::exchange(record.await_next, {})) {
+    record.await_this.push_back(std::move(waiting));
+  }
   const auto done = records_.Posted([this, &record, deletes = !value](const CasResult& result) {
     if (result.outcome != CasOutcome::kApplied) return ReadRevision(record);
     record.revision = deletes ? 0 : result.revision;
-    record.writing = false;
-    if (record.changed) Changed(record);
+    OnWritten(record);
   });
   ControlPlane& plane = records_.plane();
   constexpr Duration kTimeout = EagerRecords::kTimeout;
@@ -99,6 +112,16 @@ void EagerList::Write(Stored& record, std::optional<std::string> value) {
     return plane.Create(Table::kControl, record.key, *std::move(value), kTimeout, done);
   }
   plane.Update(Table::kControl, record.key, *std::move(value), record.revision, kTimeout, done);
+}
+
+// A part is found only through the record of its host, so its callers wait for that one, too.
+void EagerList::OnWritten(Stored& record) {
+  record.writing = false;
+  for (auto& done : std::exchange(record.await_this, {})) {
+    host_.revision != 0 ? done() : host_.await_this.push_back(std::move(done));
+  }
+  if (record.changed) Changed(record);
+  if (!record.await_next.empty()) Flush();
 }
 
 // This process is the only writer, so it simply writes again at the revision that it finds.

@@ -15,7 +15,9 @@
 #include <string>
 #include <unordered_map>
 #include <unordered_set>
+#include <vector>
 
+#include "quern/cluster/limits.h"
 #include "quern/runtime/grain_id.h"
 #include "relocation/eager_records.h"
 
@@ -27,7 +29,10 @@ class EagerList {
   EagerList(EagerRecords records, const remoting::ProcessId& self, uint64_t incarnation,
             std::function<bool()> may_write);
 
-  void Add(const GrainId& id);
+  void Add(const GrainId& id) { AddTo(id, kEagerRecordBytesMax); }
+  // Like Add(), but writes at once, and calls `done` when the grain is in the stored list. Such grains
+  // are kept in small parts, because each of them may cost a write.
+  void AddNow(const GrainId& id, std::function<void()> done);
   void Remove(const GrainId& id);
   bool Contains(const GrainId& id) const { return part_of_.contains(id); }
 
@@ -40,15 +45,21 @@ class EagerList {
     uint64_t revision = 0;  // 0: the record does not exist
     bool changed = false;
     bool writing = false;
+    // The callers of AddNow() that wait for the next write, and for the one under way.
+    std::vector<std::function<void()>> await_next{};
+    std::vector<std::function<void()>> await_this{};
   };
   struct Part : Stored {
     std::unordered_set<GrainId, GrainIdHash> grains{};
     size_t bytes = 0;
+    size_t bytes_max = 0;
   };
 
+  void AddTo(const GrainId& id, size_t part_bytes_max);
   void Changed(Stored& record);
   // Writes the record, or deletes it if there is no value.
   void Write(Stored& record, std::optional<std::string> value);
+  void OnWritten(Stored& record);
   void ReadRevision(Stored& record);
 
   const EagerRecords records_;

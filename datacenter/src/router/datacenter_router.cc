@@ -33,6 +33,24 @@ TellResult DatacenterRouter::RouteGrain(const GrainId& target, RemoteMessage mes
   return caller_.Route(target, std::move(message));
 }
 
+void DatacenterRouter::RouteBatch(std::vector<GrainAsk> asks) {
+  auto* const own_cluster = dynamic_cast<BatchRouter*>(options_.own_cluster);
+  std::vector<GrainAsk> own;
+  std::vector<GrainAsk> abroad;
+  for (GrainAsk& ask : asks) {
+    const std::string home = options_.home ? options_.home(ask.target) : std::string();
+    if (IsOwn(home) && own_cluster != nullptr) {
+      own.push_back(std::move(ask));
+    } else if (!IsOwn(home) && !home.empty() && registry_.Find(home).ok()) {
+      abroad.push_back(std::move(ask));
+    } else {
+      RouteGrain(ask.target, std::move(ask.message));
+    }
+  }
+  if (!own.empty()) own_cluster->RouteBatch(std::move(own));
+  caller_.RouteBatch(std::move(abroad));
+}
+
 GrainFinder* DatacenterRouter::FinderOf(const GrainId& id) const {
   const bool is_own = IsOwn(options_.home ? options_.home(id) : std::string());
   return is_own ? dynamic_cast<GrainFinder*>(options_.own_cluster) : nullptr;

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "quern/cluster/grain_caller.h"
 #include "quern/datacenter/node.h"
@@ -18,7 +19,7 @@
 
 namespace quern::datacenter {
 
-class DatacenterRouter : public MessageRouter, public GrainFinder {
+class DatacenterRouter : public MessageRouter, public GrainFinder, public BatchRouter {
  public:
   struct Options {
     std::string datacenter;  // empty for a client
@@ -32,6 +33,7 @@ class DatacenterRouter : public MessageRouter, public GrainFinder {
                    Executor& executor, Clock& clock);
 
   TellResult RouteGrain(const GrainId& target, RemoteMessage message) override;
+  void RouteBatch(std::vector<GrainAsk> asks) override;
   TellResult RouteActor(const std::string& address, RemoteMessage message) override;
   void Spawn(std::string_view where, std::string_view kind, std::string_view name,
              std::string encoded_arguments, Duration timeout,

@@ -77,6 +77,7 @@ StatusOr<CellPtr<ActorNode>> ActorCell::Spawn(ActorNode& parent, const SpawnRequ
     cell->SetScheduler(*scheduler);
     cell->KeepOptions(*options);
   }
+  cell->KeepOwner();
   const bool own = options != nullptr && !options->supervisor.is_default();
   const Supervisor& supervisor = own ? options->supervisor : services.options().supervisor;
   if (supervisor.policy().fail_on_returned_errors || services.options().eviction.limit != 0) {
@@ -109,8 +110,9 @@ QUERN_ALWAYS_INLINE TurnResult ActorCell::Handle(Turn& turn, Envelope* envelope,
 QUERN_ALWAYS_INLINE TurnResult ActorCell::OnMessage(Turn& turn, Envelope* envelope) {
   Thunk thunk = actor_class().handlers->Find(*envelope);
   void* self = object();
-  if (in_state_) [[unlikely]] {
-    extras().states.Find(*envelope, &thunk, &self);
+  if (in_state_ || owned_) [[unlikely]] {
+    if (owned_ && RefusedByOwner(envelope)) return TurnResult::kContinue;
+    if (in_state_) extras().states.Find(*envelope, &thunk, &self);
   }
   if (thunk == nullptr) [[unlikely]] {
     return OnUnknownMessage(turn, envelope);
@@ -182,6 +184,10 @@ TurnResult ActorCell::OnLifeSignals(Turn& turn, uint32_t bits) {
   if (on(kTimerSignal)) {
     if (const Status told = FireTimers(turn); !told.ok()) result = FailWhenAlone(turn, told);
   }
+  if (on(kDismissSignal) && !stopping()) {
+    extras().owner->NoteStop(ActorOwner::StopCause::kDismissed);
+    return BeginStop(turn);
+  }
   if (on(kFailedSignal) && state_ == ActorState::kRunning) {
     result = Fail(turn, failures().TakeDeferred());
   }
@@ -202,7 +208,7 @@ TurnResult ActorCell::OnLifeSignals(Turn& turn, uint32_t bits) {
   if (!on(kEvictionSignal) || state_ != ActorState::kRunning) return result;
   if (parent() == nullptr) {
     MakeExtras().root->eviction.Run(turn, *this);
-  } else if (MakeExtras().passivation.MayEvict(turn) && LivingChildren().empty()) {
+  } else if (!owned_ && MakeExtras().passivation.MayEvict(turn) && LivingChildren().empty()) {
     // Otherwise the reasons for choosing this actor no longer hold.
     Publish<ActorEvicted>(*this, turn);
     result = BeginStop(turn);
@@ -242,6 +248,7 @@ TurnResult ActorCell::Construct(Turn& turn) {
     MakeExtras().root->eviction.Arm(turn);
     return TurnResult::kContinue;
   }
+  if (owned_ && !extras().owner->CheckMayRun().ok()) return BeginStop(turn);
   const bool again = state_ == ActorState::kRestarting;
   if (again) {
     if (in_state_) ChangeStates([](StateStack& states) { return states.Clear(), true; });
@@ -278,6 +285,7 @@ Status ActorCell::RunOnStart(Turn& turn) {
 // --- Stop and restart -------------------------------------------------------------------------
 
 TurnResult ActorCell::BeginStop(Turn& turn) {
+  if (owned_) NoteStop();
   state_.store(ActorState::kStopping, std::memory_order_relaxed);
   EndWork();
   return StopChildren() ? FinishStop(turn) : TurnResult::kContinue;
@@ -304,7 +312,8 @@ TurnResult ActorCell::FinishStop(Turn& turn) {
     have->escalations.Forget();
   }
   ReturnStash(SIZE_MAX);  // Close() refuses these messages too
-  Close(turn);
+  std::vector<Envelope*> unhandled;
+  owned_&& NoteStop() ? CloseForOwner(turn, &unhandled) : Close(turn);
   DestroyObject(turn);
   turn.worker->tells().Flush();  // messages of the destructor come before Terminated
   DropArguments();
@@ -323,10 +332,13 @@ TurnResult ActorCell::FinishStop(Turn& turn) {
   state_.store(ActorState::kEnded, std::memory_order_seq_cst);
   Watchers* const watchers = extras().watchers.GetIfCreated();
   // End() comes before the watchers are notified, because they may reuse the name. After End() this
-  // cell may be freed, so hold it if it was ever watched.
-  const auto held = CellPtr<ActorNode>::Share(watchers != nullptr ? this : nullptr);
+  // cell may be freed, so hold it if it is owned or was ever watched.
+  ActorOwner* const owner = owned_ && parent()->parent() == nullptr ? extras().owner : nullptr;
+  const auto held =
+      CellPtr<ActorNode>::Share(watchers != nullptr || owner != nullptr ? this : nullptr);
   parent()->family().children.End(this);
   if (watchers != nullptr) watchers->Announce(*this);
+  if (owner != nullptr) owner->OnEnded(std::move(unhandled));
   return TurnResult::kStopped;
 }
 

@@ -22,7 +22,6 @@ class ActorCell final : public ActorNode {
   // Creates and starts a child of `parent`. Fails with the codes of SpawnActor().
   static StatusOr<CellPtr<ActorNode>> Spawn(ActorNode& parent, const SpawnRequest& request);
 
-  void RequestStop() override { Signal(kStopSignal); }
   Status StopAndWait(Duration timeout) override { return internal::StopAndWait(*this, timeout); }
   Status Request(LifeOrder order) override;
 

@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 
+#include "actor/actor_owner.h"
 #include "actor/children.h"
 #include "actor/death_watch.h"
 #include "actor/escalations.h"
@@ -59,6 +60,7 @@ struct ActorExtras {
   Duration start_timeout{};
   Supervisor supervisor;
   std::shared_ptr<const Extensions> dependencies;
+  ActorOwner* owner = nullptr;       // held by the dependencies of this actor, or of an ancestor
   std::unique_ptr<RootExtras> root;  // null except for the root
   std::unique_ptr<MailboxExtras> mailbox_extras;
 

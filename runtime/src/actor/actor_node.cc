@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "actor/pipes.h"
+#include "cell/refusals.h"
 #include "cell/turn.h"
 
 // sanitizer/asan_interface.h; null without AddressSanitizer.
@@ -176,6 +177,49 @@ void ActorNode::KeepOptions(const SpawnOptions& options) {
                                        options.passivate_after_messages);
     after_message_ = true;
   }
+}
+
+void ActorNode::KeepOwner() {
+  ActorOwner* owner = parent_->extras().owner;
+  if (owner == nullptr && extras().dependencies != nullptr) {
+    owner = extras().dependencies->Find<ActorOwner>();
+  }
+  if (owner == nullptr) return;
+  MakeExtras().owner = owner;
+  owned_ = true;
+}
+
+bool ActorNode::NoteStop() const {
+  using enum ActorOwner::StopCause;
+  ActorOwner* const owner = extras().owner;
+  if (owner == nullptr || parent_->parent_ != nullptr) return false;
+  return owner->NoteStop(parent_->stopping() ? kDismissed : kOwn) == kDismissed &&
+         !services().stopping();
+}
+
+void ActorNode::RequestStop() {
+  NoteStop();
+  Signal(kStopSignal);
+}
+
+bool ActorNode::RefusedByOwner(Envelope* envelope) {
+  Status may_run = extras().owner->CheckMayRun();
+  if (may_run.ok()) return false;
+  Refuse(*this, envelope, DeadLetterReason::kUnreachable, std::move(may_run));
+  return true;
+}
+
+void ActorNode::CloseForOwner(Turn& turn, std::vector<Envelope*>* unhandled) {
+  Close(turn, [&](Envelope* envelope) {
+    const EnvelopeExtra* const extra = FindExtra(*envelope);
+    extra != nullptr && extra->through_owner ? unhandled->push_back(envelope)
+                                             : RefuseStopped(*this, envelope);
+  });
+}
+
+void ActorNode::FillSender(SenderStamp* stamp) const {
+  stamp->actor_id = id();
+  if (const ActorOwner* owner = extras().owner) owner->FillSender(stamp);
 }
 
 Failures& ActorNode::failures() {

@@ -49,6 +49,8 @@ class ActorNode : public MailboxCell {
   static constexpr uint32_t kResumeSignal = kOwnSignals << 7;        // the parent decided to resume
   // This actor must be evicted. For the root: count the actors.
   static constexpr uint32_t kEvictionSignal = kOwnSignals << 8;
+  // The ActorOwner stops this actor once its running handlers have ended, without cancelling them.
+  static constexpr uint32_t kDismissSignal = kOwnSignals << 9;
   // A failure was deferred until no other handler of this actor runs.
   static constexpr uint32_t kFailedSignal = kOwnSignals << 15;
 
@@ -56,6 +58,8 @@ class ActorNode : public MailboxCell {
   std::string_view PathView() override;
   std::string_view ClassName() const override { return actor_class().name; }
   std::string EndCause() const override;
+  void RequestStop() override;
+  void FillSender(SenderStamp* stamp) const override;
   ActorTimers* Timers(bool make) override;
   OpenWork* open_work() override;
   // Returns true if `waiter` waits, itself or through its asks, in a StopAndWait() of this actor or
@@ -117,6 +121,15 @@ class ActorNode : public MailboxCell {
 
   // Creates the optional parts that the options ask for.
   void KeepOptions(const SpawnOptions& options);
+  // Takes over the owner of the parent, or the one in the dependencies.
+  void KeepOwner();
+  // Notifies the owner that this actor stops, if it is the topmost one. Returns true if the owner
+  // wants its unhandled messages back. Thread-safe.
+  bool NoteStop() const;
+  // Returns true, and refuses the message, if the owner lets no handler begin.
+  bool RefusedByOwner(Envelope* envelope);
+  // Like Close(), but keeps the messages that came through the owner.
+  void CloseForOwner(Turn& turn, std::vector<Envelope*>* unhandled);
   Failures& failures();
   // Ends what the object has begun outside of its handlers: timers, pipes, watches.
   void EndWork();
@@ -136,6 +149,7 @@ class ActorNode : public MailboxCell {
   bool has_arguments_ : 1 = false;
   bool holds_parent_ : 1 = false;   // this cell has a reference to its parent
   bool in_state_ : 1 = false;       // ActorExtras::states is not empty
+  bool owned_ : 1 = false;          // ActorExtras::owner is set
   bool after_message_ : 1 = false;  // ActorCell::AfterMessage() must run
 
  private:

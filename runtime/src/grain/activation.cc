@@ -188,6 +188,10 @@ void Activation::SetIdleTimeout(Duration timeout) {
   idleness_.Watch(worker, *this, kIdleSignal);
 }
 
+void Activation::TakeBack(const std::vector<Envelope*>& messages) {
+  for (size_t i = messages.size(); i > 0; --i) PushFront(messages[i - 1]);
+}
+
 void Activation::RunTurn(Worker& worker) { TurnOf(*this, worker); }
 
 MailboxCell::TurnEnd Activation::RunMessages(Turn& turn, int clock_mask) {

@@ -100,6 +100,9 @@ class Activation final : public MailboxCell {
   // Called by the grain, on its turn.
   GrainObject& object() { return object_; }
   void SetIdleTimeout(Duration timeout);
+  // Puts messages that the grain has forwarded in vain in front of its mailbox, for the next
+  // activation. Only in OnDeactivate.
+  void TakeBack(const std::vector<Envelope*>& messages);
   using MailboxCell::RunGuarded;  // runs the hooks of the object
 
   // MailboxCell:

@@ -61,6 +61,33 @@ class IfActiveCell final : public ProxyCell {
   Lazy<const std::string> path_;
 };
 
+// The proxy for one grain of an AskBatch.
+class GatheringCell final : public ProxyCell {
+ public:
+  GatheringCell(GrainProxyCell& grain, const WireTable* table, std::vector<GrainAsk>* asks)
+      : ProxyCell(static_cast<GrainServices&>(grain.services()), table, grain.id()),
+        grain_(CellPtr<GrainProxyCell>::Share(&grain)),
+        asks_(asks) {}
+
+  std::string_view kind() const override { return grain_->kind(); }
+  std::string Path() const override { return grain_->Path(); }
+  std::string_view PathView() override { return grain_->PathView(); }
+  CellPtr<Cell> Handler() override { return grain_->Handler(); }
+
+ private:
+  TellResult Route(RemoteMessage message) override {
+    const GrainId& id = grain_->grain_id();
+    if (!MayLeave(static_cast<GrainServices&>(services()), id, id.Validate(), message)) {
+      return TellResult::kUnreachable;
+    }
+    asks_->push_back({id, std::move(message)});
+    return TellResult::kAccepted;
+  }
+
+  const CellPtr<GrainProxyCell> grain_;
+  std::vector<GrainAsk>* const asks_;
+};
+
 }  // namespace
 
 GrainProxyCell::GrainProxyCell(GrainServices& services, const WireTable* wire, GrainId id)
@@ -86,6 +113,10 @@ CellPtr<Cell> GrainProxyCell::Handler() {
 
 CellPtr<Cell> GrainProxyCell::IfActive() const {
   return CellPtr<Cell>::Adopt(new IfActiveCell(grains(), wire(), id_));
+}
+
+CellPtr<Cell> GrainProxyCell::Gathering(std::vector<GrainAsk>* asks) {
+  return CellPtr<Cell>::Adopt(new GatheringCell(*this, wire(), asks));
 }
 
 TellResult GrainProxyCell::Route(RemoteMessage message) {

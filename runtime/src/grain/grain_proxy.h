@@ -8,16 +8,18 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/lazy.h"
 #include "grain/direct_route.h"
 #include "grain/services.h"
 #include "network/proxy_cell.h"
+#include "quern/runtime/batch_router.h"
 #include "quern/runtime/grain_id.h"
 
 namespace quern::internal {
 
-class GrainProxyCell final : public ProxyCell {
+class GrainProxyCell : public ProxyCell {
  public:
   GrainProxyCell(GrainServices& services, const WireTable* wire, GrainId id);
   TellResult Post(Envelope* envelope) override;
@@ -33,6 +35,8 @@ class GrainProxyCell final : public ProxyCell {
   DirectRoute& direct_route() { return direct_route_; }
   // Returns a proxy that never activates the grain.
   CellPtr<Cell> IfActive() const;
+  // Returns a proxy that appends its messages to `asks` instead of routing them.
+  CellPtr<Cell> Gathering(std::vector<GrainAsk>* asks);
 
  private:
   TellResult Route(RemoteMessage message) override;

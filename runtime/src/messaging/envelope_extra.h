@@ -52,10 +52,11 @@ class EnvelopeExtra : public InBlock {
   std::vector<std::string> call_chain;  // paths; see RemoteMessage::call_chain()
   std::shared_ptr<TickMark> tick;       // notifies a repeating timer when this tick has ended
   bool is_tick = false;
-  bool tick_begun = false;  // the tick's handler has begun, and has not put it aside for later
-  bool own_result = false;  // the result of a pipe, sent to the actor that started the pipe
-  uint64_t timer = 0;       // the TimerId of a tick, else 0
-  int crashes = 0;          // how often a handler failed on this message (Supervisor::SkipAfter)
+  bool tick_begun = false;     // the tick's handler has begun, and has not put it aside for later
+  bool own_result = false;     // the result of a pipe, sent to the actor that started the pipe
+  bool through_owner = false;  // the ActorOwner of the receiver has forwarded it
+  uint64_t timer = 0;          // the TimerId of a tick, else 0
+  int crashes = 0;             // how often a handler failed on this message (Supervisor::SkipAfter)
   // A routee's count of messages, decremented when this one ends.
   std::shared_ptr<std::atomic<int64_t>> load;
 

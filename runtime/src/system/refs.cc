@@ -10,6 +10,7 @@
 #include "actor/actor_cell.h"
 #include "grain/grain_host.h"
 #include "grain/grain_proxy.h"
+#include "named/name_proxy.h"
 #include "network/hosted_options.h"
 #include "network/router_call.h"
 #include "quern/runtime/internal/spawn.h"
@@ -72,6 +73,9 @@ StatusOr<CellPtr<Cell>> SpawnActor(SystemCore* core, Cell* parent, const SpawnRe
 
 CellPtr<Cell> GrainProxy(SystemCore* core, const WireTable& wire, std::string_view kind,
                          std::string_view key) {
+  if (IsNamedKind(kind)) {
+    return CellPtr<Cell>::Adopt(new NameProxyCell(*core, &wire, GrainId(kind, key)));
+  }
   return CellPtr<Cell>::Adopt(new GrainProxyCell(*core, &wire, GrainId(kind, key)));
 }
 

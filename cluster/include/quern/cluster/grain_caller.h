@@ -23,12 +23,14 @@
 #include <memory>
 #include <optional>
 #include <unordered_map>
+#include <vector>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
 #include "quern/cluster/location_cache.h"
 #include "quern/remoting/network.h"
+#include "quern/runtime/batch_router.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/executor.h"
 #include "quern/runtime/network_port.h"
@@ -71,6 +73,10 @@ class GrainCaller {
   //   kFull     Too many messages already wait for that grain's location.
   //   kStopped  Stop() was called.
   TellResult Route(const GrainId& id, RemoteMessage message);
+
+  // Like Route() for copies of one ask. Asks for grains of one kind that are known to be on the same
+  // other node travel as one message. Thread-safe.
+  void RouteBatch(std::vector<GrainAsk> asks);
 
   // Forgets the location, because the activation with this epoch has ended: the next call locates
   // the grain again. Thread-safe.

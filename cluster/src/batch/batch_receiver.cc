@@ -1,0 +1,145 @@
+#include "batch/batch_receiver.h"
+
+#include <algorithm>
+#include <string>
+
+#include "batch/batch_limits.h"
+#include "quern/cluster/protocol_message.h"
+#include "quern/cluster/wire_convert.h"
+
+namespace quern::cluster {
+namespace {
+
+using Answer = v1::AskBatchReply::Answer;
+
+// How long an answer waits for others, at most; and at most a tenth of the time that the ask has.
+constexpr Duration kLingerMax = std::chrono::milliseconds(50);
+// A batch is forgotten if its sender does not ask for the rest within this time.
+constexpr Duration kFetchTimeout = std::chrono::seconds(30);
+// The tag and the length of an answer in a reply, and the other field of the reply.
+constexpr size_t kAnswerOverheadBytes = 16;
+
+size_t BytesOf(const Answer& answer) { return answer.ByteSizeLong() + kAnswerOverheadBytes; }
+
+void Refuse(remoting::Replier replier, Status why) {
+  remoting::UserReply refusal{.status = std::move(why)};
+  std::move(replier).Send(refusal);
+}
+
+Answer AnswerOf(size_t target, const GrainId& asked, remoting::UserReply reply, size_t bytes_max) {
+  Answer answer;
+  answer.set_target(static_cast<uint32_t>(target));
+  answer.set_body(std::move(reply.body));
+  if (!reply.status.ok()) ToProto(reply.status, answer.mutable_failure());
+  if (!reply.sender.grain.kind.empty()) {
+    wire::v1::SenderStamp& sender = *answer.mutable_sender();
+    if (reply.sender.grain != asked) ToProto(reply.sender.grain, sender.mutable_grain());
+    ToProto(reply.sender.epoch, sender.mutable_epoch());
+  }
+  if (BytesOf(answer) <= bytes_max) return answer;
+  const std::string text = "the reply of " + asked.ToString() + " has " +
+                           std::to_string(answer.body().size()) +
+                           " bytes, which is too large for a message; its handler has run";
+  ToProto(WithReason(absl::FailedPreconditionError(text), Reason::kMessageTooLarge),
+          answer.mutable_failure());
+  answer.clear_body();
+  return answer;
+}
+
+}  // namespace
+
+void BatchReceiver::Receive(const remoting::UserMessage& wire, Credit credit,
+                            remoting::Replier replier) {
+  if (!replier) return;
+  v1::AskBatch request;
+  if (!request.ParseFromString(wire.body) || wire.grain.kind.empty() ||
+      static_cast<size_t>(request.targets_size()) > kBatchTargetsMax) {
+    return Refuse(std::move(replier), absl::DataLossError("malformed " + wire.type_name));
+  }
+  if (request.rest() == 0) {
+    return Begin(wire, std::move(request), std::move(credit), std::move(replier));
+  }
+  const auto found = batches_.find(request.rest());
+  if (found == batches_.end()) {
+    return Refuse(std::move(replier), absl::NotFoundError("its answers were not fetched in time"));
+  }
+  Batch& batch = found->second;
+  CancelTimer(batch);
+  batch.replier = std::move(replier);
+  batch.ready.empty() ? ReplyIfDue(found->first, batch) : Reply(found->first, batch);
+}
+
+void BatchReceiver::Begin(const remoting::UserMessage& wire, v1::AskBatch request, Credit credit,
+                          remoting::Replier replier) {
+  uint64_t id = 0;
+  while (id == 0 || batches_.contains(id)) id = random_.Next();
+  Batch& batch = batches_[id];
+  batch.credit = std::move(credit);
+  batch.replier = std::move(replier);
+  batch.unanswered = static_cast<size_t>(request.targets_size());
+  const Time now = clock_.Now();
+  batch.linger = std::min((std::max(wire.deadline, now) - now) / 10, kLingerMax);
+  remoting::UserMessage ask{.grain = wire.grain,
+                            .type_name = request.type_name(),
+                            .body = std::move(*request.mutable_body()),
+                            .deadline = wire.deadline,
+                            .sender = wire.sender,
+                            .call_chain = wire.call_chain,
+                            .headers = wire.headers};
+  for (int target = 0; target < request.targets_size(); ++target) {
+    ask.grain.key = request.targets(target).key();
+    ask.target_epoch = FromProto(request.targets(target).epoch());
+    deliver_(ask, [this, id, target, asked = ask.grain](remoting::UserReply reply) {
+      Add(id, AnswerOf(static_cast<size_t>(target), asked, std::move(reply), message_bytes_max_));
+    });
+  }
+  ReplyIfDue(id, batch);
+}
+
+void BatchReceiver::Add(uint64_t id, Answer answer) {
+  const auto found = batches_.find(id);
+  if (found == batches_.end()) return;
+  Batch& batch = found->second;
+  --batch.unanswered;
+  batch.ready_bytes += BytesOf(answer);
+  batch.ready.push_back(std::move(answer));
+  ReplyIfDue(id, batch);
+}
+
+void BatchReceiver::ReplyIfDue(uint64_t id, Batch& batch) {
+  if (!batch.replier) return;
+  if (batch.unanswered == 0 || batch.ready_bytes >= message_bytes_max_) return Reply(id, batch);
+  if (batch.ready.empty() || batch.timer != 0) return;
+  batch.timer = executor_.PostAfter(batch.linger, [this, id, &batch] {
+    batch.timer = 0;
+    Reply(id, batch);
+  });
+}
+
+void BatchReceiver::Reply(uint64_t id, Batch& batch) {
+  CancelTimer(batch);
+  batch.credit = {};
+  v1::AskBatchReply answers;
+  for (size_t bytes = 0; !batch.ready.empty(); batch.ready.pop_front()) {
+    const size_t next = BytesOf(batch.ready.front());
+    if (bytes != 0 && bytes + next > message_bytes_max_) break;
+    bytes += next;
+    batch.ready_bytes -= next;
+    *answers.add_answers() = std::move(batch.ready.front());
+  }
+  const bool complete = batch.unanswered == 0 && batch.ready.empty();
+  if (!complete) answers.set_rest(id);
+  remoting::UserReply reply{.body = answers.SerializeAsString()};
+  std::exchange(batch.replier, {}).Send(reply);
+  if (complete) {
+    batches_.erase(id);
+  } else {
+    batch.timer = executor_.PostAfter(kFetchTimeout, [this, id] { batches_.erase(id); });
+  }
+}
+
+void BatchReceiver::CancelTimer(Batch& batch) {
+  if (batch.timer != 0) executor_.Cancel(std::exchange(batch.timer, 0));
+}
+
+}  // namespace quern::cluster

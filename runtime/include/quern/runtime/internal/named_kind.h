@@ -1,0 +1,54 @@
+// The part of named actors that a network layer needs (quern/named_actors.h). Each name is a grain
+// of an internal kind, whose activation owns the actor. Users never include this header.
+
+#ifndef QUERN_RUNTIME_INTERNAL_NAMED_KIND_H_
+#define QUERN_RUNTIME_INTERNAL_NAMED_KIND_H_
+
+#include <functional>
+#include <memory>
+#include <string_view>
+
+#include "quern/runtime/epoch.h"
+#include "quern/runtime/grain_id.h"
+#include "quern/runtime/status.h"
+
+namespace quern {
+class System;
+}
+
+namespace quern::internal {
+
+// The kind of the grains is this, followed by the kind of the actors.
+inline constexpr std::string_view kNamedKindPrefix = "quern.named.";
+
+inline bool IsNamedKind(std::string_view kind) { return kind.starts_with(kNamedKindPrefix); }
+// Returns any other kind unchanged.
+inline std::string_view ActorKindOf(std::string_view kind) {
+  return IsNamedKind(kind) ? kind.substr(kNamedKindPrefix.size()) : kind;
+}
+
+// The names on the wire of the messages that these grains handle themselves.
+inline constexpr std::string_view kSpawnNamedType = "quern.named.Spawn";
+inline constexpr std::string_view kFindNamedType = "quern.named.Find";
+inline constexpr std::string_view kStopNamedType = "quern.named.Stop";
+inline constexpr std::string_view kOrderNamedType = "quern.named.Order";
+
+// A NameKeeper makes sure that a name is activated again whenever its activation has ended.
+// Thread-safe. Never blocks, never suspends.
+class NameKeeper {
+ public:
+  virtual ~NameKeeper() = default;
+
+  // Keeps the name of the activation with this epoch. Calls `done` at most once, on any thread: with
+  // true when that also holds after a crash of this process, with false if this node keeps no names.
+  virtual void Keep(const GrainId& id, const Epoch& epoch, std::function<void(bool kept)> done) = 0;
+
+  virtual void Release(const GrainId& id) = 0;
+};
+
+// Replaces the keeper of a system. Without one, a name is activated by its next call.
+void SetNameKeeper(System& system, std::shared_ptr<NameKeeper> keeper);
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_INTERNAL_NAMED_KIND_H_

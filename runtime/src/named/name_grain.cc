@@ -1,0 +1,147 @@
+#include "named/name_grain.h"
+
+#include <string>
+#include <utility>
+
+#include "cell/dead_letters.h"
+#include "network/hosted_options.h"
+#include "quern/runtime/logger.h"
+#include "scheduler/callback_wait.h"
+
+namespace quern::internal {
+
+NameGrain::NameGrain(NamedKind& kind)
+    : kind_(kind), activation_(static_cast<Activation&>(*CurrentTurn()->cell)) {}
+
+std::string NameGrain::Title() const {
+  return "the " + std::string(ActorKindOf(id().kind)) + " named \"" + key() + "\"";
+}
+
+// An actor that this program cannot start does not fail the activation. Otherwise its name could never
+// be freed, or given other arguments. The next activation tries again.
+Status NameGrain::OnActivate() {
+  if (!record_.exists()) {
+    if (const auto keeper = kind_.keeper()) keeper->Release(id());
+    return absl::OkStatus();
+  }
+  if (!kind_.IsPinned(key())) {
+    if (const StatusOr<bool> kept = Keep(); !kept.ok()) return kept.status();
+  }
+  Status started = Start(*record_);
+  if (started.ok() || absl::IsUnavailable(started)) return started;
+  start_failure_ = absl::FailedPreconditionError(
+      Title() + " cannot be started from its stored arguments: " + std::string(started.message()) +
+      "; stop it to free the name");
+  activation_.services().logger().Log(LogLevel::kError, "a named actor does not run",
+                                      {{"why", std::string(start_failure_.message())}});
+  return absl::OkStatus();
+}
+
+void NameGrain::OnDeactivate(const Status& /*why*/) {
+  if (tenancy_ == nullptr) return;
+  GrainServices& services = activation_.services();
+  const bool hurry = services.stopping() || !services.lease().valid();
+  const Tenancy::StopCause cause =
+      tenancy_->Dismiss(hurry ? Duration::zero() : kind_.move_timeout());
+  kind_.Unpin(key());
+  if (cause != Tenancy::StopCause::kOwn) return;
+  if (const Status closed = CloseRecord(); !closed.ok()) {
+    services.logger().Log(
+        LogLevel::kWarn,
+        "a named actor has stopped, but may start again: its record was not deleted",
+        {{"actor", Title()}, {"why", closed.ToString()}});
+  }
+}
+
+Status NameGrain::On(const SpawnName& spawn) {
+  if (taken() && !spawn.shares) return absl::AlreadyExistsError(Title() + " exists already");
+  const Status known =
+      OptionsOfSpawn(*kind_.actors().options, {.profile = spawn.record.profile}).status();
+  if (!known.ok()) return known;
+  if (taken()) {
+    if (!record_.exists() || *record_ == spawn.record) return start_failure_;
+    *record_ = spawn.record;
+    if (!start_failure_.ok()) DeactivateSoon();
+    return record_.Save();
+  }
+  const StatusOr<bool> kept = spawn.pinned || kind_.IsPinned(key()) ? false : Keep();
+  if (!kept.ok()) return kept.status();
+  if (*kept) {
+    *record_ = spawn.record;
+    if (Status saved = record_.Save(); !saved.ok()) return saved;
+  } else {
+    kind_.Pin(key());
+  }
+  Status started = Start(spawn.record);
+  if (started.ok()) return started;
+  kind_.Unpin(key());
+  return CloseRecord().ok() ? started : absl::DeadlineExceededError(started.message());
+}
+
+Status NameGrain::On(const FindNameRequest&) { return Actor().status(); }
+
+// The record goes first: if it cannot be deleted, the stop has failed, and the actor is started again.
+Status NameGrain::On(const StopName&) {
+  if (Status closed = CloseRecord(); !closed.ok()) return closed;
+  start_failure_ = absl::OkStatus();
+  if (tenancy_ != nullptr) tenancy_->Stop();
+  return absl::OkStatus();
+}
+
+Status NameGrain::On(const OrderName& request) {
+  if (request.order > LifeOrder::kResume) return absl::UnimplementedError("the order is unknown");
+  const StatusOr<CellPtr<Cell>> actor = Actor();
+  return actor.ok() ? (*actor)->Request(request.order) : actor.status();
+}
+
+void NameGrain::Forward(void* self, Envelope* envelope, Context& context) {
+  const auto& grain = *static_cast<const NameGrain*>(self);
+  StatusOr<CellPtr<Cell>> actor = grain.Actor();
+  const Status forwarded =
+      actor.ok() ? ForwardMessage(context.turn(), actor->get(), {nullptr, nullptr, /*all=*/true})
+                 : actor.status();
+  if (forwarded.ok()) {
+    ExtraOf(*envelope).through_owner = true;
+  } else if (!FailAsk(envelope, forwarded) && !envelope->is_ask()) {
+    grain.activation_.services().dead_letters().Add(*envelope, DeadLetterReasonOf(forwarded),
+                                                    grain.activation_.Path(),
+                                                    std::string(forwarded.message()));
+  }
+}
+
+StatusOr<CellPtr<Cell>> NameGrain::Actor() const {
+  if (!start_failure_.ok()) return start_failure_;
+  if (tenancy_ == nullptr) return absl::NotFoundError(Title() + " does not exist");
+  if (CellPtr<Cell> actor = tenancy_->actor()) return actor;
+  return absl::UnavailableError(Title() + " has stopped");
+}
+
+Status NameGrain::Start(const NameRecord& record) {
+  StatusOr<std::shared_ptr<Tenancy>> begun = Tenancy::Begin(activation_, kind_.actors(), record);
+  if (!begun.ok()) return begun.status();
+  tenancy_ = *std::move(begun);
+  StayActive();
+  return absl::OkStatus();
+}
+
+StatusOr<bool> NameGrain::Keep() {
+  const std::shared_ptr<NameKeeper> keeper = kind_.keeper();
+  if (keeper == nullptr) return true;
+  CallbackWait<bool> kept(&activation_.services());
+  keeper->Keep(id(), epoch(), kept.callback());
+  const Time deadline =
+      TimeAfter(activation_.services().clock().Now(), activation_.kind().options.state_timeout);
+  if (kept.Wait(deadline, /*cancellable=*/true) == Waiter::Outcome::kWoken) return kept.Take();
+  return WithReason(
+      absl::UnavailableError("start " + Title() + ": the control plane has not stored its name"),
+      Reason::kStorageUnavailable);
+}
+
+Status NameGrain::CloseRecord() {
+  if (!record_.exists()) return absl::OkStatus();
+  if (Status cleared = record_.Clear(); !cleared.ok()) return cleared;
+  if (const auto keeper = kind_.keeper()) keeper->Release(id());
+  return absl::OkStatus();
+}
+
+}  // namespace quern::internal

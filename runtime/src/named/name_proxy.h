@@ -1,0 +1,27 @@
+// The cell behind the Ref of a named actor. It is the proxy of a grain, to which it also sends the
+// requests about the actor's life.
+
+#ifndef QUERN_RUNTIME_SRC_NAMED_NAME_PROXY_H_
+#define QUERN_RUNTIME_SRC_NAMED_NAME_PROXY_H_
+
+#include "grain/grain_proxy.h"
+#include "named/name_protocol.h"
+#include "quern/runtime/ref.h"
+
+namespace quern::internal {
+
+class NameProxyCell final : public GrainProxyCell {
+ public:
+  using GrainProxyCell::GrainProxyCell;
+
+  // Returns a Ref to the name itself.
+  Ref<NameApi> name() const;
+
+  void RequestStop() override;
+  Status StopAndWait(Duration timeout) override;
+  Status Request(LifeOrder order) override;
+};
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_SRC_NAMED_NAME_PROXY_H_

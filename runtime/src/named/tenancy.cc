@@ -1,0 +1,95 @@
+#include "named/tenancy.h"
+
+#include <string>
+#include <utility>
+
+#include "actor/actor_cell.h"
+#include "network/hosted_options.h"
+
+namespace quern::internal {
+
+StatusOr<std::shared_ptr<Tenancy>> Tenancy::Begin(Activation& activation,
+                                                  const HostedActorKind& kind,
+                                                  const NameRecord& record) {
+  StatusOr<SpawnOptions> options = OptionsOfSpawn(*kind.options, {.profile = record.profile});
+  if (!options.ok()) return options.status();
+  auto tenancy = std::make_shared<Tenancy>(activation);
+  Extensions dependencies = options->dependencies ? *options->dependencies : Extensions();
+  dependencies.Add<ActorOwner>(tenancy);
+  options->dependencies = std::make_shared<const Extensions>(std::move(dependencies));
+  const std::string name = std::string(kind.wire->kind) + ":" + activation.grain_id().key;
+  // The actor may begin, and even end, on another worker before the spawn returns.
+  absl::MutexLock lock(&tenancy->actor_mutex_);
+  StatusOr<CellPtr<Cell>> actor =
+      kind.spawn(&activation.services().core(), name, record.arguments, *options);
+  if (!actor.ok()) return actor.status();
+  tenancy->actor_ = *std::move(actor);
+  return tenancy;
+}
+
+Tenancy::Tenancy(Activation& activation) : activation_(CellPtr<Activation>::Share(&activation)) {}
+
+CellPtr<Cell> Tenancy::actor() const {
+  absl::MutexLock lock(&actor_mutex_);
+  return actor_;
+}
+
+void Tenancy::RequestStop(StopCause cause) {
+  NoteStop(cause);
+  if (const CellPtr<Cell> cell = actor()) cell->RequestStop();
+}
+
+bool Tenancy::AwaitEnd(Time deadline) {
+  const FiberMutexLock lock(end_mutex_);
+  while (!ended_) {
+    if (!end_.WaitUntil(end_mutex_, deadline)) break;
+  }
+  return ended_;
+}
+
+void Tenancy::Stop() {
+  RequestStop(StopCause::kOwn);
+  AwaitEnd(kNever);
+}
+
+ActorOwner::StopCause Tenancy::Dismiss(Duration patience) {
+  if (const CellPtr<Cell> cell = actor()) AsActor(cell.get())->Signal(ActorNode::kDismissSignal);
+  if (!AwaitEnd(TimeAfter(activation_->services().clock().Now(), patience))) {
+    RequestStop(StopCause::kDismissed);
+    AwaitEnd(kNever);
+  }
+  const FiberMutexLock lock(end_mutex_);
+  activation_->TakeBack(std::exchange(unhandled_, {}));
+  return cause_;
+}
+
+Status Tenancy::CheckMayRun() {
+  if (activation_->services().lease().valid()) return absl::OkStatus();
+  RequestStop(StopCause::kDismissed);
+  return NodeLease::ExpiredError(activation_->Path());
+}
+
+void Tenancy::FillSender(SenderStamp* stamp) const {
+  stamp->grain = id();
+  stamp->epoch = epoch();
+}
+
+ActorOwner::StopCause Tenancy::NoteStop(StopCause cause) {
+  StopCause first = StopCause::kNone;
+  return cause_.compare_exchange_strong(first, cause) ? cause : first;
+}
+
+// The activation is asked to end before it can continue, so that it never starts a second actor.
+void Tenancy::OnEnded(std::vector<Envelope*> unhandled) {
+  {
+    absl::MutexLock lock(&actor_mutex_);
+    actor_ = {};
+  }
+  activation_->RequestEnd(absl::OkStatus());
+  const FiberMutexLock lock(end_mutex_);
+  unhandled_ = std::move(unhandled);
+  ended_ = true;
+  end_.NotifyAll();
+}
+
+}  // namespace quern::internal

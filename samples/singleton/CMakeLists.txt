@@ -1,0 +1,3 @@
+if(TARGET quern_node)
+  quern_sample(NAME singleton SRCS singleton.cc DEPS quern::node)
+endif()
