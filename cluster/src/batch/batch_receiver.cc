@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "batch/batch_limits.h"
+#include "batch/batch_protocol.h"
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/wire_convert.h"
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "batch/batch_limits.h"
+#include "batch/batch_protocol.h"
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/ask_batch.pb.h"
 #include "quern/cluster/wire_convert.h"

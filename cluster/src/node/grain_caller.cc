@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "batch/batch_limits.h"
+#include "batch/batch_protocol.h"
 #include "batch/batch_sender.h"
 #include "node/outgoing_message.h"
 #include "quern/cluster/actor_address.h"

@@ -4,7 +4,7 @@
 
 #include <absl/strings/cord.h>
 
-#include "batch/batch_limits.h"
+#include "batch/batch_protocol.h"
 #include "batch/batch_receiver.h"
 #include "node/member_router.h"
 #include "quern/cluster/actor_address.h"

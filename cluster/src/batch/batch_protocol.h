@@ -1,7 +1,7 @@
 // The constants that both ends of an AskBatch (ask_batch.proto) use.
 
-#ifndef QUERN_CLUSTER_SRC_BATCH_BATCH_LIMITS_H_
-#define QUERN_CLUSTER_SRC_BATCH_BATCH_LIMITS_H_
+#ifndef QUERN_CLUSTER_SRC_BATCH_BATCH_PROTOCOL_H_
+#define QUERN_CLUSTER_SRC_BATCH_BATCH_PROTOCOL_H_
 
 #include <cstddef>
 #include <string_view>
@@ -15,4 +15,4 @@ inline constexpr size_t kBatchTargetsMax = 4096;
 
 }  // namespace quern::cluster
 
-#endif  // QUERN_CLUSTER_SRC_BATCH_BATCH_LIMITS_H_
+#endif  // QUERN_CLUSTER_SRC_BATCH_BATCH_PROTOCOL_H_
