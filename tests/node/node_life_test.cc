@@ -63,6 +63,19 @@ TEST(NodeLifeTest, ALeavingNodePlacesNewGrainsOnOtherNodes) {
   EXPECT_THAT(stopped.get(), IsOk());
 }
 
+// Counts the tells that a node has dropped because it knew a newer activation of their sender.
+struct SupersededTells : Logger {
+  bool IsOn(LogLevel level) const override { return level >= LogLevel::kWarn; }
+  void Log(LogLevel, std::string_view message, std::initializer_list<LogField> fields) override {
+    if (message != "a tell from a peer was dropped") return;
+    EXPECT_THAT(std::get<std::string>(fields.begin()->value),
+                ::testing::HasSubstr("superseded by epoch"));
+    ++count;
+  }
+
+  std::atomic<int> count{0};
+};
+
 // The grains "a" and "b" are on the nodes of those names, and call each other in OnDeactivate.
 class MutualEndTest : public ::testing::Test {
  protected:
@@ -70,6 +83,7 @@ class MutualEndTest : public ::testing::Test {
 
   // Ends both grains. Each makes its call once both are in OnDeactivate. Returns the two results.
   std::vector<Status> EndBoth(Call call) {
+    cluster_.options.system.logger = &superseded_;
     cluster_.placement.strategy = PlacementStrategy::kLocal;
     cluster_.on_end = [this, call = std::move(call)](const std::string& key) {
       if (++ends_ > 2) return;
@@ -92,6 +106,7 @@ class MutualEndTest : public ::testing::Test {
   };
 
   std::atomic<int> ends_{0};
+  SupersededTells superseded_;
   const std::array<Channel<int>, 2> arrived_{Channel<int>(1), Channel<int>(1)};
   const Channel<Result> results_{2};
   LedgerCluster cluster_;
@@ -108,7 +123,8 @@ TEST_F(MutualEndTest, AsksBetweenTwoEndingGrainsEndByTheirTimeoutAndBothGrainsRe
   EXPECT_THAT(Add(*nodes_[1], "a", 1), IsOkAndHolds(2));
 }
 
-TEST_F(MutualEndTest, TellsBetweenTwoEndingGrainsReachTheirNextActivations) {
+// One tell activates the sender of the other one again, which may supersede that tell on its way.
+TEST_F(MutualEndTest, ATellBetweenTwoEndingGrainsArrivesUnlessItsSenderIsSuperseded) {
   EndBoth([](const Ref<LedgerApi>& other) {
     EXPECT_EQ(other.Tell(int64_t{10}), TellResult::kAccepted);
     return absl::OkStatus();
@@ -116,11 +132,11 @@ TEST_F(MutualEndTest, TellsBetweenTwoEndingGrainsReachTheirNextActivations) {
 
   // An ask may overtake a tell that is forwarded.
   const Time deadline = SystemClock().Now() + kPatience;
-  for (const char* key : {"a", "b"}) {
-    StatusOr<int64_t> sum = 1;
-    while (sum.value_or(0) == 1 && SystemClock().Now() < deadline) sum = Add(*nodes_[0], key, 0);
-    EXPECT_THAT(sum, IsOkAndHolds(11));
+  int64_t applied = 0;
+  while (applied + superseded_.count < 2 && SystemClock().Now() < deadline) {
+    applied = (Add(*nodes_[0], "a", 0).value() + Add(*nodes_[0], "b", 0).value()) / 10;
   }
+  EXPECT_EQ(applied + superseded_.count, 2);
 }
 
 TEST(NodeLifeTest, TwoClustersInOneProcessShareNothingDespiteEqualNames) {
