@@ -437,6 +437,17 @@ TEST_F(LossyStoreTest, AStoreThatLostWritesRefusesClaimsButAcceptsSaves) {
   EXPECT_EQ(Stored().data(), "two");
 }
 
+TEST_F(LossyStoreTest, AnActivationOfTheLostStoreDoesNotOverwriteOneOfTheNew) {
+  StateClaim old = *Save(a_, Claim(a_, 1), "new");
+  old.epoch.view_version += 20;  // epochs and revisions have begun again
+  old.revision += 1'000;
+  poor_.lost_writes = true;
+
+  EXPECT_FALSE(SavePoorly(old, "old").ok());
+
+  EXPECT_EQ(Stored().data(), "new");
+}
+
 TEST_F(LossyStoreTest, AClaimThatBeganBeforeTheLossWritesNothing) {
   Status claimed;
   poor_store_.Claim(id_, Epoch{0, 1, 9, 1}, kTimeout,

@@ -201,10 +201,11 @@ class WriteOperation : public StateOperation {
   }
 
   // Returns true if the store has lost its newest writes, including the one that this claim is
-  // based on. The record then holds an older state of this activation, or of an earlier one.
+  // based on. The record then holds an older state of this activation. One of a lower epoch
+  // may belong to an activation that began after the loss, and must not be overwritten.
   bool WentBack(const GrainStateRecord& record) const {
     return core_->plane.store_recreated() && record.revision() < claimed_ &&
-           !(epoch_ < record.epoch());
+           record.epoch() == epoch_;
   }
 
   // Writes at once the first time. A second attempt at the same revision means that the read was
