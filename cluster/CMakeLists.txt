@@ -34,6 +34,7 @@ add_subdirectory(providers)
 # they can switch on (src/fault_injection.h). No other program links that variant.
 set(protocol_hdrs
     include/quern/cluster/directory.h
+    include/quern/cluster/former_store.h
     include/quern/cluster/grain_directory.h
     include/quern/cluster/lease_times.h
     include/quern/cluster/limits.h
@@ -41,6 +42,7 @@ set(protocol_hdrs
     include/quern/cluster/membership.h
     include/quern/cluster/process_id.h
     include/quern/cluster/protocol_message.h
+    include/quern/cluster/store_recovery.h
     include/quern/cluster/view.h)
 set(protocol_srcs
     src/directory/directory_core.cc
@@ -65,6 +67,9 @@ set(protocol_srcs
     src/membership/session_plan.cc
     src/membership/view_tracker.cc
     src/membership/view_writer.cc
+    src/recovery/closed_record.cc
+    src/recovery/lease_sweep.cc
+    src/recovery/store_recovery.cc
     src/view/process_id.cc
     src/view/protocol_message.cc
     src/view/view.cc

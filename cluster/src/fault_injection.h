@@ -16,6 +16,8 @@ enum class ProtocolFault : uint8_t {
   kAcceptOldOrders,       // starts activations ordered under an older view
   kForgetEndedEpochs,     // restarts an activation that has ended here
   kMintSameEpoch,         // does not increment the epoch's counter
+  kRecoverAtOnce,         // opens a store that lost writes before the old leases have run out
+  kRecoverWithoutSweep,   // leaves the old leases to their holders
   kRefusalIsExit,         // takes a refusing address alone as proof of exit
   kJoinTrustsLastWrite,   // resolves a join by the last write alone, not by ring and members
   kReturnWithoutView,     // recreates a lost lease without asking the view

@@ -292,7 +292,8 @@ ControlPlaneSource::Options ClusterNode::Impl::SourceOptions(const char* option)
                     .credentials = options_.control_plane_credentials_file},
           .key_file = options_.key_file,
           .insecure = options_.insecure,
-          .listen = options_.listen};
+          .listen = options_.listen,
+          .recovers = options_.recover_control_plane};
 }
 
 Status ClusterNode::Impl::Connect() {
@@ -307,6 +308,7 @@ Status ClusterNode::Impl::Connect() {
   if (options_.datacenter.empty()) return absl::OkStatus();
   ControlPlaneSource::Options global = SourceOptions("global_control_plane");
   global.datacenter.clear();
+  global.recovers = false;
   UseGlobalFiles(options_, global.files);
   auto shared = internal::OpenControlPlane(global_url_, std::move(global));
   if (!shared.ok()) return shared.status();
@@ -351,6 +353,7 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
   options.cluster.security = security_;
   options.cluster.records = records_.get();
   options.cluster.leases = leases_.get();
+  options.cluster.states = source_->StatesPlane();
   options.cluster.lease = LeaseOf(options_.lease);
   options.cluster.join_timeout = options_.join_timeout;
   options.cluster.logger = logger_;
@@ -370,7 +373,8 @@ Status ClusterNode::Impl::Join() {
       *system_, wire_,
       MembershipKeeper::Options{.node = NodeOptions(),
                                 .after_eviction = options_.after_eviction,
-                                .exit_after = std::min(kExitAfter, options_.system.stop_timeout)},
+                                .exit_after = std::min(kExitAfter, options_.system.stop_timeout),
+                                .recovers = options_.recover_control_plane},
       *std::move(thread));
   if (Status joined = membership_->Join(); !joined.ok()) return Explain(options_, joined);
   // For a program that stops the System directly. Its grains have been deactivated by then.

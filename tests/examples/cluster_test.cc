@@ -33,6 +33,7 @@
 #include "quern/cluster/run_and_wait.h"
 #include "quern/cluster/scoped_control_plane.h"
 #include "quern/cluster/store_incarnation.h"
+#include "quern/cluster/store_recovery.h"
 #include "quern/cluster/unknown_write.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/cluster/view.h"
@@ -223,6 +224,19 @@ TEST(StoreIncarnationExample, NamesTheStore) {
   });
   time.RunFor(1s);
   EXPECT_TRUE(keys.has_value());
+}
+
+TEST(StoreRecoveryExample, EndsAtOnceIfNothingWasLost) {
+  VirtualTime time;
+  const auto node = time.NewExecutor();
+  Executor& executor = *node;
+  EmbeddedControlPlane plane(executor);
+  const FormerStore former_store;
+  bool joins = false;
+  StoreRecovery recovery(plane, executor, {.cluster = "shop", .former = former_store});
+  recovery.Start([&](StoreIdentity) { joins = true; });  // at once if nothing was lost
+  time.RunFor(1s);
+  EXPECT_TRUE(joins);
 }
 
 void Open(ControlPlane& plane, Executor& io, const std::string& process_id_hex) {

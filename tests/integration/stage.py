@@ -45,8 +45,8 @@ class Stage:
         return self._processes[-1]
 
     def broker(self, port: int | None = None, configuration: str = "", host: str = "127.0.0.1",
-               before: collections.abc.Sequence[str] = ()) -> Broker:
-        broker = Broker(self.nats_server, self.folder, port, configuration, host, before)
+               before: collections.abc.Sequence[str] = (), folder: pathlib.Path | None = None) -> Broker:
+        broker = Broker(self.nats_server, folder or self.folder, port, configuration, host, before)
         self._brokers.append(broker)
         return broker
 

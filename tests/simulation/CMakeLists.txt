@@ -10,3 +10,10 @@ target_include_directories(quern_simulation_test PRIVATE ${PROJECT_SOURCE_DIR}/c
 
 quern_cc_binary(NAME quern_simulation_run SRCS run.cc DEPS quern::cluster_testing)
 target_include_directories(quern_simulation_run PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src)
+
+quern_cc_test(
+  NAME quern_store_recovery_test
+  SRCS store_recovery_test.cc
+  DEPS quern::cluster_protocol_with_faults quern::control_plane_embedded quern::runtime_testing
+  TIMEOUT 120)
+target_include_directories(quern_store_recovery_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src)

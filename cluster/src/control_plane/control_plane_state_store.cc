@@ -57,8 +57,8 @@ class ClaimOperation : public StateOperation {
     if (!core_->plane.store_recreated()) return absl::OkStatus();
     return absl::FailedPreconditionError(
         Tried() +
-        ": claims are frozen, for the store has lost acknowledged writes: stop every "
-        "node of the cluster, then start them again");
+        ": claims are frozen, for the store has lost acknowledged writes: if the cluster does not "
+        "recover by itself, stop every node, then start them again");
   }
 
   void GiveUpTurn() {

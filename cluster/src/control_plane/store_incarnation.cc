@@ -41,7 +41,12 @@ class Opening : public std::enable_shared_from_this<Opening> {
     if (absl::IsCancelled(record.status())) return done_(record.status());
     if (!record.ok()) return ReadLater(std::string(record.status().message()));
     v1::StoreIncarnation stored;
-    if (!stored.ParseFromString(record->value) || stored.id() == 0) {
+    const bool parsed = stored.ParseFromString(record->value);
+    if (parsed && stored.id() == 0 && stored.has_recovery()) {
+      return done_(absl::AbortedError("open the store of cluster " + options_.cluster +
+                                      ": it has lost writes, and its recovery has not ended"));
+    }
+    if (!parsed || stored.id() == 0) {
       return done_(absl::DataLossError("record " + key_ + " is not a store incarnation"));
     }
     done_(StoreIdentity{stored.id(), stored.number()});

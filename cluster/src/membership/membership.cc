@@ -32,11 +32,10 @@ class Membership::Impl {
       : context_{std::move(options), records, leases, executor, clock, random, logger, port},
         observer_(observer),
         tracker_(context_, {.changed = [this](bool continuous) { OnView(continuous); },
-                            .frozen = [this](const Status& why) { observer_->OnFrozen(why); }}),
+                            .frozen = [this](const Status& why) { OnFrozen(why); }}),
         views_(context_, tracker_),
         evictor_(context_, views_),
-        joiner_(context_, views_, evictor_,
-                [this] { lease_->SetIncarnation(self().incarnation); }) {}
+        joiner_(context_, views_, evictor_, [this] { OnEntered(); }) {}
 
   ~Impl() {
     context_.alive.reset();
@@ -56,6 +55,7 @@ class Membership::Impl {
       done(status);
     });
     tracker_.Watch();
+    AskProviders();
     using Renewal = internal::LeaseKeeper::Renewal;
     lease_ = std::make_unique<internal::LeaseKeeper>(
         context_, internal::LeaseKeeper::Callbacks{
@@ -153,8 +153,33 @@ class Membership::Impl {
   const Member& self() const { return context_.options.self; }
   Time serving_until() const { return serving_until_; }
   bool frozen() const { return tracker_.frozen(); }
+  FormerStore former_store() const {
+    return {context_.options.store, context_.view, context_.options.lease.length, frozen()};
+  }
 
  private:
+  // The store may have lost its identity between its opening and this process's entry into the view.
+  // Nothing would show that later, and the other nodes would form a second cluster beside this one.
+  void OnEntered() {
+    if (!context_.options.ends_with_store) return lease_->SetIncarnation(self().incarnation);
+    context_.records.Get(
+        Table::kControl, StoreIncarnationKey(context_.options.cluster_id),
+        context_.options.record_timeout, context_.Posted([this](const StatusOr<Record>& read) {
+          if (context_.phase != Phase::kEntered) return;
+          if (!read.ok() && !absl::IsNotFound(read.status())) {
+            context_.After(context_.options.lease.renew_every / 8, [this] { OnEntered(); });
+            return;
+          }
+          v1::StoreIncarnation stored;
+          if (read.ok() && stored.ParseFromString(read->value) &&
+              stored.id() == context_.options.store.id) {
+            return lease_->SetIncarnation(self().incarnation);
+          }
+          Out(absl::AbortedError("the store has changed its identity while " + self().node_id +
+                                 " joined"));
+        }));
+  }
+
   void OnJoinEnded(const Status& status) {
     if (!status.ok()) {
       context_.phase = Phase::kOut;
@@ -173,6 +198,21 @@ class Membership::Impl {
     }
   }
 
+  void AskProviders() {
+    const MembershipOptions& options = context_.options;
+    if (!options.ends_with_store || !options.store_lost_writes) return;
+    context_.After(options.lease.renew_every / 2, [this] {
+      if (context_.phase == Phase::kOut) return;
+      if (!context_.options.store_lost_writes()) return AskProviders();
+      tracker_.Freeze(absl::FailedPreconditionError("the control plane has lost writes"));
+    });
+  }
+
+  void OnFrozen(const Status& why) {
+    observer_->OnFrozen(why);
+    if (context_.options.ends_with_store) Out(absl::AbortedError(why.message()));
+  }
+
   void Out(const Status& why) {
     if (context_.phase == Phase::kOut || context_.phase == Phase::kClosing) return;
     context_.phase = Phase::kOut;
@@ -182,7 +222,10 @@ class Membership::Impl {
     views_.Reset(why);
     if (joiner_.in_progress()) return joiner_.End(absl::AbortedError(why.message()));
     // An evictor that took our lease may have died before it changed the view.
-    if (view()->Find(context_.self()) != nullptr) views_.RemoveSelf([](const Status&) {});
+    const bool store_ended = context_.options.ends_with_store && frozen();
+    if (!store_ended && view()->Find(context_.self()) != nullptr) {
+      views_.RemoveSelf([](const Status&) {});
+    }
     observer_->OnEvicted(why);  // which logs the reason
   }
 
@@ -223,7 +266,25 @@ class Membership::Impl {
       }
       evictor_.leases().ReadDue();
     }
-    if (++renewals_ % kRenewalsPerRefresh == 0) tracker_.Fetch();
+    if (++renewals_ % kRenewalsPerRefresh != 0) return;
+    tracker_.Fetch();
+    if (context_.options.ends_with_store) CheckIdentity();
+  }
+
+  // A store that went back uses its revisions again, so a late write of a recovery may replace the
+  // identity without knowing of this incarnation. A stale read has a lower number, or announces this id.
+  void CheckIdentity() {
+    context_.records.Get(
+        Table::kControl, StoreIncarnationKey(context_.options.cluster_id),
+        context_.options.record_timeout, context_.Posted([this](const StatusOr<Record>& read) {
+          const StoreIdentity& own = context_.options.store;
+          v1::StoreIncarnation stored;
+          if (!read.ok() || !stored.ParseFromString(read->value)) return;
+          const bool is_own = stored.id() == own.id || stored.recovery().next_id() == own.id;
+          if (is_own || stored.number() < own.number || context_.phase != Phase::kMember) return;
+          tracker_.Freeze(absl::FailedPreconditionError(
+              "the store has another identity: the control plane has lost writes"));
+        }));
   }
 
   // Logs a warning a little after the lease has run out. A process that resumes after its eviction
@@ -308,6 +369,7 @@ ViewPtr Membership::view() const { return impl_->view(); }
 const Member& Membership::self() const { return impl_->self(); }
 Time Membership::serving_until() const { return impl_->serving_until(); }
 bool Membership::frozen() const { return impl_->frozen(); }
+FormerStore Membership::former_store() const { return impl_->former_store(); }
 void Membership::OnHigherVersion(uint64_t version) { impl_->OnHigherVersion(version); }
 bool Membership::Handles(std::string_view type) {
   return type == v1::ViewPushed::descriptor()->full_name() ||

@@ -12,16 +12,23 @@ void ViewTracker::Watch() {
       Table::kControl, context_.view_key, context_.Posted([this](const WatchEvent& event) {
         if (event.kind != WatchEvent::Kind::kPut) return;
         const StatusOr<v1::View> record = ParseViewRecord(event.record.value);
-        if (record.ok()) Learn(*record, false);
+        if (!record.ok()) return;
+        Learn(*record, false);
+        Challenge(record->version(), event.record.revision);
       }));
 }
 
 void ViewTracker::StopWatching() {
   watch_.reset();
   fetching_ = false;
+  challenging_ = false;
 }
 
 bool ViewTracker::Learn(const v1::View& record, bool written_here) {
+  if (context_.options.ends_with_store && IsSealed(record)) {
+    Freeze(absl::FailedPreconditionError("the view is sealed: the control plane has lost writes"));
+    return false;
+  }
   const ViewPtr before = context_.view;
   if (before != nullptr && record.version() < before->version) return true;  // a stale read
   if (before != nullptr && !Descends(record)) {
@@ -52,6 +59,23 @@ bool ViewTracker::Descends(const v1::View& record) const {
   const auto ancestor = std::ranges::find(ring, known.version,
                                           [](const v1::WriteMark& mark) { return mark.version(); });
   return ancestor == ring.end() || ancestor->nonce() == known.id;
+}
+
+void ViewTracker::Challenge(uint64_t version, uint64_t revision) {
+  const ViewPtr known = context_.view;
+  const bool is_older = known != nullptr && version < known->version;
+  const bool takes_part = context_.phase != Phase::kOut && !frozen_;
+  if (!context_.options.ends_with_store || !is_older || !takes_part) return;
+  if (std::exchange(challenging_, true)) return;
+  context_.Write(context_.records, Table::kControl, context_.view_key,
+                 SealedView(known->partition_count).SerializeAsString(), revision,
+                 context_.options.record_timeout, [this, version, known](const CasResult& result) {
+                   challenging_ = false;
+                   if (result.outcome != CasOutcome::kApplied) return;
+                   Freeze(absl::FailedPreconditionError(
+                       "the control plane went back from view " + std::to_string(known->version) +
+                       " to " + std::to_string(version) + ": it has lost writes"));
+                 });
 }
 
 void ViewTracker::Freeze(const Status& why) {
@@ -89,10 +113,12 @@ void ViewTracker::Fetch() {
       Table::kControl, context_.view_key, context_.options.record_timeout,
       context_.Posted([this](const StatusOr<Record>& read) {
         fetching_ = false;
+        if (absl::IsNotFound(read.status())) Challenge(0, 0);
         if (read.ok()) {
           const StatusOr<v1::View> record = ParseViewRecord(read->value);
           if (record.ok()) {
             Learn(*record, false);
+            Challenge(record->version(), read->revision);
           } else {
             context_.logger.Log(LogLevel::kWarn, "view record ignored",
                                 {{"why", std::string(record.status().message())}});

@@ -3,7 +3,8 @@
 // members.
 //
 // A view that does not descend from the known one shows that the control plane has lost writes.
-// From then on this member is frozen.
+// From then on this member is frozen. With MembershipOptions::ends_with_store, a sealed view shows that
+// as well, and so does an older or missing one that a compare-and-set confirms.
 
 #ifndef QUERN_CLUSTER_SRC_MEMBERSHIP_VIEW_TRACKER_H_
 #define QUERN_CLUSTER_SRC_MEMBERSHIP_VIEW_TRACKER_H_
@@ -23,7 +24,7 @@ class ViewTracker {
     // Called with each newer view, which is in context.view by then. `continuous`: it directly
     // follows the one before.
     std::function<void(bool continuous)> changed;
-    // Called once, when a view does not descend from the known one.
+    // Called once, when the store is known to have lost writes.
     std::function<void(const Status& why)> frozen;
   };
 
@@ -37,6 +38,14 @@ class ViewTracker {
   // Takes a view that was read, pushed or written. Returns false if it does not descend from ours.
   bool Learn(const v1::View& record, bool written_here);
 
+  // Tests a record that was read: it has `version` at `revision`, or both are 0 if it is missing. If it
+  // is older than the known view, the read was stale or the store has lost writes. A write of the sealed
+  // view at that revision decides, because it succeeds only in the second case.
+  void Challenge(uint64_t version, uint64_t revision);
+
+  // Reports that the store has lost writes.
+  void Freeze(const Status& why);
+
   // Reads the view until that version is here.
   void OnHigherVersion(uint64_t version);
 
@@ -47,7 +56,6 @@ class ViewTracker {
 
  private:
   bool Descends(const v1::View& record) const;
-  void Freeze(const Status& why);
   void Push(const v1::View& record);
 
   MembershipContext& context_;
@@ -57,6 +65,7 @@ class ViewTracker {
   uint64_t wanted_version_ = 0;
   int fetches_ = 0;  // since a version was wanted
   bool fetching_ = false;
+  bool challenging_ = false;
   bool frozen_ = false;
 };
 

@@ -96,9 +96,11 @@ void ViewWriter::OnRead(const StatusOr<Record>& read) {
     record.set_hash_seed(context_.Nonce());
     record.set_control_plane_incarnation(context_.options.store.number);
   } else {
+    if (absl::IsNotFound(read.status())) tracker_.Challenge(0, 0);
     return Again(read.status());
   }
   if (context_.view != nullptr && record.version() < context_.view->version) {
+    tracker_.Challenge(record.version(), revision);
     return Again(absl::DataLossError("the view read is older than the one known"));
   }
   const StatusOr<bool> change = queue_.front().edit(&record, WrittenBefore(record));

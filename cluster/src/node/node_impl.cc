@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "node/loss_signals.h"
 #include "node/member_list.h"
 #include "node/node_options.h"
 #include "node/self_description.h"
@@ -184,8 +185,14 @@ void NodeImpl::BeginJoin(const Membership::Done& done) {
   const auto join = [this, limit, done](const StatusOr<StoreIdentity>& id) {
     if (!id.ok()) return done(id.status());
     StartProtocols(*id);
-    membership_->Join(limit, done);
+    membership_->Join(limit, [this, done](const Status& joined) {
+      if (!joined.ok() && options_.on_store_left) {
+        options_.on_store_left(membership_->former_store());
+      }
+      done(joined);
+    });
   };
+  if (options_.store.id != 0) return join(options_.store);
   // The control plane answers on a thread of its own, while messages of peers already arrive.
   OpenStoreIncarnation(records_, executor(), store,
                        [scoped = context_.scoped_io, join](const StatusOr<StoreIdentity>& id) {
@@ -215,6 +222,10 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
   membership.lease = options_.lease;
   membership.proof_of_exit = options_.proof_of_exit;
   membership.beyond_loopback = options_.security.beyond_loopback();
+  if (options_.on_store_left) {
+    membership.ends_with_store = true;
+    membership.store_lost_writes = LossSignals({&records_, &leases_, options_.states});
+  }
   membership_ = std::make_unique<Membership>(membership, records_, leases_, executor(),
                                              *options_.clock, *options_.random, *options_.logger,
                                              protocol_port_.get(), observer);
@@ -334,6 +345,7 @@ void NodeImpl::OnEvicted(const Status& why) {
   options_.logger->Log(LogLevel::kError, "evicted from the view; nothing is served here any more",
                        {{"node", options_.node_id}, {"why", why.ToString()}});
   context_.fence.SetEvicted(why);
+  if (options_.on_store_left) options_.on_store_left(membership_->former_store());
   for (const ActivationInfo& activation : context_.port.Activations()) {
     context_.port.Deactivate(activation.id, why);
   }

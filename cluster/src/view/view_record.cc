@@ -9,6 +9,8 @@
 namespace quern::cluster::internal {
 namespace {
 
+constexpr uint64_t kSealedVersion = uint64_t{1} << 62;
+
 MemberState FromRecord(v1::MemberState state) {
   if (state == v1::MEMBER_STATE_ACTIVE) return MemberState::kActive;
   if (state == v1::MEMBER_STATE_LEAVING) return MemberState::kLeaving;
@@ -85,6 +87,15 @@ Status CheckViewRecord(const v1::View& record) {
   }
   return absl::OkStatus();
 }
+
+v1::View SealedView(uint32_t partition_count) {
+  v1::View record;
+  record.set_version(kSealedVersion);
+  record.set_partition_count(partition_count);
+  return record;
+}
+
+bool IsSealed(const v1::View& record) { return record.version() == kSealedVersion; }
 
 View ToView(const v1::View& record) {
   View view;

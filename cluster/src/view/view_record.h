@@ -16,6 +16,11 @@ namespace quern::cluster::internal {
 StatusOr<v1::View> ParseViewRecord(std::string_view bytes);
 Status CheckViewRecord(const v1::View& record);
 
+// Returns the last view of a store that has lost writes. It is newer than all others and has no members,
+// so each member that learns of it stops. No process can join it, because it names no incarnation.
+v1::View SealedView(uint32_t partition_count);
+bool IsSealed(const v1::View& record);
+
 View ToView(const v1::View& record);
 
 // Copies `member` into the known fields of `record`.

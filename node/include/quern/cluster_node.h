@@ -189,6 +189,10 @@ struct ClusterNodeOptions {
   int moves_per_second = cluster::kMovesPerSecondDefault;
   // Sets GrainPlacement::disable_relocation for all kinds on this node.
   bool disable_relocation = false;
+  // After the control plane has lost acknowledged writes, such as by the restore of a backup, all
+  // activations end, and one lease later the cluster continues with the state that is left. False: nodes
+  // claim nothing new until all of them are restarted.
+  bool recover_control_plane = true;
 };
 
 class ClusterNode {

@@ -49,6 +49,7 @@ class ControlPlaneSource {
     std::string key_file = {};
     bool insecure = false;
     std::string listen = {};
+    bool recovers = false;  // what the store has lost is created again
 
     // Returns the namespace of its records.
     std::string Place() const { return datacenter.empty() ? cluster : cluster + "." + datacenter; }
@@ -62,6 +63,9 @@ class ControlPlaneSource {
 
   // Returns the state store, which lives as long as this object. Blocks the thread.
   virtual StatusOr<StateStore*> States() = 0;
+
+  // Returns the connection of that store, or null if it has none or was not opened.
+  virtual cluster::ControlPlane* StatesPlane() const { return nullptr; }
 
   // Returns the store of durable channels and topics, or null if it has none. Never waits.
   virtual StatusOr<std::shared_ptr<DurableStore>> Queues() = 0;

@@ -42,6 +42,7 @@ class EtcdSource : public ControlPlaneSource {
   }
 
   StatusOr<StateStore*> States() override { return states_.Open(*this, options_); }
+  cluster::ControlPlane* StatesPlane() const override { return states_.plane(); }
 
   // etcd is not made for the volume of queues.
   StatusOr<std::shared_ptr<DurableStore>> Queues() override {

@@ -43,7 +43,8 @@ class MembersSource : public ControlPlaneSource {
                                               .lease_ttl = options_.lease,
                                               .connect_timeout = std::min(left, kTry),
                                               .logger = options_.logger,
-                                              .security = members_->security()});
+                                              .security = members_->security(),
+                                              .recreates_buckets = options_.recovers});
       if (plane.ok()) return *std::move(plane);
       const Status why = WithOptionName(members_->Diagnose(), options_.option);
       if (!absl::IsUnavailable(why)) return why;
@@ -58,6 +59,7 @@ class MembersSource : public ControlPlaneSource {
   }
 
   StatusOr<StateStore*> States() override { return states_.Open(*this, options_); }
+  cluster::ControlPlane* StatesPlane() const override { return states_.plane(); }
 
   StatusOr<std::shared_ptr<DurableStore>> Queues() override {
     return JetStreamStore({.url = members_->url(),

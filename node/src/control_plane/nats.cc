@@ -42,6 +42,7 @@ class NatsSource : public ControlPlaneSource {
   }
 
   StatusOr<StateStore*> States() override { return states_.Open(*this, options_); }
+  cluster::ControlPlane* StatesPlane() const override { return states_.plane(); }
 
   StatusOr<std::shared_ptr<DurableStore>> Queues() override {
     return JetStreamStore({.url = url_,
@@ -61,7 +62,8 @@ class NatsSource : public ControlPlaneSource {
                                             .lease_ttl = options_.lease,
                                             .connect_timeout = timeout,
                                             .logger = options_.logger,
-                                            .security = Security()});
+                                            .security = Security(),
+                                            .recreates_buckets = options_.recovers});
     if (plane.ok()) return plane;
     const Status& why = plane.status();
     if (absl::IsUnavailable(why) && why.message().find("no server answers") != std::string::npos) {

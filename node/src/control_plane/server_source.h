@@ -19,6 +19,8 @@ class ServerStates {
   StatusOr<StateStore*> Open(ControlPlaneSource& source,
                              const ControlPlaneSource::Options& options);
 
+  cluster::ControlPlane* plane() const { return plane_.get(); }  // null before Open()
+
  private:
   std::unique_ptr<cluster::ControlPlane> plane_;
   std::unique_ptr<remoting::AsioIo> io_;  // for the pauses of the state store

@@ -4,6 +4,8 @@
 #include <cstdlib>
 #include <utility>
 
+#include "quern/cluster/run_and_wait.h"
+
 namespace quern::internal {
 namespace {
 
@@ -15,6 +17,8 @@ constexpr Duration kPauseMax = seconds(30);
 constexpr Duration kSettled = std::chrono::minutes(1);
 // Time limit for joining again. A stop has to wait for it.
 constexpr Duration kRejoinTimeout = seconds(5);
+// A start may meet a sealed view, then a closed store, and then succeed.
+constexpr int kJoinAttemptsMax = 3;
 constexpr Duration kDrainSlice = seconds(1);
 // The clock includes the time for which the machine is suspended, but the timeout of a sleeping
 // thread does not. Limiting each sleep bounds the difference.
@@ -32,23 +36,55 @@ MembershipKeeper::MembershipKeeper(System& system, NodeWire& wire, Options optio
 
 MembershipKeeper::~MembershipKeeper() {
   leaving_ = true;
-  thread_->Run([this] { DestroyNode(); });
+  thread_->Run([this] {
+    recovery_.reset();
+    DestroyNode();
+  });
   thread_->Stop();
 }
 
 Status MembershipKeeper::Join() {
-  Status status;
-  thread_->Run([&] { status = Start(options_.node.cluster.join_timeout); });
-  return status;
+  const cluster::NodeOptions& node = options_.node.cluster;
+  const Duration patience = SaturatingMultiply(std::max(node.join_timeout, node.lease.length), 2);
+  for (int attempt = 1;; ++attempt) {
+    Status status;
+    thread_->Run([&] { status = Start(node.join_timeout); });
+    if (!options_.recovers || !absl::IsAborted(status) || attempt == kJoinAttemptsMax)
+      return status;
+    const auto recover = [this](const std::function<void()>& done) { Recover(done); };
+    if (!cluster::RunAndWait(*thread_, patience, recover)) return status;
+  }
+}
+
+void MembershipKeeper::Recover(std::function<void()> done, std::function<void()> on_closed) {
+  const cluster::NodeOptions& node = options_.node.cluster;
+  recovery_ = std::make_unique<cluster::StoreRecovery>(
+      *node.records, *thread_,
+      cluster::StoreRecoveryOptions{.cluster = node.cluster_id,
+                                    .former = former_store_,
+                                    .on_closed = std::move(on_closed),
+                                    .clock = node.clock,
+                                    .random = node.random,
+                                    .logger = &logger_});
+  recovery_->Start([this, done = std::move(done)](cluster::StoreIdentity store) {
+    recovered_store_ = store;
+    thread_->Post(done);
+  });
 }
 
 Status MembershipKeeper::Start(Duration timeout) {
   datacenter::NodeOptions options = options_.node;
   options.cluster.join_timeout = timeout;
+  options.cluster.store = recovered_store_;
   options.cluster.streams = wire_.shared_streams();
   options.cluster.on_evicted = [this](const Status& why) {
     thread_->Post([this, why] { OnEvicted(why); });
   };
+  if (options_.recovers) {
+    options.cluster.on_store_left = [this](const cluster::FormerStore& store) {
+      thread_->Post([this, store] { former_store_ = store; });
+    };
+  }
   if (options.global == nullptr) {
     auto started = cluster::Node::Start(system_, std::move(options.cluster));
     if (!started.ok()) return started.status();
@@ -93,7 +129,17 @@ void MembershipKeeper::OnEvicted(const Status& why) {
     others_leave_ = false;
   }
   if (leaving_) return;
-  if (options_.after_eviction == AfterEviction::kExit) return Exit(why);
+  if (options_.after_eviction == AfterEviction::kExit) {
+    if (!former_store_.lost_writes) return Exit(why);
+    // The next process could not know of the loss, so the store has to say it first.
+    const auto exit = [this, why] {
+      if (eviction().ok() && !leaving_) Exit(why);
+    };
+    Recover(exit, exit);
+    thread_->PostAfter(options_.node.cluster.lease.length, exit);
+    return;
+  }
+  if (former_store_.lost_writes) pause_ = Duration::zero();
   if (options_.node.cluster.clock->Now() - joined_at_ > kSettled) pause_ = Duration::zero();
   logger_.Log(LogLevel::kWarn, "evicted from the cluster: joining again as a new member",
               {{"in_s", pause_ / seconds(1)}, {"why", why.ToString()}});
@@ -106,6 +152,11 @@ void MembershipKeeper::DestroyNode() {
 }
 
 void MembershipKeeper::Rejoin() {
+  if (!options_.recovers || leaving_) return JoinAgain();
+  Recover([this] { JoinAgain(); });
+}
+
+void MembershipKeeper::JoinAgain() {
   if (leaving_) return;
   const Status joined = Start(kRejoinTimeout);
   pause_ = std::clamp(pause_ * 2, kPauseMin, kPauseMax);

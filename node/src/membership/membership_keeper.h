@@ -20,6 +20,7 @@
 #include <absl/synchronization/mutex.h>
 
 #include "quern/cluster/node.h"
+#include "quern/cluster/store_recovery.h"
 #include "quern/cluster/wake_event.h"
 #include "quern/cluster_node.h"
 #include "quern/datacenter/node.h"
@@ -35,6 +36,7 @@ class MembershipKeeper {
     AfterEviction after_eviction = AfterEviction::kRejoin;
     // For AfterEviction::kExit: ends the process after this time if the program does not stop.
     Duration exit_after = Duration::max();
+    bool recovers = false;  // as ClusterNodeOptions::recover_control_plane
   };
 
   // The system, the wire and the objects that the options refer to must outlive the keeper.
@@ -77,7 +79,10 @@ class MembershipKeeper {
   Status Start(Duration timeout);
   void OnEvicted(const Status& why);
   void DestroyNode();
+  // Posts `done` when the store can be joined, after a recovery if it needs one.
+  void Recover(std::function<void()> done, std::function<void()> on_closed = nullptr);
   void Rejoin();
+  void JoinAgain();
   void Exit(const Status& why);
 
   // Calls `call` with the present node, on the thread.
@@ -102,6 +107,9 @@ class MembershipKeeper {
 
   // Used by the thread only.
   Joined joined_;
+  cluster::FormerStore former_store_;
+  cluster::StoreIdentity recovered_store_;
+  std::unique_ptr<cluster::StoreRecovery> recovery_;
   Time joined_at_;
   Duration pause_ = Duration::zero();  // before the next attempt
 

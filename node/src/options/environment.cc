@@ -203,6 +203,7 @@ constexpr Variable kVariables[] = {
     {"AFTER_EVICTION", SetAfterEviction},
     {"LEASE", SetTime<&Options::lease>},
     {"JOIN_TIMEOUT", SetTime<&Options::join_timeout>},
+    {"RECOVER_CONTROL_PLANE", SetFlag<&Options::recover_control_plane>},
     {"REPLICAS", SetCount<&Options::replicas>},
     {"LOG", SetLog},
     {"LOG_FORMAT", SetLogFormat},

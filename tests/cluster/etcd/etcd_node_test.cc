@@ -86,6 +86,7 @@ TEST_F(EtcdNodeTest, AfterARestoreNoStateIsClaimedUntilTheNodesRestart) {
   const std::string backup = etcd_.folder() + "/backup.db";
   ClusterNodeOptions options = Options();
   options.lease = 3s;
+  options.recover_control_plane = false;
   auto node = ClusterNode::Start(options).value();
   ASSERT_TRUE(Append(*node, "a", 2).ok());
   etcd_.Ctl({"snapshot", "save", backup});
@@ -98,6 +99,21 @@ TEST_F(EtcdNodeTest, AfterARestoreNoStateIsClaimedUntilTheNodesRestart) {
   node = ClusterNode::Start(options).value();
 
   EXPECT_FALSE(frozen.ok());
+  EXPECT_EQ(Append(*node, "a", 1).value(), 3);
+}
+
+TEST_F(EtcdNodeTest, AfterARestoreTheClusterContinuesWithTheStateOfTheBackup) {
+  const std::string backup = etcd_.folder() + "/backup.db";
+  ClusterNodeOptions options = Options();
+  options.lease = 3s;
+  const auto node = ClusterNode::Start(options).value();
+  ASSERT_TRUE(Append(*node, "a", 2).ok());
+  etcd_.Ctl({"snapshot", "save", backup});
+  ASSERT_TRUE(Append(*node, "a", 3).ok());
+
+  etcd_.Restore(backup);
+  ASSERT_TRUE(etcd_.log().Await("joined the cluster again"));
+
   EXPECT_EQ(Append(*node, "a", 1).value(), 3);
 }
 

@@ -115,6 +115,10 @@ class ControlPlane {
   // Returns true once the store was found to have lost acknowledged writes, because it was rebuilt
   // or went back to an older state. From then on, claim nothing new on the basis of its records.
   virtual bool store_recreated() const { return false; }
+
+  // Accepts the store as it is now: store_recreated() is false until further writes are lost. A node
+  // calls it when it joins after a recovery (store_recovery.h).
+  virtual void ForgetLostWrites() {}
 };
 
 // Turns any bytes into one key token that every provider accepts: [A-Za-z0-9_-] stay, other bytes

@@ -41,6 +41,7 @@
 #include <string_view>
 
 #include "quern/cluster/control_plane.h"
+#include "quern/cluster/former_store.h"
 #include "quern/cluster/lease_times.h"
 #include "quern/cluster/limits.h"
 #include "quern/cluster/store_incarnation.h"
@@ -93,6 +94,7 @@ class MembershipObserver {
 
   // Called when the control plane shows a view that does not descend from ours: it has lost writes
   // or was rebuilt. Claim nothing new from now on; what already runs continues under its lease.
+  // With MembershipOptions::ends_with_store, OnEvicted() follows at once.
   virtual void OnFrozen(const Status& why) = 0;
 };
 
@@ -106,6 +108,11 @@ struct MembershipOptions {
   bool proof_of_exit = true;  // false where a firewall may refuse on a member's behalf
   // False if this process may only dial loopback addresses and Unix sockets.
   bool beyond_loopback = true;
+  // If true, the incarnation ends as soon as the store is known to have lost writes, so that a
+  // StoreRecovery can follow. Otherwise the member only freezes.
+  bool ends_with_store = false;
+  // With ends_with_store: asked twice per renewal whether a provider has found such a loss.
+  std::function<bool()> store_lost_writes = nullptr;
 };
 
 class Membership {
@@ -162,6 +169,9 @@ class Membership {
 
   Time serving_until() const;
   bool frozen() const;
+
+  // Returns what a StoreRecovery needs after the end of this incarnation.
+  FormerStore former_store() const;
 
   // Reacts to a view version mentioned in a frame or message: fetches the view until at least that
   // version is here.

@@ -96,6 +96,15 @@ struct NodeOptions {
   int moves_per_second = kMovesPerSecondDefault;
   // Sets GrainPlacement::disable_relocation for all kinds on this node.
   bool disable_relocation = false;
+  // If set, a control plane that has lost writes ends this node like an eviction; otherwise the node
+  // only claims nothing new. Called on the executor before on_evicted, and after a failed join. Run a
+  // StoreRecovery (store_recovery.h) with the argument before the next node starts.
+  std::function<void(const FormerStore&)> on_store_left = nullptr;
+  // With on_store_left: the plane of a ControlPlaneStateStore, whose losses count as well.
+  ControlPlane* states = nullptr;
+  // With on_store_left: the result of that recovery. The join fails if the store is another one by then,
+  // instead of taking it for a new one. With id 0 the node reads or creates the identity.
+  StoreIdentity store = {};
 };
 
 // A member as other nodes see it.

@@ -46,6 +46,7 @@ class ScopedControlPlane : public ControlPlane {
                                      WatchCallback on_event) override;
   size_t value_bytes_max() const override { return plane_.value_bytes_max(); }
   bool store_recreated() const override { return plane_.store_recreated(); }
+  void ForgetLostWrites() override { plane_.ForgetLostWrites(); }
 
  private:
   class Scope;

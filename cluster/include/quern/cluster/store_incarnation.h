@@ -48,6 +48,7 @@ struct StoreIncarnationOptions {
 // retries) must live until then. Thread-safe.
 //   UNAVAILABLE  The store could not be reached in time.
 //   DATA_LOSS    The record is not a StoreIncarnation.
+//   ABORTED      The store is being recovered (store_recovery.h).
 //   CANCELLED    The plane was destroyed.
 void OpenStoreIncarnation(ControlPlane& plane, Executor& executor, StoreIncarnationOptions options,
                           std::function<void(StatusOr<StoreIdentity>)> done);

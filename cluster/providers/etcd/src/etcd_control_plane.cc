@@ -147,7 +147,8 @@ class EtcdControlPlane::Session {
   }
 
   size_t value_bytes_max() const { return records_.value_bytes_max(); }
-  bool store_recreated() const { return link_.losses() > 0; }
+  bool store_recreated() const { return link_.losses() > forgotten_losses_; }
+  void ForgetLostWrites() { forgotten_losses_ = link_.losses(); }
 
  private:
   void OnReady() {
@@ -170,6 +171,7 @@ class EtcdControlPlane::Session {
   const std::unique_ptr<Logger> own_logger_;
   Logger& logger_;
   const std::shared_ptr<remoting::AsioIo> io_;
+  std::atomic<uint64_t> forgotten_losses_{0};
   EtcdLink link_;
   EtcdCalls calls_;
   EtcdRecords records_;
@@ -249,5 +251,6 @@ std::unique_ptr<WatchHandle> EtcdControlPlane::Watch(Table table, std::string_vi
 size_t EtcdControlPlane::value_bytes_max() const { return session_->value_bytes_max(); }
 
 bool EtcdControlPlane::store_recreated() const { return session_->store_recreated(); }
+void EtcdControlPlane::ForgetLostWrites() { session_->ForgetLostWrites(); }
 
 }  // namespace quern::cluster

@@ -32,7 +32,10 @@ struct NatsBucket {
   const Duration max_age;
 
   // The known state of the stream.
-  std::string created = {};      // as first seen
+  std::string created = {};      // as last seen; empty: unknown
+  bool missing = false;          // as last seen
+  bool doubted = false;          // a check is due
+  int era = 0;                   // changes with each loss, and when losses are forgotten
   int replicas = 1;              // as last seen
   int losses = 0;                // how often it has lost its newest records
   mutable uint64_t highest = 0;  // highest sequence seen since the last loss

@@ -106,6 +106,7 @@ std::unique_ptr<WatchHandle> NatsControlPlane::Watch(Table table, std::string_vi
 }
 
 bool NatsControlPlane::store_recreated() const { return session_->store_recreated(); }
+void NatsControlPlane::ForgetLostWrites() { session_->ForgetLostWrites(); }
 
 size_t NatsControlPlane::value_bytes_max() const { return session_->value_bytes_max(); }
 

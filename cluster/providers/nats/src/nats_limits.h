@@ -28,6 +28,9 @@ inline constexpr size_t kNatsHeaderBytesMax = 512;
 inline constexpr int kNatsBehindTriesMax = 15;
 inline constexpr Duration kNatsBehindPause = std::chrono::seconds(1);
 
+// A bucket whose calls fail is checked after this time, in case it is gone.
+inline constexpr Duration kNatsDoubtPause = std::chrono::seconds(1);
+
 // Queued requests; further ones are refused unsent.
 inline constexpr size_t kNatsBacklogMax = 65'536;
 

@@ -187,10 +187,12 @@ void NatsControlPlane::Session::SetUpLater(Status why) {
 }
 
 void NatsControlPlane::Session::CheckBucket(NatsBucket& bucket, int tries) {
-  ReadSummary(requests_, bucket,
-              [this, &bucket, tries, highest = bucket.highest](const auto& summary) {
-                TookBucket(bucket, summary, highest, tries);
-              });
+  ReadSummary(
+      requests_, bucket,
+      [this, &bucket, tries, highest = bucket.highest, era = bucket.era](const auto& summary) {
+        if (era != bucket.era) return CheckBucket(bucket);
+        TookBucket(bucket, summary, highest, tries);
+      });
 }
 
 void NatsControlPlane::Session::TookBucket(NatsBucket& bucket,
@@ -216,19 +218,81 @@ void NatsControlPlane::Session::TookBucket(NatsBucket& bucket,
     return AnswerOpen(replicated ? CheckReplicatedWrites(addresses_, *options_.logger)
                                  : absl::OkStatus());
   }
-  if (absl::IsNotFound(summary.status())) {
-    return LostWrites(bucket, "control plane lost a bucket: its records are gone");
-  }
-  if (!summary.ok()) return;
-  if (bucket.created != summary->created) {
-    return LostWrites(bucket, "control plane bucket was rebuilt: its records are others");
+  if (absl::IsNotFound(summary.status())) return TookMissingBucket(bucket);
+  if (absl::IsCancelled(summary.status())) return;
+  if (!summary.ok()) return Doubt(bucket);
+  bucket.missing = false;
+  const std::string before = std::exchange(bucket.created, summary->created);
+  if (!before.empty() && before != summary->created) {
+    bucket.highest = summary->last_sequence;
+    ++bucket.era;
+    LostWrites(bucket, "control plane bucket was rebuilt: its records are others");
+    return Recreate(bucket);  // an operator may have created it without what watches need
   }
   if (summary->last_sequence >= highest) return bucket.Saw(summary->last_sequence);
   if (bucket.replicas > 1 && tries < kNatsBehindTriesMax) {
     loop_.After(kNatsBehindPause, [this, &bucket, tries] { CheckBucket(bucket, tries + 1); });
     return;
   }
-  bucket.highest = summary->last_sequence;
+  WentBack(bucket, summary->last_sequence);
+}
+
+void NatsControlPlane::Session::TookMissingBucket(NatsBucket& bucket) {
+  if (!std::exchange(bucket.missing, true)) {
+    LostWrites(bucket, "control plane lost a bucket: its records are gone");
+  }
+  Recreate(bucket);
+}
+
+void NatsControlPlane::Session::Recreate(NatsBucket& bucket) {
+  if (!options_.recreates_buckets || connection_.get() == nullptr) return;
+  const Status created =
+      EnsureBucket(connection_.get(), bucket, std::max(options_.replicas, bucket.replicas));
+  if (!created.ok()) OnTrouble(std::string(created.message()));
+  Doubt(bucket);
+}
+
+// A stream gives each write a higher sequence than all that were committed before it was sent.
+ControlPlane::CasCallback NatsControlPlane::Session::Observed(NatsBucket& bucket,
+                                                              CasCallback done) {
+  return [this, &bucket, highest = bucket.highest, era = bucket.era,
+          done = std::move(done)](CasResult result) {
+    if (result.outcome == CasOutcome::kUnsent) Doubt(bucket);
+    if (result.outcome == CasOutcome::kApplied && result.revision <= highest && era == bucket.era) {
+      WentBack(bucket, result.revision);
+      Doubt(bucket);
+    }
+    done(std::move(result));
+  };
+}
+
+// A bucket may be deleted or replaced while the connection lasts. A new connection checks all buckets.
+void NatsControlPlane::Session::Doubt(NatsBucket& bucket) {
+  if (connection_.get() == nullptr || std::exchange(bucket.doubted, true)) return;
+  loop_.After(kNatsDoubtPause, [this, &bucket] {
+    bucket.doubted = false;
+    CheckBucket(bucket);
+  });
+}
+
+// Losses that have not been noticed yet are forgotten too, by starting over with each bucket.
+void NatsControlPlane::Session::ForgetLostWrites() {
+  ++forgets_;
+  loop_.Post([this] {
+    for (NatsBucket& bucket : buckets_) {
+      bucket.created.clear();
+      bucket.highest = 0;
+      ++bucket.era;
+      CheckBucket(bucket);
+    }
+    store_recreated_ = false;
+    --forgets_;
+  });
+}
+
+void NatsControlPlane::Session::WentBack(NatsBucket& bucket, uint64_t sequence) {
+  bucket.highest = sequence;
+  ++bucket.era;
   ++bucket.losses;
   // Lost leases need no alarm, because their holders write them again.
   if (bucket.max_age == Duration::zero()) {
@@ -263,7 +327,7 @@ void NatsControlPlane::Session::Mutate(Table table, NatsMutation mutation, Durat
         if (mutation.expected == 0)
           return done({CasOutcome::kRefused, 0, "no record is at revision 0"});
         writer_.Write(bucket(table), std::move(mutation), TimeAfter(loop_.clock().Now(), timeout),
-                      std::move(done));
+                      Observed(bucket(table), std::move(done)));
       });
 }
 
@@ -276,7 +340,7 @@ void NatsControlPlane::Session::Create(Table table, std::string key, std::string
           return done({CasOutcome::kUnsent, 0, std::string(valid.message())});
         }
         writer_.Create(bucket(table), std::move(mutation), TimeAfter(loop_.clock().Now(), timeout),
-                       std::move(done));
+                       Observed(bucket(table), std::move(done)));
       });
 }
 
@@ -285,7 +349,8 @@ void NatsControlPlane::Session::Get(Table table, std::string key, Duration timeo
   loop_.Post([this, table, key = std::move(key), timeout, done = std::move(done)]() mutable {
     if (Status valid = ValidateKey(key); !valid.ok()) return done(std::move(valid));
     ReadLastMessage(requests_, bucket(table), key, timeout,
-                    [key, done = std::move(done)](StatusOr<StoredMessage> last) {
+                    [this, table, key, done = std::move(done)](StatusOr<StoredMessage> last) {
+                      if (absl::IsUnavailable(last.status())) Doubt(bucket(table));
                       if (last.ok() && last->deleted) last = absl::NotFoundError("deleted");
                       if (!last.ok()) return done(last.status());
                       done(Record{key, std::move(last->value), last->sequence});
@@ -299,7 +364,8 @@ void NatsControlPlane::Session::List(Table table, std::string prefix, Duration t
     if (Status valid = prefix.empty() ? absl::OkStatus() : ValidateKey(prefix + "x"); !valid.ok())
       return done(std::move(valid));
     ListBucket(loop_, requests_, bucket(table), {.prefix = std::move(prefix), .timeout = timeout},
-               [done = std::move(done)](StatusOr<NatsListing> listing) {
+               [this, table, done = std::move(done)](StatusOr<NatsListing> listing) {
+                 if (!listing.ok() && !absl::IsCancelled(listing.status())) Doubt(bucket(table));
                  if (!listing.ok()) return done(listing.status());
                  std::vector<Record> records;
                  for (StoredMessage& message : listing->messages) {

@@ -42,7 +42,8 @@ class NatsControlPlane::Session {
   void Get(Table table, std::string key, Duration timeout, GetCallback done);
   void List(Table table, std::string prefix, Duration timeout, ListCallback done);
   std::unique_ptr<WatchHandle> Watch(Table table, std::string prefix, WatchCallback on_event);
-  bool store_recreated() const { return store_recreated_; }
+  bool store_recreated() const { return store_recreated_ && forgets_ == 0; }
+  void ForgetLostWrites();
   size_t value_bytes_max() const { return value_bytes_max_; }
 
  private:
@@ -63,6 +64,12 @@ class NatsControlPlane::Session {
   // `highest` is the sequence that had been seen when the summary was requested.
   void TookBucket(NatsBucket& bucket, const StatusOr<StreamSummary>& summary, uint64_t highest,
                   int tries);
+  void TookMissingBucket(NatsBucket& bucket);
+  // Returns `done`, extended by a look at what the result says about the bucket.
+  CasCallback Observed(NatsBucket& bucket, CasCallback done);
+  void Recreate(NatsBucket& bucket);
+  void Doubt(NatsBucket& bucket);
+  void WentBack(NatsBucket& bucket, uint64_t sequence);
   void LostWrites(NatsBucket& bucket, const char* what);
   void OnTrouble(const std::string& words);
   void EndWatch(uint64_t id);
@@ -77,6 +84,7 @@ class NatsControlPlane::Session {
   NatsWriter writer_;
   const std::shared_ptr<Tether> tether_;
   std::atomic<bool> store_recreated_{false};
+  std::atomic<int> forgets_{0};  // calls of ForgetLostWrites() that the loop has yet to run
   std::atomic<size_t> value_bytes_max_{SIZE_MAX};
   std::atomic<uint64_t> last_receiver_{0};
 

@@ -96,6 +96,7 @@ class EtcdControlPlane : public ControlPlane {
   // revision that it had shown, as after the restore of a backup. This is checked before a new
   // connection is used, and logged as an error.
   bool store_recreated() const override;
+  void ForgetLostWrites() override;
 
  private:
   class Session;

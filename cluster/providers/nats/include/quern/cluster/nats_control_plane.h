@@ -19,7 +19,7 @@
 // files only every two minutes by default. From 2.10 on, `sync_interval` in the server's
 // `jetstream` block changes that; "always" syncs each write, and is what NatsServer configures for
 // its own child. Replicas on several machines also help. A bucket that has lost its newest records
-// is detected at the next reconnect: see store_recreated().
+// is detected at the next reconnect, or by the revision of a write: see store_recreated().
 //
 // Each object has one connection and two threads, and calls back on one of them. A node uses a
 // second plane for its lease, so that nothing delays a renewal. Thread-safe. Must not be destroyed
@@ -77,6 +77,8 @@ struct NatsControlPlaneOptions {
   Clock* clock = &SystemClock();
   Logger* logger = nullptr;  // null: warnings and errors to standard error
   NatsSecurity security = {};
+  // Creates a bucket again when it is found to be gone. Otherwise its calls fail until it is back.
+  bool recreates_buckets = false;
 };
 
 class NatsControlPlane : public ControlPlane {
@@ -118,6 +120,7 @@ class NatsControlPlane : public ControlPlane {
   // Returns true once a bucket was found to be a different one than at Connect() (deleted or
   // rebuilt), or to have lost its newest records. This is logged as an error when it is noticed.
   bool store_recreated() const override;
+  void ForgetLostWrites() override;
 
   class Session;
 
