@@ -23,9 +23,13 @@ constexpr Duration kReviveEvery = std::chrono::seconds(1);
 class Relocator::Keeper final : public quern::internal::NameKeeper {
  public:
   explicit Keeper(Relocator& relocator)
-      : relocator_(relocator), io_(relocator.context_.scoped_io) {}
+      : relocator_(relocator),
+        takes_new_(!relocator.context_.options.disable_relocation),
+        io_(relocator.context_.scoped_io) {}
 
-  void Keep(const GrainId& id, const Epoch& epoch, std::function<void(bool)> done) override {
+  void Keep(const GrainId& id, const Epoch& epoch, bool is_new,
+            std::function<void(bool)> done) override {
+    if (is_new && !takes_new_) return done(false);
     io_->Post(
         [&to = relocator_, id, epoch, done = std::move(done)] { to.KeepName(id, epoch, done); });
   }
@@ -35,6 +39,7 @@ class Relocator::Keeper final : public quern::internal::NameKeeper {
 
  private:
   Relocator& relocator_;
+  const bool takes_new_;
   const std::shared_ptr<ScopedExecutor> io_;  // is cut before the Relocator is destroyed
 };
 
@@ -55,7 +60,7 @@ Relocator::Relocator(NodeContext& context, System& system, GrainDirectory& direc
 
 void Relocator::OnView(const View* before) {
   report_.OnView(before, *context_.view, context_.process_id);
-  if (!context_.options.disable_relocation) restorer_.OnView(context_.view);
+  restorer_.OnView(context_.view);  // also with disable_relocation: the lists are those of others
 }
 
 void Relocator::OnServingUntil(Time until) {
@@ -84,7 +89,6 @@ EagerList& Relocator::list() {
 
 void Relocator::KeepName(const GrainId& id, const Epoch& epoch,
                          const std::function<void(bool)>& done) {
-  if (context_.options.disable_relocation) return done(false);
   if (self() == nullptr) return;  // evicted: the activation is about to end
   names_[id] = epoch;
   list().AddNow(id, [done] { done(true); });

@@ -432,6 +432,7 @@ TurnResult ActorCell::Fail(Turn& turn, const Status& why) {
 }
 
 TurnResult ActorCell::StopAfterFailure(Turn& turn, const Status& why, std::string_view because) {
+  if (failures().budget().starting()) NoteStop(ActorOwner::StopCause::kFailedStart);
   failures().SetEndCause(
       absl::StrCat("it failed with ", why.ToString(), ", and ", std::string(because)));
   EndWork();

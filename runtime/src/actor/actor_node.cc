@@ -189,11 +189,11 @@ void ActorNode::KeepOwner() {
   owned_ = true;
 }
 
-bool ActorNode::NoteStop() const {
+bool ActorNode::NoteStop(ActorOwner::StopCause cause) const {
   using enum ActorOwner::StopCause;
   ActorOwner* const owner = extras().owner;
   if (owner == nullptr || parent_->parent_ != nullptr) return false;
-  return owner->NoteStop(parent_->stopping() ? kDismissed : kOwn) == kDismissed &&
+  return owner->NoteStop(parent_->stopping() ? kDismissed : cause) == kDismissed &&
          !services().stopping();
 }
 

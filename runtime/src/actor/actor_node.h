@@ -125,7 +125,7 @@ class ActorNode : public MailboxCell {
   void KeepOwner();
   // Notifies the owner that this actor stops, if it is the topmost one. Returns true if the owner
   // wants its unhandled messages back. Thread-safe.
-  bool NoteStop() const;
+  bool NoteStop(ActorOwner::StopCause cause = ActorOwner::StopCause::kOwn) const;
   // Returns true, and refuses the message, if the owner lets no handler begin.
   bool RefusedByOwner(Envelope* envelope);
   // Like Close(), but keeps the messages that came through the owner.

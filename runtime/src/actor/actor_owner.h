@@ -17,8 +17,9 @@ class ActorOwner {
  public:
   enum class StopCause : uint8_t {
     kNone,
-    kOwn,        // Stop(), passivation, or a supervisor's decision: the actor's life is over
-    kDismissed,  // the owner or the system: the actor may continue elsewhere
+    kOwn,          // Stop(), passivation, or a supervisor's decision: the actor's life is over
+    kFailedStart,  // the actor has never run, and the tries of its start are used up
+    kDismissed,    // the owner or the system: the actor may continue elsewhere
   };
 
   virtual ~ActorOwner() = default;

@@ -1,5 +1,6 @@
 #include "named/name_grain.h"
 
+#include <chrono>
 #include <string>
 #include <utility>
 
@@ -9,6 +10,11 @@
 #include "scheduler/callback_wait.h"
 
 namespace quern::internal {
+namespace {
+
+constexpr Duration kPauseAfterFailedStart = std::chrono::seconds(2);
+
+}  // namespace
 
 NameGrain::NameGrain(NamedKind& kind)
     : kind_(kind), activation_(static_cast<Activation&>(*CurrentTurn()->cell)) {}
@@ -24,9 +30,8 @@ Status NameGrain::OnActivate() {
     if (const auto keeper = kind_.keeper()) keeper->Release(id());
     return absl::OkStatus();
   }
-  if (!kind_.IsPinned(key())) {
-    if (const StatusOr<bool> kept = Keep(); !kept.ok()) return kept.status();
-  }
+  restored_ = true;
+  if (const StatusOr<bool> kept = Keep(); !kept.ok()) return kept.status();
   Status started = Start(*record_);
   if (started.ok() || absl::IsUnavailable(started)) return started;
   start_failure_ = absl::FailedPreconditionError(
@@ -44,7 +49,12 @@ void NameGrain::OnDeactivate(const Status& /*why*/) {
   const Tenancy::StopCause cause =
       tenancy_->Dismiss(hurry ? Duration::zero() : kind_.move_timeout());
   kind_.Unpin(key());
-  if (cause != Tenancy::StopCause::kOwn) return;
+  if (cause == Tenancy::StopCause::kDismissed) return;
+  // What the start needs may be away only for a moment. The keeper activates the name again.
+  if (cause == Tenancy::StopCause::kFailedStart && restored_) {
+    if (!hurry) Waiter().Wait(TimeAfter(services.clock().Now(), kPauseAfterFailedStart));
+    return;
+  }
   if (const Status closed = CloseRecord(); !closed.ok()) {
     services.logger().Log(
         LogLevel::kWarn,
@@ -128,7 +138,7 @@ StatusOr<bool> NameGrain::Keep() {
   const std::shared_ptr<NameKeeper> keeper = kind_.keeper();
   if (keeper == nullptr) return true;
   CallbackWait<bool> kept(&activation_.services());
-  keeper->Keep(id(), epoch(), kept.callback());
+  keeper->Keep(id(), epoch(), /*is_new=*/!record_.exists(), kept.callback());
   const Time deadline =
       TimeAfter(activation_.services().clock().Now(), activation_.kind().options.state_timeout);
   if (kept.Wait(deadline, /*cancellable=*/true) == Waiter::Outcome::kWoken) return kept.Take();

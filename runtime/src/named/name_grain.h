@@ -40,7 +40,7 @@ class NameGrain final : public Grain<NameApi> {
   std::string Title() const;
 
   Status Start(const NameRecord& record);
-  // Returns false if this node keeps no names.
+  // Returns false if there is no record yet, and this node takes no new names.
   StatusOr<bool> Keep();
   Status CloseRecord();
 
@@ -48,7 +48,8 @@ class NameGrain final : public Grain<NameApi> {
   Activation& activation_;
   State<NameRecord> record_{this};
   std::shared_ptr<Tenancy> tenancy_;
-  Status start_failure_;  // why the actor of the record does not run
+  bool restored_ = false;  // an earlier activation has written the record
+  Status start_failure_;   // why the actor of the record does not run
 };
 
 }  // namespace quern::internal

@@ -41,7 +41,7 @@ class Tenancy final : public ActorOwner {
 
   // Stops the actor so that it can continue elsewhere, and waits for its end. Its running handlers are
   // cancelled after `patience`. The activation gets back the messages that it has forwarded in vain.
-  // Returns kOwn if the actor had begun to stop by itself. Suspends.
+  // Returns the cause that came first. Suspends.
   StopCause Dismiss(Duration patience);
 
   // ActorOwner:

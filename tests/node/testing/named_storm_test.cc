@@ -25,6 +25,7 @@ struct Witness {
   std::map<std::string, Epoch> newest;  // by name
   std::set<std::string> ticked;
   bool over = false;  // the end of a cluster lets crashed nodes finish what they had begun
+  bool starts_fail = false;
   int runs = 0;
   int alive = 0;
   int most_alive = 0;
@@ -39,12 +40,14 @@ struct JobApi : Protocol<void(Tick)> {
 struct Job : Actor<JobApi> {
   explicit Job(int /*unused*/) {}
 
-  void OnStart(Context& context) {
+  Status OnStart(Context& context) {
     Witness& witness = *context.Dependency<Witness>();
+    if (witness.starts_fail) return absl::UnavailableError("the database is away");
     ++witness.runs;
     witness.most_alive = std::max(witness.most_alive, ++witness.alive);
     Every(1s, Tick{});
     On(Tick{}, context);
+    return absl::OkStatus();
   }
   void OnStop(Context& context) { --context.Dependency<Witness>()->alive; }
 
@@ -71,7 +74,8 @@ class NamedStormTest : public ::testing::Test {
     cluster_.emplace(TestClusterOptions{.seed = seed,
                                         .nodes = nodes,
                                         .kinds = {NamedKindOf<Job>(kind)},
-                                        .configure = [](int, ClusterNodeOptions& options) {
+                                        .configure = [this](int node, ClusterNodeOptions& options) {
+                                          options.disable_relocation = pinning_.contains(node);
                                           options.system.logger = &NullLogger();
                                         }});
   }
@@ -132,6 +136,7 @@ class NamedStormTest : public ::testing::Test {
   std::shared_ptr<Witness> witness_ = std::make_shared<Witness>();
   std::optional<TestCluster> cluster_;
   std::set<std::string> in_doubt_;
+  std::set<int> pinning_;  // the nodes that start with disable_relocation
 };
 
 TEST_F(NamedStormTest, EachNameRunsOnceAndAsItsCallersWereTold) {
@@ -179,6 +184,39 @@ TEST_F(NamedStormTest, NoActorIsLostWhenNodesEndAtTheMomentOfItsStart) {
 
     EXPECT_THAT(Running(), ::testing::SizeIs(8));
   }
+}
+
+TEST_F(NamedStormTest, AStartThatFailsAfterAMoveIsRepeatedButAFirstOneFreesTheName) {
+  Start(1, 2);
+  ASSERT_THAT(SpawnNamed<JobApi>(cluster_->system(0), "old"), IsOk());
+  ASSERT_THAT(Running(), ::testing::SizeIs(1));
+  const int host = cluster_->NodeOf({"quern.named.job", "old"}).value();
+
+  witness_->starts_fail = true;
+  ASSERT_THAT(cluster_->Stop(host), IsOk());
+  ASSERT_THAT(SpawnNamed<JobApi>(cluster_->system(1 - host), "new"), IsOk());
+  cluster_->RunFor(5min);
+  witness_->starts_fail = false;
+  cluster_->RunFor(5s);
+
+  EXPECT_THAT(Running(), ::testing::ElementsAre("old"));
+}
+
+TEST_F(NamedStormTest, AStoredActorSurvivesNodesThatHaveRelocationDisabled) {
+  Start(1, 1);
+  for (int i = 0; i < 12; ++i) {
+    ASSERT_THAT(SpawnNamed<JobApi>(cluster_->system(0), std::to_string(i)), IsOk());
+  }
+  pinning_ = {1, 2, 3};
+  while (cluster_->size() < 4) cluster_->Add();
+  ASSERT_THAT(cluster_->Settle(), IsOk());
+
+  ASSERT_THAT(cluster_->Stop(0), IsOk());
+  ASSERT_THAT(cluster_->Stop(1), IsOk());
+  cluster_->Crash(2);
+  cluster_->RunFor(1min);
+
+  EXPECT_THAT(Running(), ::testing::SizeIs(12));
 }
 
 TEST_F(NamedStormTest, ANodeThatIsCutOffStopsItsActorsBeforeTheyStartElsewhere) {

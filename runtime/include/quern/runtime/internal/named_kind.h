@@ -40,8 +40,10 @@ class NameKeeper {
   virtual ~NameKeeper() = default;
 
   // Keeps the name of the activation with this epoch. Calls `done` at most once, on any thread: with
-  // true when that also holds after a crash of this process, with false if this node keeps no names.
-  virtual void Keep(const GrainId& id, const Epoch& epoch, std::function<void(bool kept)> done) = 0;
+  // true when that also holds after a crash of this process, with false if the name is new and this
+  // node has relocation disabled.
+  virtual void Keep(const GrainId& id, const Epoch& epoch, bool is_new,
+                    std::function<void(bool kept)> done) = 0;
 
   virtual void Release(const GrainId& id) = 0;
 };
