@@ -20,9 +20,10 @@ Loss LossFor(uint64_t seed, const ChaosOptions& chaos) {
   return seed % 5 == 3 ? Loss::kSuffix : seed % 5 == 4 ? Loss::kAll : Loss::kNone;
 }
 
-SimOptions OptionsFor(Random& random, const ChaosOptions& chaos, Loss loss) {
+SimOptions OptionsFor(Random& random, const ChaosOptions& chaos, Loss loss, uint64_t seed) {
   SimOptions options;
   options.opens_store = loss != Loss::kNone;
+  options.recovers = options.opens_store && seed / 5 % 2 == 0;
   constexpr cluster::PlacementStrategy kStrategies[] = {
       cluster::PlacementStrategy::kHash, cluster::PlacementStrategy::kLocal,
       cluster::PlacementStrategy::kRandom, cluster::PlacementStrategy::kRoundRobin,
@@ -50,7 +51,7 @@ class Storm {
         faults_(random_->Fork("faults")),
         gossip_(SeededRandom(~seed)),
         drains_(SeededRandom(seed ^ 0xd7a1)),
-        sim_(seed, OptionsFor(*random_, options, loss_)),
+        sim_(seed, OptionsFor(*random_, options, loss_, seed)),
         executor_(sim_.time().NewExecutor()) {
     if (forgets_) age_.emplace(sim_.time(), sim_.store(), lease_age_);
   }
@@ -68,7 +69,7 @@ class Storm {
     if (loss_ != Loss::kNone) LoseLater();
     sim_.RunFor(options_.storm);
     stormy_ = false;
-    if (loss_ != Loss::kNone) RestartAll();
+    if (loss_ != Loss::kNone && !sim_.options().recovers) RestartAll();
     sim_.HealAll();
     for (int round = 0; round < 2; ++round) {
       CompleteLeaves();
@@ -97,6 +98,7 @@ class Storm {
                         {"pauses", pauses_},
                         {"messages lost in cuts", sim_.net().lost_in_cuts()},
                         {"evictions", sim_.counts().evictions},
+                        {"joins after a recovery", sim_.counts().joins_after_recovery},
                         {"moves to joiners", sim_.counts().moves_to_joiners},
                         {"moves by drains", sim_.counts().moves_by_drains},
                         {"stalled requests", sim_.store_log().stalled_requests},
@@ -217,7 +219,7 @@ class Storm {
     }
   }
 
-  // Does what docs/failures.md demands of the operator after the store has lost writes.
+  // Does what the operator has to do after lost writes, if the nodes do not recover the store.
   void RestartAll() {
     for (const std::string& name : names_) sim_.Kill(name);
     for (const std::string& name : names_) sim_.Boot(name);
@@ -312,9 +314,9 @@ class Storm {
   const std::unique_ptr<Random> drains_;
   SimCluster sim_;
   const std::unique_ptr<VirtualExecutor> executor_;
-  // Shorter than in production, where it is ten lease lengths. No rule of the protocol depends on
-  // it.
-  const bool forgets_ = faults_->Below(2) == 0;
+  // Shorter than in production, where it is ten lease lengths. Only a recovery depends on it,
+  // which would never end, so those storms keep their leases.
+  const bool forgets_ = faults_->Below(2) == 0 && !sim_.options().recovers;
   const Duration lease_age_ = Some(1500, 5000);
   std::optional<SimLeaseAge> age_;
   std::vector<std::string> names_;

@@ -74,6 +74,12 @@ void SimNode::CreateProtocols(const cluster::StoreIdentity& store) {
   membership.self = Self();
   membership.lease = world_.options.lease;
   membership.partition_count = world_.options.partitions;
+  if (world_.options.recovers && store != kFixedStore) {
+    for (const auto* plane : {&records_, &leases_, &state_records_}) (*plane)->ForgetLostWrites();
+    membership.ends_with_store = true;
+    membership.store_lost_writes = [this] { return records_->store_recreated(); };
+    if (store.number > 1) ++world_.counts.joins_after_recovery;
+  }
   membership.record_timeout = std::chrono::milliseconds(200);
   membership_ = std::make_unique<cluster::Membership>(
       membership, *records_, *leases_, *executor_, world_.time, *random_, NullLogger(), this, this);
@@ -154,8 +160,18 @@ void SimNode::JoinAgain() {
     if (!world_.options.opens_store) {
       return membership_->Rejoin(Self(), kJoinTimeout, std::bind_front(&SimNode::OnJoined, this));
     }
+    if (membership_->former_store().identity != kFixedStore) {
+      former_store_ = membership_->former_store();
+    }
     CreateProtocols(kFixedStore);  // idle until the store is open
-    Join();
+    if (!world_.options.recovers) return Join();
+    recovery_ = std::make_unique<cluster::StoreRecovery>(
+        *records_, *executor_,
+        cluster::StoreRecoveryOptions{.cluster = "sim",
+                                      .former = former_store_,
+                                      .clock = &world_.time,
+                                      .random = random_.get()});
+    recovery_->Start([this](const auto&...) { Join(); });
   });
 }
 

@@ -115,7 +115,7 @@ void SimOracles::Died(const remoting::ProcessId& process) {
 void SimOracles::SeesView(std::string_view node, const cluster::View& view) {
   Trace(node, "view " + std::to_string(view.version));
   if (!view_ids_.insert(view.id).second || AfterLoss()) return;
-  const auto [known, is_new] = views_.try_emplace(view.version, view);
+  const auto [known, is_new] = views_.try_emplace({view.hash_seed, view.version}, view);
   if (!is_new) return Fail("two views of version " + std::to_string(view.version));
   std::set<std::string> names;
   for (const cluster::Member& member : view.members) {
@@ -128,7 +128,7 @@ void SimOracles::SeesView(std::string_view node, const cluster::View& view) {
            " in a second incarnation of one process");
     }
   }
-  if (known == views_.begin()) return;
+  if (known == views_.begin() || std::prev(known)->second.hash_seed != view.hash_seed) return;
   CheckRemovals(std::prev(known)->second, view);
 }
 

@@ -12,6 +12,7 @@
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/cluster/grain_directory.h"
 #include "quern/cluster/membership.h"
+#include "quern/cluster/store_recovery.h"
 #include "quern/testing/sim_host.h"
 #include "quern/testing/sim_net.h"
 #include "quern/testing/sim_plane.h"
@@ -34,11 +35,14 @@ struct SimOptions {
   // Each join reads the identity of the store and begins with a new Membership and GrainDirectory, as
   // in production. Required if the store loses writes. Otherwise the node uses Membership::Rejoin().
   bool opens_store = false;
+  // With opens_store: nodes recover a store that has lost writes, as a ClusterNode does by default.
+  bool recovers = false;
 };
 
 // Events on all nodes of a simulation.
 struct SimNodeCounts {
   uint64_t evictions = 0;
+  uint64_t joins_after_recovery = 0;
   uint64_t moves_to_joiners = 0;
   uint64_t moves_by_drains = 0;
 };
@@ -144,6 +148,8 @@ class SimNode : public cluster::MembershipPort,
   std::unique_ptr<SimCaller> caller_;
   std::unique_ptr<cluster::GrainDirectory> directory_;
   std::unique_ptr<cluster::Membership> membership_;
+  std::unique_ptr<cluster::StoreRecovery> recovery_;
+  cluster::FormerStore former_store_;
   bool leaving_ = false;
   bool left_ = false;
   int evictions_ = 0;

@@ -18,6 +18,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "quern/cluster/view.h"
@@ -88,7 +89,8 @@ class SimOracles {
   const Clock& clock_;
   const MayServe may_serve_;
   std::map<GrainId, Grain> grains_;
-  std::map<uint64_t, cluster::View> views_;  // by version
+  std::map<std::pair<uint64_t, uint64_t>, cluster::View>
+      views_;  // by their store's hash seed and version
   std::set<uint64_t> view_ids_;
   std::map<remoting::ProcessId, uint64_t> incarnations_;
   std::map<GrainId, uint64_t> acknowledged_;

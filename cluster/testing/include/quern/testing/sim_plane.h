@@ -59,6 +59,7 @@ class SimPlane final : public cluster::ControlPlane {
     return inner_->Watch(table, prefix, std::move(on_event));
   }
   bool store_recreated() const override { return log_.losses > losses_before_; }
+  void ForgetLostWrites() override { losses_before_ = log_.losses; }
 
  private:
   // Counts a request, and returns the newest acknowledged revision of its record.
@@ -67,7 +68,7 @@ class SimPlane final : public cluster::ControlPlane {
 
   const std::string link_;
   SimStoreLog& log_;
-  const uint64_t losses_before_ = log_.losses;
+  uint64_t losses_before_ = log_.losses;
   const std::unique_ptr<cluster::EmbeddedControlPlane> inner_;
 };
 
