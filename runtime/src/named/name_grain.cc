@@ -50,7 +50,7 @@ void NameGrain::OnDeactivate(const Status& /*why*/) {
       tenancy_->Dismiss(hurry ? Duration::zero() : kind_.move_timeout());
   kind_.Unpin(key());
   if (cause == Tenancy::StopCause::kDismissed) return;
-  // What the start needs may be away only for a moment. The keeper activates the name again.
+  // The cause of the failure may pass, such as an outage. The keeper activates the name again.
   if (cause == Tenancy::StopCause::kFailedStart && restored_) {
     if (!hurry) Waiter().Wait(TimeAfter(services.clock().Now(), kPauseAfterFailedStart));
     return;
