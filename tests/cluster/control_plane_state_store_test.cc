@@ -1,5 +1,5 @@
 // The state store on a control plane with faults. state_store_conformance.h tests it on a healthy
-// one.
+// one. The tests of a store that loses records extend the same fixture, so they share this file.
 
 #include "quern/cluster/control_plane_state_store.h"
 
