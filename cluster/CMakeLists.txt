@@ -94,17 +94,34 @@ quern_cc_library(
     include/quern/cluster/events.h
     include/quern/cluster/grain_caller.h
     include/quern/cluster/locate_request.h
+    include/quern/cluster/lock_limits.h
     include/quern/cluster/network_host.h
     include/quern/cluster/node.h
     include/quern/cluster/node_gossip_options.h
     include/quern/cluster/option_text.h
     include/quern/cluster/run_and_wait.h
     include/quern/cluster/simulated_node.h
+    include/quern/election.h
+    include/quern/fence_gate.h
+    include/quern/locks.h
+    include/quern/quorum.h
   SRCS
     src/batch/batch_receiver.cc
     src/batch/batch_sender.cc
     src/client/client_impl.cc
     src/client/contacts.cc
+    src/coordination/cached_record.cc
+    src/coordination/election.cc
+    src/coordination/fence_gate.cc
+    src/coordination/lock_agent.cc
+    src/coordination/lock_callers.cc
+    src/coordination/lock_calls.cc
+    src/coordination/lock_request.cc
+    src/coordination/lock_rules.cc
+    src/coordination/lock_service.cc
+    src/coordination/lock_table.cc
+    src/coordination/locks.cc
+    src/coordination/monitor.cc
     src/node/actor_address.cc
     src/node/actor_requests.cc
     src/node/actor_spawner.cc
@@ -119,6 +136,7 @@ quern_cc_library(
     src/node/member_list.cc
     src/node/network_host.cc
     src/node/outgoing_message.cc
+    src/node/outsider_locate.cc
     src/node/node_gossip.cc
     src/node/node_impl.cc
     src/node/node_router.cc
@@ -135,7 +153,7 @@ quern_cc_library(
     src/relocation/eager_list.cc
     src/relocation/eager_restorer.cc
   DEPS quern::runtime quern::remoting quern::gossip quern::cluster_control_plane quern::cluster_protocol absl::synchronization
-  PRIVATE_DEPS quern::cluster_proto)
+  PRIVATE_DEPS quern::cluster_proto quern::lock_proto absl::str_format)
 
 add_subdirectory(testing)
 if(QUERN_BUILD_FUZZ)

@@ -345,6 +345,7 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
   options.cluster.roles = options_.roles;
   options.cluster.labels = options_.labels;
   options.cluster.min_members = options_.min_members;
+  options.cluster.expected_members = options_.expected_members;
   options.cluster.min_members_timeout = options_.min_members_timeout;
   options.cluster.moves_per_second = options_.moves_per_second;
   options.cluster.disable_relocation = options_.disable_relocation;

@@ -27,7 +27,7 @@ endif()
 if(TARGET quern_node AND TARGET quern_control_plane_nats)
   quern_cc_test(
     NAME quern_cluster_examples_test
-    SRCS cluster_test.cc nats_test.cc node_test.cc remoting_test.cc
+    SRCS cluster_test.cc locks_test.cc nats_test.cc node_test.cc remoting_test.cc
     DEPS quern::node quern::datacenter quern::cluster quern::cluster_proto quern::control_plane_embedded
          quern::control_plane_nats quern::asio_bridge quern::remoting_testing Threads::Threads)
 endif()

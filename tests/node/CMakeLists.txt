@@ -34,6 +34,9 @@ if(TARGET quern_node_testing)
   quern_cc_test(
     NAME quern_test_cluster_test
     SRCS testing/named_storm_test.cc testing/node_storm_test.cc testing/test_cluster_test.cc
-    DEPS quern::node_testing
+         coordination/election_test.cc coordination/lock_faults_test.cc coordination/lock_rules_test.cc
+         coordination/lock_storm_test.cc coordination/locks_test.cc
+    DEPS quern::node_testing quern::lock_proto
     TIMEOUT 120)
+  target_include_directories(quern_test_cluster_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src)
 endif()

@@ -109,7 +109,7 @@ TEST_F(EnvironmentTest, TheDocumentationShowsAValidValueForEachVariable) {
   const auto applied = Apply(variables);
 
   ASSERT_TRUE(applied.ok()) << applied.status();
-  EXPECT_EQ(applied->set.size(), 60u);
+  EXPECT_EQ(applied->set.size(), 61u);
   EXPECT_THAT(applied->unknown, IsEmpty());
 }
 

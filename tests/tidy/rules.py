@@ -134,10 +134,11 @@ PAGES_WITH_NAMES = {
 REQUIRED_ROWS = {
     "tests/tidy/channel_rows.md": tuple(f"D{n}" for n in range(1, 35)),
     "tests/tidy/gossip_rows.md": (
-        *(f"A{n}" for n in (*range(1, 16), *range(22, 28))),
+        *(f"A{n}" for n in range(1, 30)),
         *(f"B{n}" for n in range(1, 22)),
-        *(f"G{n}" for n in range(1, 44) if n != 37),
+        *(f"G{n}" for n in range(1, 44)),
         *(f"L{n}" for n in range(1, 50) if n not in (2, 5, 8, 11, 14, 17, 20, 23, 26, 29, 32, 35, 38, 41, 44, 47)),
+        *(f"L{n}" for n in (51, 52, 54, 55, 57, 58, 60, 61)),
     ),
 }
 
@@ -152,6 +153,7 @@ class ShownCode:
 
 PAGES_WITH_CODE = {
     "docs/channels/durable.md": ShownCode(("samples/channels/", "tests/examples/"), whole=False),
+    "docs/locks.md": ShownCode(("tests/examples/",), whole=False),
     "docs/named-actors.md": ShownCode(("tests/examples/",), whole=False),
     "docs/state-stores.md": ShownCode(("tests/examples/",), whole=False),
     "docs/channels/topics.md": ShownCode(("tests/examples/",), whole=False),

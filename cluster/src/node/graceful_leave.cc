@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "coordination/lock_table.h"
+
 namespace quern::cluster {
 namespace {
 
@@ -62,7 +64,7 @@ void GracefulLeave::CloseWhenDrained(Time deadline) {
   }
   const bool moved = parts_.receiver.drained() && sent_on_() &&
                      parts_.directory.stats().hosted == 0 && parts_.relocator.Settle();
-  if (moved || context_.options.clock->Now() >= deadline) {
+  if ((moved || context_.options.clock->Now() >= deadline) && parts_.locks.GiveUp()) {
     parts_.gossip.Leave();
     return parts_.membership.Close([this](const Status& status) {
       closed_ = status;

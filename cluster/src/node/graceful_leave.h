@@ -2,7 +2,7 @@
 // messages that wait for them or arrive late are sent on. Executor only.
 //
 //   member is "leaving" --all activations have ended--> drained --earlier calls have ended-->
-//   out of the view --no more tells arrive--> left
+//   holders of locks are told to stop --they have released them--> out of the view --no more tells arrive--> left
 
 #ifndef QUERN_CLUSTER_SRC_NODE_GRACEFUL_LEAVE_H_
 #define QUERN_CLUSTER_SRC_NODE_GRACEFUL_LEAVE_H_
@@ -21,6 +21,8 @@
 
 namespace quern::cluster {
 
+class LockTable;
+
 class GracefulLeave {
  public:
   using Done = Membership::Done;
@@ -33,10 +35,11 @@ class GracefulLeave {
     NetworkSeat& seat;
     NodeGossip& gossip;
     Relocator& relocator;
+    LockTable& locks;
   };
 
-  // All references must outlive this object, but `membership`, `directory` and `relocator` only until Stop(),
-  // and the executor must be stopped before this object is destroyed.
+  // All references must outlive this object, but `membership`, `directory`, `relocator` and `locks` only
+  // until Stop(), and the executor must be stopped before this object is destroyed.
   GracefulLeave(NodeContext& context, Parts parts) : context_(context), parts_(parts) {}
 
   // Leaves. The first call starts the attempt, and all calls get its result. OK if the node is out

@@ -55,6 +55,7 @@ gossip::GossipOptions OptionsOf(const NodeOptions& node, const remoting::Network
   options.transport.security = node.security;
   options.transport.wire = node.wire;
   options.inbox = node.gossip.inbox;
+  options.expected_members = static_cast<size_t>(node.expected_members);
   options.timing = node.gossip.timing;
   options.timing.failed_retention = std::min(options.timing.failed_retention, kRetentionMax);
   options.timing.left_retention = std::min(options.timing.left_retention, kRetentionMax);

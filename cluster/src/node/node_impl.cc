@@ -2,17 +2,16 @@
 
 #include <utility>
 
+#include "coordination/lock_table.h"
 #include "node/loss_signals.h"
 #include "node/member_list.h"
 #include "node/node_options.h"
+#include "node/outsider_locate.h"
 #include "node/self_description.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/network_host.h"
-#include "quern/cluster/protocol_message.h"
 #include "quern/cluster/run_and_wait.h"
 #include "quern/cluster/v1/cluster.pb.h"
-#include "quern/cluster/wire_convert.h"
-#include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/system.h"
 
 namespace quern::cluster {
@@ -22,9 +21,6 @@ constexpr Duration kOwnProbeTimeout = std::chrono::seconds(5);
 // How long a member that left properly is still listened to, for its last replies and for tells
 // that it forwards.
 constexpr Duration kGoodbye = std::chrono::seconds(1);
-// Requests from outside the cluster carry no deadline. Their callers give up earlier and ask
-// another gateway.
-constexpr Duration kOutsiderPatience = std::chrono::seconds(5);
 
 }  // namespace
 
@@ -69,6 +65,7 @@ NodeImpl::~NodeImpl() {
     if (directory_ != nullptr) directory_->Close();  // peers repeat their requests at other members
     directory_.reset();
     relocator_.reset();
+    locks_.reset();
     membership_.reset();
     if (leave_ != nullptr) leave_->Stop();
     if (context_.network != nullptr) context_.network->Stop();
@@ -82,6 +79,7 @@ Status NodeImpl::TakeSeat() {
       NetworkSeat::Take(system_, {.name = "node " + options_.node_id, .has_lease = true});
   if (!seat.ok()) return seat.status();
   seat_.emplace(*std::move(seat));
+  system_.Service<LockService>().Expect(options_.expected_members);
   return absl::OkStatus();
 }
 
@@ -226,12 +224,31 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
     membership.ends_with_store = true;
     membership.store_lost_writes = LossSignals({&records_, &leases_, options_.states});
   }
+  StartLocks(store);
   membership_ = std::make_unique<Membership>(membership, records_, leases_, executor(),
                                              *options_.clock, *options_.random, *options_.logger,
                                              protocol_port_.get(), observer);
   leave_ = std::make_unique<GracefulLeave>(
       context_, GracefulLeave::Parts{*membership_, *directory_, *caller_, *receiver_, *seat_,
-                                     gossip_, *relocator_});
+                                     gossip_, *relocator_, *locks_});
+}
+
+void NodeImpl::StartLocks(const StoreIdentity& store) {
+  locks_ = std::make_unique<LockTable>(
+      system_.Service<LockService>(),
+      LockNode{.cluster = options_.cluster_id,
+               .name = options_.node_id,
+               .process = context_.process_id,
+               .store = store,
+               .lease = options_.lease,
+               .plane = records_,
+               .executor = executor(),
+               .network = *context_.network,
+               .clock = *options_.clock,
+               .random = *options_.random,
+               .logger = *options_.logger,
+               .post = std::bind_front(&ScopedExecutor::Post, context_.scoped_io),
+               .fetch_view = [this](uint64_t at_least) { protocol_port_->FetchView(at_least); }});
 }
 
 Status NodeImpl::RunOnExecutor(Duration limit, std::function<void(Membership::Done)> work) {
@@ -312,6 +329,7 @@ void NodeImpl::OnView(const ViewPtr& view, bool continuous) {
   gossip_.OnView();
   directory_->OnView(view, continuous);
   relocator_->OnView(previous.get());
+  locks_->OnView(view);
   views_.Publish(*view);
 }
 
@@ -339,12 +357,14 @@ void NodeImpl::OnServingUntil(Time until) {
   directory_->OnServingUntil(until);
   context_.fence.SetServingUntil(until, executor());
   relocator_->OnServingUntil(until);
+  locks_->OnServingUntil(until);
 }
 
 void NodeImpl::OnEvicted(const Status& why) {
   options_.logger->Log(LogLevel::kError, "evicted from the view; nothing is served here any more",
                        {{"node", options_.node_id}, {"why", why.ToString()}});
   context_.fence.SetEvicted(why);
+  locks_->OnEvicted(why);
   if (options_.on_store_left) options_.on_store_left(membership_->former_store());
   for (const ActivationInfo& activation : context_.port.Activations()) {
     context_.port.Deactivate(activation.id, why);
@@ -367,6 +387,7 @@ void NodeImpl::OnFrozen(const Status& why) {
                        "the control plane has lost writes; nothing new is claimed here",
                        {{"node", options_.node_id}, {"why", why.ToString()}});
   directory_->Freeze();
+  locks_->OnFrozen();
 }
 
 // ---- Messages
@@ -418,7 +439,7 @@ void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::Sys
   if (RemoteActors::Handles(body.type)) return actors_->OnMessage(from, body, reply);
   if (!IsMember(from)) {
     if (body.type == v1::LocateRequest::descriptor()->full_name())
-      return LocateForOutsider(body, reply);
+      return LocateForOutsider(*directory_, *options_.clock, body, reply);
     if (IsMembersRequest(body.type) && reply) {
       if (context_.view != nullptr) return reply(AnswerMembersRequest(body, *context_.view));
       return reply(absl::UnavailableError("node " + options_.node_id + " has not joined yet"));
@@ -427,38 +448,10 @@ void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::Sys
     return;
   }
   if (Membership::Handles(body.type)) return membership_->OnMessage(from, body);
+  if (LockTable::Handles(body.type)) return locks_->OnMessage(body, reply);
   if (GrainDirectory::Handles(body.type))
     return directory_->OnMessage(from, std::move(body), std::move(reply));
   if (reply) reply(absl::UnimplementedError("unknown system message " + body.type));
-}
-
-void NodeImpl::LocateForOutsider(const remoting::SystemBody& body, const ReplySystem& reply) {
-  v1::LocateRequest request;
-  if (!reply) return;
-  if (!request.ParseFromString(body.bytes))
-    return reply(absl::DataLossError("malformed " + body.type));
-  const StatusOr<GrainId> id = FromProto(request.grain());
-  if (!id.ok()) return reply(id.status());
-  directory_->Locate(*id, FromProto(request.stale_epoch()),
-                     options_.clock->Now() + kOutsiderPatience,
-                     [id = *id, reads_failure = request.reads_failure(),
-                      reply](const StatusOr<Location>& location) {
-                       v1::LocateReply answer;
-                       if (!location.ok()) {
-                         const Status& why = location.status();
-                         if (!reads_failure || !IsActivationOutcome(why))
-                           return reply(WithoutOutcomeMark(why));
-                         ToProto(why, answer.mutable_failure());
-                         return reply(Pack(answer));
-                       }
-                       v1::Activation* activation = answer.mutable_activation();
-                       ToProto(id, activation->mutable_grain());
-                       ToProto(location->epoch, activation->mutable_epoch());
-                       activation->set_address(location->peer.address);
-                       activation->set_process_id(ToBytes(location->peer.process_id));
-                       activation->set_state(v1::ACTIVATION_STATE_ACTIVE);
-                       reply(Pack(answer));
-                     });
 }
 
 void NodeImpl::OnSessionUp(const remoting::NodeIdentity& peer) {

@@ -26,6 +26,8 @@
 
 namespace quern::cluster {
 
+class LockTable;
+
 class NodeImpl : public Node,
                  private Locator,
                  private remoting::NetworkHandler,
@@ -83,7 +85,6 @@ class NodeImpl : public Node,
 
   void LogRefusal(const remoting::NodeIdentity& client, const Status& why);
   bool IsMember(const remoting::NodeIdentity& peer) const;
-  void LocateForOutsider(const remoting::SystemBody& body, const ReplySystem& reply);
   void Remove(const Member& member);
 
   Status SetDrained(bool drained, Duration timeout);
@@ -94,6 +95,7 @@ class NodeImpl : public Node,
   Status Join();
   void BeginJoin(const Membership::Done& done);
   void StartProtocols(const StoreIdentity& store);
+  void StartLocks(const StoreIdentity& store);
 
   // Runs `work` on the executor and waits until it has called back. DEADLINE_EXCEEDED after
   // `limit`.
@@ -118,6 +120,7 @@ class NodeImpl : public Node,
   std::unique_ptr<ProtocolPort> protocol_port_;
   std::unique_ptr<GrainDirectory> directory_;
   std::unique_ptr<Relocator> relocator_;
+  std::unique_ptr<LockTable> locks_;
   std::unique_ptr<Membership> membership_;
   std::unique_ptr<GracefulLeave> leave_;
 };

@@ -49,6 +49,10 @@ Status ValidatePlacement(const NodeOptions& options) {
     return absl::InvalidArgumentError("node: min_members must be from 1 to " +
                                       std::to_string(kMembersMax));
   }
+  if (options.expected_members < 0 || static_cast<size_t>(options.expected_members) > kMembersMax) {
+    return absl::InvalidArgumentError("node: expected_members must be from 0 to " +
+                                      std::to_string(kMembersMax));
+  }
   if (options.moves_per_second < 1) {
     return absl::InvalidArgumentError(
         "node: moves_per_second must be at least 1; disable_relocation keeps grains where they "

@@ -193,6 +193,8 @@ struct ClusterNodeOptions {
   // activations end, and one lease later the cluster continues with the state that is left. False: nodes
   // claim nothing new until all of them are restarted.
   bool recover_control_plane = true;
+  // The usual size of the cluster, of which a majority is a quorum (quern/quorum.h). 0: any size is.
+  int expected_members = 0;
 };
 
 class ClusterNode {

@@ -182,6 +182,7 @@ constexpr Variable kVariables[] = {
     {"LABELS", SetList<&Options::labels>},
     {"MIN_MEMBERS", SetCount<&Options::min_members>},
     {"MIN_MEMBERS_TIMEOUT", SetTime<&Options::min_members_timeout>},
+    {"EXPECTED_MEMBERS", SetCount<&Options::expected_members>},
     {"MOVES_PER_SECOND", SetCount<&Options::moves_per_second>},
     {"DISABLE_RELOCATION", SetFlag<&Options::disable_relocation>},
     {"KEY_FILE", SetText<&Options::key_file>},

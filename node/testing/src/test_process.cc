@@ -51,6 +51,7 @@ cluster::NodeOptions TestProcess::OptionsOfNode() {
   node.roles = options_.roles;
   node.labels = options_.labels;
   node.min_members = options_.min_members;
+  node.expected_members = options_.expected_members;
   node.min_members_timeout = options_.min_members_timeout;
   node.moves_per_second = options_.moves_per_second;
   node.disable_relocation = options_.disable_relocation;

@@ -10,6 +10,7 @@
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/network_port.h"
+#include "scheduler/callback_wait.h"
 #include "scheduler/scheduler.h"
 #include "system/actor_listing.h"
 #include "system/signals.h"
@@ -149,6 +150,13 @@ System* internal::SystemOf(const Cell& cell) {
 
 Time internal::StopDeadlineOf(const System& system) { return system.core()->stop_deadline(); }
 Random& internal::RandomOf(const System& system) { return system.core()->random(); }
+
+bool internal::AwaitCallIn(System& system, Time deadline,
+                           const std::function<void(std::function<void()>)>& arm) {
+  CallbackWait<bool> wait(system.core());
+  arm([callback = wait.callback()] { callback(true); });
+  return wait.Wait(deadline, /*cancellable=*/true) != Waiter::Outcome::kCancelled;
+}
 
 StateStore& internal::StateStoreOf(const System& system) {
   return *system.core()->options().state_store;

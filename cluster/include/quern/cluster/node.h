@@ -105,6 +105,8 @@ struct NodeOptions {
   // With on_store_left: the result of that recovery. The join fails if the store is another one by then,
   // instead of taking it for a new one. With id 0 the node reads or creates the identity.
   StoreIdentity store = {};
+  // The usual size of the cluster, of which a majority is a quorum (quern/quorum.h). 0: any size is.
+  int expected_members = 0;
 };
 
 // A member as other nodes see it.

@@ -47,7 +47,7 @@ struct TestClusterOptions {
   int nodes = 3;                       // at least 1
   std::vector<HostedKind> kinds = {};  // of every node
   // Changes the options of a node, each time that it starts. These count: `kinds`, `roles`, `labels`,
-  // `lease`, `join_timeout`, `min_members`, `min_members_timeout`, `moves_per_second`,
+  // `lease`, `join_timeout`, `expected_members`, `min_members`, `min_members_timeout`, `moves_per_second`,
   // `disable_relocation`, `wire`, `log` (here kError by default), `log_format`, and `system` except for
   // its name, clock and random numbers.
   std::function<void(int node, ClusterNodeOptions& options)> configure = nullptr;

@@ -8,6 +8,10 @@
 
 #include "quern/runtime/clock.h"
 
+namespace quern {
+class System;
+}
+
 namespace quern::internal {
 
 // Returns true on a worker, and false on a plain thread.
@@ -16,6 +20,10 @@ bool OnFiber();
 // Passes a function to `arm`, and waits until that is called or `timeout` has passed. Any thread may
 // call it, also after the wait. Returns false if the wait was cancelled. Fibers only. Suspends.
 bool AwaitCall(Duration timeout, const std::function<void(std::function<void()>)>& arm);
+
+// The same for any caller, until a time of the System's clock. It blocks a plain thread.
+bool AwaitCallIn(System& system, Time deadline,
+                 const std::function<void(std::function<void()>)>& arm);
 
 }  // namespace quern::internal
 

@@ -1,0 +1,139 @@
+#include "coordination/cached_record.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "quern/cluster/control_plane_limits.h"
+#include "quern/cluster/lock_limits.h"
+
+namespace quern::cluster {
+namespace {
+
+constexpr Duration kConflictPauseMin = std::chrono::microseconds(250);
+constexpr int kDoublingsMax = 8;
+
+Duration Doubled(Duration pause, int times) {
+  return pause * (1 << std::min(times, kDoublingsMax));
+}
+
+}  // namespace
+
+CachedRecord::CachedRecord(LockContext& context, std::string key,
+                           google::protobuf::MessageLite& value, Changed changed)
+    : context_(context), key_(std::move(key)), value_(value), changed_(std::move(changed)) {}
+
+template <typename Handler>
+auto CachedRecord::Posted(Handler handler) {
+  return [&executor = context_.node.executor, alive = std::weak_ptr(alive_),
+          handler = std::move(handler)](auto result) mutable {
+    executor.Post([alive, handler, result = std::move(result)] {
+      if (!alive.expired()) handler(result);
+    });
+  };
+}
+
+void CachedRecord::After(Duration pause, std::function<void()> closure) {
+  context_.node.executor.PostAfter(pause,
+                                   [alive = std::weak_ptr(alive_), run = std::move(closure)] {
+                                     if (!alive.expired()) run();
+                                   });
+}
+
+void CachedRecord::Read() {
+  busy_ = true;
+  Get(std::nullopt);
+}
+
+// `failed_at` is the revision at which a write has just failed. Only a later one is news then.
+void CachedRecord::Get(std::optional<uint64_t> failed_at) {
+  const Sent sent{context_.last_number, context_.node.clock.Now()};
+  const auto on_read = [this, sent, failed_at](const StatusOr<Record>& read) {
+    const bool wrote = failed_at.has_value();
+    const bool missing = absl::IsNotFound(read.status());
+    if (!read.ok() && !missing) return Fail(std::string(read.status().message()), wrote);
+    if (read.ok()) Learn(*read);
+    // Only a compare-and-set can tell a deleted record from a stale read, so the next one creates it.
+    seems_deleted_ = missing && wrote && !seems_deleted_;
+    if (wrote && revision_ <= *failed_at) return Fail("it does not confirm a write", wrote);
+    Succeed(sent, wrote);
+  };
+  context_.node.plane.Get(Table::kControl, key_, kStoreAttemptMax, Posted(on_read));
+}
+
+void CachedRecord::Write(const google::protobuf::MessageLite& next) {
+  busy_ = true;
+  const Sent sent{context_.last_number, context_.node.clock.Now()};
+  std::string bytes = next.SerializeAsString();
+  auto done = Posted([this, sent, expected = revision_, bytes](const CasResult& result) {
+    OnWritten(sent, expected, {key_, bytes, result.revision}, result);
+  });
+  ControlPlane& plane = context_.node.plane;
+  if (revision_ == 0 || seems_deleted_) {
+    plane.Create(Table::kControl, key_, std::move(bytes), kStoreAttemptMax, std::move(done));
+  } else {
+    plane.Update(Table::kControl, key_, std::move(bytes), revision_, kStoreAttemptMax,
+                 std::move(done));
+  }
+}
+
+void CachedRecord::OnWritten(const Sent& sent, uint64_t expected, Record written,
+                             const CasResult& result) {
+  if (result.outcome == CasOutcome::kApplied) {
+    conflicts_ = 0;
+    seems_deleted_ = false;
+    Learn(written);
+    return Succeed(sent, /*wrote=*/true);
+  }
+  if (result.outcome == CasOutcome::kUnsent) return Fail(result.detail, /*wrote=*/true);
+  if (result.outcome == CasOutcome::kUnknown) {
+    trouble_ = "a write got no answer";
+    if (revision_ == expected) unsettled_at_ = expected;
+  }
+  if (conflicts_++ == 0) return Get(expected);
+  // Writers that keep colliding are spread by exponential backoff with full jitter.
+  const auto range = static_cast<uint64_t>(Doubled(kConflictPauseMin, conflicts_ - 1).count());
+  After(Duration(context_.node.random.Below(range)), [this, expected] { Get(expected); });
+}
+
+// A write applies only at the revision that it expects, so any later state settles it.
+void CachedRecord::Learn(const Record& record) {
+  if (record.revision <= revision_) return;
+  revision_ = record.revision;
+  unsettled_at_.reset();
+  corrupt_ = !value_.ParseFromString(record.value);
+  if (corrupt_) value_.Clear();
+}
+
+void CachedRecord::Succeed(const Sent& sent, bool wrote) {
+  fresh_through_ = sent.number;
+  fresh_at_ = sent.at;
+  failures_ = 0;
+  trouble_.clear();
+  busy_ = false;
+  changed_(wrote);
+}
+
+void CachedRecord::Fail(std::string trouble, bool wrote) {
+  trouble_ = trouble.empty() ? "it cannot be reached" : std::move(trouble);
+  After(std::min(Doubled(kStoreBackoffMin, failures_++), kStoreBackoffMax), [this, wrote] {
+    busy_ = false;
+    changed_(wrote);
+  });
+}
+
+void CachedRecord::Watch() {
+  if (watch_ != nullptr || context_.watches >= kElectionWatchesMax) return;
+  ++context_.watches;
+  watch_ = context_.node.plane.Watch(
+      Table::kControl, key_, Posted([this](const WatchEvent& event) {
+        if (event.kind != WatchEvent::Kind::kPut || event.record.revision <= revision_) return;
+        Learn(event.record);
+        changed_(false);
+      }));
+}
+
+void CachedRecord::StopWatching() {
+  if (std::exchange(watch_, nullptr) != nullptr) --context_.watches;
+}
+
+}  // namespace quern::cluster

@@ -1,0 +1,92 @@
+// The newest known state of one record that several processes change, with at most one call to the
+// control plane under way. It never repeats a write: after a failure it reads the record, pauses if that
+// does not help, and lets its owner plan again.
+//
+// Executor only. No callback runs after it is destroyed.
+
+#ifndef QUERN_CLUSTER_SRC_COORDINATION_CACHED_RECORD_H_
+#define QUERN_CLUSTER_SRC_COORDINATION_CACHED_RECORD_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include <google/protobuf/message_lite.h>
+
+#include "coordination/lock_context.h"
+
+namespace quern::cluster {
+
+class CachedRecord {
+ public:
+  // Called when the record is no longer busy, or a watch has changed it. `wrote`: after a Write(),
+  // whatever became of it.
+  using Changed = std::function<void(bool wrote)>;
+
+  // `value` receives each newer state, and must outlive this object.
+  CachedRecord(LockContext& context, std::string key, google::protobuf::MessageLite& value,
+               Changed changed);
+  ~CachedRecord() { StopWatching(); }
+
+  // Neither may be called while busy().
+  void Read();
+  void Write(const google::protobuf::MessageLite& next);
+
+  // Begins to watch the record, unless the node has kElectionWatchesMax watches. Idempotent.
+  void Watch();
+  void StopWatching();
+
+  const std::string& key() const { return key_; }
+  uint64_t revision() const { return revision_; }  // 0: there is no record
+  bool busy() const { return busy_; }
+  bool corrupt() const { return corrupt_; }  // the value is empty then
+
+  // Returns LockContext::last_number as of the latest call that has told the record's state; 0 before.
+  uint64_t fresh_through() const { return fresh_through_; }
+  Time fresh_at() const { return fresh_at_; }
+
+  // Returns true while a write with an unknown outcome may still be applied. Another write ends that.
+  bool unsettled() const { return unsettled_at_.has_value(); }
+
+  // Returns why the latest call has failed, or an empty string.
+  const std::string& trouble() const { return trouble_; }
+
+ private:
+  struct Sent {
+    uint64_t number = 0;
+    Time at{};
+  };
+
+  template <typename Handler>
+  auto Posted(Handler handler);
+
+  void Get(std::optional<uint64_t> failed_at);
+  void OnWritten(const Sent& sent, uint64_t expected, Record written, const CasResult& result);
+  void Learn(const Record& record);
+  void Succeed(const Sent& sent, bool wrote);
+  void Fail(std::string trouble, bool wrote);
+  void After(Duration pause, std::function<void()> closure);
+
+  LockContext& context_;
+  const std::string key_;
+  google::protobuf::MessageLite& value_;
+  const Changed changed_;
+  uint64_t revision_ = 0;
+  uint64_t fresh_through_ = 0;
+  Time fresh_at_ = Time::min();
+  std::optional<uint64_t> unsettled_at_;  // the revision that the unknown write expected
+  bool busy_ = false;
+  bool corrupt_ = false;
+  bool seems_deleted_ = false;
+  int failures_ = 0;   // in a row
+  int conflicts_ = 0;  // writes in a row that were not applied
+  std::string trouble_;
+  std::unique_ptr<WatchHandle> watch_;
+  const std::shared_ptr<const int> alive_ = std::make_shared<const int>(0);
+};
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_COORDINATION_CACHED_RECORD_H_

@@ -1,0 +1,196 @@
+#include "coordination/lock_agent.h"
+
+#include <algorithm>
+#include <string>
+
+#include <absl/strings/str_cat.h>
+
+#include "quern/cluster/lock_limits.h"
+#include "quern/cluster/process_id.h"
+#include "quern/cluster/protocol_message.h"
+
+namespace quern::cluster {
+namespace {
+
+std::string WhyTaken(const LockState& state) {
+  const std::vector<LockHolder>& holders = state.info.holders;
+  if (holders.empty()) return "other callers are ahead in its queue";
+  std::string text = absl::StrCat("it is held by ", state.is_own ? "a guard on this node, " : "",
+                                  holders.front().node);
+  if (holders.size() > 1) absl::StrAppend(&text, " and ", holders.size() - 1, " more");
+  return absl::StrCat(text, " (token ", holders.front().token.ToString(), ")");
+}
+
+}  // namespace
+
+LockAgent::LockAgent(LockContext& context, const KeySpace& keys, const LockName& name)
+    : context_(context),
+      name_(name),
+      lock_(context, keys.Key(name.type(), name.text), lock_value_,
+            [this](bool wrote) { OnLockChanged(wrote); }),
+      queue_(context, keys.Key(std::string(name.type()) + "_queue", name.text), queue_value_,
+             [this](bool wrote) { OnQueueChanged(wrote); }) {}
+
+void LockAgent::Add(std::shared_ptr<LockRequest> request) {
+  const uint64_t number = callers_.Add(std::move(request));
+  if (queue_.fresh_at() > context_.node.clock.Now() - kLockOrderSlack) {
+    queue_trusted_through_ = number;
+  }
+  Step();
+}
+
+void LockAgent::Add(const std::shared_ptr<LockReading>& reading) {
+  callers_.Add(reading);
+  if (reading->follows()) lock_.Watch();
+  Step();
+}
+
+void LockAgent::Withdraw(const LockRequest& request) {
+  callers_.Withdraw(request);
+  Step();
+}
+
+void LockAgent::Refresh() {
+  if (callers_.NewestUnanswered({}) != 0) {
+    lock_wanted_through_ = queue_wanted_through_ = ++context_.last_number;
+  }
+  Step();
+}
+
+void LockAgent::Tick(Duration poll_every) {
+  callers_.Review();
+  callers_.has_followers() ? lock_.Watch() : lock_.StopWatching();
+  const Time read_at = std::min(lock_.fresh_at(), queue_.fresh_at());
+  read_at <= context_.node.clock.Now() - poll_every ? Refresh() : Step();
+}
+
+bool LockAgent::only_holds() const {
+  return !name_.is_election && callers_.has_holders() && callers_.NewestUnanswered({}) == 0;
+}
+
+// A releaser writes the lock and then reads the queue, and a waiter writes the queue and then reads the
+// lock. So at least one of the two sees the other's write, as in Dekker's algorithm.
+void LockAgent::OnLockChanged(bool wrote) {
+  const bool is_full =
+      !lock_value_.grants().empty() && lock_value_.grants(0).claim().permits() == 0;
+  if (wrote && !is_full) queue_wanted_through_ = ++context_.last_number;
+  Step();
+}
+
+void LockAgent::OnQueueChanged(bool wrote) {
+  if (wrote) lock_wanted_through_ = ++context_.last_number;
+  Step();
+}
+
+LockSituation LockAgent::Situation() const {
+  return {.lock = lock_value_,
+          .revision = lock_.revision(),
+          .queue = queue_value_,
+          .process = context_.process,
+          .wishes = callers_.wishes(),
+          .is_in_use = [this](uint64_t number) { return callers_.IsInUse(number); },
+          .is_gone = [this](const v1::LockClaim& claim) { return context_.IsGone(claim); }};
+}
+
+void LockAgent::Step() {
+  const Status impediment = context_.impediment();
+  callers_.Reconcile(lock_value_, lock_.revision(), impediment.ok());
+  if (!impediment.ok()) callers_.RefuseTries(impediment, UINT64_MAX, {});
+  if (lock_.busy()) {
+    if (Status trouble = Trouble(); !trouble.ok()) callers_.SetObstacle(std::move(trouble));
+    return;
+  }
+  if (lock_.corrupt()) {
+    const std::string why =
+        "its record " + lock_.key() + " is corrupt; use another name, or delete it";
+    callers_.Refuse({absl::DataLossError(why)}, lock_.fresh_through());
+  }
+  const bool may_grant = impediment.ok() && lock_.fresh_through() != 0 && !lock_.corrupt();
+  const LockSituation situation = Situation();
+  const LockPlan plan = PlanLock(
+      situation, {.may_grant = may_grant,
+                  .queue_known_through = std::max(queue_.fresh_through(), queue_trusted_through_),
+                  .overtakes = Overtakes()});
+  Answer(situation, plan, impediment);
+  const uint64_t unanswered = callers_.NewestUnanswered(plan.granted);
+
+  if (plan.needs_write || lock_.unsettled()) {
+    lock_.Write(plan.lock);
+  } else {
+    Offer(plan);
+    if (lock_.fresh_through() < std::max(unanswered, lock_wanted_through_)) lock_.Read();
+  }
+  if (queue_.busy()) return;
+  const QueuePlan queue = PlanQueue(situation, plan.granted, may_grant ? known_through() : 0);
+  if (queue.needs_write || queue_.unsettled()) {
+    queue_.Write(queue.queue);
+  } else if (queue_.fresh_through() < std::max(unanswered, queue_wanted_through_)) {
+    queue_.Read();
+  }
+}
+
+// A waiter whose process is paused would block a free lock until its eviction. Each such process gets
+// one interval of renewal.
+size_t LockAgent::Overtakes() const {
+  if (!stall_ || stall_->revision != lock_.revision()) return 0;
+  return static_cast<size_t>((lock_.fresh_at() - stall_->since) / context_.node.lease.renew_every);
+}
+
+void LockAgent::Offer(const LockPlan& plan) {
+  if (!plan.due) return stall_.reset();
+  if (stall_ && stall_->revision == lock_.revision() && stall_->ticket == plan.due->ticket())
+    return;
+  stall_ = {lock_.revision(), plan.due->ticket(), lock_.fresh_at()};
+  const Member* const member =
+      context_.view->Find(ProcessIdFromBytes(plan.due->claim().process_id()));
+  if (member == nullptr) return;
+  v1::LockOffer offer;
+  offer.set_key(lock_.key());
+  context_.node.network.SendSystem(member->peer(), Pack(offer));
+}
+
+void LockAgent::Answer(const LockSituation& situation, const LockPlan& plan,
+                       const Status& impediment) {
+  const Status unanswered = impediment.ok() ? Trouble() : impediment;
+  const bool is_asked = callers_.NewestUnanswered(plan.granted) != 0;
+  if (!is_asked || known_through() == 0) {
+    return callers_.SetObstacle(unanswered.ok() ? Obstacle().Get() : unanswered);
+  }
+  const LockState state = StateOf(situation);
+  const std::string taken = WhyTaken(state);
+  callers_.SetObstacle(unanswered.ok() ? absl::DeadlineExceededError(taken) : unanswered);
+  callers_.RefuseTries(absl::AbortedError(taken), known_through(), plan.granted);
+  callers_.Publish(state, known_through());
+}
+
+Status LockAgent::Trouble() const {
+  const std::string& trouble = lock_.trouble().empty() ? queue_.trouble() : lock_.trouble();
+  if (trouble.empty()) return absl::OkStatus();
+  return absl::UnavailableError("the control plane is unavailable or has no quorum: " + trouble);
+}
+
+LockState LockAgent::StateOf(const LockSituation& situation) const {
+  LockState state;
+  state.newest = {context_.node.store.number, lock_.revision()};
+  for (const v1::LockGrant& grant : lock_value_.grants()) {
+    if (context_.IsGone(grant.claim())) continue;
+    if (state.info.holders.empty()) {
+      state.process = grant.claim().process_id();
+      state.number = grant.claim().number();
+      state.is_own = state.process == context_.process;
+    }
+    FencingToken token = state.newest;
+    if (grant.revision() != 0) token.revision = grant.revision();
+    state.info.holders.push_back({grant.node(), token, grant.claim().permits(), grant.value()});
+  }
+  if (!callers_.has_readings()) return state;
+  // The own waiters are counted here, because not all of them have a place in the queue.
+  state.info.waiters = callers_.wishes().size();
+  for (const v1::LockQueue::Waiter& waiter : queue_value_.waiters()) {
+    if (waiter.claim().process_id() == context_.process) continue;
+    if (StillWaits(situation, waiter)) ++state.info.waiters;
+  }
+  return state;
+}
+
+}  // namespace quern::cluster

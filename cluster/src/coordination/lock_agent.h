@@ -1,0 +1,79 @@
+// A LockAgent acts for all callers of one node on one lock. After each event it compares the two records
+// of the lock with what the callers want, and begins the write or the read that is needed next
+// (docs/internals/locks.md). Executor only.
+
+#ifndef QUERN_CLUSTER_SRC_COORDINATION_LOCK_AGENT_H_
+#define QUERN_CLUSTER_SRC_COORDINATION_LOCK_AGENT_H_
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "coordination/cached_record.h"
+#include "coordination/lock_callers.h"
+#include "coordination/lock_rules.h"
+
+namespace quern::cluster {
+
+class LockAgent {
+ public:
+  LockAgent(LockContext& context, const KeySpace& keys, const LockName& name);
+
+  void Add(std::shared_ptr<LockRequest> request);
+  void Add(const std::shared_ptr<LockReading>& reading);
+  void Withdraw(const LockRequest& request);
+
+  // Reads both records again if a caller waits or observes.
+  void Refresh();
+
+  // Called at intervals unless only_holds(). Refreshes records that are older than `poll_every`.
+  void Tick(Duration poll_every);
+
+  LockCallers& callers() { return callers_; }
+  const LockName& name() const { return name_; }
+
+  // Returns true if the agent may be destroyed: it has no callers, and nothing of it is in the records.
+  bool idle() const { return callers_.empty() && is_quiet(); }
+
+  // Returns true if nothing will happen until a caller acts or the lease ends.
+  bool only_holds() const;
+
+ private:
+  // The first waiter, while it could take the lock and does not.
+  struct Stall {
+    uint64_t revision = 0;
+    uint64_t ticket = 0;
+    Time since{};
+  };
+
+  void Step();
+  LockSituation Situation() const;
+  size_t Overtakes() const;
+  void Offer(const LockPlan& plan);
+  void Answer(const LockSituation& situation, const LockPlan& plan, const Status& impediment);
+  LockState StateOf(const LockSituation& situation) const;
+  Status Trouble() const;
+  void OnLockChanged(bool wrote);
+  void OnQueueChanged(bool wrote);
+  uint64_t known_through() const { return std::min(lock_.fresh_through(), queue_.fresh_through()); }
+  bool is_quiet() const { return !lock_.busy() && !queue_.busy(); }
+
+  LockContext& context_;
+  const LockName name_;
+  LockCallers callers_{context_};
+  v1::LockRecord lock_value_;
+  v1::LockQueue queue_value_;
+  CachedRecord lock_;
+  CachedRecord queue_;
+  // Each record is read until it is fresh through this number.
+  uint64_t lock_wanted_through_ = 0;
+  uint64_t queue_wanted_through_ = 0;
+  // Wishes up to this number arrived so soon after a read of the queue that they need none of their own.
+  uint64_t queue_trusted_through_ = 0;
+  std::optional<Stall> stall_;
+};
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_COORDINATION_LOCK_AGENT_H_

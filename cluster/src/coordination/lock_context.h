@@ -1,0 +1,66 @@
+// The objects and the state that all locks of one node share. The LockTable owns it. Executor only.
+
+#ifndef QUERN_CLUSTER_SRC_COORDINATION_LOCK_CONTEXT_H_
+#define QUERN_CLUSTER_SRC_COORDINATION_LOCK_CONTEXT_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <unordered_set>
+
+#include "coordination/lock_request.h"
+#include "quern/cluster/control_plane.h"
+#include "quern/cluster/keys.h"
+#include "quern/cluster/lease_times.h"
+#include "quern/cluster/store_incarnation.h"
+#include "quern/cluster/v1/lock.pb.h"
+#include "quern/cluster/view.h"
+#include "quern/runtime/executor.h"
+#include "quern/runtime/logger.h"
+#include "quern/runtime/random.h"
+
+namespace quern::cluster {
+
+// The parts of a node that its locks use. All references must outlive the LockTable.
+struct LockNode {
+  std::string cluster;
+  std::string name;
+  remoting::ProcessId process{};
+  StoreIdentity store;
+  LeaseTimes lease;
+  ControlPlane& plane;  // it must stop calling back before the executor ends
+  Executor& executor;
+  remoting::Network& network;
+  Clock& clock;
+  Random& random;
+  Logger& logger;
+  std::function<void(Executor::Closure)> post;  // for any thread, also after the node has ended
+  std::function<void(uint64_t at_least)> fetch_view;
+};
+
+struct LockContext {
+  // Returns true if the process has stopped serving for ever. A view that is older than the process says
+  // nothing about it, so a newer one is fetched.
+  bool IsGone(const v1::LockClaim& claim) const {
+    if (view->version >= claim.incarnation()) return !members.contains(claim.process_id());
+    node.fetch_view(claim.incarnation());
+    return false;
+  }
+
+  const LockNode node;
+  const std::string process;  // as bytes
+  const std::shared_ptr<LockCounts> counts;
+  ViewPtr view{};
+  std::unordered_set<std::string> members{};  // the process ids in `view`
+  uint64_t incarnation = 0;                   // of this process
+  // Why no lock may be taken now, or OK.
+  std::function<Status()> impediment{};
+  // Orders claims, readings and calls to the control plane within this process.
+  uint64_t last_number = 0;
+  int watches = 0;
+};
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_COORDINATION_LOCK_CONTEXT_H_

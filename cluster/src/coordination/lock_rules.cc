@@ -1,0 +1,152 @@
+#include "coordination/lock_rules.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "quern/cluster/lock_limits.h"
+
+namespace quern::cluster {
+namespace {
+
+// The sum of the claims that hold a lock.
+class Occupancy {
+ public:
+  bool Fits(const v1::LockClaim& claim) const {
+    if (claim.permits() == 0) return holders_ == 0;
+    return !exclusive_ && holders_ < kLockHoldersMax &&
+           permits_ + claim.permits() <= std::min(capacity_, CapacityOf(claim));
+  }
+
+  void Add(const v1::LockClaim& claim) {
+    ++holders_;
+    exclusive_ |= claim.permits() == 0;
+    permits_ += claim.permits();
+    capacity_ = std::min(capacity_, CapacityOf(claim));
+  }
+
+ private:
+  static uint64_t CapacityOf(const v1::LockClaim& claim) {
+    return claim.capacity() == 0 ? UINT64_MAX : claim.capacity();
+  }
+
+  int holders_ = 0;
+  bool exclusive_ = false;
+  uint64_t permits_ = 0;
+  uint64_t capacity_ = UINT64_MAX;
+};
+
+class LockPlanner {
+ public:
+  LockPlanner(const LockSituation& situation, const GrantLimits& limits)
+      : situation_(situation), limits_(limits) {}
+
+  LockPlan Plan() && {
+    KeepLiveGrants();
+    if (ServeQueue()) ServeNewcomers();
+    return std::move(plan_);
+  }
+
+ private:
+  // The grants of processes that are gone are dropped only by a write that is needed anyway.
+  void KeepLiveGrants() {
+    plan_.lock = situation_.lock;
+    plan_.lock.clear_grants();
+    for (const v1::LockGrant& grant : situation_.lock.grants()) {
+      const bool is_own = grant.claim().process_id() == situation_.process;
+      if (is_own && !situation_.is_in_use(grant.claim().number())) {
+        plan_.needs_write = true;
+      } else if (is_own || !situation_.is_gone(grant.claim())) {
+        v1::LockGrant& kept = *plan_.lock.add_grants() = grant;
+        if (kept.revision() == 0) kept.set_revision(situation_.revision);
+        occupancy_.Add(grant.claim());
+      }
+    }
+  }
+
+  // Returns true if no waiter is left.
+  bool ServeQueue() {
+    std::set<std::string_view> passed;
+    for (const v1::LockQueue::Waiter& waiter : situation_.queue.waiters()) {
+      if (!StillWaits(situation_, waiter)) continue;
+      if (!occupancy_.Fits(waiter.claim())) return false;
+      if (waiter.claim().process_id() == situation_.process) {
+        if (!Grant(waiter.claim().number())) return false;
+        plan_.lock.set_served(waiter.ticket());
+        continue;
+      }
+      if (!plan_.due) plan_.due = waiter;
+      passed.insert(waiter.claim().process_id());
+      if (passed.size() > limits_.overtakes) return false;
+    }
+    return true;
+  }
+
+  void ServeNewcomers() {
+    for (const auto& [number, wish] : situation_.wishes) {
+      if (plan_.granted.contains(number)) continue;
+      if (number > limits_.queue_known_through || !Grant(number)) return;
+    }
+  }
+
+  bool Grant(uint64_t number) {
+    const v1::LockGrant& grant = situation_.wishes.at(number).grant;
+    if (!limits_.may_grant || !occupancy_.Fits(grant.claim())) return false;
+    if (!plan_.granted.insert(number).second) return true;  // a damaged queue names it twice
+    *plan_.lock.add_grants() = grant;
+    occupancy_.Add(grant.claim());
+    plan_.needs_write = true;
+    return true;
+  }
+
+  const LockSituation& situation_;
+  const GrantLimits& limits_;
+  LockPlan plan_;
+  Occupancy occupancy_;
+};
+
+}  // namespace
+
+LockPlan PlanLock(const LockSituation& situation, const GrantLimits& limits) {
+  return LockPlanner(situation, limits).Plan();
+}
+
+bool StillWaits(const LockSituation& situation, const v1::LockQueue::Waiter& waiter) {
+  if (waiter.ticket() <= situation.lock.served()) return false;
+  return waiter.claim().process_id() == situation.process
+             ? situation.wishes.contains(waiter.claim().number())
+             : !situation.is_gone(waiter.claim());
+}
+
+QueuePlan PlanQueue(const LockSituation& situation, const std::set<uint64_t>& granted,
+                    uint64_t blocked_through) {
+  QueuePlan plan{.queue = situation.queue};
+  std::set<uint64_t> queued;
+  auto& waiters = *plan.queue.mutable_waiters();
+  const auto has_ended = [&](const v1::LockQueue::Waiter& waiter) {
+    const bool is_own = waiter.claim().process_id() == situation.process;
+    if (StillWaits(situation, waiter)) {
+      if (is_own) queued.insert(waiter.claim().number());
+      return false;
+    }
+    plan.needs_write |= is_own && waiter.ticket() > situation.lock.served();
+    return true;
+  };
+  waiters.erase(std::remove_if(waiters.begin(), waiters.end(), has_ended), waiters.end());
+
+  // A node with more callers than places refills them by halves, which saves a write per grant.
+  const bool overflows = situation.wishes.size() > kLockQueuePerNodeMax;
+  if (overflows && queued.size() > kLockQueuePerNodeMax / 2) return plan;
+  for (const auto& [number, wish] : situation.wishes) {
+    const bool full = queued.size() >= kLockQueuePerNodeMax || waiters.size() >= kLockQueueMax;
+    if (full || number > blocked_through) break;
+    if (!wish.queues || granted.contains(number) || !queued.insert(number).second) continue;
+    plan.queue.set_last_ticket(std::max(plan.queue.last_ticket(), situation.lock.served()) + 1);
+    v1::LockQueue::Waiter& waiter = *waiters.Add();
+    *waiter.mutable_claim() = wish.grant.claim();
+    waiter.set_ticket(plan.queue.last_ticket());
+    plan.needs_write = true;
+  }
+  return plan;
+}
+
+}  // namespace quern::cluster

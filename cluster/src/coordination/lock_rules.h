@@ -1,0 +1,71 @@
+// The rules by which one process changes the two records of a lock (docs/internals/locks.md). A process
+// adds and removes only its own entries, and removes those of processes that have left the view.
+//
+// Pure functions.
+
+#ifndef QUERN_CLUSTER_SRC_COORDINATION_LOCK_RULES_H_
+#define QUERN_CLUSTER_SRC_COORDINATION_LOCK_RULES_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "quern/cluster/v1/lock.pb.h"
+
+namespace quern::cluster {
+
+// A grant that a caller in this process waits for.
+struct LockWish {
+  v1::LockGrant grant;
+  bool queues = true;  // false for TryAcquire()
+};
+
+// The records and wishes of this process. Numbers are those of its claims, and rise with their arrival.
+struct LockSituation {
+  const v1::LockRecord& lock;
+  uint64_t revision = 0;  // of `lock`
+  const v1::LockQueue& queue;
+  const std::string& process;
+  const std::map<uint64_t, LockWish>& wishes;
+  std::function<bool(uint64_t number)> is_in_use;  // a guard or a wish has this number
+  std::function<bool(const v1::LockClaim&)> is_gone;
+};
+
+struct GrantLimits {
+  bool may_grant = true;
+  // Wishes up to this number may be granted without a place in the queue, because that was read for them.
+  uint64_t queue_known_through = 0;
+  size_t overtakes = 0;  // so many processes that do not take their turn are passed
+};
+
+struct LockPlan {
+  v1::LockRecord lock;
+  bool needs_write = false;
+  std::set<uint64_t> granted;
+  // The first waiter, if it belongs to another process and could take the lock.
+  std::optional<v1::LockQueue::Waiter> due;
+};
+
+// Returns the next lock record: without the grants that have ended, and with the wishes that are next.
+LockPlan PlanLock(const LockSituation& situation, const GrantLimits& limits);
+
+// Returns true if `waiter` has neither had its turn nor belongs to a process that is gone.
+bool StillWaits(const LockSituation& situation, const v1::LockQueue::Waiter& waiter);
+
+struct QueuePlan {
+  v1::LockQueue queue;
+  bool needs_write = false;
+};
+
+// Returns the next queue: without the wishes that were given up, and with those up to the number
+// `blocked_through` that are not among `granted`.
+QueuePlan PlanQueue(const LockSituation& situation, const std::set<uint64_t>& granted,
+                    uint64_t blocked_through);
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_COORDINATION_LOCK_RULES_H_

@@ -1,0 +1,99 @@
+#include "coordination/lock_service.h"
+
+#include <utility>
+
+#include <absl/strings/str_cat.h>
+
+#include "quern/quorum.h"
+#include "quern/runtime/metrics.h"
+#include "quern/runtime/system.h"
+
+namespace quern {
+
+int QuorumSize(System& system) { return system.Service<cluster::LockService>().quorum_size(); }
+
+bool HasQuorum(System& system) { return system.Service<cluster::LockService>().HasQuorum(); }
+
+Status WaitForQuorum(System& system, Duration timeout) {
+  const cluster::Patience patience{system, TimeAfter(system.clock().Now(), timeout)};
+  return system.Service<cluster::LockService>().AwaitPort(patience, /*needs_quorum=*/true).status();
+}
+
+namespace cluster {
+
+void LockService::Expect(int expected_members) {
+  monitor_.Update([&] {
+    expected_members_ = expected_members;
+    absence_ = {absl::UnavailableError("this node has not joined its cluster yet"), true};
+  });
+}
+
+void LockService::Attach(std::shared_ptr<LockPort> port, int members) {
+  monitor_.Update([&] {
+    port_ = std::move(port);
+    members_ = members;
+  });
+}
+
+void LockService::Detach(const LockPort* port, const Dismissal& dismissal) {
+  monitor_.Update([&] {
+    if (port_.get() != port) return;
+    port_.reset();
+    absence_ = dismissal;
+  });
+}
+
+void LockService::Stop() {
+  monitor_.Update([&] {
+    port_.reset();
+    absence_ = {absl::UnavailableError("the System has stopped")};
+  });
+}
+
+Status LockService::WhatIsMissing(bool needs_quorum) const {
+  if (port_ == nullptr) return absence_.why;
+  if (!needs_quorum) return absl::OkStatus();
+  if (port_->lease().HasPassed()) {
+    return absl::UnavailableError("there is no quorum: this node cannot renew its lease");
+  }
+  if (members_ >= QuorumOf(expected_members_)) return absl::OkStatus();
+  return absl::UnavailableError(absl::StrCat("there is no quorum: the cluster has ", members_,
+                                             " of ", expected_members_, " members, and needs ",
+                                             QuorumOf(expected_members_)));
+}
+
+StatusOr<std::shared_ptr<LockPort>> LockService::AwaitPort(const Patience& patience,
+                                                           bool needs_quorum) {
+  StatusOr<std::shared_ptr<LockPort>> result;
+  const Awaited end = monitor_.Await(patience, [&] {
+    if (Status missing = WhatIsMissing(needs_quorum); !missing.ok()) {
+      result = std::move(missing);
+      return port_ == nullptr && !absence_.may_rejoin;
+    }
+    result = port_;
+    return true;
+  });
+  if (end == Awaited::kCancelled) return CancelledWait();
+  return result;
+}
+
+int LockService::quorum_size() const {
+  return monitor_.Read([this] { return QuorumOf(expected_members_); });
+}
+
+bool LockService::HasQuorum() const {
+  return monitor_.Read([this] { return WhatIsMissing(/*needs_quorum=*/true).ok(); });
+}
+
+void LockService::AddMetrics(MetricsSnapshot& snapshot) const {
+  const auto add = [&](std::string_view name, MetricKind kind, int64_t value) {
+    snapshot.metrics.push_back({.name = name, .kind = kind, .value = static_cast<double>(value)});
+  };
+  add(metric_names::kLocksHeld, MetricKind::kGauge, counts_->held);
+  add(metric_names::kLockWaiters, MetricKind::kGauge, counts_->waiting);
+  add(metric_names::kLockGrants, MetricKind::kCounter, counts_->granted);
+  add(metric_names::kLocksLost, MetricKind::kCounter, counts_->lost);
+}
+
+}  // namespace cluster
+}  // namespace quern

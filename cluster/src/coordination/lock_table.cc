@@ -1,0 +1,298 @@
+#include "coordination/lock_table.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "quern/cluster/process_id.h"
+#include "quern/cluster/protocol_message.h"
+
+namespace quern::cluster {
+namespace {
+
+constexpr int kTicksPerRenewal = 10;
+// Waiters are notified by messages, and read their lock only in case one is lost. This bounds these reads
+// when a node waits for very many locks.
+constexpr Duration kPollSpacing = std::chrono::milliseconds(1);
+
+Dismissal NodeHasEnded() { return {absl::UnavailableError("its node has ended"), true}; }
+
+// Takes a call to the executor, and dismisses it if the executor drops the closure.
+template <typename Call>
+class Handover {
+ public:
+  explicit Handover(std::shared_ptr<Call> call) : call_(std::move(call)) {}
+  ~Handover() {
+    if (call_ != nullptr) call_->Dismiss(NodeHasEnded());
+  }
+  Handover(const Handover&) = delete;
+  Handover& operator=(const Handover&) = delete;
+
+  std::shared_ptr<Call> Take() { return std::move(call_); }
+
+ private:
+  std::shared_ptr<Call> call_;
+};
+
+}  // namespace
+
+class LockTable::Port final : public LockPort, public std::enable_shared_from_this<Port> {
+ public:
+  explicit Port(LockTable& table)
+      : table_(&table), post_(table.context_.node.post), lease_(table.lease_) {}
+
+  void Cut() { table_ = nullptr; }  // executor only
+
+  std::shared_ptr<LockRequest> Submit(System& system, LockRequest::Terms terms) override {
+    const auto withdraw = [self = shared_from_this()](const LockRequest& request) {
+      self->Run([kept = request.shared_from_this()](LockTable& table) { table.Withdraw(*kept); });
+    };
+    auto request = std::make_shared<LockRequest>(system, std::move(terms), lease_, withdraw);
+    HandOver(request->terms().name, request);
+    return request;
+  }
+
+  void Submit(std::shared_ptr<LockReading> reading) override { HandOver(reading->name(), reading); }
+
+  void Check(const LockName& name, const LockState& state, Duration timeout,
+             std::function<void(const Status&)> done) override {
+    Run([=](LockTable& table) { table.Check(name, state, timeout, done); });
+  }
+
+  const LeaseEnd& lease() const override { return *lease_; }
+
+ private:
+  void Run(std::function<void(LockTable&)> work) {
+    post_([self = shared_from_this(), work = std::move(work)] {
+      if (self->table_ != nullptr) work(*self->table_);
+    });
+  }
+
+  template <typename Call>
+  void HandOver(const LockName& name, const std::shared_ptr<Call>& call) {
+    Run([name, handover = std::make_shared<Handover<Call>>(call)](LockTable& table) {
+      table.Add(name, handover->Take());
+    });
+  }
+
+  LockTable* table_;  // executor only
+  const std::function<void(Executor::Closure)> post_;
+  const std::shared_ptr<const LeaseEnd> lease_;
+};
+
+LockTable::LockTable(LockService& service, LockNode node)
+    : service_(service),
+      context_{.node = node, .process = ToBytes(node.process), .counts = service.counts()},
+      keys_(node.cluster, node.store.id),
+      lease_(std::make_shared<LeaseEnd>(node.clock)),
+      port_(std::make_shared<Port>(*this)) {
+  context_.impediment = [this] { return Impediment(); };
+}
+
+LockTable::~LockTable() {
+  End(gave_up_at_ ? Dismissal{Leaving()} : NodeHasEnded());
+  port_->Cut();
+}
+
+// ---- The node
+
+Status LockTable::Impediment() const {
+  if (frozen_ || (context_.node.plane.store_recreated() && !began_with_lost_writes_)) {
+    return absl::UnavailableError("the control plane has lost writes, so nothing is granted");
+  }
+  if (!lease_->HasPassed()) return absl::OkStatus();
+  return absl::UnavailableError(context_.node.name +
+                                " has no lease: the control plane is unavailable or has no quorum");
+}
+
+Status LockTable::Leaving() const {
+  return absl::UnavailableError(context_.node.name + " leaves its cluster");
+}
+
+void LockTable::Attach() {
+  const Member* const self = context_.view ? context_.view->Find(context_.node.process) : nullptr;
+  if (self == nullptr || self->state == MemberState::kJoining || end_ || gave_up_at_) return;
+  context_.incarnation = self->incarnation;
+  const auto counts = [](const Member& member) {
+    return member.state != MemberState::kJoining && !member.departs();
+  };
+  service_.Attach(port_, static_cast<int>(std::ranges::count_if(context_.view->members, counts)));
+}
+
+void LockTable::OnView(const ViewPtr& view) {
+  context_.view = view;
+  context_.members.clear();
+  for (const Member& member : view->members) context_.members.insert(ToBytes(member.process_id));
+  const Member* const self = view->Find(context_.node.process);
+  if (self == nullptr) return;  // the end of the lease follows
+  Attach();
+  if (self->departs() && !std::exchange(departs_, true)) {
+    for (auto& [key, agent] : agents_) {
+      if (!agent.name().is_election) continue;
+      agent.callers().Refuse({Leaving()});
+      agent.callers().Lose(absl::AbortedError(Leaving().message()), /*lapse=*/false);
+    }
+  }
+  RefreshAll();
+}
+
+void LockTable::OnServingUntil(Time until) {
+  if (end_) return;
+  Executor& executor = context_.node.executor;
+  if (lapse_ != 0) executor.Cancel(std::exchange(lapse_, 0));
+  if (until == Time::min() && gave_up_at_) return End({Leaving()});
+  // The timer may not have run yet if the process was paused. A later renewal revives no grant.
+  const bool had_passed = lease_->HasPassed();
+  if (had_passed) Lapse();
+  lease_->Set(until);
+  if (lease_->HasPassed()) return Lapse();
+  if (until != kNever) {
+    lapse_ = executor.PostAfter(until - context_.node.clock.Now(), [this] {
+      lapse_ = 0;
+      Lapse();
+    });
+  }
+  if (!had_passed) return;
+  Attach();
+  RefreshAll();
+}
+
+void LockTable::Lapse() {
+  const int64_t before = context_.counts->lost;
+  const Status why = absl::AbortedError("the lease of " + context_.node.name + " has ended");
+  for (auto& [key, agent] : agents_) agent.callers().Lose(why, /*lapse=*/true);
+  if (const int64_t lost = context_.counts->lost - before; lost > 0) {
+    context_.node.logger.Log(LogLevel::kWarn, "locks are lost, because the lease has ended",
+                             {{"locks", lost}});
+  }
+}
+
+void LockTable::OnEvicted(const Status& why) {
+  End({absl::UnavailableError(context_.node.name + " was evicted: " + std::string(why.message())),
+       /*may_rejoin=*/!departs_});
+}
+
+void LockTable::OnFrozen() { frozen_ = true; }
+
+bool LockTable::GiveUp() {
+  const Time now = context_.node.clock.Now();
+  if (!gave_up_at_) {
+    gave_up_at_ = now;
+    service_.Detach(port_.get(), {Leaving()});
+    for (auto& [key, agent] : agents_) {
+      agent.callers().Refuse({Leaving()});
+      agent.callers().Lose(absl::AbortedError(Leaving().message()), /*lapse=*/false);
+    }
+  }
+  const auto held = std::ranges::find_if(
+      agents_, [](auto& entry) { return entry.second.callers().has_holders(); });
+  if (held == agents_.end()) return true;
+  if (now - *gave_up_at_ < context_.node.lease.length - context_.node.lease.fence_at) return false;
+  context_.node.logger.Log(LogLevel::kWarn,
+                           "the node has waited for a guard that was not released; it leaves now",
+                           {{"of", held->second.name().ToString()}});
+  return true;
+}
+
+void LockTable::End(const Dismissal& dismissal) {
+  if (end_) return;
+  end_ = dismissal;
+  lease_->Set(Time::min());
+  service_.Detach(port_.get(), dismissal);
+  for (auto& [key, agent] : agents_) agent.callers().DismissAll(dismissal);
+  agents_.clear();
+  ticking_.clear();
+  for (const Executor::TimerId timer : {tick_, lapse_}) {
+    if (timer != 0) context_.node.executor.Cancel(timer);
+  }
+}
+
+// ---- Calls
+
+template <typename Call>
+void LockTable::Add(const LockName& name, std::shared_ptr<Call> call) {
+  if (end_) return call->Dismiss(*end_);
+  if (gave_up_at_ || (departs_ && name.is_election)) return call->Dismiss({Leaving()});
+  const std::string key = KeyOf(name);
+  agents_.try_emplace(key, context_, keys_, name).first->second.Add(std::move(call));
+  KeepTicking(key);
+}
+
+void LockTable::Withdraw(const LockRequest& request) {
+  const auto agent = agents_.find(KeyOf(request.terms().name));
+  if (agent == agents_.end()) return;
+  agent->second.Withdraw(request);
+  KeepTicking(agent->first);
+}
+
+void LockTable::RefreshAll() {
+  for (const std::string& key : ticking_) agents_.at(key).Refresh();
+}
+
+void LockTable::KeepTicking(const std::string& key) {
+  ticking_.insert(key);
+  if (tick_ != 0) return;
+  tick_ = context_.node.executor.PostAfter(context_.node.lease.renew_every / kTicksPerRenewal,
+                                           [this] { Tick(); });
+}
+
+void LockTable::Tick() {
+  tick_ = 0;
+  const Duration poll_every =
+      std::max<Duration>(context_.node.lease.renew_every / 2, kPollSpacing * ticking_.size());
+  for (const std::string& key : std::exchange(ticking_, {})) {
+    LockAgent& agent = agents_.at(key);
+    agent.Tick(poll_every);
+    if (agent.idle()) {
+      agents_.erase(key);
+    } else if (!agent.only_holds()) {
+      KeepTicking(key);
+    }
+  }
+}
+
+// ---- Messages
+
+bool LockTable::Handles(std::string_view type) {
+  return type == v1::LockOffer::descriptor()->full_name() ||
+         type == v1::GrantCheck::descriptor()->full_name();
+}
+
+void LockTable::OnMessage(const remoting::SystemBody& body,
+                          const remoting::NetworkHandler::ReplySystem& reply) {
+  if (const StatusOr<v1::LockOffer> offer = Unpack<v1::LockOffer>(body); offer.ok()) {
+    const auto agent = agents_.find(offer->key());
+    if (agent != agents_.end()) agent->second.Refresh();
+    return;
+  }
+  if (!reply) return;
+  const StatusOr<v1::GrantCheck> check = Unpack<v1::GrantCheck>(body);
+  const Status confirmed = check.ok() ? Confirm(*check) : check.status();
+  confirmed.ok() ? reply(body) : reply(confirmed);
+}
+
+Status LockTable::Confirm(const v1::GrantCheck& check) {
+  const auto agent = agents_.find(check.key());
+  if (agent != agents_.end()) {
+    const LockCallers& callers = agent->second.callers();
+    if (callers.Holds(check.number())) return absl::OkStatus();
+    // The asker may have read the grant before this node got the answer to its write.
+    if (callers.wishes().contains(check.number())) return Impediment();
+  }
+  return absl::UnavailableError("its term has ended");
+}
+
+void LockTable::Check(const LockName& name, const LockState& state, Duration timeout,
+                      const std::function<void(const Status&)>& done) {
+  v1::GrantCheck check;
+  check.set_key(KeyOf(name));
+  check.set_number(state.number);
+  if (state.process == context_.process) return done(Confirm(check));
+  const Member* const member = context_.view->Find(ProcessIdFromBytes(state.process));
+  if (end_ || member == nullptr)
+    return done(absl::UnavailableError("it is not in this node's view"));
+  context_.node.network.CallSystem(
+      member->peer(), Pack(check), timeout,
+      [done](const StatusOr<remoting::SystemBody>& answer) { done(answer.status()); });
+}
+
+}  // namespace quern::cluster

@@ -1,0 +1,78 @@
+// The LockTable has the locks, semaphores and elections of one node, and ties them to its lease and its
+// view. It does no I/O while the program uses none of them. Executor only.
+
+#ifndef QUERN_CLUSTER_SRC_COORDINATION_LOCK_TABLE_H_
+#define QUERN_CLUSTER_SRC_COORDINATION_LOCK_TABLE_H_
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "coordination/lock_agent.h"
+#include "coordination/lock_service.h"
+
+namespace quern::cluster {
+
+class LockTable {
+ public:
+  LockTable(LockService& service, LockNode node);
+  ~LockTable();
+
+  // As those of MembershipObserver. A member that is leaving gives up its elections at once.
+  void OnView(const ViewPtr& view);
+  void OnServingUntil(Time until);
+  void OnEvicted(const Status& why);
+  void OnFrozen();
+
+  // Refuses further calls, and tells all holders to stop. Returns true once they have released their
+  // locks, or have had a fifth of the lease for it. The node then leaves the view.
+  bool GiveUp();
+
+  static bool Handles(std::string_view type);
+  void OnMessage(const remoting::SystemBody& body,
+                 const remoting::NetworkHandler::ReplySystem& reply);
+
+ private:
+  class Port;
+
+  template <typename Call>
+  void Add(const LockName& name, std::shared_ptr<Call> call);
+  void Withdraw(const LockRequest& request);
+  void Check(const LockName& name, const LockState& state, Duration timeout,
+             const std::function<void(const Status&)>& done);
+  Status Confirm(const v1::GrantCheck& check);
+
+  std::string KeyOf(const LockName& name) const { return keys_.Key(name.type(), name.text); }
+  Status Impediment() const;
+  Status Leaving() const;
+  void Attach();
+  void End(const Dismissal& dismissal);
+  void Lapse();
+  void RefreshAll();
+  void KeepTicking(const std::string& key);
+  void Tick();
+
+  LockService& service_;
+  LockContext context_;
+  const KeySpace keys_;
+  const std::shared_ptr<LeaseEnd> lease_;
+  const std::shared_ptr<Port> port_;
+  const bool began_with_lost_writes_ = context_.node.plane.store_recreated();
+
+  std::map<std::string, LockAgent> agents_;  // by the key of the lock record
+  std::set<std::string> ticking_;            // the agents that do more than hold
+  Executor::TimerId tick_ = 0;
+  Executor::TimerId lapse_ = 0;
+  bool frozen_ = false;
+  bool departs_ = false;
+  std::optional<Time> gave_up_at_;
+  std::optional<Dismissal> end_;
+};
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_COORDINATION_LOCK_TABLE_H_

@@ -1,0 +1,5 @@
+if(TARGET quern_node)
+  foreach(name fencing_token fair_queue election)
+    quern_sample(NAME ${name} SRCS ${name}.cc DEPS quern::node EXPECTED ${name}.txt)
+  endforeach()
+endif()
