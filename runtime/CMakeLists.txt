@@ -115,6 +115,7 @@ quern_cc_library(
     include/quern/runtime/internal/signature.h
     include/quern/runtime/internal/spawn.h
     include/quern/runtime/internal/state_table.h
+    include/quern/runtime/internal/grain_access.h
     include/quern/runtime/internal/system_access.h
     include/quern/runtime/internal/wire_table.h
     include/quern/runtime/lifecycle_events.h
@@ -198,6 +199,7 @@ quern_cc_library(
     src/grain/services.cc
     src/grain/state.cc
     src/grain/store_run.cc
+    src/grain/wake_state.cc
     src/grain/worker_pools.cc
     src/mailbox/policy_mailbox.cc
     src/memory/fiber_stack.cc
@@ -262,6 +264,7 @@ quern_cc_library(
     src/system/extensions.cc
     src/system/fork_watch.cc
     src/system/metrics.cc
+    src/system/grain_access.cc
     src/system/inbound_message.cc
     src/system/network_inbox.cc
     src/system/network_seat.cc

@@ -11,6 +11,7 @@
 #include "grain/grain_host.h"
 #include "grain/hazard_pointers.h"
 #include "grain/leaving_waits.h"
+#include "grain/wake_state.h"
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/event_stream.h"
@@ -47,6 +48,7 @@ bool Label(Activation& activation, Envelope* envelope) {
   }
   const GrainKind& kind = activation.kind();
   const WireEntry* wire = kind.type.wire->Find(*envelope);
+  if (wire == nullptr) wire = WakeStateWire().Find(*envelope);
   if (wire == nullptr) {
     Refuse(activation, envelope, DeadLetterReason::kUnhandled, kind.NoHandlerFor(*envelope));
     return false;
@@ -240,7 +242,10 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
     if (const std::optional<TurnResult> done = WhileEnding(turn, envelope, tick)) return *done;
   }
   const bool fenced = !services().lease().valid();
-  const Thunk thunk = fenced ? nullptr : kind_->type.handlers->Find(*envelope);
+  Thunk thunk = fenced ? nullptr : kind_->type.handlers->Find(*envelope);
+  const bool for_state = thunk == nullptr && !fenced;
+  if (for_state) [[unlikely]]
+    thunk = WakeStateHandler(*envelope);
   if (thunk == nullptr) [[unlikely]] {
     if (fenced) {
       Refuse(*this, envelope, DeadLetterReason::kUnreachable, NodeLease::ExpiredError(Path()));
@@ -250,9 +255,10 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
     if (!tick) acceptance_.NoteHandled();
     return TurnResult::kContinue;
   }
-  const bool plain = tick || kind_->options.filters.empty();
-  const Failed why = plain ? RunMessage(turn, envelope, thunk, object_.self())
-                           : RunFiltered(turn, envelope, thunk);
+  const bool plain = tick || for_state || kind_->options.filters.empty();
+  void* const self = for_state ? object_.state() : object_.self();
+  const Failed why =
+      plain ? RunMessage(turn, envelope, thunk, self) : RunFiltered(turn, envelope, thunk);
   if (!tick) acceptance_.NoteHandled();
   if (!tick || kind_->options.ticks_keep_active) idleness_.NoteMessage(turn.worker->now());
   if (why != nullptr) LogFailure(*this, *why);

@@ -45,6 +45,8 @@ class GrainObject {
 
   // Returns the object in the form that its handlers expect.
   void* self() const { return instance_.self; }
+  // Returns the State of the object, or null.
+  StateBase* state() const { return instance_.grain->state_; }
   // Returns the timers, which are created with the first one. Returns null if there are none and
   // `make` is false.
   ActorTimers* Timers(bool make);

@@ -1,0 +1,91 @@
+// The parts of grains that higher modules need, and that users do not. Users never include this
+// header.
+
+#ifndef QUERN_RUNTIME_INTERNAL_GRAIN_ACCESS_H_
+#define QUERN_RUNTIME_INTERNAL_GRAIN_ACCESS_H_
+
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "quern/runtime/grain_id.h"
+#include "quern/runtime/protocol.h"
+#include "quern/runtime/state.h"
+#include "quern/runtime/state_store.h"
+#include "quern/runtime/status.h"
+
+namespace quern {
+class System;
+}
+
+namespace quern::internal {
+
+class Activation;
+class Cell;
+
+// Returns the grain or the named actor that a Ref leads to; nothing for other actors. Thread-safe.
+std::optional<GrainId> GrainIdOf(const Cell& cell);
+
+// Returns true while a network layer routes the calls of grains. Thread-safe.
+bool HasRouter(const System& system);
+
+// Returns true once the system has begun to deactivate its grains. Thread-safe.
+bool IsStopping(const System& system);
+
+// The activation of the calling grain. Owner only.
+class OwnActivation {
+ public:
+  // Returns nothing unless the caller runs on the turn of a grain.
+  static std::optional<OwnActivation> Get();
+
+  System& system() const { return *system_; }
+  const GrainId& id() const;
+
+  // Has the effects of a Save() that fails: the running ask is answered with `why`, and the
+  // activation ends after the handler.
+  void LoseState(const Status& why) const;
+  // Returns OK unless a write has failed.
+  const Status& state_lost() const;
+
+  // Keeps the activation from ending for idleness until the result is destroyed.
+  std::shared_ptr<void> KeepActive() const;
+
+  // Claim and save further records in the store of the grain, all at once, under the epoch of its
+  // State. The results are in the order of the arguments, and have the codes of StateStore. Suspend.
+  std::vector<StatusOr<ClaimedState>> ClaimAll(const std::vector<GrainId>& ids) const;
+  std::vector<StatusOr<StateClaim>> SaveAll(
+      std::vector<std::pair<StateClaim, StateSnapshot>> writes) const;
+
+ private:
+  OwnActivation(Activation* activation, System* system)
+      : activation_(activation), system_(system) {}
+
+  Activation* activation_;
+  System* system_;
+};
+
+// A message that every grain takes, whatever its Api. The State of the grain handles it, and the
+// filters of its kind do not see it. This struct is the format on the wire.
+struct WakeState {
+  static constexpr std::string_view kQuernName = "quern.WakeState";
+  bool may_end = false;  // the sender stops waking the grain if the answer is true
+};
+struct WakeStateApi : Protocol<bool(WakeState)> {
+  static constexpr std::string_view kKind = "quern.wake";  // never used: each grain has its own
+};
+
+// The base class of a State that has work of its own. Any other grain answers true.
+class WakeableState : public StateBase {
+ public:
+  // Returns true if no work is left. Runs on the grain's turn, and may suspend.
+  virtual StatusOr<bool> OnWake(const WakeState& wake) = 0;
+
+ protected:
+  using StateBase::StateBase;
+};
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_INTERNAL_GRAIN_ACCESS_H_

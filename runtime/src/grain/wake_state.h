@@ -1,0 +1,21 @@
+// The handler of WakeState (quern/runtime/internal/grain_access.h). The tables of a kind do not list
+// that message, so these functions are tried after them. Thread-safe.
+
+#ifndef QUERN_RUNTIME_SRC_GRAIN_WAKE_STATE_H_
+#define QUERN_RUNTIME_SRC_GRAIN_WAKE_STATE_H_
+
+#include "quern/runtime/internal/handler_table.h"
+#include "quern/runtime/internal/wire_table.h"
+
+namespace quern::internal {
+
+// Returns the table whose only entry is WakeState.
+const WireTable& WakeStateWire();
+
+// Returns null for any other message. The first argument of the handler is the StateBase of the
+// grain, or null.
+Thunk WakeStateHandler(const Envelope& envelope);
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_SRC_GRAIN_WAKE_STATE_H_
