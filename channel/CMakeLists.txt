@@ -6,7 +6,7 @@ set(private_deps)
 set(actor_hdrs)
 set(actor_srcs)
 set(actor_private_deps)
-foreach(part wait local wire stream durable hub topic system delivery)
+foreach(part wait local wire stream durable hub topic system delivery schedule outbox)
   include(src/${part}/files.cmake)
 endforeach()
 

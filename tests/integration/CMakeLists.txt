@@ -26,6 +26,14 @@ if(TARGET quern_sample_cluster_hello AND TARGET quern_tool)
   set_tests_properties(integration.two_machines PROPERTIES LABELS integration TIMEOUT 180 SKIP_RETURN_CODE 77)
 endif()
 
+if(TARGET quern_node AND TARGET quern_sqlite_state_store)
+  quern_cc_binary(NAME quern_schedule_node SRCS ../channel/schedule/node_main.cc DEPS quern::node quern::channel_actors)
+  target_compile_options(quern_schedule_node PRIVATE -O1)
+  add_test(NAME integration.schedules
+           COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/schedules_test.py $<TARGET_FILE:quern_schedule_node>)
+  set_tests_properties(integration.schedules PROPERTIES LABELS integration TIMEOUT 300 SKIP_RETURN_CODE 77)
+endif()
+
 # The cases that are not listed here take long.
 foreach(case broker_restarts handshake_refused wrong_password broker_hangs member_killed watches text_that_is_not_utf8
              state_too_large memory_store_on_a_cluster own_stores_on_a_cluster

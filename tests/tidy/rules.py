@@ -154,6 +154,8 @@ class ShownCode:
 PAGES_WITH_CODE = {
     "docs/channels/durable.md": ShownCode(("samples/channels/", "tests/examples/"), whole=False),
     "docs/locks.md": ShownCode(("tests/examples/",), whole=False),
+    "docs/schedules.md": ShownCode(("samples/schedules/", "tests/examples/"), whole=False),
+    "docs/outbox.md": ShownCode(("samples/schedules/",), whole=False),
     "docs/named-actors.md": ShownCode(("tests/examples/",), whole=False),
     "docs/state-stores.md": ShownCode(("tests/examples/",), whole=False),
     "docs/channels/topics.md": ShownCode(("tests/examples/",), whole=False),

@@ -1,0 +1,50 @@
+// Every bound of schedules and of the outbox, by name.
+
+#ifndef QUERN_CHANNEL_SCHEDULE_LIMITS_H_
+#define QUERN_CHANNEL_SCHEDULE_LIMITS_H_
+
+#include <chrono>
+#include <cstddef>
+
+#include "quern/runtime/clock.h"
+
+namespace quern {
+
+inline constexpr size_t kScheduleNameBytesMax = 200;
+inline constexpr size_t kScheduleDataBytesMax = 4096;
+inline constexpr size_t kScheduleCronBytesMax = 512;  // the expression and the zone together
+// Each tick costs a write to the state store.
+inline constexpr Duration kSchedulePeriodMin = std::chrono::milliseconds(100);
+// The longest delay or period, and how far ahead a due time may be.
+inline constexpr Duration kScheduleDelayMax = std::chrono::hours(24 * 365 * 100);
+
+// The schedules of one receiver are in one shard. Stored records depend on the number of shards.
+inline constexpr size_t kScheduleShards = 16;
+inline constexpr size_t kSchedulesPerPage = 64;  // a page is one record of the state store
+inline constexpr size_t kSchedulesPerShardMax = 131'072;
+// Each node calls each shard this often. That activates it, and makes it read the wall clock.
+inline constexpr Duration kScheduleShardCallEvery = std::chrono::seconds(5);
+// A new schedule begins after the ticks that were sent, if the clock is behind them by at most this.
+inline constexpr Duration kScheduleClockSkewMax = std::chrono::minutes(1);
+
+inline constexpr Duration kTickTimeoutDefault = std::chrono::minutes(1);
+inline constexpr Duration kTickTimeoutMax = std::chrono::hours(24);
+inline constexpr Duration kTickLateMax = std::chrono::minutes(1);  // for MissedTicks::kSkip
+// The pause after a tick has failed doubles between these two.
+inline constexpr Duration kTickRetryMin = std::chrono::milliseconds(100);
+inline constexpr Duration kTickRetryMax = std::chrono::seconds(30);
+inline constexpr size_t kTicksPerReceiverMax = 8;  // under way, each of another schedule
+// A shard has so many ticks under way. One that is unanswered for kTickSlowAfter no longer counts.
+inline constexpr size_t kTicksPerShardMax = 64;
+inline constexpr Duration kTickSlowAfter = std::chrono::milliseconds(250);
+
+// Receivers for which one outbox has unconfirmed messages. Each type of message counts by itself.
+inline constexpr size_t kOutboxReceiversMax = 1024;
+inline constexpr Duration kOutboxRoomTimeout = std::chrono::seconds(1);  // of a save, if it is full
+// Confirmed messages stay in the grain's record for this long, unless the grain saves.
+inline constexpr Duration kOutboxTrimDelay = std::chrono::seconds(1);
+inline constexpr Duration kOutboxWakeEvery = std::chrono::seconds(10);
+
+}  // namespace quern
+
+#endif  // QUERN_CHANNEL_SCHEDULE_LIMITS_H_

@@ -1,0 +1,109 @@
+// Lanes are the unconfirmed messages of one grain, as a state machine without I/O. A lane is a
+// SendWindow for one receiver and type. It exists while it has messages.
+//
+//   if (lanes.Fits(messages).ok()) lanes.Push(std::move(messages), wall);
+//   Store(lanes.BeginWrite());
+//   lanes.OnWritten();
+//   for (Lanes::Send& send : lanes.Next(now)) Ask(send);
+//   lanes.OnAnswer(send.to, send.lane, answer, later);  // once for each
+//
+// Owner only.
+
+#ifndef QUERN_CHANNEL_SRC_OUTBOX_LANES_H_
+#define QUERN_CHANNEL_SRC_OUTBOX_LANES_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "delivery/send_window.h"
+#include "outbox/record.h"
+#include "quern/channel/outbox/outbox_stats.h"
+
+namespace quern::outbox {
+
+struct Outgoing {
+  Address to;
+  std::string bytes;
+};
+
+class Lanes {
+ public:
+  struct Send {
+    Address to;
+    uint64_t lane = 0;
+    delivery::Parcel parcel;
+  };
+
+  enum class Event : uint8_t {
+    kNone,
+    kStalled,  // the receiver has just reached kStalledWarningAfter without progress
+    // The receiver has seen higher numbers than this activation has stored. Either a later activation
+    // runs, or the store has lost writes. The lane begins a new stream, after the next write.
+    kRenumbered,
+  };
+
+  // `stream` is a random number.
+  explicit Lanes(uint64_t stream) : stream_(stream) {}
+
+  // Continues from a stored record. Call it first, if at all.
+  //   DATA_LOSS  The record is malformed.
+  Status Load(LanesRecord record);
+
+  // Checks that there is room for the messages.
+  //   RESOURCE_EXHAUSTED  There is none at present.
+  //   INVALID_ARGUMENT    There never will be.
+  Status Fits(const std::vector<Outgoing>& messages) const;
+
+  // Numbers the messages. They are sent after the next write.
+  void Push(std::vector<Outgoing> messages, WallTime now);
+
+  // Returns the record to store. OnWritten() follows if the write succeeds.
+  LanesRecord BeginWrite();
+  void OnWritten();
+
+  // Returns the batches to send now.
+  std::vector<Send> Next(Time now);
+  Event OnAnswer(const Address& to, uint64_t lane, const StatusOr<Confirmation>& answer, Time now);
+
+  // Drops the messages for a receiver, and returns their number.
+  size_t Discard(const GrainId& receiver, Time now);
+
+  // Returns true, once, when a record that is outdated() has waited long enough for a write.
+  bool TakeTrim(Time now);
+
+  // Returns when Next() or TakeTrim() has a result without a further event, or kNever.
+  Time NextEvent() const;
+
+  bool empty() const { return lanes_.empty(); }
+  // Returns true if lanes have changed by an answer or by Discard() since BeginWrite().
+  bool outdated() const { return outdated_; }
+  OutboxStats stats() const;
+
+ private:
+  struct Lane {
+    Lane(uint64_t its_id, delivery::Parcel parcel);
+
+    const uint64_t id;
+    delivery::SendWindow window;
+    std::optional<uint64_t> in_write;  // the last message of the write under way
+    bool stored = false;               // a record has its stream
+    bool stalled = false;
+  };
+
+  void Outdate(Time trim_at);
+
+  uint64_t stream_;
+  uint64_t last_ = 0;
+  uint64_t last_lane_ = 0;
+  std::map<Address, Lane> lanes_;
+  bool outdated_ = false;
+  Time trim_at_ = kNever;
+};
+
+}  // namespace quern::outbox
+
+#endif  // QUERN_CHANNEL_SRC_OUTBOX_LANES_H_

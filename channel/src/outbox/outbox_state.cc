@@ -1,0 +1,193 @@
+#include "quern/channel/outbox/outbox_state.h"
+
+#include <optional>
+
+#include <absl/strings/str_cat.h>
+
+#include "delivery/retry.h"
+#include "outbox/relay.h"
+#include "quern/channel/delivery/internal/producer_core.h"
+#include "schedule/wake_up.h"
+
+namespace quern::outbox {
+
+struct OutboxState::Parts {
+  // Both are empty outside a System.
+  const std::optional<internal::OwnActivation> grain = internal::OwnActivation::Get();
+  std::optional<Relay> relay;
+
+  // The messages for the next write, and the first mistake in them.
+  std::vector<Outgoing> staged;
+  Status mistake;
+
+  // Is held from the check of the wake-up entry until the write has ended, and by OnWake(). So the
+  // entry cannot end between the two.
+  FiberMutex writing;
+  // The stored record, or the one under way. A write that only removes confirmed messages repeats this
+  // value, because the grain may have changes that it has not saved.
+  Record record;
+
+  bool has_wake_up = false;  // this activation has stored the entry, and has not let it end
+  bool sent_since_wake_up = false;
+  std::shared_ptr<void> active;  // while the record has messages
+};
+
+OutboxState::OutboxState(GrainBase* grain, uint32_t value_version, std::vector<MessageType> types)
+    : WakeableState(grain, kRecordVersion),
+      value_version_(value_version),
+      parts_(std::make_unique<Parts>()) {
+  if (!parts_->grain.has_value()) return;
+  parts_->relay.emplace(parts_->grain->system(), parts_->grain->id(), std::move(types));
+}
+
+OutboxState::~OutboxState() = default;
+
+bool OutboxState::has_stored_value() const { return parts_->record.value.exists; }
+
+uint32_t OutboxState::stored_value_version() const { return parts_->record.value.version; }
+
+void OutboxState::Stage(const internal::Cell* receiver, std::string type, std::string bytes,
+                        bool encoded) {
+  if (!parts_->grain.has_value()) return;
+  if (!encoded) parts_->mistake.Update(delivery::NestedTooDeeply());
+  const std::optional<GrainId> to =
+      receiver == nullptr ? std::nullopt : internal::GrainIdOf(*receiver);
+  if (!to.has_value()) {
+    return parts_->mistake.Update(absl::InvalidArgumentError(
+        "the receiver of " + type + " is neither a grain nor a name from quern::Named()"));
+  }
+  parts_->mistake.Update(to->Validate());
+  parts_->staged.push_back({{to->kind, to->key, std::move(type)}, std::move(bytes)});
+}
+
+Status OutboxState::Write(bool has_value) {
+  const FiberMutexLock lock(parts_->writing);
+  if (!has_value) ResetOwnValue();
+  ValueRecord value{.exists = has_value, .version = has_value ? value_version_ : 0};
+  if (!parts_->grain.has_value()) {
+    parts_->record.value = std::move(value);
+    return absl::OkStatus();
+  }
+  const internal::OwnActivation& grain = *parts_->grain;
+  // The value and the staged messages are taken together, before any wait.
+  Status admitted = grain.state_lost();
+  if (admitted.ok() && has_value && !EncodeOwnValue(&value.bytes)) {
+    admitted = absl::InvalidArgumentError(
+        absl::StrCat("its state is nested deeper than ", kCodecDepthMax, " levels"));
+  }
+  if (admitted.ok()) admitted = AdmitStaged();
+  if (!admitted.ok()) {
+    if (grain.state_lost().ok()) {
+      admitted = delivery::Prefixed("save " + grain.id().ToString(), admitted);
+    }
+    grain.LoseState(admitted);
+    return admitted;
+  }
+  std::swap(parts_->record.value, value);
+  Status written = WriteRecord();
+  if (!written.ok()) parts_->record.value = std::move(value);
+  return written;
+}
+
+Status OutboxState::AdmitStaged() {
+  std::vector<Outgoing> messages = std::exchange(parts_->staged, {});
+  if (!parts_->mistake.ok() || messages.empty()) return parts_->mistake;
+  if (Status room = parts_->relay->AwaitRoom(messages); !room.ok()) return room;
+  System& system = parts_->grain->system();
+  if (!parts_->has_wake_up) {
+    const Status set = schedule::SetWakeUp(system, parts_->grain->id());
+    if (absl::IsFailedPrecondition(set) || absl::IsResourceExhausted(set)) return set;
+    if (!set.ok()) return absl::UnavailableError("no wake-up entry was stored: " + set.ToString());
+    parts_->has_wake_up = true;
+  }
+  parts_->sent_since_wake_up = true;
+  parts_->relay->WithLanes(
+      [&](Lanes& lanes) { lanes.Push(std::move(messages), system.clock().WallNow()); });
+  return absl::OkStatus();
+}
+
+Status OutboxState::WriteRecord() {
+  Record& record = parts_->record;
+  record.outbox = parts_->relay->WithLanes([](Lanes& lanes) { return lanes.BeginWrite(); });
+  const bool has_messages = !record.outbox.lanes.empty();
+  Status written = record.value.exists || has_messages ? StateBase::Save() : StateBase::Clear();
+  record.outbox = {};
+  if (!written.ok()) return written;
+  if (!has_messages) {
+    parts_->active = nullptr;
+    return written;
+  }
+  if (parts_->active == nullptr) parts_->active = parts_->grain->KeepActive();
+  parts_->relay->WithLanes([](Lanes& lanes) { lanes.OnWritten(); });
+  parts_->relay->Notify();
+  return written;
+}
+
+bool OutboxState::EncodeValue(std::string* out) const {
+  return DerivedCodec<Record>::Encode(parts_->record, out);
+}
+
+Status OutboxState::DecodeValue(uint32_t from, std::string_view bytes) {
+  Record record;
+  if (from < kRecordVersion) {
+    record.value = {.exists = true, .version = from, .bytes = std::string(bytes)};
+  } else if (Status read = DerivedCodec<Record>::Decode(bytes, &record); !read.ok()) {
+    return read;
+  }
+  if (record.value.version > value_version_) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "its value has schema version ", record.value.version, " and this program supports up to ",
+        value_version_, ": host the grain where the newer program runs"));
+  }
+  for (const LaneRecord& lane : record.outbox.lanes) {
+    if (parts_->relay->Sends(lane.to.type)) continue;
+    return absl::FailedPreconditionError("its outbox has messages of the type " + lane.to.type +
+                                         ": list that type in its StateWithOutbox");
+  }
+  parts_->record.value = std::move(record.value);
+  if (const ValueRecord& value = parts_->record.value; value.exists) {
+    if (Status read = DecodeOwnValue(value.version, value.bytes); !read.ok()) return read;
+  }
+  if (from < kRecordVersion) return absl::OkStatus();
+  const bool has_messages = !record.outbox.lanes.empty();
+  Status loaded =
+      parts_->relay->WithLanes([&](Lanes& lanes) { return lanes.Load(std::move(record.outbox)); });
+  if (!loaded.ok() || !has_messages) return loaded;
+  parts_->active = parts_->grain->KeepActive();
+  parts_->relay->Notify();
+  return loaded;
+}
+
+StatusOr<bool> OutboxState::OnWake(const internal::WakeState& wake) {
+  const FiberMutexLock lock(parts_->writing);
+  if (parts_->active != nullptr && !parts_->relay->Notify() &&
+      !internal::IsStopping(parts_->grain->system())) {
+    // A new activation gets a new relay.
+    parts_->grain->LoseState(absl::UnavailableError("the actor of its outbox has been stopped"));
+    return parts_->grain->state_lost();
+  }
+  // The entry of a grain that keeps sending stays, so that its saves need no further write.
+  if (wake.may_end && std::exchange(parts_->sent_since_wake_up, false)) return false;
+  if (parts_->relay->WithLanes([](const Lanes& lanes) { return lanes.outdated(); })) {
+    if (Status written = WriteRecord(); !written.ok()) return written;
+  }
+  if (!wake.may_end || parts_->active != nullptr) return false;
+  parts_->has_wake_up = false;
+  return true;
+}
+
+size_t OutboxState::DiscardFor(const GrainId& receiver) {
+  if (!parts_->grain.has_value()) return 0;
+  const Time now = parts_->grain->system().clock().Now();
+  const size_t count =
+      parts_->relay->WithLanes([&](Lanes& lanes) { return lanes.Discard(receiver, now); });
+  if (count != 0) parts_->relay->Notify();
+  return count;
+}
+
+OutboxStats OutboxState::Stats() const {
+  if (!parts_->grain.has_value()) return {};
+  return parts_->relay->WithLanes([](const Lanes& lanes) { return lanes.stats(); });
+}
+
+}  // namespace quern::outbox

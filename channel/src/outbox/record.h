@@ -1,0 +1,53 @@
+// The stored record of a StateWithOutbox. The fields are numbered by their order, so new ones go to the
+// end.
+
+#ifndef QUERN_CHANNEL_SRC_OUTBOX_RECORD_H_
+#define QUERN_CHANNEL_SRC_OUTBOX_RECORD_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "quern/channel/delivery/batch.h"
+#include "quern/runtime/grain_id.h"
+
+namespace quern::outbox {
+
+// The schema version of these records. Any lower one is that of a plain State<T>, which in turn refuses
+// this one as too new, and so cannot drop the messages.
+inline constexpr uint32_t kRecordVersion = 1'000'000'001;
+
+struct Address {
+  std::string kind = {};  // of the receiver
+  std::string key = {};
+  std::string type = {};  // the name of the messages
+
+  GrainId receiver() const { return {kind, key}; }
+  auto operator<=>(const Address&) const = default;
+};
+
+struct LaneRecord {
+  Address to = {};
+  delivery::Parcel unconfirmed = {};
+};
+
+struct LanesRecord {
+  uint64_t stream = 0;  // a random number, from which the streams of new lanes are derived
+  uint64_t last = 0;    // the highest number that a message has had
+  std::vector<LaneRecord> lanes = {};
+};
+
+struct ValueRecord {
+  bool exists = false;
+  uint32_t version = 0;  // the schema version of the grain's program
+  std::string bytes = {};
+};
+
+struct Record {
+  ValueRecord value = {};
+  LanesRecord outbox = {};
+};
+
+}  // namespace quern::outbox
+
+#endif  // QUERN_CHANNEL_SRC_OUTBOX_RECORD_H_

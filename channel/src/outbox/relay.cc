@@ -1,0 +1,152 @@
+#include "outbox/relay.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "quern/channel/schedule/limits.h"
+#include "quern/runtime/header_scope.h"
+#include "quern/runtime/internal/system_access.h"
+#include "quern/runtime/logger.h"
+#include "schedule/counters.h"
+
+namespace quern::outbox {
+namespace {
+
+// Forked processes, and the systems of a test, draw the same random numbers, so the grain and the time
+// take part.
+uint64_t NewStream(System& system, const GrainId& grain) {
+  const auto now = static_cast<uint64_t>(system.clock().WallNow().time_since_epoch().count());
+  return internal::RandomOf(system).Next() ^ StableHash(grain, now);
+}
+
+struct Replied {
+  Address to;
+  uint64_t lane = 0;
+  StatusOr<Confirmation> answer;
+};
+struct Alarm {};
+
+class RelayActor : public Actor<RelayApi, void(Replied), void(Alarm)> {
+ public:
+  RelayActor(System* system, GrainId grain, std::vector<MessageType> types,
+             std::shared_ptr<SharedLanes> shared)
+      : system_(*system),
+        grain_(std::move(grain)),
+        types_(std::move(types)),
+        shared_(std::move(shared)),
+        unconfirmed_(system->Service<schedule::Counters>().outbox_unconfirmed) {}
+
+  void OnStart(Context& context) { context.PausePassivation(); }
+
+  void On(const Advance&) { SendWhatIsDue(); }
+
+  void On(const Alarm&) {
+    alarm_at_ = kNever;
+    SendWhatIsDue();
+  }
+
+  void On(const AwaitAnswer& await, Deferred<void> reply) {
+    waiter_ = std::move(reply);
+    absl::ReleasableMutexLock lock(&shared_->mutex);
+    if (shared_->answers == await.seen) return;
+    lock.Release();
+    waiter_.Answer(absl::OkStatus());
+  }
+
+  void On(const Replied& replied) {
+    absl::ReleasableMutexLock lock(&shared_->mutex);
+    const Lanes::Event event =
+        shared_->lanes.OnAnswer(replied.to, replied.lane, replied.answer, system_.clock().Now());
+    ++shared_->answers;
+    lock.Release();
+    waiter_.Answer(absl::OkStatus());
+    Report(event, replied);
+    SendWhatIsDue();
+  }
+
+ private:
+  void SendWhatIsDue() {
+    // A batch belongs to many requests, so it does not carry the headers of one of them.
+    const HeaderScope no_headers{Headers()};
+    const Time now = system_.clock().Now();
+    absl::ReleasableMutexLock lock(&shared_->mutex);
+    std::vector<Lanes::Send> sends = shared_->lanes.Next(now);
+    const bool trim = shared_->lanes.TakeTrim(now);
+    const Time next = shared_->lanes.NextEvent();
+    unconfirmed_.Set(shared_->lanes.stats().unconfirmed);
+    lock.Release();
+    for (Lanes::Send& send : sends) {
+      std::ranges::find(types_, send.to.type, &MessageType::name)
+          ->ask(system_, send.to.receiver(), std::move(send.parcel),
+                [self = Self(), to = send.to, lane = send.lane](StatusOr<Confirmation> answer) {
+                  self.Tell(Replied{to, lane, std::move(answer)});
+                });
+    }
+    // If this message is lost, the wake-up entry causes the write.
+    if (trim && !internal::IsStopping(system_)) {
+      system_.Grain<internal::WakeStateApi>(grain_.key, grain_.kind).Tell(internal::WakeState{});
+    }
+    if (next >= alarm_at_) return;
+    Cancel(alarm_);
+    alarm_ = After(std::max(next, now) - now, Alarm{});
+    alarm_at_ = next;
+  }
+
+  void Report(Lanes::Event event, const Replied& replied) const {
+    if (event == Lanes::Event::kNone) return;
+    const bool stalled = event == Lanes::Event::kStalled;
+    const std::string why = !stalled              ? "it has later messages of this grain"
+                            : replied.answer.ok() ? replied.answer->refusal
+                                                  : replied.answer.status().ToString();
+    system_.logger().Log(LogLevel::kWarn,
+                         stalled ? "a receiver does not confirm; the outbox keeps trying"
+                                 : "an outbox is stale, or its store has lost writes",
+                         {{"grain", grain_}, {"receiver", replied.to.receiver()}, {"why", why}});
+  }
+
+  System& system_;
+  const GrainId grain_;
+  const std::vector<MessageType> types_;
+  const std::shared_ptr<SharedLanes> shared_;
+  schedule::GaugeShare unconfirmed_;
+  Deferred<void> waiter_;  // the grain has one write at a time
+  TimerId alarm_ = 0;
+  Time alarm_at_ = kNever;
+};
+
+}  // namespace
+
+Relay::Relay(System& system, GrainId grain, std::vector<MessageType> types)
+    : system_(system),
+      grain_(std::move(grain)),
+      types_(std::move(types)),
+      shared_(std::make_shared<SharedLanes>(NewStream(system, grain_))) {}
+
+bool Relay::Notify() {
+  if (!actor_) {
+    const auto spawned = system_.SpawnUnnamed<RelayActor>(&system_, grain_, types_, shared_);
+    if (!spawned.ok()) return false;
+    actor_ = *spawned;
+  }
+  return actor_.Tell(Advance{}) == TellResult::kAccepted;
+}
+
+Status Relay::AwaitRoom(const std::vector<Outgoing>& messages) {
+  const Time deadline = TimeAfter(system_.clock().Now(), kOutboxRoomTimeout);
+  for (bool may_wait = true;;) {
+    absl::ReleasableMutexLock lock(&shared_->mutex);
+    Status fits = shared_->lanes.Fits(messages);
+    const AwaitAnswer await{shared_->answers};
+    lock.Release();
+    const Duration left = deadline - system_.clock().Now();
+    if (!absl::IsResourceExhausted(fits) || !may_wait || left <= Duration::zero()) return fits;
+    may_wait = actor_.Ask(await, {.timeout = left, .reentrancy = Reentrancy::kStash}).ok();
+  }
+}
+
+bool Relay::Sends(const std::string& type) const {
+  return std::ranges::find(types_, type, &MessageType::name) != types_.end();
+}
+
+}  // namespace quern::outbox

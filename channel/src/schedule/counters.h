@@ -1,0 +1,61 @@
+// The metrics of the schedules and outboxes of one System. Thread-safe.
+
+#ifndef QUERN_CHANNEL_SRC_SCHEDULE_COUNTERS_H_
+#define QUERN_CHANNEL_SRC_SCHEDULE_COUNTERS_H_
+
+#include <atomic>
+#include <cstdint>
+#include <string_view>
+#include <utility>
+
+#include "quern/channel/schedule/metric_names.h"
+#include "quern/runtime/metrics.h"
+#include "quern/runtime/system_service.h"
+
+namespace quern {
+class System;
+}
+
+namespace quern::schedule {
+
+struct Counters final : SystemService {
+  explicit Counters(System& /*system*/) {}
+
+  void Stop() override {}
+  void AddMetrics(MetricsSnapshot& snapshot) const override {
+    const auto add = [&](MetricKind kind, std::string_view name, int64_t value) {
+      snapshot.metrics.push_back({.name = name, .kind = kind, .value = static_cast<double>(value)});
+    };
+    add(MetricKind::kGauge, metric_names::kSchedules, schedules);
+    add(MetricKind::kGauge, metric_names::kOutboxUnconfirmed, outbox_unconfirmed);
+    add(MetricKind::kCounter, metric_names::kTicksConfirmed, ticks_confirmed);
+    add(MetricKind::kCounter, metric_names::kTicksFailed, ticks_failed);
+  }
+
+  std::atomic<int64_t> schedules{0};
+  std::atomic<int64_t> outbox_unconfirmed{0};
+  std::atomic<int64_t> ticks_confirmed{0};
+  std::atomic<int64_t> ticks_failed{0};
+};
+
+// The part of a gauge that one owner contributes while it exists. Owner only.
+class GaugeShare {
+ public:
+  explicit GaugeShare(std::atomic<int64_t>& gauge) : gauge_(gauge) {}
+  ~GaugeShare() { Set(0); }
+  GaugeShare(const GaugeShare&) = delete;
+  GaugeShare& operator=(const GaugeShare&) = delete;
+
+  void Set(size_t value) {
+    const auto share = static_cast<int64_t>(value);
+    gauge_ += share - std::exchange(share_, share);
+  }
+
+ private:
+  std::atomic<int64_t>& gauge_;
+  int64_t share_ = 0;
+};
+
+}  // namespace quern::schedule
+
+#endif  // QUERN_CHANNEL_SRC_SCHEDULE_COUNTERS_H_

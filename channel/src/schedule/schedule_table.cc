@@ -1,0 +1,279 @@
+#include "schedule/schedule_table.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <absl/strings/str_cat.h>
+
+namespace quern::schedule {
+namespace {
+
+uint64_t ReceiverNumber(const ScheduleId& id) { return StableHash(id.receiver(), 0); }
+
+// An exponential backoff. The jitter takes up to a quarter off, so that a burst spreads out.
+Duration RetryPause(uint32_t failures, uint64_t jitter) {
+  const int64_t factor = int64_t{1} << std::min<uint32_t>(failures - 1, 30);
+  const Duration pause = std::min(SaturatingMultiply(kTickRetryMin, factor), kTickRetryMax);
+  return pause - pause * static_cast<int64_t>(jitter % 256) / 1024;
+}
+
+}  // namespace
+
+Status CheckId(const ScheduleId& id) {
+  if (id.name.size() <= kScheduleNameBytesMax) return id.receiver().Validate();
+  return absl::InvalidArgumentError(absl::StrCat("its name has ", id.name.size(),
+                                                 " bytes, and at most ", kScheduleNameBytesMax,
+                                                 " are allowed"));
+}
+
+StatusOr<Recurrence> CheckDefinition(const Definition& definition) {
+  if (definition.data.size() > kScheduleDataBytesMax) {
+    return WithReason(
+        absl::InvalidArgumentError(absl::StrCat("its data have ", definition.data.size(),
+                                                " bytes, and at most ", kScheduleDataBytesMax,
+                                                " are allowed; keep them in the receiver's state")),
+        Reason::kMessageTooLarge);
+  }
+  if (definition.timeout <= 0 || Duration(definition.timeout) > kTickTimeoutMax) {
+    return absl::InvalidArgumentError("its timeout must be above zero, and at most 24 hours");
+  }
+  if (definition.missed > MissedTicks::kSkip) {
+    return absl::InvalidArgumentError("this version of Quern does not know its MissedTicks");
+  }
+  return Recurrence::Of(definition.timing);
+}
+
+Status ScheduleTable::Load(Page page, WallTime now) {
+  const auto number = static_cast<uint32_t>(pages_.size());
+  pages_.emplace_back();
+  pages_with_room_.insert(number);
+  if (WallTimeOf(page.latest_sent) <= WallTimeAfter(now, kScheduleClockSkewMax)) {
+    latest_sent_ = std::max(latest_sent_, WallTimeOf(page.latest_sent));
+  }
+  for (Entry& entry : page.entries) {
+    if (entry.next <= 0 && !entry.id.is_wake_up()) {
+      return absl::DataLossError("a schedule has no due time");
+    }
+    const auto [place, is_new] = slots_.try_emplace(std::move(entry.id));
+    if (!is_new) {
+      // It was cancelled and set again, and only one of the two pages was written before a crash.
+      // Neither call has returned OK, so either entry may stay.
+      changed_pages_.insert(number);
+      continue;
+    }
+    Slot& slot = place->second;
+    slot.definition = std::move(entry.definition);
+    slot.next = WallTimeOf(entry.next);
+    slot.paused = entry.paused;
+    AddToPage(place, number);
+    Renumber(place);
+    if (place->first.is_wake_up()) {
+      queue_.Add(slot.number, ReceiverNumber(place->first), WallTime::min());
+      continue;
+    }
+    slot.rule = CheckDefinition(slot.definition);
+    slot.last_error = slot.rule.status();
+    unstored_.insert(slot.number);
+  }
+  return absl::OkStatus();
+}
+
+Status ScheduleTable::Set(const ScheduleId& id, const Definition& definition, WallTime now) {
+  if (Status valid = CheckId(id); !valid.ok()) return valid;
+  Slot fresh;
+  if (!id.is_wake_up()) {
+    fresh.definition = definition;
+    fresh.rule = CheckDefinition(definition);
+    if (!fresh.rule.ok()) return fresh.rule.status();
+    fresh.next = fresh.rule->First(now, LatestSent(now));
+    // The day is for a delay of just 100 years on a clock that is behind.
+    if (fresh.next > WallTimeAfter(now, kScheduleDelayMax + std::chrono::hours(24))) {
+      return absl::InvalidArgumentError("its first tick is more than 100 years ahead");
+    }
+  }
+  auto place = slots_.find(id);
+  if (place == slots_.end()) {
+    if (slots_.size() >= kSchedulesPerShardMax) {
+      return absl::ResourceExhaustedError(
+          absl::StrCat("its shard has ", kSchedulesPerShardMax, " schedules, the maximum"));
+    }
+    place = slots_.try_emplace(id).first;
+    AddToPage(place, PageWithRoom());
+  }
+  Slot& slot = place->second;
+  if (slot.rule.ok() && slot.definition.timing == definition.timing &&
+      definition.timing.kind != Timing::kAfter) {
+    if (std::exchange(slot.definition, definition) != definition) NoteChange(place);
+    return absl::OkStatus();
+  }
+  fresh.number = slot.number;
+  fresh.page = slot.page;
+  fresh.paused = slot.paused;
+  slot = std::move(fresh);
+  Renumber(place);
+  NoteChange(place);
+  return absl::OkStatus();
+}
+
+void ScheduleTable::Cancel(const ScheduleId& id) {
+  if (const auto place = slots_.find(id); place != slots_.end()) Erase(place);
+}
+
+Status ScheduleTable::SetPaused(const ScheduleId& id, bool paused, WallTime now) {
+  const auto place = slots_.find(id);
+  if (place == slots_.end()) return absl::NotFoundError("there is no such schedule");
+  Slot& slot = place->second;
+  if (std::exchange(slot.paused, paused) == paused) return absl::OkStatus();
+  if (!paused && slot.rule.ok() && slot.rule->repeats()) {
+    Advance(place, now);
+  } else {
+    NoteChange(place);
+  }
+  return absl::OkStatus();
+}
+
+std::vector<ScheduleTable::Row> ScheduleTable::List(const ScheduleId& after, bool same_receiver,
+                                                    size_t limit) const {
+  std::vector<Row> rows;
+  for (auto it = slots_.upper_bound(after); it != slots_.end() && rows.size() < limit; ++it) {
+    if (same_receiver && (it->first.kind != after.kind || it->first.key != after.key)) break;
+    if (!it->first.is_wake_up()) rows.push_back({EntryOf(*it), it->second.last_error});
+  }
+  return rows;
+}
+
+std::map<uint32_t, Page> ScheduleTable::TakeChanges() {
+  std::map<uint32_t, Page> changes;
+  for (const uint32_t number : std::exchange(changed_pages_, {})) {
+    Page& page = changes[number];
+    page.latest_sent = Nanoseconds(latest_sent_);
+    for (const Place place : pages_[number]) page.entries.push_back(EntryOf(*place));
+  }
+  return changes;
+}
+
+void ScheduleTable::OnStored(Time now) {
+  for (const uint64_t number : std::exchange(unstored_, {})) {
+    const auto& [id, slot] = *by_number_.at(number);
+    if (id.is_wake_up()) {
+      queue_.Add(number, ReceiverNumber(id), TimeAfter(now, kOutboxWakeEvery));
+    } else if (!slot.paused && slot.rule.ok()) {
+      queue_.Add(number, ReceiverNumber(id), slot.next);
+    }
+  }
+}
+
+std::optional<ScheduleTable::Delivery> ScheduleTable::Next(Moment now) {
+  while (const std::optional<uint64_t> number = queue_.Take(now)) {
+    const Place place = by_number_.at(*number);
+    auto& [id, slot] = *place;
+    if (id.is_wake_up()) return Delivery{*number, id.receiver(), {}, kOutboxWakeEvery};
+    if (slot.next > now.wall) {  // the clock was set back during a pause after a failure
+      queue_.Finish(*number);
+      queue_.Add(*number, ReceiverNumber(id), slot.next);
+      continue;
+    }
+    const MissedTicks missed = slot.definition.missed;
+    slot.sent =
+        missed == MissedTicks::kDeliverAll ? slot.next : slot.rule->Latest(slot.next, now.wall);
+    if (missed == MissedTicks::kSkip && now.wall - slot.sent > kTickLateMax) {
+      queue_.Finish(*number);
+      Advance(place, slot.sent);
+      continue;
+    }
+    latest_sent_ = std::max(LatestSent(now.wall), slot.sent);
+    return Delivery{*number,
+                    id.receiver(),
+                    {id.name, slot.sent, slot.definition.data, slot.next},
+                    Duration(slot.definition.timeout)};
+  }
+  return std::nullopt;
+}
+
+uint32_t ScheduleTable::OnAnswer(uint64_t number, const StatusOr<bool>& answer, Time now) {
+  queue_.Finish(number);
+  const auto found = by_number_.find(number);
+  if (found == by_number_.end()) return 0;
+  const Place place = found->second;
+  auto& [id, slot] = *place;
+  if (!answer.ok()) {
+    slot.last_error = answer.status();
+    const Duration pause = RetryPause(++slot.failures, number);
+    if (!slot.paused && !unstored_.contains(number)) {
+      queue_.Add(number, ReceiverNumber(id), TimeAfter(now, pause));
+    }
+    return slot.failures;
+  }
+  if (!id.is_wake_up()) {
+    Advance(place, slot.sent);
+  } else if (*answer) {
+    Erase(place);
+  } else {
+    slot.failures = 0;
+    queue_.Add(number, ReceiverNumber(id), TimeAfter(now, kOutboxWakeEvery));
+  }
+  return 0;
+}
+
+uint32_t ScheduleTable::pages_in_use() const {
+  size_t count = pages_.size();
+  while (count > 0 && pages_[count - 1].empty()) --count;
+  return static_cast<uint32_t>(count);
+}
+
+Entry ScheduleTable::EntryOf(const Slots::value_type& slot) {
+  return {slot.first, slot.second.definition, Nanoseconds(slot.second.next), slot.second.paused};
+}
+
+void ScheduleTable::AddToPage(Place place, uint32_t page) {
+  place->second.page = page;
+  pages_[page].push_back(place);
+  if (pages_[page].size() >= kSchedulesPerPage) pages_with_room_.erase(page);
+}
+
+uint32_t ScheduleTable::PageWithRoom() {
+  if (pages_with_room_.empty()) {
+    pages_with_room_.insert(static_cast<uint32_t>(pages_.size()));
+    pages_.emplace_back();
+  }
+  return *pages_with_room_.begin();
+}
+
+void ScheduleTable::Renumber(Place place) {
+  const uint64_t former = std::exchange(place->second.number, ++last_number_);
+  queue_.Remove(former);
+  unstored_.erase(former);
+  by_number_.erase(former);
+  by_number_.emplace(last_number_, place);
+}
+
+void ScheduleTable::Erase(Place place) {
+  const Slot& slot = place->second;
+  queue_.Remove(slot.number);
+  unstored_.erase(slot.number);
+  by_number_.erase(slot.number);
+  std::erase(pages_[slot.page], place);
+  pages_with_room_.insert(slot.page);
+  changed_pages_.insert(slot.page);
+  slots_.erase(place);
+}
+
+void ScheduleTable::Advance(Place place, WallTime time) {
+  Slot& slot = place->second;
+  slot.next = slot.rule->FirstAfter(slot.next, time);
+  slot.failures = 0;
+  slot.last_error = absl::OkStatus();
+  slot.next == kNoTick ? Erase(place) : NoteChange(place);
+}
+
+void ScheduleTable::NoteChange(Place place) {
+  queue_.Remove(place->second.number);
+  unstored_.insert(place->second.number);
+  changed_pages_.insert(place->second.page);
+}
+
+WallTime ScheduleTable::LatestSent(WallTime now) const {
+  return latest_sent_ <= WallTimeAfter(now, kScheduleClockSkewMax) ? latest_sent_ : WallTime();
+}
+
+}  // namespace quern::schedule

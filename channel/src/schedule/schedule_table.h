@@ -1,0 +1,119 @@
+// A ScheduleTable holds the schedules of one shard, as a state machine without I/O. It assigns them to
+// pages, says which pages have to be written, and which tick to send when.
+//
+//   Status set = table.Set(id, definition, now.wall);
+//   Write(table.TakeChanges());
+//   table.OnStored(now.steady);
+//   while (auto delivery = table.Next(now)) Ask(*delivery);
+//   table.OnAnswer(number, answer, later);  // once for each delivery
+//
+// A schedule sends nothing while a change of its due time is not stored. Owner only.
+
+#ifndef QUERN_CHANNEL_SRC_SCHEDULE_SCHEDULE_TABLE_H_
+#define QUERN_CHANNEL_SRC_SCHEDULE_SCHEDULE_TABLE_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include <absl/container/flat_hash_map.h>
+
+#include "schedule/due_queue.h"
+#include "schedule/records.h"
+#include "schedule/recurrence.h"
+
+namespace quern::schedule {
+
+// Return INVALID_ARGUMENT with the value that is wrong.
+Status CheckId(const ScheduleId& id);
+StatusOr<Recurrence> CheckDefinition(const Definition& definition);
+
+class ScheduleTable {
+ public:
+  struct Delivery {
+    uint64_t number = 0;
+    GrainId receiver;
+    ScheduleTick tick;  // without a name for a wake-up entry
+    Duration timeout{};
+  };
+
+  struct Row {
+    Entry entry;
+    Status last_error;
+  };
+
+  // Adds the next stored page. A schedule that this node cannot calculate is kept, and sends nothing.
+  //   DATA_LOSS  The page is malformed.
+  Status Load(Page page, WallTime now);
+
+  // Have the contracts of the functions in quern/schedules.h. Set() of a wake-up entry ignores the
+  // definition, and makes the answer to a wake-up that is under way void.
+  Status Set(const ScheduleId& id, const Definition& definition, WallTime now);
+  void Cancel(const ScheduleId& id);
+  Status SetPaused(const ScheduleId& id, bool paused, WallTime now);
+
+  // Returns the schedules after `after` in order, without wake-up entries. With `same_receiver`, it
+  // returns only those of its receiver.
+  std::vector<Row> List(const ScheduleId& after, bool same_receiver, size_t limit) const;
+
+  // Returns the pages that have changed, by number. No other method may be called until OnStored().
+  std::map<uint32_t, Page> TakeChanges();
+  void OnStored(Time now);
+
+  // Returns a tick to send now, if there is one.
+  std::optional<Delivery> Next(Moment now);
+
+  // Takes the answer to a delivery. False means that the grain needs further wake-ups. Returns how
+  // often in a row the schedule has failed.
+  uint32_t OnAnswer(uint64_t number, const StatusOr<bool>& answer, Time now);
+
+  bool has_changes() const { return !changed_pages_.empty(); }
+  Time NextEvent(Moment now) const { return queue_.NextEvent(now); }
+  size_t size() const { return slots_.size(); }
+  // Returns the number of the last page with a schedule, plus one.
+  uint32_t pages_in_use() const;
+
+ private:
+  struct Slot {
+    Definition definition;
+    StatusOr<Recurrence> rule;
+    WallTime next = {};
+    WallTime sent = {};   // the tick that is under way
+    uint64_t number = 0;  // a new one makes the answer to that tick void
+    uint32_t page = 0;
+    uint32_t failures = 0;
+    bool paused = false;
+    Status last_error = {};
+  };
+  using Slots = std::map<ScheduleId, Slot>;
+  using Place = Slots::iterator;
+
+  static Entry EntryOf(const Slots::value_type& slot);
+
+  void AddToPage(Place place, uint32_t page);
+  uint32_t PageWithRoom();
+  void Renumber(Place place);
+  void Erase(Place place);
+  // Moves on to the first tick after `time`, or ends the schedule.
+  void Advance(Place place, WallTime time);
+  // Takes the schedule out of the queue until its page is stored.
+  void NoteChange(Place place);
+  // Returns the due time of the latest tick, unless the clock has since been set far back.
+  WallTime LatestSent(WallTime now) const;
+
+  Slots slots_;
+  absl::flat_hash_map<uint64_t, Place> by_number_;
+  uint64_t last_number_ = 0;
+  std::vector<std::vector<Place>> pages_;
+  std::set<uint32_t> pages_with_room_;
+  std::set<uint32_t> changed_pages_;
+  std::set<uint64_t> unstored_;  // numbers that enter the queue in OnStored()
+  WallTime latest_sent_;
+  DueQueue queue_;
+};
+
+}  // namespace quern::schedule
+
+#endif  // QUERN_CHANNEL_SRC_SCHEDULE_SCHEDULE_TABLE_H_

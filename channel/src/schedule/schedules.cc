@@ -1,0 +1,163 @@
+// Implements the calls of quern/schedules.h and wake_up.h, as asks of the shards.
+
+#include "quern/schedules.h"
+
+#include <optional>
+#include <utility>
+
+#include <absl/strings/escaping.h>
+
+#include "delivery/retry.h"
+#include "quern/runtime/internal/grain_access.h"
+#include "quern/runtime/internal/system_access.h"
+#include "schedule/schedule_table.h"
+#include "schedule/shard_protocol.h"
+#include "schedule/wake_up.h"
+
+namespace quern {
+namespace schedule {
+namespace {
+
+using Visit = std::function<bool(const ScheduleInfo&)>;
+
+Status NotHosted() {
+  return absl::FailedPreconditionError(
+      "no node hosts schedules; call quern::HostSchedules(), or add quern::SchedulesKind() to the "
+      "kinds of a node");
+}
+
+// Gives the error of an ask of a shard one of the codes in quern/schedules.h.
+Status Explained(const Status& error) {
+  if (absl::IsNotFound(error)) return NotHosted();
+  // A shard that has lost its epoch may have stored the change before that.
+  return absl::IsAborted(error) ? absl::DeadlineExceededError(error.message()) : error;
+}
+
+struct Target {
+  Ref<ShardApi> shard;
+  ScheduleId id;
+};
+
+StatusOr<Target> TargetOf(const Ref<ScheduledApi>& receiver) {
+  const std::optional<GrainId> grain =
+      receiver ? internal::GrainIdOf(*receiver.cell()) : std::nullopt;
+  if (!grain.has_value()) {
+    return absl::InvalidArgumentError(
+        "the Ref is not that of a grain, or of a name from quern::Named(); other actors end with "
+        "their node, and have timers");
+  }
+  if (Status valid = grain->Validate(); !valid.ok()) return valid;
+  System* const system = internal::SystemOf(*receiver.cell());
+  if (system == nullptr) return absl::UnavailableError("the system has stopped");
+  return Target{ShardAt(*system, ShardNumberOf(*grain)), {grain->kind, grain->key}};
+}
+
+// Checks the receiver and the name, and calls `ask`. An error says what was tried.
+Status Change(const char* verb, const Ref<ScheduledApi>& receiver, std::string_view name,
+              const std::function<Status(const Target&)>& ask) {
+  StatusOr<Target> target = TargetOf(receiver);
+  Status status = target.status();
+  if (name.empty()) status.Update(absl::InvalidArgumentError("its name is empty"));
+  if (status.ok()) {
+    target->id.name = name;
+    status = CheckId(target->id);
+  }
+  if (status.ok()) status = ask(*target);
+  if (status.ok()) return status;
+  const std::string shown = absl::CHexEscape(std::string(name.substr(0, kScheduleNameBytesMax)));
+  return delivery::Prefixed(
+      std::string(verb) + " the schedule \"" + shown + "\" of " + receiver.path(), status);
+}
+
+// Both a schedule and the kind of the shards may be missing. A listing tells them apart.
+Status SetPaused(const Target& target, bool paused) {
+  Status status = target.shard.Ask(PauseRequest{target.id, paused});
+  if (!absl::IsNotFound(status)) return Explained(status);
+  const Status listed = target.shard.Ask(ListRequest{target.id, /*same_receiver=*/true}).status();
+  return absl::IsNotFound(listed) ? NotHosted() : status;
+}
+
+ScheduleInfo InfoOf(const ListedEntry& row) {
+  const Definition& definition = row.entry.definition;
+  return {.receiver = row.entry.id.receiver(),
+          .name = row.entry.id.name,
+          .when = When(definition.timing),
+          .options = {definition.data, definition.missed, Duration(definition.timeout)},
+          .next = WallTimeOf(row.entry.next),
+          .paused = row.entry.paused,
+          .last_error = Status(static_cast<absl::StatusCode>(row.error_code), row.error)};
+}
+
+// Returns false if `visit` has.
+StatusOr<bool> VisitShard(const Ref<ShardApi>& shard, ListRequest request, const Visit& visit) {
+  for (;;) {
+    const StatusOr<Listing> listing = shard.Ask(request);
+    if (!listing.ok()) return delivery::Prefixed("list schedules", Explained(listing.status()));
+    for (const ListedEntry& row : listing->rows) {
+      if (!visit(InfoOf(row))) return false;
+    }
+    if (listing->rows.size() < kRowsPerAnswer) return true;
+    request.after = listing->rows.back().entry.id;
+  }
+}
+
+}  // namespace
+
+Status SetWakeUp(System& system, const GrainId& grain) {
+  return Explained(ShardAt(system, ShardNumberOf(grain))
+                       .Ask(SetRequest{.id = {grain.kind, grain.key}},
+                            AskOptions{.reentrancy = Reentrancy::kStash}));
+}
+
+}  // namespace schedule
+
+Status SetSchedule(const Ref<ScheduledApi>& receiver, std::string_view name, const When& when,
+                   const ScheduleOptions& options) {
+  return schedule::Change("set", receiver, name, [&](const schedule::Target& target) {
+    schedule::SetRequest request{
+        target.id, {when.timing(), options.data, options.missed, options.timeout.count()}};
+    const Status valid = schedule::CheckDefinition(request.definition).status();
+    return valid.ok() ? schedule::Explained(target.shard.Ask(std::move(request))) : valid;
+  });
+}
+
+Status CancelSchedule(const Ref<ScheduledApi>& receiver, std::string_view name) {
+  return schedule::Change("cancel", receiver, name, [](const schedule::Target& target) {
+    return schedule::Explained(target.shard.Ask(schedule::CancelRequest{target.id}));
+  });
+}
+
+Status PauseSchedule(const Ref<ScheduledApi>& receiver, std::string_view name) {
+  return schedule::Change("pause", receiver, name, [](const schedule::Target& target) {
+    return schedule::SetPaused(target, true);
+  });
+}
+
+Status ResumeSchedule(const Ref<ScheduledApi>& receiver, std::string_view name) {
+  return schedule::Change("resume", receiver, name, [](const schedule::Target& target) {
+    return schedule::SetPaused(target, false);
+  });
+}
+
+StatusOr<std::vector<ScheduleInfo>> ListSchedules(const Ref<ScheduledApi>& receiver) {
+  const StatusOr<schedule::Target> target = schedule::TargetOf(receiver);
+  if (!target.ok()) return delivery::Prefixed("list schedules", target.status());
+  std::vector<ScheduleInfo> all;
+  const StatusOr<bool> visited = schedule::VisitShard(
+      target->shard, {target->id, /*same_receiver=*/true}, [&](const ScheduleInfo& info) {
+        all.push_back(info);
+        return true;
+      });
+  if (!visited.ok()) return visited.status();
+  return all;
+}
+
+Status ForEachSchedule(System& system, const std::function<bool(const ScheduleInfo&)>& visit) {
+  for (size_t shard = 0; shard < kScheduleShards; ++shard) {
+    const StatusOr<bool> more = schedule::VisitShard(schedule::ShardAt(system, shard), {}, visit);
+    if (!more.value_or(false)) return more.status();
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace quern

@@ -1,0 +1,237 @@
+#include "schedule/shard_grain.h"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include <absl/base/thread_annotations.h>
+#include <absl/synchronization/mutex.h>
+
+#include "delivery/retry.h"
+#include "quern/runtime/future.h"
+#include "quern/runtime/header_scope.h"
+#include "quern/runtime/logger.h"
+#include "quern/runtime/state.h"
+#include "schedule/counters.h"
+#include "schedule/page_store.h"
+#include "schedule/schedule_table.h"
+#include "schedule/shard_protocol.h"
+
+namespace quern::schedule {
+namespace {
+
+constexpr uint32_t kPagesMax = kSchedulesPerShardMax / kSchedulesPerPage;
+constexpr Duration kLoadTimeout = std::chrono::minutes(5);
+constexpr Duration kWarnEvery = std::chrono::seconds(10);
+constexpr uint32_t kFailuresBeforeWarning = 5;
+
+struct Answer {
+  uint64_t number = 0;
+  GrainId receiver;
+  std::string name;
+  StatusOr<bool> result = false;
+};
+
+// Collects the answers of receivers for one activation. Thread-safe.
+class AnswerBox {
+ public:
+  explicit AnswerBox(Ref<ShardApi> shard) : shard_(std::move(shard)) {}
+
+  void Put(Answer answer) {
+    absl::ReleasableMutexLock lock(&mutex_);
+    if (closed_) return;
+    answers_.push_back(std::move(answer));
+    if (answers_.size() > 1) return;
+    lock.Release();
+    shard_.Tell(Poll{});
+  }
+
+  std::vector<Answer> Take() {
+    const absl::MutexLock lock(&mutex_);
+    return std::exchange(answers_, {});
+  }
+
+  void Close() {
+    const absl::MutexLock lock(&mutex_);
+    closed_ = true;
+  }
+
+ private:
+  const Ref<ShardApi> shard_;
+  absl::Mutex mutex_;
+  std::vector<Answer> answers_ ABSL_GUARDED_BY(mutex_);
+  bool closed_ ABSL_GUARDED_BY(mutex_) = false;
+};
+
+// Handlers of changes only change the table, and leave their replies for the next Poll. So all changes
+// that wait in the mailbox share one round of writes: a group commit.
+class ShardGrain : public Grain<ShardApi> {
+ public:
+  ~ShardGrain() override { answers_->Close(); }
+
+  Status OnActivate() override {
+    if (record_->pages > kPagesMax) return absl::DataLossError("it has too many pages");
+    StatusOr<std::vector<Page>> pages = pages_.ClaimUpTo(record_->pages);
+    if (!pages.ok()) return pages.status();
+    for (Page& page : *pages) {
+      if (Status loaded = table_.Load(std::move(page), Now().wall); !loaded.ok()) return loaded;
+    }
+    // A page is emptied before it is given up, because it is not read when it is used again.
+    if (Status stored = Store(); !stored.ok()) return stored;
+    PollBy(Now().steady);
+    if (table_.pages_in_use() == record_->pages) return absl::OkStatus();
+    record_->pages = table_.pages_in_use();
+    return record_.Save();
+  }
+
+  void OnDeactivate(const Status& /*why*/) override {
+    if (!self_.state_lost().ok()) return;
+    TakeAnswers();
+    Commit().IgnoreError();  // the next activation repeats those ticks
+  }
+
+  void On(const SetRequest& request, Deferred<void> reply) {
+    AnswerWhenStored(table_.Set(request.id, request.definition, Now().wall), std::move(reply));
+  }
+
+  void On(const CancelRequest& request, Deferred<void> reply) {
+    if (!request.id.is_wake_up()) table_.Cancel(request.id);
+    AnswerWhenStored(absl::OkStatus(), std::move(reply));
+  }
+
+  void On(const PauseRequest& request, Deferred<void> reply) {
+    AnswerWhenStored(table_.SetPaused(request.id, request.paused, Now().wall), std::move(reply));
+  }
+
+  Listing On(const ListRequest& request) const {
+    Listing listing;
+    for (auto& [entry, error] : table_.List(request.after, request.same_receiver, kRowsPerAnswer)) {
+      listing.rows.push_back({std::move(entry), static_cast<int32_t>(error.code()),
+                              std::string(error.message().substr(0, kRefusalBytesMax))});
+    }
+    return listing;
+  }
+
+  void On(const Poll&) {
+    // A tick does not belong to the request that happens to wake the shard.
+    const HeaderScope no_headers{Headers()};
+    Cancel(timer_);
+    timer_at_ = kNever;
+    TakeAnswers();
+    if (!Commit().ok() || internal::IsStopping(self_.system())) return;
+    while (auto delivery = table_.Next(Now())) Send(*std::move(delivery));
+    PollBy(table_.has_changes() ? Now().steady : table_.NextEvent(Now()));
+  }
+
+ private:
+  Moment Now() const {
+    const Clock& clock = self_.system().clock();
+    return {clock.WallNow(), clock.Now()};
+  }
+
+  void PollBy(Time time) {
+    if (time >= timer_at_) return;
+    Cancel(timer_);
+    timer_ = After(time - Now().steady, Poll{});
+    timer_at_ = time;
+  }
+
+  void AnswerWhenStored(const Status& changed, Deferred<void> reply) {
+    if (!changed.ok()) {
+      reply.Answer(changed);
+      return;
+    }
+    waiting_.push_back(std::move(reply));
+    if (waiting_.size() == 1) Self().Tell(Poll{});
+  }
+
+  // After a failure the table is ahead of the store, so the activation ends.
+  Status Commit() {
+    Status stored = Store();
+    for (Deferred<void>& reply : std::exchange(waiting_, {})) reply.Answer(stored);
+    if (!stored.ok()) self_.LoseState(stored);
+    return stored;
+  }
+
+  Status Store() {
+    const std::map<uint32_t, Page> changes = table_.TakeChanges();
+    if (!changes.empty()) {
+      if (const Status grown = GrowTo(changes.rbegin()->first + 1); !grown.ok()) {
+        return WithReason(absl::UnavailableError("cannot add a page: " + grown.ToString()),
+                          Reason::kStorageUnavailable);
+      }
+      if (Status written = pages_.Write(changes); !written.ok()) return written;
+    }
+    table_.OnStored(Now().steady);
+    schedules_.Set(table_.size());
+    return absl::OkStatus();
+  }
+
+  // The State names a page before it is written, so that the next activation claims it.
+  Status GrowTo(uint32_t count) {
+    if (count <= record_->pages) return absl::OkStatus();
+    record_->pages = count;
+    const Status saved = record_.Save();
+    return saved.ok() ? pages_.ClaimUpTo(count).status() : saved;
+  }
+
+  void Send(ScheduleTable::Delivery delivery) {
+    const GrainId& to = delivery.receiver;
+    auto put = [box = answers_, answer = Answer{delivery.number, to, delivery.tick.name}](
+                   StatusOr<bool> result) mutable {
+      answer.result = std::move(result);
+      box->Put(std::move(answer));
+    };
+    if (delivery.tick.name.empty()) {
+      AskThen(self_.system().Grain<internal::WakeStateApi>(to.key, to.kind),
+              internal::WakeState{.may_end = true}, delivery.timeout, std::move(put));
+      return;
+    }
+    AskThen(self_.system().Grain<ScheduledApi>(to.key, to.kind), std::move(delivery.tick),
+            delivery.timeout, [put = std::move(put)](const Status& status) mutable {
+              put(status.ok() ? StatusOr<bool>(true) : status);
+            });
+  }
+
+  void TakeAnswers() {
+    for (const Answer& answer : answers_->Take()) {
+      const Time now = Now().steady;
+      const uint32_t failures = table_.OnAnswer(answer.number, answer.result, now);
+      if (!answer.name.empty()) {
+        ++(answer.result.ok() ? counters_.ticks_confirmed : counters_.ticks_failed);
+      }
+      const bool may_pass = delivery::MayPass(answer.result.status());
+      if (failures < (may_pass ? kFailuresBeforeWarning : 1) || now < quiet_until_) continue;
+      quiet_until_ = TimeAfter(now, kWarnEvery);
+      self_.system().logger().Log(LogLevel::kWarn, "a tick has failed, and is sent again",
+                                  {{"receiver", answer.receiver},
+                                   {"schedule", answer.name.empty() ? "(outbox)" : answer.name},
+                                   {"why", answer.result.status().ToString()}});
+    }
+  }
+
+  const internal::OwnActivation self_ = internal::OwnActivation::Get().value();
+  State<ShardRecord> record_{this};
+  PageStore pages_{self_};
+  ScheduleTable table_;
+  // Shared with the callbacks of asks, which may outlive the activation.
+  const std::shared_ptr<AnswerBox> answers_ = std::make_shared<AnswerBox>(Self());
+  std::vector<Deferred<void>> waiting_;
+  TimerId timer_ = 0;
+  Time timer_at_ = kNever;
+  Time quiet_until_ = Time::min();
+  Counters& counters_ = self_.system().Service<Counters>();
+  GaugeShare schedules_{counters_.schedules};
+};
+
+}  // namespace
+
+Status HostShards(System& system) {
+  return system.Host<ShardGrain>({.idle_timeout = kNeverIdle,
+                                  .activate_timeout = kLoadTimeout,
+                                  .placement = {.relocation = Relocation::kEager}});
+}
+
+}  // namespace quern::schedule

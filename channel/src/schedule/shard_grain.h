@@ -1,0 +1,20 @@
+// A shard is a grain that holds the schedules of some receivers in a ScheduleTable, stores their
+// changes, and sends their ticks. It never waits for a receiver, so receivers may call it.
+
+#ifndef QUERN_CHANNEL_SRC_SCHEDULE_SHARD_GRAIN_H_
+#define QUERN_CHANNEL_SRC_SCHEDULE_SHARD_GRAIN_H_
+
+#include "quern/runtime/status.h"
+
+namespace quern {
+class System;
+}
+
+namespace quern::schedule {
+
+// Fails as System::Host() does. Thread-safe.
+Status HostShards(System& system);
+
+}  // namespace quern::schedule
+
+#endif  // QUERN_CHANNEL_SRC_SCHEDULE_SHARD_GRAIN_H_

@@ -1,0 +1,469 @@
+// StateWithOutbox in one process, through its public functions.
+
+#include "quern/outbox.h"
+
+#include <absl/strings/escaping.h>
+
+#include "one_process.h"
+
+namespace quern::schedule_test {
+
+// Runs a function of the test in a handler.
+struct Run {};
+struct DeskApi : Protocol<void(Run)> {
+  static constexpr std::string_view kKind = "desk";
+};
+
+namespace {
+
+using namespace std::chrono_literals;
+using Code = absl::StatusCode;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+using testing::IsOk;
+using testing::IsOkAndHolds;
+using testing::StatusIs;
+
+using DeskState = StateWithOutbox<std::string, Sold>;
+using Script = std::function<Status(DeskState&)>;
+
+struct Desk : Grain<DeskApi> {
+  explicit Desk(Script* its_script) : script(its_script) {}
+  Status On(const Run&) { return (*script)(text); }
+
+  Script* script;
+  DeskState text{this};
+};
+
+class OutboxTest : public OneProcess {
+ protected:
+  OutboxTest() { Start(); }
+  ~OutboxTest() override { Crash(); }
+
+  void Host() override {
+    ASSERT_THAT(system_->Host<Book>(), IsOk());
+    ASSERT_THAT(system_->Host<Desk>({}, &script_), IsOk());
+    if (hosts_tills_) {
+      ASSERT_THAT(system_->Host<Till>(till_options_), IsOk());
+    }
+    ASSERT_THAT(HostSchedules(*system_), IsOk());
+  }
+
+  Ref<TillApi> till() { return system_->Grain<TillApi>("t"); }
+  Ref<BookApi> book(const std::string& key = "main") { return system_->Grain<BookApi>(key); }
+  Ref<BookApi> absent() { return system_->Grain<BookApi>("main", "absent"); }
+
+  std::vector<int64_t> Booked(const std::string& key = "main") {
+    return book(key).Ask(GetSales{}).value()["t"];
+  }
+
+  Status AtDesk(Script script) {
+    script_ = std::move(script);
+    return system_->Grain<DeskApi>("t").Ask(schedule_test::Run{});
+  }
+  std::string DeskText() {
+    std::string text;
+    EXPECT_THAT(AtDesk([&](DeskState& state) {
+                  text = state.exists() ? *state : "(none)";
+                  return absl::OkStatus();
+                }),
+                IsOk());
+    return text;
+  }
+
+  bool hosts_tills_ = true;
+  GrainOptions till_options_;
+  Script script_;
+};
+
+TEST_F(OutboxTest, MessagesArriveInOrderAndLeaveNothingBehind) {
+  for (int i = 0; i < 100; ++i) ASSERT_THAT(till().Ask(Sell{{"main", "copy"}}), IsOk());
+  system_->RunFor(1ms);
+
+  EXPECT_EQ(Booked(), UpTo(100));
+  EXPECT_EQ(Booked("copy"), UpTo(100));
+  EXPECT_EQ(Metric(metric_names::kSchedules), 1);
+  EXPECT_THAT(ListSchedules(system_->Grain<ScheduledApi>("t", "till")), IsOkAndHolds(IsEmpty()));
+  system_->RunFor(10min);
+  EXPECT_LT(store_->records.at("till/t").data.size(), 50);
+  EXPECT_EQ(Metric(metric_names::kSchedules), 0);
+  EXPECT_EQ(system_->CountGrains("till"), 0);
+  EXPECT_EQ(system_->ListActors().actors.size(), 1);
+  EXPECT_EQ(system_->dead_letters(), 0);
+}
+
+TEST_F(OutboxTest, OneWakeUpEntryCoversManySaves) {
+  for (int i = 0; i < 1000; ++i) {
+    ASSERT_THAT(till().Ask(Sell{}), IsOk());
+    system_->RunFor(100ms);
+  }
+  system_->RunFor(1min);
+
+  EXPECT_EQ(store_->writes["quern.schedules.page"], 2);
+  EXPECT_EQ(store_->writes["till"], 1001);
+}
+
+TEST_F(OutboxTest, ACrashAtAnyWriteStrandsNoMessageAndSendsNoneUnsaved) {
+  int write = 0;
+  for (bool crashed = true; crashed;) {
+    StartOnAnEmptyStore();
+    store_->writes_left = ++write;
+    int64_t answered = 0;
+    for (const Duration pause : {0s, 30s, 30s}) {  // the last sale needs a new wake-up entry
+      answered = till().Ask(Sell{{"main", "copy"}}).value_or(answered);
+      system_->RunFor(pause);
+    }
+    crashed = store_->writes_left == 0;
+
+    Start(kStart + 1h);
+    system_->RunFor(1min);
+
+    const std::vector<int64_t> booked = Booked();  // before any call of the till
+    EXPECT_EQ(Booked("copy"), booked) << write;
+    const int64_t saved = till().Ask(GetCount{}).value();
+    EXPECT_EQ(booked, UpTo(saved)) << write;
+    EXPECT_GE(saved, answered) << write;
+    EXPECT_EQ(Metric(metric_names::kSchedules), 0) << write;
+  }
+  EXPECT_GT(write, 15);
+}
+
+TEST_F(OutboxTest, NothingIsSavedOrSentIfTheStoreIsAwayAtAnyStep) {
+  for (const char* kind : {"quern.schedules", "quern.schedules.page", "till"}) {
+    StartOnAnEmptyStore();
+    ASSERT_THAT(till().Ask(GetCount{}), IsOk());
+    store_->away = kind;
+
+    EXPECT_THAT(till().Ask(Sell{}), StatusIs(Code::kUnavailable)) << kind;
+    store_->away.reset();
+    system_->RunFor(1min);
+
+    EXPECT_THAT(Booked(), IsEmpty());
+    EXPECT_THAT(till().Ask(Sell{}), IsOkAndHolds(1));
+  }
+}
+
+TEST_F(OutboxTest, AReceiverThatFailsDelaysNoOtherAndGetsAllLater) {
+  ASSERT_THAT(AtDesk([&](DeskState& state) {
+                state.Send(absent(), Sold{"t", 1});
+                state.Send(book(), Sold{"t", 1});
+                return state.Save();
+              }),
+              IsOk());
+  system_->RunFor(1ms);
+  EXPECT_EQ(Booked(), UpTo(1));
+  system_->RunFor(10min);
+  EXPECT_THAT(
+      AtDesk([](DeskState& state) { return state.stats().last_error; }),
+      StatusIs(Code::kNotFound, HasSubstr("send to absent/main: kind absent is not hosted")));
+  EXPECT_EQ(Metric(metric_names::kOutboxUnconfirmed), 1);
+
+  ASSERT_THAT(system_->Host<Book>({.kind = "absent"}), IsOk());
+  system_->RunFor(5s);
+
+  EXPECT_EQ(absent().Ask(GetSales{}).value()["t"], UpTo(1));
+  EXPECT_EQ(Metric(metric_names::kOutboxUnconfirmed), 0);
+}
+
+TEST_F(OutboxTest, AFullOutboxRefusesTheSaveAndSaysWhy) {
+  store_->away = "book";
+  for (size_t i = 0; i < kWindowDefault; ++i) ASSERT_THAT(till().Ask(Sell{}), IsOk());
+  const Time before = system_->clock().Now();
+
+  EXPECT_THAT(till().Ask(Sell{}),
+              StatusIs(Code::kResourceExhausted, HasSubstr("1024 messages per receiver")));
+  EXPECT_LT(system_->clock().Now() - before, kOutboxRoomTimeout + 100ms);
+
+  store_->away.reset();
+  system_->RunFor(1min);
+  EXPECT_THAT(till().Ask(GetCount{}), IsOkAndHolds(1024));
+  EXPECT_EQ(Booked(), UpTo(1024));
+}
+
+TEST_F(OutboxTest, ABurstBeyondTheWindowWaitsForRoom) {
+  for (const Reentrancy reentrancy : {Reentrancy::kOff, Reentrancy::kAllowAll}) {
+    till_options_.reentrancy = reentrancy;
+    StartOnAnEmptyStore();
+
+    const std::vector<Sell> burst(200, Sell{.padding = 100'000});
+    EXPECT_THAT(AwaitAll(BatchAsk(till(), burst)), ::testing::Each(IsOk()));
+    system_->RunFor(1s);
+
+    EXPECT_EQ(Booked(), UpTo(200));
+  }
+}
+
+TEST_F(OutboxTest, BadMessagesFailTheSaveAndUndoTheChange) {
+  const auto save_with = [&](const Ref<BookApi>& to, size_t bytes, int count = 1) {
+    return AtDesk([&](DeskState& state) {
+      *state = "changed";
+      state.Send(book(), Sold{"t", 1});
+      for (int i = 0; i < count; ++i) state.Send(to, Sold{"t", 2, std::string(bytes, 'x')});
+      state.Save().IgnoreError();
+      return absl::OkStatus();
+    });
+  };
+
+  EXPECT_THAT(save_with(book(), kDurableMessageBytesMax),
+              testing::ReasonIs(Reason::kMessageTooLarge));
+  EXPECT_THAT(save_with(book(), 200'000, 3), StatusIs(Code::kInvalidArgument, HasSubstr("524288")));
+  EXPECT_THAT(save_with(book(), 0, 1024), StatusIs(Code::kInvalidArgument, HasSubstr("1024")));
+  EXPECT_THAT(save_with({}, 0), StatusIs(Code::kInvalidArgument, HasSubstr("neither a grain")));
+  EXPECT_THAT(save_with(book("\n"), 0), StatusIs(Code::kInvalidArgument));
+
+  system_->RunFor(1min);
+  EXPECT_EQ(DeskText(), "(none)");
+  EXPECT_THAT(Booked(), IsEmpty());
+}
+
+TEST_F(OutboxTest, RemovingConfirmedMessagesStoresNoUnsavedChange) {
+  ASSERT_THAT(AtDesk([&](DeskState& state) {
+                *state = "saved";
+                state.Send(book(), Sold{"t", 1});
+                Status saved = state.Save();
+                *state = "unsaved";
+                state.Send(book(), Sold{"t", 2});
+                return saved;
+              }),
+              IsOk());
+  system_->RunFor(1min);
+  ASSERT_EQ(store_->writes["desk"], 2);
+
+  Start();
+
+  EXPECT_EQ(DeskText(), "saved");
+  EXPECT_EQ(Booked(), UpTo(1));
+}
+
+TEST_F(OutboxTest, AClearKeepsItsMessagesAndThenDeletesTheRecord) {
+  store_->away = "book";
+  ASSERT_THAT(AtDesk([&](DeskState& state) {
+                *state = "open";
+                state.Save().IgnoreError();
+                state.Send(book(), Sold{"t", 1});
+                return state.Clear();
+              }),
+              IsOk());
+
+  Start();
+  system_->RunFor(1min);
+
+  EXPECT_EQ(Booked(), UpTo(1));
+  EXPECT_EQ(DeskText(), "(none)");
+  EXPECT_FALSE(store_->records.contains("desk/t"));
+}
+
+TEST_F(OutboxTest, DiscardedMessagesAreNeverSentAgain) {
+  size_t discarded = 0;
+  ASSERT_THAT(AtDesk([&](DeskState& state) {
+                state.Send(absent(), Sold{"t", 1});
+                Status saved = state.Save();
+                discarded = state.Discard({"absent", "main"});
+                return saved;
+              }),
+              IsOk());
+  system_->RunFor(1min);
+
+  EXPECT_EQ(discarded, 1);
+  EXPECT_EQ(Metric(metric_names::kSchedules), 0);
+  EXPECT_THAT(store_->records.at("desk/t").data, ::testing::Not(HasSubstr("absent")));
+}
+
+TEST_F(OutboxTest, AShortIdleTimeoutAndAFilterDoNotStopTheOutbox) {
+  struct OnlySales : GrainFilter {
+    Status Around(const GrainCall& call, GrainNext next) override {
+      return call.message.ends_with("Sell") ? next() : absl::PermissionDeniedError("no");
+    }
+  };
+  till_options_ = {.idle_timeout = 1ms, .filters = {std::make_shared<OnlySales>()}};
+  Start();
+  store_->away = "book";
+  ASSERT_THAT(till().Ask(Sell{}), IsOk());
+
+  Start();
+  system_->RunFor(1min);
+
+  EXPECT_EQ(Booked(), UpTo(1));
+  EXPECT_EQ(Metric(metric_names::kSchedules), 0);
+  EXPECT_EQ(system_->CountGrains("till"), 0);
+}
+
+TEST_F(OutboxTest, MessagesArriveAlthoughTheProgramHasKilledTheRelay) {
+  store_->away = "book";
+  ASSERT_THAT(till().Ask(Sell{}), IsOk());
+  for (const ActorInfo& actor : system_->ListActors().actors) {
+    if (actor.path.starts_with("/$")) system_->Kill(actor.path).IgnoreError();
+  }
+  system_->RunFor(1s);
+  store_->away.reset();
+
+  system_->RunFor(1min);
+
+  EXPECT_EQ(Booked(), UpTo(1));
+}
+
+TEST_F(OutboxTest, NewMessagesArriveAfterTheStoreHasLostWrites) {
+  for (const bool with_unconfirmed : {false, true}) {
+    StartOnAnEmptyStore();
+    ASSERT_THAT(till().Ask(Sell{}), IsOk());
+    if (!with_unconfirmed) system_->RunFor(5s);
+    const StateSnapshot backup = store_->records.at("till/t");
+    ASSERT_THAT(till().Ask(Sell{}), IsOk());
+    ASSERT_THAT(till().Ask(Sell{}), IsOk());
+    system_->RunFor(1s);
+    Crash();
+    store_->Put({"till", "t"}, backup);
+
+    Start(kStart + 1h);
+    system_->RunFor(5s);
+    ASSERT_THAT(till().Ask(Sell{}), IsOkAndHolds(2));
+    system_->RunFor(5s);
+
+    EXPECT_EQ(Booked(), with_unconfirmed ? (std::vector<int64_t>{1, 2, 3, 1, 2})
+                                         : (std::vector<int64_t>{1, 2, 3, 2}));
+  }
+}
+
+template <typename Count>
+struct OtherTill : Grain<TillApi> {
+  StatusOr<int64_t> On(const Sell&) { return count.SaveThen(++*count); }
+  int64_t On(const GetCount&) { return *count; }
+  Count count{this};
+};
+
+TEST_F(OutboxTest, ItReadsAPlainStateButAPlainStateRefusesItsRecord) {
+  const auto start_with_plain_state = [&] {
+    hosts_tills_ = false;
+    Start();
+    ASSERT_THAT(system_->Host<OtherTill<State<int64_t>>>(), IsOk());
+    hosts_tills_ = true;
+  };
+  start_with_plain_state();
+  ASSERT_THAT(till().Ask(Sell{}), IsOkAndHolds(1));
+
+  Start();
+  EXPECT_THAT(till().Ask(Sell{}), IsOkAndHolds(2));
+
+  start_with_plain_state();
+  EXPECT_THAT(till().Ask(GetCount{}),
+              StatusIs(Code::kFailedPrecondition, HasSubstr("newer program")));
+}
+
+TEST_F(OutboxTest, AProgramThatLacksAStoredTypeOfMessageRefusesTheRecord) {
+  store_->away = "book";
+  ASSERT_THAT(till().Ask(Sell{}), IsOk());
+
+  hosts_tills_ = false;
+  Start();
+  ASSERT_THAT((system_->Host<OtherTill<StateWithOutbox<int64_t, std::string>>>()), IsOk());
+
+  EXPECT_THAT(till().Ask(GetCount{}), StatusIs(Code::kFailedPrecondition, HasSubstr(".Sold")));
+}
+
+struct DoublingTill : Grain<TillApi> {
+  static Status Double(uint32_t /*from*/, std::string_view bytes, int64_t* out) {
+    Status read = Codec<int64_t>::Decode(bytes, out);
+    *out *= 2;
+    return read;
+  }
+  StatusOr<int64_t> On(const Sell&) { return count.SaveThen(++*count); }
+  int64_t On(const GetCount&) { return *count; }
+  StateWithOutbox<int64_t, Sold> count{this, 2, &Double};
+};
+
+TEST_F(OutboxTest, AValueIsMigratedOnceAndRefusedByAnOlderProgram) {
+  store_->away = "book";
+  ASSERT_THAT(till().Ask(Sell{}), IsOk());
+
+  hosts_tills_ = false;
+  for (int run = 0; run < 2; ++run) {
+    Start();
+    ASSERT_THAT(system_->Host<DoublingTill>(), IsOk());
+    system_->RunFor(1min);
+    EXPECT_THAT(till().Ask(GetCount{}), IsOkAndHolds(2));
+  }
+  ASSERT_THAT(till().Ask(Sell{}), IsOkAndHolds(3));
+
+  hosts_tills_ = true;
+  Start();
+  EXPECT_THAT(till().Ask(GetCount{}), StatusIs(Code::kFailedPrecondition, HasSubstr("version 2")));
+}
+
+// Sends a message whenever it is activated or deactivated.
+struct Greeter : Grain<TillApi> {
+  explicit Greeter(System* its_system) : system(its_system) {}
+  Status OnActivate() override { return On(Sell{}).status(); }
+  void OnDeactivate(const Status& /*why*/) override { On(Sell{}).IgnoreError(); }
+  StatusOr<int64_t> On(const Sell&) {
+    count.Send(system->Grain<BookApi>("main"), Sold{key(), ++*count});
+    return count.SaveThen(*count);
+  }
+  int64_t On(const GetCount&) { return *count; }
+
+  System* system;
+  StateWithOutbox<int64_t, Sold> count{this};
+};
+
+TEST_F(OutboxTest, HooksMaySendAlsoWhileTheSystemStops) {
+  hosts_tills_ = false;
+  for (const int64_t count : {1, 3}) {
+    Start();
+    ASSERT_THAT(system_->Host<Greeter>({}, &*system_), IsOk());
+    EXPECT_THAT(till().Ask(GetCount{}), IsOkAndHolds(count));
+    system_->RunFor(1min);
+    EXPECT_EQ(Booked(), UpTo(count));
+    system_->Stop();
+  }
+}
+
+TEST(OutboxAloneTest, ASaveWithMessagesNeedsSchedules) {
+  testing::StepSystem system;
+  ASSERT_THAT(system.Host<Till>(), IsOk());
+  const auto till = system.Grain<TillApi>("t");
+
+  EXPECT_THAT(till.Ask(Sell{}), StatusIs(Code::kFailedPrecondition, HasSubstr("HostSchedules()")));
+  EXPECT_THAT(till.Ask(Sell{.books = {}}), IsOkAndHolds(1));
+}
+
+TEST(OutboxAloneTest, OutsideASystemASaveSucceeds) {
+  Script script = [](DeskState& state) {
+    state.Send(Ref<BookApi>(), Sold{});
+    return state.Save();
+  };
+  Desk desk(&script);
+
+  EXPECT_THAT(desk.On(schedule_test::Run{}), IsOk());
+  EXPECT_TRUE(desk.text.exists());
+  EXPECT_EQ(desk.text.stats().unconfirmed, 0);
+}
+
+// The records that the first version with schedules has written for one reminder and one sale.
+TEST_F(OutboxTest, StoredRecordsOfTheFirstVersionOpen) {
+  Crash();
+  const auto put = [&](const GrainId& id, uint32_t version, const char* hex) {
+    store_->Put(id, {absl::HexStringToBytes(hex), version, {}});
+  };
+  put({"quern.schedules", "7"}, 1, "0801");
+  put({"quern.schedules.page", "7.0"}, 1,
+      "0a250a0b0a0474696c6c1201741a0012120a0a08001000180022002a00120018002000180020000a440a"
+      "0c0a0474696c6c1201741a017812280a18080510001800220b3020302033202a202a202a2a0355544312"
+      "0374656118002080b09dc2df011880c0fbbfdcc0bca31a20001000");
+  put({"till", "t"}, 1'000'000'001,
+      "0a0e080110011a080100000000000000125c088dd5e783948df4db271081c09ca2e9c2ae031a470a260a"
+      "04626f6f6b12046d61696e1a18717565726e2e7363686564756c655f746573742e536f6c64121d08a6cc"
+      "e3de9af3eb85b8011081c09ca2e9c2ae031a070a017410011a00");
+
+  Start();
+  system_->RunFor(1s);
+
+  EXPECT_EQ(Booked(), UpTo(1));
+  const auto listed = ListSchedules(system_->Grain<ScheduledApi>("t", "till")).value();
+  ASSERT_EQ(listed.size(), 1);
+  EXPECT_EQ(listed[0].name + ": " + listed[0].when.ToString() + ": " + listed[0].options.data,
+            "x: cron 0 0 3 * * * in UTC: tea");
+  EXPECT_EQ(listed[0].next, kStart + 3h);
+}
+
+}  // namespace
+}  // namespace quern::schedule_test
