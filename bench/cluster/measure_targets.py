@@ -15,6 +15,7 @@ import subprocess
 import sys
 
 import failover_rows
+import lock_rows
 import node_rows
 from processes import Failure, Skipped, find_nats_server
 from rows import Programs, Row
@@ -26,7 +27,8 @@ HEADING = "## Results\n"
 HEADER = "| Measure | Median (range) | Target | |\n| --- | --- | --- | --- |"
 MEASUREMENTS = {measure.__name__: measure for measure in (
     failover_rows.kill_on_one_machine, failover_rows.kill_between_machines, failover_rows.silent_partition, node_rows.eager_grains,
-    failover_rows.planned_leave, node_rows.asks, node_rows.activations)}
+    failover_rows.planned_leave, node_rows.asks, node_rows.activations, lock_rows.locks_on_one_server,
+    lock_rows.locks_on_three_servers)}
 
 
 def describe_machine(build: pathlib.Path, nats_server: str) -> str:
@@ -56,7 +58,8 @@ def main() -> int:
     if (nats_server := find_nats_server()) is None:
         parser.error("no nats-server was found: apt-get install nats-server, or set QUERN_NATS_SERVER")
     programs = Programs(options.build / "tests/integration/quern_faults", os.environ.pop("QUERN_OLD_NODE", ""),
-                        options.build / "bench/cluster/quern_target_node", nats_server)
+                        options.build / "bench/cluster/quern_target_node", nats_server,
+                        os.environ.pop("QUERN_CURRENT_NATS_SERVER", nats_server))
 
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the namespaces are removed
     machine = describe_machine(options.build, nats_server)

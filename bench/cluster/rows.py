@@ -33,6 +33,7 @@ class Programs:
     old_faults: str  # the same, built with the first version of Quern; may be empty
     target_node: pathlib.Path
     nats_server: str
+    current_nats_server: str  # for replicas, which need version 2.12
 
     @contextlib.contextmanager
     def stage(self) -> collections.abc.Iterator[Stage]:

@@ -15,6 +15,7 @@ if(TARGET quern_control_plane_etcd)
 endif()
 
 quern_cc_binary(NAME quern_whole_node SRCS whole_node.cc DEPS quern::node)
+quern_cc_binary(NAME quern_lock_node SRCS lock_node.cc DEPS quern::node)
 
 add_test(NAME faults.history COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/history_test.py)
 set_tests_properties(faults.history PROPERTIES LABELS unit TIMEOUT 60)
@@ -37,7 +38,8 @@ endif()
 # The cases that are not listed here take long.
 foreach(case broker_restarts handshake_refused wrong_password broker_hangs member_killed watches text_that_is_not_utf8
              state_too_large memory_store_on_a_cluster own_stores_on_a_cluster
-             member_crashes_again_and_again two_clusters_in_one_bucket)
+             member_crashes_again_and_again two_clusters_in_one_bucket
+             locks_and_leaders lock_holder_paused)
   add_test(NAME faults.${case} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/main.py
                                        --program $<TARGET_FILE:quern_faults> ${case})
   set_tests_properties(faults.${case} PROPERTIES LABELS integration TIMEOUT 300)

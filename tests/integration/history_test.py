@@ -1,8 +1,9 @@
-"""Tests history.py: each check finds a history that breaks its promise, and a correct history breaks none."""
+"""Tests history.py and lock_history.py: each check finds a history that breaks its promise, and a correct history breaks none."""
 
 import unittest
 
 from history import History
+from lock_history import LockHistory
 
 SOUND = """\
 add\t1\t1\t0\t10\tOK\t1\t0.0.1.1\tn1
@@ -41,6 +42,20 @@ class HistoryTest(unittest.TestCase):
     def test_a_reply_of_a_replaced_activation_is_found(self) -> None:
         self.assertEqual(self.promises("OK\t3\t0.0.2.1", "OK\t3\t0.0.0.9"),
                          ["a replaced activation no longer answers"])
+
+
+class LockHistoryTest(unittest.TestCase):
+    SOUND = ("held k 1 10", "write k 1", "held k 2 30", "held k 1 20", "write k 2", "held other 1 40")
+
+    def test_a_correct_history_has_no_overlap_and_no_stale_write(self) -> None:
+        history = LockHistory(self.SOUND)
+        self.assertEqual((history.grants(), history.overlaps(), history.stale_writes()), (3, [], []))
+
+    def test_a_grant_that_is_held_after_a_later_one_overlaps(self) -> None:
+        self.assertEqual(LockHistory([*self.SOUND, "held k 1 31"]).overlaps(), ["k: 1 was held at 31 us, after 2"])
+
+    def test_a_write_after_one_of_the_next_holder_is_stale(self) -> None:
+        self.assertEqual(LockHistory([*self.SOUND, "write k 1"]).stale_writes(), ["k: 1"])
 
 
 if __name__ == "__main__":

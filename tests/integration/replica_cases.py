@@ -18,21 +18,27 @@ from whole_cluster import PATIENCE, WholeCluster, free_port_pairs, need_current_
 TABLES = ("control", "lease", "state")
 
 
+def start_replicas(stage: Stage) -> dict[str, Broker]:
+    """Starts the three servers of a JetStream cluster."""
+    need_current_server(stage)
+    ports = free_port_pairs(3)
+    routes = ", ".join(f'"nats://127.0.0.1:{port + 1}"' for port in ports)
+    brokers = {}
+    for number, port in enumerate(ports):
+        name = f"s{number}"
+        (stage.folder / name).mkdir()
+        configuration = f'server_name: {name}\ncluster {{ name: faults, listen: "127.0.0.1:{port + 1}", routes: [{routes}] }}'
+        brokers[name] = stage.broker(port, configuration, folder=stage.folder / name)
+        brokers[name].start()
+    return brokers
+
+
 class Replicas:
     """Three servers, and a cluster of nodes on them."""
 
     def __init__(self, stage: Stage) -> None:
-        need_current_server(stage)
         self.stage = stage
-        ports = free_port_pairs(3)
-        routes = ", ".join(f'"nats://127.0.0.1:{port + 1}"' for port in ports)
-        self.brokers: dict[str, Broker] = {}
-        for number, port in enumerate(ports):
-            name = f"s{number}"
-            (stage.folder / name).mkdir()
-            configuration = f'server_name: {name}\ncluster {{ name: faults, listen: "127.0.0.1:{port + 1}", routes: [{routes}] }}'
-            self.brokers[name] = stage.broker(port, configuration, folder=stage.folder / name)
-            self.brokers[name].start()
+        self.brokers = start_replicas(stage)
         self.cluster = WholeCluster(stage, ",".join(broker.url() for broker in self.brokers.values()), "QUERN_REPLICAS=3")
         self.cluster.start_all()
 
