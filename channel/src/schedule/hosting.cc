@@ -20,8 +20,6 @@ namespace {
 constexpr Duration kJoinCheckEvery = std::chrono::milliseconds(100);
 constexpr Duration kPauseAfterFailure = std::chrono::seconds(1);
 
-enum class Site : uint8_t { kOneProcess, kCluster };
-
 struct Begin {};
 struct Call {
   size_t shard = 0;
@@ -40,7 +38,7 @@ class ShardKeeper : public Actor<Protocol<void(Begin)>, void(Call), void(Called)
     On(Begin{}, context);
   }
 
-  // Before a node has joined, a call would activate the shard here, beside the cluster's activation.
+  // A node that has not joined cannot reach the shards.
   void On(const Begin&, Context& context) {
     if (site_ == Site::kCluster && !internal::HasRouter(context.system())) {
       After(kJoinCheckEvery, Begin{});
@@ -84,7 +82,7 @@ class ShardKeeper : public Actor<Protocol<void(Begin)>, void(Call), void(Called)
 };
 
 Status Host(System& system, Site site) {
-  const Status hosted = HostShards(system);
+  const Status hosted = HostShards(system, site);
   if (absl::IsAlreadyExists(hosted))
     return absl::AlreadyExistsError("schedules are hosted already");
   return hosted.ok() ? system.Spawn<ShardKeeper>(kShardKind, site).status() : hosted;

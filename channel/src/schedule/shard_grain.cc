@@ -69,9 +69,14 @@ class AnswerBox {
 // that wait in the mailbox share one round of writes: a group commit.
 class ShardGrain : public Grain<ShardApi> {
  public:
+  explicit ShardGrain(Site site) : site_(site) {}
   ~ShardGrain() override { answers_->Close(); }
 
   Status OnActivate() override {
+    // Until a node has joined, its System activates grains by itself, beside those of the cluster.
+    if (site_ == Site::kCluster && epoch() == Epoch{.counter = epoch().counter}) {
+      return absl::UnavailableError("this node has not joined its cluster");
+    }
     if (record_->pages > kPagesMax) return absl::DataLossError("it has too many pages");
     StatusOr<std::vector<Page>> pages = pages_.ClaimUpTo(record_->pages);
     if (!pages.ok()) return pages.status();
@@ -212,6 +217,7 @@ class ShardGrain : public Grain<ShardApi> {
     }
   }
 
+  const Site site_;
   const internal::OwnActivation self_ = internal::OwnActivation::Get().value();
   State<ShardRecord> record_{this};
   PageStore pages_{self_};
@@ -228,10 +234,11 @@ class ShardGrain : public Grain<ShardApi> {
 
 }  // namespace
 
-Status HostShards(System& system) {
+Status HostShards(System& system, Site site) {
   return system.Host<ShardGrain>({.idle_timeout = kNeverIdle,
                                   .activate_timeout = kLoadTimeout,
-                                  .placement = {.relocation = Relocation::kEager}});
+                                  .placement = {.relocation = Relocation::kEager}},
+                                 site);
 }
 
 }  // namespace quern::schedule

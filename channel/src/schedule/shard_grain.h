@@ -4,6 +4,8 @@
 #ifndef QUERN_CHANNEL_SRC_SCHEDULE_SHARD_GRAIN_H_
 #define QUERN_CHANNEL_SRC_SCHEDULE_SHARD_GRAIN_H_
 
+#include <cstdint>
+
 #include "quern/runtime/status.h"
 
 namespace quern {
@@ -12,8 +14,10 @@ class System;
 
 namespace quern::schedule {
 
+enum class Site : uint8_t { kOneProcess, kCluster };
+
 // Fails as System::Host() does. Thread-safe.
-Status HostShards(System& system);
+Status HostShards(System& system, Site site);
 
 }  // namespace quern::schedule
 

@@ -6,10 +6,12 @@
 #include <gtest/gtest.h>
 
 #include "grains.h"
+#include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/random.h"
 #include "quern/testing/status_matchers.h"
+#include "quern/testing/step_system.h"
 #include "quern/testing/test_cluster.h"
 
 namespace quern::schedule_test {
@@ -36,14 +38,12 @@ class ScheduleStormTest : public ::testing::Test {
     cluster_->store().SetLatency(0ms, seed % 2 * 5ms);
   }
 
-  // Returns a node that runs and is not paused.
+  // Returns a node that runs and is not paused, and has joined if it can.
   System& Caller() {
     int node = static_cast<int>(random_->Below(kNodes));
-    if (!cluster_->IsRunning(node)) {
-      cluster_->Restart(node);
-      cluster_->RunFor(200ms);
-    }
+    if (!cluster_->IsRunning(node)) cluster_->Restart(node);
     cluster_->Resume(node);
+    cluster_->RunUntil([&] { return internal::HasRouter(cluster_->system(node)); }, 30s);
     return cluster_->system(node);
   }
 
@@ -154,6 +154,18 @@ TEST_F(ScheduleStormTest, HostSchedulesOnANodeEndsUpWithOneActivationPerShard) {
   }
   EXPECT_EQ(shards, kScheduleShards);
   EXPECT_EQ(Sum(metric_names::kTicksConfirmed), 3);
+}
+
+TEST(ScheduleJoinTest, ANodeThatHasNotJoinedRunsNoShard) {
+  testing::StepSystem system({.system = {.logger = &NullLogger()}});
+  ASSERT_THAT(SchedulesKind()(system), IsOk());
+
+  const Status set = SetSchedule(system.Grain<DiaryApi>("d"), "job", When::Every(10s));
+  system.RunFor(1min);
+
+  EXPECT_THAT(set, testing::StatusIs(absl::StatusCode::kUnavailable,
+                                     ::testing::HasSubstr("has not joined")));
+  EXPECT_EQ(system.CountGrains(), 0);
 }
 
 TEST_F(ScheduleStormTest, NoTickIsLostOrAppliedTwice) {
