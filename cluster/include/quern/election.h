@@ -37,8 +37,8 @@ struct CampaignOptions {
   std::string value = {};              // shown to observers, such as the leader's address
   bool require_quorum = false;         // the candidate first waits for HasQuorum() (quorum.h)
   std::stop_token stop = {};           // withdraws the candidate, or ends its term
-  // While this returns false, the candidate stands aside; a leader's term ends. It is called ten times
-  // per renewal of the lease, also on the node's I/O thread, so it must not wait or throw.
+  // While this returns false, the candidate stands aside; a leader's term ends. It is called about five
+  // times per second, also on the node's I/O thread, so it must not wait or throw.
   std::function<bool()> eligible = nullptr;
 };
 

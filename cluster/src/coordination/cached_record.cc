@@ -10,7 +10,8 @@ namespace quern::cluster {
 namespace {
 
 constexpr Duration kConflictPauseMin = std::chrono::microseconds(250);
-constexpr int kDoublingsMax = 8;
+constexpr Duration kConflictPauseMax = std::chrono::milliseconds(64);
+constexpr int kDoublingsMax = 16;
 
 Duration Doubled(Duration pause, int times) {
   return pause * (1 << std::min(times, kDoublingsMax));
@@ -44,39 +45,46 @@ void CachedRecord::Read() {
   Get(std::nullopt);
 }
 
-// `failed_at` is the revision at which a write has just failed. Only a later one is news then.
 void CachedRecord::Get(std::optional<uint64_t> failed_at) {
-  const Sent sent{context_.last_number, context_.node.clock.Now()};
-  const auto on_read = [this, sent, failed_at](const StatusOr<Record>& read) {
-    const bool wrote = failed_at.has_value();
-    const bool missing = absl::IsNotFound(read.status());
-    if (!read.ok() && !missing) return Fail(std::string(read.status().message()), wrote);
-    if (read.ok()) Learn(*read);
-    // Only a compare-and-set can tell a deleted record from a stale read, so the next one creates it.
-    seems_deleted_ = missing && wrote && !seems_deleted_;
-    if (wrote && revision_ <= *failed_at) return Fail("it does not confirm a write", wrote);
-    Succeed(sent, wrote);
-  };
-  context_.node.plane.Get(Table::kControl, key_, kStoreAttemptMax, Posted(on_read));
+  context_.window.Begin([this, failed_at] {
+    const auto done = [this, sent = Stamp(), failed_at](const StatusOr<Record>& read) {
+      context_.window.End();
+      OnRead(sent, failed_at, read);
+    };
+    context_.node.plane.Get(Table::kControl, key_, kStoreAttemptMax, Posted(done));
+  });
+}
+
+// `failed_at` is the revision at which a write has just failed. Only a later one is news then.
+void CachedRecord::OnRead(const Sent& sent, std::optional<uint64_t> failed_at,
+                          const StatusOr<Record>& read) {
+  const bool wrote = failed_at.has_value();
+  const bool missing = absl::IsNotFound(read.status());
+  if (!read.ok() && !missing) return Fail(std::string(read.status().message()), wrote);
+  if (read.ok()) Learn(*read);
+  // Only a compare-and-set can tell a deleted record from a stale read, so the next one creates it.
+  seems_deleted_ = missing && wrote && !seems_deleted_;
+  if (wrote && revision_ <= *failed_at) return Fail("it does not confirm a write", wrote);
+  Succeed(sent, wrote);
 }
 
 void CachedRecord::Write(const google::protobuf::MessageLite& next) {
   busy_ = true;
-  const Sent sent{context_.last_number, context_.node.clock.Now()};
-  std::string bytes = next.SerializeAsString();
-  auto done = Posted([this, sent, expected = revision_, bytes](const CasResult& result) {
-    OnWritten(sent, expected, {key_, bytes, result.revision}, result);
+  context_.window.Begin([this, expected = revision_, bytes = next.SerializeAsString()] {
+    auto done = Posted([this, sent = Stamp(), expected, bytes](const CasResult& result) {
+      context_.window.End();
+      OnWritten(sent, expected, {key_, bytes, result.revision}, result);
+    });
+    ControlPlane& plane = context_.node.plane;
+    if (expected == 0 || seems_deleted_) {
+      plane.Create(Table::kControl, key_, bytes, kStoreAttemptMax, std::move(done));
+    } else {
+      plane.Update(Table::kControl, key_, bytes, expected, kStoreAttemptMax, std::move(done));
+    }
   });
-  ControlPlane& plane = context_.node.plane;
-  if (revision_ == 0 || seems_deleted_) {
-    plane.Create(Table::kControl, key_, std::move(bytes), kStoreAttemptMax, std::move(done));
-  } else {
-    plane.Update(Table::kControl, key_, std::move(bytes), revision_, kStoreAttemptMax,
-                 std::move(done));
-  }
 }
 
-void CachedRecord::OnWritten(const Sent& sent, uint64_t expected, Record written,
+void CachedRecord::OnWritten(const Sent& sent, uint64_t expected, const Record& written,
                              const CasResult& result) {
   if (result.outcome == CasOutcome::kApplied) {
     conflicts_ = 0;
@@ -91,7 +99,8 @@ void CachedRecord::OnWritten(const Sent& sent, uint64_t expected, Record written
   }
   if (conflicts_++ == 0) return Get(expected);
   // Writers that keep colliding are spread by exponential backoff with full jitter.
-  const auto range = static_cast<uint64_t>(Doubled(kConflictPauseMin, conflicts_ - 1).count());
+  const auto range = static_cast<uint64_t>(
+      std::min(Doubled(kConflictPauseMin, conflicts_ - 1), kConflictPauseMax).count());
   After(Duration(context_.node.random.Below(range)), [this, expected] { Get(expected); });
 }
 
@@ -115,7 +124,8 @@ void CachedRecord::Succeed(const Sent& sent, bool wrote) {
 
 void CachedRecord::Fail(std::string trouble, bool wrote) {
   trouble_ = trouble.empty() ? "it cannot be reached" : std::move(trouble);
-  After(std::min(Doubled(kStoreBackoffMin, failures_++), kStoreBackoffMax), [this, wrote] {
+  const Duration pause_max = std::max(kStoreBackoffMax, context_.spacing);
+  After(std::min(Doubled(kStoreBackoffMin, failures_++), pause_max), [this, wrote] {
     busy_ = false;
     changed_(wrote);
   });

@@ -2,7 +2,8 @@
 // control plane under way. It never repeats a write: after a failure it reads the record, pauses if that
 // does not help, and lets its owner plan again.
 //
-// Executor only. No callback runs after it is destroyed.
+// Executor only. While it is busy, it may only be destroyed together with all others of its node. No
+// callback runs after that.
 
 #ifndef QUERN_CLUSTER_SRC_COORDINATION_CACHED_RECORD_H_
 #define QUERN_CLUSTER_SRC_COORDINATION_CACHED_RECORD_H_
@@ -62,8 +63,11 @@ class CachedRecord {
   template <typename Handler>
   auto Posted(Handler handler);
 
+  Sent Stamp() const { return {context_.last_number, context_.node.clock.Now()}; }
   void Get(std::optional<uint64_t> failed_at);
-  void OnWritten(const Sent& sent, uint64_t expected, Record written, const CasResult& result);
+  void OnRead(const Sent& sent, std::optional<uint64_t> failed_at, const StatusOr<Record>& read);
+  void OnWritten(const Sent& sent, uint64_t expected, const Record& written,
+                 const CasResult& result);
   void Learn(const Record& record);
   void Succeed(const Sent& sent, bool wrote);
   void Fail(std::string trouble, bool wrote);

@@ -129,18 +129,18 @@ void LockAgent::Step() {
   }
 }
 
-// A waiter whose process is paused would block a free lock until its eviction. Each such process gets
-// one interval of renewal.
+// A waiter whose process is paused would block a free lock until its eviction. Each such process gets one
+// turn, which counts only as far as a read has shown the lock unchanged.
 size_t LockAgent::Overtakes() const {
-  if (!stall_ || stall_->revision != lock_.revision()) return 0;
-  return static_cast<size_t>((lock_.fresh_at() - stall_->since) / context_.node.lease.renew_every);
+  if (!stall_ || stall_->revision != lock_.revision() || lock_.fresh_at() < stall_->since) return 0;
+  return static_cast<size_t>((lock_.fresh_at() - stall_->since) / context_.turn());
 }
 
 void LockAgent::Offer(const LockPlan& plan) {
   if (!plan.due) return stall_.reset();
   if (stall_ && stall_->revision == lock_.revision() && stall_->ticket == plan.due->ticket())
     return;
-  stall_ = {lock_.revision(), plan.due->ticket(), lock_.fresh_at()};
+  stall_ = {lock_.revision(), plan.due->ticket(), context_.node.clock.Now()};
   const Member* const member =
       context_.view->Find(ProcessIdFromBytes(plan.due->claim().process_id()));
   if (member == nullptr) return;

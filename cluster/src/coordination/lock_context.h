@@ -3,12 +3,14 @@
 #ifndef QUERN_CLUSTER_SRC_COORDINATION_LOCK_CONTEXT_H_
 #define QUERN_CLUSTER_SRC_COORDINATION_LOCK_CONTEXT_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
 #include <unordered_set>
 
+#include "coordination/call_window.h"
 #include "coordination/lock_request.h"
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/keys.h"
@@ -48,6 +50,8 @@ struct LockContext {
     return false;
   }
 
+  Duration turn() const { return std::min(node.lease.renew_every, kLockTurnMax); }
+
   const LockNode node;
   const std::string process;  // as bytes
   const std::shared_ptr<LockCounts> counts;
@@ -59,6 +63,9 @@ struct LockContext {
   // Orders claims, readings and calls to the control plane within this process.
   uint64_t last_number = 0;
   int watches = 0;
+  CallWindow window{};
+  // Grows with the locks in use, so that their polls and retries together stay at a bounded rate.
+  Duration spacing{};
 };
 
 }  // namespace quern::cluster

@@ -111,12 +111,11 @@ bool LockRequest::Grant(const FencingToken& token) {
 
 bool LockRequest::Lose(const Status& why) {
   bool is_first = false;
-  std::stop_source lost = lost_;  // the woken holder may destroy this object
   monitor_.Update([&] {
     is_first = end_.why.ok();
     if (is_first) end_.why = why;
   });
-  lost.request_stop();
+  lost_.request_stop();
   return is_first;
 }
 

@@ -9,10 +9,8 @@
 namespace quern::cluster {
 namespace {
 
-constexpr int kTicksPerRenewal = 10;
-// Waiters are notified by messages, and read their lock only in case one is lost. This bounds these reads
-// when a node waits for very many locks.
-constexpr Duration kPollSpacing = std::chrono::milliseconds(1);
+constexpr int kTicksPerTurn = 10;
+constexpr Duration kSpacingPerLock = std::chrono::milliseconds(1);
 
 Dismissal NodeHasEnded() { return {absl::UnavailableError("its node has ended"), true}; }
 
@@ -186,10 +184,14 @@ bool LockTable::GiveUp() {
   const auto held = std::ranges::find_if(
       agents_, [](auto& entry) { return entry.second.callers().has_holders(); });
   if (held == agents_.end()) return true;
-  if (now - *gave_up_at_ < context_.node.lease.length - context_.node.lease.fence_at) return false;
-  context_.node.logger.Log(LogLevel::kWarn,
-                           "the node has waited for a guard that was not released; it leaves now",
-                           {{"of", held->second.name().ToString()}});
+  const LeaseTimes& lease = context_.node.lease;
+  if (now - *gave_up_at_ < std::min(lease.length - lease.fence_at, kLockLeaveGraceMax))
+    return false;
+  context_.node.logger.Log(
+      LogLevel::kWarn,
+      "the node has waited in vain for a release, and leaves now; release guards "
+      "before it stops, or when they report their loss",
+      {{"of", held->second.name().ToString()}});
   return true;
 }
 
@@ -231,14 +233,13 @@ void LockTable::RefreshAll() {
 void LockTable::KeepTicking(const std::string& key) {
   ticking_.insert(key);
   if (tick_ != 0) return;
-  tick_ = context_.node.executor.PostAfter(context_.node.lease.renew_every / kTicksPerRenewal,
-                                           [this] { Tick(); });
+  tick_ = context_.node.executor.PostAfter(context_.turn() / kTicksPerTurn, [this] { Tick(); });
 }
 
 void LockTable::Tick() {
   tick_ = 0;
-  const Duration poll_every =
-      std::max<Duration>(context_.node.lease.renew_every / 2, kPollSpacing * ticking_.size());
+  context_.spacing = kSpacingPerLock * ticking_.size();
+  const Duration poll_every = std::max(context_.turn() / 2, context_.spacing);
   for (const std::string& key : std::exchange(ticking_, {})) {
     LockAgent& agent = agents_.at(key);
     agent.Tick(poll_every);

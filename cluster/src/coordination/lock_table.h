@@ -29,7 +29,7 @@ class LockTable {
   void OnFrozen();
 
   // Refuses further calls, and tells all holders to stop. Returns true once they have released their
-  // locks, or have had a fifth of the lease for it. The node then leaves the view.
+  // locks, or have had their time for it. The node then leaves the view.
   bool GiveUp();
 
   static bool Handles(std::string_view type);

@@ -191,6 +191,23 @@ TEST_F(LockFaultTest, AGuardThatIsNeverReleasedDelaysALeaveByAFifthOfTheLeaseAnd
   EXPECT_THAT(guard.Release(), IsOk());
 }
 
+TEST_F(LockFaultTest, ALongLeaseSlowsNeitherWaitersNorALeave) {
+  lease_ = 24h;
+  Start();
+  LockGuard guard = Lock(0).Acquire().value();
+  const Attempt paused = Queue(1);
+  const Attempt next = Queue(2);
+  cluster().Pause(1);
+
+  guard = LockGuard();
+  guard = Finish(next, 5s).value();
+  cluster().Resume(1);
+  const Time began = Now();
+
+  EXPECT_THAT(cluster().Stop(2), IsOk());
+  EXPECT_LT(Now() - began, 11s);
+}
+
 TEST_F(LockFaultTest, EachFateOfEachWriteLeavesOneHolderAndNoLeak) {
   for (const EmbeddedFate fate : {EmbeddedFate::kUnsent, EmbeddedFate::kAppliedUnanswered,
                                   EmbeddedFate::kLost, EmbeddedFate::kAppliedLate}) {

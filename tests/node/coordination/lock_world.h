@@ -46,6 +46,7 @@ class LockWorld : public ::testing::Test {
     const auto configure = [this](int, ClusterNodeOptions& node) {
       node.log = LogLevel::kOff;
       node.expected_members = expected_members_;
+      node.lease = lease_;
     };
     cluster_.emplace(TestClusterOptions{.seed = seed, .nodes = nodes, .configure = configure},
                      std::source_location::current());
@@ -91,6 +92,7 @@ class LockWorld : public ::testing::Test {
   }
 
   int expected_members_ = 0;
+  Duration lease_ = ClusterNodeOptions().lease;
   std::optional<TestCluster> cluster_;
 
  private:

@@ -267,6 +267,22 @@ TEST_F(LockTest, HeldLocksCostNoWritesAndAreCounted) {
   EXPECT_EQ(metrics.Value(metric_names::kLocksLost), 0);
 }
 
+TEST_F(LockTest, ABurstForManyLocksHasFewCallsUnderWay) {
+  Start(1);
+  constexpr int kLocks = 10 * cluster::kLockCallsMax;
+  cluster().store().SetLatency(5ms, 5ms);
+  const auto granted = std::make_shared<int>(0);
+  const Time began = Now();
+
+  for (int i = 0; i < kLocks; ++i) {
+    Go(0,
+       [lock = Lock(0, std::to_string(i)), granted] { *granted += lock.Acquire().ok() ? 1 : 0; });
+  }
+
+  EXPECT_TRUE(cluster().RunUntil([&] { return *granted == kLocks; }, 1s));
+  EXPECT_GE(Now() - began, 10 * 3 * 10ms);  // ten windows of two reads and a write
+}
+
 TEST_F(LockTest, AGateWithTheLockAdmitsOnlyTokensOfHolders) {
   Start(2);
   FenceGate gate;

@@ -27,7 +27,17 @@ inline constexpr int kLockQueueMax = 8'192;
 // Calls that are less than this apart may get a lock in either order.
 inline constexpr Duration kLockOrderSlack = std::chrono::milliseconds(2);
 
-// Elections that one node watches in the control plane. It reads further ones twice per renewal of its lease.
+// Reads and writes that the locks of one node have under way. Further ones wait.
+inline constexpr int kLockCallsMax = 128;
+
+// The first waiter gets so long to take a free lock, or one renewal of the lease if that is shorter. Twice in
+// this time, waiters and observers read their lock in case they have missed a change.
+inline constexpr Duration kLockTurnMax = std::chrono::seconds(2);
+
+// A node that leaves waits so long for the release of its locks, or a fifth of its lease if that is shorter.
+inline constexpr Duration kLockLeaveGraceMax = std::chrono::seconds(10);
+
+// Elections that one node watches in the control plane. It only reads further ones.
 inline constexpr int kElectionWatchesMax = 16;
 
 }  // namespace quern::cluster

@@ -1,0 +1,39 @@
+// Limits the calls that the locks of a node have under way in the control plane. Without it, a burst for
+// many locks would time out in the provider's queue, and delay the changes of the view. Executor only.
+
+#ifndef QUERN_CLUSTER_SRC_COORDINATION_CALL_WINDOW_H_
+#define QUERN_CLUSTER_SRC_COORDINATION_CALL_WINDOW_H_
+
+#include <deque>
+#include <functional>
+#include <utility>
+
+#include "quern/cluster/lock_limits.h"
+
+namespace quern::cluster {
+
+class CallWindow {
+ public:
+  // Runs `call` now, or after those that wait. End() must follow when it is answered.
+  void Begin(std::function<void()> call) {
+    if (under_way_ == kLockCallsMax) return waiting_.push_back(std::move(call));
+    ++under_way_;
+    call();
+  }
+
+  void End() {
+    --under_way_;
+    if (waiting_.empty()) return;
+    std::function<void()> next = std::move(waiting_.front());
+    waiting_.pop_front();
+    Begin(std::move(next));
+  }
+
+ private:
+  int under_way_ = 0;
+  std::deque<std::function<void()>> waiting_;
+};
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_COORDINATION_CALL_WINDOW_H_
