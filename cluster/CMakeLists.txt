@@ -64,16 +64,24 @@ set(protocol_srcs
     src/membership/lease_observer.cc
     src/membership/lease_times.cc
     src/membership/membership.cc
+    src/membership/peer_lease.cc
+    src/membership/peer_lease_switch.cc
+    src/membership/peer_voter.cc
+    src/membership/promise_collector.cc
+    src/membership/removal_rule.cc
+    src/membership/serving_time.cc
     src/membership/session_plan.cc
     src/membership/view_tracker.cc
     src/membership/view_writer.cc
     src/recovery/closed_record.cc
     src/recovery/lease_sweep.cc
+    src/recovery/lost_voters.cc
     src/recovery/store_recovery.cc
     src/view/process_id.cc
     src/view/protocol_message.cc
     src/view/view.cc
-    src/view/view_record.cc)
+    src/view/view_record.cc
+    src/view/voters.cc)
 foreach(variant "protocol" "protocol_with_faults;INTERNAL")
   quern_cc_library(
     NAME cluster_${variant}

@@ -27,6 +27,14 @@ enum class ProtocolFault : uint8_t {
   kTimeoutIsRefusal,      // takes an unanswered order for one that has started nothing
   kTrustCaller,           // believes a caller that an activation is gone, without asking its host
   kUnregisterAnyEpoch,    // lets a late notice of an end remove a newer activation
+  kEvictWithoutPromises,  // removes a silent member although it may have a peer lease
+  kEvictWithoutWaiting,   // does not wait until the last acknowledgements have run out
+  kBreakPromise,          // acknowledges a member against which it has promised
+  kPromisesOfNewestView,  // ignores the older views that a silent member may have
+  kCountBarredVoters,     // counts the acknowledgement of a member that may have been removed
+  kForgetDepartedVoters,  // ignores the last acknowledgements of members that have left
+  kAcknowledgeAnyView,    // acknowledges a member whose view has other members
+  kRecoverDespitePeers,   // opens a store that lost writes while peer leases may last
 };
 
 #ifdef QUERN_FAULT_INJECTION

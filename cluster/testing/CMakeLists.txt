@@ -33,6 +33,7 @@ quern_cc_library(
     src/sim_lease_age.cc
     src/sim_net.cc
     src/sim_node.cc
+    src/sim_older_version.cc
     src/sim_oracles.cc
     src/sim_plane.cc
   DEPS quern::runtime_testing quern::cluster_protocol_with_faults quern::control_plane_embedded

@@ -90,11 +90,12 @@ Status Explain(const ClusterNodeOptions& options, const Status& joined) {
   return Status(joined.code(), OptionName(option) + ": " + text + (needs_key ? advice : ""));
 }
 
-cluster::LeaseTimes LeaseOf(Duration length) {
+cluster::LeaseTimes LeaseOf(Duration length, Duration outage_max = Duration::zero()) {
   return {.length = length,
           .renew_every = length / 10,
           .renew_timeout = length / 20,
-          .fence_at = length / 5 * 4};
+          .fence_at = length / 5 * 4,
+          .outage_max = outage_max};
 }
 
 // Replaces the files of the datacenter's control plane by those that are given for the global one.
@@ -183,6 +184,10 @@ StatusOr<Settings> CompleteOptions(ClusterNodeOptions given) {
   }
   if (Status valid = LeaseOf(options.lease).Validate(); !valid.ok()) {
     return absl::InvalidArgumentError(OptionName("lease") + ": " + std::string(valid.message()));
+  }
+  if (Status valid = LeaseOf(options.lease, options.outage_max).Validate(); !valid.ok()) {
+    return absl::InvalidArgumentError(OptionName("outage_max") + ": " +
+                                      std::string(valid.message()));
   }
   if (Status valid = cluster::CheckTimeout(OptionName("join_timeout"), options.join_timeout);
       !valid.ok()) {
@@ -355,7 +360,8 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
   options.cluster.records = records_.get();
   options.cluster.leases = leases_.get();
   options.cluster.states = source_->StatesPlane();
-  options.cluster.lease = LeaseOf(options_.lease);
+  options.cluster.lease = LeaseOf(options_.lease, options_.outage_max);
+  options.cluster.silent_members_are_gone = options_.silent_members_are_gone;
   options.cluster.join_timeout = options_.join_timeout;
   options.cluster.logger = logger_;
   options.cluster.wire = options_.wire;

@@ -9,8 +9,9 @@ import signal
 import subprocess
 
 from cases import case
+from history import History
 from processes import Failure, Process, Refuser, Skipped
-from stage import AGAIN, START, Stage, let_pass
+from stage import AGAIN, START, STARTS, Stage, expect, let_pass
 
 
 @case(quick=True)
@@ -43,6 +44,35 @@ def broker_away_for_long(stage: Stage) -> None:
         if evicted := process.said("evicted"):
             raise Failure("no member is evicted while the broker is away", [f"{process.name}: {evicted[0]}", *process.tail()])
     stage.judge(client)
+
+
+@case(quick=False)
+def grains_outlive_the_broker(stage: Stage) -> None:
+    """The broker is away for twelve leases, and a member is killed meanwhile, while the others keep reading their grains."""
+    divide = 10
+    broker = stage.broker()
+    broker.start()
+    nodes = stage.nodes(broker.url(), 3, divide)
+    client = stage.client(broker.url(), "reads_only=yes", divide=divide)
+    outage = int(client.command("now", "now", START, STARTS).split()[1])
+    broker.stop()
+    for process in [*nodes, client]:
+        process.wait_for("serves on its peers' word", AGAIN, "a member logs its peer lease")
+    let_pass(stage, 12, "six leases without the broker")
+    killed = int(client.command("now", "now", START, STARTS).split()[1])
+    nodes.pop().kill()
+    let_pass(stage, 12, "six more with three members of four")
+    broker.start()
+    for process in [*nodes, client]:
+        process.wait_for("no longer serves on its peers' word", AGAIN, "a member logs the end of its peer lease")
+        expect("no member is fenced", not process.said("fenced"), process.tail())
+    stage.check(client)
+    stage.judge(client)
+    for asks in History.read(stage.folder / "history").asks.values():
+        first = next(ask for ask in asks if ask.code == "OK")
+        for ask in asks:
+            if ask.answered > outage and (first.node != "n3" or ask.answered < killed):
+                expect("each call to a live member is answered by the same activation", ask.epoch == first.epoch, ask)
 
 
 @case(quick=True)

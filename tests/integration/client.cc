@@ -45,8 +45,12 @@ std::string OneLine(const Status& status) {
 // Asks random grains from several threads until it is stopped, and records the replies.
 class Load {
  public:
-  Load(System& system, int grains, int threads, Duration timeout)
-      : system_(system), grains_(grains), timeout_(timeout), started_(SystemClock().Now()) {
+  Load(System& system, int grains, int threads, Duration timeout, bool reads_only)
+      : system_(system),
+        grains_(grains),
+        timeout_(timeout),
+        reads_only_(reads_only),
+        started_(SystemClock().Now()) {
     histories_.resize(threads);
     for (int i = 0; i < threads; ++i) threads_.emplace_back([this, i] { Run(i); });
   }
@@ -138,7 +142,7 @@ class Load {
     std::mt19937 random(static_cast<uint32_t>(thread));
     while (Pause()) {
       const int grain = static_cast<int>(random() % grains_);
-      const bool reads = random() % 4 == 0;
+      const bool reads = random() % 4 == 0 || reads_only_;
       const uint64_t id = ++last_id_;
       const int64_t sent = Now();
       const StatusOr<Answer> answer =
@@ -160,6 +164,7 @@ class Load {
   System& system_;
   const int grains_;
   const Duration timeout_;
+  const bool reads_only_;
   const Time started_;
   int followed_ = 0;
   std::atomic<uint64_t> last_id_{0};
@@ -182,7 +187,7 @@ void Tell(System& system, const std::string& key, const std::string& words, Dura
 }  // namespace
 
 // Takes the options of a member, and: history=FILE [grains=N] [threads=N] [timeout_ms=N]
-// [host=yes: it hosts counters, too]
+// [host=yes: it hosts counters, too] [reads_only=yes: its threads save nothing]
 int RunClient(const Options& options) {
   auto member = Member::Connect(options);
   Status ready = member.status();
@@ -198,7 +203,7 @@ int RunClient(const Options& options) {
   }
   const Duration timeout = std::chrono::milliseconds(options.Number("timeout_ms", 2000));
   Load load((*member)->system(), options.Number("grains", 50), options.Number("threads", 8),
-            timeout);
+            timeout, options.Text("reads_only") == "yes");
   std::cout << "joined" << std::endl;
   for (std::string line; std::getline(std::cin, line) && line != "end";) {
     if (line == "check") {

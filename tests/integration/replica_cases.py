@@ -144,10 +144,11 @@ def replicas_lose_their_quorum(stage: Stage) -> None:
     replicas.kill("s0")
     replicas.kill("s1")
     for node in replicas.cluster.nodes.values():
-        node.wait_for("fenced", PATIENCE, "a node without a quorum stops serving")
-    let_pass(stage, 5, "the leases run out")
+        node.wait_for("serves on its peers' word", PATIENCE, "a node without a quorum has a peer lease")
+    let_pass(stage, 13, "the leases in the store run out")
     replicas.brokers["s0"].start()
     replicas.cluster.serves()
+    expect("no node is fenced", not replicas.cluster.said("fenced"), replicas.cluster.said("fenced"))
     replicas.judge_without_loss()
 
 

@@ -94,6 +94,16 @@ TEST_F(EnvironmentTest, EachOptionThatIsTextOrANumberHasAVariable) {
   EXPECT_EQ(options_.system.stop_timeout, 25s);
 }
 
+TEST_F(EnvironmentTest, TheLongestOutageMayBeZero) {
+  ASSERT_TRUE(Apply({"QUERN_OUTAGE_MAX=10min", "QUERN_SILENT_MEMBERS_ARE_GONE=yes"}).ok());
+  EXPECT_EQ(options_.outage_max, 10min);
+  EXPECT_TRUE(options_.silent_members_are_gone);
+
+  ASSERT_TRUE(Apply({"QUERN_OUTAGE_MAX=0"}).ok());
+  EXPECT_EQ(options_.outage_max, 0s);
+  EXPECT_FALSE(Apply({"QUERN_OUTAGE_MAX=-1s"}).ok());
+}
+
 // A row of docs/cluster.md: | `QUERN_CLUSTER` | `shop` | ..
 TEST_F(EnvironmentTest, TheDocumentationShowsAValidValueForEachVariable) {
   std::ifstream page(QUERN_CLUSTER_PAGE);
@@ -109,7 +119,7 @@ TEST_F(EnvironmentTest, TheDocumentationShowsAValidValueForEachVariable) {
   const auto applied = Apply(variables);
 
   ASSERT_TRUE(applied.ok()) << applied.status();
-  EXPECT_EQ(applied->set.size(), 61u);
+  EXPECT_EQ(applied->set.size(), 63u);
   EXPECT_THAT(applied->unknown, IsEmpty());
 }
 

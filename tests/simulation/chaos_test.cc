@@ -52,6 +52,15 @@ TEST_P(FiftyNodesChaosTest, TenSeedsCauseNoViolation) {
 INSTANTIATE_TEST_SUITE_P(FirstSeed, FiftyNodesChaosTest, ::testing::Values<uint64_t>(1, 11),
                          ::testing::PrintToStringParamName());
 
+class OutageChaosTest : public ::testing::TestWithParam<uint64_t> {};
+
+TEST_P(OutageChaosTest, FiftySeedsCauseNoViolation) {
+  ExpectSafeStorms(GetParam(), 50, OutageStorm());
+}
+
+INSTANTIATE_TEST_SUITE_P(FirstSeed, OutageChaosTest, ::testing::Range<uint64_t>(1, 201, 50),
+                         ::testing::PrintToStringParamName());
+
 TEST(ChaosTest, TheSameSeedCausesTheSameTrace) {
   for (const uint64_t seed : {3u, 11u, 29u}) {
     EXPECT_EQ(RunChaos(seed).trace_hash, RunChaos(seed).trace_hash) << "seed " << seed;

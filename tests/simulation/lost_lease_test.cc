@@ -71,6 +71,7 @@ TEST(LostLeaseScenarioTest, CreatingALostLeaseWithoutTheViewIsDetected) {
 std::string TakenAndForgotten() {
   SimOptions options;
   options.exit_provable = false;
+  options.lease.outage_max = {};  // the promises of peer leases would hide the bug
   SimCluster sim(kSeed, options);
   std::optional<SimLeaseAge> age;
   EXPECT_TRUE(sim.Start({"a", "b"}));

@@ -1,5 +1,5 @@
 // Planted bugs (cluster/src/fault_injection.h) that random storms must find, and one that needs a
-// scenario. The others are in scenarios_test.cc and lost_lease_test.cc.
+// scenario. The others are in scenarios_test.cc, lost_lease_test.cc and peer_lease_bugs_test.cc.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -17,13 +17,13 @@ using ::testing::HasSubstr;
 
 // Returns the violations of the first storm that breaks with the bug, and expects that it is sound
 // without. Looks at the seeds of FiveNodesChaosTest's first three shards.
-std::string FirstViolationsWith(ProtocolFault bug) {
+std::string FirstViolationsWith(ProtocolFault bug, const ChaosOptions& options = {.nodes = 5}) {
   for (uint64_t seed = 1; seed <= 300; ++seed) {
     cluster::internal::injected = bug;
-    const ChaosResult result = RunChaos(seed, {.nodes = 5});
+    const ChaosResult result = RunChaos(seed, options);
     cluster::internal::injected = ProtocolFault::kNone;
     if (result.violations.empty()) continue;
-    EXPECT_EQ(RunChaos(seed, {.nodes = 5}).violations, "") << "seed " << seed;
+    EXPECT_EQ(RunChaos(seed, options).violations, "") << "seed " << seed;
     return result.violations;
   }
   return "";
@@ -45,6 +45,14 @@ TEST(PlantedBugTest, AStormFindsALateNoticeThatRemovesANewerActivation) {
   EXPECT_NE(FirstViolationsWith(ProtocolFault::kUnregisterAnyEpoch), "");
 }
 
+TEST(PlantedBugTest, OutageStormsFindEvictionsThatIgnoreAPeerLease) {
+  for (const ProtocolFault bug :
+       {ProtocolFault::kEvictWithoutPromises, ProtocolFault::kEvictWithoutWaiting,
+        ProtocolFault::kPromisesOfNewestView}) {
+    EXPECT_NE(FirstViolationsWith(bug, OutageStorm()), "") << static_cast<int>(bug);
+  }
+}
+
 TEST(PlantedBugTest, AStormFindsDuplicateEffectsOfSavesWithoutAComparison) {
   uint64_t duplicates = 0;
   for (uint64_t seed = 1; seed <= 300 && duplicates == 0; ++seed) {
@@ -58,7 +66,9 @@ TEST(PlantedBugTest, AStormFindsDuplicateEffectsOfSavesWithoutAComparison) {
 // no further one succeeds.
 std::string LateConfirmation(ProtocolFault bug) {
   cluster::internal::injected = bug;
-  SimCluster sim(1);
+  SimOptions options;
+  options.lease.outage_max = {};  // the promises of peer leases would hide the bug
+  SimCluster sim(1, options);
   EXPECT_TRUE(sim.Start({"a", "b"}));
 
   sim.store().NextMutations("b.lease", cluster::EmbeddedFate::kAppliedUnanswered);

@@ -1,7 +1,8 @@
-// Runs simulated clusters with random faults: quern_simulation_run [FIRST_SEED [COUNT [BUG [NODES]]]].
+// Runs simulated clusters with random faults: quern_simulation_run [FIRST_SEED [COUNT [BUG [NODES [OUTAGES]]]]].
 // Prints the violations of each seed, what has happened in all, and the number of broken seeds. Exits
 // with 1 if there is any. BUG is the number of an injected fault (cluster/src/fault_injection.h), which
 // some of the seeds should detect, or 0. NODES is 5 by default; with 0 the seed chooses two to five.
+// With OUTAGES 1 the storms are those for peer leases.
 
 #include <cstdint>
 #include <cstdlib>
@@ -20,13 +21,16 @@ int main(int argc, char** argv) {
   const uint64_t count = argument(2, 1000);
   quern::cluster::internal::injected =
       static_cast<quern::cluster::internal::ProtocolFault>(argument(3, 0));
+  const quern::testing::ChaosOptions options =
+      argument(5, 0) == 0 ? quern::testing::ChaosOptions{.nodes = argument(4, 5)}
+                          : quern::testing::OutageStorm(argument(4, 5));
   uint64_t broken = 0;
   uint64_t effects = 0;
   uint64_t duplicates = 0;
   uint64_t after_loss = 0;
   std::map<std::string, uint64_t> happened;
   for (uint64_t seed = first; seed < first + count; ++seed) {
-    const auto result = quern::testing::RunChaos(seed, {.nodes = argument(4, 5)});
+    const auto result = quern::testing::RunChaos(seed, options);
     effects += result.effects;
     duplicates += result.duplicates;
     after_loss += result.duplicates_after_loss;

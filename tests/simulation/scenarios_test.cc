@@ -35,7 +35,9 @@ std::string With(ProtocolFault fault, Scenario scenario) {
 // ---- 1
 
 std::string DeafObserver() {
-  SimCluster sim(kSeed);
+  SimOptions options;
+  options.lease.outage_max = {};  // the promises of peer leases would hide the bug
+  SimCluster sim(kSeed, options);
   EXPECT_TRUE(sim.Start({"a", "b", "c"}));
 
   // "a" reads leases as they were, for far longer than a lease, and notices nothing. Then it reads

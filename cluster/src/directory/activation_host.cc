@@ -261,7 +261,7 @@ void ActivationHost::OnQuery(const remoting::NodeIdentity&, const v1::Activation
   const Epoch asked = FromProto(query.refuse_up_to());
   const auto found = hosted_.find(*id);
   if (found == hosted_.end()) {
-    ended_.Add(*id, asked);
+    if (!asked.IsZero()) ended_.Add(*id, asked);
     return ReplyToQuery(*id, asked, reply);
   }
   if (found->second.epoch > claimed && found->second.state == ActivationState::kActive) {

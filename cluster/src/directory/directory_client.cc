@@ -1,6 +1,7 @@
 #include "directory/directory_client.h"
 
 #include <algorithm>
+#include <chrono>
 #include <string>
 #include <utility>
 
@@ -10,6 +11,10 @@
 
 namespace quern::cluster::internal {
 namespace {
+
+// During an outage: how long an owner has for its answer, and the pause before the hosts are asked again.
+constexpr Duration kOwnerPatience = std::chrono::milliseconds(100);
+constexpr Duration kAskHostsEvery = std::chrono::seconds(1);
 
 // Returns true for errors that a retry cannot change. All others are retried until the deadline.
 bool IsFinal(const Status& status) {
@@ -45,6 +50,7 @@ void DirectoryClient::Try(const GrainId& id) {
   const Member* owner =
       core_.view == nullptr ? nullptr : core_.map.Owner(PartitionOf(id, *core_.view));
   if (owner == nullptr) return RetryLater(id, search);
+  if (core_.outage && search.hosts_at == Time::min()) AskHostsAfter(id, search, kOwnerPatience);
   search.asking = owner->process_id;
   v1::LocateRequest request;
   request.set_view_version(core_.version());
@@ -91,6 +97,34 @@ void DirectoryClient::OnReply(const GrainId& id, const StatusOr<v1::LocateReply>
   Finish(id, Location{{reply->activation().address(), *process},
                       FromProto(reply->activation().epoch()),
                       *process == core_.self});
+}
+
+void DirectoryClient::AskHostsAfter(const GrainId& id, Search& search, Duration delay) {
+  search.hosts_at = TimeAfter(core_.clock.Now(), delay);
+  core_.After(delay, [this, id, due = search.hosts_at] {
+    const auto still = searches_.find(id);
+    if (still == searches_.end() || still->second.hosts_at != due) return;
+    still->second.hosts_at = Time::min();
+    if (!core_.outage) return;
+    for (const Member& member : core_.view->members) {
+      if (member.Hosts(id.kind)) AskHost(id, member);
+    }
+    AskHostsAfter(id, still->second, kAskHostsEvery);
+  });
+}
+
+// The query places nothing, and the host checks the epoch of each message as usual.
+void DirectoryClient::AskHost(const GrainId& id, const Member& host) {
+  v1::ActivationQuery query;
+  query.set_view_version(host.incarnation);  // it could not fetch a newer view
+  ToProto(id, query.mutable_grain());
+  core_.Call<v1::Redirect>(
+      host.peer(), query, [this, id, peer = host.peer()](const StatusOr<v1::Redirect>& reply) {
+        if (!reply.ok() || reply->activation().state() != v1::ACTIVATION_STATE_ACTIVE) return;
+        if (!searches_.contains(id) || core_.view->Find(peer.process_id) == nullptr) return;
+        Finish(id, Location{peer, FromProto(reply->activation().epoch()),
+                            peer.process_id == core_.self});
+      });
 }
 
 void DirectoryClient::RetryLater(const GrainId& id, Search& search) {
@@ -147,6 +181,7 @@ void DirectoryClient::Close(const Status& why) {
 void DirectoryClient::Reset() {
   for (auto& [id, search] : searches_) {
     search.asking = {};
+    search.hosts_at = Time::min();
     ++search.attempt;
     for (Caller& caller : search.callers) {
       if (caller.deadline == kNever) continue;

@@ -1,5 +1,6 @@
 // The caller's role: asks the owner of the partition where a grain is, and repeats that until it
-// gets an answer or the deadline passes.
+// gets an answer or the deadline passes. During an outage of the control plane a dead owner stays in the
+// view, so the hosts are asked as well whether the grain is active there.
 
 #ifndef QUERN_CLUSTER_SRC_DIRECTORY_DIRECTORY_CLIENT_H_
 #define QUERN_CLUSTER_SRC_DIRECTORY_DIRECTORY_CLIENT_H_
@@ -37,11 +38,14 @@ class DirectoryClient {
     remoting::ProcessId asking{};  // the member asked; zero while no request is in progress
     uint64_t attempt = 0;
     Duration backoff{};
+    Time hosts_at = Time::min();  // when the hosts are asked next; Time::min(): not planned
     Status last = absl::UnavailableError("no owner known yet");
   };
 
   void Try(const GrainId& id);
   void OnReply(const GrainId& id, const StatusOr<v1::LocateReply>& reply);
+  void AskHostsAfter(const GrainId& id, Search& search, Duration delay);
+  void AskHost(const GrainId& id, const Member& host);
   void RetryLater(const GrainId& id, Search& search);
   void Finish(const GrainId& id, const StatusOr<Location>& result);
   void Expire(const GrainId& id);

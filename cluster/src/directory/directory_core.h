@@ -78,6 +78,7 @@ struct DirectoryCore {
   PartitionMap map{};
   Time serving_until = Time::min();
   bool frozen = false;
+  bool outage = false;
   bool retired = false;    // leaving, and no longer starts activations
   DirectoryStats stats{};  // the counters; sizes are filled in on request
 

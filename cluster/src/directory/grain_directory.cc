@@ -164,6 +164,7 @@ void GrainDirectory::OnServingUntil(Time until) {
   if (was_fenced && !impl_->core.fenced()) impl_->owner.AdvanceAll();
 }
 
+void GrainDirectory::SetOutage(bool outage) { impl_->core.outage = outage; }
 void GrainDirectory::Freeze() { impl_->core.frozen = true; }
 void GrainDirectory::Retire() { impl_->core.retired = true; }
 

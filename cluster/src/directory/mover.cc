@@ -54,6 +54,10 @@ void Mover::StartAfter(Duration delay) {
 }
 
 void Mover::Step() {
+  if (core_.outage) {
+    timer_ = core_.After(kPassEvery, [this] { Step(); });
+    return;
+  }
   const double per_step = static_cast<double>(core_.options.moves_per_second) / kStepsPerSecond;
   allowance_ = std::min(allowance_ + per_step, std::max(per_step, 1.0));
   for (int i = 0; i < kConsideredPerStepMax && allowance_ >= 1 && !left_.empty(); ++i) {

@@ -10,19 +10,20 @@
 
 namespace quern::cluster::internal {
 
-Evictor::Evictor(MembershipContext& context, ViewWriter& views)
+Evictor::Evictor(MembershipContext& context, ViewWriter& views, PeerVoter& voter)
     : context_(context),
       views_(views),
       leases_(context, [this](const remoting::ProcessId& process) { OnLeaseEnded(process); }),
-      witness_(context, [this](const Member& member, const std::string& evidence) {
-        Evict({member, evidence, true});
-      }) {}
+      witness_(context, [this](const Member& member,
+                               const std::string& evidence) { Evict({member, evidence, true}); }),
+      rule_(context, leases_, witness_, voter) {}
 
-void Evictor::OnView(const View& view) {
-  leases_.Track(view);
-  witness_.OnView(view);
+void Evictor::OnView(const ViewPtr& view) {
+  leases_.Track(*view);
+  witness_.OnView(*view);
+  rule_.OnView(view);
   std::erase_if(proved_evictions_,
-                [&](const auto& entry) { return view.Find(entry.first) == nullptr; });
+                [&](const auto& entry) { return view->Find(entry.first) == nullptr; });
 }
 
 void Evictor::OnSessionUp(const remoting::ProcessId& peer) {
@@ -38,6 +39,13 @@ void Evictor::OnSessionDown(const remoting::SessionEnd& end) {
 void Evictor::OnSuspicion(const remoting::ProcessId& process, bool suspected) {
   leases_.OnSuspicion(process, suspected);
   if (suspected && context_.phase == Phase::kMember) witness_.OnSuspicion(process);
+}
+
+void Evictor::OnPromise(const remoting::NodeIdentity& from, const v1::PromiseReply& reply) {
+  rule_.OnPromise(from, reply);
+  const remoting::ProcessId victim = ProcessIdFromBytes(reply.process_id());
+  const auto found = running_.find(victim);
+  if (found != running_.end() && found->second.taken) Begin(victim);
 }
 
 void Evictor::EvictIfSilent(const Member& member) {
@@ -62,6 +70,7 @@ void Evictor::OnLeaseEnded(const remoting::ProcessId& process) {
 
 void Evictor::Reset() {
   witness_.Reset();
+  rule_.Reset();
   Stop();
   proved_evictions_.clear();
 }
@@ -72,7 +81,11 @@ void Evictor::Reset() {
 // once, and the others wait a little, so usually one member does the work.
 void Evictor::Evict(Case eviction) {
   const remoting::ProcessId victim = eviction.victim.process_id;
-  if (!running_.try_emplace(victim, std::move(eviction)).second) return;
+  const bool proved = eviction.proved;
+  if (const auto [found, is_new] = running_.try_emplace(victim, std::move(eviction)); !is_new) {
+    found->second.proved |= proved && found->second.taken;
+    return;
+  }
   context_.After(Patience(victim), [this, victim] { Begin(victim); });
 }
 
@@ -137,7 +150,10 @@ void Evictor::Take(const remoting::ProcessId& victim, const SeenLease& seen) {
   lease.set_lease_id(eviction.victim.lease_id);
   lease.set_counter(lease.counter() + 1);
   lease.set_nonce(context_.Nonce());
-  lease.set_state(v1::Lease::STATE_EVICTED);
+  const bool has_stopped = eviction.proved || eviction.victim.outage_max == Duration::zero();
+  lease.set_state(has_stopped ? v1::Lease::STATE_EVICTED : v1::Lease::STATE_TAKEN);
+  lease.set_view_version(seen.view_version);
+  lease.clear_taken_for_us();
   lease.set_evicted_by(context_.options.self.node_id);
   lease.set_evidence(eviction.evidence);
   PushWriteMark(lease.mutable_recent_writes(), lease.counter(), self, lease.nonce(),
@@ -159,7 +175,15 @@ void Evictor::OnTaken(const remoting::ProcessId& victim, const CasResult& result
 }
 
 void Evictor::Again(const remoting::ProcessId& victim) {
-  context_.After(context_.options.lease.renew_every / 8, [this, victim] { Begin(victim); });
+  Executor::TimerId& timer = running_.find(victim)->second.timer;
+  context_.executor.Cancel(timer);
+  timer = context_.After(context_.options.lease.renew_every / 8, [this, victim] { Begin(victim); });
+}
+
+// Judges by the present view, which is the one that a change of the view has just read.
+bool Evictor::MayRemove(const Case& eviction) const {
+  const Member* const member = context_.view->Find(eviction.victim.process_id);
+  return eviction.proved || (member != nullptr && rule_.Allows(*member));
 }
 
 // Returns true for a member whose lease, as named by the view, is known to have ended.
@@ -171,17 +195,24 @@ bool Evictor::Takes(const v1::Member& member) const {
   const Member& victim = found->second.victim;
   const bool same_lease =
       member.lease_id() == victim.lease_id || Injected(ProtocolFault::kEvictAnyLease);
-  return member.incarnation() == victim.incarnation && same_lease;
+  return member.incarnation() == victim.incarnation && same_lease && MayRemove(found->second);
 }
 
 void Evictor::Remove(const remoting::ProcessId& victim) {
   const auto found = running_.find(victim);
   if (found == running_.end()) return;
-  if (!std::exchange(found->second.taken, true)) {
+  Case& eviction = found->second;
+  eviction.taken = true;
+  if (eviction.removing) return;
+  if (!StillMember(eviction)) return Drop(victim);
+  if (!MayRemove(eviction)) rule_.Pursue(*context_.view->Find(victim));
+  if (!MayRemove(eviction)) return Again(victim);
+  eviction.removing = true;
+  if (!std::exchange(eviction.announced, true)) {
     context_.logger.Log(LogLevel::kWarn, "member evicted",
-                        {{"node", found->second.victim.node_id},
-                         {"incarnation", found->second.victim.incarnation},
-                         {"evidence", found->second.evidence}});
+                        {{"node", eviction.victim.node_id},
+                         {"incarnation", eviction.victim.incarnation},
+                         {"evidence", eviction.evidence}});
   }
   views_.Change(
       context_.options.lease.length,
@@ -193,10 +224,11 @@ void Evictor::Remove(const remoting::ProcessId& victim) {
         members->erase(gone, members->end());
         return removed;
       },
-      [this, victim](const Status& status) {
+      [this, victim](const Status&) {
         const auto again = running_.find(victim);
         if (again == running_.end()) return;
-        if (!status.ok() && StillMember(again->second)) return Again(victim);
+        again->second.removing = false;
+        if (StillMember(again->second)) return Again(victim);
         running_.erase(again);
       });
 }

@@ -5,7 +5,8 @@
 // observed revision. Any renewal in between makes it fail and ends the eviction. The second removes
 // the member from the view, but only while the view names the lease that was taken: a member that
 // has replaced its lease stays. An evictor that finds the first step done by another member
-// continues with the second.
+// continues with the second. A silent member may have a peer lease, so the second step waits for the
+// RemovalRule.
 
 #ifndef QUERN_CLUSTER_SRC_MEMBERSHIP_EVICTOR_H_
 #define QUERN_CLUSTER_SRC_MEMBERSHIP_EVICTOR_H_
@@ -16,16 +17,17 @@
 #include "membership/context.h"
 #include "membership/exit_witness.h"
 #include "membership/lease_observer.h"
+#include "membership/removal_rule.h"
 #include "membership/view_writer.h"
 
 namespace quern::cluster::internal {
 
 class Evictor {
  public:
-  Evictor(MembershipContext& context, ViewWriter& views);
+  Evictor(MembershipContext& context, ViewWriter& views, PeerVoter& voter);
 
   // Follows a new view.
-  void OnView(const View& view);
+  void OnView(const ViewPtr& view);
 
   // Report the beginning and the end of the session with a peer, what another member has observed,
   // and a successful renewal of this process's own lease.
@@ -35,6 +37,8 @@ class Evictor {
     witness_.OnWitness(from, message);
   }
   void OnOwnRenewal(Time sent, uint64_t revision) { leases_.OnOwnRenewal(sent, revision); }
+
+  void OnPromise(const remoting::NodeIdentity& from, const v1::PromiseReply& reply);
 
   // As Membership::OnSuspicion().
   void OnSuspicion(const remoting::ProcessId& process, bool suspected);
@@ -52,14 +56,18 @@ class Evictor {
   void Reset();
 
   LeaseObserver& leases() { return leases_; }
+  const LeaseObserver& leases() const { return leases_; }
 
  private:
   // An eviction in progress.
   struct Case {
     Member victim;
     std::string evidence;
-    bool proved = false;  // the process has exited; otherwise it is silent
-    bool taken = false;   // the lease has ended; only the view is left to change
+    bool proved = false;    // the process has exited; otherwise it is silent
+    bool taken = false;     // the lease has ended; only the view is left to change
+    bool removing = false;  // that change is in progress
+    bool announced = false;
+    Executor::TimerId timer = 0;
   };
 
   void Evict(Case eviction);
@@ -69,6 +77,7 @@ class Evictor {
   void OnTaken(const remoting::ProcessId& victim, const CasResult& result);
   void OnFailed(const Case& ended);
   void Remove(const remoting::ProcessId& victim);
+  bool MayRemove(const Case& eviction) const;
   bool Takes(const v1::Member& member) const;
   void Again(const remoting::ProcessId& victim);
   void Drop(const remoting::ProcessId& victim) { running_.erase(victim); }
@@ -80,6 +89,7 @@ class Evictor {
   ViewWriter& views_;
   LeaseObserver leases_;
   ExitWitness witness_;
+  RemovalRule rule_;
   std::map<remoting::ProcessId, Case> running_;
   std::map<remoting::ProcessId, int> proved_evictions_;  // attempts after a proved exit
 };

@@ -39,6 +39,12 @@ class ExitWitness {
   // Returns true if the operating system reports that the member's process is gone.
   bool IsGone(const Member& member) const;
 
+  // Returns true if this member has observed the exit, whether or not another one has.
+  bool HasWitnessed(const remoting::ProcessId& process) const {
+    const auto found = cases_.find(process);
+    return found != cases_.end() && found->second.witnessed;
+  }
+
   void Reset() { cases_.clear(); }
 
  private:

@@ -6,6 +6,7 @@
 #include "fault_injection.h"
 #include "quern/remoting/internal/address.h"
 #include "view/view_record.h"
+#include "view/voters.h"
 
 namespace quern::cluster::internal {
 namespace {
@@ -101,11 +102,16 @@ void Joiner::Start(Duration timeout, Done done) {
   done_ = std::move(done);
   deadline_ = TimeAfter(context_.clock.Now(), timeout);
   timer_ = context_.After(timeout, [this] {
-    End(absl::DeadlineExceededError(
-        "join as " + context_.options.self.node_id + ": " +
-        (blocker_ ? "a member of that name is still in the view, at " + blocker_->address
-                  : std::string("the control plane did not answer in time"))));
+    End(absl::DeadlineExceededError("join as " + context_.options.self.node_id + ": " + WhyLate()));
   });
+}
+
+std::string Joiner::WhyLate() const {
+  if (!blocker_) return "the control plane did not answer in time";
+  const std::string blocked = "a member of that name is still in the view, at " + blocker_->address;
+  if (!blocker_->has_peer_lease || !evictor_.leases().HasEnded(*blocker_)) return blocked;
+  return blocked + ", and may serve on the word of other silent members; " +
+         std::string(kSilentMembersAdvice);
 }
 
 void Joiner::End(const Status& status) {
@@ -174,6 +180,8 @@ StatusOr<bool> Joiner::AddSelf(v1::View* record, bool written_before) {
   self.incarnation = record->version() + 1;
   self.state = MemberState::kJoining;
   self.lease_length = context_.options.lease.length;
+  self.has_peer_lease = self.outage_max > Duration::zero() &&
+                        (view.members.empty() || view.Level() >= kPeerLeaseLevel);
   FillMember(self, record->add_members());
   return true;
 }

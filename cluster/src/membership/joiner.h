@@ -16,6 +16,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -52,6 +53,7 @@ class Joiner {
   void OnBlocked();
   void EvictSilentBlocker();
   void BecomeActive();
+  std::string WhyLate() const;
 
   // Returns the members that must be checked before this process may enter.
   std::vector<Member> Doubtful(const View& view) const;

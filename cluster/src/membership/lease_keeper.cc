@@ -56,12 +56,14 @@ void LeaseKeeper::Renew() {
   in_flight_ = true;
   renew_again_ = false;
   last_sent_ = context_.clock.Now();
-  const Renewal renewal{context_.Nonce(), last_sent_, incarnation_, lease_id_};
+  const uint64_t view_version = context_.view == nullptr ? 0 : context_.view->version;
+  const Renewal renewal{context_.Nonce(), last_sent_, incarnation_, lease_id_, view_version};
   v1::Lease next = record_;
   next.set_counter(record_.counter() + 1);
   next.set_nonce(renewal.nonce);
   next.set_incarnation(incarnation_);
   next.set_lease_id(lease_id_);
+  next.set_view_version(view_version);
   PushWriteMark(next.mutable_recent_writes(), next.counter(),
                 ToHex(context_.options.self.process_id), renewal.nonce, kRecentWritesMax);
   std::string bytes = next.SerializeAsString();

@@ -27,6 +27,7 @@ class LeaseKeeper {
     Time sent;
     uint64_t incarnation = 0;
     uint64_t lease_id = 0;
+    uint64_t view_version = 0;
   };
   struct Callbacks {
     // Called when a renewal succeeded. The record is now at `revision`.

@@ -6,6 +6,13 @@
 #include "view/view_record.h"
 
 namespace quern::cluster::internal {
+namespace {
+
+bool IsOver(const v1::Lease& lease) {
+  return lease.state() > v1::Lease::STATE_LIVE || lease.state() == v1::Lease::STATE_TAKEN;
+}
+
+}  // namespace
 
 void LeaseObserver::Track(const View& view) {
   for (const Member& member : view.members) {
@@ -60,6 +67,13 @@ Duration LeaseObserver::Silence(const SeenLease& seen) const {
   return history_.total() - std::max(seen.known_at, written);
 }
 
+// A lease that has been taken keeps changing while its eviction waits (RemovalRule).
+bool LeaseObserver::IsLate(const SeenLease& seen) {
+  const bool taken =
+      seen.record.state() == v1::Lease::STATE_TAKEN && seen.record.lease_id() == seen.lease_id;
+  return taken || seen.silent_when_read >= seen.length / 2;
+}
+
 // ---- Which leases are due
 
 void LeaseObserver::ReadDue() { Visit(context_.options.lease.renew_every / 2, false); }
@@ -84,7 +98,8 @@ bool LeaseObserver::IsDue(const SeenLease& seen) const {
   const Duration step = context_.options.lease.renew_every;
   // Read the lease shortly before it can have run out, so that our next renewal can confirm the
   // silence.
-  if (seen.rank < kLeaseObservers) {
+  const bool declared = context_.options.silent_members_are_gone && seen.moves == 0;
+  if (seen.rank < kLeaseObservers || declared) {
     return !seen.read_at || Silence(seen) + 3 * step / 2 >= seen.length;
   }
   if (!seen.doubted_at) return false;
@@ -111,7 +126,7 @@ void LeaseObserver::Read(const remoting::ProcessId& process,
         const auto found = seen_.find(process);
         if (!answered || found == seen_.end()) return;
         const SeenLease& seen = found->second;
-        if (seen.record.state() > v1::Lease::STATE_LIVE) return ended_(process);
+        if (IsOver(seen.record)) return ended_(process);
         if (IsLate(seen)) Visit(Duration::zero(), true);  // it cannot observe: others must
       }));
 }
@@ -124,12 +139,14 @@ void LeaseObserver::Took(const remoting::ProcessId& process, SeenLease& seen,
   // The store may have expired the record, or the member has not written it yet. The member counts
   // as silent only if that lasts.
   if (news && revision == 0) seen.known_at = history_.total();
-  if (seen.revision != 0 && revision > seen.revision) ++seen.moves;
+  const bool moved = seen.revision != 0 && revision > seen.revision;
   seen.revision = revision;
   // Any other record says nothing about the member, and an evictor must not copy its fields.
   const bool is_its_lease = read.ok() && seen.record.ParseFromString(read->value) &&
                             seen.record.process_id() == ToBytes(process);
   if (!is_its_lease) seen.record.Clear();
+  if (moved && !IsOver(seen.record)) ++seen.moves;
+  seen.view_version = std::max(seen.view_version, seen.record.view_version());
   seen.silent_when_read = Silence(seen);
 }
 
@@ -137,8 +154,11 @@ void LeaseObserver::Took(const remoting::ProcessId& process, SeenLease& seen,
 
 bool LeaseObserver::HasEnded(const Member& member) const {
   const SeenLease* seen = Find(member.process_id);
-  return seen != nullptr && seen->record.state() > v1::Lease::STATE_LIVE &&
-         seen->record.lease_id() == member.lease_id;
+  return seen != nullptr && IsOver(seen->record) && seen->record.lease_id() == member.lease_id;
+}
+
+bool LeaseObserver::HasStopped(const Member& member) const {
+  return HasEnded(member) && Find(member.process_id)->record.state() != v1::Lease::STATE_TAKEN;
 }
 
 bool LeaseObserver::IsSilent(const Member& member) const {
@@ -152,6 +172,14 @@ bool LeaseObserver::IsSilent(const Member& member) const {
 const SeenLease* LeaseObserver::Find(const remoting::ProcessId& process) const {
   const auto found = seen_.find(process);
   return found == seen_.end() ? nullptr : &found->second;
+}
+
+std::map<remoting::ProcessId, uint64_t> LeaseObserver::ViewVersions() const {
+  std::map<remoting::ProcessId, uint64_t> versions;
+  for (const auto& [process, seen] : seen_) {
+    if (seen.view_version != 0) versions[process] = seen.view_version;
+  }
+  return versions;
 }
 
 }  // namespace quern::cluster::internal

@@ -22,9 +22,10 @@ namespace quern::cluster::internal {
 
 // The known state of a member's lease. Durations are those of RenewalHistory::total().
 struct SeenLease {
-  v1::Lease record;       // as last read; empty if there is none
-  uint64_t revision = 0;  // 0: there is none, or it has not been read
-  int moves = 0;
+  v1::Lease record;           // as last read; empty if there is none
+  uint64_t revision = 0;      // 0: there is none, or it has not been read
+  int moves = 0;              // renewals that were seen
+  uint64_t view_version = 0;  // the highest that any of its lease records has named
 
   uint64_t lease_id = 0;               // as named by the view
   Duration length{};                   // silence after which the lease has run out
@@ -66,12 +67,18 @@ class LeaseObserver {
   // Returns true if the lease was taken by an evictor or closed by its holder.
   bool HasEnded(const Member& member) const;
 
+  // Returns true if it has ended in a way that also rules out a peer lease.
+  bool HasStopped(const Member& member) const;
+
   // Returns true if the lease has not changed for its full length, during which this process could
   // renew its own.
   bool IsSilent(const Member& member) const;
 
   // Returns what is known about the lease, or nullptr for a process that is not a member.
   const SeenLease* Find(const remoting::ProcessId& process) const;
+
+  // Returns SeenLease::view_version for the members of which one is known.
+  std::map<remoting::ProcessId, uint64_t> ViewVersions() const;
 
  private:
   void SetDoubt(const remoting::ProcessId& process, bool SeenLease::* cause, bool holds);
@@ -80,7 +87,7 @@ class LeaseObserver {
   // Reads the leases that are due, each after a random pause of at most `pause_max`.
   void Visit(Duration pause_max, bool only_unread);
   bool IsDue(const SeenLease& seen) const;
-  bool IsLate(const SeenLease& seen) const { return seen.silent_when_read >= seen.length / 2; }
+  static bool IsLate(const SeenLease& seen);
   Duration Silence(const SeenLease& seen) const;
   void Took(const remoting::ProcessId& process, SeenLease& seen, const StatusOr<Record>& read);
 

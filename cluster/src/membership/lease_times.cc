@@ -19,6 +19,10 @@ Status LeaseTimes::Validate() const {
                                       ", is longer than a year, and nobody takes over from a node "
                                       "that has died before it is over");
   }
+  if (outage_max < Duration::zero() || outage_max > kLeaseLengthMax) {
+    return absl::InvalidArgumentError("lease times: outage_max, " + text(outage_max) +
+                                      ", must be from zero to a year");
+  }
   const Duration one_try = TimeAfter(Time(renew_every), renew_timeout).time_since_epoch();
   if (fence_at <= one_try) {
     return absl::InvalidArgumentError(

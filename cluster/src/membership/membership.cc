@@ -1,5 +1,6 @@
 #include "quern/cluster/membership.h"
 
+#include <optional>
 #include <utility>
 
 #include "fault_injection.h"
@@ -7,8 +8,11 @@
 #include "membership/evictor.h"
 #include "membership/joiner.h"
 #include "membership/lease_keeper.h"
+#include "membership/peer_lease.h"
+#include "membership/serving_time.h"
 #include "membership/session_plan.h"
 #include "membership/view_writer.h"
+#include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "view/view_record.h"
 
@@ -20,6 +24,16 @@ namespace {
 
 // After this many renewals the view is read directly, in case the watch has missed an event.
 constexpr uint64_t kRenewalsPerRefresh = 4;
+
+template <typename Message>
+bool Parse(const remoting::SystemBody& body, Message& message) {
+  return body.type == Message::descriptor()->full_name() && message.ParseFromString(body.bytes);
+}
+
+template <typename... Messages>
+bool IsOneOf(std::string_view type) {
+  return ((type == Messages::descriptor()->full_name()) || ...);
+}
 
 }  // namespace
 
@@ -34,7 +48,10 @@ class Membership::Impl {
         tracker_(context_, {.changed = [this](bool continuous) { OnView(continuous); },
                             .frozen = [this](const Status& why) { OnFrozen(why); }}),
         views_(context_, tracker_),
-        evictor_(context_, views_),
+        peer_lease_(
+            context_, peer_switch_, voter_, tracker_,
+            [this](Time until) { serving_.OnAcknowledged(until, peer_switch_.latest_end()); }),
+        evictor_(context_, views_, voter_),
         joiner_(context_, views_, evictor_, [this] { OnEntered(); }) {}
 
   ~Impl() {
@@ -50,6 +67,9 @@ class Membership::Impl {
     }
     if (Status valid = context_.options.lease.Validate(); !valid.ok()) return done(valid);
     context_.phase = Phase::kLeasing;
+    const bool speaks_it = self().protocol_max >= kPeerLeaseLevel;
+    context_.options.self.outage_max =
+        speaks_it ? context_.options.lease.outage_max : Duration::zero();
     joiner_.Start(timeout, [this, done = std::move(done)](const Status& status) {
       OnJoinEnded(status);
       done(status);
@@ -60,7 +80,7 @@ class Membership::Impl {
     lease_ = std::make_unique<internal::LeaseKeeper>(
         context_, internal::LeaseKeeper::Callbacks{
                       [this](const Renewal& renewal, uint64_t at) { OnRenewed(renewal, at); },
-                      [this](const Status& why) { Out(why); },
+                      [this](const Status& why) { OnLeaseLost(why); },
                       [this](uint64_t lease_id) { ReplaceLease(lease_id); }});
     lease_->Start();
   }
@@ -92,7 +112,7 @@ class Membership::Impl {
       return done(absl::FailedPreconditionError("close: not a member of the view"));
     }
     context_.phase = Phase::kClosing;
-    StopServing();
+    serving_.Stop();
     views_.RemoveSelf([this, done = std::move(done)](const Status& status) {
       context_.phase = Phase::kOut;
       // Once we have left the view, the lease has no meaning, so a failure to close it does not
@@ -109,6 +129,9 @@ class Membership::Impl {
     views_.Reset(absl::CancelledError("a new incarnation begins"));
     evictor_.Reset();
     sessions_.Reset();
+    peer_switch_.Reset();
+    voter_.Reset();
+    lost_ = absl::OkStatus();
     tracker_.StopWatching();
     leaves_ = false;
     self.incarnation = 0;
@@ -121,18 +144,19 @@ class Membership::Impl {
   // ---- Messages
 
   void OnMessage(const remoting::NodeIdentity& from, const remoting::SystemBody& body) {
-    v1::ViewPushed pushed;
-    v1::ExitWitnessed witnessed;
-    if (body.type == v1::ViewPushed::descriptor()->full_name() &&
-        pushed.ParseFromString(body.bytes) && internal::CheckViewRecord(pushed.view()).ok()) {
+    if (v1::ViewPushed pushed;
+        Parse(body, pushed) && internal::CheckViewRecord(pushed.view()).ok()) {
       tracker_.Learn(pushed.view(), false);
       return;
     }
-    if (body.type == v1::ExitWitnessed::descriptor()->full_name() &&
-        witnessed.ParseFromString(body.bytes)) {
+    if (v1::ExitWitnessed witnessed; Parse(body, witnessed)) {
       tracker_.OnHigherVersion(witnessed.view_version());
       return evictor_.OnWitness(from, witnessed);
     }
+    if (v1::PeerLeaseRequest request; Parse(body, request)) return voter_.OnRequest(from, request);
+    if (v1::PeerLeaseReply reply; Parse(body, reply)) return peer_lease_.OnReply(from, reply);
+    if (v1::PromiseRequest request; Parse(body, request)) return Promise(from, request);
+    if (v1::PromiseReply reply; Parse(body, reply)) return evictor_.OnPromise(from, reply);
     context_.logger.Log(LogLevel::kWarn, "malformed message ignored",
                         {{"type", body.type}, {"from", from.node_id}});
   }
@@ -151,10 +175,15 @@ class Membership::Impl {
 
   const ViewPtr& view() const { return context_.view; }
   const Member& self() const { return context_.options.self; }
-  Time serving_until() const { return serving_until_; }
+  Time serving_until() const { return serving_.until(); }
   bool frozen() const { return tracker_.frozen(); }
   FormerStore former_store() const {
-    return {context_.options.store, context_.view, context_.options.lease.length, frozen()};
+    return {context_.options.store,
+            context_.view,
+            context_.options.lease.length,
+            frozen(),
+            context_.self(),
+            evictor_.leases().ViewVersions()};
   }
 
  private:
@@ -209,6 +238,7 @@ class Membership::Impl {
   }
 
   void OnFrozen(const Status& why) {
+    peer_switch_.End();
     observer_->OnFrozen(why);
     if (context_.options.ends_with_store) Out(absl::AbortedError(why.message()));
   }
@@ -218,7 +248,7 @@ class Membership::Impl {
     context_.phase = Phase::kOut;
     lease_->Stop();
     evictor_.Stop();
-    StopServing();
+    serving_.Stop();
     views_.Reset(why);
     if (joiner_.in_progress()) return joiner_.End(absl::AbortedError(why.message()));
     // An evictor that took our lease may have died before it changed the view.
@@ -231,14 +261,17 @@ class Membership::Impl {
 
   void OnView(bool continuous) {
     const ViewPtr view = context_.view;
-    evictor_.OnView(*view);
+    peer_switch_.OnView(*view);
+    voter_.OnView(*view);
+    evictor_.OnView(view);
     sessions_.OnView(*view);
     const Member* self_now = view->Find(context_.self());
     if (self_now != nullptr) context_.options.self.state = self_now->state;
     const bool removed = self_now == nullptr &&
                          (context_.phase == Phase::kMember || context_.phase == Phase::kEntered);
-    if (removed) StopServing();
+    if (removed) serving_.Stop();
     observer_->OnView(view, continuous);
+    if (removed && !lost_.ok()) return Out(lost_);
     if (removed) {
       Out(absl::AbortedError("view " + std::to_string(view->version) +
                              " does not have this incarnation any more: it was evicted"));
@@ -251,11 +284,9 @@ class Membership::Impl {
     const bool late = internal::Injected(internal::ProtocolFault::kLeaseFromAnswer);
     const Time until =
         (late ? context_.clock.Now() : renewal.sent) + context_.options.lease.fence_at;
-    if (context_.phase != Phase::kClosing && until > serving_until_) {
-      serving_until_ = until;
-      observer_->OnServingUntil(until);
-      WarnWhenFenced();
-    }
+    if (context_.phase != Phase::kClosing) serving_.OnRenewed(until);
+    peer_switch_.OnRenewed(renewal.sent, renewal.view_version);
+    peer_lease_.OnRenewed(renewal.sent);
     evictor_.OnOwnRenewal(renewal.sent, revision);
     const bool is_first = context_.phase == Phase::kLeasing;
     joiner_.OnRenewed(renewal.incarnation);
@@ -287,30 +318,39 @@ class Membership::Impl {
         }));
   }
 
-  // Logs a warning a little after the lease has run out. A process that resumes after its eviction
-  // learns of the eviction first and then logs only that.
-  void WarnWhenFenced() {
-    if (std::exchange(told_fenced_, false)) {
-      context_.logger.Log(LogLevel::kInfo, "the lease is renewed: this node serves again",
-                          {{"incarnation", self().incarnation}});
+  // A member that is asked to promise against itself has lost its lease, even if it cannot read that.
+  void Promise(const remoting::NodeIdentity& from, const v1::PromiseRequest& request) {
+    std::optional<Duration> wait = voter_.Promise(request);
+    if (!wait) return;
+    if (request.process_id() == ToBytes(context_.self()) && voter_.Bars(context_.self())) {
+      if (context_.phase < Phase::kMember) return;  // it answers when its join has ended
+      OnLeaseLost(
+          absl::AbortedError("lease of " + self().node_id + ": evicted by " + from.node_id));
+      wait = serving_.MarginLeft();
     }
-    context_.executor.Cancel(fence_timer_);
-    const Duration left = serving_until_ - context_.clock.Now();
-    fence_timer_ = context_.After(left + context_.options.lease.renew_timeout, [this] {
-      if (context_.phase != Phase::kMember || context_.clock.Now() < serving_until_) return;
-      told_fenced_ = true;
-      context_.logger.Log(LogLevel::kWarn,
-                          "fenced: the lease could not be renewed, nothing is served until it is",
-                          {{"incarnation", self().incarnation},
-                           {"why", lease_->trouble().empty()
-                                       ? "no renewal was sent in time: was this process paused?"
-                                       : lease_->trouble()}});
-    });
+    v1::PromiseReply reply;
+    reply.set_process_id(request.process_id());
+    reply.set_lease_id(request.lease_id());
+    reply.set_wait_us(internal::ToMicroseconds(*wait));
+    context_.port->SendToMember({from.advertised_address, from.process_id}, Pack(reply));
   }
 
-  void StopServing() {
-    serving_until_ = Time::min();
-    observer_->OnServingUntil(serving_until_);
+  // The other members may be unable to tell that a holder of a peer lease has stopped. So it removes
+  // itself from the view before it reports its end, after which it may be destroyed.
+  void OnLeaseLost(const Status& why) {
+    const Member* const entry =
+        context_.phase == Phase::kMember ? view()->Find(context_.self()) : nullptr;
+    if (entry == nullptr || !entry->has_peer_lease) return Out(why);
+    if (!lost_.ok()) return;
+    lost_ = why;
+    lease_->Stop();
+    peer_switch_.End();
+    serving_.Stop();
+    context_.After(serving_.MarginLeft(), [this] {
+      if (context_.phase != Phase::kMember) return;
+      views_.RemoveSelf([this](const Status&) { Out(lost_); });
+      context_.After(context_.options.lease.renew_timeout, [this] { Out(lost_); });
+    });
   }
 
   void ReplaceLease(uint64_t lease_id) {
@@ -339,13 +379,15 @@ class Membership::Impl {
   MembershipObserver* const observer_;
   internal::ViewTracker tracker_;
   internal::ViewWriter views_;
+  internal::ServingTime serving_{context_, *observer_, [this] { return lease_->trouble(); }};
+  internal::PeerLeaseSwitch peer_switch_{context_, views_};
+  internal::PeerVoter voter_{context_, peer_switch_, tracker_};
+  internal::PeerLease peer_lease_;
   internal::Evictor evictor_;
   internal::Joiner joiner_;
   std::unique_ptr<internal::LeaseKeeper> lease_;  // one per incarnation
   uint64_t renewals_ = 0;
-  Time serving_until_ = Time::min();
-  Executor::TimerId fence_timer_ = 0;
-  bool told_fenced_ = false;
+  Status lost_;          // why the lease of this incarnation is lost, while it removes itself
   bool leaves_ = false;  // Leave() was called in this incarnation
 };
 
@@ -372,8 +414,8 @@ bool Membership::frozen() const { return impl_->frozen(); }
 FormerStore Membership::former_store() const { return impl_->former_store(); }
 void Membership::OnHigherVersion(uint64_t version) { impl_->OnHigherVersion(version); }
 bool Membership::Handles(std::string_view type) {
-  return type == v1::ViewPushed::descriptor()->full_name() ||
-         type == v1::ExitWitnessed::descriptor()->full_name();
+  return IsOneOf<v1::ViewPushed, v1::ExitWitnessed, v1::PeerLeaseRequest, v1::PeerLeaseReply,
+                 v1::PromiseRequest, v1::PromiseReply>(type);
 }
 void Membership::OnMessage(const remoting::NodeIdentity& from, const remoting::SystemBody& body) {
   impl_->OnMessage(from, body);

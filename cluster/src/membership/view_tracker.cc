@@ -39,12 +39,13 @@ bool ViewTracker::Learn(const v1::View& record, bool written_here) {
     return false;
   }
   if (before != nullptr && record.version() == before->version) {
-    if (written_here) Push(record);  // the watch reported it before the write was answered
+    if (written_here) Push();  // the watch reported it before the write was answered
     return true;
   }
   context_.view = std::make_shared<const View>(ToView(record));
+  *known_.mutable_view() = record;
   view_before_ = before;
-  if (written_here) Push(record);
+  if (written_here) Push();
   callbacks_.changed(before != nullptr && record.version() == before->version + 1);
   return true;
 }
@@ -86,10 +87,8 @@ void ViewTracker::Freeze(const Status& why) {
 
 // Sends the view to all its members, and to those that were removed: an evicted member that learns
 // of it fences itself at once.
-void ViewTracker::Push(const v1::View& record) {
-  v1::ViewPushed message;
-  *message.mutable_view() = record;
-  const remoting::SystemBody body = Pack(message);
+void ViewTracker::Push() {
+  const remoting::SystemBody body = Pack(known_);
   const auto send = [&](const Member& member) {
     if (member.process_id != context_.self()) context_.port->SendToMember(member.peer(), body);
   };
@@ -98,6 +97,10 @@ void ViewTracker::Push(const v1::View& record) {
   for (const Member& member : view_before_->members) {
     if (context_.view->Find(member.process_id) == nullptr) send(member);
   }
+}
+
+void ViewTracker::SendTo(const remoting::PeerAddress& peer) {
+  context_.port->SendToMember(peer, Pack(known_));
 }
 
 void ViewTracker::OnHigherVersion(uint64_t version) {

@@ -52,16 +52,20 @@ class ViewTracker {
   // Reads the view.
   void Fetch();
 
+  // Sends the known view to a process that has an older one.
+  void SendTo(const remoting::PeerAddress& peer);
+
   bool frozen() const { return frozen_; }
 
  private:
   bool Descends(const v1::View& record) const;
-  void Push(const v1::View& record);
+  void Push();
 
   MembershipContext& context_;
   const Callbacks callbacks_;
   std::unique_ptr<WatchHandle> watch_;
-  ViewPtr view_before_;  // the previous view; its removed members are notified as well
+  v1::ViewPushed known_;  // context.view as it is stored
+  ViewPtr view_before_;   // the previous view; its removed members are notified as well
   uint64_t wanted_version_ = 0;
   int fetches_ = 0;  // since a version was wanted
   bool fetching_ = false;

@@ -61,6 +61,12 @@ void ClusterReport::OnMove(const GrainId& id, MoveCause cause, const Status& res
               : Publish(metric_names::kGrainMovesFailed, label, GrainMoveFailed{id, cause, result});
 }
 
+void ClusterReport::OnPeerLease(Time latest_end) {
+  const absl::MutexLock lock(&mutex_);
+  if (peer_lease_end_ == Time::min() && latest_end != Time::min()) ++peer_leases_;
+  peer_lease_end_ = latest_end;
+}
+
 void ClusterReport::AddMetrics(MetricsSnapshot& snapshot) const {
   const absl::MutexLock lock(&mutex_);
   for (const auto& [name, value] : {std::pair(metric_names::kClusterMembers, members_),
@@ -68,6 +74,13 @@ void ClusterReport::AddMetrics(MetricsSnapshot& snapshot) const {
     snapshot.metrics.push_back(
         {.name = name, .kind = MetricKind::kGauge, .value = static_cast<double>(value)});
   }
+  const Time now = system_.clock().Now();
+  const std::chrono::duration<double> left = std::max(peer_lease_end_, now) - now;
+  snapshot.metrics.push_back({.name = metric_names::kPeerLeaseSecondsLeft,
+                              .kind = MetricKind::kGauge,
+                              .value = left.count()});
+  snapshot.metrics.push_back(
+      {.name = metric_names::kPeerLeases, .value = static_cast<double>(peer_leases_)});
   for (const auto& [key, count] : counts_) {
     snapshot.metrics.push_back({.name = key.first,
                                 .label = key.first == kClusterChanges ? "event" : "cause",

@@ -29,6 +29,8 @@ class ClusterReport final : public SystemService {
   // Reports the differences between two views of the process `self`. `before` may be null.
   void OnView(const View* before, const View& view, const remoting::ProcessId& self);
   void OnMove(const GrainId& id, MoveCause cause, const Status& result);
+  // As MembershipObserver::OnPeerLease().
+  void OnPeerLease(Time latest_end);
 
   void Stop() override {}
   void AddMetrics(MetricsSnapshot& snapshot) const override;
@@ -43,6 +45,8 @@ class ClusterReport final : public SystemService {
   std::map<std::pair<std::string_view, std::string_view>, uint64_t> counts_ ABSL_GUARDED_BY(mutex_);
   size_t members_ ABSL_GUARDED_BY(mutex_) = 0;
   uint32_t level_ ABSL_GUARDED_BY(mutex_) = 0;
+  Time peer_lease_end_ ABSL_GUARDED_BY(mutex_) = Time::min();
+  uint64_t peer_leases_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace quern::cluster

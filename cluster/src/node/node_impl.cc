@@ -219,6 +219,7 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
   membership.self = DescribeSelf(context_, system_);
   membership.lease = options_.lease;
   membership.proof_of_exit = options_.proof_of_exit;
+  membership.silent_members_are_gone = options_.silent_members_are_gone;
   membership.beyond_loopback = options_.security.beyond_loopback();
   if (options_.on_store_left) {
     membership.ends_with_store = true;
@@ -359,6 +360,8 @@ void NodeImpl::OnServingUntil(Time until) {
   relocator_->OnServingUntil(until);
   locks_->OnServingUntil(until);
 }
+
+void NodeImpl::OnPeerLease(Time latest_end) { relocator_->OnPeerLease(latest_end); }
 
 void NodeImpl::OnEvicted(const Status& why) {
   options_.logger->Log(LogLevel::kError, "evicted from the view; nothing is served here any more",

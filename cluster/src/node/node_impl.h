@@ -80,6 +80,7 @@ class NodeImpl : public Node,
   // MembershipObserver
   void OnView(const ViewPtr& view, bool continuous) override;
   void OnServingUntil(Time until) override;
+  void OnPeerLease(Time latest_end) override;
   void OnEvicted(const Status& why) override;
   void OnFrozen(const Status& why) override;
 

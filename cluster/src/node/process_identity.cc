@@ -80,6 +80,8 @@ ProcessIdentity OwnProcessIdentity() {
   // In a container that sees the /proc of its host, this pid belongs to another process there.
   const bool is_own_proc = ReadLink("/proc/self") == std::to_string(own.pid);
   if (is_own_proc) own.start_time = ReadProcStat(own.pid).start_time;
+  std::array<char, 256> host{};
+  if (gethostname(host.data(), host.size() - 1) == 0) own.host_name = host.data();
   std::ifstream file("/proc/sys/kernel/random/boot_id");
   std::string boot;
   if (!std::getline(file, boot)) return own;

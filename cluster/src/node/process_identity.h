@@ -16,6 +16,7 @@ struct ProcessIdentity {
   uint64_t start_time = 0;   // clock ticks since boot, field 22 of /proc/PID/stat; 0: unknown
   std::string boot_id{};     // boot and pid namespace; empty: unknown
   std::string network_id{};  // boot and network namespace; empty: unknown
+  std::string host_name{};   // empty: unknown
 };
 
 // Returns the identity of the calling process.

@@ -72,6 +72,11 @@ void Relocator::OnServingUntil(Time until) {
   });
 }
 
+void Relocator::OnPeerLease(Time latest_end) {
+  directory_.SetOutage(latest_end != Time::min());
+  report_.OnPeerLease(latest_end);
+}
+
 void Relocator::StopNamedActors() {
   for (const ActivationInfo& activation : context_.port.Activations()) {
     if (!quern::internal::IsNamedKind(activation.id.kind)) continue;

@@ -35,6 +35,9 @@ class Relocator {
   // Stops the named actors when the lease ends, so that they are gone before they start elsewhere.
   void OnServingUntil(Time until);
 
+  // Holds back moves while the node serves on a peer lease, and reports that lease.
+  void OnPeerLease(Time latest_end);
+
   void OnHosted(const GrainId& id);
   void OnMoving(const GrainId& id);
   void OnDeactivated(const GrainId& id, const Epoch& epoch);

@@ -48,6 +48,8 @@ Member DescribeSelf(const NodeContext& context, const System& system) {
   self.pid_start_time = context.process.start_time;
   self.boot_id = context.process.boot_id;
   self.network_id = context.process.network_id;
+  // Each simulated node has a machine of its own.
+  self.host_name = context.simulated ? options.node_id : context.process.host_name;
   self.secured = options.security.on();
   self.gossips = !context.simulated;
   self.protocol_min = kProtocolLevelMin;

@@ -5,13 +5,13 @@
 #include <string>
 
 #include "fault_injection.h"
-#include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/process_id.h"
+#include "recovery/lost_voters.h"
+#include "view/view_record.h"
+#include "view/voters.h"
 
 namespace quern::cluster::internal {
 namespace {
-
-using std::chrono::microseconds;
 
 uint64_t NewId(Random& random) { return std::max<uint64_t>(random.Next(), 1); }
 
@@ -42,16 +42,21 @@ v1::StoreIncarnation ClosedRecordFor(const FormerStore& former, Random& random) 
   recovery.set_next_id(NewId(random));
   v1::LostStore& store = FindOrAdd(recovery, former.identity.id);
   Duration longest = former.lease_length;
+  Duration longest_of_peers{};
   if (former.view != nullptr) {
     for (const Member& member : former.view->members) {
       longest = std::max(longest, member.lease_length);
+      if (member.has_peer_lease) {
+        longest_of_peers = std::max(longest_of_peers, PeerLeaseLengthOf(member));
+      }
       v1::LostStore::Holder& holder = *store.add_holders();
       holder.set_process_id(ToBytes(member.process_id));
       holder.set_lease_id(member.lease_id);
     }
   }
-  recovery.set_lease_length_us(
-      static_cast<uint64_t>(std::chrono::ceil<microseconds>(longest).count()));
+  recovery.set_lease_length_us(ToMicroseconds(std::max(longest, longest_of_peers)));
+  recovery.set_stored_lease_length_us(ToMicroseconds(longest));
+  if (longest_of_peers > Duration::zero()) FillVoters(former, store);
   return record;
 }
 
@@ -65,8 +70,11 @@ v1::StoreIncarnation Covering(v1::StoreIncarnation stored, const v1::StoreIncarn
   }
   recovery.set_lease_length_us(
       std::max(recovery.lease_length_us(), wanted.recovery().lease_length_us()));
+  recovery.set_stored_lease_length_us(
+      std::max(recovery.stored_lease_length_us(), wanted.recovery().stored_lease_length_us()));
   for (const v1::LostStore& store : wanted.recovery().stores()) {
     AddHolders(store, FindOrAdd(recovery, store.id()));
+    MergeVoters(store, FindOrAdd(recovery, store.id()));
   }
   return stored;
 }
@@ -86,8 +94,18 @@ v1::StoreIncarnation SuccessorOf(v1::StoreIncarnation closed, Random& random) {
 
 Duration LeaseLengthIn(const v1::StoreIncarnation& closed) {
   if (Injected(ProtocolFault::kRecoverAtOnce)) return Duration::zero();
-  constexpr auto kLongest = std::chrono::duration_cast<microseconds>(kLeaseLengthMax).count();
-  return microseconds(std::min<uint64_t>(closed.recovery().lease_length_us(), kLongest));
+  const v1::StoreRecovery& recovery = closed.recovery();
+  // Without voters, a longer lease_length_us is from an older node, which cannot tell the two apart.
+  const bool has_voters = std::ranges::any_of(
+      recovery.stores(), [](const v1::LostStore& store) { return store.voters_size() > 0; });
+  const bool is_known = has_voters && recovery.stored_lease_length_us() != 0;
+  return LeaseLengthFrom(is_known ? recovery.stored_lease_length_us() : recovery.lease_length_us());
+}
+
+Duration PeerLeaseLengthIn(const v1::StoreIncarnation& closed) {
+  const bool may_last = std::ranges::any_of(closed.recovery().stores(), MayHavePeerLeases) &&
+                        !Injected(ProtocolFault::kRecoverDespitePeers);
+  return may_last ? LeaseLengthFrom(closed.recovery().lease_length_us()) : Duration::zero();
 }
 
 }  // namespace quern::cluster::internal

@@ -28,8 +28,12 @@ bool Contradicts(const v1::StoreIncarnation& stored, const v1::StoreIncarnation&
 // meanwhile, so the incarnation that `closed` announces counts as lost, too.
 v1::StoreIncarnation SuccessorOf(v1::StoreIncarnation closed, Random& random);
 
-// Returns how long the leases of a closed record may last.
+// Returns how long the leases of a closed record may last in the control plane.
 Duration LeaseLengthIn(const v1::StoreIncarnation& closed);
+
+// Returns how long its peer leases may last. Zero if so many members have ended that the others cannot
+// acknowledge each other any more.
+Duration PeerLeaseLengthIn(const v1::StoreIncarnation& closed);
 
 }  // namespace quern::cluster::internal
 

@@ -8,6 +8,7 @@
 #include "recovery/closed_record.h"
 #include "recovery/lease_sweep.h"
 #include "recovery/recovery_calls.h"
+#include "view/voters.h"
 
 namespace quern::cluster {
 namespace {
@@ -27,7 +28,8 @@ class StoreRecovery::Impl {
  public:
   Impl(ControlPlane& plane, Executor& executor, StoreRecoveryOptions options)
       : options_(std::move(options)),
-        wanted_(internal::ClosedRecordFor(options_.former, *options_.random)),
+        own_(internal::ClosedRecordFor(options_.former, *options_.random)),
+        wanted_(own_),
         proved_(options_.former.lost_writes),
         calls_(plane, executor) {}
 
@@ -69,9 +71,13 @@ class StoreRecovery::Impl {
     if (!internal::IsClosed(stored) && !NeedsClosing(stored)) {
       return done_({stored.id(), stored.number()});
     }
-    const std::string closed = internal::Covering(stored, wanted_).SerializeAsString();
+    const std::string closed =
+        internal::Covering(internal::Covering(stored, wanted_), own_).SerializeAsString();
     if (closed != stored.SerializeAsString()) return Write({key_, closed, record.revision});
-    if (std::exchange(revision_, record.revision) != record.revision) quiet_.reset();
+    if (std::exchange(revision_, record.revision) != record.revision) {
+      quiet_.reset();
+      swept_at_.reset();
+    }
     wanted_ = std::move(stored);  // in case the store loses this record as well
     proved_ = true;
     if (!std::exchange(announced_, true)) Announce();
@@ -109,9 +115,25 @@ class StoreRecovery::Impl {
   // again. One that is gone has expired.
   void OnSwept(StatusOr<LeaseSweep::Ended> ended) {
     if (!ended.ok()) return ReadLater(std::string(ended.status().message()));
-    if (quiet_ && std::ranges::includes(quiet_->ended, *ended)) return CollectEagerLists(0);
+    if (!swept_at_) swept_at_ = options_.clock->Now();
+    const bool is_quiet = quiet_ && std::ranges::includes(quiet_->ended, *ended);
+    if (is_quiet && PeerLeasesHaveEnded()) return CollectEagerLists(0);
     quiet_ = Quiet{*std::move(ended), options_.clock->Now()};
     ReadLater();
+  }
+
+  // Members that are cut off from the store may serve on each other's word.
+  bool PeerLeasesHaveEnded() {
+    const Duration left =
+        internal::PeerLeaseLengthIn(wanted_) - (options_.clock->Now() - *swept_at_);
+    if (left <= Duration::zero() || options_.silent_members_are_gone) return true;
+    if (std::exchange(warned_of_peers_, true)) return false;
+    options_.logger->Log(
+        LogLevel::kWarn,
+        "the recovery waits: so many members are silent that they may serve on each other's word",
+        {{"at_most_s", left / std::chrono::seconds(1)},
+         {"advice", internal::kSilentMembersAdvice}});
+    return false;
   }
 
   // Moves the lists of eager grains that the store still has into the new incarnation. Their hosts are
@@ -157,11 +179,14 @@ class StoreRecovery::Impl {
 
   const StoreRecoveryOptions options_;
   const std::string key_ = StoreIncarnationKey(options_.cluster);
-  v1::StoreIncarnation wanted_;  // the closed record, as far as this process knows it
-  bool proved_;                  // the store has lost writes
-  bool announced_ = false;       // wanted_ has been read from the store
-  uint64_t revision_ = 0;        // of the closed record
+  const v1::StoreIncarnation own_;  // what this process adds to the closed record
+  v1::StoreIncarnation wanted_;     // the closed record, as far as this process knows it
+  bool proved_;                     // the store has lost writes
+  bool announced_ = false;          // wanted_ has been read from the store
+  uint64_t revision_ = 0;           // of the closed record
   std::optional<Quiet> quiet_;
+  std::optional<Time> swept_at_;  // the end of the first sweep for that revision
+  bool warned_of_peers_ = false;
   std::vector<Record> copies_;
   std::string trouble_;  // as logged last
   std::function<void(StoreIdentity)> done_;

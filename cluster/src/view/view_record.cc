@@ -5,6 +5,7 @@
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/limits.h"
 #include "quern/cluster/process_id.h"
+#include "view/voters.h"
 
 namespace quern::cluster::internal {
 namespace {
@@ -37,10 +38,12 @@ Member ToMember(const v1::Member& record) {
   member.pid = record.pid();
   member.pid_start_time = record.pid_start_time();
   member.boot_id = record.boot_id();
-  constexpr auto kLongest =
-      std::chrono::duration_cast<std::chrono::microseconds>(kLeaseLengthMax).count();
-  const auto length = std::min<uint64_t>(record.lease_length_us(), kLongest);
-  member.lease_length = std::chrono::microseconds(length);
+  member.has_peer_lease = record.stored_lease_length_us() != 0;
+  const uint64_t length =
+      member.has_peer_lease ? record.stored_lease_length_us() : record.lease_length_us();
+  member.lease_length = std::min<Duration>(LeaseLengthFrom(length), kLeaseLengthMax);
+  member.outage_max = std::min<Duration>(LeaseLengthFrom(record.outage_max_us()), kLeaseLengthMax);
+  member.host_name = record.host_name();
   member.lease_id = record.lease_id();
   member.network_id = record.network_id();
   member.secured = record.secured();
@@ -123,8 +126,8 @@ void FillMember(const Member& member, v1::Member* record) {
   record->set_pid(member.pid);
   record->set_pid_start_time(member.pid_start_time);
   record->set_boot_id(member.boot_id);
-  record->set_lease_length_us(static_cast<uint64_t>(
-      std::chrono::duration_cast<std::chrono::microseconds>(member.lease_length).count()));
+  FillLeaseLengths(member, record);
+  record->set_host_name(member.host_name);
   record->set_lease_id(member.lease_id);
   record->set_network_id(member.network_id);
   record->set_secured(member.secured);
@@ -142,6 +145,22 @@ void FillMember(const Member& member, v1::Member* record) {
     added.set_needs(placement.needs);
     added.set_eager(placement.eager);
   }
+}
+
+void FillLeaseLengths(const Member& member, v1::Member* record) {
+  const Duration length = member.lease_length;
+  record->set_lease_length_us(
+      ToMicroseconds(member.has_peer_lease ? PeerLeaseLengthOf(member) : length));
+  record->set_stored_lease_length_us(member.has_peer_lease ? ToMicroseconds(length) : 0);
+  record->set_outage_max_us(ToMicroseconds(member.outage_max));
+}
+
+Duration LeaseLengthFrom(uint64_t microseconds) {
+  return std::chrono::microseconds(std::min(microseconds, 3 * ToMicroseconds(kLeaseLengthMax)));
+}
+
+uint64_t ToMicroseconds(Duration length) {
+  return static_cast<uint64_t>(std::chrono::ceil<std::chrono::microseconds>(length).count());
 }
 
 v1::Member* FindMember(v1::View* record, const remoting::ProcessId& process) {

@@ -26,6 +26,13 @@ View ToView(const v1::View& record);
 // Copies `member` into the known fields of `record`.
 void FillMember(const Member& member, v1::Member* record);
 
+// Copies only the lease length and the peer lease.
+void FillLeaseLengths(const Member& member, v1::Member* record);
+
+// Convert a length of a lease or a peer lease. A stored length is limited, so that no sum overflows.
+Duration LeaseLengthFrom(uint64_t microseconds);
+uint64_t ToMicroseconds(Duration length);
+
 // Returns the member's entry, or nullptr.
 v1::Member* FindMember(v1::View* record, const remoting::ProcessId& process);
 

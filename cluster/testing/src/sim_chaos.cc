@@ -39,6 +39,7 @@ SimOptions OptionsFor(Random& random, const ChaosOptions& chaos, Loss loss, uint
   options.store_delay_max = milliseconds(1 + random.Below(random.Below(4) == 0 ? 40 : 4));
   options.moves_per_second = 40;
   options.blind_saves = chaos.blind_saves;
+  options.lease.outage_max = seconds(4 + seed % 7 * 2);  // so that storms reach it, and converge
   return options;
 }
 
@@ -51,6 +52,7 @@ class Storm {
         faults_(random_->Fork("faults")),
         gossip_(SeededRandom(~seed)),
         drains_(SeededRandom(seed ^ 0xd7a1)),
+        splits_(SeededRandom(seed ^ 0x5b117)),
         sim_(seed, OptionsFor(*random_, options, loss_, seed)),
         executor_(sim_.time().NewExecutor()) {
     if (forgets_) age_.emplace(sim_.time(), sim_.store(), lease_age_);
@@ -66,9 +68,11 @@ class Storm {
     SuspectLater();
     DrainLater();
     if (forgets_) OutageLater();
+    if (options_.outages) SplitLater();
     if (loss_ != Loss::kNone) LoseLater();
     sim_.RunFor(options_.storm);
     stormy_ = false;
+    sim_.options().older_version = false;
     if (loss_ != Loss::kNone && !sim_.options().recovers) RestartAll();
     sim_.HealAll();
     for (int round = 0; round < 2; ++round) {
@@ -98,6 +102,7 @@ class Storm {
                         {"pauses", pauses_},
                         {"messages lost in cuts", sim_.net().lost_in_cuts()},
                         {"evictions", sim_.counts().evictions},
+                        {"peer leases", sim_.counts().peer_leases},
                         {"joins after a recovery", sim_.counts().joins_after_recovery},
                         {"moves to joiners", sim_.counts().moves_to_joiners},
                         {"moves by drains", sim_.counts().moves_by_drains},
@@ -111,6 +116,7 @@ class Storm {
   }
 
   static constexpr const char* kLinks[] = {"", ".lease", ".state"};
+  static constexpr size_t kNodesWithJoinersMax = 8;
 
   const std::string& Anyone() { return names_[faults_->Below(names_.size())]; }
   Duration Some(int64_t min_ms, int64_t max_ms) {
@@ -199,6 +205,47 @@ class Storm {
     });
   }
 
+  void SplitLater() {
+    executor_->PostAfter(milliseconds(100 + splits_->Below(4000)), [this] {
+      if (!stormy_) return;
+      SplitLater();
+      SimOptions& options = sim_.options();
+      options.new_hosts = splits_->Below(2) == 0;
+      // An older node cannot recover a store in the simulator, which hides fields only in views.
+      options.older_version = loss_ == Loss::kNone && splits_->Below(12) == 0;
+      const uint64_t kind = splits_->Below(8);
+      if (kind < 6) return Split(kind);
+      for (uint64_t i = splits_->Below(3); i < 3 && names_.size() < kNodesWithJoinersMax; ++i) {
+        sim_.Boot(names_.emplace_back("n" + std::to_string(names_.size())));
+      }
+    });
+  }
+
+  // Takes the control plane from all nodes (kind 0) or from a group. The group also loses none of its
+  // links to the other nodes (1), all of them (2, 3), or some (4, 5).
+  void Split(uint64_t kind) {
+    std::vector<std::string> group;
+    std::vector<std::string> others;
+    for (const std::string& name : names_) {
+      (kind == 0 || splits_->Below(5) < 3 ? group : others).push_back(name);
+    }
+    const Duration length = milliseconds(1500 + splits_->Below(9000));
+    for (const std::string& name : group) {
+      // Some lose it earlier, so that their leases are taken while the others still renew.
+      const Duration delay = milliseconds(splits_->Below(3) == 0 ? 0 : splits_->Below(1500));
+      Undo(delay, [this, name] { CutOff(name, stormy_); });
+      Undo(length, [this, name] { CutOff(name, false); });
+      for (const std::string& other : others) {
+        if (kind < 2 || (kind > 3 && splits_->Below(2) == 0)) continue;
+        sim_.CutBoth(name, other);
+        Undo(length, [this, name, other] {
+          sim_.net().Heal(name, other);
+          sim_.net().Heal(other, name);
+        });
+      }
+    }
+  }
+
   // Restarts the store from a backup that is up to a quarter of the storm old, or without one.
   void LoseLater() {
     executor_->PostAfter(Some(0, options_.storm / milliseconds(3)), [this] {
@@ -226,9 +273,11 @@ class Storm {
   }
 
   void CutAllOff(bool on) {
-    for (const std::string& name : names_) {
-      for (const char* const link : kLinks) sim_.store().CutOff(name + link, on);
-    }
+    for (const std::string& name : names_) CutOff(name, on);
+  }
+
+  void CutOff(const std::string& name, bool on) {
+    for (const char* const link : kLinks) sim_.store().CutOff(name + link, on);
   }
 
   void ProcessFault(const std::string& name) {
@@ -312,6 +361,7 @@ class Storm {
   const std::unique_ptr<Random> faults_;
   const std::unique_ptr<Random> gossip_;
   const std::unique_ptr<Random> drains_;
+  const std::unique_ptr<Random> splits_;
   SimCluster sim_;
   const std::unique_ptr<VirtualExecutor> executor_;
   // Shorter than in production, where it is ten lease lengths. Only a recovery depends on it,

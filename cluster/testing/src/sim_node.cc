@@ -8,6 +8,7 @@
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/cluster/wire_convert.h"
 #include "sim_caller.h"
+#include "sim_older_version.h"
 
 namespace quern::testing {
 namespace {
@@ -33,12 +34,14 @@ std::unique_ptr<SimPlane> Connect(const SimWorld& world, std::string link, Execu
 SimNode::SimNode(SimWorld world, std::string name, uint64_t seed)
     : world_(world),
       name_(std::move(name)),
+      host_name_(world.options.new_hosts ? std::to_string(seed) : name_),
       random_(SeededRandom(seed ^ NameHash(name_))),
       executor_(world_.time.NewExecutor()),
       records_(Connect(world_, name_, *executor_)),
       leases_(Connect(world_, name_ + ".lease", *executor_)),
       state_records_(Connect(world_, name_ + ".state", *executor_)),
-      blind_(world_.options.blind_saves ? std::make_unique<BlindSaves>(*state_records_) : nullptr) {
+      blind_(world_.options.blind_saves ? std::make_unique<BlindSaves>(*state_records_) : nullptr),
+      older_(is_older_ ? OlderVersionOf(*records_) : nullptr) {
   cluster::ControlPlane& plane =
       blind_ ? *blind_ : static_cast<cluster::ControlPlane&>(*state_records_);
   state_ = std::make_unique<cluster::ControlPlaneStateStore>(
@@ -81,8 +84,10 @@ void SimNode::CreateProtocols(const cluster::StoreIdentity& store) {
     if (store.number > 1) ++world_.counts.joins_after_recovery;
   }
   membership.record_timeout = std::chrono::milliseconds(200);
+  membership.silent_members_are_gone = silent_are_gone_;
+  cluster::ControlPlane* const records = is_older_ ? older_.get() : records_.get();
   membership_ = std::make_unique<cluster::Membership>(
-      membership, *records_, *leases_, *executor_, world_.time, *random_, NullLogger(), this, this);
+      membership, *records, *leases_, *executor_, world_.time, *random_, NullLogger(), this, this);
 }
 
 SimNode::~SimNode() {
@@ -125,7 +130,8 @@ cluster::Member SimNode::Self() const {
   self.address = self.bound_address = endpoint_->identity.advertised_address;
   self.kinds = {"sim"};
   self.gossips = true;
-  self.protocol_max = cluster::kProtocolLevelMax;
+  self.protocol_max = is_older_ ? cluster::kPeerLeaseLevel - 1 : cluster::kProtocolLevelMax;
+  self.host_name = host_name_;
   self.exit_provable = world_.options.exit_provable;
   return self;
 }
@@ -155,6 +161,7 @@ void SimNode::JoinAgain() {
     left_ = leaving_;  // evicted while it was leaving
     if (left_) return;
     world_.net.Close(process());
+    world_.oracles.Closed(process());
     OpenEndpoint();
     directory_->Reset(process());
     if (!world_.options.opens_store) {
@@ -170,7 +177,8 @@ void SimNode::JoinAgain() {
         cluster::StoreRecoveryOptions{.cluster = "sim",
                                       .former = former_store_,
                                       .clock = &world_.time,
-                                      .random = random_.get()});
+                                      .random = random_.get(),
+                                      .silent_members_are_gone = silent_are_gone_});
     recovery_->Start([this](const auto&...) { Join(); });
   });
 }
@@ -196,6 +204,7 @@ void SimNode::Drain() {
     executor_->PostAfter(kRetryEvery, [this] { Drain(); });
     return;
   }
+  world_.oracles.Closed(process());
   membership_->Close([this](const Status&) { left_ = true; });
 }
 
@@ -227,7 +236,12 @@ void SimNode::Ask(const GrainId& id, Duration timeout, std::function<void(Status
 
 void SimNode::OnMessage(const remoting::NodeIdentity& from, const remoting::SystemBody& body,
                         const remoting::NetworkHandler::ReplySystem& reply) {
-  if (cluster::Membership::Handles(body.type)) return membership_->OnMessage(from, body);
+  if (cluster::Membership::Handles(body.type)) {
+    const bool is_new = body.type.find(".PeerLease") != std::string::npos ||
+                        body.type.find(".Promise") != std::string::npos;
+    if (is_older_ && is_new) return;
+    return membership_->OnMessage(from, is_older_ ? Translated(body) : body);
+  }
   if (cluster::GrainDirectory::Handles(body.type)) return directory_->OnMessage(from, body, reply);
   cluster::v1::ActivateRequest ask;
   if (body.type != SimCaller::kAskType || !ask.ParseFromString(body.bytes) || !reply) return;
@@ -241,7 +255,8 @@ void SimNode::OnMessage(const remoting::NodeIdentity& from, const remoting::Syst
 // ---- Ports
 
 void SimNode::SendToMember(const remoting::PeerAddress& to, remoting::SystemBody body) {
-  world_.net.Send(process(), to, std::move(body));
+  if (body.type.find(".PeerLease") != std::string::npos) ++world_.counts.peer_lease_messages;
+  world_.net.Send(process(), to, is_older_ ? Translated(std::move(body)) : std::move(body));
 }
 
 void SimNode::ProbeMember(const remoting::PeerAddress& member, Duration timeout,
@@ -285,6 +300,14 @@ void SimNode::OnView(const cluster::ViewPtr& view, bool continuous) {
 void SimNode::OnServingUntil(Time until) {
   host_->SetServingUntil(until);
   directory_->OnServingUntil(until);
+  if (on_peer_lease_) world_.oracles.ServesOnPeers(process(), until, world_.options.lease.length);
+}
+
+void SimNode::OnPeerLease(Time latest_end) {
+  const bool begins = latest_end != Time::min();
+  if (begins && !on_peer_lease_) ++world_.counts.peer_leases;
+  on_peer_lease_ = begins;
+  directory_->SetOutage(begins);
 }
 
 void SimNode::OnEvicted(const Status&) {

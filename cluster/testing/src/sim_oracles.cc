@@ -40,6 +40,7 @@ void SimOracles::StoreLostWrites(Duration lease) {
   lost_at_ = clock_.Now();
   unchecked_until_ = TimeAfter(lost_at_, lease);
   views_.clear();
+  for (const auto& [process, incarnation] : incarnations_) before_loss_.insert(process);
   incarnations_.clear();
   for (auto& [id, highest] : acknowledged_) highest = 0;
   for (auto& [id, grain] : grains_) {
@@ -110,6 +111,14 @@ void SimOracles::Effect(std::string_view node, const remoting::ProcessId& proces
 
 void SimOracles::Died(const remoting::ProcessId& process) {
   for (auto& [id, grain] : grains_) grain.active.erase(process);
+  Closed(process);
+}
+
+void SimOracles::ServesOnPeers(const remoting::ProcessId& process, Time until, Duration lease) {
+  Time& stays = stays_until_[process];
+  stays = until == Time::min() ? std::min(stays, TimeAfter(clock_.Now(), lease / 10))
+                               : until + lease / 10;
+  if (before_loss_.contains(process)) unchecked_until_ = std::max(unchecked_until_, stays);
 }
 
 void SimOracles::SeesView(std::string_view node, const cluster::View& view) {
@@ -134,9 +143,12 @@ void SimOracles::SeesView(std::string_view node, const cluster::View& view) {
 
 void SimOracles::CheckRemovals(const cluster::View& before, const cluster::View& after) {
   for (const cluster::Member& member : before.members) {
-    if (after.Find(member.process_id) != nullptr || !may_serve_(member.process_id)) continue;
+    if (after.Find(member.process_id) != nullptr) continue;
+    const bool serves = may_serve_(member.process_id);
+    const auto stays = stays_until_.find(member.process_id);
+    if (!serves && (stays == stays_until_.end() || stays->second <= clock_.Now())) continue;
     Fail("view " + std::to_string(after.version) + " is without " + member.node_id +
-         ", which may still serve");
+         (serves ? ", which may still serve" : ", which has stopped without a margin"));
   }
 }
 

@@ -155,7 +155,7 @@ struct ClusterNodeOptions {
 
   AfterEviction after_eviction = AfterEviction::kRejoin;  // QUERN_AFTER_EVICTION=exit
   // A node that is silent for this long is evicted. It stops serving after four fifths of that
-  // time.
+  // time, unless `outage_max` applies.
   Duration lease = std::chrono::seconds(20);  // QUERN_LEASE=20s
   // How long Start() waits for the control plane, and then for admission to the cluster.
   Duration join_timeout = std::chrono::seconds(30);
@@ -195,6 +195,13 @@ struct ClusterNodeOptions {
   bool recover_control_plane = true;
   // The usual size of the cluster, of which a majority is a quorum (quern/quorum.h). 0: any size is.
   int expected_members = 0;
+  // While the control plane is away, a node continues to serve as long as a majority of the nodes is in
+  // touch with it, but at most this long. Zero switches that off. QUERN_OUTAGE_MAX=10min
+  Duration outage_max = cluster::kOutageMaxDefault;
+  // Declares that the nodes which are silent when this one starts have exited. Without that, the loss
+  // of most nodes at once may stop the cluster for `outage_max`. If they do run, grains are active
+  // twice. Set it for one start only.
+  bool silent_members_are_gone = false;
 };
 
 class ClusterNode {

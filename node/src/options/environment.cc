@@ -103,6 +103,16 @@ Advice SetTime(std::string_view text, ClusterNodeOptions& options) {
   return SetDuration(text, Field<kPath...>(options));
 }
 
+template <auto... kPath>
+Advice SetTimeOrZero(std::string_view text, ClusterNodeOptions& options) {
+  if (text == "0" || text == "0s" || text == "off") {
+    Field<kPath...>(options) = Duration::zero();
+    return {};
+  }
+  const bool is_valid = SetTime<kPath...>(text, options).empty();
+  return is_valid ? "" : "0, or a number and ms, s, min or h, for example 10min";
+}
+
 template <typename Value, size_t kCount>
 Advice SetChoice(std::string_view text,
                  const std::array<std::pair<std::string_view, Value>, kCount>& choices,
@@ -203,6 +213,8 @@ constexpr Variable kVariables[] = {
     {"ZONE", SetText<&Options::zone>},
     {"AFTER_EVICTION", SetAfterEviction},
     {"LEASE", SetTime<&Options::lease>},
+    {"OUTAGE_MAX", SetTimeOrZero<&Options::outage_max>},
+    {"SILENT_MEMBERS_ARE_GONE", SetFlag<&Options::silent_members_are_gone>},
     {"JOIN_TIMEOUT", SetTime<&Options::join_timeout>},
     {"RECOVER_CONTROL_PLANE", SetFlag<&Options::recover_control_plane>},
     {"REPLICAS", SetCount<&Options::replicas>},

@@ -60,7 +60,9 @@ cluster::NodeOptions TestProcess::OptionsOfNode() {
   node.lease = {.length = options_.lease,
                 .renew_every = options_.lease / 10,
                 .renew_timeout = options_.lease / 20,
-                .fence_at = options_.lease / 5 * 4};
+                .fence_at = options_.lease / 5 * 4,
+                .outage_max = options_.outage_max};
+  node.silent_members_are_gone = options_.silent_members_are_gone;
   node.join_timeout = options_.join_timeout;
   node.wire = options_.wire;
   node.clock = &world_.clock();

@@ -92,5 +92,13 @@ TEST_F(LeaseTimesTest, ALeaseThatNeverEndsIsRefused) {
   EXPECT_THAT(std::string(times.Validate().message()), HasSubstr("renew_every"));
 }
 
+TEST_F(LeaseTimesTest, OutageMaxIsFromZeroToAYear) {
+  EXPECT_EQ(LeaseTimes{.outage_max = Duration::zero()}.Validate(), absl::OkStatus());
+  EXPECT_EQ(LeaseTimes{.outage_max = kLeaseLengthMax}.Validate(), absl::OkStatus());
+  for (const Duration invalid : {Duration(-1), Duration::max()}) {
+    EXPECT_THAT(LeaseTimes{.outage_max = invalid}.Validate().ToString(), HasSubstr("outage_max"));
+  }
+}
+
 }  // namespace
 }  // namespace quern::cluster

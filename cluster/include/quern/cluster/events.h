@@ -72,6 +72,10 @@ inline constexpr std::string_view kClusterMembers = "quern_cluster_members";
 inline constexpr std::string_view kClusterLevel = "quern_cluster_protocol_level";
 // A counter with the label "event": joined, drained, left, evicted, coordinator.
 inline constexpr std::string_view kClusterChanges = "quern_cluster_changes_total";
+// A gauge: while the node serves on a peer lease, the seconds until that ends at the latest; otherwise
+// 0. And a counter of the times that it has begun to.
+inline constexpr std::string_view kPeerLeaseSecondsLeft = "quern_cluster_peer_lease_seconds_left";
+inline constexpr std::string_view kPeerLeases = "quern_cluster_peer_leases_total";
 // Counters with the label "cause", as MoveCauseName().
 inline constexpr std::string_view kGrainsMoved = "quern_grains_moved_total";
 inline constexpr std::string_view kGrainMovesFailed = "quern_grain_moves_failed_total";

@@ -146,6 +146,11 @@ class GrainDirectory {
   // answers as owner.
   void OnServingUntil(Time until);
 
+  // Reports that this member serves without the control plane, or no longer does. Meanwhile no grain
+  // moves, because it could not claim its state again. And since no owner can be replaced, Locate()
+  // also asks the hosts for a grain whose owner does not answer.
+  void SetOutage(bool outage);
+
   // Assigns no new epochs from now on (MembershipObserver::OnFrozen).
   void Freeze();
 

@@ -11,6 +11,7 @@
 
 #include <chrono>
 
+#include "quern/cluster/limits.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
 
@@ -21,10 +22,15 @@ struct LeaseTimes {
   Duration renew_every = std::chrono::seconds(2);    // between the starts of two renewals
   Duration renew_timeout = std::chrono::seconds(1);  // of one attempt
   Duration fence_at = std::chrono::seconds(16);      // the holder stops serving after this
+  // A holder that cannot renew continues to serve while a majority of the members acknowledges it,
+  // but at most this long after its last renewal (the peer lease). Zero switches that off. If half
+  // of the members or more vanish without proof of exit, the others may have to wait this long.
+  Duration outage_max = kOutageMaxDefault;
 
   // Returns these times divided by `divisor`. Tests use 10.
   LeaseTimes DividedBy(int divisor) const {
-    return {length / divisor, renew_every / divisor, renew_timeout / divisor, fence_at / divisor};
+    return {length / divisor, renew_every / divisor, renew_timeout / divisor, fence_at / divisor,
+            outage_max / divisor};
   }
 
   // Returns INVALID_ARGUMENT if a node with these times might still serve after others took over,

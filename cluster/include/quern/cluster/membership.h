@@ -11,8 +11,8 @@
 //   - The view is one record, changed only by compare-and-set. Views that are read, watched or
 //     pushed are hints: members learn from them, but decide nothing by them.
 //   - The lease is a record of this process, renewed by compare-and-set. It runs from the moment
-//     the successful renewal was *sent*. If none succeeds for `fence_at`, the process is fenced. A
-//     later renewal that succeeds ends that, in the same incarnation.
+//     the successful renewal was *sent*. If none succeeds for `fence_at` and it has no peer
+//     lease, the process is fenced. A later renewal ends that, in the same incarnation.
 //   - A lease record that the store has lost or reset does not mean eviction. The process replaces
 //     it under a new id, which it first writes into the view. Only the lease whose id the view
 //     names counts, for its holder and for evictors.
@@ -26,6 +26,9 @@
 //   - Each member reads the leases of the next few live members after it, and of those whose
 //     sessions with it have ended or that it suspects. Each lease is judged by the length that its
 //     holder wrote into the view.
+//   - A process that cannot renew continues to serve while a majority of its view acknowledges it,
+//     for `outage_max` at most. So a silent member is removed from the view only after half of the
+//     members have promised not to acknowledge it (docs/internals/peer-lease.md).
 //
 // No I/O of its own. Every method and callback runs on one executor, to which callbacks of the
 // control planes are posted. Destroying the object stops it; nothing is called afterwards.
@@ -84,9 +87,13 @@ class MembershipObserver {
   // was skipped.
   virtual void OnView(const ViewPtr& view, bool continuous) = 0;
 
-  // Called after each successful renewal: this process may serve until `until`, which never moves
-  // back. The exception is Time::min(): fence at once (evicted or closed).
+  // Called after each successful renewal, also of the peer lease: this process may serve until
+  // `until`, which never moves back. The exception is Time::min(): fence at once (evicted or closed).
   virtual void OnServingUntil(Time until) = 0;
+
+  // Called when this process begins to serve on a peer lease, with the latest possible end of that,
+  // and with Time::min() when it no longer does. It is only a report, and permits nothing.
+  virtual void OnPeerLease(Time /*latest_end*/) {}
 
   // Called when this incarnation has been removed from the view or has lost its lease. That is
   // final; OnServingUntil(min) was called before. To continue, call Rejoin() as a new process.
@@ -101,7 +108,7 @@ class MembershipObserver {
 struct MembershipOptions {
   std::string cluster_id;
   StoreIdentity store;  // from OpenStoreIncarnation on `records`
-  Member self;          // Join() fills in state, incarnation and lease_length
+  Member self;          // Join() fills in state, incarnation and the lease times
   LeaseTimes lease;
   uint32_t partition_count = kPartitionCount;         // only if this process creates the view
   Duration record_timeout = std::chrono::seconds(2);  // limit of one operation on the view record
@@ -113,6 +120,9 @@ struct MembershipOptions {
   bool ends_with_store = false;
   // With ends_with_store: asked twice per renewal whether a provider has found such a loss.
   std::function<bool()> store_lost_writes = nullptr;
+  // The operator's word that no member has a peer lease which is silent from before this process's
+  // start. Such members are evicted after their lease length, without promises.
+  bool silent_members_are_gone = false;
 };
 
 class Membership {

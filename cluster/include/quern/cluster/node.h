@@ -107,6 +107,10 @@ struct NodeOptions {
   StoreIdentity store = {};
   // The usual size of the cluster, of which a majority is a quorum (quern/quorum.h). 0: any size is.
   int expected_members = 0;
+  // Declares that the members which are silent when this node starts have exited. It evicts them after
+  // their lease, although they were so many that they might serve on each other's word for
+  // `lease.outage_max`. If they do run, grains are active twice. Set it for one start only.
+  bool silent_members_are_gone = false;
 };
 
 // A member as other nodes see it.

@@ -9,6 +9,8 @@
 // lease has moved for a full lease length, it opens the store under a new id and a higher number. So
 // all old members have stopped serving before a new view exists, and all new epochs are above the old
 // ones. Each step is a compare-and-set, and any number of processes may run it at the same time.
+// Members that are cut off from the store may serve on a peer lease. So the wait lasts for their
+// LeaseTimes::outage_max, unless half of the old members take part in the recovery.
 //
 // It retries until it is destroyed. Every method and callback runs on the executor.
 
@@ -37,6 +39,7 @@ struct StoreRecoveryOptions {
   Clock* clock = &SystemClock();
   Random* random = &SystemRandom();
   Logger* logger = &NullLogger();
+  bool silent_members_are_gone = false;  // as in MembershipOptions: peer leases are not waited for
 };
 
 class StoreRecovery {

@@ -73,6 +73,9 @@ struct Member {
   std::vector<std::string> labels{};  // "key=value"
   bool drained = false;               // with kLeaving: it gives up its grains, but stays a member
   std::vector<KindPlacement> placements{};  // of the kinds that do not have the default
+  Duration outage_max{};        // as in its LeaseTimes; zero for members of older versions
+  bool has_peer_lease = false;  // it may serve on acknowledgements, and give them
+  std::string host_name{};      // of its machine or container; empty: unknown
 
   // Returns true if it is on its way out of the view.
   bool departs() const { return state == MemberState::kLeaving && !drained; }

@@ -26,6 +26,9 @@ struct ChaosOptions {
   bool blind_saves = false;
   uint64_t nodes = 0;       // 0: two to five, by the seed
   bool store_loses = true;  // in two seeds of five, once
+  // Adds long outages of the control plane for all nodes or a group, splits of the network, new nodes,
+  // restarts on other hosts and in an older version.
+  bool outages = false;
 };
 
 struct ChaosResult {
@@ -42,6 +45,15 @@ struct ChaosResult {
   // How often each kind of fault or move has really taken effect. All kinds are listed.
   std::map<std::string, uint64_t> happened;
 };
+
+// Returns the options of a storm that tests peer leases.
+inline ChaosOptions OutageStorm(uint64_t nodes = 0) {
+  return {.storm = std::chrono::seconds(40),
+          .ask_every = std::chrono::milliseconds(80),
+          .fault_every_max = std::chrono::seconds(3),
+          .nodes = nodes,
+          .outages = true};
+}
 
 ChaosResult RunChaos(uint64_t seed, const ChaosOptions& options = {});
 

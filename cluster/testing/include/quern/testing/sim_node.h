@@ -27,7 +27,7 @@ struct SimOptions {
   bool one_machine = false;  // the operating system can say that a process is gone
   Duration call_timeout = std::chrono::milliseconds(500);
   size_t ended_epochs_max = 64;
-  SimNet::Options net;
+  SimNet::Options net{};
   Duration store_delay_max = std::chrono::milliseconds(2);
   // Injected fault in the state store: saves overwrite without comparing revisions.
   bool blind_saves = false;
@@ -37,6 +37,10 @@ struct SimOptions {
   bool opens_store = false;
   // With opens_store: nodes recover a store that has lost writes, as a ClusterNode does by default.
   bool recovers = false;
+  // These three hold for the nodes that boot from now on.
+  bool new_hosts = false;      // a node runs on another host than its predecessor
+  bool older_version = false;  // it knows nothing of peer leases
+  bool silent_members_are_gone = false;
 };
 
 // Events on all nodes of a simulation.
@@ -45,6 +49,8 @@ struct SimNodeCounts {
   uint64_t joins_after_recovery = 0;
   uint64_t moves_to_joiners = 0;
   uint64_t moves_by_drains = 0;
+  uint64_t peer_leases = 0;
+  uint64_t peer_lease_messages = 0;  // requests and acknowledgements
 };
 
 // The parts of a simulation that its nodes share.
@@ -85,6 +91,7 @@ class SimNode : public cluster::MembershipPort,
   // Returns true if the node is active in its own view and has a valid lease.
   bool IsServing() const;
   bool MayServe() const;
+  bool on_peer_lease() const { return on_peer_lease_; }
   bool left() const { return left_; }
   // Returns true if Leave() failed here, but the view says that this node is leaving.
   bool half_left() const;
@@ -120,6 +127,7 @@ class SimNode : public cluster::MembershipPort,
   // MembershipObserver
   void OnView(const cluster::ViewPtr& view, bool continuous) override;
   void OnServingUntil(Time until) override;
+  void OnPeerLease(Time latest_end) override;
   void OnEvicted(const Status& why) override;
   void OnFrozen(const Status& why) override;
 
@@ -135,6 +143,9 @@ class SimNode : public cluster::MembershipPort,
 
   SimWorld world_;
   const std::string name_;
+  const std::string host_name_;
+  const bool is_older_ = world_.options.older_version;
+  const bool silent_are_gone_ = world_.options.silent_members_are_gone;
   const std::unique_ptr<Random> random_;
   int processes_ = 0;
   const std::unique_ptr<VirtualExecutor> executor_;
@@ -144,6 +155,7 @@ class SimNode : public cluster::MembershipPort,
   const std::unique_ptr<SimPlane> leases_;
   const std::unique_ptr<SimPlane> state_records_;
   const std::unique_ptr<cluster::ControlPlane> blind_;  // over state_records_; may be null
+  const std::unique_ptr<cluster::ControlPlane> older_;  // over records_; may be null
   std::unique_ptr<cluster::ControlPlaneStateStore> state_;
   std::unique_ptr<SimCaller> caller_;
   std::unique_ptr<cluster::GrainDirectory> directory_;
@@ -152,6 +164,7 @@ class SimNode : public cluster::MembershipPort,
   cluster::FormerStore former_store_;
   bool leaving_ = false;
   bool left_ = false;
+  bool on_peer_lease_ = false;
   int evictions_ = 0;
   Status last_join_;
 };

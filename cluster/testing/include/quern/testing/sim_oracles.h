@@ -47,8 +47,14 @@ class SimOracles {
   void SeesView(std::string_view node, const cluster::View& view);
   void Died(const remoting::ProcessId& process);
 
+  // Reports a time of a peer lease, or Time::min() when the process stops early. It must stay in the
+  // view for a tenth of its `lease` after that, unless it dies or closes.
+  void ServesOnPeers(const remoting::ProcessId& process, Time until, Duration lease);
+  void Closed(const remoting::ProcessId& process) { stays_until_.erase(process); }
+
   // Reports that the store has lost writes. It cannot revoke the leases that it has forgotten, so
-  // the checks pause for `lease`, and then begin anew. Duplicate effects of that time are only counted.
+  // the checks pause for `lease` and while an earlier member has a peer lease, and then begin anew.
+  // Duplicate effects of that time are only counted.
   void StoreLostWrites(Duration lease);
 
   // Checks that a grain's record has all acknowledged events: `stored` is the number in it.
@@ -93,6 +99,8 @@ class SimOracles {
       views_;  // by their store's hash seed and version
   std::set<uint64_t> view_ids_;
   std::map<remoting::ProcessId, uint64_t> incarnations_;
+  std::map<remoting::ProcessId, Time> stays_until_;
+  std::set<remoting::ProcessId> before_loss_;  // members of views that the store may have lost
   std::map<GrainId, uint64_t> acknowledged_;
   std::string violations_;
   int count_ = 0;

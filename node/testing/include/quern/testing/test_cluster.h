@@ -47,9 +47,9 @@ struct TestClusterOptions {
   int nodes = 3;                       // at least 1
   std::vector<HostedKind> kinds = {};  // of every node
   // Changes the options of a node, each time that it starts. These count: `kinds`, `roles`, `labels`,
-  // `lease`, `join_timeout`, `expected_members`, `min_members`, `min_members_timeout`, `moves_per_second`,
-  // `disable_relocation`, `wire`, `log` (here kError by default), `log_format`, and `system` except for
-  // its name, clock and random numbers.
+  // `lease`, `outage_max`, `silent_members_are_gone`, `join_timeout`, `expected_members`,
+  // `min_members`, `min_members_timeout`, `moves_per_second`, `disable_relocation`, `wire`, `log`
+  // (here kError by default), `log_format`, and `system` except for its name, clock and random numbers.
   std::function<void(int node, ClusterNodeOptions& options)> configure = nullptr;
 };
 
@@ -117,7 +117,7 @@ class TestCluster {
   void Partition(const std::vector<int>& nodes);
 
   // Cuts the node off from all others and from the control plane, until Heal(). It is evicted when its
-  // lease ends.
+  // lease ends, or after `outage_max` if most nodes are isolated.
   void Isolate(int node);
 
   // Ends all partitions and isolations.

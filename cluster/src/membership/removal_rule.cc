@@ -1,0 +1,109 @@
+#include "membership/removal_rule.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "fault_injection.h"
+#include "view/view_record.h"
+#include "view/voters.h"
+
+namespace quern::cluster::internal {
+namespace {
+
+std::string_view Before(char separator, std::string_view text) {
+  return text.substr(0, text.rfind(separator));
+}
+
+// Returns true if `self` was started in place of `former`: on a host of the same name, and under its
+// node id, at its address, or after a reboot.
+bool Replaces(const Member& self, const Member& former) {
+  if (self.host_name.empty() || self.host_name != former.host_name) return false;
+  const bool system_knows = !self.boot_id.empty() && self.boot_id == former.boot_id;
+  if (system_knows && self.pid != former.pid) return false;
+  if (self.node_id == former.node_id || self.address == former.address) return true;
+  const bool other_boot = !self.boot_id.empty() && !former.boot_id.empty() &&
+                          Before('/', self.boot_id) != Before('/', former.boot_id);
+  return other_boot && Before(':', self.address) == Before(':', former.address);
+}
+
+}  // namespace
+
+void RemovalRule::OnView(const ViewPtr& view) {
+  if (first_version_ == 0) first_version_ = view->version;
+  promises_.OnView(view);
+  std::erase_if(waits_, [&](const auto& entry) {
+    const Member* const victim = view->Find(entry.first);
+    return victim == nullptr || victim->lease_id != entry.second.lease_id;
+  });
+}
+
+bool RemovalRule::Allows(const Member& victim) const {
+  if (!victim.has_peer_lease || victim.state == MemberState::kJoining) return true;
+  if (leases_.HasStopped(victim) || Injected(ProtocolFault::kEvictWithoutPromises)) return true;
+  const auto wait = waits_.find(victim.process_id);
+  if (wait != waits_.end() &&
+      context_.clock.Now() >= wait->second.taken_before + PeerLeaseLengthOf(victim)) {
+    return true;
+  }
+  const SeenLease* const seen = leases_.Find(victim.process_id);
+  return promises_.Suffice(victim, seen == nullptr ? 0 : seen->view_version) || HasExited(victim);
+}
+
+// The lease has been silent for its whole length, so one witness is enough.
+bool RemovalRule::HasExited(const Member& victim) const {
+  if (context_.port->ProcessIsGone(victim) || witness_.HasWitnessed(victim.process_id)) return true;
+  const SeenLease* const seen = leases_.Find(victim.process_id);
+  const bool never_seen_alive =
+      victim.incarnation <= first_version_ && seen != nullptr && seen->moves == 0;
+  if (never_seen_alive && context_.options.silent_members_are_gone) return true;
+  return never_seen_alive && context_.options.proof_of_exit &&
+         Replaces(context_.options.self, victim);
+}
+
+void RemovalRule::Pursue(const Member& victim) {
+  const Time now = context_.clock.Now();
+  const Duration every = context_.options.lease.length / 4;
+  Wait& wait =
+      waits_.try_emplace(victim.process_id, Wait{victim.lease_id, now, TimeAfter(now, every)})
+          .first->second;
+  if (leases_.HasEnded(victim)) {
+    const uint64_t noted = leases_.Find(victim.process_id)->record.taken_for_us();
+    wait.taken_before = std::min(wait.taken_before, now - LeaseLengthFrom(noted));
+  }
+  promises_.Ask(victim);
+  if (now < wait.note_at) return;
+  wait.note_at = TimeAfter(now, every);
+  Note(victim, wait);
+}
+
+void RemovalRule::Note(const Member& victim, Wait& wait) {
+  const Duration taken_for = context_.clock.Now() - wait.taken_before;
+  if (taken_for > context_.LeaseLengthOf(victim) && !std::exchange(wait.warned, true)) {
+    context_.logger.Log(
+        LogLevel::kWarn,
+        "an eviction waits: so many members are silent that they may serve on each other's word",
+        {{"node", victim.node_id},
+         {"at_most_s", (PeerLeaseLengthOf(victim) - taken_for) / std::chrono::seconds(1)},
+         {"advice", kSilentMembersAdvice}});
+  }
+  // If the write is refused, another evictor has noted the time, or the record was forgotten.
+  const auto read_again = [this, process = victim.process_id](const CasResult&) {
+    leases_.Read(process, [](const Status&) {});
+  };
+  if (!leases_.HasEnded(victim) || leases_.HasStopped(victim)) return read_again({});
+  const SeenLease& seen = *leases_.Find(victim.process_id);
+  v1::Lease lease = seen.record;
+  lease.set_taken_for_us(ToMicroseconds(taken_for));
+  context_.Write(context_.records, Table::kLease, context_.LeaseKey(victim.process_id),
+                 lease.SerializeAsString(), seen.revision, context_.options.record_timeout,
+                 read_again);
+}
+
+void RemovalRule::Reset() {
+  promises_.Reset();
+  waits_.clear();
+  first_version_ = context_.view == nullptr ? 0 : context_.view->version;
+}
+
+}  // namespace quern::cluster::internal

@@ -1,0 +1,349 @@
+// Peer leases keep members serving, and hold up as little as possible. Times are a tenth of the default.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "outage_world.h"
+#include "quern/testing/sim_lease_age.h"
+
+namespace quern::testing {
+namespace {
+
+using namespace std::chrono_literals;
+using ::testing::HasSubstr;
+using Names = OutageWorld::Names;
+
+const Names kThree = {"a", "b", "c"};
+const Names kFive = {"a", "b", "c", "d", "e"};
+
+SimOptions WithOutageMax(Duration outage_max) {
+  SimOptions options{.exit_provable = false};
+  options.lease.outage_max = outage_max;
+  return options;
+}
+
+// ---- Outages
+
+class LongOutageTest : public ::testing::TestWithParam<int> {};
+
+TEST_P(LongOutageTest, NoMemberStopsAlthoughTheStoreForgetsAllLeases) {
+  Names names;
+  for (int i = 0; i < GetParam(); ++i) names.push_back("n" + std::to_string(i));
+  OutageWorld world(names);
+  SimLeaseAge age(world.time(), world.store(), 20s);
+
+  world.CutOff(names);
+  EXPECT_TRUE(world.ServeFor(names, 60s));
+  world.CutOff(names, false);
+  EXPECT_TRUE(world.ServeFor(names, 10s));
+
+  EXPECT_EQ(age.forgotten(), names.size());
+  EXPECT_EQ(world.counts().peer_leases, names.size());
+  EXPECT_FALSE(world.node("n0").on_peer_lease());
+  EXPECT_EQ(world.counts().evictions, 0u);
+  EXPECT_EQ(world.Finish(), "");
+}
+
+INSTANTIATE_TEST_SUITE_P(Members, LongOutageTest, ::testing::Values(2, 3, 4, 30),
+                         ::testing::PrintToStringParamName());
+
+TEST(PeerLeaseTest, AMajorityServesAndTheOthersAreEvictedAfterTheOutage) {
+  OutageWorld world(kFive);
+  SimLeaseAge age(world.time(), world.store(), 20s);
+
+  world.CutOff(kFive);
+  world.Kill("a");
+  world.Split({"b"}, {"c", "d", "e"});
+  EXPECT_TRUE(world.ServeFor({"c", "d", "e"}, 60s));
+  EXPECT_FALSE(world.node("b").MayServe());
+  world.CutOff({"c", "d", "e"}, false);
+
+  EXPECT_LT(world.TimeUntil([&] { return world.ViewOf("c").members.size() == 3; }), 5s);
+  EXPECT_EQ(world.Finish(), "");
+}
+
+TEST(PeerLeaseTest, MembersServeAgainWhenAMajorityIsBackInTouch) {
+  OutageWorld world(kThree);
+  world.CutOff(kThree);
+  world.Split(kThree, kThree);
+  EXPECT_FALSE(world.ServeFor({"a"}, 1600ms));
+  world.RunFor(10s);
+
+  world.net().HealAll();
+  world.RunFor(200ms);
+
+  EXPECT_TRUE(world.ServeFor(kThree, 10s));
+  EXPECT_EQ(world.Finish(), "");
+}
+
+TEST(PeerLeaseTest, AViewThatMostMembersHaveMissedSpreadsWithoutTheStore) {
+  OutageWorld world(kThree);
+  world.CutOff({"a", "b"});
+  world.Split({"a", "b"}, {"d"});
+  world.Boot("d");
+  ASSERT_TRUE(world.RunUntil([&] { return world.node("d").IsServing(); }, 200ms));
+
+  world.CutOff({"c", "d"});
+
+  EXPECT_TRUE(world.ServeFor(kThree, 10s));
+  EXPECT_EQ(world.ViewOf("a").members.size(), 4u);
+  EXPECT_EQ(world.Finish(), "");
+}
+
+TEST(PeerLeaseTest, ItEndsAfterOutageMax) {
+  OutageWorld world(kThree, WithOutageMax(30s));
+
+  world.CutOff(kThree);
+
+  EXPECT_TRUE(world.ServeFor(kThree, 29500ms));
+  world.RunFor(600ms);
+  for (const std::string& name : kThree) EXPECT_FALSE(world.node(name).MayServe());
+  EXPECT_EQ(world.Finish(), "");
+}
+
+TEST(PeerLeaseTest, AnOutageMaxOfZeroSwitchesItOff) {
+  OutageWorld world(kThree, WithOutageMax(0s));
+
+  world.CutOff(kThree);
+
+  EXPECT_FALSE(world.ServeFor({"a"}, 1600ms));
+  world.RunFor(10s);
+  EXPECT_EQ(world.counts().peer_lease_messages, 0u);
+}
+
+TEST(PeerLeaseTest, ASingleMemberHasNoneAndIsReplacedAfterItsLease) {
+  OutageWorld world({"a"});
+  world.CutOff({"a"});
+  EXPECT_FALSE(world.ServeFor({"a"}, 1600ms));
+  world.CutOff({"a"}, false);
+  world.RunFor(1s);
+
+  world.options().new_hosts = true;
+  world.Boot("a");
+
+  EXPECT_LT(world.TimeUntilQuiet(), 3s);
+}
+
+// ---- Healthy times, and the loss of a minority
+
+TEST(PeerLeaseTest, AHealthyClusterSendsNothingForIt) {
+  OutageWorld world(kFive);
+
+  world.Boot("f");
+  world.node("a").Leave();
+  world.RunFor(60s);
+
+  EXPECT_EQ(world.counts().peer_lease_messages, 0u);
+}
+
+// Returns how long the view keeps members that lose the store, or die without proof.
+Duration TimeToEvict(const Names& names, const Names& lost, bool dies, Duration outage_max) {
+  OutageWorld world(names, WithOutageMax(outage_max));
+  for (const std::string& name : lost) dies ? world.Kill(name) : world.CutOff({name});
+  const Duration time = world.TimeUntil(
+      [&] { return world.ViewOf("a").members.size() == names.size() - lost.size(); });
+  EXPECT_EQ(world.Finish(), "");
+  return time;
+}
+
+TEST(PeerLeaseTest, AMinorityIsEvictedAsFastAsWithoutIt) {
+  const std::pair<Names, Names> cases[] = {
+      {{"a", "b"}, {"b"}}, {kThree, {"c"}}, {{"a", "b", "c", "d"}, {"c"}}, {kFive, {"b", "e"}}};
+  for (const auto& [names, lost] : cases) {
+    for (const bool dies : {false, true}) {
+      EXPECT_LT(TimeToEvict(names, lost, dies, 6min) - TimeToEvict(names, lost, dies, 0s), 50ms)
+          << names.size() << " members, dies: " << dies;
+    }
+  }
+}
+
+// ---- The loss of half of the members or more
+
+TEST(PeerLeaseTest, HalfOfTheMembersAreEvictedWithinTwoLeases) {
+  EXPECT_LT(TimeToEvict({"a", "b", "c", "d"}, {"c", "d"}, true, 6min), 5s);
+}
+
+TEST(PeerLeaseTest, AMajorityWithoutTheStoreYieldsToAMemberThatHasIt) {
+  EXPECT_LT(TimeToEvict(kThree, {"b", "c"}, false, 6min), 3s);
+}
+
+TEST(PeerLeaseTest, AMajorityThatWasCutOffReturnsAtOnceWhenTheCutHeals) {
+  OutageWorld world(kThree);
+  world.CutOff({"a", "b"});
+  world.Split({"a", "b"}, {"c"});
+  EXPECT_TRUE(world.ServeFor(kThree, 30s));
+
+  world.HealAll();
+  world.RunFor(1s);
+
+  EXPECT_LT(world.TimeUntilQuiet(), 2s);
+  EXPECT_EQ(world.Finish(), "");
+}
+
+TEST(PeerLeaseTest, OneWitnessSufficesForAMajorityThatHasCrashed) {
+  OutageWorld world(kThree, {.exit_provable = true});
+
+  world.Kill("b");
+  world.Kill("c");
+
+  EXPECT_LT(world.TimeUntilQuiet(), 3s);
+}
+
+TEST(PeerLeaseTest, AMajorityThatVanishesIsEvictedAfterOutageMax) {
+  const Duration time = TimeToEvict(kThree, {"b", "c"}, true, 60s);
+
+  EXPECT_GT(time, 60s);
+  EXPECT_LT(time, 67s);
+}
+
+TEST(PeerLeaseTest, TheOperatorCanDeclareAVanishedMajorityGone) {
+  OutageWorld world(kFive);
+  for (const char* const name : {"a", "c", "e"}) world.Kill(name);
+  world.RunFor(10s);
+
+  world.options().silent_members_are_gone = true;
+  world.Boot("f");
+
+  EXPECT_LT(world.TimeUntilQuiet(), 1s);
+  EXPECT_EQ(world.Finish(), "");
+}
+
+TEST(PeerLeaseTest, TheDeclarationDoesNotCoverMembersThatWereAliveAfterIt) {
+  OutageWorld world({"a", "b"});
+  world.options().silent_members_are_gone = true;
+  ASSERT_TRUE(world.Start({"c"}));
+  world.RunFor(1s);
+
+  world.CutOff({"a", "b"});
+  world.Split({"a", "b"}, {"c"});
+
+  EXPECT_TRUE(world.ServeFor(kThree, 30s));
+  EXPECT_EQ(world.Finish(), "");
+}
+
+// ---- Restarts of the whole cluster, without proof of exit
+
+TEST(PeerLeaseTest, AClusterThatRestartsOnItsHostsWaitsForOneLease) {
+  for (const Names& names : {Names{"a", "b"}, kFive}) {
+    OutageWorld world(names);
+
+    for (const std::string& name : names) world.Boot(name);
+
+    EXPECT_LT(world.TimeUntilQuiet(), 3s);
+    EXPECT_EQ(world.Finish(), "");
+  }
+}
+
+TEST(PeerLeaseTest, AClusterThatRestartsElsewhereWaitsForOutageMaxAcrossItsOwnRestarts) {
+  OutageWorld world(kThree, WithOutageMax(100s));
+  SimLeaseAge age(world.time(), world.store(), 20s);
+  world.options().new_hosts = true;
+
+  for (int start = 0; start < 3; ++start) {
+    for (const std::string& name : kThree) world.Boot(name);
+    world.RunFor(31s);
+  }
+  EXPECT_THAT(world.node("a").last_join().ToString(), HasSubstr("QUERN_SILENT_MEMBERS_ARE_GONE"));
+  for (const std::string& name : kThree) world.Boot(name);
+
+  const Duration rest = world.TimeUntilQuiet();
+  EXPECT_GT(rest, 7s);
+  EXPECT_LT(rest, 20s);
+}
+
+TEST(PeerLeaseTest, TheOperatorCanDeclareAClusterGoneThatRestartsElsewhere) {
+  OutageWorld world(kThree);
+  for (const std::string& name : kThree) world.Kill(name);
+  world.options().new_hosts = true;
+
+  world.Boot("b");
+  world.Boot("c");
+  world.options().silent_members_are_gone = true;
+  world.Boot("a");
+
+  EXPECT_LT(world.TimeUntilQuiet(), 5s);
+  EXPECT_EQ(world.Finish(), "");
+}
+
+// ---- Members of an older version
+
+TEST(PeerLeaseTest, ItBeginsWhenTheLastOlderMemberHasGone) {
+  OutageWorld world(kThree, {.exit_provable = false, .older_version = true});
+  world.options().older_version = false;
+
+  for (const std::string& name : kThree) {
+    world.CutOff(kThree);
+    world.RunFor(3s);
+    EXPECT_EQ(world.counts().peer_leases, 0u);
+    world.CutOff(kThree, false);
+    world.node(name).Leave();
+    ASSERT_TRUE(world.RunUntil([&] { return world.node(name).left(); }, 5s));
+    ASSERT_TRUE(world.Start({name}));
+  }
+  world.RunFor(1s);
+  world.CutOff(kThree);
+
+  EXPECT_TRUE(world.ServeFor(kThree, 10s));
+  EXPECT_EQ(world.Finish(), "");
+}
+
+TEST(PeerLeaseTest, AnOlderMemberThatJoinsEvictsNoHolder) {
+  OutageWorld world(kThree);
+  world.CutOff({"a", "b"});
+  world.Split({"a", "b"}, {"c", "old"});
+
+  world.options().older_version = true;
+  world.Boot("old");
+
+  EXPECT_TRUE(world.ServeFor({"a", "b"}, 30s));
+  EXPECT_EQ(world.ViewOf("old").members.size(), 4u);
+  EXPECT_EQ(world.Finish(), "");
+}
+
+TEST(PeerLeaseTest, AfterAStepBackOlderMembersEvictANewOneAfterItsLease) {
+  OutageWorld world({"a", "b"});
+  world.options().older_version = true;
+  ASSERT_TRUE(world.Start({"old"}));
+  world.RunFor(1s);
+
+  world.Kill("a");
+  world.Kill("b");
+
+  EXPECT_LT(world.TimeUntilQuiet(), 3s);
+}
+
+// ---- A store that has lost writes
+
+TEST(PeerLeaseTest, ARecoveryTakesOneLeaseIfHalfOfTheMembersTakePart) {
+  OutageWorld world(kFive, {.exit_provable = false, .opens_store = true, .recovers = true});
+  world.Kill("a");
+  world.Kill("b");
+
+  world.RestoreStore();
+  world.RunFor(1s);
+
+  EXPECT_LT(world.TimeUntilQuiet(), 2s);
+  EXPECT_EQ(world.ViewOf("c").control_plane_incarnation, 2u);
+}
+
+TEST(PeerLeaseTest, ARecoveryWithoutThemEndsAfterOutageMaxOrOnTheOperatorsWord) {
+  for (const bool declared : {false, true}) {
+    SimOptions options = WithOutageMax(60s);
+    options.opens_store = options.recovers = true;
+    OutageWorld world(kThree, options);
+    SimLeaseAge age(world.time(), world.store(), 20s);
+    world.Kill("a");
+    world.Kill("b");
+    world.RestoreStore();
+    world.RunFor(10s);
+
+    world.options().silent_members_are_gone = declared;
+    world.Boot("d");
+
+    EXPECT_NEAR(std::chrono::duration<double>(world.TimeUntilQuiet()).count(), declared ? 2 : 56,
+                3);
+  }
+}
+
+}  // namespace
+}  // namespace quern::testing
