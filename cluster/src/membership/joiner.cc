@@ -1,5 +1,6 @@
 #include "membership/joiner.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 
@@ -98,6 +99,7 @@ void Joiner::Start(Duration timeout, Done done) {
   blocker_.reset();
   blocker_moves_ = 0;
   reached_.clear();
+  attempted_.clear();
   activating_ = false;
   done_ = std::move(done);
   deadline_ = TimeAfter(context_.clock.Now(), timeout);
@@ -159,7 +161,7 @@ StatusOr<bool> Joiner::AddSelf(v1::View* record, bool written_before) {
     self.incarnation = here->incarnation();
     return false;
   }
-  if (written_before) {
+  if (written_before || (!trusting && WasAdmitted(*record))) {
     // An unanswered write of ours had admitted us, and other members have evicted us since.
     return absl::AbortedError(what + "admitted, and evicted before we heard of it");
   }
@@ -178,12 +180,21 @@ StatusOr<bool> Joiner::AddSelf(v1::View* record, bool written_before) {
                                         " members");
   }
   self.incarnation = record->version() + 1;
+  attempted_.insert(self.incarnation);
   self.state = MemberState::kJoining;
   self.lease_length = context_.options.lease.length;
   self.has_peer_lease = self.outage_max > Duration::zero() &&
                         (view.members.empty() || view.Level() >= kPeerLeaseLevel);
   FillMember(self, record->add_members());
   return true;
+}
+
+// An outage may outlast a change of the view, and the next change does not know its writes.
+bool Joiner::WasAdmitted(const v1::View& record) const {
+  const std::string self = ToHex(context_.self());
+  return std::ranges::any_of(record.recent_writes(), [&](const v1::WriteMark& mark) {
+    return attempted_.contains(mark.version()) && mark.writer() == self;
+  });
 }
 
 void Joiner::OnEntered(const Status& status) {

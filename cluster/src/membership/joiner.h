@@ -16,6 +16,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -49,6 +50,7 @@ class Joiner {
   void Enter();
   void EnterLater();
   StatusOr<bool> AddSelf(v1::View* record, bool written_before);
+  bool WasAdmitted(const v1::View& record) const;
   void OnEntered(const Status& status);
   void OnBlocked();
   void EvictSilentBlocker();
@@ -90,6 +92,7 @@ class Joiner {
   int blocker_moves_ = 0;          // 1 + changes of its lease when we first saw it
   std::vector<Member> doubtful_;   // members that may be unreachable from here
   std::map<remoting::ProcessId, Reach> reached_;
+  std::set<uint64_t> attempted_;  // versions of the view in which it has tried to enter
   bool activating_ = false;
 };
 
