@@ -146,15 +146,26 @@ Duration TimeToEvict(const Names& names, const Names& lost, bool dies, Duration 
   return time;
 }
 
+// The time varies by one renewal, with the phase of the renewals.
 TEST(PeerLeaseTest, AMinorityIsEvictedAsFastAsWithoutIt) {
   const std::pair<Names, Names> cases[] = {
       {{"a", "b"}, {"b"}}, {kThree, {"c"}}, {{"a", "b", "c", "d"}, {"c"}}, {kFive, {"b", "e"}}};
   for (const auto& [names, lost] : cases) {
     for (const bool dies : {false, true}) {
-      EXPECT_LT(TimeToEvict(names, lost, dies, 6min) - TimeToEvict(names, lost, dies, 0s), 50ms)
+      EXPECT_LT(TimeToEvict(names, lost, dies, 6min) - TimeToEvict(names, lost, dies, 0s), 250ms)
           << names.size() << " members, dies: " << dies;
     }
   }
+}
+
+TEST(PeerLeaseTest, TheFormerMajorityIsEvictedRightAfterTheClusterHasGrown) {
+  OutageWorld world({"a", "b"});
+  ASSERT_TRUE(world.Start({"c", "d", "e"}));
+
+  world.Kill("a");
+  world.Kill("b");
+
+  EXPECT_LT(world.TimeUntilQuiet(), 3s);
 }
 
 // ---- The loss of half of the members or more

@@ -174,7 +174,7 @@ std::string LateSave(bool blind_saves, uint64_t* refused) {
   sim.node("a").Ask(id, seconds(5), [](const Status&) {});
   sim.RunFor(milliseconds(10));
   // "b" evicts it, claims the state and continues.
-  EXPECT_TRUE(sim.RunUntil([&] { return sim.node("a").membership().view()->members.size() == 1; },
+  EXPECT_TRUE(sim.RunUntil([&] { return sim.node("b").membership().view()->members.size() == 1; },
                            seconds(3)));
   for (int i = 0; i < 3; ++i) EXPECT_TRUE(sim.AskFrom("b", id).ok());
   // Now the save arrives.

@@ -24,6 +24,15 @@ void LeaseKeeper::SetIncarnation(uint64_t incarnation) {
   Renew();
 }
 
+void LeaseKeeper::OnView(const View& view) {
+  if (incarnation_ == 0 || context_.options.self.outage_max == Duration::zero()) return;
+  const auto newcomers = std::ranges::count_if(
+      view.members, [this](const Member& member) { return member.incarnation > sent_version_; });
+  if (8 * newcomers < std::ssize(view.members)) return;
+  renew_again_ = in_flight_;
+  Renew();
+}
+
 void LeaseKeeper::Stop() {
   running_ = false;
   context_.executor.Cancel(timer_);
@@ -56,14 +65,14 @@ void LeaseKeeper::Renew() {
   in_flight_ = true;
   renew_again_ = false;
   last_sent_ = context_.clock.Now();
-  const uint64_t view_version = context_.view == nullptr ? 0 : context_.view->version;
-  const Renewal renewal{context_.Nonce(), last_sent_, incarnation_, lease_id_, view_version};
+  sent_version_ = context_.view == nullptr ? 0 : context_.view->version;
+  const Renewal renewal{context_.Nonce(), last_sent_, incarnation_, lease_id_, sent_version_};
   v1::Lease next = record_;
   next.set_counter(record_.counter() + 1);
   next.set_nonce(renewal.nonce);
   next.set_incarnation(incarnation_);
   next.set_lease_id(lease_id_);
-  next.set_view_version(view_version);
+  next.set_view_version(sent_version_);
   PushWriteMark(next.mutable_recent_writes(), next.counter(),
                 ToHex(context_.options.self.process_id), renewal.nonce, kRecentWritesMax);
   std::string bytes = next.SerializeAsString();
@@ -129,7 +138,7 @@ void LeaseKeeper::Won(const Renewal& renewal, uint64_t revision, const v1::Lease
   last_won_ = renewal.sent;
   unwritten_since_ = Time::min();
   unanswered_.clear();  // they expected an older revision and can no longer succeed
-  const bool carries = renewal.incarnation == incarnation_;
+  const bool carries = renewal.incarnation == incarnation_ && !renew_again_;
   // Measured from when it was sent. A renewal that was confirmed late has nearly run out, so the
   // next one is due at once.
   const Time due = renewal.sent + context_.options.lease.renew_every;

@@ -47,6 +47,10 @@ class LeaseKeeper {
   // Sets the incarnation that renewals carry. The next renewal is sent at once.
   void SetIncarnation(uint64_t incarnation);
 
+  // Renews at once if the view has grown by an eighth since the last renewal, which names its version.
+  // Until then evictors must assume a peer lease in the smaller view, where fewer are a majority.
+  void OnView(const View& view);
+
   // Reports that the view now names this lease.
   void Replaced(uint64_t lease_id);
 
@@ -79,12 +83,13 @@ class LeaseKeeper {
   const Callbacks callbacks_;
   bool running_ = false;
   bool in_flight_ = false;
-  bool renew_again_ = false;  // the renewal in progress lacks the new incarnation
+  bool renew_again_ = false;  // the renewal in progress lacks the new incarnation or view
   uint64_t incarnation_ = 0;
   v1::Lease record_;       // as this process last wrote it
   uint64_t revision_ = 0;  // expected by the next renewal; 0: no record
   std::deque<Renewal> unanswered_;
   Time last_sent_;
+  uint64_t sent_version_ = 0;    // of the view, in the last renewal that was sent
   Time last_won_ = Time::min();  // when the last successful renewal was sent
   uint64_t lease_id_ = 0;
   Time replace_began_;

@@ -261,6 +261,7 @@ class Membership::Impl {
 
   void OnView(bool continuous) {
     const ViewPtr view = context_.view;
+    if (lease_ != nullptr) lease_->OnView(*view);
     peer_switch_.OnView(*view);
     voter_.OnView(*view);
     evictor_.OnView(view);
