@@ -331,5 +331,48 @@ TEST(ScenarioTest, AJoinerEvictedBeforeItServesJoinsAsANewProcess) {
   EXPECT_EQ(sim.oracles().violations(), "");
 }
 
+TEST(ScenarioTest, AJoinerEvictedDuringALongOutageJoinsAsANewProcess) {
+  SimCluster sim(kSeed);
+  ASSERT_TRUE(sim.Start({"a", "b"}));
+
+  sim.store().NextMutations("c", cluster::EmbeddedFate::kAppliedUnanswered);
+  sim.Boot("c");
+  ASSERT_TRUE(sim.RunUntil(
+      [&] { return sim.node("a").membership().view()->FindNode("c") != nullptr; }, seconds(1)));
+  for (const char* const link : {"c", "c.lease"}) sim.store().CutOff(link, true);
+  sim.RunFor(seconds(15));
+  sim.store().CutOff("c", false);
+  sim.RunFor(seconds(1));
+
+  sim.HealAll();
+  EXPECT_TRUE(sim.RunUntilQuiet());
+  EXPECT_EQ(sim.oracles().violations(), "");
+}
+
+TEST(ScenarioTest, TheCopyOfAnOrderThatAFencedHostHasRefusedStartsNothing) {
+  SimOptions options;
+  options.placement = cluster::PlacementStrategy::kLocal;
+  options.net.repeat = 1;
+  SimCluster sim(kSeed, options);
+  ASSERT_TRUE(sim.Start({"a", "h"}));
+  const GrainId id = sim.GrainOwnedBy("a");
+  sim.store().CutOff("h.lease", true);
+  ASSERT_TRUE(sim.RunUntil([&] { return !sim.node("h").MayServe(); }, seconds(2)));
+
+  // The grain is placed on "a" instead, whose claim would stop the copy if it were faster.
+  sim.Stall("a.state", true);
+  sim.node("h").Ask(id, seconds(5), [](const Status&) {});
+  sim.RunFor(milliseconds(50));
+  sim.store().CutOff("h.lease", false);
+  const auto has_it = [&](const char* name) {
+    return sim.node(name).directory().stats().hosted > 0;
+  };
+  EXPECT_TRUE(has_it("a"));
+  EXPECT_FALSE(sim.RunUntil([&] { return has_it("a") && has_it("h"); }, milliseconds(1200)));
+
+  EXPECT_EQ(sim.node("h").evictions(), 0);
+  EXPECT_EQ(sim.oracles().violations(), "");
+}
+
 }  // namespace
 }  // namespace quern::testing
