@@ -61,6 +61,10 @@ TEST_P(OutageChaosTest, FiftySeedsCauseNoViolation) {
 INSTANTIATE_TEST_SUITE_P(FirstSeed, OutageChaosTest, ::testing::Range<uint64_t>(1, 201, 50),
                          ::testing::PrintToStringParamName());
 
+TEST(ChaosTest, AMemberThatCannotReplaceItsLeaseKeepsTheMarginOfItsPeerLease) {
+  EXPECT_EQ(RunChaos(1042, OutageStorm()).violations, "");
+}
+
 TEST(ChaosTest, TheSameSeedCausesTheSameTrace) {
   for (const uint64_t seed : {3u, 11u, 29u}) {
     EXPECT_EQ(RunChaos(seed).trace_hash, RunChaos(seed).trace_hash) << "seed " << seed;

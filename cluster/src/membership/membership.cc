@@ -372,7 +372,7 @@ class Membership::Impl {
       return lease_->Replaced(lease_id);
     }
     if (absl::IsUnavailable(status)) return lease_->NotReplaced();
-    Out(absl::AbortedError(status.message()));  // evicted, or the control plane was rebuilt
+    OnLeaseLost(absl::AbortedError(status.message()));  // evicted, or the control plane was rebuilt
   }
 
   internal::MembershipContext context_;
