@@ -121,9 +121,23 @@ std::vector<Lanes::Send> Lanes::Next(Time now) {
   std::vector<Send> sends;
   for (auto& [to, lane] : lanes_) {
     if (!lane.stored) continue;
-    if (auto parcel = lane.window.Next(now)) sends.push_back({to, lane.id, *std::move(parcel)});
+    auto parcel = lane.window.Next(now);
+    if (!parcel) continue;
+    sends.push_back({to, lane.id, *std::move(parcel)});
+    lane.slow_at = TimeAfter(now, kStalledWarningAfter);
   }
   return sends;
+}
+
+std::vector<Address> Lanes::TakeSlow(Time now) {
+  std::vector<Address> slow;
+  for (auto& [to, lane] : lanes_) {
+    if (now < lane.slow_at) continue;
+    lane.slow_at = kNever;
+    lane.slow = true;
+    slow.push_back(to);
+  }
+  return slow;
 }
 
 Lanes::Event Lanes::OnAnswer(const Address& to, uint64_t lane_id,
@@ -131,6 +145,8 @@ Lanes::Event Lanes::OnAnswer(const Address& to, uint64_t lane_id,
   const auto found = lanes_.find(to);
   if (found == lanes_.end() || found->second.id != lane_id) return Event::kNone;
   Lane& lane = found->second;
+  lane.slow_at = kNever;
+  lane.slow = false;
   const delivery::SendWindow::Outcome outcome = lane.window.OnAnswer(answer, now);
   if (outcome.superseded) {
     delivery::Parcel parcel = lane.window.Record();
@@ -170,7 +186,7 @@ bool Lanes::TakeTrim(Time now) {
 Time Lanes::NextEvent() const {
   Time next = trim_at_;
   for (const auto& [to, lane] : lanes_) {
-    if (lane.stored) next = std::min(next, lane.window.due());
+    if (lane.stored) next = std::min({next, lane.window.due(), lane.slow_at});
   }
   return next;
 }
@@ -178,7 +194,8 @@ Time Lanes::NextEvent() const {
 OutboxStats Lanes::stats() const {
   OutboxStats all;
   for (const auto& [to, lane] : lanes_) {
-    const ProducerStats one = lane.window.stats();
+    ProducerStats one = lane.window.stats();
+    if (lane.slow) one.last_error = absl::DeadlineExceededError("it has not answered yet");
     all.unconfirmed += one.unconfirmed;
     all.bytes += BytesOf(to) + one.unconfirmed_bytes + one.unconfirmed * kWindowEntryBytes;
     if (all.last_error.ok() && !one.last_error.ok()) {

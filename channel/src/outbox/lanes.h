@@ -75,7 +75,10 @@ class Lanes {
   // Returns true, once, when a record that is outdated() has waited long enough for a write.
   bool TakeTrim(Time now);
 
-  // Returns when Next() or TakeTrim() has a result without a further event, or kNever.
+  // Returns, once, the receivers whose batches have been unanswered for long.
+  std::vector<Address> TakeSlow(Time now);
+
+  // Returns when Next(), TakeTrim() or TakeSlow() has a result without a further event, or kNever.
   Time NextEvent() const;
 
   bool empty() const { return lanes_.empty(); }
@@ -92,6 +95,8 @@ class Lanes {
     std::optional<uint64_t> in_write;  // the last message of the write under way
     bool stored = false;               // a record has its stream
     bool stalled = false;
+    Time slow_at = kNever;  // of the batch under way
+    bool slow = false;
   };
 
   void Outdate(Time trim_at);

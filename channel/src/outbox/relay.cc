@@ -1,6 +1,7 @@
 #include "outbox/relay.h"
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -37,6 +38,11 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(Alarm)> {
         shared_(std::move(shared)),
         unconfirmed_(system->Service<schedule::Counters>().outbox_unconfirmed) {}
 
+  ~RelayActor() {
+    alive_.reset();
+    for (const auto& [lane, ask] : asks_) ask.Cancel();
+  }
+
   void OnStart(Context& context) { context.PausePassivation(); }
 
   void On(const Advance&) { SendWhatIsDue(); }
@@ -55,6 +61,7 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(Alarm)> {
   }
 
   void On(const Replied& replied) {
+    asks_.erase(replied.lane);
     absl::ReleasableMutexLock lock(&shared_->mutex);
     const Lanes::Event event =
         shared_->lanes.OnAnswer(replied.to, replied.lane, replied.answer, system_.clock().Now());
@@ -73,15 +80,15 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(Alarm)> {
     absl::ReleasableMutexLock lock(&shared_->mutex);
     std::vector<Lanes::Send> sends = shared_->lanes.Next(now);
     const bool trim = shared_->lanes.TakeTrim(now);
+    const std::vector<Address> slow = shared_->lanes.TakeSlow(now);
     const Time next = shared_->lanes.NextEvent();
     unconfirmed_.Set(shared_->lanes.stats().unconfirmed);
     lock.Release();
-    for (Lanes::Send& send : sends) {
-      std::ranges::find(types_, send.to.type, &MessageType::name)
-          ->ask(system_, send.to.receiver(), std::move(send.parcel),
-                [self = Self(), to = send.to, lane = send.lane](StatusOr<Confirmation> answer) {
-                  self.Tell(Replied{to, lane, std::move(answer)});
-                });
+    for (Lanes::Send& send : sends) Ask(std::move(send));
+    for (const Address& to : slow) {
+      system_.logger().Log(LogLevel::kWarn,
+                           "a receiver is slow to confirm; the outbox waits for it",
+                           {{"grain", grain_}, {"receiver", to.receiver()}});
     }
     // If this message is lost, the wake-up entry causes the write.
     if (trim && !internal::IsStopping(system_)) {
@@ -91,6 +98,15 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(Alarm)> {
     Cancel(alarm_);
     alarm_ = After(std::max(next, now) - now, Alarm{});
     alarm_at_ = next;
+  }
+
+  void Ask(Lanes::Send send) {
+    const auto done = [self = Self(), to = send.to, lane = send.lane,
+                       alive = std::weak_ptr(alive_)](StatusOr<Confirmation> answer) {
+      if (!alive.expired()) self.Tell(Replied{to, lane, std::move(answer)});
+    };
+    asks_[send.lane] = std::ranges::find(types_, send.to.type, &MessageType::name)
+                           ->ask(system_, send.to.receiver(), std::move(send.parcel), done);
   }
 
   void Report(Lanes::Event event, const Replied& replied) const {
@@ -110,7 +126,9 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(Alarm)> {
   const std::vector<MessageType> types_;
   const std::shared_ptr<SharedLanes> shared_;
   schedule::GaugeShare unconfirmed_;
-  Deferred<void> waiter_;  // the grain has one write at a time
+  Deferred<void> waiter_;                // the grain has one write at a time
+  std::map<uint64_t, PendingAsk> asks_;  // by lane; they would delay the leave of the node
+  std::shared_ptr<const int> alive_ = std::make_shared<const int>(0);
   TimerId alarm_ = 0;
   Time alarm_at_ = kNever;
 };

@@ -62,7 +62,7 @@ StatusOr<Recurrence> Recurrence::Of(const Timing& timing) {
   if (rule.span_ > kScheduleDelayMax) {
     return absl::InvalidArgumentError("its delay or period is longer than 100 years");
   }
-  if (has_time && timing.time <= 0) {
+  if (has_time && timing.time < (has_period ? 0 : 1)) {
     return absl::InvalidArgumentError("its time is not after the beginning of 1970");
   }
   if (timing.cron.size() + timing.zone.size() > kScheduleCronBytesMax) {
@@ -70,6 +70,10 @@ StatusOr<Recurrence> Recurrence::Of(const Timing& timing) {
         absl::StrCat("its expression and zone have more than ", kScheduleCronBytesMax, " bytes"));
   }
   if (timing.kind != Timing::kCron) return rule;
+  if (timing.zone == "localtime") {
+    return absl::InvalidArgumentError(
+        "the zone localtime may differ between nodes; name one, such as Europe/Berlin");
+  }
   StatusOr<CronSchedule> cron = CronSchedule::Parse(timing.cron, timing.zone);
   if (!cron.ok()) return cron.status();
   rule.cron_ = *std::move(cron);
@@ -78,7 +82,8 @@ StatusOr<Recurrence> Recurrence::Of(const Timing& timing) {
 
 WallTime Recurrence::First(WallTime now, WallTime sent) const {
   if (kind_ == Timing::kAt) return time_;
-  if (kind_ == Timing::kEveryFrom) return time_ < now ? Latest(time_, now) : time_;
+  if (kind_ == Timing::kEveryFrom)
+    return std::max(time_ < now ? Latest(time_, now) : time_, WallTime(Duration(1)));
   if (cron_.has_value()) return cron_->Next(std::max(now, sent));
   return std::max(WallTimeAfter(now, std::max(span_, Duration::zero())),
                   WallTimeAfter(sent, Duration(1)));

@@ -5,6 +5,7 @@
 #include <absl/strings/escaping.h>
 
 #include "one_process.h"
+#include "quern/runtime/fiber_group.h"
 
 namespace quern::schedule_test {
 
@@ -12,6 +13,10 @@ namespace quern::schedule_test {
 struct Run {};
 struct DeskApi : Protocol<void(Run)> {
   static constexpr std::string_view kKind = "desk";
+};
+
+struct SlowCounterApi : Protocol<Confirmation(Batch<Sold>)> {
+  static constexpr std::string_view kKind = "slow";
 };
 
 namespace {
@@ -34,6 +39,18 @@ struct Desk : Grain<DeskApi> {
 
   Script* script;
   DeskState text{this};
+};
+
+// Counts its messages, and takes 20 ms for each batch.
+struct SlowCounter : Grain<SlowCounterApi> {
+  explicit SlowCounter(int* its_count) : count(its_count) {}
+  Confirmation On(const Batch<Sold>& batch) {
+    SleepFor(20ms).IgnoreError();
+    return marks.Apply(batch, [this](const Sold&) { ++*count; });
+  }
+
+  int* count;
+  Marks marks{10};
 };
 
 class OutboxTest : public OneProcess {
@@ -91,6 +108,32 @@ TEST_F(OutboxTest, MessagesArriveInOrderAndLeaveNothingBehind) {
   EXPECT_EQ(system_->CountGrains("till"), 0);
   EXPECT_EQ(system_->ListActors().actors.size(), 1);
   EXPECT_EQ(system_->dead_letters(), 0);
+}
+
+TEST_F(OutboxTest, AReceiverWithABacklogOfMoreSendersThanMarksGetsEachMessageOnce) {
+  int count = 0;
+  ASSERT_THAT(system_->Host<SlowCounter>({}, &count), IsOk());
+  script_ = [&](DeskState& state) {
+    state.Send(system_->Grain<SlowCounterApi>("main"), Sold{"t", 1});
+    return state.Save();
+  };
+  for (int i = 0; i < 1000; ++i)
+    system_->Grain<DeskApi>(std::to_string(i)).Tell(schedule_test::Run{});
+
+  system_->RunFor(15s);
+  Status error;
+  script_ = [&](DeskState& state) {
+    error.Update(state.stats().last_error);
+    return absl::OkStatus();
+  };
+  for (int i = 0; i < 1000; ++i)
+    system_->Grain<DeskApi>(std::to_string(i)).Tell(schedule_test::Run{});
+  system_->RunFor(1min);
+
+  EXPECT_THAT(error,
+              StatusIs(Code::kDeadlineExceeded, HasSubstr("slow/main: it has not answered")));
+  EXPECT_EQ(count, 1000);
+  EXPECT_EQ(Metric(metric_names::kOutboxUnconfirmed), 0);
 }
 
 TEST_F(OutboxTest, OneWakeUpEntryCoversManySaves) {

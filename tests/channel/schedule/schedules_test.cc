@@ -312,6 +312,7 @@ TEST_F(SchedulesTest, BadValuesAreRefusedWithTheirCause) {
   refused(When::Every(1s, WallTime::min()), "1970");
   refused(When::Cron("30 8 * * MON"), "5 fields instead of six: second minute");
   refused(When::Cron("0 0 3 * * *", "Mars/Olympus"), "Mars/Olympus");
+  refused(When::Cron("0 0 3 * * *", "localtime"), "may differ between nodes");
   refused(When::Cron("0 0 0 31 2 *"), "day");
   refused(When::Cron(std::string(1'000'000, '1')), "512 bytes");
   refused(When::After(1s), "4097 bytes", {.data = std::string(4097, 'x')});
@@ -319,6 +320,16 @@ TEST_F(SchedulesTest, BadValuesAreRefusedWithTheirCause) {
   refused(When::After(1s), "timeout", {.timeout = Duration::max()});
   refused(When::After(1s), "MissedTicks", {.missed = static_cast<MissedTicks>(9)});
   EXPECT_EQ(store_->writes["quern.schedules.page"], 0);
+}
+
+TEST_F(SchedulesTest, APeriodFromTheBeginningOf1970TicksOnTheHour) {
+  system_->RunFor(20min);
+
+  ASSERT_THAT(SetSchedule(bell(), "x", When::Every(1h, WallTime())), IsOk());
+  system_->RunFor(1s);
+
+  const WallTime next = ListSchedules(bell()).value().at(0).next;
+  EXPECT_EQ(next, std::chrono::ceil<std::chrono::hours>(system_->clock().WallNow()));
 }
 
 struct Plain : Actor<ScheduledApi> {

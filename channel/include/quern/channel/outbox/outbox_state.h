@@ -15,6 +15,7 @@
 #include "quern/channel/delivery/batch.h"
 #include "quern/channel/delivery/limits.h"
 #include "quern/channel/outbox/outbox_stats.h"
+#include "quern/channel/schedule/limits.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/state.h"
@@ -33,15 +34,15 @@ struct MessageType {
   using Done = std::function<void(StatusOr<Confirmation>)>;
 
   std::string name;
-  void (*ask)(System& system, const GrainId& receiver, delivery::Parcel parcel, Done done);
+  PendingAsk (*ask)(System& system, const GrainId& receiver, delivery::Parcel parcel, Done done);
 };
 
 template <typename M>
 MessageType TypeOf() {
   return {channel::WireTypeName<M>::Get(),
           [](System& system, const GrainId& to, delivery::Parcel parcel, MessageType::Done done) {
-            AskThen(system.Grain<BatchApi<M>>(to.key, to.kind), Batch<M>{std::move(parcel)},
-                    kConfirmTimeoutDefault, std::move(done));
+            return AskThen(system.Grain<BatchApi<M>>(to.key, to.kind), Batch<M>{std::move(parcel)},
+                           kOutboxConfirmTimeout, std::move(done));
           }};
 }
 
