@@ -1,6 +1,6 @@
 // An Election gives a role to one candidate of a cluster at a time (docs/locks.md). The leader's
 // function is its scope: the next leader begins only after it has returned, or after its node was
-// evicted. In that case the guard has reported the loss a fifth of a lease before.
+// evicted. In that case the guard has reported the loss at least a tenth of a lease before.
 //
 //   quern::Election election(system, "compactor");
 //   quern::Status ended = election.KeepLeading([](const quern::LockGuard& term) {

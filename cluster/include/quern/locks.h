@@ -81,8 +81,8 @@ class [[nodiscard]] LockGuard {
   // Returns the token of this grant, also after its end.
   FencingToken token() const;
 
-  // Returns OK while the holder may work. An error is final. It comes 4 s before the lock can have
-  // another holder (a fifth of the default lease), unless the process is paused for that long. Never waits.
+  // Returns OK while the holder may work. An error is final. It comes at least a tenth of the node's lease
+  // before the lock can have another holder, unless the process is paused for that long. Never waits.
   //   ABORTED              The node's lease has ended, or the node leaves its cluster.
   //   CANCELLED            LockOptions::stop was requested, or a leader is no longer eligible.
   //   FAILED_PRECONDITION  The guard was released, or holds nothing.
@@ -100,6 +100,7 @@ class [[nodiscard]] LockGuard {
   // Releases the lock, and waits until others can have it. It never affects another grant. OK also if
   // the guard was released before, or the lock was lost.
   //   UNAVAILABLE  The control plane has not confirmed it in time; the node keeps trying.
+  //   CANCELLED    The calling actor was asked to stop; the node keeps trying.
   Status Release(Duration timeout = kLockTimeoutDefault);
 
  private:

@@ -9,8 +9,9 @@
 namespace quern::cluster {
 namespace {
 
-constexpr Duration kConflictPauseMin = std::chrono::microseconds(250);
-constexpr Duration kConflictPauseMax = std::chrono::milliseconds(64);
+constexpr Duration kRoundTripMax = std::chrono::milliseconds(50);  // a longer one counts as this
+constexpr int kYieldRoundTrips = 4;
+constexpr int kConflictRoundTripsMax = 32;
 constexpr int kDoublingsMax = 16;
 
 Duration Doubled(Duration pause, int times) {
@@ -46,7 +47,7 @@ void CachedRecord::Read() {
 }
 
 void CachedRecord::Get(std::optional<uint64_t> failed_at) {
-  context_.window.Begin([this, failed_at] {
+  context_.window.Begin(/*urgent=*/failed_at.has_value(), [this, failed_at] {
     const auto done = [this, sent = Stamp(), failed_at](const StatusOr<Record>& read) {
       context_.window.End();
       OnRead(sent, failed_at, read);
@@ -59,49 +60,64 @@ void CachedRecord::Get(std::optional<uint64_t> failed_at) {
 void CachedRecord::OnRead(const Sent& sent, std::optional<uint64_t> failed_at,
                           const StatusOr<Record>& read) {
   const bool wrote = failed_at.has_value();
+  const Cause cause = wrote ? Cause::kTried : Cause::kOther;
   const bool missing = absl::IsNotFound(read.status());
-  if (!read.ok() && !missing) return Fail(std::string(read.status().message()), wrote);
+  if (!read.ok() && !missing) return Fail(std::string(read.status().message()), cause);
   if (read.ok()) Learn(*read);
   // Only a compare-and-set can tell a deleted record from a stale read, so the next one creates it.
   seems_deleted_ = missing && wrote && !seems_deleted_;
-  if (wrote && revision_ <= *failed_at) return Fail("it does not confirm a write", wrote);
-  Succeed(sent, wrote);
+  if (wrote && revision_ <= *failed_at) return Fail("it does not confirm a write", cause);
+  Succeed(sent, cause);
 }
 
 void CachedRecord::Write(const google::protobuf::MessageLite& next) {
   busy_ = true;
-  context_.window.Begin([this, expected = revision_, bytes = next.SerializeAsString()] {
-    auto done = Posted([this, sent = Stamp(), expected, bytes](const CasResult& result) {
-      context_.window.End();
-      OnWritten(sent, expected, {key_, bytes, result.revision}, result);
-    });
-    ControlPlane& plane = context_.node.plane;
-    if (expected == 0 || seems_deleted_) {
-      plane.Create(Table::kControl, key_, bytes, kStoreAttemptMax, std::move(done));
-    } else {
-      plane.Update(Table::kControl, key_, bytes, expected, kStoreAttemptMax, std::move(done));
-    }
-  });
+  context_.window.Begin(
+      /*urgent=*/true, [this, expected = revision_, bytes = next.SerializeAsString()] {
+        auto done = Posted([this, sent = Stamp(), expected, bytes](const CasResult& result) {
+          context_.window.End();
+          OnWritten(sent, expected, {key_, bytes, result.revision}, result);
+        });
+        ControlPlane& plane = context_.node.plane;
+        if (expected == 0 || seems_deleted_) {
+          plane.Create(Table::kControl, key_, bytes, kStoreAttemptMax, std::move(done));
+        } else {
+          plane.Update(Table::kControl, key_, bytes, expected, kStoreAttemptMax, std::move(done));
+        }
+      });
 }
 
 void CachedRecord::OnWritten(const Sent& sent, uint64_t expected, const Record& written,
                              const CasResult& result) {
+  round_trip_ = std::min(context_.node.clock.Now() - sent.at, kRoundTripMax);
   if (result.outcome == CasOutcome::kApplied) {
     conflicts_ = 0;
     seems_deleted_ = false;
     Learn(written);
-    return Succeed(sent, /*wrote=*/true);
+    return Succeed(sent, Cause::kApplied);
   }
-  if (result.outcome == CasOutcome::kUnsent) return Fail(result.detail, /*wrote=*/true);
+  if (result.outcome == CasOutcome::kUnsent) return Fail(result.detail, Cause::kTried);
   if (result.outcome == CasOutcome::kUnknown) {
     trouble_ = "a write got no answer";
     if (revision_ == expected) unsettled_at_ = expected;
   }
   if (conflicts_++ == 0) return Get(expected);
-  // Writers that keep colliding are spread by exponential backoff with full jitter.
-  const auto range = static_cast<uint64_t>(
-      std::min(Doubled(kConflictPauseMin, conflicts_ - 1), kConflictPauseMax).count());
-  After(Duration(context_.node.random.Below(range)), [this, expected] { Get(expected); });
+  // Writers that keep colliding are spread by random pauses that grow.
+  After(RandomPause(std::min(conflicts_, kConflictRoundTripsMax)),
+        [this, expected] { Get(expected); });
+}
+
+Duration CachedRecord::RandomPause(int round_trips_max) const {
+  const auto range = static_cast<uint64_t>((round_trip_ * round_trips_max).count());
+  return Duration(context_.node.random.Below(range + 1));
+}
+
+void CachedRecord::Yield() {
+  busy_ = true;
+  After(RandomPause(kYieldRoundTrips), [this] {
+    busy_ = false;
+    changed_(Cause::kOther);
+  });
 }
 
 // A write applies only at the revision that it expects, so any later state settles it.
@@ -113,21 +129,21 @@ void CachedRecord::Learn(const Record& record) {
   if (corrupt_) value_.Clear();
 }
 
-void CachedRecord::Succeed(const Sent& sent, bool wrote) {
+void CachedRecord::Succeed(const Sent& sent, Cause cause) {
   fresh_through_ = sent.number;
   fresh_at_ = sent.at;
   failures_ = 0;
   trouble_.clear();
   busy_ = false;
-  changed_(wrote);
+  changed_(cause);
 }
 
-void CachedRecord::Fail(std::string trouble, bool wrote) {
+void CachedRecord::Fail(std::string trouble, Cause cause) {
   trouble_ = trouble.empty() ? "it cannot be reached" : std::move(trouble);
   const Duration pause_max = std::max(kStoreBackoffMax, context_.spacing);
-  After(std::min(Doubled(kStoreBackoffMin, failures_++), pause_max), [this, wrote] {
+  After(std::min(Doubled(kStoreBackoffMin, failures_++), pause_max), [this, cause] {
     busy_ = false;
-    changed_(wrote);
+    changed_(cause);
   });
 }
 
@@ -138,7 +154,7 @@ void CachedRecord::Watch() {
       Table::kControl, key_, Posted([this](const WatchEvent& event) {
         if (event.kind != WatchEvent::Kind::kPut || event.record.revision <= revision_) return;
         Learn(event.record);
-        changed_(false);
+        changed_(Cause::kOther);
       }));
 }
 

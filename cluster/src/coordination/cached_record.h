@@ -22,9 +22,13 @@ namespace quern::cluster {
 
 class CachedRecord {
  public:
-  // Called when the record is no longer busy, or a watch has changed it. `wrote`: after a Write(),
-  // whatever became of it.
-  using Changed = std::function<void(bool wrote)>;
+  enum class Cause : uint8_t {
+    kApplied,  // a write was applied
+    kTried,    // a write was not, or may have been
+    kOther,
+  };
+  // Called when the record is no longer busy, or a watch has changed it.
+  using Changed = std::function<void(Cause)>;
 
   // `value` receives each newer state, and must outlive this object.
   CachedRecord(LockContext& context, std::string key, google::protobuf::MessageLite& value,
@@ -34,6 +38,10 @@ class CachedRecord {
   // Neither may be called while busy().
   void Read();
   void Write(const google::protobuf::MessageLite& next);
+
+  // Keeps the record busy for a few round trips. A process that writes without a pause always knows the
+  // revision first, and would never let the others in.
+  void Yield();
 
   // Begins to watch the record, unless the node has kElectionWatchesMax watches. Idempotent.
   void Watch();
@@ -47,6 +55,7 @@ class CachedRecord {
   // Returns LockContext::last_number as of the latest call that has told the record's state; 0 before.
   uint64_t fresh_through() const { return fresh_through_; }
   Time fresh_at() const { return fresh_at_; }
+  Duration round_trip() const { return round_trip_; }  // of the latest write
 
   // Returns true while a write with an unknown outcome may still be applied. Another write ends that.
   bool unsettled() const { return unsettled_at_.has_value(); }
@@ -69,8 +78,9 @@ class CachedRecord {
   void OnWritten(const Sent& sent, uint64_t expected, const Record& written,
                  const CasResult& result);
   void Learn(const Record& record);
-  void Succeed(const Sent& sent, bool wrote);
-  void Fail(std::string trouble, bool wrote);
+  void Succeed(const Sent& sent, Cause cause);
+  void Fail(std::string trouble, Cause cause);
+  Duration RandomPause(int round_trips_max) const;
   void After(Duration pause, std::function<void()> closure);
 
   LockContext& context_;
@@ -80,6 +90,7 @@ class CachedRecord {
   uint64_t revision_ = 0;
   uint64_t fresh_through_ = 0;
   Time fresh_at_ = Time::min();
+  Duration round_trip_{};
   std::optional<uint64_t> unsettled_at_;  // the revision that the unknown write expected
   bool busy_ = false;
   bool corrupt_ = false;

@@ -14,24 +14,27 @@ namespace quern::cluster {
 
 class CallWindow {
  public:
-  // Runs `call` now, or after those that wait. End() must follow when it is answered.
-  void Begin(std::function<void()> call) {
-    if (under_way_ == kLockCallsMax) return waiting_.push_back(std::move(call));
+  // Runs `call` now, or after those that wait. End() must follow when it is answered. Urgent calls come
+  // first, so that work which has begun ends before more begins.
+  void Begin(bool urgent, std::function<void()> call) {
+    if (under_way_ == kLockCallsMax) return (urgent ? urgent_ : others_).push_back(std::move(call));
     ++under_way_;
     call();
   }
 
   void End() {
     --under_way_;
-    if (waiting_.empty()) return;
-    std::function<void()> next = std::move(waiting_.front());
-    waiting_.pop_front();
-    Begin(std::move(next));
+    auto& waiting = urgent_.empty() ? others_ : urgent_;
+    if (waiting.empty()) return;
+    std::function<void()> next = std::move(waiting.front());
+    waiting.pop_front();
+    Begin(/*urgent=*/true, std::move(next));
   }
 
  private:
   int under_way_ = 0;
-  std::deque<std::function<void()>> waiting_;
+  std::deque<std::function<void()>> urgent_;
+  std::deque<std::function<void()>> others_;
 };
 
 }  // namespace quern::cluster

@@ -14,7 +14,7 @@ namespace {
 
 std::string WhyTaken(const LockState& state) {
   const std::vector<LockHolder>& holders = state.info.holders;
-  if (holders.empty()) return "other callers are ahead in its queue";
+  if (holders.empty()) return "other callers are ahead, or the time was too short to take it";
   std::string text = absl::StrCat("it is held by ", state.is_own ? "a guard on this node, " : "",
                                   holders.front().node);
   if (holders.size() > 1) absl::StrAppend(&text, " and ", holders.size() - 1, " more");
@@ -27,9 +27,9 @@ LockAgent::LockAgent(LockContext& context, const KeySpace& keys, const LockName&
     : context_(context),
       name_(name),
       lock_(context, keys.Key(name.type(), name.text), lock_value_,
-            [this](bool wrote) { OnLockChanged(wrote); }),
+            [this](Cause cause) { OnLockChanged(cause); }),
       queue_(context, keys.Key(std::string(name.type()) + "_queue", name.text), queue_value_,
-             [this](bool wrote) { OnQueueChanged(wrote); }) {}
+             [this](Cause cause) { OnQueueChanged(cause); }) {}
 
 void LockAgent::Add(std::shared_ptr<LockRequest> request) {
   const uint64_t number = callers_.Add(std::move(request));
@@ -70,15 +70,16 @@ bool LockAgent::only_holds() const {
 
 // A releaser writes the lock and then reads the queue, and a waiter writes the queue and then reads the
 // lock. So at least one of the two sees the other's write, as in Dekker's algorithm.
-void LockAgent::OnLockChanged(bool wrote) {
+void LockAgent::OnLockChanged(Cause cause) {
   const bool is_full =
       !lock_value_.grants().empty() && lock_value_.grants(0).claim().permits() == 0;
-  if (wrote && !is_full) queue_wanted_through_ = ++context_.last_number;
+  if (cause != Cause::kOther && !is_full) queue_wanted_through_ = ++context_.last_number;
   Step();
 }
 
-void LockAgent::OnQueueChanged(bool wrote) {
-  if (wrote) lock_wanted_through_ = ++context_.last_number;
+void LockAgent::OnQueueChanged(Cause cause) {
+  if (cause != Cause::kOther) lock_wanted_through_ = ++context_.last_number;
+  if (cause == Cause::kApplied) queue_.Yield();
   Step();
 }
 
@@ -105,6 +106,9 @@ void LockAgent::Step() {
         "its record " + lock_.key() + " is corrupt; use another name, or delete it";
     callers_.Refuse({absl::DataLossError(why)}, lock_.fresh_through());
   }
+  // The first waiters are the oldest, so under overload they would get their grants just too late.
+  callers_.DropExpiring(TimeAfter(context_.node.clock.Now(), 2 * lock_.round_trip()),
+                        known_through());
   const bool may_grant = impediment.ok() && lock_.fresh_through() != 0 && !lock_.corrupt();
   const LockSituation situation = Situation();
   const LockPlan plan = PlanLock(

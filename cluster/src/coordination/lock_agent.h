@@ -40,6 +40,8 @@ class LockAgent {
   bool only_holds() const;
 
  private:
+  using Cause = CachedRecord::Cause;
+
   // The first waiter, while it could take the lock and does not.
   struct Stall {
     uint64_t revision = 0;
@@ -54,8 +56,8 @@ class LockAgent {
   void Answer(const LockSituation& situation, const LockPlan& plan, const Status& impediment);
   LockState StateOf(const LockSituation& situation) const;
   Status Trouble() const;
-  void OnLockChanged(bool wrote);
-  void OnQueueChanged(bool wrote);
+  void OnLockChanged(Cause cause);
+  void OnQueueChanged(Cause cause);
   uint64_t known_through() const { return std::min(lock_.fresh_through(), queue_.fresh_through()); }
   bool is_quiet() const { return !lock_.busy() && !queue_.busy(); }
 

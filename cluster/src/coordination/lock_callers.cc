@@ -104,6 +104,18 @@ void LockCallers::RefuseTries(const Status& why, uint64_t through,
   }
 }
 
+void LockCallers::DropExpiring(Time time, uint64_t through) {
+  // A single caller keeps its chance, because it delays no other one.
+  while (wishes_.size() > 1) {
+    const auto& [number, wish] = *wishes_.begin();
+    if (number > through || !wish.queues || requests_.at(number)->terms().deadline >= time) return;
+    const auto lasting = std::make_shared<Obstacle>();
+    lasting->Set(absl::DeadlineExceededError("other callers were ahead for the whole time"));
+    requests_.at(number)->Accept(lasting);
+    Remove(uint64_t{number}, {});
+  }
+}
+
 void LockCallers::Publish(const LockState& state, uint64_t through) {
   std::erase_if(readings_, [&](const auto& entry) {
     const std::shared_ptr<LockReading> reading = entry.second.lock();
@@ -114,8 +126,9 @@ void LockCallers::Publish(const LockState& state, uint64_t through) {
   });
 }
 
-void LockCallers::Lose(const Status& why, bool lapse) {
+void LockCallers::Lose(const Status& why, bool lapse, uint64_t through) {
   for (const uint64_t number : held_) {
+    if (number > through) break;
     if (requests_.at(number)->Lose(why) && lapse) ++context_.counts->lost;
   }
 }

@@ -33,11 +33,14 @@ class LockCallers {
   void Refuse(const Dismissal& dismissal, uint64_t through = UINT64_MAX);
   void RefuseTries(const Status& why, uint64_t through, const std::set<uint64_t>& granted);
 
+  // Forgets the first waiting calls, up to a number, that end before `time`. They wait until then.
+  void DropExpiring(Time time, uint64_t through);
+
   // Gives the state to the readings up to a number.
   void Publish(const LockState& state, uint64_t through);
 
-  // Tells all holders to stop. `lapse`: the node did not intend that.
-  void Lose(const Status& why, bool lapse);
+  // Tells the holders up to a number to stop. `lapse`: the node did not intend that.
+  void Lose(const Status& why, bool lapse, uint64_t through = UINT64_MAX);
   void DismissAll(const Dismissal& dismissal);
 
   // Ends candidacies that are no longer eligible, and forgets readings that nobody has any more.

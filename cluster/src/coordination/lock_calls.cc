@@ -110,6 +110,7 @@ StatusOr<LockGuard> AcquireLock(System& system, LockRequest::Terms terms,
   if (Status valid = CheckTerms(terms); !valid.ok()) return About(call, terms.name, valid);
   Patience patience = PatienceOf(system, options.timeout);
   patience.stop = options.stop;
+  terms.deadline = patience.deadline;
   StatusOr<LockGuard> guard = AcquireOnAnyNode(terms, patience, options.require_quorum);
   if (!guard.ok()) return About(call, terms.name, guard.status());
   return guard;

@@ -42,7 +42,11 @@ Dismissal LockRequest::AwaitGrant(const Patience& patience) {
   bool granted = false;
   monitor_.Update([&] {
     granted = token_.has_value();
-    if (!granted && end_.why.ok()) end_.why = WhyUnanswered(end, obstacle_);
+    if (!granted && end_.why.ok()) {
+      end_.why = WhyUnanswered(end, obstacle_);
+      // A call that does not wait for the holder has waited for the control plane.
+      if (!terms_.queues && absl::IsDeadlineExceeded(end_.why)) end_.why = Obstacle().Get();
+    }
     result = end_;
   });
   if (granted) return {};
@@ -146,9 +150,7 @@ Dismissal LockReading::Await(const Patience& patience,
     }
     if (!end_.why.ok()) return end_;
     Status why = WhyUnanswered(end, obstacle_);
-    if (state_ && absl::IsDeadlineExceeded(why)) {
-      why = absl::DeadlineExceededError("nothing has changed");
-    }
+    if (absl::IsDeadlineExceeded(why)) why = absl::DeadlineExceededError("there was no event");
     return {why};
   });
 }

@@ -62,7 +62,9 @@ class Obstacle {
 
  private:
   Monitor monitor_;
-  Status why_ = absl::UnavailableError("the control plane has not answered");
+  Status why_ = absl::UnavailableError(
+      "no answer within the timeout: the control plane is away or slow, or this node has very many "
+      "calls for locks under way");
 };
 
 // Why a node does not serve a call any more.
@@ -80,6 +82,7 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
     bool queues = true;
     std::string value{};
     std::function<bool()> eligible{};
+    Time deadline = kNever;
   };
 
   // `withdraw` tells the executor that the caller has given up the request or the grant.

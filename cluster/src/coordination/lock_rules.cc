@@ -43,6 +43,12 @@ class LockPlanner {
   LockPlan Plan() && {
     KeepLiveGrants();
     if (ServeQueue()) ServeNewcomers();
+    // Places that were given up keep the next waiter from the lock. A write to the lock ends them sooner
+    // than one to the queue, for which all arrivals compete.
+    if (plan_.due && abandoned_ > plan_.lock.served()) {
+      plan_.lock.set_served(abandoned_);
+      plan_.needs_write = true;
+    }
     return std::move(plan_);
   }
 
@@ -67,9 +73,13 @@ class LockPlanner {
   bool ServeQueue() {
     std::set<std::string_view> passed;
     for (const v1::LockQueue::Waiter& waiter : situation_.queue.waiters()) {
-      if (!StillWaits(situation_, waiter)) continue;
+      const bool is_own = waiter.claim().process_id() == situation_.process;
+      if (!StillWaits(situation_, waiter)) {
+        if (is_own && !plan_.due) abandoned_ = waiter.ticket();
+        continue;
+      }
       if (!occupancy_.Fits(waiter.claim())) return false;
-      if (waiter.claim().process_id() == situation_.process) {
+      if (is_own) {
         if (!Grant(waiter.claim().number())) return false;
         plan_.lock.set_served(waiter.ticket());
         continue;
@@ -102,6 +112,7 @@ class LockPlanner {
   const GrantLimits& limits_;
   LockPlan plan_;
   Occupancy occupancy_;
+  uint64_t abandoned_ = 0;  // the last own ticket before the first waiter of another process
 };
 
 }  // namespace

@@ -121,16 +121,24 @@ void LockTable::OnView(const ViewPtr& view) {
   context_.members.clear();
   for (const Member& member : view->members) context_.members.insert(ToBytes(member.process_id));
   const Member* const self = view->Find(context_.node.process);
-  if (self == nullptr) return;  // the end of the lease follows
+  if (self == nullptr || end_) return;  // the end of the lease follows
   Attach();
-  if (self->departs() && !std::exchange(departs_, true)) {
-    for (auto& [key, agent] : agents_) {
-      if (!agent.name().is_election) continue;
-      agent.callers().Refuse({Leaving()});
-      agent.callers().Lose(absl::AbortedError(Leaving().message()), /*lapse=*/false);
-    }
-  }
+  if (self->departs() && !std::exchange(departs_, true)) Hurry(0);
   RefreshAll();
+}
+
+// A grain whose handler holds a lock or waits for one cannot move. So while the node leaves, a call for a
+// lock gets one or two turns, and one for an election none.
+void LockTable::Hurry(uint64_t through) {
+  for (auto& [key, agent] : agents_)
+    Evacuate(agent, agent.name().is_election ? UINT64_MAX : through);
+  hurry_ = context_.node.executor.PostAfter(context_.turn(),
+                                            [this, older = context_.last_number] { Hurry(older); });
+}
+
+void LockTable::Evacuate(LockAgent& agent, uint64_t through) const {
+  agent.callers().Refuse({Leaving()}, through);
+  agent.callers().Lose(absl::AbortedError(Leaving().message()), /*lapse=*/false, through);
 }
 
 void LockTable::OnServingUntil(Time until) {
@@ -176,10 +184,7 @@ bool LockTable::GiveUp() {
   if (!gave_up_at_) {
     gave_up_at_ = now;
     service_.Detach(port_.get(), {Leaving()});
-    for (auto& [key, agent] : agents_) {
-      agent.callers().Refuse({Leaving()});
-      agent.callers().Lose(absl::AbortedError(Leaving().message()), /*lapse=*/false);
-    }
+    for (auto& [key, agent] : agents_) Evacuate(agent, UINT64_MAX);
   }
   const auto held = std::ranges::find_if(
       agents_, [](auto& entry) { return entry.second.callers().has_holders(); });
@@ -203,7 +208,7 @@ void LockTable::End(const Dismissal& dismissal) {
   for (auto& [key, agent] : agents_) agent.callers().DismissAll(dismissal);
   agents_.clear();
   ticking_.clear();
-  for (const Executor::TimerId timer : {tick_, lapse_}) {
+  for (const Executor::TimerId timer : {tick_, lapse_, hurry_}) {
     if (timer != 0) context_.node.executor.Cancel(timer);
   }
 }

@@ -22,7 +22,7 @@ class LockTable {
   LockTable(LockService& service, LockNode node);
   ~LockTable();
 
-  // As those of MembershipObserver. A member that is leaving gives up its elections at once.
+  // As those of MembershipObserver.
   void OnView(const ViewPtr& view);
   void OnServingUntil(Time until);
   void OnEvicted(const Status& why);
@@ -52,6 +52,8 @@ class LockTable {
   void Attach();
   void End(const Dismissal& dismissal);
   void Lapse();
+  void Hurry(uint64_t through);
+  void Evacuate(LockAgent& agent, uint64_t through) const;
   void RefreshAll();
   void KeepTicking(const std::string& key);
   void Tick();
@@ -67,6 +69,7 @@ class LockTable {
   std::set<std::string> ticking_;            // the agents that do more than hold
   Executor::TimerId tick_ = 0;
   Executor::TimerId lapse_ = 0;
+  Executor::TimerId hurry_ = 0;
   bool frozen_ = false;
   bool departs_ = false;
   std::optional<Time> gave_up_at_;

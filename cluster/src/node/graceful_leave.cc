@@ -34,6 +34,16 @@ void GracefulLeave::Leave(Done done) {
   });
 }
 
+Status GracefulLeave::Explain(const Status& result) const {
+  if (!absl::IsDeadlineExceeded(result) || since_ == 0) return result;
+  const std::vector<ActivationInfo> here = context_.port.Activations();
+  if (here.empty()) return result;
+  return absl::DeadlineExceededError("node " + context_.options.node_id +
+                                     " could not leave in time: " + std::to_string(here.size()) +
+                                     " grains have not ended, such as " +
+                                     here.front().id.ToString() + "; a handler may still run");
+}
+
 void GracefulLeave::DeactivateAll(const std::vector<ActivationInfo>& activations) {
   for (const ActivationInfo& activation : activations) {
     context_.port.Deactivate(

@@ -7,6 +7,7 @@
 #ifndef QUERN_CLUSTER_SRC_NODE_GRACEFUL_LEAVE_H_
 #define QUERN_CLUSTER_SRC_NODE_GRACEFUL_LEAVE_H_
 
+#include <atomic>
 #include <functional>
 #include <optional>
 #include <vector>
@@ -49,6 +50,10 @@ class GracefulLeave {
   // Returns true if the node was evicted or is no longer in the view.
   bool IsOut() const;
 
+  // Returns the result of a leave, which names a grain if the time has run out while that was busy.
+  // Thread-safe.
+  Status Explain(const Status& result) const;
+
   // Takes no further steps, because the node is being destroyed.
   void Stop() { stopped_ = true; }
 
@@ -62,10 +67,10 @@ class GracefulLeave {
   NodeContext& context_;
   const Parts parts_;
   std::vector<Done> waiting_;
-  uint64_t since_ = 0;             // the view in which this member started to leave
-  bool retired_ = false;           // no new activations are started here
-  std::function<bool()> sent_on_;  // set once drained: calls that waited have been sent on
-  std::optional<Status> closed_;   // the result of Membership::Close()
+  std::atomic<uint64_t> since_{0};  // the view in which this member started to leave
+  bool retired_ = false;            // no new activations are started here
+  std::function<bool()> sent_on_;   // set once drained: calls that waited have been sent on
+  std::optional<Status> closed_;    // the result of Membership::Close()
   bool stopped_ = false;
 };
 

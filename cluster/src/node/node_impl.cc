@@ -276,7 +276,7 @@ Status NodeImpl::LeaveWithin(Duration timeout) {
       done(left);
     });
   };
-  if (!context_.io->OnIoThread()) return RunOnExecutor(timeout, leave);
+  if (!context_.io->OnIoThread()) return leave_->Explain(RunOnExecutor(timeout, leave));
   // This is on_evicted or an observer of views. The node cannot continue before the callback
   // returns.
   if (leave_->IsOut()) return absl::OkStatus();

@@ -210,6 +210,7 @@ TEST_F(ElectionTest, NoSplitOfThreeToNineNodesHasTwoScopes) {
       for (int node = 0; node < cut; ++node) side.push_back(node);
       const auto two_run = [&] { return reigns_->running.size() > 1; };
 
+      cluster().RunFor(3s);  // each lease then names the full view
       cluster().Partition(side);
       for (const int node : side) cluster().store().CutOff(TestCluster::NameOf(node), true);
       EXPECT_FALSE(cluster().RunUntil(two_run, 25s)) << cut << " of " << nodes;

@@ -12,6 +12,18 @@ using namespace std::chrono_literals;
 using cluster::EmbeddedFate;
 using cluster::Table;
 
+struct SitterApi : Protocol<void(std::string)> {
+  static constexpr std::string_view kKind = "sitter";
+};
+
+// Its handler waits for a lock, and then keeps it until it is told to stop.
+struct Sitter : Grain<SitterApi> {
+  void On(const std::string& name, Context& context) {
+    const auto guard = ClusterLock(context.system(), name).Acquire({.timeout = kForEver});
+    if (guard.ok()) guard->HoldFor(kForEver).IgnoreError();
+  }
+};
+
 class LockFaultTest : public LockWorld {
  protected:
   // Overwrites or deletes the record whose key ends so, as an operator might.
@@ -189,6 +201,36 @@ TEST_F(LockFaultTest, AGuardThatIsNeverReleasedDelaysALeaveByAFifthOfTheLeaseAnd
   cluster_.reset();
   EXPECT_THAT(guard.HoldFor(1h), StatusIs(Code::kAborted));
   EXPECT_THAT(guard.Release(), IsOk());
+}
+
+TEST_F(LockFaultTest, GrainsThatHoldOrWaitForEverDelayALeaveByOneTurn) {
+  kinds_ = {KindOf<Sitter>({.placement = {.strategy = PlacementStrategy::kLocal}})};
+  Start();
+  const LockGuard elsewhere = Lock(1, "y").Acquire().value();
+  for (const std::string name : {"x", "y"}) system(0).Grain<SitterApi>(name).Tell(name);
+  cluster().RunFor(1s);
+  const Attempt next = Queue(2);
+  const Time began = Now();
+
+  EXPECT_THAT(cluster().Stop(0), IsOk());
+
+  EXPECT_LT(Now() - began, 3s);
+  EXPECT_THAT(Finish(next), IsOk());
+}
+
+TEST_F(LockFaultTest, AHolderKeepsItsLockThroughTenMinutesWithoutTheControlPlane) {
+  Start();
+  LockGuard guard = Lock(0).Acquire().value();
+  const Attempt waiter = Queue(1);
+
+  SetOutage(true);
+  cluster().RunFor(10min);
+  SetOutage(false);
+  cluster().RunFor(1min);
+
+  EXPECT_THAT(guard.status(), IsOk());
+  guard = LockGuard();
+  EXPECT_THAT(Finish(waiter), IsOk());
 }
 
 TEST_F(LockFaultTest, ALongLeaseSlowsNeitherWaitersNorALeave) {

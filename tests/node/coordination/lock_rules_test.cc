@@ -6,6 +6,7 @@
 #include <absl/strings/escaping.h>
 
 #include "quern/cluster/lock_limits.h"
+#include "quern/runtime/random.h"
 
 namespace quern::cluster {
 namespace {
@@ -102,6 +103,47 @@ TEST_F(LockRulesTest, AFullQueueTakesWaitersAgainWhenSomeWereServed) {
   EXPECT_TRUE(plan.needs_write);
   EXPECT_EQ(plan.queue.waiters_size(), kLockQueueMax);
   EXPECT_EQ(plan.queue.waiters(kLockQueueMax - 1).claim().process_id(), "self");
+}
+
+// Records are written by other processes and versions, so they may have any contents.
+TEST_F(LockRulesTest, NoRecordMakesItRemoveALiveGrantOrShareAnExclusiveOne) {
+  const std::unique_ptr<Random> random = SeededRandom(1);
+  const auto any_claim = [&] {
+    const char* const processes[] = {"self", "other", "gone", ""};
+    v1::LockClaim claim = Claim(processes[random->Below(4)], random->Below(4),
+                                static_cast<uint32_t>(random->Below(4) - 1));
+    claim.set_capacity(static_cast<uint32_t>(random->Below(4) - 1));
+    return claim;
+  };
+  const auto is_live = [](const v1::LockGrant& grant) {
+    return grant.claim().process_id() == "other";
+  };
+  const auto is_exclusive = [](const v1::LockGrant& grant) { return grant.claim().permits() == 0; };
+  int grants = 0;
+  for (int round = 0; round < 20'000 && !HasFailure(); ++round) {
+    lock_.Clear();
+    queue_.Clear();
+    wishes_.clear();
+    lock_.set_served(random->Below(4) - 1);
+    for (uint64_t i = random->Below(3); i > 0; --i) Hold(any_claim());
+    for (uint64_t i = random->Below(3); i > 0; --i) Wish(random->Below(4), any_claim().permits());
+    for (uint64_t i = random->Below(5); i > 0; --i) {
+      queue_.set_last_ticket(random->Below(5) - 2);
+      Enqueue(any_claim());
+    }
+
+    const LockPlan plan = Plan(random->Below(3));
+    const QueuePlan queue = PlanQueue(Situation(), plan.granted, UINT64_MAX);
+
+    EXPECT_EQ(std::ranges::count_if(plan.lock.grants(), is_live),
+              std::ranges::count_if(lock_.grants(), is_live));
+    EXPECT_LE(queue.queue.waiters_size(), queue_.waiters_size() + std::ssize(wishes_));
+    if (plan.granted.empty()) continue;
+    ++grants;
+    EXPECT_TRUE(plan.lock.grants_size() == 1 ||
+                std::ranges::none_of(plan.lock.grants(), is_exclusive));
+  }
+  EXPECT_GT(grants, 1'000);
 }
 
 TEST_F(LockRulesTest, StoredBytesDoNotChange) {

@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "quern/election.h"
 #include "quern/locks.h"
@@ -48,8 +49,9 @@ class LockWorld : public ::testing::Test {
       node.expected_members = expected_members_;
       node.lease = lease_;
     };
-    cluster_.emplace(TestClusterOptions{.seed = seed, .nodes = nodes, .configure = configure},
-                     std::source_location::current());
+    cluster_.emplace(
+        TestClusterOptions{.seed = seed, .nodes = nodes, .kinds = kinds_, .configure = configure},
+        std::source_location::current());
   }
 
   TestCluster& cluster() { return *cluster_; }
@@ -91,6 +93,7 @@ class LockWorld : public ::testing::Test {
     }
   }
 
+  std::vector<HostedKind> kinds_;
   int expected_members_ = 0;
   Duration lease_ = ClusterNodeOptions().lease;
   std::optional<TestCluster> cluster_;

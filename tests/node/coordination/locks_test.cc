@@ -100,6 +100,37 @@ TEST_F(LockTest, AWaiterThatGivesUpNamesTheHolderAndLeavesTheQueue) {
   EXPECT_THAT(Finish(patient, 30ms), IsOk());
 }
 
+TEST_F(LockTest, CallersThatMostlyTimeOutKeepItBusyAndNoNodeStarves) {
+  const auto grants_per_node = [&](int callers, Duration timeout) {
+    Start();
+    const auto grants = std::make_shared<std::vector<int>>(3);
+    for (int i = 0; i < 3 * callers; ++i) {
+      Go(i % 3, [lock = Lock(i % 3), grants, node = i % 3, timeout, i] {
+        const std::unique_ptr<Random> random = SeededRandom(static_cast<uint64_t>(i));
+        while (SleepFor(random->Below(20'000) * 1us).ok()) {
+          const StatusOr<LockGuard> guard = lock.Acquire({.timeout = timeout});
+          if (guard.ok() && SleepFor(2ms).ok()) ++(*grants)[node];
+        }
+      });
+    }
+    cluster().RunFor(5s);
+    return *grants;
+  };
+  const int patient = std::ranges::min(grants_per_node(8, 10s));
+
+  EXPECT_THAT(grants_per_node(8, 50ms), ::testing::Each(::testing::Gt(patient / 3)));
+  EXPECT_THAT(grants_per_node(64, 300ms), ::testing::Each(::testing::Gt(patient / 3)));
+  EXPECT_THAT(grants_per_node(1, 20ms), ::testing::Each(::testing::Gt(patient / 3)));
+}
+
+TEST_F(LockTest, ATryWhoseTimeIsTooShortBlamesNoHolder) {
+  Start();
+  ASSERT_THAT(Lock(0).Acquire()->Release(), IsOk());
+
+  EXPECT_THAT(Lock(0).TryAcquire({.timeout = 1us}),
+              StatusIs(Code::kUnavailable, HasSubstr("timeout")));
+}
+
 TEST_F(LockTest, ZeroAndNegativeTimeoutsTryOnce) {
   Start();
   for (const Duration timeout : {Duration::zero(), Duration(-1s), Duration::min()}) {
