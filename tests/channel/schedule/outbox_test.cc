@@ -4,16 +4,10 @@
 
 #include <absl/strings/escaping.h>
 
-#include "one_process.h"
+#include "outbox_fixture.h"
 #include "quern/runtime/fiber_group.h"
 
 namespace quern::schedule_test {
-
-// Runs a function of the test in a handler.
-struct Run {};
-struct DeskApi : Protocol<void(Run)> {
-  static constexpr std::string_view kKind = "desk";
-};
 
 struct SlowCounterApi : Protocol<Confirmation(Batch<Sold>)> {
   static constexpr std::string_view kKind = "slow";
@@ -30,17 +24,6 @@ using testing::IsOk;
 using testing::IsOkAndHolds;
 using testing::StatusIs;
 
-using DeskState = StateWithOutbox<std::string, Sold>;
-using Script = std::function<Status(DeskState&)>;
-
-struct Desk : Grain<DeskApi> {
-  explicit Desk(Script* its_script) : script(its_script) {}
-  Status On(const Run&) { return (*script)(text); }
-
-  Script* script;
-  DeskState text{this};
-};
-
 // Counts its messages, and takes 20 ms for each batch.
 struct SlowCounter : Grain<SlowCounterApi> {
   explicit SlowCounter(int* its_count) : count(its_count) {}
@@ -51,47 +34,6 @@ struct SlowCounter : Grain<SlowCounterApi> {
 
   int* count;
   Marks marks{10};
-};
-
-class OutboxTest : public OneProcess {
- protected:
-  OutboxTest() { Start(); }
-  ~OutboxTest() override { Crash(); }
-
-  void Host() override {
-    ASSERT_THAT(system_->Host<Book>(), IsOk());
-    ASSERT_THAT(system_->Host<Desk>({}, &script_), IsOk());
-    if (hosts_tills_) {
-      ASSERT_THAT(system_->Host<Till>(till_options_), IsOk());
-    }
-    ASSERT_THAT(HostSchedules(*system_), IsOk());
-  }
-
-  Ref<TillApi> till() { return system_->Grain<TillApi>("t"); }
-  Ref<BookApi> book(const std::string& key = "main") { return system_->Grain<BookApi>(key); }
-  Ref<BookApi> absent() { return system_->Grain<BookApi>("main", "absent"); }
-
-  std::vector<int64_t> Booked(const std::string& key = "main") {
-    return book(key).Ask(GetSales{}).value()["t"];
-  }
-
-  Status AtDesk(Script script) {
-    script_ = std::move(script);
-    return system_->Grain<DeskApi>("t").Ask(schedule_test::Run{});
-  }
-  std::string DeskText() {
-    std::string text;
-    EXPECT_THAT(AtDesk([&](DeskState& state) {
-                  text = state.exists() ? *state : "(none)";
-                  return absl::OkStatus();
-                }),
-                IsOk());
-    return text;
-  }
-
-  bool hosts_tills_ = true;
-  GrainOptions till_options_;
-  Script script_;
 };
 
 TEST_F(OutboxTest, MessagesArriveInOrderAndLeaveNothingBehind) {
