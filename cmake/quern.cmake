@@ -28,6 +28,9 @@ if(QUERN_SANITIZE)
                          -fno-omit-frame-pointer)
   target_link_options(quern_options INTERFACE -fsanitize=${QUERN_SANITIZE})
 endif()
+if(QUERN_SANITIZE_SOURCES)
+  target_link_options(quern_options INTERFACE -fsanitize=address,undefined)
+endif()
 if(QUERN_SANITIZE MATCHES "thread")
   # Debian's abseil is not built for ThreadSanitizer: the program's calls of its locks go through tsan_absl.cc.
   add_library(quern_tsan_absl STATIC ${CMAKE_CURRENT_LIST_DIR}/tsan_absl.cc)
@@ -65,6 +68,19 @@ function(quern_left_out result)
   endforeach()
 endfunction()
 
+# Instruments those of the sources that QUERN_SANITIZE_SOURCES names by their paths in the checkout. All others are compiled as for the
+# release, so the compiler cache has them. Stacks are not checked, because the fibers of such a build do not announce their switches.
+function(quern_sanitize_chosen)
+  foreach(source ${ARGN})
+    cmake_path(ABSOLUTE_PATH source OUTPUT_VARIABLE path)
+    cmake_path(RELATIVE_PATH path BASE_DIRECTORY ${PROJECT_SOURCE_DIR})
+    if(path IN_LIST QUERN_SANITIZE_SOURCES)
+      set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all
+                                                    --param=asan-stack=0 -Wno-error)
+    endif()
+  endforeach()
+endfunction()
+
 # quern_cc_library(NAME n [INCLUDE dir] [HDRS ..] [SRCS ..] [DEPS ..] [PRIVATE_DEPS ..] [PRECOMPILE ..] [INTERNAL])
 # INCLUDE is the public include root (default: include). src/ stays private. PRECOMPILE: headers that most sources include; users,
 # who compile a library once, wait half as long. INTERNAL: for this project's own tests.
@@ -82,6 +98,7 @@ function(quern_cc_library)
   quern_installed_deps(private_deps ${A_PRIVATE_DEPS})
   if(A_SRCS)
     add_library(${target} STATIC ${A_SRCS})
+    quern_sanitize_chosen(${A_SRCS})
     set(scope PUBLIC)
     target_include_directories(${target} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/src)
     target_compile_options(${target} PRIVATE $<TARGET_PROPERTY:quern_options,INTERFACE_COMPILE_OPTIONS> ${QUERN_LIBRARY_OPTIONS})
