@@ -113,6 +113,9 @@ TEST_F(LockTest, CallersThatMostlyTimeOutKeepItBusyAndNoNodeStarves) {
         }
       });
     }
+    cluster().RunFor(
+        15s);  // the callers of a node begin as one block of the queue, and spread slowly
+    *grants = {0, 0, 0};
     cluster().RunFor(5s);
     return *grants;
   };
