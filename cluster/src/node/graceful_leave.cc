@@ -36,7 +36,10 @@ void GracefulLeave::Leave(Done done) {
 
 Status GracefulLeave::Explain(const Status& result) const {
   if (!absl::IsDeadlineExceeded(result) || since_ == 0) return result;
-  const std::vector<ActivationInfo> here = context_.port.Activations();
+  std::vector<ActivationInfo> here = context_.port.Activations();
+  // Later activations have not been asked to end yet.
+  std::erase_if(here,
+                [this](const ActivationInfo& grain) { return grain.epoch.view_version >= since_; });
   if (here.empty()) return result;
   return absl::DeadlineExceededError("node " + context_.options.node_id +
                                      " could not leave in time: " + std::to_string(here.size()) +

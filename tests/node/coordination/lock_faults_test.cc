@@ -16,9 +16,10 @@ struct SitterApi : Protocol<void(std::string)> {
   static constexpr std::string_view kKind = "sitter";
 };
 
-// Its handler waits for a lock, and then keeps it until it is told to stop.
+// Its handler waits for a lock, and then keeps it until it is told to stop. Without a name it sleeps.
 struct Sitter : Grain<SitterApi> {
   void On(const std::string& name, Context& context) {
+    if (name.empty()) return SleepFor(1h).IgnoreError();
     const auto guard = ClusterLock(context.system(), name).Acquire({.timeout = kForEver});
     if (guard.ok()) guard->HoldFor(kForEver).IgnoreError();
   }
@@ -216,6 +217,15 @@ TEST_F(LockFaultTest, GrainsThatHoldOrWaitForEverDelayALeaveByOneTurn) {
 
   EXPECT_LT(Now() - began, 3s);
   EXPECT_THAT(Finish(next), IsOk());
+}
+
+TEST_F(LockFaultTest, ALeaveThatTimesOutNamesTheGrainThatHasNotEnded) {
+  kinds_ = {KindOf<Sitter>()};
+  Start(1);
+  system(0).Grain<SitterApi>("sleeper").Tell(std::string());
+  cluster().RunFor(1s);
+
+  EXPECT_THAT(cluster().Stop(0), StatusIs(Code::kDeadlineExceeded, HasSubstr("sitter/sleeper")));
 }
 
 TEST_F(LockFaultTest, AHolderKeepsItsLockThroughTenMinutesWithoutTheControlPlane) {
