@@ -29,8 +29,10 @@ class LockCallers {
   // `may_grant`, it also hands out the grants that the record has for waiting calls.
   void Reconcile(const v1::LockRecord& lock, uint64_t revision, bool may_grant);
 
-  // Refuses waiting calls up to a number, except those in `granted`: all, or only those that do not queue.
+  // Refuses the waiting calls and the readings up to a number.
   void Refuse(const Dismissal& dismissal, uint64_t through = UINT64_MAX);
+
+  // Refuses the calls up to a number that do not queue, except those in `granted`.
   void RefuseTries(const Status& why, uint64_t through, const std::set<uint64_t>& granted);
 
   // Forgets the first waiting calls, up to a number, that end before `time`. They wait until then.
@@ -43,7 +45,7 @@ class LockCallers {
   void Lose(const Status& why, bool lapse, uint64_t through = UINT64_MAX);
   void DismissAll(const Dismissal& dismissal);
 
-  // Ends candidacies that are no longer eligible, and forgets readings that nobody has any more.
+  // Ends candidacies that are no longer eligible, and forgets readings that their callers have dropped.
   void Review();
 
   void SetObstacle(Status why) { obstacle_->Set(std::move(why)); }

@@ -30,7 +30,7 @@ struct LockName {
   std::string text;
 };
 
-// The metrics of a System. Relaxed atomics would do; they guard no other data.
+// The metrics of a System. They guard no other data.
 struct LockCounts {
   std::atomic<int64_t> held{0};
   std::atomic<int64_t> waiting{0};
