@@ -105,6 +105,7 @@ quern_cc_library(
     include/quern/cluster/lock_limits.h
     include/quern/cluster/network_host.h
     include/quern/cluster/node.h
+    include/quern/cluster/node_extension.h
     include/quern/cluster/node_gossip_options.h
     include/quern/cluster/option_text.h
     include/quern/cluster/run_and_wait.h

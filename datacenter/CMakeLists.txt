@@ -2,6 +2,7 @@ quern_cc_library(
   NAME datacenter
   HDRS
     include/quern/datacenter/client.h
+    include/quern/datacenter/homes.h
     include/quern/datacenter/node.h
     include/quern/datacenter/registry.h
   SRCS

@@ -17,6 +17,7 @@ quern_cc_library(
     include/quern/runtime/grain_id.h
     include/quern/runtime/grain_info.h
     include/quern/runtime/grain_finder.h
+    include/quern/runtime/datacenter_choice.h
     include/quern/runtime/placement.h
     include/quern/runtime/headers.h
     include/quern/runtime/internal/edit_distance.h

@@ -114,6 +114,19 @@ void JoinDatacenter(quern::System& system, const quern::cluster::NodeOptions& cl
   auto reader = system.InDatacenter("us-east").Spawn<ReaderApi>("reader", arguments);
 }
 
+void FailOver(quern::datacenter::NodeOptions& options) {
+  quern::datacenter::HomeOptions homes;
+  homes.claims = true;
+  homes.successors = {"us-east", "us-west"};
+  options.homes = homes;
+}
+
+void Choose(quern::System& system) {
+  quern::Datacenter europe = system.In({.region = "eu"});  // the nearest one there
+  quern::Datacenter idle_gpus =
+      system.In({.labels = {"gpu=yes"}, .prefer = quern::Prefer::kLeastLoaded});
+}
+
 void Connect(ControlPlane* plane, const quern::datacenter::HomeRule& rule,
              const ReaderArguments& arguments) {
   quern::System system("launcher");

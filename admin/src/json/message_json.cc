@@ -193,7 +193,7 @@ StatusOr<std::unique_ptr<MessageJson>> MessageJson::For(const internal::WireForm
       json->type_ = json->pool_->FindMessageTypeByName(std::string(form.protobuf_name()));
       break;
     case Kind::kInteger:
-      json->type_ = pb::Int64Value::descriptor();
+      json->type_ = form.is_unsigned ? pb::UInt64Value::descriptor() : pb::Int64Value::descriptor();
       break;
     case Kind::kReal:
       json->type_ = pb::DoubleValue::descriptor();
@@ -233,7 +233,7 @@ StatusOr<std::string> MessageJson::Encode(std::string_view json) const {
   if (!bytes.ok() || is_message) return bytes;
   switch (kind_) {
     case Kind::kInteger:
-      return Encoded(Unwrapped<pb::Int64Value>(*bytes));
+      return Encoded(Unwrapped<pb::Int64Value>(*bytes));  // an unsigned one has the same bytes
     case Kind::kReal:
       return Encoded(Unwrapped<pb::DoubleValue>(*bytes));
     case Kind::kBool:
@@ -250,6 +250,9 @@ StatusOr<std::string> MessageJson::Decode(const std::string& bytes) const {
   if (kind_ == Kind::kInteger || kind_ == Kind::kBool || kind_ == Kind::kReal) {
     if (Status read = Codec<int64_t>::Decode(bytes, &integer); !read.ok()) return read;
     Codec<double>::Decode(bytes, &real).IgnoreError();
+  }
+  if (type_ == pb::UInt64Value::descriptor() && kind_ == Kind::kInteger) {
+    return std::to_string(static_cast<uint64_t>(integer));
   }
   if (kind_ == Kind::kInteger) return std::to_string(integer);
   if (kind_ == Kind::kBool) return integer != 0 ? "true" : "false";

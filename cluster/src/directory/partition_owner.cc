@@ -233,8 +233,25 @@ void PartitionOwner::Place(const GrainId& id, Entry& entry) {
     FailWaiters(entry, why);
     return Advance(id);  // removes the entry, which has no waiters now
   }
+  if (entry.term == 0 && core_.port->NeedsTerm(id)) return AskForTerm(id, entry);
   if (rule.chooser != nullptr) return AskChooser(id, entry, rule);
   PlaceOn(id, entry, *hosts_.Choose(id, rule, entry.waiters.front().asker));
+}
+
+// The term may be out of date when the host gets the order. The host then has no lease for it.
+void PartitionOwner::AskForTerm(const GrainId& id, Entry& entry) {
+  entry.choosing = true;
+  const uint64_t ticket = entry.ticket = ++last_ticket_;
+  core_.port->FindTerm(id, [this, id, ticket](const StatusOr<uint64_t>& term) {
+    Entry* const asked = Awaiting(id, ticket);
+    if (asked == nullptr) return;
+    asked->choosing = false;
+    if (term.ok()) asked->term = *term;
+    if (term.ok() || asked->waiters.empty()) return Advance(id);
+    v1::ActivationFailure failure;
+    ToProto(term.status(), &failure);
+    OnFailed(id, *asked, failure);
+  });
 }
 
 // A new view frees the entry, so an answer that counts belongs to the present one.
@@ -265,7 +282,7 @@ void PartitionOwner::PlaceOn(const GrainId& id, Entry& entry, const Member& host
   entry.phase = Phase::kOrdered;
   entry.ordered = core_.clock.Now();
   SetHost(entry, host.process_id,
-          {0, core_.view->control_plane_incarnation, core_.version(), counter_});
+          {entry.term, core_.view->control_plane_incarnation, core_.version(), counter_});
   Order(id, entry);
 }
 
@@ -446,6 +463,7 @@ void PartitionOwner::Free(Entry& entry) {
   entry.phase = Phase::kUnplaced;
   entry.ticket = ++last_ticket_;
   entry.confirmed = entry.choosing = false;
+  entry.term = 0;
   entry.claimed_gone = {};
 }
 

@@ -67,7 +67,8 @@ class PartitionOwner {
   struct Entry {
     Phase phase = Phase::kUnplaced;
     bool confirmed = false;  // kActive: the host has said that it serves
-    bool choosing = false;   // kUnplaced: the program's strategy is being asked
+    bool choosing = false;   // kUnplaced: the term or the program's strategy is being asked for
+    uint64_t term = 0;       // kUnplaced: of the grain's home, once it is known
     Epoch epoch;
     Epoch claimed_gone;           // kAsking: the epoch that a caller did not find there
     std::optional<Time> ordered;  // when the host was told to activate it; unset after use
@@ -88,6 +89,7 @@ class PartitionOwner {
   void Free(Entry& entry);  // the grain has no activation any more
 
   void Place(const GrainId& id, Entry& entry);
+  void AskForTerm(const GrainId& id, Entry& entry);
   void AskChooser(const GrainId& id, Entry& entry, const PlacementRule& rule);
   void PlaceOn(const GrainId& id, Entry& entry, const Member& host);
   void Order(const GrainId& id, Entry& entry);

@@ -167,6 +167,7 @@ void NodeImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
   };
   router_ =
       std::make_unique<MemberRouter>(context_, *caller_, *actors_, on_deactivated, directory_);
+  if (options_.extension != nullptr) options_.extension->Attach(*this);
 }
 
 Status NodeImpl::Join() {
@@ -199,6 +200,7 @@ void NodeImpl::BeginJoin(const Membership::Done& done) {
 }
 
 void NodeImpl::StartProtocols(const StoreIdentity& store) {
+  views_.SetStoreId(store.id);
   protocol_port_ = std::make_unique<ProtocolPort>(
       context_, system_, [this](uint64_t at_least) { membership_->OnHigherVersion(at_least); });
   DirectoryOptions directory;
@@ -397,6 +399,12 @@ void NodeImpl::OnFrozen(const Status& why) {
 
 void NodeImpl::Locate(const GrainId& id, const Epoch& stale, Time deadline,
                       std::function<void(StatusOr<Location>)> done) {
+  if (options_.extension == nullptr) return LocateInCluster(id, stale, deadline, std::move(done));
+  options_.extension->Locate(id, stale, deadline, std::move(done));
+}
+
+void NodeImpl::LocateInCluster(const GrainId& id, const Epoch& stale, Time deadline,
+                               std::function<void(StatusOr<Location>)> done) {
   if (directory_ == nullptr)
     return done(absl::UnavailableError("locate " + id.ToString() + ": not joined"));
   directory_->Locate(id, stale, deadline, std::move(done));
@@ -440,21 +448,31 @@ void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::Sys
     return;
   }
   if (RemoteActors::Handles(body.type)) return actors_->OnMessage(from, body, reply);
-  if (!IsMember(from)) {
-    if (body.type == v1::LocateRequest::descriptor()->full_name())
-      return LocateForOutsider(*directory_, *options_.clock, body, reply);
-    if (IsMembersRequest(body.type) && reply) {
-      if (context_.view != nullptr) return reply(AnswerMembersRequest(body, *context_.view));
-      return reply(absl::UnavailableError("node " + options_.node_id + " has not joined yet"));
-    }
-    if (reply) reply(absl::PermissionDeniedError(body.type + " is for members of the cluster"));
-    return;
-  }
+  if (!IsMember(from)) return OnOutsiderMessage(from, body, reply);
   if (Membership::Handles(body.type)) return membership_->OnMessage(from, body);
   if (LockTable::Handles(body.type)) return locks_->OnMessage(body, reply);
   if (GrainDirectory::Handles(body.type))
     return directory_->OnMessage(from, std::move(body), std::move(reply));
+  if (options_.extension != nullptr && options_.extension->OnMessage(from, body, reply)) return;
   if (reply) reply(absl::UnimplementedError("unknown system message " + body.type));
+}
+
+// Only a client is led on to other datacenters. Two nodes that disagree about a home would pass the
+// request back and forth.
+void NodeImpl::OnOutsiderMessage(const remoting::NodeIdentity& from,
+                                 const remoting::SystemBody& body, const ReplySystem& reply) {
+  if (body.type == v1::LocateRequest::descriptor()->full_name()) {
+    const bool is_client = from.role == remoting::NodeRole::kClient;
+    return LocateForOutsider(
+        std::bind_front(is_client ? &NodeImpl::Locate : &NodeImpl::LocateInCluster, this),
+        *options_.clock, body, reply);
+  }
+  if (IsMembersRequest(body.type) && reply) {
+    if (context_.view != nullptr) return reply(AnswerMembersRequest(body, *context_.view));
+    return reply(absl::UnavailableError("node " + options_.node_id + " has not joined yet"));
+  }
+  if (options_.extension != nullptr && options_.extension->OnMessage(from, body, reply)) return;
+  if (reply) reply(absl::PermissionDeniedError(body.type + " is for members of the cluster"));
 }
 
 void NodeImpl::OnSessionUp(const remoting::NodeIdentity& peer) {

@@ -30,6 +30,7 @@ class LockTable;
 
 class NodeImpl : public Node,
                  private Locator,
+                 private NodeInterior,
                  private remoting::NetworkHandler,
                  private MembershipObserver {
  public:
@@ -63,6 +64,13 @@ class NodeImpl : public Node,
   void Locate(const GrainId& id, const Epoch& stale, Time deadline,
               std::function<void(StatusOr<Location>)> done) override;
 
+  // NodeInterior
+  void LocateInCluster(const GrainId& id, const Epoch& stale, Time deadline,
+                       std::function<void(StatusOr<Location>)> done) override;
+  void ForgetLocations(const remoting::ProcessId& process) override {
+    caller_->ForgetProcess(process);
+  }
+
   // NetworkHandler
   // Never called, because OnBorrowedMessage() replaces it.
   void OnUserMessage(const remoting::NodeIdentity&, remoting::UserMessage, ReplyUser) override {}
@@ -84,6 +92,8 @@ class NodeImpl : public Node,
   void OnEvicted(const Status& why) override;
   void OnFrozen(const Status& why) override;
 
+  void OnOutsiderMessage(const remoting::NodeIdentity& from, const remoting::SystemBody& body,
+                         const ReplySystem& reply);
   void LogRefusal(const remoting::NodeIdentity& client, const Status& why);
   bool IsMember(const remoting::NodeIdentity& peer) const;
   void Remove(const Member& member);

@@ -15,7 +15,7 @@ constexpr Duration kOutsiderPatience = std::chrono::seconds(5);
 
 }  // namespace
 
-void LocateForOutsider(GrainDirectory& directory, Clock& clock, const remoting::SystemBody& body,
+void LocateForOutsider(const LocateFunction& locate, Clock& clock, const remoting::SystemBody& body,
                        const remoting::NetworkHandler::ReplySystem& reply) {
   v1::LocateRequest request;
   if (!reply) return;
@@ -23,25 +23,24 @@ void LocateForOutsider(GrainDirectory& directory, Clock& clock, const remoting::
     return reply(absl::DataLossError("malformed " + body.type));
   const StatusOr<GrainId> id = FromProto(request.grain());
   if (!id.ok()) return reply(id.status());
-  directory.Locate(*id, FromProto(request.stale_epoch()), clock.Now() + kOutsiderPatience,
-                   [id = *id, reads_failure = request.reads_failure(),
-                    reply](const StatusOr<Location>& location) {
-                     v1::LocateReply answer;
-                     if (!location.ok()) {
-                       const Status& why = location.status();
-                       if (!reads_failure || !IsActivationOutcome(why))
-                         return reply(WithoutOutcomeMark(why));
-                       ToProto(why, answer.mutable_failure());
-                       return reply(Pack(answer));
-                     }
-                     v1::Activation* activation = answer.mutable_activation();
-                     ToProto(id, activation->mutable_grain());
-                     ToProto(location->epoch, activation->mutable_epoch());
-                     activation->set_address(location->peer.address);
-                     activation->set_process_id(ToBytes(location->peer.process_id));
-                     activation->set_state(v1::ACTIVATION_STATE_ACTIVE);
-                     reply(Pack(answer));
-                   });
+  locate(*id, FromProto(request.stale_epoch()), clock.Now() + kOutsiderPatience,
+         [id = *id, reads_failure = request.reads_failure(),
+          reply](const StatusOr<Location>& location) {
+           v1::LocateReply answer;
+           if (!location.ok()) {
+             const Status& why = location.status();
+             if (!reads_failure || !IsActivationOutcome(why)) return reply(WithoutOutcomeMark(why));
+             ToProto(why, answer.mutable_failure());
+             return reply(Pack(answer));
+           }
+           v1::Activation* activation = answer.mutable_activation();
+           ToProto(id, activation->mutable_grain());
+           ToProto(location->epoch, activation->mutable_epoch());
+           activation->set_address(location->peer.address);
+           activation->set_process_id(ToBytes(location->peer.process_id));
+           activation->set_state(v1::ACTIVATION_STATE_ACTIVE);
+           reply(Pack(answer));
+         });
 }
 
 }  // namespace quern::cluster

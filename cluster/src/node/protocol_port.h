@@ -11,6 +11,7 @@
 #include "node/node_context.h"
 #include "node/relocator.h"
 #include "quern/cluster/grain_directory.h"
+#include "quern/cluster/node_extension.h"
 #include "quern/runtime/internal/system_access.h"
 
 namespace quern::cluster {
@@ -66,6 +67,12 @@ class ProtocolPort : public MembershipPort, public DirectoryPort {
   uint32_t Pressure() override { return load_.Pressure(); }
   void OnHosted(const GrainId& id) override { relocator_->OnHosted(id); }
   void OnMoving(const GrainId& id) override { relocator_->OnMoving(id); }
+  bool NeedsTerm(const GrainId& id) override {
+    return context_.options.extension != nullptr && context_.options.extension->NeedsTerm(id);
+  }
+  void FindTerm(const GrainId& id, const std::function<void(StatusOr<uint64_t>)>& done) override {
+    context_.options.extension->FindTerm(id, done);
+  }
 
  private:
   NodeContext& context_;

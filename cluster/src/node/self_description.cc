@@ -16,7 +16,8 @@ void AddKind(const std::string& kind, const GrainPlacement* placement, Member* s
                           .strategy = placement->strategy,
                           .chooses = placement->choose != nullptr,
                           .needs = placement->role.empty() ? "" : "role " + placement->role,
-                          .eager = placement->relocation == Relocation::kEager};
+                          .eager = placement->relocation == Relocation::kEager,
+                          .scope = placement->scope};
   bool fits = self->HasRole(placement->role);
   for (const std::string& label : placement->labels) {
     announced.needs += (announced.needs.empty() ? "label " : " and label ") + label;
@@ -52,6 +53,8 @@ Member DescribeSelf(const NodeContext& context, const System& system) {
   self.host_name = context.simulated ? options.node_id : context.process.host_name;
   self.secured = options.security.on();
   self.gossips = !context.simulated;
+  self.knows_homes = options.extension != nullptr;
+  self.gateway_weight = options.gateway_weight;
   self.protocol_min = kProtocolLevelMin;
   self.protocol_max = kProtocolLevelMax;
   return self;

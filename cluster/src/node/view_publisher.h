@@ -25,6 +25,9 @@ class ViewPublisher {
   // `self` is the process of this node.
   explicit ViewPublisher(const remoting::ProcessId& self) : self_(self) {}
 
+  // Must be called before the first view. Executor only.
+  void SetStoreId(uint64_t id) { store_id_ = id; }
+
   // Reports the view to all observers. Executor only.
   void Publish(const View& view) {
     const ViewInfo info = Describe(view);
@@ -60,9 +63,14 @@ class ViewPublisher {
                               .active = member.state == MemberState::kActive,
                               .kinds = member.kinds,
                               .drained = member.drained,
-                              .departs = member.departs()});
+                              .departs = member.departs(),
+                              .placements = member.placements,
+                              .roles = member.roles,
+                              .knows_homes = member.knows_homes,
+                              .gateway_weight = member.gateway_weight});
     }
     info.level = view.Level();
+    info.store_id = store_id_;
     const Member* coordinator = view.Coordinator();
     info.is_coordinator = coordinator != nullptr && coordinator->process_id == self_;
     return info;
@@ -70,6 +78,7 @@ class ViewPublisher {
 
   const remoting::ProcessId self_;
   std::vector<Observer> observers_;  // executor only
+  uint64_t store_id_ = 0;            // executor only
 
   mutable absl::Mutex mutex_;
   ViewInfo latest_ ABSL_GUARDED_BY(mutex_);

@@ -55,10 +55,14 @@ Member ToMember(const v1::Member& record) {
   for (const v1::KindPlacement& placement : record.placements()) {
     const bool known =
         placement.strategy() <= static_cast<uint32_t>(PlacementStrategy::kLeastLoaded);
+    const bool known_scope = placement.scope() <= static_cast<uint32_t>(GrainScope::kGlobal);
     member.placements.push_back({placement.kind(),
                                  static_cast<PlacementStrategy>(known ? placement.strategy() : 0),
-                                 placement.chooses(), placement.needs(), placement.eager()});
+                                 placement.chooses(), placement.needs(), placement.eager(),
+                                 static_cast<GrainScope>(known_scope ? placement.scope() : 0)});
   }
+  member.knows_homes = record.knows_homes();
+  if (record.has_gateway_weight()) member.gateway_weight = record.gateway_weight();
   return member;
 }
 
@@ -144,7 +148,11 @@ void FillMember(const Member& member, v1::Member* record) {
     added.set_chooses(placement.chooses);
     added.set_needs(placement.needs);
     added.set_eager(placement.eager);
+    added.set_scope(static_cast<uint32_t>(placement.scope));
   }
+  record->set_knows_homes(member.knows_homes);
+  record->clear_gateway_weight();
+  if (member.gateway_weight != 1) record->set_gateway_weight(member.gateway_weight);
 }
 
 void FillLeaseLengths(const Member& member, v1::Member* record) {

@@ -77,6 +77,8 @@
 
 namespace quern {
 
+class Datacenters;
+
 namespace internal {
 struct SettingOrigins;
 }
@@ -154,7 +156,7 @@ struct ClusterNodeOptions {
   std::string global_control_plane_certificate_file = {};
   std::string global_control_plane_private_key_file = {};
   std::string global_control_plane_credentials_file = {};
-  std::function<std::string(const GrainId&)> home = nullptr;  // no variable; null: the caller's
+  std::function<std::string(const GrainId&)> home = nullptr;  // no variable; null: claimed
   std::string region = {};
   std::string zone = {};
 
@@ -234,6 +236,19 @@ struct ClusterNodeOptions {
   std::string config_file = {};
   // FromEnvironment() and Configure() note here where the values came from. Copies share the notes.
   std::shared_ptr<const internal::SettingOrigins> origins = nullptr;
+
+  // "key=value", for DatacenterChoice::labels. QUERN_DATACENTER_LABELS=gpu=yes,shift=day
+  std::vector<std::string> datacenter_labels = {};
+  // The share of the requests from other datacenters that this node takes as a gateway. The nodes with
+  // the highest weights are the gateways; 0: only if no other node can be.
+  int gateway_weight = 1;
+  // The datacenters that take over the homes of this one, the first choice first. Empty: any other.
+  std::vector<std::string> successors = {};
+  // How long they wait after the lease of this datacenter has ended. Duration::max(): until an
+  // operator drains it. QUERN_FAILOVER_AFTER=never
+  Duration failover_after = Duration::zero();
+  // The longest time for which a save of a kind with HomeState::kMirrored waits for its copy to begin.
+  Duration mirror_every = std::chrono::milliseconds(100);
 };
 
 class ClusterNode {
@@ -304,8 +319,15 @@ class ClusterNode {
   Datacenter InDatacenter(std::string_view name) { return system().InDatacenter(name); }
   Datacenter OnNode(std::string_view name) { return system().OnNode(name); }
   Datacenter OnRole(std::string_view role) { return system().OnRole(role); }
-  QUERN_DEPRECATED("use InDatacenter()")
   Datacenter In(std::string_view datacenter) { return InDatacenter(datacenter); }
+  template <typename = void>  // so that `In({})` remains the own datacenter
+  Datacenter In(const DatacenterChoice& choice) {
+    return system().In(choice);
+  }
+
+  // Returns the object that lists, labels and drains datacenters (quern/datacenters.h). It lives as
+  // long as this node.
+  Datacenters& datacenters();
 
   const std::string& name() const;  // of the node
 

@@ -75,6 +75,7 @@ Activation::Activation(ActivationOwner* owner, GrainServices* services, const Gr
       kind_(kind),
       id_(std::move(id)),
       epoch_(epoch),
+      home_lease_(services->home_leases().Of(epoch.home_term)),
       object_(*this),
       idleness_(kind->options.idle_timeout) {
   services->AddRef();
@@ -150,6 +151,11 @@ void Activation::RequestEnd(Status why, Deactivation::Cause cause) {
 void Activation::RequestStop() {
   RequestEnd(WithReason(absl::CancelledError("the grain was asked to stop"), Reason::kCancelled));
   Signal(kStopSignal);  // cancels a suspended handler
+}
+
+Status Activation::FencedError(const std::string& operation) const {
+  const bool by_home = home_lease_ != nullptr && services().lease().valid();
+  return by_home ? HomeLeases::ExpiredError(operation) : NodeLease::ExpiredError(operation);
 }
 
 GrainInfo Activation::Info() const {
@@ -241,14 +247,14 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
   if (deactivation_.begun()) [[unlikely]] {
     if (const std::optional<TurnResult> done = WhileEnding(turn, envelope, tick)) return *done;
   }
-  const bool fenced = !services().lease().valid();
+  const bool fenced = !MayServe();
   Thunk thunk = fenced ? nullptr : kind_->type.handlers->Find(*envelope);
   const bool for_state = thunk == nullptr && !fenced;
   if (for_state) [[unlikely]]
     thunk = WakeStateHandler(*envelope);
   if (thunk == nullptr) [[unlikely]] {
     if (fenced) {
-      Refuse(*this, envelope, DeadLetterReason::kUnreachable, NodeLease::ExpiredError(Path()));
+      Refuse(*this, envelope, DeadLetterReason::kUnreachable, FencedError(Path()));
     } else {
       Refuse(*this, envelope, DeadLetterReason::kUnhandled, kind_->NoHandlerFor(*envelope));
     }

@@ -97,6 +97,14 @@ class Activation final : public MailboxCell {
   GrainInfo Info() const;
   AcceptanceGate& acceptance() { return acceptance_; }
 
+  // Returns true while the lease of the node is valid, and that of the grain's home if it has one.
+  // Thread-safe.
+  bool MayServe() const {
+    return services().lease().valid() && (home_lease_ == nullptr || home_lease_->valid());
+  }
+  // Returns the error for `operation` after MayServe() was false. Thread-safe.
+  Status FencedError(const std::string& operation) const;
+
   // Called by the grain, on its turn.
   GrainObject& object() { return object_; }
   void SetIdleTimeout(Duration timeout);
@@ -159,6 +167,7 @@ class Activation final : public MailboxCell {
   const GrainKind* const kind_;
   const GrainId id_;
   const Epoch epoch_;
+  const NodeLease* const home_lease_;  // null unless the home can fail over
   GrainObject object_;
   Deactivation deactivation_;
   Idleness idleness_;

@@ -311,7 +311,7 @@ void GrainHost::OnEnded(Activation& activation, ActivationEnd end) {
   // for example because a newer one has written its state. Another node's program may be able to.
   const bool of_this_program =
       absl::IsFailedPrecondition(end.why) && !end.was_active && !end.refused_by_grain;
-  const bool of_the_grain = services_.lease().valid() &&
+  const bool of_the_grain = activation.MayServe() &&
                             phase_.load(std::memory_order_acquire) == Phase::kServing &&
                             !superseded && !of_this_program;
   for (auto& done : ended.waiting) done(of_the_grain ? AsActivationOutcome(end.why) : end.why);

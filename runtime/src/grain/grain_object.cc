@@ -95,9 +95,8 @@ Status GrainObject::Activate(Turn& turn) {
 }
 
 Status GrainObject::TryToActivate(Turn& turn, Time until) {
-  const NodeLease& lease = activation_.services().lease();
   refused_ = false;
-  if (!lease.valid()) return NodeLease::ExpiredError(activation_.Path());
+  if (!activation_.MayServe()) return activation_.FencedError(activation_.Path());
   if (Status made = Construct(turn); !made.ok()) return made;
   if (instance_.grain->state_ != nullptr) {
     Status claimed =
@@ -106,7 +105,7 @@ Status GrainObject::TryToActivate(Turn& turn, Time until) {
   }
   // The lease may have expired while the state was being claimed. A newer activation may then exist
   // on another node.
-  if (!lease.valid()) return NodeLease::ExpiredError(activation_.Path());
+  if (!activation_.MayServe()) return activation_.FencedError(activation_.Path());
   Status activated = activation_.RunGuarded(turn, "OnActivate", [&](Context&) {
     turn.deadline = until;
     return instance_.grain->OnActivate();

@@ -45,7 +45,7 @@ Status NameGrain::OnActivate() {
 void NameGrain::OnDeactivate(const Status& /*why*/) {
   if (tenancy_ == nullptr) return;
   GrainServices& services = activation_.services();
-  const bool hurry = services.stopping() || !services.lease().valid();
+  const bool hurry = services.stopping() || !activation_.MayServe();
   const Tenancy::StopCause cause =
       tenancy_->Dismiss(hurry ? Duration::zero() : kind_.move_timeout());
   kind_.Unpin(key());

@@ -64,9 +64,9 @@ ActorOwner::StopCause Tenancy::Dismiss(Duration patience) {
 }
 
 Status Tenancy::CheckMayRun() {
-  if (activation_->services().lease().valid()) return absl::OkStatus();
+  if (activation_->MayServe()) return absl::OkStatus();
   RequestStop(StopCause::kDismissed);
-  return NodeLease::ExpiredError(activation_->Path());
+  return activation_->FencedError(activation_->Path());
 }
 
 void Tenancy::FillSender(SenderStamp* stamp) const {

@@ -10,6 +10,7 @@
 
 #include "cell/services.h"
 #include "network/epoch_guard.h"
+#include "network/home_leases.h"
 #include "network/kinds.h"
 #include "network/node_lease.h"
 #include "network/own_addresses.h"
@@ -22,6 +23,7 @@ class NetworkServices : public CellServices {
   // Empty if no network is installed.
   RouterSlot& router() { return router_; }
   NodeLease& lease() { return lease_; }
+  HomeLeases& home_leases() { return home_leases_; }
   EpochGuard& sender_epochs() { return sender_epochs_; }
   ActorKinds& actor_kinds() { return actor_kinds_; }
   TravelledApis& travelled_apis() { return travelled_apis_; }
@@ -37,6 +39,7 @@ class NetworkServices : public CellServices {
  private:
   RouterSlot router_;
   NodeLease lease_{clock()};
+  HomeLeases home_leases_{clock()};
   EpochGuard sender_epochs_;
   ActorKinds actor_kinds_;
   TravelledApis travelled_apis_;

@@ -85,5 +85,11 @@ const GrainPlacement* PlacementOf(const System& system, std::string_view kind) {
   return hosted == nullptr ? nullptr : &hosted->options.placement;
 }
 
+void RequireHomeLeases(const System& system) { system.core()->home_leases().Require(); }
+
+void SetHomeServingUntil(const System& system, uint64_t term, Time until) {
+  if (NodeLease* lease = system.core()->home_leases().Of(term)) lease->SetValidUntil(until);
+}
+
 }  // namespace internal
 }  // namespace quern

@@ -88,7 +88,8 @@ StatusOr<CellPtr<Cell>> SpawnRemote(SystemCore* core, const SpawnPlace& where,
                          .kind = std::string(wire.kind),
                          .name = std::string(name),
                          .arguments = std::move(arguments),
-                         .options = &options};
+                         .options = &options,
+                         .choice = where.choice};
   const std::string place = where.node.empty() ? where.datacenter : "//" + where.node;
   const std::string what = absl::StrCat("spawn ", spawn.name, " in \"", place, "\": ");
   if (HasLocalParts(options)) {
@@ -127,7 +128,7 @@ StatusOr<CellPtr<Cell>> FindActor(SystemCore* core, std::string_view path,
 
 // "//NODE/path" or an address, which does not begin with a slash and names a process. Local paths
 // may lack their first slash as well.
-bool IsElsewhere(SystemCore* core, std::string_view path) {
+bool IsElsewhere(SystemCore* core, std::string_view path, const WireTable* /*wire*/) {
   if (path.starts_with('/')) return path.starts_with("//");
   return path.find('#') != std::string_view::npos &&
          !FindActor(core, path, /*signatures=*/nullptr, 0).ok();

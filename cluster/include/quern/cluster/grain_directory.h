@@ -84,6 +84,15 @@ class DirectoryPort {
   // Reports that a grain has become active here, or is about to be deactivated so that it can move.
   virtual void OnHosted(const GrainId& /*id*/) {}
   virtual void OnMoving(const GrainId& /*id*/) {}
+
+  // Returns true if the grain has a home that can fail over. Before it is placed, FindTerm() then
+  // yields the Epoch::home_term, or why this datacenter may not activate it. `done` runs on the
+  // executor, never within the call.
+  virtual bool NeedsTerm(const GrainId& /*id*/) { return false; }
+  virtual void FindTerm(const GrainId& /*id*/,
+                        const std::function<void(StatusOr<uint64_t>)>& done) {
+    done(uint64_t{0});
+  }
 };
 
 struct DirectoryOptions {

@@ -31,6 +31,7 @@
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/membership.h"
 #include "quern/cluster/node_gossip_options.h"
+#include "quern/cluster/view.h"
 #include "quern/remoting/network.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/executor.h"
@@ -46,6 +47,8 @@ class Streams;
 }  // namespace quern
 
 namespace quern::cluster {
+
+class NodeExtension;
 
 struct NodeOptions {
   // Names are at most 255 bytes of UTF-8 without control characters.
@@ -111,6 +114,9 @@ struct NodeOptions {
   // their lease, although they were so many that they might serve on each other's word for
   // `lease.outage_max`. If they do run, grains are active twice. Set it for one start only.
   bool silent_members_are_gone = false;
+  // For quern/datacenter/node.h, which sets the extension (node_extension.h).
+  uint32_t gateway_weight = 1;
+  std::shared_ptr<NodeExtension> extension{};
 };
 
 // A member as other nodes see it.
@@ -120,8 +126,12 @@ struct MemberInfo {
   uint64_t incarnation = 0;
   bool active = false;
   std::vector<std::string> kinds;
-  bool drained = false;  // it is not active, but stays
-  bool departs = false;  // it is on its way out of the view
+  bool drained = false;                     // it is not active, but stays
+  bool departs = false;                     // it is on its way out of the view
+  std::vector<KindPlacement> placements{};  // of its kinds that do not have the default
+  std::vector<std::string> roles{};
+  bool knows_homes = false;  // it respects homes that fail over; older versions do not
+  uint32_t gateway_weight = 1;
 };
 
 // A view, reduced to what higher layers need.
@@ -131,6 +141,7 @@ struct ViewInfo {
   std::vector<MemberInfo> members;  // in the order of joining
   bool is_coordinator = false;      // this node is the active member that joined first
   uint32_t level = 0;               // of the protocol, which all members speak
+  uint64_t store_id = 0;            // of the control plane; no other cluster has the same
 };
 
 class Node {

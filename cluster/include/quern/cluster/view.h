@@ -37,6 +37,7 @@ struct KindPlacement {
   bool chooses = false;  // the member has the program's own strategy
   std::string needs{};   // "role render, label gpu=yes": the filter of its hosts, for messages
   bool eager = false;    // Relocation::kEager
+  GrainScope scope = GrainScope::kAutomatic;
 
   bool operator==(const KindPlacement&) const = default;
 };
@@ -76,6 +77,8 @@ struct Member {
   Duration outage_max{};        // as in its LeaseTimes; zero for members of older versions
   bool has_peer_lease = false;  // it may serve on acknowledgements, and give them
   std::string host_name{};      // of its machine or container; empty: unknown
+  bool knows_homes = false;     // it respects homes that fail over; older versions do not
+  uint32_t gateway_weight = 1;
 
   // Returns true if it is on its way out of the view.
   bool departs() const { return state == MemberState::kLeaving && !drained; }

@@ -11,9 +11,9 @@
 //   auto total = system.Grain<AirportApi>("ORD").Ask(batch);  // in us-east, if that is its home
 //   auto reader = system.InDatacenter("us-east").Spawn<ReaderApi>("reader", arguments);
 //
-// The home of a grain follows from a static rule. It therefore needs no lease and works without the
-// global control plane, but it never fails over. Calls to a datacenter that cannot be used fail at
-// once with UNAVAILABLE and a reason:
+// A home that follows from the rule alone needs no lease, but never fails over. The home of a global
+// grain does (homes.h). Calls to a datacenter that cannot be used fail at once with UNAVAILABLE and a
+// reason:
 //   dc_unreachable  None of its gateways answers.
 //   dc_stale        Its record has not been renewed for the length of a lease.
 //   dc_draining     It is draining or inactive.
@@ -30,6 +30,7 @@
 
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/node.h"
+#include "quern/datacenter/homes.h"
 #include "quern/datacenter/registry.h"
 #include "quern/runtime/grain_id.h"
 
@@ -42,9 +43,11 @@ using HomeRule = std::function<std::string(const GrainId&)>;
 struct NodeOptions {
   cluster::NodeOptions cluster;             // `datacenter` is required
   cluster::ControlPlane* global = nullptr;  // required; outlives the node
-  HomeRule home;                            // empty: every grain lives in its caller's datacenter
+  HomeRule home;                            // empty: see HomeOptions::claims
   std::string region;
   std::string zone;
+  std::vector<std::string> labels{};  // "key=value", for DatacenterChoice::labels
+  HomeOptions homes{};
 };
 
 class Node {
@@ -68,6 +71,13 @@ class Node {
   virtual std::vector<DatacenterInfo> Datacenters() const = 0;
 
   virtual cluster::Node& cluster() = 0;
+
+  // Returns the homes that can fail over, ordered by name.
+  virtual std::vector<HomeInfo> Homes() const { return {}; }
+
+  // Returns the records of the datacenters, to label or drain them. Null only in a Node of another
+  // implementation.
+  virtual Registry* registry() { return nullptr; }
 };
 
 }  // namespace quern::datacenter

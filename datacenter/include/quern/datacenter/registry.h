@@ -18,6 +18,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -43,7 +44,19 @@ struct DatacenterInfo {
   DatacenterState state = DatacenterState::kRegistered;
   std::vector<remoting::PeerAddress> gateways;
   std::vector<std::string> kinds;
-  bool stale = false;  // its record has not been renewed for the length of a lease
+  bool stale = false;                 // its record has not been renewed for the length of a lease
+  std::vector<std::string> labels{};  // "key=value"
+  std::vector<uint32_t> gateway_weights{};  // in the order of `gateways`
+  std::vector<std::string> global_kinds{};  // those of `kinds` with GrainScope::kGlobal
+  std::vector<std::string> local_kinds{};   // those with GrainScope::kDatacenter
+  bool claims_homes = false;                // as HomeOptions::claims
+  bool drained = false;                     // by an operator; `state` is then kDraining
+  std::string drain_to{};  // the datacenter that gets its homes; empty: a successor
+  uint32_t nodes = 0;      // active ones
+  uint32_t load = 0;       // comparable between datacenters; 0: idle
+  // These are measured by this process.
+  std::optional<Duration> round_trip{};
+  bool unreachable = false;  // none of its gateways answers
 };
 
 // The content that a coordinator writes into the record of its datacenter.

@@ -237,6 +237,7 @@ class Context : public Spawner<Context> {
   Status Sleep(Duration duration);
 
   Clock& clock() const;
+  // Returns a logger that adds the path of this actor and the id of its trace to each line.
   Logger& logger() const;
   Random& random() const;
 

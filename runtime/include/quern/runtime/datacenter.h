@@ -1,5 +1,5 @@
 // A Datacenter is a place in which actors can be spawned: all its nodes, those with a role, or a
-// single one. System and Context return one with InDatacenter(), OnNode() and OnRole().
+// single one. System and Context return one with In(), OnNode() and OnRole().
 //
 //   quern::StatusOr<quern::Ref<ReaderApi>> reader =
 //       system.InDatacenter("us-west").Spawn<ReaderApi>("reader-1", ReaderArguments{"a.csv"});
@@ -15,6 +15,7 @@
 #include <string_view>
 #include <utility>
 
+#include "quern/runtime/datacenter_choice.h"
 #include "quern/runtime/deprecated.h"
 #include "quern/runtime/internal/spawn.h"
 #include "quern/runtime/ref.h"
@@ -27,6 +28,9 @@ class Datacenter {
  public:
   Datacenter(internal::SystemCore* core, std::string_view where)
       : core_(core), where_{.datacenter = std::string(where), .node = {}, .role = {}} {}
+  template <typename = void>  // so that `{}` remains an empty name
+  Datacenter(internal::SystemCore* core, const DatacenterChoice& choice)
+      : core_(core), where_{.datacenter = {}, .node = {}, .role = {}, .choice = choice} {}
 
   // Return the same place, restricted to the node with that name, or to nodes with that role.
   Datacenter OnNode(std::string_view node) const {
@@ -45,9 +49,9 @@ class Datacenter {
   // plain thread.
   //   FAILED_PRECONDITION  No network is installed.
   //   INVALID_ARGUMENT     The name or an option is wrong.
-  //   NOT_FOUND            No such node hosts the kind.
+  //   NOT_FOUND            No such datacenter or node hosts the kind.
   //   ALREADY_EXISTS       The name is taken.
-  //   UNAVAILABLE          The datacenter or node cannot be reached.
+  //   UNAVAILABLE          The datacenter or node cannot be reached, or is draining.
   //   UNIMPLEMENTED        The node runs an older version, which ignores options.
   //   DEADLINE_EXCEEDED    The outcome is unknown.
   //   CANCELLED            The spawning actor is being stopped; the outcome is unknown.

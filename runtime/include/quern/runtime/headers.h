@@ -18,7 +18,7 @@
 //
 // The trace context consists of `traceparent` and `tracestate`. An invalid traceparent is ignored,
 // and so is a tracestate without its traceparent (https://www.w3.org/TR/trace-context). A trace
-// begins only if the program begins one, with NewSpan().
+// begins with NewSpan(), or by sampling (tracing.h).
 //
 // Headers is an immutable value type whose copies share their memory. Thread-safe.
 

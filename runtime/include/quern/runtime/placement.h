@@ -40,6 +40,24 @@ enum class Relocation : uint8_t {
   kEager,  // it is activated elsewhere at once, also after a crash
 };
 
+// Says how many grains share one kind and key if there are several datacenters
+// (docs/datacenters.md).
+enum class GrainScope : uint8_t {
+  // One, which stays in the datacenter that the home rule names. If the rule names none, a
+  // ClusterNode acts as for kGlobal.
+  kAutomatic,
+  // One in each datacenter. Callers reach that of their own, whatever the home rule says.
+  kDatacenter,
+  // One, whose home fails over. The home rule names the home; otherwise the first call claims it.
+  kGlobal,
+};
+
+// Says where a grain keeps its State if its home can fail over.
+enum class HomeState : uint8_t {
+  kGlobalStore,  // in the global control plane: each save travels there, and none is lost
+  kMirrored,     // in the store of its datacenter, with a copy that lags: a failover loses the lag
+};
+
 // A node that could run a grain.
 struct PlacementCandidate {
   std::string node{};
@@ -63,6 +81,9 @@ struct GrainPlacement {
   // is drained. Such a grain ends with its node, and only a call activates it again.
   bool disable_relocation = false;
   std::function<bool(std::string_view key)> disable_relocation_of{};
+  // These matter only with several datacenters, and must be the same in all of them.
+  GrainScope scope = GrainScope::kAutomatic;
+  HomeState home_state = HomeState::kGlobalStore;
 };
 
 // The answer of System::Explain().
@@ -79,6 +100,9 @@ struct Explanation {
   // caller, or if no node can host it.
   std::string next_node{};
   std::vector<std::string> candidates{};  // the nodes that could host it now
+  std::string datacenter{};               // where it is or would be; empty without datacenters
+  std::string home{};                     // of a grain whose home can fail over
+  std::string role{};                     // that its placement or its spawn has asked for
 };
 
 std::ostream& operator<<(std::ostream& out, const Explanation& explanation);

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "quern/runtime/clock.h"
+#include "quern/runtime/datacenter_choice.h"
 #include "quern/runtime/status.h"
 
 namespace quern {
@@ -68,8 +69,11 @@ struct ActorSpawn {
   std::string role{};        // empty: any
   std::string kind{};
   std::string name{};
-  std::string arguments{};                // encoded
-  const SpawnOptions* options = nullptr;  // valid during the call; null: the defaults
+  std::string arguments{};                   // encoded
+  const SpawnOptions* options = nullptr;     // valid during the call; null: the defaults
+  std::optional<DatacenterChoice> choice{};  // replaces `datacenter`
+  // If set, a router that knows datacenters calls it before it reports success, on any thread.
+  std::function<void(std::string datacenter, std::string why)> on_placed{};
 };
 
 // The part of a MessageRouter that concerns the life of actors on other nodes. The defaults are for

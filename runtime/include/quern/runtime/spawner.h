@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "quern/runtime/datacenter.h"
-#include "quern/runtime/deprecated.h"
+#include "quern/runtime/datacenter_choice.h"
 #include "quern/runtime/internal/spawn.h"
 #include "quern/runtime/ref.h"
 #include "quern/runtime/spawn_options.h"
@@ -121,8 +121,14 @@ class Spawner {
   Datacenter InDatacenter(std::string_view name) { return Datacenter(site().core, name); }
   Datacenter OnNode(std::string_view name) { return InDatacenter({}).OnNode(name); }
   Datacenter OnRole(std::string_view role) { return InDatacenter({}).OnRole(role); }
-  QUERN_DEPRECATED("use InDatacenter()")
+
+  // Return a datacenter by its name, as InDatacenter() does, or by its description
+  // (datacenter_choice.h).
   Datacenter In(std::string_view datacenter) { return InDatacenter(datacenter); }
+  template <typename = void>  // so that `In({})` remains the own datacenter
+  Datacenter In(const DatacenterChoice& choice) {
+    return Datacenter(site().core, choice);
+  }
 
  protected:
   Spawner() = default;

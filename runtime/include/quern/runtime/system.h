@@ -58,9 +58,9 @@ inline constexpr std::array<const Signature*, sizeof...(S)> kSignatures<Signatur
 
 StatusOr<CellPtr<Cell>> FindActor(SystemCore* core, std::string_view path,
                                   const Signature* const* signatures, size_t count);
-// Returns true for the path of an actor on another node. The next function finds it there; `wire`
+// Returns true if `path` has to be looked up beyond this process. The next function does that; `wire`
 // is null if the Api cannot be remote.
-bool IsElsewhere(SystemCore* core, std::string_view path);
+bool IsElsewhere(SystemCore* core, std::string_view path, const WireTable* wire = nullptr);
 StatusOr<CellPtr<Cell>> FindElsewhere(SystemCore* core, std::string_view path,
                                       const WireTable* wire, Duration timeout);
 Status HostGrain(SystemCore* core, const GrainType& type, GrainOptions options);
@@ -152,7 +152,7 @@ class System : public Spawner<System> {
   // grain. Thread-safe. In a cluster it suspends a handler, and blocks a plain thread.
   //   NOT_FOUND            The Ref is empty.
   //   FAILED_PRECONDITION  The node that knows runs an older version.
-  //   UNIMPLEMENTED        This is a client, or the grain belongs to another datacenter.
+  //   UNIMPLEMENTED        This is a client.
   //   UNAVAILABLE          That node cannot be reached.
   //   DEADLINE_EXCEEDED    It has not answered within `timeout`; by default, that of asks.
   template <typename Api>
@@ -172,8 +172,10 @@ class System : public Spawner<System> {
   // Returns a living actor by its path ("/parent/child"). Thread-safe.
   //
   // "//web-2/parent/child" is an actor on the node web-2 of this cluster, and path() of a Ref to an
-  // actor on another node works, too. For these the function suspends in a handler, and blocks a
-  // plain thread, at most for `timeout`; by default that is the default timeout of asks.
+  // actor on another node works, too. A name without '/' is looked up in this process, and then
+  // among the named actors (named_actors.h) of the cluster and of the other datacenters. For these
+  // the function suspends in a handler, and blocks a plain thread, at most for `timeout`; by default
+  // that is the default timeout of asks.
   //   NOT_FOUND            There is no such actor or node.
   //   INVALID_ARGUMENT     The actor does not take every message of Api, or the timeout is zero or
   //                        less.
@@ -186,9 +188,10 @@ class System : public Spawner<System> {
   template <typename Api>
   StatusOr<Ref<Api>> Find(std::string_view path,
                           Duration timeout = internal::kDefaultTimeout) const {
+    const internal::WireTable* const wire = internal::WireTableIfAny<Api>();
     StatusOr<internal::CellPtr<internal::Cell>> cell =
-        internal::IsElsewhere(core_, path)
-            ? internal::FindElsewhere(core_, path, internal::WireTableIfAny<Api>(), timeout)
+        internal::IsElsewhere(core_, path, wire)
+            ? internal::FindElsewhere(core_, path, wire, timeout)
             : internal::FindActor(core_, path,
                                   internal::kSignatures<internal::SignaturesOf<Api>>.data(),
                                   internal::kSignatures<internal::SignaturesOf<Api>>.size());

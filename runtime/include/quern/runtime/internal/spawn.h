@@ -12,6 +12,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "quern/runtime/datacenter_choice.h"
 #include "quern/runtime/internal/actor_class.h"
 #include "quern/runtime/internal/cell.h"
 #include "quern/runtime/internal/wire_table.h"
@@ -76,6 +77,7 @@ struct SpawnPlace {
   std::string datacenter;
   std::string node;
   std::string role;
+  std::optional<DatacenterChoice> choice{};  // replaces `datacenter`
 };
 
 // Spawns an actor by kind. Suspends.

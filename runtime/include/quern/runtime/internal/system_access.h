@@ -4,6 +4,7 @@
 #ifndef QUERN_RUNTIME_INTERNAL_SYSTEM_ACCESS_H_
 #define QUERN_RUNTIME_INTERNAL_SYSTEM_ACCESS_H_
 
+#include <cstdint>
 #include <string_view>
 
 #include <absl/functional/function_ref.h>
@@ -32,6 +33,12 @@ StateStore& StateStoreOf(const System& system);
 
 // Returns the option of a hosted kind of grains, or null. Valid as long as the System.
 const GrainPlacement* PlacementOf(const System& system, std::string_view kind);
+
+// From now on, grains whose epoch has a home term run only while that term has a lease.
+void RequireHomeLeases(const System& system);
+
+// Sets the end of that lease. Time::min() fences those grains at once.
+void SetHomeServingUntil(const System& system, uint64_t term, Time until);
 
 // Returns the time by which the present stop should be over. Only shutdown hooks may call it.
 Time StopDeadlineOf(const System& system);

@@ -30,6 +30,7 @@ struct WireForm {
   Kind kind = Kind::kNothing;                     // kOwn: only its Codec understands them
   const Schema* schema = nullptr;                 // with kSchema
   std::string_view (*protobuf_name)() = nullptr;  // with kProtobuf
+  bool is_unsigned = false;                       // with kInteger
 };
 
 template <typename T>
@@ -42,7 +43,8 @@ constexpr WireForm WireFormOf() {
   } else if constexpr (std::is_same_v<T, bool>) {
     return {Kind::kBool};
   } else if constexpr (std::is_arithmetic_v<T>) {
-    return {std::is_floating_point_v<T> ? Kind::kReal : Kind::kInteger};
+    return {std::is_floating_point_v<T> ? Kind::kReal : Kind::kInteger, nullptr, nullptr,
+            std::is_unsigned_v<T>};
   } else if constexpr (requires { Codec<T>::kIsDerived; }) {
     return {Kind::kSchema, &MessageSchema<T>()};
   } else if constexpr (requires { Codec<T>::kIsProtobuf; }) {

@@ -1,0 +1,67 @@
+// A home is a set of grains that fail over together (docs/datacenters.md). Each datacenter has a home
+// with its name, and holds it. After a loss or a drain another datacenter holds it, under a higher
+// term.
+//
+//   quern::datacenter::HomeOptions homes;
+//   homes.claims = true;
+//   homes.successors = {"us-east", "us-west"};
+//   options.homes = homes;
+//
+// The options and HomeInfo are plain values.
+
+#ifndef QUERN_DATACENTER_HOMES_H_
+#define QUERN_DATACENTER_HOMES_H_
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "quern/runtime/clock.h"
+#include "quern/runtime/status.h"
+
+namespace quern::datacenter {
+
+// Copies state from the store of this datacenter to a place where the next holder of its home finds
+// it. A home moves without a loss only after these functions have succeeded. Thread-safe. Nothing
+// blocks; each `done` is called once, on any thread.
+class HomeMirror {
+ public:
+  using Done = std::function<void(Status)>;
+
+  virtual ~HomeMirror() = default;
+
+  // Copies what this process has saved under the term and not copied yet.
+  virtual void Flush(uint64_t term, Done done) = 0;
+
+  // Copies what any process of this datacenter has saved under the term and not copied, such as one
+  // that has crashed. Grains may run meanwhile.
+  virtual void Reconcile(uint64_t term, Done done) = 0;
+};
+
+struct HomeOptions {
+  // Makes a grain with GrainScope::kAutomatic global if the home rule names no datacenter for it. If
+  // false, such a grain lives in the datacenter of its caller.
+  bool claims = false;
+  // The datacenters that take over the homes of this one, the first choice first. Empty: any other.
+  std::vector<std::string> successors = {};
+  // How long they wait after the lease of this datacenter has ended. Duration::max(): until it is
+  // drained.
+  Duration failover_after = Duration::zero();
+  HomeMirror* mirror = nullptr;  // outlives the node; null: no kind is mirrored
+};
+
+// A home as one node knows it.
+struct HomeInfo {
+  std::string name;
+  std::string holder;       // the datacenter that serves its grains
+  uint64_t generation = 0;  // starts at 1 and rises with each move
+  uint64_t term = 0;        // the Epoch::home_term of its grains: the generation, then nine digits
+  bool moving = false;      // the holder is handing it over
+
+  bool operator==(const HomeInfo&) const = default;
+};
+
+}  // namespace quern::datacenter
+
+#endif  // QUERN_DATACENTER_HOMES_H_
