@@ -85,6 +85,7 @@ class ClientImpl : public Client {
     const auto start = [this](const std::function<void()>& done) {
       registry_.Start();
       registry_.Observe([this, done] {
+        router_.scopes().OnDatacenters(registry_.All());
         if (Missing().empty()) done();
       });
     };

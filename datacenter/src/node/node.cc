@@ -1,12 +1,16 @@
 #include "quern/datacenter/node.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
+#include "node/extension.h"
+#include "node/node_options.h"
+#include "node/node_port.h"
 #include "quern/cluster/delete_in_process.h"
-#include "quern/cluster/option_text.h"
 #include "quern/cluster/run_and_wait.h"
 #include "quern/cluster/scoped_control_plane.h"
+#include "quern/datacenter/simulated_node.h"
 #include "quern/runtime/system.h"
 #include "router/datacenter_router.h"
 
@@ -41,10 +45,13 @@ Authorship AuthorshipOf(const NodeOptions& options, const cluster::ViewInfo& vie
 
 class NodeImpl : public Node {
  public:
-  NodeImpl(System& system, NodeOptions options, std::unique_ptr<cluster::Node> cluster)
+  NodeImpl(System& system, NodeOptions options, std::shared_ptr<Extension> extension,
+           std::unique_ptr<cluster::Node> cluster)
       : system_(system),
         options_(std::move(options)),
+        extension_(std::move(extension)),
         cluster_(std::move(cluster)),
+        executor_(std::make_shared<StoppableExecutor>(cluster_->executor())),
         global_(*options_.global),
         registry_({.cluster_id = options_.cluster.cluster_id,
                    .lease = options_.cluster.lease.length,
@@ -55,14 +62,19 @@ class NodeImpl : public Node {
         router_({.datacenter = options_.cluster.datacenter,
                  .home = options_.home,
                  .own_cluster = &cluster_->router(),
-                 .gateway_try_timeout = options_.cluster.lease.renew_timeout},
-                registry_, cluster_->network(), cluster_->executor(), *options_.cluster.clock) {}
+                 .gateway_try_timeout = options_.cluster.lease.renew_timeout,
+                 .claims = options_.homes.claims},
+                registry_, cluster_->network(), cluster_->executor(), *options_.cluster.clock),
+        port_(system, cluster_->network(), registry_, extension_->messages(), *executor_) {}
 
   ~NodeImpl() override {
-    RunOnExecutor([this](const std::function<void()>& done) {
+    // The executor of a cluster::Node is its I/O thread.
+    static_cast<remoting::AsioIo&>(cluster_->executor()).Run([this] {
+      extension_->Close();
+      executor_->Stop();
       router_.Stop();
       registry_.Yield();
-      done();
+      if (homes_.has_value()) homes_->member().EndLeases();
     });
     global_.Cut();     // its callbacks post to the cluster's executor
     cluster_.reset();  // removes the router and joins the thread that uses the registry
@@ -71,12 +83,36 @@ class NodeImpl : public Node {
     cluster::DeleteInProcess(node, node->process_);
   }
 
+  // Starts the parts, once the cluster's node has joined. Executor only.
+  void Begin() {
+    const cluster::NodeOptions& node = options_.cluster;
+    homes_.emplace(HomeContext{.cluster = node.cluster_id,
+                               .datacenter = node.datacenter,
+                               .self = cluster_->network().identity().process_id,
+                               .options = options_.homes,
+                               .lease = node.lease,
+                               .global = global_,
+                               .executor = executor_,
+                               .messages = extension_->messages(),
+                               .port = port_,
+                               .clock = *node.clock,
+                               .logger = *node.logger});
+    finder_.emplace(options_.home, router_.scopes(), registry_, *homes_);
+    locator_.emplace(*finder_, *homes_, registry_, router_.gateways(), extension_->node());
+    registry_.Start();
+    router_.scopes().OnView(cluster_->view());
+    cluster_->ObserveViews([this](const cluster::ViewInfo& view) { OnView(view); });
+    registry_.Observe([this] { OnDatacenters(); });
+    extension_->Open(*finder_, *locator_);
+  }
+
+  void InstallRouter() { system_.network_port().SetRouter(&router_); }
+
   Status AwaitRecord(Duration timeout) {
     const auto start = [this](const std::function<void()>& done) {
-      registry_.Start();
-      cluster_->ObserveViews([this](const cluster::ViewInfo& view) { OnView(view); });
+      Begin();
       registry_.Observe([this, done] {
-        if (registry_.Find(options_.cluster.datacenter).ok()) done();
+        if (registry_.Check(options_.cluster.datacenter, Registry::Purpose::kHeldHome).ok()) done();
       });
     };
     if (!cluster::RunAndWait(cluster_->executor(), timeout, start)) {
@@ -84,7 +120,7 @@ class NodeImpl : public Node {
           "join " + options_.cluster.datacenter +
           ": its record has not appeared in the global control plane; check that this is running");
     }
-    system_.network_port().SetRouter(&router_);
+    InstallRouter();
     return absl::OkStatus();
   }
 
@@ -97,6 +133,10 @@ class NodeImpl : public Node {
     RetireRecord();
     return Left(cluster_->LeaveWithin(timeout));
   }
+
+  std::vector<HomeInfo> Homes() const override { return homes_->Published(); }
+
+  Registry* registry() override { return &registry_; }
 
   std::vector<DatacenterInfo> Datacenters() const override { return registry_.All(); }
 
@@ -118,17 +158,32 @@ class NodeImpl : public Node {
   // Writes the record again if the node could not leave, because it still serves and other
   // datacenters must find it.
   Status Left(Status status) {
-    if (!status.ok()) {
-      RunOnExecutor([this](const std::function<void()>& done) {
-        OnView(cluster_->view());
-        done();
-      });
-    }
+    RunOnExecutor([this, left = status.ok()](const std::function<void()>& done) {
+      if (left) return homes_->OnLeft(done);
+      WriteRecord(cluster_->view());
+      done();
+    });
     return status;
   }
 
-  // Updates the record after a change of the view. Only the coordinator writes it. Executor only.
+  // Executor only.
   void OnView(const cluster::ViewInfo& view) {
+    if (executor_->stopped()) return;
+    router_.scopes().OnView(view);
+    homes_->OnView(view);
+    WriteRecord(view);
+  }
+
+  // Executor only.
+  void OnDatacenters() {
+    if (executor_->stopped()) return;
+    router_.scopes().OnDatacenters(registry_.All());
+    locator_->OnDatacenters();
+    homes_->OnDatacenters();
+  }
+
+  // Updates the record after a change of the view. Only the coordinator writes it. Executor only.
+  void WriteRecord(const cluster::ViewInfo& view) {
     if (view.is_coordinator) {
       registry_.Author(AuthorshipOf(options_, view));
     } else {
@@ -147,31 +202,62 @@ class NodeImpl : public Node {
   const pid_t process_ = getpid();
   System& system_;
   const NodeOptions options_;
+  const std::shared_ptr<Extension> extension_;
   std::unique_ptr<cluster::Node> cluster_;
+  const std::shared_ptr<StoppableExecutor> executor_;
   cluster::ScopedControlPlane global_;
   Registry registry_;
   DatacenterRouter router_;
+  NodePort port_;
+  // Begin() creates these on the executor.
+  std::optional<HomeProtocol> homes_;
+  std::optional<HomeFinder> finder_;
+  std::optional<HomeLocator> locator_;
 };
+
+// Completes the options for the cluster's node, and returns the extension that they now name.
+StatusOr<std::shared_ptr<Extension>> Prepare(System& system, NodeOptions& options) {
+  if (Status valid = Validate(options); !valid.ok()) return valid;
+  if (options.cluster.logger == nullptr) options.cluster.logger = &system.logger();
+  auto extension = std::make_shared<Extension>(options.cluster.datacenter);
+  options.cluster.extension = extension;
+  quern::internal::RequireHomeLeases(system);
+  return extension;
+}
 
 }  // namespace
 
 StatusOr<std::unique_ptr<Node>> Node::Start(System& system, NodeOptions options) {
-  if (options.cluster.datacenter.empty()) {
-    return absl::InvalidArgumentError("datacenter node: NodeOptions::cluster.datacenter is empty");
-  }
-  if (options.global == nullptr) {
-    return absl::InvalidArgumentError(
-        "datacenter node: NodeOptions::global, the global control plane, is missing");
-  }
-  Status valid = cluster::CheckText("datacenter node: NodeOptions::region", options.region);
-  if (valid.ok()) valid = cluster::CheckText("datacenter node: NodeOptions::zone", options.zone);
-  if (!valid.ok()) return valid;
-  if (options.cluster.logger == nullptr) options.cluster.logger = &system.logger();
+  StatusOr<std::shared_ptr<Extension>> extension = Prepare(system, options);
+  if (!extension.ok()) return extension.status();
   const Duration timeout = options.cluster.join_timeout;
   StatusOr<std::unique_ptr<cluster::Node>> cluster = cluster::Node::Start(system, options.cluster);
   if (!cluster.ok()) return cluster.status();
-  auto node = std::make_unique<NodeImpl>(system, std::move(options), *std::move(cluster));
+  auto node = std::make_unique<NodeImpl>(system, std::move(options), *std::move(extension),
+                                         *std::move(cluster));
   if (Status status = node->AwaitRecord(timeout); !status.ok()) return status;
+  return node;
+}
+
+StatusOr<std::unique_ptr<Node>> StartSimulatedNode(System& system, NodeOptions options,
+                                                   std::unique_ptr<cluster::SimulatedIo> io,
+                                                   std::function<void(const Status&)> joined) {
+  StatusOr<std::shared_ptr<Extension>> extension = Prepare(system, options);
+  if (!extension.ok()) return extension.status();
+  const auto later = std::make_shared<NodeImpl*>();  // the join ends after this function
+  StatusOr<std::unique_ptr<cluster::Node>> cluster =
+      cluster::StartSimulatedNode(system, options.cluster, std::move(io),
+                                  [later, joined = std::move(joined)](const Status& status) {
+                                    if (status.ok()) {
+                                      (*later)->Begin();
+                                      (*later)->InstallRouter();
+                                    }
+                                    joined(status);
+                                  });
+  if (!cluster.ok()) return cluster.status();
+  auto node = std::make_unique<NodeImpl>(system, std::move(options), *std::move(extension),
+                                         *std::move(cluster));
+  *later = node.get();
   return node;
 }
 

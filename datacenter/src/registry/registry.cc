@@ -417,7 +417,12 @@ void Registry::Yield() { impl_->Yield(); }
 void Registry::Retire(DatacenterState last, std::function<void(Status)> done) {
   impl_->Retire(last, std::move(done));
 }
-StatusOr<DatacenterInfo> Registry::Find(std::string_view id) const { return impl_->Find(id); }
+StatusOr<DatacenterInfo> Registry::Find(std::string_view id, Purpose) const {
+  return impl_->Find(id);
+}
+Status Registry::Check(std::string_view id, Purpose purpose) const {
+  return Find(id, purpose).status();
+}
 std::vector<DatacenterInfo> Registry::All() const { return impl_->All(); }
 void Registry::Observe(std::function<void()> changed) { impl_->Observe(std::move(changed)); }
 

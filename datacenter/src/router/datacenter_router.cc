@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "quern/cluster/actor_address.h"
+#include "router/home_finder.h"
 
 namespace quern::datacenter {
 
@@ -13,42 +14,59 @@ DatacenterRouter::DatacenterRouter(Options options, Registry& registry, remoting
       network_(network),
       executor_(executor),
       clock_(clock),
+      scopes_(options_.claims),
       gateways_(registry, network, clock, options_.gateway_try_timeout),
-      locator_(options_.home, gateways_),
+      locator_([this](const GrainId& id) { return EntryOf(id); }, gateways_),
       caller_({}, locator_, network, nullptr, executor, clock) {}
 
-TellResult DatacenterRouter::RouteGrain(const GrainId& target, RemoteMessage message) {
-  const std::string home = options_.home ? options_.home(target) : std::string();
-  if (IsOwn(home)) return options_.own_cluster->RouteGrain(target, std::move(message));
+Status DatacenterRouter::CheckRoute(const GrainId& id) const {
+  const std::string home = options_.home ? options_.home(id) : std::string();
+  if (IsOwn(home)) return absl::OkStatus();
   if (home.empty()) {
-    std::move(message).Fail(absl::FailedPreconditionError(
-        "call " + target.ToString() +
-        ": without a home rule, a client does not know its datacenter; set ClientOptions::home"));
+    if (scopes_.WayOf(id.kind, /*has_rule=*/false) == Way::kByClaim) return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        "call " + id.ToString() +
+        ": without a home rule, a client does not know its datacenter; set ClientOptions::home");
+  }
+  Status usable = registry_.Check(home);
+  const bool goes_there = !usable.ok() && scopes_.WayOf(id.kind, /*has_rule=*/true) == Way::kFixed;
+  return goes_there ? usable : absl::OkStatus();
+}
+
+// Any gateway leads a client to a global grain, and claims a new one for its own datacenter.
+std::string DatacenterRouter::EntryOf(const GrainId& id) const {
+  std::string home = options_.home ? options_.home(id) : std::string();
+  if (scopes_.WayOf(id.kind, !home.empty()) == Way::kFixed || registry_.Check(home).ok())
+    return home;
+  if (std::string nearest = NearestHost(registry_, id.kind); !nearest.empty()) return nearest;
+  for (const DatacenterInfo& info : registry_.All()) {
+    if (home.empty() || registry_.Check(info.id).ok()) home = info.id;
+  }
+  return home;  // it says why the call fails
+}
+
+TellResult DatacenterRouter::RouteGrain(const GrainId& target, RemoteMessage message) {
+  if (Status route = CheckRoute(target); !route.ok()) {
+    std::move(message).Fail(std::move(route));
     return TellResult::kUnreachable;
   }
-  if (const auto usable = registry_.Find(home); !usable.ok()) {
-    std::move(message).Fail(usable.status());
-    return TellResult::kUnreachable;
-  }
-  return caller_.Route(target, std::move(message));
+  if (options_.own_cluster == nullptr) return caller_.Route(target, std::move(message));
+  return options_.own_cluster->RouteGrain(target, std::move(message));
 }
 
 void DatacenterRouter::RouteBatch(std::vector<GrainAsk> asks) {
   auto* const own_cluster = dynamic_cast<BatchRouter*>(options_.own_cluster);
-  std::vector<GrainAsk> own;
-  std::vector<GrainAsk> abroad;
+  const bool batches = own_cluster != nullptr || options_.own_cluster == nullptr;
+  std::vector<GrainAsk> together;
   for (GrainAsk& ask : asks) {
-    const std::string home = options_.home ? options_.home(ask.target) : std::string();
-    if (IsOwn(home) && own_cluster != nullptr) {
-      own.push_back(std::move(ask));
-    } else if (!IsOwn(home) && !home.empty() && registry_.Find(home).ok()) {
-      abroad.push_back(std::move(ask));
+    if (batches && CheckRoute(ask.target).ok()) {
+      together.push_back(std::move(ask));
     } else {
       RouteGrain(ask.target, std::move(ask.message));
     }
   }
-  if (!own.empty()) own_cluster->RouteBatch(std::move(own));
-  caller_.RouteBatch(std::move(abroad));
+  if (own_cluster != nullptr) return own_cluster->RouteBatch(std::move(together));
+  caller_.RouteBatch(std::move(together));
 }
 
 GrainFinder* DatacenterRouter::FinderOf(const GrainId& id) const {

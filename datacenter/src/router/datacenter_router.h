@@ -1,5 +1,5 @@
-// Routes each message to the datacenter of its target: to the own cluster, or through a gateway of
-// another datacenter.
+// The router of a node or a client in one of several datacenters. A node passes messages for grains to
+// its cluster, whose searches HomeLocator extends. A client locates grains through gateways.
 
 #ifndef QUERN_DATACENTER_SRC_ROUTER_DATACENTER_ROUTER_H_
 #define QUERN_DATACENTER_SRC_ROUTER_DATACENTER_ROUTER_H_
@@ -16,6 +16,7 @@
 #include "quern/runtime/grain_finder.h"
 #include "quern/runtime/network_port.h"
 #include "router/gateway_locator.h"
+#include "router/kind_scopes.h"
 
 namespace quern::datacenter {
 
@@ -26,6 +27,7 @@ class DatacenterRouter : public MessageRouter, public GrainFinder, public BatchR
     HomeRule home;
     MessageRouter* own_cluster = nullptr;  // nullptr for a client
     Duration gateway_try_timeout = std::chrono::seconds(1);
+    bool claims = false;  // as HomeOptions::claims
   };
 
   // All references outlive the router.
@@ -48,6 +50,9 @@ class DatacenterRouter : public MessageRouter, public GrainFinder, public BatchR
   TellResult RouteIfActive(const GrainId& target, RemoteMessage message) override;
   void Explain(const GrainId& target, Duration timeout, Explained done) override;
 
+  Gateways& gateways() { return gateways_; }
+  KindScopes& scopes() { return scopes_; }
+
   // Fails what waits, and sends nothing to other datacenters any more. Must be called before the
   // network is stopped. Executor only.
   void Stop() {
@@ -61,6 +66,11 @@ class DatacenterRouter : public MessageRouter, public GrainFinder, public BatchR
            (datacenter.empty() || datacenter == options_.datacenter);
   }
 
+  // Returns the error of a call that is known to fail without a search. Thread-safe.
+  Status CheckRoute(const GrainId& id) const;
+  // Returns the datacenter whose gateway a client asks for a grain.
+  std::string EntryOf(const GrainId& id) const;
+
   // Returns null unless the grain belongs to the own cluster.
   GrainFinder* FinderOf(const GrainId& id) const;
 
@@ -69,9 +79,10 @@ class DatacenterRouter : public MessageRouter, public GrainFinder, public BatchR
   remoting::Network& network_;
   Executor& executor_;
   Clock& clock_;
+  KindScopes scopes_;
   Gateways gateways_;
-  GatewayLocator locator_;
-  cluster::GrainCaller caller_;
+  GatewayLocator locator_;       // of a client
+  cluster::GrainCaller caller_;  // of a client
 };
 
 }  // namespace quern::datacenter

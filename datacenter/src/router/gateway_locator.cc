@@ -13,6 +13,7 @@ struct Gateways::Attempt {
   remoting::SystemBody body;
   Time deadline;
   Done done;
+  Registry::Purpose purpose = Registry::Purpose::kAny;
   size_t tries = 0;     // in this round
   size_t refusals = 0;  // in this round
   std::string tried;    // for the error message
@@ -20,7 +21,7 @@ struct Gateways::Attempt {
 };
 
 void Gateways::Call(const std::string& datacenter, const remoting::SystemBody& body, Time deadline,
-                    Done done) {
+                    Done done, Registry::Purpose purpose) {
   if (stopped_) {
     return done(absl::UnavailableError("datacenter " + datacenter + ": this node has stopped"));
   }
@@ -29,11 +30,12 @@ void Gateways::Call(const std::string& datacenter, const remoting::SystemBody& b
   attempt->body = body;
   attempt->deadline = deadline;
   attempt->done = std::move(done);
+  attempt->purpose = purpose;
   Try(attempt);
 }
 
 void Gateways::Try(const std::shared_ptr<Attempt>& attempt) {
-  const StatusOr<DatacenterInfo> info = registry_.Find(attempt->datacenter);
+  const StatusOr<DatacenterInfo> info = registry_.Find(attempt->datacenter, attempt->purpose);
   if (!info.ok()) return attempt->done(info.status());
   const Duration left = attempt->deadline - clock_.Now();
   if (left <= Duration::zero()) {

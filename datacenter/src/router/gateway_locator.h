@@ -32,7 +32,7 @@ class Gateways {
   //   UNAVAILABLE  Reason dc_unreachable: every gateway refused. dc_stale, dc_draining: see
   //                Registry::Find(). No reason: no gateway answered by the deadline.
   void Call(const std::string& datacenter, const remoting::SystemBody& body, Time deadline,
-            Done done);
+            Done done, Registry::Purpose purpose = Registry::Purpose::kAny);
 
   // From now on no gateway is asked: a call that waits for one ends with that gateway's answer or
   // the network's error, and later calls get UNAVAILABLE. Must be called before the network is

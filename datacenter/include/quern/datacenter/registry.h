@@ -77,6 +77,12 @@ class Registry {
     Duration try_timeout = std::chrono::seconds(1);
   };
 
+  // Says what a datacenter is needed for.
+  enum class Purpose : uint8_t {
+    kAny,
+    kHeldHome,  // to reach a home that it holds, which it still serves while it is drained
+  };
+
   // The references must outlive the registry.
   Registry(Options options, cluster::ControlPlane& global, Executor& executor, Clock& clock,
            Random& random, Logger& logger);
@@ -99,7 +105,10 @@ class Registry {
   // Returns a datacenter that can be used. Thread-safe.
   //   NOT_FOUND    There is no such record.
   //   UNAVAILABLE  It is stale (reason dc_stale), or draining or inactive (dc_draining).
-  StatusOr<DatacenterInfo> Find(std::string_view id) const;
+  StatusOr<DatacenterInfo> Find(std::string_view id, Purpose purpose = Purpose::kAny) const;
+
+  // Returns the status of Find() without a copy of the record. Thread-safe.
+  Status Check(std::string_view id, Purpose purpose = Purpose::kAny) const;
 
   // Returns all known datacenters, usable or not. Thread-safe.
   std::vector<DatacenterInfo> All() const;

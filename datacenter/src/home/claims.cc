@@ -1,0 +1,116 @@
+#include "home/claims.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "quern/datacenter/home_limits.h"
+
+namespace quern::datacenter {
+namespace {
+
+using cluster::Table;
+
+constexpr Duration kPauseMin = std::chrono::milliseconds(2);
+constexpr Duration kPauseMax = std::chrono::milliseconds(200);
+constexpr Duration kRequestTimeoutMax = std::chrono::seconds(2);
+
+}  // namespace
+
+struct Claims::Search {
+  GrainId id;
+  std::string key;
+  std::string proposal;
+  Time deadline;
+  Done done;
+  Duration pause = kPauseMin;
+};
+
+std::string ClaimPrefix(std::string_view cluster, std::string_view kind) {
+  return cluster::EscapeKeyToken(cluster) + ".claim." + cluster::EscapeKeyToken(kind);
+}
+
+void Claims::Find(const GrainId& id, std::string proposal, Time deadline, Done done) {
+  if (const auto found = recent_.find(id); found != recent_.end()) return done(found->second);
+  if (const auto found = older_.find(id); found != older_.end()) {
+    const std::string home = found->second;
+    Remember(id, home);
+    return done(home);
+  }
+  waiting_.push_back(std::make_shared<Search>(
+      Search{.id = id,
+             .key = ClaimPrefix(context_.cluster, id.kind) + "." + cluster::EscapeKeyToken(id.key),
+             .proposal = std::move(proposal),
+             .deadline = deadline,
+             .done = std::move(done)}));
+  StartWaiting();
+}
+
+void Claims::Remember(const GrainId& id, const std::string& home) {
+  if (recent_.size() >= kClaimsCachedMax / 2) older_ = std::exchange(recent_, {});
+  recent_[id] = home;
+}
+
+void Claims::StartWaiting() {
+  for (; !waiting_.empty() && in_flight_ < kClaimsInFlightMax; waiting_.pop_front()) {
+    ++in_flight_;
+    Read(waiting_.front());
+  }
+}
+
+Duration Claims::TimeoutOf(const Search& search) const {
+  return std::clamp(search.deadline - context_.clock.Now(), kPauseMin, kRequestTimeoutMax);
+}
+
+void Claims::Read(const SearchPtr& search) {
+  context_.global.Get(Table::kState, search->key, TimeoutOf(*search),
+                      context_.executor->Wrap<StatusOr<cluster::Record>>(
+                          [this, search](const auto& read) { OnRead(search, read); }));
+}
+
+void Claims::OnRead(const SearchPtr& search, const StatusOr<cluster::Record>& read) {
+  if (absl::IsNotFound(read.status())) {
+    if (!search->proposal.empty()) return Create(search);
+    return Finish(*search, absl::NotFoundError(search->id.ToString() + " has no home yet"));
+  }
+  if (!read.ok()) return ReadAgain(search, std::string(read.status().message()));
+  v1::Claim claim;
+  if (claim.ParseFromString(read->value) && !claim.home().empty())
+    return Finish(*search, claim.home());
+  Finish(*search,
+         absl::DataLossError("find the home of " + search->id.ToString() + ": the record " +
+                             search->key + " of the global control plane is damaged"));
+}
+
+// Every outcome but success leads to another read, which shows whose write has won.
+void Claims::Create(const SearchPtr& search) {
+  if (context_.global.store_recreated()) return ReadAgain(search, "it has lost writes");
+  v1::Claim claim;
+  claim.set_home(search->proposal);
+  context_.global.Create(
+      Table::kState, search->key, claim.SerializeAsString(), TimeoutOf(*search),
+      context_.executor->Wrap<cluster::CasResult>([this, search](const cluster::CasResult& result) {
+        if (result.outcome == cluster::CasOutcome::kApplied)
+          return Finish(*search, search->proposal);
+        ReadAgain(search, result.detail);
+      }));
+}
+
+void Claims::ReadAgain(const SearchPtr& search, std::string_view why) {
+  if (TimeAfter(context_.clock.Now(), search->pause) >= search->deadline) {
+    const Status silent = absl::UnavailableError(
+        "find the home of " + search->id.ToString() +
+        ": the global control plane has not answered in time: " + std::string(why));
+    return Finish(*search, WithReason(silent, Reason::kStorageUnavailable));
+  }
+  context_.executor->PostAfter(search->pause, [this, search] { Read(search); });
+  search->pause = std::min(2 * search->pause, kPauseMax);
+}
+
+void Claims::Finish(const Search& search, const StatusOr<std::string>& home) {
+  if (home.ok()) Remember(search.id, *home);
+  --in_flight_;
+  StartWaiting();
+  search.done(home);
+}
+
+}  // namespace quern::datacenter

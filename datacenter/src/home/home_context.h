@@ -1,0 +1,83 @@
+// The surroundings that the parts of the home protocol share on one node. None of these parts does
+// I/O or reads a clock of its own, so tests run them in virtual time. Executor only.
+
+#ifndef QUERN_DATACENTER_SRC_HOME_HOME_CONTEXT_H_
+#define QUERN_DATACENTER_SRC_HOME_HOME_CONTEXT_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/message_table.h"
+#include "base/stoppable_executor.h"
+#include "home/home_table.h"
+#include "quern/cluster/control_plane.h"
+#include "quern/cluster/node.h"
+#include "quern/datacenter/homes.h"
+#include "quern/datacenter/registry.h"
+
+namespace quern::datacenter {
+
+// The functions that the home protocol needs from its node.
+class HomePort {
+ public:
+  using CallDone = std::function<void(const StatusOr<remoting::SystemBody>&)>;
+
+  // Act as Network::SendSystem() and CallSystem(). `member` may be this node. `done` never runs within
+  // the call, nor after the executor was stopped.
+  virtual void Send(const remoting::PeerAddress& member, remoting::SystemBody body) = 0;
+  virtual void Call(const remoting::PeerAddress& member, remoting::SystemBody body,
+                    Duration timeout, CallDone done) = 0;
+
+  // Lets the grains of a term run until then.
+  virtual void SetServingUntil(uint64_t term, Time until) = 0;
+
+  // Asks the activations of a term on this node to end, and returns how many there are.
+  virtual size_t EndGrains(uint64_t term, const Status& why) = 0;
+
+  // Acts as Registry::All().
+  virtual std::vector<DatacenterInfo> Datacenters() const = 0;
+
+ protected:
+  ~HomePort() = default;
+};
+
+struct HomeContext {
+  // The coordinator, and a deputy that renews the lease while the coordinator does not.
+  static constexpr size_t kKeepers = 2;
+
+  // Returns the keepers in the present view, the coordinator first. Members that are drained or
+  // leaving count only if there are too few active ones.
+  std::vector<remoting::PeerAddress> Keepers() const {
+    std::vector<remoting::PeerAddress> keepers;
+    for (const bool active : {true, false}) {
+      for (const cluster::MemberInfo& member : view.members) {
+        if (member.knows_homes && member.active == active && keepers.size() < kKeepers) {
+          keepers.push_back(member.address);
+        }
+      }
+    }
+    return keepers;
+  }
+
+  const std::string cluster;
+  const std::string datacenter;
+  const remoting::ProcessId self;
+  const HomeOptions options;
+  const cluster::LeaseTimes lease;
+  cluster::ControlPlane& global;
+  const std::shared_ptr<StoppableExecutor> executor;  // shared with callbacks of other threads
+  MessageTable& messages;
+  HomePort& port;
+  Clock& clock;
+  Logger& logger;
+  cluster::ViewInfo view{};  // the latest
+  HomeTable table{};
+};
+
+}  // namespace quern::datacenter
+
+#endif  // QUERN_DATACENTER_SRC_HOME_HOME_CONTEXT_H_

@@ -1,0 +1,159 @@
+#include "home/home_keeper.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+namespace quern::datacenter {
+namespace {
+
+// A verdict is late by at most this part of the time between two renewals.
+constexpr int kChecksPerRenewal = 4;
+
+}  // namespace
+
+HomeKeeper::HomeKeeper(HomeContext& context)
+    : context_(context),
+      records_(context,
+               [this] {
+                 if (records_.loaded() && !std::exchange(was_loaded_, true)) lease_.Renew();
+                 const auto is_closed = [this](const auto& entry) {
+                   return !entry.second.open() && !context_.table.HeldBy(entry.first).empty();
+                 };
+                 const bool moved = context_.table.digest() != notified_digest_;
+                 if (moved || std::ranges::any_of(records_.all(), is_closed)) CheckSoon();
+               }),
+      hand_overs_(context, [this] { CheckSoon(); }),
+      lease_(
+          context, records_,
+          [this](Tenures* tenures) {
+            for (const HomeInfo& tenure : TenuresToWrite()) SetTenure(tenure, tenures);
+          },
+          [this] { CheckSoon(); }) {
+  context_.messages.Handle<v1::HomeLeaseRequest>(
+      Senders::kMembers, [this](const auto& from, const auto& request, const auto& reply) {
+        OnRequest(from.process_id, request, reply);
+      });
+  Tick();
+}
+
+void HomeKeeper::OnView() {
+  const std::vector<remoting::PeerAddress> keepers = context_.Keepers();
+  const auto self = std::ranges::find(keepers, context_.self, &remoting::PeerAddress::process_id);
+  lease_.SetRank(self == keepers.end() ? std::nullopt
+                                       : std::optional<size_t>(self - keepers.begin()));
+  CheckSoon();
+}
+
+// A process outside the view gets no lease, because a hand-over waits only for the members.
+void HomeKeeper::OnRequest(const remoting::ProcessId& member, const v1::HomeLeaseRequest& request,
+                           const MessageTable::Reply& reply) {
+  const bool is_member = std::ranges::any_of(
+      context_.view.members, [&](const auto& known) { return known.address.process_id == member; });
+  if (!is_member) return reply(absl::UnavailableError("the asker is not in this keeper's view"));
+  if (hand_overs_.OnReport(member, request)) CheckSoon();
+  v1::HomeLeaseReply answer;
+  if (const Time now = context_.clock.Now(); now < lease_.valid_until()) {
+    answer.set_valid_for_us(ToMicroseconds(lease_.valid_until() - now));
+    for (const HomeInfo& home : context_.table.HeldBy(context_.datacenter)) {
+      if (!home.moving) answer.add_terms(home.term);
+    }
+  }
+  if (request.tenures_digest() != context_.table.digest()) {
+    for (const HomeInfo& home : context_.table.All()) SetTenure(home, answer.mutable_tenures());
+  }
+  reply(cluster::Pack(answer));
+}
+
+Succession HomeKeeper::Policy() const {
+  return {records_.all(), context_.port.Datacenters(), context_.clock.Now()};
+}
+
+void HomeKeeper::Tick() {
+  CheckSoon();
+  context_.executor->PostAfter(context_.lease.renew_every / kChecksPerRenewal, [this] { Tick(); });
+}
+
+void HomeKeeper::CheckSoon() {
+  if (std::exchange(checks_soon_, true)) return;
+  context_.executor->Post([this] {
+    checks_soon_ = false;
+    Check();
+  });
+}
+
+void HomeKeeper::Check() {
+  if (!lease_.renews()) return;
+  NotifyMembers();
+  if (!TenuresToWrite().empty()) lease_.Renew();
+  const Succession policy = Policy();
+  for (const auto& [name, seen] : records_.all()) {
+    const bool lost = name != context_.datacenter && policy.IsLost(seen, lease_.steady_since()) &&
+                      !context_.table.HeldBy(name).empty();
+    const std::string heir = lost ? policy.HeirOf(name) : "";
+    if (heir == context_.datacenter) TakeOver(seen);
+    if (!lost || !heir.empty()) {
+      orphaned_.erase(name);
+    } else if (orphaned_.insert(name).second) {
+      context_.logger.Log(LogLevel::kWarn,
+                          "a datacenter is gone, and none of its successors can take its homes",
+                          {{"datacenter", name}});
+    }
+  }
+}
+
+std::vector<HomeInfo> HomeKeeper::TenuresToWrite() {
+  const SeenLease* own = records_.Find(context_.datacenter);
+  if (own == nullptr || !lease_.renews()) return {};
+  return hand_overs_.Advance(Policy(), own->length());
+}
+
+// This one write is the verdict. A renewal that was applied meanwhile makes it fail, and once it is
+// applied, the other datacenter must read it before it can renew again.
+void HomeKeeper::TakeOver(const SeenLease& lost) {
+  const std::string name = lost.record.datacenter();
+  if (!taking_over_.insert(name).second) return;
+  v1::HomeLease record = lost.record;
+  record.set_state(v1::HomeLease::STATE_LOST);
+  for (const HomeInfo& home : context_.table.HeldBy(name)) {
+    SetTenure(NextTenure(home, context_.datacenter), record.mutable_tenures());
+  }
+  records_.Write(record, lost.revision, [this, name](bool applied) {
+    if (applied) {
+      taking_over_.erase(name);
+      return CheckSoon();
+    }
+    context_.executor->PostAfter(context_.lease.renew_every / kChecksPerRenewal,
+                                 [this, name] { taking_over_.erase(name); });
+  });
+}
+
+void HomeKeeper::NotifyMembers() {
+  const bool moved =
+      std::exchange(notified_digest_, context_.table.digest()) != context_.table.digest();
+  const bool regained =
+      std::exchange(notified_steady_since_, lease_.steady_since()) != lease_.steady_since();
+  if (!moved && !regained) return;
+  for (const cluster::MemberInfo& member : context_.view.members) {
+    if (member.knows_homes) context_.port.Send(member.address, cluster::Pack(v1::HomesChanged()));
+  }
+}
+
+// The lease stays open if a copy fails. The homes then move like those of a lost datacenter.
+void HomeKeeper::Close(const std::function<void()>& done) {
+  const std::vector<HomeInfo> held = context_.table.HeldBy(context_.datacenter);
+  HomeMirror* const mirror = context_.options.mirror;
+  if (mirror == nullptr || held.empty()) return lease_.Close(done);
+  const auto copied = context_.executor->Wrap<Status>(
+      [this, done, left = std::make_shared<size_t>(held.size())](const Status& status) {
+        if (!status.ok()) return done();
+        if (--*left == 0) lease_.Close(done);
+      });
+  for (const HomeInfo& home : held) {
+    mirror->Flush(home.term, context_.executor->Wrap<Status>([=](const Status& flushed) {
+      flushed.ok() ? mirror->Reconcile(home.term, copied) : copied(flushed);
+    }));
+  }
+}
+
+}  // namespace quern::datacenter

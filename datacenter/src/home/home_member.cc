@@ -1,0 +1,144 @@
+#include "home/home_member.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "home/lease_records.h"
+
+namespace quern::datacenter {
+namespace {
+
+// Each look for the grains of a term visits all activations, so the pauses grow.
+constexpr Duration kEndPauseMin = std::chrono::milliseconds(5);
+constexpr Duration kEndPauseMax = std::chrono::milliseconds(500);
+// A node that has no lease asks so many times more often.
+constexpr int kHurry = 8;
+
+}  // namespace
+
+HomeMember::HomeMember(HomeContext& context)
+    : context_(context), expected_until_(TimeAfter(context.clock.Now(), context.lease.fence_at)) {
+  context_.table.Observe(
+      [this](const HomeInfo* before, const HomeInfo& now) { OnTenure(before, now); });
+  context_.messages.Handle<v1::HomesChanged>(
+      Senders::kMembers, [this](const auto&, const auto&, const auto&) { AskSoon(); });
+  Tick();
+}
+
+void HomeMember::OnView() {
+  if (std::exchange(keepers_, context_.Keepers()) != keepers_) AskSoon();
+}
+
+bool HomeMember::Serves(uint64_t term) const {
+  const auto found = leases_.find(term);
+  return found != leases_.end() && context_.clock.Now() < found->second;
+}
+
+void HomeMember::EndLeases() {
+  for (const uint64_t term : ending_) Fence(term);
+  while (!leases_.empty()) Fence(leases_.begin()->first);
+}
+
+void HomeMember::Tick() {
+  Ask();
+  const bool is_new = context_.table.Find(context_.datacenter) == nullptr && !lease_ended();
+  context_.executor->PostAfter(context_.lease.renew_every / (is_new ? kHurry : 1),
+                               [this] { Tick(); });
+}
+
+void HomeMember::AskSoon() {
+  if (std::exchange(asks_soon_, true)) return;
+  context_.executor->Post([this] {
+    asks_soon_ = false;
+    Ask();
+  });
+}
+
+void HomeMember::Ask() {
+  v1::HomeLeaseRequest request;
+  request.set_view_version(context_.view.version);
+  request.set_tenures_digest(context_.table.digest());
+  request.mutable_released_terms()->Assign(released_.begin(), released_.end());
+  for (const remoting::PeerAddress& keeper : keepers_) {
+    context_.port.Call(keeper, cluster::Pack(request), context_.lease.renew_every,
+                       [this, asked = context_.clock.Now()](const auto& body) {
+                         const auto reply = cluster::Unpack<v1::HomeLeaseReply>(body);
+                         if (reply.ok()) OnReply(asked, *reply);
+                       });
+  }
+}
+
+// The own table has the last word: a reply that was sent before a home began to move must not revive a
+// lease that this node has released.
+void HomeMember::OnReply(Time asked, const v1::HomeLeaseReply& reply) {
+  context_.table.Merge(reply.tenures());
+  if (reply.valid_for_us() == 0) return;
+  const Time until = asked + FromMicroseconds(reply.valid_for_us());
+  expected_until_ = std::max(expected_until_, until);
+  for (const HomeInfo& home : context_.table.HeldBy(context_.datacenter)) {
+    if (home.moving || std::ranges::count(reply.terms(), home.term) == 0) continue;
+    Time& lease = leases_.try_emplace(home.term, until).first->second;
+    lease = std::max(lease, until);
+    context_.port.SetServingUntil(home.term, lease);
+  }
+}
+
+void HomeMember::OnTenure(const HomeInfo* before, const HomeInfo& now) {
+  const std::string& own = context_.datacenter;
+  if (before != nullptr && before->term != now.term) {
+    context_.logger.Log(LogLevel::kInfo, "a home has moved",
+                        {{"home", now.name},
+                         {"from", before->holder},
+                         {"to", now.holder},
+                         {"generation", now.generation}});
+    released_.erase(before->term);
+    if (before->holder == own) {
+      Fence(before->term);
+      if (ending_.insert(before->term).second) EndGrains(*before, kEndPauseMin);
+    }
+  }
+  if (now.holder != own) return;
+  if (!now.moving) return AskSoon();
+  leases_.erase(now.term);  // the grains keep the rest of it, to end in order
+  if (ending_.insert(now.term).second) EndGrains(now, kEndPauseMin);
+}
+
+void HomeMember::Fence(uint64_t term) {
+  leases_.erase(term);
+  context_.port.SetServingUntil(term, Time::min());
+}
+
+// The grains are counted again behind the fence, because an owner may have placed one meanwhile.
+void HomeMember::EndGrains(const HomeInfo& home, Duration pause) {
+  const Status why = WithReason(
+      absl::AbortedError("the home " + home.name + " moves to another datacenter"), Reason::kMoved);
+  if (context_.port.EndGrains(home.term, why) == 0) {
+    Fence(home.term);
+    if (context_.port.EndGrains(home.term, why) == 0) {
+      ending_.erase(home.term);
+      return Flush(home);
+    }
+  }
+  context_.executor->PostAfter(
+      pause, [this, home, pause] { EndGrains(home, std::min(2 * pause, kEndPauseMax)); });
+}
+
+void HomeMember::Flush(const HomeInfo& home) {
+  const auto is_current = [this, home] {
+    return context_.table.Find(home.name)->term == home.term;
+  };
+  if (!is_current()) return;
+  const auto flushed = [this, home, is_current](const Status& status) {
+    if (!is_current()) return;
+    if (!status.ok()) {
+      context_.executor->PostAfter(context_.lease.renew_timeout, [this, home] { Flush(home); });
+      return;
+    }
+    released_.insert(home.term);
+    AskSoon();
+  };
+  if (context_.options.mirror == nullptr) return flushed(absl::OkStatus());
+  context_.options.mirror->Flush(home.term, context_.executor->Wrap<Status>(flushed));
+}
+
+}  // namespace quern::datacenter

@@ -1,0 +1,53 @@
+// The role of every node in the home protocol (docs/internals/homes.md). It asks the keepers how long it
+// may serve, counts that from when it asked, and ends the grains of homes that move. Executor only.
+
+#ifndef QUERN_DATACENTER_SRC_HOME_HOME_MEMBER_H_
+#define QUERN_DATACENTER_SRC_HOME_HOME_MEMBER_H_
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <vector>
+
+#include "home/home_context.h"
+
+namespace quern::datacenter {
+
+class HomeMember {
+ public:
+  explicit HomeMember(HomeContext& context);
+
+  // Follows a new view, which is already in the context.
+  void OnView();
+
+  // Returns true if this node may start grains of the term now.
+  bool Serves(uint64_t term) const;
+
+  // Returns true if the datacenter should have a lease by now, but this node knows of none.
+  bool lease_ended() const { return context_.clock.Now() >= expected_until_; }
+
+  // Fences all grains that need a lease. For a node that ends.
+  void EndLeases();
+
+ private:
+  void Tick();
+  void AskSoon();
+  void Ask();
+  void OnReply(Time asked, const v1::HomeLeaseReply& reply);
+  void OnTenure(const HomeInfo* before, const HomeInfo& now);
+  void Fence(uint64_t term);
+  void EndGrains(const HomeInfo& home, Duration pause);
+  void Flush(const HomeInfo& home);
+
+  HomeContext& context_;
+  std::vector<remoting::PeerAddress> keepers_;
+  std::map<uint64_t, Time> leases_;  // by term; of homes that are held here and not moving
+  std::set<uint64_t> ending_;        // terms whose grains have not all ended
+  std::set<uint64_t> released_;      // terms of moving homes
+  Time expected_until_;
+  bool asks_soon_ = false;
+};
+
+}  // namespace quern::datacenter
+
+#endif  // QUERN_DATACENTER_SRC_HOME_HOME_MEMBER_H_

@@ -1,0 +1,130 @@
+#include "home/own_lease.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "quern/cluster/process_id.h"
+
+namespace quern::datacenter {
+namespace {
+
+// The deputy steps in after so many renewals were missed, long before the members' leases end.
+constexpr int kMissedRenewals = 2;
+
+}  // namespace
+
+OwnLease::OwnLease(HomeContext& context, LeaseRecords& records, std::function<void(Tenures*)> amend,
+                   std::function<void()> renewed)
+    : context_(context),
+      records_(records),
+      amend_(std::move(amend)),
+      renewed_(std::move(renewed)) {}
+
+void OwnLease::SetRank(std::optional<size_t> rank) {
+  if (std::exchange(rank_, rank) != rank) Renew();
+}
+
+bool OwnLease::WroteLast(const SeenLease& own) const {
+  return own.open() && own.record.writer() == cluster::ToBytes(context_.self);
+}
+
+bool OwnLease::renews() const {
+  const SeenLease* own = records_.Find(context_.datacenter);
+  return rank_.has_value() && own != nullptr && WroteLast(*own) &&
+         context_.clock.Now() < valid_until_;
+}
+
+bool OwnLease::ShouldWrite(const SeenLease* own) {
+  if (!records_.loaded()) return false;
+  const bool is_other_cluster = own != nullptr && own->open() &&
+                                own->record.store_id() != context_.view.store_id &&
+                                context_.clock.Now() - own->changed < own->length();
+  if (is_other_cluster || context_.global.store_recreated()) {
+    if (std::exchange(warned_, true)) return false;
+    context_.logger.Log(
+        LogLevel::kWarn,
+        is_other_cluster
+            ? "another cluster has the lease of this datacenter; global grains wait until it ends"
+            : "the global control plane has lost writes; global grains wait for a restart",
+        {{"datacenter", context_.datacenter}});
+    return false;
+  }
+  warned_ = false;
+  if (rank_ == 0) return true;
+  if (own == nullptr) return false;
+  return WroteLast(*own) || context_.clock.Now() - own->changed >
+                                SaturatingMultiply(context_.lease.renew_every, kMissedRenewals + 1);
+}
+
+v1::HomeLease OwnLease::NextRecord(const SeenLease* own) {
+  const std::string& name = context_.datacenter;
+  v1::HomeLease record = own != nullptr ? own->record : v1::HomeLease();
+  if (own == nullptr) {
+    SetTenure({.name = name, .holder = name, .generation = 1}, record.mutable_tenures());
+  } else if (record.store_id() != context_.view.store_id) {
+    // The epochs of a new cluster begin anew, so only a higher term puts them above the former ones.
+    for (const HomeInfo& home : context_.table.HeldBy(name)) {
+      SetTenure(NextTenure(home, name), record.mutable_tenures());
+    }
+  } else {
+    amend_(record.mutable_tenures());
+  }
+  const Time now = context_.clock.Now();
+  if (own != nullptr && own->open() && !WroteLast(*own))
+    longer_until_ = TimeAfter(now, own->length());
+  record.set_lease_us(
+      std::max(ToMicroseconds(context_.lease.length), now < longer_until_ ? record.lease_us() : 0));
+  const HomeOptions& options = context_.options;
+  record.set_datacenter(name);
+  record.set_state(v1::HomeLease::STATE_ALIVE);
+  record.set_failover_after_us(ToMicroseconds(options.failover_after));
+  record.set_manual_failover(options.failover_after == Duration::max());
+  record.mutable_successors()->Assign(options.successors.begin(), options.successors.end());
+  record.set_store_id(context_.view.store_id);
+  record.set_writer(cluster::ToBytes(context_.self));
+  return record;
+}
+
+void OwnLease::Renew() {
+  if (closed_ || !rank_.has_value()) return;
+  write_again_ = writing_;
+  if (writing_) return;
+  const SeenLease* own = records_.Find(context_.datacenter);
+  if (!ShouldWrite(own)) return RenewAfter(context_.lease.renew_every / 2);
+  writing_ = true;
+  records_.Write(NextRecord(own), own == nullptr ? 0 : own->revision,
+                 [this, began = context_.clock.Now()](bool applied) { OnWritten(began, applied); });
+}
+
+void OwnLease::OnWritten(Time began, bool applied) {
+  writing_ = false;
+  if (closed_) return;
+  if (!applied) return RenewAfter(context_.lease.renew_every / 8);
+  const cluster::LeaseTimes& lease = context_.lease;
+  const Time now = context_.clock.Now();
+  if (valid_until_ < TimeAfter(now, lease.fence_at / 2)) steady_since_ = now;
+  valid_until_ = began + lease.fence_at;
+  RenewAfter(write_again_ ? Duration::zero() : began + lease.renew_every - now);
+  renewed_();
+}
+
+void OwnLease::RenewAfter(Duration delay) {
+  if (timer_ != 0) context_.executor->Cancel(timer_);
+  timer_ = context_.executor->PostAfter(std::max(delay, Duration::zero()), [this] { Renew(); });
+}
+
+void OwnLease::Close(const std::function<void()>& done) {
+  closed_ = true;
+  valid_until_ = Time::min();
+  if (writing_) {
+    context_.executor->PostAfter(context_.lease.renew_every / 100, [this, done] { Close(done); });
+    return;
+  }
+  const SeenLease* own = records_.Find(context_.datacenter);
+  if (own == nullptr || !WroteLast(*own)) return done();
+  v1::HomeLease record = own->record;
+  record.set_state(v1::HomeLease::STATE_CLOSED);
+  records_.Write(record, own->revision, [done](bool) { done(); });
+}
+
+}  // namespace quern::datacenter

@@ -1,0 +1,83 @@
+#include "home/succession.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+namespace quern::datacenter {
+
+Succession::Succession(const LeaseRecords::ByDatacenter& leases,
+                       std::vector<DatacenterInfo> datacenters, Time now)
+    : leases_(leases), datacenters_(std::move(datacenters)), now_(now) {}
+
+const DatacenterInfo* Succession::InfoOf(std::string_view datacenter) const {
+  const auto found = std::ranges::find(datacenters_, datacenter, &DatacenterInfo::id);
+  return found == datacenters_.end() ? nullptr : &*found;
+}
+
+bool Succession::IsDrained(std::string_view datacenter) const {
+  const DatacenterInfo* info = InfoOf(datacenter);
+  return info != nullptr && info->drained;
+}
+
+bool Succession::CanHold(std::string_view datacenter) const {
+  const auto lease = leases_.find(datacenter);
+  const DatacenterInfo* info = InfoOf(datacenter);
+  return lease != leases_.end() && lease->second.AliveAt(now_) && info != nullptr &&
+         !info->drained && info->state == DatacenterState::kActive;
+}
+
+// The order is the same on every node: by missing kinds, then by region, then by name.
+std::vector<std::string> Succession::AllOthers(std::string_view datacenter) const {
+  const DatacenterInfo* from = InfoOf(datacenter);
+  std::vector<std::tuple<size_t, bool, std::string>> ranked;
+  for (const DatacenterInfo& other : datacenters_) {
+    const auto is_missing = [&](const std::string& kind) {
+      return std::ranges::find(other.kinds, kind) == other.kinds.end();
+    };
+    ranked.emplace_back(from == nullptr ? 0 : std::ranges::count_if(from->kinds, is_missing),
+                        from != nullptr && from->region != other.region, other.id);
+  }
+  std::ranges::sort(ranked);
+  std::vector<std::string> names;
+  names.reserve(ranked.size());
+  for (auto& [missing, elsewhere, name] : ranked) names.push_back(std::move(name));
+  return names;
+}
+
+std::string Succession::HeirOf(std::string_view datacenter) const {
+  std::vector<std::string> order;
+  if (const auto lease = leases_.find(datacenter); lease != leases_.end()) {
+    const auto& successors = lease->second.record.successors();
+    order.assign(successors.begin(), successors.end());
+  }
+  if (order.empty()) order = AllOthers(datacenter);
+  if (const DatacenterInfo* info = InfoOf(datacenter); info != nullptr && info->drained) {
+    order.insert(order.begin(), info->drain_to);
+  }
+  const auto heir = std::ranges::find_if(
+      order, [&](const std::string& name) { return name != datacenter && CanHold(name); });
+  return heir == order.end() ? "" : *heir;
+}
+
+std::string Succession::RecipientOf(const HomeInfo& home) const {
+  const bool drained = IsDrained(home.holder);
+  if (home.name != home.holder && CanHold(home.name)) {
+    const SeenLease& namesake = leases_.find(home.name)->second;
+    if (drained || now_ - namesake.alive_since >= namesake.length()) return home.name;
+  }
+  return drained ? HeirOf(home.holder) : "";
+}
+
+bool Succession::IsLost(const SeenLease& lease, Time listening_since) const {
+  const v1::HomeLease& record = lease.record;
+  if (record.state() == v1::HomeLease::STATE_LOST) return true;
+  const bool drained = IsDrained(record.datacenter());
+  if (record.manual_failover() && !drained) return false;
+  const Time ended = lease.open()
+                         ? TimeAfter(std::max(lease.changed, listening_since), lease.length())
+                         : lease.changed;
+  return now_ >= TimeAfter(ended, FromMicroseconds(drained ? 0 : record.failover_after_us()));
+}
+
+}  // namespace quern::datacenter

@@ -1,0 +1,46 @@
+// The policy that says where homes go, and when. Any answer is safe, because the records decide; a bad
+// one only delays a move. Executor only, and valid only within one closure.
+
+#ifndef QUERN_DATACENTER_SRC_HOME_SUCCESSION_H_
+#define QUERN_DATACENTER_SRC_HOME_SUCCESSION_H_
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "home/lease_records.h"
+
+namespace quern::datacenter {
+
+class Succession {
+ public:
+  Succession(const LeaseRecords::ByDatacenter& leases, std::vector<DatacenterInfo> datacenters,
+             Time now);
+
+  // Returns the datacenter that takes over the homes of `datacenter`, or "" if none can. It is the one
+  // that a drain names, or else the first of its successors that is alive and not drained. The list is
+  // not followed further, so datacenters may name each other.
+  std::string HeirOf(std::string_view datacenter) const;
+
+  // Returns the datacenter to which the holder should hand a home, or "" if it keeps it. A home
+  // returns to the datacenter of its name once that has been alive for the length of a lease.
+  std::string RecipientOf(const HomeInfo& home) const;
+
+  // Returns true if the homes of a datacenter may be taken from it now. Its silence counts only from
+  // `listening_since`, because an outage of the control plane silences all datacenters.
+  bool IsLost(const SeenLease& lease, Time listening_since) const;
+
+ private:
+  const DatacenterInfo* InfoOf(std::string_view datacenter) const;
+  bool IsDrained(std::string_view datacenter) const;
+  bool CanHold(std::string_view datacenter) const;
+  std::vector<std::string> AllOthers(std::string_view datacenter) const;
+
+  const LeaseRecords::ByDatacenter& leases_;
+  const std::vector<DatacenterInfo> datacenters_;
+  const Time now_;
+};
+
+}  // namespace quern::datacenter
+
+#endif  // QUERN_DATACENTER_SRC_HOME_SUCCESSION_H_

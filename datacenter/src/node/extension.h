@@ -1,0 +1,72 @@
+// Connects a cluster::Node to the datacenter layer. The cluster's node has to start first, so this
+// object exists before the parts that it leads to. Until they do, it places and locates no grain.
+// Executor only.
+
+#ifndef QUERN_DATACENTER_SRC_NODE_EXTENSION_H_
+#define QUERN_DATACENTER_SRC_NODE_EXTENSION_H_
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/message_table.h"
+#include "quern/cluster/node_extension.h"
+#include "router/home_locator.h"
+
+namespace quern::datacenter {
+
+class Extension final : public cluster::NodeExtension {
+ public:
+  explicit Extension(std::string datacenter) : messages_(std::move(datacenter)) {}
+
+  cluster::NodeInterior& node() { return *node_; }
+  MessageTable& messages() { return messages_; }
+
+  // Begins the work, with the requests that have waited.
+  void Open(const HomeFinder& finder, HomeLocator& locator) {
+    finder_ = &finder;
+    locator_ = &locator;
+    for (const auto& request : std::exchange(waiting_, {})) request();
+  }
+
+  // Ends the work, before the parts are destroyed.
+  void Close() { closed_ = true; }
+
+  // NodeExtension
+  void Attach(cluster::NodeInterior& node) override { node_ = &node; }
+  void Locate(const GrainId& id, const Epoch& stale, Time deadline,
+              std::function<void(StatusOr<cluster::Location>)> done) override {
+    if (closed_)
+      return done(absl::UnavailableError("locate " + id.ToString() + ": this node stops"));
+    if (locator_ != nullptr) return locator_->Locate(id, stale, deadline, std::move(done));
+    waiting_.emplace_back([=, this] { Locate(id, stale, deadline, done); });
+  }
+  bool NeedsTerm(const GrainId& id) override {
+    return closed_ || finder_ == nullptr || finder_->IsGlobal(id);
+  }
+  void FindTerm(const GrainId& id, std::function<void(StatusOr<uint64_t>)> done) override {
+    if (closed_) return;  // the directory is destroyed next, and answers its callers
+    if (locator_ != nullptr) return locator_->FindTerm(id, std::move(done));
+    waiting_.emplace_back([=, this] { NeedsTerm(id) ? FindTerm(id, done) : done(uint64_t{0}); });
+  }
+  bool OnMessage(const remoting::NodeIdentity& from, const remoting::SystemBody& body,
+                 const MessageTable::Reply& reply) override {
+    if (!closed_ && locator_ != nullptr) return messages_.Dispatch(from, body, reply);
+    if (reply) reply(absl::UnavailableError("this node is starting or stopping"));
+    return true;
+  }
+
+ private:
+  MessageTable messages_;
+  cluster::NodeInterior* node_ = nullptr;
+  const HomeFinder* finder_ = nullptr;
+  HomeLocator* locator_ = nullptr;
+  std::vector<std::function<void()>> waiting_;
+  bool closed_ = false;
+};
+
+}  // namespace quern::datacenter
+
+#endif  // QUERN_DATACENTER_SRC_NODE_EXTENSION_H_

@@ -1,0 +1,76 @@
+// Connects the home protocol to the network and the System of its node. Executor only.
+
+#ifndef QUERN_DATACENTER_SRC_NODE_NODE_PORT_H_
+#define QUERN_DATACENTER_SRC_NODE_NODE_PORT_H_
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "home/home_context.h"
+#include "quern/runtime/internal/system_access.h"
+#include "quern/runtime/system.h"
+
+namespace quern::datacenter {
+
+class NodePort final : public HomePort {
+ public:
+  // The references must outlive this object.
+  NodePort(System& system, remoting::Network& network, const Registry& registry,
+           const MessageTable& messages, StoppableExecutor& executor)
+      : system_(system),
+        network_(network),
+        registry_(registry),
+        messages_(messages),
+        executor_(executor) {}
+
+  void Send(const remoting::PeerAddress& member, remoting::SystemBody body) override {
+    IsSelf(member) ? DeliverHere(std::move(body), nullptr)
+                   : network_.SendSystem(member, std::move(body));
+  }
+
+  void Call(const remoting::PeerAddress& member, remoting::SystemBody body, Duration timeout,
+            CallDone done) override {
+    auto posted = executor_.Wrap<StatusOr<remoting::SystemBody>>(std::move(done));
+    if (IsSelf(member)) return DeliverHere(std::move(body), std::move(posted));
+    network_.CallSystem(member, std::move(body), timeout, std::move(posted));
+  }
+
+  void SetServingUntil(uint64_t term, Time until) override {
+    quern::internal::SetHomeServingUntil(system_, term, until);
+  }
+
+  size_t EndGrains(uint64_t term, const Status& why) override {
+    size_t count = 0;
+    for (const ActivationInfo& activation : system_.network_port().Activations()) {
+      if (activation.epoch.home_term != term) continue;
+      system_.network_port().Deactivate(activation.id, why);
+      ++count;
+    }
+    return count;
+  }
+
+  std::vector<DatacenterInfo> Datacenters() const override { return registry_.All(); }
+
+ private:
+  bool IsSelf(const remoting::PeerAddress& member) const {
+    return member.process_id == network_.identity().process_id;
+  }
+
+  void DeliverHere(remoting::SystemBody body, MessageTable::Reply reply) {
+    executor_.Post([this, body = std::move(body), reply = std::move(reply)] {
+      if (messages_.Dispatch(network_.identity(), body, reply) || !reply) return;
+      reply(absl::UnavailableError("this node does not handle " + body.type + " yet"));
+    });
+  }
+
+  System& system_;
+  remoting::Network& network_;
+  const Registry& registry_;
+  const MessageTable& messages_;
+  StoppableExecutor& executor_;
+};
+
+}  // namespace quern::datacenter
+
+#endif  // QUERN_DATACENTER_SRC_NODE_NODE_PORT_H_

@@ -1,0 +1,59 @@
+#include "router/home_finder.h"
+
+#include <algorithm>
+
+namespace quern::datacenter {
+
+std::string NearestHost(const Registry& registry, std::string_view kind) {
+  std::optional<std::pair<Duration, std::string>> nearest;
+  for (const DatacenterInfo& info : registry.All()) {
+    if (std::ranges::count(info.kinds, kind) == 0 || !registry.Check(info.id).ok()) continue;
+    std::pair candidate(info.round_trip.value_or(Duration::max()), info.id);
+    if (!nearest.has_value() || candidate < *nearest) nearest = std::move(candidate);
+  }
+  return nearest.has_value() ? nearest->second : "";
+}
+
+bool HomeFinder::IsGlobal(const GrainId& id) const {
+  const Way way = scopes_.WayOf(id.kind, rule_ && !rule_(id).empty());
+  return way == Way::kByHome || way == Way::kByClaim;
+}
+
+void HomeFinder::Find(const GrainId& id, IfUnclaimed if_unclaimed, Time deadline, Done done) {
+  const std::string& own = homes_.context().datacenter;
+  const std::string named = rule_ ? rule_(id) : std::string();
+  const Way way = scopes_.WayOf(id.kind, !named.empty());
+  if (way == Way::kCallers) return done(GrainHome{way, own});
+  if (way == Way::kFixed) return done(GrainHome{way, named});
+  if (way == Way::kByHome) return done(HolderOf(id, way, named));
+  std::string proposal;
+  if (if_unclaimed == IfUnclaimed::kClaim) {
+    proposal = scopes_.HostedHere(id.kind) ? own : NearestHost(registry_, id.kind);
+  }
+  homes_.claims().Find(
+      id, std::move(proposal), deadline,
+      [this, id, if_unclaimed, done = std::move(done)](const StatusOr<std::string>& home) {
+        if (home.ok()) return done(HolderOf(id, Way::kByClaim, *home));
+        if (!absl::IsNotFound(home.status()) || if_unclaimed == IfUnclaimed::kFail) {
+          return done(home.status());
+        }
+        done(absl::NotFoundError("place " + id.ToString() + ": no member hosts the kind " +
+                                 id.kind + ", here or in a datacenter that can be used"));
+      });
+}
+
+StatusOr<GrainHome> HomeFinder::HolderOf(const GrainId& id, Way way,
+                                         const std::string& home) const {
+  if (const HomeInfo* known = homes_.table().Find(home))
+    return GrainHome{way, known->holder, *known};
+  const std::string what = "locate " + id.ToString() + ": its home " + home;
+  const Status record = registry_.Check(home);
+  if (way == Way::kByHome && absl::IsNotFound(record)) {
+    return absl::NotFoundError(
+        what + " is unknown; check the home rule: " + std::string(record.message()));
+  }
+  return WithReason(absl::AbortedError(what + " has no lease in the global control plane yet"),
+                    Reason::kNotOwner);
+}
+
+}  // namespace quern::datacenter

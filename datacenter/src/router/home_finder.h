@@ -1,0 +1,57 @@
+// Finds the datacenter of a grain, from the scope of its kind, the home rule, its claim and the table of
+// homes. Executor only.
+
+#ifndef QUERN_DATACENTER_SRC_ROUTER_HOME_FINDER_H_
+#define QUERN_DATACENTER_SRC_ROUTER_HOME_FINDER_H_
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "home/home_protocol.h"
+#include "quern/datacenter/node.h"
+#include "router/kind_scopes.h"
+
+namespace quern::datacenter {
+
+struct GrainHome {
+  Way way = Way::kCallers;
+  std::string datacenter{};
+  std::optional<HomeInfo> home{};  // with Way::kByHome and kByClaim
+};
+
+// Returns the usable datacenter with the shortest round trip that hosts the kind, or "".
+std::string NearestHost(const Registry& registry, std::string_view kind);
+
+class HomeFinder {
+ public:
+  using Done = std::function<void(const StatusOr<GrainHome>&)>;
+  enum class IfUnclaimed : uint8_t { kClaim, kFail };
+
+  // The references must outlive this object.
+  HomeFinder(HomeRule rule, const KindScopes& scopes, const Registry& registry, HomeProtocol& homes)
+      : rule_(std::move(rule)), scopes_(scopes), registry_(registry), homes_(homes) {}
+
+  // Calls `done` with the grain's place, perhaps within this call. A claim is for the home of this
+  // datacenter, or of the nearest one that hosts the kind. Fails as Claims::Find(), and with:
+  //   NOT_FOUND  The grain has no claim and gets none, or its home is that of no datacenter.
+  //   ABORTED    Its home is not known here yet (not_owner); ask again shortly.
+  void Find(const GrainId& id, IfUnclaimed if_unclaimed, Time deadline, Done done);
+
+  // Returns true if the grain's home can fail over.
+  bool IsGlobal(const GrainId& id) const;
+
+ private:
+  StatusOr<GrainHome> HolderOf(const GrainId& id, Way way, const std::string& home) const;
+
+  const HomeRule rule_;
+  const KindScopes& scopes_;
+  const Registry& registry_;
+  HomeProtocol& homes_;
+};
+
+}  // namespace quern::datacenter
+
+#endif  // QUERN_DATACENTER_SRC_ROUTER_HOME_FINDER_H_

@@ -1,0 +1,154 @@
+#include "router/home_locator.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "quern/cluster/locate_request.h"
+
+namespace quern::datacenter {
+namespace {
+
+using cluster::Location;
+
+constexpr Duration kPauseMin = std::chrono::milliseconds(10);
+constexpr Duration kPauseMax = std::chrono::milliseconds(200);
+// The time that an owner gives the global control plane for a claim.
+constexpr Duration kTermPatience = std::chrono::seconds(3);
+// The processes of a datacenter change with its restarts. Beyond so many, all are forgotten.
+constexpr size_t kProcessesMax = 4096;
+
+Status NotOwner(const std::string& text) {
+  return WithReason(absl::AbortedError(text), Reason::kNotOwner);
+}
+
+}  // namespace
+
+struct HomeLocator::Search {
+  GrainId id;
+  Epoch stale;
+  Time began;
+  Time deadline;
+  Located done;
+  bool is_global = false;
+  Duration pause = kPauseMin;
+};
+
+HomeLocator::HomeLocator(HomeFinder& finder, HomeProtocol& homes, const Registry& registry,
+                         Gateways& gateways, cluster::NodeInterior& node)
+    : finder_(finder),
+      homes_(homes),
+      context_(homes.context()),
+      registry_(registry),
+      gateways_(gateways),
+      node_(node) {
+  homes.table().Observe([this](const HomeInfo* before, const HomeInfo&) {
+    if (before != nullptr) Forget(before->holder);
+  });
+}
+
+void HomeLocator::Locate(const GrainId& id, const Epoch& stale, Time deadline, Located done) {
+  Try(std::make_shared<Search>(Search{id, stale, context_.clock.Now(), deadline, std::move(done)}));
+}
+
+void HomeLocator::Try(const SearchPtr& search) {
+  finder_.Find(search->id, HomeFinder::IfUnclaimed::kClaim, search->deadline,
+               [this, search](const StatusOr<GrainHome>& place) {
+                 search->is_global = !place.ok() || place->home.has_value();
+                 place.ok() ? OnHome(search, *place) : OnLocated(search, place.status());
+               });
+}
+
+void HomeLocator::OnHome(const SearchPtr& search, const GrainHome& place) {
+  const bool is_here = place.datacenter == context_.datacenter;
+  if (place.home.has_value()) {
+    const Status usable = is_here ? CheckServed(search->id, *place.home)
+                                  : registry_.Check(place.datacenter, Registry::Purpose::kHeldHome);
+    if (!usable.ok()) return OnLocated(search, usable);
+    if (place.home->moving) return TryAgain(search, NotOwner("its home is moving"));
+  }
+  if (!is_here) return AskGateway(search, place);
+  node_.LocateInCluster(
+      search->id, search->stale, search->deadline,
+      [this, search](const StatusOr<Location>& found) { OnLocated(search, found); });
+}
+
+void HomeLocator::AskGateway(const SearchPtr& search, const GrainHome& place) {
+  const auto purpose = search->is_global ? Registry::Purpose::kHeldHome : Registry::Purpose::kAny;
+  gateways_.Call(
+      place.datacenter, cluster::LocateRequestFor(search->id, search->stale), search->deadline,
+      [this, search, datacenter = place.datacenter](const StatusOr<remoting::SystemBody>& answer) {
+        const StatusOr<Location> location = cluster::LocatedAt(search->id, answer);
+        if (location.ok()) {
+          if (processes_[datacenter].size() >= kProcessesMax) Forget(datacenter);
+          processes_[datacenter].insert(location->peer.process_id);
+        }
+        OnLocated(search, location);
+      },
+      purpose);
+}
+
+// A holder that has just stopped in order is worth a short wait, because a successor is about to
+// take its homes.
+void HomeLocator::OnLocated(const SearchPtr& search, const StatusOr<Location>& location) {
+  const Reason reason = ReasonOf(location.status());
+  const bool is_early = context_.clock.Now() - search->began < context_.lease.renew_every;
+  if (search->is_global &&
+      (reason == Reason::kNotOwner || (reason == Reason::kDcDraining && is_early))) {
+    return TryAgain(search, location.status());
+  }
+  search->done(location);
+}
+
+void HomeLocator::TryAgain(const SearchPtr& search, const Status& why) {
+  if (TimeAfter(context_.clock.Now(), search->pause) >= search->deadline ||
+      context_.executor->stopped()) {
+    if (absl::IsUnavailable(why)) return search->done(why);
+    return search->done(
+        absl::UnavailableError("locate " + search->id.ToString() +
+                               ": not found by the deadline; last: " + std::string(why.message())));
+  }
+  context_.executor->PostAfter(search->pause, [this, search] { Try(search); });
+  search->pause = std::min(2 * search->pause, kPauseMax);
+}
+
+Status HomeLocator::CheckServed(const GrainId& id, const HomeInfo& home) const {
+  if (homes_.member().Serves(home.term)) return absl::OkStatus();
+  const std::string what = "locate " + id.ToString() + ": ";
+  if (homes_.member().lease_ended()) {
+    return WithReason(
+        absl::UnavailableError(what + context_.datacenter + " has no lease for the home " +
+                               home.name + "; check the global control plane"),
+        Reason::kDcStale);
+  }
+  return NotOwner(what + "its home " + home.name + " is moving");
+}
+
+void HomeLocator::FindTerm(const GrainId& id, std::function<void(StatusOr<uint64_t>)> done) {
+  const auto answer = context_.executor->Wrap<StatusOr<uint64_t>>(std::move(done));
+  finder_.Find(id, HomeFinder::IfUnclaimed::kClaim, context_.clock.Now() + kTermPatience,
+               [this, id, answer](const StatusOr<GrainHome>& place) {
+                 if (!place.ok()) return answer(place.status());
+                 if (place->datacenter != context_.datacenter || !place->home.has_value()) {
+                   return answer(
+                       NotOwner("place " + id.ToString() + ": it belongs to " + place->datacenter));
+                 }
+                 const Status served = CheckServed(id, *place->home);
+                 served.ok() ? answer(place->home->term) : answer(served);
+               });
+}
+
+void HomeLocator::OnDatacenters() {
+  for (const auto& [datacenter, processes] : processes_) {
+    if (!registry_.Check(datacenter).ok()) Forget(datacenter);
+  }
+}
+
+void HomeLocator::Forget(const std::string& datacenter) {
+  const auto found = processes_.find(datacenter);
+  if (found == processes_.end()) return;
+  for (const remoting::ProcessId& process : std::exchange(found->second, {})) {
+    node_.ForgetLocations(process);
+  }
+}
+
+}  // namespace quern::datacenter

@@ -1,0 +1,62 @@
+// Locates grains for the calls of a node, in whichever datacenter they are. The node has one queue and
+// one cache for all locations, so the messages to a grain stay in order while its home moves.
+//
+// A search waits while the home is being handed over. It fails at once if the holder cannot be used.
+// Executor only.
+
+#ifndef QUERN_DATACENTER_SRC_ROUTER_HOME_LOCATOR_H_
+#define QUERN_DATACENTER_SRC_ROUTER_HOME_LOCATOR_H_
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "quern/cluster/node_extension.h"
+#include "router/gateway_locator.h"
+#include "router/home_finder.h"
+
+namespace quern::datacenter {
+
+class HomeLocator : public cluster::Locator {
+ public:
+  using Located = std::function<void(StatusOr<cluster::Location>)>;
+
+  // The references must outlive this object.
+  HomeLocator(HomeFinder& finder, HomeProtocol& homes, const Registry& registry, Gateways& gateways,
+              cluster::NodeInterior& node);
+
+  void Locate(const GrainId& id, const Epoch& stale, Time deadline, Located done) override;
+
+  // Implements NodeExtension::FindTerm(). ABORTED (not_owner) makes the caller's search start again.
+  void FindTerm(const GrainId& id, std::function<void(StatusOr<uint64_t>)> done);
+
+  // Forgets the locations in datacenters that cannot be used any more, so that calls fail at once.
+  void OnDatacenters();
+
+ private:
+  struct Search;
+  using SearchPtr = std::shared_ptr<Search>;
+
+  void Try(const SearchPtr& search);
+  void OnHome(const SearchPtr& search, const GrainHome& place);
+  void AskGateway(const SearchPtr& search, const GrainHome& place);
+  void OnLocated(const SearchPtr& search, const StatusOr<cluster::Location>& location);
+  void TryAgain(const SearchPtr& search, const Status& why);
+  // Returns OK if this node may start the grains of the home now.
+  Status CheckServed(const GrainId& id, const HomeInfo& home) const;
+  void Forget(const std::string& datacenter);
+
+  HomeFinder& finder_;
+  HomeProtocol& homes_;
+  HomeContext& context_;
+  const Registry& registry_;
+  Gateways& gateways_;
+  cluster::NodeInterior& node_;
+  std::map<std::string, std::set<remoting::ProcessId>> processes_;  // of locations, by datacenter
+};
+
+}  // namespace quern::datacenter
+
+#endif  // QUERN_DATACENTER_SRC_ROUTER_HOME_LOCATOR_H_
