@@ -263,6 +263,11 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
   options.home = options_.home;
   options.region = options_.region;
   options.zone = options_.zone;
+  options.labels = options_.datacenter_labels;
+  options.cluster.gateway_weight = options_.gateway_weight;
+  options.homes.claims = true;
+  options.homes.successors = options_.successors;
+  options.homes.failover_after = options_.failover_after;
   return options;
 }
 

@@ -121,6 +121,15 @@ void FailOver(quern::datacenter::NodeOptions& options) {
   options.homes = homes;
 }
 
+void ChooseHomes() {
+  using Account = Cart;
+  using Cache = Cart;
+  quern::ClusterNodeOptions options;
+  options.kinds = {quern::KindOf<Account>({.placement = {.scope = quern::GrainScope::kGlobal}}),
+                   quern::KindOf<Cache>({.placement = {.scope = quern::GrainScope::kDatacenter}})};
+  options.home = [](const quern::GrainId& id) { return id.key.starts_with("DE") ? "eu-west" : ""; };
+}
+
 void Choose(quern::System& system) {
   quern::Datacenter europe = system.In({.region = "eu"});  // the nearest one there
   quern::Datacenter idle_gpus =

@@ -19,7 +19,7 @@ API_PAGE = "docs/reference/api.md"
 NAVIGATION = {
     "Start": ("docs/guide/README.md", "docs/install.md", "docs/features.md"),
     "Manuals": ("docs/cluster.md", "docs/configuration.md", "docs/stopping.md",
-                "docs/placement.md", "docs/named-actors.md", "docs/members.md", "docs/etcd.md",
+                "docs/placement.md", "docs/datacenters.md", "docs/named-actors.md", "docs/members.md", "docs/etcd.md",
                 "docs/locks.md", "docs/state-stores.md", "docs/schedules.md", "docs/outbox.md",
                 "docs/security.md", "docs/codec.md", "docs/wire.md", "docs/streams.md", "docs/transports.md",
                 "docs/gossip/README.md", "docs/channels/README.md", "docs/failures.md", "docs/debugging.md",

@@ -110,6 +110,18 @@ struct SpanOrZero : Span {
   }
 };
 
+// "off" means that the wait never ends, not that there is none.
+struct SpanOrNever : Span {
+  static constexpr SettingType kType = {
+      ValueKind::kWord, "TIME", "0, never, or a number and ms, s, min or h, for example 2min"};
+  static bool Parse(const std::string& text, Duration& field) {
+    const std::optional<Duration> time = ParseDuration(text);
+    const bool is_off = ParseYesOrNo(text) == false ||
+                        absl::AsciiStrToLower(std::string(TrimSpace(text))) == "manual";
+    return Assign(field, time || !is_off ? time : Duration::max());
+  }
+};
+
 struct Share {
   static constexpr SettingType kType = {ValueKind::kNumber, "SHARE",
                                         "a share from 0 to 1, for example 0.01 or 1%"};

@@ -28,13 +28,23 @@ Status CheckDatacenter(const ClusterNodeOptions& options) {
   if (options.datacenter.empty() && !options.global_control_plane.empty()) {
     return Missing("datacenter", "name this datacenter, or leave out the global control plane");
   }
-  if (options.datacenter.empty() && options.home != nullptr) {
-    return Missing("datacenter", "the option home is for clusters of several datacenters");
-  }
   if (!options.datacenter.empty() && options.global_control_plane.empty()) {
     return Missing("global_control_plane", "datacenters find each other there");
   }
-  return absl::OkStatus();
+  if (options.gateway_weight < 0) return Invalid("gateway_weight", "it is negative");
+  if (options.failover_after < Duration::zero()) return Invalid("failover_after", "it is negative");
+  return cluster::CheckTimeout(OptionName("mirror_every"), options.mirror_every);
+}
+
+Status CheckLabels(const char* option, const std::vector<std::string>& labels) {
+  Status valid;
+  for (const std::string& label : labels) {
+    valid.Update(cluster::CheckText(OptionName(option), label));
+    if (const size_t equals = label.find('='); equals != 0 && equals != std::string::npos) continue;
+    valid.Update(absl::InvalidArgumentError(OptionName(option) + ": \"" + label +
+                                            "\" is not of the form key=value"));
+  }
+  return valid;
 }
 
 Status CheckNames(const ClusterNodeOptions& options) {
@@ -46,12 +56,11 @@ Status CheckNames(const ClusterNodeOptions& options) {
   for (const std::string& role : options.roles) {
     valid.Update(cluster::CheckText(OptionName("roles"), role));
   }
-  for (const std::string& label : options.labels) {
-    valid.Update(cluster::CheckText(OptionName("labels"), label));
-    if (const size_t equals = label.find('='); equals != 0 && equals != std::string::npos) continue;
-    valid.Update(absl::InvalidArgumentError(OptionName("labels") + ": \"" + label +
-                                            "\" is not of the form key=value"));
+  for (const std::string& name : options.successors) {
+    valid.Update(cluster::CheckName(OptionName("successors"), name));
   }
+  valid.Update(CheckLabels("labels", options.labels));
+  valid.Update(CheckLabels("datacenter_labels", options.datacenter_labels));
   return valid;
 }
 

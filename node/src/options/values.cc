@@ -69,7 +69,7 @@ std::string_view TrimSpace(std::string_view text) {
 std::optional<Duration> ParseDuration(std::string_view text) {
   const std::string word = Word(text);
   if (word == "0") return Duration::zero();
-  if (word == "never" || word == "forever") return Duration::max();
+  if (word == "never" || word == "forever" || word == "for ever") return Duration::max();
   Duration sum = Duration::zero();
   Duration previous = Duration::max();
   std::string_view rest = word;

@@ -123,6 +123,18 @@ TEST_F(EnvironmentTest, TheLongestOutageMayBeZero) {
   EXPECT_FALSE(Apply({"QUERN_OUTAGE_MAX=-1s"}).ok());
 }
 
+TEST_F(EnvironmentTest, SwitchingTheFailoverOffMeansWaitingForEver) {
+  for (const char* off : {"never", "for ever", "off", "No", "Manual"}) {
+    options_.failover_after = 1s;
+    ASSERT_TRUE(Apply({std::string("QUERN_FAILOVER_AFTER=") + off}).ok()) << off;
+    EXPECT_EQ(options_.failover_after, Duration::max()) << off;
+  }
+
+  ASSERT_TRUE(Apply({"QUERN_FAILOVER_AFTER=0"}).ok());
+  EXPECT_EQ(options_.failover_after, 0s);
+  EXPECT_FALSE(Apply({"QUERN_FAILOVER_AFTER=30"}).ok());
+}
+
 // A row of docs/configuration.md: | `QUERN_CLUSTER` | `shop` | ..
 TEST_F(EnvironmentTest, TheDocumentationShowsAValidValueForEachVariable) {
   std::ifstream page(QUERN_CONFIGURATION_PAGE);
