@@ -6,6 +6,7 @@ quern_cc_library(
     include/quern/datacenter/homes.h
     include/quern/datacenter/node.h
     include/quern/datacenter/registry.h
+    include/quern/datacenter/registry_limits.h
     include/quern/datacenter/simulated_node.h
   SRCS
     src/client/client.cc
@@ -19,6 +20,13 @@ quern_cc_library(
     src/home/succession.cc
     src/node/node.cc
     src/node/node_options.cc
+    src/registry/authorship.cc
+    src/registry/labels.cc
+    src/registry/record_author.cc
+    src/registry/record_editor.cc
+    src/registry/record_format.cc
+    src/registry/record_store.cc
+    src/registry/record_table.cc
     src/registry/registry.cc
     src/router/datacenter_router.cc
     src/router/gateway_locator.cc

@@ -15,6 +15,8 @@ using cluster::EmbeddedControlPlane;
 using cluster::EmbeddedFate;
 using cluster::EmbeddedStore;
 using cluster::Table;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
 using namespace std::chrono_literals;
 
 // One node's registry with its own executor and its own connection to the global store.
@@ -57,19 +59,34 @@ class RegistryTest : public ::testing::Test {
     return std::string(DatacenterStateName(info->state)) + " " + info->gateways.at(0).address;
   }
 
-  // Returns how often the record of us-west has been written.
-  uint64_t Writes(Observer& reader) {
-    uint64_t writes = 0;
-    reader.plane->List(Table::kControl, "flights", 1s, [&](const auto& records) {
+  // Starts an edit, and returns its result.
+  Status Edit(const std::function<void(std::function<void(Status)>)>& start) {
+    std::optional<Status> result;
+    start([&](const Status& status) { result = status; });
+    time_.RunUntil([&] { return result.has_value(); }, 60s);
+    return result.value();
+  }
+  Status Drain(Observer& at, std::string_view id, bool drained, std::string_view to = "") {
+    return Edit([&](auto done) { at.registry.SetDrained(id, drained, to, done); });
+  }
+  Status Label(Observer& at, const std::vector<std::string>& labels) {
+    return Edit([&](auto done) { at.registry.SetLabels("us-west", labels, done); });
+  }
+
+  // Returns the stored record of us-west, after `change` has been written if it is set.
+  v1::Datacenter Stored(Observer& at, const std::function<void(v1::Datacenter&)>& change = {}) {
+    v1::Datacenter parsed;
+    at.plane->List(Table::kControl, "flights", 1s, [&](const auto& records) {
       for (const auto& found : *records) {
-        v1::Datacenter parsed;
-        if (found.key.find("datacenter") == std::string::npos) continue;
-        EXPECT_TRUE(parsed.ParseFromString(found.value));
-        writes = parsed.lease_counter();
+        if (!found.key.ends_with(".us-west") || !parsed.ParseFromString(found.value)) continue;
+        if (!change) continue;
+        change(parsed);
+        at.plane->Update(Table::kControl, found.key, parsed.SerializeAsString(), found.revision, 1s,
+                         [](const auto&) {});
       }
     });
     time_.RunFor(100ms);
-    return writes;
+    return parsed;
   }
 
   testing::VirtualTime time_;
@@ -89,7 +106,7 @@ TEST_F(RegistryTest, EveryObserverSeesWhatTheCoordinatorWrote) {
   const DatacenterInfo info = other.registry.Find("us-west").value();
   EXPECT_EQ(info.region, "america");
   EXPECT_EQ(info.gateways[0].process_id, remoting::ProcessId{7});
-  EXPECT_THAT(info.kinds, ::testing::ElementsAre("airport"));
+  EXPECT_THAT(info.kinds, ElementsAre("airport"));
 }
 
 TEST_F(RegistryTest, AnUnknownDatacenterIsNotFound) {
@@ -203,11 +220,11 @@ TEST_F(RegistryTest, AChangeDuringARetryAddsNoRenewals) {
   author.registry.Author(West(4, "127.0.0.1:1001"));
   time_.RunFor(5s);
 
-  const uint64_t before = Writes(author);
+  const uint64_t before = Stored(author).lease_counter();
   time_.RunFor(60s);
 
   const auto periods = static_cast<uint64_t>(60s / Registry::Options().renew_every);
-  EXPECT_LE(Writes(author) - before, periods + 1);
+  EXPECT_LE(Stored(author).lease_counter() - before, periods + 1);
 }
 
 TEST_F(RegistryTest, AnOutageOfTheGlobalControlPlaneIsSurvived) {
@@ -267,6 +284,184 @@ TEST_F(RegistryTest, ObserversAreNotifiedOfChangesButNotOfRenewals) {
   author.registry.Author(West(4, "127.0.0.1:1002"));
   time_.RunFor(1s);
   EXPECT_EQ(heard, after_first + 1);
+}
+
+TEST_F(RegistryTest, EveryFieldOfTheAuthorArrives) {
+  Observer author(time_, store_, "west-1");
+  Observer other(time_, store_, "east-1");
+  Authorship west = West(3, "127.0.0.1:1001");
+  west.info.labels = {"gpu=yes", "rule=a=b", "empty="};
+  west.info.gateway_weights = {0};
+  west.info.global_kinds = {"airport"};
+  west.info.local_kinds = {"cache"};
+  west.info.claims_homes = true;
+  west.info.nodes = 12;
+  west.info.load = 35;
+
+  author.registry.Author(west);
+  time_.RunFor(1s);
+
+  EXPECT_EQ(other.registry.Find("us-west").value(), west.info);
+}
+
+TEST_F(RegistryTest, ADrainOutlastsRenewalsAndARestart) {
+  Observer author(time_, store_, "west-1");
+  Observer other(time_, store_, "east-1");
+  Authorship east = West(1, "127.0.0.1:2001");
+  east.info.id = "zurich";
+  other.registry.Author(east);
+  author.registry.Author(West(3, "127.0.0.1:1001"));
+  time_.RunFor(1s);
+
+  ASSERT_EQ(Drain(other, "us-west", true, "zurich"), absl::OkStatus());
+  EXPECT_EQ(Show(other.registry), "dc_draining");
+  time_.RunFor(30s);
+  EXPECT_TRUE(other.registry.Check("us-west", Registry::Purpose::kHeldHome).ok());
+  EXPECT_EQ(Stored(other).state(), v1::Datacenter::STATE_DRAINING);  // for older readers
+
+  author.registry.Retire(DatacenterState::kInactive, [](const Status&) {});
+  time_.RunFor(1s);
+  EXPECT_FALSE(other.registry.Check("us-west", Registry::Purpose::kHeldHome).ok());
+  EXPECT_TRUE(other.registry.All().at(0).drained);
+
+  Observer restarted(time_, store_, "west-2");
+  restarted.registry.Author(West(4, "127.0.0.1:1002"));
+  time_.RunFor(1s);
+  EXPECT_EQ(other.registry.Find("us-west", Registry::Purpose::kHeldHome)->drain_to, "zurich");
+
+  ASSERT_EQ(Drain(other, "us-west", false), absl::OkStatus());
+  EXPECT_EQ(Show(other.registry), "active 127.0.0.1:1002");
+}
+
+TEST_F(RegistryTest, ADrainHoldsUnderACoordinatorOfAnOlderVersion) {
+  Observer author(time_, store_, "west-1");
+  author.registry.Author(West(3, "127.0.0.1:1001"));
+  time_.RunFor(1s);
+  author.registry.Yield();
+  ASSERT_EQ(Drain(author, "us-west", true), absl::OkStatus());
+
+  Stored(author, [](v1::Datacenter& record) { record.set_state(v1::Datacenter::STATE_ACTIVE); });
+
+  EXPECT_EQ(Show(author.registry), "dc_draining");
+}
+
+TEST_F(RegistryTest, AnOperatorsWriteLeavesAStaleRecordStale) {
+  Observer author(time_, store_, "west-1");
+  Observer other(time_, store_, "east-1");
+  author.registry.Author(West(3, "127.0.0.1:1001"));
+  time_.RunFor(5s);
+  author.registry.Yield();
+  time_.RunFor(25s);
+
+  EXPECT_EQ(Label(other, {"shift=night"}), absl::OkStatus());
+  EXPECT_EQ(Drain(other, "us-west", true), absl::OkStatus());
+  time_.RunFor(1s);
+
+  for (const Observer* observer : {&author, &other}) {
+    EXPECT_EQ(ReasonOf(observer->registry.Check("us-west", Registry::Purpose::kHeldHome)),
+              Reason::kDcStale);
+  }
+}
+
+TEST_F(RegistryTest, AnOperatorsLabelsReplaceThoseOfTheOptionsUntilTheyAreCleared) {
+  Observer author(time_, store_, "west-1");
+  Observer other(time_, store_, "east-1");
+  Authorship west = West(3, "127.0.0.1:1001");
+  west.info.labels = {"shift=night"};
+  author.registry.Author(west);
+  time_.RunFor(1s);
+  int heard = -1;
+  author.registry.Observe([&] { ++heard; });
+
+  ASSERT_EQ(Label(other, {"shift=day"}), absl::OkStatus());
+  time_.RunFor(10s);
+  EXPECT_THAT(author.registry.All().at(0).labels, ElementsAre("shift=day"));
+  EXPECT_EQ(heard, 1);
+
+  ASSERT_EQ(Label(other, {}), absl::OkStatus());
+  EXPECT_THAT(other.registry.All().at(0).labels, ElementsAre("shift=night"));
+}
+
+TEST_F(RegistryTest, AWrongEditSaysWhatIsWrong) {
+  Observer at(time_, store_, "west-1");
+  at.registry.Author(West(3, "127.0.0.1:1001"));
+  time_.RunFor(1s);
+
+  EXPECT_EQ(Drain(at, "US-West", true),
+            absl::NotFoundError("datacenter US-West: no such record in the global control plane; "
+                                "there are us-west"));
+  EXPECT_THAT(Drain(at, "us-west", true, "mars").ToString(),
+              HasSubstr("NOT_FOUND: datacenter mars"));
+  EXPECT_TRUE(absl::IsInvalidArgument(Drain(at, "us-west", true, "us-west")));
+  EXPECT_TRUE(absl::IsInvalidArgument(Drain(at, "us-west", false, "mars")));
+  EXPECT_TRUE(absl::IsInvalidArgument(Drain(at, "", true)));
+  EXPECT_THAT(Label(at, {"gpu"}).ToString(), HasSubstr("\"gpu\" is not of the form key=value"));
+  EXPECT_TRUE(absl::IsInvalidArgument(Label(at, {"a=b\nc"})));
+  EXPECT_TRUE(absl::IsInvalidArgument(Label(at, {"a=" + std::string(300, 'b')})));
+  EXPECT_TRUE(absl::IsInvalidArgument(Label(at, std::vector<std::string>(65, "a=b"))));
+  EXPECT_EQ(Show(at.registry), "active 127.0.0.1:1001");
+}
+
+TEST_F(RegistryTest, AnEditSaysWhetherItMayHaveBeenMade) {
+  Observer author(time_, store_, "west-1");
+  auto other = std::make_unique<Observer>(time_, store_, "east-1");
+  author.registry.Author(West(3, "127.0.0.1:1001"));
+  time_.RunFor(1s);
+
+  store_.NextMutations("east-1", EmbeddedFate::kAppliedUnanswered);
+  EXPECT_EQ(Label(*other, {"a=1"}), absl::OkStatus());
+  store_.NextMutations("east-1", EmbeddedFate::kLost, 100);
+  EXPECT_TRUE(absl::IsDeadlineExceeded(Label(*other, {"a=2"})));
+  store_.CutOff("east-1", true);
+  EXPECT_TRUE(absl::IsUnavailable(Label(*other, {"a=3"})));
+
+  Status cancelled;
+  other->registry.SetLabels("us-west", {}, [&](const Status& status) { cancelled = status; });
+  other.reset();
+  EXPECT_TRUE(absl::IsCancelled(cancelled));
+}
+
+TEST_F(RegistryTest, MalformedGatewaysAndRecordsAreLeftOut) {
+  Observer at(time_, store_, "west-1");
+  at.registry.Author(West(3, "127.0.0.1:1001"));
+  time_.RunFor(1s);
+  at.registry.Yield();
+
+  Stored(at, [](v1::Datacenter& record) {
+    const v1::Endpoint valid = record.gateways(0);
+    for (int i = 0; i < 3; ++i) *record.add_gateways() = valid;
+    record.mutable_gateways(0)->clear_address();
+    record.mutable_gateways(1)->set_address("a\n:1");
+    record.mutable_gateways(2)->set_process_id("short");
+  });
+  EXPECT_EQ(at.registry.Find("us-west")->gateways.size(), 1u);
+
+  Stored(at, [](v1::Datacenter& record) { record.set_id("us-east"); });
+  EXPECT_EQ(at.registry.All().size(), 1u);
+  EXPECT_TRUE(absl::IsDataLoss(Drain(at, "us-west", true)));
+}
+
+TEST_F(RegistryTest, AnotherClusterGetsTheNameOnlyAfterTheFirstHasFallenSilent) {
+  Observer first(time_, store_, "first");
+  Observer second(time_, store_, "second");
+  Authorship old_cluster = West(90, "127.0.0.1:1001");
+  old_cluster.store_id = 1;
+  Authorship new_cluster = West(1, "127.0.0.1:1002");
+  new_cluster.store_id = 2;
+  first.registry.Author(old_cluster);
+  time_.RunFor(1s);
+
+  second.registry.Author(new_cluster);
+  time_.RunFor(60s);
+  EXPECT_EQ(Show(second.registry), "active 127.0.0.1:1001");
+
+  first.executor->Freeze();
+  time_.RunFor(11s);
+  EXPECT_EQ(Show(second.registry), "active 127.0.0.1:1002");
+
+  first.executor->Thaw();
+  time_.RunFor(60s);
+  EXPECT_EQ(Show(first.registry), "active 127.0.0.1:1002");
 }
 
 }  // namespace

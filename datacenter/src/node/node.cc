@@ -1,6 +1,5 @@
 #include "quern/datacenter/node.h"
 
-#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -12,36 +11,11 @@
 #include "quern/cluster/scoped_control_plane.h"
 #include "quern/datacenter/simulated_node.h"
 #include "quern/runtime/system.h"
+#include "registry/authorship.h"
 #include "router/datacenter_router.h"
 
 namespace quern::datacenter {
 namespace {
-
-// A few are enough, because gateways only locate grains; messages then go directly to the nodes.
-constexpr size_t kGatewaysMax = 3;
-
-Authorship AuthorshipOf(const NodeOptions& options, const cluster::ViewInfo& view) {
-  Authorship author;
-  author.info.id = options.cluster.datacenter;
-  author.info.region = options.region;
-  author.info.zone = options.zone;
-  author.info.state = DatacenterState::kActive;
-  author.incarnation = view.control_plane_incarnation;
-  author.view_version = view.version;
-  author.node_id = options.cluster.node_id;
-  for (const cluster::MemberInfo& member : view.members) {
-    if (!member.active) continue;
-    for (const std::string& kind : member.kinds) {
-      if (std::ranges::find(author.info.kinds, kind) == author.info.kinds.end()) {
-        author.info.kinds.push_back(kind);
-      }
-    }
-    if (author.info.gateways.size() == kGatewaysMax) continue;
-    author.info.gateways.push_back(member.address);
-    author.gateway_node_ids.push_back(member.node_id);
-  }
-  return author;
-}
 
 class NodeImpl : public Node {
  public:

@@ -4,6 +4,7 @@
 
 #include "quern/cluster/option_text.h"
 #include "quern/datacenter/home_limits.h"
+#include "registry/labels.h"
 
 namespace quern::datacenter {
 namespace {
@@ -37,6 +38,7 @@ Status Validate(const NodeOptions& options) {
   }
   Status valid = cluster::CheckText("datacenter node: NodeOptions::region", options.region);
   if (valid.ok()) valid = cluster::CheckText("datacenter node: NodeOptions::zone", options.zone);
+  if (valid.ok()) valid = CheckLabels("datacenter node: NodeOptions::labels", options.labels);
   if (valid.ok()) valid = ValidateHomes(options.homes);
   return valid;
 }

@@ -1,15 +1,16 @@
-// The known datacenters. Each has one record in the global control plane, written by its
-// coordinator and watched by every node and client (ARCHITECTURE.md, D18).
+// The known datacenters. Each has one record in the global control plane, which its coordinator
+// writes and renews (docs/internals/datacenters.md).
 //
 //   Registry registry(options, global_plane, executor, clock, random, logger);
 //   registry.Start();
 //   StatusOr<DatacenterInfo> west = registry.Find("us-west");  // an error if it cannot be used
+//   registry.SetDrained("us-west", true, "us-east", [](Status drained) { Report(drained); });
 //
 // A record is stale if its lease counter has not changed for the length of a lease, by this
 // observer's clock. Records are written by compare-and-set, and never over one whose author has a
-// higher (incarnation, view version).
+// higher (incarnation, view version) in the same cluster.
 //
-// Runs on its executor. Find(), All() and Observe() are thread-safe.
+// Runs on its executor. Each method says whether it is thread-safe.
 
 #ifndef QUERN_DATACENTER_REGISTRY_H_
 #define QUERN_DATACENTER_REGISTRY_H_
@@ -50,13 +51,15 @@ struct DatacenterInfo {
   std::vector<std::string> global_kinds{};  // those of `kinds` with GrainScope::kGlobal
   std::vector<std::string> local_kinds{};   // those with GrainScope::kDatacenter
   bool claims_homes = false;                // as HomeOptions::claims
-  bool drained = false;                     // by an operator; `state` is then kDraining
+  bool drained = false;                     // by an operator; `state` is kDraining or kInactive
   std::string drain_to{};  // the datacenter that gets its homes; empty: a successor
   uint32_t nodes = 0;      // active ones
-  uint32_t load = 0;       // comparable between datacenters; 0: idle
-  // These are measured by this process.
+  uint32_t load = 0;       // the mean of its nodes; 0: idle, 100: all workers are busy
+  // These are measured by the relays of this node, or by this client.
   std::optional<Duration> round_trip{};
   bool unreachable = false;  // none of its gateways answers
+
+  bool operator==(const DatacenterInfo&) const = default;
 };
 
 // The content that a coordinator writes into the record of its datacenter.
@@ -66,7 +69,12 @@ struct Authorship {
   uint64_t view_version = 0;
   std::string node_id;
   std::vector<std::string> gateway_node_ids;  // in the order of info.gateways
+  // These tell the author's cluster from another one with the same name.
+  uint64_t store_id = 0;  // as ViewInfo::store_id; 0: any record with the name is its own
+  std::vector<remoting::ProcessId> members{};
 };
+
+struct RegistryParts;
 
 class Registry {
  public:
@@ -102,9 +110,28 @@ class Registry {
   // Writes `last` as the state, then stops renewing. `done` runs on the executor. Executor only.
   void Retire(DatacenterState last, std::function<void(Status)> done);
 
+  // Drains a datacenter, or ends its drain. It may be any datacenter, also a lost one. `to` names the
+  // one that gets its homes; empty: a successor. The setting outlasts restarts. `done` runs once, on
+  // the executor or in the destructor; after OK, Find() and All() show the change. Thread-safe.
+  //   NOT_FOUND          `id` or `to` has no record.
+  //   INVALID_ARGUMENT   `to` is the datacenter itself, or is set although `drained` is false.
+  //   DATA_LOSS          The record cannot be parsed.
+  //   UNAVAILABLE        The global control plane did not answer; nothing has changed.
+  //   DEADLINE_EXCEEDED  It did not answer a write; the outcome is unknown.
+  //   CANCELLED          The registry was destroyed; the outcome is unknown.
+  void SetDrained(std::string_view id, bool drained, std::string_view to,
+                  std::function<void(Status)> done);
+
+  // Replaces all labels ("key=value") of a datacenter, until an empty list restores those of its
+  // nodes' options. Otherwise acts as SetDrained(). Thread-safe.
+  //   INVALID_ARGUMENT  A label is malformed, or there are too many (registry_limits.h).
+  void SetLabels(std::string_view id, std::vector<std::string> labels,
+                 std::function<void(Status)> done);
+
   // Returns a datacenter that can be used. Thread-safe.
   //   NOT_FOUND    There is no such record.
-  //   UNAVAILABLE  It is stale (reason dc_stale), or draining or inactive (dc_draining).
+  //   UNAVAILABLE  The reason is the first that applies: dc_draining (also if it is inactive),
+  //                dc_stale, dc_unreachable.
   StatusOr<DatacenterInfo> Find(std::string_view id, Purpose purpose = Purpose::kAny) const;
 
   // Returns the status of Find() without a copy of the record. Thread-safe.
@@ -113,12 +140,15 @@ class Registry {
   // Returns all known datacenters, usable or not. Thread-safe.
   std::vector<DatacenterInfo> All() const;
 
-  // Calls `changed` on the executor, now and whenever the results of Find() change. Thread-safe.
+  // Calls `changed` on the executor, now and after each change of All() other than one of `load` or
+  // `round_trip`. Thread-safe.
   void Observe(std::function<void()> changed);
 
+  // For the other classes of this module.
+  RegistryParts& parts() { return *parts_; }
+
  private:
-  class Impl;
-  std::shared_ptr<Impl> impl_;
+  const std::unique_ptr<RegistryParts> parts_;
 };
 
 }  // namespace quern::datacenter

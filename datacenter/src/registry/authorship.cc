@@ -1,0 +1,73 @@
+#include "registry/authorship.h"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "quern/datacenter/registry_limits.h"
+
+namespace quern::datacenter {
+namespace {
+
+using cluster::MemberInfo;
+
+// A member with the weight 0 is a gateway only if all others have that weight, too.
+void AddGateways(std::vector<const MemberInfo*> members, Authorship& author) {
+  std::ranges::stable_sort(members, std::greater(), &MemberInfo::gateway_weight);
+  for (const MemberInfo* member : members) {
+    if (author.info.gateways.size() == kGatewaysMax) return;
+    if (member->gateway_weight == 0 && members.front()->gateway_weight > 0) return;
+    author.info.gateways.push_back(member->address);
+    author.info.gateway_weights.push_back(member->gateway_weight);
+    author.gateway_node_ids.push_back(member->node_id);
+  }
+}
+
+// Where members disagree about a scope, the highest one counts, as in KindScopes.
+void AddKinds(const std::vector<const MemberInfo*>& members, DatacenterInfo& info) {
+  std::map<std::string, GrainScope> scopes;
+  for (const MemberInfo* member : members) {
+    for (const std::string& kind : member->kinds) {
+      if (scopes.try_emplace(kind, GrainScope::kAutomatic).second) info.kinds.push_back(kind);
+    }
+    for (const cluster::KindPlacement& placement : member->placements) {
+      const auto found = scopes.find(placement.kind);
+      if (found != scopes.end()) found->second = std::max(found->second, placement.scope);
+    }
+  }
+  for (const auto& [kind, scope] : scopes) {
+    if (scope == GrainScope::kGlobal) info.global_kinds.push_back(kind);
+    if (scope == GrainScope::kDatacenter) info.local_kinds.push_back(kind);
+  }
+}
+
+}  // namespace
+
+Authorship AuthorshipOf(const NodeOptions& options, const cluster::ViewInfo& view) {
+  Authorship author;
+  author.incarnation = view.control_plane_incarnation;
+  author.view_version = view.version;
+  author.node_id = options.cluster.node_id;
+  author.store_id = view.store_id;
+  std::vector<const MemberInfo*> active;
+  for (const MemberInfo& member : view.members) {
+    author.members.push_back(member.address.process_id);
+    if (member.active) active.push_back(&member);
+  }
+  DatacenterInfo& info = author.info;
+  info.id = options.cluster.datacenter;
+  info.region = options.region;
+  info.zone = options.zone;
+  info.labels = options.labels;
+  info.state = DatacenterState::kActive;
+  info.nodes = static_cast<uint32_t>(active.size());
+  info.claims_homes =
+      options.homes.claims && std::ranges::all_of(view.members, &MemberInfo::knows_homes);
+  AddKinds(active, info);
+  AddGateways(active, author);
+  return author;
+}
+
+}  // namespace quern::datacenter
