@@ -4,7 +4,6 @@
 //   Registry registry(options, global_plane, executor, clock, random, logger);
 //   registry.Start();
 //   StatusOr<DatacenterInfo> west = registry.Find("us-west");  // an error if it cannot be used
-//   registry.SetDrained("us-west", true, "us-east", [](Status drained) { Report(drained); });
 //
 // A record is stale if its lease counter has not changed for the length of a lease, by this
 // observer's clock. Records are written by compare-and-set, and never over one whose author has a
