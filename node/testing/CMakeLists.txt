@@ -2,8 +2,8 @@
 quern_cc_library(
   NAME node_testing
   HDRS include/quern/testing/test_cluster.h
-  SRCS src/test_cluster.cc src/test_io.cc src/test_process.cc
-  DEPS quern::node quern::runtime_testing quern::control_plane_embedded
+  SRCS src/global_store.cc src/test_cluster.cc src/test_io.cc src/test_links.cc src/test_process.cc src/unsettled.cc
+  DEPS quern::node quern::datacenter quern::runtime_testing quern::control_plane_embedded
   PRIVATE_DEPS quern::remoting_testing quern::fibers absl::strings)
 # The cluster steps the schedulers of its nodes, which are private to the runtime.
 if(TARGET quern_node_testing)

@@ -53,6 +53,19 @@ TEST(CounterTest, ContinuesOnAnotherNodeAfterACrash) {
 }
 // end: test-cluster
 
+// begin: test-datacenters
+TEST(CounterTest, ContinuesInOhioAfterTheLossOfFrankfurt) {
+  TestCluster cluster({.kinds = {quern::KindOf<Counter>()}, .datacenters = {"frankfurt", "ohio"}});
+  quern::System& frankfurt = cluster.system(cluster.NodesIn("frankfurt").front());
+  quern::System& ohio = cluster.system(cluster.NodesIn("ohio").front());
+  EXPECT_EQ(frankfurt.Grain<CounterApi>("visits").Ask(Add{1}).value(), 1);  // claims its home
+  cluster.CrashDatacenter("frankfurt");
+  cluster.RunFor(std::chrono::seconds(30));
+  EXPECT_EQ(cluster.FindHome("frankfurt").value().holder, "ohio");
+  EXPECT_EQ(ohio.Grain<CounterApi>("visits").Ask(Add{1}).value(), 2);
+}
+// end: test-datacenters
+
 // ---- Many faults, chosen by a seed
 
 // Adds to a counter while its node is disturbed. Returns how many acknowledged additions it lacks.

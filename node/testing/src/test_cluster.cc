@@ -1,20 +1,24 @@
 #include "quern/testing/test_cluster.h"
 
 #include <algorithm>
-#include <set>
+#include <deque>
 #include <utility>
 
 #include "quern/runtime/check.h"
 #include "quern/runtime/network_port.h"
+#include "shifted_clock.h"
+#include "test_links.h"
 #include "test_process.h"
 #include "test_world.h"
+#include "unsettled.h"
 
 namespace quern::testing {
 
+using internal::Processes;
 using internal::TestProcess;
 
 struct TestCluster::Parts {
-  explicit Parts(const TestClusterOptions& given) : options(given), world(given.seed) {}
+  explicit Parts(const TestClusterOptions& given);
 
   int size() const { return static_cast<int>(nodes.size()); }
 
@@ -26,49 +30,77 @@ struct TestCluster::Parts {
   TestProcess* Boot(int node);
   // Returns true for a node that should be a member.
   bool Counts(int node) const {
-    return process(node).running() && !process(node).paused() && !isolated.contains(node);
+    return process(node).running() && !process(node).paused() && !links.IsIsolated(node);
   }
-  // Returns the first node that should be a member and lacks the view of exactly those.
-  std::optional<int> FirstUnsettled() const;
+  // Return the processes of these nodes that should be members, and of all that should also know
+  // the other datacenters.
+  Processes Members(const std::vector<int>& among) const;
+  Processes ConnectedMembers() const;
+  // Returns the first process that should be a member and lacks the view of exactly those.
+  const TestProcess* FirstUnsettled() const;
+  Status SetDrained(std::string_view name, bool drained, std::string_view to);
 
   const TestClusterOptions options;
   internal::TestWorld world;
+  internal::TestLinks links;
+  std::deque<internal::ShiftedClock> clocks;            // one per node
   std::vector<std::unique_ptr<TestProcess>> processes;  // all that were ever started
   std::vector<TestProcess*> nodes;                      // the latest process of each
-  std::set<int> isolated;
 };
+
+TestCluster::Parts::Parts(const TestClusterOptions& given)
+    : options(given), world(given.seed), links(world, options) {}
 
 TestProcess* TestCluster::Parts::Boot(int node) {
   ClusterNodeOptions own{.kinds = options.kinds, .log = LogLevel::kError};
+  const std::string& datacenter = links.DatacenterOf(node);
+  own.datacenter = datacenter;
   if (options.configure) options.configure(node, own);
   own.cluster = "test";
   own.node = NameOf(node);
-  return processes.emplace_back(std::make_unique<TestProcess>(world, std::move(own))).get();
+  own.datacenter = datacenter;
+  const internal::TestStores stores = {.own = &links.store(datacenter),
+                                       .global = datacenter.empty() ? nullptr : &links.global()};
+  Clock& clock = clocks[static_cast<size_t>(node)];
+  return processes.emplace_back(std::make_unique<TestProcess>(world, stores, clock, std::move(own)))
+      .get();
 }
 
-std::optional<int> TestCluster::Parts::FirstUnsettled() const {
-  size_t count = 0;
-  for (int node = 0; node < size(); ++node) count += Counts(node) ? 1 : 0;
-  const auto serves = [](const cluster::MemberInfo& member) {
-    return member.active || member.drained;
-  };
-  const cluster::ViewInfo* first = nullptr;
-  for (int node = 0; node < size(); ++node) {
-    if (!Counts(node)) continue;
-    const cluster::ViewInfo* view = process(node).view();
-    if (first == nullptr) first = view;
-    if (view == nullptr || view->version != first->version || view->members.size() != count ||
-        view->control_plane_incarnation != first->control_plane_incarnation ||
-        !std::ranges::all_of(view->members, serves)) {
-      return node;
-    }
+Processes TestCluster::Parts::Members(const std::vector<int>& among) const {
+  Processes members;
+  for (const int node : among) {
+    if (Counts(node)) members.push_back(&process(node));
   }
+  return members;
+}
+
+Processes TestCluster::Parts::ConnectedMembers() const {
+  Processes members;
   for (int node = 0; node < size(); ++node) {
-    if (!Counts(node)) continue;
-    const std::string name = NameOf(node);
-    if (std::ranges::count(first->members, name, &cluster::MemberInfo::node_id) == 0) return node;
+    if (Counts(node) && links.ReachesGlobalStore(node)) members.push_back(&process(node));
   }
-  return std::nullopt;
+  return members;
+}
+
+const TestProcess* TestCluster::Parts::FirstUnsettled() const {
+  for (const std::string& datacenter : links.datacenters()) {
+    const TestProcess* first = internal::FirstWithOtherView(Members(links.NodesIn(datacenter)));
+    if (first != nullptr) return first;
+  }
+  return nullptr;
+}
+
+Status TestCluster::Parts::SetDrained(std::string_view name, bool drained, std::string_view to) {
+  QUERN_CHECK(!links.NodesIn(name).empty());
+  for (const TestProcess* member : ConnectedMembers()) {
+    if (member->datacenter_node() == nullptr) continue;
+    const auto result = std::make_shared<std::optional<Status>>();
+    member->datacenter_node()->registry()->SetDrained(
+        name, drained, to, [result](const Status& status) { *result = status; });
+    world.RunUntil([&] { return result->has_value(); }, kPatience);
+    return result->value_or(absl::DeadlineExceededError("the global control plane is silent"));
+  }
+  return absl::UnavailableError("no member reaches the global control plane");
 }
 
 void TestCluster::PartsDeleter::operator()(Parts* parts) const {
@@ -80,14 +112,19 @@ void TestCluster::PartsDeleter::operator()(Parts* parts) const {
 Status TestCluster::Start(const TestClusterOptions& options) {
   QUERN_CHECK(options.nodes >= 1);
   parts_.reset(new Parts(options));
-  for (int node = 0; node < options.nodes; ++node) Add();
+  for (const std::string& datacenter : parts_->links.datacenters()) {
+    for (int node = 0; node < options.nodes; ++node) Add(datacenter);
+  }
   return Settle();
 }
 
 int TestCluster::size() const { return parts_->size(); }
 System& TestCluster::system(int node) { return parts_->process(node).system(); }
 bool TestCluster::IsRunning(int node) const { return parts_->process(node).running(); }
-cluster::EmbeddedStore& TestCluster::store() { return parts_->world.store(); }
+cluster::EmbeddedStore& TestCluster::store() { return store(DatacenterOf(0)); }
+cluster::EmbeddedStore& TestCluster::store(std::string_view datacenter) {
+  return parts_->links.store(datacenter);
+}
 Clock& TestCluster::clock() { return parts_->world.clock(); }
 
 std::optional<int> TestCluster::NodeOf(const GrainId& grain) const {
@@ -104,12 +141,12 @@ std::optional<int> TestCluster::NodeOf(const GrainId& grain) const {
   return found;
 }
 
-int TestCluster::Add() {
-  parts_->nodes.push_back(parts_->Boot(size()));
-  const int node = size() - 1;
-  for (const int other : parts_->isolated) {
-    parts_->world.network().CutBoth(NameOf(node), NameOf(other));
-  }
+int TestCluster::Add() { return Add(DatacenterOf(0)); }
+
+int TestCluster::Add(std::string_view datacenter) {
+  const int node = parts_->links.Add(datacenter);
+  parts_->clocks.emplace_back(clock());
+  parts_->nodes.push_back(parts_->Boot(node));
   return node;
 }
 
@@ -144,14 +181,106 @@ void TestCluster::Partition(const std::vector<int>& nodes) {
 
 void TestCluster::Isolate(int node) {
   Partition({node});
-  parts_->isolated.insert(node);
-  store().CutOff(NameOf(node), true);
+  parts_->links.Isolate(node);
 }
 
-void TestCluster::Heal() {
-  parts_->world.network().HealAll();
-  for (const int node : std::exchange(parts_->isolated, {})) store().CutOff(NameOf(node), false);
+void TestCluster::Heal() { parts_->links.Heal(); }
+
+void TestCluster::ShiftWallClock(int node, Duration ahead) {
+  QUERN_CHECK(node >= 0 && node < size());
+  parts_->clocks[static_cast<size_t>(node)].SetAhead(ahead);
 }
+
+// ---- Datacenters
+
+std::vector<int> TestCluster::NodesIn(std::string_view datacenter) const {
+  return parts_->links.NodesIn(datacenter);
+}
+
+const std::string& TestCluster::DatacenterOf(int node) const {
+  return parts_->links.DatacenterOf(node);
+}
+
+datacenter::Node* TestCluster::datacenter_node(int node) {
+  return parts_->process(node).datacenter_node();
+}
+
+std::vector<datacenter::DatacenterInfo> TestCluster::Datacenters(int node) const {
+  const datacenter::Node* member = parts_->process(node).datacenter_node();
+  return member != nullptr ? member->Datacenters() : std::vector<datacenter::DatacenterInfo>();
+}
+
+std::vector<datacenter::HomeInfo> TestCluster::Homes(int node) const {
+  const datacenter::Node* member = parts_->process(node).datacenter_node();
+  return member != nullptr ? member->Homes() : std::vector<datacenter::HomeInfo>();
+}
+
+std::optional<datacenter::HomeInfo> TestCluster::FindHome(std::string_view home) const {
+  std::optional<datacenter::HomeInfo> newest;
+  const auto age = [](const auto& tenure) { return std::pair(tenure.generation, tenure.moving); };
+  for (int node = 0; node < size(); ++node) {
+    for (datacenter::HomeInfo& known : Homes(node)) {
+      if (known.name == home && (!newest || age(known) > age(*newest))) newest = std::move(known);
+    }
+  }
+  return newest;
+}
+
+void TestCluster::SetRoundTrip(std::string_view one, std::string_view other, Duration round_trip) {
+  parts_->links.SetRoundTrip(one, other, round_trip);
+}
+
+Status TestCluster::DrainDatacenter(std::string_view datacenter, std::string_view to) {
+  return parts_->SetDrained(datacenter, true, to);
+}
+
+Status TestCluster::UndrainDatacenter(std::string_view datacenter) {
+  return parts_->SetDrained(datacenter, false, {});
+}
+
+void TestCluster::CutBetween(std::string_view one, std::string_view other) {
+  CutOneWay(one, other);
+  CutOneWay(other, one);
+}
+
+void TestCluster::CutOneWay(std::string_view from, std::string_view to) {
+  parts_->links.Cut(from, to);
+}
+
+void TestCluster::CutFromGlobalStore(std::string_view datacenter) {
+  parts_->links.CutFromGlobalStore(datacenter);
+}
+
+void TestCluster::IsolateDatacenter(std::string_view datacenter) {
+  CutFromGlobalStore(datacenter);
+  for (const std::string& other : parts_->links.datacenters()) {
+    if (other != datacenter) CutBetween(datacenter, other);
+  }
+}
+
+void TestCluster::CrashDatacenter(std::string_view datacenter) {
+  for (const int node : NodesIn(datacenter)) Crash(node);
+}
+
+void TestCluster::RestartDatacenter(std::string_view datacenter) {
+  CrashDatacenter(datacenter);
+  for (const int node : NodesIn(datacenter)) Restart(node);
+}
+
+void TestCluster::RebuildDatacenter(std::string_view datacenter) {
+  parts_->links.ReplaceStore(datacenter);
+  RestartDatacenter(datacenter);
+}
+
+void TestCluster::StallGlobalStore() { parts_->links.StallGlobalStore(); }
+cluster::EmbeddedStore& TestCluster::global_store() { return parts_->links.global().store(); }
+cluster::ControlPlane& TestCluster::global_plane() { return parts_->links.global().own_plane(); }
+
+uint64_t TestCluster::GlobalWrites(std::string_view prefix) const {
+  return parts_->links.global().Writes(prefix);
+}
+
+// ---- Time
 
 void TestCluster::RunFor(Duration duration) {
   RunUntil([] { return false; }, duration);
@@ -165,20 +294,20 @@ Status TestCluster::Settle(Duration limit) {
   for (const TestProcess* process : parts_->nodes) {
     if (process->running() && !process->failure().ok()) return process->failure();
   }
-  if (RunUntil([this] { return !parts_->FirstUnsettled(); }, limit)) return absl::OkStatus();
-  const int node = parts_->FirstUnsettled().value_or(0);
-  const TestProcess& process = parts_->process(node);
-  std::string text = "settle: timed out; " + NameOf(node);
-  if (process.view() == nullptr) {
-    text += " is no member";
-    if (!process.last_join().ok()) text += ": " + process.last_join().ToString();
-    return absl::DeadlineExceededError(text);
+  const Time deadline = TimeAfter(clock().Now(), limit);
+  const auto agree = [this] { return parts_->FirstUnsettled() == nullptr; };
+  while (RunUntil(agree, deadline - clock().Now())) {
+    // This check copies all records, which is too slow to follow each step.
+    const std::string unknown = internal::FirstUnknownDatacenter(parts_->ConnectedMembers());
+    if (unknown.empty()) return absl::OkStatus();
+    if (clock().Now() >= deadline)
+      return absl::DeadlineExceededError("settle: timed out; " + unknown);
+    RunFor(std::min<Duration>(std::chrono::milliseconds(20), deadline - clock().Now()));
   }
-  text += " has view " + std::to_string(process.view()->version) + " with";
-  for (const cluster::MemberInfo& member : process.view()->members) {
-    text += " " + member.node_id + (member.active || member.drained ? "" : " (not active)");
-  }
-  return absl::DeadlineExceededError(text);
+  const TestProcess* first = parts_->FirstUnsettled();
+  return absl::DeadlineExceededError(
+      "settle: timed out; " +
+      internal::DescribeView(first != nullptr ? *first : parts_->process(0)));
 }
 
 }  // namespace quern::testing

@@ -2,6 +2,7 @@
 
 #include <chrono>
 
+#include "quern/datacenter/simulated_node.h"
 #include "system/system_core.h"
 
 namespace quern::testing::internal {
@@ -12,33 +13,49 @@ constexpr Duration kRejoinPause = std::chrono::seconds(1);
 
 }  // namespace
 
-TestProcess::TestProcess(TestWorld& world, ClusterNodeOptions options)
+TestProcess::TestProcess(TestWorld& world, const TestStores& stores, Clock& clock,
+                         ClusterNodeOptions options)
     : world_(world),
+      clock_(clock),
       options_(std::move(options)),
       random_(world.NewRandom()),
-      own_logger_(StderrLogger(options_.node, options_.log, options_.log_format, world.clock())),
+      own_logger_(StderrLogger(options_.node, options_.log, options_.log_format, clock)),
       logger_(options_.system.logger != nullptr ? *options_.system.logger : *own_logger_),
       executor_(world.time().NewExecutor()),
-      records_(world.store().Connect(options_.node, *executor_)),
-      leases_(world.store().Connect(options_.node, *executor_)),
+      records_(stores.own->Connect(options_.node, *executor_)),
+      leases_(stores.own->Connect(options_.node, *executor_)),
       states_(*records_, *executor_,
               {.cluster = options_.cluster,
                .writer = options_.node,
-               .clock = &world.clock(),
+               .clock = &clock,
                .random = random_.get()}),
+      global_(stores.global == nullptr ? nullptr
+                                       : stores.global->Connect(options_.node, *executor_)),
+      global_states_(NewGlobalStates()),
       system_(std::make_unique<System>(OptionsOfSystem())) {
   failure_ = options_.wire.Validate();
   for (const HostedKind& host : options_.kinds) failure_.Update(host(*system_));
   if (failure_.ok()) Join();
 }
 
+std::unique_ptr<StateStore> TestProcess::NewGlobalStates() {
+  if (global_ == nullptr) return nullptr;
+  return std::make_unique<cluster::ControlPlaneStateStore>(
+      *global_, *executor_,
+      cluster::ControlPlaneStateStoreOptions{.cluster = options_.cluster,
+                                             .writer = options_.node,
+                                             .clock = &clock_,
+                                             .random = random_.get()});
+}
+
 SystemOptions TestProcess::OptionsOfSystem() {
   SystemOptions system = options_.system;
   system.name = options_.node;
   if (system.workers == 0) system.workers = kWorkersDefault;
-  system.clock = &world_.clock();
+  system.clock = &clock_;
   system.random = random_.get();
   system.logger = &logger_;
+  if (system.state_store == nullptr) system.state_store = global_states_.get();
   if (system.state_store == nullptr) system.state_store = &states_;
   system.step_driver = &world_.driver();
   return system;
@@ -65,21 +82,50 @@ cluster::NodeOptions TestProcess::OptionsOfNode() {
   node.silent_members_are_gone = options_.silent_members_are_gone;
   node.join_timeout = options_.join_timeout;
   node.wire = options_.wire;
-  node.clock = &world_.clock();
+  node.clock = &clock_;
   node.random = random_.get();
   node.on_evicted = [this](const Status&) { JoinAgain(Duration::zero()); };
+  return node;
+}
+
+datacenter::NodeOptions TestProcess::OptionsOfDatacenterNode() {
+  datacenter::NodeOptions node;
+  node.cluster = OptionsOfNode();
+  node.cluster.datacenter = options_.datacenter;
+  node.cluster.gateway_weight = options_.gateway_weight;
+  node.global = global_.get();
+  node.home = options_.home;
+  node.region = options_.region;
+  node.zone = options_.zone;
+  node.labels = options_.datacenter_labels;
+  node.homes.claims = true;
+  node.homes.successors = options_.successors;
+  node.homes.failover_after = options_.failover_after;
   return node;
 }
 
 void TestProcess::Join() {
   auto io = std::make_unique<TestIo>(world_, options_.node);
   TestIo* const kept = io.get();
-  auto node = cluster::StartSimulatedNode(*system_, OptionsOfNode(), std::move(io),
-                                          [this](const Status& status) { OnJoined(status); });
-  failure_ = node.status();
-  if (!node.ok()) return;
-  node_ = *std::move(node);
-  io_ = kept;
+  failure_ = StartNode(std::move(io));
+  if (failure_.ok()) io_ = kept;
+}
+
+Status TestProcess::StartNode(std::unique_ptr<TestIo> io) {
+  const auto joined = [this](const Status& status) { OnJoined(status); };
+  if (global_ == nullptr) {
+    auto node = cluster::StartSimulatedNode(*system_, OptionsOfNode(), std::move(io), joined);
+    if (!node.ok()) return node.status();
+    cluster_node_ = *std::move(node);
+    node_ = cluster_node_.get();
+    return absl::OkStatus();
+  }
+  auto node =
+      datacenter::StartSimulatedNode(*system_, OptionsOfDatacenterNode(), std::move(io), joined);
+  if (!node.ok()) return node.status();
+  datacenter_node_ = *std::move(node);
+  node_ = &datacenter_node_->cluster();
+  return absl::OkStatus();
 }
 
 void TestProcess::OnJoined(const Status& status) {
@@ -110,7 +156,9 @@ void TestProcess::JoinAgain(Duration pause) {
 void TestProcess::DestroyNode() {
   joined_ = false;
   io_ = nullptr;
-  node_.reset();
+  node_ = nullptr;
+  cluster_node_.reset();
+  datacenter_node_.reset();
 }
 
 void TestProcess::Freeze(bool frozen) {
@@ -146,7 +194,10 @@ Status TestProcess::Stop() {
   SetPaused(false);
   Status left;
   if (joined_) {
-    left = WithNode([this](cluster::Node& node) { return node.LeaveWithin(options_.lease); });
+    left = WithNode([this](cluster::Node& node) {
+      return datacenter_node_ != nullptr ? datacenter_node_->LeaveWithin(options_.lease)
+                                         : node.LeaveWithin(options_.lease);
+    });
   }
   running_ = false;
   system_->Stop();

@@ -10,18 +10,26 @@
 #include <string_view>
 #include <utility>
 
+#include "global_store.h"
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/cluster/embedded_control_plane.h"
 #include "quern/cluster_node.h"
+#include "quern/datacenter/node.h"
 #include "test_io.h"
 #include "test_world.h"
 
 namespace quern::testing::internal {
 
+// The control planes of a process.
+struct TestStores {
+  cluster::EmbeddedStore* own = nullptr;
+  GlobalStore* global = nullptr;  // null without datacenters
+};
+
 class TestProcess {
  public:
-  // Hosts the kinds and begins to join.
-  TestProcess(TestWorld& world, ClusterNodeOptions options);
+  // Hosts the kinds and begins to join. `clock` must outlive the process.
+  TestProcess(TestWorld& world, const TestStores& stores, Clock& clock, ClusterNodeOptions options);
   TestProcess(const TestProcess&) = delete;
   TestProcess& operator=(const TestProcess&) = delete;
 
@@ -36,7 +44,12 @@ class TestProcess {
   //   FAILED_PRECONDITION  The process is paused, or is no member at present.
   Status WithNode(const std::function<Status(cluster::Node&)>& call);
 
+  const ClusterNodeOptions& options() const { return options_; }
   System& system() { return *system_; }
+  // Returns null without datacenters, and while the process is no member.
+  datacenter::Node* datacenter_node() const {
+    return running_ && joined_ ? datacenter_node_.get() : nullptr;
+  }
   bool running() const { return running_; }
   bool paused() const { return paused_; }
   // Returns the latest view, or null while the process is no member.
@@ -61,15 +74,19 @@ class TestProcess {
     Logger* logger_;
   };
 
+  std::unique_ptr<StateStore> NewGlobalStates();
   SystemOptions OptionsOfSystem();
   cluster::NodeOptions OptionsOfNode();
+  datacenter::NodeOptions OptionsOfDatacenterNode();
   void Join();
+  Status StartNode(std::unique_ptr<TestIo> io);
   void OnJoined(const Status& status);
   void JoinAgain(Duration pause);
   void DestroyNode();
   void Freeze(bool frozen);
 
   TestWorld& world_;
+  Clock& clock_;
   const ClusterNodeOptions options_;
   const std::unique_ptr<Random> random_;
   const std::unique_ptr<Logger> own_logger_;
@@ -78,8 +95,13 @@ class TestProcess {
   const std::unique_ptr<cluster::EmbeddedControlPlane> records_;
   const std::unique_ptr<cluster::EmbeddedControlPlane> leases_;
   cluster::ControlPlaneStateStore states_;
+  const std::unique_ptr<cluster::ControlPlane> global_;  // null without datacenters
+  const std::unique_ptr<StateStore> global_states_;      // likewise
   const std::unique_ptr<System> system_;
-  std::unique_ptr<cluster::Node> node_;
+  // One of these two owns node_, depending on whether there are datacenters.
+  std::unique_ptr<cluster::Node> cluster_node_;
+  std::unique_ptr<datacenter::Node> datacenter_node_;
+  cluster::Node* node_ = nullptr;
   TestIo* io_ = nullptr;  // belongs to node_
   cluster::ViewInfo view_;
   bool joined_ = false;

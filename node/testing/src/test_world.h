@@ -1,4 +1,4 @@
-// The things that all processes of a TestCluster share: time, the network, the control plane, and the
+// The things that all processes of a TestCluster share: time, the network, the control planes, and the
 // driver that chooses between their events and the steps of the workers.
 
 #ifndef QUERN_NODE_TESTING_SRC_TEST_WORLD_H_
@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "quern/cluster/embedded_store.h"
 #include "quern/testing/fake_clock.h"
@@ -19,15 +20,17 @@ namespace quern::testing::internal {
 
 class TestWorld final : private quern::internal::StepWorld {
  public:
+  static constexpr SimLink kLocalLink = {.delay = std::chrono::microseconds(50),
+                                         .jitter = std::chrono::microseconds(500)};
+  static constexpr cluster::EmbeddedStoreOptions kLocalStore = {
+      .latency_min = std::chrono::microseconds(200), .latency_max = std::chrono::milliseconds(2)};
+
   explicit TestWorld(uint64_t seed)
       : random_(SeededRandom(seed)),
         network_(time_, random_->Next()),
-        store_(*store_executor_, random_->Fork("store"),
-               {.latency_min = std::chrono::microseconds(200),
-                .latency_max = std::chrono::milliseconds(2)}),
+        store_(*store_executor_, random_->Fork("store"), kLocalStore),
         driver_(seed, [this](Duration by) { Advance(by); }, this) {
-    network_.SetDefaultLink(
-        {.delay = std::chrono::microseconds(50), .jitter = std::chrono::microseconds(500)});
+    network_.SetDefaultLink(kLocalLink);
   }
 
   // Returns false if `done()` is still false after `limit`.
@@ -36,6 +39,12 @@ class TestWorld final : private quern::internal::StepWorld {
   }
 
   std::unique_ptr<Random> NewRandom() { return SeededRandom(random_->Next()); }
+
+  // Returns a further store, which lives as long as the world.
+  cluster::EmbeddedStore& NewStore(const cluster::EmbeddedStoreOptions& options = kLocalStore) {
+    return *further_stores_.emplace_back(
+        std::make_unique<cluster::EmbeddedStore>(*store_executor_, NewRandom(), options));
+  }
 
   VirtualTime& time() { return time_; }
   Clock& clock() { return clock_; }
@@ -58,6 +67,7 @@ class TestWorld final : private quern::internal::StepWorld {
   const std::unique_ptr<VirtualExecutor> store_executor_ = time_.NewExecutor();
   SimNetwork network_;
   cluster::EmbeddedStore store_;
+  std::vector<std::unique_ptr<cluster::EmbeddedStore>> further_stores_;
   quern::internal::StepDriver driver_;
 };
 

@@ -72,7 +72,7 @@ void StepDriver::Begin(Scheduler& scheduler) {
     boost::fibers::use_scheduling_algorithm<StepAlgorithm>(this);
     main_ = Context::active();
   }
-  QUERN_CHECK(clock_ == &scheduler.clock());
+  QUERN_CHECK(clock_->Now() == scheduler.clock().Now());  // only the wall clocks may differ
   systems_.push_back({&scheduler, std::vector<Stepped>(scheduler.workers().size())});
   for (const auto& worker : scheduler.workers()) {
     As(*worker, [&] { worker->runners().StartFirstRunner(); });

@@ -15,6 +15,9 @@
 // also stores the grains' state, are simulated. A node that was evicted joins again, as a ClusterNode
 // does. The nodes have no gossip and no channels between them.
 //
+// With the option `datacenters` there are several such clusters, each with a control plane of its
+// own, and a global control plane in a further place (docs/guide/testing.md).
+//
 // Time passes only while the test waits: in an ask, a probe, or a method that is marked "Waits." The
 // rules of StepSystem apply (step_system.h), and a failure of the test prints the seed.
 //
@@ -32,25 +35,33 @@
 #include <optional>
 #include <source_location>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <gtest/gtest.h>
 
 #include "quern/cluster/embedded_store.h"
 #include "quern/cluster_node.h"
+#include "quern/datacenter/node.h"
 #include "quern/testing/internal/test_failure.h"
 
 namespace quern::testing {
 
 struct TestClusterOptions {
   uint64_t seed = 1;
-  int nodes = 3;                       // at least 1
+  int nodes = 3;                       // at least 1; per datacenter
   std::vector<HostedKind> kinds = {};  // of every node
   // Changes the options of a node, each time that it starts. These count: `kinds`, `roles`, `labels`,
   // `lease`, `outage_max`, `silent_members_are_gone`, `join_timeout`, `expected_members`,
   // `min_members`, `min_members_timeout`, `moves_per_second`, `disable_relocation`, `wire`, `log`
   // (here kError by default), `log_format`, and `system` except for its name, clock and random numbers.
+  // With datacenters, these count too: `home`, `region`, `zone`, `datacenter_labels`,
+  // `gateway_weight`, `successors`, `failover_after` and `mirror_every`. `datacenter` is already set.
   std::function<void(int node, ClusterNodeOptions& options)> configure = nullptr;
+  // Different names; empty: one cluster that is no datacenter. The first has the nodes from 0.
+  std::vector<std::string> datacenters = {};
+  Duration round_trip = std::chrono::milliseconds(80);         // between any two datacenters
+  Duration global_round_trip = std::chrono::milliseconds(40);  // to the global control plane
 };
 
 class TestCluster {
@@ -90,7 +101,9 @@ class TestCluster {
   std::optional<int> NodeOf(const GrainId& grain) const;
 
   // Starts another node and returns its number. It serves once it has joined; see Settle().
+  // Without an argument it belongs to the first datacenter, if there are any.
   int Add();
+  int Add(std::string_view datacenter);
 
   // Starts a new process of the node, like Add(). If the former one still runs, it crashes.
   void Restart(int node);
@@ -116,15 +129,80 @@ class TestCluster {
   // still reach the control plane, so none is evicted for it.
   void Partition(const std::vector<int>& nodes);
 
-  // Cuts the node off from all others and from the control plane, until Heal(). It is evicted when its
+  // Cuts the node off from all others and from the control planes, until Heal(). It is evicted when its
   // lease ends, or after `outage_max` if most nodes are isolated.
   void Isolate(int node);
 
-  // Ends all partitions and isolations.
+  // Ends all partitions, cuts and isolations, and StallGlobalStore().
   void Heal();
 
-  // Returns the control plane, for faults such as stalls, stale reads and lost answers.
+  // Returns the control plane, for faults such as stalls, stale reads and lost answers. Without an
+  // argument it is that of the first datacenter, if there are any.
   cluster::EmbeddedStore& store();
+  cluster::EmbeddedStore& store(std::string_view datacenter);
+
+  // Sets the node's wall clock ahead of that of clock(), or behind it, also for its later processes.
+  void ShiftWallClock(int node, Duration ahead);
+
+  // ---- Datacenters. A name that is not in the options terminates the program.
+
+  // Returns the numbers of its nodes, including those that have crashed or stopped.
+  std::vector<int> NodesIn(std::string_view datacenter) const;
+  const std::string& DatacenterOf(int node) const;
+
+  // Return what the node knows now. They are empty while it is no member.
+  std::vector<datacenter::DatacenterInfo> Datacenters(int node) const;
+  std::vector<datacenter::HomeInfo> Homes(int node) const;
+
+  // Returns the newest tenure of the home that a running node knows, if any.
+  std::optional<datacenter::HomeInfo> FindHome(std::string_view home) const;
+
+  // Returns the node's part in its datacenter; null while it is no member. It may be destroyed
+  // whenever the test waits.
+  datacenter::Node* datacenter_node(int node);
+
+  // Sets the round trip between two datacenters.
+  void SetRoundTrip(std::string_view one, std::string_view other, Duration round_trip);
+
+  // Mark a datacenter as drained or no longer drained, as an operator does. They do not wait until its
+  // homes have moved; FindHome() shows that. An empty `to` stands for its successors. Wait.
+  //   UNAVAILABLE     No member reaches the global control plane.
+  //   Any other code  As datacenter::Registry::SetDrained().
+  Status DrainDatacenter(std::string_view datacenter, std::string_view to = {});
+  Status UndrainDatacenter(std::string_view datacenter);
+
+  // Silently cut the network between two datacenters until Heal(): both directions, or only one.
+  void CutBetween(std::string_view one, std::string_view other);
+  void CutOneWay(std::string_view from, std::string_view to);
+
+  // Cuts a datacenter off from the global control plane until Heal().
+  void CutFromGlobalStore(std::string_view datacenter);
+
+  // Cuts a datacenter off from all others and from the global control plane until Heal(). Its nodes
+  // still reach each other and their own control plane.
+  void IsolateDatacenter(std::string_view datacenter);
+
+  // Crashes all its nodes.
+  void CrashDatacenter(std::string_view datacenter);
+
+  // Restarts all its nodes. Its control plane still has its records, and the states in them.
+  void RestartDatacenter(std::string_view datacenter);
+
+  // Restarts all its nodes with a new, empty control plane.
+  void RebuildDatacenter(std::string_view datacenter);
+
+  // Holds all requests to the global control plane. Heal() applies them, however late that is.
+  void StallGlobalStore();
+
+  // Returns the global control plane, for faults of single nodes.
+  cluster::EmbeddedStore& global_store();
+
+  // Returns the test's own connection to it, which meets no faults. Keys begin with "test.". Its
+  // callbacks run while the test waits.
+  cluster::ControlPlane& global_plane();
+
+  // Returns the number of writes that nodes have tried there, to keys that begin with `prefix`.
+  uint64_t GlobalWrites(std::string_view prefix = {}) const;
 
   // ---- Time
 
@@ -137,7 +215,8 @@ class TestCluster {
   bool RunUntil(const std::function<bool()>& done, Duration limit = kPatience);
 
   // Runs until the nodes that are neither paused nor isolated have the same view, which consists of
-  // them alone. Grains may still be moving then. Waits.
+  // them alone; each datacenter has its own. The datacenters that reach the global control plane must
+  // also know each other's records and homes. Grains and homes may still be moving then. Waits.
   //   DEADLINE_EXCEEDED  `limit` has passed; the message says what is missing.
   //   Any other code     A node has invalid options, or could not host a kind.
   Status Settle(Duration limit = kPatience);
