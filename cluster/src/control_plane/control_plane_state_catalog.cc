@@ -1,6 +1,6 @@
 #include "quern/cluster/control_plane_state_catalog.h"
 
-#include <map>
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -29,40 +29,59 @@ StatusOr<GrainId> IdOf(const std::string& key, const std::string& root) {
   return absl::DataLossError("the record " + key + " is not a state");
 }
 
+StatusOr<std::vector<StoredState>> StatesIn(std::vector<Record> records, const std::string& root) {
+  std::vector<StoredState> states;
+  for (Record& listed : records) {
+    const Record record = std::move(listed);  // so that each state is in memory only once
+    const StatusOr<GrainId> id = IdOf(record.key, root);
+    if (!id.ok()) return id.status();
+    if (id->kind == kRunsKind) continue;
+    StatusOr<StoredState> state = StateIn(record, *id);
+    if (!state.ok()) return state.status();
+    if (state->exists) states.push_back(*std::move(state));
+  }
+  std::ranges::sort(states, {}, &StoredState::id);
+  return states;
+}
+
 }  // namespace
+
+void FindStoredState(ControlPlane& plane, std::string_view cluster, const GrainId& id,
+                     Duration timeout, std::function<void(StatusOr<StoredState>)> done) {
+  plane.Get(Table::kState, StateKey(cluster, id), timeout,
+            [id, done = std::move(done)](const StatusOr<Record>& read) {
+              if (absl::IsNotFound(read.status())) return done(StoredState{.id = id});
+              done(read.ok() ? StateIn(*read, id) : read.status());
+            });
+}
+
+void ListStoredStates(ControlPlane& plane, std::string_view cluster, std::string_view kind,
+                      Duration timeout,
+                      std::function<void(StatusOr<std::vector<StoredState>>)> done) {
+  const std::string root = EscapeKeyToken(cluster) + ".state";
+  plane.List(Table::kState, kind.empty() ? root : root + "." + EscapeKeyToken(kind), timeout,
+             [root, done = std::move(done)](StatusOr<std::vector<Record>> found) {
+               done(found.ok() ? StatesIn(*std::move(found), root) : found.status());
+             });
+}
 
 void ControlPlaneStateCatalog::Find(const GrainId& id, Duration timeout,
                                     std::function<void(StatusOr<StoredState>)> done) {
-  plane_.Get(Table::kState, StateKey(cluster_, id), timeout,
-             [id, done = std::move(done)](const StatusOr<Record>& read) {
-               if (absl::IsNotFound(read.status())) return done(StoredState{.id = id});
-               done(read.ok() ? StateIn(*read, id) : read.status());
-             });
+  FindStoredState(plane_, cluster_, id, timeout, std::move(done));
 }
 
 Status ControlPlaneStateCatalog::ForEach(std::string_view kind, Duration timeout,
                                          const Visitor& visit) {
-  const std::string root = EscapeKeyToken(cluster_) + ".state";
-  StatusOr<std::vector<Record>> records;
+  StatusOr<std::vector<StoredState>> states;
   absl::Notification listed;
-  plane_.List(Table::kState, kind.empty() ? root : root + "." + EscapeKeyToken(kind), timeout,
-              [&](StatusOr<std::vector<Record>> found) {
-                records = std::move(found);
-                listed.Notify();
-              });
+  ListStoredStates(plane_, cluster_, kind, timeout, [&](StatusOr<std::vector<StoredState>> found) {
+    states = std::move(found);
+    listed.Notify();
+  });
   listed.WaitForNotification();
-  if (!records.ok()) return records.status();
-  std::map<GrainId, const Record*> sorted;
-  for (const Record& record : *records) {
-    const StatusOr<GrainId> id = IdOf(record.key, root);
-    if (!id.ok()) return id.status();
-    if (id->kind != kRunsKind) sorted[*id] = &record;
-  }
-  for (const auto& [id, record] : sorted) {
-    const StatusOr<StoredState> state = StateIn(*record, id);
-    if (!state.ok()) return state.status();
-    if (!state->exists) continue;
-    if (Status visited = visit(*state); !visited.ok()) return visited;
+  if (!states.ok()) return states.status();
+  for (const StoredState& state : *states) {
+    if (Status visited = visit(state); !visited.ok()) return visited;
   }
   return absl::OkStatus();
 }

@@ -13,7 +13,7 @@ namespace {
 // Claims the state for an epoch: reads the record and rewrites it under that epoch until that
 // succeeds. All attempts use the same nonce, so the claim is ours whichever of them is applied.
 //
-// Tells activate grains at any rate, however slow the store is. Only kStateClaimsMax claims run at
+// Tells activate grains at any rate, however slow the store is. Only `claims_max` claims run at
 // once. The others wait for their turn, and keep enough of their time for the requests themselves.
 class ClaimOperation : public StateOperation {
  public:

@@ -5,6 +5,7 @@
 #ifndef QUERN_CLUSTER_SRC_CONTROL_PLANE_STATE_OPERATION_H_
 #define QUERN_CLUSTER_SRC_CONTROL_PLANE_STATE_OPERATION_H_
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <deque>
@@ -88,7 +89,7 @@ struct ControlPlaneStateStore::Core {
   const ControlPlaneStateStoreOptions options;
   std::atomic<uint64_t> refused{0};
   std::atomic<bool> closed{false};
-  TurnQueue claims{kStateClaimsMax};
+  TurnQueue claims{std::max<size_t>(options.claims_max, 1)};
 
   absl::Mutex mutex;
   std::unordered_map<GrainId, GrainStateRecord, GrainIdHash> bases ABSL_GUARDED_BY(mutex);

@@ -7,12 +7,23 @@
 #ifndef QUERN_CLUSTER_CONTROL_PLANE_STATE_CATALOG_H_
 #define QUERN_CLUSTER_CONTROL_PLANE_STATE_CATALOG_H_
 
+#include <functional>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/runtime/state_catalog.h"
 
 namespace quern::cluster {
+
+// Read a cluster's states like Find() and ForEach() below. Neither blocks; `done` runs on a thread of
+// the plane.
+void FindStoredState(ControlPlane& plane, std::string_view cluster, const GrainId& id,
+                     Duration timeout, std::function<void(StatusOr<StoredState>)> done);
+void ListStoredStates(ControlPlane& plane, std::string_view cluster, std::string_view kind,
+                      Duration timeout,
+                      std::function<void(StatusOr<std::vector<StoredState>>)> done);
 
 class ControlPlaneStateCatalog : public StateCatalog {
  public:

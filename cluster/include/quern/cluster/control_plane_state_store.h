@@ -8,7 +8,7 @@
 // known revision. If the answer to one is lost, the same write is repeated at the same revision,
 // where it can succeed only once, and the nonce tells whether it did (unknown_write.h); only then
 // does the callback run. While the store cannot be reached, an operation retries until its timeout.
-// At most kStateClaimsMax claims run at once, so that a flood of them does not delay the store's
+// At most `claims_max` claims run at once, so that a flood of them does not delay the store's
 // answers beyond every timeout; the others wait for their turn.
 //
 // A store may lose records: some servers delete a record when they refuse its next value for lack
@@ -24,12 +24,14 @@
 #ifndef QUERN_CLUSTER_CONTROL_PLANE_STATE_STORE_H_
 #define QUERN_CLUSTER_CONTROL_PLANE_STATE_STORE_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
 
 #include "quern/cluster/control_plane.h"
+#include "quern/cluster/control_plane_limits.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/executor.h"
 #include "quern/runtime/random.h"
@@ -42,6 +44,8 @@ struct ControlPlaneStateStoreOptions {
   std::string writer = {};  // names the process to people who read the records
   Clock* clock = &SystemClock();
   Random* random = &SystemRandom();  // makes the nonces; its Next() must be thread-safe
+  // The claims that run at once; at least 1. Each takes two round trips, so a distant plane needs more.
+  size_t claims_max = kStateClaimsMax;
 };
 
 class ControlPlaneStateStore : public StateStore {
