@@ -3,6 +3,8 @@ quern_cc_library(
   HDRS
     include/quern/datacenter/client.h
     include/quern/datacenter/home_limits.h
+    include/quern/datacenter/home_state_limits.h
+    include/quern/datacenter/home_state_store.h
     include/quern/datacenter/homes.h
     include/quern/datacenter/node.h
     include/quern/datacenter/registry.h
@@ -33,5 +35,12 @@ quern_cc_library(
     src/router/home_finder.cc
     src/router/home_locator.cc
     src/router/kind_scopes.cc
+    src/state/home_claim.cc
+    src/state/home_record.cc
+    src/state/home_state_store.cc
+    src/state/mirror.cc
+    src/state/mirror_metrics.cc
+    src/state/mirror_queue.cc
+    src/state/reconciliation.cc
   DEPS quern::cluster
   PRIVATE_DEPS quern::datacenter_proto quern::cluster_proto)

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "control_plane/control_plane_source.h"
+#include "control_plane/home_states.h"
 #include "membership/membership_keeper.h"
 #include "operation/admin_host.h"
 #include "options/control_plane_url.h"
@@ -104,6 +105,7 @@ class ClusterNode::Impl {
 
  private:
   Status Connect();
+  StatusOr<StateStore*> OpenStates();
   Status StartSystem();
   Status StartAdminPort();
   Status HostKinds();
@@ -127,6 +129,7 @@ class ClusterNode::Impl {
   std::unique_ptr<cluster::ControlPlane> records_;
   std::unique_ptr<cluster::ControlPlane> leases_;  // separate, so that nothing delays a renewal
   std::unique_ptr<cluster::ControlPlane> global_;
+  internal::HomeStates home_states_;
   internal::NodeWire wire_{security_.client_rules};
   std::unique_ptr<System> system_;
   std::unique_ptr<MembershipKeeper> membership_;
@@ -211,12 +214,21 @@ Status ClusterNode::Impl::Connect() {
   return absl::OkStatus();
 }
 
+StatusOr<StateStore*> ClusterNode::Impl::OpenStates() {
+  if (global_source_ == nullptr) return source_->States();
+  return home_states_.Open(*source_, *global_source_,
+                           {.cluster = options_.cluster,
+                            .writer = options_.node,
+                            .mirror_every = options_.mirror_every,
+                            .logger = logger_});
+}
+
 Status ClusterNode::Impl::StartSystem() {
   SystemOptions options = options_.system;
   log_.GiveTo(options);
   options.stop_timeout = internal::SystemStopTimeout(options.stop_timeout);
   if (options.state_store == nullptr) {
-    const StatusOr<StateStore*> states = source_->States();
+    const StatusOr<StateStore*> states = OpenStates();
     if (!states.ok()) return states.status();
     options.state_store = *states;
   }
@@ -225,7 +237,7 @@ Status ClusterNode::Impl::StartSystem() {
   system_ = *std::move(system);
   if (Status traces = internal::StartNodeTracing(*system_, options_); !traces.ok()) return traces;
   internal::UseDurableStore(*system_, source_->Queues());
-  return absl::OkStatus();
+  return home_states_.Attach(*system_, options_.lease);
 }
 
 Status ClusterNode::Impl::HostKinds() {
@@ -261,6 +273,7 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
   options.cluster.gossip = internal::WithChannels(*system_, options_.gossip);
   options.global = global_.get();
   options.home = options_.home;
+  options.homes.mirror = home_states_.mirror();
   options.region = options_.region;
   options.zone = options_.zone;
   options.labels = options_.datacenter_labels;

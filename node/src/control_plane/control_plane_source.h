@@ -17,7 +17,7 @@
 #include "quern/cluster/control_plane.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/logger.h"
-#include "quern/runtime/state_store.h"
+#include "quern/runtime/state_catalog.h"
 #include "quern/runtime/status.h"
 
 namespace quern::internal {
@@ -66,6 +66,12 @@ class ControlPlaneSource {
 
   // Returns the connection of that store, or null if it has none or was not opened.
   virtual cluster::ControlPlane* StatesPlane() const { return nullptr; }
+
+  // Returns the catalog of that store if it has no connection, or null. Call States() first.
+  virtual StateCatalog* Catalog() const { return nullptr; }
+
+  // Returns false if its state ends with this process. Call States() first, if at all.
+  virtual bool IsDurable() const { return true; }
 
   // Returns the store of durable channels and topics, or null if it has none. Never waits.
   virtual StatusOr<std::shared_ptr<DurableStore>> Queues() = 0;

@@ -10,7 +10,7 @@
 #include "quern/channel/memory_durable_store.h"
 #include "quern/cluster/embedded_control_plane.h"
 #include "quern/cluster/store_incarnation.h"
-#include "quern/runtime/memory_state_store.h"
+#include "quern/runtime/memory_state_catalog.h"
 #include "quern/runtime/random.h"
 
 namespace quern::internal {
@@ -49,6 +49,8 @@ class EmbeddedSource : public ControlPlaneSource {
     return cluster_->Connect(options_.node);
   }
   StatusOr<StateStore*> States() override { return cluster_->States(options_); }
+  StateCatalog* Catalog() const override { return cluster_->Catalog(); }
+  bool IsDurable() const override { return cluster_->Queues() == nullptr; }
   StatusOr<std::shared_ptr<DurableStore>> Queues() override {
     DurableStore* const store = cluster_->Queues();
     return store == nullptr ? nullptr : std::shared_ptr<DurableStore>(cluster_, store);
@@ -84,6 +86,11 @@ EmbeddedCluster::~EmbeddedCluster() {
   io_->Run([this] { queues_.reset(); });
 }
 
+StateCatalog* EmbeddedCluster::Catalog() {
+  absl::MutexLock lock(&mutex_);
+  return states_.get();
+}
+
 DurableStore* EmbeddedCluster::Queues() {
   absl::MutexLock lock(&mutex_);
   return data_.empty() ? queues_.get() : nullptr;
@@ -96,7 +103,7 @@ std::unique_ptr<cluster::ControlPlane> EmbeddedCluster::Connect(const std::strin
 StatusOr<StateStore*> EmbeddedCluster::States(const ControlPlaneSource::Options& options) {
   absl::MutexLock lock(&mutex_);
   if (states_ != nullptr) {
-    if (options.data.empty() || options.data == data_) return states_.get();
+    if (options.data.empty() || options.data == data_) return &states_->store();
     return absl::FailedPreconditionError(OptionName("data") + ": the cluster " + options.cluster +
                                          " of this process keeps its state " +
                                          (data_.empty() ? "in memory" : "in " + data_) +
@@ -106,8 +113,8 @@ StatusOr<StateStore*> EmbeddedCluster::States(const ControlPlaneSource::Options&
     options.logger->Log(LogLevel::kInfo,
                         "grain state is kept in memory; name a data folder to keep it on disk",
                         {{"option", OptionName("data")}});
-    states_ = std::make_unique<MemoryStateStore>();
-    return states_.get();
+    states_ = std::make_unique<MemoryStateCatalog>();
+    return &states_->store();
   }
   auto opened = OpenSqlite(options.data + "/state.db", *options.logger);
   if (!opened.ok()) {
@@ -117,11 +124,11 @@ StatusOr<StateStore*> EmbeddedCluster::States(const ControlPlaneSource::Options&
   states_ = *std::move(opened);
   data_ = options.data;
   if (Status numbered = NumberEpochs(options.cluster); !numbered.ok()) return numbered;
-  return states_.get();
+  return &states_->store();
 }
 
 Status EmbeddedCluster::NumberEpochs(const std::string& cluster) {
-  StateStore& states = *states_;
+  StateStore& states = states_->store();
   const StatusOr<uint64_t> run =
       Await<uint64_t>([&states](auto done) { states.BeginRun(kTimeout, std::move(done)); });
   if (!run.ok()) return run.status();

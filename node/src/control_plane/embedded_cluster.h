@@ -15,7 +15,7 @@
 #include "control_plane/control_plane_source.h"
 #include "quern/cluster/embedded_store.h"
 #include "quern/remoting/asio_io.h"
-#include "quern/runtime/state_store.h"
+#include "quern/runtime/state_catalog.h"
 #include "quern/runtime/status.h"
 
 namespace quern::internal {
@@ -36,6 +36,9 @@ class EmbeddedCluster {
   // node decides. Blocks the thread.
   StatusOr<StateStore*> States(const ControlPlaneSource::Options& options);
 
+  // Returns the catalog of that store; null before States().
+  StateCatalog* Catalog();
+
   // Returns a store in memory; or null after States() has opened a folder, because the program then
   // counts on its data to outlive it.
   DurableStore* Queues();
@@ -52,11 +55,11 @@ class EmbeddedCluster {
   std::shared_ptr<DurableStore> queues_;  // runs on `io_`
   absl::Mutex mutex_;
   std::string data_ ABSL_GUARDED_BY(mutex_);
-  std::unique_ptr<StateStore> states_ ABSL_GUARDED_BY(mutex_);
+  std::unique_ptr<StateCatalog> states_ ABSL_GUARDED_BY(mutex_);
 };
 
 // Calls SqliteStateStore::Open. FAILED_PRECONDITION in a build without SQLite.
-StatusOr<std::unique_ptr<StateStore>> OpenSqlite(const std::string& path, Logger& logger);
+StatusOr<std::unique_ptr<StateCatalog>> OpenSqlite(const std::string& path, Logger& logger);
 
 }  // namespace quern::internal
 

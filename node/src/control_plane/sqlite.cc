@@ -3,7 +3,7 @@
 
 namespace quern::internal {
 
-StatusOr<std::unique_ptr<StateStore>> OpenSqlite(const std::string& path, Logger& logger) {
+StatusOr<std::unique_ptr<StateCatalog>> OpenSqlite(const std::string& path, Logger& logger) {
   return SqliteStateStore::Open({.path = path, .logger = &logger});
 }
 

@@ -2,7 +2,7 @@
 
 namespace quern::internal {
 
-StatusOr<std::unique_ptr<StateStore>> OpenSqlite(const std::string&, Logger&) {
+StatusOr<std::unique_ptr<StateCatalog>> OpenSqlite(const std::string&, Logger&) {
   return absl::FailedPreconditionError(
       "this Quern was built without SQLite: build it with QUERN_BUILD_SQLITE=ON");
 }

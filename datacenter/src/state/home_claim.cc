@@ -1,0 +1,129 @@
+#include "state/home_claim.h"
+
+namespace quern::datacenter {
+
+template <typename T>
+std::function<void(StatusOr<T>)> HomeClaim::Then(std::function<void(const T&)> next) {
+  return context_.executor->Wrap<StatusOr<T>>(
+      [self = shared_from_this(), next = std::move(next)](const StatusOr<T>& result) {
+        result.ok() ? next(*result) : self->request_.done(result.status());
+      });
+}
+
+Mirror::Done HomeClaim::IfOk(Step next) {
+  return [self = shared_from_this(), next = std::move(next)](const Status& status) {
+    status.ok() ? next() : self->request_.done(status);
+  };
+}
+
+void HomeClaim::StartGlobal() {
+  const Step grant = [this] { request_.done(std::move(record_).Granted(global_claim_)); };
+  const Step save = [this, grant] { SaveGlobal(grant); };
+  const Step adopt = [this, save] { Adopt(save); };
+  ClaimGlobal([this, adopt] { LeaveMirror(adopt); });
+}
+
+void HomeClaim::StartMirrored() {
+  const auto claimed = [this](HomeRecord working) {
+    if (working.term == request_.epoch.home_term) return GrantWorkingCopy(std::move(working));
+    // The working copy of an earlier term may never have been copied. Another datacenter may have
+    // served the grain without it, so it must not come back.
+    const Step adopt = [this] { Adopt([this] { TakeOver(); }); };
+    mirror_.Announce(IfOk([this, adopt] { ClaimGlobal(adopt); }));
+  };
+  mirror_.AwaitRoom(request_.id, request_.deadline,
+                    IfOk([this, claimed] { ClaimWorkingCopy(claimed); }));
+}
+
+void HomeClaim::ClaimGlobal(Step next) {
+  context_.global.Claim(request_.id, request_.epoch, Left(),
+                        Then<ClaimedState>([this, next](const ClaimedState& state) {
+                          global_claim_ = state.claim;
+                          record_ = HomeRecord::Decode(state.exists, state.snapshot);
+                          next();
+                        }));
+}
+
+void HomeClaim::SaveGlobal(Step next) {
+  if (!std::exchange(changed_, false)) return next();
+  context_.global.Save(global_claim_, record_.Encode(), Left(),
+                       Then<StateClaim>([this, next](const StateClaim& claim) {
+                         global_claim_ = claim;
+                         next();
+                       }));
+}
+
+void HomeClaim::ClaimWorkingCopy(std::function<void(HomeRecord)> next) {
+  const auto claimed = [this, next](const ClaimedState& state) {
+    working_claim_ = state.claim;
+    HomeRecord working = HomeRecord::Decode(state.exists, state.snapshot);
+    if (state.exists && (working.grain != request_.id || !working.version.has_value())) {
+      return request_.done(absl::DataLossError("claim " + request_.id.ToString() + ": the record " +
+                                               state.claim.id.ToString() +
+                                               " is not the working copy of this grain"));
+    }
+    next(std::move(working));
+  };
+  own().Claim(WorkingCopyOf(request_.id), request_.epoch, Left(), Then<ClaimedState>(claimed));
+}
+
+// The working copy must go before the grain saves, which removes the version from the global record.
+// Otherwise it would be served again if the kind became mirrored once more in this term.
+void HomeClaim::LeaveMirror(Step next) {
+  if (!record_.version.has_value()) return next();
+  ClaimWorkingCopy([this, next](HomeRecord working) {
+    if (std::exchange(working.term, 0) != request_.epoch.home_term) return next();
+    changed_ = working.version > record_.version;
+    if (changed_) record_ = std::move(working);
+    SaveGlobal([this, next] {
+      own().Clear(working_claim_, Left(), Then<StateClaim>([next](const StateClaim&) { next(); }));
+    });
+  });
+}
+
+// The old record keeps its data, so a crash before SaveGlobal() loses nothing. After that write the
+// global record is never kNeverSaved again, not even by a Clear.
+void HomeClaim::Adopt(Step next) {
+  if (record_.content != HomeRecord::Content::kNeverSaved) return next();
+  const auto claimed = [this, next](const ClaimedState& state) {
+    HomeRecord former = HomeRecord::Decode(state.exists, state.snapshot);
+    if (former.content == HomeRecord::Content::kState) {
+      record_.content = former.content;
+      record_.snapshot = former.snapshot;
+      changed_ = true;
+    }
+    if (std::exchange(former.moved, true)) return next();
+    own().Save(state.claim, std::move(former).Encode(), Left(),
+               Then<StateClaim>([next](const StateClaim&) { next(); }));
+  };
+  own().Claim(request_.id, WithoutTerm(request_.epoch), Left(), Then<ClaimedState>(claimed));
+}
+
+// The global record needs a version below those of this activation's saves. After a failover it has
+// one, and is not written again.
+void HomeClaim::TakeOver() {
+  if (changed_ || !record_.version.has_value() || record_.version->epoch >= request_.epoch) {
+    record_.version = SaveVersion{request_.epoch, working_claim_.revision};
+    changed_ = true;
+  }
+  SaveGlobal([this] {
+    mirror_.queue().Remember(global_claim_, *record_.version);
+    record_.term = request_.epoch.home_term;
+    record_.grain = request_.id;
+    own().Save(
+        working_claim_, record_.Encode(), Left(), Then<StateClaim>([this](const StateClaim& claim) {
+          request_.done(std::move(record_).Granted({request_.id, request_.epoch, claim.revision}));
+        }));
+  });
+}
+
+// The node of the last save may have crashed, or may never have learned that it was applied. This
+// activation shows that state to its callers, so it also sees to the copy.
+void HomeClaim::GrantWorkingCopy(HomeRecord record) {
+  if (record.version->epoch.home_term == request_.epoch.home_term) {
+    mirror_.queue().Add({request_.id, request_.epoch, record, /*found=*/true});
+  }
+  request_.done(std::move(record).Granted({request_.id, request_.epoch, working_claim_.revision}));
+}
+
+}  // namespace quern::datacenter

@@ -1,0 +1,206 @@
+#include "quern/datacenter/home_state_store.h"
+
+#include <atomic>
+#include <optional>
+#include <utility>
+
+#include "quern/cluster/control_plane_state_catalog.h"
+#include "quern/runtime/check.h"
+#include "quern/runtime/internal/system_access.h"
+#include "state/home_claim.h"
+#include "state/mirror.h"
+#include "state/mirror_metrics.h"
+#include "state/reconciliation.h"
+
+namespace quern::datacenter {
+namespace {
+
+using Claimed = std::function<void(StatusOr<ClaimedState>)>;
+using Saved = std::function<void(StatusOr<StateClaim>)>;
+
+Status MovedAway(const GrainId& id) {
+  return absl::FailedPreconditionError(
+      "claim " + id.ToString() +
+      ": the grain was global, and its state is in the global control plane: make the kind global "
+      "again, or stop the nodes and call CopyStates(global, own, {.kind = \"" +
+      id.kind + "\", .replace = true}) (docs/state-stores.md)");
+}
+
+}  // namespace
+
+class HomeStateStore::Impl {
+ public:
+  Impl(Executor& executor, HomeStateStoreOptions options) : options_(std::move(options)) {
+    QUERN_CHECK(options_.own != nullptr);
+    if (options_.global == nullptr) return;
+    QUERN_CHECK(options_.own_plane != nullptr || options_.list_own != nullptr);
+    context_.emplace(executor, options_);
+    mirror_.emplace(*context_);
+  }
+  ~Impl() {
+    if (metrics_ != nullptr) metrics_->Set(nullptr);
+    if (context_.has_value()) context_->executor->Stop();
+  }
+
+  void Attach(System& system) {
+    system_ = &system;
+    metrics_ = MirrorMetrics::Of(system);
+    metrics_->Set([this] { return stats(); });
+  }
+
+  void Claim(const GrainId& id, const Epoch& epoch, Duration timeout, Claimed done);
+  void Write(const StateClaim& claim, HomeRecord record, Duration timeout, Saved done);
+
+  // Runs `work` on the executor. Without a global control plane there is nothing to copy.
+  void WithQueue(Done done, std::function<void(StateContext&, MirrorQueue&, Done)> work) {
+    if (!context_.has_value()) return done(absl::OkStatus());
+    context_->executor->Post([this, done = std::move(done), work = std::move(work)] {
+      work(*context_, mirror_->queue(), done);
+    });
+  }
+
+  bool IsOwn(const Epoch& epoch) const { return epoch.home_term == 0 || !context_.has_value(); }
+  StateStore& own() const { return *options_.own; }
+  uint64_t refused_globally() const { return context_ ? context_->global.refused_writes() : 0; }
+  MirrorStats stats() const { return mirror_ ? mirror_->queue().stats() : MirrorStats(); }
+
+ private:
+  bool IsMirrored(std::string_view kind) const;
+  void ClaimOwn(const GrainId& id, const Epoch& epoch, Duration timeout, Claimed done);
+  void ComeBack(const ClaimedState& state, Time deadline, const Claimed& done);
+
+  const HomeStateStoreOptions options_;
+  std::atomic<const System*> system_{nullptr};
+  std::shared_ptr<MirrorMetrics> metrics_;  // shared with the System, which may end before or after
+  std::optional<StateContext> context_;
+  std::optional<Mirror> mirror_;
+};
+
+bool HomeStateStore::Impl::IsMirrored(std::string_view kind) const {
+  if (options_.home_state) return options_.home_state(kind) == HomeState::kMirrored;
+  const System* const system = system_;
+  const GrainPlacement* const placement =
+      system == nullptr ? nullptr : quern::internal::PlacementOf(*system, kind);
+  return placement != nullptr && placement->home_state == HomeState::kMirrored;
+}
+
+void HomeStateStore::Impl::Claim(const GrainId& id, const Epoch& epoch, Duration timeout,
+                                 Claimed done) {
+  if (!context_.has_value()) return own().Claim(id, WithoutTerm(epoch), timeout, std::move(done));
+  if (epoch.home_term == 0) return ClaimOwn(id, epoch, timeout, std::move(done));
+  const auto claim = std::make_shared<HomeClaim>(
+      *context_, *mirror_,
+      HomeClaim::Request{id, epoch, TimeAfter(context_->Now(), timeout), std::move(done)});
+  context_->executor->Post([claim, mirrored = IsMirrored(id.kind)] {
+    mirrored ? claim->StartMirrored() : claim->StartGlobal();
+  });
+}
+
+// Only a grain that has been global depends on the executor and the global control plane.
+void HomeStateStore::Impl::ClaimOwn(const GrainId& id, const Epoch& epoch, Duration timeout,
+                                    Claimed done) {
+  own().Claim(id, epoch, timeout,
+              [this, executor = context_->executor, deadline = TimeAfter(context_->Now(), timeout),
+               done = std::move(done)](StatusOr<ClaimedState> state) {
+                if (!state.ok() || !HasMoved(state->snapshot)) return done(std::move(state));
+                executor->Post([this, state, deadline, done] { ComeBack(*state, deadline, done); });
+              });
+}
+
+// The grain continues here only if the global record has no state that it would miss.
+void HomeStateStore::Impl::ComeBack(const ClaimedState& state, Time deadline, const Claimed& done) {
+  const auto read = [state, done](const StatusOr<StoredState>& stored) {
+    if (!stored.ok()) {
+      return done(WithReason(
+          absl::UnavailableError("claim " + state.claim.id.ToString() +
+                                 ": the grain was global, and its record there cannot be read: " +
+                                 std::string(stored.status().message())),
+          Reason::kStorageUnavailable));
+    }
+    switch (HomeRecord::Decode(stored->exists, stored->snapshot).content) {
+      case HomeRecord::Content::kState:
+        return done(MovedAway(state.claim.id));
+      case HomeRecord::Content::kCleared:
+        return done(HomeRecord().Granted(state.claim));
+      case HomeRecord::Content::kNeverSaved:
+        return done(HomeRecord::Decode(state.exists, state.snapshot).Granted(state.claim));
+    }
+  };
+  cluster::FindStoredState(*options_.global, options_.cluster, state.claim.id,
+                           deadline - context_->Now(),
+                           context_->executor->Wrap<StatusOr<StoredState>>(read));
+}
+
+void HomeStateStore::Impl::Write(const StateClaim& claim, HomeRecord record, Duration timeout,
+                                 Saved done) {
+  if (Status valid = CheckMarks(claim.id, record.snapshot); !valid.ok()) return done(valid);
+  if (!IsMirrored(claim.id.kind)) {
+    return context_->global.Save(claim, std::move(record).Encode(), timeout, std::move(done));
+  }
+  // A closure may be copied, and the state should not be.
+  context_->executor->Post(
+      [this, claim, record = std::make_shared<HomeRecord>(std::move(record)),
+       deadline = TimeAfter(context_->Now(), timeout),
+       done = std::move(done)] { mirror_->Save(claim, std::move(*record), deadline, done); });
+}
+
+// ---- HomeStateStore
+
+HomeStateStore::HomeStateStore(Executor& executor, HomeStateStoreOptions options)
+    : impl_(std::make_unique<Impl>(executor, std::move(options))) {}
+
+HomeStateStore::~HomeStateStore() = default;
+
+void HomeStateStore::Attach(System& system) { impl_->Attach(system); }
+
+void HomeStateStore::Claim(const GrainId& id, const Epoch& epoch, Duration timeout, Claimed done) {
+  impl_->Claim(id, epoch, timeout, std::move(done));
+}
+
+void HomeStateStore::Save(const StateClaim& claim, StateSnapshot snapshot, Duration timeout,
+                          Saved done) {
+  if (impl_->IsOwn(claim.epoch)) {
+    return impl_->own().Save(claim, std::move(snapshot), timeout, std::move(done));
+  }
+  impl_->Write(claim, {.content = HomeRecord::Content::kState, .snapshot = std::move(snapshot)},
+               timeout, std::move(done));
+}
+
+void HomeStateStore::Clear(const StateClaim& claim, Duration timeout, Saved done) {
+  if (impl_->IsOwn(claim.epoch)) return impl_->own().Clear(claim, timeout, std::move(done));
+  impl_->Write(claim, {.content = HomeRecord::Content::kCleared}, timeout, std::move(done));
+}
+
+void HomeStateStore::BeginRun(Duration timeout, std::function<void(StatusOr<uint64_t>)> done) {
+  impl_->own().BeginRun(timeout, std::move(done));
+}
+
+uint64_t HomeStateStore::refused_writes() const {
+  return impl_->own().refused_writes() + impl_->refused_globally();
+}
+
+bool HomeStateStore::seen_by_other_processes() const {
+  return impl_->own().seen_by_other_processes();
+}
+
+void HomeStateStore::Flush(uint64_t term, Done done) {
+  impl_->WithQueue(std::move(done), [term](StateContext&, MirrorQueue& queue, Done flushed) {
+    queue.Flush(term, std::move(flushed));
+  });
+}
+
+void HomeStateStore::FlushAll(Done done) {
+  impl_->WithQueue(std::move(done), [](StateContext&, MirrorQueue& queue, Done flushed) {
+    queue.Flush(std::nullopt, std::move(flushed));
+  });
+}
+
+void HomeStateStore::Reconcile(uint64_t term, Done done) {
+  impl_->WithQueue(std::move(done), [term](StateContext& context, MirrorQueue& queue, Done copied) {
+    std::make_shared<Reconciliation>(context, queue, term, std::move(copied))->Start();
+  });
+}
+
+MirrorStats HomeStateStore::mirror_stats() const { return impl_->stats(); }
+
+}  // namespace quern::datacenter

@@ -1,0 +1,42 @@
+// The stores and the surroundings that the parts of one HomeStateStore share. Thread-safe.
+
+#ifndef QUERN_DATACENTER_SRC_STATE_STATE_CONTEXT_H_
+#define QUERN_DATACENTER_SRC_STATE_STATE_CONTEXT_H_
+
+#include <memory>
+
+#include "base/stoppable_executor.h"
+#include "quern/cluster/control_plane_state_store.h"
+#include "quern/datacenter/home_state_store.h"
+
+namespace quern::datacenter {
+
+struct StateContext {
+  // `options.global` is not null.
+  StateContext(Executor& inner, const HomeStateStoreOptions& given)
+      : options(given),
+        executor(std::make_shared<StoppableExecutor>(inner)),
+        global(*options.global, inner, GlobalOptions()),
+        copies(*options.global, inner, GlobalOptions()) {}
+
+  cluster::ControlPlaneStateStoreOptions GlobalOptions() const {
+    return {.cluster = options.cluster,
+            .writer = options.writer,
+            .clock = options.clock,
+            .random = options.random,
+            .claims_max = kGlobalStateClaimsMax};
+  }
+
+  Time Now() const { return options.clock->Now(); }
+
+  const HomeStateStoreOptions& options;
+  const std::shared_ptr<StoppableExecutor> executor;  // shared with callbacks of other threads
+  cluster::ControlPlaneStateStore global;
+  // The same records, for the mirror. Its copies neither take the turns of activations nor count as
+  // their refused writes.
+  cluster::ControlPlaneStateStore copies;
+};
+
+}  // namespace quern::datacenter
+
+#endif  // QUERN_DATACENTER_SRC_STATE_STATE_CONTEXT_H_
