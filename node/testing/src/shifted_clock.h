@@ -18,7 +18,10 @@ class ShiftedClock final : public Clock {
   void SetAhead(Duration ahead) { ahead_ = ahead; }
 
   Time Now() const override { return common_.Now(); }
-  WallTime WallNow() const override { return common_.WallNow() + ahead_; }
+  WallTime WallNow() const override {
+    const Time common(common_.WallNow().time_since_epoch());
+    return WallTime(TimeAfter(common, ahead_).time_since_epoch());
+  }
   uint64_t AddListener(std::function<void()> moved) override {
     return common_.AddListener(std::move(moved));
   }

@@ -31,21 +31,26 @@ TestProcess::TestProcess(TestWorld& world, const TestStores& stores, Clock& cloc
                .random = random_.get()}),
       global_(stores.global == nullptr ? nullptr
                                        : stores.global->Connect(options_.node, *executor_)),
-      global_states_(NewGlobalStates()),
+      home_states_(NewHomeStates()),
       system_(std::make_unique<System>(OptionsOfSystem())) {
+  if (home_states_ != nullptr) home_states_->Attach(*system_);
   failure_ = options_.wire.Validate();
   for (const HostedKind& host : options_.kinds) failure_.Update(host(*system_));
   if (failure_.ok()) Join();
 }
 
-std::unique_ptr<StateStore> TestProcess::NewGlobalStates() {
-  if (global_ == nullptr) return nullptr;
-  return std::make_unique<cluster::ControlPlaneStateStore>(
-      *global_, *executor_,
-      cluster::ControlPlaneStateStoreOptions{.cluster = options_.cluster,
-                                             .writer = options_.node,
-                                             .clock = &clock_,
-                                             .random = random_.get()});
+std::unique_ptr<datacenter::HomeStateStore> TestProcess::NewHomeStates() {
+  if (global_ == nullptr || options_.system.state_store != nullptr) return nullptr;
+  return std::make_unique<datacenter::HomeStateStore>(
+      *executor_, datacenter::HomeStateStoreOptions{.cluster = options_.cluster,
+                                                    .writer = options_.node,
+                                                    .own = &states_,
+                                                    .own_plane = records_.get(),
+                                                    .global = global_.get(),
+                                                    .mirror_every = options_.mirror_every,
+                                                    .clock = &clock_,
+                                                    .random = random_.get(),
+                                                    .logger = &logger_});
 }
 
 SystemOptions TestProcess::OptionsOfSystem() {
@@ -55,7 +60,7 @@ SystemOptions TestProcess::OptionsOfSystem() {
   system.clock = &clock_;
   system.random = random_.get();
   system.logger = &logger_;
-  if (system.state_store == nullptr) system.state_store = global_states_.get();
+  if (system.state_store == nullptr) system.state_store = home_states_.get();
   if (system.state_store == nullptr) system.state_store = &states_;
   system.step_driver = &world_.driver();
   return system;
@@ -99,6 +104,7 @@ datacenter::NodeOptions TestProcess::OptionsOfDatacenterNode() {
   node.zone = options_.zone;
   node.labels = options_.datacenter_labels;
   node.homes.claims = true;
+  node.homes.mirror = home_states_.get();
   node.homes.successors = options_.successors;
   node.homes.failover_after = options_.failover_after;
   return node;
@@ -201,8 +207,16 @@ Status TestProcess::Stop() {
   }
   running_ = false;
   system_->Stop();
+  if (home_states_ != nullptr) FlushMirror();
   DestroyNode();
   return left;
+}
+
+// A process that has stopped copies nothing more, even if it has not finished in time.
+void TestProcess::FlushMirror() {
+  home_states_->FlushAll([](const Status&) {});
+  world_.RunUntil([this] { return home_states_->mirror_stats().pending == 0; }, options_.lease);
+  executor_->Freeze();
 }
 
 // The node is destroyed in an event, because no handler is preempted inside its router then.

@@ -14,6 +14,7 @@
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/cluster/embedded_control_plane.h"
 #include "quern/cluster_node.h"
+#include "quern/datacenter/home_state_store.h"
 #include "quern/datacenter/node.h"
 #include "test_io.h"
 #include "test_world.h"
@@ -74,7 +75,7 @@ class TestProcess {
     Logger* logger_;
   };
 
-  std::unique_ptr<StateStore> NewGlobalStates();
+  std::unique_ptr<datacenter::HomeStateStore> NewHomeStates();
   SystemOptions OptionsOfSystem();
   cluster::NodeOptions OptionsOfNode();
   datacenter::NodeOptions OptionsOfDatacenterNode();
@@ -83,6 +84,7 @@ class TestProcess {
   void OnJoined(const Status& status);
   void JoinAgain(Duration pause);
   void DestroyNode();
+  void FlushMirror();
   void Freeze(bool frozen);
 
   TestWorld& world_;
@@ -96,7 +98,8 @@ class TestProcess {
   const std::unique_ptr<cluster::EmbeddedControlPlane> leases_;
   cluster::ControlPlaneStateStore states_;
   const std::unique_ptr<cluster::ControlPlane> global_;  // null without datacenters
-  const std::unique_ptr<StateStore> global_states_;      // likewise
+  // Null without datacenters, and if the options have a store.
+  const std::unique_ptr<datacenter::HomeStateStore> home_states_;
   const std::unique_ptr<System> system_;
   // One of these two owns node_, depending on whether there are datacenters.
   std::unique_ptr<cluster::Node> cluster_node_;
