@@ -20,6 +20,10 @@ void MirrorQueue::Add(Copy copy, Done done) {
   const auto [at, is_new] = entries_.try_emplace(copy.id);
   Entry& entry = at->second;
   if (is_new) ages_.insert(entry.since = now);
+  if (const auto known = known_.find(copy.id); is_new && copy.found && known != known_.end()) {
+    // Another node has saved since. A write at the old revision would waste two round trips.
+    if (known->second.version < *copy.record.version) known_.erase(known);
+  }
   if (is_new || RankOf(*entry.copy) < RankOf(copy)) {
     Replace(entry, std::move(copy));
     DueBy(entry, TimeAfter(now, context_.options.mirror_every));
