@@ -2,6 +2,7 @@ quern_cc_library(
   NAME datacenter
   HDRS
     include/quern/datacenter/client.h
+    include/quern/datacenter/global_state_catalog.h
     include/quern/datacenter/home_limits.h
     include/quern/datacenter/home_state_limits.h
     include/quern/datacenter/home_state_store.h
@@ -35,12 +36,14 @@ quern_cc_library(
     src/router/home_finder.cc
     src/router/home_locator.cc
     src/router/kind_scopes.cc
+    src/state/global_state_catalog.cc
     src/state/home_claim.cc
     src/state/home_record.cc
     src/state/home_state_store.cc
     src/state/mirror.cc
     src/state/mirror_metrics.cc
     src/state/mirror_queue.cc
+    src/state/mirror_repair.cc
     src/state/reconciliation.cc
   DEPS quern::cluster
   PRIVATE_DEPS quern::datacenter_proto quern::cluster_proto)

@@ -7,7 +7,8 @@ if(TARGET quern_datacenter)
   quern_cc_test(NAME quern_home_test SRCS home/home_protocol_test.cc
                 DEPS quern::datacenter quern::datacenter_proto quern::control_plane_embedded quern::runtime_testing)
   target_include_directories(quern_home_test PRIVATE ${PROJECT_SOURCE_DIR}/datacenter/src)
-  quern_cc_test(NAME quern_home_state_test SRCS home_state_store_test.cc
-                DEPS quern::datacenter quern::control_plane_embedded quern::runtime_testing)
+  quern_cc_test(NAME quern_home_state_test
+                SRCS home_state_store_test.cc home_state_storm_test.cc mirror_repair_test.cc ../examples/home_state_test.cc
+                DEPS quern::datacenter quern::datacenter_proto quern::control_plane_embedded quern::runtime_testing)
   target_include_directories(quern_home_state_test PRIVATE ${PROJECT_SOURCE_DIR}/datacenter/src)
 endif()

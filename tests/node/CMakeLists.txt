@@ -28,6 +28,9 @@ if(TARGET quern_node)
   # Some tests include private headers of the module.
   target_include_directories(quern_cluster_node_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
 endif()
+if(TARGET quern_node AND TARGET quern_sqlite_state_store AND TARGET quern_control_plane_nats)
+  quern_cc_test(NAME quern_home_states_test SRCS home_states_test.cc DEPS quern::node LABELS integration TIMEOUT 120)
+endif()
 if(TARGET quern_node AND QUERN_BUILD_TOML)
   quern_cc_test(
     NAME quern_config_test

@@ -13,6 +13,7 @@
 #include "quern/runtime/system.h"
 #include "registry/authorship.h"
 #include "router/datacenter_router.h"
+#include "state/mirror_repair.h"
 
 namespace quern::datacenter {
 namespace {
@@ -71,6 +72,7 @@ class NodeImpl : public Node {
                                .port = port_,
                                .clock = *node.clock,
                                .logger = *node.logger});
+    repair_.emplace(homes_->context());
     finder_.emplace(options_.home, router_.scopes(), registry_, *homes_);
     locator_.emplace(*finder_, *homes_, registry_, router_.gateways(), extension_->node());
     registry_.Start();
@@ -145,6 +147,7 @@ class NodeImpl : public Node {
     if (executor_->stopped()) return;
     router_.scopes().OnView(view);
     homes_->OnView(view);
+    repair_->OnView();
     WriteRecord(view);
   }
 
@@ -185,6 +188,7 @@ class NodeImpl : public Node {
   NodePort port_;
   // Begin() creates these on the executor.
   std::optional<HomeProtocol> homes_;
+  std::optional<MirrorRepair> repair_;
   std::optional<HomeFinder> finder_;
   std::optional<HomeLocator> locator_;
 };

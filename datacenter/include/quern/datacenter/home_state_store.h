@@ -2,6 +2,12 @@
 // next holder of the grain's home will find it (docs/internals/home-state.md). A ClusterNode makes
 // its own.
 //
+//   quern::datacenter::HomeStateStore store(
+//       executor, {.cluster = "shop", .own = &own, .own_plane = &plane, .global = &global});
+//   quern::System system({.name = "shop", .state_store = &store});
+//   store.Attach(system);
+//   options.homes.mirror = &store;
+//
 // The epoch of a claim and the kind's GrainPlacement::home_state choose the place:
 //
 //   no home term  the datacenter's own store
