@@ -4,11 +4,16 @@
 #ifndef QUERN_RUNTIME_SRC_NAMED_NAME_PROXY_H_
 #define QUERN_RUNTIME_SRC_NAMED_NAME_PROXY_H_
 
+#include <string>
+
 #include "grain/grain_proxy.h"
 #include "named/name_protocol.h"
 #include "quern/runtime/ref.h"
 
 namespace quern::internal {
+
+// Returns INVALID_ARGUMENT for a name that no named actor can have.
+Status CheckActorName(const std::string& name);
 
 class NameProxyCell final : public GrainProxyCell {
  public:

@@ -18,19 +18,19 @@ namespace {
 // The actor's name in its process is its kind, a colon and this name, in at most 255 bytes.
 constexpr size_t kNameBytesMax = 200;
 
-Status CheckName(const std::string& name) {
-  if (name.size() <= kNameBytesMax) return ActorName::Validate(name);
-  return absl::InvalidArgumentError("the name of a named actor has at most " +
-                                    std::to_string(kNameBytesMax) + " bytes, and this one has " +
-                                    std::to_string(name.size()));
-}
-
 const Tenancy* TenancyOf(const Turn* turn) {
   const ActorCell* const actor = turn == nullptr ? nullptr : AsActor(turn->cell);
   return actor == nullptr ? nullptr : static_cast<const Tenancy*>(actor->extras().owner);
 }
 
 }  // namespace
+
+Status CheckActorName(const std::string& name) {
+  if (name.size() <= kNameBytesMax) return ActorName::Validate(name);
+  return absl::InvalidArgumentError("the name of a named actor has at most " +
+                                    std::to_string(kNameBytesMax) + " bytes, and this one has " +
+                                    std::to_string(name.size()));
+}
 
 Ref<NameApi> NameProxyCell::name() const {
   return Ref<NameApi>::FromCell(CellPtr<Cell>::Adopt(new GrainProxyCell(
@@ -61,14 +61,14 @@ CellPtr<Cell> NamedProxy(System& system, const WireTable& wire, std::string_view
 
 Status FindName(Cell& proxy, Duration timeout) {
   const auto& named = static_cast<const NameProxyCell&>(proxy);
-  if (Status valid = CheckName(named.grain_id().key); !valid.ok()) return valid;
+  if (Status valid = CheckActorName(named.grain_id().key); !valid.ok()) return valid;
   return named.name().Ask(FindNameRequest{}, timeout);
 }
 
 Status SpawnUnderName(Cell& proxy, std::string arguments, const NamedSpawnOptions& options,
                       IfTaken if_taken) {
   const auto& named = static_cast<const NameProxyCell&>(proxy);
-  if (Status valid = CheckName(named.grain_id().key); !valid.ok()) return valid;
+  if (Status valid = CheckActorName(named.grain_id().key); !valid.ok()) return valid;
   const Status spawned =
       named.name().Ask(SpawnName{.record = {std::move(arguments), options.profile},
                                  .pinned = options.disable_relocation,

@@ -13,6 +13,7 @@
 #include "named/name_proxy.h"
 #include "network/hosted_options.h"
 #include "network/router_call.h"
+#include "quern/named_actors.h"
 #include "quern/runtime/internal/spawn.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/system.h"
@@ -49,6 +50,31 @@ Status WhyNotSpawned(const SystemCore& core, Status refused) {
   if (failure.ok() || !absl::IsUnavailable(refused)) return refused;
   return absl::UnavailableError(absl::StrCat("spawn: a failure has reached the root (",
                                              failure.ToString(), "), so the system is stopping"));
+}
+
+bool IsAddress(std::string_view path) {
+  return path.starts_with("//") || path.find('#') != std::string_view::npos;
+}
+
+std::string NamedKindOf(const WireTable& wire) {
+  return absl::StrCat(std::string(kNamedKindPrefix), std::string(wire.kind));
+}
+
+// Returns true if a named actor with this Api and name could exist.
+bool MayBeNamed(SystemCore& core, std::string_view name, const WireTable* wire) {
+  if (wire == nullptr || wire->kind.empty() || core.stopping()) return false;
+  const std::string kind = NamedKindOf(*wire);
+  if (core.router().empty() && core.grain_kinds().Find(kind) == nullptr) return false;
+  return CheckActorName(std::string(name)).ok() && GrainId(kind, name).Validate().ok();
+}
+
+StatusOr<CellPtr<Cell>> FindNamedActor(SystemCore* core, std::string_view name,
+                                       const WireTable& wire, Duration timeout) {
+  CellPtr<Cell> proxy = GrainProxy(core, wire, NamedKindOf(wire), name);
+  const Status found = FindName(*proxy, timeout);
+  if (found.ok()) return proxy;
+  if (!absl::IsNotFound(found)) return found;
+  return absl::NotFoundError(absl::StrCat("no actor at \"", std::string(name), "\""));
 }
 
 }  // namespace
@@ -126,12 +152,14 @@ StatusOr<CellPtr<Cell>> FindActor(SystemCore* core, std::string_view path,
   return RefTarget(std::move(cell), {signatures, signatures + count, /*all=*/false});
 }
 
-// "//NODE/path" or an address, which does not begin with a slash and names a process. Local paths
-// may lack their first slash as well.
-bool IsElsewhere(SystemCore* core, std::string_view path, const WireTable* /*wire*/) {
+// "//NODE/path", an address, which does not begin with a slash and names a process, or the name of a
+// named actor. Local paths may lack their first slash as well, and come first.
+bool IsElsewhere(SystemCore* core, std::string_view path, const WireTable* wire) {
   if (path.starts_with('/')) return path.starts_with("//");
-  return path.find('#') != std::string_view::npos &&
-         !FindActor(core, path, /*signatures=*/nullptr, 0).ok();
+  if (IsAddress(path)) return !FindActor(core, path, /*signatures=*/nullptr, 0).ok();
+  return wire != nullptr &&
+         absl::IsNotFound(FindActor(core, path, /*signatures=*/nullptr, 0).status()) &&
+         MayBeNamed(*core, path, wire);
 }
 
 StatusOr<CellPtr<Cell>> FindElsewhere(SystemCore* core, std::string_view path,
@@ -148,6 +176,7 @@ StatusOr<CellPtr<Cell>> FindElsewhere(SystemCore* core, std::string_view path,
   if (timeout <= Duration::zero()) {
     return absl::InvalidArgumentError(what + "the timeout must be above zero");
   }
+  if (!IsAddress(path)) return FindNamedActor(core, path, *wire, timeout);
   ActorRequest request{.actor = std::string(path)};
   for (uint16_t i = 0; i < wire->count; ++i) {
     request.messages.emplace_back(wire->entries[i].type_name());
