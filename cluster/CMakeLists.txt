@@ -103,6 +103,7 @@ quern_cc_library(
     include/quern/cluster/grain_caller.h
     include/quern/cluster/locate_request.h
     include/quern/cluster/lock_limits.h
+    include/quern/cluster/name_check.h
     include/quern/cluster/network_host.h
     include/quern/cluster/node.h
     include/quern/cluster/node_extension.h
@@ -138,11 +139,13 @@ quern_cc_library(
     src/node/actor_watchers.cc
     src/node/actor_watches.cc
     src/node/actor_wire.cc
+    src/node/foreign_peers.cc
     src/node/graceful_leave.cc
     src/node/grain_caller.cc
     src/node/inbound_messages.cc
     src/node/locate_request.cc
     src/node/member_list.cc
+    src/node/name_check.cc
     src/node/network_host.cc
     src/node/outgoing_message.cc
     src/node/outsider_locate.cc
@@ -160,6 +163,7 @@ quern_cc_library(
     src/node/relocator.cc
     src/node/self_description.cc
     src/relocation/eager_list.cc
+    src/relocation/eager_lists.cc
     src/relocation/eager_restorer.cc
   DEPS quern::runtime quern::remoting quern::gossip quern::cluster_control_plane quern::cluster_protocol absl::synchronization
   PRIVATE_DEPS quern::cluster_proto quern::lock_proto absl::str_format)

@@ -33,6 +33,7 @@ quern_cc_library(
     src/registry/registry.cc
     src/router/datacenter_router.cc
     src/router/gateway_locator.cc
+    src/router/grain_inspector.cc
     src/router/home_finder.cc
     src/router/home_locator.cc
     src/router/kind_scopes.cc

@@ -196,6 +196,28 @@ TEST(ActorWatchTest, ALostNodeEndsItsWatches) {
   EXPECT_THAT(*watch.events, ElementsAre("begun", "lost"));
 }
 
+TEST(ActorWatchTest, ARenewalRestoresWatchesThatTheOtherNodeHasForgotten) {
+  for (uint64_t seed = 1; seed <= 50; ++seed) {
+    World world(/*loses=*/true, seed);
+    const auto earlier = world.Watch(".1/a");
+    const auto later = world.Watch(".2/b");
+    world.time.RunFor(5min);
+    world.watchers.ForgetProcess(kWatching.process_id);
+    world.actors.End(".1/a");
+
+    world.watches.Renew(kWatched.process_id);
+    world.time.RunFor(5min);
+    EXPECT_THAT(*earlier.events, ElementsAre("begun", "ended")) << "seed " << seed;
+    EXPECT_THAT(*later.events, ElementsAre("begun")) << "seed " << seed;
+    world.actors.End(".2/b");
+    world.time.RunFor(5min);
+
+    EXPECT_THAT(*later.events, ElementsAre("begun", "ended")) << "seed " << seed;
+    EXPECT_FALSE(world.watches.Has(kWatched.process_id) ||
+                 world.watchers.Has(kWatching.process_id));
+  }
+}
+
 TEST(ActorWatchTest, AnUnknownNodeThatCannotBeReachedIsLost) {
   World world;
   world.reachable = world.is_member = false;

@@ -12,3 +12,8 @@ if(TARGET quern_datacenter)
                 DEPS quern::datacenter quern::datacenter_proto quern::control_plane_embedded quern::runtime_testing)
   target_include_directories(quern_home_state_test PRIVATE ${PROJECT_SOURCE_DIR}/datacenter/src)
 endif()
+if(TARGET quern_node_testing)
+  quern_cc_test(NAME quern_global_features_test
+                SRCS features/foreign_actors_test.cc features/global_names_test.cc features/grain_calls_test.cc
+                DEPS quern::node_testing TIMEOUT 120)
+endif()

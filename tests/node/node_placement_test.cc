@@ -103,7 +103,8 @@ TEST_F(NodePlacementTest, OnlyNodesWithTheRoleAndAllLabelsHostTheKind) {
 
   EXPECT_EQ(Call("a", 20), (Counts{{"b", 20}}));
   EXPECT_EQ(on("c").Explain(counter("c", 0)).value().ToString(),
-            "placed.counter/0 is active on b: it is placed by the hash of its identity, among the "
+            "placed.counter/0 is active on b (role render): it is placed by the hash of its "
+            "identity, among the "
             "nodes with role render and label gpu=yes and label zone=a. It can run on b. A new "
             "activation goes to b.");
 }

@@ -135,6 +135,10 @@ void ClientImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
   actors_ = std::make_unique<RemoteActors>(context_);
   router_ = std::make_unique<NodeRouter>(context_, *caller_, *actors_,
                                          [](const GrainId&, const Epoch&) {});
+  router_->SetNameCheck([this](const GrainId& id, Time deadline, const auto& done) {
+    contacts_.Call(NameRequestFor(id), deadline,
+                   [id, done](const auto& answer) { done(ReadNameReply(id, answer)); });
+  });
 }
 
 // ---- Members

@@ -77,6 +77,7 @@ const Member* Inspector::NextHost(const GrainId& id, const PlacementRule& rule) 
 Explanation Inspector::Explain(const GrainId& id, const Location* where) const {
   const PlacementRule rule(core_, id.kind);
   Explanation explanation{.target = id.ToString(), .why = rule.ToString()};
+  explanation.role = rule.Role();
   for (const Member* member : rule.candidates) explanation.candidates.push_back(member->node_id);
   std::ranges::sort(explanation.candidates);
   if (rule.candidates.empty()) explanation.why += ", and no active node hosts its kind";

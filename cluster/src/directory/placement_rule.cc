@@ -41,6 +41,13 @@ std::string PlacementRule::ToString() const {
   return "it is placed " + how + (needs.empty() ? "" : ", among the nodes with " + needs);
 }
 
+std::string PlacementRule::Role() const {
+  constexpr std::string_view kRole = "role ";
+  if (!needs.starts_with(kRole)) return "";
+  const std::string rest = needs.substr(kRole.size());
+  return rest.substr(0, rest.find(" and label "));
+}
+
 const Member* HostByHash(const GrainId& id, const View& view,
                          const std::vector<const Member*>& members) {
   const uint64_t hash = StableHash(id, view.hash_seed);

@@ -20,6 +20,9 @@ struct PlacementRule {
   // Returns the rule as a sentence.
   std::string ToString() const;
 
+  // Returns the role in `needs`, or "".
+  std::string Role() const;
+
   PlacementStrategy strategy = PlacementStrategy::kHash;
   const Member* chooser = nullptr;  // has the program's own strategy, which replaces the other
   std::string needs;                // as KindPlacement::needs

@@ -2,8 +2,11 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "node/actor_wire.h"
+#include "node/member_list.h"
+#include "quern/cluster/node_extension.h"
 
 namespace quern::cluster {
 namespace {
@@ -43,7 +46,11 @@ void ActorRequests::Send(ActorRequest request, Duration timeout, ActorRouter::Fo
   const StatusOr<ActorAddress> address = request.actor.starts_with(kNodeMark)
                                              ? FindByNode(*context_.view, request.actor)
                                              : ActorAddress::Parse(request.actor);
-  if (!address.ok()) return done(address.status());
+  if (!address.ok()) {
+    const std::string datacenter = DatacenterIn(request.actor);
+    if (datacenter.empty()) return done(address.status());
+    return SendToDatacenter(datacenter, std::move(request), timeout, std::move(done));
+  }
   if (address->peer.process_id != context_.process_id) {
     request.actor = address->ToString();
     return SendActorRequest(*context_.network, std::move(request), timeout, std::move(done));
@@ -52,6 +59,36 @@ void ActorRequests::Send(ActorRequest request, Duration timeout, ActorRouter::Fo
   StatusOr<FoundActor> found = context_.port.HandleRequest(request);
   if (found.ok()) found->actor = ActorAddress{address->peer, found->actor}.ToString();
   done(std::move(found));
+}
+
+std::string ActorRequests::DatacenterIn(std::string_view text) const {
+  if (context_.options.extension == nullptr) return "";
+  std::vector<std::string> names = context_.options.extension->LivingDatacenters();
+  names.push_back(context_.options.datacenter);
+  for (const std::string& name : names) {
+    if (text.starts_with(std::string(kNodeMark) + name + "/")) return name;
+  }
+  return "";
+}
+
+void ActorRequests::SendToDatacenter(const std::string& datacenter, ActorRequest request,
+                                     Duration timeout, ActorRouter::FoundDone done) {
+  request.actor.erase(kNodeMark.size(), datacenter.size() + 1);
+  const Time deadline = TimeAfter(context_.options.clock->Now(), timeout);
+  const auto send = [this, request = std::move(request), deadline,
+                     done = std::move(done)](const StatusOr<ViewPtr>& view) {
+    if (!view.ok()) return done(view.status());
+    if (*view == nullptr) return done(absl::DataLossError("a gateway has sent no members"));
+    const StatusOr<ActorAddress> address = FindByNode(**view, request.actor);
+    if (!address.ok()) return done(address.status());
+    ActorRequest addressed = request;
+    addressed.actor = address->ToString();
+    Send(std::move(addressed), deadline - context_.options.clock->Now(), done);
+  };
+  if (datacenter == context_.options.datacenter) return send(context_.view);
+  context_.options.extension->CallDatacenter(
+      datacenter, MembersRequestFor(nullptr), deadline,
+      [send](const StatusOr<remoting::SystemBody>& answer) { send(ReadMembers(answer)); });
 }
 
 void ActorRequests::OnRequest(const remoting::SystemBody& body,

@@ -5,6 +5,7 @@
 #ifndef QUERN_CLUSTER_SRC_NODE_ACTOR_REQUESTS_H_
 #define QUERN_CLUSTER_SRC_NODE_ACTOR_REQUESTS_H_
 
+#include <string>
 #include <string_view>
 
 #include "node/node_context.h"
@@ -23,7 +24,8 @@ class ActorRequests {
  public:
   explicit ActorRequests(NodeContext& context) : context_(context) {}
 
-  // Sends a request, as ActorRouter::RequestActor().
+  // Sends a request, as ActorRouter::RequestActor(). "//DATACENTER/NODE/path" names an actor of any
+  // datacenter, unless a member has that first name.
   void Send(ActorRequest request, Duration timeout, ActorRouter::FoundDone done);
 
   // Answers the request of another node or of a client.
@@ -31,6 +33,11 @@ class ActorRequests {
                  const remoting::NetworkHandler::ReplySystem& reply);
 
  private:
+  // Returns the datacenter that a text of that form names, or "".
+  std::string DatacenterIn(std::string_view text) const;
+  void SendToDatacenter(const std::string& datacenter, ActorRequest request, Duration timeout,
+                        ActorRouter::FoundDone done);
+
   NodeContext& context_;
 };
 

@@ -69,6 +69,11 @@ void ActorWatchers::Report(const remoting::ProcessId& process) {
   call_(watcher.peer, EndedBody({watcher.ended.begin(), end}), answered);
 }
 
+bool ActorWatchers::Has(const remoting::ProcessId& process) const {
+  const auto found = watchers_.find(process);
+  return found != watchers_.end() && !(found->second.actors.empty() && found->second.ended.empty());
+}
+
 void ActorWatchers::ForgetProcess(const remoting::ProcessId& process) {
   const auto lost = watchers_.extract(process);
   if (lost.empty()) return;

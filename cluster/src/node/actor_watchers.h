@@ -1,5 +1,5 @@
-// The members whose actors watch actors here. The end of a watched actor is reported until the
-// member has confirmed it or has left the view.
+// The nodes whose actors watch actors here. The end of a watched actor is reported until the node has
+// confirmed it or has left its view.
 //
 // Executor only, which must be stopped before this object is destroyed.
 
@@ -35,8 +35,11 @@ class ActorWatchers {
         executor_(executor),
         last_number_(first_number) {}
 
-  // Carries out the order of a member of the view. Fails as ActorPort::AwaitEnd().
+  // Carries out the order of another process. Fails as ActorPort::AwaitEnd().
   StatusOr<WatchState> OnOrder(const remoting::PeerAddress& from, const WatchOrder& order);
+
+  // Returns true if the process watches an actor here, or has not confirmed the end of one.
+  bool Has(const remoting::ProcessId& process) const;
 
   // Forgets a process that has left the view.
   void ForgetProcess(const remoting::ProcessId& process);

@@ -82,9 +82,10 @@ void ActorWatches::Ask(const remoting::ProcessId& process, const std::string& ac
 void ActorWatches::OnAnswer(const remoting::ProcessId& process, const std::string& actor,
                             uint64_t number, const StatusOr<WatchState>& state) {
   Watched* const watched = Find(process, actor, number);
-  if (watched == nullptr || watched->confirmed) return;
+  if (watched == nullptr || (watched->confirmed && !watched->renewing)) return;
   if (state.ok() && *state == WatchState::kWatched) {
-    watched->confirmed = true;
+    watched->renewing = false;
+    if (std::exchange(watched->confirmed, true)) return;
     for (const WatchPtr& watch : std::vector(watched->watches)) watch->on_begun(absl::OkStatus());
     return;
   }
@@ -92,6 +93,7 @@ void ActorWatches::OnAnswer(const remoting::ProcessId& process, const std::strin
     return End(*Take(process, actor), /*node_lost=*/false);
   }
   if (state.ok() || IsFinal(state.status())) {
+    if (watched->confirmed) return End(*Take(process, actor), /*node_lost=*/true);
     const Status why =
         state.ok() ? absl::ResourceExhaustedError(
                          "watch " + actor + ": this node watches too many actors of that node")
@@ -135,6 +137,17 @@ void ActorWatches::OnEnded(const remoting::ProcessId& process,
     if (const std::optional<Watched> ended = Take(process, actor)) {
       End(*ended, /*node_lost=*/false);
     }
+  }
+}
+
+void ActorWatches::Renew(const remoting::ProcessId& process) {
+  const auto actors = processes_.find(process);
+  if (actors == processes_.end()) return;
+  for (auto& [actor, watched] : actors->second) {
+    if (!watched.confirmed || std::exchange(watched.renewing, true)) continue;
+    watched.tries = 0;
+    executor_.Post(
+        [this, process, actor, number = watched.number] { Ask(process, actor, number); });
   }
 }
 

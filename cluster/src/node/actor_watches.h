@@ -1,4 +1,4 @@
-// The actors of other members that actors here watch. Each watch ends with exactly one call of
+// The actors of other nodes that actors here watch. Each watch ends with exactly one call of
 // on_ended: when the actor's node reports its end, or when that node or this one has left the view.
 //
 // The order to watch is idempotent and is sent again until it is answered. The other side
@@ -37,7 +37,7 @@ class ActorWatches {
  public:
   using WatchPtr = std::shared_ptr<const ActorWatch>;
 
-  // `is_member` returns whether the latest view has a process.
+  // `is_member` returns whether the latest view has a process, or that of another datacenter may.
   ActorWatches(CallPeer call, std::function<bool(const remoting::ProcessId&)> is_member,
                Executor& executor)
       : call_(std::move(call)), is_member_(std::move(is_member)), executor_(executor) {}
@@ -45,13 +45,18 @@ class ActorWatches {
   // Begin and end a watch, as ActorRouter::WatchActor() and UnwatchActor(). A watch fails with:
   //   RESOURCE_EXHAUSTED  More than kWatchesPerPeerMax actors of that process would be watched.
   //   UNIMPLEMENTED       The node runs an older version.
-  //   PERMISSION_DENIED   The node belongs to another cluster or datacenter.
+  //   PERMISSION_DENIED   The node belongs to another cluster, or is an older one of another datacenter.
   //   UNAVAILABLE         This node has left its cluster.
   void Watch(const std::string& address, const WatchPtr& watch);
   void Unwatch(const std::string& address, const WatchPtr& watch);
 
   // Handles the report of a process that some of its actors have ended.
   void OnEnded(const remoting::ProcessId& process, const std::vector<std::string>& actors);
+
+  // Repeats the orders for all watches in a process, which may have forgotten them.
+  void Renew(const remoting::ProcessId& process);
+
+  bool Has(const remoting::ProcessId& process) const { return processes_.contains(process); }
 
   // Ends all watches in a process that has left the view: its node is lost.
   void ForgetProcess(const remoting::ProcessId& process);
@@ -65,6 +70,7 @@ class ActorWatches {
     uint64_t number = 0;  // distinguishes it from earlier watches of the actor
     int tries = 0;
     bool confirmed = false;  // the other node has answered
+    bool renewing = false;   // it was asked again, and has not answered that
     std::vector<WatchPtr> watches;
   };
   using Actors = std::map<std::string, Watched>;

@@ -4,6 +4,7 @@
 
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/v1/cluster.pb.h"
+#include "quern/cluster/v1/name.pb.h"
 #include "quern/remoting/internal/client_rule_check.h"
 #include "quern/runtime/internal/named_kind.h"
 
@@ -61,6 +62,8 @@ Status ClientRules::CheckSystem(const remoting::NodeIdentity& from,
     if (may("tell") || (is_name && (may("spawn") || may("find") || may("stop")))) return {};
     return Check(from, "ask", kind);
   }
+  v1::NameRequest name;
+  if (parsed(name)) return Check(from, "find", ActorKindOf(name.grain().kind()));
   v1::ActorRequest request;
   if (parsed(request)) {
     const bool finds = request.order() == v1::ActorRequest::ORDER_FIND;

@@ -1,9 +1,11 @@
 #include "node/member_router.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "node/outgoing_message.h"
+#include "quern/cluster/node_extension.h"
 
 namespace quern::cluster {
 namespace {
@@ -18,20 +20,36 @@ void DeliverIfActive(NetworkPort& port, const GrainId& id, RemoteMessage message
   }
 }
 
-void MemberRouter::Inspect(const GrainId& id, Time deadline, GrainDirectory::LocateDone done) {
-  if (node_.fence.IsUp()) return done(node_.fence.Why("look for " + id.ToString()));
-  deadline = std::min(deadline, node_.options.clock->Now() + kInspectTimeoutMax);
-  node_.io->Post([this, id, deadline, done = std::move(done)] {
-    if (directory_ != nullptr) return directory_->Inspect(id, deadline, done);
-    done(absl::UnavailableError("look for " + id.ToString() + ": this node has stopped"));
-  });
+MemberRouter::MemberRouter(NodeContext& context, GrainCaller& caller, RemoteActors& actors,
+                           EndOfActivation on_deactivated,
+                           const std::unique_ptr<GrainDirectory>& directory)
+    : NodeRouter(context, caller, actors, std::move(on_deactivated)),
+      node_(context),
+      directory_(directory) {
+  NodeExtension* const extension = context.options.extension.get();
+  if (extension != nullptr) SetNameCheck(std::bind_front(&NodeExtension::CheckName, extension));
+}
+
+void MemberRouter::InspectInCluster(const GrainId& id, Time deadline,
+                                    GrainDirectory::LocateDone done) {
+  if (directory_ != nullptr) return directory_->Inspect(id, deadline, std::move(done));
+  done(absl::UnavailableError("look for " + id.ToString() + ": this node has stopped"));
 }
 
 TellResult MemberRouter::RouteIfActive(const GrainId& target, RemoteMessage message) {
-  const Time deadline = message.deadline();
+  if (node_.fence.IsUp()) {
+    std::move(message).Fail(node_.fence.Why("look for " + target.ToString()));
+    return TellResult::kUnreachable;
+  }
+  const Time deadline =
+      std::min(message.deadline(), node_.options.clock->Now() + kInspectTimeoutMax);
   const auto held = std::make_shared<RemoteMessage>(std::move(message));
-  Inspect(target, deadline, [this, target, held](const StatusOr<Location>& where) {
+  const auto found = [this, target, held](const StatusOr<Location>& where) {
     where.ok() ? Send(target, *where, std::move(*held)) : std::move(*held).Fail(where.status());
+  };
+  node_.io->Post([this, target, deadline, found] {
+    if (node_.options.extension == nullptr) return InspectInCluster(target, deadline, found);
+    node_.options.extension->Inspect(target, deadline, found);
   });
   return TellResult::kAccepted;
 }
@@ -53,11 +71,18 @@ void MemberRouter::Send(const GrainId& id, const Location& where, RemoteMessage 
 }
 
 void MemberRouter::Explain(const GrainId& target, Duration timeout, Explained done) {
-  Inspect(target, TimeAfter(node_.options.clock->Now(), timeout),
-          [this, target, done = std::move(done)](const StatusOr<Location>& where) {
-            if (!where.ok() && !absl::IsNotFound(where.status())) return done(where.status());
-            done(directory_->Explain(target, where.ok() ? &*where : nullptr));
-          });
+  if (node_.fence.IsUp()) return done(node_.fence.Why("look for " + target.ToString()));
+  const Time deadline =
+      TimeAfter(node_.options.clock->Now(), std::min(timeout, kInspectTimeoutMax));
+  node_.io->Post([this, target, deadline, done = std::move(done)] {
+    if (node_.options.extension != nullptr) {
+      return node_.options.extension->Explain(target, deadline, done);
+    }
+    InspectInCluster(target, deadline, [this, target, done](const StatusOr<Location>& where) {
+      if (!where.ok() && !absl::IsNotFound(where.status())) return done(where.status());
+      done(directory_->Explain(target, where.ok() ? &*where : nullptr));
+    });
+  });
 }
 
 }  // namespace quern::cluster

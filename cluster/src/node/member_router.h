@@ -1,5 +1,5 @@
-// The router of a member of a cluster. Unlike that of a client, it can ask the directory about a grain
-// without activating it. Thread-safe.
+// The router of a member of a cluster. Unlike that of a client, it can ask about a grain without
+// activating it: in its directory or, through the node's extension, in any datacenter. Thread-safe.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_MEMBER_ROUTER_H_
 #define QUERN_CLUSTER_SRC_NODE_MEMBER_ROUTER_H_
@@ -20,16 +20,15 @@ class MemberRouter final : public NodeRouter, public GrainFinder {
  public:
   // `directory` is read on the executor, and is null while the node has none.
   MemberRouter(NodeContext& context, GrainCaller& caller, RemoteActors& actors,
-               EndOfActivation on_deactivated, const std::unique_ptr<GrainDirectory>& directory)
-      : NodeRouter(context, caller, actors, std::move(on_deactivated)),
-        node_(context),
-        directory_(directory) {}
+               EndOfActivation on_deactivated, const std::unique_ptr<GrainDirectory>& directory);
 
   TellResult RouteIfActive(const GrainId& target, RemoteMessage message) override;
   void Explain(const GrainId& target, Duration timeout, Explained done) override;
 
+  // Acts as GrainDirectory::Inspect(). Executor only.
+  void InspectInCluster(const GrainId& id, Time deadline, GrainDirectory::LocateDone done);
+
  private:
-  void Inspect(const GrainId& id, Time deadline, GrainDirectory::LocateDone done);
   void Send(const GrainId& id, const Location& where, RemoteMessage message);
 
   NodeContext& node_;

@@ -211,8 +211,7 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
   directory_ =
       std::make_unique<GrainDirectory>(directory, executor(), *options_.clock, *options_.random,
                                        *options_.logger, protocol_port_.get());
-  relocator_ = std::make_unique<Relocator>(context_, system_, *directory_, records_,
-                                           KeySpace(options_.cluster_id, store.id));
+  relocator_ = std::make_unique<Relocator>(context_, system_, *directory_, records_, store.id);
   protocol_port_->SetRelocator(relocator_.get());
   MembershipObserver* const observer = this;
   MembershipOptions membership;
@@ -477,12 +476,12 @@ void NodeImpl::OnOutsiderMessage(const remoting::NodeIdentity& from,
 
 void NodeImpl::OnSessionUp(const remoting::NodeIdentity& peer) {
   if (membership_ != nullptr && IsMember(peer)) membership_->OnSessionUp(peer);
-  if (peer.role == remoting::NodeRole::kClient) actors_->OnSessionUp(peer.process_id);
+  if (!IsMember(peer)) actors_->OnOutsiderUp(peer);
 }
 
 void NodeImpl::OnSessionDown(const remoting::SessionEnd& end) {
   if (membership_ != nullptr && IsMember(end.peer)) membership_->OnSessionDown(end);
-  if (end.peer.role == remoting::NodeRole::kClient) actors_->OnSessionDown(end.peer.process_id);
+  if (!IsMember(end.peer)) actors_->OnOutsiderDown(end.peer);
 }
 
 // Messages for a process go to whichever connection names its id, so a client may not name that of

@@ -67,6 +67,14 @@ class NodeImpl : public Node,
   // NodeInterior
   void LocateInCluster(const GrainId& id, const Epoch& stale, Time deadline,
                        std::function<void(StatusOr<Location>)> done) override;
+  void InspectInCluster(const GrainId& id, Time deadline,
+                        std::function<void(StatusOr<Location>)> done) override {
+    router_->InspectInCluster(id, deadline, std::move(done));
+  }
+  Explanation ExplainInCluster(const GrainId& id, const Location* where) override {
+    return directory_->Explain(id, where);
+  }
+  HomeObserver& home_observer() override { return *relocator_; }
   void ForgetLocations(const remoting::ProcessId& process) override {
     caller_->ForgetProcess(process);
   }

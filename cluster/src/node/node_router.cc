@@ -26,7 +26,10 @@ TellResult NodeRouter::RouteGrain(const GrainId& target, RemoteMessage message) 
     std::move(message).Fail(context_.fence.Why("call " + target.ToString()));
     return TellResult::kUnreachable;
   }
-  return caller_.Route(target, std::move(message));
+  if (!check_name_ || !IsLookUp(target, message)) return caller_.Route(target, std::move(message));
+  RouteLookUp(target, std::move(message), *context_.io, *context_.options.clock, check_name_,
+              [this, target](RemoteMessage checked) { caller_.Route(target, std::move(checked)); });
+  return TellResult::kAccepted;
 }
 
 void NodeRouter::RouteBatch(std::vector<GrainAsk> asks) {

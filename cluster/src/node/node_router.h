@@ -13,6 +13,7 @@
 #include "node/node_context.h"
 #include "node/remote_actors.h"
 #include "quern/cluster/grain_caller.h"
+#include "quern/cluster/name_check.h"
 
 namespace quern::cluster {
 
@@ -28,6 +29,9 @@ class NodeRouter : public MessageRouter, public BatchRouter {
         caller_(caller),
         actors_(actors),
         on_deactivated_(std::move(on_deactivated)) {}
+
+  // Makes the look-ups of named actors wait for `check`. Call it before the router is installed.
+  void SetNameCheck(NameCheck check) { check_name_ = std::move(check); }
 
   TellResult RouteGrain(const GrainId& target, RemoteMessage message) override;
   void RouteBatch(std::vector<GrainAsk> asks) override;
@@ -48,6 +52,7 @@ class NodeRouter : public MessageRouter, public BatchRouter {
   GrainCaller& caller_;
   RemoteActors& actors_;
   const EndOfActivation on_deactivated_;
+  NameCheck check_name_;
 };
 
 }  // namespace quern::cluster

@@ -17,6 +17,11 @@ constexpr Duration kDrainCheckEvery = std::chrono::milliseconds(50);
 constexpr Duration kWarnEvery = std::chrono::seconds(10);
 constexpr Duration kReviveEvery = std::chrono::seconds(1);
 
+Status NoHomeLease(const std::string& what) {
+  return WithReason(absl::UnavailableError(what + ": this datacenter has no lease for its home"),
+                    Reason::kDcStale);
+}
+
 }  // namespace
 
 // Takes the requests of the runtime to the executor. It may outlive the Relocator.
@@ -44,23 +49,24 @@ class Relocator::Keeper final : public quern::internal::NameKeeper {
 };
 
 Relocator::Relocator(NodeContext& context, System& system, GrainDirectory& directory,
-                     ControlPlane& records, const KeySpace& keys)
+                     ControlPlane& records, uint64_t store_id)
     : context_(context),
       system_(system),
       directory_(directory),
       report_(system.Service<ClusterReport>()),
-      records_(records, keys, *context.io),
-      restorer_(
-          records_, context.process_id,
-          {.activate = [this](const GrainId& id, auto done) { Activate(id, std::move(done)); },
-           .report = [this](const GrainId& id,
-                            const Status& result) { Report(id, MoveCause::kLoss, result); }}) {
+      store_id_(store_id),
+      records_(records, KeySpace(context.options.cluster_id, store_id), *context.io),
+      lists_(records_, context.process_id, *context.options.clock,
+             {.activate = [this](const GrainId& id, auto done) { Activate(id, std::move(done)); },
+              .report = [this](const GrainId& id,
+                               const Status& result) { Report(id, MoveCause::kLoss, result); }},
+             [this] { return !context_.fence.IsUp(); }) {
   quern::internal::SetNameKeeper(system, std::make_shared<Keeper>(*this));
 }
 
 void Relocator::OnView(const View* before) {
   report_.OnView(before, *context_.view, context_.process_id);
-  restorer_.OnView(context_.view);  // also with disable_relocation: the lists are those of others
+  lists_.OnView(context_.view);  // also with disable_relocation: the lists are those of others
 }
 
 void Relocator::OnServingUntil(Time until) {
@@ -77,30 +83,49 @@ void Relocator::OnPeerLease(Time latest_end) {
   report_.OnPeerLease(latest_end);
 }
 
-void Relocator::StopNamedActors() {
-  for (const ActivationInfo& activation : context_.port.Activations()) {
-    if (!quern::internal::IsNamedKind(activation.id.kind)) continue;
-    context_.port.Deactivate(activation.id, context_.fence.Why(activation.id.ToString()));
-  }
+void Relocator::OnHomeArrived(const std::string& home, uint64_t term, ControlPlane& global) {
+  const EagerRecords::Home tenure{context_.options.cluster_id, home, term, store_id_};
+  lists_.Hold(term, EagerRecords(global, tenure, *context_.io));
 }
 
-EagerList& Relocator::list() {
-  if (!list_) {
-    list_.emplace(records_, context_.process_id, self()->incarnation,
-                  [this] { return !context_.fence.IsUp(); });
+// Without this, an actor that gets no message would outlive the lease, and hold what it holds.
+void Relocator::OnHomeServingUntil(uint64_t term, Time until) {
+  lists_.SetServingUntil(term, until);
+  const Time now = context_.options.clock->Now();
+  records_.After(until > now ? until - now : Duration::zero(), [this, term, until] {
+    if (lists_.ServingUntil(term) == until) StopNamedActors(term);
+  });
+}
+
+void Relocator::OnHomeGone(uint64_t term) {
+  lists_.Drop(term);
+  std::erase_if(names_, [term](const auto& name) { return name.second.home_term == term; });
+}
+
+void Relocator::StopNamedActors(std::optional<uint64_t> term) {
+  for (const ActivationInfo& activation : context_.port.Activations()) {
+    if (!quern::internal::IsNamedKind(activation.id.kind)) continue;
+    if (term.has_value() && activation.epoch.home_term != *term) continue;
+    const std::string what = activation.id.ToString();
+    context_.port.Deactivate(activation.id, term ? NoHomeLease(what) : context_.fence.Why(what));
   }
-  return *list_;
 }
 
 void Relocator::KeepName(const GrainId& id, const Epoch& epoch,
                          const std::function<void(bool)>& done) {
-  if (self() == nullptr) return;  // evicted: the activation is about to end
-  names_[id] = epoch;
-  list().AddNow(id, [done] { done(true); });
+  EagerList* const list = lists_.Of(epoch.home_term);
+  if (list == nullptr) return;  // evicted, or its home has moved: the activation is about to end
+  const uint64_t former =
+      std::exchange(names_.try_emplace(id, epoch).first->second, epoch).home_term;
+  list->AddNow(id, [this, id, former, moved = former != epoch.home_term, done] {
+    if (moved) lists_.Remove(former, id);  // it has run here before its kind had claims
+    done(true);
+  });
 }
 
 void Relocator::ReleaseName(const GrainId& id) {
-  if (names_.erase(id) != 0) list_->Remove(id);
+  const auto kept = names_.extract(id);
+  if (!kept.empty()) lists_.Remove(kept.mapped().home_term, id);
 }
 
 bool Relocator::KeepsName(const GrainId& id, const Epoch& epoch) const {
@@ -111,21 +136,21 @@ bool Relocator::KeepsName(const GrainId& id, const Epoch& epoch) const {
 // An activation is located only after its own node has listed it, so the name is always in a list.
 void Relocator::Revive(const GrainId& id, const Epoch& epoch, MoveCause cause) {
   if (!KeepsName(id, epoch) || self() == nullptr || context_.fence.evicted()) return;
+  if (!lists_.Stays(epoch.home_term)) return;  // the next holder of its home starts it
   const auto again = [=, this] {
     records_.After(kReviveEvery, [=, this] { Revive(id, epoch, cause); });
   };
-  if (context_.fence.IsUp() || (self()->departs() && !directory_.CanMove(id))) return again();
+  const bool has_leases = !context_.fence.IsUp() && lists_.Serves(epoch.home_term);
+  if (!has_leases || (self()->departs() && !directory_.CanMove(id))) return again();
   ++handing_over_[id.kind];
-  directory_.Locate(id, epoch, TimeAfter(context_.options.clock->Now(), kActivateTimeout),
-                    [=, this](const StatusOr<Location>& location) {
-                      --handing_over_[id.kind];
-                      if (!KeepsName(id, epoch)) return;  // it is active here again
-                      // The owner may have answered before it had learned of the end.
-                      if (location.ok() && location->epoch <= epoch)
-                        return Revive(id, epoch, cause);
-                      Report(id, cause, location.status());
-                      location.ok() ? ReleaseName(id) : again();
-                    });
+  Locate(id, epoch, [=, this](const StatusOr<Location>& location) {
+    --handing_over_[id.kind];
+    if (!KeepsName(id, epoch)) return;  // it is active here again
+    // The owner may have answered before it had learned of the end.
+    if (location.ok() && location->epoch <= epoch) return Revive(id, epoch, cause);
+    Report(id, cause, location.status());
+    location.ok() ? ReleaseName(id) : again();
+  });
 }
 
 void Relocator::OnHosted(const GrainId& id) {
@@ -135,7 +160,8 @@ void Relocator::OnHosted(const GrainId& id) {
       context_.options.disable_relocation || RelocationIsDisabled(*placement, id)) {
     return;
   }
-  list().Add(id);
+  const std::optional<GrainInfo> grain = quern::internal::PeekGrain(system_.core(), id);
+  if (EagerList* list = grain ? lists_.Of(grain->epoch.home_term) : nullptr) list->Add(id);
 }
 
 void Relocator::OnMoving(const GrainId& id) {
@@ -149,11 +175,9 @@ void Relocator::OnDeactivated(const GrainId& id, const Epoch& epoch) {
     const MoveCause otherwise = self()->departs() ? MoveCause::kLeave : MoveCause::kLoss;
     return Revive(id, epoch, moved.empty() ? otherwise : moved.mapped());
   }
-  const bool is_eager = list_ && list_->Contains(id);
-  if (moved.empty() && !self()->departs()) {
-    if (is_eager) list_->Remove(id);
-    return;
-  }
+  if (!lists_.Stays(epoch.home_term)) return;
+  const bool is_eager = lists_.Contains(epoch.home_term, id);
+  if (moved.empty() && !self()->departs()) return lists_.Remove(epoch.home_term, id);
   // An eager grain without another host stays in the list, until a later coordinator finds one.
   if (context_.options.disable_relocation || !directory_.CanMove(id)) return;
   const MoveCause cause = moved.empty() ? MoveCause::kLeave : moved.mapped();
@@ -162,20 +186,34 @@ void Relocator::OnDeactivated(const GrainId& id, const Epoch& epoch) {
 
 void Relocator::HandOver(const GrainId& id, const Epoch& epoch, MoveCause cause) {
   ++handing_over_[id.kind];
-  directory_.Locate(id, epoch, TimeAfter(context_.options.clock->Now(), kActivateTimeout),
-                    [this, id, cause](const StatusOr<Location>& location) {
-                      --handing_over_[id.kind];
-                      Report(id, cause, location.status());
-                      const bool stays = location.ok() ? location->is_local
-                                                       : EagerRestorer::MayPass(location.status());
-                      if (!stays) list_->Remove(id);
-                    });
+  Locate(id, epoch, [this, id, epoch, cause](const StatusOr<Location>& location) {
+    --handing_over_[id.kind];
+    Report(id, cause, location.status());
+    const bool stays =
+        location.ok() ? location->is_local : EagerRestorer::MayPass(location.status());
+    if (!stays) lists_.Remove(epoch.home_term, id);
+  });
 }
 
+void Relocator::Locate(const GrainId& id, const Epoch& stale, GrainDirectory::LocateDone done) {
+  const Time deadline = TimeAfter(context_.options.clock->Now(), kActivateTimeout);
+  NodeExtension* const extension = context_.options.extension.get();
+  if (extension == nullptr || !extension->NeedsTerm(id)) {
+    return directory_.Locate(id, stale, deadline, std::move(done));
+  }
+  extension->Locate(id, stale, deadline, records_.Posted(std::move(done)));
+}
+
+// An activation here under a former term is about to end, and nothing would start it again.
 void Relocator::Activate(const GrainId& id, std::function<void(const Status&)> done) {
-  directory_.Locate(
-      id, Epoch(), TimeAfter(context_.options.clock->Now(), kActivateTimeout),
-      [done = std::move(done)](const StatusOr<Location>& location) { done(location.status()); });
+  Locate(id, Epoch(), [this, id, done = std::move(done)](const StatusOr<Location>& location) {
+    if (!location.ok() || lists_.Stays(location->epoch.home_term) ||
+        context_.view->Find(location->peer.process_id) == nullptr) {
+      return done(location.status());
+    }
+    done(WithReason(absl::AbortedError("activate " + id.ToString() + ": its home is moving"),
+                    Reason::kMoved));
+  });
 }
 
 void Relocator::Report(const GrainId& id, MoveCause cause, const Status& result) {
@@ -199,7 +237,7 @@ size_t Relocator::HandOversWithAHost() const {
   return count;
 }
 
-bool Relocator::Settle() { return HandOversWithAHost() == 0 && (!list_ || list_->Flush()); }
+bool Relocator::Settle() { return HandOversWithAHost() == 0 && lists_.Flush(); }
 
 void Relocator::AwaitDrained(Time deadline, std::function<void(Status)> done) {
   const std::string what = "drain " + context_.options.node_id + ": ";

@@ -1,6 +1,7 @@
 // The Relocator follows the grains of a node that move. It activates eager ones elsewhere as soon as
 // they have ended here, keeps their list in the control plane, and reports each move. It also keeps
 // the names of named actors: they are in that list, and are activated again however they have ended.
+// The grains of a home that leaves this datacenter stay in the list, for its next holder.
 //
 // Executor only. The directory must not call it after it was destroyed.
 
@@ -17,15 +18,15 @@
 #include "node/cluster_report.h"
 #include "node/node_context.h"
 #include "quern/cluster/grain_directory.h"
-#include "relocation/eager_list.h"
-#include "relocation/eager_restorer.h"
+#include "quern/cluster/node_extension.h"
+#include "relocation/eager_lists.h"
 
 namespace quern::cluster {
 
-class Relocator {
+class Relocator final : public HomeObserver {
  public:
   Relocator(NodeContext& context, System& system, GrainDirectory& directory, ControlPlane& records,
-            const KeySpace& keys);
+            uint64_t store_id);
 
   ~Relocator() { StopNamedActors(); }
 
@@ -37,6 +38,12 @@ class Relocator {
 
   // Holds back moves while the node serves on a peer lease, and reports that lease.
   void OnPeerLease(Time latest_end);
+
+  // HomeObserver
+  void OnHomeArrived(const std::string& home, uint64_t term, ControlPlane& global) override;
+  void OnHomeServingUntil(uint64_t term, Time until) override;
+  void OnHomeMoving(uint64_t term) override { lists_.SetMoving(term); }
+  void OnHomeGone(uint64_t term) override;
 
   void OnHosted(const GrainId& id);
   void OnMoving(const GrainId& id);
@@ -54,8 +61,8 @@ class Relocator {
  private:
   class Keeper;
 
-  EagerList& list();
-  void StopNamedActors();
+  // Stops those of one home, or all.
+  void StopNamedActors(std::optional<uint64_t> term = std::nullopt);
   void KeepName(const GrainId& id, const Epoch& epoch, const std::function<void(bool)>& done);
   void ReleaseName(const GrainId& id);
   bool KeepsName(const GrainId& id, const Epoch& epoch) const;
@@ -63,6 +70,9 @@ class Relocator {
   void Revive(const GrainId& id, const Epoch& epoch, MoveCause cause);
 
   const Member* self() const { return context_.view->Find(context_.process_id); }
+  // Finds or activates a grain, in whichever datacenter it belongs to. `done` never runs within the
+  // call.
+  void Locate(const GrainId& id, const Epoch& stale, GrainDirectory::LocateDone done);
   void Activate(const GrainId& id, std::function<void(const Status&)> done);
   void HandOver(const GrainId& id, const Epoch& epoch, MoveCause cause);
   size_t HandOversWithAHost() const;
@@ -72,9 +82,9 @@ class Relocator {
   System& system_;
   GrainDirectory& directory_;
   ClusterReport& report_;
+  const uint64_t store_id_;
   const EagerRecords records_;
-  EagerRestorer restorer_;
-  std::optional<EagerList> list_;                               // from the first eager grain on
+  EagerLists lists_;
   std::unordered_map<GrainId, MoveCause, GrainIdHash> moving_;  // have been told to end
   std::map<std::string, size_t> handing_over_;                  // by kind
   std::unordered_map<GrainId, Epoch, GrainIdHash> names_;       // with the epoch that has kept each

@@ -18,13 +18,6 @@ constexpr Duration kAnswerTimeout = std::chrono::seconds(5);
 constexpr Duration kLostAfter = std::chrono::seconds(10);
 constexpr Duration kForgottenAfter = std::chrono::seconds(30);
 
-CallPeer CallThrough(NodeContext& context) {
-  return [&context](const remoting::PeerAddress& to, remoting::SystemBody body,
-                    std::function<void(StatusOr<remoting::SystemBody>)> done) {
-    context.network->CallSystem(to, std::move(body), kAnswerTimeout, std::move(done));
-  };
-}
-
 uint64_t NumberOf(const remoting::ProcessId& process) {
   uint64_t number = 0;
   std::memcpy(&number, process.data(), sizeof number);
@@ -36,13 +29,14 @@ uint64_t NumberOf(const remoting::ProcessId& process) {
 RemoteActors::RemoteActors(NodeContext& context)
     : context_(context),
       watches_(
-          CallThrough(context),
-          [&context](const remoting::ProcessId& process) {
-            return context.view != nullptr && context.view->Find(process) != nullptr;
+          Calls(),
+          [this](const remoting::ProcessId& process) {
+            return (context_.view != nullptr && context_.view->Find(process) != nullptr) ||
+                   foreign_.MayLive(process);
           },
           *context.io),
       watchers_(
-          context.port, CallThrough(context),
+          context.port, Calls(),
           [scoped = context.scoped_io](Executor::Closure closure) {
             scoped->Post(std::move(closure));
           },
@@ -53,6 +47,14 @@ RemoteActors::RemoteActors(NodeContext& context)
                  [this](const remoting::ProcessId& process) { watchers_.ForgetProcess(process); }) {
 }
 
+CallPeer RemoteActors::Calls() {
+  return [this](const remoting::PeerAddress& to, remoting::SystemBody body,
+                std::function<void(StatusOr<remoting::SystemBody>)> done) {
+    foreign_.Follow(to);
+    context_.network->CallSystem(to, std::move(body), kAnswerTimeout, std::move(done));
+  };
+}
+
 void RemoteActors::OnMessage(const remoting::NodeIdentity& from, const remoting::SystemBody& body,
                              const remoting::NetworkHandler::ReplySystem& reply) {
   const ActorMessage message = ActorMessageOf(body.type);
@@ -60,6 +62,7 @@ void RemoteActors::OnMessage(const remoting::NodeIdentity& from, const remoting:
   if (message == ActorMessage::kRequest) return requests_.OnRequest(body, reply);
   if (!reply) return;
   const StatusOr<remoting::PeerAddress> peer = AddressOf(from, body.type);
+  if (peer.ok()) foreign_.Follow(*peer);
   reply(peer.ok() ? OnWatchMessage(*peer, body) : peer.status());
 }
 
@@ -69,6 +72,9 @@ StatusOr<remoting::PeerAddress> RemoteActors::AddressOf(const remoting::NodeIden
   if (peer.role == remoting::NodeRole::kClient) return remoting::PeerAddress{"", peer.process_id};
   const remoting::NodeIdentity& self = context_.network->identity();
   if (self.role == remoting::NodeRole::kNode && peer.datacenter != self.datacenter) {
+    if (context_.options.extension != nullptr) {
+      return remoting::PeerAddress{peer.advertised_address, peer.process_id};
+    }
     return absl::PermissionDeniedError(message + " is for members of the cluster and its clients");
   }
   const Member* member = context_.view == nullptr ? nullptr : context_.view->Find(peer.process_id);
@@ -102,12 +108,24 @@ void RemoteActors::OnSessionDown(const remoting::ProcessId& process) {
   forgotten_.OnSessionDown(process);
 }
 
+void RemoteActors::OnOutsiderUp(const remoting::NodeIdentity& peer) {
+  if (peer.role == remoting::NodeRole::kClient) return OnSessionUp(peer.process_id);
+  foreign_.OnSessionUp(peer);
+}
+
+void RemoteActors::OnOutsiderDown(const remoting::NodeIdentity& peer) {
+  if (peer.role == remoting::NodeRole::kClient) return OnSessionDown(peer.process_id);
+  foreign_.OnSessionDown(peer.process_id);
+}
+
 void RemoteActors::ForgetProcess(const remoting::ProcessId& process) {
+  foreign_.OnGone(process);
   watches_.ForgetProcess(process);
   watchers_.ForgetProcess(process);
 }
 
 void RemoteActors::Stop() {
+  foreign_.Stop();
   watches_.Stop();
   watchers_.Stop();
 }

@@ -1,5 +1,5 @@
-// The life of actors across the nodes of a cluster and its clients: spawns, requests and watches, in
-// both directions. Executor only, which must be stopped before this object is destroyed.
+// The life of actors across nodes, datacenters and clients: spawns, requests and watches, in both
+// directions. Executor only, which must be stopped before this object is destroyed.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_REMOTE_ACTORS_H_
 #define QUERN_CLUSTER_SRC_NODE_REMOTE_ACTORS_H_
@@ -11,6 +11,7 @@
 #include "node/actor_spawner.h"
 #include "node/actor_watchers.h"
 #include "node/actor_watches.h"
+#include "node/foreign_peers.h"
 #include "node/node_context.h"
 
 namespace quern::cluster {
@@ -28,7 +29,7 @@ class RemoteActors {
     return ActorMessageOf(type) != ActorMessage::kOther;
   }
 
-  // Handles a message of another process. Only members and clients may watch.
+  // Handles a message of another process.
   void OnMessage(const remoting::NodeIdentity& from, const remoting::SystemBody& body,
                  const remoting::NetworkHandler::ReplySystem& reply);
 
@@ -40,10 +41,15 @@ class RemoteActors {
   void OnSessionUp(const remoting::ProcessId& process);
   void OnSessionDown(const remoting::ProcessId& process);
 
+  // Report the sessions of a node with its clients and with the nodes of other datacenters.
+  void OnOutsiderUp(const remoting::NodeIdentity& peer);
+  void OnOutsiderDown(const remoting::NodeIdentity& peer);
+
   // Ends all watches, because this node has left the view or is being destroyed.
   void Stop();
 
  private:
+  CallPeer Calls();
   StatusOr<remoting::PeerAddress> AddressOf(const remoting::NodeIdentity& peer,
                                             const std::string& message) const;
   StatusOr<remoting::SystemBody> OnWatchMessage(const remoting::PeerAddress& from,
@@ -54,6 +60,7 @@ class RemoteActors {
   ActorRequests requests_{context_};
   ActorWatches watches_;
   ActorWatchers watchers_;
+  ForeignPeers foreign_{context_, watches_, watchers_};
   Absences lost_;       // ends our watches of actors there
   Absences forgotten_;  // ends the watches of the process
 };

@@ -4,6 +4,7 @@
 #ifndef QUERN_CLUSTER_SRC_RELOCATION_EAGER_RECORDS_H_
 #define QUERN_CLUSTER_SRC_RELOCATION_EAGER_RECORDS_H_
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -20,20 +21,41 @@ class EagerRecords {
  public:
   static constexpr Duration kTimeout = std::chrono::seconds(5);
 
-  // `plane` must stop calling back before `executor` ends.
+  // The lists of a home that can fail over.
+  struct Home {
+    std::string cluster;
+    std::string name;
+    uint64_t term = 0;
+    uint64_t store_id = 0;  // of the holder's own control plane, in which its views are counted
+  };
+
+  // `plane` must stop calling back before `executor` ends. The first is for the lists in the cluster's
+  // own control plane, and the second for those of a home in the global one.
   EagerRecords(ControlPlane& plane, const KeySpace& keys, Executor& executor)
-      : plane_(plane), keys_(keys), executor_(executor) {}
+      : plane_(plane),
+        hosts_(keys.Prefix("eager_host")),
+        parts_(keys.Prefix("eager")),
+        executor_(executor) {}
+  EagerRecords(ControlPlane& plane, const Home& home, Executor& executor)
+      : plane_(plane),
+        hosts_(EscapeKeyToken(home.cluster) + ".eager_host." + EscapeKeyToken(home.name)),
+        parts_(EscapeKeyToken(home.cluster) + ".eager." + EscapeKeyToken(home.name)),
+        tenure_("-" + std::to_string(home.term) + "-" + std::to_string(home.store_id)),
+        executor_(executor) {}
 
   ControlPlane& plane() const { return plane_; }
 
   // Each process has one record that says that it has a list, and the parts of that list.
-  std::string HostsPrefix() const { return keys_.Prefix("eager_host"); }
+  const std::string& HostsPrefix() const { return hosts_; }
   std::string HostKey(const remoting::ProcessId& process) const {
-    return keys_.Key("eager_host", ToHex(process));
+    return hosts_ + "." + ToHex(process) + tenure_;
   }
   std::string PartsPrefix(const std::string& host_key) const {
-    return keys_.Key("eager", host_key.substr(host_key.rfind('.') + 1));
+    return parts_ + host_key.substr(host_key.rfind('.'));
   }
+
+  // Returns false for a list that an earlier holder of the home has left behind.
+  bool IsOfThisTenure(const std::string& host_key) const { return host_key.ends_with(tenure_); }
 
   // Returns a callback for any thread that runs `handler` on the executor, while this object lives.
   template <typename Handler>
@@ -55,7 +77,9 @@ class EagerRecords {
 
  private:
   ControlPlane& plane_;
-  const KeySpace keys_;
+  const std::string hosts_;
+  const std::string parts_;
+  const std::string tenure_;  // the end of each HostKey()
   Executor& executor_;
   const std::shared_ptr<const int> alive_ = std::make_shared<const int>(0);
 };

@@ -31,13 +31,17 @@ struct EagerRestorer::Job {
 
 bool EagerRestorer::MayPass(const Status& failure) {
   const bool of_the_grain = IsActivationOutcome(failure);
-  return ReasonOf(failure) == Reason::kStorageUnavailable ||
+  const Reason reason = ReasonOf(failure);
+  const bool of_its_home =
+      reason == Reason::kNotOwner || reason == Reason::kMoved || reason == Reason::kDcStale;
+  return reason == Reason::kStorageUnavailable || of_its_home ||
          (!of_the_grain && (absl::IsUnavailable(failure) || absl::IsNotFound(failure) ||
                             absl::IsResourceExhausted(failure)));
 }
 
 // A cluster without eager kinds reads nothing.
 bool EagerRestorer::IsResponsible() const {
+  if (port_.may_restore && !port_.may_restore()) return false;
   const Member* coordinator = view_->Coordinator();
   for (const Member& member : view_->members) {
     if (coordinator == nullptr && member.drained) coordinator = &member;  // all are drained
@@ -69,10 +73,13 @@ void EagerRestorer::SearchLater() {
   });
 }
 
+// A lease that is valid now proves that no list of a later holder is among these.
 void EagerRestorer::OnHosts(const std::vector<Record>& hosts) {
+  if (port_.may_restore && !port_.may_restore()) return;
   for (const Record& record : hosts) {
     v1::EagerHost host;
-    const bool is_newer = host.ParseFromString(record.value) && host.incarnation() > view_->version;
+    const bool is_newer = records_.IsOfThisTenure(record.key) &&
+                          host.ParseFromString(record.value) && host.incarnation() > view_->version;
     const bool lives = std::ranges::any_of(view_->members, [&](const Member& member) {
       return records_.HostKey(member.process_id) == record.key;
     });

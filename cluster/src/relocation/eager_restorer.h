@@ -27,12 +27,18 @@ class EagerRestorer {
     // Activates a grain on any member. `done` runs on the executor, never within the call.
     std::function<void(const GrainId& id, std::function<void(const Status&)> done)> activate;
     std::function<void(const GrainId& id, const Status& result)> report;
+    // Returns false while the lists may be the business of another datacenter. Empty: they never are.
+    std::function<bool()> may_restore{};
   };
 
   EagerRestorer(EagerRecords records, const remoting::ProcessId& self, Port port)
       : records_(std::move(records)), self_(self), port_(std::move(port)) {}
 
   void OnView(ViewPtr view);
+
+  // Look for lists to restore: now, and in ten seconds. Only after the first view.
+  void Search();
+  void SearchLater();
 
   // Returns true if the failure of an activation means that the grain has no host at present.
   static bool MayPass(const Status& failure);
@@ -42,8 +48,6 @@ class EagerRestorer {
   using JobPtr = std::shared_ptr<Job>;
 
   bool IsResponsible() const;
-  void Search();
-  void SearchLater();
   void OnHosts(const std::vector<Record>& hosts);
   void OnParts(const JobPtr& job, std::vector<Record> parts);
   void Continue(const JobPtr& job);

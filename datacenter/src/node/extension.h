@@ -13,16 +13,25 @@
 
 #include "base/message_table.h"
 #include "quern/cluster/node_extension.h"
+#include "router/grain_inspector.h"
 #include "router/home_locator.h"
 
 namespace quern::datacenter {
 
 class Extension final : public cluster::NodeExtension {
  public:
-  explicit Extension(std::string datacenter) : messages_(std::move(datacenter)) {}
+  explicit Extension(std::string datacenter)
+      : datacenter_(std::move(datacenter)), messages_(datacenter_) {}
 
   cluster::NodeInterior& node() { return *node_; }
   MessageTable& messages() { return messages_; }
+
+  // Supplies the parts that look into other datacenters. Call it before Open().
+  void Connect(GrainInspector& inspector, Gateways& gateways, const Registry& registry) {
+    inspector_ = &inspector;
+    gateways_ = &gateways;
+    registry_ = &registry;
+  }
 
   // Begins the work, with the requests that have waited.
   void Open(const HomeFinder& finder, HomeLocator& locator) {
@@ -51,6 +60,33 @@ class Extension final : public cluster::NodeExtension {
     if (locator_ != nullptr) return locator_->FindTerm(id, std::move(done));
     waiting_.emplace_back([=, this] { NeedsTerm(id) ? FindTerm(id, done) : done(uint64_t{0}); });
   }
+  void Inspect(const GrainId& id, Time deadline,
+               std::function<void(StatusOr<cluster::Location>)> done) override {
+    WhenOpen(done, [=, this] { inspector_->Inspect(id, deadline, done); });
+  }
+  void Explain(const GrainId& id, Time deadline,
+               std::function<void(StatusOr<Explanation>)> done) override {
+    WhenOpen(done, [=, this] { inspector_->Explain(id, deadline, done); });
+  }
+  void CheckName(const GrainId& id, Time deadline, std::function<void(Status)> done) override {
+    WhenOpen(done, [=, this] { inspector_->CheckName(id, deadline, done); });
+  }
+  std::vector<std::string> LivingDatacenters() override {
+    std::vector<std::string> living;
+    if (closed_ || registry_ == nullptr) return living;
+    for (const DatacenterInfo& info : registry_->All()) {
+      if (info.id == datacenter_ || info.stale || info.state == DatacenterState::kInactive)
+        continue;
+      living.push_back(info.id);
+    }
+    return living;
+  }
+  void CallDatacenter(const std::string& datacenter, const remoting::SystemBody& body,
+                      Time deadline, Gateways::Done done) override {
+    WhenOpen(done, [=, this] {
+      gateways_->Call(datacenter, body, deadline, done, Registry::Purpose::kHeldHome);
+    });
+  }
   bool OnMessage(const remoting::NodeIdentity& from, const remoting::SystemBody& body,
                  const MessageTable::Reply& reply) override {
     if (!closed_ && locator_ != nullptr) return messages_.Dispatch(from, body, reply);
@@ -59,10 +95,21 @@ class Extension final : public cluster::NodeExtension {
   }
 
  private:
+  // Runs `work` now or in Open(). Fails `done` instead if the node stops.
+  template <typename Done>
+  void WhenOpen(const Done& done, std::function<void()> work) {
+    if (closed_) return done(absl::UnavailableError("this node stops"));
+    locator_ != nullptr ? work() : waiting_.push_back(std::move(work));
+  }
+
+  const std::string datacenter_;
   MessageTable messages_;
   cluster::NodeInterior* node_ = nullptr;
   const HomeFinder* finder_ = nullptr;
   HomeLocator* locator_ = nullptr;
+  GrainInspector* inspector_ = nullptr;
+  Gateways* gateways_ = nullptr;
+  const Registry* registry_ = nullptr;
   std::vector<std::function<void()>> waiting_;
   bool closed_ = false;
 };

@@ -75,6 +75,9 @@ class NodeImpl : public Node {
     repair_.emplace(homes_->context());
     finder_.emplace(options_.home, router_.scopes(), registry_, *homes_);
     locator_.emplace(*finder_, *homes_, registry_, router_.gateways(), extension_->node());
+    inspector_.emplace(*finder_, *homes_, registry_, router_.gateways(), extension_->node());
+    extension_->Connect(*inspector_, router_.gateways(), registry_);
+    port_.ReportHomes(homes_->context(), extension_->node().home_observer());
     registry_.Start();
     router_.scopes().OnView(cluster_->view());
     cluster_->ObserveViews([this](const cluster::ViewInfo& view) { OnView(view); });
@@ -191,6 +194,7 @@ class NodeImpl : public Node {
   std::optional<MirrorRepair> repair_;
   std::optional<HomeFinder> finder_;
   std::optional<HomeLocator> locator_;
+  std::optional<GrainInspector> inspector_;
 };
 
 // Completes the options for the cluster's node, and returns the extension that they now name.

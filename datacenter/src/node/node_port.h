@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "home/home_context.h"
+#include "quern/cluster/node_extension.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
 
@@ -24,6 +25,18 @@ class NodePort final : public HomePort {
         messages_(messages),
         executor_(executor) {}
 
+  // Lets the cluster's node follow the homes of this datacenter. Call it before any is known.
+  void ReportHomes(HomeContext& context, cluster::HomeObserver& observer) {
+    observer_ = &observer;
+    context.table.Observe([&context, &observer](const HomeInfo* before, const HomeInfo& now) {
+      const bool is_new = before == nullptr || before->term != now.term;
+      if (is_new && before != nullptr) observer.OnHomeGone(before->term);
+      if (now.holder != context.datacenter) return;
+      if (is_new) observer.OnHomeArrived(now.name, now.term, context.global);
+      if (now.moving) observer.OnHomeMoving(now.term);
+    });
+  }
+
   void Send(const remoting::PeerAddress& member, remoting::SystemBody body) override {
     IsSelf(member) ? DeliverHere(std::move(body), nullptr)
                    : network_.SendSystem(member, std::move(body));
@@ -38,6 +51,7 @@ class NodePort final : public HomePort {
 
   void SetServingUntil(uint64_t term, Time until) override {
     quern::internal::SetHomeServingUntil(system_, term, until);
+    if (observer_ != nullptr) observer_->OnHomeServingUntil(term, until);
   }
 
   size_t EndGrains(uint64_t term, const Status& why) override {
@@ -69,6 +83,7 @@ class NodePort final : public HomePort {
   const Registry& registry_;
   const MessageTable& messages_;
   StoppableExecutor& executor_;
+  cluster::HomeObserver* observer_ = nullptr;
 };
 
 }  // namespace quern::datacenter

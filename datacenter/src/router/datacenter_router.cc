@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "quern/cluster/actor_address.h"
+#include "quern/cluster/name_check.h"
 #include "router/home_finder.h"
 
 namespace quern::datacenter {
@@ -50,8 +51,20 @@ TellResult DatacenterRouter::RouteGrain(const GrainId& target, RemoteMessage mes
     std::move(message).Fail(std::move(route));
     return TellResult::kUnreachable;
   }
-  if (options_.own_cluster == nullptr) return caller_.Route(target, std::move(message));
+  if (options_.own_cluster == nullptr) return RouteFromClient(target, std::move(message));
   return options_.own_cluster->RouteGrain(target, std::move(message));
+}
+
+TellResult DatacenterRouter::RouteFromClient(const GrainId& target, RemoteMessage message) {
+  if (!cluster::IsLookUp(target, message)) return caller_.Route(target, std::move(message));
+  const auto check = [this](const GrainId& id, Time deadline, const auto& done) {
+    gateways_.Call(EntryOf(id), cluster::NameRequestFor(id), deadline,
+                   [id, done](const auto& answer) { done(cluster::ReadNameReply(id, answer)); });
+  };
+  cluster::RouteLookUp(
+      target, std::move(message), executor_, clock_, check,
+      [this, target](RemoteMessage checked) { caller_.Route(target, std::move(checked)); });
+  return TellResult::kAccepted;
 }
 
 void DatacenterRouter::RouteBatch(std::vector<GrainAsk> asks) {
@@ -69,19 +82,14 @@ void DatacenterRouter::RouteBatch(std::vector<GrainAsk> asks) {
   caller_.RouteBatch(std::move(together));
 }
 
-GrainFinder* DatacenterRouter::FinderOf(const GrainId& id) const {
-  const bool is_own = IsOwn(options_.home ? options_.home(id) : std::string());
-  return is_own ? dynamic_cast<GrainFinder*>(options_.own_cluster) : nullptr;
-}
-
 TellResult DatacenterRouter::RouteIfActive(const GrainId& target, RemoteMessage message) {
-  if (GrainFinder* own = FinderOf(target)) return own->RouteIfActive(target, std::move(message));
+  if (GrainFinder* own = Finder()) return own->RouteIfActive(target, std::move(message));
   std::move(message).Fail(NeedsMember(target));
   return TellResult::kUnreachable;
 }
 
 void DatacenterRouter::Explain(const GrainId& target, Duration timeout, Explained done) {
-  if (GrainFinder* own = FinderOf(target)) return own->Explain(target, timeout, std::move(done));
+  if (GrainFinder* own = Finder()) return own->Explain(target, timeout, std::move(done));
   done(NeedsMember(target));
 }
 

@@ -71,8 +71,9 @@ class DatacenterRouter : public MessageRouter, public GrainFinder, public BatchR
   // Returns the datacenter whose gateway a client asks for a grain.
   std::string EntryOf(const GrainId& id) const;
 
-  // Returns null unless the grain belongs to the own cluster.
-  GrainFinder* FinderOf(const GrainId& id) const;
+  // Returns null for a client.
+  GrainFinder* Finder() const { return dynamic_cast<GrainFinder*>(options_.own_cluster); }
+  TellResult RouteFromClient(const GrainId& target, RemoteMessage message);
 
   const Options options_;
   Registry& registry_;

@@ -15,8 +15,13 @@ std::string NearestHost(const Registry& registry, std::string_view kind) {
 }
 
 bool HomeFinder::IsGlobal(const GrainId& id) const {
-  const Way way = scopes_.WayOf(id.kind, rule_ && !rule_(id).empty());
+  const Way way = WayOf(id);
   return way == Way::kByHome || way == Way::kByClaim;
+}
+
+std::string HomeFinder::ProposalFor(const GrainId& id) const {
+  return scopes_.HostedHere(id.kind) ? homes_.context().datacenter
+                                     : NearestHost(registry_, id.kind);
 }
 
 void HomeFinder::Find(const GrainId& id, IfUnclaimed if_unclaimed, Time deadline, Done done) {
@@ -26,10 +31,7 @@ void HomeFinder::Find(const GrainId& id, IfUnclaimed if_unclaimed, Time deadline
   if (way == Way::kCallers) return done(GrainHome{way, own});
   if (way == Way::kFixed) return done(GrainHome{way, named});
   if (way == Way::kByHome) return done(HolderOf(id, way, named));
-  std::string proposal;
-  if (if_unclaimed == IfUnclaimed::kClaim) {
-    proposal = scopes_.HostedHere(id.kind) ? own : NearestHost(registry_, id.kind);
-  }
+  std::string proposal = if_unclaimed == IfUnclaimed::kClaim ? ProposalFor(id) : "";
   homes_.claims().Find(
       id, std::move(proposal), deadline,
       [this, id, if_unclaimed, done = std::move(done)](const StatusOr<std::string>& home) {

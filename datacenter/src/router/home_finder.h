@@ -43,6 +43,11 @@ class HomeFinder {
   // Returns true if the grain's home can fail over.
   bool IsGlobal(const GrainId& id) const;
 
+  Way WayOf(const GrainId& id) const { return scopes_.WayOf(id.kind, rule_ && !rule_(id).empty()); }
+
+  // Returns the home that a call from here would claim for the grain, or "" if it would claim none.
+  std::string ProposalFor(const GrainId& id) const;
+
  private:
   StatusOr<GrainHome> HolderOf(const GrainId& id, Way way, const std::string& home) const;
 

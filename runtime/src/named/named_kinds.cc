@@ -40,6 +40,7 @@ Status NamedKind::Host(System& system, const HostedActorKind& actors, NamedKindO
   }
   GrainOptions grains{.idle_timeout = kFreeNameIdle, .placement = kind->placement_};
   grains.placement.relocation = Relocation::kEager;
+  grains.placement.home_state = HomeState::kGlobalStore;  // no failover may undo a spawn or a stop
   grains.placement.disable_relocation_of = [kind](std::string_view name) {
     return kind->IsPinned(name);
   };

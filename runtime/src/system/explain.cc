@@ -3,6 +3,7 @@
 #include <ostream>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
@@ -20,6 +21,11 @@ namespace quern {
 std::string Explanation::ToString() const {
   std::string text = absl::StrCat(target, active ? " is active" : " is not active");
   if (!node.empty()) absl::StrAppend(&text, " on ", node);
+  if (!datacenter.empty()) absl::StrAppend(&text, " in ", datacenter);
+  std::vector<std::string> details;
+  if (!home.empty()) details.push_back("home " + home);
+  if (!role.empty()) details.push_back("role " + role);
+  if (!details.empty()) absl::StrAppend(&text, " (", absl::StrJoin(details, ", "), ")");
   absl::StrAppend(&text, ": ", why, ".");
   if (!candidates.empty()) {
     absl::StrAppend(&text, " It can run on ", absl::StrJoin(candidates, ", "), ".");

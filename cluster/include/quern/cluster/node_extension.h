@@ -9,11 +9,29 @@
 
 #include <cstdint>
 #include <functional>
+#include <string>
+#include <vector>
 
+#include "quern/cluster/control_plane.h"
 #include "quern/cluster/grain_caller.h"
 #include "quern/remoting/network.h"
+#include "quern/runtime/placement.h"
 
 namespace quern::cluster {
+
+// Follows the homes that this datacenter holds, by their terms, so that their eager grains and named
+// actors start here and end in time. Executor only.
+class HomeObserver {
+ public:
+  // `global` is the global control plane. It must not call back after the executor has ended.
+  virtual void OnHomeArrived(const std::string& home, uint64_t term, ControlPlane& global) = 0;
+  virtual void OnHomeServingUntil(uint64_t term, Time until) = 0;
+  virtual void OnHomeMoving(uint64_t term) = 0;
+  virtual void OnHomeGone(uint64_t term) = 0;
+
+ protected:
+  ~HomeObserver() = default;
+};
 
 // The functions of a node that its extension may call. Executor only.
 class NodeInterior {
@@ -21,6 +39,14 @@ class NodeInterior {
   // Finds a grain in this cluster, like GrainDirectory::Locate().
   virtual void LocateInCluster(const GrainId& id, const Epoch& stale, Time deadline,
                                std::function<void(StatusOr<Location>)> done) = 0;
+
+  // Act as GrainDirectory::Inspect() and Explain().
+  virtual void InspectInCluster(const GrainId& id, Time deadline,
+                                std::function<void(StatusOr<Location>)> done) = 0;
+  virtual Explanation ExplainInCluster(const GrainId& id, const Location* where) = 0;
+
+  // Valid from the node's join until its destruction begins.
+  virtual HomeObserver& home_observer() = 0;
 
   // Makes the next calls locate the grains again that are known to be in this process.
   virtual void ForgetLocations(const remoting::ProcessId& process) = 0;
@@ -38,6 +64,23 @@ class NodeExtension : public Locator {
   // Act as the functions of DirectoryPort.
   virtual bool NeedsTerm(const GrainId& id) = 0;
   virtual void FindTerm(const GrainId& id, std::function<void(StatusOr<uint64_t>)> done) = 0;
+
+  // Act as GrainDirectory::Inspect() and System::Explain() for a grain of any datacenter.
+  virtual void Inspect(const GrainId& id, Time deadline,
+                       std::function<void(StatusOr<Location>)> done) = 0;
+  virtual void Explain(const GrainId& id, Time deadline,
+                       std::function<void(StatusOr<Explanation>)> done) = 0;
+
+  // Acts as a NameCheck (name_check.h).
+  virtual void CheckName(const GrainId& id, Time deadline, std::function<void(Status)> done) = 0;
+
+  // Returns the other datacenters that are neither lost nor inactive.
+  virtual std::vector<std::string> LivingDatacenters() = 0;
+
+  // Sends a request, which must be repeatable, to one gateway of a datacenter.
+  virtual void CallDatacenter(const std::string& datacenter, const remoting::SystemBody& body,
+                              Time deadline,
+                              std::function<void(StatusOr<remoting::SystemBody>)> done) = 0;
 
   // Handles a message that the node does not know, from a member, another datacenter or a client.
   // Returns false if the extension does not know it either. `reply` is empty for a one-way message.
