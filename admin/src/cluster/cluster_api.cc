@@ -167,17 +167,9 @@ StatusOr<Audience> ClusterApi::Choose(const Job& job, const Surroundings& around
     selection = around.Normalize(*found);
     return around.All(selection);
   }
-  const size_t slash = std::min(target.find('/'), target.size());
-  const GrainId grain(target.substr(0, slash), target.substr(std::min(slash + 1, target.size())));
-  const std::vector<std::string> hosted = node_.system.network_port().HostedKinds();
-  StatusOr<Audience> host = around.HostOf(grain.kind, selection, hosted);
-  // Messages find the home of a grain by themselves, but only its directory can explain it.
-  if (!host.ok() || &job.method != &kExplain || job.is_relayed || !grain.Validate().ok())
-    return host;
-  const std::string home = node_.host.HomeOf(grain);
-  if (home.empty()) return host;
-  selection.datacenter = home;
-  return around.HostOf(grain.kind, selection, hosted);
+  // Any node that hosts the kind finds the grain, in whichever datacenter it is.
+  return around.HostOf(target.substr(0, target.find('/')), selection,
+                       node_.system.network_port().HostedKinds());
 }
 
 StatusOr<Selection> ClusterApi::FindActor(const Job& job, const std::string& path) {

@@ -25,7 +25,8 @@ Status Explain(const Call& call, const v1::ExplainRequest& request, v1::ExplainR
   const StatusOr<Explanation> found = target->Explain(call.timeout);
   if (!found.ok()) return found.status();
   const auto full_name = [&](const std::string& node) {
-    return FullName(call.node.facts.datacenter, node);
+    return FullName(found->datacenter.empty() ? call.node.facts.datacenter : found->datacenter,
+                    node);
   };
   response.set_target(found->target);
   response.set_active(found->active);

@@ -25,9 +25,6 @@ class AdminHost final : public admin::Host {
                                                        std::vector<admin::Setting> settings);
 
   admin::Membership membership() override { return keeper_.Describe(); }
-  std::string HomeOf(const GrainId& grain) override {
-    return options_.home ? options_.home(grain) : "";
-  }
   remoting::NetworkStats network_stats() override { return wire_.stats(); }
   Status Drain(Duration timeout) override { return keeper_.Drain(timeout); }
   Status Undrain() override { return keeper_.Undrain(); }

@@ -53,8 +53,6 @@ class Host {
 
   // Never waits.
   virtual Membership membership() = 0;
-  // Returns the datacenter of a grain, or "" if it is that of its caller.
-  virtual std::string HomeOf(const GrainId& grain) = 0;
 
   // These are as in ClusterNode.
   virtual remoting::NetworkStats network_stats() = 0;
