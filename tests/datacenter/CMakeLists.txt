@@ -17,3 +17,6 @@ if(TARGET quern_node_testing)
                 SRCS features/foreign_actors_test.cc features/global_names_test.cc features/grain_calls_test.cc
                 DEPS quern::node_testing TIMEOUT 120)
 endif()
+if(TARGET quern_node_testing)
+  quern_cc_test(NAME quern_mirrored_cluster_test SRCS mirrored_cluster_test.cc DEPS quern::node_testing TIMEOUT 120)
+endif()

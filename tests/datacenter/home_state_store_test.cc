@@ -358,6 +358,21 @@ TEST_F(MirrorTest, ReconcileCopiesWhatACrashedNodeHasLeftAndThenWritesNothing) {
   ASSERT_DONE(Reconcile(*a2_, 1));
 }
 
+TEST_F(MirrorTest, ReconcileFinishesACopyWhereverItsNodeHasCrashed) {
+  for (Duration lived = 0ms; lived < 500ms; lived += 20ms) {
+    const std::string data = std::to_string(lived / 1ms);
+    ASSERT_DONE(Activate(*a1_, 1).Save(data));
+    a1_ = world_.Start("a", "a1");
+    ASSERT_EQ(Found(*a1_, 1), data);
+    world_.time.RunFor(lived);
+    a1_ = world_.Start("a", "a1");
+
+    ASSERT_DONE(Reconcile(*a2_, 1));
+
+    EXPECT_EQ(Copied(), data);
+  }
+}
+
 TEST_F(MirrorTest, ASaveWithAnUnknownOutcomeIsCopiedOnceAClaimHasFoundIt) {
   TestActivation grain = Activate(*a1_, 1);
   world_.Own("a").NextMutations("a1", EmbeddedFate::kAppliedUnanswered);

@@ -229,7 +229,11 @@ class Storm {
     Work(Pick(4));
     stopped_term_ = term_;
     for (size_t node = holder_ * 3; node < holder_ * 3 + 3; ++node) {
-      ASSERT_TRUE(world_.time.RunUntil([&] { return busy_[node][term_] == 0; }, 1min));
+      const auto is_idle = [&] { return busy_[node][term_] == 0; };
+      // A save whose reads show no record tries to create it for as long as they are stale.
+      if (!world_.time.RunUntil(is_idle, 30s))
+        world_.global.ServeStaleReads(std::to_string(node), false);
+      ASSERT_TRUE(world_.time.RunUntil(is_idle, 30s));
       Insist(node, &HomeStateStore::Flush);
     }
     if (crashed_) Insist(NodeOfHolder(), &HomeStateStore::Reconcile);
