@@ -2,7 +2,6 @@
 
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "node/actor_wire.h"
 #include "node/member_list.h"
@@ -46,11 +45,10 @@ void ActorRequests::Send(ActorRequest request, Duration timeout, ActorRouter::Fo
   const StatusOr<ActorAddress> address = request.actor.starts_with(kNodeMark)
                                              ? FindByNode(*context_.view, request.actor)
                                              : ActorAddress::Parse(request.actor);
-  if (!address.ok()) {
-    const std::string datacenter = DatacenterIn(request.actor);
-    if (datacenter.empty()) return done(address.status());
-    return SendToDatacenter(datacenter, std::move(request), timeout, std::move(done));
+  if (absl::IsNotFound(address.status()) && context_.options.extension != nullptr) {
+    return SendToDatacenter(std::move(request), address.status(), timeout, std::move(done));
   }
+  if (!address.ok()) return done(address.status());
   if (address->peer.process_id != context_.process_id) {
     request.actor = address->ToString();
     return SendActorRequest(*context_.network, std::move(request), timeout, std::move(done));
@@ -61,23 +59,15 @@ void ActorRequests::Send(ActorRequest request, Duration timeout, ActorRouter::Fo
   done(std::move(found));
 }
 
-std::string ActorRequests::DatacenterIn(std::string_view text) const {
-  if (context_.options.extension == nullptr) return "";
-  std::vector<std::string> names = context_.options.extension->LivingDatacenters();
-  names.push_back(context_.options.datacenter);
-  for (const std::string& name : names) {
-    if (text.starts_with(std::string(kNodeMark) + name + "/")) return name;
-  }
-  return "";
-}
-
-void ActorRequests::SendToDatacenter(const std::string& datacenter, ActorRequest request,
-                                     Duration timeout, ActorRouter::FoundDone done) {
+void ActorRequests::SendToDatacenter(ActorRequest request, const Status& unknown, Duration timeout,
+                                     ActorRouter::FoundDone done) {
+  const std::string rest = request.actor.substr(kNodeMark.size());
+  const std::string datacenter = rest.substr(0, rest.find('/'));
   request.actor.erase(kNodeMark.size(), datacenter.size() + 1);
   const Time deadline = TimeAfter(context_.options.clock->Now(), timeout);
-  const auto send = [this, request = std::move(request), deadline,
+  const auto send = [this, request = std::move(request), unknown, deadline,
                      done = std::move(done)](const StatusOr<ViewPtr>& view) {
-    if (!view.ok()) return done(view.status());
+    if (!view.ok()) return done(absl::IsNotFound(view.status()) ? unknown : view.status());
     if (*view == nullptr) return done(absl::DataLossError("a gateway has sent no members"));
     const StatusOr<ActorAddress> address = FindByNode(**view, request.actor);
     if (!address.ok()) return done(address.status());

@@ -5,7 +5,6 @@
 #ifndef QUERN_CLUSTER_SRC_NODE_ACTOR_REQUESTS_H_
 #define QUERN_CLUSTER_SRC_NODE_ACTOR_REQUESTS_H_
 
-#include <string>
 #include <string_view>
 
 #include "node/node_context.h"
@@ -33,9 +32,8 @@ class ActorRequests {
                  const remoting::NetworkHandler::ReplySystem& reply);
 
  private:
-  // Returns the datacenter that a text of that form names, or "".
-  std::string DatacenterIn(std::string_view text) const;
-  void SendToDatacenter(const std::string& datacenter, ActorRequest request, Duration timeout,
+  // Takes the first name in "//../path" for that of a datacenter. Fails with `unknown` if it is none.
+  void SendToDatacenter(ActorRequest request, const Status& unknown, Duration timeout,
                         ActorRouter::FoundDone done);
 
   NodeContext& context_;

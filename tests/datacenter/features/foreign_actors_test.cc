@@ -90,6 +90,13 @@ TEST_F(ForeignActorsTest, FindTakesAnAddressOrTheNamesOfDatacenterAndNode) {
   EXPECT_THAT(In("us").Find<RoomApi>("//eu/room"), StatusIs(StatusCode::kInvalidArgument));
 }
 
+TEST_F(ForeignActorsTest, FindInALostDatacenterFailsWithThatReason) {
+  cluster_->IsolateDatacenter("eu");
+  cluster_->RunFor(30s);
+
+  EXPECT_EQ(ReasonOf(In("us").Find<RoomApi>("//eu/node-1/room").status()), Reason::kDcStale);
+}
+
 TEST_F(ForeignActorsTest, ARefInAMessageLeadsToAThirdDatacenter) {
   const Ref<GuardApi> watcher = In("asia").Find<GuardApi>("//us/node-3/watcher").value();
   const Ref<RoomApi> room = In("asia").InDatacenter("eu").Spawn<RoomApi>("hall", 40).value();

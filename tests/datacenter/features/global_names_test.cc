@@ -363,7 +363,8 @@ TEST_F(GlobalNamesTest, TheOldSideDoesNotStartThemAgain) {
 
 TEST_F(GlobalNamesTest, ASingletonNeverRunsTwiceUnderRandomCutsAndDrains) {
   const std::vector<std::string> names = {"eu", "us", "asia"};
-  for (uint64_t seed = 1; seed <= 6; ++seed) {
+  const uint64_t first = 1 + 6 * GTEST_FLAG_GET(random_seed);  // the flag chooses other seeds
+  for (uint64_t seed = first; seed < first + 6; ++seed) {
     StartWith(GrainScope::kAutomatic, [](ClusterNodeOptions& node) { node.lease = 4s; }, seed);
     for (const std::string& name : names) ASSERT_THAT(Spawn(name, name), IsOk());
     const std::unique_ptr<Random> random = SeededRandom(seed);
