@@ -132,6 +132,10 @@ quern_cc_library(
     src/coordination/lock_table.cc
     src/coordination/locks.cc
     src/coordination/monitor.cc
+    src/coordination/node_locks.cc
+    src/coordination/own_session.cc
+    src/coordination/session_peers.cc
+    src/coordination/session_records.cc
     src/node/actor_address.cc
     src/node/actor_requests.cc
     src/node/actor_spawner.cc

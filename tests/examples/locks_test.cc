@@ -60,6 +60,16 @@ TEST_F(LocksExampleTest, EachGrantPassesTheGateAndAnOldTokenDoesNot) {
   EXPECT_EQ(book_.balance, 7);
 }
 
+TEST_F(LocksExampleTest, TheGlobalScopeWorksInOneProcess) {
+  quern::System& system = node_->system();
+
+  quern::ClusterLock lock(system, "billing", quern::LockScope::kGlobal);
+  quern::Election election(system, "compactor", quern::LockScope::kGlobal);
+  quern::ClusterSemaphore pool(system, "licenses", 10, quern::LockScope::kGlobal);
+
+  EXPECT_TRUE(lock.Acquire().ok() && election.Campaign().ok() && pool.Acquire().ok());
+}
+
 struct Stand {};
 struct Compactor : quern::Actor<quern::Protocol<void(Stand)>> {
   explicit Compactor(quern::Status* out) : result(out) {}

@@ -8,7 +8,8 @@
 //   });
 //
 // An election is a lock with names of its own, so a term is a LockGuard, and its number is the fencing
-// token. Candidates take their turns in the order of their arrival.
+// token. Candidates take their turns in the order of their arrival. Each datacenter has its own leader,
+// unless the election is created with LockScope::kGlobal.
 //
 // Thread-safe. A call that waits suspends a handler, and blocks a plain thread. The System must be that
 // of a node of a cluster, and must outlive these objects.
@@ -47,6 +48,7 @@ struct Leader {
   FencingToken term{};
   std::string value{};
   bool is_this_node = false;
+  std::string datacenter{};  // as LockHolder::datacenter
 
   bool operator==(const Leader&) const = default;
 };
@@ -62,7 +64,8 @@ struct LeaderEvent {
 // called. For one caller at a time.
 class LeaderObserver {
  public:
-  LeaderObserver(System& system, std::string_view name) : system_(&system), name_(name) {}
+  LeaderObserver(System& system, std::string_view name, LockScope scope = LockScope::kDatacenter)
+      : system_(&system), name_(name), scope_(scope) {}
 
   // Waits for the next event. Fails as Election::CurrentLeader(), and with:
   //   DEADLINE_EXCEEDED  Nothing has changed.
@@ -71,6 +74,7 @@ class LeaderObserver {
  private:
   System* system_;
   std::string name_;
+  LockScope scope_;
   std::shared_ptr<cluster::LockReading> reading_;  // shared with the node
   std::optional<Leader> reported_;
   FencingToken last_term_;
@@ -81,7 +85,8 @@ class Election {
   using Work = std::function<void(const LockGuard& term)>;
 
   // `name` has 1 to 400 bytes of any kind.
-  Election(System& system, std::string_view name) : system_(&system), name_(name) {}
+  Election(System& system, std::string_view name, LockScope scope = LockScope::kDatacenter)
+      : system_(&system), name_(name), scope_(scope) {}
 
   // Waits until this candidate leads. The term ends with the guard. Fails as ClusterLock::Acquire().
   StatusOr<LockGuard> Campaign(const CampaignOptions& options = {}) const;
@@ -105,11 +110,12 @@ class Election {
   StatusOr<Leader> HealthyLeader(Duration timeout = std::chrono::seconds(2)) const;
 
   // Returns an observer. The caller need not be a candidate. Never waits.
-  LeaderObserver Observe() const { return {*system_, name_}; }
+  LeaderObserver Observe() const { return {*system_, name_, scope_}; }
 
  private:
   System* system_;
   std::string name_;
+  LockScope scope_;
 };
 
 }  // namespace quern

@@ -11,6 +11,8 @@
 //   }
 //   return guard->Release();
 //
+// A lock belongs to one datacenter, unless it is created with LockScope::kGlobal.
+//
 // The owner of a grant is its guard, not the node or the actor. So a second Acquire() waits for the
 // first guard, wherever it is called.
 //
@@ -43,6 +45,13 @@ class LockRequest;
 
 inline constexpr Duration kLockTimeoutDefault = std::chrono::seconds(10);
 
+// Says which nodes compete for a lock or in an election. The two scopes have separate names and separate
+// tokens. Without datacenters, both reach all nodes of the cluster.
+enum class LockScope : uint8_t {
+  kDatacenter,  // each datacenter has its own lock of this name
+  kGlobal,      // there is one for all datacenters; each step is a call to the global control plane
+};
+
 struct LockOptions {
   // The limit of the whole call; Duration::max() for none. With zero or less, Acquire() acts as
   // TryAcquire(), and the control plane gets the default time to answer.
@@ -58,6 +67,7 @@ struct LockHolder {
   FencingToken token{};  // shared grants may have equal tokens
   uint32_t permits = 0;  // 0: it holds the lock exclusively
   std::string value{};
+  std::string datacenter{};  // of the node; set only for a global lock among datacenters
 
   bool operator==(const LockHolder&) const = default;
 };
@@ -83,7 +93,8 @@ class [[nodiscard]] LockGuard {
 
   // Returns OK while the holder may work. An error is final. It comes at least a tenth of the node's lease
   // before the lock can have another holder, unless the process is paused for that long. Never waits.
-  //   ABORTED              The node's lease has ended, or the node leaves its cluster.
+  //   ABORTED              The node's lease has ended, or the node leaves its cluster. For a global
+  //                        lock also: the node has not reached the global control plane for as long.
   //   CANCELLED            LockOptions::stop was requested, or a leader is no longer eligible.
   //   FAILED_PRECONDITION  The guard was released, or holds nothing.
   Status status() const;
@@ -107,11 +118,12 @@ class [[nodiscard]] LockGuard {
   std::shared_ptr<cluster::LockRequest> request_;  // shared with the node
 };
 
-// The name of a lock. Objects with the same name are the same lock, on any node.
+// The name of a lock. Objects with the same name and scope are the same lock, on any node.
 class ClusterLock {
  public:
   // `name` has 1 to 400 bytes of any kind.
-  ClusterLock(System& system, std::string_view name) : system_(&system), name_(name) {}
+  ClusterLock(System& system, std::string_view name, LockScope scope = LockScope::kDatacenter)
+      : system_(&system), name_(name), scope_(scope) {}
 
   // Waits for the lock. After an error the caller does not hold it.
   //   DEADLINE_EXCEEDED    The lock was taken for the whole time; the message names the holder.
@@ -141,18 +153,21 @@ class ClusterLock {
                Duration timeout = kLockTimeoutDefault) const;
 
   const std::string& name() const { return name_; }
+  LockScope scope() const { return scope_; }
 
  private:
   System* system_;
   std::string name_;
+  LockScope scope_;
 };
 
 // A lock that has several permits. Semaphores and locks share their names: ClusterLock::Acquire() takes
 // all permits. If holders name different capacities, the lowest one counts.
 class ClusterSemaphore {
  public:
-  ClusterSemaphore(System& system, std::string_view name, int capacity)
-      : system_(&system), name_(name), capacity_(capacity) {}
+  ClusterSemaphore(System& system, std::string_view name, int capacity,
+                   LockScope scope = LockScope::kDatacenter)
+      : system_(&system), name_(name), capacity_(capacity), scope_(scope) {}
 
   // As those of ClusterLock. INVALID_ARGUMENT also unless `permits` is between 1 and the capacity.
   StatusOr<LockGuard> Acquire(int permits = 1, const LockOptions& options = {}) const;
@@ -163,6 +178,7 @@ class ClusterSemaphore {
   System* system_;
   std::string name_;
   int capacity_;
+  LockScope scope_;
 };
 
 }  // namespace quern

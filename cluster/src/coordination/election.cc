@@ -12,33 +12,37 @@ namespace quern {
 namespace {
 
 using cluster::About;
+using cluster::LockName;
 using cluster::LockState;
 
-cluster::LockName NameOf(const std::string& name) { return {.is_election = true, .text = name}; }
+LockName NameOf(const std::string& name, LockScope scope) {
+  return {.is_election = true, .text = name, .scope = scope};
+}
 
 std::optional<Leader> LeaderIn(const LockState& state) {
   if (state.info.holders.empty()) return std::nullopt;
   const LockHolder& holder = state.info.holders.front();
-  return Leader{holder.node, holder.token, holder.value, state.is_own};
+  return Leader{holder.node, holder.token, holder.value, state.is_own, holder.datacenter};
 }
 
-StatusOr<LockState> ReadWithLeader(const std::string& name, const cluster::Patience& patience) {
-  StatusOr<LockState> state = cluster::ReadLock(NameOf(name), patience);
+StatusOr<LockState> ReadWithLeader(const LockName& name, const cluster::Patience& patience) {
+  StatusOr<LockState> state = cluster::ReadLock(name, patience);
   if (!state.ok() || LeaderIn(*state)) return state;
-  return About("", NameOf(name), absl::NotFoundError("there is no leader"));
+  return About("", name, absl::NotFoundError("there is no leader"));
 }
 
 // Asks the leader's node whether the term is held.
-Status Confirm(const std::string& name, const LockState& state, const cluster::Patience& patience) {
+Status Confirm(const LockName& name, const LockState& state, const cluster::Patience& patience) {
   struct Answer {
     cluster::Monitor monitor;
     std::optional<Status> status;
   };
-  const auto port = patience.system.Service<cluster::LockService>().AwaitPort(patience, false);
+  const auto port =
+      patience.system.Service<cluster::LockService>().AwaitPort(patience, false, name.scope);
   if (!port.ok()) return port.status();
   const auto answer = std::make_shared<Answer>();
   (*port)->Check(
-      NameOf(name), state, patience.deadline - patience.system.clock().Now(),
+      name, state, patience.deadline - patience.system.clock().Now(),
       [answer](const Status& status) { answer->monitor.Update([&] { answer->status = status; }); });
   const auto end = answer->monitor.Await(patience, [&] { return answer->status.has_value(); });
   if (end == cluster::Awaited::kCancelled) return cluster::CancelledWait();
@@ -52,7 +56,8 @@ Status Confirm(const std::string& name, const LockState& state, const cluster::P
 }  // namespace
 
 StatusOr<LockGuard> Election::Campaign(const CampaignOptions& options) const {
-  return cluster::AcquireLock(*system_, {.name = NameOf(name_), .eligible = options.eligible},
+  return cluster::AcquireLock(*system_,
+                              {.name = NameOf(name_, scope_), .eligible = options.eligible},
                               {.timeout = options.timeout,
                                .value = options.value,
                                .require_quorum = options.require_quorum,
@@ -77,17 +82,18 @@ Status Election::KeepLeading(const Work& work, const CampaignOptions& options) c
 }
 
 StatusOr<Leader> Election::CurrentLeader(Duration timeout) const {
-  const StatusOr<LockState> state = ReadWithLeader(name_, cluster::PatienceOf(*system_, timeout));
+  const StatusOr<LockState> state =
+      ReadWithLeader(NameOf(name_, scope_), cluster::PatienceOf(*system_, timeout));
   if (!state.ok()) return state.status();
   return *LeaderIn(*state);
 }
 
 StatusOr<Leader> Election::HealthyLeader(Duration timeout) const {
   const cluster::Patience patience = cluster::PatienceOf(*system_, timeout);
-  const StatusOr<LockState> state = ReadWithLeader(name_, patience);
+  const StatusOr<LockState> state = ReadWithLeader(NameOf(name_, scope_), patience);
   if (!state.ok()) return state.status();
-  if (Status healthy = Confirm(name_, *state, patience); !healthy.ok()) {
-    return About("", NameOf(name_), healthy);
+  if (Status healthy = Confirm(NameOf(name_, scope_), *state, patience); !healthy.ok()) {
+    return About("", NameOf(name_, scope_), healthy);
   }
   return *LeaderIn(*state);
 }
@@ -102,7 +108,7 @@ StatusOr<LeaderEvent> LeaderObserver::Next(Duration timeout) {
   };
   const cluster::Patience patience{*system_, TimeAfter(system_->clock().Now(), timeout)};
   const StatusOr<LockState> state =
-      cluster::FollowLock(NameOf(name_), patience, is_news, &reading_);
+      cluster::FollowLock(NameOf(name_, scope_), patience, is_news, &reading_);
   if (!state.ok()) return state.status();
   if (reported_) return LeaderEvent{LeaderEvent::Kind::kLost, *std::exchange(reported_, {})};
   reported_ = LeaderIn(*state);

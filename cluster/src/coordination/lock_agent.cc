@@ -6,17 +6,26 @@
 #include <absl/strings/str_cat.h>
 
 #include "quern/cluster/lock_limits.h"
-#include "quern/cluster/process_id.h"
 #include "quern/cluster/protocol_message.h"
 
 namespace quern::cluster {
 namespace {
+
+// After so many lost races for the record of a global lock, callers get it through the queue. After twice as many, a release
+// puts a barrier there.
+constexpr int kLockRacesMax = 2;
+// These are parts of a turn. Callers that get no place in the queue enter the lobby after the first, and a
+// process that writes to the queue reads the lobby once in the second.
+constexpr int kLobbyAfterPart = 4;
+constexpr int kLobbyReadPart = 10;
 
 std::string WhyTaken(const LockState& state) {
   const std::vector<LockHolder>& holders = state.info.holders;
   if (holders.empty()) return "other callers are ahead, or the time was too short to take it";
   std::string text = absl::StrCat("it is held by ", state.is_own ? "a guard on this node, " : "",
                                   holders.front().node);
+  if (!holders.front().datacenter.empty())
+    absl::StrAppend(&text, " in ", holders.front().datacenter);
   if (holders.size() > 1) absl::StrAppend(&text, " and ", holders.size() - 1, " more");
   return absl::StrCat(text, " (token ", holders.front().token.ToString(), ")");
 }
@@ -28,8 +37,12 @@ LockAgent::LockAgent(LockContext& context, const KeySpace& keys, const LockName&
       name_(name),
       lock_(context, keys.Key(name.type(), name.text), lock_value_,
             [this](Cause cause) { OnLockChanged(cause); }),
-      queue_(context, keys.Key(std::string(name.type()) + "_queue", name.text), queue_value_,
-             [this](Cause cause) { OnQueueChanged(cause); }) {}
+      queue_(context, keys.Key(name.type() + "_queue", name.text), queue_value_,
+             [this](Cause cause) { OnQueueChanged(cause); }) {
+  if (!context.is_global()) return;
+  lobby_.emplace(context, keys.Key(name.type() + "_lobby", name.text), lobby_value_,
+                 [this](Cause) { Step(); });
+}
 
 void LockAgent::Add(std::shared_ptr<LockRequest> request) {
   const uint64_t number = callers_.Add(std::move(request));
@@ -71,6 +84,8 @@ bool LockAgent::only_holds() const {
 // A releaser writes the lock and then reads the queue, and a waiter writes the queue and then reads the
 // lock. So at least one of the two sees the other's write, as in Dekker's algorithm.
 void LockAgent::OnLockChanged(Cause cause) {
+  if (cause == Cause::kTried && lobby_ && lock_.trouble().empty()) ++lock_races_lost_;
+  if (cause == Cause::kApplied) lock_races_lost_ = 0;
   const bool is_full =
       !lock_value_.grants().empty() && lock_value_.grants(0).claim().permits() == 0;
   if (cause != Cause::kOther && !is_full) queue_wanted_through_ = ++context_.last_number;
@@ -79,7 +94,10 @@ void LockAgent::OnLockChanged(Cause cause) {
 
 void LockAgent::OnQueueChanged(Cause cause) {
   if (cause != Cause::kOther) lock_wanted_through_ = ++context_.last_number;
-  if (cause == Cause::kApplied) queue_.Yield();
+  if (cause == Cause::kApplied) {
+    entering_since_ = kNever;
+    queue_.Yield();
+  }
   Step();
 }
 
@@ -90,10 +108,23 @@ LockSituation LockAgent::Situation() const {
           .process = context_.process,
           .wishes = callers_.wishes(),
           .is_in_use = [this](uint64_t number) { return callers_.IsInUse(number); },
-          .is_gone = [this](const v1::LockClaim& claim) { return context_.IsGone(claim); }};
+          .is_gone = [this](const v1::LockClaim& claim) { return context_.IsGone(claim); },
+          .lobby = lobby_value_,
+          .barrier = Barrier()};
+}
+
+std::optional<v1::LockClaim> LockAgent::Barrier() const {
+  if (lock_races_lost_ < 2 * kLockRacesMax || callers_.oldest_release() == 0) return std::nullopt;
+  v1::LockClaim claim;
+  claim.set_process_id(context_.process);
+  claim.set_number(callers_.oldest_release());
+  claim.set_incarnation(context_.incarnation);
+  return claim;
 }
 
 void LockAgent::Step() {
+  if (context_.waits_for_session) return;
+  if (callers_.wishes().empty() && callers_.oldest_release() == 0) lock_races_lost_ = 0;
   const Status impediment = context_.impediment();
   callers_.Reconcile(lock_value_, lock_.revision(), impediment.ok());
   if (!impediment.ok()) callers_.RefuseTries(impediment, UINT64_MAX, {});
@@ -111,9 +142,10 @@ void LockAgent::Step() {
                         known_through());
   const bool may_grant = impediment.ok() && lock_.fresh_through() != 0 && !lock_.corrupt();
   const LockSituation situation = Situation();
+  const uint64_t queue_known_through = std::max(queue_.fresh_through(), queue_trusted_through_);
   const LockPlan plan = PlanLock(
       situation, {.may_grant = may_grant,
-                  .queue_known_through = std::max(queue_.fresh_through(), queue_trusted_through_),
+                  .queue_known_through = lock_races_lost_ < kLockRacesMax ? queue_known_through : 0,
                   .overtakes = Overtakes()});
   Answer(situation, plan, impediment);
   const uint64_t unanswered = callers_.NewestUnanswered(plan.granted);
@@ -126,10 +158,27 @@ void LockAgent::Step() {
   }
   if (queue_.busy()) return;
   const QueuePlan queue = PlanQueue(situation, plan.granted, may_grant ? known_through() : 0);
+  if (lobby_) StepLobby(situation, queue);
   if (queue.needs_write || queue_.unsettled()) {
     queue_.Write(queue.queue);
   } else if (queue_.fresh_through() < std::max(unanswered, queue_wanted_through_)) {
     queue_.Read();
+  }
+}
+
+// Few processes write to the lobby, so a slow one succeeds there. The winners of the races for the queue
+// then enter its claims for it.
+void LockAgent::StepLobby(const LockSituation& situation, const QueuePlan& queue) {
+  const Time now = context_.node.clock.Now();
+  entering_since_ = queue.entering.empty() ? kNever : std::min(entering_since_, now);
+  if (lobby_->busy()) return;
+  const bool starves = entering_since_ <= now - context_.turn() / kLobbyAfterPart;
+  const QueuePlan lobby =
+      PlanLobby(situation, starves ? queue.entering : std::vector<v1::LockClaim>());
+  if (lobby.needs_write || lobby_->unsettled()) {
+    lobby_->Write(lobby.queue);
+  } else if (queue.needs_write && lobby_->fresh_at() < now - context_.turn() / kLobbyReadPart) {
+    lobby_->Read();
   }
 }
 
@@ -145,12 +194,22 @@ void LockAgent::Offer(const LockPlan& plan) {
   if (stall_ && stall_->revision == lock_.revision() && stall_->ticket == plan.due->ticket())
     return;
   stall_ = {lock_.revision(), plan.due->ticket(), context_.node.clock.Now()};
-  const Member* const member =
-      context_.view->Find(ProcessIdFromBytes(plan.due->claim().process_id()));
-  if (member == nullptr) return;
   v1::LockOffer offer;
   offer.set_key(lock_.key());
-  context_.node.network.SendSystem(member->peer(), Pack(offer));
+  context_.peers.Locate(plan.due->claim().process_id(),
+                        [&network = context_.node.network, offer](const auto& address) {
+                          if (address) network.SendSystem(*address, Pack(offer));
+                        });
+}
+
+// Returns true if it is known which holders are gone.
+bool LockAgent::ExamineHolders() {
+  bool known = true;
+  for (const v1::LockGrant& grant : lock_value_.grants()) {
+    if (grant.claim().process_id() != context_.process)
+      known &= context_.peers.Examine(grant.claim());
+  }
+  return known;
 }
 
 void LockAgent::Answer(const LockSituation& situation, const LockPlan& plan,
@@ -160,9 +219,11 @@ void LockAgent::Answer(const LockSituation& situation, const LockPlan& plan,
   if (!is_asked || known_through() == 0) {
     return callers_.SetObstacle(unanswered.ok() ? Obstacle().Get() : unanswered);
   }
+  const bool is_known = ExamineHolders();
   const LockState state = StateOf(situation);
   const std::string taken = WhyTaken(state);
   callers_.SetObstacle(unanswered.ok() ? absl::DeadlineExceededError(taken) : unanswered);
+  if (!is_known) return;
   callers_.RefuseTries(absl::AbortedError(taken), known_through(), plan.granted);
   callers_.Publish(state, known_through());
 }
@@ -170,7 +231,8 @@ void LockAgent::Answer(const LockSituation& situation, const LockPlan& plan,
 Status LockAgent::Trouble() const {
   const std::string& trouble = lock_.trouble().empty() ? queue_.trouble() : lock_.trouble();
   if (trouble.empty()) return absl::OkStatus();
-  return absl::UnavailableError("the control plane is unavailable or has no quorum: " + trouble);
+  return absl::UnavailableError(context_.plane_name() +
+                                " is unavailable or has no quorum: " + trouble);
 }
 
 LockState LockAgent::StateOf(const LockSituation& situation) const {
@@ -185,7 +247,8 @@ LockState LockAgent::StateOf(const LockSituation& situation) const {
     }
     FencingToken token = state.newest;
     if (grant.revision() != 0) token.revision = grant.revision();
-    state.info.holders.push_back({grant.node(), token, grant.claim().permits(), grant.value()});
+    state.info.holders.push_back(
+        {grant.node(), token, grant.claim().permits(), grant.value(), grant.datacenter()});
   }
   if (!callers_.has_readings()) return state;
   // The own waiters are counted here, because not all of them have a place in the queue.

@@ -24,6 +24,9 @@ class LockAgent {
   void Add(const std::shared_ptr<LockReading>& reading);
   void Withdraw(const LockRequest& request);
 
+  // Begins the write or the read that is needed next.
+  void Step();
+
   // Reads both records again if a caller waits or observes.
   void Refresh();
 
@@ -49,8 +52,10 @@ class LockAgent {
     Time since{};
   };
 
-  void Step();
+  void StepLobby(const LockSituation& situation, const QueuePlan& queue);
+  bool ExamineHolders();
   LockSituation Situation() const;
+  std::optional<v1::LockClaim> Barrier() const;
   size_t Overtakes() const;
   void Offer(const LockPlan& plan);
   void Answer(const LockSituation& situation, const LockPlan& plan, const Status& impediment);
@@ -59,21 +64,26 @@ class LockAgent {
   void OnLockChanged(Cause cause);
   void OnQueueChanged(Cause cause);
   uint64_t known_through() const { return std::min(lock_.fresh_through(), queue_.fresh_through()); }
-  bool is_quiet() const { return !lock_.busy() && !queue_.busy(); }
+  bool is_quiet() const { return !lock_.busy() && !queue_.busy() && !(lobby_ && lobby_->busy()); }
 
   LockContext& context_;
   const LockName name_;
   LockCallers callers_{context_};
   v1::LockRecord lock_value_;
   v1::LockQueue queue_value_;
+  v1::LockQueue lobby_value_;
   CachedRecord lock_;
   CachedRecord queue_;
+  std::optional<CachedRecord> lobby_;  // of a global lock
   // Each record is read until it is fresh through this number.
   uint64_t lock_wanted_through_ = 0;
   uint64_t queue_wanted_through_ = 0;
   // Wishes up to this number arrived so soon after a read of the queue that they need none of their own.
   uint64_t queue_trusted_through_ = 0;
   std::optional<Stall> stall_;
+  // A process that is far from the global control plane loses each race against nearer ones.
+  int lock_races_lost_ = 0;       // in a row
+  Time entering_since_ = kNever;  // it has tried to enter the queue since then
 };
 
 }  // namespace quern::cluster

@@ -13,6 +13,7 @@ uint64_t LockCallers::Add(std::shared_ptr<LockRequest> request) {
   LockWish& wish = wishes_[number];
   wish.queues = terms.queues;
   wish.grant.set_node(context_.node.name);
+  wish.grant.set_datacenter(context_.node.datacenter);
   wish.grant.set_value(terms.value);
   v1::LockClaim& claim = *wish.grant.mutable_claim();
   claim.set_process_id(context_.process);

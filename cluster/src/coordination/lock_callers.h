@@ -53,6 +53,7 @@ class LockCallers {
   const std::map<uint64_t, LockWish>& wishes() const { return wishes_; }
   bool IsInUse(uint64_t number) const { return wishes_.contains(number) || held_.contains(number); }
   bool Holds(uint64_t number) const;
+  uint64_t oldest_release() const { return releasing_.empty() ? 0 : *releasing_.begin(); }
   bool has_holders() const { return !held_.empty(); }
   bool has_readings() const { return !readings_.empty(); }
   bool has_followers() const;

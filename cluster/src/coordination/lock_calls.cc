@@ -53,7 +53,8 @@ StatusOr<LockGuard> AcquireOnAnyNode(const LockRequest::Terms& terms, const Pati
   for (;;) {
     if (patience.stop.stop_requested()) return CancelledWait();
     if (Status eligible = AwaitEligible(terms, gate); !eligible.ok()) return eligible;
-    const StatusOr<std::shared_ptr<LockPort>> port = service.AwaitPort(gate, needs_quorum);
+    const StatusOr<std::shared_ptr<LockPort>> port =
+        service.AwaitPort(gate, needs_quorum, terms.name.scope);
     if (!port.ok()) return port.status();
     const std::shared_ptr<LockRequest> request = (*port)->Submit(patience.system, terms);
     const Dismissal end = request->AwaitGrant(patience);
@@ -75,7 +76,8 @@ StatusOr<LockState> Read(const LockName& name, bool follows, const Patience& pat
   if (Status valid = CheckName(name); !valid.ok()) return valid;
   for (;;) {
     if (*reading == nullptr) {
-      const auto port = patience.system.Service<LockService>().AwaitPort(patience, false);
+      const auto port =
+          patience.system.Service<LockService>().AwaitPort(patience, false, name.scope);
       if (!port.ok()) return port.status();
       *reading = std::make_shared<LockReading>(name, follows);
       (*port)->Submit(*reading);

@@ -8,9 +8,9 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <unordered_set>
 
 #include "coordination/call_window.h"
+#include "coordination/lock_peers.h"
 #include "coordination/lock_request.h"
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/keys.h"
@@ -27,6 +27,7 @@ namespace quern::cluster {
 // The parts of a node that its locks use. All references must outlive the LockTable.
 struct LockNode {
   std::string cluster;
+  std::string datacenter{};  // set only if `plane` is the global control plane
   std::string name;
   remoting::ProcessId process{};
   StoreIdentity store;
@@ -38,26 +39,28 @@ struct LockNode {
   Random& random;
   Logger& logger;
   std::function<void(Executor::Closure)> post;  // for any thread, also after the node has ended
-  std::function<void(uint64_t at_least)> fetch_view;
 };
 
 struct LockContext {
-  // Returns true if the process has stopped serving for ever. A view that is older than the process says
-  // nothing about it, so a newer one is fetched.
+  // Acts as LockPeers::IsGone(), also for the own claims.
   bool IsGone(const v1::LockClaim& claim) const {
-    if (view->version >= claim.incarnation()) return !members.contains(claim.process_id());
-    node.fetch_view(claim.incarnation());
-    return false;
+    return claim.process_id() == process ? claim.incarnation() < incarnation : peers.IsGone(claim);
+  }
+
+  // Returns true if the records are in the global control plane.
+  bool is_global() const { return !node.datacenter.empty(); }
+  std::string plane_name() const {
+    return is_global() ? "the global control plane" : "the control plane";
   }
 
   Duration turn() const { return std::min(node.lease.renew_every, kLockTurnMax); }
 
   const LockNode node;
+  LockPeers& peers;
   const std::string process;  // as bytes
   const std::shared_ptr<LockCounts> counts;
-  ViewPtr view{};
-  std::unordered_set<std::string> members{};  // the process ids in `view`
-  uint64_t incarnation = 0;                   // of this process
+  uint64_t incarnation = 0;        // of the own claims
+  bool waits_for_session = false;  // calls are neither served nor refused yet
   // Why no lock may be taken now, or OK.
   std::function<Status()> impediment{};
   // Orders claims, readings and calls to the control plane within this process.

@@ -1,6 +1,7 @@
 #include "coordination/lock_request.h"
 
 #include <absl/strings/escaping.h>
+#include <absl/strings/str_replace.h>
 
 #include "quern/runtime/system.h"
 
@@ -23,7 +24,8 @@ Status CancelledWait() {
 }
 
 std::string LockName::ToString() const {
-  return std::string(type()) + " \"" + absl::Utf8SafeCEscape(text.substr(0, kShownNameBytesMax)) +
+  return absl::StrReplaceAll(type(), {{"_", " "}}) + " \"" +
+         absl::Utf8SafeCEscape(text.substr(0, kShownNameBytesMax)) +
          (text.size() > kShownNameBytesMax ? "..\"" : "\"");
 }
 

@@ -22,12 +22,17 @@
 namespace quern::cluster {
 
 struct LockName {
-  // Returns `lock "name"` or `election "name"`, with unprintable bytes escaped.
+  // Returns `lock "name"`, `global election "name"` and so on, with unprintable bytes escaped.
   std::string ToString() const;
-  const char* type() const { return is_election ? "election" : "lock"; }
+  // Returns the type in the key of the lock's record.
+  std::string type() const {
+    return std::string(scope == LockScope::kGlobal ? "global_" : "") +
+           (is_election ? "election" : "lock");
+  }
 
   bool is_election = false;
   std::string text;
+  LockScope scope = LockScope::kDatacenter;
 };
 
 // The metrics of a System. They guard no other data.

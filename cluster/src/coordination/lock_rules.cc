@@ -115,6 +115,41 @@ class LockPlanner {
   uint64_t abandoned_ = 0;  // the last own ticket before the first waiter of another process
 };
 
+bool HasPlace(const v1::LockQueue& queue, const v1::LockClaim& claim) {
+  return std::ranges::any_of(queue.waiters(), [&](const v1::LockQueue::Waiter& waiter) {
+    return waiter.claim().number() == claim.number() &&
+           waiter.claim().process_id() == claim.process_id();
+  });
+}
+
+bool IsBarrier(const LockSituation& situation, const v1::LockClaim& claim) {
+  return situation.barrier && claim.process_id() == situation.process &&
+         claim.number() == situation.barrier->number();
+}
+
+// Gives the claim the next ticket, which is also above `floor`.
+void Append(const v1::LockClaim& claim, uint64_t floor, v1::LockQueue* queue) {
+  queue->set_last_ticket(std::max(queue->last_ticket(), floor) + 1);
+  v1::LockQueue::Waiter& waiter = *queue->add_waiters();
+  *waiter.mutable_claim() = claim;
+  waiter.set_ticket(queue->last_ticket());
+}
+
+// Moves the waiters of other processes from the lobby to the queue. The own ones get their places as
+// wishes, in the same write.
+void Admit(const LockSituation& situation, v1::LockQueue* queue) {
+  for (const v1::LockQueue::Waiter& waiter : situation.lobby.waiters()) {
+    if (waiter.ticket() <= queue->admitted()) continue;
+    if (queue->waiters_size() >= kLockQueueMax) return;
+    queue->set_admitted(waiter.ticket());
+    const v1::LockClaim& claim = waiter.claim();
+    if (claim.process_id() != situation.process && !HasPlace(*queue, claim) &&
+        !situation.is_gone(claim)) {
+      Append(claim, situation.lock.served(), queue);
+    }
+  }
+}
+
 }  // namespace
 
 LockPlan PlanLock(const LockSituation& situation, const GrantLimits& limits) {
@@ -135,6 +170,7 @@ QueuePlan PlanQueue(const LockSituation& situation, const std::set<uint64_t>& gr
   auto& waiters = *plan.queue.mutable_waiters();
   const auto has_ended = [&](const v1::LockQueue::Waiter& waiter) {
     const bool is_own = waiter.claim().process_id() == situation.process;
+    if (IsBarrier(situation, waiter.claim())) return waiter.ticket() <= situation.lock.served();
     if (StillWaits(situation, waiter)) {
       if (is_own) queued.insert(waiter.claim().number());
       return false;
@@ -143,6 +179,13 @@ QueuePlan PlanQueue(const LockSituation& situation, const std::set<uint64_t>& gr
     return true;
   };
   waiters.erase(std::remove_if(waiters.begin(), waiters.end(), has_ended), waiters.end());
+  Admit(situation, &plan.queue);
+  const auto enter = [&](const v1::LockClaim& claim) {
+    Append(claim, situation.lock.served(), &plan.queue);
+    plan.entering.push_back(claim);
+    plan.needs_write = true;
+  };
+  if (situation.barrier && !HasPlace(plan.queue, *situation.barrier)) enter(*situation.barrier);
 
   // A node with more callers than places refills them by halves, which saves a write per grant.
   const bool overflows = situation.wishes.size() > kLockQueuePerNodeMax;
@@ -151,10 +194,26 @@ QueuePlan PlanQueue(const LockSituation& situation, const std::set<uint64_t>& gr
     const bool full = queued.size() >= kLockQueuePerNodeMax || waiters.size() >= kLockQueueMax;
     if (full || number > blocked_through) break;
     if (!wish.queues || granted.contains(number) || !queued.insert(number).second) continue;
-    plan.queue.set_last_ticket(std::max(plan.queue.last_ticket(), situation.lock.served()) + 1);
-    v1::LockQueue::Waiter& waiter = *waiters.Add();
-    *waiter.mutable_claim() = wish.grant.claim();
-    waiter.set_ticket(plan.queue.last_ticket());
+    enter(wish.grant.claim());
+  }
+  return plan;
+}
+
+QueuePlan PlanLobby(const LockSituation& situation, const std::vector<v1::LockClaim>& entering) {
+  QueuePlan plan{.queue = situation.lobby};
+  auto& waiters = *plan.queue.mutable_waiters();
+  const auto has_left = [&](const v1::LockQueue::Waiter& waiter) {
+    if (waiter.ticket() <= situation.queue.admitted()) return true;
+    const bool has_ended = waiter.claim().process_id() == situation.process &&
+                           !situation.wishes.contains(waiter.claim().number()) &&
+                           !IsBarrier(situation, waiter.claim());
+    plan.needs_write |= has_ended;
+    return has_ended;
+  };
+  waiters.erase(std::remove_if(waiters.begin(), waiters.end(), has_left), waiters.end());
+  for (const v1::LockClaim& claim : entering) {
+    if (waiters.size() >= kLockQueueMax || HasPlace(plan.queue, claim)) continue;
+    Append(claim, situation.queue.admitted(), &plan.queue);
     plan.needs_write = true;
   }
   return plan;

@@ -13,6 +13,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "quern/cluster/v1/lock.pb.h"
 
@@ -33,6 +34,9 @@ struct LockSituation {
   const std::map<uint64_t, LockWish>& wishes;
   std::function<bool(uint64_t number)> is_in_use;  // a guard or a wish has this number
   std::function<bool(const v1::LockClaim&)> is_gone;
+  const v1::LockQueue& lobby = v1::LockQueue::default_instance();  // only a global lock has one
+  // An exclusive claim that is never granted. It keeps the record of the lock quiet for a release.
+  std::optional<v1::LockClaim> barrier{};
 };
 
 struct GrantLimits {
@@ -59,12 +63,16 @@ bool StillWaits(const LockSituation& situation, const v1::LockQueue::Waiter& wai
 struct QueuePlan {
   v1::LockQueue queue;
   bool needs_write = false;
+  std::vector<v1::LockClaim> entering{};  // the own claims that it adds
 };
 
 // Returns the next queue: without the wishes that were given up, and with those up to the number
-// `blocked_through` that are not among `granted`.
+// `blocked_through` that are not among `granted`. The waiters in the lobby come before these.
 QueuePlan PlanQueue(const LockSituation& situation, const std::set<uint64_t>& granted,
                     uint64_t blocked_through);
+
+// Returns the next lobby: without the waiters that have left it, and with the own claims in `entering`.
+QueuePlan PlanLobby(const LockSituation& situation, const std::vector<v1::LockClaim>& entering);
 
 }  // namespace quern::cluster
 

@@ -21,9 +21,10 @@ Status WaitForQuorum(System& system, Duration timeout) {
 
 namespace cluster {
 
-void LockService::Expect(int expected_members) {
+void LockService::Expect(int expected_members, bool in_datacenter) {
   monitor_.Update([&] {
     expected_members_ = expected_members;
+    in_datacenter_ = in_datacenter;
     absence_ = {absl::UnavailableError("this node has not joined its cluster yet"), true};
   });
 }
@@ -35,8 +36,13 @@ void LockService::Attach(std::shared_ptr<LockPort> port, int members) {
   });
 }
 
+void LockService::AttachGlobal(std::shared_ptr<LockPort> port) {
+  monitor_.Update([&] { global_port_ = std::move(port); });
+}
+
 void LockService::Detach(const LockPort* port, const Dismissal& dismissal) {
   monitor_.Update([&] {
+    if (global_port_.get() == port) global_port_.reset();
     if (port_.get() != port) return;
     port_.reset();
     absence_ = dismissal;
@@ -46,6 +52,7 @@ void LockService::Detach(const LockPort* port, const Dismissal& dismissal) {
 void LockService::Stop() {
   monitor_.Update([&] {
     port_.reset();
+    global_port_.reset();
     absence_ = {absl::UnavailableError("the System has stopped")};
   });
 }
@@ -63,14 +70,19 @@ Status LockService::WhatIsMissing(bool needs_quorum) const {
 }
 
 StatusOr<std::shared_ptr<LockPort>> LockService::AwaitPort(const Patience& patience,
-                                                           bool needs_quorum) {
+                                                           bool needs_quorum, LockScope scope) {
   StatusOr<std::shared_ptr<LockPort>> result;
   const Awaited end = monitor_.Await(patience, [&] {
     if (Status missing = WhatIsMissing(needs_quorum); !missing.ok()) {
       result = std::move(missing);
       return port_ == nullptr && !absence_.may_rejoin;
     }
-    result = port_;
+    const auto& port = scope == LockScope::kGlobal && in_datacenter_ ? global_port_ : port_;
+    if (port == nullptr) {  // the node attaches and detaches its two ports one after the other
+      result = absl::UnavailableError("this node is joining or leaving its cluster");
+      return false;
+    }
+    result = port;
     return true;
   });
   if (end == Awaited::kCancelled) return CancelledWait();

@@ -35,11 +35,12 @@ class LockService final : public SystemService {
 
   // ---- For the node
 
-  // Makes calls wait for a node that is joining.
-  void Expect(int expected_members);
+  // Makes calls wait for a node that is joining. Only a node of a datacenter has a port for global locks.
+  void Expect(int expected_members, bool in_datacenter);
 
   // Called with each view, and when the lease is valid again.
   void Attach(std::shared_ptr<LockPort> port, int members);
+  void AttachGlobal(std::shared_ptr<LockPort> port);
 
   // Does nothing if another port has been attached since.
   void Detach(const LockPort* port, const Dismissal& dismissal);
@@ -49,7 +50,8 @@ class LockService final : public SystemService {
   // ---- For callers
 
   // Waits until the System has a node, and if asked for, a quorum. Fails as WaitForQuorum().
-  StatusOr<std::shared_ptr<LockPort>> AwaitPort(const Patience& patience, bool needs_quorum);
+  StatusOr<std::shared_ptr<LockPort>> AwaitPort(const Patience& patience, bool needs_quorum,
+                                                LockScope scope = LockScope::kDatacenter);
 
   int quorum_size() const;
   bool HasQuorum() const;
@@ -64,6 +66,8 @@ class LockService final : public SystemService {
 
   Monitor monitor_;  // guards these:
   std::shared_ptr<LockPort> port_;
+  std::shared_ptr<LockPort> global_port_;
+  bool in_datacenter_ = false;
   Dismissal absence_{absl::FailedPreconditionError(
       "this System is not a node of a cluster; use that of a ClusterNode, which also works in one "
       "process")};  // while port_ is null

@@ -77,9 +77,14 @@ class LockTable::Port final : public LockPort, public std::enable_shared_from_th
   const std::shared_ptr<const LeaseEnd> lease_;
 };
 
-LockTable::LockTable(LockService& service, LockNode node)
+LockTable::LockTable(LockService& service, LockNode node, LockPeers& peers,
+                     std::function<void()> on_call)
     : service_(service),
-      context_{.node = node, .process = ToBytes(node.process), .counts = service.counts()},
+      on_call_(std::move(on_call)),
+      context_{.node = node,
+               .peers = peers,
+               .process = ToBytes(node.process),
+               .counts = service.counts()},
       keys_(node.cluster, node.store.id),
       lease_(std::make_shared<LeaseEnd>(node.clock)),
       port_(std::make_shared<Port>(*this)) {
@@ -95,11 +100,13 @@ LockTable::~LockTable() {
 
 Status LockTable::Impediment() const {
   if (frozen_ || (context_.node.plane.store_recreated() && !began_with_lost_writes_)) {
-    return absl::UnavailableError("the control plane has lost writes, so nothing is granted");
+    return absl::UnavailableError(context_.plane_name() +
+                                  " has lost writes, so nothing is granted");
   }
   if (!lease_->HasPassed()) return absl::OkStatus();
   return absl::UnavailableError(context_.node.name +
-                                " has no lease: the control plane is unavailable or has no quorum");
+                                " has no lease: " + (context_.is_global() ? "its own or " : "") +
+                                context_.plane_name() + " is unavailable or has no quorum");
 }
 
 Status LockTable::Leaving() const {
@@ -107,19 +114,18 @@ Status LockTable::Leaving() const {
 }
 
 void LockTable::Attach() {
-  const Member* const self = context_.view ? context_.view->Find(context_.node.process) : nullptr;
+  const Member* const self = view_ ? view_->Find(context_.node.process) : nullptr;
   if (self == nullptr || self->state == MemberState::kJoining || end_ || gave_up_at_) return;
+  if (context_.is_global()) return service_.AttachGlobal(port_);
   context_.incarnation = self->incarnation;
   const auto counts = [](const Member& member) {
     return member.state != MemberState::kJoining && !member.departs();
   };
-  service_.Attach(port_, static_cast<int>(std::ranges::count_if(context_.view->members, counts)));
+  service_.Attach(port_, static_cast<int>(std::ranges::count_if(view_->members, counts)));
 }
 
 void LockTable::OnView(const ViewPtr& view) {
-  context_.view = view;
-  context_.members.clear();
-  for (const Member& member : view->members) context_.members.insert(ToBytes(member.process_id));
+  view_ = view;
   const Member* const self = view->Find(context_.node.process);
   if (self == nullptr || end_) return;  // the end of the lease follows
   Attach();
@@ -164,7 +170,9 @@ void LockTable::OnServingUntil(Time until) {
 
 void LockTable::Lapse() {
   const int64_t before = context_.counts->lost;
-  const Status why = absl::AbortedError("the lease of " + context_.node.name + " has ended");
+  const Status why =
+      absl::AbortedError("the lease of " + context_.node.name +
+                         (context_.is_global() ? " on global locks" : "") + " has ended");
   for (auto& [key, agent] : agents_) agent.callers().Lose(why, /*lapse=*/true);
   if (const int64_t lost = context_.counts->lost - before; lost > 0) {
     context_.node.logger.Log(LogLevel::kWarn, "locks are lost, because the lease has ended",
@@ -175,6 +183,19 @@ void LockTable::Lapse() {
 void LockTable::OnEvicted(const Status& why) {
   End({absl::UnavailableError(context_.node.name + " was evicted: " + std::string(why.message())),
        /*may_rejoin=*/!departs_});
+}
+
+void LockTable::OnSession(uint64_t number, bool opening) {
+  const bool has_opened = std::exchange(context_.waits_for_session, opening) && !opening;
+  if (std::exchange(context_.incarnation, number) != number) {
+    const Status why = absl::UnavailableError("the session of " + context_.node.name +
+                                              " in the global control plane has ended");
+    for (auto& [key, agent] : agents_) {
+      agent.callers().DismissAll({why, /*may_rejoin=*/true});
+      KeepTicking(key);
+    }
+  }
+  if (has_opened) Reconsider();
 }
 
 void LockTable::OnFrozen() { frozen_ = true; }
@@ -219,6 +240,7 @@ template <typename Call>
 void LockTable::Add(const LockName& name, std::shared_ptr<Call> call) {
   if (end_) return call->Dismiss(*end_);
   if (gave_up_at_ || (departs_ && name.is_election)) return call->Dismiss({Leaving()});
+  if (on_call_) on_call_();
   const std::string key = KeyOf(name);
   agents_.try_emplace(key, context_, keys_, name).first->second.Add(std::move(call));
   KeepTicking(key);
@@ -233,6 +255,10 @@ void LockTable::Withdraw(const LockRequest& request) {
 
 void LockTable::RefreshAll() {
   for (const std::string& key : ticking_) agents_.at(key).Refresh();
+}
+
+void LockTable::Reconsider() {
+  for (const std::string& key : ticking_) agents_.at(key).Step();
 }
 
 void LockTable::KeepTicking(const std::string& key) {
@@ -258,22 +284,9 @@ void LockTable::Tick() {
 
 // ---- Messages
 
-bool LockTable::Handles(std::string_view type) {
-  return type == v1::LockOffer::descriptor()->full_name() ||
-         type == v1::GrantCheck::descriptor()->full_name();
-}
-
-void LockTable::OnMessage(const remoting::SystemBody& body,
-                          const remoting::NetworkHandler::ReplySystem& reply) {
-  if (const StatusOr<v1::LockOffer> offer = Unpack<v1::LockOffer>(body); offer.ok()) {
-    const auto agent = agents_.find(offer->key());
-    if (agent != agents_.end()) agent->second.Refresh();
-    return;
-  }
-  if (!reply) return;
-  const StatusOr<v1::GrantCheck> check = Unpack<v1::GrantCheck>(body);
-  const Status confirmed = check.ok() ? Confirm(*check) : check.status();
-  confirmed.ok() ? reply(body) : reply(confirmed);
+void LockTable::OnOffer(const v1::LockOffer& offer) {
+  const auto agent = agents_.find(offer.key());
+  if (agent != agents_.end()) agent->second.Refresh();
 }
 
 Status LockTable::Confirm(const v1::GrantCheck& check) {
@@ -293,12 +306,12 @@ void LockTable::Check(const LockName& name, const LockState& state, Duration tim
   check.set_key(KeyOf(name));
   check.set_number(state.number);
   if (state.process == context_.process) return done(Confirm(check));
-  const Member* const member = context_.view->Find(ProcessIdFromBytes(state.process));
-  if (end_ || member == nullptr)
-    return done(absl::UnavailableError("it is not in this node's view"));
-  context_.node.network.CallSystem(
-      member->peer(), Pack(check), timeout,
-      [done](const StatusOr<remoting::SystemBody>& answer) { done(answer.status()); });
+  context_.peers.Locate(state.process, [this, check, timeout, done](const auto& address) {
+    if (end_ || !address) return done(absl::UnavailableError("it is not in this node's view"));
+    context_.node.network.CallSystem(
+        *address, Pack(check), timeout,
+        [done](const StatusOr<remoting::SystemBody>& answer) { done(answer.status()); });
+  });
 }
 
 }  // namespace quern::cluster

@@ -1,5 +1,6 @@
 // The LockTable has the locks, semaphores and elections of one node, and ties them to its lease and its
-// view. It does no I/O while the program uses none of them. Executor only.
+// view. It does no I/O while the program uses none of them. A node of a datacenter has a second one for the
+// global control plane (node_locks.h). Executor only.
 
 #ifndef QUERN_CLUSTER_SRC_COORDINATION_LOCK_TABLE_H_
 #define QUERN_CLUSTER_SRC_COORDINATION_LOCK_TABLE_H_
@@ -10,7 +11,6 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <string_view>
 
 #include "coordination/lock_agent.h"
 #include "coordination/lock_service.h"
@@ -19,7 +19,9 @@ namespace quern::cluster {
 
 class LockTable {
  public:
-  LockTable(LockService& service, LockNode node);
+  // `on_call` is called before each call for a lock is served.
+  LockTable(LockService& service, LockNode node, LockPeers& peers,
+            std::function<void()> on_call = nullptr);
   ~LockTable();
 
   // As those of MembershipObserver.
@@ -32,9 +34,18 @@ class LockTable {
   // locks, or have had their time for it. The node then leaves the view.
   bool GiveUp();
 
-  static bool Handles(std::string_view type);
-  void OnMessage(const remoting::SystemBody& body,
-                 const remoting::NetworkHandler::ReplySystem& reply);
+  // For global locks. A new `number` ends all grants, and makes the waiting calls begin again. Calls are
+  // put off while the session is `opening`.
+  void OnSession(uint64_t number, bool opening);
+
+  // Plans again, because LockPeers has news.
+  void Reconsider();
+
+  bool Has(const std::string& key) const { return agents_.contains(key); }
+  bool in_use() const { return !agents_.empty(); }
+
+  void OnOffer(const v1::LockOffer& offer);
+  Status Confirm(const v1::GrantCheck& check);
 
  private:
   class Port;
@@ -44,7 +55,6 @@ class LockTable {
   void Withdraw(const LockRequest& request);
   void Check(const LockName& name, const LockState& state, Duration timeout,
              const std::function<void(const Status&)>& done);
-  Status Confirm(const v1::GrantCheck& check);
 
   std::string KeyOf(const LockName& name) const { return keys_.Key(name.type(), name.text); }
   Status Impediment() const;
@@ -59,7 +69,9 @@ class LockTable {
   void Tick();
 
   LockService& service_;
+  const std::function<void()> on_call_;
   LockContext context_;
+  ViewPtr view_;
   const KeySpace keys_;
   const std::shared_ptr<LeaseEnd> lease_;
   const std::shared_ptr<Port> port_;

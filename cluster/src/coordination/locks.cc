@@ -16,7 +16,7 @@ using cluster::LockName;
 
 Status NoGrant() { return absl::FailedPreconditionError("the guard holds no lock"); }
 
-LockName NameOf(const std::string& name) { return {.text = name}; }
+LockName NameOf(const std::string& name, LockScope scope) { return {.text = name, .scope = scope}; }
 
 StatusOr<LockGuard> AcquirePermits(System& system, cluster::LockRequest::Terms terms, int permits,
                                    int capacity, const LockOptions& options) {
@@ -72,37 +72,39 @@ Status LockGuard::Release(Duration timeout) {
 // ---- ClusterLock
 
 StatusOr<LockGuard> ClusterLock::Acquire(const LockOptions& options) const {
-  return AcquireLock(*system_, {.name = NameOf(name_)}, options);
+  return AcquireLock(*system_, {.name = NameOf(name_, scope_)}, options);
 }
 
 StatusOr<LockGuard> ClusterLock::TryAcquire(const LockOptions& options) const {
-  return AcquireLock(*system_, {.name = NameOf(name_), .queues = false}, options);
+  return AcquireLock(*system_, {.name = NameOf(name_, scope_), .queues = false}, options);
 }
 
 StatusOr<LockGuard> ClusterLock::AcquireShared(const LockOptions& options) const {
-  return AcquireLock(*system_, {.name = NameOf(name_), .permits = 1}, options);
+  return AcquireLock(*system_, {.name = NameOf(name_, scope_), .permits = 1}, options);
 }
 
 StatusOr<LockGuard> ClusterLock::TryAcquireShared(const LockOptions& options) const {
-  return AcquireLock(*system_, {.name = NameOf(name_), .permits = 1, .queues = false}, options);
+  return AcquireLock(*system_, {.name = NameOf(name_, scope_), .permits = 1, .queues = false},
+                     options);
 }
 
 StatusOr<LockInfo> ClusterLock::Query(Duration timeout) const {
-  auto state = cluster::ReadLock(NameOf(name_), cluster::PatienceOf(*system_, timeout));
+  auto state = cluster::ReadLock(NameOf(name_, scope_), cluster::PatienceOf(*system_, timeout));
   if (!state.ok()) return state.status();
   return std::move(state->info);
 }
 
 Status ClusterLock::Admit(FenceGate& gate, const FencingToken& token, Duration timeout) const {
   if (token.revision == 0 || token <= gate.highest) return gate.Admit(token);
-  const auto state = cluster::ReadLock(NameOf(name_), cluster::PatienceOf(*system_, timeout));
+  const auto state =
+      cluster::ReadLock(NameOf(name_, scope_), cluster::PatienceOf(*system_, timeout));
   if (!state.ok()) return state.status();
   const std::vector<LockHolder>& holders = state->info.holders;
   if (std::ranges::find(holders, token, &LockHolder::token) != holders.end()) {
     return gate.Admit(token);
   }
   const std::string what = "the token " + token.ToString();
-  return About("check", NameOf(name_),
+  return About("check", NameOf(name_, scope_),
                token > state->newest
                    ? absl::FailedPreconditionError(what + " has not been granted")
                    : WithReason(absl::AbortedError(what + " belongs to no present holder"),
@@ -112,16 +114,16 @@ Status ClusterLock::Admit(FenceGate& gate, const FencingToken& token, Duration t
 // ---- ClusterSemaphore
 
 StatusOr<LockGuard> ClusterSemaphore::Acquire(int permits, const LockOptions& options) const {
-  return AcquirePermits(*system_, {.name = NameOf(name_)}, permits, capacity_, options);
+  return AcquirePermits(*system_, {.name = NameOf(name_, scope_)}, permits, capacity_, options);
 }
 
 StatusOr<LockGuard> ClusterSemaphore::TryAcquire(int permits, const LockOptions& options) const {
-  return AcquirePermits(*system_, {.name = NameOf(name_), .queues = false}, permits, capacity_,
-                        options);
+  return AcquirePermits(*system_, {.name = NameOf(name_, scope_), .queues = false}, permits,
+                        capacity_, options);
 }
 
 StatusOr<LockInfo> ClusterSemaphore::Query(Duration timeout) const {
-  return ClusterLock(*system_, name_).Query(timeout);
+  return ClusterLock(*system_, name_, scope_).Query(timeout);
 }
 
 }  // namespace quern

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "coordination/lock_table.h"
+#include "coordination/node_locks.h"
 
 namespace quern::cluster {
 namespace {

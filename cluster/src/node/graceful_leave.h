@@ -22,7 +22,7 @@
 
 namespace quern::cluster {
 
-class LockTable;
+class NodeLocks;
 
 class GracefulLeave {
  public:
@@ -36,7 +36,7 @@ class GracefulLeave {
     NetworkSeat& seat;
     NodeGossip& gossip;
     Relocator& relocator;
-    LockTable& locks;
+    NodeLocks& locks;
   };
 
   // All references must outlive this object, but `membership`, `directory`, `relocator` and `locks` only

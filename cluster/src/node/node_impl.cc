@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "coordination/lock_table.h"
+#include "coordination/node_locks.h"
 #include "node/loss_signals.h"
 #include "node/member_list.h"
 #include "node/node_options.h"
@@ -79,7 +79,7 @@ Status NodeImpl::TakeSeat() {
       NetworkSeat::Take(system_, {.name = "node " + options_.node_id, .has_lease = true});
   if (!seat.ok()) return seat.status();
   seat_.emplace(*std::move(seat));
-  system_.Service<LockService>().Expect(options_.expected_members);
+  system_.Service<LockService>().Expect(options_.expected_members, options_.extension != nullptr);
   return absl::OkStatus();
 }
 
@@ -236,7 +236,7 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
 }
 
 void NodeImpl::StartLocks(const StoreIdentity& store) {
-  locks_ = std::make_unique<LockTable>(
+  locks_ = std::make_unique<NodeLocks>(
       system_.Service<LockService>(),
       LockNode{.cluster = options_.cluster_id,
                .name = options_.node_id,
@@ -249,8 +249,11 @@ void NodeImpl::StartLocks(const StoreIdentity& store) {
                .clock = *options_.clock,
                .random = *options_.random,
                .logger = *options_.logger,
-               .post = std::bind_front(&ScopedExecutor::Post, context_.scoped_io),
-               .fetch_view = [this](uint64_t at_least) { protocol_port_->FetchView(at_least); }});
+               .post = std::bind_front(&ScopedExecutor::Post, context_.scoped_io)},
+      [this](uint64_t at_least) { protocol_port_->FetchView(at_least); });
+  if (options_.extension == nullptr) return;
+  locks_->ShareWithOtherDatacenters(options_.datacenter,
+                                    global_.emplace(options_.extension->global_plane()));
 }
 
 Status NodeImpl::RunOnExecutor(Duration limit, std::function<void(Membership::Done)> work) {
@@ -447,9 +450,10 @@ void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::Sys
     return;
   }
   if (RemoteActors::Handles(body.type)) return actors_->OnMessage(from, body, reply);
+  if (from.role == remoting::NodeRole::kNode && NodeLocks::Handles(body.type))
+    return locks_->OnMessage(body, reply);
   if (!IsMember(from)) return OnOutsiderMessage(from, body, reply);
   if (Membership::Handles(body.type)) return membership_->OnMessage(from, body);
-  if (LockTable::Handles(body.type)) return locks_->OnMessage(body, reply);
   if (GrainDirectory::Handles(body.type))
     return directory_->OnMessage(from, std::move(body), std::move(reply));
   if (options_.extension != nullptr && options_.extension->OnMessage(from, body, reply)) return;

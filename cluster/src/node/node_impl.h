@@ -26,7 +26,7 @@
 
 namespace quern::cluster {
 
-class LockTable;
+class NodeLocks;
 
 class NodeImpl : public Node,
                  private Locator,
@@ -128,6 +128,7 @@ class NodeImpl : public Node,
   ViewPublisher views_{context_.process_id};
   ScopedControlPlane records_{*options_.records};  // callbacks of both planes post to the executor
   ScopedControlPlane leases_{*options_.leases};
+  std::optional<ScopedControlPlane> global_;  // in a datacenter
 
   // Executor only. The protocols and the network are destroyed there, before the other parts.
   NodeGossip gossip_;
@@ -139,7 +140,7 @@ class NodeImpl : public Node,
   std::unique_ptr<ProtocolPort> protocol_port_;
   std::unique_ptr<GrainDirectory> directory_;
   std::unique_ptr<Relocator> relocator_;
-  std::unique_ptr<LockTable> locks_;
+  std::unique_ptr<NodeLocks> locks_;
   std::unique_ptr<Membership> membership_;
   std::unique_ptr<GracefulLeave> leave_;
 };

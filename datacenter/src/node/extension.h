@@ -20,8 +20,8 @@ namespace quern::datacenter {
 
 class Extension final : public cluster::NodeExtension {
  public:
-  explicit Extension(std::string datacenter)
-      : datacenter_(std::move(datacenter)), messages_(datacenter_) {}
+  Extension(std::string datacenter, cluster::ControlPlane& global)
+      : datacenter_(std::move(datacenter)), global_(global), messages_(datacenter_) {}
 
   cluster::NodeInterior& node() { return *node_; }
   MessageTable& messages() { return messages_; }
@@ -45,6 +45,7 @@ class Extension final : public cluster::NodeExtension {
 
   // NodeExtension
   void Attach(cluster::NodeInterior& node) override { node_ = &node; }
+  cluster::ControlPlane& global_plane() override { return global_; }
   void Locate(const GrainId& id, const Epoch& stale, Time deadline,
               std::function<void(StatusOr<cluster::Location>)> done) override {
     if (closed_)
@@ -103,6 +104,7 @@ class Extension final : public cluster::NodeExtension {
   }
 
   const std::string datacenter_;
+  cluster::ControlPlane& global_;
   MessageTable messages_;
   cluster::NodeInterior* node_ = nullptr;
   const HomeFinder* finder_ = nullptr;

@@ -201,7 +201,7 @@ class NodeImpl : public Node {
 StatusOr<std::shared_ptr<Extension>> Prepare(System& system, NodeOptions& options) {
   if (Status valid = Validate(options); !valid.ok()) return valid;
   if (options.cluster.logger == nullptr) options.cluster.logger = &system.logger();
-  auto extension = std::make_shared<Extension>(options.cluster.datacenter);
+  auto extension = std::make_shared<Extension>(options.cluster.datacenter, *options.global);
   options.cluster.extension = extension;
   quern::internal::RequireHomeLeases(system);
   return extension;

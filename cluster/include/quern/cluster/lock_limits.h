@@ -40,6 +40,13 @@ inline constexpr Duration kLockLeaveGraceMax = std::chrono::seconds(10);
 // Elections that one node watches in the control plane. It only reads further ones.
 inline constexpr int kElectionWatchesMax = 16;
 
+// The sessions of other nodes that a node reads per second because they wait for global locks. The reads for
+// holders do not count.
+inline constexpr int kWaiterSessionReadsMax = 20;
+
+// A node that knows more sessions of other nodes forgets those that no lock has named lately.
+inline constexpr size_t kLockSessionsKept = 4'096;
+
 }  // namespace quern::cluster
 
 #endif  // QUERN_CLUSTER_LOCK_LIMITS_H_

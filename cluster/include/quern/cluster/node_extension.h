@@ -61,6 +61,9 @@ class NodeExtension : public Locator {
   // Called once, before the node joins.
   virtual void Attach(NodeInterior& node) = 0;
 
+  // Returns the control plane of all datacenters, which decides global locks. Any thread.
+  virtual ControlPlane& global_plane() = 0;
+
   // Act as the functions of DirectoryPort.
   virtual bool NeedsTerm(const GrainId& id) = 0;
   virtual void FindTerm(const GrainId& id, std::function<void(StatusOr<uint64_t>)> done) = 0;
