@@ -23,6 +23,7 @@ quern_cc_library(
     src/home/succession.cc
     src/node/node.cc
     src/node/node_options.cc
+    src/node/topic_port.cc
     src/registry/authorship.cc
     src/registry/labels.cc
     src/registry/record_author.cc

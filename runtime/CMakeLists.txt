@@ -28,6 +28,7 @@ quern_cc_library(
     include/quern/runtime/internal/schema_compounds.h
     include/quern/runtime/internal/schema_of.h
     include/quern/runtime/internal/struct_fields.h
+    include/quern/runtime/internal/topic_bridge.h
     include/quern/runtime/internal/wake_batch.h
     include/quern/runtime/internal/wire_name.h
     include/quern/runtime/log_levels.h

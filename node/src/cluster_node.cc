@@ -272,6 +272,7 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
   options.cluster.wire = options_.wire;
   options.cluster.gossip = internal::WithChannels(*system_, options_.gossip);
   options.global = global_.get();
+  options.topics = internal::TopicBridgeOf(*system_);
   options.home = options_.home;
   options.homes.mirror = home_states_.mirror();
   options.region = options_.region;

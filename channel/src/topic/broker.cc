@@ -1,6 +1,7 @@
 #include "topic/broker.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include <absl/strings/str_cat.h>
@@ -63,6 +64,19 @@ Status Broker::Check(const Publication& publication) {
   return Refusal(publication, Find(publication.topic, publication.type));
 }
 
+// Valid after Find() for this message.
+Route* Broker::ExporterOf(const Publication& publication) {
+  return publication.stays || links_.is_bridge() ? nullptr : routes_.exporter().route;
+}
+
+size_t Broker::Export(Publication publication, Route* exporter) {
+  if (exporter == nullptr && (publication.stays || !links_.is_bridge())) return 0;
+  publication.origin = origin_;
+  publication.number = published_;
+  publication.outbound = true;
+  return exporter != nullptr ? routes_.Push(*exporter, publication) : links_.Export(publication);
+}
+
 StatusOr<Published> Broker::TryPublish(const Publication& publication, bool force) {
   const absl::MutexLock lock(&mutex_);
   const Listeners listeners = Find(publication.topic, publication.type);
@@ -72,15 +86,20 @@ StatusOr<Published> Broker::TryPublish(const Publication& publication, bool forc
     return Error(absl::StatusCode::kResourceExhausted, publication.topic,
                  "the subscriber to " + Quote(full->interest().pattern) + " here is full");
   }
-  if (const Route* full = Routes::Blocker(elsewhere); full != nullptr && !force) {
+  Route* const exporter = ExporterOf(publication);
+  const Route* const full =
+      exporter != nullptr && exporter->blocks() ? exporter : Routes::Blocker(elsewhere);
+  if (full != nullptr && !force) {
     return Error(absl::StatusCode::kResourceExhausted, publication.topic,
                  "member " + Quote(full->node) + " is too far behind");
   }
   ++published_;
   if (const size_t others = here.other_types + elsewhere.other_types) totals_->other_type += others;
-  const Published published{.subscribers = subscribers_.Deliver(here, publication),
-                            .members = routes_.Push(elsewhere, publication)};
-  if (!elsewhere.listeners.empty() || subscribers_.interests_changed()) signals_->Poke();
+  const Published published{
+      .subscribers = subscribers_.Deliver(here, publication),
+      .members = routes_.Push(elsewhere, publication, exporter) + Export(publication, exporter)};
+  if (published.members > 0 || !elsewhere.listeners.empty() || subscribers_.interests_changed())
+    signals_->Poke();
   return published;
 }
 
@@ -131,8 +150,10 @@ Status Broker::AwaitSubscribers(std::string_view topic, std::string_view type, s
     const absl::MutexLock lock(&mutex_);
     const Listeners listeners = Find(topic, type);
     refusal = Refusal({.topic = topic, .type = type}, listeners);
-    found = std::ranges::count_if(listeners.elsewhere.listeners, &Route::live) +
-            (listeners.here.listeners.empty() ? 0 : 1);
+    found =
+        std::ranges::count_if(listeners.elsewhere.listeners, &Route::live) +
+        (listeners.here.listeners.empty() ? 0 : 1) +
+        (links_.is_bridge() ? links_.CountSubscribers(topic, type) : routes_.exporter().processes);
     return found >= count || !refusal.ok();
   });
   if (end == WaitEnd::kWoken) return refusal;
@@ -163,6 +184,7 @@ TopicStats Broker::Stats() {
   stats.published = published_;
   subscribers_.AddTo(&stats);
   routes_.AddTo(&stats);
+  links_.AddTo(context_.Now(), &stats);
   return stats;
 }
 
@@ -181,6 +203,7 @@ void Broker::Detach() {
   if (!std::exchange(attached_, false)) return;
   routes_.FailAll(context_.Now());
   subscribers_.Interrupt();
+  links_.Interrupt();
 }
 
 uint64_t Broker::NextAttachment() {
@@ -203,20 +226,36 @@ void Broker::OnMember(uint64_t attachment, const gossip::Member& member, Random&
   if (attachment != attachment_) return;
   if (member.state == gossip::MemberState::kFailed && inbound_.HasStreamFrom(member.id)) {
     subscribers_.Interrupt();
+    links_.Interrupt();
   }
   routes_.Update(member, random, context_.Now());
   if (!member.live()) routes_.Expire(context_.Now());
 }
 
 bool Broker::DeliverInbound(const Publication& publication) {
+  if (publication.interrupted) {
+    subscribers_.Interrupt();
+    return true;
+  }
   if (publication.topic.empty()) {
     subscribers_.LoseAnywhere(publication.lost);
+    if (publication.outbound) links_.Export(publication);
     return true;
   }
   const auto& audience = subscribers_.Find(publication.topic, publication.type);
   if (publication.lost == 0 && Subscribers::Blocker(audience) != nullptr) return false;
+  if (publication.outbound) links_.Export(publication);
+  Publication delivered = publication;
+  if (!publication.publisher.empty()) {
+    if (last_bridge_ != publication.node) {
+      if (!last_bridge_.empty()) subscribers_.Interrupt();
+      last_bridge_ = publication.node;
+    }
+    if (!foreign_order_.Admit(publication.origin, publication.number)) return true;
+    delivered.node = publication.publisher;
+  }
   if (audience.other_types > 0) totals_->other_type += audience.other_types;
-  subscribers_.Deliver(audience, publication);
+  subscribers_.Deliver(audience, delivered);
   return true;
 }
 
@@ -224,16 +263,20 @@ void Broker::OnPacket(uint64_t attachment, const gossip::MemberId& from,
                       channel::v1::TopicPacket& packet, std::vector<PacketTo>* out) {
   const absl::MutexLock lock(&mutex_);
   if (attachment != attachment_) return;
-  if (packet.has_ack()) {
-    const channel::v1::TopicAck& ack = packet.ack();
-    return routes_.OnAck(
-        from, {packet.stream(), packet.round(), ack.received(), ack.delivered(), ack.missing()},
-        context_.Now());
-  }
+  if (packet.has_ack()) return routes_.OnAck(from, AckIn(packet), context_.Now());
   out->push_back(inbound_.OnPacket(from, packet, [this](const Publication& publication) {
     mutex_.AssertHeld();
     return DeliverInbound(publication);
   }));
+}
+
+std::optional<std::vector<Interest>> Broker::TakeInterests(bool always) {
+  always |= std::exchange(announced_foreign_, links_.foreign_version()) != links_.foreign_version();
+  std::optional<std::vector<Interest>> interests = subscribers_.TakeInterests(always);
+  if (!interests.has_value()) return interests;
+  std::ranges::move(links_.ForeignInterests(), std::back_inserter(*interests));
+  std::ranges::sort(*interests);
+  return interests;
 }
 
 Broker::Work Broker::Serve(const Round& round) {
@@ -257,9 +300,92 @@ Broker::Work Broker::Serve(const Round& round) {
                  &work.packets);
     if (round.tick) routes_.Tick(round.node, now, &work.packets);
     if (round.tick || round.first) routes_.Expire(now);
-    work.interests = subscribers_.TakeInterests(round.first);
+    work.interests = TakeInterests(round.first);
     work.busy = routes_.busy();
     work.flushed = routes_.flushed();
+  }
+  signals_->changes().NotifyAll();
+  return work;
+}
+
+// ---- Other datacenters
+
+void Broker::OpenBridge(const internal::BridgeHost& host) {
+  const absl::MutexLock lock(&mutex_);
+  links_.Open(host);
+  if (origin_ == 0) origin_ = host.random.Next() | 1;
+}
+
+void Broker::CloseBridge() {
+  const absl::MutexLock lock(&mutex_);
+  links_.Close();
+}
+
+void Broker::SetLayout(const internal::BridgeLayout& layout) {
+  const absl::MutexLock lock(&mutex_);
+  links_.SetLayout(layout, context_.Now());
+}
+
+// A member that is too far behind loses the message, because a wait would hold up all others.
+bool Broker::Import(Publication publication) {
+  publication.outbound = false;
+  if (publication.value.size() > value_bytes_max_) {
+    publication = {.topic = publication.topic, .type = publication.type, .lost = 1};
+  }
+  if (publication.interrupted || publication.topic.empty()) {
+    routes_.NotifyAll(publication);
+    imports_.Push(publication);
+    return true;
+  }
+  const auto [here, elsewhere] = Find(publication.topic, publication.type);
+  routes_.Push(elsewhere, publication);
+  if (!here.listeners.empty()) imports_.Push(publication);
+  return true;
+}
+
+DatacenterLinks::Packets Broker::OnBridgePacket(const std::string& datacenter,
+                                                const std::string& from,
+                                                channel::v1::BridgePacket& packet) {
+  DatacenterLinks::Packets answers;
+  const absl::MutexLock lock(&mutex_);
+  SumInterests();
+  const auto import = [this](const Publication& publication) {
+    mutex_.AssertHeld();
+    return Import(publication);
+  };
+  links_.OnPacket(datacenter, from, packet, import, context_.Now(), &answers);
+  return answers;
+}
+
+void Broker::SumInterests() {
+  Reap();
+  const uint64_t version = subscribers_.interests_version() + routes_.version();
+  if (!links_.is_bridge() || std::exchange(summed_interests_, version) == version) return;
+  InterestSum sum;
+  for (const Interest& interest : subscribers_.interests()) sum.Add(interest);
+  routes_.AddInterests(&sum);
+  links_.SetInterests(sum.Announced());
+}
+
+Broker::BridgeWork Broker::ServeBridge(bool tick) {
+  BridgeWork work;
+  {
+    const absl::MutexLock lock(&mutex_);
+    signals_->BridgeServed();
+    SumInterests();
+    const Time now = context_.Now();
+    const auto import = [this](const Publication& publication) {
+      mutex_.AssertHeld();
+      return Import(publication);
+    };
+    if (tick) links_.Tick(import, now, &work.packets);
+    links_.Pump(now, &work.packets);
+    imports_.Pump(links_.node(), [this](const Publication& publication) {
+      mutex_.AssertHeld();
+      return DeliverInbound(publication);
+    });
+    work.busy = links_.busy() || !imports_.idle();
+    if (routes_.busy() || announced_foreign_ != links_.foreign_version()) signals_->PokeNetwork();
   }
   signals_->changes().NotifyAll();
   return work;

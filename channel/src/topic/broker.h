@@ -18,7 +18,10 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "topic/datacenter_links.h"
+#include "topic/foreign_order.h"
 #include "topic/in_streams.h"
+#include "topic/own_stream.h"
 #include "topic/routes.h"
 #include "topic/signals.h"
 #include "topic/subscribers.h"
@@ -72,6 +75,21 @@ class Broker {
   };
   Work Serve(const Round& round);
 
+  // ---- For the bridge to other datacenters
+
+  void OpenBridge(const internal::BridgeHost& host);
+  void CloseBridge();
+  void SetLayout(const internal::BridgeLayout& layout);
+  // Returns the answers. ServeBridge() has to follow.
+  DatacenterLinks::Packets OnBridgePacket(const std::string& datacenter, const std::string& from,
+                                          channel::v1::BridgePacket& packet);
+
+  struct BridgeWork {
+    DatacenterLinks::Packets packets;
+    bool busy = false;  // a tick has to follow
+  };
+  BridgeWork ServeBridge(bool tick);
+
  private:
   struct Listeners {
     const Audience<Subscribers::Listed>& here;
@@ -85,6 +103,12 @@ class Broker {
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   StatusOr<Published> TryPublish(const Publication& publication, bool force);
   bool DeliverInbound(const Publication& publication) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool Import(Publication publication) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  Route* ExporterOf(const Publication& publication) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  size_t Export(Publication publication, Route* exporter) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::optional<std::vector<Interest>> TakeInterests(bool always)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void SumInterests() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Detach() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const channel::WaitContext context_;
@@ -95,6 +119,14 @@ class Broker {
   Subscribers subscribers_ ABSL_GUARDED_BY(mutex_);
   Routes routes_ ABSL_GUARDED_BY(mutex_);
   InStreams inbound_ ABSL_GUARDED_BY(mutex_);
+  DatacenterLinks links_ ABSL_GUARDED_BY(mutex_);
+  OwnStream imports_ ABSL_GUARDED_BY(mutex_);
+  ForeignOrder foreign_order_ ABSL_GUARDED_BY(mutex_);
+  std::string last_bridge_ ABSL_GUARDED_BY(mutex_);  // from which the last foreign message came
+  uint64_t origin_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t announced_foreign_ ABSL_GUARDED_BY(mutex_) = 0;  // DatacenterLinks::foreign_version()
+  uint64_t summed_interests_ ABSL_GUARDED_BY(mutex_) =
+      0;  // the versions of subscribers_ and routes_
   uint64_t last_subscription_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t attachment_ ABSL_GUARDED_BY(mutex_) = 0;
   bool attached_ ABSL_GUARDED_BY(mutex_) = false;

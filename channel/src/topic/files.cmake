@@ -5,7 +5,9 @@ list(APPEND hdrs
      include/quern/channel/topic_stats.h
      include/quern/channel/topics.h)
 list(APPEND srcs
+     src/topic/bridge_network.cc
      src/topic/broker.cc
+     src/topic/datacenter_links.cc
      src/topic/in_streams.cc
      src/topic/interests.cc
      src/topic/log_reader.cc

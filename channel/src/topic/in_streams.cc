@@ -29,6 +29,7 @@ bool InStreams::IsValid(const TopicPacket& packet) {
          std::ranges::all_of(
              packet.entries(),
              [](const TopicEntry& entry) {
+               if (entry.publisher().size() > topic_limits::kPublisherBytesMax) return false;
                return (entry.topic().empty() && entry.lost() > 0) ||
                       ValidateTopic(entry.topic()).ok();
              });
@@ -88,7 +89,8 @@ bool InStreams::Drain(Stream& stream, Deliver deliver) {
   for (; !stream.held.empty(); stream.held.pop_front()) {
     const TopicEntry& entry = stream.held.front();
     if (!deliver({entry.topic(), entry.type(), entry.value(), entry.log_sequence(), entry.lost(),
-                  stream.node})) {
+                  stream.node, entry.origin(), entry.number(), entry.outbound(), entry.publisher(),
+                  entry.interrupted()})) {
       break;
     }
     stream.held_bytes -= CostOf(entry);

@@ -1,6 +1,8 @@
 #include "topic/interests.h"
 
+#include <algorithm>
 #include <charconv>
+#include <utility>
 
 #include "quern/channel/topic_limits.h"
 #include "quern/channel/topic_name.h"
@@ -16,18 +18,62 @@ Interest Widen(const Interest& interest) {
 
 size_t BytesOf(const Interest& interest) { return interest.pattern.size() + interest.type.size(); }
 
+// Removes a number and its colon from the beginning of `text`.
+std::optional<uint32_t> TakeNumber(std::string_view* text) {
+  uint32_t number = 0;
+  const auto [end, error] = std::from_chars(text->data(), text->data() + text->size(), number);
+  text->remove_prefix(static_cast<size_t>(end - text->data()));
+  if (error != std::errc() || !text->starts_with(':')) return std::nullopt;
+  text->remove_prefix(1);
+  return number;
+}
+
 }  // namespace
 
-std::string Interest::Encode() const { return std::to_string(type.size()) + ":" + type + pattern; }
+std::string Interest::Encode() const {
+  return (processes == 0 ? "" : "+" + std::to_string(processes) + ":") +
+         std::to_string(type.size()) + ":" + type + pattern;
+}
 
 std::optional<Interest> Interest::Decode(std::string_view text) {
-  size_t length = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), length);
-  text.remove_prefix(static_cast<size_t>(end - text.data()));
-  if (error != std::errc() || !text.starts_with(':') || length >= text.size()) return std::nullopt;
-  Interest interest{std::string(text.substr(1 + length)), std::string(text.substr(1, length))};
+  std::optional<uint32_t> processes = 0;
+  if (text.starts_with('+')) {
+    text.remove_prefix(1);
+    processes = TakeNumber(&text);
+  }
+  const std::optional<uint32_t> length = TakeNumber(&text);
+  if (!processes || !length || *length >= text.size()) return std::nullopt;
+  Interest interest{std::string(text.substr(*length)), std::string(text.substr(0, *length)),
+                    *processes};
   if (!ValidateTopicPattern(interest.pattern).ok()) return std::nullopt;
   return interest;
+}
+
+void InterestSum::Add(const Interest& interest) {
+  uint32_t& sum = processes_[{interest.pattern, interest.type}];
+  sum += std::min(std::max(interest.processes, 1u), UINT32_MAX - sum);
+}
+
+// Patterns that become one may belong to the same processes, so it gets the highest of their numbers.
+std::vector<Interest> InterestSum::Announced() const {
+  std::map<Interest, uint32_t> wide;
+  uint32_t most = 0;
+  for (const auto& [interest, processes] : processes_) {
+    uint32_t& widened = wide[Widen(interest)];
+    widened = std::max(widened, processes);
+    most = std::max(most, processes);
+  }
+  for (const auto* choice : {&processes_, &std::as_const(wide)}) {
+    if (choice->size() > topic_limits::kInterestsMax) continue;
+    std::vector<Interest> interests;
+    size_t bytes = 0;
+    for (const auto& [interest, processes] : *choice) {
+      interests.push_back({interest.pattern, interest.type, processes});
+      bytes += BytesOf(interest);
+    }
+    if (bytes <= topic_limits::kInterestBytesMax) return interests;
+  }
+  return {{.pattern = ">", .processes = most}};
 }
 
 bool OwnInterests::Counted::Add(const Interest& interest) {

@@ -7,6 +7,7 @@
 
 #include <compare>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -17,13 +18,28 @@ namespace quern::topic {
 
 struct Interest {
   // The value of a key in the metadata: the length of the type, a colon, the type and the pattern.
+  // With `processes`, it begins with a plus sign, that number and a colon; older members skip it then.
   std::string Encode() const;
   static std::optional<Interest> Decode(std::string_view text);
 
   std::string pattern;
-  std::string type{};  // empty: any
+  std::string type{};      // empty: any
+  uint32_t processes = 0;  // above 0: so many subscribe to it, and they are in another datacenter
 
   friend auto operator<=>(const Interest&, const Interest&) = default;
+};
+
+// The interests of several processes.
+class InterestSum {
+ public:
+  // An interest without `processes` counts as that of one.
+  void Add(const Interest& interest);
+
+  // Returns them in order and with their `processes`, or wider ones as OwnInterests::Announced() does.
+  std::vector<Interest> Announced() const;
+
+ private:
+  std::map<Interest, uint32_t> processes_;
 };
 
 // The interests of the subscriptions in this process.

@@ -20,7 +20,17 @@ Entry EncodeEntry(const Publication& publication) {
   entry.set_value(std::string(publication.value));
   entry.set_log_sequence(publication.log_sequence);
   entry.set_lost(publication.lost);
+  entry.set_origin(publication.origin);
+  entry.set_number(publication.number);
+  entry.set_outbound(publication.outbound);
+  if (!publication.publisher.empty()) entry.set_publisher(std::string(publication.publisher));
+  entry.set_interrupted(publication.interrupted);
   return std::make_shared<const std::string>(packet.SerializeAsString());
+}
+
+Ack AckIn(const channel::v1::TopicPacket& packet) {
+  const channel::v1::TopicAck& ack = packet.ack();
+  return {packet.stream(), packet.round(), ack.received(), ack.delivered(), ack.missing()};
 }
 
 void OutStream::Push(Entry entry) {
@@ -29,16 +39,20 @@ void OutStream::Push(Entry entry) {
 }
 
 void OutStream::Lose(const Publication& publication) {
-  std::pair<std::string, std::string> key(publication.topic, publication.type);
-  if (lost_.size() >= topic_limits::kLostTopicsMax && !lost_.contains(key)) key = {};
-  ++lost_[key];
+  decltype(lost_)::key_type key(publication.topic, publication.type, publication.outbound);
+  if (lost_.size() >= topic_limits::kLostTopicsMax && !lost_.contains(key))
+    key = {"", "", publication.outbound};
+  lost_[key] += publication.count();
 }
 
 void OutStream::PushNotices() {
   for (const auto& [key, count] : lost_) {
-    Append(EncodeEntry({.topic = key.first, .type = key.second, .lost = count}));
+    const auto& [topic, type, outbound] = key;
+    Append(EncodeEntry({.topic = topic, .type = type, .lost = count, .outbound = outbound}));
   }
   lost_.clear();
+  if (std::exchange(interrupted_, false))
+    Append(EncodeEntry({.topic = "quern", .interrupted = true}));
 }
 
 void OutStream::Append(Entry entry) {

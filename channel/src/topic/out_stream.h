@@ -14,10 +14,15 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "quern/channel/topic_limits.h"
 #include "topic/publication.h"
+
+namespace quern::channel::v1 {
+class TopicPacket;
+}
 
 namespace quern::topic {
 
@@ -34,17 +39,21 @@ struct Ack {
   bool missing = false;
 };
 
+Ack AckIn(const channel::v1::TopicPacket& packet);
+
 class OutStream {
  public:
   explicit OutStream(uint64_t id) : id_(id) {}
 
   bool full() const { return bytes_ >= topic_limits::kStreamBytesMax; }
-  bool idle() const { return entries_.empty() && lost_.empty(); }
+  bool idle() const { return entries_.empty() && lost_.empty() && !interrupted_; }
   size_t size() const { return entries_.size(); }
 
   // Appends an entry. The stream must not be full.
   void Push(Entry entry);
   void Lose(const Publication& publication);
+  // Notes that an unknown number of messages may be missing here.
+  void Interrupt() { interrupted_ = true; }
 
   // Returns the next packet, unless all are sent or the window is used up. `node` is the own name.
   std::optional<std::string> NextPacket(const std::string& node, size_t bytes_max);
@@ -64,7 +73,9 @@ class OutStream {
   uint64_t round_ = 0;
   size_t bytes_ = 0;
   size_t sent_bytes_ = 0;
-  std::map<std::pair<std::string, std::string>, uint64_t> lost_;  // by topic and type
+  // By topic, type and Publication::outbound.
+  std::map<std::tuple<std::string, std::string, bool>, uint64_t> lost_;
+  bool interrupted_ = false;
 };
 
 }  // namespace quern::topic

@@ -1,6 +1,7 @@
 #include "topic/routes.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "quern/gossip/internal/extension.h"
 
@@ -24,6 +25,7 @@ std::vector<Interest> InterestsOf(const gossip::Member& member) {
 }  // namespace
 
 void Routes::Update(const gossip::Member& member, Random& random, Time now) {
+  ++version_;
   auto found = routes_.find(member.id);
   if (!member.live()) {
     if (found == routes_.end()) return;
@@ -51,6 +53,7 @@ void Routes::Update(const gossip::Member& member, Random& random, Time now) {
 }
 
 void Routes::FailAll(Time now) {
+  ++version_;
   for (auto& [id, route] : routes_) {
     if (route.live()) route.quiet_since = now;
     route.state = MemberState::kFailed;
@@ -60,10 +63,14 @@ void Routes::FailAll(Time now) {
 
 const Audience<Route>& Routes::Find(std::string_view topic, std::string_view type) {
   audience_.Clear();
+  exporter_ = {};
   ++lookups_;
   index_.ForEachMatch(topic, [&](const Target& target) {
     const auto [route, interest] = target;
-    if (interest->type.empty() || interest->type == type) {
+    const bool fits = interest->type.empty() || interest->type == type;
+    if (interest->processes > 0) {
+      if (fits) Consider(*route, *interest);
+    } else if (fits) {
       if (std::exchange(route->matched, lookups_) != lookups_) audience_.listeners.push_back(route);
     } else if (route->live()) {
       ++audience_.other_types;
@@ -77,27 +84,65 @@ const Audience<Route>& Routes::Find(std::string_view topic, std::string_view typ
 
 const Route* Routes::Blocker(const Audience<Route>& audience) {
   for (const Route* route : audience.listeners) {
-    if (route->stream.full() && route->reachable()) return route;
+    if (route->blocks()) return route;
   }
   return nullptr;
 }
 
-size_t Routes::Push(const Audience<Route>& audience, const Publication& publication) {
+// Two members announce foreign interests while the role of the bridge moves, and only one gets the message.
+void Routes::Consider(Route& route, const Interest& foreign) {
+  const auto rank = [](const Route& one) {
+    return std::tuple(one.reachable(), one.live(), one.id);
+  };
+  if (exporter_.route == nullptr || rank(route) > rank(*exporter_.route)) exporter_ = {&route};
+  if (exporter_.route != &route || !route.live()) return;
+  exporter_.processes = std::max<size_t>(exporter_.processes, foreign.processes);
+}
+
+// `entry` is encoded at its first use.
+bool Routes::Queue(Route& route, const Publication& publication, Entry* entry) {
+  if (route.live() && route.stream.idle()) busy_[route.id] = &route;
+  if (!route.live() || route.stream.full()) {
+    route.stream.Lose(publication);
+    if (publication.lost > 0) return false;  // another member has counted them
+    ++route.dropped;
+    ++dropped_;
+    return false;
+  }
+  if (*entry == nullptr) *entry = EncodeEntry(publication);
+  route.stream.Push(*entry);
+  return true;
+}
+
+size_t Routes::Push(const Audience<Route>& audience, const Publication& publication,
+                    const Route* except) {
   Entry entry;
   size_t queued = 0;
   for (Route* route : audience.listeners) {
-    if (route->live() && route->stream.idle()) busy_[route->id] = route;
-    if (!route->live() || route->stream.full()) {
-      route->stream.Lose(publication);
-      ++route->dropped;
-      ++dropped_;
-      continue;
-    }
-    if (entry == nullptr) entry = EncodeEntry(publication);
-    route->stream.Push(entry);
-    ++queued;
+    if (route != except && Queue(*route, publication, &entry)) ++queued;
   }
   return queued;
+}
+
+size_t Routes::Push(Route& route, const Publication& publication) {
+  Entry entry;
+  return Queue(route, publication, &entry) ? 1 : 0;
+}
+
+void Routes::NotifyAll(const Publication& notice) {
+  for (auto& [id, route] : routes_) {
+    if (route.interests.empty()) continue;
+    notice.interrupted ? route.stream.Interrupt() : route.stream.Lose(notice);
+    if (route.live()) busy_[id] = &route;
+  }
+}
+
+void Routes::AddInterests(InterestSum* sum) const {
+  for (const auto& [id, route] : routes_) {
+    for (const Interest& interest : route.interests) {
+      if (route.live() && interest.processes == 0) sum->Add(interest);
+    }
+  }
 }
 
 void Routes::OnAck(const gossip::MemberId& from, const Ack& ack, Time now) {

@@ -29,6 +29,7 @@ struct Route {
 
   // Publishers wait for the full stream of a reachable member; for another one, they drop.
   bool reachable() const { return state == gossip::MemberState::kAlive && !silent; }
+  bool blocks() const { return stream.full() && reachable(); }
   bool live() const { return state <= gossip::MemberState::kSuspect; }
 
   const gossip::MemberId id;
@@ -42,6 +43,12 @@ struct Route {
   uint64_t matched = 0;  // the last lookup that has found it
 };
 
+// The member that takes a message to its subscribers in other datacenters.
+struct Exporter {
+  Route* route = nullptr;  // null: none is known there
+  size_t processes = 0;    // that subscribe there, at least
+};
+
 class Routes {
  public:
   // Adds or updates a member, or removes one that has left. `random` names a new stream.
@@ -51,10 +58,20 @@ class Routes {
 
   // Returns the members that want a message. The result is valid until the next call.
   const Audience<Route>& Find(std::string_view topic, std::string_view type);
+  // Returns the exporter for the message of the last Find().
+  const Exporter& exporter() const { return exporter_; }
   // Returns a member of the audience for which a publisher has to wait, or null.
   static const Route* Blocker(const Audience<Route>& audience);
   // Queues a message or counts it as lost. Returns for how many members it was queued.
-  size_t Push(const Audience<Route>& audience, const Publication& publication);
+  size_t Push(const Audience<Route>& audience, const Publication& publication,
+              const Route* except = nullptr);
+  size_t Push(Route& route, const Publication& publication);
+  // Gives an interruption, or a notice without a topic, to all members.
+  void NotifyAll(const Publication& notice);
+
+  // Adds the interests of the live members themselves. version() rises when they may have changed.
+  void AddInterests(InterestSum* sum) const;
+  uint64_t version() const { return version_; }
 
   void OnAck(const gossip::MemberId& from, const Ack& ack, Time now);
 
@@ -73,6 +90,8 @@ class Routes {
  private:
   using Target = std::pair<Route*, const Interest*>;
 
+  void Consider(Route& route, const Interest& foreign);
+  bool Queue(Route& route, const Publication& publication, Entry* entry);
   void SetInterests(Route& route, std::vector<Interest> interests);
   void Remove(Route& route);
 
@@ -80,6 +99,8 @@ class Routes {
   std::map<gossip::MemberId, Route*> busy_;  // live, with a stream that is not idle
   PatternIndex<Target> index_;
   Audience<Route> audience_;
+  Exporter exporter_;
+  uint64_t version_ = 0;
   uint64_t lookups_ = 0;
   uint64_t dropped_ = 0;
   uint64_t resent_ = 0;

@@ -43,29 +43,45 @@ class Signals {
   }
 
   // Sets the function that posts work to the network's executor, or removes it with null.
-  void SetNetwork(std::function<void()> post) {
-    const absl::MutexLock lock(&mutex_);
-    post_.swap(post);
-    poked_ = false;
-  }
+  void SetNetwork(std::function<void()> post) { Set(network_, std::move(post)); }
+  // The same for the bridge to other datacenters.
+  void SetBridge(std::function<void()> post) { Set(bridge_, std::move(post)); }
 
-  // Calls that function, unless an earlier call has not been served yet.
+  // Calls these functions, unless an earlier call has not been served yet.
   void Poke() {
-    if (poked_.exchange(true)) return;
-    const absl::MutexLock lock(&mutex_);
-    if (post_ != nullptr) post_();
+    Poke(network_);
+    Poke(bridge_);
   }
+  void PokeNetwork() { Poke(network_); }
 
-  // Allows the next Poke(). The network calls it before it looks for work.
-  void Served() { poked_ = false; }
+  // Allow the next Poke(). The network and the bridge call them before they look for work.
+  void Served() { network_.poked = false; }
+  void BridgeServed() { bridge_.poked = false; }
 
  private:
+  struct Server {
+    std::atomic<bool> poked{false};
+    std::function<void()> post;  // guarded by mutex_
+  };
+
+  void Set(Server& server, std::function<void()> post) {
+    const absl::MutexLock lock(&mutex_);
+    server.post.swap(post);
+    server.poked = false;
+  }
+
+  void Poke(Server& server) {
+    if (server.poked || server.poked.exchange(true)) return;
+    const absl::MutexLock lock(&mutex_);
+    if (server.post != nullptr) server.post();
+  }
+
   channel::EventCount changes_;
   std::atomic<bool> any_woken_{false};
-  std::atomic<bool> poked_{false};
   absl::Mutex mutex_;
   std::set<uint64_t> woken_ ABSL_GUARDED_BY(mutex_);
-  std::function<void()> post_ ABSL_GUARDED_BY(mutex_);
+  Server network_;
+  Server bridge_;
 };
 
 }  // namespace quern::topic

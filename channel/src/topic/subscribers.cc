@@ -7,7 +7,7 @@ namespace quern::topic {
 void Subscribers::Add(uint64_t id, std::unique_ptr<Subscription> subscription) {
   Listed& listed = all_[id] = {id, std::move(subscription), interruptions_};
   index_.Add(listed.subscription->interest().pattern, &listed);
-  interests_changed_ |= interests_.Add(listed.subscription->interest());
+  NoteInterests(interests_.Add(listed.subscription->interest()));
 }
 
 void Subscribers::RemoveIfEnded(uint64_t id) {
@@ -15,7 +15,7 @@ void Subscribers::RemoveIfEnded(uint64_t id) {
   if (found == all_.end() || !found->second.subscription->ended()) return;
   const Interest& interest = found->second.subscription->interest();
   index_.Remove(interest.pattern, &found->second);
-  interests_changed_ |= interests_.Remove(interest);
+  NoteInterests(interests_.Remove(interest));
   all_.erase(found);
 }
 
@@ -23,6 +23,7 @@ void Subscribers::EndAll(const CloseReason& reason) {
   for (auto& [id, listed] : all_) listed.subscription->End(reason);
   index_ = {};
   interests_ = {};
+  ++interests_version_;
   all_.clear();
 }
 

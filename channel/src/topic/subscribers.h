@@ -49,15 +49,23 @@ class Subscribers {
 
   // Returns the interests if they may have changed since the last call, or if `always`.
   std::optional<std::vector<Interest>> TakeInterests(bool always);
+  std::vector<Interest> interests() const { return interests_.Announced(); }
+  uint64_t interests_version() const { return interests_version_; }  // rises when they may change
   bool interests_changed() const { return interests_changed_; }
 
   void AddTo(TopicStats* stats) const;
 
  private:
+  void NoteInterests(bool changed) {
+    interests_changed_ |= changed;
+    interests_version_ += changed ? 1 : 0;
+  }
+
   std::map<uint64_t, Listed> all_;
   PatternIndex<Listed*> index_;
   OwnInterests interests_;
   bool interests_changed_ = false;
+  uint64_t interests_version_ = 0;
   Audience<Listed> audience_;
   uint64_t interruptions_ = 0;
 };

@@ -43,7 +43,12 @@ bool TopicNetwork::Serve(bool tick) {
       port_->Report("no room for topics in the metadata",
                     "the member now asks for all messages; make its own metadata smaller",
                     std::string(announced.message()));
-      Announce({{.pattern = ">"}}).IgnoreError();
+      std::vector<Interest> widest{{.pattern = ">"}};
+      if (std::ranges::any_of(*work.interests,
+                              [](const Interest& one) { return one.processes > 0; })) {
+        widest.push_back({.pattern = ">", .processes = 1});
+      }
+      Announce(widest).IgnoreError();
     }
     port_->FlushMetadata();
   }

@@ -7,6 +7,7 @@
 
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/gossip/gossip.h"
+#include "topic/bridge_network.h"
 #include "topic/broker.h"
 #include "topic/topic_log.h"
 #include "topic/topic_network.h"
@@ -84,6 +85,10 @@ void Topics::Detach() {
   state_->Unlink();
 }
 
+std::unique_ptr<internal::TopicBridge> Topics::OpenBridge(internal::BridgeHost host) {
+  return std::make_unique<topic::BridgeNetwork>(state_->broker, std::move(host));
+}
+
 Status Topics::SetDurableStore(std::shared_ptr<DurableStore> store, LogSpec log) {
   if (store == nullptr) return absl::InvalidArgumentError("topics: the durable store is null");
   if (Status valid = durable::CheckLog(log); !valid.ok()) {
@@ -106,6 +111,7 @@ StatusOr<Published> Topics::PublishBytes(std::string_view topic, std::string_vie
   if (Status valid = CheckTypeName(topic, type); !valid.ok()) return valid;
   topic::Broker& broker = *state_->broker;
   topic::Publication publication{.topic = topic, .type = type, .value = bytes};
+  publication.stays = options.this_datacenter_only;
   if (!options.durable) {
     if (!options.id.empty()) return Refuse(topic, "only a durable message can have an id");
     return broker.Publish(publication, options.timeout, /*always=*/false);

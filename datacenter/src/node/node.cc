@@ -6,6 +6,7 @@
 #include "node/extension.h"
 #include "node/node_options.h"
 #include "node/node_port.h"
+#include "node/topic_port.h"
 #include "quern/cluster/delete_in_process.h"
 #include "quern/cluster/run_and_wait.h"
 #include "quern/cluster/scoped_control_plane.h"
@@ -46,6 +47,7 @@ class NodeImpl : public Node {
     // The executor of a cluster::Node is its I/O thread.
     static_cast<remoting::AsioIo&>(cluster_->executor()).Run([this] {
       extension_->Close();
+      topics_.reset();
       executor_->Stop();
       router_.Stop();
       registry_.Yield();
@@ -78,6 +80,9 @@ class NodeImpl : public Node {
     inspector_.emplace(*finder_, *homes_, registry_, router_.gateways(), extension_->node());
     extension_->Connect(*inspector_, router_.gateways(), registry_);
     port_.ReportHomes(homes_->context(), extension_->node().home_observer());
+    if (options_.topics)
+      topics_.emplace(options_.topics, cluster_->network(), extension_->messages(), *executor_,
+                      *node.random);
     registry_.Start();
     router_.scopes().OnView(cluster_->view());
     cluster_->ObserveViews([this](const cluster::ViewInfo& view) { OnView(view); });
@@ -151,6 +156,7 @@ class NodeImpl : public Node {
     router_.scopes().OnView(view);
     homes_->OnView(view);
     repair_->OnView();
+    if (topics_) topics_->OnView(view);
     WriteRecord(view);
   }
 
@@ -160,6 +166,7 @@ class NodeImpl : public Node {
     router_.scopes().OnDatacenters(registry_.All());
     locator_->OnDatacenters();
     homes_->OnDatacenters();
+    if (topics_) topics_->OnDatacenters(registry_.All());
   }
 
   // Updates the record after a change of the view. Only the coordinator writes it. Executor only.
@@ -195,6 +202,7 @@ class NodeImpl : public Node {
   std::optional<HomeFinder> finder_;
   std::optional<HomeLocator> locator_;
   std::optional<GrainInspector> inspector_;
+  std::optional<TopicPort> topics_;
 };
 
 // Completes the options for the cluster's node, and returns the extension that they now name.

@@ -28,6 +28,11 @@ cluster::NodeGossipOptions WithChannels(System& system, cluster::NodeGossipOptio
   return options;
 }
 
+TopicBridge::Factory TopicBridgeOf(System& system) {
+  return
+      [&topics = system.topics()](BridgeHost host) { return topics.OpenBridge(std::move(host)); };
+}
+
 void FinishChannelWork(System& system) { system.Service<SystemChannels>().FinishFeeds(); }
 
 }  // namespace quern::internal

@@ -7,6 +7,7 @@
 
 #include "quern/channel/durable_store.h"
 #include "quern/cluster/node_gossip_options.h"
+#include "quern/runtime/internal/topic_bridge.h"
 #include "quern/runtime/system.h"
 
 namespace quern::internal {
@@ -16,6 +17,9 @@ void UseDurableStore(System& system, const StatusOr<std::shared_ptr<DurableStore
 
 // Returns `options` with an on_start that first attaches both to the Gossip.
 cluster::NodeGossipOptions WithChannels(System& system, cluster::NodeGossipOptions options);
+
+// Returns the function that joins the topics to those of other datacenters.
+TopicBridge::Factory TopicBridgeOf(System& system);
 
 // Lets the handlers of channel values finish, which may need the cluster. Blocks the thread.
 void FinishChannelWork(System& system);

@@ -40,6 +40,14 @@ inline constexpr Duration kSilenceMax = std::chrono::seconds(3);
 inline constexpr Duration kStreamRetention = std::chrono::minutes(10);
 inline constexpr size_t kInboundStreamsMax = 16'384;  // the one that was idle longest is forgotten
 
+// The bridges of two datacenters greet each other at this interval while one of them has subscribers. After
+// kDatacenterSilenceMax without an answer, the subscribers count an interruption.
+inline constexpr Duration kGreetingInterval = std::chrono::seconds(1);
+inline constexpr Duration kDatacenterSilenceMax = std::chrono::seconds(10);
+inline constexpr size_t kPublisherBytesMax = 256;  // of "datacenter/node"; a longer name is cut
+// A hub knows the last message of at least so many publishers in other datacenters, to drop duplicates.
+inline constexpr size_t kForeignPublishersMin = 16'384;
+
 // Detach() waits this long for acknowledgements.
 inline constexpr Duration kDetachWait = std::chrono::seconds(2);
 

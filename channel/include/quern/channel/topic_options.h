@@ -50,12 +50,13 @@ struct PublishOptions {
   Duration timeout = std::chrono::seconds(5);  // for room, and for the store
   bool durable = false;                        // stores the message in the log first
   std::string_view id{};  // durable only: a message that repeats it within two minutes is dropped
+  bool this_datacenter_only = false;  // subscribers in other datacenters do not get it
 };
 
 // The result of a Publish().
 struct Published {
   size_t subscribers = 0;  // in this process, without the durable ones
-  size_t members = 0;      // other processes to which it is on its way
+  size_t members = 0;      // other processes to which it is on its way, bridges included
   uint64_t sequence = 0;   // in the log; 0 unless it is durable
   bool duplicate = false;  // the log had its id already
 };
@@ -63,13 +64,16 @@ struct Published {
 // The facts that come with a message.
 struct TopicHeader {
   std::string topic{};
-  std::string node{};     // the publisher's member; empty for this process, and from the log
-  uint64_t sequence = 0;  // in the log; 0 unless it is durable
+  // The publisher's member, as "datacenter/member" if it is in another datacenter. It is empty for this
+  // process, and from the log.
+  std::string node{};
+  uint64_t sequence = 0;  // in the log of this datacenter; 0 unless it is durable
   // Messages that this subscription has lost so far. From the log, it counts the messages of all
   // topics that were removed before the subscription had come to them.
   uint64_t lost = 0;
   // How often messages may have been lost that cannot be counted: a member that had published to
-  // this process has failed, or this process has lost its place in the cluster.
+  // this process has failed, this process has lost its place in the cluster, or the way from another
+  // datacenter has changed or has been silent.
   uint64_t interruptions = 0;
 };
 

@@ -26,7 +26,7 @@ struct TopicStats {
     std::string trouble{};  // why a durable subscription cannot read at present
   };
 
-  // Another member that subscribes.
+  // Another member that subscribes. A bridge also lists other datacenters, as "name/".
   struct Member {
     std::string node{};
     std::vector<std::string> patterns{};
@@ -46,7 +46,7 @@ struct TopicStats {
   uint64_t delivered = 0;    // into the buffers of subscriptions here
   uint64_t lost = 0;         // by subscriptions here
   uint64_t other_type = 0;   // not given to a subscription whose pattern matches but not its type
-  uint64_t dropped = 0;      // for members that were not reachable
+  uint64_t dropped = 0;      // for members that were not reachable, or datacenters too far behind
   uint64_t resent = 0;       // to members, after a connection had lost them
   uint64_t unconfirmed = 0;  // on their way to a member that is gone for good
 };

@@ -11,7 +11,7 @@
 //   std::cout << message.topic << ": " << message.value.cents << "\n";
 //
 // A hub has no thread, and sends nothing to a member without a matching subscription. A System has
-// one in topics() (system_topics.h).
+// one in topics() (system_topics.h). That of a ClusterNode also reaches all other datacenters.
 //
 // Thread-safe. "Waits" means that a call suspends the handler of an actor, and blocks a plain thread.
 // Such calls fail with CANCELLED if the actor is asked to stop. After Stop(), calls fail with
@@ -37,6 +37,11 @@
 
 namespace quern {
 
+namespace internal {
+struct BridgeHost;
+class TopicBridge;
+}  // namespace internal
+
 // The receiving end of a subscription. It works in Select() as that of any channel does. The
 // subscription ends when its last copy is closed or destroyed.
 template <typename T>
@@ -60,6 +65,9 @@ class Topics {
 
   // Leaves the cluster. Waits up to kDetachWait for what is on its way.
   void Detach();
+
+  // For the node of a datacenter (runtime/internal/topic_bridge.h). A hub has one bridge at a time.
+  std::unique_ptr<internal::TopicBridge> OpenBridge(internal::BridgeHost host);
 
   // Sets the store of durable messages. All hubs of a cluster should name the same log. Never waits.
   //   INVALID_ARGUMENT     The store is null, or the log's name or limits are invalid.
@@ -105,7 +113,8 @@ class Topics {
   }
 
   // Waits until `count` processes, this one included, are known to subscribe to a topic with type T.
-  // Durable subscriptions do not count.
+  // Durable subscriptions do not count. In other datacenters, only those with the most common matching
+  // pattern count.
   //   DEADLINE_EXCEEDED  There are fewer.
   template <channel::CanTravel T>
   Status WaitForSubscribers(std::string_view topic, size_t count = 1,
@@ -113,7 +122,8 @@ class Topics {
     return AwaitSubscribers(topic, topic::TypeNameOf<T>(), count, timeout);
   }
 
-  // Waits until the subscribers on all reachable members have what was published.
+  // Waits until the subscribers on all reachable members have what was published. It does not wait
+  // for other datacenters.
   //   DEADLINE_EXCEEDED  Some do not have it yet.
   Status Flush(Duration timeout = Duration::max());
 

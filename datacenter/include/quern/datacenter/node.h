@@ -33,6 +33,7 @@
 #include "quern/datacenter/homes.h"
 #include "quern/datacenter/registry.h"
 #include "quern/runtime/grain_id.h"
+#include "quern/runtime/internal/topic_bridge.h"
 
 namespace quern::datacenter {
 
@@ -48,6 +49,7 @@ struct NodeOptions {
   std::string zone;
   std::vector<std::string> labels{};  // "key=value", for DatacenterChoice::labels
   HomeOptions homes{};
+  internal::TopicBridge::Factory topics{};  // empty: topics stay in this datacenter
 };
 
 class Node {

@@ -1,0 +1,58 @@
+#include "topic/bridge_network.h"
+
+#include <utility>
+
+namespace quern::topic {
+
+BridgeNetwork::BridgeNetwork(std::shared_ptr<Broker> broker, internal::BridgeHost host)
+    : broker_(std::move(broker)), host_(std::move(host)) {
+  broker_->OpenBridge(host_);
+}
+
+BridgeNetwork::~BridgeNetwork() {
+  broker_->signals().SetBridge(nullptr);
+  broker_->CloseBridge();
+  broker_->signals().PokeNetwork();
+}
+
+// Only the bridge itself has work when its hub has news.
+void BridgeNetwork::SetLayout(const internal::BridgeLayout& layout) {
+  std::function<void()> post;
+  if (layout.bridge == host_.address) {
+    post = [&executor = host_.executor, serve = ServeLater(/*tick=*/false)] {
+      executor.Post(serve);
+    };
+  }
+  broker_->signals().SetBridge(std::move(post));
+  broker_->SetLayout(layout);
+  Serve(/*tick=*/false);
+}
+
+void BridgeNetwork::OnPacket(const std::string& datacenter, const std::string& address,
+                             std::string_view bytes) {
+  channel::v1::BridgePacket packet;
+  if (!packet.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return;
+  Send(broker_->OnBridgePacket(datacenter, address, packet));
+  Serve(/*tick=*/false);
+}
+
+Executor::Closure BridgeNetwork::ServeLater(bool tick) {
+  return [this, tick, alive = std::weak_ptr(alive_)] {
+    if (!alive.expired()) Serve(tick);
+  };
+}
+
+void BridgeNetwork::Serve(bool tick) {
+  if (tick) ticking_ = false;
+  Broker::BridgeWork work = broker_->ServeBridge(tick);
+  Send(std::move(work.packets));
+  if (work.busy && !std::exchange(ticking_, true)) {
+    host_.executor.PostAfter(topic_limits::kProbeInterval, ServeLater(/*tick=*/true));
+  }
+}
+
+void BridgeNetwork::Send(DatacenterLinks::Packets packets) const {
+  for (BridgePacketTo& packet : packets) host_.send(packet.address, std::move(packet.bytes));
+}
+
+}  // namespace quern::topic
