@@ -42,6 +42,7 @@ quern_cc_library(
     src/local/health.cc
     src/local/node_metrics.cc
     src/local/timeline.cc
+    src/methods/datacenters.cc
     src/methods/handlers.cc
     src/methods/history.cc
     src/methods/listings.cc

@@ -33,6 +33,7 @@ quern_cc_library(
     include/quern/cluster_member.h
     include/quern/cluster_node.h
     include/quern/config.h
+    include/quern/datacenters.h
   SRCS
     src/cluster_client.cc
     src/cluster_node.cc
@@ -43,6 +44,8 @@ quern_cc_library(
     src/control_plane/server_source.cc
     src/membership/membership_keeper.cc
     src/operation/admin_host.cc
+    src/operation/datacenter_map.cc
+    src/operation/node_datacenters.cc
     src/options/address_option.cc
     src/options/byte_size.cc
     src/options/config_file.cc

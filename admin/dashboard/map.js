@@ -38,7 +38,7 @@ function connection({ name: datacenter, nodes, round_trip_ms: roundTripMs }) {
     h('span', null, isCut ? 'no answer' : duration(roundTripMs)));
 }
 
-function box(page, answer, { name: datacenter, region, zone, state, nodes, silent }) {
+function box(page, answer, { name: datacenter, region, zone, state, drained, homes = [], labels = [], nodes, silent }) {
   const short = (node) => (datacenter ? node.slice(datacenter.length + 1) : node);
   const sum = (counter) => nodes.reduce((total, node) => total + node.counts[counter], 0);
   const tiles = [
@@ -48,9 +48,18 @@ function box(page, answer, { name: datacenter, region, zone, state, nodes, silen
   ];
   return h('section.card.datacenter', { 'key': datacenter, 'aria-label': datacenter || answer.cluster },
     h('header', null,
-      h('h2', null, datacenter || answer.cluster, ' ', state && badge(state, toneOfState(state))),
-      muted([region, zone, countOf(nodes.length, 'node'), countOf(sum('grains'), 'grain')].filter(Boolean).join(' · '))),
-    h('div.nodes', null, tiles.sort(([a], [b]) => byName(a, b)).map(([, one]) => one)));
+      h('h2', null, datacenter || answer.cluster, ' ', state && badge(drained && state === 'draining' && homes.length === 0 ? 'drained' : state, toneOfState(state))),
+      muted([region, zone, ...labels, countOf(nodes.length, 'node'), countOf(sum('grains'), 'grain')].filter(Boolean).join(' · '))),
+    h('div.nodes', null, tiles.sort(([a], [b]) => byName(a, b)).map(([, one]) => one)),
+    datacenter && homesOf(answer, datacenter));
+}
+
+function homesOf(answer, datacenter) {
+  const held = answer.homes.filter((home) => home.holder === datacenter);
+  const toneOf = (home) => (!home.served ? 'bad' : home.moving || home.name !== datacenter ? 'warn' : 'good');
+  const noteOf = (home) => (!home.served ? ', not served' : home.moving ? ', moving' : '');
+  return h('footer.homes', { title: 'A home is a set of grains that fail over together' },
+    muted(held.length > 0 ? 'Homes' : 'No homes'), held.map((home) => badge(home.name + noteOf(home), toneOf(home))));
 }
 
 function tile(page, answer, node, title) {

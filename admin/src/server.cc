@@ -29,7 +29,18 @@ Status ListenLocally(HttpServer& http, const std::string& cluster) {
   return listens;
 }
 
+Status NotOffered() {
+  return absl::UnimplementedError("the program of this node does not change datacenters");
+}
+
 }  // namespace
+
+Status Host::BeginDatacenterDrain(const std::string&, const std::string&) { return NotOffered(); }
+Status Host::AwaitDatacenterDrain(const std::string&, Duration) { return NotOffered(); }
+Status Host::UndrainDatacenter(const std::string&) { return NotOffered(); }
+Status Host::LabelDatacenter(const std::string&, const std::vector<std::string>&) {
+  return NotOffered();
+}
 
 class Server::Impl {
  public:

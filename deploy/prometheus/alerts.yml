@@ -62,6 +62,14 @@ groups:
           summary: "{{ $labels.job }} cannot call the datacenter {{ $labels.name }}"
           advice: "Unless it was drained on purpose, check its nodes and the global control plane: quern members"
 
+      - alert: QuernHomeUnserved
+        expr: max by (job, name) (quern_home_served) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No live datacenter of {{ $labels.job }} holds the home {{ $labels.name }}"
+          advice: "Start its holder, or fail over with quern drain dc. See: quern datacenters"
+
   - name: quern-handlers
     rules:
       - alert: QuernWorkerHeld

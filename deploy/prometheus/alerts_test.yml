@@ -114,6 +114,20 @@ tests:
               summary: "quern-shop cannot call the datacenter eu-west"
               advice: "Unless it was drained on purpose, check its nodes and the global control plane: quern members"
 
+  # A failover that succeeds does not count.
+  - interval: 1m
+    input_series:
+      - {series: 'quern_home_served{job="quern-shop", instance="a", name="eu-west"}', values: 1 0 1 1 0x5}
+    alert_rule_test:
+      - {alertname: QuernHomeUnserved, eval_time: 2m}
+      - alertname: QuernHomeUnserved
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quern-shop, name: eu-west}
+            exp_annotations:
+              summary: "No live datacenter of quern-shop holds the home eu-west"
+              advice: "Start its holder, or fail over with quern drain dc. See: quern datacenters"
+
   # One slow handler does not count.
   - interval: 1m
     input_series:

@@ -99,6 +99,7 @@ class ClusterNode::Impl {
 
   System& system() { return *system_; }
   MembershipKeeper& membership() const { return *membership_; }
+  Datacenters& datacenters() { return admin_host_->datacenters(); }
   internal::NodeWire& wire() { return wire_; }
   const std::string& name() const { return options_.node; }
   const admin::Server& admin() const { return *admin_; }
@@ -347,6 +348,7 @@ Status ClusterNode::RunUntilSignal() { return impl_->RunUntilSignal(); }
 Status ClusterNode::Stop() { return impl_->Stop(); }
 Status ClusterNode::Drain(Duration timeout) { return impl_->membership().Drain(timeout); }
 Status ClusterNode::Undrain() { return impl_->membership().Undrain(); }
+Datacenters& ClusterNode::datacenters() { return impl_->datacenters(); }
 System& ClusterNode::system() { return impl_->system(); }
 std::string ClusterNode::admin_address() const { return impl_->admin().address(); }
 const std::string& ClusterNode::name() const { return impl_->name(); }

@@ -128,6 +128,7 @@ describe('The dashboard', () => {
         const tile = tab.getByRole('region', { name: datacenter }).locator('a.node', { hasText: name.split('/')[1] });
         assert.equal(number(await tile.locator('dt:text-is("Grains") + dd').innerText()), counts.grains);
       }
+      assert.deepEqual(await tab.locator('.homes .badge').allTextContents(), ['us-east', 'eu-west']);
       assert.match(await tab.locator('.connection').innerText(), /^[\d.]+ ms$/);
     });
     await tab.getByRole('region', { name: 'eu-west' }).getByRole('link', { name: 'node-2' }).click();

@@ -52,6 +52,17 @@ HttpResponse HealthResponse(const std::vector<HealthCheck>& checks) {
   return JsonResponse(health.ok() ? 200 : 503, health);
 }
 
+// `exclude` is the parameter that the health checks of Kubernetes' API server have for this.
+HttpResponse ReadyResponse(std::vector<HealthCheck> checks, const std::string& query) {
+  const auto parameters = ParseQuery(query);
+  if (!parameters.ok()) return HealthResponse(checks);
+  for (const auto& parameter : *parameters) {
+    if (parameter.first != "exclude") continue;
+    std::erase_if(checks, [&](const HealthCheck& check) { return check.name == parameter.second; });
+  }
+  return HealthResponse(checks);
+}
+
 // No path reaches the file system: it is compared with those of the embedded files.
 HttpResponse FileResponse(const std::string& path) {
   const auto file =
@@ -91,7 +102,7 @@ std::variant<HttpResponse, Routes::Work> Routes::Choose(const HttpRequest& reque
   const bool is_api = path.starts_with(kApi);
   if (!is_api && request.method != "GET") return WrongMethod("GET");
   if (path == "/startup") return HealthResponse(node_.health.Startup());
-  if (path == "/ready") return HealthResponse(node_.health.Ready());
+  if (path == "/ready") return ReadyResponse(node_.health.Ready(), request.query);
   if (path == "/alive") return HealthResponse(node_.health.Alive());
   if (!is_api && path != "/metrics") return FileResponse(path);
   if (Status allowed = access_->Check(request); !allowed.ok()) return ErrorResponse(allowed);

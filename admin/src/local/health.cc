@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "local/home_state.h"
 #include "quern/runtime/inspection.h"
 #include "quern/runtime/system.h"
 
@@ -32,7 +33,8 @@ std::vector<HealthCheck> Health::Ready() {
   const std::string_view state = StateIn(membership);
   const bool is_member = state == "active" || state == "drained";
   const bool serves = system_.Service<Inspector>().ServesGrains();
-  return Complete({
+  const datacenter::DatacenterInfo* own = FindDatacenter(membership, datacenter_);
+  std::vector<HealthCheck> checks = {
       {"member", is_member || state == "stopping",
        membership.has_joined ? "the node was evicted, and has not joined again"
                              : "the node is joining",
@@ -46,7 +48,12 @@ std::vector<HealthCheck> Health::Ready() {
        "Stop it, or let it take grains again with: quern drain --undo NODE"},
       {"not_stopping", state != "stopping", "the node is stopping",
        "Its log shows each phase of the stop."},
-  });
+  };
+  if (!datacenter_.empty()) {
+    checks.push_back(
+        {kDatacenterNotDrained, own == nullptr || !own->drained, "its datacenter is drained"});
+  }
+  return Complete(std::move(checks));
 }
 
 std::vector<HealthCheck> Health::Alive() {

@@ -17,6 +17,8 @@
 
 namespace quern::admin {
 
+inline constexpr std::string_view kDatacenterNotDrained = "datacenter_not_drained";
+
 struct HealthCheck {
   std::string_view name;
   bool ok = true;
@@ -29,8 +31,8 @@ bool AllPass(const std::vector<HealthCheck>& checks);
 
 class Health {
  public:
-  Health(System& system, Host& host, std::string node)
-      : system_(system), host_(host), node_(std::move(node)) {}
+  Health(System& system, Host& host, const NodeFacts& facts)
+      : system_(system), host_(host), datacenter_(facts.datacenter), node_(facts.node) {}
 
   std::vector<HealthCheck> Startup();
   std::vector<HealthCheck> Ready();
@@ -48,6 +50,7 @@ class Health {
 
   System& system_;
   Host& host_;
+  const std::string datacenter_;
   const std::string node_;
   std::atomic<bool> stopping_{false};
   absl::Mutex mutex_;

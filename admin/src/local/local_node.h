@@ -24,7 +24,7 @@ struct LocalNode {
   const bool writable;
   const std::string name = FullName(facts.datacenter, facts.node);
   Inspector& inspector = system.Service<Inspector>();
-  Health health{system, host, facts.node};
+  Health health{system, host, facts};
   Timeline timeline{system, facts};
 };
 

@@ -20,7 +20,6 @@ inline constexpr std::string_view kMessagesReceived = "quern_network_received_me
 inline constexpr std::string_view kBytesSent = "quern_network_sent_bytes_total";
 inline constexpr std::string_view kBytesReceived = "quern_network_received_bytes_total";
 inline constexpr std::string_view kBytesSaved = "quern_network_saved_bytes_total";
-inline constexpr std::string_view kDatacenterUp = "quern_datacenter_up";
 // The client libraries of Prometheus use these names, too.
 inline constexpr std::string_view kCpuSeconds = "process_cpu_seconds_total";
 inline constexpr std::string_view kResidentBytes = "process_resident_memory_bytes";

@@ -118,6 +118,7 @@ extern const Method kActorList, kKindList, kGrainList;
 extern const Method kTop, kStack, kWaits, kDeadLetters, kTimeline;
 extern const Method kExplain, kDescribe, kAsk, kTell, kBench;
 extern const Method kConfig, kLogLevels, kSetLogLevel, kDrain;
+extern const Method kDatacenters, kDrainDatacenter, kLabelDatacenter;
 
 }  // namespace quern::admin
 

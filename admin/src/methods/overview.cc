@@ -11,6 +11,7 @@
 
 #include "base/text.h"
 #include "local/node_metrics.h"
+#include "methods/datacenters.h"
 #include "methods/problems.h"
 #include "methods/wait_graph.h"
 #include "quern/runtime/metric_names.h"
@@ -108,19 +109,16 @@ void FinishDatacenters(const Call& call, v1::OverviewResponse& response) {
     v1::Datacenter& row = by_name[part.name()];
     row.set_nodes_answered(row.nodes_answered() + part.nodes_answered());
   }
-  for (const datacenter::DatacenterInfo& known : call.node.host.membership().datacenters) {
-    const bool is_gone = known.state == datacenter::DatacenterState::kInactive;
-    v1::Datacenter& row = by_name[known.id];
-    row.set_region(known.region);
-    row.set_zone(known.zone);
-    row.set_state(
-        std::string(known.stale && !is_gone ? "stale" : DatacenterStateName(known.state)));
+  const Membership membership = call.node.host.membership();
+  for (const datacenter::DatacenterInfo& known : membership.datacenters) {
+    DescribeDatacenter(membership, known, by_name[known.id]);
   }
+  AddHomes(membership, *response.mutable_homes());
   response.clear_datacenters();
   for (auto& [name, row] : by_name) {
     const auto measured = call.round_trip_ms.find(name);
     row.set_name(name);
-    row.set_round_trip_ms(measured == call.round_trip_ms.end() ? 0 : measured->second);
+    if (measured != call.round_trip_ms.end()) row.set_round_trip_ms(measured->second);
     *response.add_datacenters() = std::move(row);
   }
 }

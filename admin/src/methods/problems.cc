@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
 #include <string>
 #include <tuple>
 #include <utility>
 
+#include <absl/strings/ascii.h>
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
 
@@ -48,7 +50,7 @@ struct Problems {
 void CheckMembership(LocalNode& node, const MetricsSnapshot& metrics, const Problems& problems) {
   for (const HealthCheck& check : node.health.Ready()) {
     const bool is_severe = check.name == "member" || check.name == "lease";
-    if (!check.ok)
+    if (!check.ok && check.name != kDatacenterNotDrained)  // CheckHomes() reports that one once
       problems.Add(is_severe ? kCritical : kWarning, "not_ready", check.detail, check.advice);
   }
   if (const double left = metrics.Value(metric_names::kPeerLeaseSecondsLeft); left > 0) {
@@ -136,6 +138,43 @@ void CheckTimeline(LocalNode& node, const Problems& problems) {
                "See them with: quern timeline");
 }
 
+// Returns a command with a name that is safe to paste into a shell, or else with a placeholder.
+std::string DrainCommand(const std::string& name) {
+  const auto is_plain = [](char c) {
+    return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.';
+  };
+  const bool is_safe = std::ranges::all_of(name, is_plain) && !name.starts_with('-');
+  return "quern drain dc " + (is_safe ? name : "DATACENTER");
+}
+
+void CheckHomes(v1::OverviewResponse& overview) {
+  const Problems problems{overview};
+  std::set<std::string> drained;
+  for (const v1::Datacenter& row : overview.datacenters()) {
+    if (!row.drained()) continue;
+    drained.insert(row.name());
+    const std::string held = absl::StrJoin(row.homes(), ", ");
+    problems.Add(kWarning, "datacenter_drained",
+                 row.name() + " is drained" + (held.empty() ? "" : ", but still holds " + held),
+                 held.empty() ? "End that with: " + DrainCommand(row.name()) + " --undo"
+                              : "See what it waits for with: " + DrainCommand(row.name()));
+  }
+  for (const v1::Home& home : overview.homes()) {
+    if (!home.served()) {
+      problems.Add(
+          kCritical, "home_unserved",
+          StrCat("the home ", home.name(), " has no live holder: ", home.holder(),
+                 " has no nodes or does not renew its record"),
+          "Check the global control plane. Start the datacenter, or move its homes with: " +
+              DrainCommand(home.holder()));
+    } else if (home.holder() != home.name() && !drained.contains(home.name())) {
+      problems.Add(
+          kWarning, "home_away", StrCat("the home ", home.name(), " is held by ", home.holder()),
+          "It returns after its datacenter has been active for one lease. See: quern datacenters");
+    }
+  }
+}
+
 }  // namespace
 
 void AddProblemsOfNode(LocalNode& node, const MetricsSnapshot& metrics,
@@ -154,6 +193,7 @@ void AddProblemsOfCluster(const LocalNode& asker, v1::OverviewResponse& overview
         kCritical, "unanswered", silent.why(),
         "Check that it runs, and that it is neither paused nor cut off.");
   }
+  CheckHomes(overview);
   for (const v1::Cycle& cycle : MarkCycles(*overview.mutable_long_waits())) {
     Problems{overview}.Add(
         kCritical, "deadlock",

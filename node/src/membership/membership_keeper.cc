@@ -291,8 +291,15 @@ admin::Membership MembershipKeeper::Describe() const {
   membership.has_enough_members =
       std::cmp_greater_equal(most_members_, node.min_members) ||
       SystemClock().Now() >= TimeAfter(first_joined_at_, node.min_members_timeout);
-  if (datacenter_ != nullptr) membership.datacenters = datacenter_->Datacenters();
+  if (datacenter_ == nullptr) return membership;
+  membership.datacenters = datacenter_->Datacenters();
+  membership.homes = datacenter_->Homes();
   return membership;
+}
+
+void MembershipKeeper::WithDatacenter(const std::function<void(datacenter::Node&)>& use) const {
+  absl::MutexLock lock(&mutex_);
+  if (datacenter_ != nullptr) use(*datacenter_);
 }
 
 void MembershipKeeper::AwaitView(const std::function<bool()>& done, Duration timeout) const {

@@ -76,6 +76,11 @@ class MembershipKeeper {
   std::vector<cluster::MemberInfo> ActiveMembers() const;
   Status WaitForMembers(size_t count, Duration timeout) const;
 
+  // Calls `use` with the present node, unless that is evicted or of no datacenter. `use` must not block.
+  void WithDatacenter(const std::function<void(datacenter::Node&)>& use) const;
+
+  bool leaving() const { return leaving_; }  // since BeginLeave()
+
   // Returns the state of the node for its admin port. Never waits.
   admin::Membership Describe() const;
 
@@ -118,7 +123,7 @@ class MembershipKeeper {
   Status eviction_ ABSL_GUARDED_BY(mutex_);
   std::shared_ptr<gossip::Gossip> gossip_ ABSL_GUARDED_BY(mutex_);
   cluster::ViewInfo view_ ABSL_GUARDED_BY(mutex_);
-  const datacenter::Node* datacenter_ ABSL_GUARDED_BY(mutex_) = nullptr;  // of `joined_`
+  datacenter::Node* datacenter_ ABSL_GUARDED_BY(mutex_) = nullptr;  // of `joined_`
   Time first_joined_at_ ABSL_GUARDED_BY(mutex_) = kNever;
   size_t most_members_ ABSL_GUARDED_BY(mutex_) = 0;  // that have been active at a time
 

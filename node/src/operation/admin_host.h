@@ -1,4 +1,4 @@
-// Shows a ClusterNode to its admin port. Thread-safe.
+// Shows a ClusterNode to its operators: to its admin port, and as Datacenters. Thread-safe.
 
 #ifndef QUERN_NODE_SRC_OPERATION_ADMIN_HOST_H_
 #define QUERN_NODE_SRC_OPERATION_ADMIN_HOST_H_
@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "membership/membership_keeper.h"
+#include "operation/node_datacenters.h"
 #include "quern/admin/server.h"
 #include "quern/cluster_node.h"
 #include "wire/node_wire.h"
@@ -28,11 +29,24 @@ class AdminHost final : public admin::Host {
   remoting::NetworkStats network_stats() override { return wire_.stats(); }
   Status Drain(Duration timeout) override { return keeper_.Drain(timeout); }
   Status Undrain() override { return keeper_.Undrain(); }
+  Status BeginDatacenterDrain(const std::string& name, const std::string& to) override {
+    return datacenters_.BeginDrain(name, {.to = to, .timeout = Duration::zero()});
+  }
+  Status AwaitDatacenterDrain(const std::string& name, Duration timeout) override {
+    return datacenters_.WaitUntilDrained(name, timeout);
+  }
+  Status UndrainDatacenter(const std::string& name) override { return datacenters_.Undrain(name); }
+  Status LabelDatacenter(const std::string& name, const std::vector<std::string>& labels) override {
+    return datacenters_.SetLabels(name, labels);
+  }
+
+  Datacenters& datacenters() { return datacenters_; }
 
  private:
   const ClusterNodeOptions& options_;
   MembershipKeeper& keeper_;
   NodeWire& wire_;
+  NodeDatacenters datacenters_{keeper_, !options_.datacenter.empty()};
 };
 
 }  // namespace quern::internal

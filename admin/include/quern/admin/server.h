@@ -14,6 +14,7 @@
 
 #include "quern/admin/options.h"
 #include "quern/cluster/node.h"
+#include "quern/datacenter/homes.h"
 #include "quern/datacenter/registry.h"
 #include "quern/remoting/network.h"
 #include "quern/remoting/streams.h"
@@ -44,6 +45,7 @@ struct Membership {
   bool has_enough_members = false;  // grains are placed: the node does not wait for `min_members`
   cluster::ViewInfo view{};         // without members while the node is none itself
   std::vector<datacenter::DatacenterInfo> datacenters{};
+  std::vector<datacenter::HomeInfo> homes{};
 };
 
 // The node, as its admin port sees it. Thread-safe.
@@ -58,6 +60,13 @@ class Host {
   virtual remoting::NetworkStats network_stats() = 0;
   virtual Status Drain(Duration timeout) = 0;
   virtual Status Undrain() = 0;
+
+  // These are as in quern::Datacenters, but the first returns once the drain has begun. By default they
+  // fail with UNIMPLEMENTED.
+  virtual Status BeginDatacenterDrain(const std::string& name, const std::string& to);
+  virtual Status AwaitDatacenterDrain(const std::string& name, Duration timeout);
+  virtual Status UndrainDatacenter(const std::string& name);
+  virtual Status LabelDatacenter(const std::string& name, const std::vector<std::string>& labels);
 };
 
 class Server {
