@@ -1,0 +1,7 @@
+if(NOT TARGET quern_node)
+  return()
+endif()
+quern_sample(NAME evacuation SRCS evacuation.cc DEPS quern::node EXPECTED expected/evacuation.txt)
+# These run until they are stopped. tests/tools/datacenters_test.py starts them with `quern dev`.
+quern_sample_program(NAME global_account SRCS global_account.cc DEPS quern::node)
+quern_sample_program(NAME payroll SRCS payroll.cc DEPS quern::node)
