@@ -55,6 +55,7 @@ quern_cc_library(
     help/bash_line.h
     help/help_page.h
     help/live_names.h
+    operate/datacenters.h
     operate/local_bench.h
     operate/message_body.h
     operate/name_checks.h
@@ -71,6 +72,7 @@ quern_cc_library(
     operate/bench.cc
     operate/check.cc
     operate/config.cc
+    operate/datacenters.cc
     operate/diagnosis.cc
     operate/lists.cc
     operate/local_bench.cc

@@ -30,6 +30,7 @@ int Manual(Arguments arguments);
 constexpr Command kCommands[] = {
     {"check", "says whether the cluster is healthy, and what to do", RunCheck},
     {"members", "lists the nodes", RunMembers},
+    {"datacenters", "lists the datacenters and their homes", RunDatacenters},
     {"kinds", "lists the kinds that the nodes host", RunKinds},
     {"grains", "lists active grains", RunGrains},
     {"actors", "lists actors", RunActors},
@@ -44,7 +45,8 @@ constexpr Command kCommands[] = {
     {"ask", "sends a message and prints the reply", RunAsk},
     {"tell", "sends a message that has no reply", RunTell},
     {"log-level", "shows or changes log levels", RunLogLevel},
-    {"drain", "moves the grains off a node", RunDrain},
+    {"label", "shows or changes the labels of a datacenter", RunLabel},
+    {"drain", "moves the grains off a node or a datacenter", RunDrain},
     {"bench", "measures a message on a cluster, or this machine", RunBench},
     {"dev", "runs a cluster on this machine, with faults on demand", RunDev},
     {"new", "makes a project with a grain and a test", RunNew},

@@ -17,7 +17,18 @@ import sys
 import threading
 import unittest
 
-from harness import COMMANDS, ENVIRONMENT, PROGRAM, WITHOUT_NODE, CommandTest, FakeNode, Terminal, run, unique_name
+from harness import (
+    COMMANDS,
+    ENVIRONMENT,
+    NEED_DATACENTERS,
+    PROGRAM,
+    WITHOUT_NODE,
+    CommandTest,
+    FakeNode,
+    Terminal,
+    run,
+    unique_name,
+)
 
 NASTY = "a\x1b]0;title\x07\x1b[2J\r\n\x9b31m\u202e\u2066|\"\\z"
 SHOWN = r'a\x1b]0;title\x07\x1b[2J\r\n\u009b31m\u202e\u2066|"\z'
@@ -45,7 +56,7 @@ class NoNodeTest(CommandTest):
 class ArgumentsTest(NoNodeTest):
     def test_these_tests_know_every_command(self):
         listed = set(re.findall(r"^  (\S+) ", self.quern("--help").stdout, re.MULTILINE))
-        self.assertEqual(listed - set(WITHOUT_NODE), set(COMMANDS))
+        self.assertEqual(listed - set(WITHOUT_NODE + NEED_DATACENTERS), set(COMMANDS))
 
     def test_a_misspelled_option_gets_a_suggestion(self):
         self.each_command("--clutser", "x", code=2, says='Did you mean "--cluster"')
@@ -173,7 +184,7 @@ class BrokenNodeTest(NoNodeTest):
         row = dict.fromkeys(("name", "node", "state", "kind", "key", "path", "target", "message", "reason", "advice", "text", "why", "id",
                              "example", "definition", "value", "level", "waits_for", "subject"), NASTY) | {"frames": [NASTY], "targets": [NASTY]}
         lists = ("nodes", "problems", "kinds", "grains", "actors", "spots", "waits", "cycles", "stacks", "groups", "events", "settings",
-                 "messages", "levels")
+                 "messages", "levels", "datacenters")
         whole = dict.fromkeys(("cluster", "node", "why", "sent_by"), NASTY) | {"reply": json.dumps(NASTY, ensure_ascii=False)}
         whole["nodes_answered"] = 1
 

@@ -35,8 +35,9 @@ COMMANDS = {
     "members": [], "kinds": [], "grains": [], "actors": [], "explain": ["account/a"], "top": ["--once"], "waits": [], "stack": [],
     "dead-letters": [], "timeline": [], "config": [], "describe": ["account"], "ask": ["account/a", "Balance"],
     "tell": ["account/a", "Note"], "log-level": ["info"], "drain": ["a", "--undo"], "bench": ["account/a", "Balance", "--duration", "10ms"],
-    "check": [],
+    "check": [], "datacenters": [],
 }
+NEED_DATACENTERS = ("label",)  # datacenters_test.py has these
 WITHOUT_NODE = ("new", "keys", "certificates", "completion", "manual", "dev")
 
 

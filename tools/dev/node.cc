@@ -98,7 +98,7 @@ void Node::Poll() {
     if (!text.empty()) last_line_ = text;
   }
   if (!ending) {
-    ready_ = ready_ || admin_.PollGet("/ready") == 200;
+    ready_ = ready_ || admin_.PollGet("/ready?exclude=datacenter_not_drained") == 200;
     return;
   }
   ending_ = *ending;

@@ -114,7 +114,9 @@ std::string HomeOf(std::string_view key, const std::vector<std::string>& datacen
 }  // namespace
 
 int RunPlayground(std::vector<std::string> datacenters) {
-  ClusterNodeOptions options{.kinds = {KindOf<bank::Account>()}, .log = LogLevel::kWarn};
+  GrainOptions fails_over;
+  fails_over.placement.scope = GrainScope::kGlobal;
+  ClusterNodeOptions options{.kinds = {KindOf<bank::Account>(fails_over)}, .log = LogLevel::kWarn};
   options.system.workers = 2;
   if (!datacenters.empty()) {
     options.home = [all = std::move(datacenters)](const GrainId& id) {

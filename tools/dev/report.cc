@@ -69,6 +69,11 @@ std::string Suggestions(const Plan& plan, const Nodes& nodes) {
   commands.push_back("dev kill " + last);
   commands.push_back("dev start " + last);
   if (plan.datacenters.size() > 1) {
+    commands.emplace_back("datacenters");
+    commands.push_back("drain dc " + plan.datacenters.back());
+    commands.push_back("drain dc " + plan.datacenters.back() + " --undo");
+    commands.push_back("dev kill " + plan.datacenters.back());
+    commands.push_back("dev start " + plan.datacenters.back());
     commands.push_back("dev partition " + plan.datacenters.back());
     commands.emplace_back("dev heal");
   }

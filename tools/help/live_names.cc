@@ -27,15 +27,20 @@ Response Read(const NameQuery& query, const std::string& method, Request request
              : Response();
 }
 
-Names Members(NameQuery query, bool datacenters) {
+// One node knows them all, so a lost datacenter does not delay the answer.
+Names Datacenters(NameQuery query) {
+  query.node.clear();
+  const auto response = Read<v1::DatacentersResponse, v1::DatacentersRequest>(query, "Datacenters");
+  Names names;
+  for (const v1::Datacenter& datacenter : response.datacenters())
+    names.push_back(datacenter.name());
+  return names;
+}
+
+Names Members(NameQuery query) {
   query.node.clear();
   const auto overview = Read<v1::OverviewResponse, v1::OverviewRequest>(query, "Overview");
   Names names;
-  if (datacenters) {
-    for (const v1::Datacenter& datacenter : overview.datacenters())
-      names.push_back(datacenter.name());
-    return names;
-  }
   for (const v1::Node& node : overview.nodes()) names.push_back(node.name());
   for (const v1::Unanswered& missing : overview.unanswered()) names.push_back(missing.node());
   return names;
@@ -113,8 +118,8 @@ Names LiveNames(const std::string& placeholder, const NameQuery& query) {
   const bool is_path = query.prefix.starts_with('/');
   const bool has_key = !is_path && absl::StrContains(query.prefix, "/");
   if (placeholder == "CLUSTER") return Clusters();
-  if (placeholder == "NODE") return Members(query, /*datacenters=*/false);
-  if (placeholder == "DATACENTER") return Members(query, /*datacenters=*/true);
+  if (placeholder == "NODE") return Members(query);
+  if (placeholder == "DATACENTER") return Datacenters(query);
   if (placeholder == "KIND") return has_key ? Grains(query) : Kinds(query, "");
   if (placeholder == "PATH") return Paths(query);
   if (placeholder == "MESSAGE") return Messages(query);

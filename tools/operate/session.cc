@@ -127,13 +127,16 @@ std::optional<int> Session::Parse(std::vector<std::string> arguments) {
   if ((features_ & kNoFormat) == 0) {
     line_.AddChoice("--output,-o", {"table", "json", "jsonl"},
                     "text, one JSON document, or one per row", &format_);
+    line_.Add("--json", "the same as --output json", &json_);
   }
   line_.AddDuration("--timeout", "how long to wait for the nodes, such as 2s",
                     (features_ & kLongTimeout) != 0 ? std::chrono::hours(24) : kRequestTimeoutMax,
                     &timeout_);
   choice_.AddOptions(line_);
   line_.RefuseEmptyValues();
-  return line_.Parse(std::move(arguments));
+  const std::optional<int> code = line_.Parse(std::move(arguments));
+  if (json_ && prints_table()) format_ = "json";
+  return code;
 }
 
 Status Session::Call(const std::string& method, const Message& request, Message* response,

@@ -95,6 +95,7 @@ class Session {
   const int features_;
   NodeChoice choice_;
   std::string format_ = "table";
+  bool json_ = false;
   std::string node_;
   std::string datacenter_;
   std::string after_;

@@ -12,6 +12,7 @@
 
 #include "quern/runtime/clock.h"
 #include "tools/commands.h"
+#include "tools/operate/datacenters.h"
 #include "tools/operate/name_checks.h"
 #include "tools/operate/session.h"
 #include "tools/output/text.h"
@@ -34,17 +35,24 @@ LEVEL is trace, debug, info, warn, error or off. A change lasts until the node r
 allow changes (QUERN_ADMIN_WRITABLE=yes).
 )";
 
-constexpr char kDrainHelp[] = R"(Moves the grains of a node to the other nodes, and waits for that.
+constexpr char kDrainHelp[] =
+    R"(Moves the grains off a node or a datacenter, and waits for that.
 
 Usage: quern drain [NODE] [options]
+       quern drain dc DATACENTER [--to DATACENTER] [options]
 
 Examples
-  quern drain web-1                    before maintenance; it waits for up to 10 minutes
-  quern drain web-1 --timeout 30s      exit code 4 if grains are left by then
-  quern drain web-1 --undo             the node gets its share of the grains again
+  quern drain web-1                      before maintenance; it waits for up to 10 minutes
+  quern drain web-1 --timeout 30s        exit code 4 if grains are left by then
+  quern drain web-1 --undo               the node gets its share of the grains again
+  quern drain dc eu-west --to us-east    moves its global grains there, with their state
+  quern drain dc eu-west --undo          they return after one lease
 
 NODE may be left out if --admin names a node, or if only one runs on this machine. After a timeout or
 Ctrl-C the grains continue to move. The node must allow changes (QUERN_ADMIN_WRITABLE=yes).
+
+A drained datacenter gets no spawns, and /ready fails on its nodes. That lasts until --undo, also across
+restarts. Draining a dead datacenter is the manual failover.
 )";
 
 constexpr std::chrono::minutes kDrainTimeoutDefault{10};
@@ -75,11 +83,31 @@ class DrainProgress {
   int tenths_shown_ = -1;
 };
 
+Time DrainDeadline(const Session& session) {
+  return TimeAfter(SystemClock().Now(),
+                   session.timeout().count() > 0 ? session.timeout() : kDrainTimeoutDefault);
+}
+
+bool MeansDatacenter(const std::string& word) {
+  return absl::EqualsIgnoreCase(word, "dc") || absl::EqualsIgnoreCase(word, "datacenter");
+}
+
+// Adds the way to drain a datacenter if the name of the missing node suggests that this was meant.
+Status WithDatacenterHint(Session& session, const std::string& node, const Status& failure) {
+  if (!absl::IsNotFound(failure) || node.empty()) return failure;
+  if (MeansDatacenter(node)) {
+    return absl::InvalidArgumentError("name the datacenter: quern drain dc DATACENTER");
+  }
+  if (!IsDatacenter(session, node)) return failure;
+  return absl::NotFoundError(
+      node + " is a datacenter, not a node.  Drain all of it with: quern drain dc " +
+      ShellWord(node));
+}
+
 // Repeats the request until the drain is done or the time is over.
 Status AwaitDrain(Session& session, v1::DrainRequest request, v1::DrainResponse* response) {
   const Clock& clock = SystemClock();
-  const Time deadline = TimeAfter(
-      clock.Now(), session.timeout().count() > 0 ? session.timeout() : kDrainTimeoutDefault);
+  const Time deadline = DrainDeadline(session);
   DrainProgress progress;
   while (true) {
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - clock.Now());
@@ -149,17 +177,31 @@ int RunLogLevel(std::vector<std::string> arguments) {
 
 int RunDrain(std::vector<std::string> arguments) {
   v1::DrainRequest request;
+  v1::DrainDatacenterRequest whole;
   bool undo = false;
   Session session("drain", kDrainHelp, Session::kLongTimeout);
   session.line().AddOptional("NODE", request.mutable_node());
+  session.line().AddOptional("DATACENTER", whole.mutable_name());
+  session.line().Add("--to", "DATACENTER", "gets the homes of a datacenter; default: a successor",
+                     whole.mutable_to());
   session.line().Add("--undo", "ends the drain", &undo);
   if (const std::optional<int> code = session.Parse(std::move(arguments))) return *code;
 
+  if (!whole.name().empty() || !whole.to().empty()) {
+    if (!MeansDatacenter(request.node()) || whole.name().empty()) {
+      return session.line().Refuse(
+          "write: quern drain NODE, or quern drain dc DATACENTER [--to DATACENTER]");
+    }
+    if (undo && !whole.to().empty())
+      return session.line().Refuse("--undo and --to exclude each other");
+    whole.set_undo(undo);
+    return DrainDatacenter(session, whole, DrainDeadline(session));
+  }
   request.set_undo(undo);
   v1::DrainResponse response;
   Status status = request.node().empty() ? CheckOnlyNode(session) : absl::OkStatus();
   if (status.ok()) status = AwaitDrain(session, request, &response);
-  if (!status.ok()) return session.Fail(status);
+  if (!status.ok()) return session.Fail(WithDatacenterHint(session, request.node(), status));
 
   const std::string grains = CountText(response.grains(), "grain");
   if (!undo && !response.done()) {
