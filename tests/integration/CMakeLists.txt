@@ -15,6 +15,8 @@ if(TARGET quern_control_plane_etcd)
 endif()
 
 quern_cc_binary(NAME quern_whole_node SRCS whole_node.cc DEPS quern::node)
+quern_cc_binary(NAME quern_datacenter_node SRCS datacenter_node.cc DEPS quern::node)
+target_compile_options(quern_datacenter_node PRIVATE -O1)
 quern_cc_binary(NAME quern_lock_node SRCS lock_node.cc DEPS quern::node)
 
 add_test(NAME faults.history COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/history_test.py)
@@ -47,7 +49,7 @@ endforeach()
 foreach(case broker_restarts handshake_refused wrong_password broker_hangs member_killed watches text_that_is_not_utf8
              state_too_large memory_store_on_a_cluster own_stores_on_a_cluster
              member_crashes_again_and_again two_clusters_in_one_bucket
-             locks_and_leaders lock_holder_paused)
+             locks_and_leaders lock_holder_paused datacenter_drained_under_load)
   add_test(NAME faults.${case} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/main.py
                                        --program $<TARGET_FILE:quern_faults> ${case})
   set_tests_properties(faults.${case} PROPERTIES LABELS integration TIMEOUT 300)

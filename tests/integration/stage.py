@@ -85,7 +85,9 @@ class Stage:
         """Stops the client and compares its replies with the state that the grains have stored."""
         self.work(client)
         client.command("end", "written", 120, "a client can end")
-        history = History.read(self.folder / "history")
+        self.judge_history(History.read(self.folder / "history"))
+
+    def judge_history(self, history: History) -> None:
         if history.unread:
             raise Failure("every grain can be read in the end", [f"g{grain}: {why}" for grain, why in history.unread.items()])
         if broken := history.broken():
