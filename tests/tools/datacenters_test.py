@@ -180,6 +180,7 @@ class SamplesTest(DatacenterTest):
 
                 def shares(err=err, processes=processes):
                     found = re.findall(r"this process has paid (\d+)\n", err.read_text())
+                    self.assertNotRegex(err.read_text(), "ERROR|BadStatusOr|Bad StatusOr")
                     return len(found) == processes and found
 
                 # If each datacenter had grains of its own, each would pay all wages and print the result.
