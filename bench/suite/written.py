@@ -3,7 +3,9 @@
 import remote
 import tables
 
-REMOTE_HEADING = f"\n## {remote.TITLE}\n"  # of the last section
+# The page ends with these two sections, which commands of their own write.
+REMOTE_HEADING = f"\n## {remote.TITLE}\n"
+DATACENTERS_HEADING = "\n## Between datacenters\n"
 LATENCY = "Latency under load"
 HEAD = """# Results
 
@@ -31,9 +33,8 @@ def render(results, standings):
 
 
 def with_local(page, results, standings):
-    """Returns the page with new rows of one process. Those between two processes stay."""
-    _, heading, section = page.partition(REMOTE_HEADING)
-    return render(results, standings) + heading + section
+    """Returns the page with new rows of one process. Those between two processes and between datacenters stay."""
+    return render(results, standings) + (_from(REMOTE_HEADING, page) or _from(DATACENTERS_HEADING, page))
 
 
 def with_remote(page, results):
@@ -41,7 +42,18 @@ def with_remote(page, results):
     origin = f"Written by `./dev bench remote{' --quick' if results.quick else ''} --write`."
     parts = ["\n".join([origin, *tables.machine_lines(results)]), tables.disturbed_line(results),
              *map(tables.markdown, remote.all_tables(results)), _systems(results)]
-    return page.partition(REMOTE_HEADING)[0] + REMOTE_HEADING + "\n" + "\n\n".join(parts) + "\n"
+    local = page.partition(DATACENTERS_HEADING)[0].partition(REMOTE_HEADING)[0]
+    return local + REMOTE_HEADING + "\n" + "\n\n".join(parts) + "\n" + _from(DATACENTERS_HEADING, page)
+
+
+def with_datacenters(page: str, section: str) -> str:
+    """Returns the page with a new text of the last section."""
+    return page.partition(DATACENTERS_HEADING)[0] + DATACENTERS_HEADING + "\n" + section + "\n"
+
+
+def _from(heading: str, page: str) -> str:
+    """Returns the page from this heading on, or nothing if it has none."""
+    return "".join(page.partition(heading)[1:])
 
 
 def _systems(results):

@@ -64,6 +64,13 @@ class WrittenTest(unittest.TestCase):
         self.assertEqual(between(page, 333), page.replace("222", "333"))
         self.assertEqual(local(page, 444), page.replace("111", "444"))
 
+        page = written.with_datacenters(page, "555")
+
+        self.assertRegex(page, "(?s)111.*222.*555")
+        self.assertEqual(between(page, 333), page.replace("222", "333"))
+        self.assertEqual(local(page, 444), page.replace("111", "444"))
+        self.assertEqual(written.with_datacenters(page, "666"), page.replace("555", "666"))
+
 
 class CommandTest(Folder):
     def fake(self, name, *workloads):

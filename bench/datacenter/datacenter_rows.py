@@ -1,0 +1,142 @@
+"""The measurements between two datacenters. README.md explains each row."""
+
+from __future__ import annotations
+
+import collections
+import collections.abc
+import concurrent.futures
+import pathlib
+import random
+import statistics
+import sys
+import threading
+import time
+
+from dev_cluster import PATIENCE, DevCluster, Programs, await_true
+from processes import Failure, Process
+from rows import Row, spread
+from write_log import Write, WriteLog
+
+RUNS = 5
+US, EU = "us/node-1", "eu/node-1"
+DEFAULT_LEASE = 20
+SHORT_LEASE = 6  # for figures that do not depend on it
+ASKS = 25
+TELLS = 1_000_000
+GRAINS = 10_000
+FLOOR = [sys.executable, "-B", str(pathlib.Path(__file__).with_name("relay_floor.py"))]
+
+
+def at_most(measure: str, values: collections.abc.Sequence[float], limit: float, unit: str, digits: int = 0, why: str = "") -> Row:
+    return Row(measure, spread(values, unit, digits), f"at most {limit:g}{unit}{why}", statistics.median(values) <= limit)
+
+
+def await_sink(cluster: DevCluster) -> None:
+    await_true("a grain in eu answers", lambda: "reply" in cluster.api(US, "ask", target="sink/one", message="TakeCount"))
+
+
+def calls(programs: Programs) -> list[Row]:
+    with DevCluster(programs, DEFAULT_LEASE) as cluster:
+        cluster.steer("kill", "us/node-2", "eu/node-2")
+        await_sink(cluster)
+        server = Process("floor", cluster.command("exec", "--dc", "eu", "--", *FLOOR, "serve"))
+        try:
+            server.wait_for("serves", PATIENCE, "the floor can be measured")
+            cluster.drive(US, "Tells", count=TELLS // 10)
+            asks, tells, floors = [], [], []
+            for _ in range(RUNS):
+                asks.append(cluster.drive(US, "Asks", count=ASKS))
+                tells.append(cluster.drive(US, "Tells", count=TELLS))
+                floors.append(cluster.steer("exec", "--dc", "us", "--", *FLOOR, "measure", str(ASKS), str(64 * TELLS)).split())
+        finally:
+            server.kill()
+    rates = [TELLS * 1000 / (span["until_ms"] - span["from_ms"]) for span in tells]
+    return [at_most("located ask, p50", [run["p50_ms"] for run in asks], 84, " ms", 2),
+            Row("the relay alone", spread([float(run[0]) for run in floors], " ms", 2)),
+            at_most("frames that such an ask sends, p50", [run["p50_frames"] for run in asks], 1, ""),
+            Row("tells of 64 B", spread(rates, "/s"), "at least 500,000/s", statistics.median(rates) >= 500_000),
+            Row("the relay alone, in units of 64 B", spread([TELLS / float(run[1]) for run in floors], "/s"))]
+
+
+def watch_loss(programs: Programs, fault: str, all_started: threading.Barrier) -> tuple[float, ...]:
+    """Returns the seconds until, on both nodes of us, calls fail fast, the loss is known, and calls are answered again."""
+    with DevCluster(programs, DEFAULT_LEASE) as cluster, concurrent.futures.ThreadPoolExecutor(2) as pool:
+        await_sink(cluster)
+        all_started.wait(4 * PATIENCE)
+        watches = [pool.submit(cluster.drive, node, "WatchLoss") for node in (US, "us/node-2")]
+        cluster.process.wait_for("watching", PATIENCE, "the drivers begin", times=2)
+        time.sleep(random.uniform(1, 3))  # any moment between two renewals
+        began = time.monotonic()
+        if fault == "kill":
+            cluster.kill("eu")
+        else:
+            cluster.steer("partition", "eu")
+        seen = [watch.result() for watch in watches]
+    # If no call has failed fast, callers have waited until the failover.
+    return tuple(max(times[what] or times["answers_ms"] for times in seen) / 1000 - began
+                 for what in ("fails_fast_ms", "known_ms", "answers_ms"))
+
+
+def loss_rows(programs: Programs, fault: str, name: str) -> list[Row]:
+    all_started = threading.Barrier(RUNS)
+    with concurrent.futures.ThreadPoolExecutor(RUNS) as pool:
+        runs = list(pool.map(lambda _: watch_loss(programs, fault, all_started), range(RUNS)))
+    fails_fast, known, answers = zip(*runs, strict=True)
+    fast = f"{name}: calls fail fast after"
+    return [at_most(fast, fails_fast, 2, " s", 2) if fault == "kill" else Row(fast, spread(fails_fast, " s", 2)),
+            at_most(f"{name}: all other nodes know after", known, DEFAULT_LEASE + 2, " s", 1, ", the lease plus 2 s"),
+            Row(f"{name}: its grain answers again after", spread(answers, " s", 1))]
+
+
+def killed_datacenter(programs: Programs) -> list[Row]:
+    return loss_rows(programs, "kill", "a killed datacenter")
+
+
+def silent_datacenter(programs: Programs) -> list[Row]:
+    return loss_rows(programs, "partition", "a datacenter that is cut off")
+
+
+def purpose_of(write: Write) -> str:
+    tokens = write.key.split(".")
+    if tokens[1:] == ["homes", "eu"]:
+        return "verdict"
+    if tokens[1] == "claim":
+        return "claim"
+    return "state" if write.bucket.endswith("state") else "renewal"
+
+
+def fail_over(programs: Programs) -> tuple[float, collections.Counter[str]]:
+    with DevCluster(programs, SHORT_LEASE) as cluster:
+        cluster.drive(EU, "Populate", grains=GRAINS)
+        cluster.steer("kill", "eu")
+        with WriteLog(cluster.global_port()) as log:
+            end = cluster.drive(US, "Recover", grains=GRAINS)["until_ms"] / 1000
+    verdict = next((write.at for write in log.writes if purpose_of(write) == "verdict"), None)
+    if verdict is None:
+        raise Failure("the verdict is a write to the global control plane", map(str, log.writes[:10]))
+    return end - verdict, collections.Counter(purpose_of(write) for write in log.writes if write.at >= verdict)
+
+
+def failover(programs: Programs) -> list[Row]:
+    seconds, writes = zip(*(fail_over(programs) for _ in range(RUNS)), strict=True)
+    return [at_most(f"failover of {GRAINS:,} global grains, from the verdict", seconds, 10, " s", 1),
+            at_most("its writes of homes and claims", [run["verdict"] + run["claim"] for run in writes], 50, ""),
+            Row("its writes of grain state", spread([run["state"] for run in writes], "")),
+            Row("renewals by the survivor meanwhile", spread([run["renewal"] for run in writes], ""))]
+
+
+def lose_saves(programs: Programs) -> dict[str, float]:
+    with DevCluster(programs, SHORT_LEASE) as cluster, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        await_sink(cluster)
+        loss = pool.submit(cluster.drive, US, "SaveUntilLost", milliseconds=3000)
+        cluster.process.wait_for("saving", PATIENCE, "mirrored grains answer")
+        time.sleep(random.uniform(1.5, 2))  # any moment between two copies
+        cluster.kill("eu")
+        return loss.result()
+
+
+def mirror(programs: Programs) -> list[Row]:
+    runs = [lose_saves(programs) for _ in range(RUNS)]
+    rate = statistics.median(1000 * run["acknowledged"] / run["saving_ms"] for run in runs)
+    return [Row(f"mirrored saves that a kill loses, at {rate:,.0f} saves/s", spread([run["lost"] for run in runs], "")),
+            Row("they were made within the last", spread([run["window_ms"] for run in runs], " ms"))]
