@@ -5,6 +5,20 @@
 #include "quern/runtime/grain.h"
 
 namespace quern::internal {
+namespace {
+
+// A home moves without waiting for a handler that outlasts its lease, and takes along the mirrored
+// state as it is by then. A write is part of that for certain only if the lease is still valid after it.
+Status CheckMirroredInTime(const Activation& activation, const StateClaim& written) {
+  const bool mirrored = written.epoch.home_term != 0 &&
+                        activation.kind().options.placement.home_state == HomeState::kMirrored;
+  if (!mirrored || activation.MayServe()) return absl::OkStatus();
+  return absl::DeadlineExceededError(
+      "save " + written.id.ToString() +
+      ": the lease has ended, so its home may have moved without this write");
+}
+
+}  // namespace
 
 StateBase::StateBase(GrainBase* grain, uint32_t schema_version)
     : schema_version_(schema_version), in_system_(grain->activation_ != nullptr) {
@@ -72,9 +86,11 @@ Status StateBase::Write(Operation operation) {
     return lost;
   }
   StatusOr<StateClaim> written = Store(operation);
-  if (!written.ok()) {
-    object.LoseState(written.status());
-    return written.status();
+  const Status status =
+      written.ok() ? CheckMirroredInTime(*activation_, *written) : written.status();
+  if (!status.ok()) {
+    object.LoseState(status);
+    return status;
   }
   claim_ = *std::move(written);
   Settle(operation);
