@@ -41,8 +41,10 @@ HomeLocator::HomeLocator(HomeFinder& finder, HomeProtocol& homes, const Registry
       registry_(registry),
       gateways_(gateways),
       node_(node) {
-  homes.table().Observe([this](const HomeInfo* before, const HomeInfo&) {
-    if (before != nullptr) Forget(before->holder);
+  homes.table().Observe([this](const HomeInfo* before, const HomeInfo& now) {
+    if (before == nullptr) return;
+    Forget(before->holder);
+    if (before->holder != now.holder) OnMoved(now.name);
   });
 }
 
@@ -74,9 +76,14 @@ void HomeLocator::OnHome(const SearchPtr& search, const GrainHome& place) {
 
 void HomeLocator::AskGateway(const SearchPtr& search, const GrainHome& place) {
   const auto purpose = search->is_global ? Registry::Purpose::kHeldHome : Registry::Purpose::kAny;
+  const std::string home = place.home.has_value() ? place.home->name : "";
+  const uint64_t request = ++last_request_;
+  if (!home.empty()) asking_[home].emplace(request, search);
   gateways_.Call(
       place.datacenter, cluster::LocateRequestFor(search->id, search->stale), search->deadline,
-      [this, search, datacenter = place.datacenter](const StatusOr<remoting::SystemBody>& answer) {
+      [this, search, home, request,
+       datacenter = place.datacenter](const StatusOr<remoting::SystemBody>& answer) {
+        if (!home.empty() && asking_[home].erase(request) == 0) return;  // it has started again
         const StatusOr<Location> location = cluster::LocatedAt(search->id, answer);
         if (location.ok()) {
           if (processes_[datacenter].size() >= kProcessesMax) Forget(datacenter);
@@ -85,6 +92,12 @@ void HomeLocator::AskGateway(const SearchPtr& search, const GrainHome& place) {
         OnLocated(search, location);
       },
       purpose);
+}
+
+void HomeLocator::OnMoved(const std::string& home) {
+  for (const auto& [request, search] : std::exchange(asking_[home], {})) {
+    TryAgain(search, NotOwner("its home has moved"));
+  }
 }
 
 // A holder that has just stopped in order is worth a short wait, because a successor is about to

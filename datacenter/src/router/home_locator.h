@@ -7,6 +7,7 @@
 #ifndef QUERN_DATACENTER_SRC_ROUTER_HOME_LOCATOR_H_
 #define QUERN_DATACENTER_SRC_ROUTER_HOME_LOCATOR_H_
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -46,6 +47,8 @@ class HomeLocator : public cluster::Locator {
   void TryAgain(const SearchPtr& search, const Status& why);
   // Returns OK if this node may start the grains of the home now.
   Status CheckServed(const GrainId& id, const HomeInfo& home) const;
+  // Starts those searches again that wait for a gateway of the home's former holder.
+  void OnMoved(const std::string& home);
   void Forget(const std::string& datacenter);
 
   HomeFinder& finder_;
@@ -55,6 +58,9 @@ class HomeLocator : public cluster::Locator {
   Gateways& gateways_;
   cluster::NodeInterior& node_;
   std::map<std::string, std::set<remoting::ProcessId>> processes_;  // of locations, by datacenter
+  // The searches that wait for a gateway, by home and by the number of the request.
+  std::map<std::string, std::map<uint64_t, SearchPtr>> asking_;
+  uint64_t last_request_ = 0;
 };
 
 }  // namespace quern::datacenter
