@@ -30,6 +30,13 @@ Status StaleOrder(const GrainId& id, const Epoch& epoch, const Epoch& last) {
       Reason::kStaleEpoch);
 }
 
+// Returns an error if a System without a router has a lease that can end. Its node is then joining a
+// cluster, where the grain may be active already: the lease comes a moment before the router.
+Status CheckNotJoining(const NodeLease& lease, const GrainId& id) {
+  if (lease.ValidAt(kNever - Duration(1)) || !lease.valid()) return absl::OkStatus();
+  return absl::UnavailableError("activate " + id.ToString() + ": this node is joining its cluster");
+}
+
 // Notes which kind calls `called`. When the system stops, callers are deactivated first.
 void NoteCaller(const GrainKind& called) {
   const Turn* turn = CurrentTurn();
@@ -153,12 +160,12 @@ TellResult GrainHost::RouteLocal(const GrainId& id, RemoteMessage message,
       Entry* entry = shard.Find(key);
       if (entry == nullptr) {
         // Queue the message first, so that an activation that fails at once answers it.
-        StatusOr<Entry*> begun = Begin(shard, key, NextLocalEpoch(), {message.get()});
-        if (begun.ok()) {
+        refused = CheckNotJoining(services_.lease(), id);
+        if (refused.ok()) refused = Begin(shard, key, NextLocalEpoch(), {message.get()}).status();
+        if (refused.ok()) {
           std::move(message).release();
           return TellResult::kAccepted;
         }
-        refused = begun.status();
       } else if (entry->activation->state() != ActivationState::kDeactivating) {
         activation = entry->activation;
       } else if (Next& next = entry->NextOf();
@@ -330,6 +337,7 @@ Status GrainHost::BeginNext(Shard& shard, const GrainKey& key, bool local, Next*
   for (const auto& order : next->orders) epoch = std::max(epoch, order.epoch);
   if (next->orders.empty()) {
     if (!local || next->messages.empty()) return absl::OkStatus();
+    if (Status alone = CheckNotJoining(services_.lease(), *key.id); !alone.ok()) return alone;
     epoch = NextLocalEpoch();
   } else if (phase_.load(std::memory_order_acquire) != Phase::kServing) {
     return Stopping();
