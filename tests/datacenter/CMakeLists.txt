@@ -16,6 +16,7 @@ if(TARGET quern_node_testing)
   quern_cc_test(NAME quern_global_features_test
                 SRCS features/foreign_actors_test.cc features/global_names_test.cc features/grain_calls_test.cc
                 DEPS quern::node_testing TIMEOUT 120)
+  add_subdirectory(simulation)
 endif()
 if(TARGET quern_node_testing)
   quern_cc_test(NAME quern_mirrored_cluster_test SRCS mirrored_cluster_test.cc DEPS quern::node_testing TIMEOUT 120)
