@@ -22,14 +22,16 @@ class GlobalLockTest : public LockWorld {
  protected:
   void StartAll(uint64_t seed = 1, Duration round_trip = 40ms) {
     cluster_.reset();
-    cluster_.emplace(
-        TestClusterOptions{
-            .seed = seed,
-            .nodes = 2,
-            .configure = [](int, ClusterNodeOptions& node) { node.log = LogLevel::kOff; },
-            .datacenters = {"eu", "us", "asia"},
-            .global_round_trip = round_trip},
-        std::source_location::current());
+    const auto configure = [seed](int, ClusterNodeOptions& node) {
+      node.log = LogLevel::kOff;
+      if (seed % 3 == 0) node.outage_max = 0s;  // one of two members can then evict the other
+    };
+    cluster_.emplace(TestClusterOptions{.seed = seed,
+                                        .nodes = 2,
+                                        .configure = configure,
+                                        .datacenters = {"eu", "us", "asia"},
+                                        .global_round_trip = round_trip},
+                     std::source_location::current());
     cluster().ShiftWallClock(kUs, 24h);
     cluster().ShiftWallClock(kAsia + 1, -24h);
   }
@@ -177,6 +179,18 @@ TEST_F(GlobalLockTest, TheOwnDatacenterFreesTheLockOfACrashedHolderWithoutWaitin
   cluster().Crash(kEu);
 
   EXPECT_LT(TimeUntilGranted(waiter), 4s);
+}
+
+TEST_F(GlobalLockTest, AHolderThatItsClusterEvictsLosesTheLockAlthoughItRenewsItsSession) {
+  StartAll(/*seed=*/3);
+  const LockGuard guard = Global(kEu).Acquire().value();
+  const Attempt waiter = Wait(kUs);
+
+  cluster().Partition({kEu});
+  cluster().store("eu").CutOff(TestCluster::NameOf(kEu), true);
+
+  TimeUntil([&] { return !guard.held(); });
+  EXPECT_THAT(TimeUntilGranted(waiter), AllOf(Ge(2s), Le(10s)));
 }
 
 TEST_F(GlobalLockTest, WaitersOfALostDatacenterDoNotEachCostATurn) {
