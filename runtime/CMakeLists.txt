@@ -292,9 +292,11 @@ quern_cc_library(
     src/system/network_seat.cc
     src/system/ref_codec.cc
     src/system/refs.cc
+    src/system/remote_spawn.cc
     src/system/service_table.cc
     src/system/shutdown.cc
     src/system/signals.cc
+    src/system/spawn_notes.cc
     src/system/system.cc
     src/system/system_core.cc
     src/system/system_network_port.cc

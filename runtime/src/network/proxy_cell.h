@@ -6,10 +6,13 @@
 #define QUERN_RUNTIME_SRC_NETWORK_PROXY_CELL_H_
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "network/services.h"
+#include "network/spawn_note.h"
 #include "quern/runtime/internal/cell.h"
 #include "quern/runtime/internal/wire_table.h"
 #include "quern/runtime/network_port.h"
@@ -56,11 +59,16 @@ class RemoteActorCell final : public ProxyCell {
   Status StopAndWait(Duration timeout) override;
   Status Request(LifeOrder order) override;
 
+  // Only the proxy that a spawn returns has a note. It is set before any Ref points to the proxy.
+  void set_note(SpawnNote note) { note_ = std::make_unique<const SpawnNote>(std::move(note)); }
+  SpawnNote note() const { return note_ == nullptr ? SpawnNote() : *note_; }
+
  private:
   TellResult Route(RemoteMessage message) override;
 
   const std::string kind_;
   const std::string address_;
+  std::unique_ptr<const SpawnNote> note_;
 };
 
 }  // namespace quern::internal

@@ -14,6 +14,7 @@
 #include "quern/runtime/grain_finder.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
+#include "system/spawn_notes.h"
 #include "system/system_core.h"
 
 namespace quern {
@@ -55,11 +56,18 @@ Explanation ExplainHere(SystemCore& core, const GrainId& id) {
 
 Explanation ExplainActor(SystemCore& core, Cell& actor) {
   const bool lives = actor.is_proxy() || FindActor(&core, actor.Path(), nullptr, 0).ok();
+  const auto* const remote = dynamic_cast<const RemoteActorCell*>(&actor);
+  SpawnNote note = remote != nullptr ? remote->note() : SpawnNotes::Of(core).Find(actor.id());
+  if (note.why.empty()) {
+    note.why = actor.is_proxy() ? "an actor stays in the process that its address names; a watch "
+                                  "tells whether it still runs"
+                                : "an actor stays where it was spawned, which is this process";
+  }
   return {.target = actor.Path(),
           .active = lives,
-          .why = actor.is_proxy() ? "an actor stays in the process that its address names; a watch "
-                                    "tells whether it still runs"
-                                  : "an actor stays where it was spawned, which is this process"};
+          .why = std::move(note.why),
+          .datacenter = std::move(note.datacenter),
+          .role = std::move(note.role)};
 }
 
 }  // namespace

@@ -11,11 +11,9 @@
 #include "grain/grain_host.h"
 #include "grain/grain_proxy.h"
 #include "named/name_proxy.h"
-#include "network/hosted_options.h"
 #include "network/router_call.h"
 #include "quern/named_actors.h"
 #include "quern/runtime/internal/spawn.h"
-#include "quern/runtime/logger.h"
 #include "quern/runtime/system.h"
 #include "routing/router_cell.h"
 #include "system/actor_refs.h"
@@ -103,34 +101,6 @@ CellPtr<Cell> GrainProxy(SystemCore* core, const WireTable& wire, std::string_vi
     return CellPtr<Cell>::Adopt(new NameProxyCell(*core, &wire, GrainId(kind, key)));
   }
   return CellPtr<Cell>::Adopt(new GrainProxyCell(*core, &wire, GrainId(kind, key)));
-}
-
-StatusOr<CellPtr<Cell>> SpawnRemote(SystemCore* core, const SpawnPlace& where,
-                                    std::string_view name, const WireTable& wire,
-                                    std::string arguments, const SpawnOptions& options) {
-  const ActorSpawn spawn{.datacenter = where.datacenter,
-                         .node = where.node,
-                         .role = where.role,
-                         .kind = std::string(wire.kind),
-                         .name = std::string(name),
-                         .arguments = std::move(arguments),
-                         .options = &options,
-                         .choice = where.choice};
-  const std::string place = where.node.empty() ? where.datacenter : "//" + where.node;
-  const std::string what = absl::StrCat("spawn ", spawn.name, " in \"", place, "\": ");
-  if (HasLocalParts(options)) {
-    core->logger().Log(LogLevel::kWarn, "options that cannot travel to another node were ignored",
-                       {{"actor", spawn.name},
-                        {"advice",
-                         "Register supervisors, dependencies and functions of mailboxes where the "
-                         "kind is hosted (HostedActorOptions)."}});
-  }
-  StatusOr<std::string> address = AwaitRouter<std::string>(
-      *core, what, RouterDeadline(*core, options.timeout), [&](MessageRouter& router, auto done) {
-        router.SpawnActor(spawn, options.timeout, std::move(done));
-      });
-  if (!address.ok()) return address.status();
-  return ActorAt(*core, wire, std::string(wire.kind), *std::move(address));
 }
 
 Status HostKind(SystemCore* core, const HostedActorKind& kind) {

@@ -18,6 +18,7 @@
 #include "quern/runtime/network_port.h"
 #include "quern/runtime/network_seat.h"
 #include "quern/runtime/state_store.h"
+#include "system/spawn_notes.h"
 
 namespace quern::internal {
 
@@ -50,6 +51,13 @@ class SystemNetworkPort final : public NetworkPort {
   void SetServingUntil(Time until) override;
 
   SystemCore& core() const { return core_; }
+  SpawnNotes& spawn_notes() { return spawn_notes_; }
+
+  // Returns true once a network layer has taken the seat, even if it has left again.
+  bool has_had_network() {
+    absl::MutexLock lock(&seat_mutex_);
+    return seat_number_ != 0;
+  }
 
   // Used by NetworkSeat. Each holder of the seat has a number of its own.
   StatusOr<uint64_t> TakeSeat(NetworkSeat::Holder holder);
@@ -59,6 +67,7 @@ class SystemNetworkPort final : public NetworkPort {
 
  private:
   SystemCore& core_;
+  SpawnNotes spawn_notes_;
 
   absl::Mutex seat_mutex_;
   NetworkSeat::Holder seat_holder_ ABSL_GUARDED_BY(seat_mutex_);
