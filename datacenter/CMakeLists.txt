@@ -32,8 +32,16 @@ quern_cc_library(
     src/registry/record_store.cc
     src/registry/record_table.cc
     src/registry/registry.cc
+    src/relay/load_gauge.cc
+    src/relay/prober.cc
+    src/relay/registry_member.cc
+    src/relay/relay.cc
+    src/relay/relay_follower.cc
+    src/router/datacenter_ranking.cc
     src/router/datacenter_router.cc
+    src/router/datacenter_spawner.cc
     src/router/gateway_locator.cc
+    src/router/gateway_order.cc
     src/router/grain_inspector.cc
     src/router/home_finder.cc
     src/router/home_locator.cc

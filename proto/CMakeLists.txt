@@ -5,6 +5,7 @@ quern_proto_library(NAME lock_proto SRCS quern/cluster/v1/lock.proto)
 quern_proto_library(NAME datacenter_proto SRCS quern/datacenter/v1/datacenter.proto quern/datacenter/v1/home.proto
                     quern/datacenter/v1/inspect.proto
                     quern/datacenter/v1/topic_relay.proto
+                    quern/datacenter/v1/relay.proto
                     DEPS quern::cluster_proto)
 quern_proto_library(NAME gossip_proto SRCS quern/gossip/v1/messaging.proto quern/gossip/v1/swim.proto DEPS quern::wire_proto)
 quern_proto_library(NAME channel_wire_proto SRCS quern/channel/v1/channel.proto)

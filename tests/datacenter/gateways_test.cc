@@ -113,15 +113,44 @@ TEST_F(GatewaysTest, ALocationComesFromTheFirstGatewayThatAnswers) {
   EXPECT_FALSE(location->is_local);
 }
 
-TEST_F(GatewaysTest, TheGatewayThatAnsweredLastIsAskedFirst) {
+TEST_F(GatewaysTest, AGatewayThatHasFailedIsAskedLast) {
   network_.Answer("a:1", absl::UnavailableError("refused"));
   network_.Answer("b:2", Located("n:9"));
   Locate(5s).IgnoreError();
+  network_.Answer("c:3", Located("n:9"));
   network_.asked.clear();
 
-  Locate(5s).IgnoreError();
+  for (int i = 0; i < 4; ++i) Locate(1ms).IgnoreError();
 
-  EXPECT_THAT(network_.asked, ::testing::ElementsAre("b:2"));
+  EXPECT_THAT(network_.asked, ::testing::UnorderedElementsAre("b:2", "b:2", "c:3", "c:3"));
+}
+
+TEST_F(GatewaysTest, RequestsAreSharedByWeight) {
+  Authorship author;
+  author.info = registry_.All().at(0);
+  author.info.gateway_weights = {5, 2, 1};
+  registry_.Author(author);
+  time_.RunFor(1s);
+  for (const char* address : {"a:1", "b:2", "c:3"}) network_.Answer(address, Located("n:9"));
+
+  for (int i = 0; i < 16; ++i) Locate(1s).IgnoreError();
+
+  EXPECT_EQ(std::ranges::count(network_.asked, "a:1"), 10);
+  EXPECT_EQ(std::ranges::count(network_.asked, "b:2"), 4);
+  EXPECT_EQ(std::ranges::count(network_.asked, "c:3"), 2);
+}
+
+TEST_F(GatewaysTest, ADatacenterWithoutGatewaysIsUnreachable) {
+  Authorship author;
+  author.info = registry_.All().at(0);
+  author.info.gateways = {{"", {1}}};
+  registry_.Author(author);
+  time_.RunFor(1s);
+
+  const Status heard = Locate(5s).status();
+
+  EXPECT_EQ(ReasonOf(heard), Reason::kDcUnreachable);
+  EXPECT_THAT(std::string(heard.message()), ::testing::HasSubstr("names no valid gateway"));
 }
 
 TEST_F(GatewaysTest, ADatacenterWhoseGatewaysAllRefuseFailsFast) {
@@ -188,7 +217,8 @@ TEST_F(GatewaysTest, AStoppedRouterTriesNoOtherGateway) {
   time_.RunFor(5s);
 
   EXPECT_THAT(network_.asked, ::testing::ElementsAre("a:1"));
-  EXPECT_TRUE(absl::IsDeadlineExceeded(heard)) << heard;
+  EXPECT_TRUE(absl::IsUnavailable(heard)) << heard;  // only a ping was under way
+  heard = absl::UnknownError("not called");
   router.Spawn("us-west", "worker", "w", "", 60s, spawned);
   time_.RunFor(1ms);
   EXPECT_THAT(network_.asked, ::testing::ElementsAre("a:1"));

@@ -1,6 +1,7 @@
 #include "quern/datacenter/client.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "quern/cluster/delete_in_process.h"
@@ -13,6 +14,8 @@
 #include "quern/remoting/asio_io.h"
 #include "quern/runtime/network_seat.h"
 #include "quern/runtime/system.h"
+#include "registry/registry_parts.h"
+#include "relay/prober.h"
 #include "router/datacenter_router.h"
 
 namespace quern::datacenter {
@@ -71,6 +74,7 @@ class ClientImpl : public Client {
     seat_.Leave();
     cluster::AwaitDelivery(*network_, *io_, *options_.logger);
     io_->Run([this] {
+      registry_.parts().Stop();
       router_.Stop();
       network_->Stop();
       network_.reset();
@@ -84,6 +88,7 @@ class ClientImpl : public Client {
   Status AwaitDatacenters() {
     const auto start = [this](const std::function<void()>& done) {
       registry_.Start();
+      prober_.emplace(registry_.parts().context, *network_, "").SetScope(Prober::Scope::kUsed);
       registry_.Observe([this, done] {
         router_.scopes().OnDatacenters(registry_.All());
         if (Missing().empty()) done();
@@ -98,6 +103,8 @@ class ClientImpl : public Client {
   }
 
   std::vector<DatacenterInfo> Datacenters() const override { return registry_.All(); }
+
+  Registry* registry() override { return &registry_; }
 
  private:
   std::string Missing() const {
@@ -118,6 +125,7 @@ class ClientImpl : public Client {
   cluster::ScopedControlPlane global_;  // its callbacks post to io_
   Registry registry_;
   DatacenterRouter router_;
+  std::optional<Prober> prober_;  // created on the executor
 };
 
 }  // namespace

@@ -12,7 +12,8 @@
 #include "quern/cluster/scoped_control_plane.h"
 #include "quern/datacenter/simulated_node.h"
 #include "quern/runtime/system.h"
-#include "registry/authorship.h"
+#include "relay/load_gauge.h"
+#include "relay/registry_member.h"
 #include "router/datacenter_router.h"
 #include "state/mirror_repair.h"
 
@@ -50,7 +51,7 @@ class NodeImpl : public Node {
       topics_.reset();
       executor_->Stop();
       router_.Stop();
-      registry_.Yield();
+      registry_.parts().Stop();
       if (homes_.has_value()) homes_->member().EndLeases();
     });
     global_.Cut();     // its callbacks post to the cluster's executor
@@ -61,7 +62,7 @@ class NodeImpl : public Node {
   }
 
   // Starts the parts, once the cluster's node has joined. Executor only.
-  void Begin() {
+  void Begin(bool simulated) {
     const cluster::NodeOptions& node = options_.cluster;
     homes_.emplace(HomeContext{.cluster = node.cluster_id,
                                .datacenter = node.datacenter,
@@ -83,7 +84,9 @@ class NodeImpl : public Node {
     if (options_.topics)
       topics_.emplace(options_.topics, cluster_->network(), extension_->messages(), *executor_,
                       *node.random);
-    registry_.Start();
+    records_.emplace(
+        options_, registry_, cluster_->network(), extension_->messages(),
+        [gauge = LoadGauge(system_, !simulated)]() mutable { return gauge.Measure(); });
     router_.scopes().OnView(cluster_->view());
     cluster_->ObserveViews([this](const cluster::ViewInfo& view) { OnView(view); });
     registry_.Observe([this] { OnDatacenters(); });
@@ -93,10 +96,13 @@ class NodeImpl : public Node {
   void InstallRouter() { system_.network_port().SetRouter(&router_); }
 
   Status AwaitRecord(Duration timeout) {
-    const auto start = [this](const std::function<void()>& done) {
-      Begin();
-      registry_.Observe([this, done] {
-        if (registry_.Check(options_.cluster.datacenter, Registry::Purpose::kHeldHome).ok()) done();
+    const auto result = std::make_shared<Status>();  // the callback may run after the timeout
+    const auto start = [this, result](const std::function<void()>& done) {
+      Begin(/*simulated=*/false);
+      InstallRouter();  // that of the cluster would take spawns for other datacenters itself
+      records_->AwaitRecord([this, result, done](const Status& status) {
+        *result = status;
+        executor_->Post(done);  // after the observers of the registry
       });
     };
     if (!cluster::RunAndWait(cluster_->executor(), timeout, start)) {
@@ -104,8 +110,8 @@ class NodeImpl : public Node {
           "join " + options_.cluster.datacenter +
           ": its record has not appeared in the global control plane; check that this is running");
     }
-    InstallRouter();
-    return absl::OkStatus();
+    if (!result->ok()) cluster_->LeaveWithin(timeout).IgnoreError();
+    return *result;
   }
 
   Status Leave() override {
@@ -144,7 +150,7 @@ class NodeImpl : public Node {
   Status Left(Status status) {
     RunOnExecutor([this, left = status.ok()](const std::function<void()>& done) {
       if (left) return homes_->OnLeft(done);
-      WriteRecord(cluster_->view());
+      records_->OnView(cluster_->view());
       done();
     });
     return status;
@@ -157,7 +163,7 @@ class NodeImpl : public Node {
     homes_->OnView(view);
     repair_->OnView();
     if (topics_) topics_->OnView(view);
-    WriteRecord(view);
+    records_->OnView(view);
   }
 
   // Executor only.
@@ -167,15 +173,6 @@ class NodeImpl : public Node {
     locator_->OnDatacenters();
     homes_->OnDatacenters();
     if (topics_) topics_->OnDatacenters(registry_.All());
-  }
-
-  // Updates the record after a change of the view. Only the coordinator writes it. Executor only.
-  void WriteRecord(const cluster::ViewInfo& view) {
-    if (view.is_coordinator) {
-      registry_.Author(AuthorshipOf(options_, view));
-    } else {
-      registry_.Yield();
-    }
   }
 
   // Waits until `work` has called back, but no longer than a few requests to a control plane that
@@ -197,6 +194,7 @@ class NodeImpl : public Node {
   DatacenterRouter router_;
   NodePort port_;
   // Begin() creates these on the executor.
+  std::optional<RegistryMember> records_;
   std::optional<HomeProtocol> homes_;
   std::optional<MirrorRepair> repair_;
   std::optional<HomeFinder> finder_;
@@ -239,7 +237,7 @@ StatusOr<std::unique_ptr<Node>> StartSimulatedNode(System& system, NodeOptions o
       cluster::StartSimulatedNode(system, options.cluster, std::move(io),
                                   [later, joined = std::move(joined)](const Status& status) {
                                     if (status.ok()) {
-                                      (*later)->Begin();
+                                      (*later)->Begin(/*simulated=*/true);
                                       (*later)->InstallRouter();
                                     }
                                     joined(status);

@@ -39,7 +39,7 @@ Registry::Registry(Options options, cluster::ControlPlane& global, Executor& exe
                             .global = global}) {}
 
 Registry::~Registry() {
-  parts_->context.executor->Stop();
+  parts_->Stop();
   parts_->store.SetWatching(false);
   parts_->editor.Cancel();
 }

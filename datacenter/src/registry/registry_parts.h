@@ -14,6 +14,9 @@ struct RegistryParts {
   // Notifies observers from now on when a record turns stale. Called once.
   void WatchClock();
 
+  // Ends all work, also that of the classes that share the context. Called before the network stops.
+  void Stop() { context.executor->Stop(); }
+
   RegistryContext context;
   cluster::ControlPlane& global;
   RecordStore store{context, global};

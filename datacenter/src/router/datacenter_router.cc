@@ -17,6 +17,7 @@ DatacenterRouter::DatacenterRouter(Options options, Registry& registry, remoting
       clock_(clock),
       scopes_(options_.claims),
       gateways_(registry, network, clock, options_.gateway_try_timeout),
+      spawner_(options_.datacenter, options_.own_cluster, registry, gateways_, scopes_, executor),
       locator_([this](const GrainId& id) { return EntryOf(id); }, gateways_),
       caller_({}, locator_, network, nullptr, executor, clock) {}
 
@@ -117,15 +118,7 @@ void DatacenterRouter::Spawn(std::string_view where, std::string_view kind, std:
 
 void DatacenterRouter::SpawnActor(const ActorSpawn& spawn, Duration timeout,
                                   std::function<void(StatusOr<std::string>)> done) {
-  if (IsOwn(spawn.datacenter)) {
-    return options_.own_cluster->SpawnActor(spawn, timeout, std::move(done));
-  }
-  executor_.Post([this, where = spawn.datacenter, body = cluster::SpawnRequestFor(spawn),
-                  deadline = TimeAfter(clock_.Now(), timeout), done = std::move(done)] {
-    gateways_.Call(where, body, deadline, [done](StatusOr<remoting::SystemBody> answer) {
-      done(cluster::SpawnedAddress(answer));
-    });
-  });
+  spawner_.Spawn(spawn, timeout, std::move(done));
 }
 
 void DatacenterRouter::RequestActor(ActorRequest request, Duration timeout, FoundDone done) {

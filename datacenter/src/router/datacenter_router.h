@@ -15,6 +15,7 @@
 #include "quern/datacenter/registry.h"
 #include "quern/runtime/grain_finder.h"
 #include "quern/runtime/network_port.h"
+#include "router/datacenter_spawner.h"
 #include "router/gateway_locator.h"
 #include "router/kind_scopes.h"
 
@@ -57,6 +58,7 @@ class DatacenterRouter : public MessageRouter, public GrainFinder, public BatchR
   // network is stopped. Executor only.
   void Stop() {
     caller_.Stop();
+    spawner_.Stop();
     gateways_.Stop();
   }
 
@@ -82,6 +84,7 @@ class DatacenterRouter : public MessageRouter, public GrainFinder, public BatchR
   Clock& clock_;
   KindScopes scopes_;
   Gateways gateways_;
+  DatacenterSpawner spawner_;
   GatewayLocator locator_;       // of a client
   cluster::GrainCaller caller_;  // of a client
 };

@@ -2,86 +2,158 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "quern/cluster/locate_request.h"
 #include "quern/cluster/v1/cluster.pb.h"
+#include "registry/gateway_ping.h"
 
 namespace quern::datacenter {
+namespace {
+
+// A gateway that has failed comes last for as long as so many tries. That outlasts its lease, if it hangs.
+constexpr int kAvoidForTries = 30;
+// A try gets time for so many round trips beyond its timeout, because it may have to connect first.
+constexpr int kRoundTripsPerTry = 4;
+
+}  // namespace
 
 struct Gateways::Attempt {
   std::string datacenter;
   remoting::SystemBody body;
   Time deadline;
-  Done done;
+  Done done;  // empty once it has finished
   Registry::Purpose purpose = Registry::Purpose::kAny;
-  size_t tries = 0;     // in this round
-  size_t refusals = 0;  // in this round
-  std::string tried;    // for the error message
-  remoting::PeerAddress gateway;
+  bool once = false;
+  uint64_t number = 0;
+  std::vector<remoting::PeerAddress> round{};  // the gateways of this round, in their order
+  size_t tries = 0;                            // in this round
+  size_t refusals = 0;                         // in this round
+  bool pings = false;                          // the request under way is a ping
+  std::string tried{};                         // for the error message
+
+  const remoting::PeerAddress& gateway() const { return round[tries - 1]; }
 };
+
+Gateways::Gateways(Registry& registry, remoting::Network& network, Clock& clock,
+                   Duration try_timeout)
+    : registry_(registry), network_(network), clock_(clock), try_timeout_(try_timeout) {
+  registry_.Observe([weak = std::weak_ptr(self_)] {
+    if (const auto self = weak.lock()) (*self)->EndUnreachable();
+  });
+}
 
 void Gateways::Call(const std::string& datacenter, const remoting::SystemBody& body, Time deadline,
                     Done done, Registry::Purpose purpose) {
-  if (stopped_) {
-    return done(absl::UnavailableError("datacenter " + datacenter + ": this node has stopped"));
-  }
-  auto attempt = std::make_shared<Attempt>();
-  attempt->datacenter = datacenter;
-  attempt->body = body;
-  attempt->deadline = deadline;
-  attempt->done = std::move(done);
-  attempt->purpose = purpose;
-  Try(attempt);
+  Begin({datacenter, body, deadline, std::move(done), purpose});
 }
 
-void Gateways::Try(const std::shared_ptr<Attempt>& attempt) {
+void Gateways::CallOnce(const std::string& datacenter, const remoting::SystemBody& body,
+                        Time deadline, Done done) {
+  Begin({datacenter, body, deadline, std::move(done), Registry::Purpose::kAny, /*once=*/true});
+}
+
+void Gateways::Begin(Attempt attempt) {
+  if (stopped_) {
+    return attempt.done(
+        absl::UnavailableError("datacenter " + attempt.datacenter + ": this node has stopped"));
+  }
+  attempt.number = ++last_number_;
+  const auto shared = std::make_shared<Attempt>(std::move(attempt));
+  waiting_[shared->number] = shared;
+  Try(shared);
+}
+
+void Gateways::Try(const AttemptPtr& attempt) {
   const StatusOr<DatacenterInfo> info = registry_.Find(attempt->datacenter, attempt->purpose);
-  if (!info.ok()) return attempt->done(info.status());
-  const Duration left = attempt->deadline - clock_.Now();
+  if (!info.ok()) return Finish(attempt, info.status());
+  const auto fail = [&](Reason reason, const std::string& text) {
+    const Status status = absl::UnavailableError("datacenter " + attempt->datacenter + ": " + text);
+    Finish(attempt, reason == Reason::kNone ? status : WithReason(status, reason));
+  };
+  const Time now = clock_.Now();
+  const Duration left = attempt->deadline - now;
+  if (info->gateways.empty())
+    return fail(Reason::kDcUnreachable, "its record names no valid gateway");
   if (left <= Duration::zero()) {
-    return attempt->done(absl::UnavailableError("datacenter " + attempt->datacenter +
-                                                ": no gateway has answered in time; tried" +
-                                                attempt->tried));
+    return fail(Reason::kNone, "no gateway has answered in time; tried" + attempt->tried);
   }
-  std::vector<remoting::PeerAddress> order = info->gateways;
-  const std::string& preferred = preferred_[attempt->datacenter];
-  std::ranges::stable_partition(order,
-                                [&](const auto& gateway) { return gateway.address == preferred; });
-  if (attempt->refusals >= order.size()) {
-    return attempt->done(
-        WithReason(absl::UnavailableError("datacenter " + attempt->datacenter + ": none of its " +
-                                          std::to_string(order.size()) +
-                                          " gateways can be reached; tried" + attempt->tried),
-                   Reason::kDcUnreachable));
+  GatewayOrder& order = orders_[attempt->datacenter];
+  if (attempt->tries == attempt->round.size()) {
+    if (attempt->refusals == attempt->tries &&
+        std::ranges::is_permutation(attempt->round, info->gateways)) {
+      return fail(Reason::kDcUnreachable, "none of its " + std::to_string(attempt->tries) +
+                                              " gateways can be reached; tried" + attempt->tried);
+    }
+    attempt->round = order.Next(*info, now);
+    attempt->tries = attempt->refusals = 0;
   }
-  if (attempt->tries >= order.size())
-    attempt->tries = attempt->refusals = 0;  // some did not answer: start another round
-  attempt->gateway = order[attempt->tries++];
-  network_.CallSystem(attempt->gateway, attempt->body, std::min(left, try_timeout_),
+  ++attempt->tries;
+  const Duration one_try =
+      TimeAfter(TimeAfter(now, try_timeout_),
+                kRoundTripsPerTry * info->round_trip.value_or(Duration::zero())) -
+      now;
+  const bool pings =
+      attempt->once && !order.HasAnsweredSince(attempt->gateway(), now - try_timeout_);
+  Send(attempt, pings, attempt->once && !pings ? left : std::min(left, one_try));
+}
+
+void Gateways::Send(const AttemptPtr& attempt, bool pings, Duration timeout) {
+  attempt->pings = pings;
+  network_.CallSystem(attempt->gateway(), pings ? GatewayPing() : attempt->body, timeout,
                       [this, attempt](StatusOr<remoting::SystemBody> answer) {
-                        OnAnswer(attempt, std::move(answer));
+                        if (attempt->done) OnAnswer(attempt, std::move(answer));
                       });
 }
 
-void Gateways::OnAnswer(const std::shared_ptr<Attempt>& attempt,
-                        StatusOr<remoting::SystemBody> answer) {
+void Gateways::OnAnswer(const AttemptPtr& attempt, StatusOr<remoting::SystemBody> answer) {
   // The network ends its calls when it is stopped, and may be destroyed next. So do not try again.
-  if (stopped_) return attempt->done(std::move(answer));
+  if (stopped_) {
+    if (!attempt->pings) return Finish(attempt, std::move(answer));
+    return Finish(attempt, absl::UnavailableError("datacenter " + attempt->datacenter +
+                                                  ": this node has stopped"));
+  }
   const bool silent = absl::IsDeadlineExceeded(answer.status());
   // A gateway that is stopping may drop a request, which is reported as ABORTED. It is safe to ask
   // another gateway where a grain is.
   const bool dropped = absl::IsAborted(answer.status()) &&
                        attempt->body.type == cluster::v1::LocateRequest::descriptor()->full_name();
-  const bool refused = absl::IsUnavailable(answer.status()) || dropped;
+  const bool refused = attempt->pings ? !silent && !IsPingAnswer(answer.status())
+                                      : absl::IsUnavailable(answer.status()) || dropped;
+  const Time now = clock_.Now();
+  GatewayOrder& order = orders_[attempt->datacenter];
   if (!silent && !refused) {
-    preferred_[attempt->datacenter] = attempt->gateway.address;
-    return attempt->done(std::move(answer));
+    order.OnAnswer(attempt->gateway(), now);
+    if (!attempt->pings) return Finish(attempt, std::move(answer));
+    if (now >= attempt->deadline) return Try(attempt);
+    return Send(attempt, /*pings=*/false, attempt->deadline - now);
   }
+  order.OnFailure(attempt->gateway(),
+                  TimeAfter(now, SaturatingMultiply(try_timeout_, kAvoidForTries)));
+  if (silent && attempt->once && !attempt->pings) return Finish(attempt, std::move(answer));
   if (attempt->tried.size() < 400) {
-    attempt->tried += " " + attempt->gateway.address + (silent ? " (no answer)" : " (refused)");
+    attempt->tried += " " + attempt->gateway().address + (silent ? " (no answer)" : " (refused)");
   }
   attempt->refusals += refused ? 1 : 0;
   Try(attempt);
+}
+
+void Gateways::EndUnreachable() {
+  for (const auto& [number, attempt] : std::map(waiting_)) {
+    const Status status = registry_.Check(attempt->datacenter, Registry::Purpose::kHeldHome);
+    if (ReasonOf(status) != Reason::kDcUnreachable || !attempt->done) continue;
+    const bool may_have_run = attempt->once && !attempt->pings;
+    Finish(attempt, !may_have_run
+                        ? status
+                        : WithReason(absl::DeadlineExceededError(std::string(status.message()) +
+                                                                 "; the request may have run"),
+                                     Reason::kDcUnreachable));
+  }
+}
+
+void Gateways::Finish(const AttemptPtr& attempt, StatusOr<remoting::SystemBody> result) {
+  waiting_.erase(attempt->number);
+  std::exchange(attempt->done, nullptr)(std::move(result));
 }
 
 void GatewayLocator::Locate(const GrainId& id, const Epoch& stale, Time deadline,

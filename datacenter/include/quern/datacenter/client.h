@@ -55,6 +55,10 @@ class Client {
 
   // Returns all known datacenters.
   virtual std::vector<DatacenterInfo> Datacenters() const = 0;
+
+  // Returns the records of the datacenters, to label or drain them. Null only in a Client of another
+  // implementation.
+  virtual Registry* registry() { return nullptr; }
 };
 
 }  // namespace quern::datacenter

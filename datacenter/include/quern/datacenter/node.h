@@ -1,6 +1,6 @@
 // One process as a member of a cluster that is one of several datacenters. In addition to
 // cluster::Node, it maintains the datacenter's record in the global control plane (written by the
-// cluster's coordinator, watched by every node), calls grains that live in other datacenters, and
+// cluster's coordinator, watched by two relays), calls grains that live in other datacenters, and
 // spawns actors there.
 //
 //   quern::datacenter::NodeOptions options;
@@ -56,6 +56,7 @@ class Node {
  public:
   // Starts the node like cluster::Node::Start(). Also waits until this datacenter's record is in
   // the global control plane.
+  //   ALREADY_EXISTS  Another cluster is running with the name of this datacenter.
   static StatusOr<std::unique_ptr<Node>> Start(System& system, NodeOptions options);
 
   virtual ~Node() = default;

@@ -9,6 +9,8 @@ namespace quern::datacenter {
 
 // The gateways of one datacenter. They only locate grains and pass on spawns.
 inline constexpr size_t kGatewaysMax = 3;
+// The members of one datacenter that watch the global control plane for the others.
+inline constexpr size_t kRelaysMax = 2;
 // The labels of one datacenter, and those of one DatacenterChoice.
 inline constexpr size_t kDatacenterLabelsMax = 64;
 // One label of a datacenter, as "key=value".

@@ -1,0 +1,131 @@
+#include "relay/registry_member.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "quern/datacenter/registry_limits.h"
+#include "quern/datacenter/v1/relay.pb.h"
+#include "registry/authorship.h"
+
+namespace quern::datacenter {
+namespace {
+
+// Each change of a load is passed on to all nodes, so the steps are coarse.
+constexpr uint32_t kLoadStep = 5;
+
+// The oldest members come first, and so the coordinator. Members of older versions cannot be relays,
+// and members that are not active count only if there are too few others.
+std::vector<remoting::PeerAddress> RelaysOf(const cluster::ViewInfo& view) {
+  std::vector<remoting::PeerAddress> relays;
+  for (const bool active : {true, false}) {
+    for (const cluster::MemberInfo& member : view.members) {
+      if (member.knows_homes && member.active == active && relays.size() < kRelaysMax) {
+        relays.push_back(member.address);
+      }
+    }
+  }
+  return relays;
+}
+
+Status NameIsTaken(const DatacenterInfo& other) {
+  std::string where;
+  for (const remoting::PeerAddress& gateway : other.gateways) {
+    where += (where.empty() ? " at " : ", ") + gateway.address;
+  }
+  return absl::AlreadyExistsError(
+      "join " + other.id + ": another cluster" + where +
+      " is running as this datacenter; give this one another datacenter name, or the same control "
+      "plane as that one");
+}
+
+}  // namespace
+
+RegistryMember::RegistryMember(const NodeOptions& options, Registry& registry,
+                               remoting::Network& network, MessageTable& messages,
+                               std::function<uint32_t()> measure_load)
+    : options_(options),
+      parts_(registry.parts()),
+      self_(network.identity().process_id),
+      measure_load_(std::move(measure_load)),
+      relay_(parts_.context, network, messages),
+      follower_(parts_.context, network, messages, [this] { ChooseSources(); }),
+      prober_(parts_.context, network, options.cluster.datacenter) {
+  messages.Handle<v1::GatewayPing>(
+      Senders::kAll,
+      [](const auto&, const auto& ping, const auto& reply) { reply(cluster::Pack(ping)); });
+  parts_.context.table.Observe([this] { CheckRecord(); });
+  parts_.WatchClock();
+}
+
+void RegistryMember::OnView(const cluster::ViewInfo& view) {
+  std::vector<remoting::PeerAddress> relays = RelaysOf(view);
+  is_relay_ = std::erase_if(relays, [this](auto& relay) { return relay.process_id == self_; }) > 0;
+  follower_.SetRelays(relays);
+  ChooseSources();
+  authorship_ = AuthorshipOf(options_, view);
+  authorship_.info.load = mean_load_;
+  if (view.is_coordinator) {
+    parts_.author.Author(authorship_, RecordAuthor::Role::kCoordinator);
+  } else if (is_relay_) {
+    parts_.author.Author(authorship_, RecordAuthor::Role::kDeputy);
+  } else {
+    parts_.author.Yield();
+  }
+  if (!std::exchange(has_view_, true)) Tick();
+}
+
+// The first tick comes too early to measure a load.
+void RegistryMember::Tick() {
+  const Registry::Options& times = parts_.context.options;
+  parts_.context.executor->PostAfter(std::min(times.renew_every, times.lease / 10), [this] {
+    const uint32_t load = measure_load_();
+    follower_.Poll(load);
+    mean_load_ = (relay_.MeanLoad(load) + kLoadStep / 2) / kLoadStep * kLoadStep;
+    parts_.author.SetLoad(mean_load_);
+    ChooseSources();
+    Tick();
+  });
+}
+
+// A node that has lost its relays stays on its own for a while, so that slow relays do not make it
+// begin one watch after the other.
+void RegistryMember::ChooseSources() {
+  const Time now = parts_.context.clock.Now();
+  if (!is_relay_ && follower_.lost()) {
+    alone_until_ = TimeAfter(now, parts_.context.options.lease / 2);
+  }
+  const bool is_alone = now < alone_until_;
+  parts_.store.SetWatching(is_relay_ || is_alone);
+  prober_.SetScope(is_relay_  ? Prober::Scope::kAll
+                   : is_alone ? Prober::Scope::kUsed
+                              : Prober::Scope::kNone);
+  follower_.SetTakesReach(prober_.scope() == Prober::Scope::kNone);
+}
+
+void RegistryMember::AwaitRecord(std::function<void(Status)> done) {
+  awaits_record_ = std::move(done);
+  PollRecord();
+}
+
+// Observers are not notified of the renewal that gives another cluster away.
+void RegistryMember::PollRecord() {
+  CheckRecord();
+  if (!awaits_record_) return;
+  parts_.context.executor->PostAfter(parts_.context.options.renew_every / 8,
+                                     [this] { PollRecord(); });
+}
+
+void RegistryMember::CheckRecord() {
+  const RecordTable& table = parts_.context.table;
+  const RecordTable::Entry* entry = table.EntryOf(options_.cluster.datacenter);
+  if (!awaits_record_ || entry == nullptr) return;
+  if (entry->info.state == DatacenterState::kInactive || table.IsStale(*entry)) return;
+  if (!IsOfAnotherCluster(*entry, authorship_)) {
+    std::exchange(awaits_record_, nullptr)(absl::OkStatus());
+  } else if (entry->renewal.seen) {
+    std::exchange(awaits_record_, nullptr)(NameIsTaken(entry->info));
+  }
+}
+
+}  // namespace quern::datacenter

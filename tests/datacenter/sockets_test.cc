@@ -1,0 +1,117 @@
+// Nodes and a client with threads and loopback sockets, and control planes in this process.
+
+#include <memory>
+#include <string>
+
+#include <absl/synchronization/notification.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "quern/cluster/embedded_control_plane.h"
+#include "quern/datacenter/client.h"
+#include "quern/datacenter/node.h"
+#include "quern/remoting/asio_io.h"
+#include "quern/runtime/actor.h"
+#include "quern/runtime/system.h"
+
+namespace quern::datacenter {
+namespace {
+
+using ::testing::HasSubstr;
+using namespace std::chrono_literals;
+
+struct EchoApi : Protocol<std::string(std::string)> {
+  static constexpr std::string_view kKind = "echo";
+  using Arguments = std::string;
+};
+struct Echo : Actor<EchoApi> {
+  explicit Echo(const std::string&) {}
+  std::string On(const std::string&, Context& context) { return context.system().name(); }
+};
+
+class DatacenterSocketsTest : public ::testing::Test {
+ protected:
+  // A cluster of one node, with a control plane of its own.
+  struct Site {
+    Site(Executor& executor, const std::string& name) : plane(executor), system(name) {}
+
+    cluster::EmbeddedControlPlane plane;
+    System system;
+    StatusOr<std::unique_ptr<Node>> node;
+  };
+
+  std::unique_ptr<Site> Start(const std::string& name, const std::string& region) {
+    auto site = std::make_unique<Site>(*io_, name);
+    EXPECT_TRUE(site->system.HostActor<Echo>().ok());
+    NodeOptions options;
+    options.cluster.cluster_id = "shop";
+    options.cluster.datacenter = name;
+    options.cluster.node_id = "node-1";
+    options.cluster.records = options.cluster.leases = &site->plane;
+    options.cluster.logger = &NullLogger();
+    options.global = &global_;
+    options.region = region;
+    site->node = Node::Start(site->system, options);
+    return site;
+  }
+
+  StatusOr<std::unique_ptr<Client>> Connect(System& system) {
+    ClientOptions options;
+    options.cluster_id = "shop";
+    options.global = &global_;
+    options.wait_for = {"dublin", "ohio"};
+    options.logger = &NullLogger();
+    return Client::Connect(system, options);
+  }
+
+  const std::unique_ptr<remoting::AsioIo> io_ = remoting::AsioIo::Start({}).value();
+  cluster::EmbeddedControlPlane global_{*io_};
+};
+
+TEST_F(DatacenterSocketsTest, AClientChoosesAndDrainsLikeANode) {
+  const auto dublin = Start("dublin", "eu");
+  const auto ohio = Start("ohio", "us");
+  System system("launcher");
+  const auto client = Connect(system);
+  ASSERT_TRUE(client.ok()) << client.status();
+
+  const auto echo = system.In({.region = "us"}).Spawn<EchoApi>("a", std::string());
+  const auto nearest = system.In(DatacenterChoice()).Spawn<EchoApi>("b", std::string());
+
+  EXPECT_EQ(echo.value().Ask(std::string(), 60s).value(), "ohio");
+  EXPECT_EQ(system.Explain(*echo)->datacenter, "ohio");
+  EXPECT_TRUE(nearest.ok()) << nearest.status();
+
+  absl::Notification drained;
+  (*client)->registry()->SetDrained("ohio", true, "dublin", [&](const Status& status) {
+    EXPECT_TRUE(status.ok()) << status;
+    drained.Notify();
+  });
+  drained.WaitForNotification();
+  EXPECT_EQ(ReasonOf(system.In("ohio").Spawn<EchoApi>("c", std::string()).status()),
+            Reason::kDcDraining);
+}
+
+TEST_F(DatacenterSocketsTest, TheStartOfASecondClusterWithTheSameNameFails) {
+  const auto first = Start("dublin", "eu");
+  ASSERT_TRUE(first->node.ok()) << first->node.status();
+
+  const auto second = Start("dublin", "eu");
+
+  EXPECT_THAT(second->node.status().ToString(),
+              HasSubstr("ALREADY_EXISTS: join dublin: another cluster at 127.0.0.1:"));
+  ASSERT_TRUE((*first->node)->Leave().ok());
+  EXPECT_TRUE(Start("dublin", "eu")->node.ok());
+}
+
+TEST_F(DatacenterSocketsTest, AProcessThatHasLostItsNodeDoesNotTakeAChoiceItself) {
+  const auto ohio = Start("ohio", "us");
+  ohio->node->reset();
+
+  const auto echo = ohio->system.In({.region = "eu"}).Spawn<EchoApi>("a", std::string());
+
+  EXPECT_FALSE(echo.ok());
+}
+
+}  // namespace
+}  // namespace quern::datacenter
