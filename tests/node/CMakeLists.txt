@@ -27,6 +27,14 @@ if(TARGET quern_node)
     TIMEOUT 120)
   # Some tests include private headers of the module.
   target_include_directories(quern_cluster_node_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
+  quern_cc_test(
+    NAME quern_datacenters_test
+    SRCS datacenters_test.cc
+    DEPS quern::node quern::control_plane_embedded absl::synchronization
+    LABELS integration
+    TIMEOUT 240)
+  target_include_directories(quern_datacenters_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
+  target_compile_options(quern_datacenters_test PRIVATE -O1)
 endif()
 if(TARGET quern_node AND TARGET quern_sqlite_state_store AND TARGET quern_control_plane_nats)
   quern_cc_test(NAME quern_home_states_test SRCS home_states_test.cc DEPS quern::node LABELS integration TIMEOUT 120)
