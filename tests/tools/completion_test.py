@@ -92,8 +92,8 @@ class CompletionTest(ClusterTest):
             self.assertEqual(done.stderr, "")
             return done.stdout.splitlines()[1:]
 
-        self.assertEqual(words("drain", ""), [])
-        self.assertEqual(words("--cluster", self.cluster.name, "drain", ""), ["alpha"])
+        self.assertEqual(words("drain", ""), ["dc"])
+        self.assertEqual(words("--cluster", self.cluster.name, "drain", ""), ["alpha", "dc"])
         self.assertEqual(words("drain", "--cluster", self.cluster.name[:-1]), [self.cluster.name])
 
 
