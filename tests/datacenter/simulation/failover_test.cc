@@ -197,6 +197,35 @@ TEST(FailoverTest, TenThousandGrainsMoveWithOneWriteAndAnswerWithinTenSeconds) {
 
 // ---- Faults that are no loss
 
+// Returns a ledger of eu that is active on another node than `node`.
+GrainId LedgerBeside(Scenario& world, int node) {
+  for (int i = 0; i < 100; ++i) {
+    GrainId id(kRuled, "eu-" + std::to_string(i));
+    EXPECT_EQ(world.Add("us", id), "1 in eu");
+    if (world.cluster.NodeOf(id) != node) return id;
+  }
+  return OfEurope();
+}
+
+TEST(FailoverTest, TheCrashOrPauseOfACoordinatorInterruptsNoGrainOnAnotherNode) {
+  for (const auto fault : {&TestCluster::Crash, &TestCluster::Pause, &TestCluster::Isolate}) {
+    Scenario world;
+    const int coordinator = world.CoordinatorOf("eu");
+    const GrainId ledger = LedgerBeside(world, coordinator);
+    const Epoch epoch = world.Add(world.In("us"), ledger).value().epoch();
+
+    (world.cluster.*fault)(coordinator);
+
+    for (int i = 0; i < 60; ++i) {
+      world.cluster.RunFor(1s);
+      const StatusOr<Receipt> receipt = world.Add(world.In("us"), ledger);
+      ASSERT_TRUE(receipt.ok()) << "after " << i << " s: " << receipt.status();
+      ASSERT_EQ(receipt->epoch(), epoch);
+    }
+    EXPECT_EQ(world.cluster.FindHome("eu").value().generation, 1u);
+  }
+}
+
 TEST(FailoverTest, ANodeThatJoinsAgainActivatesNoGrainOnItsOwn) {
   Scenario world;
   ASSERT_EQ(world.Add("eu", OfEurope()), "1 in eu");

@@ -284,5 +284,27 @@ TEST_F(DatacenterPitfallTest, ASpawnKeepsItsRoleAndItsSupervisor) {
   }
 }
 
+TEST_F(DatacenterPitfallTest, SpawnsFollowLabelsRoundTripsDrainsAndLosses) {
+  Scenario& world = Start({.configure = [](int number, ClusterNodeOptions& node) {
+    if (node.datacenter != "us") node.datacenter_labels = {"gpu=yes"};
+    if (number == 2) node.gateway_weight = 5;
+  }});
+  world.cluster.SetRoundTrip("us", "ap", 200ms);
+  world.cluster.RunFor(kLease);
+  const Datacenter gpus = world.In("us").In({.labels = {"gpu=yes"}});
+
+  EXPECT_THAT(SeenBy(3, "eu").gateway_weights, ::testing::Contains(5));
+  EXPECT_EQ(WhereSpawned(gpus), "eu");
+  ASSERT_TRUE(world.cluster.DrainDatacenter("eu").ok());
+  world.cluster.RunFor(1s);
+  EXPECT_EQ(WhereSpawned(gpus), "ap");
+  ASSERT_TRUE(world.cluster.UndrainDatacenter("eu").ok());
+  world.cluster.RunFor(1s);
+  EXPECT_EQ(WhereSpawned(gpus), "eu");
+  world.cluster.CrashDatacenter("eu");
+  world.cluster.RunFor(2s);
+  EXPECT_EQ(WhereSpawned(gpus), "ap");
+}
+
 }  // namespace
 }  // namespace quern::testing
