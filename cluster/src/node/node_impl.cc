@@ -407,9 +407,8 @@ void NodeImpl::Locate(const GrainId& id, const Epoch& stale, Time deadline,
 
 void NodeImpl::LocateInCluster(const GrainId& id, const Epoch& stale, Time deadline,
                                std::function<void(StatusOr<Location>)> done) {
-  if (directory_ == nullptr)
-    return done(absl::UnavailableError("locate " + id.ToString() + ": not joined"));
-  directory_->Locate(id, stale, deadline, std::move(done));
+  if (directory_ != nullptr) return directory_->Locate(id, stale, deadline, std::move(done));
+  done(absl::UnavailableError("locate " + id.ToString() + ": not joined"));
 }
 
 void NodeImpl::OnBorrowedMessage(const remoting::NodeIdentity& from, remoting::UserMessage& message,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "quern/cluster/limits.h"
 #include "quern/datacenter/home_limits.h"
 
 namespace quern::datacenter {
@@ -35,6 +36,11 @@ void Claims::Find(const GrainId& id, std::string proposal, Time deadline, Done d
     const std::string home = found->second;
     Remember(id, home);
     return done(home);
+  }
+  if (waiting_.size() >= cluster::kLocatesWaitingMax) {
+    return done(absl::ResourceExhaustedError("find the home of " + id.ToString() + ": " +
+                                             std::to_string(waiting_.size()) +
+                                             " grains wait for theirs already; slow down"));
   }
   waiting_.push_back(std::make_shared<Search>(
       Search{.id = id,

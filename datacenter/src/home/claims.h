@@ -30,9 +30,10 @@ class Claims {
 
   // Calls `done` with the home of a grain, perhaps within this call. A grain that has none gets
   // `proposal`, unless that is empty.
-  //   NOT_FOUND    It has none. This may be out of date, like every read.
-  //   UNAVAILABLE  The global control plane has not answered by the deadline (storage_unavailable).
-  //   DATA_LOSS    The record cannot be parsed.
+  //   NOT_FOUND           It has none. This may be out of date, like every read.
+  //   UNAVAILABLE         The global control plane has not answered in time (storage_unavailable).
+  //   RESOURCE_EXHAUSTED  kLocatesWaitingMax searches wait for their turn.
+  //   DATA_LOSS           The record cannot be parsed.
   void Find(const GrainId& id, std::string proposal, Time deadline, Done done);
 
  private:

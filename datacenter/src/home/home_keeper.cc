@@ -34,7 +34,18 @@ HomeKeeper::HomeKeeper(HomeContext& context)
       Senders::kMembers, [this](const auto& from, const auto& request, const auto& reply) {
         OnRequest(from.process_id, request, reply);
       });
+  context_.executor->PostAfter(context_.lease.length, [this] { CheckSuccessors(); });
   Tick();
+}
+
+// A mistyped name would otherwise show only when this datacenter is lost.
+void HomeKeeper::CheckSuccessors() {
+  for (const std::string& name : context_.options.successors) {
+    if (!records_.loaded() || records_.Find(name) != nullptr) continue;
+    context_.logger.Log(LogLevel::kWarn,
+                        "a successor is unknown; check its spelling, unless it has yet to start",
+                        {{"successor", name}});
+  }
 }
 
 void HomeKeeper::OnView() {

@@ -40,6 +40,7 @@ class HomeKeeper {
   std::vector<HomeInfo> TenuresToWrite();
   void TakeOver(const SeenLease& lost);
   void NotifyMembers();
+  void CheckSuccessors();
 
   HomeContext& context_;
   LeaseRecords records_;

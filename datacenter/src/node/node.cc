@@ -159,11 +159,28 @@ class NodeImpl : public Node {
   // Executor only.
   void OnView(const cluster::ViewInfo& view) {
     if (executor_->stopped()) return;
-    router_.scopes().OnView(view);
+    if (router_.scopes().OnView(view)) {
+      EndGrainsOfFormerScopes();
+      executor_->PostAfter(options_.cluster.lease.renew_every,
+                           [this] { EndGrainsOfFormerScopes(); });
+    }
     homes_->OnView(view);
     repair_->OnView();
     if (topics_) topics_->OnView(view);
     records_->OnView(view);
+  }
+
+  // A grain that became global in an upgrade runs without a term, beside those of other datacenters.
+  // Its next call finds the one home. Executor only.
+  void EndGrainsOfFormerScopes() {
+    NetworkPort& port = system_.network_port();
+    const Status why = WithReason(absl::AbortedError("its kind has become global"), Reason::kMoved);
+    for (const ActivationInfo& activation : port.Activations()) {
+      if (activation.epoch.home_term == 0 && !activation.epoch.IsZero() &&
+          finder_->IsGlobal(activation.id)) {
+        port.Deactivate(activation.id, why);
+      }
+    }
   }
 
   // Executor only.

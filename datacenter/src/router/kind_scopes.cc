@@ -17,7 +17,7 @@ bool IsBuiltIn(std::string_view kind) {
 
 // A member of an older version would place grains without a term, so claims begin only when the last
 // of those has left.
-void KindScopes::OnView(const cluster::ViewInfo& view) {
+bool KindScopes::OnView(const cluster::ViewInfo& view) {
   Scopes here;
   for (const cluster::MemberInfo& member : view.members) {
     for (const std::string& kind : member.kinds) here.try_emplace(kind, GrainScope::kAutomatic);
@@ -29,10 +29,16 @@ void KindScopes::OnView(const cluster::ViewInfo& view) {
     }
   }
   absl::MutexLock lock(&mutex_);
+  const bool knows_homes = std::ranges::all_of(view.members, &cluster::MemberInfo::knows_homes);
+  const bool begins_claims = !claims_ && may_claim_ && knows_homes;
+  bool changed = begins_claims;
+  for (const auto& [kind, scope] : here) {
+    const auto before = here_.find(kind);
+    changed |= scope != (before == here_.end() ? GrainScope::kAutomatic : before->second);
+  }
   here_ = std::move(here);
-  is_member_ = true;
-  claims_ = claims_ ||
-            (may_claim_ && std::ranges::all_of(view.members, &cluster::MemberInfo::knows_homes));
+  claims_ = claims_ || begins_claims;
+  return std::exchange(is_member_, true) && changed;
 }
 
 void KindScopes::OnDatacenters(const std::vector<DatacenterInfo>& datacenters) {

@@ -32,7 +32,8 @@ class KindScopes {
   // `claims` is HomeOptions::claims. A client passes false, and follows the datacenters.
   explicit KindScopes(bool claims) : may_claim_(claims) {}
 
-  void OnView(const cluster::ViewInfo& view);
+  // Returns true if the way may have changed for grains that are active.
+  bool OnView(const cluster::ViewInfo& view);
   void OnDatacenters(const std::vector<DatacenterInfo>& datacenters);
 
   // Returns the way for a grain of this kind. `has_rule`: the home rule names a datacenter for it.
