@@ -92,5 +92,25 @@ TEST(ControlPlaneStateStoreFaultTest, NoAcknowledgedSaveIsLostAndNoRefusedSaveIs
   EXPECT_GT(saves, 1000);
 }
 
+TEST(ControlPlaneStateStoreFaultTest, AClaimEndsAlthoughStaleReadsHideTheRecordForEver) {
+  testing::VirtualTime time;
+  const auto executor = time.NewExecutor();
+  EmbeddedStore server(*executor, SeededRandom(1), {.latency_min = 1ms, .latency_max = 1ms});
+  const auto plane = server.Connect("a", *executor);
+  ControlPlaneStateStore first(*plane, *executor, {.cluster = "shop", .clock = &time});
+  ControlPlaneStateStore second(*plane, *executor, {.cluster = "shop", .clock = &time});
+  server.ServeStaleReads("a", true);
+  first.Claim({"cart", "ann"}, Epoch{0, 1, 1, 1}, 2s, [](const StatusOr<ClaimedState>&) {});
+  time.RunFor(1s);
+  std::optional<Status> claimed;
+
+  second.Claim({"cart", "ann"}, Epoch{0, 1, 1, 2}, 2s,
+               [&](const StatusOr<ClaimedState>& state) { claimed = state.status(); });
+  time.RunFor(6s);
+
+  ASSERT_TRUE(claimed.has_value());
+  EXPECT_FALSE(claimed->ok());
+}
+
 }  // namespace
 }  // namespace quern::cluster

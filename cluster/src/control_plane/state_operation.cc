@@ -114,9 +114,8 @@ void StateOperation::TookCas(const CasResult& result) {
   const bool refused = result.outcome == CasOutcome::kRefused;
   // After a pause of the process the deadline has passed, but the store can still tell what became
   // of the write. After a refusal, one more read gives the stored epoch for the error message.
-  if (first_doubt || refused) {
-    deadline_ = std::max(deadline_, TimeAfter(core_->options.clock->Now(), kStoreSettleGrace));
-  }
+  const Time grace = TimeAfter(core_->options.clock->Now(), kStoreSettleGrace);
+  if (grace > deadline_ && (first_doubt || (refused && graces_left_-- > 0))) deadline_ = grace;
   in_doubt_ |= first_doubt;
   refused_ |= refused;
   if (result.outcome == CasOutcome::kUnsent || result.outcome == CasOutcome::kUnknown) {

@@ -136,6 +136,7 @@ class StateOperation : public std::enable_shared_from_this<StateOperation> {
   const uint64_t nonce_;
   std::string last_error_ = "no time left";
   bool in_doubt_ = false;  // a write was sent and not answered
+  int graces_left_ = 3;    // stale reads can cause refusals without end
   bool refused_ = false;   // the store refused a write: the record has changed since
 
  private:
