@@ -76,6 +76,8 @@ struct HomeContext {
   Logger& logger;
   cluster::ViewInfo view{};  // the latest
   HomeTable table{};
+  // The end of the latest lease that this node has got; at first, when it should have had one.
+  Time leased_until = TimeAfter(clock.Now(), lease.fence_at);
 };
 
 }  // namespace quern::datacenter

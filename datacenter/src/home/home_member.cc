@@ -16,8 +16,7 @@ constexpr int kHurry = 8;
 
 }  // namespace
 
-HomeMember::HomeMember(HomeContext& context)
-    : context_(context), expected_until_(TimeAfter(context.clock.Now(), context.lease.fence_at)) {
+HomeMember::HomeMember(HomeContext& context) : context_(context) {
   context_.table.Observe(
       [this](const HomeInfo* before, const HomeInfo& now) { OnTenure(before, now); });
   context_.messages.Handle<v1::HomesChanged>(
@@ -74,7 +73,7 @@ void HomeMember::OnReply(Time asked, const v1::HomeLeaseReply& reply) {
   context_.table.Merge(reply.tenures());
   if (reply.valid_for_us() == 0) return;
   const Time until = asked + FromMicroseconds(reply.valid_for_us());
-  expected_until_ = std::max(expected_until_, until);
+  context_.leased_until = std::max(context_.leased_until, until);
   for (const HomeInfo& home : context_.table.HeldBy(context_.datacenter)) {
     if (home.moving || std::ranges::count(reply.terms(), home.term) == 0) continue;
     Time& lease = leases_.try_emplace(home.term, until).first->second;

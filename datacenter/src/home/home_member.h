@@ -24,7 +24,7 @@ class HomeMember {
   bool Serves(uint64_t term) const;
 
   // Returns true if the datacenter should have a lease by now, but this node knows of none.
-  bool lease_ended() const { return context_.clock.Now() >= expected_until_; }
+  bool lease_ended() const { return context_.clock.Now() >= context_.leased_until; }
 
   // Fences all grains that need a lease. For a node that ends.
   void EndLeases();
@@ -44,7 +44,6 @@ class HomeMember {
   std::map<uint64_t, Time> leases_;  // by term; of homes that are held here and not moving
   std::set<uint64_t> ending_;        // terms whose grains have not all ended
   std::set<uint64_t> released_;      // terms of moving homes
-  Time expected_until_;
   bool asks_soon_ = false;
 };
 

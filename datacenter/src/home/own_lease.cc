@@ -52,6 +52,9 @@ bool OwnLease::ShouldWrite(const SeenLease* own) {
   warned_ = false;
   if (rank_ == 0) return true;
   if (own == nullptr) return false;
+  // The coordinator may renew the record, and yet be cut off from the members.
+  const Time soon = TimeAfter(context_.clock.Now(), context_.lease.fence_at / 2);
+  if (std::max(context_.leased_until, valid_until_) < soon) return true;
   return WroteLast(*own) || context_.clock.Now() - own->changed >
                                 SaturatingMultiply(context_.lease.renew_every, kMissedRenewals + 1);
 }

@@ -1,5 +1,5 @@
 // Locates grains for the calls of a node, in whichever datacenter they are. The node has one queue and
-// one cache for all locations, so the messages to a grain stay in order while its home moves.
+// one cache for all locations, so messages that wait for a search stay in order while a home moves.
 //
 // A search waits while the home is being handed over. It fails at once if the holder cannot be used.
 // Executor only.

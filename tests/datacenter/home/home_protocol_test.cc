@@ -87,6 +87,7 @@ TEST_F(HomeProtocolTest, ADatacenterThatReturnsEndsItsGrainsAndGetsItsHomeBackAf
   EXPECT_EQ(Servers("west"), "east");
   EXPECT_EQ(west.members[1]->grains[TermOf("west", 1)], 0U);
   EXPECT_TRUE(RunUntilServed("west", "west", 10s));
+  RunFor(1s);
   EXPECT_EQ(GenerationAt(west, "west"), 3U);
 }
 
@@ -109,6 +110,19 @@ TEST_F(HomeProtocolTest, TheDeputyRenewsWhileTheCoordinatorHangs) {
   RunFor(30s);
 
   west.members[0]->SetPaused(true);
+
+  const auto has_gap = [&] {
+    return !west.members[2]->protocol().member().Serves(TermOf("west", 1));
+  };
+  EXPECT_FALSE(time.RunUntil(has_gap, 2min));
+}
+
+TEST_F(HomeProtocolTest, TheDeputyGivesLeasesWhileTheCoordinatorIsCutOffFromTheMembers) {
+  const Site& west = Add("west", 3);
+  Add("east");
+  RunFor(30s);
+
+  west.members[0]->cut_from_members = true;
 
   const auto has_gap = [&] {
     return !west.members[2]->protocol().member().Serves(TermOf("west", 1));

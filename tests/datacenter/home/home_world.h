@@ -49,6 +49,7 @@ class HomeNode final : public HomePort {
   std::map<uint64_t, Time> serving_until;
   std::map<uint64_t, size_t> grains;
   bool grains_hang = false;
+  bool cut_from_members = false;
   Duration reply_delay = Duration::zero();
 
  private:
@@ -200,6 +201,7 @@ inline HomeNode::HomeNode(HomeWorld& world, const std::string& datacenter, uint8
 inline void HomeNode::Call(const remoting::PeerAddress& member, remoting::SystemBody body, Duration,
                            CallDone done) {
   HomeNode& peer = world_.NodeAt(member);
+  if (&peer != this && (cut_from_members || peer.cut_from_members)) return;
   const MessageTable::Reply reply = [this, done = std::move(done)](const auto& answer) {
     stoppable_->PostAfter(reply_delay, [done, answer] { done(answer); });
   };
