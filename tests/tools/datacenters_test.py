@@ -108,6 +108,8 @@ class OperationTest(DatacenterTest):
 
         self.quern(*problem["advice"].partition(": quern ")[2].split())
         self.assertEqual(dev.answer(US, key)["cents"], 500)
+        lasting = {"unanswered", "datacenter_drained", "home_away", "home_unserved"}
+        wait_for("a retired datacenter that is no problem", lambda: not lasting & set(self.problems()))
 
     def test_a_drain_that_cannot_end_says_what_it_waits_for(self):
         self.start("--", "env", "QUERN_SUCCESSORS=asia", QUERN, "dev", "playground", "us-east", "eu-west")

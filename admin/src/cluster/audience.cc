@@ -27,7 +27,7 @@ bool Selects(const std::string& wanted, const std::string& name) {
 std::vector<datacenter::DatacenterInfo> OtherDatacenters(const Surroundings& around) {
   std::vector<datacenter::DatacenterInfo> others = around.membership.datacenters;
   std::erase_if(others, [&](const datacenter::DatacenterInfo& info) {
-    return info.id == around.self.datacenter ||
+    return info.id == around.self.datacenter || (info.drained && info.stale) ||
            info.state == datacenter::DatacenterState::kInactive;
   });
   return others;

@@ -150,23 +150,32 @@ std::string DrainCommand(const std::string& name) {
 void CheckHomes(v1::OverviewResponse& overview) {
   const Problems problems{overview};
   std::set<std::string> drained;
+  std::string standing_by;  // a drained datacenter that still runs
   for (const v1::Datacenter& row : overview.datacenters()) {
     if (!row.drained()) continue;
     drained.insert(row.name());
     const std::string held = absl::StrJoin(row.homes(), ", ");
+    const bool is_gone = row.state() == "stale" || row.state() == "inactive";
+    if (is_gone && held.empty()) continue;  // it is retired
+    if (!is_gone) standing_by = row.name();
     problems.Add(kWarning, "datacenter_drained",
                  row.name() + " is drained" + (held.empty() ? "" : ", but still holds " + held),
                  held.empty() ? "End that with: " + DrainCommand(row.name()) + " --undo"
                               : "See what it waits for with: " + DrainCommand(row.name()));
   }
+  const bool has_active = std::ranges::any_of(
+      overview.datacenters(), [](const v1::Datacenter& row) { return row.state() == "active"; });
   for (const v1::Home& home : overview.homes()) {
     if (!home.served()) {
+      const std::string command = has_active || standing_by.empty()
+                                      ? DrainCommand(home.holder())
+                                      : DrainCommand(standing_by) + " --undo";
       problems.Add(
           kCritical, "home_unserved",
           StrCat("the home ", home.name(), " has no live holder: ", home.holder(),
                  " has no nodes or does not renew its record"),
           "Check the global control plane. Start the datacenter, or move its homes with: " +
-              DrainCommand(home.holder()));
+              command);
     } else if (home.holder() != home.name() && !drained.contains(home.name())) {
       problems.Add(
           kWarning, "home_away", StrCat("the home ", home.name(), " is held by ", home.holder()),

@@ -4,6 +4,8 @@
 #include <memory>
 #include <utility>
 
+#include <absl/strings/match.h>
+
 namespace quern::datacenter {
 namespace {
 
@@ -38,13 +40,24 @@ HomeKeeper::HomeKeeper(HomeContext& context)
   Tick();
 }
 
-// A mistyped name would otherwise show only when this datacenter is lost.
+// A mistyped name would otherwise show only when a datacenter is lost.
 void HomeKeeper::CheckSuccessors() {
+  if (!records_.loaded()) return;
+  const auto count = [this](const std::string& name) {
+    return std::ranges::count_if(records_.all(), [&](const auto& known) {
+      return absl::EqualsIgnoreCase(known.first, name);
+    });
+  };
   for (const std::string& name : context_.options.successors) {
-    if (!records_.loaded() || records_.Find(name) != nullptr) continue;
+    if (count(name) > 0) continue;
     context_.logger.Log(LogLevel::kWarn,
                         "a successor is unknown; check its spelling, unless it has yet to start",
                         {{"successor", name}});
+  }
+  if (count(context_.datacenter) > 1) {
+    context_.logger.Log(LogLevel::kWarn,
+                        "another datacenter has this name in other letter case; check the spelling",
+                        {{"datacenter", context_.datacenter}});
   }
 }
 

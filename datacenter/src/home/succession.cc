@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include <absl/strings/match.h>
+
 namespace quern::datacenter {
 
 Succession::Succession(const LeaseRecords::ByDatacenter& leases,
@@ -49,7 +51,11 @@ std::string Succession::HeirOf(std::string_view datacenter) const {
   std::vector<std::string> order;
   if (const auto lease = leases_.find(datacenter); lease != leases_.end()) {
     const auto& successors = lease->second.record.successors();
-    order.assign(successors.begin(), successors.end());
+    for (const std::string& name : successors) {
+      const auto same = std::ranges::find_if(
+          leases_, [&](const auto& known) { return absl::EqualsIgnoreCase(known.first, name); });
+      order.push_back(leases_.contains(name) || same == leases_.end() ? name : same->first);
+    }
   }
   if (order.empty()) order = AllOthers(datacenter);
   if (const DatacenterInfo* info = InfoOf(datacenter); info != nullptr && info->drained) {

@@ -175,6 +175,16 @@ TEST_F(HomeProtocolTest, TheFirstSuccessorThatIsAliveTakesAllHomes) {
   EXPECT_TRUE(RunUntilServed("north", "east", 1s));
 }
 
+TEST_F(HomeProtocolTest, ASuccessorMayBeNamedInAnyLetterCase) {
+  const Site& west = Add("west", 1, {.successors = {"EAST"}});
+  Add("east");
+  RunFor(30s);
+
+  CutOff(west, true);
+
+  EXPECT_TRUE(RunUntilServed("west", "east", 22s));
+}
+
 TEST_F(HomeProtocolTest, ADatacenterThatIsNoSuccessorTakesNothing) {
   const Site& west = Add("west", 1, {.successors = {"north"}});
   Add("east");
