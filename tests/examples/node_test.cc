@@ -114,11 +114,12 @@ void JoinDatacenter(quern::System& system, const quern::cluster::NodeOptions& cl
   auto reader = system.InDatacenter("us-east").Spawn<ReaderApi>("reader", arguments);
 }
 
-void FailOver(quern::datacenter::NodeOptions& options) {
+quern::datacenter::HomeOptions FailOver(quern::datacenter::NodeOptions& options) {
   quern::datacenter::HomeOptions homes;
   homes.claims = true;
   homes.successors = {"us-east", "us-west"};
   options.homes = homes;
+  return homes;
 }
 
 void ChooseHomes() {

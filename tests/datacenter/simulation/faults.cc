@@ -206,7 +206,7 @@ void Faults::Set(const Active& fault, bool on) {
               (on ? " ms: " : " ms: mend ") + std::string(fault.kind->name) + ", " +
               fault.target.datacenter + " (other: " + fault.target.other + "), nodes";
   for (const int node : fault.target.nodes) history_ += " " + std::to_string(node);
-  history_ += "\n";
+  history_ += '\n';
   if (fault.kind->set_once != nullptr) return fault.kind->set_once(*this, fault.target, on);
   for (const int node : fault.target.nodes) fault.kind->set(*this, node, on);
 }
