@@ -26,7 +26,7 @@ function datacentersOf(answer) {
   const at = (datacenter) => found.get(datacenter) ?? found.set(datacenter, { name: datacenter, nodes: [], silent: [] }).get(datacenter);
   const of = (node) => at(answer.datacenters.find((one) => node.startsWith(`${one.name}/`))?.name ?? '');
   of(answer.asked_node);
-  for (const datacenter of answer.datacenters) Object.assign(at(datacenter.name), datacenter);
+  for (const datacenter of answer.datacenters) Object.assign(at(datacenter.name), datacenter, { nodes: [] }); // not their count
   for (const node of answer.nodes) of(node.name).nodes.push(node);
   for (const one of answer.unanswered) of(one.node).silent.push(one);
   return [...found.values()];
