@@ -442,6 +442,7 @@ TEST(RelayScaleTest, AMemberAmongFiftyDatacentersStaysBelowOneKibPerSecond) {
   MeasureFiftyDatacenters(3);
 }
 
+// Disabled because it takes more than seven minutes. Run it with --gtest_also_run_disabled_tests.
 TEST(RelayScaleTest, DISABLED_SoDoesOneAmongFiveThousandNodes) { MeasureFiftyDatacenters(100); }
 
 TEST(RelayScaleTest, TheTablesOfFiftyDatacentersStayBelowTwoMib) {
