@@ -4,9 +4,11 @@
 #include <gtest/gtest.h>
 #include <pthread.h>
 #include <signal.h>
+#include <unistd.h>
 
 #include <atomic>
 #include <chrono>
+#include <fstream>
 #include <future>
 #include <initializer_list>
 #include <optional>
@@ -270,7 +272,8 @@ TEST(CancelledLoopTest, LeavesTheWorkerToOthers) {
 }
 
 struct Fetch {};
-struct FetcherApi : Protocol<void(Fetch)> {};
+struct GetThreadId {};
+struct FetcherApi : Protocol<void(Fetch), pid_t(GetThreadId)> {};
 struct Fetcher : Actor<FetcherApi> {
   Fetcher(PosixSemaphore* reached_in, std::future<void>* page_in)
       : reached(reached_in), page(page_in) {}
@@ -278,9 +281,17 @@ struct Fetcher : Actor<FetcherApi> {
     reached->release();
     page->wait();
   }
+  pid_t On(const GetThreadId&) { return gettid(); }
   PosixSemaphore* reached;
   std::future<void>* page;
 };
+
+// Returns whether the kernel has put the thread to sleep (proc(5), field 3 of stat).
+bool Sleeps(pid_t thread) {
+  std::string stat;
+  std::getline(std::ifstream("/proc/self/task/" + std::to_string(thread) + "/stat"), stat);
+  return stat.substr(stat.rfind(')')).starts_with(") S");
+}
 
 TEST_F(WatchdogTest, AReportOfAWaitForAFutureGivesAdvice) {
 #if defined(__SANITIZE_THREAD__)
@@ -288,8 +299,12 @@ TEST_F(WatchdogTest, AReportOfAWaitForAFutureGivesAdvice) {
 #endif
   std::promise<void> promise;
   std::future<void> page = promise.get_future();
-  system_.Spawn<Fetcher>("fetcher", &reached_, &page)->Tell(Fetch{});
+  const Ref<FetcherApi> fetcher = system_.Spawn<Fetcher>("fetcher", &reached_, &page).value();
+  const pid_t thread = fetcher.Ask(GetThreadId{}).value();
+  fetcher.Tell(Fetch{});
   reached_.acquire();
+  // The clock jumps, so the watchdog would otherwise see a handler that has yet to call wait().
+  while (!Sleeps(thread)) std::this_thread::yield();
 
   const WorkerHeld report = NextReport();
   promise.set_value();
