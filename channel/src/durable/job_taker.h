@@ -1,6 +1,7 @@
 // A JobTaker feeds a durable Receiver from a queue, and settles each job when the program has dealt
-// with it. It never holds more than ReceiveOptions::prefetch jobs, whether or not their visibility has
-// passed, so a receiver that never reads costs each of them one try.
+// with it. It holds at most ReceiveOptions::prefetch jobs, even after their visibility has passed. A
+// receiver that never reads therefore takes no job twice, and uses up only one try of each.
+// ReceiveOptions::tries_max and retry_delay decide what happens to a job that keeps failing.
 
 #ifndef QUERN_CHANNEL_SRC_DURABLE_JOB_TAKER_H_
 #define QUERN_CHANNEL_SRC_DURABLE_JOB_TAKER_H_

@@ -1,5 +1,5 @@
 // The timers of suspects. Each begins long, and shrinks logarithmically with the number of members
-// that confirm the suspicion independently (Lifeguard).
+// that confirm the suspicion independently (Lifeguard). Prober decides when a suspicion begins.
 //
 // Executor only.
 

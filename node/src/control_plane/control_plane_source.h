@@ -33,7 +33,7 @@ struct ControlPlaneFiles {
 class ControlPlaneSource {
  public:
   struct Options {
-    std::string option;   // that named the control plane; with it begin the names of its files
+    std::string option;   // the option that named this control plane; a prefix of its file names
     std::string cluster;  // part of the keys of its records
     // Empty for the control plane that datacenters share, and if there are no datacenters. Several
     // datacenters may use one server.
@@ -67,7 +67,8 @@ class ControlPlaneSource {
   // Returns the connection of that store, or null if it has none or was not opened.
   virtual cluster::ControlPlane* StatesPlane() const { return nullptr; }
 
-  // Returns the catalog of that store if it has no connection, or null. Call States() first.
+  // Returns the catalog of a store that keeps its own list of records, or null for one that is
+  // listed through StatesPlane(). Call States() first.
   virtual StateCatalog* Catalog() const { return nullptr; }
 
   // Returns false if its state ends with this process. Call States() first, if at all.

@@ -146,7 +146,7 @@ constexpr Setting kSettings[] = {
     {"successors", kAs<List, &Node::successors>,
      "Datacenters that take over its homes, in order; empty: any"},
     {"failover_after", kAs<SpanOrNever, &Node::failover_after>,
-     "How long they wait after its lease has ended; never: until it is drained"},
+     "How long successors wait after its lease has ended; never: until it is drained"},
     {"mirror_every", kAs<Span, &Node::mirror_every>,
      "How long a save of a mirrored kind may wait for its copy"},
     {"global_control_plane", kAs<Url, &Node::global_control_plane>,

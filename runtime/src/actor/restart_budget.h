@@ -1,7 +1,7 @@
 // Limits how often an actor is started anew after failures, and computes the pause before each
 // attempt. An actor that has never run has a budget of its own: a number of attempts, and a time.
 // The values come from the Supervisor (supervision.h); the defaults are in limits.h.
-// Owner only.
+// Used only by the turns of its actor.
 //
 //   StatusOr<Duration> pause = budget.Next(limits, now);
 //   if (pause.ok()) ...                 // create the object after *pause
