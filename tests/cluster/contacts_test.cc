@@ -4,6 +4,7 @@
 #include <chrono>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -12,6 +13,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "node/member_list.h"
 #include "quern/testing/virtual_time.h"
 
 namespace quern::cluster {
@@ -33,18 +35,53 @@ class ContactsTest : public ::testing::Test {
     options_.random = random_.get();
   }
 
-  Contacts Make() {
-    return Contacts(options_, [this](const remoting::PeerAddress& to, const remoting::SystemBody&,
-                                     Duration timeout, const Contacts::Done& done) {
-      asked_.push_back(to.address);
+  // Makes the nodes a datacenter, or the next view of one.
+  void SetView(uint64_t seed, const std::vector<std::string>& addresses) {
+    View view;
+    view.version = view.id = ++views_made_;
+    view.partition_count = 1;
+    view.hash_seed = seed;
+    for (const std::string& address : addresses) {
+      Member& member = view.members.emplace_back();
+      member.address = address;
+      member.process_id = {static_cast<uint8_t>(address[0])};
+      member.state = address == "old:1" ? MemberState::kLeaving : MemberState::kActive;
+    }
+    for (const std::string& address : addresses) views_[address] = view;
+  }
+
+  // Returns contacts that have asked for a view as often as it takes to meet each node.
+  Contacts& Make() {
+    if (views_.empty()) SetView(1, options_.nodes);
+    contacts_.emplace(options_, [this](const remoting::PeerAddress& to, remoting::SystemBody body,
+                                       Duration timeout, const Contacts::Done& done) {
+      if (!IsMembersRequest(body.type)) asked_.push_back(to.address);
       if (silent_.contains(to.address)) {
         executor_->PostAfter(timeout, [done] { done(absl::DeadlineExceededError("silent")); });
       } else if (const auto error = errors_.find(to.address); error != errors_.end()) {
         done(error->second);
+      } else if (IsMembersRequest(body.type)) {
+        done(AnswerMembersRequest(body, views_.at(to.address)));
       } else {
         done(remoting::SystemBody{.type = "test.There", .bytes = to.address});
       }
     });
+    for (size_t i = 0; i < options_.nodes.size(); ++i) EXPECT_EQ(Poll(), Status());
+    return *contacts_;
+  }
+
+  Status Poll() {
+    Status result = absl::UnknownError("no answer yet");
+    contacts_->FetchView(10s, [&](const Status& status) { result = status; });
+    time_.RunFor(21s);
+    return result;
+  }
+
+  // Returns the nodes that answer the next requests.
+  std::set<std::string> NodesInUse() {
+    std::set<std::string> nodes;
+    for (int i = 0; i < 8; ++i) nodes.insert(Ask(*contacts_).value_or(kRequest).bytes);
+    return nodes;
   }
 
   StatusOr<remoting::SystemBody> Ask(Contacts& contacts, Duration timeout = 10s) {
@@ -61,11 +98,14 @@ class ContactsTest : public ::testing::Test {
   ClientOptions options_;
   std::map<std::string, Status> errors_;
   std::set<std::string> silent_;
-  std::vector<std::string> asked_;
+  std::map<std::string, View> views_;  // by the address that is dialled
+  uint64_t views_made_ = 0;
+  std::vector<std::string> asked_;  // without requests for the view
+  std::optional<Contacts> contacts_;
 };
 
 TEST_F(ContactsTest, NodesAreAskedByTurns) {
-  Contacts contacts = Make();
+  Contacts& contacts = Make();
 
   for (int i = 0; i < 4; ++i) ASSERT_TRUE(Ask(contacts).ok());
 
@@ -74,7 +114,7 @@ TEST_F(ContactsTest, NodesAreAskedByTurns) {
 
 TEST_F(ContactsTest, AtRandomEachNodeGetsItsShare) {
   options_.balance = Balance::kAtRandom;
-  Contacts contacts = Make();
+  Contacts& contacts = Make();
 
   for (int i = 0; i < 300; ++i) ASSERT_TRUE(Ask(contacts, 1ms).ok());
 
@@ -86,8 +126,8 @@ TEST_F(ContactsTest, AtRandomEachNodeGetsItsShare) {
 TEST_F(ContactsTest, ByLoadANodeThatOwesAnswersIsAskedLast) {
   options_.balance = Balance::kByLoad;
   options_.node_timeout = 1min;
+  Contacts& contacts = Make();
   silent_.insert("a:1");
-  Contacts contacts = Make();
   contacts.Call(kRequest, kNever, [](const StatusOr<remoting::SystemBody>&) {});
 
   for (int i = 0; i < 4; ++i) ASSERT_TRUE(Ask(contacts, 1ms).ok());
@@ -97,8 +137,8 @@ TEST_F(ContactsTest, ByLoadANodeThatOwesAnswersIsAskedLast) {
 }
 
 TEST_F(ContactsTest, ANodeThatDoesNotAnswerIsLeftOutForAWhile) {
+  Contacts& contacts = Make();
   errors_["a:1"] = absl::UnavailableError("refused");
-  Contacts contacts = Make();
 
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(Ask(contacts, 1ms).ok());
   EXPECT_THAT(asked_, ElementsAre("a:1", "b:1", "c:1", "b:1"));
@@ -110,10 +150,10 @@ TEST_F(ContactsTest, ANodeThatDoesNotAnswerIsLeftOutForAWhile) {
 }
 
 TEST_F(ContactsTest, TheErrorNamesEachNodeWithItsReason) {
+  Contacts& contacts = Make();
   for (const std::string& node : options_.nodes) {
     errors_[node] = absl::UnavailableError("no way to " + node);
   }
-  Contacts contacts = Make();
 
   const Status status = Ask(contacts).status();
 
@@ -125,9 +165,9 @@ TEST_F(ContactsTest, TheErrorNamesEachNodeWithItsReason) {
 TEST_F(ContactsTest, ASilentNodeIsAskedAgainUntilTheDeadline) {
   options_.nodes = {"a:1", "b:1"};
   options_.node_timeout = 2s;
+  Contacts& contacts = Make();
   silent_.insert("a:1");
   errors_["b:1"] = absl::UnavailableError("refused");
-  Contacts contacts = Make();
 
   const Status status = Ask(contacts, 5s).status();
 
@@ -136,8 +176,8 @@ TEST_F(ContactsTest, ASilentNodeIsAskedAgainUntilTheDeadline) {
 }
 
 TEST_F(ContactsTest, OtherErrorsAreAnswers) {
+  Contacts& contacts = Make();
   errors_["a:1"] = absl::PermissionDeniedError("no rule");
-  Contacts contacts = Make();
 
   EXPECT_TRUE(absl::IsPermissionDenied(Ask(contacts).status()));
   EXPECT_THAT(asked_, ElementsAre("a:1"));
@@ -145,25 +185,75 @@ TEST_F(ContactsTest, OtherErrorsAreAnswers) {
 
 TEST_F(ContactsTest, MembersHelpOutWhileNoGivenNodeAnswers) {
   options_.nodes = {"a:1"};
-  Contacts contacts = Make();
-  View view;
-  for (const char* address : {"a:1", "new:1", "old:1"}) {
-    Member member;
-    member.address = address;
-    member.process_id = {static_cast<uint8_t>(*address)};
-    member.state = *address == 'o' ? MemberState::kLeaving : MemberState::kActive;
-    view.members.push_back(member);
-  }
-  contacts.Learn(view);
+  SetView(1, {"a:1", "new:1", "old:1"});
+  Contacts& contacts = Make();
   ASSERT_TRUE(Ask(contacts, 1ms).ok());
   errors_["a:1"] = absl::UnavailableError("refused");
 
   ASSERT_TRUE(Ask(contacts, 1ms).ok());
   EXPECT_THAT(asked_, ElementsAre("a:1", "a:1", "new:1"));
-  contacts.Learn(View());
+  SetView(1, {"a:1"});
+  views_["new:1"] = views_["a:1"];
+  ASSERT_EQ(Poll(), Status());
 
   EXPECT_THAT(std::string(Ask(contacts).status().message()), HasSubstr("answered: a:1 (refused)"));
   EXPECT_EQ(asked_.back(), "a:1");
+}
+
+TEST_F(ContactsTest, OnlyTheDatacenterThatAnsweredFirstIsUsed) {
+  SetView(1, {"a:1", "c:1"});
+  SetView(2, {"b:1"});
+
+  const Contacts& contacts = Make();
+
+  EXPECT_EQ(contacts.view()->hash_seed, 1u);
+  EXPECT_THAT(NodesInUse(), ElementsAre("a:1", "c:1"));
+}
+
+TEST_F(ContactsTest, NodesAreUsedUnderOtherNamesThanTheyAdvertise) {
+  SetView(1, {"10.0.0.1:1", "10.0.0.3:1"});
+  SetView(2, {"b:1"});
+  views_["a:1"] = views_["c:1"] = views_["10.0.0.1:1"];
+
+  Make();
+
+  EXPECT_THAT(NodesInUse(), ElementsAre("a:1", "c:1"));
+}
+
+TEST_F(ContactsTest, AnotherDatacenterIsUsedWhileTheFirstIsAway) {
+  const std::vector<std::string> first = {"a:1", "d:1", "e:1", "f:1", "g:1", "h:1", "i:1"};
+  SetView(1, first);
+  SetView(2, {"b:1", "c:1"});
+  Make();
+
+  silent_.insert(first.begin(), first.end());
+  EXPECT_EQ(Poll(), Status());
+  EXPECT_EQ(Poll(), Status());
+  EXPECT_THAT(NodesInUse(), ElementsAre("b:1", "c:1"));
+
+  silent_.clear();
+  EXPECT_EQ(Poll(), Status());
+  EXPECT_THAT(NodesInUse(), ElementsAre("a:1"));
+}
+
+TEST_F(ContactsTest, AClusterThatBeganAgainIsFollowed) {
+  const Contacts& contacts = Make();
+  views_made_ = 0;
+  SetView(2, options_.nodes);
+  for (auto& [address, view] : views_) view.id = 77;
+
+  EXPECT_EQ(Poll(), Status());
+
+  EXPECT_EQ(contacts.view()->hash_seed, 2u);
+  EXPECT_THAT(NodesInUse(), ElementsAre("a:1", "b:1", "c:1"));
+}
+
+TEST_F(ContactsTest, HealthyNodesAreNotBlamedForALostDatacenter) {
+  Contacts& contacts = Make();
+  const Status lost = WithReason(absl::UnavailableError("eu is lost"), Reason::kDcUnreachable);
+  for (const std::string& node : options_.nodes) errors_[node] = lost;
+
+  EXPECT_EQ(Ask(contacts).status(), lost);
 }
 
 }  // namespace

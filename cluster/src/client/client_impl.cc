@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "node/member_list.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/locate_request.h"
 #include "quern/cluster/network_host.h"
@@ -148,11 +147,10 @@ Status ClientImpl::AwaitMembers() {
   auto answer = std::make_shared<Status>();
   const bool in_time = RunAndWait(*context_.io, SaturatingMultiply(limit / 2, 3),
                                   [this, limit, answer](const std::function<void()>& done) {
-                                    FetchMembers(TimeAfter(client_options_.clock->Now(), limit),
-                                                 [answer, done](const Status& status) {
-                                                   *answer = status;
-                                                   done();
-                                                 });
+                                    FetchMembers(limit, [answer, done](const Status& status) {
+                                      *answer = status;
+                                      done();
+                                    });
                                   });
   if (!in_time) return absl::UnavailableError("connect: no node has answered in time");
   if (!answer->ok()) return *answer;
@@ -160,43 +158,42 @@ Status ClientImpl::AwaitMembers() {
   return absl::OkStatus();
 }
 
-void ClientImpl::FetchMembers(Time deadline, std::function<void(const Status&)> done) {
-  contacts_.Call(MembersRequestFor(context_.view), deadline,
-                 [this, done = std::move(done)](const StatusOr<remoting::SystemBody>& answer) {
-                   const StatusOr<ViewPtr> members = ReadMembers(answer);
-                   if (members.ok() && *members != nullptr) OnMembers(*members);
-                   done(members.status());
-                 });
+void ClientImpl::FetchMembers(Duration patience, std::function<void(const Status&)> done) {
+  contacts_.FetchView(patience, [this, done = std::move(done)](const Status& status) {
+    if (contacts_.view() != context_.view) OnMembers(contacts_.view());
+    done(status);
+  });
 }
 
 void ClientImpl::Poll() {
   if (contacts_.stopped()) return;  // this client is being destroyed
-  FetchMembers(TimeAfter(client_options_.clock->Now(), kMembersPatience),
-               [this](const Status& status) {
-                 if (contacts_.stopped()) return;
-                 if (std::exchange(answered_, status.ok()) && !status.ok()) {
-                   client_options_.logger->Log(LogLevel::kWarn, "the cluster cannot be reached",
-                                               {{"why", std::string(status.message())}});
-                 }
-                 context_.io->PostAfter(kMembersEvery, [this] { Poll(); });
-               });
+  FetchMembers(kMembersPatience, [this](const Status& status) {
+    if (contacts_.stopped()) return;
+    if (std::exchange(answered_, status.ok()) && !status.ok()) {
+      client_options_.logger->Log(LogLevel::kWarn, "the cluster cannot be reached",
+                                  {{"why", std::string(status.message())}});
+    }
+    context_.io->PostAfter(kMembersEvery, [this] { Poll(); });
+  });
 }
 
 void ClientImpl::OnMembers(const ViewPtr& view) {
   if (contacts_.stopped()) return;
-  // A node may lag behind the one that was asked before. The seed is that of another cluster if all
-  // nodes were replaced, and then the versions begin again.
-  const ViewPtr previous = context_.view;
-  const bool is_same_cluster = previous != nullptr && previous->hash_seed == view->hash_seed;
-  if (is_same_cluster && view->version <= previous->version) return;
-  context_.view = view;
+  const ViewPtr previous = std::exchange(context_.view, view);
   if (previous != nullptr) {
+    // The seed also changes if all nodes were replaced.
+    const bool stays = previous->hash_seed == view->hash_seed;
     for (const Member& member : previous->members) {
-      if (view->Find(member.process_id) == nullptr) Remove(member);
+      if (view->Find(member.process_id) != nullptr) continue;
+      stays ? Remove(member) : LetGo(member);
+    }
+    if (!stays) {
+      client_options_.logger->Log(
+          LogLevel::kInfo, "this client now uses another datacenter, or a cluster that began again",
+          {{"nodes", view->members.size()}});
     }
   }
   for (const Member& member : view->members) context_.network->KeepSession(member.peer());
-  contacts_.Learn(*view);
   views_.Publish(*view);
 }
 
@@ -208,6 +205,12 @@ void ClientImpl::Remove(const Member& member) {
       context_.network->ClosePeer(process, remoting::CloseReason::kRemoved);
     }
   });
+}
+
+// The member may still run and have grains, so its connections stay open.
+void ClientImpl::LetGo(const Member& member) {
+  caller_->ForgetProcess(member.process_id);
+  context_.network->RelaxSession(member.process_id);
 }
 
 // ---- Messages

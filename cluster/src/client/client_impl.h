@@ -61,10 +61,11 @@ class ClientImpl : public Client, private Locator, private remoting::NetworkHand
   Status StartNetwork();
   void ConnectNetwork(std::unique_ptr<remoting::Network> network);
   Status AwaitMembers();
-  void FetchMembers(Time deadline, std::function<void(const Status&)> done);
+  void FetchMembers(Duration patience, std::function<void(const Status&)> done);
   void Poll();
   void OnMembers(const ViewPtr& view);
   void Remove(const Member& member);
+  void LetGo(const Member& member);
 
   System& system_;
   const ClientOptions client_options_;

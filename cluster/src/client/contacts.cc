@@ -5,10 +5,16 @@
 #include <string_view>
 #include <utility>
 
+#include "node/member_list.h"
+
 namespace quern::cluster {
 namespace {
 
 constexpr Duration kLeftOut = std::chrono::seconds(5);
+
+bool IsAboutAnotherDatacenter(const Status& status) {
+  return ReasonOf(status) == Reason::kDcUnreachable || ReasonOf(status) == Reason::kDcDraining;
+}
 
 }  // namespace
 
@@ -16,6 +22,10 @@ struct Contacts::Attempt {
   remoting::SystemBody body;
   Time deadline;
   Done done;
+  Filter among;
+  // Returns why an answer is of no use, so that the next contact is asked; or OK.
+  std::function<Status(Contact&, const remoting::SystemBody&)> check{};
+  Status of_datacenter{};           // what a node has said about another datacenter
   std::vector<ContactPtr> asked{};  // in this round
   bool some_were_silent = false;    // in this round
   std::string failures{};           // of this round, for the error
@@ -31,9 +41,19 @@ Contacts::Contacts(const ClientOptions& options, Send send)
 }
 
 void Contacts::Call(remoting::SystemBody body, Time deadline, Done done) {
-  if (stopped_) return done(absl::UnavailableError("this client has been closed"));
-  Next(std::make_shared<Attempt>(
-      Attempt{.body = std::move(body), .deadline = deadline, .done = std::move(done)}));
+  Start({.body = std::move(body),
+         .deadline = deadline,
+         .done = std::move(done),
+         .among = [this](const Contact& contact) { return IsOwn(contact); }});
+}
+
+void Contacts::Start(Attempt attempt) {
+  if (stopped_) return attempt.done(absl::UnavailableError("this client has been closed"));
+  Next(std::make_shared<Attempt>(std::move(attempt)));
+}
+
+bool Contacts::IsOwn(const Contact& contact) const {
+  return view_ != nullptr && contact.seed == view_->hash_seed;
 }
 
 Contacts::Rank Contacts::RankOf(const Contact& contact, Time now) const {
@@ -45,12 +65,12 @@ Contacts::Rank Contacts::RankOf(const Contact& contact, Time now) const {
 }
 
 // Returns null if all have been asked.
-Contacts::ContactPtr Contacts::Choose(const std::vector<ContactPtr>& asked) const {
+Contacts::ContactPtr Contacts::Choose(const Attempt& attempt) const {
   const Time now = options_.clock->Now();
   ContactPtr chosen;
   Rank lowest;
   for (const ContactPtr& contact : contacts_) {
-    if (std::ranges::find(asked, contact) != asked.end()) continue;
+    if (!attempt.among(*contact) || std::ranges::count(attempt.asked, contact) > 0) continue;
     const Rank rank = RankOf(*contact, now);
     if (chosen != nullptr && rank >= lowest) continue;
     chosen = contact;
@@ -61,15 +81,16 @@ Contacts::ContactPtr Contacts::Choose(const std::vector<ContactPtr>& asked) cons
 
 void Contacts::Next(const std::shared_ptr<Attempt>& attempt) {
   const Duration left = attempt->deadline - options_.clock->Now();
-  ContactPtr contact = Choose(attempt->asked);
+  ContactPtr contact = Choose(*attempt);
   // A node that was silent may only be slow, for example to activate a grain: ask again.
   if (contact == nullptr && attempt->some_were_silent && left > Duration::zero()) {
     attempt->asked.clear();
     attempt->failures.clear();
     attempt->some_were_silent = false;
-    contact = Choose({});
+    contact = Choose(*attempt);
   }
   if (contact == nullptr || left <= Duration::zero()) {
+    if (!attempt->of_datacenter.ok()) return attempt->done(attempt->of_datacenter);
     const std::string& failures = attempt->failures;
     return attempt->done(absl::UnavailableError(
         "no node of the cluster \"" + options_.cluster_id +
@@ -88,7 +109,15 @@ void Contacts::OnAnswer(const std::shared_ptr<Attempt>& attempt, const ContactPt
                         StatusOr<remoting::SystemBody> answer) {
   --contact->unanswered;
   if (stopped_) return attempt->done(std::move(answer));
+  if (answer.ok() && attempt->check) {
+    if (Status useful = attempt->check(*contact, *answer); !useful.ok()) answer = std::move(useful);
+  }
   const Status& status = answer.status();
+  // This node is well, but another one may still reach that datacenter.
+  if (absl::IsUnavailable(status) && IsAboutAnotherDatacenter(status)) {
+    attempt->of_datacenter = status;
+    return Next(attempt);
+  }
   const bool is_silent = absl::IsDeadlineExceeded(status);
   // A node that is stopping may drop a request, which is reported as ABORTED.
   if (!is_silent && !absl::IsUnavailable(status) && !absl::IsAborted(status)) {
@@ -103,9 +132,60 @@ void Contacts::OnAnswer(const std::shared_ptr<Attempt>& attempt, const ContactPt
   Next(attempt);
 }
 
-void Contacts::Learn(const View& view) {
+void Contacts::FetchView(Duration patience, std::function<void(const Status&)> done) {
+  const auto any = [](const auto&) { return true; };
+  if (view_ == nullptr) return AskForView(any, any, patience, std::move(done));
+  const auto is_own = [this](const Contact& contact) { return IsOwn(contact); };
+  const auto stays = [this](const View& view) { return view.hash_seed == view_->hash_seed; };
+  AskForView(is_own, stays, patience, [=, this, done = std::move(done)](const Status& own) {
+    if (own.ok()) ProbeOthers();
+    if (!absl::IsUnavailable(own)) return done(own);
+    AskForView(std::not_fn(is_own), any, patience,
+               [own, done](const Status& others) { done(others.ok() ? others : own); });
+  });
+}
+
+// Finds out where the named nodes belong whose addresses are not those that the view has, and
+// whether the first datacenter is back.
+void Contacts::ProbeOthers() {
+  const auto is_of_interest = [this](const Contact& contact) {
+    return !IsOwn(contact) && contact.seed.value_or(first_seed_) == first_seed_;
+  };
+  const auto is_first = [this](const View& view) { return view.hash_seed == first_seed_; };
+  AskForView(is_of_interest, is_first, options_.node_timeout, [](const Status&) {});
+}
+
+void Contacts::AskForView(Filter among, std::function<bool(const View&)> wanted, Duration patience,
+                          std::function<void(const Status&)> done) {
+  auto check = [this, known = view_, wanted = std::move(wanted)](
+                   Contact& contact, const remoting::SystemBody& answer) {
+    const StatusOr<ViewPtr> read = ReadMembers(answer);
+    if (!read.ok()) return read.status();
+    const ViewPtr& view = *read != nullptr ? *read : known;
+    if (view == nullptr) return absl::DataLossError("the answer of a node has no members");
+    contact.seed = view->hash_seed;
+    if (!wanted(*view)) return absl::UnavailableError("it has other members than before");
+    Learn(view);
+    return absl::OkStatus();
+  };
+  Start({.body = MembersRequestFor(view_),
+         .deadline = TimeAfter(options_.clock->Now(), patience),
+         .done =
+             [done = std::move(done)](const StatusOr<remoting::SystemBody>& answer) {
+               done(answer.ok() ? absl::OkStatus() : ReadMembers(answer).status());
+             },
+         .among = std::move(among),
+         .check = std::move(check)});
+}
+
+void Contacts::Learn(const ViewPtr& view) {
+  if (view_ == nullptr) first_seed_ = view->hash_seed;
+  // A node may lag behind the one that was asked before.
+  const bool is_same_datacenter = view_ != nullptr && view_->hash_seed == view->hash_seed;
+  if (is_same_datacenter && view->version <= view_->version) return;
+  view_ = view;
   std::map<std::string_view, const Member*> members;
-  for (const Member& member : view.members) {
+  for (const Member& member : view->members) {
     if (member.state == MemberState::kActive) members[member.address] = &member;
   }
   std::erase_if(contacts_, [&](const ContactPtr& contact) {
@@ -113,12 +193,14 @@ void Contacts::Learn(const View& view) {
     contact->peer.process_id = {};
     if (found == members.end()) return !contact->is_given;
     contact->peer.process_id = found->second->process_id;
+    contact->seed = view->hash_seed;
     members.erase(found);
     return false;
   });
   for (const auto& [address, member] : members) {
     contacts_.push_back(std::make_shared<Contact>());
     contacts_.back()->peer = member->peer();
+    contacts_.back()->seed = view->hash_seed;
   }
 }
 

@@ -6,6 +6,11 @@
 // while, unless all others have failed as well. Nodes that the program has named are asked first;
 // the members of the cluster are for the time when none of those answers.
 //
+// The named nodes may belong to several datacenters, which have views of their own. The client
+// belongs to one at a time, because some kinds have a grain of the same key in each. It begins with
+// the one that answers first, changes when no node of its own answers, and returns to the first one
+// when that answers again. A view's hash_seed identifies its datacenter.
+//
 // Requests may arrive more than once, so they must be repeatable. Executor only.
 
 #ifndef QUERN_CLUSTER_SRC_CLIENT_CONTACTS_H_
@@ -14,6 +19,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -35,13 +41,18 @@ class Contacts {
   // this object.
   Contacts(const ClientOptions& options, Send send);
 
-  // Calls `done` with the first answer other than UNAVAILABLE, ABORTED and DEADLINE_EXCEEDED, or
-  // with:
-  //   UNAVAILABLE  No node has answered. The message names all that were asked, with the reasons.
+  // Asks the nodes of the client's datacenter. Calls `done` with the first answer other than
+  // UNAVAILABLE, ABORTED and DEADLINE_EXCEEDED, or with:
+  //   UNAVAILABLE  No node has answered, and the message names all that were asked, with the
+  //                reasons; or a node has answered that another datacenter is unavailable.
   void Call(remoting::SystemBody body, Time deadline, Done done);
 
-  // Replaces the members that are known.
-  void Learn(const View& view);
+  // Updates view(). The nodes of the client's datacenter have `patience` to answer, and then the
+  // others have as long. Fails like Call().
+  void FetchView(Duration patience, std::function<void(const Status&)> done);
+
+  // Returns the newest view of the client's datacenter; null before the first.
+  const ViewPtr& view() const { return view_; }
 
   // Asks no further node. Must be called before the network is stopped, because that fails the
   // waiting requests.
@@ -55,20 +66,31 @@ class Contacts {
     int unanswered = 0;
     uint64_t last_turn = 0;
     Time left_out_until = Time::min();
+    std::optional<uint64_t> seed;  // of its datacenter's view; nothing until that is known
   };
   using ContactPtr = std::shared_ptr<Contact>;  // shared with requests that outlive its membership
+  using Filter = std::function<bool(const Contact&)>;
   struct Attempt;
 
   using Rank = std::tuple<bool, bool, uint64_t, uint64_t>;  // the lowest one is asked
   Rank RankOf(const Contact& contact, Time now) const;
-  ContactPtr Choose(const std::vector<ContactPtr>& asked) const;
+  bool IsOwn(const Contact& contact) const;
+  ContactPtr Choose(const Attempt& attempt) const;
+  void Start(Attempt attempt);
   void Next(const std::shared_ptr<Attempt>& attempt);
   void OnAnswer(const std::shared_ptr<Attempt>& attempt, const ContactPtr& contact,
                 StatusOr<remoting::SystemBody> answer);
+  // Asks the contacts that pass `among` for their views, until one has a view that `wanted` accepts.
+  void AskForView(Filter among, std::function<bool(const View&)> wanted, Duration patience,
+                  std::function<void(const Status&)> done);
+  void ProbeOthers();
+  void Learn(const ViewPtr& view);
 
   const ClientOptions& options_;
   const Send send_;
   std::vector<ContactPtr> contacts_;
+  ViewPtr view_;
+  uint64_t first_seed_ = 0;  // of the datacenter that answered first
   uint64_t turns_ = 0;
   bool stopped_ = false;
 };

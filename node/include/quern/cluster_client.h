@@ -17,7 +17,11 @@
 //
 // The client has a System of its own, which hosts actors but no grains. Actors in the cluster can
 // send to them by the Refs that they get in messages, because the client keeps two connections to
-// each node. When the client is gone, such messages fail with UNAVAILABLE.
+// each node. When the client is gone, such messages fail with UNAVAILABLE. The topics of this System
+// are its own, not those of the cluster.
+//
+// The nodes may belong to several datacenters. The client uses the one that answers first, and
+// another one while that is away.
 //
 // With keys or certificates, the nodes decide what a client may do (ClusterNodeOptions::client_rules).
 // A refused call fails with PERMISSION_DENIED, and the message names the missing rule. Environment
