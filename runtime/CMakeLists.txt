@@ -20,6 +20,7 @@ quern_cc_library(
     include/quern/runtime/datacenter_choice.h
     include/quern/runtime/placement.h
     include/quern/runtime/headers.h
+    include/quern/runtime/internal/duration_text.h
     include/quern/runtime/internal/edit_distance.h
     include/quern/runtime/internal/json_text.h
     include/quern/runtime/internal/runtime_waits.h
@@ -47,6 +48,7 @@ quern_cc_library(
   SRCS
     src/base/check.cc
     src/base/clock.cc
+    src/base/duration_text.cc
     src/base/edit_distance.cc
     src/base/grain_id.cc
     src/base/headers.cc

@@ -10,17 +10,12 @@
 #include <string_view>
 #include <vector>
 
-#include "quern/runtime/clock.h"
+#include "quern/runtime/internal/duration_text.h"  // IWYU pragma: export
 
 namespace quern::internal {
 
 // Removes the spaces, tabs and line ends around a text.
 std::string_view TrimSpace(std::string_view text);
-
-// Parses "250ms", "1.5 s", "2 Minutes", "1h30m", "0" or "never". Any other number needs a unit. A time
-// beyond the range of Duration is Duration::max().
-std::optional<Duration> ParseDuration(std::string_view text);
-std::string FormatDuration(Duration duration);
 
 // Parses a finite number such as "0.25" or "1e-3".
 std::optional<double> ParseNumber(std::string_view text);
