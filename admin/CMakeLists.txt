@@ -38,6 +38,7 @@ quern_cc_library(
     src/http/http_connection.cc
     src/http/http_server.cc
     src/json/message_json.cc
+    src/json/typed_body.cc
     src/json/schema_descriptors.cc
     src/local/health.cc
     src/local/node_metrics.cc

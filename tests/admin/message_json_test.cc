@@ -25,6 +25,10 @@ struct Twins {
   int32_t user_id = 0;
   int32_t userId = 0;  // NOLINT(readability-identifier-naming)
 };
+struct Limits {
+  std::map<std::string, std::chrono::milliseconds> by_name;
+  std::vector<std::chrono::milliseconds> steps;
+};
 struct Money {
   std::string text;
 };
@@ -129,6 +133,32 @@ TEST(MessageJsonTest, ValuesWithoutJsonAreShownAsNearlyAsPossible) {
 
 TEST(MessageJsonTest, FieldsWithSimilarNamesStayApart) {
   EXPECT_EQ(ToJson(FromJson<shop::Twins>(R"({"userId": 9})")), R"({"user_id":0,"userId":9})");
+}
+
+TEST(MessageJsonTest, ADurationIsTypedAsInAnOption) {
+  using namespace std::chrono_literals;
+
+  const auto order = FromJson<shop::Order>(
+      R"({"item": "\"2min", "tree": {}, "within": "500ms", "serial": 9007199254740993})");
+  const auto limits =
+      FromJson<shop::Limits>(R"({"by_name": {"1h": "1h30m"}, "steps": ["2min", "-1.5s"]})");
+
+  EXPECT_EQ(order.item, "\"2min");
+  EXPECT_EQ(order.within, 500ms);
+  EXPECT_EQ(order.serial, 9007199254740993);
+  EXPECT_EQ(FromJson<std::chrono::seconds>(R"("3 Seconds")"), 3s);
+  EXPECT_EQ(limits.by_name.at("1h"), 90min);
+  EXPECT_THAT(limits.steps, ::testing::ElementsAre(2min, -1500ms));
+}
+
+TEST(MessageJsonTest, AWrongDurationOrAWordForANumberIsExplained) {
+  const auto refusal = [](const char* json) {
+    return JsonOf<shop::Order>()->Encode(json).status().ToString();
+  };
+
+  EXPECT_THAT(refusal(R"({"within": "5"})"), HasSubstr(R"(within: "5" is no duration)"));
+  EXPECT_THAT(refusal(R"({"size": "large"})"), HasSubstr("is written as its number"));
+  EXPECT_THAT(refusal(R"(]}{"within": "5\)"), HasSubstr("a body looks like"));
 }
 
 TEST(MessageJsonTest, TheExampleIsAValidBody) {

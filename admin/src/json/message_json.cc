@@ -21,6 +21,7 @@
 
 #include "base/text.h"
 #include "json/schema_descriptors.h"
+#include "json/typed_body.h"
 
 namespace quern::admin {
 namespace {
@@ -210,17 +211,21 @@ StatusOr<std::unique_ptr<MessageJson>> MessageJson::For(const internal::WireForm
 }
 
 StatusOr<std::string> MessageJson::ToProtobuf(const std::string& json) const {
+  const auto refusal = [this](absl::string_view why) {
+    return absl::InvalidArgumentError(absl::StrCat(why, "; a body looks like ", Example()));
+  };
+  const StatusOr<std::string> body = NormalizeBody(json, *type_);
+  if (!body.ok()) return refusal(body.status().message());
   std::string bytes;
   pb::util::JsonParseOptions options;
   options.case_insensitive_enum_parsing = true;
   const auto parsed =
-      pb::util::JsonToBinaryString(ResolverOf(*type_).get(), UrlOf(*type_), json, &bytes, options);
+      pb::util::JsonToBinaryString(ResolverOf(*type_).get(), UrlOf(*type_), *body, &bytes, options);
   if (parsed.ok()) return bytes;
   // A syntax error has further lines with a piece of the text.
   const std::string text(parsed.message());
   const absl::string_view line = absl::string_view(text).substr(0, text.find('\n'));
-  return absl::InvalidArgumentError(absl::StrCat(
-      absl::StripPrefix(absl::StripSuffix(line, "."), ": "), "; a body looks like ", Example()));
+  return refusal(absl::StripPrefix(absl::StripSuffix(line, "."), ": "));
 }
 
 StatusOr<std::string> MessageJson::Encode(std::string_view json) const {

@@ -1,0 +1,126 @@
+#include "json/typed_body.h"
+
+#include <chrono>
+#include <optional>
+#include <vector>
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_format.h>
+#include <google/protobuf/descriptor.h>
+
+#include "base/text.h"
+#include "quern/runtime/internal/duration_text.h"
+
+// The text is scanned and not parsed into a tree, whose doubles would round 64-bit integers.
+
+namespace quern::admin {
+namespace {
+
+using Type = google::protobuf::Descriptor;
+using Field = google::protobuf::FieldDescriptor;
+
+constexpr size_t kShownBytesMax = 60;
+
+// Returns the field that a key of an object stands for, or null.
+const Field* FieldOf(const Type& object, const std::string& key) {
+  if (const Field* value = object.map_value()) return value;
+  if (const Field* named = object.FindFieldByName(key)) return named;
+  for (int i = 0; i < object.field_count(); ++i) {
+    if (object.field(i)->json_name() == key) return object.field(i);
+  }
+  return nullptr;
+}
+
+// An object or an array that is open, or the whole text.
+struct Scope {
+  const Type* object = nullptr;  // the type whose fields are the keys, or the entry of a map
+  const Field* field = nullptr;  // of the next value; null if it is unknown
+  const Type* value = nullptr;   // of the next value; null unless it is a message
+  bool is_object = false;
+  bool expects_key = false;
+
+  void TakeKey(const std::string& key) {
+    expects_key = false;
+    field = object == nullptr ? nullptr : FieldOf(*object, key);
+    value = field == nullptr ? nullptr : field->message_type();
+  }
+};
+
+// Returns the scope that `bracket` opens inside `outer`.
+Scope Open(char bracket, const Scope& outer) {
+  if (bracket == '[') return {.field = outer.field, .value = outer.value};
+  const bool has_fields =
+      outer.value != nullptr && outer.value->well_known_type() == Type::WELLKNOWNTYPE_UNSPECIFIED;
+  return {.object = has_fields ? outer.value : nullptr, .is_object = true, .expects_key = true};
+}
+
+// Returns the position of the quote that ends the string at the start of `json`, or npos.
+size_t EndOfString(std::string_view json) {
+  for (size_t i = 1; i < json.size(); i += json[i] == '\\' ? 2 : 1) {
+    if (json[i] == '"') return i;
+  }
+  return std::string_view::npos;
+}
+
+Status Refusal(const Scope& scope, std::string_view text, const std::string& why) {
+  return absl::InvalidArgumentError((scope.field == nullptr ? "" : scope.field->name() + ": ") +
+                                    "\"" + CleanText(text, kShownBytesMax) + "\" " + why);
+}
+
+bool IsWholeNumber(const Field* field) {
+  if (field == nullptr) return false;
+  const Field::CppType type = field->cpp_type();
+  return type == Field::CPPTYPE_INT32 || type == Field::CPPTYPE_INT64 ||
+         type == Field::CPPTYPE_UINT32 || type == Field::CPPTYPE_UINT64;
+}
+
+// Returns the text of a string value as protobuf reads it.
+StatusOr<std::string> NormalizeString(std::string_view text, const Scope& scope) {
+  if (IsWholeNumber(scope.field) && !text.empty() && absl::ascii_isalpha(text.front())) {
+    return Refusal(scope, text, "is no whole number (an enum of C++ is written as its number)");
+  }
+  const bool is_duration =
+      scope.value != nullptr && scope.value->well_known_type() == Type::WELLKNOWNTYPE_DURATION;
+  // Protobuf's own form may be negative, and longer than a Duration.
+  const bool is_seconds = text.size() > 1 && text.ends_with('s') &&
+                          text.find_first_not_of("-.0123456789") == text.size() - 1;
+  const bool has_escapes = text.find('\\') != std::string_view::npos;
+  if (!is_duration || is_seconds || has_escapes) return std::string(text);
+  const std::optional<Duration> duration = internal::ParseDuration(text);
+  if (!duration) return Refusal(scope, text, "is no duration (write a number and ms, s, min or h)");
+  constexpr std::chrono::seconds kSecond(1);
+  return absl::StrFormat("%d.%09ds", *duration / kSecond,
+                         *duration % kSecond / std::chrono::nanoseconds(1));
+}
+
+}  // namespace
+
+StatusOr<std::string> NormalizeBody(std::string_view json, const Type& type) {
+  std::string out;
+  std::vector<Scope> scopes = {{.value = &type}};
+  while (!json.empty()) {
+    const char next = json.front();
+    if (next != '"') {
+      if (next == '{' || next == '[') scopes.push_back(Open(next, scopes.back()));
+      if ((next == '}' || next == ']') && scopes.size() > 1) scopes.pop_back();
+      if (next == ',') scopes.back().expects_key = scopes.back().is_object;
+      out += next;
+      json.remove_prefix(1);
+      continue;
+    }
+    const size_t end = EndOfString(json);
+    if (end == std::string_view::npos) break;
+    StatusOr<std::string> text = std::string(json.substr(1, end - 1));
+    if (scopes.back().expects_key) {
+      scopes.back().TakeKey(*text);
+    } else {
+      text = NormalizeString(*text, scopes.back());
+      if (!text.ok()) return text;
+    }
+    out += '"' + *text + '"';
+    json.remove_prefix(end + 1);
+  }
+  return out.append(json);
+}
+
+}  // namespace quern::admin

@@ -1,0 +1,25 @@
+// Prepares a body that a person has typed for protobuf's JSON parser, which takes durations only in seconds.
+
+#ifndef QUERN_ADMIN_SRC_JSON_TYPED_BODY_H_
+#define QUERN_ADMIN_SRC_JSON_TYPED_BODY_H_
+
+#include <string>
+#include <string_view>
+
+#include "quern/runtime/status.h"
+
+namespace google::protobuf {
+class Descriptor;
+}  // namespace google::protobuf
+
+namespace quern::admin {
+
+// Returns `json` with each duration such as "500ms" or "2 minutes" in seconds. All other bytes stay as they
+// are, also those that are no JSON or do not fit `type`. Pure.
+//   INVALID_ARGUMENT  A duration cannot be read, or a word stands for a whole number.
+StatusOr<std::string> NormalizeBody(std::string_view json,
+                                    const google::protobuf::Descriptor& type);
+
+}  // namespace quern::admin
+
+#endif  // QUERN_ADMIN_SRC_JSON_TYPED_BODY_H_
