@@ -1,7 +1,10 @@
 #include "options/origins.h"
 
+#include <map>
 #include <utility>
+#include <vector>
 
+#include <absl/strings/str_join.h>
 #include <absl/strings/str_replace.h>
 
 #include "options/shown_text.h"
@@ -61,22 +64,22 @@ Status WithOrigin(const Status& error, const ClusterNodeOptions& options) {
 
 void LogOrigins(const ClusterNodeOptions& options, Logger& logger) {
   if (options.origins == nullptr) return;
-  std::string keys;
+  std::map<Layer, std::vector<std::string>> names;
   for (const Setting& setting : AllSettings()) {
     const SettingOrigin* origin = NotedOrigin(setting, options);
     if (origin == nullptr) continue;
-    if (origin->layer == Layer::kVariable) {
-      logger.Log(LogLevel::kInfo, "an environment variable sets an option",
-                 {{"variable", origin->name}});
-    } else if (origin->layer == Layer::kFlag) {
-      logger.Log(LogLevel::kInfo, "a flag sets an option", {{"flag", origin->name}});
-    } else {
-      keys += (keys.empty() ? "" : ",") + std::string(setting.key);
-    }
+    names[origin->layer].emplace_back(origin->layer == Layer::kFile ? setting.key : origin->name);
   }
-  if (!keys.empty()) {
-    logger.Log(LogLevel::kInfo, "a file sets options",
-               {{"file", options.origins->file}, {"keys", keys}});
+  for (const auto& [layer, of_layer] : names) {
+    const std::string list = absl::StrJoin(of_layer, ",");
+    if (layer == Layer::kVariable) {
+      logger.Log(LogLevel::kInfo, "the environment sets options", {{"variables", list}});
+    } else if (layer == Layer::kFlag) {
+      logger.Log(LogLevel::kInfo, "flags set options", {{"flags", list}});
+    } else {
+      logger.Log(LogLevel::kInfo, "a file sets options",
+                 {{"file", options.origins->file}, {"keys", list}});
+    }
   }
   for (const std::string& name : options.origins->unknown_variables) {
     logger.Log(LogLevel::kWarn, "an environment variable is unknown and has no effect",
