@@ -143,7 +143,7 @@ constexpr Setting kSettings[] = {
     {"datacenter_labels", kAs<Labels, &Node::datacenter_labels>, "Its labels"},
     {"gateway_weight", kAs<CountOrZero, &Node::gateway_weight>,
      "Share of the requests from other datacenters that this node takes"},
-    {"successors", kAs<List, &Node::successors>,
+    {"successors", kAs<Successors, &Node::successors>,
      "Datacenters that take over its homes, in order; empty: any"},
     {"failover_after", kAs<SpanOrNever, &Node::failover_after>,
      "How long successors wait after its lease has ended; never: until it is drained"},

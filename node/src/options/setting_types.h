@@ -63,6 +63,17 @@ struct List {
   static bool Accepts(std::string_view) { return true; }
 };
 
+// "a b" and "none" would each be the name of one datacenter, to which nothing could fail over.
+struct Successors {
+  static constexpr SettingType kType = {
+      ValueKind::kList, "A,B",
+      "names of datacenters with commas between them (for none, set failover_after to never)"};
+  static bool Accepts(std::string_view item) {
+    return item.find_first_of(" \t") == item.npos &&
+           absl::AsciiStrToLower(std::string(item)) != "none";
+  }
+};
+
 struct Labels : List {
   static constexpr SettingType kType = {ValueKind::kPairs, "KEY=VALUE,..",
                                         "a list such as [\"zone=a\", \"gpu=yes\"]"};
