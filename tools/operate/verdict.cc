@@ -26,7 +26,9 @@ Tone ToneOf(Level level) {
 }
 
 std::string Sentence(const Verdict::Problem& problem) {
-  const bool names_node = problem.text.find(problem.node) != std::string::npos;
+  std::string_view name = problem.node;
+  if (name.ends_with('/')) name.remove_suffix(1);  // a whole datacenter
+  const bool names_node = problem.text.find(name) != std::string::npos;
   return Printable(names_node ? problem.text : problem.node + ": " + problem.text);
 }
 

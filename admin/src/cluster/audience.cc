@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include <absl/strings/match.h>
+
 #include "base/text.h"
 #include "local/timeline.h"
 #include "quern/runtime/internal/named_kind.h"
@@ -31,6 +33,12 @@ std::vector<datacenter::DatacenterInfo> OtherDatacenters(const Surroundings& aro
            info.state == datacenter::DatacenterState::kInactive;
   });
   return others;
+}
+
+// Returns the one of `names` that differs from `given` at most in letter case, or else `given`.
+std::string Spelled(const std::string& given, const std::vector<std::string>& names) {
+  const auto is_like = [&](const std::string& name) { return absl::EqualsIgnoreCase(name, given); };
+  return std::ranges::count_if(names, is_like) == 1 ? *std::ranges::find_if(names, is_like) : given;
 }
 
 Status NoneSelected(const Surroundings& around, const Selection& selection) {
@@ -70,10 +78,14 @@ std::string WithFullKind(const std::string& target, const Membership& membership
 Selection Surroundings::Normalize(Selection selection) const {
   const auto is_member = std::ranges::count(membership.view.members, selection.node,
                                             &cluster::MemberInfo::node_id) != 0;
+  std::vector<std::string> datacenters;
+  for (const datacenter::DatacenterInfo& known : membership.datacenters)
+    datacenters.push_back(known.id);
+  selection.datacenter = Spelled(selection.datacenter, datacenters);
   const size_t slash = selection.node.find('/');
-  if (!self.datacenter.empty() && slash != std::string::npos && !is_member &&
-      Selects(selection.datacenter, selection.node.substr(0, slash))) {
-    return {selection.node.substr(0, slash), selection.node.substr(slash + 1)};
+  if (!self.datacenter.empty() && slash != std::string::npos && !is_member) {
+    const std::string prefix = Spelled(selection.node.substr(0, slash), datacenters);
+    if (Selects(selection.datacenter, prefix)) return {prefix, selection.node.substr(slash + 1)};
   }
   if (selection.datacenter.empty() && !selection.node.empty())
     selection.datacenter = self.datacenter;

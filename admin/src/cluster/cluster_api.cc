@@ -72,9 +72,11 @@ Response ClusterApi::Answer(const Method& method, const Message& request,
   if (method.changes_something() && !node_.writable) return ReadOnly(node_.name);
   const std::unique_ptr<Message> resolved = method.NewRequest();
   resolved->CopyFrom(request);
-  if (method.reach == kTarget)
-    SetTextField(*resolved, "target",
-                 WithFullKind(TextField(request, "target"), node_.host.membership()));
+  if (method.reach == kTarget || &method == &kGrainList) {
+    const char* const field = method.reach == kTarget ? "target" : "kind";
+    SetTextField(*resolved, field,
+                 WithFullKind(TextField(request, field), node_.host.membership()));
+  }
   StatusOr<Job> job = NewJob(method, *resolved, requester);
   Response response = job.ok() ? Gather(*job) : job.status();
   if (response.ok() && method.finish != nullptr) method.finish(job->call, request, **response);

@@ -5,6 +5,17 @@
 #include <utility>
 
 namespace quern::admin {
+namespace {
+
+// Removes `stream "quern.admin" to ADDRESS: `, which means nothing to an operator.
+Status WithoutStreamName(const Status& failure) {
+  const std::string text(failure.message());
+  const size_t end = text.find(": ");
+  if (!text.starts_with("stream \"") || end == std::string::npos) return failure;
+  return Status(failure.code(), text.substr(end + 2));
+}
+
+}  // namespace
 
 void PeerCalls::Begin(Destination to, const v1::PeerRequest& request,
                       std::optional<remoting::ByteStream> stream) {
@@ -44,8 +55,8 @@ void PeerCalls::Continue(Pending& call) {
       call.answer.response =
           absl::UnavailableError("it has no admin port: it runs an older version, or is leaving");
     } else {
-      call.answer.response =
-          bytes->ok() ? absl::DataLossError("its answer is malformed") : bytes->status();
+      call.answer.response = bytes->ok() ? absl::DataLossError("its answer is malformed")
+                                         : WithoutStreamName(bytes->status());
     }
     const Status& outcome = call.answer.response.status();
     // UNAVAILABLE guarantees that the request has not run.

@@ -4,6 +4,7 @@
 #include <array>
 #include <chrono>
 #include <cmath>
+#include <iterator>
 #include <map>
 #include <tuple>
 
@@ -64,12 +65,31 @@ void ReduceHotSpots(const v1::TopRequest& request, v1::TopResponse& response) {
 
 // ---- Stack
 
+// Feeds have usually waited longest, so the handlers that they have displaced are fetched one by one.
+std::vector<HandlerStack> StacksOf(const Call& call, const std::string& target, size_t limit) {
+  constexpr Duration kRunsLong = std::chrono::milliseconds(200);
+  Inspector& inspector = call.node.inspector;
+  const auto patience = [&] { return std::min(call.patience(), kRunsLong); };
+  std::vector<HandlerStack> stacks = inspector.Stacks(target, limit, patience());
+  if (!target.empty()) return stacks;
+  const bool is_full = stacks.size() == limit;
+  std::erase_if(stacks,
+                [](const HandlerStack& one) { return !one.running && IsFeed(one.handler); });
+  if (!is_full || stacks.size() == limit) return stacks;
+  for (const WaitingHandler& wait : inspector.Waits(patience())) {
+    if (stacks.size() >= limit || SystemClock().Now() >= call.deadline) break;
+    const auto is_it = [&](const HandlerStack& one) { return one.handler.target == wait.target; };
+    if (IsFeed(wait) || std::ranges::any_of(stacks, is_it)) continue;
+    std::ranges::move(inspector.Stacks(wait.target, limit - stacks.size(), patience()),
+                      std::back_inserter(stacks));
+  }
+  return stacks;
+}
+
 Status ListStacks(const Call& call, const v1::StackRequest& request, v1::StackResponse& response) {
   constexpr size_t kStacksPerNodeMax = 20;  // finding the names of their functions takes time
-  constexpr Duration kRunsLong = std::chrono::milliseconds(200);
   const size_t limit = std::min(PageRows(request.limit()), kStacksPerNodeMax);
-  for (const HandlerStack& stack :
-       call.node.inspector.Stacks(request.target(), limit, std::min(call.patience(), kRunsLong))) {
+  for (const HandlerStack& stack : StacksOf(call, request.target(), limit)) {
     v1::HandlerStack& row = *response.add_stacks();
     row.set_node(call.node.name);
     row.set_target(stack.handler.target);
@@ -96,7 +116,7 @@ constexpr size_t kWaitsExamined = 1'000;
 Status ListWaits(const Call& call, const v1::WaitsRequest& request, v1::WaitsResponse& response) {
   std::vector<WaitingHandler> waits = call.node.inspector.Waits(call.patience());
   std::erase_if(waits, [&](const WaitingHandler& wait) {
-    return wait.waited < std::chrono::milliseconds(request.min_ms());
+    return IsFeed(wait) || wait.waited < std::chrono::milliseconds(request.min_ms());
   });
   std::ranges::stable_partition(waits,
                                 [](const WaitingHandler& wait) { return !wait.waits_for.empty(); });

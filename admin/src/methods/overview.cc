@@ -73,6 +73,7 @@ Status Answer(const Call& call, const v1::OverviewRequest& request,
               v1::OverviewResponse& response) {
   LocalNode& node = call.node;
   std::vector<WaitingHandler> waits = node.inspector.Waits(call.patience());
+  std::erase_if(waits, IsFeed);
   const MetricsSnapshot metrics = NodeMetrics(node);
   *response.mutable_total() = CountsOf(metrics, waits.size());
   response.set_nodes_answered(1);

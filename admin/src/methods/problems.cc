@@ -8,8 +8,10 @@
 #include <utility>
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/match.h>
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
+#include <absl/strings/str_split.h>
 
 #include "base/text.h"
 #include "methods/wait_graph.h"
@@ -138,6 +140,46 @@ void CheckTimeline(LocalNode& node, const Problems& problems) {
                "See them with: quern timeline");
 }
 
+// A mistyped successor would otherwise show only when the datacenter is lost.
+void CheckSuccessors(LocalNode& node, v1::OverviewResponse& overview) {
+  const auto setting = std::ranges::find(node.facts.settings, "successors", &Setting::key);
+  if (setting == node.facts.settings.end() || setting->value.empty()) return;
+  std::vector<std::string> names;
+  for (const auto& known : node.host.membership().datacenters) names.push_back(known.id);
+  if (names.empty()) return;
+  const std::vector<std::string> successors = absl::StrSplit(setting->value, ',');
+  for (const std::string& successor : successors) {
+    const auto is_it = [&](const std::string& name) {
+      return absl::EqualsIgnoreCase(name, successor);
+    };
+    if (std::ranges::any_of(names, is_it)) continue;
+    Problems{overview}.Add(
+        kWarning, "successor_unknown",
+        StrCat(node.facts.datacenter, " has the successor \"", successor,
+               "\", which is no datacenter: ", Choices(successor, names)),
+        "Correct QUERN_SUCCESSORS, or start that datacenter. Until then no home fails over to it.");
+  }
+}
+
+// Reports a node, or a whole datacenter if the name ends with a slash.
+void AddUnansweredProblem(const v1::Unanswered& silent, v1::OverviewResponse& overview) {
+  const Problems problems{overview, silent.node()};
+  const auto row = std::ranges::find_if(overview.datacenters(), [&](const v1::Datacenter& one) {
+    return one.name() + "/" == silent.node();
+  });
+  if (row == overview.datacenters().end()) {
+    return problems.Add(kCritical, "unanswered", silent.why(),
+                        "Check that it runs, and that it is neither paused nor cut off.");
+  }
+  const std::string evidence =
+      row->state() == "stale"
+          ? "it does not answer, and has not renewed its record for a lease"
+          : StrCat(overview.asked_node(), " gets no answer from it (", silent.why(), ")");
+  problems.Add(kCritical, "unanswered",
+               StrCat("the datacenter ", row->name(), " is down or cut off: ", evidence),
+               "Check its nodes and its network. See where its homes are with: quern datacenters");
+}
+
 // Returns a command with a name that is safe to paste into a shell, or else with a placeholder.
 std::string DrainCommand(const std::string& name) {
   const auto is_plain = [](char c) {
@@ -193,14 +235,13 @@ void AddProblemsOfNode(LocalNode& node, const MetricsSnapshot& metrics,
   CheckHandlers(node, waits, problems);
   CheckDeadLetters(node, problems);
   CheckTimeline(node, problems);
+  CheckSuccessors(node, overview);
 }
 
 void AddProblemsOfCluster(const LocalNode& asker, v1::OverviewResponse& overview) {
   for (const v1::Unanswered& silent : overview.unanswered()) {
     if (asker.health.stopping()) break;  // it closes its own streams
-    Problems{overview, silent.node()}.Add(
-        kCritical, "unanswered", silent.why(),
-        "Check that it runs, and that it is neither paused nor cut off.");
+    AddUnansweredProblem(silent, overview);
   }
   CheckHomes(overview);
   for (const v1::Cycle& cycle : MarkCycles(*overview.mutable_long_waits())) {

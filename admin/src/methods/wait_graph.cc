@@ -80,4 +80,10 @@ std::vector<v1::Cycle> MarkCycles(WaitRows& rows) {
   return cycles;
 }
 
+bool IsFeed(const WaitingHandler& wait) {
+  // Compilers differ in how they spell the unnamed namespace between these parts.
+  return wait.waits_for.empty() && wait.message.starts_with("quern::channel::") &&
+         wait.message.ends_with("::RunFeed");
+}
+
 }  // namespace quern::admin

@@ -19,6 +19,10 @@ void AddWaits(LocalNode& node, const std::vector<WaitingHandler>& handlers, size
 // it is older than the default time of an answer, because the nodes were not looked at in the same moment.
 std::vector<v1::Cycle> MarkCycles(WaitRows& rows);
 
+// Returns true for the loop that passes the values of a channel or a topic on to an actor. It waits for as
+// long as its subscription lasts, which says nothing about the program.
+bool IsFeed(const WaitingHandler& wait);
+
 }  // namespace quern::admin
 
 #endif  // QUERN_ADMIN_SRC_METHODS_WAIT_GRAPH_H_
