@@ -256,6 +256,7 @@ EXCEPTIONS = (
     Exception_("thread", "gossip/providers/nats/", "blocking calls of the client"),
     Exception_("random", "tests/remoting/asio_test.cc", "a forked process has a copy of SystemRandom's state"),
     Exception_("environment", "tools/client/node_choice.cc", "the variables that name a node's admin port"),
+    Exception_("environment", "tools/dev/dev.cc", "QUERN_CLUSTER names the cluster, as for the other commands"),
     Exception_("environment", "tools/output/terminal.cc", "TERM and NO_COLOR"),
     Exception_("socket", "tools/client/http.cc", "the client of admin ports"),
     Exception_("clock", "tests/cluster/thread_executor.h", "timers of tests that run against real processes"),

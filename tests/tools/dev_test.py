@@ -106,6 +106,33 @@ class SteeringTest(DevTest):
         dev.run("start", "eu-west")
         self.assertEqual(dev.answer("us-east/node-1", key)["cents"], 500)
 
+    def test_nodes_stop_in_order_and_restart_one_after_the_other(self):
+        dev = self.dev("--dcs", "a,b", "--lease", "4min", "--json").ready()
+        key = dev.key_on("b/node-2", "b")
+
+        self.assertEqual(dev.run("restart", "b"), "b/node-1 has ended\nb/node-1 is running\nb/node-2 has ended\nb/node-2 is running\n")
+        self.assertEqual([node["name"] for node in dev.status()["nodes"] if node != dev.nodes[node["name"]]], ["b/node-1", "b/node-2"])
+        self.assertEqual(dev.answer("a/node-1", key)["cents"], 500)
+        self.assertIn("b/node-1 is running already", dev.run("start", "b/node-1"))
+
+        dev.run("pause", "b/node-1")
+        self.assertEqual(dev.run("stop", "b"), "b/node-1 has ended\nb/node-2 has ended\n")
+        self.assertEqual(dev.answer("a/node-1", key)["cents"], 500)  # long before the lease ends
+        self.assertIn("b/node-1 is running\n", dev.run("restart", "b/node-1"))
+
+    def test_a_restart_ends_at_the_first_node_that_does_not_start(self):
+        dev = self.dev("--json", "--", "sh", "-c", 'test ! -e "$TMPDIR/broken" && exec "$0" dev playground', QUERN).ready()
+        (dev.tmp / "broken").touch()
+
+        self.assertIn("node-1 has ended with exit code 1 before it was ready", dev.run("restart", "node-1", "node-2", code=1))
+        self.assertEqual(dev.node("node-2"), dev.nodes["node-2"])
+
+    def test_the_variable_names_the_cluster(self):
+        dev = self.dev("--nodes", "1", "--json").ready()
+
+        for words in (("status",), ("exec", "--", "true")):
+            subprocess.run([QUERN, "dev", *words], env={**os.environ, "QUERN_CLUSTER": dev.name}, capture_output=True, check=True)
+
     def test_a_paused_node_is_evicted_and_joins_again_when_it_is_resumed(self):
         dev = self.dev("--dcs", "a,b", "--lease", "8s", "--json").ready()
         key = dev.key_on("b/node-2", "b")

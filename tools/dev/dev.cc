@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <iostream>
 #include <optional>
 #include <string_view>
@@ -29,7 +30,7 @@ constexpr char kHelp[] =
 
 Usage: quern dev [options] [-- PROGRAM [ARGUMENT..]]
        quern dev status [options]
-       quern dev kill|start|pause|resume NODE|DATACENTER.. [options]
+       quern dev kill|stop|start|restart|pause|resume NODE|DATACENTER.. [options]
        quern dev partition|heal [DATACENTER..] [options]
        quern dev exec [options] -- PROGRAM [ARGUMENT..]
 
@@ -64,8 +65,14 @@ constexpr SteeringCommand kSteeringCommands[] = {
     {"status", "Shows the nodes and the partitions.", "", "  quern dev status --json\n"},
     {"kill", "Kills nodes with SIGKILL, and waits until they are gone.", " NODE|DATACENTER..",
      "  quern dev kill eu-west/node-2\n  quern dev kill eu-west\n"},
+    {"stop", "Stops nodes in order with SIGTERM, all at once, and waits until they have ended.",
+     " NODE|DATACENTER..", "  quern dev stop eu-west/node-2\n  quern dev stop eu-west\n"},
     {"start", "Starts nodes again that were killed or have ended, and waits until they are ready.",
      " NODE|DATACENTER..", "  quern dev start eu-west/node-2\n"},
+    {"restart", "Stops and starts one node after the other, with the program as it is now.",
+     " NODE|DATACENTER..",
+     "  quern dev restart eu-west/node-2\n"
+     "  quern dev restart us-east eu-west  a rolling deploy of a program that was rebuilt\n"},
     {"pause", "Freezes nodes with SIGSTOP. They are evicted when their lease ends.",
      " NODE|DATACENTER..", "  quern dev pause eu-west/node-2\n"},
     {"resume", "Lets paused nodes continue.", " NODE|DATACENTER..",
@@ -80,8 +87,21 @@ constexpr SteeringCommand kSteeringCommands[] = {
      "  quern dev heal us-east eu-west  the one between these two\n"},
 };
 
+// Also sets `cluster` to its default.
 void AddClusterOption(CommandLine& line, std::string* cluster) {
-  line.Add("--cluster", "CLUSTER", "the name of the cluster (default dev)", cluster);
+  const char* const variable = std::getenv("QUERN_CLUSTER");
+  *cluster = variable != nullptr && *variable != '\0' ? variable : Plan().cluster;
+  line.Add("--cluster", "CLUSTER", "the name of the cluster (default: QUERN_CLUSTER, or dev)",
+           cluster);
+}
+
+// Returns the longest time that the launcher may need for a command.
+Duration TimeFor(std::string_view command) {
+  constexpr int kNodesMax = static_cast<int>(kDatacentersMax) * kNodesPerDatacenterMax;
+  if (command == "start") return kReadyTimeout;
+  if (command == "stop") return kOrderlyEndTimeout;
+  if (command == "restart") return (kOrderlyEndTimeout + kReadyTimeout) * kNodesMax;
+  return 0s;
 }
 
 // Removes "--" and the words behind it from `arguments`, and returns those words.
@@ -107,7 +127,7 @@ int Steer(const SteeringCommand& command, Arguments arguments) {
   CommandLine line("dev " + name, std::string(command.help) + "\n\nUsage: quern dev " + name +
                                       std::string(command.usage) + " [options]\n\nExamples\n" +
                                       std::string(command.examples));
-  std::string cluster = Plan().cluster;
+  std::string cluster;
   Arguments words;
   bool json = false;
   if (name == "status") {
@@ -121,13 +141,13 @@ int Steer(const SteeringCommand& command, Arguments arguments) {
     return line.Refuse(std::string(valid.message()));
   }
   words.insert(words.begin(), json ? "status-json" : name);
-  return Show(Request(cluster, words, kAnswerTimeout + (name == "start" ? kReadyTimeout : 0s)));
+  return Show(Request(cluster, words, kAnswerTimeout + TimeFor(name)));
 }
 
 int Exec(Arguments arguments) {
   const Arguments program = TakeProgram(arguments).value_or(Arguments());
   CommandLine line("dev exec", kExecHelp);
-  std::string cluster = Plan().cluster;
+  std::string cluster;
   std::string datacenter;
   Arguments stray;
   line.Add("PROGRAM", &stray);
@@ -232,7 +252,9 @@ int Run(Arguments arguments) {
     if (name == command.name) return Steer(command, std::move(arguments));
     names.emplace_back(command.name);
   }
-  const std::string meant = DidYouMean(name, names);
+  const std::string meant = name == "logs"
+                                ? " The output of all nodes is in the terminal of \"quern dev\"."
+                                : DidYouMean(name, names);
   return CommandLine("dev", "").Refuse("unknown command " + Quoted(name) + "." +
                                        (meant.empty() ? " A program follows \"--\"." : meant));
 }

@@ -29,7 +29,9 @@ inline constexpr std::chrono::minutes kLeaseMax(10);
 inline constexpr std::chrono::seconds kReadyTimeout(120);
 // How long nodes may take to end after Ctrl-C. They are killed then.
 inline constexpr std::chrono::seconds kStopTimeout(10);
-// How long a steering command waits for its answer. `start` waits for kReadyTimeout in addition.
+// How long `stop` and `restart` wait for the end of a node. It is not killed then.
+inline constexpr std::chrono::seconds kOrderlyEndTimeout(120);
+// How long a steering command waits for its answer, in addition to the time that its nodes may take.
 inline constexpr std::chrono::seconds kAnswerTimeout(20);
 // Steering commands that are served at a time. Further ones wait.
 inline constexpr size_t kSteeringClientsMax = 64;

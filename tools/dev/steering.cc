@@ -79,7 +79,9 @@ StatusOr<Outcome> Steering::Dispatch(const std::string& command,
   const StatusOr<std::vector<Node*>> nodes = FindNodes(names);
   if (!nodes.ok()) return nodes.status();
   if (command == "kill") return Kill(*nodes);
+  if (command == "stop") return Stop(*nodes);
   if (command == "start") return Start(*nodes);
+  if (command == "restart") return Restart(*nodes);
   if (command == "pause" || command == "resume") return Pause(*nodes, command == "pause");
   return absl::UnimplementedError("another version of quern has started this cluster");
 }
@@ -122,6 +124,11 @@ StatusOr<Outcome> Steering::Kill(const std::vector<Node*>& nodes) {
 }
 
 StatusOr<Outcome> Steering::Start(const std::vector<Node*>& nodes) {
+  if (std::ranges::count(nodes, Node::State::kRunning, &Node::state) == std::ssize(nodes)) {
+    std::string text;
+    for (const Node* const node : nodes) text += node->name().ToString() + " is running already\n";
+    return Now({kExitOk, text + "\"quern dev restart\" replaces a process.\n"});
+  }
   for (Node* const node : nodes) {
     if (node->has_process()) continue;
     if (Status started = node->Start(); !started.ok()) return started;
@@ -136,6 +143,41 @@ StatusOr<Outcome> Steering::Start(const std::vector<Node*>& nodes) {
     }
     return Announce(nodes);
   });
+}
+
+Outcome Steering::Stop(const std::vector<Node*>& nodes) {
+  std::vector<pid_t> pids;
+  for (Node* const node : nodes) {
+    pids.push_back(node->pid());
+    node->Stop();
+  }
+  const Time deadline = SystemClock().Now() + kOrderlyEndTimeout;
+  return [this, nodes, pids, deadline]() -> std::optional<Answer> {
+    for (size_t i = 0; i < nodes.size(); ++i) {
+      if (!nodes[i]->has_process() || nodes[i]->pid() != pids[i]) continue;
+      if (SystemClock().Now() < deadline) return std::nullopt;
+      const std::string name = nodes[i]->name().ToString();
+      return Answer{kExitFailure, name + " still runs " + DurationText(kOrderlyEndTimeout) +
+                                      " after SIGTERM: \"quern dev kill " + name + "\" ends it"};
+    }
+    return Announce(nodes);
+  };
+}
+
+// Each node has two steps, its stop and its start. A step that fails leaves the later nodes as they are.
+Outcome Steering::Restart(const std::vector<Node*>& nodes) {
+  return [this, nodes, step = Stop({nodes.front()}), steps_done = size_t{0},
+          text = std::string()]() mutable -> std::optional<Answer> {
+    const std::optional<Answer> answer = step();
+    if (!answer || answer->code != kExitOk) return answer;
+    text += answer->text;
+    if (++steps_done == 2 * nodes.size()) return Answer{kExitOk, text};
+    Node* const node = nodes[steps_done / 2];
+    StatusOr<Outcome> next = steps_done % 2 == 0 ? Stop({node}) : Start({node});
+    if (!next.ok()) return Refusal(next.status());
+    step = *std::move(next);
+    return std::nullopt;
+  };
 }
 
 StatusOr<Outcome> Steering::Pause(const std::vector<Node*>& nodes, bool pause) {

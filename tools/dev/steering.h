@@ -28,7 +28,8 @@ class Steering {
 
   // Begins a command. If one of the names is wrong, it changes nothing.
   //   status, status-json
-  //   kill, start, pause, resume   with names of nodes or datacenters
+  //   kill, stop, start, restart,  with names of nodes or datacenters
+  //   pause, resume
   //   partition, heal              with names of datacenters or kGlobal
   //   setting                      with at most one datacenter; the answer is a Setting as packed
   //                                words: the folder, then names and values in turns
@@ -38,6 +39,8 @@ class Steering {
   StatusOr<Outcome> Dispatch(const std::string& command, const std::vector<std::string>& names);
   StatusOr<Outcome> Kill(const std::vector<Node*>& nodes);
   StatusOr<Outcome> Start(const std::vector<Node*>& nodes);
+  Outcome Stop(const std::vector<Node*>& nodes);
+  Outcome Restart(const std::vector<Node*>& nodes);
   StatusOr<Outcome> Pause(const std::vector<Node*>& nodes, bool pause);
   StatusOr<Outcome> Partition(const std::vector<std::string>& names, bool cut);
   StatusOr<Outcome> SettingOf(const std::vector<std::string>& names) const;
