@@ -57,6 +57,17 @@ constexpr Command kCommands[] = {
     {"manual", "prints the man page", Manual},
 };
 
+// Words that people try as commands, and where they find what they mean.
+constexpr std::pair<std::string_view, std::string_view> kPointers[] = {
+    {"metrics", "Each admin port serves /metrics; \"quern top\" shows what is busy."},
+    {"logs",
+     "Nodes log to standard error; \"quern log-level\" changes how much, and \"quern timeline\" "
+     "shows events."},
+    {"undrain", "Write \"quern drain NODE --undo\"."},
+    {"status", "Try \"quern check\", \"quern members\" or \"quern dev status\"."},
+    {"nodes", "Did you mean \"members\"?"},
+};
+
 int Completion(Arguments arguments) { return RunCompletion(kCommands, std::move(arguments)); }
 int Manual(Arguments arguments) { return RunManual(kCommands, std::move(arguments)); }
 
@@ -95,7 +106,11 @@ int Run(Arguments arguments) {
     }
     names.emplace_back(command.name);
   }
-  return CommandLine("", "").Refuse("unknown command \"" + name + "\"." + DidYouMean(name, names));
+  std::string hint = DidYouMean(name, names);
+  for (const auto& [word, pointer] : kPointers) {
+    if (name == word) hint = " " + std::string(pointer);
+  }
+  return CommandLine("", "").Refuse("unknown command \"" + name + "\"." + hint);
 }
 
 // Returns `code`, unless the output was lost. A closed pipe ends the program without a message, as

@@ -170,7 +170,7 @@ class BrokenNodeTest(NoNodeTest):
 
     def test_a_drain_that_does_not_end_shows_progress_and_times_out(self):
         left = iter([100, 95, 50])
-        with FakeNode(lambda *_: {"node": "a", "grains": next(left, 50)}) as node:
+        with FakeNode(lambda path, _: {"node": "a", "grains": next(left, 50)} if path.endswith("/drain") else {}) as node:
             done = self.quern("drain", "a", "--timeout", "3s", "--admin", node.address, code=4)
         self.assertRegex(done.stderr, "^100 grains left\n50 grains left\nquern: a still has 50 grains")
 

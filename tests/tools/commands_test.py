@@ -251,8 +251,9 @@ class SteeringTest(ClusterTest):
         self.assertRegex(self.quern("members").stdout, r"\na +drained")
         self.quern("check", "--ready", code=5)
 
-        self.quern("drain", "a", "--undo")
+        self.assertEqual(self.quern("drain", "a", "--undo").stdout, "a takes grains again.\n")
         until("the end of the drain", lambda: run("check", "--ready", env=self.variables).returncode == 0)
+        self.assertEqual(self.quern("drain", "a", "--undo").stdout, "a was not drained.\n")
 
     def test_a_paused_node_is_skipped_and_named(self):
         with self.cluster.paused("a"):
@@ -341,6 +342,36 @@ class AccessTest(CommandTest):
                 self.quern("members")
             finally:
                 node.kill()
+
+
+class GuideTest(CommandTest):
+    """A node with a named actor that has subscribed to a topic."""
+
+    def setUp(self):
+        super().setUp()
+        self.cluster = Cluster()
+        self.addCleanup(self.cluster.close)
+        self.cluster.start("a", ZOO_GUIDE="yes")
+        self.variables = {"QUERN_CLUSTER": self.cluster.name}
+
+    def test_a_subscription_is_no_waiting_handler(self):
+        until("the feed", lambda: re.search("waiting .*ChannelFeed", run("actors", "--all", env=self.variables).stdout))
+
+        self.assertEqual(self.json("waits", "--timeout", "20s")["waits"], [])
+        actors = self.quern("actors", "--timeout", "20s")
+        self.assertNotIn("Feed", actors.stdout)
+        self.assertIn("--all also shows 2 actors", actors.stderr)
+        self.quern("ask", "account/a", "Nap", "--timeout", "100ms", code=4)
+        until("a stack", lambda: "account/a" in run("stack", "--limit", "1", "--timeout", "20s", env=self.variables).stdout)
+
+    def test_a_kind_of_named_actors_is_known(self):
+        self.assertIn("is a kind of named actors", self.quern("log-level", "debug", "--kind", "guide").stderr)
+        self.assertEqual([grain["key"] for grain in self.json("grains", "guide", "--timeout", "20s")["grains"]], ["main"])
+
+    def test_one_line_of_the_log_names_all_variables(self):
+        lines = [line for line in self.cluster.log("a").splitlines() if re.search("QUERN_(NODE|LEASE|WORKERS)", line)]
+
+        self.assertEqual(len(lines), 1, lines)
 
 
 class DatacentersTest(CommandTest):

@@ -94,6 +94,8 @@ class OperationTest(DatacenterTest):
         self.assertEqual(dev.answer(US, key)["cents"], 500)
         self.assertEqual(self.nodes_of(key), [US])
         self.assertEqual(self.problems()["home_away"]["text"], "the home eu-west is held by us-east")
+        self.assertIn("\nCRITICAL: the datacenter eu-west is down or cut off: ", self.quern("check", code=5))
+        self.assertNotIn("quern.admin", self.quern("members", code=4))
 
     def test_a_dead_datacenter_with_manual_failover_waits_for_its_drain(self):
         dev = self.start("--", "env", "QUERN_FAILOVER_AFTER=never", QUERN, "dev", "playground", "us-east", "eu-west")
@@ -118,6 +120,37 @@ class OperationTest(DatacenterTest):
                          "it holds the home eu-west.*an active successor. The drain continues")
         self.assertIn("but still holds eu-west", self.problems()["datacenter_drained"]["text"])
         self.assertTrue(json.loads(self.quern("drain", "dc", "eu-west", "--to", "us-east", "--json"))["done"])
+
+    def test_an_unknown_successor_is_a_problem(self):
+        self.start("--", "env", "QUERN_SUCCESSORS=US-East,eu-wets", QUERN, "dev", "playground", "us-east", "eu-west")
+
+        problems = self.cluster.api(US, "overview", datacenter="us-east", timeout_ms=20000)["problems"]
+        self.assertEqual([problem["text"] for problem in problems if problem["id"] == "successor_unknown"],
+                         ['us-east has the successor "eu-wets", which is no datacenter: did you mean eu-west?'])
+
+    def test_successors_that_would_be_one_odd_name_are_refused(self):
+        for value in ("us-east eu-west", "None"):
+            dev = self.dev("--nodes", "1", "--", "env", f"QUERN_SUCCESSORS={value}", QUERN, "dev", "playground")
+            self.assertEqual(dev.process.wait(PATIENCE), 1)
+            self.assertIn("with commas between them", dev.err())
+
+    def test_a_node_name_means_the_one_datacenter_that_has_it(self):
+        rename = 'case $QUERN_DATACENTER/$QUERN_NODE in eu-west/node-2) QUERN_NODE=web;; esac; exec "$0" dev playground us-east eu-west'
+        self.cluster = self.dev("--dcs", "us-east,eu-west", "--json", "--", "sh", "-c", rename, QUERN).ready()
+        wait_for("all nodes", lambda: self.cluster.api(US, "overview", timeout_ms=5000)["nodes_answered"] == 4)
+
+        for command in (("drain",), ("log-level", "debug", "--node"), ("config", "--node")):
+            self.assertIn("write eu-west/node-1 or us-east/node-1", self.quern(*command, "node-1", code=2))
+        self.assertIn("eu-west/web is drained.", self.quern("drain", "web"))
+        for scope in (("--node", "node-1", "--dc", "EU-West"), ("--node", "EU-WEST/node-1")):
+            self.assertEqual(json.loads(self.quern("members", *scope, "--json", "--timeout", "20s"))["nodes"][0]["name"], EU)
+
+    def test_a_change_without_an_effect_says_so(self):
+        self.start()
+        self.quern("label", "us-east", "shift=day")
+
+        self.assertIn('us-east had no label "shif". Did you mean "shift"?', self.quern("label", "us-east", "--remove", "shif"))
+        self.assertEqual(self.quern("drain", "dc", "eu-west", "--undo"), "eu-west was not drained.\n")
 
     def test_labels_are_set_and_removed_and_stay_text(self):
         self.start()

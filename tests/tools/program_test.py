@@ -41,6 +41,10 @@ class CommandLineTest(ProgramTest):
         self.assertEqual(self.quern("kyes", code=2), 'quern: unknown command "kyes". Did you mean "keys"?  See: quern --help\n')
         self.assertIn('Did you mean "--check"?  See: quern keys --help', self.quern("keys", "a", "--chekc", code=2))
 
+    def test_a_command_of_other_tools_leads_somewhere(self):
+        for words, pointer in (("metrics", "/metrics"), ("logs", "log-level"), ("undrain a", "--undo"), ("dev logs", "terminal")):
+            self.assertIn(pointer, self.quern(*words.split(), code=2))
+
     def test_a_missing_argument_is_named(self):
         self.assertIn("FILE is required", self.quern("keys", code=2))
         self.assertIn("--cluster NAME is missing", self.quern("certificates", "certs", "web-1", code=2))

@@ -3,12 +3,15 @@
 
 #include <chrono>
 #include <cstdint>
+#include <cstdlib>
 #include <iostream>
 #include <string>
 #include <string_view>
 
 #include "quern/cluster_node.h"
+#include "quern/named_actors.h"
 #include "quern/quern.h"
+#include "quern/topics.h"
 #include "zoo.pb.h"
 
 namespace zoo {
@@ -125,17 +128,34 @@ struct Keeper : quern::Actor<KeeperApi> {
   void On(const Note&) {}
 };
 
+struct GuideApi : quern::Protocol<void(Note)> {
+  static constexpr std::string_view kKind = "guide";
+  using Arguments = std::string;
+};
+
+struct Guide : quern::Actor<GuideApi> {
+  explicit Guide(const std::string& /*arguments*/) {}
+  quern::Status OnStart(quern::Context& context) {
+    return context.system().topics().Subscribe<Note>("notes", Self());
+  }
+  void On(const Note&) {}
+};
+
 }  // namespace zoo
 
 int main() {
-  auto node = quern::ClusterNode::Start(
-      {.kinds = {quern::KindOf<zoo::Account>(), quern::KindOf<zoo::Library>(),
-                 quern::KindOf<zoo::Knot>()}});
+  const bool has_guide = std::getenv("QUERN_ZOO_GUIDE") != nullptr;
+  quern::ClusterNodeOptions options = {.kinds = {quern::KindOf<zoo::Account>(),
+                                                 quern::KindOf<zoo::Library>(),
+                                                 quern::KindOf<zoo::Knot>()}};
+  if (has_guide) options.kinds.emplace_back(quern::NamedKindOf<zoo::Guide>());
+  auto node = quern::ClusterNode::Start(options);
   if (!node.ok()) {
     std::cerr << node.status().message() << "\n";
     return 1;
   }
   (*node)->Spawn<zoo::Keeper>("keeper").value();
+  if (has_guide) quern::SpawnNamed<zoo::GuideApi>((*node)->system(), "main", "").value();
   std::cout << "ready " << (*node)->admin_address() << std::endl;
   return (*node)->RunUntilSignal().ok() ? 0 : 1;
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -118,6 +119,31 @@ std::string ResultText(const v1::DrainDatacenterResponse& response, bool undo) {
          (is_away ? " " + own->holder() + " holds its home." : "");
 }
 
+// Returns the datacenter with this name in any letter case, or nothing if there is none or no answer.
+std::optional<v1::Datacenter> FindDatacenter(Session& session, const std::string& name) {
+  v1::DatacentersRequest request;
+  request.set_limit(Session::kPageRowsMax);
+  request.set_timeout_ms(1000);
+  v1::DatacentersResponse response;
+  if (!session.Call("Datacenters", request, &response).ok()) return std::nullopt;
+  std::optional<v1::Datacenter> found;
+  for (const v1::Datacenter& row : response.datacenters()) {
+    if (row.name() == name) return row;
+    if (absl::EqualsIgnoreCase(row.name(), name)) found = row;
+  }
+  return found;
+}
+
+void RemarkOnMissingKeys(const Session& session, const v1::Datacenter& before,
+                         const v1::LabelDatacenterRequest& request) {
+  std::vector<std::string> keys;
+  for (const std::string& label : before.labels()) keys.push_back(label.substr(0, label.find('=')));
+  for (const std::string& key : request.remove()) {
+    if (std::ranges::count(keys, key) > 0) continue;
+    session.Remark(before.name() + " had no label \"" + key + "\"." + DidYouMean(key, keys));
+  }
+}
+
 int ShowLabels(Session& session, const std::string& name) {
   v1::DatacentersResponse all;
   const Status status = session.List("Datacenters", v1::DatacentersRequest(), &all);
@@ -184,6 +210,7 @@ int RunLabel(std::vector<std::string> arguments) {
   for (const auto key : absl::StrSplit(absl::StrJoin(remove, ","), ',', absl::SkipEmpty())) {
     request.add_remove(std::string(key.substr(0, key.find('='))));
   }
+  const auto before = remove.empty() ? std::nullopt : FindDatacenter(session, request.name());
   v1::LabelDatacenterResponse response;
   const Status status = session.Call("LabelDatacenter", request, &response, kChangeTime);
   if (!status.ok()) return session.Fail(status);
@@ -192,6 +219,7 @@ int RunLabel(std::vector<std::string> arguments) {
                              ? " has no labels."
                              : " has the labels " + absl::StrJoin(response.labels(), ",") + ".");
   session.ShowResult(response, Paragraph("", Printable(text), session.terminal().columns));
+  if (before) RemarkOnMissingKeys(session, *before, request);
   const auto is_back = [&](const std::string& label) {
     return std::ranges::count(request.remove(), label.substr(0, label.find('='))) > 0;
   };
@@ -202,6 +230,7 @@ int RunLabel(std::vector<std::string> arguments) {
 }
 
 int DrainDatacenter(Session& session, v1::DrainDatacenterRequest request, Time deadline) {
+  const auto before = request.undo() ? FindDatacenter(session, request.name()) : std::nullopt;
   DrainReport report(session);
   v1::DrainDatacenterResponse response;
   do {
@@ -219,19 +248,13 @@ int DrainDatacenter(Session& session, v1::DrainDatacenterRequest request, Time d
     return session.Fail(absl::DeadlineExceededError(
         response.waits_for() + ". The drain continues.  See: quern datacenters"));
   }
-  return session.ShowResult(response, Paragraph("", Printable(ResultText(response, request.undo())),
-                                                session.terminal().columns));
+  const std::string text = before && !before->drained() ? response.name() + " was not drained."
+                                                        : ResultText(response, request.undo());
+  return session.ShowResult(response, Paragraph("", Printable(text), session.terminal().columns));
 }
 
 bool IsDatacenter(Session& session, const std::string& name) {
-  v1::DatacentersRequest request;
-  request.set_limit(Session::kPageRowsMax);
-  request.set_timeout_ms(1000);
-  v1::DatacentersResponse response;
-  return session.Call("Datacenters", request, &response).ok() &&
-         std::ranges::any_of(response.datacenters(), [&](const v1::Datacenter& row) {
-           return absl::EqualsIgnoreCase(row.name(), name);
-         });
+  return FindDatacenter(session, name).has_value();
 }
 
 }  // namespace quern::tools

@@ -91,6 +91,13 @@ TextTable MembersTable(const v1::OverviewResponse& response) {
   return table;
 }
 
+// Returns true for the two actors that pass the values of a channel or a topic on to an actor of the program.
+bool IsPartOfFeed(const v1::Actor& actor) {
+  const std::string& name = actor.actor_class();
+  return name.starts_with("quern::channel::") &&
+         (name.ends_with("::ChannelFeed") || name.ends_with("::FeedWatch"));
+}
+
 }  // namespace
 
 int RunMembers(std::vector<std::string> arguments) {
@@ -111,9 +118,11 @@ int RunMembers(std::vector<std::string> arguments) {
 int RunActors(std::vector<std::string> arguments) {
   std::string path;
   bool children = false;
+  bool all = false;
   Session session("actors", kActorsHelp, Session::kScoped | Session::kPaged);
   session.line().AddOptional("PATH", &path);
   session.line().Add("--children", "leaves out the descendants of the children", &children);
+  session.line().Add("--all", "also shows the actors that serve subscriptions", &all);
   if (const std::optional<int> code = session.Parse(std::move(arguments))) return *code;
 
   if (!path.empty() && !path.starts_with('/')) path.insert(0, 1, '/');
@@ -132,12 +141,20 @@ int RunActors(std::vector<std::string> arguments) {
                    {"QUEUED", kNumber},
                    {"CHILDREN", kNumber | kMinor},
                    {"CLASS", kMinor}});
+  int hidden = 0;
   for (const v1::Actor& actor : response.actors()) {
+    if (!all && IsPartOfFeed(actor)) {
+      ++hidden;
+      continue;
+    }
     table.Add({actor.path(), actor.node(), actor.waiting() ? "waiting" : actor.state(),
                actor.has_queued() ? CountText(actor.queued()) : "?", CountText(actor.children()),
                actor.actor_class()});
   }
   const int code = session.Show(response, table.Format(session.terminal()));
+  if (hidden > 0) {
+    session.Remark("--all also shows " + CountText(hidden, "actor") + " of subscriptions.");
+  }
   if (session.listed_nothing()) {
     session.Remark(path.empty() ? "There are no actors."
                                 : "There are no actors below " + path + ".");

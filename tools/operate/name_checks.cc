@@ -2,12 +2,17 @@
 
 #include <algorithm>
 
+#include "quern/runtime/internal/named_kind.h"
+
 namespace quern::tools {
 namespace {
 
 Status CheckKind(Session& session, const std::string& kind) {
   const std::optional<std::vector<std::string>> kinds = HostedKinds(session);
   if (!kinds || std::ranges::count(*kinds, kind) > 0) return absl::OkStatus();
+  if (std::ranges::count(*kinds, std::string(internal::kNamedKindPrefix) + kind) > 0) {
+    return absl::OkStatus();
+  }
   return absl::NotFoundError("the kind \"" + kind + "\" is not hosted." + DidYouMean(kind, *kinds) +
                              "  See: quern kinds");
 }

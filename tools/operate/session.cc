@@ -7,6 +7,7 @@
 #include <memory>
 #include <utility>
 
+#include <absl/strings/str_join.h>
 #include <google/protobuf/reflection.h>
 
 #include "tools/output/text.h"
@@ -99,6 +100,43 @@ void Join(const Message& page, const Field* rows, Message* whole) {
   SetText(*whole, "next", TextOf(page, "next"));
 }
 
+// Returns DATACENTER/NODE for a name without its datacenter. The API would look for it only in the
+// datacenter of the node that happens to be asked. A name that no datacenter has is left for the API to refuse.
+StatusOr<std::string> FullNodeName(AdminClient& client, const std::string& node, bool changes) {
+  if (node.empty() || node.find('/') != std::string::npos) return node;
+  constexpr milliseconds kTimeout = std::chrono::seconds(2);
+  v1::DatacentersRequest all;
+  all.set_limit(Session::kPageRowsMax);
+  v1::DatacentersResponse known;
+  const Status listed = client.Call("Datacenters", all, &known, kTimeout + kAnswerGrace);
+  if (absl::IsDeadlineExceeded(listed)) return listed;
+  if (!listed.ok() || known.datacenters_size() < 2) return node;
+
+  std::vector<std::string> found;
+  std::vector<std::string> silent;
+  for (const v1::Datacenter& row : known.datacenters()) {
+    v1::LogLevelsRequest probe;  // the cheapest request that every node answers
+    probe.set_node(row.name() + "/" + node);
+    probe.set_timeout_ms(static_cast<uint32_t>(kTimeout.count()));
+    v1::LogLevelsResponse answer;
+    const Status status = client.Call("LogLevels", probe, &answer, kTimeout + kAnswerGrace);
+    if (absl::IsNotFound(status)) continue;
+    if (!status.ok()) return status;
+    if (!LacksDatacenter(answer)) {
+      found.push_back(probe.node());
+    } else if (row.state() != "stale") {  // a lost datacenter must not hinder work in the others
+      silent.push_back(probe.node());
+    }
+  }
+  const bool is_unsure = !silent.empty() && (changes || found.empty());
+  if (!is_unsure && found.size() < 2) return found.empty() ? node : found.front();
+  const std::string why = found.size() > 1 ? "is in several datacenters"
+                                           : "may be in a datacenter that does not answer";
+  found.insert(found.end(), silent.begin(), silent.end());
+  return absl::InvalidArgumentError("\"" + node + "\" " + why + ": write " +
+                                    absl::StrJoin(found, " or "));
+}
+
 // Lines on standard error are not wrapped, so that a command in them can be copied.
 void Complain(std::string_view text) {
   std::cout.flush();
@@ -149,6 +187,13 @@ Status Session::Call(const std::string& method, const Message& request, Message*
   const std::unique_ptr<Message> filled = CopyOf(request);
   if (!node_.empty()) SetText(*filled, "node", node_);
   SetText(*filled, "datacenter", datacenter_);
+  if (datacenter_.empty()) {
+    const StatusOr<std::string> node =
+        FullNodeName(*client_, TextOf(*filled, "node"), !OnlyReads(method));
+    if (!node.ok()) return node.status();
+    SetText(*filled, "node", *node);
+    if (!node_.empty()) node_ = *node;
+  }
   if ((features_ & kLimited) != 0) FillNumber(*filled, "limit", limit_);
   const milliseconds timeout(FillNumber(*filled, "timeout_ms", timeout_.count()));
   const milliseconds patience =

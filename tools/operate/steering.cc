@@ -11,6 +11,7 @@
 #include <absl/strings/match.h>
 
 #include "quern/runtime/clock.h"
+#include "quern/runtime/internal/named_kind.h"
 #include "tools/commands.h"
 #include "tools/operate/datacenters.h"
 #include "tools/operate/name_checks.h"
@@ -49,7 +50,8 @@ Examples
   quern drain dc eu-west --undo          they return after one lease
 
 NODE may be left out if --admin names a node, or if only one runs on this machine. After a timeout or
-Ctrl-C the grains continue to move. The node must allow changes (QUERN_ADMIN_WRITABLE=yes).
+Ctrl-C the grains continue to move. The node must allow changes (QUERN_ADMIN_WRITABLE=yes). If several
+datacenters have a node of that name, write DATACENTER/NODE.
 
 A drained datacenter gets no spawns, and /ready fails on its nodes. That lasts until --undo, also across
 restarts. Draining a dead datacenter is the manual failover.
@@ -115,6 +117,7 @@ Status AwaitDrain(Session& session, v1::DrainRequest request, v1::DrainResponse*
         static_cast<uint32_t>(std::clamp(left, kDrainStep / 10, kDrainStep).count()));
     if (Status status = session.Call("Drain", request, response); !status.ok()) return status;
     if (response->done() || request.undo() || clock.Now() >= deadline) return absl::OkStatus();
+    if (!request.node().empty()) request.set_node(response->node());  // with its datacenter
     if (session.prints_table()) progress.Show(response->grains());
   }
 }
@@ -123,9 +126,25 @@ Status AwaitDrain(Session& session, v1::DrainRequest request, v1::DrainResponse*
 void RemarkOnKind(Session& session, const std::string& kind) {
   const std::optional<std::vector<std::string>> kinds = HostedKinds(session);
   if (!kinds || std::ranges::count(*kinds, kind) > 0) return;
+  if (std::ranges::count(*kinds, std::string(internal::kNamedKindPrefix) + kind) > 0) {
+    return session.Remark("\"" + kind +
+                          "\" is a kind of named actors. The level applies if their class has that "
+                          "name, too, in any letter case. See their class with: quern actors");
+  }
   session.Remark("\"" + kind +
                  "\" is no hosted kind, so the level applies only to actors of such a class." +
                  DidYouMean(kind, *kinds));
+}
+
+// Returns false also if the state of the node cannot be read. An empty name is the only local node.
+bool IsActive(Session& session, const std::string& node) {
+  v1::OverviewRequest request;
+  request.set_node(node);
+  v1::OverviewResponse response;
+  return session.Call("Overview", request, &response).ok() &&
+         std::ranges::any_of(response.nodes(), [&](const v1::Node& row) {
+           return row.state() == "active" && (!node.empty() || row.name() == response.asked_node());
+         });
 }
 
 // Refuses to drain whichever node is found first.
@@ -200,6 +219,7 @@ int RunDrain(std::vector<std::string> arguments) {
   request.set_undo(undo);
   v1::DrainResponse response;
   Status status = request.node().empty() ? CheckOnlyNode(session) : absl::OkStatus();
+  const bool was_active = status.ok() && undo && IsActive(session, request.node());
   if (status.ok()) status = AwaitDrain(session, request, &response);
   if (!status.ok()) return session.Fail(WithDatacenterHint(session, request.node(), status));
 
@@ -210,7 +230,9 @@ int RunDrain(std::vector<std::string> arguments) {
         response.node() + " still has " + grains +
         ", and the drain continues.  See: quern grains --node " + ShellWord(response.node())));
   }
-  std::string text = response.node() + (undo ? " takes grains again." : " is drained.");
+  std::string text = response.node() + (was_active ? " was not drained."
+                                        : undo     ? " takes grains again."
+                                                   : " is drained.");
   if (!undo && response.grains() > 0) text += " It keeps " + grains + " that cannot move.";
   return session.ShowResult(response, Paragraph("", Printable(text), session.terminal().columns));
 }
