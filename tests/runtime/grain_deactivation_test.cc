@@ -208,7 +208,7 @@ TEST_F(GrainDeactivationTest, AnAskBackFromAnotherNodeDuringOnDeactivateFailsAtO
 
 // ---- Its state
 
-// Keeps every save to itself until it is released.
+// Keeps every write to itself until it is released.
 class HoldingStore : public FaultyStore {
  public:
   void Save(const StateClaim& claim, StateSnapshot snapshot, Duration timeout,
@@ -217,6 +217,11 @@ class HoldingStore : public FaultyStore {
     held_.push_back([=, this, snapshot = std::move(snapshot), done = std::move(done)]() mutable {
       FaultyStore::Save(claim, std::move(snapshot), timeout, std::move(done));
     });
+  }
+  void Clear(const StateClaim& claim, Duration timeout,
+             std::function<void(StatusOr<StateClaim>)> done) override {
+    absl::MutexLock lock(&mutex_);
+    held_.push_back([=, this] { FaultyStore::Clear(claim, timeout, done); });
   }
   size_t held() {
     absl::MutexLock lock(&mutex_);
@@ -264,6 +269,90 @@ TEST_F(GrainDeactivationTest, ConcurrentHandlersSaveOneAfterTheOther) {
   EXPECT_EQ(grain.Ask(Do{[](Doer& self, Context&) { return *self.total; }}).value(), 210);
   EXPECT_EQ(store.refused_writes(), 0u);
   system_.Stop();
+}
+
+// Handlers that write after they have waited for an answer.
+class InterleavedWriteTest : public ReentrantGrains {
+ protected:
+  ~InterleavedWriteTest() override { system_.Stop(); }
+
+  Pending<int64_t> AfterNap(Duration nap, std::function<Status(State<int64_t>&)> write) {
+    const auto body = [=, napper = NewNapper()](Doer& self, Context&) -> StatusOr<int64_t> {
+      if (auto slept = napper.Ask(Nap{0, nap}, 1h); !slept.ok()) return slept;
+      if (Status written = write(self.total); !written.ok()) return written;
+      return 0;
+    };
+    return grain_.AskAsync(Do{body}, 1h);
+  }
+  Pending<int64_t> AddAfter(Duration nap, int64_t amount) {
+    return AfterNap(nap, [amount](State<int64_t>& total) {
+      *total += amount;
+      total.set_mark("till", total.mark("till") + 1);
+      return total.Save();
+    });
+  }
+  Pending<int64_t> ClearAfter(Duration nap) {
+    return AfterNap(nap, [](State<int64_t>& total) { return total.Clear(); });
+  }
+  void ReleaseWrite() {
+    ASSERT_EQ(writes_.held(), 1u);
+    writes_.Release();
+    system_.WaitUntilQuiet();
+  }
+  // Returns the value and the mark that a new activation finds.
+  std::string Stored() {
+    grain_.Tell(Leaving());
+    system_.WaitUntilQuiet();
+    scene_.journal.Clear();
+    grain_.Tell(Do{[](Doer& self, Context&) {
+      self.Write(absl::StrCat("total ", *self.total, " mark ", self.total.mark("till")));
+      return 0;
+    }});
+    return Journal();
+  }
+
+  HoldingStore writes_;
+  const Ref<DoerApi> grain_ = Hosted(Reentrancy::kAllowAll, {.state_store = &writes_});
+};
+
+TEST_F(InterleavedWriteTest, AChangeDuringAClearIsKept) {
+  Pending<int64_t> before = AddAfter(10ms, 1);
+  Pending<int64_t> cleared = ClearAfter(30ms);
+  Pending<int64_t> after = AddAfter(50ms, 20);
+  Pass(100ms);
+
+  for (int i = 0; i < 3; ++i) ReleaseWrite();
+
+  EXPECT_TRUE(after.Await().ok());
+  EXPECT_EQ(Stored(), "made, total 20 mark 1");
+}
+
+TEST_F(InterleavedWriteTest, AClearThatFailsLeavesTheSavesBeforeIt) {
+  Pending<int64_t> first = AddAfter(10ms, 1);
+  Pending<int64_t> second = AddAfter(30ms, 20);
+  Pending<int64_t> cleared = ClearAfter(50ms);
+  Pass(100ms);
+
+  for (int i = 0; i < 2; ++i) ReleaseWrite();
+  writes_.FailNext(absl::UnavailableError("no disk"));
+  ReleaseWrite();
+
+  EXPECT_EQ(cleared.Await().status().message(), "no disk");
+  EXPECT_EQ(Stored(), "made, total 21 mark 2");
+}
+
+TEST_F(InterleavedWriteTest, NoHandlerBeginsDuringAWrite) {
+  Pending<int64_t> added = AddAfter(10ms, 1);
+  Pending<int64_t> cleared = ClearAfter(30ms);
+  Pass(50ms);
+
+  grain_.Tell(Note{"next"});
+
+  EXPECT_EQ(Journal(), "made");
+  ReleaseWrite();
+  EXPECT_EQ(Journal(), "made");
+  ReleaseWrite();
+  EXPECT_EQ(Journal(), "made, next");
 }
 
 TEST_F(GrainDeactivationTest, AFailedSaveFailsAllSuspendedHandlers) {

@@ -1,5 +1,8 @@
 #include "quern/runtime/state.h"
 
+#include <optional>
+#include <utility>
+
 #include "grain/activation.h"
 #include "grain/store_call.h"
 #include "quern/runtime/grain.h"
@@ -16,6 +19,40 @@ Status CheckMirroredInTime(const Activation& activation, const StateClaim& writt
   return absl::DeadlineExceededError(
       "save " + written.id.ToString() +
       ": the lease has ended, so its home may have moved without this write");
+}
+
+// Keeps further handlers of a reentrant grain from beginning while it lives. A handler that has
+// waited for an answer has left the mailbox to another turn, so suspending it does not do that.
+class MailboxHold {
+ public:
+  explicit MailboxHold(MailboxCell& cell)
+      : cell_(cell), holds_(cell.reentrant() && cell.Interleaving()->has_away()) {
+    if (holds_) cell_.Interleaving()->BeginHold();
+  }
+  ~MailboxHold() { cell_.EndAnswerWait(holds_); }
+  MailboxHold(const MailboxHold&) = delete;
+  MailboxHold& operator=(const MailboxHold&) = delete;
+
+ private:
+  MailboxCell& cell_;
+  const bool holds_;
+};
+
+// Saves the snapshot, or clears the record if there is none. Suspends.
+StatusOr<StateClaim> WriteRecord(Activation& activation, const StateClaim& claim,
+                                 std::optional<StateSnapshot> snapshot) {
+  StateStore& store = *activation.kind().state_store;
+  const Duration timeout = activation.kind().options.state_timeout;
+  StatusOr<StateClaim> written = AwaitStore<StateClaim>(activation, timeout, [&](auto done) {
+    if (snapshot.has_value()) {
+      store.Save(claim, *std::move(snapshot), timeout, std::move(done));
+    } else {
+      store.Clear(claim, timeout, std::move(done));
+    }
+  });
+  if (!written.ok()) return written;
+  if (Status in_time = CheckMirroredInTime(activation, *written); !in_time.ok()) return in_time;
+  return written;
 }
 
 }  // namespace
@@ -69,60 +106,50 @@ Status StateBase::Save() { return Write(Operation::kSave); }
 Status StateBase::Clear() { return Write(Operation::kClear); }
 
 Status StateBase::Write(Operation operation) {
+  if (in_system_ && activation_ == nullptr) {
+    return absl::FailedPreconditionError(
+        "the state cannot be written before OnActivate, because it has not been claimed yet");
+  }
+  // The value is reset or encoded before the first wait. Changes that other handlers or fibers make
+  // during a wait belong to their own writes, which follow in the order of their calls.
+  if (operation == Operation::kClear) {
+    ResetValue();
+    marks_.clear();
+  }
   if (!in_system_) {
     Settle(operation);
     return absl::OkStatus();
   }
-  if (activation_ == nullptr) {
-    return absl::FailedPreconditionError(
-        "the state cannot be written before OnActivate, because it has not been claimed yet");
+  std::optional<StateSnapshot> snapshot;
+  bool encoded = true;
+  if (operation == Operation::kSave) {
+    encoded = EncodeValue(&snapshot.emplace().data);
+    snapshot->schema_version = schema_version_;
+    snapshot->marks.insert(marks_.begin(), marks_.end());
   }
-  // A handler may save from several fibers. Each write needs the revision that the previous one
-  // returned.
-  FiberMutexLock lock(writing_);
+
+  const MailboxHold hold(*activation_);
+  FiberMutexLock lock(writing_);  // each write needs the revision that the previous one returned
   GrainObject& object = activation_->object();
-  if (const Status& lost = object.state_lost(); !lost.ok()) {
-    object.LoseState(lost);  // also fails the ask being handled
-    return lost;
+  const auto fail = [&](Status why) {
+    object.LoseState(why);  // also fails the ask being handled
+    return why;
+  };
+  if (!object.state_lost().ok()) return fail(object.state_lost());
+  if (!encoded) {
+    return fail(absl::InvalidArgumentError("its state is nested deeper than " +
+                                           std::to_string(kCodecDepthMax) + " levels"));
   }
-  StatusOr<StateClaim> written = Store(operation);
-  const Status status =
-      written.ok() ? CheckMirroredInTime(*activation_, *written) : written.status();
-  if (!status.ok()) {
-    object.LoseState(status);
-    return status;
-  }
+  StatusOr<StateClaim> written = WriteRecord(*activation_, claim_, std::move(snapshot));
+  if (!written.ok()) return fail(written.status());
   claim_ = *std::move(written);
   Settle(operation);
   return absl::OkStatus();
 }
 
-StatusOr<StateClaim> StateBase::Store(Operation operation) {
-  const GrainKind& kind = activation_->kind();
-  const Duration timeout = kind.options.state_timeout;
-  if (operation == Operation::kClear) {
-    return AwaitStore<StateClaim>(*activation_, timeout, [&](auto done) {
-      kind.state_store->Clear(claim_, timeout, std::move(done));
-    });
-  }
-  StateSnapshot snapshot;
-  if (!EncodeValue(&snapshot.data)) {
-    return absl::InvalidArgumentError("its state is nested deeper than " +
-                                      std::to_string(kCodecDepthMax) + " levels");
-  }
-  snapshot.schema_version = schema_version_;
-  snapshot.marks.insert(marks_.begin(), marks_.end());
-  return AwaitStore<StateClaim>(*activation_, timeout, [&](auto done) {
-    kind.state_store->Save(claim_, std::move(snapshot), timeout, std::move(done));
-  });
-}
-
 void StateBase::Settle(Operation operation) {
   exists_ = operation == Operation::kSave;
   stored_schema_version_ = exists_ ? schema_version_ : 0;
-  if (exists_) return;
-  ResetValue();
-  marks_.clear();
 }
 
 }  // namespace quern::internal
