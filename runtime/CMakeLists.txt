@@ -178,6 +178,7 @@ quern_cc_library(
     src/actor/pipes.cc
     src/actor/restart_budget.cc
     src/actor/supervision.cc
+    src/actor/terminated.cc
     src/ask/answer_wait.cc
     src/ask/ask.cc
     src/ask/callback_ask.cc

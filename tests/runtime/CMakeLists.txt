@@ -223,6 +223,7 @@ quern_runtime_test(
     restart_test.cc
     state_stack_test.cc
     supervision_test.cc
+    terminated_test.cc
     unnamed_test.cc
   DEPS absl::flat_hash_set)
 

@@ -7,6 +7,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "actor/supervisor_policy.h"
+#include "actor/terminated.h"
 #include "cell/dead_letters.h"
 #include "cell/message_loop.h"
 #include "cell/refusals.h"
@@ -134,11 +135,8 @@ TurnResult ActorCell::OnUnknownMessage(Turn& turn, Envelope* envelope) {
 }
 
 TurnResult ActorCell::OnTerminated(Turn& turn, Envelope* envelope) {
-  const auto& terminated = *static_cast<const Terminated*>(envelope->message());
-  // The actor may have called Unwatch() or restarted after the message was sent.
-  const bool watched = MakeExtras().watches.TakeEnded(terminated.id);
-  if (watched && actor_class().on_terminated != nullptr) {
-    return Handle(turn, envelope, actor_class().on_terminated, object());
+  if (BeginTerminated(*this, *envelope) && actor_class().on_terminated != nullptr) {
+    return Handle(turn, envelope, &RunTerminated, static_cast<ActorNode*>(this));
   }
   FinishEnvelope(envelope);
   return TurnResult::kContinue;
@@ -376,9 +374,9 @@ void ActorCell::OnReturnedError(Turn& turn, const Status& status) {
 
 bool ActorCell::KeepsForRetry(Turn& turn, Envelope* envelope, const Status& why) {
   const int skip_after = restart_limits().supervisor.policy().skip_after;
-  if (skip_after == 0 || in_state_ || !actor_class().handlers->KeepsMessage(*envelope)) {
-    return false;
-  }
+  if (skip_after == 0) return false;
+  const bool own_keeps = !in_state_ && actor_class().handlers->KeepsMessage(*envelope);
+  if (!own_keeps && !HoldsTerminated(*envelope)) return false;
   if (++ExtraOf(*envelope).crashes >= skip_after) {
     services().dead_letters().Add(*envelope, DeadLetterReason::kPoison, Path(),
                                   std::string(why.message()));
