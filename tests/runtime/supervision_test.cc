@@ -144,6 +144,21 @@ TEST_F(SupervisorTest, OneForAllStopsTheSiblings) {
   EXPECT_EQ(CountOf(boss), 1);
 }
 
+TEST_F(SupervisorTest, SpentRestartsStopTheSiblingsOfTheStrategy) {
+  const auto once = Prompt().Restarts(1, std::chrono::minutes(1)).For(Strategy::kRestForOne);
+  auto before = Spawn("before");
+  auto failing = Spawn("failing", {.supervisor = once});
+  auto after = Spawn("after");
+
+  failing.Tell(Crash{});
+  failing.Tell(Crash{});
+  Settle();
+
+  EXPECT_EQ(CountOf(before), 1);
+  EXPECT_EQ(CountOf(failing), -1);
+  EXPECT_EQ(CountOf(after), -1);
+}
+
 TEST_F(SupervisorTest, OneForAllRestartsTheSiblings) {
   auto boss = Spawn("boss");
   auto first = SpawnUnder(boss, "first");

@@ -44,6 +44,7 @@ Failures::Verdict Failures::Judge(const Failure& failure, const RestartLimits& l
   }
   return {.directive = Directive::kStop,
           .by_rule = by_rule,
+          .for_siblings = !budget_.starting(),
           .because = std::string(pause.status().message())};
 }
 
