@@ -9,6 +9,7 @@
 
 #include "actor/eviction.h"
 #include "life_test_kit.h"
+#include "quern/runtime/router.h"
 
 namespace quern {
 namespace {
@@ -80,6 +81,19 @@ TEST_F(EvictionTest, SuspendedActorsAndParentsAreNotEvicted) {
   Round();
 
   EXPECT_THAT(diary_.Take(), UnorderedElementsAre("child stopped", "child gone"));
+}
+
+TEST_F(EvictionTest, RoutersAndTheirRouteesAreNotEvicted) {
+  auto pool = system_.SpawnRouter<LifeActor>("pool", {.size = 2}, &diary_, "routee").value();
+  auto over = system_.RouteOver<LifeApi>("over", {}, pool.Routees()).value();
+  Settle();
+  Advance(100ms);
+  Spawn("session");
+
+  Round();
+
+  EXPECT_THAT(diary_.Take(), ElementsAre("session stopped", "session gone"));
+  EXPECT_TRUE(system_.Find<LifeApi>("over").ok());
 }
 
 TEST(EvictionSurplusTest, IsTheExcessOrThePercentageIfThatIsMore) {

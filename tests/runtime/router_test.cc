@@ -11,6 +11,7 @@
 #include <thread>
 #include <vector>
 
+#include "collecting_logger.h"
 #include "quern/quern.h"
 #include "quern/runtime/limits.h"
 #include "quern/runtime/random.h"
@@ -112,9 +113,10 @@ class RouterTest : public ::testing::Test {
   }
 
   FakeClock clock_;
+  CollectingLogger logger_;
   std::unique_ptr<Random> random_ = SeededRandom(7);
-  System system_{
-      SystemOptions{.name = "test", .workers = 2, .clock = &clock_, .random = random_.get()}};
+  System system_{SystemOptions{
+      .name = "test", .workers = 2, .clock = &clock_, .random = random_.get(), .logger = &logger_}};
 };
 
 TEST_F(RouterTest, RoundRobinFollowsTheOrderOfTheRoutees) {
@@ -344,6 +346,34 @@ TEST_F(RouterTest, TheSupervisorOfARouteeHandlesItsFailure) {
 
   EXPECT_EQ(pool.Routees().size(), 1u);
   EXPECT_EQ(other.Routees().size(), 2u);
+}
+
+TEST_F(RouterTest, ARouteeThatRestartsGetsMessagesOnlyIfAllDo) {
+  for (Routing strategy : {Routing::kRoundRobin, Routing::kRandom, Routing::kLeastMailbox}) {
+    auto pool = Make(strategy, 2);
+    pool.Routees().at(0).Tell(Crash{});
+    system_.WaitUntilQuiet();
+
+    for (int i = 0; i < 4; ++i) pool.Tell(Note{i});
+    ASSERT_EQ(pool.Routees().at(1).Ask(Notes{}).value(), "0 1 2 3 ");
+    pool.Tell(Crash{});
+    system_.WaitUntilQuiet();
+    EXPECT_EQ(pool.Tell(Note{4}), TellResult::kAccepted);
+    pool.Stop();
+    system_.WaitUntilQuiet();
+  }
+}
+
+TEST_F(RouterTest, APoolThatHasRunEmptyLogsOnceAndNamesTheWayOut) {
+  auto pool = Make(Routing::kRoundRobin, 1, {.routee = {.passivate_after_messages = 1}});
+  Ask(pool, 1);
+  system_.WaitUntilQuiet();
+
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_THAT(pool.Ask(Who{}).status().ToString(), ::testing::HasSubstr("Resize() spawns"));
+  }
+
+  EXPECT_EQ(logger_.Count("/pool has no routees"), 1u);
 }
 
 TEST_F(RouterTest, WithoutRouteesATellIsADeadLetterAndAnAskFails) {

@@ -8,10 +8,19 @@
 #include <vector>
 
 #include "actor/actor_node.h"
+#include "actor/eviction_exemption.h"
 #include "cell/turn.h"
 #include "scheduler/worker.h"
 
 namespace quern::internal {
+namespace {
+
+bool HasExemption(const ActorNode& actor) {
+  const Extensions* dependencies = actor.extras().dependencies.get();
+  return dependencies != nullptr && dependencies->Find<EvictionExemption>() != nullptr;
+}
+
+}  // namespace
 
 void Eviction::Arm(Turn& turn) {
   const EvictionOptions& options = turn.cell->services().options().eviction;
@@ -41,6 +50,7 @@ void Eviction::Run(Turn& turn, const ActorNode& root) {
     open.insert(open.end(), children.begin(), children.end());
     const ActorExtras& extras = actor->extras();
     if (!children.empty() || extras.to_be_suspended) continue;
+    if (HasExemption(*actor) || HasExemption(*actor->parent())) continue;
     if (const std::optional<uint64_t> rank = extras.passivation.Rank(options.policy, now)) {
       candidates.emplace_back(*rank, std::move(actor));
     }

@@ -6,12 +6,14 @@
 #include <xxhash.h>
 
 #include "actor/actor_cell.h"
+#include "actor/eviction_exemption.h"
 #include "cell/dead_letters.h"
 #include "cell/mailbox_cell.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/actor.h"
 #include "quern/runtime/extensions.h"
 #include "quern/runtime/limits.h"
+#include "quern/runtime/logger.h"
 #include "routing/first_answer.h"
 
 namespace quern::internal {
@@ -66,9 +68,22 @@ Status Validate(const RouterOptions& options, std::string_view name, size_t size
   return absl::OkStatus();
 }
 
+Routee NewRoutee(CellPtr<Cell> cell, uint64_t number) {
+  const auto* local = dynamic_cast<const MailboxCell*>(cell.get());
+  const ActorNode* actor = AsActor(cell.get());
+  return {std::move(cell), local, number, std::make_shared<RouteLoad>(0), actor};
+}
+
 }  // namespace
 
 bool Routee::alive() const { return local == nullptr || !local->closed(); }
+
+bool Routee::down() const {
+  if (actor == nullptr) return false;
+  const ActorState state = actor->state();
+  return state == ActorState::kRestarting || state == ActorState::kEscalated ||
+         state == ActorState::kStopping;
+}
 
 // Protects the current table from being freed while a sender reads it.
 //
@@ -181,8 +196,7 @@ Status RouterCell::AddGiven(std::vector<CellPtr<Cell>> cells) {
     if (!cell)
       return absl::InvalidArgumentError(
           absl::StrCat(path_, ": one of the routees is an empty Ref"));
-    const auto* local = dynamic_cast<const MailboxCell*>(cell.get());
-    routees.push_back({std::move(cell), local, 0, std::make_shared<RouteLoad>(0)});
+    routees.push_back(NewRoutee(std::move(cell), /*number=*/0));
   }
   absl::MutexLock lock(&mutex_);
   Replace(std::move(routees));
@@ -210,8 +224,8 @@ Status RouterCell::Resize(int64_t delta) {
         Replace(std::move(routees));
         return cell.status();
       }
-      const auto* local = dynamic_cast<const MailboxCell*>(cell->get());
-      routees.push_back({*std::move(cell), local, number, std::make_shared<RouteLoad>(0)});
+      routees.push_back(NewRoutee(*std::move(cell), number));
+      logged_empty_ = false;
     }
     for (; delta < 0; ++delta) {
       leaving.push_back(std::move(routees.back().cell));
@@ -260,16 +274,25 @@ TellResult RouterCell::Post(Envelope* envelope) {
   return NoRoutees(envelope);
 }
 
-// Forwards to the first living routee from `first` on.
+// Forwards to the first living routee from `first` on. One that is down comes last.
 TellResult RouterCell::ToOneFrom(Envelope* envelope, const Table& table, uint64_t first) {
   const size_t size = table.routees.size();
+  const Routee* chosen = nullptr;
+  bool saw_dead = false;
   for (size_t i = 0; i < size; ++i) {
     const Routee& routee = table.routees[(first + i) % size];
-    if (!routee.alive()) continue;
-    if (i > 0) Prune();
-    return routee.cell->Post(envelope);
+    if (!routee.alive()) {
+      saw_dead = true;
+    } else if (!routee.down()) {
+      chosen = &routee;
+      break;
+    } else if (chosen == nullptr) {
+      chosen = &routee;
+    }
   }
-  return NoRoutees(envelope);
+  if (chosen == nullptr) return NoRoutees(envelope);
+  if (saw_dead) Prune();
+  return chosen->cell->Post(envelope);
 }
 
 // Removes dead routees from the table. The caller still reads the old one, so that is freed when
@@ -309,15 +332,16 @@ TellResult RouterCell::ToLeast(Envelope* envelope, const Table& table) {
   const size_t size = table.routees.size();
   const uint64_t first = next_.fetch_add(1, std::memory_order_relaxed);
   const Routee* least = nullptr;
-  int64_t least_load = 0;
+  std::pair<bool, int64_t> least_rank;  // a routee that is down ranks behind all others
   for (size_t i = 0; i < size; ++i) {
     const Routee& routee = table.routees[(first + i) % size];
     if (!routee.alive()) continue;
-    const int64_t load = routee.load->load(std::memory_order_relaxed);
-    if (least != nullptr && load >= least_load) continue;
+    const std::pair<bool, int64_t> rank(routee.down(),
+                                        routee.load->load(std::memory_order_relaxed));
+    if (least != nullptr && rank >= least_rank) continue;
     least = &routee;
-    least_load = load;
-    if (load == 0) break;
+    least_rank = rank;
+    if (!rank.first && rank.second == 0) break;
   }
   if (least == nullptr) return NoRoutees(envelope);
   least->load->fetch_add(1, std::memory_order_relaxed);
@@ -372,11 +396,20 @@ TellResult RouterCell::ToFirstAnswer(Envelope* envelope, const Table& table) {
 }
 
 TellResult RouterCell::NoRoutees(Envelope* envelope) {
+  std::string why = path_ + " has no routees";
+  const ActorNode& pool = static_cast<const ActorNode&>(*parent_);
+  if (!pool.stopping() && !pool.closed() && !services_.stopping()) {
+    why += ": all have stopped, and a router does not replace them";
+    if (spawner_ != nullptr) why += "; Resize() spawns new ones";
+    if (!logged_empty_.exchange(true)) {
+      services_.logger().Log(LogLevel::kError, "a router refuses its messages", {{"why", why}});
+    }
+  }
   DeadLetterFor(
       *envelope,
       services_.stopping() ? DeadLetterReason::kSystemStopping : DeadLetterReason::kNotFound,
       "no routees");
-  DropEnvelope(envelope, absl::UnavailableError(path_ + " has no routees"));
+  DropEnvelope(envelope, absl::UnavailableError(why));
   return TellResult::kStopped;
 }
 
@@ -411,8 +444,10 @@ StatusOr<CellPtr<Cell>> NewRouter(SystemCore* core, Cell* parent, const RouterRe
   // The dependencies give the pool's cell its ActorExtras. Only a cell that has these closes its
   // family when it is stopped, so that a routee that is spawned too late is refused.
   auto seat = std::make_shared<Seat>();
-  const SpawnOptions kept{.dependencies = std::make_shared<const Extensions>(
-                              Extensions().With(std::make_shared<SeenSeat>(SeenSeat{seat})))};
+  auto dependencies = std::make_shared<Extensions>();
+  dependencies->Add(std::make_shared<SeenSeat>(SeenSeat{seat}));
+  dependencies->Add(std::make_shared<EvictionExemption>());
+  const SpawnOptions kept{.dependencies = std::move(dependencies)};
   StatusOr<Ref<PoolApi>> pool = Spawn<Pool>({core, parent}, &kept, request.name, seat);
   if (!pool.ok()) return pool.status();
   auto* router = new RouterCell(pool->cell()->services(), pool->cell(), pool->path(),

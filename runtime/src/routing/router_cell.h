@@ -43,8 +43,11 @@ struct Routee {
   const MailboxCell* local = nullptr;  // null: a proxy, which always counts as alive
   uint64_t number = 0;                 // number in the order of spawning; 0: it was given
   std::shared_ptr<RouteLoad> load;     // for kLeastMailbox
+  const ActorNode* actor = nullptr;    // null: not an actor of this process
 
   bool alive() const;
+  // Returns true while it handles no messages because of a failure, a restart or a stop.
+  bool down() const;
 };
 
 class RouterCell final : public Cell {
@@ -111,7 +114,8 @@ class RouterCell final : public Cell {
   std::atomic<uint64_t> next_{0};  // for kRoundRobin
   std::atomic<const Table*> table_{nullptr};
   std::atomic<uint32_t> readers_{0};
-  std::atomic<bool> has_retired_{false};  // retired_ is not empty
+  std::atomic<bool> has_retired_{false};   // retired_ is not empty
+  std::atomic<bool> logged_empty_{false};  // since the last Resize()
 
   TinyLock random_lock_;
   const std::unique_ptr<Random> random_ ABSL_PT_GUARDED_BY(random_lock_);
