@@ -208,9 +208,16 @@ class ShardGrain : public Grain<ShardApi> {
         ++(answer.result.ok() ? counters_.ticks_confirmed : counters_.ticks_failed);
       }
       const bool may_pass = delivery::MayPass(answer.result.status());
-      if (failures < (may_pass ? kFailuresBeforeWarning : 1) || now < quiet_until_) continue;
+      const bool dropped = !answer.result.ok() && failures == 0 && !answer.name.empty();
+      const bool lasting = failures >= (may_pass ? kFailuresBeforeWarning : 1);
+      if (!(dropped || lasting) || now < quiet_until_) continue;
       quiet_until_ = TimeAfter(now, kWarnEvery);
-      self_.system().logger().Log(LogLevel::kWarn, "a tick has failed, and is sent again",
+      const std::string_view what =
+          dropped
+              ? "a tick has failed, and is not sent again, because its schedule was replaced or "
+                "cancelled while it was under way"
+              : "a tick has failed, and is sent again";
+      self_.system().logger().Log(LogLevel::kWarn, what,
                                   {{"receiver", answer.receiver},
                                    {"schedule", answer.name.empty() ? "(outbox)" : answer.name},
                                    {"why", answer.result.status().ToString()}});

@@ -99,7 +99,7 @@ class OneProcess : public ::testing::Test {
   void Start(WallTime wall = kStart) {
     Crash();
     system_.emplace(testing::StepOptions{
-        .seed = ++seed_, .system = {.logger = &NullLogger(), .state_store = store_.get()}});
+        .seed = ++seed_, .system = {.logger = logger_, .state_store = store_.get()}});
     SetWall(wall);
     Host();
   }
@@ -118,6 +118,7 @@ class OneProcess : public ::testing::Test {
   double Metric(std::string_view name) { return system_->Metrics().Value(name); }
 
   uint64_t seed_ = 0;
+  Logger* logger_ = &NullLogger();  // for the next Start()
   std::unique_ptr<FaultyStore> store_ = std::make_unique<FaultyStore>();
   std::optional<testing::StepSystem> system_;
 };

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "../../runtime/collecting_logger.h"
 #include "one_process.h"
 #include "quern/named_actors.h"
 #include "schedule/shard_protocol.h"
@@ -66,6 +67,7 @@ class SchedulesTest : public OneProcess {
   }
 
   Witness witness_;
+  CollectingLogger log_;
 };
 
 TEST_F(SchedulesTest, ASingleTickWakesItsGrainAndEndsTheSchedule) {
@@ -182,6 +184,20 @@ TEST_F(SchedulesTest, AHandlerSetsAndCancelsItsOwnSchedules) {
   EXPECT_THAT(TicksWithin(5min),
               ElementsAre("a chain 10", "a every 15", "a chain 20", "a chain 30"));
   EXPECT_EQ(Metric(metric_names::kSchedules), 0);
+}
+
+TEST_F(SchedulesTest, ATickThatFailsAfterItHasSetItsSuccessorIsLoggedAsDropped) {
+  logger_ = &log_;
+  Start();
+  witness_.handle = [](const std::string& key, const ScheduleTick& tick, Context& context) {
+    EXPECT_THAT(SetSchedule(context.Grain<BellApi>(key), tick.name, When::After(24h)), IsOk());
+    return absl::UnavailableError("no bank");
+  };
+  ASSERT_THAT(SetSchedule(bell(), "bill", When::After(1s)), IsOk());
+
+  EXPECT_THAT(TicksWithin(5min), ElementsAre("a bill 1"));
+  EXPECT_THAT(log_.lines(),
+              ::testing::Contains(::testing::ContainsRegex("not sent again.*no bank")));
 }
 
 TEST_F(SchedulesTest, AFailedTickIsRepeatedWithItsDueTimeAndListsItsError) {
