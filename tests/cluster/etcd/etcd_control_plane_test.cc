@@ -6,6 +6,7 @@
 #include <gmock/gmock.h>
 
 #include "../plane_calls.h"
+#include "etcd_error.h"
 #include "etcd_limits.h"
 #include "etcd_test_cluster.h"
 #include "etcd_url.h"
@@ -233,6 +234,24 @@ TEST(EtcdControlPlaneTest, AFullStoreIsReportedAndWritesContinueAfterItsRepair) 
   etcd.Ctl({"defrag"});
   etcd.Ctl({"alarm", "disarm"});
   EXPECT_STREQ(Name(calls.Create("c.b", "1").outcome), "applied");
+}
+
+TEST(EtcdErrorTest, AWriteThatTheCorruptionAlarmRefusesHasNotRun) {
+  const EtcdError error =
+      ErrorOf({.status = absl::DataLossError("etcdserver: corrupt cluster"), .from_server = true});
+
+  EXPECT_EQ(error, EtcdError::kCorrupt);
+  EXPECT_FALSE(MayHaveRun(error));
+}
+
+TEST(EtcdControlPlaneTest, ALimitOfStreamsThatWatchesUseUpIsNamed) {
+  EtcdTestCluster etcd({.flags = {"--max-concurrent-streams=1"}});
+  const auto plane = etcd.Connect({.url = {}, .endpoint_timeout = 500ms});
+  WatchLog log;
+
+  const auto watch = plane->Watch(Table::kControl, "c", log.callback());
+
+  EXPECT_TRUE(etcd.log().Await("raise etcd's --max-concurrent-streams"));
 }
 
 TEST(EtcdControlPlaneTest, LeasesThatDoNotChangeAreDeleted) {

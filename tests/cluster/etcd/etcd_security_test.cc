@@ -173,6 +173,23 @@ TEST_F(EtcdLoginTest, APlaneLogsInWhenEtcdBeginsToAskAndAfterAChangeOfThePasswor
   EXPECT_TRUE(log.AwaitValue("c.b", "2")) << log.Text();
 }
 
+TEST_F(EtcdLoginTest, APlaneLogsInAgainAfterARestore) {
+  EtcdTestCluster etcd;
+  RequireLogin(etcd);
+  const std::string backup = etcd.folder() + "/backup.db";
+  etcd.Ctl({"--user=root:root", "snapshot", "save", backup});
+  const EtcdControlPlaneOptions options{.url = etcd.url(0, "me:secret@")};
+  const auto writer = etcd.Connect(options);
+  for (int i = 0; i < 50; ++i) Calls(*writer).Create("c." + std::to_string(i), "1");
+  const auto plane = etcd.Connect(options);  // its token ends in a high index
+
+  etcd.Restore(backup);
+
+  const Status read = Calls(*plane, 30s).Get("c.1").status();
+  EXPECT_TRUE(absl::IsNotFound(read)) << read;
+  EXPECT_TRUE(plane->store_recreated());
+}
+
 // A token expires when it is not used.
 TEST_F(EtcdLoginTest, AnExpiredTokenIsRenewedWithoutAFailedCall) {
   EtcdTestCluster etcd({.flags = {"--auth-token-ttl=1"}});

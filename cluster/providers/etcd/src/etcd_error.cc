@@ -18,6 +18,7 @@ EtcdError ErrorOf(const GrpcEnd& end) {
       {"revision of auth store is old", EtcdError::kToken},
       {"revision in header is old", EtcdError::kToken},  // the same in some releases of 3.4
       {"etcdserver: permission denied", EtcdError::kForbidden},
+      {"etcdserver: corrupt cluster", EtcdError::kCorrupt},
       {"authentication failed", EtcdError::kLoginRefused},
       {"authentication is not enabled", EtcdError::kAuthOff},
       {"etcdserver: request is too large", EtcdError::kRequestTooLarge},

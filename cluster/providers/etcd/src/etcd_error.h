@@ -20,6 +20,7 @@ enum class EtcdError : uint8_t {
   kMemberUnfit,  // it has no leader, or is a learner
   kToken,        // missing, expired, or older than a change of users or roles
   kForbidden,
+  kCorrupt,  // the alarm that the members' data differ (etcdserver/apply/corrupt.go)
   kLoginRefused,
   kAuthOff,
   kRequestTooLarge,

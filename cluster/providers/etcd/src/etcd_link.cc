@@ -196,7 +196,12 @@ void EtcdLink::Tick() {
   const auto timeouts = static_cast<int>(std::min<size_t>(rounds + 1, kEtcdGreetingTimeoutsMax));
   if (silent_ticks_ >= timeouts * kEtcdTicksPerTimeout) {
     const auto waited = timeouts * (options_.endpoint_timeout / std::chrono::milliseconds(1));
-    return Leave(absl::UnavailableError("no answer for " + std::to_string(waited) + " ms"));
+    std::string why = "no answer for " + std::to_string(waited) + " ms";
+    if (const uint32_t streams = connection_->streams_max(); connection_->kept_open() >= streams) {
+      why += ", because watches use all " + std::to_string(streams) +
+             " streams of the connection: raise etcd's --max-concurrent-streams";
+    }
+    return Leave(absl::UnavailableError(why));
   }
   const bool due = ++ticks_since_probe_ >= kEtcdProbeTicks || silent_ticks_ > 0;
   if (due && ready_ && !probing_) Probe();
@@ -210,6 +215,10 @@ void EtcdLink::Leave(const Status& why) {
       reason.find(address()) == std::string::npos ? address() + ": " + reason : reason;
   if (std::exchange(ready_, false)) {
     options_.logger->Log(LogLevel::kWarn, "control plane disconnected", {{"why", named}});
+  } else {
+    // The token may be the cause. It ends in an index of Raft, for which a member waits before it
+    // answers, and a restore resets that index (auth/simple_token.go, isValidSimpleToken).
+    token_.clear();
   }
   troubles_[endpoint_] = Status(why.code(), named);
   endpoint_ = (endpoint_ + 1) % troubles_.size();

@@ -128,8 +128,11 @@ CasResult EtcdRecords::Failed(const EtcdAnswer& answer, size_t value_bytes) {
         "--auto-compaction-retention";
   } else if (answer.error == EtcdError::kForbidden) {
     detail += ": the user needs a role with readwrite for the prefix " + root_;
+  } else if (answer.error == EtcdError::kCorrupt) {
+    detail += ": replace the member that etcdctl alarm list names, then run etcdctl alarm disarm";
   }
-  const bool lasting = answer.error == EtcdError::kNoSpace || answer.error == EtcdError::kForbidden;
+  const bool lasting = answer.error == EtcdError::kNoSpace ||
+                       answer.error == EtcdError::kForbidden || answer.error == EtcdError::kCorrupt;
   if (lasting && std::exchange(logged_, answer.error) != answer.error) {
     logger_.Log(LogLevel::kError, "control plane refuses writes",
                 {{"endpoint", link_.address()}, {"why", detail}});

@@ -225,6 +225,15 @@ bool GrpcConnection::Cancel(int32_t id) {
   return node.mapped()->unsent();
 }
 
+uint32_t GrpcConnection::streams_max() const {
+  return nghttp2_session_get_remote_settings(session_, NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
+}
+
+size_t GrpcConnection::kept_open() const {
+  return static_cast<size_t>(
+      std::ranges::count_if(calls_, [](const auto& entry) { return entry.second->keep_open; }));
+}
+
 // Calls that start in one turn of the thread share a write.
 void GrpcConnection::FlushSoon() {
   if (std::exchange(flush_posted_, true)) return;

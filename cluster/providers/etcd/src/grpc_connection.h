@@ -73,6 +73,11 @@ class GrpcConnection : public remoting::StreamEvents,
   // Returns the bytes of messages received so far. Errors do not count.
   uint64_t answered_bytes() const { return answered_bytes_; }
 
+  // Returns the number of calls that the server takes at a time. Further ones wait.
+  uint32_t streams_max() const;
+  // Returns the number of calls with GrpcCall::keep_open.
+  size_t kept_open() const;
+
  private:
   struct Callbacks;
   struct OpenCall;
