@@ -6,7 +6,9 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <filesystem>
 #include <fstream>
+#include <future>
 #include <memory>
 #include <string>
 #include <utility>
@@ -72,8 +74,23 @@ class SqliteStateStoreTest : public ::testing::Test {
     EXPECT_EQ(sqlite3_exec(connection, sql, nullptr, nullptr, nullptr), SQLITE_OK) << sql;
     sqlite3_close(connection);
   }
+  // Opens the store, and returns its connection in `connection`.
+  std::unique_ptr<SqliteStateStore> OpenWithConnection(sqlite3** connection) const {
+    static sqlite3* opened = nullptr;
+    const auto note = +[](sqlite3* fresh, const char**, const void*) {
+      opened = fresh;
+      sqlite3_limit(fresh, SQLITE_LIMIT_LENGTH, kRowBytesMax);
+      return SQLITE_OK;
+    };
+    sqlite3_auto_extension(reinterpret_cast<void (*)()>(note));
+    auto store = OpenStore(file());
+    sqlite3_reset_auto_extension();
+    *connection = opened;
+    return store;
+  }
   Status OpenError() const { return SqliteStateStore::Open({.path = file()}).status(); }
 
+  static constexpr int kRowBytesMax = 10'000;  // after OpenWithConnection()
   static inline const GrainId kId{"counter", "home"};
   const TempFolder folder_;
 };
@@ -213,6 +230,91 @@ TEST_F(SqliteStateStoreTest, TheErrorNamesAFolderThatCannotBeWritten) {
 
   EXPECT_TRUE(absl::IsPermissionDenied(refused)) << refused;
   EXPECT_NE(refused.ToString().find("cannot write /sys/state.db ("), std::string::npos) << refused;
+}
+
+TEST_F(SqliteStateStoreTest, SavesWhoseSharedCommitWasNotSyncedHaveAnUnknownOutcome) {
+  sqlite3* connection = nullptr;
+  const auto store = OpenWithConnection(&connection);
+  const StateClaim claim = Claim(*store, Epoch{0, 1, 1, 1})->claim;
+  // The disk fails one sync of the log, and is full from then on.
+  static sqlite3_io_methods failing;
+  sqlite3_file* log = nullptr;
+  ASSERT_EQ(sqlite3_file_control(connection, "main", SQLITE_FCNTL_JOURNAL_POINTER, &log),
+            SQLITE_OK);
+  failing = *log->pMethods;
+  failing.xSync = [](sqlite3_file*, int) {
+    failing.xWrite = [](sqlite3_file*, const void*, int, sqlite3_int64) { return SQLITE_FULL; };
+    return SQLITE_IOERR_FSYNC;
+  };
+  const sqlite3_io_methods* const working = std::exchange(log->pMethods, &failing);
+
+  // The store's thread is in this callback, so both calls are in its next batch.
+  std::promise<Status> saved;
+  const auto run = Await<uint64_t>([&](auto done) {
+    store->Find(kId, 20s, [&, done](const auto&) {
+      store->Save(claim, {}, 20s, [&](const auto& result) { saved.set_value(result.status()); });
+      store->BeginRun(20s, done);
+    });
+  });
+
+  log->pMethods = working;
+  EXPECT_EQ(saved.get_future().get().code(), absl::StatusCode::kDeadlineExceeded);
+  EXPECT_EQ(run.status().code(), absl::StatusCode::kDeadlineExceeded);
+}
+
+TEST_F(SqliteStateStoreTest, AStateThatLeavesNoRoomForItsKeyIsTooLarge) {
+  sqlite3* connection = nullptr;
+  const auto store = OpenWithConnection(&connection);
+  const StateClaim claim = Claim(*store, Epoch{0, 1, 1, 1})->claim;
+
+  const Status above = Save(*store, claim, std::string(kRowBytesMax - 1, 'x')).status();
+  const Status below = Save(*store, claim, std::string(kRowBytesMax - 200, 'x')).status();
+
+  EXPECT_TRUE(absl::IsInvalidArgument(above)) << above;
+  EXPECT_TRUE(below.ok()) << below;
+}
+
+TEST_F(SqliteStateStoreTest, SavesFailWhileTheFileIsNotAtItsPath) {
+  const auto store = OpenStore(file());
+  const StateClaim claim = Claim(*store, Epoch{0, 1, 1, 1})->claim;
+
+  std::filesystem::rename(folder_.path() + "/data", folder_.path() + "/away");
+  const Status away = Save(*store, claim, "a").status();
+  std::filesystem::rename(folder_.path() + "/away", folder_.path() + "/data");
+  const Status back = Save(*store, claim, "b").status();
+
+  EXPECT_TRUE(absl::IsUnavailable(away)) << away;
+  EXPECT_NE(away.ToString().find("was deleted, moved or replaced"), std::string::npos) << away;
+  EXPECT_TRUE(back.ok()) << back;
+}
+
+TEST_F(SqliteStateStoreTest, ABackupOpensOnlyWithoutTheLogOfTheFileThatItReplaces) {
+  const std::string copy = folder_.path() + "/copy.db";
+  {
+    const auto store = OpenStore(file());
+    const auto saved = Save(*store, Claim(*store, Epoch{0, 1, 1, 1})->claim, "backed up");
+    Execute(("VACUUM INTO '" + copy + "'").c_str());
+    ASSERT_TRUE(Save(*store, *saved, "later").ok());
+    std::filesystem::copy(file() + "-wal", copy + "-left");
+  }
+  std::filesystem::rename(copy, file());
+  std::filesystem::rename(copy + "-left", file() + "-wal");  // as a killed process leaves it
+
+  const Status refused = OpenError();
+  std::filesystem::remove(file() + "-wal");
+
+  EXPECT_TRUE(absl::IsFailedPrecondition(refused)) << refused;
+  EXPECT_EQ(Claim(*OpenStore(file()), Epoch{0, 1, 1, 1})->snapshot.data, "backed up");
+}
+
+TEST_F(SqliteStateStoreTest, TheLogShrinksAfterItHasGrown) {
+  const auto store = OpenStore(file());
+  StateClaim claim = Claim(*store, Epoch{0, 1, 1, 1})->claim;
+  claim = *Save(*store, claim, std::string(12 << 20, 'x'));
+
+  for (const char* data : {"a", "b"}) claim = *Save(*store, claim, data);
+
+  EXPECT_LE(std::filesystem::file_size(file() + "-wal"), 8u << 20);
 }
 
 TEST_F(SqliteStateStoreTest, SavesFailWhileTheDiskIsFull) {

@@ -1,6 +1,8 @@
 #include "sqlite_database.h"
 
 #include <cerrno>
+#include <filesystem>
+#include <fstream>
 
 #include "file_lock.h"
 
@@ -13,7 +15,8 @@ constexpr int kBusyPatienceMs = 2000;
 Status Explain(sqlite3* connection, const std::string& path) {
   const int code = sqlite3_extended_errcode(connection);
   const int error = sqlite3_system_errno(connection);
-  const bool no_space = error == ENOSPC || error == EDQUOT;
+  // After a failed sync the records may be in the file, which "no space" would deny.
+  const bool no_space = (error == ENOSPC || error == EDQUOT) && code != SQLITE_IOERR_FSYNC;
   const std::string file = "state store: " + path;
   switch (code & 0xFF) {
     case SQLITE_FULL:
@@ -27,8 +30,8 @@ Status Explain(sqlite3* connection, const std::string& path) {
           file + " is not an SQLite database: move it away, or name another file");
     case SQLITE_CORRUPT:
       return absl::DataLossError(file + " is damaged (" + sqlite3_errmsg(connection) +
-                                 "): restore a backup, or save what can be read with the shell's "
-                                 "command .recover");
+                                 "): save what can be read with the shell's command .recover, or "
+                                 "delete it with its -wal and -shm files and restore a backup");
     case SQLITE_BUSY:
     case SQLITE_LOCKED:
       return absl::UnavailableError(file +
@@ -38,6 +41,15 @@ Status Explain(sqlite3* connection, const std::string& path) {
       return absl::UnavailableError(file + ": " + sqlite3_errmsg(connection) + " (SQLite error " +
                                     std::to_string(code) + ")");
   }
+}
+
+// Returns true if a write-ahead log lies beside a file that has never had one, such as a copy made
+// by VACUUM INTO. SQLite would apply that log to it. Byte 18 of a file is 1 until it is in WAL mode
+// (https://www.sqlite.org/fileformat.html, "File format version numbers").
+bool HasForeignLog(const std::string& path) {
+  std::error_code error;
+  if (std::filesystem::file_size(path + "-wal", error) == 0 || error) return false;
+  return std::ifstream(path, std::ios::binary).seekg(18).get() == 1;
 }
 
 }  // namespace
@@ -85,6 +97,12 @@ StatusOr<bool> SqliteStatement::Step() {
 // ---- SqliteDatabase
 
 StatusOr<std::unique_ptr<SqliteDatabase>> SqliteDatabase::Open(const std::string& path) {
+  if (HasForeignLog(path)) {
+    return absl::FailedPreconditionError(
+        "state store: " + path +
+        "-wal is the log of another file, and would damage this one: after restoring a backup, "
+        "delete the -wal and -shm files");
+  }
   sqlite3* connection = nullptr;
   constexpr int kFlags =
       SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
@@ -109,6 +127,12 @@ StatusOr<SqliteStatement> SqliteDatabase::Prepare(std::string_view sql) {
 Status SqliteDatabase::Execute(const std::string& sql) {
   const int code = sqlite3_exec(connection_.get(), sql.c_str(), nullptr, nullptr, nullptr);
   return code == SQLITE_OK ? absl::OkStatus() : Explain(connection_.get(), path_);
+}
+
+bool SqliteDatabase::HasMoved() const {
+  int moved = 0;
+  sqlite3_file_control(connection_.get(), "main", SQLITE_FCNTL_HAS_MOVED, &moved);
+  return moved != 0;
 }
 
 StatusOr<int64_t> SqliteDatabase::ReadNumber(std::string_view sql) {

@@ -90,6 +90,9 @@ class SqliteDatabase {
   StatusOr<int64_t> ReadNumber(std::string_view sql);
   StatusOr<std::string> ReadText(std::string_view sql);
 
+  // Returns true if the path no longer leads to the open file.
+  bool HasMoved() const;
+
   const std::string& path() const { return path_; }
   bool in_transaction() const { return sqlite3_get_autocommit(connection_.get()) == 0; }
   int64_t changes() const { return sqlite3_changes64(connection_.get()); }

@@ -131,7 +131,12 @@ class SqliteStateStore::Writer {
       }
       // One call may have failed the whole batch, for example because its state is too large for a
       // nearly full disk. Run the calls one by one, so that the others succeed.
-      for (std::unique_ptr<Call>& call : calls) Answer({&call, 1}, Transact({&call, 1}));
+      for (std::unique_ptr<Call>& call : calls) {
+        const Status alone = Transact({&call, 1});
+        // A commit with an unknown outcome may have stored what the repetition has not.
+        const bool unknown = absl::IsDeadlineExceeded(stored) && absl::IsUnavailable(alone);
+        Answer({&call, 1}, unknown ? stored : alone);
+      }
     }
   }
 
@@ -220,10 +225,12 @@ void SqliteStateStore::Claim(const GrainId& id, const Epoch& epoch, Duration tim
 
 void SqliteStateStore::Save(const StateClaim& claim, StateSnapshot snapshot, Duration timeout,
                             std::function<void(StatusOr<StateClaim>)> done) {
-  if (snapshot.data.size() > writer_->value_bytes_max()) {
+  const size_t bytes = StateTable::RowBytes(claim.id, snapshot);
+  if (bytes > writer_->value_bytes_max()) {
     return done(absl::InvalidArgumentError(
         "save " + claim.id.ToString() + ": its state of " + std::to_string(snapshot.data.size()) +
-        " bytes is larger than SQLite accepts, " + std::to_string(writer_->value_bytes_max())));
+        " bytes needs a row of " + std::to_string(bytes) +
+        ", which is larger than SQLite accepts, " + std::to_string(writer_->value_bytes_max())));
   }
   writer_->Add<StateClaim>(
       timeout,

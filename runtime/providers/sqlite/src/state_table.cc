@@ -15,6 +15,13 @@ constexpr int64_t kFormat = 1;
 constexpr size_t kPageStatesMax = 256;
 constexpr size_t kPageBytesMax = 4 << 20;
 
+// The header of a row and its seven numbers take less than this.
+constexpr size_t kRowOverheadBytes = 128;
+
+// A long reader makes the write-ahead log grow. Afterwards it is cut to this size, twice the one at
+// which SQLite makes a checkpoint.
+constexpr int64_t kIdleLogBytesMax = 8 << 20;
+
 // A row without a schema version has no state: it was claimed but never saved, or it was cleared.
 constexpr const char* kCreate = R"(
 CREATE TABLE grain_state (
@@ -100,6 +107,9 @@ Status StateTable::SetUp(Logger& logger) {
   // With a write-ahead log, FULL syncs the log after each commit, and EXTRA does the same. Without
   // a log, EXTRA gives the same safety. See https://www.sqlite.org/pragma.html#pragma_synchronous
   Status ready = database_->Execute("PRAGMA synchronous = EXTRA");
+  if (ready.ok()) {
+    ready = database_->Execute("PRAGMA journal_size_limit = " + std::to_string(kIdleLogBytesMax));
+  }
   if (ready.ok()) ready = PrepareAll();
   if (!ready.ok()) return ready;
   return BeginOpening();
@@ -183,6 +193,12 @@ Status StateTable::Begin(bool durable) {
 }
 
 Status StateTable::Commit() {
+  if (synced_ && database_->HasMoved()) {
+    Rollback();
+    return absl::FailedPreconditionError(
+        "state store: " + database_->path() +
+        " was deleted, moved or replaced while it was open: move it back, or restart the program");
+  }
   const Status committed = database_->Execute("COMMIT");
   if (committed.ok()) return committed;
   Rollback();
@@ -251,6 +267,13 @@ StatusOr<ClaimedState> StateTable::Claim(const GrainId& id, const Epoch& epoch) 
                   Signed(epoch.incarnation), Signed(epoch.view_version), Signed(epoch.counter));
   if (!written.ok()) return written;
   return claimed;
+}
+
+size_t StateTable::RowBytes(const GrainId& id, const StateSnapshot& snapshot) {
+  size_t bytes = kRowOverheadBytes + id.kind.size() + id.key.size() + snapshot.data.size();
+  for (const auto& [source, sequence] : snapshot.marks)
+    bytes += 2 * sizeof sequence + source.size();
+  return bytes;
 }
 
 StatusOr<StateClaim> StateTable::Save(const StateClaim& claim, const StateSnapshot& snapshot) {

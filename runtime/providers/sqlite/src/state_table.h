@@ -37,7 +37,8 @@ class StateTable {
   // synced.
   Status Begin(bool durable);
   // Commits the transaction. Rolls it back if that fails.
-  //   DEADLINE_EXCEEDED  the outcome is unknown
+  //   DEADLINE_EXCEEDED    the outcome is unknown
+  //   FAILED_PRECONDITION  the transaction is durable, and the file has left its path
   Status Commit();
   void Rollback();
 
@@ -51,6 +52,8 @@ class StateTable {
   // Returns some of the states that exist and whose id follows `after`, in order; none at the end.
   StatusOr<std::vector<StoredState>> Page(const GrainId& after);
 
+  // Returns an upper bound of the size of a row, to which value_bytes_max() applies.
+  static size_t RowBytes(const GrainId& id, const StateSnapshot& snapshot);
   size_t value_bytes_max() const { return database_->value_bytes_max(); }
 
  private:

@@ -17,8 +17,13 @@
 //
 //   sqlite3 -readonly data/state.db "SELECT kind, key, length(data) FROM grain_state"
 //
-// To back up a file that is in use, run `sqlite3 data/state.db ".backup copy.db"`. A copy made by
-// cp is complete only if no program is using the file.
+// To back up a file that is in use:
+//
+//   sqlite3 -readonly data/state.db "VACUUM INTO 'copy.db'"
+//
+// The shell's .backup starts over at each save, and a copy made by cp is complete only if no program
+// is using the file. To restore a backup, stop the program, delete state.db-wal and state.db-shm, and
+// replace state.db.
 //
 // Thread-safe. Only Open(), ForEach() and the destructor block. SQLite runs on a thread that the store owns,
 // and callbacks are called on that thread.
@@ -53,8 +58,8 @@ class SqliteStateStore : public StateStore, public StateCatalog {
   //   ALREADY_EXISTS       another process, or another store in this one, uses the file
   //   PERMISSION_DENIED    the file or its folder is not writable
   //   RESOURCE_EXHAUSTED   the disk is full
-  //   FAILED_PRECONDITION  the file is not a database, belongs to another program, or was written
-  //                        by a newer version of Quern
+  //   FAILED_PRECONDITION  the file is not a database, belongs to another program, was written by
+  //                        a newer version of Quern, or lies beside the -wal file of another one
   //   DATA_LOSS            the file is damaged
   //   UNAVAILABLE          SQLite cannot use the file for another reason
   static StatusOr<std::unique_ptr<SqliteStateStore>> Open(SqliteStateStoreOptions options);
@@ -66,14 +71,14 @@ class SqliteStateStore : public StateStore, public StateCatalog {
   SqliteStateStore& operator=(const SqliteStateStore&) = delete;
 
   // Claim(), Save(), Clear() and BeginRun() also answer with these codes:
-  //   UNAVAILABLE  (storage_unavailable) the disk is full, for example; later calls succeed as soon
-  //                as there is space
+  //   UNAVAILABLE  (storage_unavailable) the disk is full, for example, or the file was deleted
+  //                or moved; later calls succeed as soon as that is mended
   //   DATA_LOSS    the file is damaged
   void Claim(const GrainId& id, const Epoch& epoch, Duration timeout,
              std::function<void(StatusOr<ClaimedState>)> done) override;
   // Also answers with this code:
-  //   INVALID_ARGUMENT  the state is larger than SQLite accepts, normally a billion bytes; answered
-  //                     before Save() returns
+  //   INVALID_ARGUMENT  the state with its id and marks is larger than SQLite accepts, normally a
+  //                     billion bytes; answered before Save() returns
   void Save(const StateClaim& claim, StateSnapshot snapshot, Duration timeout,
             std::function<void(StatusOr<StateClaim>)> done) override;
   void Clear(const StateClaim& claim, Duration timeout,
