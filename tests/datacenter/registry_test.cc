@@ -242,6 +242,34 @@ TEST_F(RegistryTest, AnOutageOfTheGlobalControlPlaneIsSurvived) {
   EXPECT_EQ(Show(other.registry), "active 127.0.0.1:1001");
 }
 
+TEST_F(RegistryTest, ARecordThatWasDeletedDuringAGapGoesOnceItIsStale) {
+  Observer author(time_, store_, "west-1");
+  Observer other(time_, store_, "east-1");
+  Authorship east = West(3, "127.0.0.1:1002");
+  east.info.id = "us-east";
+  other.registry.Author(east);
+  author.registry.Author(West(3, "127.0.0.1:1001"));
+  time_.RunFor(1s);
+  author.executor->Freeze();
+  Observer admin(time_, store_, "admin");
+
+  store_.CutOff("east-1", true);
+  admin.plane->List(Table::kControl, "flights", 1s, [&](const auto& records) {
+    for (const auto& found : *records) {
+      if (!found.key.ends_with(".us-west")) continue;
+      admin.plane->Delete(Table::kControl, found.key, found.revision, 1s, [](const auto&) {});
+    }
+  });
+  time_.RunFor(1s);
+  store_.CutOff("east-1", false);
+
+  time_.RunFor(1s);
+  EXPECT_EQ(Show(other.registry), "active 127.0.0.1:1001");
+  time_.RunFor(60s);
+  EXPECT_EQ(Show(other.registry), "not found");
+  EXPECT_TRUE(other.registry.Find("us-east").ok());
+}
+
 TEST_F(RegistryTest, FieldsOfANewerVersionSurviveARewrite) {
   Observer author(time_, store_, "west-1");
   author.registry.Author(West(3, "127.0.0.1:1001"));

@@ -52,6 +52,7 @@ void RecordStore::SetWatching(bool watching) {
 
 void RecordStore::Watch() {
   context_.table.ForgetCounters();
+  ExpectListing();
   watch_ = global_.Watch(
       Table::kControl, keys_->Prefix(kKeyType),
       context_.executor->Wrap<WatchEvent>([this, number = watch_number_](const WatchEvent& event) {
@@ -60,12 +61,36 @@ void RecordStore::Watch() {
 }
 
 void RecordStore::OnEvent(const WatchEvent& event) {
-  if (event.kind == WatchEvent::Kind::kPut) Adopt(event.record);
-  if (event.kind == WatchEvent::Kind::kDeleted) {
+  using enum WatchEvent::Kind;
+  if (event.kind == kGap) ExpectListing();
+  if (event.kind == kInitialDone) listing_ = false;
+  if (event.kind == kPut) Adopt(event.record);
+  if (event.kind == kPut || event.kind == kDeleted) {
     const StatusOr<std::string> id = keys_->IdOf(kKeyType, event.record.key);
-    if (id.ok()) context_.table.Remove(*id);
+    if (id.ok()) unlisted_.erase(*id);
+    if (id.ok() && event.kind == kDeleted) context_.table.Remove(*id);
   }
+  if (!listing_) RemoveUnlisted();
   context_.table.Notify();
+}
+
+void RecordStore::ExpectListing() {
+  listing_ = true;
+  unlisted_.clear();
+  for (const auto& [id, entry] : context_.table.entries()) unlisted_[id] = entry.revision;
+}
+
+// A record that is missing from a listing was deleted while no watch saw it. It stays until it is stale,
+// because the store may have lost it, and a running datacenter then writes it again.
+void RecordStore::RemoveUnlisted() {
+  std::erase_if(unlisted_, [this](const auto& unlisted) {
+    const auto& [id, revision] = unlisted;
+    const RecordTable::Entry* entry = context_.table.EntryOf(id);
+    if (entry == nullptr || entry->revision != revision) return true;
+    if (!context_.table.IsStale(*entry)) return false;
+    context_.table.Remove(id);
+    return true;
+  });
 }
 
 bool RecordStore::Adopt(const cluster::Record& record) {

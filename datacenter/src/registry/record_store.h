@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -53,6 +54,8 @@ class RecordStore {
   void OnIdentity(const StatusOr<cluster::StoreIdentity>& identity);
   void Watch();
   void OnEvent(const cluster::WatchEvent& event);
+  void ExpectListing();
+  void RemoveUnlisted();
   // Returns false if the record is malformed.
   bool Adopt(const cluster::Record& record);
 
@@ -63,6 +66,9 @@ class RecordStore {
   std::vector<std::function<void()>> opened_;
   bool watching_ = false;
   uint64_t watch_number_ = 0;  // events of earlier watches may still be queued
+  // The records of the table that the watch has not reported since it began to list, with their revisions.
+  std::map<std::string, uint64_t> unlisted_;
+  bool listing_ = false;
   std::unique_ptr<cluster::WatchHandle> watch_;
 };
 
