@@ -11,6 +11,7 @@ quern_cc_library(
     src/jetstream_calls.cc
     src/jetstream_format.cc
     src/jetstream_pulls.cc
+    src/jetstream_reads.cc
     src/jetstream_store.cc
     src/jetstream_sweeper.cc
   DEPS quern::channel quern::control_plane_nats

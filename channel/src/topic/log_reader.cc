@@ -37,8 +37,9 @@ bool LogReader::Step() {
 void LogReader::NoteHandled() {
   std::vector<channel::Handled> handled;
   subscription_->inlet().TakeHandled(&handled);
-  for (const auto& [sequence, status] : handled) {
-    fates_[sequence] = status.ok() ? Fate::kHandled : Fate::kFailed;
+  for (const auto& [ticket, status] : handled) {
+    if (ticket <= ticket_base_) continue;
+    fates_[ticket - ticket_base_] = status.ok() ? Fate::kHandled : Fate::kFailed;
   }
   for (; !fates_.empty() && fates_.begin()->second != Fate::kOpen; fates_.erase(fates_.begin())) {
     last_failed_ = fates_.begin()->second == Fate::kFailed;
@@ -61,11 +62,11 @@ void LogReader::Feed() {
     }
     if (subscription_->inlet().Room(/*wake_after=*/1) == 0) return;
     if (fates_.size() >= topic_limits::kUnhandledMax) return;
-    const uint64_t ticket = name_.empty() ? 0 : sequence;
+    const uint64_t ticket = name_.empty() ? 0 : ticket_base_ + sequence;
     const bool delivered = subscription_->Deliver(
-        {.topic = topic, .type = type, .value = bytes, .log_sequence = sequence}, 0, ticket);
+        {.topic = topic, .type = type, .value = bytes, .log_sequence = sequence}, rewinds_, ticket);
     if (!delivered && subscription_->ended()) return;
-    if (delivered && ticket != 0) fates_[ticket] = Fate::kOpen;
+    if (delivered && ticket != 0) fates_[sequence] = Fate::kOpen;
   }
 }
 
@@ -86,9 +87,20 @@ void LogReader::Took(StatusOr<LogBatch> batch) {
   if (!batch.ok()) return Fail(batch.status());
   if (std::exchange(failing_, false)) SetTrouble({});
   subscription_->Lose(batch->expired);
+  if (batch->next < next_) Rewind(batch->next);
   next_ = batch->next;
   read_.assign(std::move_iterator(batch->records.begin()),
                std::move_iterator(batch->records.end()));
+}
+
+// The store has lost its records from `next` on, and has given their sequences to new ones.
+void LogReader::Rewind(uint64_t next) {
+  ++rewinds_;
+  ticket_base_ += next_;
+  position_ = std::min(position_, next);
+  saved_ = 0;  // it may be lost as well
+  fates_.clear();
+  last_failed_ = false;
 }
 
 void LogReader::Save() {

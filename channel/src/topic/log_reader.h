@@ -52,6 +52,7 @@ class LogReader final : public durable::StoreTask {
   void Feed();
   void Read();
   void Took(StatusOr<LogBatch> batch);
+  void Rewind(uint64_t next);
   void Save();
   void Fail(const Status& why);
   void SetTrouble(std::string text);
@@ -65,6 +66,9 @@ class LogReader final : public durable::StoreTask {
   uint64_t next_;                   // of the next Read()
   uint64_t position_;
   uint64_t saved_;
+  // A ticket is a sequence plus this. Tickets up to it are of messages that the log has lost.
+  uint64_t ticket_base_ = 0;
+  uint64_t rewinds_ = 0;
   DurableStore::CallId reading_ = 0;
   bool saving_ = false;
   bool pausing_ = false;

@@ -46,13 +46,29 @@ Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
   return tasks_.Add(reader);
 }
 
+// Unless the subscriber has asked for it, a position beyond the end is of a log that was lost.
+StatusOr<uint64_t> TopicLog::Resume(uint64_t saved, const SubscriptionOptions& options) {
+  if (options.replay.has_value() && options.replay->sequence == saved) return saved;
+  const auto end = tasks_.Call<StatusOr<uint64_t>>([&](DurableStore& store, auto done) {
+    store.Seek(log_, WallTime::max(), kCallTimeout, std::move(done));
+  });
+  if (!end.ok()) return end.status();
+  if (saved <= *end) return saved;
+  const auto reset = tasks_.Call<Status>([&](DurableStore& store, auto done) {
+    store.SavePosition(log_, options.name, 1, kCallTimeout, std::move(done));
+  });
+  if (!reset.ok()) return reset;
+  return 1;
+}
+
 // A new name is saved at once, so that it misses nothing even if its first run handles no message.
 StatusOr<uint64_t> TopicLog::FindStart(const SubscriptionOptions& options) {
   if (!options.name.empty()) {
     auto saved = tasks_.Call<StatusOr<uint64_t>>([&](DurableStore& store, auto done) {
       store.LoadPosition(log_, options.name, kCallTimeout, std::move(done));
     });
-    if (!saved.ok() || *saved != 0) return saved;
+    if (!saved.ok()) return saved;
+    if (*saved != 0) return Resume(*saved, options);
   }
   const Replay replay = options.replay.value_or(Replay::FromNow());
   // A start at a sequence needs no answer, but shows that the store can be reached.

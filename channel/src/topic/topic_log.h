@@ -33,6 +33,7 @@ class TopicLog {
   std::vector<std::shared_ptr<LogReader>> Readers();
   // Returns the reader with this name that has not finished, or null.
   std::shared_ptr<LogReader> Named(const std::string& name);
+  StatusOr<uint64_t> Resume(uint64_t saved, const SubscriptionOptions& options);
   StatusOr<uint64_t> FindStart(const SubscriptionOptions& options);
 
   const LogSpec log_;

@@ -2,9 +2,12 @@
 
 #include <sys/wait.h>
 
+#include <filesystem>
+#include <fstream>
 #include <set>
 
 #include "jetstream_format.h"
+#include "jetstream_limits.h"
 #include "quern/channel/hub.h"
 #include "quern/channel/topics.h"
 #include "quern/runtime/random.h"
@@ -19,6 +22,33 @@ using namespace std::string_literals;
 class JetStreamStoreTest : public ::testing::Test, public StoreWorld {
  protected:
   ~JetStreamStoreTest() override { store_.reset(); }
+
+  // Kills the server, which returns without its streams.
+  static void LoseData(cluster::NatsTestServer& server) {
+    const int pid = server.server().pid();
+    kill(pid, SIGSTOP);
+    siginfo_t stopped{};
+    waitid(P_PID, pid, &stopped, WSTOPPED | WNOWAIT);
+    std::filesystem::remove_all(server.folder() + "/jetstream");
+    server.KillAndAwaitRestart();
+  }
+
+  // Uses a server with these settings of JetStream.
+  void UseLimitedServer(const std::string& settings) {
+    const std::string program = folder_.path() + "/limited-server";
+    std::ofstream(program + ".conf") << "jetstream { " << settings << " }\n";
+    std::ofstream(program) << "#!/bin/sh\nexec '" << cluster::NatsServer::Program().value()
+                           << R"(' "$@" -c "$0.conf")" << "\n";
+    std::filesystem::permissions(program, std::filesystem::perms::owner_all);
+    limited_ =
+        cluster::NatsServer::Start(
+            {.data_folder = folder_.path() + "/data", .program = program, .sync_always = false})
+            .value();
+    UseJetStream(limited_->url());
+  }
+
+  const TempFolder folder_;
+  std::unique_ptr<cluster::NatsServer> limited_;
 };
 
 TEST_F(JetStreamStoreTest, RefusesBadOptionsWithoutShowingCredentials) {
@@ -158,6 +188,144 @@ TEST_F(JetStreamStoreTest, ChannelsAndTopicsSurviveARestartAndSayWhenTheServerIs
               StatusIs(Code::kUnavailable, HasSubstr("cannot reach")));
 }
 
+TEST_F(JetStreamStoreTest, AReaderGoesBackOnlyIfTheLogHasLostItsRecords) {
+  cluster::NatsTestServer server;
+  UseJetStream(server.url());
+  for (const char* value : {"a", "b", "c"}) ASSERT_THAT(Append("t", value), IsOk());
+  ASSERT_THAT(ReadAll("t"), ElementsAre("a", "b", "c"));
+  ASSERT_THAT(ReadAll("other"), IsEmpty());
+  server.KillAndAwaitRestart();
+  ASSERT_EQ(Read({.pattern = "t", .from = 4})->next, 4);
+
+  LoseData(server);
+  ASSERT_THAT(Append("t", "d"), IsOk());
+  const LogBatch shorter = Read({.pattern = "t", .from = 4}).value();
+  for (const char* value : {"e", "f", "g"}) ASSERT_THAT(Append("other", value), IsOk());
+  const LogBatch longer = Read({.pattern = "other", .from = 4}).value();
+
+  EXPECT_THAT(Values(Read({.pattern = "t", .from = shorter.next, .wait = kPatience})->records),
+              ElementsAre("d"));
+  EXPECT_THAT(longer.records, IsEmpty());
+  EXPECT_THAT(ReadAll("other", longer.next), ElementsAre("e", "f", "g"));
+  store_.reset();
+}
+
+TEST_F(JetStreamStoreTest, ASubscriberGetsTheMessagesOfALogThatBeganAgain) {
+  cluster::NatsTestServer server;
+  UseJetStream(server.url());
+  Topics topics;
+  ASSERT_THAT(topics.SetDurableStore(store_, log_), IsOk());
+  const auto publish = [&](int value) {
+    ASSERT_THAT(topics.Publish("t", value, {.timeout = kPatience, .durable = true}), IsOk());
+  };
+  const auto news = topics.Subscribe<int>("t", {.name = "reader"}).value();
+  for (const int value : {1, 2, 3}) {
+    publish(value);
+    ASSERT_EQ(news.Receive(kPatience).value().value, value);
+  }
+
+  LoseData(server);
+  publish(4);
+
+  const auto message = news.Receive(kPatience).value();
+  EXPECT_EQ(message.value, 4);
+  EXPECT_EQ(message.sequence, 1);
+  EXPECT_EQ(message.interruptions, 1);
+  news.Ack();
+  const auto position = [&] {
+    return Call<StatusOr<uint64_t>>(&DurableStore::LoadPosition, log_, "reader", kPatience).value();
+  };
+  const Time end = SystemClock().Now() + kPatience;
+  while (position() != 2 && SystemClock().Now() < end) Pass(10ms);
+  EXPECT_EQ(position(), 2);
+}
+
+TEST_F(JetStreamStoreTest, ANamedSubscriberWhosePositionIsBeyondTheLogBeginsAtItsStart) {
+  cluster::NatsTestServer server;
+  UseJetStream(server.url());
+  Topics topics;
+  ASSERT_THAT(topics.SetDurableStore(store_, log_), IsOk());
+  ASSERT_THAT(Call<Status>(&DurableStore::SavePosition, log_, "reader", uint64_t{11}, kPatience),
+              IsOk());
+  ASSERT_THAT(topics.Publish("t", 7, {.timeout = kPatience, .durable = true}), IsOk());
+
+  const auto news = topics.Subscribe<int>("t", {.name = "reader"}).value();
+
+  EXPECT_EQ(news.Receive(kPatience).value().value, 7);
+}
+
+TEST_F(JetStreamStoreTest, AVerdictOnALostJobSparesTheJobThatHasItsSequenceNow) {
+  cluster::NatsTestServer server;
+  UseJetStream(server.url());
+  queue_.visibility = 1h;
+  const auto take_two = [&] {
+    EXPECT_THAT(Enqueue("small"), IsOk());
+    EXPECT_THAT(Enqueue(std::string(100'000, 'x')), IsOk());
+    return Records{Take().at(0), Take().at(0)};
+  };
+  const Records lost = take_two();
+  LoseData(server);
+  const Records present = take_two();
+
+  for (const StoredRecord& job : lost) EXPECT_THAT(Settle(job), IsOk());
+
+  EXPECT_EQ(Depth().jobs, 2);
+  Pass(jetstream::kLeaseTrustTime);
+  for (const StoredRecord& job : present) EXPECT_THAT(Settle(job), IsOk());
+  const Time end = SystemClock().Now() + kPatience;
+  while (Depth().jobs > 0 && SystemClock().Now() < end) Pass(10ms);
+  EXPECT_EQ(Depth().jobs, 0);
+  store_.reset();
+}
+
+TEST_F(JetStreamStoreTest, LargeRecordsComeInSmallBatches) {
+  constexpr size_t kBytes = 600'000;
+  cluster::NatsTestServer server;
+  UseJetStream(server.url());
+  queue_.visibility = 1h;
+  for (int i = 0; i < 10; ++i) {
+    ASSERT_THAT(Enqueue(std::string(kBytes, 'x')), IsOk());
+    ASSERT_THAT(Append("t", std::string(kBytes, 'x')), IsOk());
+  }
+
+  for (uint64_t next = 1; next <= 10;) {
+    const Records jobs = Take(256);
+    ASSERT_FALSE(jobs.empty());
+    EXPECT_LE(jobs.size() * kBytes, jetstream::kPullBytesMax);
+    for (const StoredRecord& job : jobs) {
+      EXPECT_EQ(job.sequence, next++);
+      EXPECT_EQ(job.tries, 1);
+    }
+  }
+  const LogBatch batch = Read({.wait = kPatience}).value();
+  EXPECT_LE(batch.records.size() * kBytes, jetstream::kPullBytesMax);
+  EXPECT_EQ(batch.records.size() + ReadAll(">", batch.next).size(), 10);
+  store_.reset();
+}
+
+TEST_F(JetStreamStoreTest, AFullServerRefusesAJobForCertain) {
+  UseLimitedServer("max_file_store: 2MB");
+
+  Status stored;
+  uint64_t accepted = 0;
+  while (accepted < 20 && (stored = Enqueue(std::string(500'000, 'x')).status()).ok()) ++accepted;
+
+  EXPECT_THAT(stored, StatusIs(Code::kResourceExhausted, HasSubstr("max_file_store")));
+  store_.reset();
+}
+
+TEST_F(JetStreamStoreTest, PullsKeepToTheBatchLimitOfTheServer) {
+  UseLimitedServer("limits { max_request_batch: 2 }");
+  for (const char* value : {"a", "b", "c"}) {
+    ASSERT_THAT(Enqueue(value), IsOk());
+    ASSERT_THAT(Append("t", value), IsOk());
+  }
+
+  EXPECT_THAT(Values(Read({.wait = kPatience}).value().records), ElementsAre("a", "b"));
+  EXPECT_THAT(Values(Take(256)), ElementsAre("a", "b"));
+  store_.reset();
+}
+
 TEST(JetStreamFormatTest, StoredBytesAndNamesNeverChange) {
   const std::string bytes = "\x01\x0a\x01T\x12\x02\xff\x00\x1a\x01i\x22\x01t\x28\x03\x32\x01r"s;
   EXPECT_EQ(jetstream::EncodeRecord({"T", "\xff\x00"s, "i", "t"}, 3, "r"), bytes);
@@ -188,6 +356,7 @@ TEST(JetStreamFormatTest, DamagedInputIsReadWithoutACrash) {
     if (i % 3 == 0) text.erase(random->Below(text.size()), random->Below(8));
     jetstream::DecodeRecord(text);
     jetstream::ParseAckSubject(text);
+    jetstream::ParseLease(text);
     jetstream::ParseAnswer(text);
   }
 }

@@ -24,6 +24,14 @@ Status CheckStream(const Resource& resource, const Answer& answer) {
 
 }  // namespace
 
+Request StreamInfo(const Resource& stream) { return {"$JS.API.STREAM.INFO." + stream.name}; }
+
+Request GetMessage(const Resource& stream, const std::string& fields) {
+  return {.subject = "$JS.API.STREAM.MSG.GET." + stream.name,
+          .payload = "{" + fields + "}",
+          .expected = {kNoMessageFound}};
+}
+
 void Calls::Start(const CallPtr& call) {
   if (closed_) return Abort(call, absl::UnavailableError("the store was destroyed"));
   if (calls_.size() >= durable_limits::kCallsMax) {
@@ -53,16 +61,17 @@ void Calls::Attempt(const CallPtr& call) {
 void Calls::Create(const Resource& resource) {
   Send({resource.subject, resource.request}, kRequestTimeout, [=, this](const Answer& created) {
     if (created.error_code != kStreamNameInUse) {
-      return Created(resource, CheckStream(resource, created));
+      return Created(resource, created);
     }
-    Send({"$JS.API.STREAM.INFO." + resource.name}, kRequestTimeout,
-         [=, this](const Answer& found) { Created(resource, CheckStream(resource, found)); });
+    Send(StreamInfo(resource), kRequestTimeout,
+         [=, this](const Answer& found) { Created(resource, found); });
   });
 }
 
-void Calls::Created(const Resource& resource, const Status& result) {
+void Calls::Created(const Resource& resource, const Answer& answer) {
+  const Status result = CheckStream(resource, answer);
   if (prepared_.size() >= kPreparedMax) prepared_.clear();
-  if (result.ok()) prepared_.insert(resource.request);
+  if (result.ok()) prepared_[resource.request] = answer.replicas;
   const auto waiting = preparing_.extract(resource.request);
   for (const std::weak_ptr<Call>& weak : waiting.mapped()) {
     const CallPtr call = weak.lock();
@@ -79,9 +88,11 @@ void Calls::Send(const Request& request, Duration timeout, OnAnswer then) {
   cluster::NatsClient::Headers headers;
   if (!request.id.empty()) headers.emplace_back("Nats-Msg-Id", request.id);
   client_.Request(request.subject, std::move(headers), request.payload, timeout,
-                  [then = std::move(then)](StatusOr<std::string_view> text) {
+                  [this, then = std::move(then)](StatusOr<std::string_view> text) {
                     Answer answer = ParseAnswer(text.value_or(""));
                     if (!text.ok()) answer.error = text.status();
+                    if (answer.batch_max != 0)
+                      batch_max_ = std::min<size_t>(batch_max_, answer.batch_max);
                     then(answer);
                   });
 }
@@ -91,12 +102,26 @@ void Calls::Ask(const CallPtr& call, Request request, OnAnswer then) {
   Send(request, std::min(kRequestTimeout, call->deadline - clock_.Now()),
        [this, call, expected = request.expected, then = std::move(then)](const Answer& answer) {
          if (call->finished) return;
+         const Status error = FailureOf(*call, answer);
          // A write that succeeded counts as well: a later step of its call may fail.
-         const bool applied = answer.error.ok() || absl::IsDeadlineExceeded(answer.error);
+         const bool applied = error.ok() || absl::IsDeadlineExceeded(error);
          call->may_be_done |= std::exchange(call->writing, false) && applied;
-         if (answer.error.ok() || expected.contains(answer.error_code)) return then(answer);
-         Failed(call, answer.error);
+         if (error.ok() || expected.contains(answer.error_code)) return then(answer);
+         Failed(call, error);
        });
+}
+
+// A full server refuses a record before it stores it (server/stream.go, processJetStreamMsg). That
+// decides the outcome only if the stream has no other replica.
+Status Calls::FailureOf(const Call& call, const Answer& answer) const {
+  const auto has_one_replica = [this](const Resource& resource) {
+    const auto found = prepared_.find(resource.request);
+    return found != prepared_.end() && found->second <= 1;
+  };
+  if (answer.error_code == kStoreFull && std::ranges::all_of(call.needs, has_one_replica)) {
+    return absl::ResourceExhaustedError(answer.error.message());
+  }
+  return answer.error;
 }
 
 void Calls::Finish(const CallPtr& call) {
@@ -135,6 +160,8 @@ CallPtr Calls::Find(uint64_t id) const {
 }
 
 void Calls::OnConnectionChanged() {
+  connection_changed_ = clock_.Now();
+  batch_max_ = durable_limits::kBatchMax;
   prepared_.clear();
   for (const auto& [id, call] : std::map(calls_)) {
     if (call->retry_timer != 0) Attempt(call);

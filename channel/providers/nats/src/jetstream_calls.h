@@ -36,6 +36,7 @@ struct Call {
   bool finished = false;
   bool writing = false;      // a write has not been answered yet
   bool may_be_done = false;  // an earlier write had no clear answer
+  bool pulls_one = false;    // the server has refused a pull for more
   Status last_error = absl::UnavailableError("the server does not answer");
   uint64_t deadline_timer = 0;
   uint64_t retry_timer = 0;
@@ -48,6 +49,10 @@ struct Request {
   std::string id = {};          // by which the server drops duplicates
   std::set<int> expected = {};  // error codes that are answers, not failures
 };
+
+// Return the requests for the state of a stream, and for the message that the JSON `fields` select.
+Request StreamInfo(const Resource& stream);
+Request GetMessage(const Resource& stream, const std::string& fields);
 
 class Calls {
  public:
@@ -70,6 +75,11 @@ class Calls {
   CallPtr Find(uint64_t id) const;
 
   void OnConnectionChanged();
+  Time connection_changed() const { return connection_changed_; }
+
+  // Returns the number of records that one pull may ask for. A server with max_request_batch writes
+  // that into the configuration of each consumer (server/consumer.go, setConsumerConfigDefaults).
+  size_t batch_max() const { return batch_max_; }
 
   // Ends all calls with an error, and refuses later ones.
   void Close();
@@ -77,7 +87,8 @@ class Calls {
  private:
   void Attempt(const CallPtr& call);
   void Create(const Resource& resource);
-  void Created(const Resource& resource, const Status& result);
+  void Created(const Resource& resource, const Answer& answer);
+  Status FailureOf(const Call& call, const Answer& answer) const;
   void Send(const Request& request, Duration timeout, OnAnswer then);
   void Abort(const CallPtr& call, const Status& why);
 
@@ -85,8 +96,10 @@ class Calls {
   const Clock& clock_;
   std::map<uint64_t, CallPtr> calls_;
   // These two are keyed by Resource::request, so other options prepare a resource anew.
-  std::set<std::string> prepared_;
+  std::map<std::string, uint64_t> prepared_;  // with the number of replicas
   std::map<std::string, std::vector<std::weak_ptr<Call>>> preparing_;
+  Time connection_changed_{};
+  size_t batch_max_ = durable_limits::kBatchMax;
   bool closed_ = false;
 };
 

@@ -76,6 +76,14 @@ std::string Text(const json::value& value) {
   return value.is_string() ? std::string(value.get_string().data(), value.get_string().size()) : "";
 }
 
+WallTime TimeOf(const json::value& value) {
+  absl::Time time;
+  if (!value.is_string() || !absl::ParseTime(absl::RFC3339_full, Text(value), &time, nullptr)) {
+    return WallTime();
+  }
+  return WallTime(Duration(absl::ToUnixNanos(time)));
+}
+
 Status ErrorOf(int code, const std::string& description) {
   const std::string text = absl::StrCat("JetStream says: ", description, " (", code, ")");
   switch (code) {
@@ -97,6 +105,9 @@ Status ErrorOf(int code, const std::string& description) {
     case 10047:  // storage
     case 10077:  // storing failed, as in a stream with max_msgs messages
       return absl::ResourceExhaustedError(text);
+    case kStoreFull:  // other replicas may have room, and store the record
+      return absl::DeadlineExceededError(
+          text + ": the server's store is full; raise its max_file_store, or remove records");
     case 10054:  // larger than the stream takes
       return WithReason(absl::InvalidArgumentError(text), Reason::kMessageTooLarge);
     case 10052:  // invalid configuration
@@ -112,9 +123,7 @@ StoredRecord MessageOf(const json::value& message) {
   absl::Base64Unescape(Text(Field(message, "data")), &payload);
   StoredRecord stored = DecodeRecord(payload);
   stored.sequence = Number(Field(message, "seq"));
-  absl::Time time;
-  absl::ParseTime(absl::RFC3339_full, Text(Field(message, "time")), &time, nullptr);
-  stored.stored_at = WallTime(Duration(absl::ToUnixNanos(time)));
+  stored.stored_at = TimeOf(Field(message, "time"));
   return stored;
 }
 
@@ -264,6 +273,22 @@ std::optional<AckSubject> ParseAckSubject(std::string_view subject) {
   return facts;
 }
 
+std::string EncodeLease(std::string_view subject, Time taken) {
+  return absl::StrCat(std::string(subject), " ", taken.time_since_epoch().count());
+}
+
+std::optional<JobLease> ParseLease(std::string_view lease) {
+  const size_t space = lease.find(' ');
+  const std::string_view subject = lease.substr(0, space);
+  const std::optional<AckSubject> job = ParseAckSubject(subject);
+  int64_t taken = 0;
+  if (!job || space == lease.npos ||
+      !absl::SimpleAtoi(std::string(lease.substr(space + 1)), &taken)) {
+    return std::nullopt;
+  }
+  return JobLease{std::string(subject), *job, Time(Duration(taken))};
+}
+
 Answer ParseAnswer(std::string_view text) {
   Answer answer;
   if (text.empty()) return answer;
@@ -280,9 +305,13 @@ Answer ParseAnswer(std::string_view text) {
   }
   answer.write = {Number(Field(root, "seq")), Field(root, "duplicate") == json::value(true)};
   answer.description = Text(Field(Field(root, "config"), "description"));
+  answer.created = TimeOf(Field(root, "created"));
+  answer.replicas = Number(Field(Field(root, "config"), "num_replicas"));
   answer.messages = Number(Field(Field(root, "state"), "messages"));
   answer.first_sequence = Number(Field(Field(root, "state"), "first_seq"));
   answer.last_sequence = Number(Field(Field(root, "state"), "last_seq"));
+  answer.last_stored_at = TimeOf(Field(Field(root, "state"), "last_ts"));
+  answer.batch_max = Number(Field(Field(root, "config"), "max_batch"));
   answer.consumer = Text(Field(root, "name"));
   answer.delivered_sequence = Number(Field(Field(root, "delivered"), "stream_seq"));
   answer.acknowledged_sequence = Number(Field(Field(root, "ack_floor"), "stream_seq"));

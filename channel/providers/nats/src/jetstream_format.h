@@ -69,7 +69,17 @@ struct AckSubject {
 };
 std::optional<AckSubject> ParseAckSubject(std::string_view subject);
 
+// The contents of StoredRecord::lease.
+struct JobLease {
+  std::string subject;  // takes the verdict
+  AckSubject job;
+  Time taken{};
+};
+std::string EncodeLease(std::string_view subject, Time taken);
+std::optional<JobLease> ParseLease(std::string_view lease);
+
 // Error codes of nats-server (server/errors.json) that callers branch on.
+inline constexpr int kStoreFull = 10023;
 inline constexpr int kNoMessageFound = 10037;
 inline constexpr int kStreamNameInUse = 10058;
 
@@ -80,14 +90,18 @@ struct Answer {
   Status error;
   int error_code = 0;
   DurableWrite write;       // of a publish
-  std::string description;  // of a stream, as the next three
+  std::string description;  // of a stream, as the next six
+  WallTime created{};
+  uint64_t replicas = 0;
   uint64_t messages = 0;
   uint64_t first_sequence = 0;
   uint64_t last_sequence = 0;
+  WallTime last_stored_at{};
   std::string consumer;  // its name, and what it has delivered or skipped
   uint64_t delivered_sequence = 0;
   uint64_t deliveries = 0;
   uint64_t acknowledged_sequence = 0;  // all messages up to this one
+  uint64_t batch_max = 0;              // of one pull from it; 0: any
   StoredRecord message;                // that was requested by its sequence or subject
 };
 

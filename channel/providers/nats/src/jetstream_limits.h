@@ -19,6 +19,16 @@ inline constexpr Duration kRetryPause = std::chrono::milliseconds(100);
 inline constexpr Duration kPullWaitMin = std::chrono::milliseconds(20);
 inline constexpr Duration kPullWaitMax = std::chrono::seconds(5);
 
+// The bytes of one pull, unless one record may be larger. The server ends a connection for which
+// 64 MiB are pending. The number is a prime, so that records of one size do not use it up exactly:
+// nats-server 2.9 would end that pull without a status.
+inline constexpr size_t kPullBytesMax = 2'097'143;
+
+// Before a job is settled that was taken longer ago than this, or on an earlier connection, the
+// stream has to show that it is still the job's. A job up to this size is simply read again.
+inline constexpr Duration kLeaseTrustTime = std::chrono::seconds(2);
+inline constexpr size_t kRereadBytesMax = 16 << 10;
+
 // A job that is on its way when its pull is cancelled stays hidden for its whole visibility. So a pull
 // for jobs lasts at least this long, in which a queue that is not empty answers it.
 inline constexpr Duration kCancelGrace = std::chrono::milliseconds(100);
@@ -37,6 +47,7 @@ inline constexpr Duration kReaderInactiveTime = std::chrono::seconds(30);
 
 inline constexpr int kWaitingPullsMax = 16'384;  // of all takers of one queue
 inline constexpr size_t kPreparedMax = 4096;     // streams and consumers that are known to exist
+inline constexpr size_t kBookmarksMax = 4096;    // of readers that are between two reads
 inline constexpr size_t kReadableNameBytesMax = 32;
 
 }  // namespace quern::jetstream

@@ -37,39 +37,61 @@ void Pulls::Lend(const CallPtr& call, const PullerPtr& puller) {
 
 // With both no_wait and expires, the server waits for the first message, sends what it has, and then
 // the status 408 (server/consumer.go, processNextMsgRequest).
+//
+// The count is chosen so that max_bytes rarely ends the pull: if the job that does not fit is a
+// redelivery, nats-server 2.9 counts a try for it (loopAndGatherMsgs).
 void Pulls::Pull(const CallPtr& call, const PullerPtr& puller, size_t count, Duration wait,
                  std::function<void(std::vector<StoredRecord>)> done) {
   wait = std::clamp(wait, kPullWaitMin, kPullWaitMax);
   puller->call = call;
-  puller->count = std::min(count, durable_limits::kBatchMax);
+  const size_t bytes_max =
+      std::max(kPullBytesMax, client_.payload_bytes_max() + durable_limits::kRecordOverheadBytes);
+  const size_t fitting = bytes_max / (puller->record_bytes + durable_limits::kRecordOverheadBytes);
+  puller->count =
+      call->pulls_one ? 1 : std::min({count, calls_.batch_max(), std::max<size_t>(fitting, 1)});
   puller->done = std::move(done);
   puller->timer = client_.After(wait + kRequestTimeout, [this, puller] {
     End(puller, absl::UnavailableError("the server does not answer"));
   });
-  client_.Publish("$JS.API.CONSUMER.MSG.NEXT." + puller->consumer, puller->inbox,
-                  absl::StrCat(R"({"no_wait":true,"batch":)", puller->count, R"(,"expires":)",
-                               wait.count(), "}"));
+  client_.Publish(
+      "$JS.API.CONSUMER.MSG.NEXT." + puller->consumer, puller->inbox,
+      absl::StrCat(R"({"no_wait":true,"batch":)", puller->count, R"(,"expires":)", wait.count(),
+                   R"(,"max_bytes":)", puller->count == 1 ? 0 : bytes_max, "}"));
 }
 
 void Pulls::OnMessage(const PullerPtr& puller, const cluster::NatsClient::Message& message) {
+  if (std::exchange(puller->status_may_follow, false) && message.status == "409") return;
   if (puller->call == nullptr) return Drop(puller);
   const std::optional<AckSubject> facts = ParseAckSubject(message.reply);
-  if (!facts.has_value()) {
-    if (message.status == "408" || message.status == "404") return End(puller, absl::OkStatus());
-    return End(puller, absl::UnavailableError("JetStream ends a pull with the status " +
-                                              Token(message.status.substr(0, 3))));
-  }
+  if (!facts.has_value()) return OnStatus(puller, message.status);
   if (puller->is_reader && facts->delivery != ++puller->deliveries) {
     return End(puller, absl::UnavailableError("a record was lost on its way"));
   }
+  puller->record_bytes =
+      std::max(puller->records.empty() ? 0 : puller->record_bytes, message.payload.size());
   StoredRecord& stored = puller->records.emplace_back(DecodeRecord(message.payload));
   stored.sequence = facts->sequence;
   stored.stored_at = facts->stored_at;
   if (!puller->is_reader) {
     stored.tries = static_cast<int>(std::min<uint64_t>(facts->tries, INT_MAX));
-    stored.lease = message.reply;
+    stored.lease = EncodeLease(message.reply, clock_.Now());
   }
-  if (puller->records.size() == puller->count) End(puller, absl::OkStatus());
+  if (puller->records.size() < puller->count) return;
+  puller->status_may_follow = puller->count > 1;
+  End(puller, absl::OkStatus());
+}
+
+// After records, 409 says that the next one exceeds max_bytes.
+void Pulls::OnStatus(const PullerPtr& puller, std::string_view status) {
+  if (status == "408" || status == "404" || (status == "409" && !puller->records.empty())) {
+    return End(puller, absl::OkStatus());
+  }
+  std::string why = "JetStream ends a pull with the status " + Token(status.substr(0, 3));
+  if (status == "409") {
+    puller->call->pulls_one = true;
+    why += ": its consumer was deleted, has a new leader, or has reached one of its limits";
+  }
+  End(puller, absl::UnavailableError(why));
 }
 
 void Pulls::End(const PullerPtr& puller, const Status& why) {

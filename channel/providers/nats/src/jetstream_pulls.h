@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "jetstream_calls.h"
@@ -26,6 +27,10 @@ struct Puller {
   uint64_t deliveries = 0;  // that have arrived from such a consumer
   std::string key;          // under which it is kept; empty while it is in use
   uint64_t timer = 0;
+  size_t record_bytes = 0;  // the largest of the last pull that had records
+  // The last pull had a limit of bytes and has got all its records. Newer servers then send the status
+  // 409 (server/consumer.go, JsPullRequestRemainingBytesT), which must not end the next pull.
+  bool status_may_follow = false;
 
   // The pull in progress.
   CallPtr call;
@@ -37,14 +42,16 @@ using PullerPtr = std::shared_ptr<Puller>;
 
 class Pulls {
  public:
-  Pulls(cluster::NatsClient& client, Calls& calls) : client_(client), calls_(calls) {}
+  Pulls(cluster::NatsClient& client, Calls& calls, const Clock& clock)
+      : client_(client), calls_(calls), clock_(clock) {}
 
   // These return a puller that is dropped when the call's attempt ends, unless it is kept. Reuse()
   // returns null if none is kept under this key.
   PullerPtr Reuse(const CallPtr& call, const std::string& key);
   PullerPtr Open(const CallPtr& call, std::string consumer, bool is_reader);
 
-  // Asks for `count` records, and passes on those that come. A failure without any ends the attempt.
+  // Asks for up to `count` records, and passes on those that come. A failure without any ends the
+  // attempt.
   void Pull(const CallPtr& call, const PullerPtr& puller, size_t count, Duration wait,
             std::function<void(std::vector<StoredRecord>)> done);
 
@@ -60,11 +67,13 @@ class Pulls {
  private:
   void Lend(const CallPtr& call, const PullerPtr& puller);
   void OnMessage(const PullerPtr& puller, const cluster::NatsClient::Message& message);
+  void OnStatus(const PullerPtr& puller, std::string_view status);
   void End(const PullerPtr& puller, const Status& why);
   void Drop(const PullerPtr& puller);
 
   cluster::NatsClient& client_;
   Calls& calls_;
+  const Clock& clock_;
   std::map<std::string, PullerPtr> open_;  // by their inbox
   std::multimap<std::string, PullerPtr> kept_;
 };

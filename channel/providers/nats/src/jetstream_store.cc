@@ -12,6 +12,7 @@
 #include "jetstream_format.h"
 #include "jetstream_limits.h"
 #include "jetstream_pulls.h"
+#include "jetstream_reads.h"
 #include "jetstream_sweeper.h"
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/topic_name.h"
@@ -44,7 +45,9 @@ class Store final : public DurableStore {
     owned_client_ = *std::move(client);
     client_ = owned_client_.get();
     calls_.emplace(*client_, clock());
-    pulls_.emplace(*client_, *calls_);
+    pulls_.emplace(*client_, *calls_, clock());
+    reads_.emplace(*client_, *calls_, *pulls_, clock(),
+                   options.logger != nullptr ? *options.logger : *default_logger_);
     sweeper_.emplace(*client_, *calls_, clock());
     return absl::OkStatus();
   }
@@ -93,11 +96,14 @@ class Store final : public DurableStore {
               StatusDone done) override {
     using enum Settlement::Kind;
     const CallPtr first = NewCall(queue, timeout, done);
-    Status valid = FirstError({durable::CheckQueue(queue), durable::CheckSettlement(how)});
-    if (!ParseAckSubject(job.lease)) {
-      valid = absl::InvalidArgumentError("the job does not come from Take()");
+    const Status valid = FirstError({durable::CheckQueue(queue), durable::CheckSettlement(how)});
+    const std::optional<JobLease> lease = ParseLease(job.lease);
+    if (!lease) {
+      Start(first, absl::InvalidArgumentError("the job does not come from Take()"));
+      return;
     }
-    Request verdict{.subject = job.lease, .payload = "+ACK", .writes = true};
+    const bool small = how.kind != kExtend && job.record.bytes.size() <= kRereadBytesMax;
+    Request verdict{.subject = lease->subject, .payload = "+ACK", .writes = true};
     std::optional<Request> burial;
     if (how.kind == kDead || (how.kind == kRetry && job.tries >= queue.tries_max)) {
       first->needs.push_back(layout_.DeadLetters(queue));
@@ -114,7 +120,13 @@ class Store final : public DurableStore {
     }
     // The dead letter is stored before the job is removed, so a crash between them loses nothing.
     first->attempt = [=, this](const CallPtr& call) {
-      const auto settle = [=, this](const Answer&) { Last(call, verdict, done, Succeeded); };
+      const auto settle = [=, this](const Answer&) {
+        IsQueued(call, *lease, small, [=, this](bool queued) {
+          if (queued) return Last(call, verdict, done, Succeeded);
+          calls_->Finish(call);
+          done(absl::OkStatus());
+        });
+      };
       burial.has_value() ? calls_->Ask(call, *burial, settle) : settle({});
     };
     Start(first, valid);
@@ -124,8 +136,8 @@ class Store final : public DurableStore {
     const CallPtr first = NewCall(queue, timeout, done);
     first->needs.push_back(layout_.DeadLetters(queue));
     first->attempt = [=, this](const CallPtr& call) {
-      calls_->Ask(call, Info(call->needs[0]), [=, this](const Answer& jobs) {
-        Last(call, Info(call->needs[1]), done, [count = jobs.messages](const Answer& dead) {
+      calls_->Ask(call, StreamInfo(call->needs[0]), [=, this](const Answer& jobs) {
+        Last(call, StreamInfo(call->needs[1]), done, [count = jobs.messages](const Answer& dead) {
           return QueueDepth{.jobs = count, .dead_letters = dead.messages};
         });
       });
@@ -154,13 +166,14 @@ class Store final : public DurableStore {
       const Request removal{.subject = "$JS.API.STREAM.MSG.DELETE." + stream,
                             .payload = absl::StrCat(R"({"no_erase":true,"seq":)", sequence, "}"),
                             .writes = true};
-      calls_->Ask(call,
-                  Get(call->needs[1], absl::StrCat(R"("seq":)", sequence ? sequence : UINT64_MAX)),
-                  [=, this](const Answer& found) {
-                    if (found.error.ok()) return Last(call, removal, done, Succeeded);
-                    calls_->Finish(call);
-                    done(absl::OkStatus());
-                  });
+      calls_->Ask(
+          call,
+          GetMessage(call->needs[1], absl::StrCat(R"("seq":)", sequence ? sequence : UINT64_MAX)),
+          [=, this](const Answer& found) {
+            if (found.error.ok()) return Last(call, removal, done, Succeeded);
+            calls_->Finish(call);
+            done(absl::OkStatus());
+          });
     };
     Start(first, durable::CheckQueue(queue));
   }
@@ -179,24 +192,7 @@ class Store final : public DurableStore {
     query.from = std::max<uint64_t>(query.from, 1);
     const CallPtr first = NewCall(log, timeout, done);
     const Time wait_end = AddWait(*first, query.wait);
-    first->give_up = [done, from = query.from] { done(LogBatch{.records = {}, .next = from}); };
-    first->attempt = [=, this](const CallPtr& call) {
-      const auto pull = [=, this](const PullerPtr& puller) {
-        pulls_->Pull(call, puller, query.count, wait_end - clock().Now(), [=, this](Records got) {
-          Complete(call, puller, query, std::move(got), done);
-        });
-      };
-      const std::string& stream = call->needs[0].name;
-      if (PullerPtr kept = pulls_->Reuse(call, ReaderKey(*call, query, query.from))) {
-        return pull(kept);
-      }
-      calls_->Ask(
-          call,
-          {"$JS.API.CONSUMER.CREATE." + stream, ReaderRequest(stream, query.pattern, query.from)},
-          [=, this](const Answer& created) {
-            pull(pulls_->Open(call, stream + "." + Token(created.consumer), /*is_reader=*/true));
-          });
-    };
+    reads_->Prepare(*first, query, wait_end, std::move(done));
     return Start(first, FirstError({durable::CheckLog(log), ValidateTopicPattern(query.pattern),
                                     durable::CheckCount(query.count)}));
   }
@@ -204,19 +200,10 @@ class Store final : public DurableStore {
   void Seek(const LogSpec& log, WallTime time, Duration timeout, Done<uint64_t> done) override {
     const CallPtr first = NewCall(log, timeout, done);
     first->attempt = [=, this](const CallPtr& call) {
-      if (time == WallTime::max() || time <= WallTime()) {
-        return Last(call, Info(call->needs[0]), done, [time](const Answer& info) {
-          const bool end = time == WallTime::max() || info.messages == 0;
-          return end ? info.last_sequence + 1 : info.first_sequence;
-        });
-      }
-      const std::string stream = call->needs[0].name;
-      Last(call, {"$JS.API.CONSUMER.CREATE." + stream, SeekRequest(stream, time)}, done,
-           [=, this](const Answer& made) {
-             client_->Publish("$JS.API.CONSUMER.DELETE." + stream + "." + Token(made.consumer), "",
-                              "");
-             return made.delivered_sequence + 1;
-           });
+      reads_->Seek(call, time, [=, this](uint64_t sequence) {
+        calls_->Finish(call);
+        done(sequence);
+      });
     };
     Start(first, durable::CheckLog(log));
   }
@@ -236,7 +223,7 @@ class Store final : public DurableStore {
                     Done<uint64_t> done) override {
     const CallPtr first = NewCall(log, timeout, done);
     first->needs = {layout_.Positions(log)};
-    const Request read = Get(
+    const Request read = GetMessage(
         first->needs[0],
         absl::StrCat(R"("last_by_subj":")", first->needs[0].name, ".", Token(subscriber), "\""));
     first->attempt = [=, this](const CallPtr& call) {
@@ -271,21 +258,9 @@ class Store final : public DurableStore {
  private:
   static Status Succeeded(const Answer&) { return absl::OkStatus(); }
 
-  static Request Info(const Resource& stream) { return {"$JS.API.STREAM.INFO." + stream.name}; }
-
-  static Request Get(const Resource& stream, const std::string& fields) {
-    return {.subject = "$JS.API.STREAM.MSG.GET." + stream.name,
-            .payload = "{" + fields + "}",
-            .expected = {kNoMessageFound}};
-  }
-
   static Status CheckSubscriber(const LogSpec& log, const std::string& subscriber) {
     return FirstError(
         {durable::CheckLog(log), durable::CheckName("name of the subscriber", subscriber)});
-  }
-
-  static std::string ReaderKey(const Call& call, const LogQuery& query, uint64_t next) {
-    return absl::StrCat(call.needs[0].name, " ", next, " ", query.pattern);
   }
 
   CallPtr NewCall(Resource stream, Duration timeout, StatusDone fail) {
@@ -357,6 +332,26 @@ class Store final : public DurableStore {
     };
   }
 
+  // Passes false to `then` if the job has left its stream. A verdict names only a sequence, which a
+  // server that has lost the job gives to another one. The two differ in their time. A large job is
+  // not read again if the stream is older than it.
+  void IsQueued(const CallPtr& call, const JobLease& lease, bool small,
+                const std::function<void(bool)>& then) {
+    if (lease.taken > std::max(calls_->connection_changed(), clock().Now() - kLeaseTrustTime)) {
+      return then(true);
+    }
+    const auto reread = [=, this, job = lease.job] {
+      calls_->Ask(call, GetMessage(call->needs[0], absl::StrCat(R"("seq":)", job.sequence)),
+                  [=](const Answer& found) {
+                    then(found.error.ok() && found.message.stored_at == job.stored_at);
+                  });
+    };
+    if (small) return reread();
+    calls_->Ask(call, StreamInfo(call->needs[0]), [=, job = lease.job](const Answer& info) {
+      info.created <= job.stored_at ? then(true) : reread();
+    });
+  }
+
   // Takes the jobs without tries out of `jobs`. If one cannot be buried, it comes again.
   void BuryExhausted(const QueueSpec& queue, Records& jobs) {
     const auto exhausted = [&](const StoredRecord& job) { return job.tries > queue.tries_max; };
@@ -376,7 +371,7 @@ class Store final : public DurableStore {
     const Resource& stream = call->needs[1];
     const std::string next = absl::StrCat(R"("seq":)", std::max<uint64_t>(from, 1),
                                           R"(,"next_by_subj":")", stream.name, R"(.job")");
-    calls_->Ask(call, Get(stream, next), [=, this](const Answer& found) {
+    calls_->Ask(call, GetMessage(stream, next), [=, this](const Answer& found) {
       if (found.error.ok()) letters->push_back(found.message);
       if (found.error.ok() && letters->size() < count) {
         return ReadFrom(call, found.message.sequence + 1, count, letters, done);
@@ -386,38 +381,9 @@ class Store final : public DurableStore {
     });
   }
 
-  // Ends a Read(). A reader that has got nothing asks how far its consumer has skipped. Where there
-  // is a gap, the stream says whether its limits have caused that.
-  void Complete(const CallPtr& call, const PullerPtr& puller, const LogQuery& query, Records got,
-                const Done<LogBatch>& done) {
-    const auto batch = std::make_shared<LogBatch>();
-    batch->next = got.empty() ? query.from : std::max(query.from, got.back().sequence + 1);
-    // A consumer that is asked to start beyond the end starts at the end.
-    std::erase_if(got, [&](const StoredRecord& stored) { return stored.sequence < query.from; });
-    batch->records = std::move(got);
-    const auto finish = [=, this](uint64_t expired) {
-      batch->expired = expired;
-      pulls_->Keep(call, puller, ReaderKey(*call, query, batch->next));
-      calls_->Finish(call);
-      done(std::move(*batch));
-    };
-    const auto check_gap = [=, this](uint64_t gap_end) {
-      if (gap_end <= query.from) return finish(0);
-      calls_->Ask(call, Info(call->needs[0]), [=](const Answer& info) {
-        finish(std::clamp(info.first_sequence, query.from, gap_end) - query.from);
-      });
-    };
-    if (!batch->records.empty()) return check_gap(batch->records.front().sequence);
-    calls_->Ask(call, {"$JS.API.CONSUMER.INFO." + puller->consumer}, [=, this](const Answer& info) {
-      if (info.deliveries != puller->deliveries) {
-        return calls_->Failed(call, absl::UnavailableError("a record was lost on its way"));
-      }
-      batch->next = std::max(batch->next, info.delivered_sequence + 1);
-      check_gap(batch->next);
-    });
-  }
-
   const Layout layout_;
+  const std::unique_ptr<Logger> default_logger_ =
+      StderrLogger("nats", LogLevel::kWarn, LogFormat::kText, SystemClock());
   // A token has no colon, so these ids differ from those of users.
   const std::string id_prefix_ =
       absl::StrCat(absl::Hex(SystemRandom().Next()), absl::Hex(SystemRandom().Next()), ":");
@@ -427,6 +393,7 @@ class Store final : public DurableStore {
   cluster::NatsClient* client_ = nullptr;  // the loop still uses it while its destructor runs
   std::optional<Calls> calls_;
   std::optional<Pulls> pulls_;
+  std::optional<Reads> reads_;
   std::optional<Sweeper> sweeper_;
 };
 

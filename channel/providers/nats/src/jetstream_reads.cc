@@ -1,0 +1,150 @@
+#include "jetstream_reads.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <absl/strings/str_cat.h>
+
+#include "jetstream_limits.h"
+
+namespace quern::jetstream {
+
+std::string Reads::Key(const Read& read, uint64_t next) {
+  return absl::StrCat(read.stream, " ", next, " ", read.query.pattern);
+}
+
+void Reads::Prepare(Call& call, LogQuery query, Time wait_end, DurableStore::Done<LogBatch> done) {
+  const auto read =
+      std::make_shared<Read>(Read{call.needs[0].name, std::move(query), wait_end, std::move(done)});
+  call.attempt = [this, read](const CallPtr& started) { Attempt(started, read); };
+  call.give_up = [this, read] {
+    KeepBookmark(*read, read->query.from);
+    read->done(LogBatch{.records = {}, .next = read->query.from});
+  };
+  call.fail = [this, read, fail = std::move(call.fail)](const Status& why) {
+    KeepBookmark(*read, read->query.from);
+    fail(why);
+  };
+}
+
+void Reads::Seek(const CallPtr& call, WallTime time, std::function<void(uint64_t)> then) {
+  if (time == WallTime::max() || time <= WallTime()) {
+    return calls_.Ask(call, StreamInfo(call->needs[0]), [=](const Answer& info) {
+      const bool end = time == WallTime::max() || info.messages == 0;
+      then(end ? info.last_sequence + 1 : info.first_sequence);
+    });
+  }
+  const std::string stream = call->needs[0].name;
+  calls_.Ask(call, {"$JS.API.CONSUMER.CREATE." + stream, SeekRequest(stream, time)},
+             [=, this](const Answer& made) {
+               client_.Publish("$JS.API.CONSUMER.DELETE." + stream + "." + Token(made.consumer), "",
+                               "");
+               then(made.delivered_sequence + 1);
+             });
+}
+
+void Reads::Attempt(const CallPtr& call, const ReadPtr& read) {
+  const std::string key = Key(*read, read->query.from);
+  if (const auto kept = bookmarks_.find(key); !read->bookmark && kept != bookmarks_.end()) {
+    read->bookmark = bookmarks_.extract(kept).mapped();
+  }
+  if (!read->bookmark) {
+    return calls_.Ask(call, StreamInfo(call->needs[0]), [=, this](const Answer& info) {
+      read->bookmark = Bookmark{info.last_sequence, info.last_stored_at};
+      OpenConsumer(call, read);
+    });
+  }
+  if (const PullerPtr kept = pulls_.Reuse(call, key)) return Pull(call, read, kept);
+  CheckBookmark(call, read);
+}
+
+// If the record is gone, the log's limits may have removed it. All younger records then have higher
+// sequences.
+void Reads::CheckBookmark(const CallPtr& call, const ReadPtr& read) {
+  const Bookmark mark = *read->bookmark;
+  if (mark.sequence == 0) return OpenConsumer(call, read);
+  const Request get = GetMessage(call->needs[0], absl::StrCat(R"("seq":)", mark.sequence));
+  calls_.Ask(call, get, [=, this](const Answer& found) {
+    if (found.error.ok() && found.message.stored_at == mark.stored_at) {
+      return OpenConsumer(call, read);
+    }
+    const WallTime after = std::min(mark.stored_at, WallTime::max() - Duration(1)) + Duration(1);
+    Seek(call, after, [=, this](uint64_t younger) {
+      if (younger <= mark.sequence && younger < read->query.from)
+        return Rewind(call, read, younger);
+      OpenConsumer(call, read);
+    });
+  });
+}
+
+void Reads::Rewind(const CallPtr& call, const ReadPtr& read, uint64_t next) {
+  logger_.Log(LogLevel::kError,
+              "a durable log has lost records: a reader continues with the new ones",
+              {{"stream", read->stream}, {"position", read->query.from}, {"next", next}});
+  calls_.Finish(call);
+  read->done(LogBatch{.records = {}, .next = next});
+}
+
+void Reads::OpenConsumer(const CallPtr& call, const ReadPtr& read) {
+  const Request create{"$JS.API.CONSUMER.CREATE." + read->stream,
+                       ReaderRequest(read->stream, read->query.pattern, read->query.from)};
+  calls_.Ask(call, create, [=, this](const Answer& created) {
+    const std::string consumer = read->stream + "." + Token(created.consumer);
+    Pull(call, read, pulls_.Open(call, consumer, /*is_reader=*/true));
+  });
+}
+
+void Reads::Pull(const CallPtr& call, const ReadPtr& read, const PullerPtr& puller) {
+  pulls_.Pull(
+      call, puller, read->query.count, read->wait_end - clock_.Now(),
+      [=, this](std::vector<StoredRecord> got) { Complete(call, read, puller, std::move(got)); });
+}
+
+// A reader that has got nothing asks how far its consumer has skipped. Where there is a gap, the
+// stream says whether its limits have caused that.
+void Reads::Complete(const CallPtr& call, const ReadPtr& read, const PullerPtr& puller,
+                     std::vector<StoredRecord> got) {
+  const uint64_t from = read->query.from;
+  const auto batch = std::make_shared<LogBatch>();
+  batch->next = got.empty() ? from : std::max(from, got.back().sequence + 1);
+  // A consumer that is asked to start beyond the end starts at the end.
+  std::erase_if(got, [&](const StoredRecord& stored) { return stored.sequence < from; });
+  batch->records = std::move(got);
+  const auto finish = [=, this] {
+    if (!batch->records.empty()) {
+      read->bookmark = Bookmark{batch->records.back().sequence, batch->records.back().stored_at};
+    }
+    KeepBookmark(*read, batch->next);
+    pulls_.Keep(call, puller, Key(*read, batch->next));
+    calls_.Finish(call);
+    read->done(std::move(*batch));
+  };
+  const auto check_gap = [=, this](uint64_t gap_end) {
+    if (gap_end <= from) return finish();
+    calls_.Ask(call, StreamInfo(call->needs[0]), [=](const Answer& info) {
+      batch->expired = std::clamp(info.first_sequence, from, gap_end) - from;
+      read->bookmark = Bookmark{info.last_sequence, info.last_stored_at};
+      finish();
+    });
+  };
+  if (!batch->records.empty()) return check_gap(batch->records.front().sequence);
+  calls_.Ask(call, {"$JS.API.CONSUMER.INFO." + puller->consumer}, [=, this](const Answer& info) {
+    if (info.deliveries != puller->deliveries) {
+      return calls_.Failed(call, absl::UnavailableError("a record was lost on its way"));
+    }
+    batch->next = std::max(batch->next, info.delivered_sequence + 1);
+    check_gap(batch->next);
+  });
+}
+
+// A reader that has ended leaves its bookmark behind, so the oldest one makes room.
+void Reads::KeepBookmark(const Read& read, uint64_t next) {
+  if (!read.bookmark) return;
+  if (bookmarks_.size() >= kBookmarksMax) {
+    const auto age = [](const auto& entry) { return entry.second.kept_since; };
+    bookmarks_.erase(std::ranges::min_element(bookmarks_, {}, age));
+  }
+  bookmarks_.emplace(Key(read, next), *read.bookmark)->second.kept_since = clock_.Now();
+}
+
+}  // namespace quern::jetstream
