@@ -13,7 +13,9 @@ namespace {
 constexpr Duration kLeftOut = std::chrono::seconds(5);
 
 bool IsAboutAnotherDatacenter(const Status& status) {
-  return ReasonOf(status) == Reason::kDcUnreachable || ReasonOf(status) == Reason::kDcDraining;
+  const Reason reason = ReasonOf(status);
+  return reason == Reason::kDcUnreachable || reason == Reason::kDcStale ||
+         reason == Reason::kDcDraining;
 }
 
 }  // namespace
