@@ -2,7 +2,7 @@
 set(tls_srcs)
 set(tls_deps)
 if(QUERN_BUILD_TLS)
-  set(tls_srcs nats_login_test.cc nats_members_test.cc nats_security_test.cc security_files_test.cc)
+  set(tls_srcs nats_login_test.cc nats_members_test.cc nats_security_test.cc openssl_exit_test.cc security_files_test.cc)
   set(tls_deps OpenSSL::Crypto OpenSSL::SSL)
 endif()
 quern_cc_test(

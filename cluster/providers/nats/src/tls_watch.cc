@@ -1,12 +1,19 @@
 #include "tls_watch.h"
 
 #include <openssl/bio.h>
+#include <openssl/crypto.h>
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 
 namespace quern::cluster {
 namespace {
+
+// libnats detaches its threads, so one may end while the process exits. If it has used OpenSSL, its
+// clean-up then races with the one that OpenSSL registers with atexit(), and crashes. The option has
+// an effect only before OpenSSL's first use (OPENSSL_init_crypto(3)), so it is set before main().
+[[maybe_unused]] const int kOpenSslOutlivesExit =
+    OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
 
 thread_local TlsWatch* watching = nullptr;
 

@@ -1,6 +1,9 @@
 #include "quern/gossip/nats_discovery.h"
 
 #include <nats/nats.h>
+#ifdef QUERN_WITH_OPENSSL
+#include <openssl/crypto.h>
+#endif
 
 #include <algorithm>
 #include <system_error>
@@ -16,6 +19,12 @@
 
 namespace quern::gossip {
 namespace {
+
+#ifdef QUERN_WITH_OPENSSL
+// A detached thread of libnats that ends during exit() must not find OpenSSL cleaned up.
+[[maybe_unused]] const int kOpenSslOutlivesExit =
+    OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
+#endif
 
 using Seeds = std::vector<std::string>;
 
