@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include "quern/runtime/internal/foreign_epoch.h"
+
 namespace quern::internal {
 namespace {
 
@@ -20,6 +22,21 @@ TEST(EpochGuardTest, MessagesOfASupersededActivationAreRefused) {
   EXPECT_EQ(late.code(), absl::StatusCode::kAborted);
   EXPECT_EQ(ReasonOf(late), Reason::kStaleEpoch);
   EXPECT_EQ(late.message(), "message from cart/42 at epoch 0.1.1.6: superseded by epoch 0.1.1.7");
+}
+
+TEST(EpochGuardTest, EachDatacenterSupersedesOnlyItsOwnGrain) {
+  EpochGuard guard;
+  const auto from = [&guard](const char* datacenter, uint64_t counter) {
+    SenderStamp stamp = Stamp("42", counter);
+    MarkForeign(ForeignMark("here", datacenter), &stamp.epoch);
+    return guard.Check(stamp);
+  };
+
+  EXPECT_EQ(from("east", 9), Status());
+  EXPECT_EQ(from("west", 7), Status());
+  EXPECT_EQ(from("here", 5), Status());
+  EXPECT_EQ(from("west", 6).message(),
+            "message from cart/42 at epoch 0.1.1.6: superseded by epoch 0.1.1.7");
 }
 
 TEST(EpochGuardTest, TheHighestEpochIsAcceptedRepeatedly) {

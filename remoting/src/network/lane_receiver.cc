@@ -3,6 +3,7 @@
 #include <optional>
 #include <utility>
 
+#include "quern/runtime/internal/foreign_epoch.h"
 #include "quern/runtime/internal/wake_batch.h"
 
 namespace quern::remoting {
@@ -16,6 +17,8 @@ LaneReceiver::LaneReceiver(NetworkContext& env, Connection& connection, uint64_t
     : env_(env),
       connection_(connection),
       has_credits_((connection.peer().features & kFeatureCredits) != 0),
+      foreign_mark_(quern::internal::ForeignMark(env.local.identity.datacenter,
+                                                 connection.peer().identity.datacenter)),
       window_(
           env.budget,
           {.window_bytes = window_bytes,
@@ -49,6 +52,7 @@ void LaneReceiver::OnUser(const Arrival& arrival, UserMessage& message, const St
       return Refuse(TooManyRequests(), std::move(replier));
   }
   if (!refusal.ok()) return Refuse(refusal, std::move(replier));
+  quern::internal::MarkForeign(foreign_mark_, &message.sender.epoch);
   std::weak_ptr<RemoteAsker> asker;
   message.asker = &asker;
   env_.handler->OnBorrowedMessage(connection_.peer().identity, message, std::move(credit),
@@ -66,6 +70,7 @@ void LaneReceiver::Refuse(const Status& why, Replier replier) {
 
 void LaneReceiver::OnReply(const Arrival& arrival, UserReply& reply) {
   if (arrival.transfer != 0 && !TakeBody(arrival.transfer, &reply.body)) return;
+  quern::internal::MarkForeign(foreign_mark_, &reply.sender.epoch);
   env_.requests.OnReply(connection_.generation(), arrival.request_id, reply);
 }
 

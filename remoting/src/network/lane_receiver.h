@@ -46,6 +46,7 @@ class LaneReceiver {
   NetworkContext& env_;
   Connection& connection_;
   const bool has_credits_;
+  const uint64_t foreign_mark_;  // foreign_epoch.h
   ReceiveWindow window_;
   ChunkAssembler bodies_;
   uint32_t asks_open_ = 0;

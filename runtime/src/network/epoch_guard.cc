@@ -2,8 +2,25 @@
 
 #include <algorithm>
 #include <iterator>
+#include <string>
+
+#include "quern/runtime/internal/foreign_epoch.h"
 
 namespace quern::internal {
+namespace {
+
+// Returns an id for the grain of that datacenter. No kind has an '@'.
+GrainId WithMark(GrainId id, uint64_t mark) {
+  id.kind += "@" + std::to_string(mark);
+  return id;
+}
+
+std::string AsIssued(Epoch epoch) {
+  if (IsForeign(epoch)) epoch.home_term = 0;
+  return epoch.ToString();
+}
+
+}  // namespace
 
 EpochGuard::EpochGuard(size_t grains_max)
     : shard_grains_max_(std::max<size_t>(1, grains_max / kShards)) {}
@@ -37,11 +54,13 @@ bool EpochGuard::Raise(const GrainId& id, const Epoch& epoch) {
 
 Status EpochGuard::Check(const SenderStamp& from) {
   if (from.grain.kind.empty() || from.epoch.IsZero()) return absl::OkStatus();
-  const Epoch highest = RaiseTo(from.grain, from.epoch);
+  const Epoch highest = IsForeign(from.epoch)
+                            ? RaiseTo(WithMark(from.grain, from.epoch.home_term), from.epoch)
+                            : RaiseTo(from.grain, from.epoch);
   if (highest == from.epoch) return absl::OkStatus();
   return WithReason(
       absl::AbortedError("message from " + from.grain.ToString() + " at epoch " +
-                         from.epoch.ToString() + ": superseded by epoch " + highest.ToString()),
+                         AsIssued(from.epoch) + ": superseded by epoch " + AsIssued(highest)),
       Reason::kStaleEpoch);
 }
 

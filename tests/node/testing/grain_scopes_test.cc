@@ -26,6 +26,17 @@ struct Visits : Grain<VisitsApi> {
   State<int64_t> total{this};
 };
 
+// Exists in each datacenter, and adds a visit to a grain of another kind.
+struct DoorApi : Protocol<int64_t(std::string)> {
+  static constexpr std::string_view kKind = "door";
+};
+
+struct Door : Grain<DoorApi> {
+  StatusOr<int64_t> On(const std::string& key, Context& context) {
+    return context.Grain<VisitsApi>(key).Ask(int64_t{1});
+  }
+};
+
 class GrainScopesTest : public ::testing::Test {
  protected:
   // The rule gives the keys that begin with "eu" to that datacenter. "edge" hosts nothing.
@@ -39,7 +50,8 @@ class GrainScopesTest : public ::testing::Test {
               node.log = LogLevel::kOff;
               node.home = [](const GrainId& id) { return id.key.starts_with("eu") ? "eu" : ""; };
               if (node.datacenter == "edge") return;
-              node.kinds = {KindOf<Visits>({.placement = {.scope = scope_}})};
+              node.kinds = {KindOf<Visits>({.placement = {.scope = scope_}}),
+                            KindOf<Door>({.placement = {.scope = GrainScope::kDatacenter}})};
             },
         .datacenters = {"eu", "us", "edge"}});
   }
@@ -94,6 +106,20 @@ TEST_F(GrainScopesTest, EachDatacenterHasItsOwnGrainOfALocalKindWhateverTheRuleS
   EXPECT_THAT(Visit("eu", "eu-ann"), IsOkAndHolds(1));
   EXPECT_THAT(Visit("us", "eu-ann"), IsOkAndHolds(1));
   EXPECT_TRUE(absl::IsNotFound(Visit("edge", "eu-ann").status()));
+}
+
+TEST_F(GrainScopesTest, GrainsWithOneKeyInTwoDatacentersDoNotSupersedeEachOther) {
+  Start(GrainScope::kGlobal);
+  const auto enter = [this](std::string_view datacenter, const std::string& door) {
+    System& system = cluster_->system(cluster_->NodesIn(datacenter).back());
+    return system.Grain<DoorApi>(door).Ask(std::string("eu-hall"), 3s).status();
+  };
+  // The directory of "us" is ahead, so its doors get the higher epochs.
+  for (int i = 0; i < 20; ++i) ASSERT_EQ(enter("us", "side-" + std::to_string(i)), Status());
+
+  for (const char* door : {"a", "b", "c", "d", "e", "f"}) {
+    for (const char* datacenter : {"eu", "us", "eu"}) EXPECT_EQ(enter(datacenter, door), Status());
+  }
 }
 
 TEST_F(GrainScopesTest, ADatacenterWithoutTheKindClaimsForTheNearestOneThatHostsIt) {
