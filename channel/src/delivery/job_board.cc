@@ -2,14 +2,22 @@
 
 #include <algorithm>
 
+#include <absl/strings/match.h>
+
 #include "delivery/retry.h"
 #include "quern/runtime/check.h"
 
 namespace quern::delivery {
 namespace {
 
+// The refusal of another node begins with its name. The bare error of the codec is about the result
+// of a job that has run.
+bool WorkerIsTooOld(const Status& answer) {
+  return channel::NeedsNewerProgram(answer) && !absl::StartsWith(answer.message(), "malformed ");
+}
+
 bool HasNotRun(const Status& answer) {
-  return absl::IsUnavailable(answer) || absl::IsResourceExhausted(answer);
+  return absl::IsUnavailable(answer) || absl::IsResourceExhausted(answer) || WorkerIsTooOld(answer);
 }
 
 // Other errors are the verdict of a worker that works.

@@ -7,11 +7,14 @@
 #include <cstdint>
 #include <string>
 
+#include "local/passing_errors.h"
 #include "quern/channel/delivery/limits.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
 
 namespace quern::delivery {
+
+using channel::MayPass;
 
 // Returns the pause after `failures` failures in a row: an exponential backoff. `jitter` takes up to
 // a quarter off, so that the senders of one receiver do not return together.
@@ -20,12 +23,6 @@ inline Duration PauseAfter(uint64_t failures, uint64_t jitter) {
   const int64_t factor = int64_t{1} << std::min<uint64_t>(failures - 1, 30);
   const Duration pause = std::min(SaturatingMultiply(kResendPauseMin, factor), kResendPauseMax);
   return pause - pause * static_cast<int64_t>(jitter % 256) / 1024;
-}
-
-// Returns true for an error that says nothing about the message, and may pass.
-inline bool MayPass(const Status& error) {
-  return absl::IsUnavailable(error) || absl::IsDeadlineExceeded(error) ||
-         absl::IsResourceExhausted(error) || absl::IsAborted(error) || absl::IsCancelled(error);
 }
 
 // Returns `error` with `what` in front of its message.

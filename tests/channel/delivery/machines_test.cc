@@ -5,6 +5,7 @@
 #include <chrono>
 #include <map>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include <absl/strings/escaping.h>
@@ -12,6 +13,7 @@
 #include <gtest/gtest.h>
 
 #include "delivery/job_board.h"
+#include "delivery/retry.h"
 #include "delivery/send_window.h"
 #include "delivery/stored_window.h"
 #include "quern/channel/delivery/marks.h"
@@ -272,6 +274,24 @@ TEST_F(SendWindowTest, AConsumerThatFailsOnEverythingCostsNoMessage) {
   EXPECT_EQ(window_.stats().confirmed, 3);
 }
 
+TEST_F(SendWindowTest, AMessageThatOnlyANewerConsumerCanReadWaitsForIt) {
+  using Old = std::variant<int8_t>;
+  using New = std::variant<int64_t, std::string>;
+  for (const New& message : {New("refund"), New(1000)}) {
+    std::string bytes;
+    Codec<New>::Encode(message, &bytes);
+    window_.Release(window_.Push(bytes));
+
+    for (int i = 0; i < 10; ++i) {
+      Round([](const Parcel& parcel) { return Marks().Apply(Batch<Old>{parcel}, [](Old) {}); });
+      ASSERT_FALSE(outcome_.given_up.has_value());
+    }
+    Round([](const Parcel& parcel) { return Marks().Apply(Batch<New>{parcel}, [](auto) {}); });
+  }
+
+  EXPECT_EQ(window_.stats().confirmed, 2);
+}
+
 TEST_F(SendWindowTest, AnEmptyConfirmationIsAFailureThatNamesTheFix) {
   Fill(1);
 
@@ -322,6 +342,24 @@ TEST(JobBoardTest, AFailedJobWaitsForAWorkerOnWhichItHasNotFailed) {
   board.OnAnswer(2, absl::OkStatus(), kStart);
 
   EXPECT_EQ(Assign(board), "1>2");
+}
+
+TEST(JobBoardTest, AJobThatOnlyANewerWorkerCanReadUsesNoTry) {
+  std::string bytes;
+  Codec<std::variant<int, std::string>>::Encode("refund", &bytes);
+  std::variant<int> old;
+  const Status unreadable = Codec<std::variant<int>>::Decode(bytes, &old);
+  JobBoard board(1);
+  board.SetWorker(1, 1);
+  board.AddJob();
+  EXPECT_EQ(Assign(board), "1>1");
+
+  EXPECT_FALSE(board.OnAnswer(1, Prefixed("node-1", unreadable), kStart));
+
+  EXPECT_EQ(Assign(board), "");  // the worker pauses
+  board.SetWorker(2, 1);
+  EXPECT_EQ(Assign(board), "1>2");
+  EXPECT_TRUE(board.OnAnswer(1, unreadable, kStart));  // the pool cannot read the result
 }
 
 TEST(JobBoardTest, AJobThatNeverRunsUsesNoTryAndHoldsUpNoOther) {
