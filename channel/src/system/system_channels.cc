@@ -48,6 +48,17 @@ SystemChannels::SystemChannels(System& system)
                     }}),
       system_(system) {}
 
+void SystemChannels::SetDurableStore(const std::shared_ptr<DurableStore>& store) {
+  Channels::SetDurableStore(store);
+  const absl::MutexLock lock(&store_mutex_);
+  store_ = store;
+}
+
+std::shared_ptr<DurableStore> SystemChannels::durable_store() const {
+  const absl::MutexLock lock(&store_mutex_);
+  return store_.lock();
+}
+
 void SystemChannels::FinishFeeds() { system_.Service<channel::FeedGate>().Close(); }
 
 void SystemChannels::AddMetrics(MetricsSnapshot& snapshot) const {

@@ -7,7 +7,11 @@
 #ifndef QUERN_CHANNEL_SYSTEM_CHANNELS_H_
 #define QUERN_CHANNEL_SYSTEM_CHANNELS_H_
 
+#include <memory>
 #include <string>
+
+#include <absl/base/thread_annotations.h>
+#include <absl/synchronization/mutex.h>
 
 #include "quern/channel/hub.h"
 #include "quern/runtime/system_service.h"
@@ -21,6 +25,11 @@ class SystemChannels final : public SystemService, public Channels {
   // For System::Service().
   explicit SystemChannels(System& system);
 
+  // Calls Channels::SetDurableStore(), and remembers the store.
+  void SetDurableStore(const std::shared_ptr<DurableStore>& store);
+  // Returns that store, for a DurableQueue<T>; null if there is none. A ClusterNode sets its own.
+  std::shared_ptr<DurableStore> durable_store() const;
+
   // Lets actors finish the values of their Feeds (feed.h). The stop of the System does that itself; a
   // shutdown hook calls it if it must happen earlier. Idempotent. Blocks the thread.
   void FinishFeeds();
@@ -31,6 +40,9 @@ class SystemChannels final : public SystemService, public Channels {
 
  private:
   System& system_;
+  mutable absl::Mutex store_mutex_;
+  std::weak_ptr<DurableStore> store_
+      ABSL_GUARDED_BY(store_mutex_);  // the hub owns it, until it stops
 };
 
 }  // namespace quern
