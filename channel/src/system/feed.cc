@@ -44,8 +44,9 @@ namespace {
 class FeedLoop {
  public:
   FeedLoop(std::unique_ptr<Courier> courier, internal::CellPtr<internal::Cell> target,
-           std::shared_ptr<FeedState> state, FeedGate& gate)
+           std::shared_ptr<FeedState> state, FeedGate& gate, Redelivery redelivery)
       : courier_(std::move(courier)),
+        redelivery_(std::move(redelivery)),
         target_(std::move(target)),
         state_(std::move(state)),
         gate_(gate) {}
@@ -64,15 +65,45 @@ class FeedLoop {
         if (absl::IsOutOfRange(taken)) Complete();
         break;
       }
-      const bool goes_on =
-          courier_->handle().owes_confirmation() ? DeliverAndConfirm() : MayGoOn(Deliver());
-      if (!goes_on) break;
+      if (!Forward()) break;
     }
     End();
   }
 
  private:
-  // Returns false if the feed must end.
+  // Passes on the value that was taken. This and the next two return false if the feed must end.
+  bool Forward() {
+    if (redelivery_ != nullptr) return DeliverUntilSettled();
+    return courier_->handle().owes_confirmation() ? DeliverAndConfirm() : MayGoOn(Deliver());
+  }
+
+  // The source does not repeat a single value, so the feed does. It pauses outside the gate, so that
+  // a stop does not wait for it; the value then counts as unread.
+  bool DeliverUntilSettled() {
+    const ReceiveHandle& handle = courier_->handle();
+    const bool gated = handle.owes_confirmation();
+    for (uint64_t tries = 1; !gated || gate_.Enter(); ++tries) {
+      const Status status = DeliverOnce();
+      const bool ending =
+          state_->stopping.load(std::memory_order_seq_cst) || (gated && gate_.closed());
+      std::optional<Duration> pause;
+      if (!status.ok() && !ending) {
+        pause = redelivery_({status, courier_->sequence(), tries, courier_->CanRepeat()});
+      }
+      const bool settled = status.ok() || (!ending && !pause.has_value());
+      if (gated) {
+        gate_.Leave([&] {
+          if (settled) handle.Confirm(status);
+        });
+      }
+      if (ending || (gated && gate_.closed())) break;
+      if (settled) return true;
+      if (!Pause(*pause)) break;
+    }
+    handle.Disown();
+    return false;
+  }
+
   bool DeliverAndConfirm() {
     const ReceiveHandle& handle = courier_->handle();
     Status status;
@@ -85,12 +116,15 @@ class FeedLoop {
     return false;
   }
 
+  // A stop must not take the value out of a local mailbox, nor wait for another node.
+  Status DeliverOnce() {
+    return courier_->Deliver({.timeout = Duration::max(), .uninterruptible = !target_->is_proxy()});
+  }
+
   Status Deliver() {
-    // A stop must not take the value out of a local mailbox, nor wait for another node.
-    const AskOptions options{.timeout = Duration::max(), .uninterruptible = !target_->is_proxy()};
-    Status status = courier_->Deliver(options);
+    Status status = DeliverOnce();
     while (absl::IsResourceExhausted(status) && courier_->CanRepeat() && Pause()) {
-      status = courier_->Deliver(options);
+      status = DeliverOnce();
     }
     return status;
   }
@@ -100,9 +134,9 @@ class FeedLoop {
     return (!absl::IsUnavailable(delivered) && !absl::IsResourceExhausted(delivered)) || Pause();
   }
 
-  static bool Pause() {
+  static bool Pause(Duration pause = kFeedPause) {
     const WaitContext context;
-    return Parker(context).Park(context.DeadlineAfter(kFeedPause)) != WaitEnd::kCancelled;
+    return Parker(context).Park(context.DeadlineAfter(pause)) != WaitEnd::kCancelled;
   }
 
   void Complete() {
@@ -119,6 +153,7 @@ class FeedLoop {
   }
 
   std::unique_ptr<Courier> courier_;
+  const Redelivery redelivery_;  // may be null
   const internal::CellPtr<internal::Cell> target_;
   const std::shared_ptr<FeedState> state_;
   FeedGate& gate_;
@@ -162,7 +197,8 @@ class ChannelFeed : public Actor<FeedApi> {
 }  // namespace channel
 
 StatusOr<Feed> Feed::Start(std::unique_ptr<channel::Courier> courier,
-                           const internal::CellPtr<internal::Cell>& target) {
+                           const internal::CellPtr<internal::Cell>& target,
+                           channel::Redelivery redelivery) {
   if (!target) return absl::NotFoundError("receive into an actor: the Ref is empty");
   System* const system = internal::SystemOf(*target);
   if (system == nullptr) {
@@ -171,8 +207,8 @@ StatusOr<Feed> Feed::Start(std::unique_ptr<channel::Courier> courier,
   auto& gate = system->Service<channel::FeedGate>();
   gate.CloseWithTheSystem();
   auto state = std::make_shared<channel::FeedState>();
-  const auto actor = system->SpawnUnnamed<channel::ChannelFeed>(
-      std::make_shared<channel::FeedLoop>(std::move(courier), target, state, gate));
+  const auto actor = system->SpawnUnnamed<channel::ChannelFeed>(std::make_shared<channel::FeedLoop>(
+      std::move(courier), target, state, gate, std::move(redelivery)));
   if (!actor.ok()) return actor.status();
   state->actor = actor->cell();
   return Feed(std::move(state));

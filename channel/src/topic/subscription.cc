@@ -6,6 +6,7 @@
 
 #include "local/channel_core.h"
 #include "local/network_ends.h"
+#include "local/passing_errors.h"
 
 namespace quern::topic {
 
@@ -14,6 +15,8 @@ Subscription::Subscription(Setup setup, channel::ReceiveHandle* handle)
       interest_{setup.identity.name, type_.message.wire_name()},
       name_(std::move(setup.name)),
       when_full_(setup.options.when_full),
+      durable_(IsDurable(setup.options)),
+      logger_(setup.logger),
       totals_(std::move(setup.totals)),
       slots_(type_.message, 2) {
   const auto core = std::make_shared<channel::ChannelCore>(std::move(setup.identity), /*seed=*/0);
@@ -26,10 +29,14 @@ Subscription::Subscription(Setup setup, channel::ReceiveHandle* handle)
 
 bool Subscription::Deliver(const Publication& publication, uint64_t interruptions,
                            uint64_t ticket) {
-  void* const message = slots_.get();
-  if (publication.lost > 0 || !end_->core->identity().Decode(publication.value, message).ok()) {
-    Lose(std::max<uint64_t>(publication.lost, 1));
+  if (holding_) return true;
+  if (publication.lost > 0) {
+    Lose(publication.lost);
     return false;
+  }
+  void* const message = slots_.get();
+  if (const Status read = end_->core->identity().Decode(publication.value, message); !read.ok()) {
+    return HoldOrLose(publication, ticket, read);
   }
   if (TopicHeader* header = type_.header(message)) {
     header->topic = publication.topic;
@@ -37,7 +44,8 @@ bool Subscription::Deliver(const Publication& publication, uint64_t interruption
     header->sequence = publication.log_sequence;
     header->interruptions = interruptions;
   }
-  const channel::ValueTag tag{.ticket = ticket,
+  const channel::ValueTag tag{.origin = {.sequence = publication.log_sequence},
+                              .ticket = ticket,
                               .bytes = static_cast<uint32_t>(publication.value.size())};
   Put put = TryPut(tag);
   for (; put == Put::kFull && when_full_ == SlowSubscriber::kDropOldest; put = TryPut(tag))
@@ -57,13 +65,35 @@ bool Subscription::Deliver(const Publication& publication, uint64_t interruption
   return put == Put::kDone;
 }
 
+bool Subscription::HoldOrLose(const Publication& publication, uint64_t ticket, const Status& why) {
+  holding_ = ticket != 0 && channel::NeedsNewerProgram(why);
+  if (!holding_) Lose(1);
+  if (durable_) {
+    logger_.Log(holding_ ? LogLevel::kWarn : LogLevel::kError,
+                holding_ ? "a durable subscription waits for a newer program"
+                         : "a durable subscription loses a message",
+                {{"pattern", interest_.pattern},
+                 {"subscriber", name_},
+                 {"sequence", publication.log_sequence},
+                 {"why", why}});
+  }
+  return holding_;
+}
+
 void Subscription::Lose(uint64_t count) {
-  lost_ += count;
+  *lost_ += count;
   totals_->lost += count;
 }
 
+std::function<void()> Subscription::LossCounter() const {
+  return [lost = lost_, totals = totals_] {
+    ++*lost;
+    ++totals->lost;
+  };
+}
+
 Subscription::Put Subscription::TryPut(channel::ValueTag tag) {
-  if (TopicHeader* header = type_.header(slots_.get())) header->lost = lost_;
+  if (TopicHeader* header = type_.header(slots_.get())) header->lost = *lost_;
   channel::Locked locked(*end_->core);
   if (end_->handles == 0 || ended_) return Put::kClosed;
   if (end_->inbox.NetworkRoom() == 0) return Put::kFull;
@@ -93,7 +123,7 @@ TopicStats::Subscription Subscription::Stats() const {
                                  .name = name_,
                                  .capacity = end_->inbox.capacity(),
                                  .delivered = delivered_,
-                                 .lost = lost_};
+                                 .lost = *lost_};
   const channel::Locked locked(*end_->core);
   stats.queued = end_->inbox.size();
   return stats;

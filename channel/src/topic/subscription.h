@@ -8,6 +8,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -17,6 +18,7 @@
 #include "quern/channel/internal/handles.h"
 #include "quern/channel/internal/topic_type.h"
 #include "quern/channel/topic_stats.h"
+#include "quern/runtime/logger.h"
 #include "topic/interests.h"
 #include "topic/publication.h"
 
@@ -29,6 +31,10 @@ struct Totals {
   std::atomic<uint64_t> other_type{0};
 };
 
+inline bool IsDurable(const SubscriptionOptions& options) {
+  return options.replay.has_value() || !options.name.empty();
+}
+
 class Subscription {
  public:
   struct Setup {
@@ -37,6 +43,7 @@ class Subscription {
     const SubscriptionOptions& options;
     std::string name;  // for the stats
     std::shared_ptr<Totals> totals;
+    Logger& logger;  // used only by Deliver()
   };
 
   // Writes the subscriber's handle to `handle`.
@@ -50,9 +57,14 @@ class Subscription {
   channel::Inlet& inlet() { return *inlet_; }
 
   // Puts a message into the buffer, or applies the policy, or counts a notice. With SlowSubscriber::kBlock,
-  // a full buffer loses the message. Returns true if the message is in the buffer.
+  // a full buffer loses the message. Returns true if the message is in the buffer, or is held.
+  //
+  // A message with a ticket that only a newer program can decode is held, and so is each later one:
+  // its ticket is never confirmed, so the saved position stays in front of it.
   bool Deliver(const Publication& publication, uint64_t interruptions, uint64_t ticket = 0);
   void Lose(uint64_t count);
+  // Returns a thread-safe function that does Lose(1), and may outlive this object.
+  std::function<void()> LossCounter() const;
 
   // Closes the buffer for the subscriber, after the messages in it.
   void End(const CloseReason& reason);
@@ -63,6 +75,8 @@ class Subscription {
  private:
   enum class Put : uint8_t { kDone, kFull, kClosed };
 
+  // Holds or loses a message that does not decode. Returns true if it is held.
+  bool HoldOrLose(const Publication& publication, uint64_t ticket, const Status& why);
   Put TryPut(channel::ValueTag tag);
   void DropOldest();
 
@@ -70,12 +84,16 @@ class Subscription {
   const Interest interest_;
   const std::string name_;
   const SlowSubscriber when_full_;
+  const bool durable_;
+  Logger& logger_;
   const std::shared_ptr<Totals> totals_;  // a reader of the log may outlive its hub
   std::shared_ptr<channel::ReceiveEnd> end_;
   std::shared_ptr<channel::Inlet> inlet_;
   const channel::ValueMemory slots_;  // for the new message, and for one that is dropped
   std::atomic<uint64_t> delivered_{0};
-  std::atomic<uint64_t> lost_{0};
+  // It is shared with the results of LossCounter().
+  const std::shared_ptr<std::atomic<uint64_t>> lost_ = std::make_shared<std::atomic<uint64_t>>(0);
+  bool holding_ = false;
   std::atomic<bool> ended_{false};
 };
 

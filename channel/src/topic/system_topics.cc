@@ -6,12 +6,15 @@
 #include <tuple>
 
 #include <absl/base/thread_annotations.h>
+#include <absl/strings/match.h>
 #include <absl/synchronization/mutex.h>
 
+#include "local/passing_errors.h"
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/system.h"
+#include "topic/subscription.h"
 
 namespace quern {
 namespace {
@@ -38,6 +41,42 @@ void AddPerPattern(MetricsSnapshot& snapshot, const TopicStats& stats, std::stri
     snapshot.metrics.back().value += static_cast<double>(read(one));
   }
 }
+
+// The Redelivery of a durable subscription: it repeats a message unless its handler has refused it.
+struct DurableRedelivery {
+  std::optional<Duration> operator()(const channel::FailedDelivery& failed) const {
+    if (!failed.can_repeat || !(channel::MayPass(failed.error) || HasNotStarted(failed.error))) {
+      count_loss();
+      Log(LogLevel::kError, "a durable subscription loses a message", failed);
+      return std::nullopt;
+    }
+    if (failed.tries == topic_limits::kRedeliveryTriesQuiet) {
+      Log(LogLevel::kWarn, "a durable subscription waits for its actor or grain", failed);
+    }
+    const int64_t factor = int64_t{1} << std::min<uint64_t>(failed.tries - 1, 30);
+    return std::min(SaturatingMultiply(topic_limits::kRedeliveryPauseMin, factor),
+                    topic_limits::kRedeliveryPauseMax);
+  }
+
+  // Returns true if the grain has no host or no activation. The code may then be any.
+  bool HasNotStarted(const Status& error) const {
+    return absl::StrContains(error.message(), "activate " + target + ": ") ||
+           absl::StrContains(error.message(), "place " + target + ": ");
+  }
+
+  void Log(LogLevel level, std::string_view text, const channel::FailedDelivery& failed) const {
+    logger->Log(level, text,
+                {{"pattern", pattern},
+                 {"subscriber", target},
+                 {"sequence", failed.sequence},
+                 {"why", failed.error}});
+  }
+
+  Logger* logger;
+  std::string pattern;
+  std::string target;
+  std::function<void()> count_loss;
+};
 
 }  // namespace
 
@@ -83,22 +122,31 @@ class SystemTopics::Listeners {
 };
 
 SystemTopics::SystemTopics(System& system)
-    : Topics({.clock = &system.clock()}, {.decode_scope =
-                                              [&system](absl::FunctionRef<void()> decode) {
-                                                internal::DecodeFor(system, decode);
-                                              }}),
+    : Topics({.clock = &system.clock(), .logger = &system.logger()},
+             {.decode_scope =
+                  [&system](absl::FunctionRef<void()> decode) {
+                    internal::DecodeFor(system, decode);
+                  }}),
+      logger_(system.logger()),
       listeners_(std::make_unique<Listeners>()) {}
 
 SystemTopics::~SystemTopics() = default;
 
 Status SystemTopics::Listen(std::string_view pattern, const topic::TopicType& type,
                             const Target& target, const SubscriptionOptions& options,
-                            absl::FunctionRef<StatusOr<Feed>(channel::ReceiveHandle)> start) {
+                            MakeCourier make_courier) {
   if (!target) return durable::Explain(absl::NotFoundError("the Ref is empty"), "topic", pattern);
   const Key key(Ref<NoApi>::FromCell(target), pattern, type.message.wire_name());
   if (!listeners_->Reserve(key)) return absl::OkStatus();
-  StatusOr<channel::ReceiveHandle> handle = Open(pattern, type, options, target->Path());
-  StatusOr<Feed> feed = handle.ok() ? start(*std::move(handle)) : handle.status();
+  std::function<void()> count_loss;
+  auto handle = Open(pattern, type, options, target->Path(), &count_loss);
+  channel::Redelivery redelivery;
+  if (topic::IsDurable(options)) {
+    redelivery = DurableRedelivery{&logger_, std::string(pattern), target->Path(), count_loss};
+  }
+  StatusOr<Feed> feed =
+      handle.ok() ? Feed::Start(make_courier(*std::move(handle)), target, std::move(redelivery))
+                  : handle.status();
   if (!feed.ok()) {
     listeners_->Remove(key);
     return feed.status();

@@ -28,6 +28,10 @@ Status CheckTypeName(std::string_view topic, std::string_view type) {
 struct Topics::State {
   State(const TopicsOptions& options, channel::HubHooks given)
       : hooks(std::move(given)),
+        own_logger(options.logger != nullptr
+                       ? nullptr
+                       : StderrLogger("topics", LogLevel::kWarn, LogFormat::kText, *options.clock)),
+        logger(options.logger != nullptr ? *options.logger : *own_logger),
         broker(std::make_shared<topic::Broker>(
             channel::WaitContext{options.clock, hooks.simulated_wait})) {}
 
@@ -51,6 +55,8 @@ struct Topics::State {
   }
 
   const channel::HubHooks hooks;
+  const std::unique_ptr<Logger> own_logger;
+  Logger& logger;
   const std::shared_ptr<topic::Broker> broker;
   absl::Mutex mutex;
   std::shared_ptr<gossip::ExtensionLink> link ABSL_GUARDED_BY(mutex);
@@ -134,7 +140,8 @@ StatusOr<Published> Topics::PublishBytes(std::string_view topic, std::string_vie
 StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
                                               const topic::TopicType& type,
                                               const SubscriptionOptions& options,
-                                              std::string listener) {
+                                              std::string listener,
+                                              std::function<void()>* count_loss) {
   if (Status valid = ValidateTopicPattern(pattern); !valid.ok()) return valid;
   if (Status valid = CheckTypeName(pattern, type.message.wire_name()); !valid.ok()) return valid;
   if (options.buffer == 0 || options.buffer > kChannelBufferMax || options.buffer_bytes == 0) {
@@ -148,10 +155,12 @@ StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
                                  type,
                                  options,
                                  std::move(listener),
-                                 state_->broker->totals()},
+                                 state_->broker->totals(),
+                                 state_->logger},
       &handle);
+  if (count_loss != nullptr) *count_loss = subscription->LossCounter();
   Status added;
-  if (options.replay.has_value() || !options.name.empty()) {
+  if (topic::IsDurable(options)) {
     const StatusOr<topic::TopicLog*> log = state_->UseLog(pattern);
     if (!log.ok()) return log.status();
     added = (*log)->Subscribe(std::move(subscription), options);

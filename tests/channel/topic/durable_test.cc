@@ -12,6 +12,16 @@ using namespace std::chrono_literals;
 using Text = std::string;
 constexpr DeliveryMode kDurable = DeliveryMode::kDurable;
 
+// One type in two releases of a program.
+struct OldEvent {
+  static constexpr std::string_view kQuernName = "event";
+  std::variant<int> what;
+};
+struct NewEvent {
+  static constexpr std::string_view kQuernName = "event";
+  std::variant<int, Text> what;
+};
+
 class WithStore : public SimTopics {
  protected:
   ~WithStore() override { hubs_.clear(); }
@@ -248,6 +258,30 @@ TEST_F(DurableTopicTest, ANamedSubscriberContinuesBehindWhatItHasHandled) {
   topics.Stop();
 
   EXPECT_EQ(Read(*open(NewProcess())), "d");
+}
+
+TEST_F(DurableTopicTest, ANamedSubscriberLeavesAMessageOfANewerProgramToItsSuccessor) {
+  CollectingLogger log;
+  Topics old({.clock = &time_, .logger = &log}, Hooks());
+  ASSERT_THAT(old.SetDurableStore(store_), IsOk());
+  Topics& upgraded = NewProcess();
+  const SubscriptionOptions options{.replay = Replay::FromStart(), .name = "audit"};
+  store_->Append({.name = "topics"}, {"event", "\xff", "", "t"}, 1s, [](auto) {});
+  for (const NewEvent& event : {NewEvent{1}, NewEvent{"refund"}, NewEvent{3}}) {
+    ASSERT_THAT(upgraded.Publish("t", event, {.durable = true}), IsOk());
+  }
+
+  const auto first = old.Subscribe<OldEvent>("t", options).value();
+  EXPECT_EQ(first.Receive(1s).value().sequence, 2);
+  EXPECT_THAT(first.Receive(1min), StatusIs(Code::kDeadlineExceeded));
+  old.Stop();
+
+  const auto second = upgraded.Subscribe<NewEvent>("t", options).value();
+  EXPECT_EQ(second.Receive(1s).value().sequence, 3);
+  EXPECT_EQ(second.Receive(1s).value().sequence, 4);
+  EXPECT_THAT(log.lines(),
+              ElementsAre(HasSubstr("loses a message pattern=t subscriber=audit sequence=1"),
+                          HasSubstr("a newer program pattern=t subscriber=audit sequence=3")));
 }
 
 TEST_F(DurableTopicTest, ASubscriberThatTheRetentionOvertakesIsTold) {

@@ -5,6 +5,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "../../runtime/collecting_logger.h"
+#include "quern/channel/durable_queue.h"
 #include "quern/channel/memory_durable_store.h"
 #include "quern/channels.h"
 #include "quern/gossip/gossip.h"
@@ -48,6 +50,24 @@ struct Room : Grain<RoomApi> {
     return topics_->Publish("seen", message.topic + ": " + message.value.text).status();
   }
   Topics* topics_;
+};
+
+// It reports each activation and message to the test, and returns the next result that the test has
+// queued, or OK.
+struct ScriptedApi : Protocol<void(Note)> {
+  static constexpr std::string_view kKind = "topic_test.scripted";
+};
+struct Scripted : Grain<ScriptedApi> {
+  Scripted(Sender<std::string> out, Receiver<absl::StatusCode> results)
+      : out_(std::move(out)), results_(std::move(results)) {}
+  Status OnActivate() override { return On(Note{"activate"}); }
+  Status On(const Note& note) const {
+    const Code code = results_.TryReceive().value_or(Code::kOk);
+    out_.Send(note.text);
+    return {code, "scripted"};
+  }
+  Sender<std::string> out_;
+  Receiver<absl::StatusCode> results_;
 };
 
 // Yields until a condition holds that no call waits for.
@@ -135,6 +155,79 @@ TEST(SystemTopicsTest, ADurableJobIsAcknowledgedByTheHandlerOfAnActor) {
   for (const char* text : {"fail", "fail", "fail", "good"}) {
     EXPECT_THAT(seen.Receive(kPatience), IsOkAndHolds(text));
   }
+}
+
+TEST(SystemTopicsTest, TheStoreOfASystemShowsItsDeadLetters) {
+  System system("test");
+  SystemChannels& channels = system.Service<SystemChannels>();
+  EXPECT_EQ(channels.durable_store(), nullptr);
+  channels.SetDurableStore(MemoryDurableStore());
+  const DurableQueue<Note> queue(channels.durable_store(), "jobs");
+  const auto jobs =
+      system.Receive<Note>("jobs", {.delivery = DeliveryMode::kDurable, .tries_max = 1}).value();
+  ASSERT_THAT(queue.Add({"bad"}), IsOk());
+
+  ASSERT_THAT(jobs.Receive(kPatience), IsOk());
+  jobs.Nack(absl::InternalError("no"));
+
+  EXPECT_TRUE(Eventually([&] { return queue.DeadLetters().value().size() == 1; }));
+}
+
+class DurableListenerTest : public ::testing::TestWithParam<const char*> {
+ protected:
+  // Publishes "a" and "b", and subscribes a grain that returns `results` in turn.
+  void Start(const std::vector<Code>& results) {
+    const auto [queue, queued] = MakeChannel<Code>(1000);
+    for (const Code code : results) queue.Send(code);
+    ASSERT_THAT(system_.Host<Scripted>({}, seen_.sender(), queued), IsOk());
+    ASSERT_THAT(topics_.SetDurableStore(MemoryDurableStore()), IsOk());
+    for (const char* text : {"a", "b"}) {
+      ASSERT_THAT(topics_.Publish("t", Note{text}, {.timeout = kPatience, .durable = true}),
+                  IsOk());
+    }
+    ASSERT_THAT(topics_.Subscribe<Note>("t", grain_, options_), IsOk());
+  }
+
+  std::string SeenUntil(const std::string& last) const {
+    std::string all;
+    while (!all.ends_with(" " + last)) all += " " + seen_.Receive(kPatience).value();
+    return all;
+  }
+
+  CollectingLogger log_;
+  const Channel<std::string> seen_{1000};
+  System system_{SystemOptions{.logger = &log_}};
+  SystemTopics& topics_ = system_.topics();
+  const Ref<ScriptedApi> grain_ = system_.Grain<ScriptedApi>("g");
+  const SubscriptionOptions options_{.replay = Replay::FromStart(), .name = GetParam()};
+};
+INSTANTIATE_TEST_SUITE_P(WithAndWithoutAName, DurableListenerTest, ::testing::Values("audit", ""));
+
+TEST_P(DurableListenerTest, AMessageComesAgainAfterAFailedActivationOrAnErrorThatMayPass) {
+  Start({Code::kInternal, Code::kOk, Code::kUnavailable, Code::kDeadlineExceeded, Code::kAborted});
+
+  EXPECT_EQ(SeenUntil("b"), " activate activate a a a a b");
+  EXPECT_EQ(topics_.Stats().lost, 0);
+}
+
+TEST_P(DurableListenerTest, AMessageThatTheHandlerRefusesIsCountedAndLogged) {
+  Start({Code::kOk, Code::kInvalidArgument});
+
+  EXPECT_EQ(SeenUntil("b"), " activate a b");
+  EXPECT_EQ(topics_.Stats().subscriptions.at(0).lost, 1);
+  EXPECT_EQ(log_.Count("loses a message pattern=t subscriber=topic_test.scripted/g sequence=1"), 1);
+}
+
+TEST_P(DurableListenerTest, AMessageThatWaitsWhenItsSubscriptionEndsGoesToTheNext) {
+  std::vector<Code> results(100, Code::kUnavailable);
+  results[0] = Code::kOk;
+  Start(results);
+  SeenUntil("a");
+
+  ASSERT_THAT(topics_.Unsubscribe<Note>("t", grain_), IsOk());
+  ASSERT_TRUE(Eventually([&] { return topics_.Stats().subscriptions.empty(); }));
+
+  EXPECT_EQ(topics_.Subscribe<Note>("t", options_)->Receive(kPatience).value().value.text, "a");
 }
 
 TEST(TopicsOnSocketsTest, ThreadsOfThreeMembersGetAllMessagesInOrder) {

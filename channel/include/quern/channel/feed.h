@@ -25,6 +25,8 @@
 #ifndef QUERN_CHANNEL_FEED_H_
 #define QUERN_CHANNEL_FEED_H_
 
+#include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -50,6 +52,16 @@ namespace channel {
 
 struct FeedState;
 
+struct FailedDelivery {
+  Status error;
+  uint64_t sequence = 0;  // of the value's Origin
+  uint64_t tries = 0;     // this one included
+  bool can_repeat = false;
+};
+
+// Returns the pause before the next try of a value, or nothing to give the value up.
+using Redelivery = std::function<std::optional<Duration>(const FailedDelivery&)>;
+
 // The part of a feed that depends on the types.
 class Courier {
  public:
@@ -61,6 +73,7 @@ class Courier {
   // Asks the target with that value. Suspends.
   virtual Status Deliver(const AskOptions& options) = 0;
   virtual bool CanRepeat() const = 0;
+  virtual uint64_t sequence() const = 0;  // of that value's Origin
   virtual void Announce(ChannelClosed closed) = 0;
 };
 
@@ -80,9 +93,10 @@ class CourierOf final : public Courier {
 
   Status Take() override {
     value_.reset();
-    StatusOr<T> value = receiver_.Receive();
-    if (!value.ok()) return value.status();
-    value_.emplace(*std::move(value));
+    StatusOr<Received<T>> received = receiver_.ReceiveWithOrigin();
+    if (!received.ok()) return received.status();
+    value_.emplace(std::move(received->value));
+    sequence_ = received->origin.sequence;
     return absl::OkStatus();
   }
 
@@ -103,6 +117,7 @@ class CourierOf final : public Courier {
   }
 
   bool CanRepeat() const override { return CanCopy<T>; }
+  uint64_t sequence() const override { return sequence_; }
 
   void Announce([[maybe_unused]] ChannelClosed closed) override {
     if constexpr (Accepts<Api, ChannelClosed>) target_.Tell(std::move(closed));
@@ -112,6 +127,7 @@ class CourierOf final : public Courier {
   const Receiver<T> receiver_;
   const Ref<Api> target_;
   std::optional<T> value_;
+  uint64_t sequence_ = 0;
 };
 
 }  // namespace channel
@@ -150,9 +166,12 @@ class [[nodiscard]] Feed {
   Status Wait(Duration timeout = Duration::max()) const;
 
  private:
+  friend class SystemTopics;
+
   explicit Feed(std::shared_ptr<channel::FeedState> state) : state_(std::move(state)) {}
   static StatusOr<Feed> Start(std::unique_ptr<channel::Courier> courier,
-                              const internal::CellPtr<internal::Cell>& target);
+                              const internal::CellPtr<internal::Cell>& target,
+                              channel::Redelivery redelivery = nullptr);
 
   std::shared_ptr<channel::FeedState> state_;  // shared with the actor that does the work
 };

@@ -37,7 +37,9 @@ class SystemTopics final : public SystemService, public Topics {
   using Topics::Subscribe;
 
   // Subscribes an actor or grain, whose Api accepts TopicMessage<T> or else T. It gets the next message
-  // when its handler has returned, so the options apply as to any subscriber (feed.h).
+  // when its handler has returned, so the options apply as to any subscriber (feed.h). A durable
+  // subscription repeats a message while the target is away, or fails with an error that may pass
+  // (docs/channels/topics.md).
   //
   // The subscription belongs to this System. It ends with Unsubscribe(), or when the actor stops. For a
   // grain it outlasts the activation, and a message activates the grain, on any node. Subscribing the
@@ -49,9 +51,12 @@ class SystemTopics final : public SystemService, public Topics {
                    const SubscriptionOptions& options = {}) {
     constexpr bool kWhole = Accepts<Api, TopicMessage<T>>;
     using Delivered = std::conditional_t<kWhole, TopicMessage<T>, T>;
+    static_assert(channel::kTakesValues<Api, Delivered>,
+                  "the Api does not accept the values of this channel");
     return Listen(pattern, kWhole ? topic::kTopicType<T> : topic::kBareTopicType<T>, target.cell(),
                   options, [&](channel::ReceiveHandle handle) {
-                    return Feed::Start(Receiver<Delivered>(std::move(handle)), target);
+                    return std::make_unique<channel::CourierOf<Delivered, Api>>(
+                        Receiver<Delivered>(std::move(handle)), target);
                   });
   }
 
@@ -69,12 +74,13 @@ class SystemTopics final : public SystemService, public Topics {
  private:
   class Listeners;
   using Target = internal::CellPtr<internal::Cell>;
+  using MakeCourier = absl::FunctionRef<std::unique_ptr<channel::Courier>(channel::ReceiveHandle)>;
 
   Status Listen(std::string_view pattern, const topic::TopicType& type, const Target& target,
-                const SubscriptionOptions& options,
-                absl::FunctionRef<StatusOr<Feed>(channel::ReceiveHandle)> start);
+                const SubscriptionOptions& options, MakeCourier make_courier);
   Status Forget(std::string_view pattern, const std::string& type, const Target& target);
 
+  Logger& logger_;
   const std::unique_ptr<Listeners> listeners_;
 };
 

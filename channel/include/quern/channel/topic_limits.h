@@ -19,6 +19,12 @@ inline constexpr size_t kReadBatch = 64;  // records that a durable one holds be
 inline constexpr size_t kUnhandledMax = 1u << 16;  // messages between its position and its reading
 inline constexpr size_t kListedMax = 256;          // patterns in metrics, and lines in a dump
 
+// A durable one repeats a message that its actor or grain has not handled after a pause that doubles
+// between these two, and warns after so many tries.
+inline constexpr Duration kRedeliveryPauseMin = std::chrono::milliseconds(10);
+inline constexpr Duration kRedeliveryPauseMax = std::chrono::seconds(2);
+inline constexpr size_t kRedeliveryTriesQuiet = 10;
+
 // The patterns in a member's metadata. Beyond these limits it announces fewer and wider ones.
 inline constexpr size_t kInterestsMax = 128;
 inline constexpr size_t kInterestBytesMax = 16u << 10;

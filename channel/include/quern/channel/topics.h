@@ -21,6 +21,7 @@
 #define QUERN_CHANNEL_TOPICS_H_
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -49,6 +50,7 @@ using Subscriber = Receiver<TopicMessage<T>>;
 
 struct TopicsOptions {
   Clock* clock = &SystemClock();  // it must outlive the hub and its subscribers
+  Logger* logger = nullptr;       // it must outlive the hub; null: warnings go to standard error
 };
 
 class Topics {
@@ -134,9 +136,11 @@ class Topics {
   void Stop();
 
  protected:
-  // As Subscribe(). `listener` stands for the subscription in the stats.
+  // As Subscribe(). `listener` stands for the subscription in the stats. `count_loss`, unless it
+  // is null, receives a thread-safe function that counts one message of the subscription as lost.
   StatusOr<channel::ReceiveHandle> Open(std::string_view pattern, const topic::TopicType& type,
-                                        const SubscriptionOptions& options, std::string listener);
+                                        const SubscriptionOptions& options, std::string listener,
+                                        std::function<void()>* count_loss = nullptr);
 
  private:
   struct State;
