@@ -72,6 +72,7 @@ void HomeMember::Ask() {
 void HomeMember::OnReply(Time asked, const v1::HomeLeaseReply& reply) {
   context_.table.Merge(reply.tenures());
   if (reply.valid_for_us() == 0) return;
+  was_leased_ = true;
   const Time until = asked + FromMicroseconds(reply.valid_for_us());
   context_.leased_until = std::max(context_.leased_until, until);
   for (const HomeInfo& home : context_.table.HeldBy(context_.datacenter)) {

@@ -26,6 +26,10 @@ class HomeMember {
   // Returns true if the datacenter should have a lease by now, but this node knows of none.
   bool lease_ended() const { return context_.clock.Now() >= context_.leased_until; }
 
+  // Returns true once a keeper has given this node a lease. Only a keeper that has read the leases of all
+  // datacenters does that, so the table then has all homes that existed.
+  bool knows_all_homes() const { return was_leased_; }
+
   // Fences all grains that need a lease. For a node that ends.
   void EndLeases();
 
@@ -44,6 +48,7 @@ class HomeMember {
   std::map<uint64_t, Time> leases_;  // by term; of homes that are held here and not moving
   std::set<uint64_t> ending_;        // terms whose grains have not all ended
   std::set<uint64_t> released_;      // terms of moving homes
+  bool was_leased_ = false;
   bool asks_soon_ = false;
 };
 

@@ -41,9 +41,21 @@ Status RecordTable::Unknown(std::string_view id) const {
                                           ": no such record in the global control plane", names));
 }
 
+void RecordTable::SetOwn(std::string id) {
+  absl::MutexLock lock(&mutex_);
+  own_ = std::move(id);
+}
+
+Status RecordTable::Missing(std::string_view id) const {
+  if (own_.empty() || entries_.contains(own_)) return Unknown(id);
+  return absl::UnavailableError(
+      absl::StrCat("datacenter ", absl::Utf8SafeCHexEscape(std::string(id)),
+                   ": this node has not read the records of the global control plane yet"));
+}
+
 Status RecordTable::CheckEntry(const Entry* entry, std::string_view id,
                                Registry::Purpose purpose) const {
-  if (entry == nullptr) return Unknown(id);
+  if (entry == nullptr) return Missing(id);
   // The load keeps the cache line shared between the workers.
   if (!entry->used.load(std::memory_order_relaxed)) {
     entry->used.store(true, std::memory_order_relaxed);
@@ -71,7 +83,7 @@ Status RecordTable::Check(std::string_view id, Registry::Purpose purpose) const 
 StatusOr<DatacenterInfo> RecordTable::Find(std::string_view id, Registry::Purpose purpose) const {
   absl::ReaderMutexLock lock(&mutex_);
   const Entry* entry = EntryOf(id);
-  if (entry == nullptr) return Unknown(id);
+  if (entry == nullptr) return Missing(id);
   if (Status usable = CheckEntry(entry, id, purpose); !usable.ok()) return usable;
   return entry->info;
 }

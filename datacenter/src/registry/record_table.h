@@ -79,6 +79,10 @@ class RecordTable {
   // Returns NOT_FOUND with the names of the datacenters that there are.
   Status Unknown(std::string_view id) const;
 
+  // Names the datacenter of this node. While the table lacks its record, the node is still reading the
+  // records, and Find() and Check() answer UNAVAILABLE instead of NOT_FOUND.
+  void SetOwn(std::string id);
+
   const Entries& entries() const { return entries_; }
   const Entry* EntryOf(std::string_view id) const;  // or null
   bool IsStale(const Entry& entry) const { return clock_.Now() - entry.renewal.at > lease_; }
@@ -111,6 +115,7 @@ class RecordTable {
 
  private:
   Entry* Mutable(std::string_view id);
+  Status Missing(std::string_view id) const;
   Status CheckEntry(const Entry* entry, std::string_view id, Registry::Purpose purpose) const;
 
   const Duration lease_;
@@ -122,10 +127,11 @@ class RecordTable {
   bool changed_ = false;
   std::vector<std::function<void()>> observers_;
 
-  // The executor holds it to add or remove an entry, and to change `info` or `renewal`. Other threads
+  // The executor holds it to add or remove an entry, and to change `own_`, `info` or `renewal`. Other threads
   // hold it to read those.
   mutable absl::Mutex mutex_;
   Entries entries_;
+  std::string own_;  // empty in a client
 };
 
 }  // namespace quern::datacenter

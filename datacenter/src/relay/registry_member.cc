@@ -51,6 +51,7 @@ RegistryMember::RegistryMember(const NodeOptions& options, Registry& registry,
       relay_(parts_.context, network, messages),
       follower_(parts_.context, network, messages, [this] { ChooseSources(); }),
       prober_(parts_.context, network, options.cluster.datacenter) {
+  parts_.context.table.SetOwn(options.cluster.datacenter);
   messages.Handle<v1::GatewayPing>(
       Senders::kAll,
       [](const auto&, const auto& ping, const auto& reply) { reply(cluster::Pack(ping)); });

@@ -93,6 +93,9 @@ void DatacenterSpawner::Choose(const JobPtr& job) {
                        .score = [this](const DatacenterInfo& info) { return Score(info); }},
                       registry_.All());
   if (!ranked.ok()) {
+    // The datacenters are not known yet if the own one is refused without a reason.
+    const Status own = registry_.Check(own_);
+    if (absl::IsUnavailable(own) && ReasonOf(own) == Reason::kNone) ranked = own;
     return job->done(WithMessage(
         ranked.status(), "spawn " + spawn.name + ": " + std::string(ranked.status().message())));
   }

@@ -3,6 +3,16 @@
 #include <algorithm>
 
 namespace quern::datacenter {
+namespace {
+
+Status NotKnownYet(const GrainId& id) {
+  return WithReason(absl::AbortedError("locate " + id.ToString() +
+                                       ": this node has not learnt the datacenters from the global "
+                                       "control plane yet"),
+                    Reason::kNotOwner);
+}
+
+}  // namespace
 
 std::string NearestHost(const Registry& registry, std::string_view kind) {
   std::optional<std::pair<Duration, std::string>> nearest;
@@ -24,6 +34,11 @@ std::string HomeFinder::ProposalFor(const GrainId& id) const {
                                      : NearestHost(registry_, id.kind);
 }
 
+bool HomeFinder::IsStarting() const {
+  return !homes_.member().knows_all_homes() ||
+         std::ranges::count(registry_.All(), homes_.context().datacenter, &DatacenterInfo::id) == 0;
+}
+
 void HomeFinder::Find(const GrainId& id, IfUnclaimed if_unclaimed, Time deadline, Done done) {
   const std::string& own = homes_.context().datacenter;
   const std::string named = rule_ ? rule_(id) : std::string();
@@ -39,6 +54,7 @@ void HomeFinder::Find(const GrainId& id, IfUnclaimed if_unclaimed, Time deadline
         if (!absl::IsNotFound(home.status()) || if_unclaimed == IfUnclaimed::kFail) {
           return done(home.status());
         }
+        if (IsStarting()) return done(NotKnownYet(id));
         done(absl::NotFoundError("place " + id.ToString() + ": no member hosts the kind " +
                                  id.kind + ", here or in a datacenter that can be used"));
       });
@@ -48,6 +64,7 @@ StatusOr<GrainHome> HomeFinder::HolderOf(const GrainId& id, Way way,
                                          const std::string& home) const {
   if (const HomeInfo* known = homes_.table().Find(home))
     return GrainHome{way, known->holder, *known};
+  if (IsStarting()) return NotKnownYet(id);
   const std::string what = "locate " + id.ToString() + ": its home " + home;
   const Status record = registry_.Check(home);
   if (way == Way::kByHome && absl::IsNotFound(record)) {

@@ -37,7 +37,7 @@ class HomeFinder {
   // Calls `done` with the grain's place, perhaps within this call. A claim is for the home of this
   // datacenter, or of the nearest one that hosts the kind. Fails as Claims::Find(), and with:
   //   NOT_FOUND  The grain has no claim and gets none, or its home is that of no datacenter.
-  //   ABORTED    Its home is not known here yet (not_owner); ask again shortly.
+  //   ABORTED    Its home or its hosts are not known here yet (not_owner); ask again shortly.
   void Find(const GrainId& id, IfUnclaimed if_unclaimed, Time deadline, Done done);
 
   // Returns true if the grain's home can fail over.
@@ -49,6 +49,8 @@ class HomeFinder {
   std::string ProposalFor(const GrainId& id) const;
 
  private:
+  // Returns true while a datacenter may be missing here only because this node has just joined.
+  bool IsStarting() const;
   StatusOr<GrainHome> HolderOf(const GrainId& id, Way way, const std::string& home) const;
 
   const HomeRule rule_;

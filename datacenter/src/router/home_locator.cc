@@ -65,6 +65,8 @@ void HomeLocator::OnHome(const SearchPtr& search, const GrainHome& place) {
   if (place.home.has_value()) {
     const Status usable = is_here ? CheckServed(search->id, *place.home)
                                   : registry_.Check(place.datacenter, Registry::Purpose::kHeldHome);
+    // A holder exists, so a refusal without a reason means that its record is still on its way here.
+    if (!usable.ok() && ReasonOf(usable) == Reason::kNone) return TryAgain(search, usable);
     if (!usable.ok()) return OnLocated(search, usable);
     if (place.home->moving) return TryAgain(search, NotOwner("its home is moving"));
   }
