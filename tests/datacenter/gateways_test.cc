@@ -170,6 +170,17 @@ TEST_F(GatewaysTest, ADatacenterWhoseGatewaysAllRefuseFailsFast) {
   EXPECT_THAT(std::string(answer.status().message()), ::testing::HasSubstr("b:2 (refused)"));
 }
 
+TEST_F(GatewaysTest, TheErrorQuotesTheCauseThatAGatewayHasNamed) {
+  network_.Answer("a:1", absl::UnavailableError("us-west has no lease"));
+
+  const Status heard = Locate(7s).status();
+
+  EXPECT_THAT(
+      std::string(heard.message()),
+      ::testing::EndsWith("tried a:1 (refused) b:2 (no answer) c:3 (no answer); last refusal: "
+                          "us-west has no lease"));
+}
+
 TEST_F(GatewaysTest, AGatewayThatStopsAndDropsTheQuestionIsPassedOver) {
   network_.Answer("a:1", absl::AbortedError("the ask was dropped without an answer"));
   network_.Answer("b:2", Located("n:9"));

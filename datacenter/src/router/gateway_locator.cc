@@ -15,6 +15,8 @@ namespace {
 constexpr int kAvoidForTries = 30;
 // A try gets time for so many round trips beyond its timeout, because it may have to connect first.
 constexpr int kRoundTripsPerTry = 4;
+// An error quotes at most so much of a gateway's refusal.
+constexpr size_t kRefusalBytesMax = 400;
 
 }  // namespace
 
@@ -30,9 +32,22 @@ struct Gateways::Attempt {
   size_t tries = 0;                            // in this round
   size_t refusals = 0;                         // in this round
   bool pings = false;                          // the request under way is a ping
-  std::string tried{};                         // for the error message
+  std::map<std::string, bool> tried{};         // by address: true if it was silent the last time
+  std::string last_refusal{};
 
   const remoting::PeerAddress& gateway() const { return round[tries - 1]; }
+  bool locates() const {
+    return body.type == cluster::v1::LocateRequest::descriptor()->full_name();
+  }
+
+  // Returns the end of an error message. A refusal may come from a gateway that knows the cause.
+  std::string Tried() const {
+    std::string text = "; tried";
+    for (const auto& [address, silent] : tried) {
+      text += " " + address + (silent ? " (no answer)" : " (refused)");
+    }
+    return last_refusal.empty() ? text : text + "; last refusal: " + last_refusal;
+  }
 };
 
 Gateways::Gateways(Registry& registry, remoting::Network& network, Clock& clock,
@@ -76,14 +91,22 @@ void Gateways::Try(const AttemptPtr& attempt) {
   if (info->gateways.empty())
     return fail(Reason::kDcUnreachable, "its record names no valid gateway");
   if (left <= Duration::zero()) {
-    return fail(Reason::kNone, "no gateway has answered in time; tried" + attempt->tried);
+    // A gateway answers only when the grain is active. A lost link would have ended the call by now,
+    // unless it has just broken.
+    const bool is_link_up = info->round_trip.has_value() && !attempt->tried.empty();
+    const char* const what =
+        attempt->locates() && is_link_up
+            ? "it has answered recent pings, but has not located the grain in time; the activation "
+              "may be waiting for its state store or a control plane (see \"quern check\")"
+            : "no gateway has answered in time";
+    return fail(Reason::kNone, what + attempt->Tried());
   }
   GatewayOrder& order = orders_[attempt->datacenter];
   if (attempt->tries == attempt->round.size()) {
     if (attempt->refusals == attempt->tries &&
         std::ranges::is_permutation(attempt->round, info->gateways)) {
       return fail(Reason::kDcUnreachable, "none of its " + std::to_string(attempt->tries) +
-                                              " gateways can be reached; tried" + attempt->tried);
+                                              " gateways takes the request" + attempt->Tried());
     }
     attempt->round = order.Next(*info, now);
     attempt->tries = attempt->refusals = 0;
@@ -116,8 +139,7 @@ void Gateways::OnAnswer(const AttemptPtr& attempt, StatusOr<remoting::SystemBody
   const bool silent = absl::IsDeadlineExceeded(answer.status());
   // A gateway that is stopping may drop a request, which is reported as ABORTED. It is safe to ask
   // another gateway where a grain is.
-  const bool dropped = absl::IsAborted(answer.status()) &&
-                       attempt->body.type == cluster::v1::LocateRequest::descriptor()->full_name();
+  const bool dropped = absl::IsAborted(answer.status()) && attempt->locates();
   const bool refused = attempt->pings ? !silent && !IsPingAnswer(answer.status())
                                       : absl::IsUnavailable(answer.status()) || dropped;
   const Time now = clock_.Now();
@@ -131,9 +153,9 @@ void Gateways::OnAnswer(const AttemptPtr& attempt, StatusOr<remoting::SystemBody
   order.OnFailure(attempt->gateway(),
                   TimeAfter(now, SaturatingMultiply(try_timeout_, kAvoidForTries)));
   if (silent && attempt->once && !attempt->pings) return Finish(attempt, std::move(answer));
-  if (attempt->tried.size() < 400) {
-    attempt->tried += " " + attempt->gateway().address + (silent ? " (no answer)" : " (refused)");
-  }
+  attempt->tried[attempt->gateway().address] = silent;
+  if (refused)
+    attempt->last_refusal = std::string(answer.status().message().substr(0, kRefusalBytesMax));
   attempt->refusals += refused ? 1 : 0;
   Try(attempt);
 }
