@@ -2,6 +2,7 @@ quern_cc_library(
   NAME datacenter
   HDRS
     include/quern/datacenter/client.h
+    include/quern/datacenter/global_plane_health.h
     include/quern/datacenter/global_state_catalog.h
     include/quern/datacenter/home_limits.h
     include/quern/datacenter/home_state_limits.h
@@ -14,6 +15,8 @@ quern_cc_library(
   SRCS
     src/client/client.cc
     src/home/claims.cc
+    src/home/global_plane_check.cc
+    src/home/global_plane_health.cc
     src/home/hand_overs.cc
     src/home/home_keeper.cc
     src/home/home_member.cc

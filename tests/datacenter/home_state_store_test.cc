@@ -51,6 +51,18 @@ TEST_F(HomeStateStoreTest, AGrainWithoutATermNeedsNoGlobalControlPlane) {
   EXPECT_EQ(world_.global.size(Table::kState), 0);
 }
 
+TEST_F(HomeStateStoreTest, AWorkingCopyOfALaterTermRefusesTheClaimWithTheWayOut) {
+  world_.home_state = HomeState::kMirrored;
+  ASSERT_DONE(Activate(*a1_, 3).Save("tea"));
+
+  const Status refused = Activate(*a2_, 1).claimed.status();
+
+  EXPECT_EQ(ReasonOf(refused), Reason::kStaleEpoch);
+  EXPECT_NE(refused.message().find("delete the states of the kinds quern.mirror.*"),
+            std::string::npos)
+      << refused;
+}
+
 TEST_F(HomeStateStoreTest, TheGlobalStoreLosesNothingAndFencesTheOldSide) {
   TestActivation old = Activate(*a1_, 1);
   ASSERT_DONE(old.Save("tea"));

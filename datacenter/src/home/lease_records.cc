@@ -6,10 +6,21 @@
 #include "quern/cluster/control_plane_limits.h"
 
 namespace quern::datacenter {
+namespace {
 
 using cluster::CasResult;
 using cluster::Table;
 using cluster::WatchEvent;
+
+std::string LeasePrefix(std::string_view cluster) {
+  return cluster::EscapeKeyToken(cluster) + ".homes";
+}
+
+}  // namespace
+
+std::string LeaseKey(std::string_view cluster, std::string_view datacenter) {
+  return LeasePrefix(cluster) + "." + cluster::EscapeKeyToken(datacenter);
+}
 
 uint64_t ToMicroseconds(Duration duration) {
   return std::clamp(duration, Duration::zero(), cluster::kLeaseLengthMax) /
@@ -26,18 +37,13 @@ Duration SeenLease::length() const { return FromMicroseconds(record.lease_us());
 LeaseRecords::LeaseRecords(HomeContext& context, std::function<void()> changed)
     : context_(context),
       changed_(std::move(changed)),
-      prefix_(cluster::EscapeKeyToken(context.cluster) + ".homes"),
-      watch_(context.global.Watch(Table::kControl, prefix_,
+      watch_(context.global.Watch(Table::kControl, LeasePrefix(context.cluster),
                                   context.executor->Wrap<WatchEvent>(
                                       [this](const WatchEvent& event) { OnEvent(event); }))) {}
 
 const SeenLease* LeaseRecords::Find(std::string_view datacenter) const {
   const auto found = leases_.find(datacenter);
   return found == leases_.end() ? nullptr : &found->second;
-}
-
-std::string LeaseRecords::KeyOf(std::string_view datacenter) const {
-  return prefix_ + "." + cluster::EscapeKeyToken(datacenter);
 }
 
 // No node deletes a record. If another program does, writes at the known revision keep failing, which

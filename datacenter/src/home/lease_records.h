@@ -36,6 +36,9 @@ struct SeenLease {
 uint64_t ToMicroseconds(Duration duration);
 Duration FromMicroseconds(uint64_t microseconds);
 
+// Returns the key of a datacenter's lease in the global control plane.
+std::string LeaseKey(std::string_view cluster, std::string_view datacenter);
+
 class LeaseRecords {
  public:
   using ByDatacenter = std::map<std::string, SeenLease, std::less<>>;
@@ -55,13 +58,14 @@ class LeaseRecords {
   void Write(const v1::HomeLease& record, uint64_t revision, Done done);
 
  private:
-  std::string KeyOf(std::string_view datacenter) const;
+  std::string KeyOf(std::string_view datacenter) const {
+    return LeaseKey(context_.cluster, datacenter);
+  }
   void OnEvent(const cluster::WatchEvent& event);
   void Adopt(const cluster::Record& stored);
 
   HomeContext& context_;
   const std::function<void()> changed_;
-  const std::string prefix_;
   ByDatacenter leases_;
   bool loaded_ = false;
   std::unique_ptr<cluster::WatchHandle> watch_;

@@ -3,6 +3,7 @@
 #include <optional>
 #include <utility>
 
+#include "home/global_plane_check.h"
 #include "node/extension.h"
 #include "node/node_options.h"
 #include "node/node_port.h"
@@ -76,6 +77,7 @@ class NodeImpl : public Node {
                                .clock = *node.clock,
                                .logger = *node.logger});
     repair_.emplace(homes_->context());
+    check_.emplace(homes_->context(), GlobalPlaneHealth::Of(system_));
     finder_.emplace(options_.home, router_.scopes(), registry_, *homes_);
     locator_.emplace(*finder_, *homes_, registry_, router_.gateways(), extension_->node());
     inspector_.emplace(*finder_, *homes_, registry_, router_.gateways(), extension_->node());
@@ -214,6 +216,7 @@ class NodeImpl : public Node {
   std::optional<RegistryMember> records_;
   std::optional<HomeProtocol> homes_;
   std::optional<MirrorRepair> repair_;
+  std::optional<GlobalPlaneCheck> check_;
   std::optional<HomeFinder> finder_;
   std::optional<HomeLocator> locator_;
   std::optional<GrainInspector> inspector_;

@@ -1,6 +1,27 @@
 #include "state/home_claim.h"
 
 namespace quern::datacenter {
+namespace {
+
+Status CutOff(const GrainId& id) {
+  return WithReason(absl::UnavailableError(
+                        "claim " + id.ToString() +
+                        ": its node cannot reach the global control plane; find that node with "
+                        "\"quern check\", and mend its connection or drain it"),
+                    Reason::kStorageUnavailable);
+}
+
+// A global control plane that has lost writes gives out terms below those of the working copies.
+Status WithRestoreAdvice(const Status& refused) {
+  return WithReason(
+      absl::AbortedError(std::string(refused.message()) +
+                         "; if that lasts after the global control plane was restored or rebuilt, "
+                         "delete the states of the kinds quern.mirror.* in this datacenter "
+                         "(docs/state-stores.md)"),
+      Reason::kStaleEpoch);
+}
+
+}  // namespace
 
 template <typename T>
 std::function<void(StatusOr<T>)> HomeClaim::Then(std::function<void(const T&)> next) {
@@ -35,7 +56,11 @@ void HomeClaim::StartMirrored() {
                     IfOk([this, claimed] { ClaimWorkingCopy(claimed); }));
 }
 
+// A node that is cut off fails at once. Otherwise most callers would give up before they learn why.
 void HomeClaim::ClaimGlobal(Step next) {
+  if (context_.health != nullptr && context_.health->state() == GlobalPlaneHealth::State::kCutOff) {
+    return request_.done(CutOff(request_.id));
+  }
   context_.global.Claim(request_.id, request_.epoch, Left(),
                         Then<ClaimedState>([this, next](const ClaimedState& state) {
                           global_claim_ = state.claim;
@@ -64,7 +89,11 @@ void HomeClaim::ClaimWorkingCopy(std::function<void(HomeRecord)> next) {
     }
     next(std::move(working));
   };
-  own().Claim(WorkingCopyOf(request_.id), request_.epoch, Left(), Then<ClaimedState>(claimed));
+  own().Claim(WorkingCopyOf(request_.id), request_.epoch, Left(),
+              [then = Then<ClaimedState>(claimed)](StatusOr<ClaimedState> state) {
+                if (ReasonOf(state.status()) != Reason::kStaleEpoch) return then(std::move(state));
+                then(WithRestoreAdvice(state.status()));
+              });
 }
 
 // The working copy must go before the grain saves, which removes the version from the global record.

@@ -44,6 +44,7 @@ class HomeStateStore::Impl {
 
   void Attach(System& system) {
     system_ = &system;
+    if (context_.has_value()) context_->health = GlobalPlaneHealth::Of(system);
     metrics_ = MirrorMetrics::Of(system);
     metrics_->Set([this] { return stats(); });
   }

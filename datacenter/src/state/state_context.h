@@ -7,6 +7,7 @@
 
 #include "base/stoppable_executor.h"
 #include "quern/cluster/control_plane_state_store.h"
+#include "quern/datacenter/global_plane_health.h"
 #include "quern/datacenter/home_state_store.h"
 
 namespace quern::datacenter {
@@ -35,6 +36,7 @@ struct StateContext {
   // The same records, for the mirror. Its copies neither take the turns of activations nor count as
   // their refused writes.
   cluster::ControlPlaneStateStore copies;
+  std::shared_ptr<const GlobalPlaneHealth> health;  // null, or set before the first claim
 };
 
 }  // namespace quern::datacenter
