@@ -1,5 +1,6 @@
 """Calls the API on real nodes of two datacenters."""
 
+import shutil
 import signal
 import unittest
 
@@ -47,6 +48,38 @@ class DatacentersTest(NodeTest):
             node.kill()
 
         until(lambda: silent() == ["eu/"], "the loss")
+
+
+class GlobalControlPlaneTest(NodeTest):
+    def test_a_node_that_alone_lacks_it_is_not_ready(self):
+        shared = self.broker("global")
+        shared.stop()
+        users = 'authorization { users = [{user: "n1", password: "one"}, {user: "n2", password: "%s"}] }'
+        shared.write(users % "two")
+        shared.start()
+        common = {"datacenter": "us", "control_plane": self.broker().url(), "lease": "6s"}
+        n1 = self.start("n1", global_control_plane=shared.url("n1:one@"), **common).serving()
+        n2 = self.start("n2", global_control_plane=shared.url("n2:two@"), **common).serving()
+
+        shared.write(users % "changed")
+        shared.process.signal(signal.SIGHUP)
+
+        until(lambda: b"cannot reach the global control plane" in n2.fetch("/ready")[1], "the failure of /ready")
+        until(lambda: [(p["node"], p["severity"]) for p in n1.problems("not_ready")] == [("us/n2", "CRITICAL")], "the problem")
+
+    def test_an_outage_leaves_nodes_ready_and_lost_writes_ask_for_a_restart(self):
+        shared = self.broker("global")
+        [node] = self.cluster("n1", datacenter="us", global_control_plane=shared.url(), lease="6s")
+
+        shared.stop()
+        until(lambda: node.problems("global_plane_away"), "the outage")
+        until(lambda: node.fetch("/ready")[0] == 200, "a ready node")
+
+        shutil.rmtree(self.folder / "global/jetstream")
+        shared.start()
+        [problem] = until(lambda: node.problems("global_writes_lost"), "the loss")
+        self.assertIn("Restart all nodes", problem["advice"])
+        self.assertEqual(node.problems("home_unserved"), [])
 
 
 if __name__ == "__main__":

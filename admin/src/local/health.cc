@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "local/home_state.h"
+#include "quern/datacenter/global_plane_health.h"
 #include "quern/runtime/inspection.h"
 #include "quern/runtime/system.h"
 
@@ -52,6 +53,14 @@ std::vector<HealthCheck> Health::Ready() {
   if (!datacenter_.empty()) {
     checks.push_back(
         {kDatacenterNotDrained, own == nullptr || !own->drained, "its datacenter is drained"});
+    // An outage for all nodes must not take them all out of the load balancer.
+    using datacenter::GlobalPlaneHealth;
+    const bool is_cut_off =
+        GlobalPlaneHealth::Of(system_)->state() == GlobalPlaneHealth::State::kCutOff;
+    checks.push_back({"global_control_plane", !is_cut_off || !is_member,
+                      "the node cannot reach the global control plane, although its datacenter "
+                      "can; its global grains fail",
+                      "Mend its connection, or move its grains with: quern drain NODE"});
   }
   return Complete(std::move(checks));
 }

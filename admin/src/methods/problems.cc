@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "methods/wait_graph.h"
 #include "quern/cluster/events.h"
+#include "quern/datacenter/global_plane_health.h"
 
 namespace quern::admin {
 namespace {
@@ -30,6 +31,7 @@ constexpr Duration kRecent = std::chrono::minutes(1);
 constexpr Duration kRecentLoss = std::chrono::minutes(5);
 constexpr Duration kLongAsk = std::chrono::seconds(10);
 constexpr size_t kLongMailbox = 1'000;
+constexpr std::string_view kGlobalWritesLost = "global_writes_lost";
 
 std::string Seconds(Duration duration) { return StrCat(duration / std::chrono::seconds(1), " s"); }
 
@@ -51,7 +53,8 @@ struct Problems {
 
 void CheckMembership(LocalNode& node, const MetricsSnapshot& metrics, const Problems& problems) {
   for (const HealthCheck& check : node.health.Ready()) {
-    const bool is_severe = check.name == "member" || check.name == "lease";
+    const bool is_severe =
+        check.name == "member" || check.name == "lease" || check.name == "global_control_plane";
     if (!check.ok && check.name != kDatacenterNotDrained)  // CheckHomes() reports that one once
       problems.Add(is_severe ? kCritical : kWarning, "not_ready", check.detail, check.advice);
   }
@@ -68,6 +71,23 @@ void CheckMembership(LocalNode& node, const MetricsSnapshot& metrics, const Prob
                  StrCat("its cluster has ", Counted(view.members.size(), "node"), " instead of ",
                         node.facts.expected_members),
                  "Start the missing nodes.");
+  }
+}
+
+// A node that is cut off alone is reported as not ready.
+void CheckGlobalPlane(LocalNode& node, const Problems& problems) {
+  using datacenter::GlobalPlaneHealth;
+  const GlobalPlaneHealth::State state = GlobalPlaneHealth::Of(node.system)->state();
+  if (state == GlobalPlaneHealth::State::kAway) {
+    problems.Add(
+        kCritical, "global_plane_away", "the global control plane does not answer",
+        "Bring it back, or mend the link to it. Until then global grains do not run here.");
+  } else if (state == GlobalPlaneHealth::State::kLostWrites) {
+    Problems{problems.overview}.Add(
+        kCritical, std::string(kGlobalWritesLost),
+        "the global control plane has lost writes, so global grains have stopped",
+        "Restart all nodes of all datacenters. For mirrored grains, first see the limits in "
+        "docs/state-stores.md.");
   }
 }
 
@@ -207,6 +227,8 @@ void CheckHomes(v1::OverviewResponse& overview) {
   }
   const bool has_active = std::ranges::any_of(
       overview.datacenters(), [](const v1::Datacenter& row) { return row.state() == "active"; });
+  // After lost writes no datacenter renews its record, and neither a start nor a drain helps.
+  if (std::ranges::count(overview.problems(), kGlobalWritesLost, &v1::Problem::id) > 0) return;
   for (const v1::Home& home : overview.homes()) {
     if (!home.served()) {
       const std::string command = has_active || standing_by.empty()
@@ -232,6 +254,7 @@ void AddProblemsOfNode(LocalNode& node, const MetricsSnapshot& metrics,
                        const std::vector<WaitingHandler>& waits, v1::OverviewResponse& overview) {
   const Problems problems{overview, node.name};
   CheckMembership(node, metrics, problems);
+  CheckGlobalPlane(node, problems);
   CheckHandlers(node, waits, problems);
   CheckDeadLetters(node, problems);
   CheckTimeline(node, problems);
