@@ -113,7 +113,12 @@ std::string DatacenterMap::WhatDrainAwaits(const Info& from) const {
     return holds + " and does not answer; the drain waits for the end of its lease" + successor;
   }
   if (all_moving) return holds + ", and waits until its nodes have ended the grains";
-  return holds + ", and waits for the copies of mirrored state" + successor;
+  return holds +
+         ", and waits for the copies of mirrored state (they need its own control plane and the "
+         "global one; "
+         "if its own stays away, stop its nodes, and the homes move without the saves that were "
+         "not copied)" +
+         successor;
 }
 
 }  // namespace quern::internal
