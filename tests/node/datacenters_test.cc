@@ -79,7 +79,8 @@ TEST_F(DatacenterMapTest, ADrainNeedsAnotherDatacenterThatCanHoldHomes) {
 
 TEST_F(DatacenterMapTest, ADrainSaysWhatItWaitsFor) {
   eu().drained = true;
-  EXPECT_THAT(map_.WhatDrainAwaits(eu()), HasSubstr("mirrored state, or for an active successor"));
+  EXPECT_THAT(map_.WhatDrainAwaits(eu()), HasSubstr("if its own stays away, stop its nodes"));
+  EXPECT_THAT(map_.WhatDrainAwaits(eu()), HasSubstr(", or for an active successor"));
   map_.homes[0].moving = true;
   EXPECT_THAT(map_.WhatDrainAwaits(eu()), HasSubstr("until its nodes have ended the grains"));
   eu().unreachable = true;
