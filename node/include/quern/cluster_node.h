@@ -162,7 +162,7 @@ struct ClusterNodeOptions {
 
   AfterEviction after_eviction = AfterEviction::kRejoin;  // QUERN_AFTER_EVICTION=exit
   // A node that is silent for this long is evicted. It stops serving after four fifths of that
-  // time, unless `outage_max` applies.
+  // time, unless `outage_max` applies. It is also the lease of the datacenter; see `failover_after`.
   Duration lease = std::chrono::seconds(20);  // QUERN_LEASE=20s
   // How long Start() waits for the control plane, and then for admission to the cluster.
   Duration join_timeout = std::chrono::seconds(30);
@@ -174,7 +174,8 @@ struct ClusterNodeOptions {
   LogFormat log_format = LogFormat::kText;
 
   // All other options of the System. Only QUERN_WORKERS and QUERN_STOP_TIMEOUT are read from the
-  // environment. If state_store is set, it replaces the cluster's and must be shared by all nodes.
+  // environment. If state_store is set, it replaces the cluster's and must be shared by all nodes;
+  // for global grains, by those of all datacenters.
   SystemOptions system = {};
   bool read_environment = true;
 
@@ -244,8 +245,8 @@ struct ClusterNodeOptions {
   int gateway_weight = 1;
   // The datacenters that take over the homes of this one, the first choice first. Empty: any other.
   std::vector<std::string> successors = {};
-  // How long they wait after the lease of this datacenter has ended. Duration::max(): until an
-  // operator drains it. QUERN_FAILOVER_AFTER=never
+  // How long the successors wait after this datacenter has been silent for `lease`. Duration::max():
+  // until an operator drains it. QUERN_FAILOVER_AFTER=never
   Duration failover_after = Duration::zero();
   // The longest time for which a save of a kind with HomeState::kMirrored waits for its copy to begin.
   Duration mirror_every = std::chrono::milliseconds(100);

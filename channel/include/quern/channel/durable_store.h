@@ -62,8 +62,8 @@ struct StoredRecord {
 struct QueueSpec {
   std::string name;       // any bytes
   std::string type = {};  // the first call sets it; calls with another one are refused
-  // Takers only, and they should all agree. A job that is neither settled nor extended for this long
-  // is delivered again.
+  // Takers only, and they should all agree; a Receiver sets this and `tries_max` from ReceiveOptions.
+  // A job that is neither settled nor extended for this long is delivered again.
   Duration visibility = std::chrono::seconds(30);
   int tries_max = 3;  // takers only: a job that was delivered so often becomes a dead letter
   // Jobs in the queue, and dead letters beside it. The call that creates the queue sets it.
@@ -104,7 +104,9 @@ struct LogQuery {
 
 struct LogBatch {
   std::vector<StoredRecord> records;
-  uint64_t next = 0;  // LogQuery::from of the following call
+  // LogQuery::from of the following call. It is lower than that of this call, and there are no
+  // records, if the store has lost the log from there on and uses these sequences again.
+  uint64_t next = 0;
   // Records from LogQuery::from on that the log's limits had removed, whatever their topics were.
   uint64_t expired = 0;
 };

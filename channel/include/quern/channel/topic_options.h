@@ -72,8 +72,8 @@ struct TopicHeader {
   // topics that were removed before the subscription had come to them.
   uint64_t lost = 0;
   // How often messages may have been lost that cannot be counted: a member that had published to
-  // this process has failed, this process has lost its place in the cluster, or the way from another
-  // datacenter has changed or has been silent.
+  // this process has failed, this process has lost its place in the cluster, the way from another
+  // datacenter has changed or has been silent, or the store has lost records of the log.
   uint64_t interruptions = 0;
 };
 

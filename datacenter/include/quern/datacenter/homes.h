@@ -45,8 +45,8 @@ struct HomeOptions {
   bool claims = false;
   // The datacenters that take over the homes of this one, the first choice first. Empty: any other.
   std::vector<std::string> successors = {};
-  // How long they wait after the lease of this datacenter has ended. Duration::max(): until it is
-  // drained.
+  // How long the successors wait after this datacenter has been silent for the length of its nodes'
+  // lease (Succession::IsLost). Duration::max(): until it is drained.
   Duration failover_after = Duration::zero();
   HomeMirror* mirror = nullptr;  // outlives the node; null: no kind is mirrored
 };

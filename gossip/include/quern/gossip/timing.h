@@ -44,7 +44,7 @@ struct Timing {
   // Declares a member failed without suspicion if its host says that the process has ended.
   bool crash_detection = true;
 
-  // While there are news, they go to `gossip_fanout` members per interval. Each member sends each
+  // While there is news, it goes to `gossip_fanout` members per interval. Each member sends each
   // piece of news retransmit_factor * log2(members) times.
   Duration gossip_interval = std::chrono::milliseconds(100);
   int gossip_fanout = 3;

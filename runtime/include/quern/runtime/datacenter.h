@@ -6,7 +6,8 @@
 //   auto second = system.OnNode("web-2").Spawn<ReaderApi>("reader-2", ReaderArguments{"b.csv"});
 //
 // The spawning program needs only the Api, which names the kind and the type `Arguments`. The actor
-// class is linked where it is hosted (System::HostActor). Thread-safe.
+// class is linked where it is hosted (System::HostActor). In a program that has never had a cluster, a
+// DatacenterChoice spawns in the process itself. Thread-safe.
 
 #ifndef QUERN_RUNTIME_DATACENTER_H_
 #define QUERN_RUNTIME_DATACENTER_H_

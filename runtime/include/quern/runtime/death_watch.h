@@ -14,8 +14,9 @@
 // watched actor has told the watcher, and the name of that actor is free by then.
 //
 // The watched actor may be on another node. Then Terminated may arrive before its last messages. If
-// its node has left the cluster, was evicted, or has ended, so has the watch: Terminated says that
-// the node was lost. The actor may still run there, but nothing here can reach it any more.
+// its node has left the cluster, was evicted, has ended, or was lost with its datacenter, the watch
+// ends: Terminated says that the node was lost. The actor may still run there, but nothing here can
+// reach it any more.
 //
 // Owner only: the actor's own turn.
 

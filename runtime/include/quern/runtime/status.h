@@ -43,7 +43,7 @@ enum class Reason {
   kStaleEpoch,          // ABORTED
   kNotOwner,            // ABORTED
   kMoved,               // ABORTED
-  kDcUnreachable,       // UNAVAILABLE
+  kDcUnreachable,       // UNAVAILABLE; DEADLINE_EXCEEDED if the call had been sent
   kDcStale,             // UNAVAILABLE
   kDcDraining,          // UNAVAILABLE
   kStorageUnavailable,  // UNAVAILABLE

@@ -171,11 +171,11 @@ class System : public Spawner<System> {
 
   // Returns a living actor by its path ("/parent/child"). Thread-safe.
   //
-  // "//web-2/parent/child" is an actor on the node web-2 of this cluster, and path() of a Ref to an
-  // actor on another node works, too. A name without '/' is looked up in this process, and then
-  // among the named actors (named_actors.h) of the cluster and of the other datacenters. For these
-  // the function suspends in a handler, and blocks a plain thread, at most for `timeout`; by default
-  // that is the default timeout of asks.
+  // "//web-2/parent/child" is an actor on the node web-2 of this cluster, "//eu/web-2/parent/child"
+  // one in the datacenter eu, and path() of a Ref to an actor elsewhere works, too. A name without '/'
+  // is looked up in this process, and then among the named actors (named_actors.h) of the cluster and
+  // of the other datacenters. For these the function suspends in a handler, and blocks a plain thread,
+  // at most for `timeout`; by default that is the default timeout of asks.
   //   NOT_FOUND            There is no such actor or node.
   //   INVALID_ARGUMENT     The actor does not take every message of Api, or the timeout is zero or
   //                        less.
