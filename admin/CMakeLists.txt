@@ -58,10 +58,11 @@ quern_cc_library(
     ${embedded}
     ${tls_source}
   DEPS quern::runtime quern::remoting quern::cluster quern::datacenter
-  PRIVATE_DEPS quern::admin_proto absl::str_format absl::strings absl::synchronization Boost::headers Threads::Threads ${tls_deps})
-# Nothing here is hot, and every program with a ClusterNode compiles it. Most sources include the System and the generated code.
+  PRIVATE_DEPS quern::admin_proto absl::str_format absl::strings absl::synchronization Boost::headers Threads::Threads ${tls_deps}
+  PRECOMPILE <quern/runtime/system.h> <quern/cluster/node.h> <google/protobuf/message.h> <google/protobuf/map_field_inl.h>
+             <absl/strings/str_cat.h> <absl/synchronization/mutex.h>)
+# Nothing here is hot, and every program with a ClusterNode compiles it.
 target_compile_options(quern_admin PRIVATE $<$<CONFIG:Release>:-O1>)
-target_precompile_headers(quern_admin PRIVATE <quern/runtime/system.h> <quern/cluster/node.h> <google/protobuf/message.h> <google/protobuf/map_field_inl.h> <absl/strings/str_cat.h> <absl/synchronization/mutex.h>)
 
 # otlp: sends spans to a collector of OpenTelemetry.
 set(otlp_tls_deps)

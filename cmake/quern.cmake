@@ -77,8 +77,44 @@ function(quern_sanitize_chosen)
     if(path IN_LIST QUERN_SANITIZE_SOURCES)
       set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all
                                                     --param=asan-stack=0 -Wno-error)
+      set_property(SOURCE ${source} PROPERTY SKIP_PRECOMPILE_HEADERS ON)
     endif()
   endforeach()
+endfunction()
+
+# Parsing the standard library, abseil and protobuf is about half of what a source costs, so a developer's build with GCC does it
+# once. Targets that link the runtime get quern/quern.h that way as well. Clang and clang-tidy still notice a missing #include.
+if(QUERN_DEVELOPER AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  set(common_headers
+      <algorithm> <array> <atomic> <chrono> <deque> <functional> <map> <memory> <optional> <set> <span> <string> <thread>
+      <unordered_map> <variant> <vector> <absl/container/flat_hash_map.h> <absl/functional/any_invocable.h> <absl/status/statusor.h>
+      <absl/strings/str_cat.h> <absl/strings/str_join.h> <absl/strings/str_split.h> <absl/synchronization/mutex.h>)
+  if(QUERN_BUILD_CLUSTER)
+    list(APPEND common_headers <google/protobuf/extension_set.h> <google/protobuf/generated_message_reflection.h>
+         <google/protobuf/map_field_inl.h> <google/protobuf/message.h>)
+  endif()
+  file(CONFIGURE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/shared_headers.cc CONTENT "// Compiled for its headers alone.\n")
+  foreach(layer base runtime)
+    add_library(quern_${layer}_shared_headers OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/shared_headers.cc)
+    target_link_libraries(quern_${layer}_shared_headers PRIVATE quern_options)
+    target_compile_options(quern_${layer}_shared_headers PRIVATE ${QUERN_LIBRARY_OPTIONS})
+    target_precompile_headers(quern_${layer}_shared_headers PRIVATE ${common_headers})
+  endforeach()
+  target_include_directories(quern_runtime_shared_headers PRIVATE ${PROJECT_SOURCE_DIR}/runtime/include)
+  target_precompile_headers(quern_runtime_shared_headers PRIVATE <quern/quern.h>)
+endif()
+
+# quern_share_headers(target dependency..). Samples are left out, because they show users what to include.
+function(quern_share_headers target)
+  if(NOT TARGET quern_base_shared_headers OR CMAKE_CURRENT_SOURCE_DIR MATCHES "^${PROJECT_SOURCE_DIR}/samples")
+    return()
+  endif()
+  list(FILTER ARGN INCLUDE REGEX "^quern::(runtime|cluster|channel_actors|datacenter|admin|node|quern)$")
+  if(ARGN)
+    target_precompile_headers(${target} REUSE_FROM quern_runtime_shared_headers)
+  else()
+    target_precompile_headers(${target} REUSE_FROM quern_base_shared_headers)
+  endif()
 endfunction()
 
 # quern_cc_library(NAME n [INCLUDE dir] [HDRS ..] [SRCS ..] [DEPS ..] [PRIVATE_DEPS ..] [PRECOMPILE ..] [INTERNAL])
@@ -106,6 +142,7 @@ function(quern_cc_library)
     if(A_PRECOMPILE AND NOT QUERN_DEVELOPER)
       target_precompile_headers(${target} PRIVATE ${A_PRECOMPILE})
     endif()
+    quern_share_headers(${target} ${A_DEPS} ${A_PRIVATE_DEPS})
   else()
     add_library(${target} INTERFACE)
     set(scope INTERFACE)
@@ -150,6 +187,7 @@ function(quern_cc_binary)
   cmake_parse_arguments(A "" "NAME" "SRCS;DEPS" ${ARGN})
   add_executable(${A_NAME} ${A_SRCS})
   target_link_libraries(${A_NAME} PRIVATE quern_options ${A_DEPS})
+  quern_share_headers(${A_NAME} ${A_DEPS})
 endfunction()
 
 # What nearly every test includes, compiled once. With this and -O1 a test source costs half the time.

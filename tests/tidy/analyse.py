@@ -75,6 +75,8 @@ def read_command(path: str, command: str, text: str) -> Source:
             next(words)
         elif word == "-include":
             header = next(words)
+            if "_shared_headers" in header:  # only for speed: the source must compile without it
+                header = ""
         elif word == "-isystem":
             folders += [word, next(words)]
         elif word.startswith("-I"):
