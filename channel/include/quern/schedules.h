@@ -82,7 +82,8 @@ std::function<Status(System&)> SchedulesKind();
 //
 // If the schedule exists with the same When, it keeps its next tick, so every node may set it at its
 // start. Only When::After() begins anew with each call. Another When drops the ticks that are not
-// confirmed yet. A paused schedule stays paused. A single tick ends its schedule when it is confirmed.
+// confirmed yet, and so does After(): the handler of a tick should set its successor last. A paused
+// schedule stays paused. A single tick ends its schedule when it is confirmed.
 //   RESOURCE_EXHAUSTED  The receiver's shard has kSchedulesPerShardMax schedules.
 Status SetSchedule(const Ref<ScheduledApi>& receiver, std::string_view name, const When& when,
                    const ScheduleOptions& options = {});

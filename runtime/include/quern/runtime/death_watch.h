@@ -11,7 +11,8 @@
 // A watch ends with exactly one Terminated, unless the watcher calls Unwatch(), stops or restarts
 // first: then none arrives. A restart of the watched actor does not end the watch. Terminated is
 // not listed in the Api, because only the runtime sends it. It is queued behind everything that the
-// watched actor has told the watcher, and the name of that actor is free by then.
+// watched actor has told the watcher, and the name of that actor is free by then. A stashed one
+// counts as not arrived yet. One that SkipAfter() keeps is handled again also after a restart.
 //
 // The watched actor may be on another node. Then Terminated may arrive before its last messages. If
 // its node has left the cluster, was evicted, has ended, or was lost with its datacenter, the watch

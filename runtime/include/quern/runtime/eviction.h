@@ -10,7 +10,7 @@
 // has no children, because they would stop with it; it is neither suspended nor stopping, and has
 // not paused its passivation. An actor with messages waiting when its turn comes is spared this
 // time. Each one stops on its own turn, as if by Stop(), with an ActorEvicted event before the
-// ActorStopped. Activity is measured to 100 ms.
+// ActorStopped. Routers and the routees that they spawn are spared. Activity is measured to 100 ms.
 
 #ifndef QUERN_RUNTIME_EVICTION_H_
 #define QUERN_RUNTIME_EVICTION_H_

@@ -6,11 +6,12 @@
 //   quern::Status hosted = system.Host<Cart>({.reentrancy = Reentrancy::kStash});
 //   auto price = rates.Ask(Convert{40}, {.timeout = 200ms, .reentrancy = Reentrancy::kStash});
 //
-// In every mode one handler runs at a time, on one worker. Others of the same actor begin only
-// while it is suspended in an Ask or Await; not in a Sleep, a lock or a FiberGroup, nor in a hook
-// such as OnStart. So the actor's members may have changed after an Ask. A handler that has got its
-// answer continues when the running one ends or suspends, for whatever reason. With kAllowAll two
-// actors may ask each other and both finish; asking back is not a cycle then.
+// In every mode one handler runs at a time, on one worker. Others of the same actor begin while it
+// is suspended in an Ask or Await, and after the first of these also in its later waits, such as a
+// Sleep or a lock. None begins during a write of a State, or in a hook such as OnStart. So the
+// actor's members may have changed after an Ask. A handler that has got its answer continues when
+// the running one ends or suspends, for whatever reason. With kAllowAll two actors may ask each
+// other and both finish; asking back is not a cycle then.
 //
 // A stop or a failure cancels the handlers that wait. OnStop and the destructor run after the last
 // handler has ended; restarts and passivation wait for it, too. Timers continue to tick. grain.h

@@ -10,9 +10,10 @@
 //   by_user.key = quern::RouteBy<WorkerApi>([](const Resize& m) { return m.user; });
 //
 // Routing happens on the sender's thread: the message goes straight into the routee's mailbox, and
-// the reply straight to the asker. Routees that have stopped are left out. If there are none, a
-// tell becomes a dead letter and an ask is answered UNAVAILABLE. Thread-safe. Messages from one
-// sender to one routee keep their order.
+// the reply straight to the asker. Routees that have stopped are left out, and only Resize()
+// replaces them. If there are none, a tell becomes a dead letter and an ask is answered
+// UNAVAILABLE. kRoundRobin, kRandom and kLeastMailbox choose a routee that restarts only if no other
+// is left. Thread-safe. Messages from one sender to one routee keep their order.
 
 #ifndef QUERN_RUNTIME_ROUTER_H_
 #define QUERN_RUNTIME_ROUTER_H_

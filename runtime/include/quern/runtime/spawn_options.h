@@ -35,7 +35,7 @@ struct SpawnOptions {
   // if by Stop(). Not while it is suspended or has paused passivation (Context::PausePassivation).
   // Pipes, open Deferreds and asks under way count as messages until they end. So do ticks: an
   // actor whose Every() timer ticks more often than this is never idle. Zero or less: never.
-  // Idleness is measured to 100 ms, and is never cut short.
+  // Idleness is measured to 100 ms, and is never cut short. Children stop with it, also busy ones.
   Duration passivate_after = Duration::zero();
   uint64_t passivate_after_messages = 0;
   // The mailbox. Default: unbounded, in order of arrival.

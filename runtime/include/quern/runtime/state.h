@@ -43,9 +43,9 @@
 //   static quern::Status FromCents(uint32_t from, std::string_view bytes, Price* out);
 //   quern::State<Price> price{this, 2, &FromCents};  // called for records of version 1
 //
-// In a reentrant kind, writes run one after another, each with the value of its time. A handler
-// that had waited for an answer may continue while another one saves, and sees the value that is
-// being saved. If that write fails, the messages of all waiting handlers are answered with the
+// In a reentrant kind, writes run one after another, each with the value at its call. No handler
+// begins during a write. One that had waited for an answer may continue, and sees the value that is
+// being written. If that write fails, the messages of all waiting handlers are answered with the
 // failure, too.
 //
 // A grain has one State. Owner only: from the grain's own handlers. In a grain that was constructed
@@ -100,8 +100,8 @@ class StateBase {
   // constructor, where nothing is claimed yet; other codes as above. Suspends.
   Status Save();
 
-  // Deletes the stored value and leaves a tombstone with the epoch. The value becomes T{}, and the
-  // marks are gone. Fails as Save() does. Suspends.
+  // Deletes the stored value and leaves a tombstone with the epoch. The value becomes T{} and the
+  // marks are gone at once, also if the write fails. Fails as Save() does. Suspends.
   Status Clear();
 
  protected:
@@ -126,7 +126,6 @@ class StateBase {
 
   // Writes run one at a time; a second one waits. Suspends.
   Status Write(Operation operation);
-  StatusOr<StateClaim> Store(Operation operation);
   // Notes the result of a successful write in the fields below.
   void Settle(Operation operation);
 

@@ -53,10 +53,11 @@ enum class Directive : uint8_t {
 };
 
 // Decides which siblings share the directives kStop and kRestart of a failed actor. Siblings are
-// all living actors under the same parent.
+// all living actors under the same parent. They also share the stop after the last restart. They
+// restart at once and in no fixed order, the failed one after its pause.
 enum class Strategy : uint8_t {
   kOneForOne,   // none
-  kOneForAll,   // all siblings; they restart at once, the failed one after its pause
+  kOneForAll,   // all siblings
   kRestForOne,  // the siblings spawned after it
 };
 
