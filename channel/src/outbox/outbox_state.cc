@@ -12,6 +12,9 @@
 namespace quern::outbox {
 
 struct OutboxState::Parts {
+  // Puts the messages of a write into their lanes. Call it under `writing`. Suspends.
+  Status Admit(std::vector<Outgoing> messages);
+
   // Both are empty outside a System.
   const std::optional<internal::OwnActivation> grain = internal::OwnActivation::Get();
   std::optional<Relay> relay;
@@ -61,7 +64,6 @@ void OutboxState::Stage(const internal::Cell* receiver, std::string type, std::s
 }
 
 Status OutboxState::Write(bool has_value) {
-  const FiberMutexLock lock(parts_->writing);
   if (!has_value) ResetOwnValue();
   ValueRecord value{.exists = has_value, .version = has_value ? value_version_ : 0};
   if (!parts_->grain.has_value()) {
@@ -69,13 +71,17 @@ Status OutboxState::Write(bool has_value) {
     return absl::OkStatus();
   }
   const internal::OwnActivation& grain = *parts_->grain;
-  // The value and the staged messages are taken together, before any wait.
+  // The value and the staged messages are taken together, before any wait. While this write waits
+  // for the lock, another handler of a reentrant grain may change both.
+  const bool encoded = !has_value || EncodeOwnValue(&value.bytes);
+  std::vector<Outgoing> messages = std::exchange(parts_->staged, {});
+  const FiberMutexLock lock(parts_->writing);
   Status admitted = grain.state_lost();
-  if (admitted.ok() && has_value && !EncodeOwnValue(&value.bytes)) {
+  if (admitted.ok() && !encoded) {
     admitted = absl::InvalidArgumentError(
         absl::StrCat("its state is nested deeper than ", kCodecDepthMax, " levels"));
   }
-  if (admitted.ok()) admitted = AdmitStaged();
+  if (admitted.ok()) admitted = parts_->Admit(std::move(messages));
   if (!admitted.ok()) {
     if (grain.state_lost().ok()) {
       admitted = delivery::Prefixed("save " + grain.id().ToString(), admitted);
@@ -89,19 +95,18 @@ Status OutboxState::Write(bool has_value) {
   return written;
 }
 
-Status OutboxState::AdmitStaged() {
-  std::vector<Outgoing> messages = std::exchange(parts_->staged, {});
-  if (!parts_->mistake.ok() || messages.empty()) return parts_->mistake;
-  if (Status room = parts_->relay->AwaitRoom(messages); !room.ok()) return room;
-  System& system = parts_->grain->system();
-  if (!parts_->has_wake_up) {
-    const Status set = schedule::SetWakeUp(system, parts_->grain->id());
+Status OutboxState::Parts::Admit(std::vector<Outgoing> messages) {
+  if (!mistake.ok() || messages.empty()) return mistake;
+  if (Status room = relay->AwaitRoom(messages); !room.ok()) return room;
+  System& system = grain->system();
+  if (!has_wake_up) {
+    const Status set = schedule::SetWakeUp(system, grain->id());
     if (absl::IsFailedPrecondition(set) || absl::IsResourceExhausted(set)) return set;
     if (!set.ok()) return absl::UnavailableError("no wake-up entry was stored: " + set.ToString());
-    parts_->has_wake_up = true;
+    has_wake_up = true;
   }
-  parts_->sent_since_wake_up = true;
-  parts_->relay->WithLanes(
+  sent_since_wake_up = true;
+  relay->WithLanes(
       [&](Lanes& lanes) { lanes.Push(std::move(messages), system.clock().WallNow()); });
   return absl::OkStatus();
 }

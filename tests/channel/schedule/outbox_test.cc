@@ -179,6 +179,27 @@ TEST_F(OutboxTest, ABurstBeyondTheWindowWaitsForRoom) {
   }
 }
 
+TEST_F(OutboxTest, AChangeIsKeptWhileAClearWaitsForAnotherWrite) {
+  const auto write = [this](DeskState& state, const char* text, int number) {
+    *state = text;
+    state.Send(book(), Sold{"t", number});
+    EXPECT_THAT(state.Save(), IsOk());
+  };
+
+  ASSERT_THAT(AtDesk([&](DeskState& state) {
+                FiberGroup writers;
+                writers.Go([&] { write(state, "first", 1); });
+                writers.Go([&] { EXPECT_THAT(state.Clear(), IsOk()); });
+                writers.Go([&] { write(state, "last", 2); });
+                return writers.Wait();
+              }),
+              IsOk());
+  system_->RunFor(1s);
+
+  EXPECT_EQ(DeskText(), "last");
+  EXPECT_EQ(Booked(), UpTo(2));
+}
+
 TEST_F(OutboxTest, BadMessagesFailTheSaveAndUndoTheChange) {
   const auto save_with = [&](const Ref<BookApi>& to, size_t bytes, int count = 1) {
     return AtDesk([&](DeskState& state) {

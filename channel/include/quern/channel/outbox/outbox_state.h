@@ -75,7 +75,6 @@ class OutboxState : public internal::WakeableState {
 
   StatusOr<bool> OnWake(const internal::WakeState& wake) final;
 
-  Status AdmitStaged();
   Status WriteRecord();
 
   const uint32_t value_version_;
