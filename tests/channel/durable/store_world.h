@@ -118,7 +118,11 @@ class StoreWorld {
     const uint64_t end = Seek(WallTime::max());
     Strings values;
     while (from < end) {
-      const LogBatch batch = Read({.pattern = pattern, .from = from, .count = 3}).value();
+      const LogBatch batch =
+          Read({.pattern = pattern, .from = from, .count = 3, .wait = std::chrono::seconds(2)})
+              .value();
+      // nats-server 2.15 does not report the records that follow the last match.
+      if (batch.next == from) break;
       for (const std::string& value : Values(batch.records)) values.push_back(value);
       from = batch.next;
     }
