@@ -12,6 +12,7 @@
 
 #include <absl/base/thread_annotations.h>
 #include <absl/functional/function_ref.h>
+#include <absl/strings/str_cat.h>
 
 #include "quern/channel/delivery/limits.h"
 #include "quern/runtime/deferred.h"
@@ -38,8 +39,8 @@ class Waiters {
  public:
   void Add(const Await& await, Deferred<void> reply) {
     if (waiting_.size() < kDeliveryWaitersMax) return waiting_.push_back({await, std::move(reply)});
-    reply.Answer(absl::ResourceExhaustedError(std::to_string(kDeliveryWaitersMax) +
-                                              " callers wait already"));
+    reply.Answer(
+        absl::ResourceExhaustedError(absl::StrCat(kDeliveryWaitersMax, " callers wait already")));
   }
 
   // Answers each waiter for which `result` has one, and drops those that have given up.

@@ -53,7 +53,10 @@ std::string Lines(FlagHelp one) {
   bool is_full = line.size() >= kHelpColumn;
   for (const std::string& word : words) {
     is_full |= line.size() > kHelpColumn && line.size() + 1 + word.size() > kColumns;
-    if (std::exchange(is_full, false)) done += std::exchange(line, "") + "\n";
+    if (std::exchange(is_full, false)) {
+      done.append(line).append("\n");
+      line.clear();
+    }
     line.resize(std::max(line.size(), kHelpColumn), ' ');
     line += " " + word;
   }

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include <absl/strings/str_cat.h>
+
 #include "etcd_limits.h"
 
 namespace quern::cluster {
@@ -25,8 +27,8 @@ void EtcdCalls::Write(const etcd::v1::TxnRequest& request, Time deadline, Done d
 void EtcdCalls::Add(Call call) {
   if (closed_) return call.done({EtcdError::kUnsent, Closed()});
   if (waiting_.size() >= kEtcdBacklogMax) {
-    return call.done({EtcdError::kUnsent, absl::UnavailableError(std::to_string(kEtcdBacklogMax) +
-                                                                 " calls already wait for etcd")});
+    return call.done({EtcdError::kUnsent, absl::UnavailableError(absl::StrCat(
+                                              kEtcdBacklogMax, " calls already wait for etcd"))});
   }
   const uint64_t id = ++last_id_;
   call.timer =
