@@ -30,7 +30,7 @@ void Pause(Duration pause) {
     never.Wait(ends - now);
 }
 
-// Adds a hook that cannot fail. Neither can that: the System has few hooks so far.
+// Adds a hook that cannot fail. Adding it cannot fail either, because the System has few hooks yet.
 void Add(System& system, ShutdownPhase phase, std::string_view name, std::function<void()> hook) {
   const auto succeed = [hook = std::move(hook)] {
     hook();
