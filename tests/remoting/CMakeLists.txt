@@ -52,6 +52,7 @@ if(QUERN_BUILD_TLS)
     NAME quern_remoting_security_test
     SRCS
       security/client_hello_test.cc
+      security/credentials_test.cc
       security/key_ring_test.cc
       security/secure_network_test.cc
       security/security_options_test.cc

@@ -56,13 +56,15 @@ std::shared_ptr<const TlsContext> Credentials::Current() {
 
 void Credentials::Reload() {
   std::vector<Stamp> stamps = ReadStamps();
-  if (stamps == stamps_) return;
+  const bool changed = stamps != stamps_;
+  if (!changed && outcome_.ok()) return;
   stamps_ = std::move(stamps);
   auto context = TlsContext::Load(options_, self_);
+  const Status former = std::exchange(outcome_, context.status());
   if (!context.ok()) {
-    // A certificate and its key change one after the other. The next look finds both.
+    if (!changed && outcome_ == former) return;
     logger_.Log(LogLevel::kWarn, "changed keys or certificates are not used",
-                {{"why", std::string(context.status().message())}});
+                {{"why", std::string(outcome_.message())}});
     return;
   }
   current_ = *std::move(context);
@@ -71,13 +73,19 @@ void Credentials::Reload() {
 
 void Credentials::Check() {
   Current();
-  if (!current_->expires().has_value()) return;
-  const auto left = *current_->expires() - clock_.WallNow();
+  const std::optional<TlsContext::Expiry>& expiry = current_->expires();
+  if (!expiry.has_value()) return;
+  const auto left = expiry->time - std::chrono::floor<std::chrono::seconds>(clock_.WallNow());
   if (left > kWarnBefore) return;
-  logger_.Log(LogLevel::kWarn,
-              "this node's certificate expires soon; \"quern certificates\" makes a new one",
-              {{"certificate_file", options_.certificate_file},
-               {"days_left", std::chrono::duration_cast<std::chrono::days>(left).count()}});
+  const int64_t days_left = std::chrono::duration_cast<std::chrono::days>(left).count();
+  if (expiry->authority.empty()) {
+    logger_.Log(LogLevel::kWarn,
+                "this node's certificate expires soon; \"quern certificates\" makes a new one",
+                {{"certificate_file", options_.certificate_file}, {"days_left", days_left}});
+  } else {
+    logger_.Log(LogLevel::kWarn, "an authority of this node's certificate expires soon",
+                {{"authority", expiry->authority}, {"days_left", days_left}});
+  }
 }
 
 }  // namespace quern::remoting

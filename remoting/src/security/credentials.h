@@ -1,6 +1,7 @@
 // The current keys and certificates of a node. Reads the files again when they have changed, and
 // keeps the old contents if the new ones are wrong, because a typing error must not disconnect a
-// node.
+// node. Files that were refused are tried again, because time or a change of permissions may make
+// them usable.
 //
 //   StatusOr<std::unique_ptr<Credentials>> credentials = Credentials::Load(..);
 //   TlsSession session((*credentials)->Current(), TlsSession::Side::kDialler);
@@ -33,7 +34,8 @@ class Credentials {
   // Returns the contents of the files. Looks for changes at most once per second.
   std::shared_ptr<const TlsContext> Current();
 
-  // Looks for changes, and logs a warning if the certificate expires soon. Call it now and then.
+  // Looks for changes, and logs a warning if the certificate or one of its authorities expires
+  // soon. Call it now and then.
   void Check();
 
  private:
@@ -55,6 +57,7 @@ class Credentials {
   Logger& logger_;
   std::shared_ptr<const TlsContext> current_;
   std::vector<Stamp> stamps_;  // of the contents that were tried last
+  Status outcome_;             // of that attempt
   Time looked_at_{};
 };
 

@@ -5,6 +5,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <ctime>
@@ -55,10 +56,72 @@ StatusOr<std::string> ReadFile(std::string_view option, const std::string& file)
 // A private key with a password would make OpenSSL ask for it on the terminal.
 int NoPassword(char*, int, int, void*) { return -1; }
 
-std::chrono::system_clock::time_point TimeOf(const ASN1_TIME* time) {
+std::chrono::sys_seconds TimeOf(const ASN1_TIME* time) {
   std::tm parts{};
   if (ASN1_TIME_to_tm(time, &parts) != 1) return {};
-  return std::chrono::system_clock::from_time_t(::timegm(&parts));
+  return std::chrono::sys_seconds(std::chrono::seconds(::timegm(&parts)));
+}
+
+// Returns the subject and the file of the authority at `depth` of a chain that has been built.
+std::string AuthorityAt(const X509_STORE_CTX* check, int depth, const SecurityOptions& options) {
+  const X509* const authority = sk_X509_value(X509_STORE_CTX_get0_chain(check), depth);
+  std::array<char, 256> subject{};
+  X509_NAME_oneline(X509_get_subject_name(authority), subject.data(), subject.size());
+  return std::string(subject.data())
+      .append(" in ")
+      .append(depth < X509_STORE_CTX_get_num_untrusted(check)
+                  ? NameOf("certificate_file", options.certificate_file)
+                  : NameOf("ca_file", options.ca_file));
+}
+
+// Returns the error of a verification that has failed. It names the certificate that is at fault.
+Status ErrorOf(const X509_STORE_CTX* check, const SecurityOptions& options) {
+  const int error = X509_STORE_CTX_get_error(check);
+  const int depth = X509_STORE_CTX_get_error_depth(check);
+  const std::string own = NameOf("certificate_file", options.certificate_file);
+  const auto unfit = [&](std::string_view why) {
+    std::string what = depth == 0 ? own : "the authority " + AuthorityAt(check, depth, options);
+    return absl::FailedPreconditionError(what.append(why));
+  };
+  switch (error) {
+    case X509_V_ERR_CERT_HAS_EXPIRED:
+      return unfit(depth == 0 ? " has expired; \"quern certificates\" makes a new one"
+                              : " has expired");
+    case X509_V_ERR_CERT_NOT_YET_VALID:
+      return unfit(" is not valid yet; compare the clocks of this machine and of its issuer");
+    case X509_V_ERR_INVALID_PURPOSE:
+      return unfit(
+          " has an unsuitable key usage; a node needs serverAuth and clientAuth, and a client "
+          "needs clientAuth");
+    default:
+      return absl::InvalidArgumentError(own + " does not come from an authority in " +
+                                        NameOf("ca_file", options.ca_file) + ": " +
+                                        X509_verify_cert_error_string(error));
+  }
+}
+
+// Verifies the certificate of `context` as a peer would for `purpose`, an X509_PURPOSE_*.
+StatusOr<TlsContext::Expiry> Verify(SSL_CTX* context, int purpose, const SecurityOptions& options) {
+  const auto free = [](X509_STORE_CTX* check) { X509_STORE_CTX_free(check); };
+  const std::unique_ptr<X509_STORE_CTX, decltype(free)> check(X509_STORE_CTX_new(), free);
+  STACK_OF(X509)* intermediates = nullptr;
+  SSL_CTX_get0_chain_certs(context, static_cast<void*>(&intermediates));
+  X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context),
+                      SSL_CTX_get0_certificate(context), intermediates);
+  X509_STORE_CTX_set_purpose(check.get(), purpose);
+  if (X509_verify_cert(check.get()) != 1) {
+    ERR_clear_error();
+    return ErrorOf(check.get(), options);
+  }
+  TlsContext::Expiry first{.time = std::chrono::sys_seconds::max(), .authority = {}};
+  const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(check.get());
+  for (int depth = 0; depth < sk_X509_num(chain); ++depth) {
+    const auto end = TimeOf(X509_get0_notAfter(sk_X509_value(chain, depth)));
+    if (end >= first.time) continue;
+    first.time = end;
+    if (depth > 0) first.authority = AuthorityAt(check.get(), depth, options);
+  }
+  return first;
 }
 
 }  // namespace
@@ -161,33 +224,19 @@ Status TlsContext::LoadCertificates(const SecurityOptions& options) {
   if (SSL_CTX_load_verify_file(context, options.ca_file.c_str()) != 1) {
     return invalid("ca_file", options.ca_file, "has no certificate in PEM form");
   }
+  // The file may hold an intermediate authority without its root.
+  X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);
   return CheckOwnCertificate(options);
 }
 
 // Finds mistakes at the start that would otherwise only show as refusals by other nodes.
 Status TlsContext::CheckOwnCertificate(const SecurityOptions& options) {
-  X509* const own = SSL_CTX_get0_certificate(context_.get());
-  expires_ = TimeOf(X509_get0_notAfter(own));
+  StatusOr<Expiry> expiry = Verify(context_.get(), X509_PURPOSE_SSL_CLIENT, options);
+  if (!expiry.ok()) return expiry.status();
+  expires_ = *std::move(expiry);
+
   const std::string what = NameOf("certificate_file", options.certificate_file);
-
-  const auto free = [](X509_STORE_CTX* check) { X509_STORE_CTX_free(check); };
-  const std::unique_ptr<X509_STORE_CTX, decltype(free)> check(X509_STORE_CTX_new(), free);
-  STACK_OF(X509)* chain = nullptr;
-  SSL_CTX_get0_chain_certs(context_.get(), static_cast<void*>(&chain));
-  X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context_.get()), own, chain);
-  if (X509_verify_cert(check.get()) != 1) {
-    const int error = X509_STORE_CTX_get_error(check.get());
-    ERR_clear_error();
-    if (error == X509_V_ERR_CERT_HAS_EXPIRED) {
-      return absl::FailedPreconditionError(what +
-                                           " has expired; \"quern certificates\" makes a new one");
-    }
-    return absl::InvalidArgumentError(what + " does not come from an authority in " +
-                                      NameOf("ca_file", options.ca_file) + ": " +
-                                      X509_verify_cert_error_string(error));
-  }
-
-  const StatusOr<PeerIdentity> identity = IdentityOf(*own);
+  const StatusOr<PeerIdentity> identity = IdentityOf(*SSL_CTX_get0_certificate(context_.get()));
   if (!identity.ok()) {
     return absl::InvalidArgumentError(what + ": " + std::string(identity.status().message()));
   }
@@ -202,7 +251,8 @@ Status TlsContext::CheckOwnCertificate(const SecurityOptions& options) {
     return mismatch("node \"" + identity->name + "\"",
                     ", and this one is named \"" + self_.name + "\"");
   }
-  return absl::OkStatus();
+  if (identity->role != kRoleOfNodes) return absl::OkStatus();  // a client only dials
+  return Verify(context_.get(), X509_PURPOSE_SSL_SERVER, options).status();
 }
 
 }  // namespace quern::remoting

@@ -24,12 +24,19 @@ inline constexpr std::array<unsigned char, 5> kSessionContext = {'q', 'u', 'e', 
 
 class TlsContext {
  public:
+  // The end of the certificate that expires first in a chain.
+  struct Expiry {
+    std::chrono::sys_seconds time;  // nanoseconds would overflow in 2262, and 9999 means "never"
+    std::string authority;          // its subject and file; empty for the own certificate
+  };
+
   // Reads the files of `options`, which are on(). `self` is the node's cluster and name; an empty
   // name matches every certificate. The errors name the option and the file.
   //   NOT_FOUND            A file is missing.
   //   PERMISSION_DENIED    A file cannot be read.
   //   INVALID_ARGUMENT     A file has other contents than expected.
-  //   FAILED_PRECONDITION  The certificate has expired, or is for another cluster or node.
+  //   FAILED_PRECONDITION  The certificate or an authority is not valid at this time, or the
+  //                        certificate is for another cluster, node or purpose.
   static StatusOr<std::shared_ptr<const TlsContext>> Load(const SecurityOptions& options,
                                                           PeerIdentity self);
   TlsContext(const TlsContext&) = delete;
@@ -39,8 +46,8 @@ class TlsContext {
   const std::string& cluster() const { return self_.cluster; }
   const KeyRing* keys() const { return keys_.has_value() ? &*keys_ : nullptr; }
 
-  // Returns when the own certificate expires; nullopt without one.
-  std::optional<std::chrono::system_clock::time_point> expires() const { return expires_; }
+  // Returns when the own certificate stops being valid; nullopt without one.
+  const std::optional<Expiry>& expires() const { return expires_; }
 
  private:
   struct Free {
@@ -55,7 +62,7 @@ class TlsContext {
   const PeerIdentity self_;
   std::unique_ptr<SSL_CTX, Free> context_;
   std::optional<KeyRing> keys_;
-  std::optional<std::chrono::system_clock::time_point> expires_;
+  std::optional<Expiry> expires_;
 };
 
 // Returns the identity in the URI of a certificate.

@@ -199,6 +199,9 @@ StatusOr<std::unique_ptr<WssLayers>> LoadWssClient(const WebSocketOptions& optio
     SSL_CTX_set_default_verify_paths(layers->context());
   } else if (SSL_CTX_load_verify_file(layers->context(), options.ca_file.c_str()) != 1) {
     return Unusable("ca_file", options.ca_file, "certificates");
+  } else {
+    // The file may hold an intermediate authority without its root.
+    X509_STORE_set_flags(SSL_CTX_get_cert_store(layers->context()), X509_V_FLAG_PARTIAL_CHAIN);
   }
   return layers;
 }
