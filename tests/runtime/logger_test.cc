@@ -1,6 +1,10 @@
 #include "quern/runtime/logger.h"
 
+#include <unistd.h>
+
+#include <array>
 #include <chrono>
+#include <csignal>
 #include <limits>
 #include <memory>
 #include <string>
@@ -123,6 +127,23 @@ TEST(LoggerTest, LinesOfDifferentThreadsAreNotMixed) {
   for (size_t i = 0; i < out.size(); i += line.size()) {
     ASSERT_EQ(out.substr(i, line.size()), line);
   }
+}
+
+// Logs to a pipe without a reader. Exits with 0 if SIGPIPE is unblocked afterwards.
+[[noreturn]] void LogWithoutAReader() {
+  std::signal(SIGPIPE, SIG_DFL);
+  std::array<int, 2> ends{};
+  if (pipe(ends.data()) != 0) _exit(2);
+  dup2(ends[1], STDERR_FILENO);
+  close(ends[0]);
+  StderrLogger("west-1", LogLevel::kInfo, LogFormat::kText, kNoon)->Log(LogLevel::kWarn, "unread");
+  sigset_t blocked;
+  pthread_sigmask(SIG_BLOCK, nullptr, &blocked);
+  _exit(sigismember(&blocked, SIGPIPE));
+}
+
+TEST(LoggerDeathTest, TheProcessOutlivesTheReaderOfItsLog) {
+  EXPECT_EXIT(LogWithoutAReader(), ::testing::ExitedWithCode(0), "");
 }
 
 TEST(LoggerTest, TheNullLoggerIsOffAtEveryLevel) {

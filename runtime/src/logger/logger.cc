@@ -1,12 +1,15 @@
 #include "quern/runtime/logger.h"
 
+#include <pthread.h>
 #include <unistd.h>
 #include <array>
 #include <cerrno>
 #include <charconv>
 #include <chrono>
 #include <cmath>
+#include <csignal>
 #include <cstdio>
+#include <ctime>
 #include <utility>
 
 #include <absl/base/thread_annotations.h>
@@ -146,6 +149,26 @@ std::string JsonLine(const LogLine& line) {
   return out;
 }
 
+// Writes like write(2), but a pipe without a reader only causes EPIPE. The signal is blocked in this
+// thread and then discarded, because its disposition belongs to the program.
+ssize_t WriteWithoutSigpipe(int fd, std::string_view bytes) {
+  sigset_t sigpipe;
+  sigemptyset(&sigpipe);
+  sigaddset(&sigpipe, SIGPIPE);
+  sigset_t former;
+  pthread_sigmask(SIG_BLOCK, &sigpipe, &former);
+  const ssize_t written = write(fd, bytes.data(), bytes.size());
+  const int error = errno;
+  // A reader that ends during the write causes the signal together with a short count.
+  if (written != std::ssize(bytes)) {
+    const timespec no_wait{};
+    sigtimedwait(&sigpipe, nullptr, &no_wait);
+  }
+  pthread_sigmask(SIG_SETMASK, &former, nullptr);
+  errno = error;
+  return written;
+}
+
 class StderrLoggerImpl : public Logger {
  public:
   StderrLoggerImpl(std::string name, LogLevel level, LogFormat format, const Clock& clock)
@@ -171,7 +194,7 @@ class StderrLoggerImpl : public Logger {
     absl::MutexLock lock(&mutex_);
     size_t written = 0;
     while (written < line.size()) {
-      const ssize_t n = write(STDERR_FILENO, line.data() + written, line.size() - written);
+      const ssize_t n = WriteWithoutSigpipe(STDERR_FILENO, std::string_view(line).substr(written));
       if (n < 0 && errno == EINTR) continue;
       if (n <= 0) return;  // there is no place to report a failure of the log
       written += static_cast<size_t>(n);
