@@ -20,6 +20,9 @@ bool HasNotRun(const Status& answer) {
   return absl::IsUnavailable(answer) || absl::IsResourceExhausted(answer) || WorkerIsTooOld(answer);
 }
 
+// The runtime gives this error to a handler whose actor or grain is asked to stop.
+bool WasInterrupted(const Status& answer) { return ReasonOf(answer) == Reason::kCancelled; }
+
 // Other errors are the verdict of a worker that works.
 bool ShowsTrouble(const Status& answer) { return MayPass(answer) || absl::IsUnknown(answer); }
 
@@ -100,7 +103,7 @@ std::optional<Status> JobBoard::OnAnswer(JobId id, const Status& answer, Time no
   QUERN_CHECK(found != jobs_.end());
   Job& job = found->second;
   Free(job.holder, answer, now);
-  if (!answer.ok() && (HasNotRun(answer) || ++job.tries < tries_)) {
+  if (!answer.ok() && MayRunAgain(job, answer)) {
     if (Contains(job.failed_on, job.holder)) job.failed_on.clear();  // another round has begun
     std::erase_if(job.failed_on, [&](WorkerId worker) { return !workers_.contains(worker); });
     job.failed_on.push_back(job.holder);
@@ -110,6 +113,13 @@ std::optional<Status> JobBoard::OnAnswer(JobId id, const Status& answer, Time no
   jobs_.erase(found);
   ++(answer.ok() ? stats_.done : stats_.given_up);
   return answer.ok() ? answer : GivenUpAfter(tries_, answer);
+}
+
+// Counts the failure against the job, if it is one of the job.
+bool JobBoard::MayRunAgain(Job& job, const Status& error) const {
+  if (HasNotRun(error)) return true;
+  if (WasInterrupted(error) && ++job.interruptions <= kFreeInterruptions) return true;
+  return ++job.tries < tries_;
 }
 
 void JobBoard::Free(WorkerId id, const Status& answer, Time now) {

@@ -25,6 +25,10 @@ namespace quern::delivery {
 using JobId = uint64_t;  // from 1, in the order of arrival
 using WorkerId = uint64_t;
 
+// A job uses no try if a stop of its worker cancels it. A job that itself stops each worker looks the
+// same, so further interruptions do use tries.
+inline constexpr int kFreeInterruptions = 32;
+
 class JobBoard {
  public:
   struct Assignment {
@@ -55,6 +59,7 @@ class JobBoard {
  private:
   struct Job {
     int tries = 0;
+    int interruptions = 0;
     WorkerId holder = 0;
     std::vector<WorkerId> failed_on;
   };
@@ -66,6 +71,7 @@ class JobBoard {
   };
 
   std::optional<JobId> Take(WorkerId id, const Worker& worker);
+  bool MayRunAgain(Job& job, const Status& error) const;
   bool HasFailedEverywhere(const Job& job) const;
   void Free(WorkerId id, const Status& answer, Time now);
 

@@ -1,9 +1,11 @@
 #include "delivery/pool_actor.h"
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <utility>
 
+#include <absl/strings/match.h>
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
 
@@ -16,14 +18,39 @@
 namespace quern::delivery {
 namespace {
 
+// A node leaves its cluster before it stops its actors, and the others take its answers for this long.
+constexpr Duration kLastAnswersWait = std::chrono::seconds(1);
+// The pause before each search for a lost worker doubles between these two. The first is longer than
+// kLastAnswersWait, so that a node that has left is not found again.
+constexpr Duration kSearchPauseMin = std::chrono::seconds(2);
+constexpr Duration kSearchPauseMax = std::chrono::seconds(16);
+constexpr int kSearchesMax = 12;
+// The watch of a process that is gone begins, and ends at once. One that lasts this long proves life.
+constexpr Duration kProofOfLife = std::chrono::milliseconds(500);
+
 struct JobReplied {
   JobId job = 0;
   Status answer;
 };
 struct WorkerEnded {
   AnyWorker worker;
+  bool node_lost = false;
 };
+struct AnswersOverdue {
+  WorkerId worker = 0;
+};
+struct SearchEnded {
+  AnyWorker worker;
+  bool found = false;
+};
+struct WatchLasted {};
 struct Retry {};
+
+// Returns true if a watch was refused because this node is in no cluster, as after an eviction.
+bool IsOutOfCluster(const Status& watched) {
+  return absl::IsUnavailable(watched) ||
+         absl::EndsWith(watched.message(), "no network is installed");
+}
 
 // Watches one worker. A watch of another node waits for that node, and the pool must not.
 class WorkerWatch : public Actor<Protocol<>, void(Retry)> {
@@ -39,19 +66,70 @@ class WorkerWatch : public Actor<Protocol<>, void(Retry)> {
   void On(const Retry&, Context& context) {
     const Status watched = context.Watch(*this, worker_);
     if (watched.ok()) return;
-    if (!MayPass(watched)) return context.Stop();  // a grain, which never ends
+    // A grain cannot be watched, and never ends.
+    if (!MayPass(watched) && !IsOutOfCluster(watched)) return context.Stop();
     After(kResendPauseMax, Retry{});
   }
 
-  void On(const Terminated&) { pool_.Tell(WorkerEnded{worker_}); }
+  void On(const Terminated& ended) { pool_.Tell(WorkerEnded{worker_, ended.node_lost}); }
 
  private:
   const AnyWorker worker_;
   const Ref<Protocol<void(WorkerEnded)>> pool_;
 };
 
+// Searches for a worker whose node was reported as lost, by watching it again. The worker may well be
+// alive: a node that is evicted or cut off gets that report for all actors of other nodes.
+class WorkerSearch : public Actor<Protocol<>, void(Retry), void(WatchLasted)> {
+ public:
+  WorkerSearch(AnyWorker worker, Ref<Protocol<void(SearchEnded)>> pool)
+      : worker_(std::move(worker)), pool_(std::move(pool)) {}
+
+  void OnStart(Context& context) {
+    context.PausePassivation();
+    After(pause_, Retry{});
+  }
+
+  void On(const Retry&, Context& context) {
+    const Status watched = context.Watch(*this, worker_);
+    watching_ = watched.ok();
+    if (watching_) {
+      After(kProofOfLife, WatchLasted{});
+    } else if (IsOutOfCluster(watched)) {
+      After(kSearchPauseMin, Retry{});  // this says nothing about the worker, and does not count
+    } else {
+      OnMiss();
+    }
+  }
+
+  void On(const WatchLasted&) {
+    if (watching_) Report(/*found=*/true);
+  }
+
+  void On(const Terminated& ended) {
+    watching_ = false;
+    ended.node_lost ? OnMiss() : Report(/*found=*/false);
+  }
+
+ private:
+  void OnMiss() {
+    if (++misses_ >= kSearchesMax) return Report(/*found=*/false);
+    pause_ = std::min(2 * pause_, kSearchPauseMax);
+    After(pause_, Retry{});
+  }
+
+  void Report(bool found) { pool_.Tell(SearchEnded{worker_, found}); }
+
+  const AnyWorker worker_;
+  const Ref<Protocol<void(SearchEnded)>> pool_;
+  Duration pause_ = kSearchPauseMin;
+  int misses_ = 0;
+  bool watching_ = false;
+};
+
 class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss), void(Await),
-                               void(JobReplied), void(WorkerEnded), void(Retry)> {
+                               void(JobReplied), void(WorkerEnded), void(AnswersOverdue),
+                               void(SearchEnded), void(Retry)> {
  public:
   PoolActor(std::shared_ptr<PoolTally> tally, JobType type)
       : tally_(std::move(tally)), type_(std::move(type)), board_(tally_->options().tries) {}
@@ -113,8 +191,10 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
       const auto watch = context.SpawnUnnamed<WorkerWatch>(hire.worker, Self());
       if (!watch.ok()) return watch.status();
       found = ids_.emplace(hire.worker, ++last_worker_).first;
-      workers_[last_worker_] = {hire.worker, *watch};
+      workers_[last_worker_] = {.ref = hire.worker, .watch = *watch};
+      EndSearch(hire.worker);
     }
+    workers_.at(found->second).slots = hire.slots;
     board_.SetWorker(found->second, hire.slots);
     Advance(context);
     return absl::OkStatus();
@@ -122,28 +202,56 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
 
   void On(const Dismiss& dismiss, Context& context) {
     Remove(dismiss.worker);
+    EndSearch(dismiss.worker);
     Advance(context);
   }
 
-  // The jobs of the worker need not wait for their timeout.
+  // The jobs of the worker need not wait for their timeout. But the last answers of another node may
+  // follow this report, and only they distinguish an orderly stop from a crash.
   void On(const WorkerEnded& ended, Context& context) {
-    const WorkerId worker = Remove(ended.worker);
+    const auto found = ids_.find(ended.worker);
+    if (found == ids_.end()) return;
+    const WorkerId worker = found->second;
+    if (ended.node_lost) BeginSearch(workers_.at(worker), context);
+    Remove(ended.worker);
+    bool holds_jobs = false;
     for (auto& [id, job] : jobs_) {
-      if (worker == 0 || job.holder != worker) continue;
-      job.lost_with = ended.worker.path();
-      job.ask.Cancel();
+      if (job.holder != worker) continue;
+      job.loss = {.worker = ended.worker.path(), .node_lost = ended.node_lost};
+      holds_jobs = true;
+    }
+    if (holds_jobs) {
+      const bool is_local = ended.worker.path().starts_with('/');
+      const AnswersOverdue overdue{worker};
+      if (is_local || After(kLastAnswersWait, overdue) == 0) On(overdue);
     }
     Advance(context);
+  }
+
+  void On(const AnswersOverdue& overdue) {
+    for (auto& [id, job] : jobs_) {
+      if (job.holder != overdue.worker) continue;
+      job.loss.ask_cancelled = true;
+      job.ask.Cancel();
+    }
+  }
+
+  void On(const SearchEnded& search, Context& context) {
+    const auto lost = lost_.find(search.worker);
+    if (lost == lost_.end()) return;
+    const Hire hire{search.worker, lost->second.slots};
+    EndSearch(search.worker);
+    const bool returned = search.found && On(hire, context).ok();
+    context.logger().Log(
+        LogLevel::kInfo,
+        returned ? "a lost worker has returned to its pool" : "a work pool forgets a lost worker",
+        {{"of", tally_->label()}, {"worker", search.worker.path()}});
   }
 
   void On(JobReplied replied, Context& context) {
     Job& job = jobs_.at(replied.job);
-    if (!job.lost_with.empty() && absl::IsCancelled(replied.answer)) {
-      replied.answer = absl::DeadlineExceededError("its worker " + job.lost_with +
-                                                   " has ended: outcome unknown");
-    }
+    replied.answer = Explain(std::move(replied.answer), std::exchange(job.loss, {}));
     job.holder = 0;
-    job.lost_with.clear();
     if (const auto outcome = board_.OnAnswer(replied.job, replied.answer, context.clock().Now())) {
       if (!outcome->ok()) NoteGivenUp(*outcome, context);
       const std::shared_ptr<AnyJob> ended = std::move(job.job);
@@ -167,17 +275,43 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
   }
 
  private:
+  // Describes the end of a worker during its job.
+  struct Loss {
+    std::string worker = {};
+    bool node_lost = false;
+    bool ask_cancelled = false;  // by the pool
+  };
   struct Job {
     std::shared_ptr<AnyJob> job;
     Headers headers;
     WorkerId holder = 0;
     PendingAsk ask = {};
-    std::string lost_with = {};  // the holder, if that has ended
+    Loss loss = {};
   };
   struct Worker {
     AnyWorker ref;
     Ref<Protocol<>> watch;
+    int slots = 0;
   };
+  struct LostWorker {
+    Ref<Protocol<>> search;
+    int slots = 0;
+  };
+
+  // Returns the answer as the JobBoard has to count it.
+  static Status Explain(Status answer, const Loss& loss) {
+    if (loss.ask_cancelled && absl::IsCancelled(answer)) {
+      return absl::DeadlineExceededError(
+          absl::StrCat("its worker ", loss.worker, " has ended: outcome unknown"));
+    }
+    // A stop drops the Deferred of a job. A node that has crashed could not have reported that.
+    if (loss.node_lost && absl::IsAborted(answer)) {
+      return WithReason(
+          absl::CancelledError(absl::StrCat("the node of its worker ", loss.worker, " has left")),
+          Reason::kCancelled);
+    }
+    return answer;
+  }
 
   void TakeArrivals() {
     for (NewJob& added : tally_->TakeArrivals()) {
@@ -195,16 +329,29 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
     return worker;
   }
 
-  // Returns the number that the worker had, or 0.
-  WorkerId Remove(const AnyWorker& worker) {
+  void Remove(const AnyWorker& worker) {
     const auto found = ids_.find(worker);
-    if (found == ids_.end()) return 0;
+    if (found == ids_.end()) return;
     const WorkerId id = found->second;
     ids_.erase(found);
     workers_.at(id).watch.Stop();
     workers_.erase(id);
     board_.RemoveWorker(id);
-    return id;
+  }
+
+  void BeginSearch(const Worker& worker, Context& context) {
+    const size_t others = workers_.size() - 1;
+    context.logger().Log(
+        others == 0 ? LogLevel::kWarn : LogLevel::kInfo,
+        "a work pool has lost the node of a worker",
+        {{"of", tally_->label()}, {"worker", worker.ref.path()}, {"workers_left", others}});
+    if (lost_.size() >= kPoolWorkersMax) return;
+    const auto search = context.SpawnUnnamed<WorkerSearch>(worker.ref, Self());
+    if (search.ok()) lost_[worker.ref] = {.search = *search, .slots = worker.slots};
+  }
+
+  void EndSearch(const AnyWorker& worker) {
+    if (const auto lost = lost_.extract(worker)) lost.mapped().search.Stop();
   }
 
   void Advance(Context& context) {
@@ -255,6 +402,7 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
   std::map<JobId, Job> jobs_;
   std::map<WorkerId, Worker> workers_;
   std::map<AnyWorker, WorkerId> ids_;
+  std::map<AnyWorker, LostWorker> lost_;
   WorkerId last_worker_ = 0;
   Waiters waiters_;
   Status unreported_;  // the first job that was given up since the last Flush()

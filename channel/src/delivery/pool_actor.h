@@ -1,5 +1,5 @@
 // The actor behind a WorkPool does the I/O of its JobBoard: it asks and watches the workers, and
-// reports the jobs. It has a timer only while jobs wait for a worker that pauses.
+// reports the jobs. It has timers only while jobs wait for a worker that pauses or has ended.
 
 #ifndef QUERN_CHANNEL_SRC_DELIVERY_POOL_ACTOR_H_
 #define QUERN_CHANNEL_SRC_DELIVERY_POOL_ACTOR_H_

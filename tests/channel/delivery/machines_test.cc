@@ -375,6 +375,22 @@ TEST(JobBoardTest, AJobThatNeverRunsUsesNoTryAndHoldsUpNoOther) {
   EXPECT_EQ(Assign(board, board.due(kStart)), "2>1");
 }
 
+TEST(JobBoardTest, InterruptionsUseNoTryUpToTheirBound) {
+  const Status stopping = WithReason(absl::CancelledError("g/x is stopping"), Reason::kCancelled);
+  JobBoard board(1);
+  board.SetWorker(1, 1);
+  board.AddJob();
+  Time now = kStart;
+
+  for (int i = 0; i < kFreeInterruptions; ++i, now += kResendPauseMax) {
+    ASSERT_EQ(Assign(board, now), "1>1");
+    ASSERT_EQ(board.OnAnswer(1, stopping, now), std::nullopt);
+  }
+
+  ASSERT_EQ(Assign(board, now), "1>1");
+  EXPECT_NE(board.OnAnswer(1, stopping, now), std::nullopt);
+}
+
 // Runs a board while workers join, die and fail. Every seventh job kills its worker.
 void RunBoard(uint64_t seed) {
   constexpr int kTries = 3;

@@ -2,8 +2,10 @@
 
 #include <chrono>
 #include <map>
+#include <memory>
 #include <stdexcept>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <gmock/gmock.h>
@@ -15,6 +17,7 @@
 #include "quern/runtime/function_actor.h"
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/metrics.h"
+#include "quern/runtime/network_port.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/step_system.h"
 
@@ -55,6 +58,14 @@ struct Squarer : Actor<SquareApi> {
 
 struct SquareGrain : Grain<SquareApi> {
   int On(const int& job) { return job * job; }
+};
+
+// Takes an hour for each job, unless it is stopped.
+struct Sleeper : Actor<SquareApi> {
+  StatusOr<int> On(const int& job, Context& context) {
+    if (Status slept = context.Sleep(1h); !slept.ok()) return slept;
+    return job * job;
+  }
 };
 
 class WorkPoolTest : public ::testing::Test {
@@ -156,6 +167,23 @@ TEST_F(WorkPoolTest, AJobThatKillsEachWorkerIsGivenUpWithTheReason) {
   EXPECT_THAT(pool.Flush(0s), IsOk());
 }
 
+TEST_F(WorkPoolTest, AJobThatAStopOfItsWorkerCancelsUsesNoTry) {
+  const Pool pool = Open({.tries = 1, .job_timeout = 2h});
+  SubmitUpTo(pool, 1);
+
+  for (int i = 0; i < 4; ++i) {
+    const auto worker = system_.SpawnUnnamed<Sleeper>().value();
+    ASSERT_THAT(pool.AddWorker(worker), IsOk());
+    system_.RunFor(1s);
+    ASSERT_THAT(worker.StopAndWait(1s), IsOk());
+  }
+  Hire(pool, "works", 1s);
+
+  EXPECT_THAT(pool.Flush(1min), IsOk());
+  ExpectSquares(1);
+  EXPECT_EQ(pool.stats().resent, 4);
+}
+
 TEST_F(WorkPoolTest, AWorkerThatLeavesFinishesItsJobAndGetsNoOther) {
   const Pool pool = Open();
   const Ref<SquareApi> leaver = Hire(pool, "leaver", 1s);
@@ -237,6 +265,163 @@ TEST_F(WorkPoolTest, BadOptionsAndWorkersAreRefused) {
       StatusIs(Code::kInvalidArgument, AllOf(HasSubstr("int64,"), HasSubstr("only string"))));
   for (size_t i = 0; i < kPoolWorkersMax; ++i) ASSERT_THAT(pool.AddWorker(grain(i)), IsOk());
   EXPECT_THAT(pool.AddWorker(grain(kPoolWorkersMax)), StatusIs(Code::kResourceExhausted));
+}
+
+// Plays the other nodes: it keeps their jobs and watches, so that a test can end them.
+class OtherNodes : public MessageRouter {
+ public:
+  enum class State : uint8_t { kReachable, kGone, kThisNodeIsEvicted };
+
+  TellResult RouteActor(const std::string&, RemoteMessage message) override {
+    jobs.push_back(std::move(message));
+    return TellResult::kAccepted;
+  }
+  void RequestActor(ActorRequest request, Duration, FoundDone done) override {
+    done(FoundActor{.actor = "there#1.7/" + request.actor.substr(request.actor.rfind('/') + 1),
+                    .kind = "square"});
+  }
+  void WatchActor(const std::string&, std::shared_ptr<const ActorWatch> watch) override {
+    ++watches_asked;
+    if (state == State::kThisNodeIsEvicted) return watch->on_begun(absl::UnavailableError("left"));
+    watch->on_begun(absl::OkStatus());
+    if (state == State::kGone) return watch->on_ended(/*node_lost=*/true);
+    watches_.push_back(std::move(watch));
+  }
+  void UnwatchActor(const std::string&, std::shared_ptr<const ActorWatch> watch) override {
+    std::erase(watches_, watch);
+  }
+  TellResult RouteGrain(const GrainId&, RemoteMessage) override { return TellResult::kUnreachable; }
+  void Spawn(std::string_view, std::string_view, std::string_view, std::string, Duration,
+             std::function<void(StatusOr<std::string>)> done) override {
+    done(Unsupported());
+  }
+  void OnDeactivated(const GrainId&, const Epoch&) override {}
+
+  // Ends all watches with the report that the node is lost.
+  void Lose(State why) {
+    state = why;
+    for (const auto& watch : std::exchange(watches_, {})) watch->on_ended(/*node_lost=*/true);
+  }
+  void FailJobs(const Status& why) {
+    for (RemoteMessage& job : std::exchange(jobs, {})) std::move(job).Fail(why);
+  }
+
+  State state = State::kReachable;
+  std::vector<RemoteMessage> jobs;
+  int watches_asked = 0;
+
+ private:
+  std::vector<std::shared_ptr<const ActorWatch>> watches_;
+};
+
+class RemoteWorkerTest : public WorkPoolTest {
+ protected:
+  using State = OtherNodes::State;
+
+  RemoteWorkerTest() { system_.network_port().SetRouter(&nodes_); }
+  ~RemoteWorkerTest() override {
+    nodes_.FailJobs(absl::UnavailableError("the test has ended"));
+    system_.Stop();
+    system_.network_port().SetRouter(nullptr);
+  }
+
+  Ref<SquareApi> HireRemote(const Pool& pool, const std::string& name, int slots = 1) {
+    const auto worker = system_.Find<SquareApi>("//there/" + name).value();
+    EXPECT_THAT(pool.AddWorker(worker, slots), IsOk());
+    system_.RunUntilIdle();
+    return worker;
+  }
+
+  OtherNodes nodes_;
+};
+
+TEST_F(RemoteWorkerTest, ANodeThatLeavesBeforeItStopsItsWorkerCostsNoTry) {
+  const Pool pool = Open({.tries = 1});
+  SubmitUpTo(pool, 1);
+
+  for (const Status& last_answer :
+       {WithReason(absl::CancelledError("/w is stopping"), Reason::kCancelled),
+        absl::AbortedError("the Deferred was destroyed without an answer")}) {
+    nodes_.state = State::kReachable;
+    HireRemote(pool, absl::StatusCodeToString(last_answer.code()));
+    nodes_.Lose(State::kGone);
+    system_.RunFor(200ms);
+    ASSERT_EQ(pool.stats().running, 1);
+    nodes_.FailJobs(last_answer);
+  }
+  Hire(pool, "works", 1s);
+
+  EXPECT_THAT(pool.Flush(1min), IsOk());
+  ExpectSquares(1);
+}
+
+TEST_F(RemoteWorkerTest, ALostNodeThatStaysSilentCostsATry) {
+  const Pool pool = Open({.tries = 1});
+  SubmitUpTo(pool, 1);
+  HireRemote(pool, "w");
+
+  nodes_.Lose(State::kGone);
+
+  EXPECT_THAT(pool.Flush(2s), StatusIs(Code::kFailedPrecondition, HasSubstr("outcome unknown")));
+}
+
+TEST_F(RemoteWorkerTest, WorkersReturnWithTheirSlotsAfterEachEvictionOfThePoolsNode) {
+  const Pool pool = Open();
+  HireRemote(pool, "w", /*slots=*/2);
+
+  for (const Duration away : {Duration(1s), Duration(10min)}) {
+    nodes_.Lose(State::kThisNodeIsEvicted);
+    system_.RunFor(away);
+    EXPECT_EQ(pool.stats().workers, 0);
+    nodes_.state = State::kReachable;
+    system_.RunFor(3s);
+    EXPECT_EQ(pool.stats().workers, 1);
+  }
+
+  SubmitUpTo(pool, 3);
+  system_.RunUntilIdle();
+  EXPECT_EQ(nodes_.jobs.size(), 2);
+}
+
+TEST_F(RemoteWorkerTest, AWorkerWhoseNodeIsGoneGetsNoJobAndIsForgotten) {
+  const Pool pool = Open();
+  HireRemote(pool, "w");
+
+  nodes_.Lose(State::kGone);
+  system_.RunUntilIdle();
+  SubmitUpTo(pool, 1);
+  system_.RunFor(3min);
+  const int asked = nodes_.watches_asked;
+  system_.RunFor(10min);
+
+  EXPECT_TRUE(nodes_.jobs.empty());
+  EXPECT_EQ(nodes_.watches_asked, asked);
+}
+
+TEST_F(RemoteWorkerTest, ALostWorkerThatWasRemovedDoesNotReturn) {
+  const Pool pool = Open();
+  const Ref<SquareApi> worker = HireRemote(pool, "w");
+  nodes_.Lose(State::kThisNodeIsEvicted);
+  system_.RunUntilIdle();
+
+  ASSERT_THAT(pool.RemoveWorker(worker), IsOk());
+  nodes_.state = State::kReachable;
+  system_.RunFor(1min);
+
+  EXPECT_EQ(pool.stats().workers, 0);
+}
+
+TEST_F(RemoteWorkerTest, AWorkerThatIsAddedWithoutANetworkIsWatchedLater) {
+  const Pool pool = Open();
+  const auto worker = system_.Find<SquareApi>("//there/w").value();
+  system_.network_port().SetRouter(nullptr);
+
+  ASSERT_THAT(pool.AddWorker(worker), IsOk());
+  system_.RunUntilIdle();
+  system_.network_port().SetRouter(&nodes_);
+  system_.RunFor(3s);
+
+  EXPECT_EQ(nodes_.watches_asked, 1);
 }
 
 }  // namespace quern::work_pool_test

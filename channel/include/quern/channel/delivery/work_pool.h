@@ -94,7 +94,7 @@ class WorkPool {
   Status Flush(Duration timeout) const { return core_->Flush(timeout); }
 
   // Adds a worker that holds up to `slots` jobs at a time, or changes its slots. An actor is removed
-  // when it stops or its node is lost; a grain stays. Suspends for a moment.
+  // when it stops, and while its node is lost; a grain stays. Suspends for a moment.
   //   INVALID_ARGUMENT     The Ref is empty, or `slots` is not 1 to kWorkerSlotsMax.
   //   RESOURCE_EXHAUSTED   There are kPoolWorkersMax workers already.
   //   FAILED_PRECONDITION  The pool has ended.

@@ -20,7 +20,7 @@ struct WorkPoolOptions {
   size_t capacity = kPoolJobsDefault;
   // A job is given up after it has failed this often: its handler returned an error or threw, its
   // worker died, or its time was over. UNAVAILABLE and RESOURCE_EXHAUSTED mean that it has not run,
-  // and use no try.
+  // and use no try. Neither does the CANCELLED of a worker that is being stopped, up to 32 times.
   int tries = kJobTriesDefault;
   // Bounds each try. It is how long a worker that hangs keeps its job.
   Duration job_timeout = kJobTimeoutDefault;
