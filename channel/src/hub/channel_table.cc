@@ -76,13 +76,14 @@ Status Check(const Identity& identity, const ReceiveOptions& options) {
 }
 
 StatusOr<ChannelTable::Entry> ChannelTable::Find(const Identity& identity, bool durable,
-                                                 uint64_t seed) {
+                                                 uint64_t seed, std::vector<Entry>* removed) {
   for (auto [at, end] = entries_.equal_range(identity.name); at != end;) {
     const Entry& entry = at->second;
     const ValueType& type = entry.core->identity().type;
     const bool same_type = *type.id == *identity.type.id;
     if (same_type && !durable && !entry.durable) return entry;
     if (entry.core->Unused()) {
+      removed->push_back(entry);
       at = entries_.erase(at);
       continue;
     }
@@ -98,7 +99,11 @@ StatusOr<ChannelTable::Entry> ChannelTable::Find(const Identity& identity, bool 
     ++at;
   }
   if (entries_.size() >= kChannelsMax) {
-    std::erase_if(entries_, [](const auto& entry) { return entry.second.core->Unused(); });
+    std::erase_if(entries_, [removed](const auto& entry) {
+      const bool unused = entry.second.core->Unused();
+      if (unused) removed->push_back(entry.second);
+      return unused;
+    });
   }
   if (entries_.size() >= kChannelsMax) {
     return identity.Error(absl::StatusCode::kResourceExhausted,

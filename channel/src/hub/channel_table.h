@@ -28,10 +28,11 @@ class ChannelTable {
   };
 
   // Returns the channel of this name, which it creates if necessary. Each durable end has a channel
-  // of its own, because its values must pass through the store.
+  // of its own, because its values must pass through the store. Unused channels that it removes are appended to `removed`.
   //   INVALID_ARGUMENT    The name is in use with another type, or is durable for one end only.
   //   RESOURCE_EXHAUSTED  kChannelsMax channels are in use.
-  StatusOr<Entry> Find(const Identity& identity, bool durable, uint64_t seed);
+  StatusOr<Entry> Find(const Identity& identity, bool durable, uint64_t seed,
+                       std::vector<Entry>* removed);
 
   // Returns the channels in the order of their names.
   std::vector<Entry> All() const;

@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include <absl/cleanup/cleanup.h>
+
 #include "local/network_ends.h"
 
 namespace quern::channel {
@@ -39,6 +41,12 @@ Status Serve(Server& server, const std::shared_ptr<ReceiveEnd>& end) {
 uint64_t Failed(ChannelCore& core) {
   const ChannelStats stats = core.Stats();
   return stats.rejected + stats.expired + stats.unknown;
+}
+
+// Ends a channel that the hub gives up. Its handles may outlive the logger.
+void Retire(ChannelCore& core) {
+  core.Shut({CloseCause::kStopped});
+  core.loss_log().Close();
 }
 
 // Adds the numbers of a further durable end to those of its name.
@@ -83,6 +91,10 @@ StatusOr<Handle> HubState::OpenEnd(std::string_view name, const ValueType& type,
   if (Status valid = Check(identity, options); !valid.ok()) return valid;
   const bool durable = options.delivery == DeliveryMode::kDurable;
 
+  std::vector<ChannelTable::Entry> removed;
+  const absl::Cleanup retire = [&removed] {  // without the mutex, because it may log
+    for (const ChannelTable::Entry& unused : removed) Retire(*unused.core);
+  };
   StatusOr<ChannelTable::Entry> entry;
   decltype(OpenIn(*entry->core, options, 0)) end;
   std::shared_ptr<Wire> wire;
@@ -96,8 +108,9 @@ StatusOr<Handle> HubState::OpenEnd(std::string_view name, const ValueType& type,
           "it is durable, and the hub has no store: call SetDurableStore(), or run the node "
           "with a NATS control plane");
     }
-    entry = table_.Find(identity, durable, random_.Next());
+    entry = table_.Find(identity, durable, random_.Next(), &removed);
     if (!entry.ok()) return entry.status();
+    if (entry->is_new) entry->core->loss_log().Open(name, logger_, *context_.clock);
     if (entry->is_new && !durable) entry->core->SetNode(node_);
     end = OpenIn(*entry->core, options, random_.Next() | 1);
     if (!end.ok()) return end.status();
@@ -250,7 +263,7 @@ void HubState::Stop() {
   if (backend != nullptr) backend->Stop();
   for (size_t i = 0; i < entries.size(); ++i) {
     ChannelCore& core = *entries[i].core;
-    core.Shut({CloseCause::kStopped});
+    Retire(core);
     const uint64_t lost = Failed(core) - failed_before[i];
     if (lost == 0) continue;
     logger_.Log(LogLevel::kWarn, "a channel has stopped before its values were accepted",

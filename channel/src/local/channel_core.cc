@@ -15,6 +15,12 @@ Status TooMany(const Identity& identity, const char* ends) {
                                      " in this process, the maximum; copy a handle instead"));
 }
 
+// The buffer of a closed receiver can be read for as long as a handle refers to it.
+void DeleteAfterReclaim(ReceiveEnd* end) {
+  const std::unique_ptr<ReceiveEnd> owned(end);
+  if (end->id != 0 && end->inbox.size() > 0) end->core->Reclaim(*end);
+}
+
 }  // namespace
 
 StatusOr<std::shared_ptr<SendEnd>> ChannelCore::OpenSender(const SendOptions& options,
@@ -23,25 +29,55 @@ StatusOr<std::shared_ptr<SendEnd>> ChannelCore::OpenSender(const SendOptions& op
   Locked locked(*this);
   queue_.Expire(locked);
   if (roster_.senders().size() >= kChannelEndsMax) return TooMany(identity_, "senders");
+  returned_.NoteSender(*end);
+  if (options.delivery != DeliveryMode::kAtMostOnce)
+    repeats_.store(true, std::memory_order_relaxed);
   roster_.Add(end);
   return end;
 }
 
 StatusOr<std::shared_ptr<ReceiveEnd>> ChannelCore::OpenReceiver(const ReceiveOptions& options,
                                                                 uint64_t id) {
-  auto end = std::make_shared<ReceiveEnd>(shared_from_this(), identity_.type, options, id);
+  std::shared_ptr<ReceiveEnd> end(new ReceiveEnd(shared_from_this(), identity_.type, options, id),
+                                  &DeleteAfterReclaim);
   Locked locked(*this);
   if (roster_.receivers().size() >= kChannelEndsMax) return TooMany(identity_, "receivers");
   queue_.Expire(locked);
   roster_.Add(end);
-  if (!roster_.senders().empty()) queue_.Review(locked);
+  if (!roster_.senders().empty() || !queue_.empty()) queue_.Review(locked);
   return end;
 }
 
 void ChannelCore::Shut(const CloseReason& reason) {
-  Locked locked(*this);
-  roster_.Shut(reason, locked);
-  queue_.Review(locked);
+  size_t lost = 0;
+  {
+    Locked locked(*this);
+    lost = returned_.waiting();
+    returned_in_vain_ += lost;
+    roster_.Shut(reason, locked);
+    queue_.Review(locked);
+  }
+  loss_log_.Add(lost, "their receiver has ended, and no other one in this process has taken them");
+}
+
+void ChannelCore::Reclaim(ReceiveEnd& end) {
+  size_t lost = 0;
+  {
+    Locked locked(*this);
+    lost = Reclaim(end, locked);
+    queue_.Review(locked);
+  }
+  LogUnread(lost);
+}
+
+size_t ChannelCore::Reclaim(ReceiveEnd& end, Aftermath& after) {
+  return returned_.TakeFrom(end.inbox, after);
+}
+
+void ChannelCore::LogUnread(size_t lost) {
+  loss_log_.Add(lost,
+                "their receiver has ended before it read them, and they were broadcast or sent at "
+                "most once from another process");
 }
 
 void ChannelCore::SetNode(NodeName node) {
@@ -72,8 +108,10 @@ ChannelStats ChannelCore::Stats() {
     stats.receivers.push_back(
         {end->handles, inbox.size(), inbox.capacity(), inbox.waiting().size()});
   }
-  stats.accepted = queue_.count(SendOutcome::kAccepted);
-  stats.rejected = queue_.count(SendOutcome::kRejected);
+  // The queue gives a returned value a second outcome, which is not that of a send.
+  const uint64_t passed_on = returned_.total() - returned_.waiting() - returned_in_vain_;
+  stats.accepted = queue_.count(SendOutcome::kAccepted) - passed_on;
+  stats.rejected = queue_.count(SendOutcome::kRejected) - returned_in_vain_;
   stats.expired = queue_.count(SendOutcome::kExpired);
   stats.unknown = queue_.count(SendOutcome::kUnknown);
   stats.received = roster_.received();

@@ -6,6 +6,7 @@
 #ifndef QUERN_CHANNEL_SRC_LOCAL_CHANNEL_CORE_H_
 #define QUERN_CHANNEL_SRC_LOCAL_CHANNEL_CORE_H_
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -16,6 +17,8 @@
 
 #include "local/ends.h"
 #include "local/identity.h"
+#include "local/loss_log.h"
+#include "local/returned_values.h"
 #include "local/roster.h"
 #include "local/send_queue.h"
 #include "quern/channel/stats.h"
@@ -31,6 +34,7 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
   SpinLock& lock() { return lock_; }
   Roster& roster() { return roster_; }
   SendQueue& queue() { return queue_; }
+  LossLog& loss_log() { return loss_log_; }
 
   // These count one handle, which the caller must create. `id` is 0 on a channel without a name.
   //   RESOURCE_EXHAUSTED  The channel has kChannelEndsMax such ends.
@@ -44,6 +48,16 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
   // Returns true if no end is left.
   bool Unused();
   ChannelStats Stats();
+
+  // Passes the unread values of an end that no handle can read any more to the other receivers, or
+  // to the next one that opens. Logs those that are lost instead.
+  void Reclaim(ReceiveEnd& end);
+  // The same under the lock. Returns the number of lost values, for LogUnread(). SendQueue::Review() must follow.
+  size_t Reclaim(ReceiveEnd& end, Aftermath& after);
+  void LogUnread(size_t lost);
+
+  // Returns true once a sender of this process has chosen a mode that repeats values.
+  bool repeats() const { return repeats_.load(std::memory_order_relaxed); }
 
   // Completes a receive if that needs no wait.
   bool TryTake(ReceiveEnd& end, ReceivePlace& place, Aftermath& after) {
@@ -84,7 +98,11 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
   SpinLock lock_;
   Roster roster_;
   SendQueue queue_{identity_, roster_};
+  ReturnedValues returned_{identity_, roster_, queue_};
+  uint64_t returned_in_vain_ = 0;  // values that still waited when the channel was shut
   uint64_t random_;
+  std::atomic<bool> repeats_{false};  // the lock orders its store before the values of that sender
+  LossLog loss_log_;
 };
 
 // Holds the lock of a channel for a scope, and runs the aftermath when it has released it.

@@ -32,6 +32,29 @@ namespace {
   return absl::OkStatus();
 }
 
+// Closes a handle. `reason` is null for its destructor. Returns how many unread values are lost.
+size_t GiveUpReference(ReceiveEnd& end, HandleState& handle, const Status* reason) {
+  ChannelCore& core = *end.core;
+  Locked locked(core);
+  if (std::exchange(handle.closed, true)) return 0;
+  if (reason != nullptr || end.id == 0) KeepReason(end.reason, reason ? *reason : Status());
+  if (reason != nullptr) {
+    end.inbox.Confirm(handle, *reason, locked);
+    end.inbox.Dismiss(&handle, locked);
+  } else if (handle.ticket != 0 &&
+             (end.handles > 1 || end.options.delivery == DeliveryMode::kDurable)) {
+    // With the last handle, the network sends the value elsewhere. Here it would never learn of it.
+    end.inbox.Confirm(handle, absl::AbortedError("the receiver was destroyed before Ack()"),
+                      locked);
+  }
+  if (--end.handles > 0) return 0;
+  core.roster().Remove(end, locked);
+  // After a Close(), that handle may still read the buffer.
+  const size_t lost = end.reason.has_value() ? 0 : core.Reclaim(end, locked);
+  core.queue().Review(locked);
+  return lost;
+}
+
 }  // namespace
 
 ReceiveHandle::ReceiveHandle(const ReceiveHandle& other) : end_(other.end_) {
@@ -81,23 +104,7 @@ void ReceiveHandle::Disown() const {
 }
 
 void ReceiveHandle::Release(const Status* reason) const {
-  ReceiveEnd& end = *end_;
-  ChannelCore& core = *end.core;
-  Locked locked(core);
-  if (std::exchange(state_.closed, true)) return;
-  if (reason != nullptr || end.id == 0) KeepReason(end.reason, reason ? *reason : Status());
-  if (reason != nullptr) {
-    end.inbox.Confirm(state_, *reason, locked);
-    end.inbox.Dismiss(&state_, locked);
-  } else if (state_.ticket != 0 &&
-             (end.handles > 1 || end.options.delivery == DeliveryMode::kDurable)) {
-    // With the last handle, the network sends the value elsewhere. Here it would never learn of it.
-    end.inbox.Confirm(state_, absl::AbortedError("the receiver was destroyed before Ack()"),
-                      locked);
-  }
-  if (--end.handles > 0) return;
-  core.roster().Remove(end, locked);
-  core.queue().Review(locked);
+  end_->core->LogUnread(GiveUpReference(*end_, state_, reason));
 }
 
 void ReceiveHandle::Close(const Status& reason) const {

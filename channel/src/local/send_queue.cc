@@ -25,6 +25,18 @@ void WakeAll(IntrusiveList<Place>& places, Aftermath& after) {
   while (const Place* place = places.PopFront()) after.Retry(*place);
 }
 
+// Moves a value that a receiver has left unread (returned_values.h) to one that has room, if any.
+bool PutAgain(const Roster& roster, Parcel& parcel, Aftermath& after) {
+  SendEnd& end = *parcel.end;
+  const ValueTag tag{{.sender = end.id, .sequence = parcel.sequence, .redelivered = true}};
+  for (;;) {
+    const size_t index = roster.Choose(end, parcel.key_hash);
+    if (index == Roster::kNone) return false;
+    end.cursor = index + 1;
+    if (roster.receivers()[index]->inbox.Put(parcel.value, tag, after)) return true;
+  }
+}
+
 // Lets the Send() of a parcel return.
 void Unblock(Parcel& parcel, Aftermath& after) {
   if (!std::exchange(parcel.blocks, false)) return;
@@ -157,7 +169,9 @@ void SendQueue::Dispatch(Parcel& parcel, Aftermath& after) {
     parcel.value = slot;
   }
   if (original) return Broadcast(parcel, after);
-  if (parcel.copy_for != nullptr
+  const bool returned = end.core == nullptr;
+  if (returned ? PutAgain(roster_, parcel, after)
+      : parcel.copy_for != nullptr
           ? parcel.copy_for->inbox.Put(parcel.value, {{end.id, parcel.sequence}}, after)
           : Put(end, parcel.value, parcel.key_hash, parcel.sequence, after)) {
     End(parcel, {.node = node_}, after);

@@ -3,11 +3,19 @@
 
 #include "quern/channel/feed.h"
 
+#include <algorithm>
 #include <atomic>
+#include <chrono>
 
+#include <absl/strings/str_cat.h>
+
+#include "local/channel_core.h"
+#include "local/loss_log.h"
+#include "local/passing_errors.h"
 #include "quern/channel/limits.h"
 #include "quern/runtime/death_watch.h"
 #include "quern/runtime/internal/system_access.h"
+#include "quern/runtime/logger.h"
 #include "quern/runtime/system.h"
 #include "system/feed_gate.h"
 #include "wait/event_count.h"
@@ -18,6 +26,16 @@ namespace {
 
 struct RunFeed {};
 struct FeedApi : Protocol<void(RunFeed)> {};
+struct CheckProgress {};
+struct WatchApi : Protocol<void(CheckProgress)> {};
+
+// A feed warns of a value that has had no answer for this long. Each warning doubles the time, so
+// that an actor which is always slow causes only a few.
+constexpr Duration kPatienceMin = std::chrono::seconds(5);
+constexpr Duration kPatienceMax = std::chrono::hours(1);
+
+// A feed warns once when a value has failed this often.
+constexpr int64_t kTriesQuiet = 10;
 
 }  // namespace
 
@@ -29,7 +47,16 @@ struct FeedState {
     if (begun.load(std::memory_order_seq_cst)) feed.RequestStop();
   }
 
+  static bool IsDelivery(uint64_t step) { return step % 2 != 0; }
+
   internal::CellPtr<internal::Cell> actor;
+  std::string channel;
+  std::string target;  // its path
+  // The feed raises `step` before and after each delivery, and then starts the timer of the watch
+  // unless `timed` is set. The watch clears `timed` and then loads `step`. Both use seq_cst, so a
+  // delivery that begins while the timer ends is seen by at least one of them.
+  std::atomic<uint64_t> step{0};
+  std::atomic<bool> timed{false};
   std::atomic<bool> begun{false};
   std::atomic<bool> stopping{false};
   std::atomic<bool> ended{false};
@@ -58,7 +85,10 @@ class FeedLoop {
   Ref<FeedApi> target() const { return Ref<FeedApi>::FromCell(target_); }
   FeedState& state() const { return *state_; }
 
-  void Run() {
+  void Run(System& system, Ref<WatchApi> watch) {
+    logger_ = &system.logger();
+    watch_ = std::move(watch);
+    losses_.Open(state_->channel, *logger_, system.clock());
     state_->begun.store(true, std::memory_order_seq_cst);
     while (!state_->stopping.load(std::memory_order_seq_cst)) {
       if (const Status taken = courier_->Take(); !taken.ok()) {
@@ -71,10 +101,40 @@ class FeedLoop {
   }
 
  private:
-  // Passes on the value that was taken. This and the next two return false if the feed must end.
+  // Passes on the value that was taken. This and the three ways to do it return false if the feed must end.
   bool Forward() {
     if (redelivery_ != nullptr) return DeliverUntilSettled();
-    return courier_->handle().owes_confirmation() ? DeliverAndConfirm() : MayGoOn(Deliver());
+    return courier_->handle().owes_confirmation() ? DeliverAndConfirm() : DeliverOrLose();
+  }
+
+  // The sender has its receipt already, so only the feed can repeat the value or report its loss.
+  bool DeliverOrLose() {
+    Status status = Deliver();
+    if (!status.ok() && core().repeats() && courier_->CanRepeat()) status = Repeat(status);
+    if (!status.ok()) {
+      losses_.Add(1, absl::StrCat(state_->target, " has not handled it: ", status.ToString()));
+    }
+    return MayGoOn(status);
+  }
+
+  // Repeats a value that has failed, with exponential backoff, and returns the last result. An error
+  // that may pass has no limit of tries while the feed runs.
+  Status Repeat(Status status) {
+    const ReceiveOptions& options = courier_->handle().end()->options;
+    const Duration pause_max = std::max(options.retry_delay, kFeedPause);
+    Duration pause = kFeedPause;
+    bool ending = false;
+    for (int64_t tries = 1; !status.ok(); ++tries) {
+      if (tries >= options.tries_max && (ending || !MayPass(status))) break;
+      if (tries == kTriesQuiet) {
+        logger_->Log(LogLevel::kWarn, "a feed repeats a value that keeps failing",
+                     {{"channel", state_->channel}, {"actor", state_->target}, {"why", status}});
+      }
+      ending = !Pause(pause) || state_->stopping.load(std::memory_order_seq_cst);
+      pause = std::min(SaturatingMultiply(pause, 2), pause_max);
+      status = Deliver();
+    }
+    return status;
   }
 
   // The source does not repeat a single value, so the feed does. It pauses outside the gate, so that
@@ -83,7 +143,7 @@ class FeedLoop {
     const ReceiveHandle& handle = courier_->handle();
     const bool gated = handle.owes_confirmation();
     for (uint64_t tries = 1; !gated || gate_.Enter(); ++tries) {
-      const Status status = DeliverOnce();
+      const Status status = Watched([this] { return DeliverOnce(); });
       const bool ending =
           state_->stopping.load(std::memory_order_seq_cst) || (gated && gate_.closed());
       std::optional<Duration> pause;
@@ -122,17 +182,35 @@ class FeedLoop {
   }
 
   Status Deliver() {
-    Status status = DeliverOnce();
-    while (absl::IsResourceExhausted(status) && courier_->CanRepeat() && Pause()) {
-      status = DeliverOnce();
+    return Watched([this] {
+      Status status = DeliverOnce();
+      while (absl::IsResourceExhausted(status) && courier_->CanRepeat() && Pause()) {
+        status = DeliverOnce();
+      }
+      return status;
+    });
+  }
+
+  // Calls `deliver`, and lets the watch warn if that takes long.
+  Status Watched(absl::FunctionRef<Status()> deliver) {
+    state_->step.fetch_add(1, std::memory_order_seq_cst);
+    if (!state_->timed.exchange(true, std::memory_order_seq_cst)) {
+      // A tell would become a dead letter if the feed ended first.
+      watch_.Ask(CheckProgress{}, {.uninterruptible = true}).IgnoreError();
     }
+    Status status = deliver();
+    state_->step.fetch_add(1, std::memory_order_seq_cst);
     return status;
   }
 
-  // If the target has stopped, the watch ends this pause before another value is taken.
+  // If the target has stopped, or has thrown and destroys its Feed, that ends this pause before
+  // another value is taken.
   static bool MayGoOn(const Status& delivered) {
-    return (!absl::IsUnavailable(delivered) && !absl::IsResourceExhausted(delivered)) || Pause();
+    const bool may_have_ended = absl::IsUnavailable(delivered) || absl::IsUnknown(delivered);
+    return (!may_have_ended && !absl::IsResourceExhausted(delivered)) || Pause();
   }
+
+  ChannelCore& core() const { return *courier_->handle().end()->core; }
 
   static bool Pause(Duration pause = kFeedPause) {
     const WaitContext context;
@@ -148,6 +226,8 @@ class FeedLoop {
 
   void End() {
     courier_.reset();
+    watch_ = {};
+    losses_.Close();
     state_->ended.store(true, std::memory_order_release);
     state_->on_end.NotifyAll();
   }
@@ -157,11 +237,14 @@ class FeedLoop {
   const internal::CellPtr<internal::Cell> target_;
   const std::shared_ptr<FeedState> state_;
   FeedGate& gate_;
+  Logger* logger_ = nullptr;  // these three are set by Run()
+  Ref<WatchApi> watch_;
+  LossLog losses_;
 };
 
-// Ends the feed when its target has stopped. The actor of the feed cannot watch the target itself,
-// because it never leaves its handler.
-class FeedWatch : public Actor<Protocol<>> {
+// Ends the feed when its target has stopped, and warns when the feed stands still. The actor of the
+// feed cannot do that itself, because it never leaves its handler. An idle feed has no timer.
+class FeedWatch : public Actor<WatchApi> {
  public:
   FeedWatch(std::shared_ptr<FeedLoop> loop, Ref<FeedApi> feed)
       : loop_(std::move(loop)), feed_(std::move(feed)) {}
@@ -171,9 +254,41 @@ class FeedWatch : public Actor<Protocol<>> {
   }
   void On(const Terminated& /*terminated*/) { loop_->state().Stop(*feed_.cell()); }
 
+  void On(const CheckProgress& /*check*/, Context& context) {
+    FeedState& state = loop_->state();
+    const uint64_t step = state.step.load(std::memory_order_seq_cst);
+    if (std::exchange(seen_, step) == step) {
+      if (FeedState::IsDelivery(step)) {
+        Warn(context.system().logger(), state);
+      } else if (EndTiming(state)) {
+        return;
+      }
+    }
+    After(patience_, CheckProgress{});
+  }
+
  private:
+  void Warn(Logger& logger, const FeedState& state) {
+    logger.Log(LogLevel::kWarn, "a feed stands still until its actor answers a value",
+               {{"channel", state.channel},
+                {"actor", state.target},
+                {"advice",
+                 "A value that is stashed or deferred holds back all later ones. Keep it in a "
+                 "member and return, or send what it waits for outside the channel."}});
+    patience_ = std::min(2 * patience_, kPatienceMax);
+  }
+
+  // Returns false if the feed has moved meanwhile and relies on this timer.
+  bool EndTiming(FeedState& state) const {
+    state.timed.store(false, std::memory_order_seq_cst);
+    return state.step.load(std::memory_order_seq_cst) == seen_ ||
+           state.timed.exchange(true, std::memory_order_seq_cst);
+  }
+
   const std::shared_ptr<FeedLoop> loop_;
   const Ref<FeedApi> feed_;
+  uint64_t seen_ = 0;  // FeedState::step at the previous check
+  Duration patience_ = kPatienceMin;
 };
 
 class ChannelFeed : public Actor<FeedApi> {
@@ -181,16 +296,19 @@ class ChannelFeed : public Actor<FeedApi> {
   explicit ChannelFeed(std::shared_ptr<FeedLoop> loop) : loop_(std::move(loop)) {}
 
   void OnStart(Context& context) {
-    if (!context.SpawnUnnamed<FeedWatch>(loop_, Self()).ok()) return context.Stop();
+    const auto watch = context.SpawnUnnamed<FeedWatch>(loop_, Self());
+    if (!watch.ok()) return context.Stop();
+    watch_ = *watch;
     Self().Tell(RunFeed{});
   }
   void On(const RunFeed& /*run*/, Context& context) {
-    loop_->Run();
+    loop_->Run(context.system(), watch_);
     context.Stop();
   }
 
  private:
   const std::shared_ptr<FeedLoop> loop_;
+  Ref<WatchApi> watch_;
 };
 
 }  // namespace
@@ -207,6 +325,8 @@ StatusOr<Feed> Feed::Start(std::unique_ptr<channel::Courier> courier,
   auto& gate = system->Service<channel::FeedGate>();
   gate.CloseWithTheSystem();
   auto state = std::make_shared<channel::FeedState>();
+  state->channel = courier->handle().name();
+  state->target = target->Path();
   const auto actor = system->SpawnUnnamed<channel::ChannelFeed>(std::make_shared<channel::FeedLoop>(
       std::move(courier), target, state, gate, std::move(redelivery)));
   if (!actor.ok()) return actor.status();
@@ -229,8 +349,13 @@ Status Feed::Wait(Duration timeout) const {
       return state_->ended.load(std::memory_order_acquire);
     });
     if (end == channel::WaitEnd::kCancelled) return channel::CancelledWait();
-    if (end == channel::WaitEnd::kTimedOut)
-      return absl::DeadlineExceededError("the feed still runs");
+    if (end == channel::WaitEnd::kTimedOut) {
+      return absl::DeadlineExceededError(
+          channel::FeedState::IsDelivery(state_->step.load(std::memory_order_relaxed))
+              ? absl::StrCat("the feed still runs: it waits for ", state_->target,
+                             " to answer a value")
+              : "the feed still runs");
+    }
     if (state_->completed) return absl::OkStatus();
   }
   return absl::AbortedError("the feed was stopped before its channel was closed");
