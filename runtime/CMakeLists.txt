@@ -23,6 +23,7 @@ quern_cc_library(
     include/quern/runtime/internal/duration_text.h
     include/quern/runtime/internal/edit_distance.h
     include/quern/runtime/internal/foreign_epoch.h
+    include/quern/runtime/internal/guarded_logger.h
     include/quern/runtime/internal/json_text.h
     include/quern/runtime/internal/runtime_waits.h
     include/quern/runtime/internal/schema.h
@@ -66,6 +67,7 @@ quern_cc_library(
     src/codec/wire_name.cc
     src/codec/wire_time.cc
     src/logger/field_logger.cc
+    src/logger/guarded_logger.cc
     src/logger/log_levels.cc
     src/logger/logger.cc
     src/state/export_format.cc

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
@@ -186,7 +187,7 @@ TEST(OwnLoggerTest, ItFiltersForItselfAndAKindCanOnlyBeSilenced) {
   const Ref<CartApi> cart = system.Spawn<Cart>("cart").value();
   LogLevels& levels = LogLevelsOf(system);
 
-  EXPECT_EQ(&system.logger(), &lines);
+  EXPECT_EQ(&levels.sink(), &lines);
   EXPECT_EQ(levels.base(), LogLevel::kInfo);
   EXPECT_THAT(levels.SetBase(LogLevel::kError), StatusIs(StatusCode::kFailedPrecondition));
   EXPECT_THAT(levels.Set("Cart", LogLevel::kDebug), StatusIs(StatusCode::kFailedPrecondition));
@@ -194,6 +195,46 @@ TEST(OwnLoggerTest, ItFiltersForItselfAndAKindCanOnlyBeSilenced) {
   EXPECT_THAT(levels.Set("Cart", LogLevel::kError), IsOk());
   LogIn(cart, LogLevel::kInfo, "silenced");
   EXPECT_THAT(lines.Take(), ElementsAre("heard actor=/cart"));
+}
+
+TEST(OwnLoggerTest, LevelsWithoutABaseApplyIfTheOptionsNameTheirSink) {
+  Lines lines;
+  const auto levels = std::make_shared<LogLevels>(lines, std::nullopt);
+
+  System system(
+      SystemOptions{.workers = 1, .logger = &lines, .extensions = Extensions().With(levels)});
+
+  EXPECT_EQ(&LogLevelsOf(system), levels.get());
+}
+
+struct ThrowingLogger final : Logger {
+  bool IsOn(LogLevel level) const override {
+    if (level == LogLevel::kTrace) throw 7;
+    return true;
+  }
+  void Log(LogLevel, std::string_view, std::initializer_list<LogField>) override {
+    throw std::runtime_error("log disk full");
+  }
+};
+
+TEST(OwnLoggerTest, ItsExceptionsCostOnlyTheLines) {
+  ThrowingLogger logger;
+  ::testing::internal::CaptureStderr();
+  System system(SystemOptions{.workers = 1, .logger = &logger});
+  const Ref<CartApi> cart = system.Spawn<Cart>("cart").value();
+  const Act log{[](Context& context) { context.logger().Log(LogLevel::kError, "lost"); }};
+
+  system.logger().Log(LogLevel::kError, "lost");
+  EXPECT_THAT(cart.Ask(log), IsOk());
+  EXPECT_THAT(LogLevelsOf(system).Set("Cart", LogLevel::kInfo), IsOk());
+  EXPECT_THAT(cart.Ask(log), IsOk());
+  EXPECT_EQ(LogLevelsOf(system).base(), LogLevel::kDebug);
+  EXPECT_THAT(cart.Ask(Act{[](Context&) { throw std::runtime_error("bad order"); }}),
+              StatusIs(StatusCode::kUnknown));
+  system.Stop();
+
+  EXPECT_THAT(::testing::internal::GetCapturedStderr(),
+              HasSubstr("Logger threw, and a line is lost (1 so far): log disk full\n"));
 }
 
 TEST(DefaultLoggerTest, ItsLevelsCanBeChanged) {

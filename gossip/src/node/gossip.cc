@@ -8,6 +8,7 @@
 #include "messaging/callback_gate.h"
 #include "node/lifecycle.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/internal/guarded_logger.h"
 
 namespace quern::gossip {
 namespace {
@@ -55,7 +56,7 @@ struct Gossip::State : SharedParts {
   }
 
   const std::unique_ptr<Logger> own_logger;
-  Logger& logger;
+  quern::internal::GuardedLogger logger;
   std::unique_ptr<OwnIo> own_io;
   std::shared_ptr<Lifecycle> lifecycle;
   absl::Mutex mutex;

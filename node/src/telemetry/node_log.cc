@@ -23,7 +23,7 @@ Status SetLevel(std::string_view entry, LogLevels& levels) {
 NodeLog::NodeLog(const ClusterNodeOptions& options) {
   Logger* const own = options.system.logger;
   LogLevels* const given = options.system.extensions.Find<LogLevels>();
-  if (given != nullptr && (own == nullptr || own == &given->logger())) {
+  if (given != nullptr && (own == nullptr || given->StandsFor(own))) {
     // Extensions hands out no shared_ptr, so a copy of them keeps the object alive.
     levels_ = {std::make_shared<Extensions>(options.system.extensions), given};
   } else if (own != nullptr) {

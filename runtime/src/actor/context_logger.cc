@@ -40,7 +40,7 @@ Logger& ContextLogger::Receiver(LogLevel level) const {
   const std::optional<LogLevel> own =
       cell == nullptr ? std::nullopt : levels_.Of(cell->ClassName());
   if (!own.has_value()) return levels_.logger();
-  return level >= *own ? levels_.sink() : NullLogger();
+  return level >= *own ? sink_ : NullLogger();
 }
 
 // A program's logger gets a line unchanged if it would lose fields otherwise, and if its IsOn() is

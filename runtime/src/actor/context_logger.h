@@ -12,6 +12,7 @@
 #include <span>
 #include <string_view>
 
+#include "quern/runtime/internal/guarded_logger.h"
 #include "quern/runtime/log_levels.h"
 #include "quern/runtime/logger.h"
 
@@ -20,7 +21,7 @@ namespace quern::internal {
 class ContextLogger final : public Logger {
  public:
   // `levels` must outlive this object.
-  explicit ContextLogger(const LogLevels& levels) : levels_(levels) {}
+  explicit ContextLogger(const LogLevels& levels) : levels_(levels), sink_(levels.sink()) {}
 
   bool IsOn(LogLevel level) const override { return Receiver(level).IsOn(level); }
   void Log(LogLevel level, std::string_view message,
@@ -33,6 +34,7 @@ class ContextLogger final : public Logger {
   Logger& Receiver(LogLevel level) const;
 
   const LogLevels& levels_;
+  mutable GuardedLogger sink_;  // for kinds with a level of their own
 };
 
 }  // namespace quern::internal

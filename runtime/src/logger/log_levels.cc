@@ -11,6 +11,7 @@
 #include <absl/strings/str_cat.h>
 #include <absl/synchronization/mutex.h>
 
+#include "quern/runtime/internal/guarded_logger.h"
 #include "quern/runtime/internal/utf8.h"
 #include "quern/runtime/telemetry_limits.h"
 
@@ -92,9 +93,12 @@ class BaseLogger final : public Logger {
 class LogLevels::Impl {
  public:
   Impl(Logger& sink, std::optional<LogLevel> base)
-      : sink_(sink), base_(base ? std::make_unique<BaseLogger>(sink, *base) : nullptr) {}
+      : sink_(sink),
+        guarded_(sink),
+        base_(base ? std::make_unique<BaseLogger>(guarded_, *base) : nullptr) {}
 
   Logger& sink() const { return sink_; }
+  Logger& guarded() { return guarded_; }
   // Returns null if the sink decides the base level.
   BaseLogger* base() const { return base_.get(); }
 
@@ -130,6 +134,7 @@ class LogLevels::Impl {
 
  private:
   Logger& sink_;
+  internal::GuardedLogger guarded_;  // all calls of the sink go through it
   const std::unique_ptr<BaseLogger> base_;
   std::atomic<bool> has_kinds_{false};  // spares the lock while no kind has a level
   mutable absl::Mutex mutex_;
@@ -141,12 +146,13 @@ LogLevels::LogLevels(Logger& sink, std::optional<LogLevel> base)
 LogLevels::~LogLevels() = default;
 
 LogLevel LogLevels::base() const {
-  return impl_->base() != nullptr ? impl_->base()->level() : LevelOf(sink());
+  return impl_->base() != nullptr ? impl_->base()->level() : LevelOf(impl_->guarded());
 }
 
 Status LogLevels::SetBase(LogLevel level) {
-  if (Status valid = CheckLevel(level, sink()); !valid.ok()) return valid;
-  if (impl_->base() == nullptr) return level == base() ? absl::OkStatus() : OwnFilterError(sink());
+  if (Status valid = CheckLevel(level, impl_->guarded()); !valid.ok()) return valid;
+  if (impl_->base() == nullptr)
+    return level == base() ? absl::OkStatus() : OwnFilterError(impl_->guarded());
   impl_->base()->SetLevel(level);
   return absl::OkStatus();
 }
@@ -154,14 +160,20 @@ Status LogLevels::SetBase(LogLevel level) {
 Status LogLevels::Set(std::string_view kind, std::optional<LogLevel> level) {
   const std::string name(absl::StripAsciiWhitespace(Abseil(kind)));
   Status valid = CheckKind(name);
-  if (level.has_value()) valid.Update(CheckLevel(*level, sink()));
+  if (level.has_value()) valid.Update(CheckLevel(*level, impl_->guarded()));
   return valid.ok() ? impl_->Set(name, level) : valid;
 }
 
 std::map<std::string, LogLevel> LogLevels::All() const { return impl_->All(); }
 std::optional<LogLevel> LogLevels::Of(std::string_view kind) const { return impl_->Of(kind); }
-Logger& LogLevels::logger() const { return impl_->base() != nullptr ? *impl_->base() : sink(); }
+Logger& LogLevels::logger() const {
+  return impl_->base() != nullptr ? *impl_->base() : impl_->guarded();
+}
 Logger& LogLevels::sink() const { return impl_->sink(); }
+
+bool LogLevels::StandsFor(const Logger* other) const {
+  return other == &logger() || (other == &sink() && impl_->base() == nullptr);
+}
 
 StatusOr<LogLevel> ParseLogLevel(std::string_view text) {
   const absl::string_view name = absl::StripAsciiWhitespace(Abseil(text));

@@ -72,7 +72,7 @@ struct SystemCore::Parts {
   // Returns the levels among the extensions. Adds them, unless the program has given its own.
   const LogLevels& ChooseLogLevels() {
     const LogLevels* given = options.extensions.Find<LogLevels>();
-    if (given != nullptr && (options.logger == nullptr || options.logger == &given->logger())) {
+    if (given != nullptr && (options.logger == nullptr || given->StandsFor(options.logger))) {
       return *given;
     }
     std::shared_ptr<LogLevels> levels;

@@ -60,9 +60,12 @@ class LogLevels {
   // Returns the level that a kind, or a class with all its namespaces, has of its own.
   std::optional<LogLevel> Of(std::string_view kind) const;
 
-  // Returns the logger that applies the base level. Valid as long as this object.
+  // Returns the logger that applies the base level and catches the exceptions of the sink. Valid as
+  // long as this object.
   Logger& logger() const;
   Logger& sink() const;
+  // Returns true if `other` is logger(), or is the sink and decides the base level.
+  bool StandsFor(const Logger* other) const;
 
  private:
   class Impl;
