@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "quern/quern.h"
 #include "quern/testing/fake_clock.h"
@@ -34,6 +35,19 @@ struct Caller : Actor<CallerApi> {
   int On(const Done&) { return done_; }
   RateLimiter* limiter_;
   int done_ = 0;
+};
+
+// Appends its name to a text when it gets a permit.
+struct Signer : Actor<CallerApi> {
+  Signer(RateLimiter* limiter, std::string* served, char name)
+      : limiter_(limiter), served_(served), name_(name) {}
+  void On(const Work& m) {
+    if (limiter_->Acquire(m.patience).ok()) served_->push_back(name_);
+  }
+  int On(const Done&) { return 0; }
+  RateLimiter* limiter_;
+  std::string* served_;
+  char name_;
 };
 
 class RateLimiterTest : public ::testing::Test {
@@ -139,6 +153,34 @@ TEST_F(RateLimiterTest, AStopCancelsTheWaitAndReturnsThePermits) {
   Advance(milliseconds(500));
 
   EXPECT_TRUE(limiter->TryAcquire(2));
+}
+
+TEST_F(RateLimiterTest, CallersBehindStoppedOnesMoveUpAndKeepRateAndOrder) {
+  auto limiter = Make({.permits = 1, .per = seconds(1), .burst = 1});
+  ASSERT_TRUE(limiter->TryAcquire());
+  std::string served;
+  const auto line_up = [&](char name) {
+    auto caller = system_.Spawn<Signer>(std::string(1, name), limiter.get(), &served, name).value();
+    caller.Tell(Work{seconds(60)});
+    system_.WaitUntilQuiet();
+    return caller;
+  };
+  const Ref<CallerApi> callers[] = {line_up('a'), line_up('b'), line_up('c'), line_up('d'),
+                                    line_up('e')};
+
+  for (const int stopped : {0, 2, 4}) callers[stopped].Stop();
+  system_.WaitUntilQuiet();
+  line_up('f');
+  line_up('g');
+  std::string by_second;
+  for (int i = 0; i < 4; ++i) {
+    Advance(seconds(1));
+    by_second.append(std::exchange(served, {})).push_back('|');
+  }
+
+  EXPECT_EQ(by_second, "b|d|f|g|");
+  EXPECT_FALSE(limiter->TryAcquire());
+  system_.Stop();
 }
 
 TEST_F(RateLimiterTest, APlainThreadGetsOnlyPermitsThatNeedNoWait) {

@@ -13,6 +13,8 @@
 namespace quern {
 namespace {
 
+using Outcome = internal::Waiter::Outcome;
+
 // Half of the range, so that level_ can also be negative by as much.
 constexpr int64_t kLevelMax = std::numeric_limits<int64_t>::max() / 2;
 
@@ -57,26 +59,36 @@ bool RateLimiter::TryAcquire(int64_t count) {
   return true;
 }
 
+// A caller that has to wait reserves its permits, which tells the latest time at which it gets them.
+// Callers in front of it may be cancelled, so it computes the time again when it becomes the first.
 Status RateLimiter::Acquire(Duration timeout, int64_t count) {
   if (count < 1 || count > full_ / per_) {
     return absl::InvalidArgumentError(absl::StrCat(
         "rate limiter: count is ", count, ", but must be 1 to the burst of ", full_ / per_));
   }
+  if (TryAcquire(count)) return absl::OkStatus();
   const internal::Turn* turn = internal::CurrentTurn();
   const int64_t cost = count * per_;
   const Time now = clock_.Now();
   const Duration patience =
       std::min(timeout, turn == nullptr ? Duration::max() : turn->deadline - now);
+  internal::Waiter until_first;
+  Queue own = {&until_first};  // allocated outside of the lock
+  const auto place = own.begin();
   Duration wait{};
+  bool first = false;
   {
     internal::TinyLockHolder lock(lock_);
     Refill(now);
-    const int64_t missing = std::max<int64_t>(0, cost - level_);
-    wait = Duration(missing / permits_ + (missing % permits_ != 0 ? 1 : 0));
-    if (level_ - cost < -kLevelMax) wait = Duration::max();
-    if (wait <= patience && wait != Duration::max() &&
-        (wait == Duration::zero() || turn != nullptr))
+    wait = level_ - cost < -kLevelMax ? Duration::max() : TimeFor(cost - level_);
+    if (wait == Duration::zero()) {
       level_ -= cost;
+    } else if (wait <= patience && wait != Duration::max() && turn != nullptr) {
+      level_ -= cost;
+      promised_ += cost;
+      first = queue_.empty();
+      queue_.splice(queue_.end(), own);
+    }
   }
   if (wait == Duration::zero()) return absl::OkStatus();
   if (wait > patience || wait == Duration::max()) {
@@ -89,18 +101,45 @@ Status RateLimiter::Acquire(Duration timeout, int64_t count) {
     return absl::FailedPreconditionError(
         "rate limiter: only a handler can wait for permits; use TryAcquire on a plain thread");
   }
-  internal::Waiter waiter;
-  if (waiter.Wait(TimeAfter(now, wait), /*cancellable=*/true) ==
-      internal::Waiter::Outcome::kTimedOut) {
-    return absl::OkStatus();
+  const Time due = TimeAfter(now, wait);
+  Outcome outcome = first ? Outcome::kWoken : until_first.Wait(due, /*cancellable=*/true);
+  const bool woken = outcome == Outcome::kWoken;
+  if (woken) {
+    const Time earliest = std::min(due, DueOfFirst(cost));
+    if (earliest > clock_.Now()) outcome = internal::Waiter().Wait(earliest, /*cancellable=*/true);
   }
-  GiveBack(cost);
+  const bool taken = outcome != Outcome::kCancelled;
+  if (Leave(place, cost, taken) && !woken) until_first.Wait();  // Wake() is on its way
+  if (taken) return absl::OkStatus();
   return internal::Admission::WhyCancelled("rate limiter: the actor that waits is stopping");
 }
 
-void RateLimiter::GiveBack(int64_t cost) {
+Duration RateLimiter::TimeFor(int64_t missing) const {
+  if (missing <= 0) return Duration::zero();
+  return Duration(missing / permits_ + (missing % permits_ != 0 ? 1 : 0));
+}
+
+Time RateLimiter::DueOfFirst(int64_t cost) {
+  const Time now = clock_.Now();
   internal::TinyLockHolder lock(lock_);
-  level_ = std::min(full_, level_ + cost);
+  Refill(now);
+  return TimeAfter(now, TimeFor(cost - promised_ - level_));
+}
+
+bool RateLimiter::Leave(Queue::iterator place, int64_t cost, bool taken) {
+  Queue own;  // freed outside of the lock
+  internal::Waiter* next = nullptr;
+  bool first = false;
+  {
+    internal::TinyLockHolder lock(lock_);
+    promised_ -= cost;
+    if (!taken) level_ = std::min(full_, level_ + cost);
+    first = place == queue_.begin();
+    own.splice(own.end(), queue_, place);
+    if (first && !queue_.empty()) next = queue_.front();
+  }
+  if (next != nullptr) next->Wake();
+  return first;
 }
 
 }  // namespace quern

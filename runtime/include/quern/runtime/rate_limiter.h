@@ -5,13 +5,14 @@
 //   if (!limiter->TryAcquire()) return absl::ResourceExhaustedError("too many, back off");
 //   if (quern::Status s = limiter->Acquire(200ms); !s.ok()) return s;  // waits for its turn
 //
-// Thread-safe. Callers that wait get their permits in order of arrival. A limiter has no timer of
-// its own, and costs nothing while it is not called.
+// Thread-safe. Callers that wait get their permits in order of arrival; if one is cancelled, those
+// behind it move up. A limiter has no timer of its own, and costs nothing while it is not called.
 
 #ifndef QUERN_RUNTIME_RATE_LIMITER_H_
 #define QUERN_RUNTIME_RATE_LIMITER_H_
 
 #include <cstdint>
+#include <list>
 #include <memory>
 
 #include <absl/base/thread_annotations.h>
@@ -21,6 +22,10 @@
 #include "quern/runtime/status.h"
 
 namespace quern {
+
+namespace internal {
+class Waiter;
+}
 
 struct RateLimiterOptions {
   int64_t permits = 1;
@@ -49,11 +54,20 @@ class RateLimiter {
   Status Acquire(Duration timeout, int64_t count = 1);
 
  private:
+  // The callers that wait, in order of arrival. Each is woken when the one in front of it leaves as the first.
+  using Queue = std::list<internal::Waiter*>;
+
   // Levels are permits times `per` in nanoseconds, so that nothing is ever rounded.
   RateLimiter(Clock& clock, const RateLimiterOptions& options);
 
   void Refill(Time now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(lock_);
-  void GiveBack(int64_t cost);
+  // Returns the time in which the level rises by `missing`.
+  Duration TimeFor(int64_t missing) const;
+  // Returns when the first caller in the queue gets its permits, which cost `cost`.
+  Time DueOfFirst(int64_t cost);
+  // Removes a caller from the queue, and returns its permits to the bucket unless they are `taken`.
+  // Returns true if it was the first.
+  bool Leave(Queue::iterator place, int64_t cost, bool taken);
 
   Clock& clock_;
   const int64_t permits_;  // the level rises by this much per nanosecond
@@ -63,6 +77,8 @@ class RateLimiter {
   internal::TinyLock lock_;
   int64_t level_ ABSL_GUARDED_BY(lock_);  // negative: promised to callers that wait
   Time filled_at_ ABSL_GUARDED_BY(lock_);
+  Queue queue_ ABSL_GUARDED_BY(lock_);
+  int64_t promised_ ABSL_GUARDED_BY(lock_) = 0;  // the costs of all callers in queue_
 };
 
 }  // namespace quern
