@@ -8,6 +8,7 @@
 #include <thread>
 #include <vector>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "grain_test_kit.h"
@@ -24,9 +25,14 @@ using std::chrono::seconds;
 struct Worker : Grain<TallyApi> {
   Worker() { Tally::Write("made"); }
   ~Worker() override { Tally::Write("destroyed"); }
-  int64_t On(const Add&) { return 0; }
+  void On(const Add&, Deferred<int64_t> reply) {
+    std::thread([&] { reply.Answer(7); }).join();
+  }
   int64_t On(const Get&) { return reinterpret_cast<int64_t>(this); }
   void On(const Note&) {}
+  void OnDeactivate(const Status& why) override {
+    if (Scene::current->on_deactivate) Scene::current->on_deactivate(why);
+  }
   void On(const Wait&) {
     Tally::Write("waits");
     FiberMutexLock lock(Scene::current->stage);
@@ -100,6 +106,67 @@ TEST_F(GrainWorkersTest, AnIdleWorkerIsPreferredToABusyOne) {
   EXPECT_TRUE(workers().Ask(Get{}).ok()) << "beside the one that waits";
 
   scene_.stage.Unlock();
+}
+
+TEST_F(GrainWorkersTest, AWorkerIsIdleWhenItsReplyArrives) {
+  for (int i = 0; i < 2000; ++i) {
+    ASSERT_TRUE(workers().Ask(Get{}).ok());
+    ASSERT_EQ(system_.Peek<TallyApi>("a", "worker")->messages, 0u) << "after call " << i;
+  }
+
+  EXPECT_EQ(Here(), 1u);
+}
+
+TEST_F(GrainWorkersTest, AWorkerMayAnswerFromAnotherThread) {
+  EXPECT_EQ(workers().Ask(Add{}).value(), 7);
+
+  system_.WaitUntilQuiet();
+  EXPECT_EQ(system_.Peek<TallyApi>("a", "worker")->messages, 0u);
+}
+
+TEST_F(GrainWorkersTest, AWorkerThatEndsCountsAgainstTheLimitUntilItIsDestroyed) {
+  ASSERT_TRUE(system_.Host<Worker>({.kind = "one", .stateless_workers = 1}).ok());
+  const Ref<TallyApi> one = system_.Grain<TallyApi>("a", "one");
+  scene_.on_deactivate = [this](const Status&) { FiberMutexLock lock(scene_.stage); };
+  scene_.stage.Lock();
+  one.Tell(Leave{});
+  system_.WaitUntilQuiet();
+
+  auto asked = one.AskAsync(Get{});
+  system_.WaitUntilQuiet();
+  EXPECT_EQ(system_.CountGrains("one"), 1u);
+  scene_.stage.Unlock();
+
+  EXPECT_TRUE(asked.Await().ok());
+  EXPECT_EQ(journal().Text(), "made, destroyed, made");
+}
+
+TEST_F(GrainWorkersTest, AStopEndsAWorkerThatWaitsForItsPredecessor) {
+  ASSERT_TRUE(system_.Host<Worker>({.kind = "one", .stateless_workers = 1}).ok());
+  const Ref<TallyApi> one = system_.Grain<TallyApi>("a", "one");
+  scene_.on_deactivate = [this](const Status&) { FiberMutexLock lock(scene_.stage); };
+  scene_.stage.Lock();
+  one.Tell(Leave{});
+  system_.WaitUntilQuiet();
+  one.Tell(Note{});
+
+  ASSERT_TRUE(system_.Deactivate(one).ok());
+  std::thread stopper([this] { system_.Stop(); });
+  scene_.stage.Unlock();
+  stopper.join();
+
+  EXPECT_EQ(system_.CountGrains("one"), 0u);
+}
+
+TEST_F(GrainWorkersTest, TheOnlyWorkerCannotAskItsSuccessorWhileItEnds) {
+  ASSERT_TRUE(system_.Host<Worker>({.kind = "one", .stateless_workers = 1}).ok());
+  const Ref<TallyApi> one = system_.Grain<TallyApi>("a", "one");
+  scene_.on_deactivate = [one](const Status&) { Tally::Write(OutcomeOf(one.Ask(Get{}))); };
+
+  one.Tell(Leave{});
+  system_.WaitUntilQuiet();
+
+  EXPECT_THAT(journal().Text(), ::testing::StartsWith("made, FAILED_PRECONDITION"));
 }
 
 TEST_F(GrainWorkersTest, EachKeyHasAPoolOfItsOwn) {

@@ -1,5 +1,6 @@
 #include "quern/runtime/deferred.h"
 
+#include "ask/reply_notice.h"
 #include "cell/dead_letters.h"
 #include "cell/mailbox_cell.h"
 #include "cell/open_work.h"
@@ -23,6 +24,7 @@ DeferredReply::DeferredReply(Envelope* envelope, Context& context) {
   if (!envelope->is_ask()) return;
   envelope->ask_state.fetch_or(Envelope::kDeferred, std::memory_order_relaxed);
   envelope_ = envelope;
+  ReplyNotice::WithdrawFrom(*envelope);
   if (Tracer::AnyRuns()) DeferHandlerSpan(context.turn(), *envelope);
   cell_ = CellPtr<Cell>::Share(context.turn().cell);
   OpenWork* const work = context.turn().cell->open_work();

@@ -5,6 +5,7 @@
 
 #include <absl/strings/cord.h>
 
+#include "ask/reply_notice.h"
 #include "cell/message_loop.h"
 #include "cell/refusals.h"
 #include "grain/filtered_call.h"
@@ -65,6 +66,24 @@ void LogFailure(const Activation& activation, const Status& why) {
   activation.services().logger().Log(LogLevel::kWarn, "grain failed and is deactivated",
                                      {{"grain", activation.grain_id()}, {"why", why.ToString()}});
 }
+
+// An ask of a stateless worker. It counts as handled before its reply leaves; otherwise the asker's
+// next call could find this worker busy, and queue behind one that really is.
+struct WorkerAsk {
+  static void Run(void* erased, Envelope* envelope, Context& context) {
+    auto& ask = *static_cast<WorkerAsk*>(erased);
+    ReplyNotice notice(*envelope, [&ask] {
+      ask.acceptance.NoteHandled();
+      ask.counted = true;
+    });
+    ask.handler(ask.self, envelope, context);
+  }
+
+  const Thunk handler;
+  void* const self;
+  AcceptanceGate& acceptance;
+  bool counted = false;
+};
 
 }  // namespace
 
@@ -263,9 +282,15 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
   }
   const bool plain = tick || for_state || kind_->options.filters.empty();
   void* const self = for_state ? object_.state() : object_.self();
-  const Failed why =
-      plain ? RunMessage(turn, envelope, thunk, self) : RunFiltered(turn, envelope, thunk);
-  if (!tick) acceptance_.NoteHandled();
+  Failed why;
+  if (plain && kind_->options.stateless_workers != 0 && envelope->is_ask()) [[unlikely]] {
+    WorkerAsk ask{thunk, self, acceptance_};
+    why = RunMessage(turn, envelope, &WorkerAsk::Run, &ask);
+    if (!ask.counted) acceptance_.NoteHandled();
+  } else {
+    why = plain ? RunMessage(turn, envelope, thunk, self) : RunFiltered(turn, envelope, thunk);
+    if (!tick) acceptance_.NoteHandled();
+  }
   if (!tick || kind_->options.ticks_keep_active) idleness_.NoteMessage(turn.worker->now());
   if (why != nullptr) LogFailure(*this, *why);
   if (!object_.state_lost().ok()) return EndAlone(turn, object_.state_lost());

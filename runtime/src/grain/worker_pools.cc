@@ -1,7 +1,10 @@
 #include "grain/worker_pools.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
+
+#include "messaging/call_chain.h"
 
 namespace quern::internal {
 namespace {
@@ -10,6 +13,22 @@ Status Stopping() { return absl::UnavailableError("the system is stopping"); }
 
 bool Takes(const CellPtr<Activation>& member) {
   return member->state() != ActivationState::kDeactivating;
+}
+
+// Returns the members that have begun: the oldest ones, up to the limit of the kind. The others are
+// successors. They collect messages, and each begins when a member in front of it has ended.
+std::span<const CellPtr<Activation>> Begun(std::span<const CellPtr<Activation>> members) {
+  if (members.empty()) return members;
+  const auto limit = static_cast<size_t>(members.front()->kind().options.stateless_workers);
+  return members.first(std::min(members.size(), limit));
+}
+
+// Returns true if `message` is an ask for which one of the ending members waits.
+bool HoldsUpAnEnd(Envelope& message, std::span<const CellPtr<Activation>> members) {
+  const CallChain* askers = message.is_ask() ? message.ask().chain : nullptr;
+  return askers != nullptr && std::ranges::any_of(members, [&](const CellPtr<Activation>& member) {
+           return !Takes(member) && askers->Contains(*member);
+         });
 }
 
 }  // namespace
@@ -38,15 +57,26 @@ TellResult WorkerPools::Route(const GrainKind& kind, const GrainId& id, RemoteMe
       if (closed_) break;
       Pool& pool = pools_[id];
       member = Choose(pool, kind.options.stateless_workers);
-      if (!member) {
+      const auto begun = Begun(pool.members);
+      const bool full = std::ssize(begun) == kind.options.stateless_workers;
+      if (full && HoldsUpAnEnd(*message.get(), begun)) {
+        // A successor would wait for the asker to end, so only a member that has begun will do.
+        const auto other = std::ranges::find_if(begun, [](const auto& one) { return Takes(one); });
+        member = other == begun.end() ? CellPtr<Activation>() : *other;
+      } else if (!member) {
         live_.Begun();
         auto* activation = new Activation(this, &services_, &kind, id, Epoch());
         pool.members.push_back(CellPtr<Activation>::Adopt(activation));
         // Always accepted: the activation has not begun yet.
         activation->Offer(std::move(message).release());
-        activation->Begin({});
+        if (!full) activation->Begin({});
         return TellResult::kAccepted;
       }
+    }
+    if (!member) {
+      Status cycle = CycleError(*message.get()->ask().chain, id.ToString());
+      std::move(message).Fail(std::move(cycle));
+      return TellResult::kStopped;
     }
     if (const std::optional<TellResult> taken = member->Offer(message.get())) {
       std::move(message).release();
@@ -82,6 +112,8 @@ void WorkerPools::OnEnded(Activation& activation, ActivationEnd end) {
     const auto member = std::ranges::find(members, &activation, &CellPtr<Activation>::get);
     ended = std::move(*member);
     members.erase(member);
+    const auto limit = static_cast<size_t>(kind.options.stateless_workers);
+    if (members.size() >= limit) members[limit - 1]->Begin({});  // the first successor
     if (members.empty()) pools_.erase(pool);
   }
   live_.Gone();
@@ -97,7 +129,7 @@ bool WorkerPools::Deactivate(const GrainId& id, const Status& why) {
 
 GrainInfo WorkerPools::InfoOf(const Pool& pool) {
   GrainInfo info = pool.members.front()->Info();
-  info.workers = pool.members.size();
+  info.workers = Begun(pool.members).size();
   info.messages = 0;
   for (const auto& member : pool.members) {
     info.messages += member->acceptance().waiting();
