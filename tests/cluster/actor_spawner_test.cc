@@ -47,6 +47,25 @@ TEST_F(ActorSpawnerTest, OnlyActiveMembersThatHostTheKindAreSelected) {
   EXPECT_EQ(HostOf("0", "a"), "none");
 }
 
+TEST_F(ActorSpawnerTest, TheErrorTellsADrainedHostFromAMissingOne) {
+  view_.members[1].roles = {"cron"};
+  view_.members[1].state = MemberState::kLeaving;
+  view_.members[1].drained = true;
+  const auto why = [this](const char* kind, const char* role) {
+    v1::SpawnRequest request;
+    request.set_kind(kind);
+    request.set_role(role);
+    const Status status = WhyNoSpawnHost(view_, request);
+    const std::string text(status.message());
+    return absl::StatusCodeToString(status.code()) + text.substr(text.find(';'));
+  };
+
+  EXPECT_EQ(why("worker", "cron"), "UNAVAILABLE; b does, but is drained");
+  EXPECT_EQ(why("worker", "disk"), "NOT_FOUND; the cluster has no such member");
+  EXPECT_EQ(why("reader", "cron"),
+            "NOT_FOUND; call System::HostActor for it before the node starts");
+}
+
 TEST_F(ActorSpawnerTest, ARoleRestrictsTheChoice) {
   view_.members[1].roles = {"web", "cron"};
   v1::SpawnRequest request;

@@ -33,6 +33,14 @@ struct Counter : Grain<CounterApi> {
   State<int64_t> sum{this};
 };
 
+// No node has the role that this kind needs.
+struct RenderApi : Protocol<int(int)> {
+  static constexpr std::string_view kKind = "outside.render";
+};
+struct Render : Grain<RenderApi> {
+  int On(const int& n) { return n; }
+};
+
 struct ListenerApi;
 struct Enter {
   Ref<ListenerApi> listener;
@@ -74,7 +82,8 @@ class ClusterClientTest : public ::testing::Test {
     ClusterNodeOptions options = node_options_;
     options.cluster = Cluster();
     options.node = name;
-    options.kinds = {KindOf<Counter>(), KindOf<Room>()};
+    options.kinds = {KindOf<Counter>(), KindOf<Room>(),
+                     KindOf<Render>({.placement = {.role = "gpu"}})};
     options.system.logger = &NullLogger();
     auto node = ClusterNode::Start(std::move(options));
     ASSERT_TRUE(node.ok()) << node.status();
@@ -181,6 +190,20 @@ TEST_F(ClusterClientTest, AnotherNodeIsAskedWhenOneHasLeft) {
     const auto sum = client->Grain<CounterApi>(key).Ask(int64_t{1}, kPatience);
     EXPECT_TRUE(sum.ok()) << sum.status();
   }
+}
+
+TEST_F(ClusterClientTest, AHealthyNodeIsNotBlamedForAGrainWithoutAHost) {
+  StartNode("a");
+  const auto client = Connect().value();
+  const Time end = TimeAfter(SystemClock().Now(), kPatience);
+
+  // The client must hear from the node during the ask, which a busy machine may prevent.
+  std::string why;
+  while (why.find("role and labels") == std::string::npos && SystemClock().Now() < end) {
+    why = client->Grain<RenderApi>("x").Ask(1, 3s).status().ToString();
+  }
+
+  EXPECT_THAT(why, HasSubstr("UNAVAILABLE: locate outside.render/x: the cluster answers"));
 }
 
 TEST_F(ClusterClientTest, TheErrorNamesEveryNodeThatWasAsked) {

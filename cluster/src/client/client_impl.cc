@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include <absl/strings/str_cat.h>
+
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/locate_request.h"
 #include "quern/cluster/network_host.h"
@@ -39,6 +41,14 @@ Status Validate(const ClientOptions& options) {
   valid.Update(CheckTimeout("client: ClientOptions::node_timeout", options.node_timeout));
   valid.Update(options.security.Validate());
   return valid;
+}
+
+Status NotActivated(const GrainId& id) {
+  return absl::UnavailableError(absl::StrCat(
+      "locate ", id.ToString(),
+      ": the cluster answers, but has not activated this grain in time. Perhaps no active node has "
+      "the role and labels that its kind needs, or its activation waits; the same call on a node "
+      "names the cause"));
 }
 
 NodeOptions NodeOptionsOf(const ClientOptions& options) {
@@ -161,6 +171,7 @@ Status ClientImpl::AwaitMembers() {
 void ClientImpl::FetchMembers(Duration patience, std::function<void(const Status&)> done) {
   contacts_.FetchView(patience, [this, done = std::move(done)](const Status& status) {
     if (contacts_.view() != context_.view) OnMembers(contacts_.view());
+    if (status.ok()) ++polls_answered_;
     done(status);
   });
 }
@@ -218,7 +229,13 @@ void ClientImpl::LetGo(const Member& member) {
 void ClientImpl::Locate(const GrainId& id, const Epoch& stale, Time deadline,
                         std::function<void(StatusOr<Location>)> done) {
   contacts_.Call(LocateRequestFor(id, stale), deadline,
-                 [id, done = std::move(done)](const StatusOr<remoting::SystemBody>& answer) {
+                 [this, id, deadline, polls = polls_answered_,
+                  done = std::move(done)](const StatusOr<remoting::SystemBody>& answer) {
+                   // A node answers only once the grain is active, so its silence need not be its fault.
+                   const bool is_late = absl::IsUnavailable(answer.status()) &&
+                                        ReasonOf(answer.status()) == Reason::kNone &&
+                                        client_options_.clock->Now() >= deadline;
+                   if (is_late && polls != polls_answered_) return done(NotActivated(id));
                    done(LocatedAt(id, answer));
                  });
 }

@@ -73,6 +73,7 @@ class ClientImpl : public Client, private Locator, private remoting::NetworkHand
   NodeContext context_;
   ViewPublisher views_{context_.process_id};
   bool answered_ = true;  // the last request for the members
+  uint64_t polls_answered_ = 0;
 
   Contacts contacts_;
   std::unique_ptr<GrainCaller> caller_;

@@ -1,7 +1,10 @@
 #include "node/actor_spawner.h"
 
+#include <memory>
 #include <string>
 #include <utility>
+
+#include <absl/strings/str_cat.h>
 
 #include "quern/cluster/process_id.h"
 #include "quern/cluster/protocol_message.h"
@@ -11,24 +14,40 @@ namespace {
 
 constexpr Duration kForwardTimeout = std::chrono::seconds(5);
 
-Status NoHost(const v1::SpawnRequest& request) {
-  const std::string node =
-      request.node_id().empty() ? "" : " on node \"" + request.node_id() + "\"";
-  const std::string role =
-      request.role().empty() ? "" : " with the role \"" + request.role() + "\"";
-  return absl::NotFoundError("spawn " + request.name() + node + ": no active member" + role +
-                             " hosts the kind \"" + request.kind() +
-                             "\"; call System::HostActor for it before the node starts");
+bool IsNamedBy(const v1::SpawnRequest& request, const Member& member) {
+  return (request.node_id().empty() || member.node_id == request.node_id()) &&
+         (request.role().empty() || member.HasRole(request.role()));
 }
 
 }  // namespace
+
+Status WhyNoSpawnHost(const View& view, const v1::SpawnRequest& request) {
+  const std::string node =
+      request.node_id().empty() ? "" : absl::StrCat(" on node \"", request.node_id(), "\"");
+  const std::string role =
+      request.role().empty() ? "" : absl::StrCat(" with the role \"", request.role(), "\"");
+  const std::string what = absl::StrCat("spawn ", request.name(), node, ": no active member", role,
+                                        " hosts the kind \"", request.kind(), "\"; ");
+  bool any_is_named = false;
+  for (const Member& member : view.members) {
+    if (!IsNamedBy(request, member)) continue;
+    any_is_named = true;
+    if (!member.Hosts(request.kind())) continue;
+    const char* const state = member.drained ? "drained" : "joining or leaving";
+    return absl::UnavailableError(absl::StrCat(what, member.node_id, " does, but is ", state));
+  }
+  if (!any_is_named && !view.members.empty()) {
+    return absl::NotFoundError(absl::StrCat(what, "the cluster has no such member"));
+  }
+  return absl::NotFoundError(
+      absl::StrCat(what, "call System::HostActor for it before the node starts"));
+}
 
 const Member* ChooseSpawnHost(const View& view, const v1::SpawnRequest& request) {
   const Member* chosen = nullptr;
   uint64_t best = 0;
   for (const Member& member : view.members) {
-    if (!request.node_id().empty() && member.node_id != request.node_id()) continue;
-    if (!request.role().empty() && !member.HasRole(request.role())) continue;
+    if (!IsNamedBy(request, member)) continue;
     if (member.state != MemberState::kActive || !member.Hosts(request.kind())) continue;
     const uint64_t weight =
         StableHash(GrainId(request.kind(), request.name() + "@" + member.node_id), 0);
@@ -46,9 +65,9 @@ void ActorSpawner::OnRequest(const remoting::SystemBody& body, const Done& reply
 void ActorSpawner::Spawn(const remoting::SystemBody& request, Duration timeout, Done done) {
   StatusOr<SpawnOrder> order = ReadSpawnOrder(request);
   if (!order.ok()) return done(order.status());
-  const Member* host =
-      context_.view == nullptr ? nullptr : ChooseSpawnHost(*context_.view, order->request);
-  if (host == nullptr) return done(NoHost(order->request));
+  const ViewPtr view = context_.view != nullptr ? context_.view : std::make_shared<const View>();
+  const Member* host = ChooseSpawnHost(*view, order->request);
+  if (host == nullptr) return done(WhyNoSpawnHost(*view, order->request));
   if (host->process_id == context_.process_id) return SpawnHere(*order, done);
   order->request.set_node_id(host->node_id);
   context_.network->CallSystem(host->peer(), ToBody(*order), timeout,

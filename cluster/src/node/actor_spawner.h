@@ -14,6 +14,11 @@ namespace quern::cluster {
 // request finds the actor that the first one spawned. The choice is part of the protocol.
 const Member* ChooseSpawnHost(const View& view, const v1::SpawnRequest& request);
 
+// Returns the error for a request that has no host.
+//   UNAVAILABLE  A member that fits is drained, joining or leaving.
+//   NOT_FOUND    No member fits.
+Status WhyNoSpawnHost(const View& view, const v1::SpawnRequest& request);
+
 class ActorSpawner {
  public:
   using Done = remoting::NetworkHandler::ReplySystem;
