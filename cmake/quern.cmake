@@ -83,8 +83,9 @@ function(quern_sanitize_chosen)
 endfunction()
 
 # Parsing the standard library, abseil and protobuf is about half of what a source costs, so a developer's build with GCC does it
-# once. Targets that link the runtime get quern/quern.h that way as well. Clang and clang-tidy still notice a missing #include.
-if(QUERN_DEVELOPER AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+# once. Targets that link the runtime get quern/quern.h that way as well. The builds with sanitizers and clang-tidy still notice a missing
+# #include.
+if(QUERN_DEVELOPER AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT QUERN_SANITIZE)
   set(common_headers
       <algorithm> <array> <atomic> <chrono> <deque> <functional> <map> <memory> <optional> <set> <span> <string> <thread>
       <unordered_map> <variant> <vector> <absl/container/flat_hash_map.h> <absl/functional/any_invocable.h> <absl/status/statusor.h>
