@@ -66,14 +66,9 @@ DnsQuery::DnsQuery(const DnsOptions& options, Resolver::Query query, std::string
     };
     ares_search(channel_, name_.c_str(), ns_c_in, ns_t_srv, done, this);
   } else {
-    const auto done = [](void* self, int result, int, ares_addrinfo* info) {
-      static_cast<DnsQuery*>(self)->OnAddresses(result, info);
-      if (info != nullptr) ares_freeaddrinfo(info);
-    };
-    ares_addrinfo_hints hints{};
-    hints.ai_flags = ARES_AI_NOSORT;  // sorting connects a socket to each address
-    hints.ai_family = AF_UNSPEC;
-    ares_getaddrinfo(channel_, name_.c_str(), nullptr, &hints, done, this);
+    families_ = {AF_INET6, AF_INET};
+    if (options_.prefer_ipv6) std::ranges::reverse(families_);
+    AskForAddresses(AF_UNSPEC);
   }
 }
 
@@ -99,6 +94,32 @@ int DnsQuery::Open() {
   return ares_set_servers_ports_csv(channel_, servers.c_str());
 }
 
+void DnsQuery::AskForAddresses(int family) {
+  const ares_addrinfo_callback both = [](void* self, int status, int, ares_addrinfo* info) {
+    static_cast<DnsQuery*>(self)->OnAddresses(status, info);
+    if (info != nullptr) ares_freeaddrinfo(info);
+  };
+  // The failure of one family says nothing about the other.
+  const ares_addrinfo_callback one = [](void* self, int status, int, ares_addrinfo* info) {
+    if (status == ARES_SUCCESS) static_cast<DnsQuery*>(self)->TakeAddresses(*info);
+    if (info != nullptr) ares_freeaddrinfo(info);
+  };
+  ares_addrinfo_hints hints{};
+  hints.ai_flags = ARES_AI_NOSORT;  // sorting connects a socket to each address
+  hints.ai_family = family;
+  ares_getaddrinfo(channel_, name_.c_str(), nullptr, &hints, family == AF_UNSPEC ? both : one,
+                   this);
+  // The pause is longer than the wait for one server, and both families fit into the timeout.
+  next_family_at_ =
+      families_.empty() ? kNever : TimeAfter(SystemClock().Now(), options_.timeout / 4);
+}
+
+void DnsQuery::AskForNextFamily() {
+  const int family = families_.back();
+  families_.pop_back();
+  AskForAddresses(family);
+}
+
 int DnsQuery::AppendSockets(std::vector<pollfd>* sockets) const {
   if (result_.has_value()) return 0;
   std::array<ares_socket_t, ARES_GETSOCK_MAXNUM> fds{};
@@ -111,7 +132,11 @@ int DnsQuery::AppendSockets(std::vector<pollfd>* sockets) const {
   timeval longest{.tv_sec = 1, .tv_usec = 0};
   timeval storage{};
   const timeval* const wait = ares_timeout(channel_, &longest, &storage);
-  return static_cast<int>(wait->tv_sec * 1000 + (wait->tv_usec + 999) / 1000);
+  Duration due = std::chrono::seconds(wait->tv_sec) + std::chrono::microseconds(wait->tv_usec);
+  if (next_family_at_ != kNever) {
+    due = std::clamp<Duration>(next_family_at_ - SystemClock().Now(), Duration::zero(), due);
+  }
+  return static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(due).count());
 }
 
 void DnsQuery::Process(std::span<const pollfd> sockets) {
@@ -123,18 +148,27 @@ void DnsQuery::Process(std::span<const pollfd> sockets) {
                     writable ? each.fd : ARES_SOCKET_BAD);
   }
   ares_process_fd(channel_, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
+  if (!result_.has_value() && SystemClock().Now() >= next_family_at_) AskForNextFamily();
 }
 
 void DnsQuery::OnAddresses(int status, const ares_addrinfo* info) {
-  if (status != ARES_SUCCESS) return Fail(status);
+  if (status == ARES_SUCCESS) TakeAddresses(*info);
+  if (!result_.has_value()) Fail(status == ARES_SUCCESS ? ARES_ENODATA : status);
+}
+
+void DnsQuery::TakeAddresses(const ares_addrinfo& info) {
+  if (result_.has_value()) return;
   DnsAnswer answer{.records = {}, .ttl = Duration::max()};
-  for (const ares_addrinfo_node* node = info->nodes; node != nullptr; node = node->ai_next) {
+  for (const ares_addrinfo_cname* alias = info.cnames; alias != nullptr; alias = alias->next) {
+    answer.ttl = std::min<Duration>(answer.ttl, std::chrono::seconds(alias->ttl));
+  }
+  for (const ares_addrinfo_node* node = info.nodes; node != nullptr; node = node->ai_next) {
     std::string text = UnicastText(*node->ai_addr);
     if (text.empty()) continue;
     answer.records.push_back({.host = std::move(text)});
     answer.ttl = std::min<Duration>(answer.ttl, std::chrono::seconds(node->ai_ttl));
   }
-  if (answer.records.empty()) return Fail(ARES_ENODATA);
+  if (answer.records.empty()) return;
   if (answer.records.size() > limits::kDnsRecordsMax) {
     answer.omitted = answer.records.size() - limits::kDnsRecordsMax;
     KeepSample(limits::kDnsRecordsMax, SystemRandom(), &answer.records);

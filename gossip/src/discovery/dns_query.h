@@ -1,6 +1,12 @@
 // One lookup with c-ares. It has a channel of its own, so it sees the present /etc/resolv.conf, has a
 // new source port, and is cancelled by its destructor.
 //
+// c-ares reports addresses only when the questions for A and AAAA have both ended, and some name
+// servers and firewalls drop one of the two (RFC 4074, 4.1). So a lookup that stays unanswered also
+// asks for the preferred family alone, later for the other one, and takes the first addresses. It
+// does not begin that way, because the two families could then come from different search domains,
+// or one from /etc/hosts and the other from DNS.
+//
 // It has one owner, which waits for its sockets.
 
 #ifndef QUERN_GOSSIP_SRC_DISCOVERY_DNS_QUERY_H_
@@ -39,13 +45,19 @@ class DnsQuery {
 
  private:
   int Open();
+  void AskForAddresses(int family);
+  void AskForNextFamily();
   void OnAddresses(int status, const ares_addrinfo* info);
+  // Makes the addresses the result, unless none is usable.
+  void TakeAddresses(const ares_addrinfo& info);
   void OnServices(int status, const unsigned char* message, int bytes);
   void Fail(int status);
 
   const DnsOptions& options_;
   const std::string name_;
   ares_channeldata* channel_ = nullptr;
+  std::vector<int> families_;  // that have not been asked for alone; the last one is next
+  Time next_family_at_ = kNever;
   std::optional<StatusOr<DnsAnswer>> result_;
 };
 

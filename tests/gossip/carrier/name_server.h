@@ -53,6 +53,8 @@ class NameServer final : private remoting::DatagramEvents {
   }
 
   Fault fault = Fault::kNone;
+  bool drops_ipv6_questions = false;
+  size_t alias_ttl = 0;  // if above 0, answers lead through a CNAME with this lifetime in seconds
   // A message holds about 4,000 addresses. With this, its header counts the others, too.
   bool counts_all_records = false;
 
@@ -90,6 +92,8 @@ class NameServer final : private remoting::DatagramEvents {
   }
 
   void OnDatagram(const std::string& from, std::string_view query) override {
+    const std::string_view type = query.substr(query.find('\0', 12) + 1, 2);
+    if (drops_ipv6_questions && type == Short(28)) return;
     if (fault != Fault::kStall) socket_->Send(from, Answer(std::string(query), 512)).IgnoreError();
   }
 
@@ -98,10 +102,17 @@ class NameServer final : private remoting::DatagramEvents {
     const std::string type = question.substr(question.size() - 4, 2);
     const std::vector<std::string>& all = records_[question.substr(0, question.size() - 2)];
     std::string answers;
+    std::string owner = Short(0xc00c);
+    if (alias_ttl > 0) {
+      const std::string target = Encoded("target.test");
+      answers =
+          owner + Short(5) + Short(1) + Short(0) + Short(alias_ttl) + Short(target.size()) + target;
+      owner = target;
+    }
     size_t count = 0;
     for (; count < all.size(); ++count) {
-      const std::string record = Short(0xc00c) + type + Short(1) + Short(0) + Short(7) +
-                                 Short(all[count].size()) + all[count];
+      const std::string record =
+          owner + type + Short(1) + Short(0) + Short(7) + Short(all[count].size()) + all[count];
       if (12 + question.size() + answers.size() + record.size() > bytes_max) break;
       answers += record;
     }
@@ -111,8 +122,8 @@ class NameServer final : private remoting::DatagramEvents {
     if (fault == Fault::kWrongId) id[0] ^= 0x55;
     if (fault == Fault::kWrongName) question[1] = 'z';
     if (fault == Fault::kGarbage) answers.assign(answers.size(), '\xc0');
-    return id + Short(flags) + Short(1) + Short(counts_all_records ? all.size() : count) +
-           Short(0) + Short(0) + question + answers;
+    const size_t counted = (counts_all_records ? all.size() : count) + (alias_ttl > 0 ? 1 : 0);
+    return id + Short(flags) + Short(1) + Short(counted) + Short(0) + Short(0) + question + answers;
   }
 
   std::map<std::string, std::vector<std::string>> records_;  // by name and type

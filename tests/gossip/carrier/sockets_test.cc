@@ -70,6 +70,30 @@ TEST_F(DnsResolverTest, FindsAddressesOfBothFamiliesWithTheirLifetime) {
   EXPECT_THAT(Expanded("other.test"), StatusIs(kNotFound, HasSubstr("other.test")));
 }
 
+TEST_F(DnsResolverTest, AnAnswerLivesNoLongerThanItsAlias) {
+  io->Run([&] {
+    server->AddAddress("shop.test", "127.0.0.2");
+    server->alias_ttl = 2;
+  });
+
+  EXPECT_EQ(Expanded("shop.test").value().ttl, 2s);
+}
+
+TEST_F(DnsResolverTest, OneFamilyIsEnoughIfQuestionsForTheOtherAreDropped) {
+  io->Run([&] {
+    server->AddAddress("shop.test", "127.0.0.2");
+    server->drops_ipv6_questions = true;
+  });
+
+  for (const bool prefer_ipv6 : {false, true}) {
+    Use({.prefer_ipv6 = prefer_ipv6, .timeout = 8s});
+    const StatusOr<Expansion> expansion = Expanded("shop.test");
+
+    ASSERT_THAT(expansion, IsOk());
+    EXPECT_THAT(expansion->addresses, ElementsAre("127.0.0.2:1"));
+  }
+}
+
 TEST_F(DnsResolverTest, OrdersServicesByPriorityAndWeight) {
   io->Run([&] {
     server->AddService("_g._tcp.test", 20, 0, 3, "a.test");
