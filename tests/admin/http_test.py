@@ -166,12 +166,7 @@ class AccessTest(NodeTest):
         self.assertEqual(ran.stdout, "200 False\n403 True\n", ran.stderr)
 
     def test_tls_takes_certificates_of_one_authority(self):
-        def make(name):
-            files = self.folder / f"{name}.pem", self.folder / f"{name}.key"
-            subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", f"/CN={name}", "-addext", "subjectAltName=IP:127.0.0.1", "-out", files[0], "-keyout", files[1]], check=True, capture_output=True)
-            return files
-
-        server, known, stranger = make("server"), make("known"), make("stranger")
+        server, known, stranger = (self.certificate(name) for name in ("server", "known", "stranger"))
         node = self.start("a", admin_certificate_file=server[0], admin_private_key_file=server[1], admin_ca_file=known[0]).serving()
 
         def status(path, files=None):
@@ -183,8 +178,31 @@ class AccessTest(NodeTest):
         self.assertEqual([status("/ready"), status(OVERVIEW), status(OVERVIEW, known)], [200, 401, 200])
         self.assertRaises((OSError, http.client.HTTPException), status, OVERVIEW, stranger)
         self.assertRaises((OSError, http.client.HTTPException), node.fetch, "/ready")
-        make("server")
+        self.certificate("server")
         self.assertEqual(status("/ready"), 200, "a renewed certificate is used at once")
+
+    def certificate(self, name, *options, key="ed25519"):
+        files = self.folder / f"{name}.pem", self.folder / f"{name}.key"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", key, "-nodes", "-subj", f"/CN={name}", "-addext", "subjectAltName=IP:127.0.0.1", "-out", files[0], "-keyout", files[1], *options], check=True, capture_output=True)
+        return files
+
+    def test_a_key_of_another_type_than_the_certificate_is_refused(self):
+        node = self.start("a", admin_certificate_file=self.certificate("server")[0], admin_private_key_file=self.certificate("other", key="ed448")[1])
+
+        self.assertIn("has a key of another type", node.wait_for("failed: ", PATIENCE, "the start fails"))
+
+    def test_a_client_of_an_intermediate_authority_gets_its_answer_and_close_notify(self):
+        server, root = self.certificate("server"), self.certificate("root")
+        issuing = self.certificate("issuing", "-CA", root[0], "-CAkey", root[1])
+        node = self.start("a", admin_certificate_file=server[0], admin_private_key_file=server[1], admin_ca_file=issuing[0]).serving()
+        context = ssl.create_default_context(cafile=server[0])
+        context.options &= ~ssl.OP_IGNORE_UNEXPECTED_EOF
+        context.load_cert_chain(*self.certificate("client", "-CA", issuing[0], "-CAkey", issuing[1]))
+
+        connection = context.wrap_socket(connect(node), server_hostname="127.0.0.1", suppress_ragged_eofs=False)
+        connection.sendall(f"GET {OVERVIEW} HTTP/1.1\r\nHost: {node.address}\r\nConnection: close\r\n\r\n".encode())
+
+        self.assertIn(b"HTTP/1.1 200", read_all(connection))
 
     def test_wrong_options_name_their_variable(self):
         taken = self.start("first").serving().address

@@ -136,14 +136,21 @@ class Connection final : public HttpConnection, public std::enable_shared_from_t
   void OnWritten() {
     std::string().swap(output_);
     if (keeps_alive_) return BeginRequest();
-    error_code ignored;
-    stream_->lowest_layer().shutdown(Socket::shutdown_send, ignored);
-    Discard();
+    stream_->Finish([self = shared_from_this()] {
+      error_code ignored;
+      self->stream_->lowest_layer().shutdown(Socket::shutdown_send, ignored);
+      self->Discard();
+    });
   }
 
   // A socket that closes with unread bytes sends a reset, which may destroy the response before the client
   // has read it (RFC 9112, 9.6).
-  void Discard() { stream_->ReadSome(buffer_, Then(&Connection::Discard)); }
+  void Discard() {
+    stream_->lowest_layer().async_read_some(
+        boost::asio::buffer(buffer_), [self = shared_from_this()](const error_code& error, size_t) {
+          if (!error) self->Discard();
+        });
+  }
 
   SocketStream::Done Then(void (Connection::*next)()) {
     return [self = shared_from_this(), next](size_t bytes) {

@@ -32,6 +32,8 @@ class SocketStream {
 
   virtual void ReadSome(std::span<char> buffer, Done done) = 0;
   virtual void Write(std::string_view bytes, Done done) = 0;
+  // Ends the encryption, if there is any, and calls `done`. Only lowest_layer() may be used afterwards.
+  virtual void Finish(std::function<void()> done) { done(); }
   virtual Socket& lowest_layer() = 0;
   // Returns true if the client has shown a certificate of the trusted authority.
   virtual bool has_certificate() { return false; }

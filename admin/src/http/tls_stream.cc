@@ -1,5 +1,6 @@
 // Implements TlsStreams() with OpenSSL.
 
+#include <openssl/err.h>
 #include <openssl/ssl.h>
 
 #include <utility>
@@ -35,6 +36,12 @@ class TlsStream final : public SocketStream {
 
   void Write(std::string_view bytes, Done done) override {
     boost::asio::async_write(stream_, boost::asio::buffer(bytes), Completion(std::move(done)));
+  }
+
+  // Sends close_notify (RFC 8446, 6.1). The flag keeps OpenSSL from waiting for that of the client.
+  void Finish(std::function<void()> done) override {
+    SSL_set_shutdown(stream_.native_handle(), SSL_RECEIVED_SHUTDOWN);
+    stream_.async_shutdown([done = std::move(done)](const error_code&) { done(); });
   }
 
   Socket& lowest_layer() override { return stream_.next_layer(); }
@@ -83,9 +90,17 @@ StatusOr<std::unique_ptr<TlsContext>> Load(const Options& options) {
   if (error) return Unusable("admin.certificate_file", "a certificate", error);
   context.use_private_key_file(options.private_key_file, ssl::context::pem, error);
   if (error) return Unusable("admin.private_key_file", "the key of the certificate", error);
+  // OpenSSL has one slot per type of key, so it has not compared a key of another type.
+  if (SSL_CTX_check_private_key(native) != 1) {
+    ERR_clear_error();
+    return absl::InvalidArgumentError(
+        "admin.private_key_file has a key of another type than the certificate");
+  }
   if (options.ca_file.empty()) return loaded;
   context.load_verify_file(options.ca_file, error);
   if (error) return Unusable("admin.ca_file", "the certificate of an authority", error);
+  // The file may hold an intermediate authority without its root.
+  X509_STORE_set_flags(SSL_CTX_get_cert_store(native), X509_V_FLAG_PARTIAL_CHAIN);
   context.set_verify_mode(ssl::verify_peer);  // a client without one still gets the health checks
   return loaded;
 }
