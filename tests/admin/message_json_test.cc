@@ -131,6 +131,22 @@ TEST(MessageJsonTest, ValuesWithoutJsonAreShownAsNearlyAsPossible) {
                     HasSubstr(R"("due":"9999-12-31T)")));
 }
 
+TEST(MessageJsonTest, AWholeNumberIsExactOrRefused) {
+  for (const std::string number : {"9007199254740993.0", "-9223372036854775809",
+                                   "9.007199254740993e15", "1.00000000000000000001"}) {
+    EXPECT_THAT(JsonOf<int64_t>()->Encode(number).status().ToString(),
+                HasSubstr("would be rounded"));
+    EXPECT_THAT(JsonOf<std::vector<int64_t>>()->Encode("[1, " + number + "]").status().ToString(),
+                HasSubstr("would be rounded"));
+  }
+  EXPECT_EQ(FromJson<int64_t>("-9223372036854775808"), INT64_MIN);
+  EXPECT_EQ(FromJson<uint64_t>("18446744073709551615"), UINT64_MAX);
+  EXPECT_EQ(FromJson<int64_t>("1e18"), 1'000'000'000'000'000'000);
+  EXPECT_EQ(FromJson<int64_t>("-120.0"), -120);
+  EXPECT_EQ(FromJson<int64_t>("0.0"), 0);
+  EXPECT_EQ(FromJson<double>("9007199254740993.0"), 9007199254740992.0);
+}
+
 TEST(MessageJsonTest, FieldsWithSimilarNamesStayApart) {
   EXPECT_EQ(ToJson(FromJson<shop::Twins>(R"({"userId": 9})")), R"({"user_id":0,"userId":9})");
 }

@@ -1,10 +1,13 @@
 #include "json/typed_body.h"
 
 #include <chrono>
+#include <cmath>
+#include <cstdint>
 #include <optional>
 #include <vector>
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/numbers.h>
 #include <absl/strings/str_format.h>
 #include <google/protobuf/descriptor.h>
 
@@ -74,6 +77,32 @@ bool IsWholeNumber(const Field* field) {
          type == Field::CPPTYPE_UINT32 || type == Field::CPPTYPE_UINT64;
 }
 
+// Returns true if the next value is a whole number, bare or in a wrapper such as Int64Value.
+bool ExpectsWholeNumber(const Scope& scope) {
+  if (scope.value == nullptr) return IsWholeNumber(scope.field);
+  const Type::WellKnownType known = scope.value->well_known_type();
+  return known >= Type::WELLKNOWNTYPE_INT64VALUE && known <= Type::WELLKNOWNTYPE_UINT32VALUE;
+}
+
+// Returns the digits of a number without its exponent, and without zeros at either end.
+std::string SignificantDigits(const std::string& number) {
+  std::string digits = number.substr(0, number.find_first_of("eE"));
+  std::erase_if(digits, [](char c) { return c == '-' || c == '.'; });
+  digits.erase(digits.find_last_not_of('0') + 1);
+  return digits.erase(0, digits.find_first_not_of('0'));
+}
+
+// Returns true if protobuf would take `number` for another whole number. It reads a double if there is
+// a point or an exponent, or if 64 bits are too few.
+bool IsRounded(const std::string& number) {
+  int64_t with_sign = 0;
+  uint64_t without_sign = 0;
+  if (absl::SimpleAtoi(number, &with_sign) || absl::SimpleAtoi(number, &without_sign)) return false;
+  double real = 0;
+  if (!absl::SimpleAtod(number, &real) || real != std::trunc(real)) return false;
+  return SignificantDigits(absl::StrFormat("%.0f", real)) != SignificantDigits(number);
+}
+
 // Returns the text of a string value as protobuf reads it.
 StatusOr<std::string> NormalizeString(std::string_view text, const Scope& scope) {
   if (IsWholeNumber(scope.field) && !text.empty() && absl::ascii_isalpha(text.front())) {
@@ -100,6 +129,16 @@ StatusOr<std::string> NormalizeBody(std::string_view json, const Type& type) {
   std::vector<Scope> scopes = {{.value = &type}};
   while (!json.empty()) {
     const char next = json.front();
+    if ((next == '-' || absl::ascii_isdigit(next)) && ExpectsWholeNumber(scopes.back())) {
+      const std::string number(json.substr(0, json.find_first_not_of("+-.0123456789eE")));
+      if (IsRounded(number)) {
+        return Refusal(scopes.back(), number,
+                       "would be rounded (write only the digits of a whole number of 64 bits)");
+      }
+      out += number;
+      json.remove_prefix(number.size());
+      continue;
+    }
     if (next != '"') {
       if (next == '{' || next == '[') scopes.push_back(Open(next, scopes.back()));
       if ((next == '}' || next == ']') && scopes.size() > 1) scopes.pop_back();

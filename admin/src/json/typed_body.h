@@ -16,7 +16,8 @@ namespace quern::admin {
 
 // Returns `json` with each duration such as "500ms" or "2 minutes" in seconds. All other bytes stay as they
 // are, also those that are no JSON or do not fit `type`. Pure.
-//   INVALID_ARGUMENT  A duration cannot be read, or a word stands for a whole number.
+//   INVALID_ARGUMENT  A duration cannot be read, a word stands for a whole number, or protobuf would
+//                     round a whole number.
 StatusOr<std::string> NormalizeBody(std::string_view json,
                                     const google::protobuf::Descriptor& type);
 
