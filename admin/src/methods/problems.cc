@@ -32,6 +32,8 @@ constexpr Duration kRecentLoss = std::chrono::minutes(5);
 constexpr Duration kLongAsk = std::chrono::seconds(10);
 constexpr size_t kLongMailbox = 1'000;
 constexpr std::string_view kGlobalWritesLost = "global_writes_lost";
+// The admin port does not link the module of schedules, which has this metric.
+constexpr std::string_view kSchedulesStalled = "quern_schedules_stalled";
 
 std::string Seconds(Duration duration) { return StrCat(duration / std::chrono::seconds(1), " s"); }
 
@@ -71,6 +73,17 @@ void CheckMembership(LocalNode& node, const MetricsSnapshot& metrics, const Prob
                  StrCat("its cluster has ", Counted(view.members.size(), "node"), " instead of ",
                         node.facts.expected_members),
                  "Start the missing nodes.");
+  }
+}
+
+void CheckSchedules(const MetricsSnapshot& metrics, const Problems& problems) {
+  const double stalled = metrics.Value(kSchedulesStalled);
+  if (stalled > 0) {
+    problems.Add(
+        kCritical, "schedules_stalled",
+        StrCat("it cannot calculate the ticks of ",
+               Counted(static_cast<size_t>(stalled), "schedule")),
+        "Its log says why. If a time zone is missing, install tzdata and restart the node.");
   }
 }
 
@@ -255,6 +268,7 @@ void AddProblemsOfNode(LocalNode& node, const MetricsSnapshot& metrics,
   const Problems problems{overview, node.name};
   CheckMembership(node, metrics, problems);
   CheckGlobalPlane(node, problems);
+  CheckSchedules(metrics, problems);
   CheckHandlers(node, waits, problems);
   CheckDeadLetters(node, problems);
   CheckTimeline(node, problems);

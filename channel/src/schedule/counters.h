@@ -30,6 +30,8 @@ struct Counters final : SystemService {
     };
     add(MetricKind::kGauge, metric_names::kSchedules, schedules,
         "Schedules of the shards on this node, with the wake-up entries of outboxes.");
+    add(MetricKind::kGauge, metric_names::kSchedulesStalled, schedules_stalled,
+        "Schedules that send no ticks, because this node cannot calculate them.");
     add(MetricKind::kGauge, metric_names::kOutboxUnconfirmed, outbox_unconfirmed,
         "Messages in the outboxes of active grains that are not confirmed yet.");
     add(MetricKind::kCounter, metric_names::kTicksConfirmed, ticks_confirmed,
@@ -39,6 +41,7 @@ struct Counters final : SystemService {
   }
 
   std::atomic<int64_t> schedules{0};
+  std::atomic<int64_t> schedules_stalled{0};
   std::atomic<int64_t> outbox_unconfirmed{0};
   std::atomic<int64_t> ticks_confirmed{0};
   std::atomic<int64_t> ticks_failed{0};

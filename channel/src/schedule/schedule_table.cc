@@ -17,6 +17,12 @@ Duration RetryPause(uint32_t failures, uint64_t jitter) {
   return pause - pause * static_cast<int64_t>(jitter % 256) / 1024;
 }
 
+// Returns true for the forms in which absl::LoadTimeZone() takes something other than a zone's name.
+bool IsLocalToTheMachine(std::string_view zone) {
+  return zone.starts_with('/') || zone.starts_with('.') || zone.starts_with("file:") ||
+         zone.starts_with("libc:") || zone.find("..") != std::string_view::npos;
+}
+
 }  // namespace
 
 Status CheckId(const ScheduleId& id) {
@@ -73,6 +79,7 @@ Status ScheduleTable::Load(Page page, WallTime now) {
     }
     slot.rule = CheckDefinition(slot.definition);
     slot.last_error = slot.rule.status();
+    if (!slot.rule.ok()) stalled_.insert(slot.number);
     unstored_.insert(slot.number);
   }
   return absl::OkStatus();
@@ -82,6 +89,11 @@ Status ScheduleTable::Set(const ScheduleId& id, const Definition& definition, Wa
   if (Status valid = CheckId(id); !valid.ok()) return valid;
   Slot fresh;
   if (!id.is_wake_up()) {
+    // Load() accepts such a zone, so that a schedule that is already stored continues.
+    if (IsLocalToTheMachine(definition.timing.zone)) {
+      return absl::InvalidArgumentError(
+          "a zone from a file may differ between nodes; name one, such as Europe/Berlin");
+    }
     fresh.definition = definition;
     fresh.rule = CheckDefinition(definition);
     if (!fresh.rule.ok()) return fresh.rule.status();
@@ -215,6 +227,12 @@ uint32_t ScheduleTable::OnAnswer(uint64_t number, const StatusOr<bool>& answer, 
   return 0;
 }
 
+std::optional<ScheduleTable::Row> ScheduleTable::FirstStalled() const {
+  if (stalled_.empty()) return std::nullopt;
+  const Place place = by_number_.at(*stalled_.begin());
+  return Row{EntryOf(*place), place->second.rule.status()};
+}
+
 uint32_t ScheduleTable::pages_in_use() const {
   size_t count = pages_.size();
   while (count > 0 && pages_[count - 1].empty()) --count;
@@ -243,6 +261,7 @@ void ScheduleTable::Renumber(Place place) {
   const uint64_t former = std::exchange(place->second.number, ++last_number_);
   queue_.Remove(former);
   unstored_.erase(former);
+  stalled_.erase(former);
   by_number_.erase(former);
   by_number_.emplace(last_number_, place);
 }
@@ -251,6 +270,7 @@ void ScheduleTable::Erase(Place place) {
   const Slot& slot = place->second;
   queue_.Remove(slot.number);
   unstored_.erase(slot.number);
+  stalled_.erase(slot.number);
   by_number_.erase(slot.number);
   std::erase(pages_[slot.page], place);
   pages_with_room_.insert(slot.page);

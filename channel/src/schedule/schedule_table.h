@@ -72,6 +72,9 @@ class ScheduleTable {
   bool has_changes() const { return !changed_pages_.empty(); }
   Time NextEvent(Moment now) const { return queue_.NextEvent(now); }
   size_t size() const { return slots_.size(); }
+  // Return the number of loaded schedules that this node cannot calculate, and one of them.
+  size_t stalled() const { return stalled_.size(); }
+  std::optional<Row> FirstStalled() const;
   // Returns the number of the last page with a schedule, plus one.
   uint32_t pages_in_use() const;
 
@@ -110,6 +113,7 @@ class ScheduleTable {
   std::set<uint32_t> pages_with_room_;
   std::set<uint32_t> changed_pages_;
   std::set<uint64_t> unstored_;  // numbers that enter the queue in OnStored()
+  std::set<uint64_t> stalled_;   // numbers of schedules without a rule
   WallTime latest_sent_;
   DueQueue queue_;
 };

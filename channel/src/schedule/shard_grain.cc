@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -83,6 +84,7 @@ class ShardGrain : public Grain<ShardApi> {
     for (Page& page : *pages) {
       if (Status loaded = table_.Load(std::move(page), Now().wall); !loaded.ok()) return loaded;
     }
+    ReportStalled();
     // A page is emptied before it is given up, because it is not read when it is used again.
     if (Status stored = Store(); !stored.ok()) return stored;
     PollBy(Now().steady);
@@ -136,6 +138,20 @@ class ShardGrain : public Grain<ShardApi> {
     return {clock.WallNow(), clock.Now()};
   }
 
+  // A restart is needed, because absl::LoadTimeZone() remembers that a zone is missing.
+  void ReportStalled() const {
+    const std::optional<ScheduleTable::Row> first = table_.FirstStalled();
+    if (!first.has_value()) return;
+    self_.system().logger().Log(
+        LogLevel::kError,
+        "stored schedules send no ticks, because this node cannot calculate them; if a time zone "
+        "is missing, install tzdata and restart the node",
+        {{"count", static_cast<int64_t>(table_.stalled())},
+         {"receiver", first->entry.id.receiver()},
+         {"schedule", first->entry.id.name},
+         {"why", first->last_error.ToString()}});
+  }
+
   void PollBy(Time time) {
     if (time >= timer_at_) return;
     Cancel(timer_);
@@ -171,6 +187,7 @@ class ShardGrain : public Grain<ShardApi> {
     }
     table_.OnStored(Now().steady);
     schedules_.Set(table_.size());
+    stalled_.Set(table_.stalled());
     return absl::OkStatus();
   }
 
@@ -237,6 +254,7 @@ class ShardGrain : public Grain<ShardApi> {
   Time quiet_until_ = Time::min();
   Counters& counters_ = self_.system().Service<Counters>();
   GaugeShare schedules_{counters_.schedules};
+  GaugeShare stalled_{counters_.schedules_stalled};
 };
 
 }  // namespace

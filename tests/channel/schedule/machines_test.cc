@@ -164,6 +164,33 @@ TEST(ScheduleTableTest, AScheduleThatThisNodeCannotCalculateIsKeptAndSaysWhy) {
   EXPECT_THAT(table.List({}, false, 9).at(0).last_error.ToString(), HasSubstr("Mars/Olympus"));
 }
 
+TEST(ScheduleTableTest, AScheduleCountsAsStalledUntilItIsReplacedOrCancelled) {
+  ScheduleTable table;
+  const Definition foreign = Defined(When::Cron("* * * * * *", "Mars/Olympus"));
+  const Entry x{{"k", "a", "x"}, foreign, 1};
+  const Entry y{{"k", "a", "y"}, foreign, 1};
+  ASSERT_THAT(table.Load({{x, y}}, kWall), IsOk());
+  EXPECT_EQ(table.stalled(), 2);
+
+  ASSERT_THAT(table.Set(x.id, Defined(When::Every(1h)), kWall), IsOk());
+  EXPECT_EQ(table.FirstStalled().value().entry.id.name, "y");
+  table.Cancel(y.id);
+  EXPECT_EQ(table.stalled(), 0);
+}
+
+TEST(ScheduleTableTest, AZoneFromAFileIsRefusedUnlessItIsAlreadyStored) {
+  ScheduleTable table;
+  const auto in = [](const char* zone) { return Defined(When::Cron("0 0 3 * * *", zone)); };
+
+  for (const char* zone : {"/etc/localtime", "./localtime", "Etc/../localtime", "file:UTC"}) {
+    EXPECT_THAT(table.Set({"k", "a", "x"}, in(zone), kWall),
+                StatusIs(Code::kInvalidArgument, HasSubstr("may differ between nodes")));
+  }
+  const Entry stored{{"k", "a", "x"}, in("./UTC"), 1};
+  ASSERT_THAT(table.Load({{stored}}, kWall), IsOk());
+  EXPECT_EQ(table.stalled(), 0);
+}
+
 const Page kPage{{{{"k", "a", "x"},
                    {{Timing::kEveryFrom, 200'000'000, 2, "c", "z"}, "d", MissedTicks::kSkip, 3},
                    4,

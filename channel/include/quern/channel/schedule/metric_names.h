@@ -10,6 +10,7 @@ namespace quern::metric_names {
 
 // Gauges. The wake-up entries of outboxes count as schedules.
 inline constexpr std::string_view kSchedules = "quern_schedules";
+inline constexpr std::string_view kSchedulesStalled = "quern_schedules_stalled";
 inline constexpr std::string_view kOutboxUnconfirmed = "quern_outbox_unconfirmed";
 
 // Counters.
