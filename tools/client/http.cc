@@ -126,6 +126,10 @@ class Connection {
       context.set_default_verify_paths(error);
     } else if (context.load_verify_file(endpoint_.ca_file, error)) {
       return unusable(endpoint_.ca_file, "the certificate of an authority");
+    } else {
+      // The file may hold an intermediate authority without its root.
+      X509_STORE_set_flags(SSL_CTX_get_cert_store(context.native_handle()),
+                           X509_V_FLAG_PARTIAL_CHAIN);
     }
     if (endpoint_.certificate_file.empty()) return absl::OkStatus();
     if (context.use_certificate_chain_file(endpoint_.certificate_file, error)) {
@@ -134,12 +138,18 @@ class Connection {
     if (context.use_private_key_file(endpoint_.private_key_file, ssl::context::pem, error)) {
       return unusable(endpoint_.private_key_file, "the private key of the certificate");
     }
+    // OpenSSL has one slot per type of key, so it has not compared a key of another type.
+    if (SSL_CTX_check_private_key(context.native_handle()) != 1) {
+      return absl::InvalidArgumentError(endpoint_.private_key_file +
+                                        " has a key of another type than the certificate");
+    }
     return absl::OkStatus();
   }
 
   Status Handshake(ssl::stream<Protocol::socket&>& stream) {
     SSL* const session = stream.native_handle();
     std::string name = endpoint_.server_name.empty() ? endpoint_.host : endpoint_.server_name;
+    if (name.ends_with('.')) name.pop_back();  // certificates have no final dot
     SSL_set_verify(session, SSL_VERIFY_PEER, nullptr);
     if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(session), name.c_str()) != 1) {
       if (SSL_set1_host(session, name.c_str()) != 1) {

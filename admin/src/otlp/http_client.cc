@@ -235,6 +235,8 @@ Status BeastClient::PrepareTls() {
     context.set_default_verify_paths(error);  // without them, the handshake says what is missing
     return absl::OkStatus();
   }
+  // The file may hold an intermediate authority without its root.
+  X509_STORE_set_flags(SSL_CTX_get_cert_store(context.native_handle()), X509_V_FLAG_PARTIAL_CHAIN);
   context.load_verify_file(collector_.ca_file, error);
   if (!error) return absl::OkStatus();
   return absl::InvalidArgumentError(
@@ -244,6 +246,7 @@ Status BeastClient::PrepareTls() {
 Status BeastClient::Handshake() {
   SSL* const ssl = tls_.emplace(socket_, *tls_context_).native_handle();
   std::string host = collector_.host;
+  if (host.ends_with('.')) host.pop_back();  // certificates have no final dot
   // The certificate must name the address, or the host. Only a host is sent as the server's name.
   const bool named =
       X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) == 1 ||

@@ -57,6 +57,7 @@ TEST(NatsUrlTest, ACertificateHasToNameTheHostOfTheUrl) {
     return NatsUrls::Parse(url)->InOrder(*random).front().tls_name;
   };
   EXPECT_EQ(name("tls://u:p@nats.example:4222"), "nats.example");
+  EXPECT_EQ(name("tls://nats.example.:4222"), "nats.example");
   EXPECT_EQ(name("tls://[fd00::5]:4222"), "fd00::5");
 
   auto urls = *NatsUrls::Parse("tls://nats.example:1");

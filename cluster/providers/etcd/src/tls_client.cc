@@ -91,8 +91,10 @@ class OpenSslClient : public TlsClient {
     SSL_set_alpn_protos(ssl_.get(), kHttp2, sizeof kHttp2);
     const std::string without_zone = host.substr(0, host.find('%'));
     if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl_.get()), without_zone.c_str()) != 1) {
-      SSL_set1_host(ssl_.get(), host.c_str());
-      SSL_set_tlsext_host_name(ssl_.get(), host.c_str());
+      std::string name = host;
+      if (name.ends_with('.')) name.pop_back();  // certificates have no final dot
+      SSL_set1_host(ssl_.get(), name.c_str());
+      SSL_set_tlsext_host_name(ssl_.get(), name.data());
     }
     SSL_connect(ssl_.get());
   }

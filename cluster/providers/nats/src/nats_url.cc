@@ -73,6 +73,7 @@ std::string PercentDecoded(std::string_view text) {
 std::string HostOf(const std::string& host_port) {
   std::string host = host_port.substr(0, host_port.rfind(':'));
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  if (host.ends_with('.')) host.pop_back();  // certificates have no final dot
   return host;
 }
 
