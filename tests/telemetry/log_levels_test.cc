@@ -187,7 +187,7 @@ TEST(OwnLoggerTest, ItFiltersForItselfAndAKindCanOnlyBeSilenced) {
   const Ref<CartApi> cart = system.Spawn<Cart>("cart").value();
   LogLevels& levels = LogLevelsOf(system);
 
-  EXPECT_EQ(&levels.sink(), &lines);
+  EXPECT_EQ(&system.logger(), &lines);
   EXPECT_EQ(levels.base(), LogLevel::kInfo);
   EXPECT_THAT(levels.SetBase(LogLevel::kError), StatusIs(StatusCode::kFailedPrecondition));
   EXPECT_THAT(levels.Set("Cart", LogLevel::kDebug), StatusIs(StatusCode::kFailedPrecondition));
@@ -224,7 +224,7 @@ TEST(OwnLoggerTest, ItsExceptionsCostOnlyTheLines) {
   const Ref<CartApi> cart = system.Spawn<Cart>("cart").value();
   const Act log{[](Context& context) { context.logger().Log(LogLevel::kError, "lost"); }};
 
-  system.logger().Log(LogLevel::kError, "lost");
+  LogLevelsOf(system).logger().Log(LogLevel::kError, "lost");
   EXPECT_THAT(cart.Ask(log), IsOk());
   EXPECT_THAT(LogLevelsOf(system).Set("Cart", LogLevel::kInfo), IsOk());
   EXPECT_THAT(cart.Ask(log), IsOk());

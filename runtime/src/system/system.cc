@@ -14,6 +14,7 @@
 #include "scheduler/callback_wait.h"
 #include "scheduler/scheduler.h"
 #include "system/actor_listing.h"
+#include "system/given_logger.h"
 #include "system/signals.h"
 #include "system/system_core.h"
 
@@ -127,7 +128,10 @@ GrainPage System::ListGrains(const GrainListOptions& options) const {
 }
 size_t System::CountGrains(std::string_view kind) const { return core_->grain_host().Count(kind); }
 Clock& System::clock() const { return core_->clock(); }
-Logger& System::logger() const { return core_->logger(); }
+Logger& System::logger() const {
+  const auto* const given = core_->options().extensions.Find<internal::GivenLogger>();
+  return given != nullptr ? *given->logger : core_->logger();
+}
 const std::string& System::name() const { return core_->options().name; }
 int System::workers() const { return static_cast<int>(core_->scheduler().worker_count()); }
 uint64_t System::dead_letters() const { return core_->dead_letters().count(); }

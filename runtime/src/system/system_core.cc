@@ -11,6 +11,7 @@
 #include "quern/runtime/event_stream.h"
 #include "quern/runtime/log_levels.h"
 #include "quern/runtime/logger.h"
+#include "system/given_logger.h"
 #include "quern/runtime/memory_state_store.h"
 #include "scheduler/own_thread.h"
 #include "scheduler/scheduler.h"
@@ -78,6 +79,7 @@ struct SystemCore::Parts {
     std::shared_ptr<LogLevels> levels;
     if (options.logger != nullptr) {
       levels = std::make_shared<LogLevels>(*options.logger, std::nullopt);
+      options.extensions.Add(std::make_shared<GivenLogger>(GivenLogger{options.logger}));
     } else {
       std::string name = options.name;
       if (number > 1) absl::StrAppend(&name, "#", number);
