@@ -6,6 +6,7 @@
 #include <thread>
 #include <vector>
 
+#include "../../remoting/inherited_descriptors.h"
 #include "../nats_test_server.h"
 #include "../plane_calls.h"
 #include "collected_log.h"
@@ -82,6 +83,16 @@ TEST(NatsSetupTest, AnExistingBucketKeepsTheSettingsOfAnOperator) {
   ASSERT_TRUE(log.Await("done"));
   Calls(*plane).Create("c.a", "1");
   EXPECT_TRUE(log.Await("put c.a=1"));
+}
+
+TEST(NatsSetupTest, ChildProcessesInheritNoConnection) {
+  NatsTestServer server;
+  const std::set<int> before = InheritedDescriptors();
+
+  const auto plane = server.Connect({.url = {}, .cluster = "c"});
+
+  ASSERT_NE(plane, nullptr);
+  EXPECT_EQ(InheritedDescriptors(), before);
 }
 
 TEST(NatsSetupTest, AShorterLeaseDoesNotChangeTheLeaseBucket) {

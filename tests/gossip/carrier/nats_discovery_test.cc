@@ -6,6 +6,7 @@
 #include "io_test.h"
 #include "quern/cluster/nats_server.h"
 #include "quern/testing/status_matchers.h"
+#include "remoting/inherited_descriptors.h"
 #include "runtime/temp_folder.h"
 
 namespace quern::gossip {
@@ -54,6 +55,14 @@ TEST_F(NatsDiscoveryTest, FindsAFewOtherMembersOfTheSameCluster) {
   EXPECT_THAT(Find(bank), IsOkAndHolds(IsEmpty()));
   for (int i = 4; i < 12; ++i) Add("my shop.*", "127.0.0.1:" + std::to_string(i));
   EXPECT_LE(FindAny(first).size(), 4);
+}
+
+TEST_F(NatsDiscoveryTest, ChildProcessesInheritNoConnection) {
+  const std::set<int> before = InheritedDescriptors();
+
+  Add("shop", "127.0.0.1:1");
+
+  EXPECT_EQ(InheritedDescriptors(), before);
 }
 
 TEST_F(NatsDiscoveryTest, ContinuesAfterTheServerWasDown) {

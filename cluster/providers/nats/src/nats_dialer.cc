@@ -12,6 +12,7 @@
 #include "nats_dial_error.h"
 #include "nats_limits.h"
 #include "quern/cluster/wake_event.h"
+#include "quern/remoting/internal/close_on_exec.h"
 #include "security_files.h"
 #include "tls_watch.h"
 
@@ -52,6 +53,16 @@ std::vector<std::string> DiscoveredBy(natsConnection* connection) {
   for (int i = 0; i < count; ++i) free(servers[i]);
   free(static_cast<void*>(servers));
   return urls;
+}
+
+// libnats opens its socket without SOCK_CLOEXEC (nats.c 3.4.1, natsSock_ConnectTcp). A child that
+// outlives this process would keep its subscriptions alive, and the server would send jobs there.
+void HideFromChildren(natsConnection* connection) {
+  char* ip = nullptr;
+  int port = 0;
+  if (natsConnection_GetLocalIPAndPort(connection, &ip, &port) != NATS_OK) return;
+  remoting::CloseOnExec(ip, port);
+  free(ip);
 }
 
 template <typename Shared>
@@ -195,6 +206,7 @@ StatusOr<NatsLink> NatsDialer::DialAs(const NatsUrl& url, const std::string& wit
                               .credentials = Credentials()});
   }
   closure.release();
+  HideFromChildren(connection);
   return NatsLink(connection, [](natsConnection* p) { natsConnection_Destroy(p); });
 }
 

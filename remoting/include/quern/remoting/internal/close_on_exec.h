@@ -1,0 +1,20 @@
+// Keeps a socket that a library has opened from being inherited by programs that the process starts.
+// Such a program would hold the connection open after the process has died.
+//
+// Thread-safe.
+
+#ifndef QUERN_REMOTING_INTERNAL_CLOSE_ON_EXEC_H_
+#define QUERN_REMOTING_INTERNAL_CLOSE_ON_EXEC_H_
+
+#include <string_view>
+
+namespace quern::remoting {
+
+// Sets FD_CLOEXEC on the sockets with this local address, for a library that does not show its
+// descriptors. `ip` is written as by inet_ntop(3). Looks at every descriptor of the process, and does
+// nothing without /proc.
+void CloseOnExec(std::string_view ip, int port);
+
+}  // namespace quern::remoting
+
+#endif  // QUERN_REMOTING_INTERNAL_CLOSE_ON_EXEC_H_
