@@ -8,6 +8,8 @@
 
 #include <absl/time/time.h>
 
+#include "quern/runtime/internal/cron_steps.h"
+
 namespace quern {
 namespace {
 
@@ -170,7 +172,32 @@ TEST(CronScheduleTest, RefusesAScheduleThatNeverOccurs) {
 
 TEST(CronScheduleTest, RefusesAnUnknownTimeZone) {
   EXPECT_EQ(Error("* * * * * *", "Mars/Olympus"),
-            "cron \"* * * * * *\": there is no time zone \"Mars/Olympus\"");
+            "cron \"* * * * * *\": there is no time zone \"Mars/Olympus\"; write a name of the tz "
+            "database, such as Europe/Berlin or UTC");
+}
+
+TEST(CronScheduleTest, SuggestsTheTimeZoneThatWasMeant) {
+  std::string hints;
+  for (const char* zone : {"utc", "europe/berlin", "Berlin", "America/New York", "UTC+2"}) {
+    const std::string error = Error("* * * * * *", zone);
+    hints += error.substr(error.rfind(' '));
+  }
+
+  EXPECT_EQ(hints, R"( "UTC"? "Europe/Berlin"? "Europe/Berlin"? "America/New_York"? "Etc/GMT-2"?)");
+}
+
+TEST(CronScheduleTest, TheErrorSaysThatARangeCannotWrap) {
+  EXPECT_EQ(Error("0 0 22-2 * * *"),
+            "cron \"0 0 22-2 * * *\": field 3 (hour) \"22-2\": a range cannot wrap around; list "
+            "its two parts, 22-23,0-2");
+}
+
+TEST(CronScheduleTest, AStepBeyondItsFieldIsFoundButStillParsed) {
+  for (const char* wrong : {"0 */90 * * * *", "0 0 1,2/25 * * *", "1/2147483647 * * * * *"}) {
+    EXPECT_FALSE(internal::CheckCronSteps(wrong).ok()) << wrong;
+    EXPECT_TRUE(CronSchedule::Parse(wrong).ok()) << wrong;
+  }
+  EXPECT_TRUE(internal::CheckCronSteps("*/60 */60 */24 */31 */12 */7").ok());
 }
 
 TEST(CronScheduleTest, TheNextTimeSaturatesAtTheEndOfTheClocksRange) {

@@ -8,6 +8,7 @@
 #include <absl/strings/escaping.h>
 
 #include "delivery/retry.h"
+#include "quern/runtime/internal/cron_steps.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/system_access.h"
 #include "schedule/schedule_table.h"
@@ -116,7 +117,8 @@ Status SetSchedule(const Ref<ScheduledApi>& receiver, std::string_view name, con
   return schedule::Change("set", receiver, name, [&](const schedule::Target& target) {
     schedule::SetRequest request{
         target.id, {when.timing(), options.data, options.missed, options.timeout.count()}};
-    const Status valid = schedule::CheckDefinition(request.definition).status();
+    Status valid = schedule::CheckDefinition(request.definition).status();
+    if (valid.ok()) valid = internal::CheckCronSteps(when.timing().cron);
     return valid.ok() ? schedule::Explained(target.shard.Ask(std::move(request))) : valid;
   });
 }

@@ -8,10 +8,13 @@
 #include <utility>
 #include <vector>
 
+#include <absl/strings/ascii.h>
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_split.h>
 #include <absl/time/civil_time.h>
 #include <absl/time/time.h>
+
+#include "quern/runtime/internal/cron_steps.h"
 
 namespace quern {
 namespace {
@@ -70,7 +73,7 @@ std::optional<uint64_t> ParseItem(const FieldRule& rule, std::string_view item) 
   if (slash != std::string_view::npos) {
     const std::optional<int> parsed = ParseNumber(item.substr(slash + 1));
     if (!parsed.has_value() || *parsed < 1) return std::nullopt;
-    step = *parsed;
+    step = std::min(*parsed, 64);  // beyond every field, and the sum below cannot overflow
     item = item.substr(0, slash);
   }
   std::optional<int> first = rule.min;
@@ -91,6 +94,29 @@ std::optional<uint64_t> ParseItem(const FieldRule& rule, std::string_view item) 
   return bits;
 }
 
+// Returns what to write instead of an invalid list item.
+std::string AdviceFor(const FieldRule& rule, std::string_view item) {
+  const std::string_view range = item.substr(0, item.find('/'));
+  if (const size_t dash = range.find('-'); dash != std::string_view::npos) {
+    const int first = ParseValue(rule, range.substr(0, dash)).value_or(rule.min);
+    const int last = ParseValue(rule, range.substr(dash + 1)).value_or(rule.max);
+    if (first > last) {
+      return absl::StrCat("a range cannot wrap around; list its two parts, ", first, "-", rule.max,
+                          ",", rule.min, "-", last);
+    }
+  }
+  return absl::StrCat(rule.min, " to ", rule.max,
+                      rule.names.empty() ? "" : " or a three-letter name",
+                      ", as *, a, a-b, a/n or a list");
+}
+
+Status FieldError(std::string_view expression, int index, std::string_view field,
+                  const std::string& why) {
+  return absl::InvalidArgumentError(absl::StrCat("cron \"", View(expression), "\": field ",
+                                                 index + 1, " (", kRules[index].name, ") \"",
+                                                 View(field), "\": ", why));
+}
+
 StatusOr<uint64_t> ParseField(std::string_view expression, int index, std::string_view field) {
   const FieldRule& rule = kRules[index];
   uint64_t bits = 0;
@@ -98,16 +124,42 @@ StatusOr<uint64_t> ParseField(std::string_view expression, int index, std::strin
   const std::vector<std::string> items = absl::StrSplit(View(field), ',');
   for (const std::string& item : items) {
     const std::optional<uint64_t> parsed = ParseItem(rule, item);
-    if (!parsed.has_value()) {
-      return absl::InvalidArgumentError(absl::StrCat(
-          "cron \"", View(expression), "\": field ", index + 1, " (", rule.name, ") \"",
-          View(field), "\": ", rule.min, " to ", rule.max,
-          rule.names.empty() ? "" : " or a three-letter name", ", as *, a, a-b, a/n or a list"));
-    }
+    if (!parsed.has_value()) return FieldError(expression, index, field, AdviceFor(rule, item));
     bits |= *parsed;
   }
   if (index == kWeekday && (bits >> 7) != 0) bits = (bits | 1) & 0x7f;
   return bits;
+}
+
+// Returns names of the tz database that may be meant by an unknown one.
+std::vector<std::string> ZonesLike(std::string_view zone) {
+  const std::string upper = absl::AsciiStrToUpper(View(zone));
+  if (upper.size() > 4 && (upper.starts_with("UTC") || upper.starts_with("GMT")) &&
+      (upper[3] == '+' || upper[3] == '-')) {
+    const std::optional<int> hours = ParseNumber(std::string_view(upper).substr(4));
+    if (!hours.has_value()) return {};
+    // These names have the sign of POSIX, which counts westwards.
+    return {absl::StrCat("Etc/GMT", upper[3] == '+' ? "-" : "+", *hours)};
+  }
+  std::string words;  // "america/new york" becomes "America/New_York"
+  for (const char c : upper) {
+    const bool begins_word = words.empty() || !absl::ascii_isalpha(words.back());
+    if (!absl::ascii_isalpha(c) && (begins_word || (c != '/' && c != '_' && c != ' '))) return {};
+    words += c == ' ' ? '_' : begins_word ? c : absl::ascii_tolower(c);
+  }
+  std::vector<std::string> names = {upper, words};
+  for (const char* area : {"Africa", "America", "Asia", "Australia", "Europe", "Pacific"}) {
+    names.push_back(absl::StrCat(area, "/", words));
+  }
+  return names;
+}
+
+std::string AdviceForZone(std::string_view zone) {
+  absl::TimeZone loaded;
+  for (const std::string& name : ZonesLike(zone)) {
+    if (absl::LoadTimeZone(name, &loaded)) return absl::StrCat("did you mean \"", name, "\"?");
+  }
+  return "write a name of the tz database, such as Europe/Berlin or UTC";
 }
 
 // Returns the lowest bit that is set at or above `from`, or -1.
@@ -239,8 +291,9 @@ StatusOr<CronSchedule> CronSchedule::Parse(std::string_view expression, std::str
                      "field 4 (day of month): it would never happen"));
   }
   if (!absl::LoadTimeZone(View(zone), &fields->zone)) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "cron \"", View(expression), "\": there is no time zone \"", View(zone), "\""));
+    return absl::InvalidArgumentError(absl::StrCat("cron \"", View(expression),
+                                                   "\": there is no time zone \"", View(zone),
+                                                   "\"; ", AdviceForZone(zone)));
   }
   return CronSchedule(std::move(fields));
 }
@@ -256,5 +309,24 @@ WallTime CronSchedule::Next(WallTime after) const {
 
 const std::string& CronSchedule::expression() const { return fields_->expression; }
 const std::string& CronSchedule::zone() const { return fields_->zone_name; }
+
+Status internal::CheckCronSteps(std::string_view expression) {
+  const std::vector<std::string> parts = absl::StrSplit(View(expression), ' ', absl::SkipEmpty());
+  if (parts.size() != kFieldCount) return absl::OkStatus();
+  for (int i = 0; i < kFieldCount; ++i) {
+    const std::string& field = parts[static_cast<size_t>(i)];
+    const int values = i == kWeekday ? 7 : kRules[i].max - kRules[i].min + 1;
+    const std::vector<std::string> items = absl::StrSplit(field, ',');
+    for (const std::string_view item : items) {
+      const size_t slash = item.find('/');
+      if (slash == std::string_view::npos) continue;
+      if (ParseNumber(item.substr(slash + 1)).value_or(0) <= values) continue;
+      return FieldError(expression, i, field,
+                        absl::StrCat("a step counts within its field, so it is at most ", values,
+                                     "; for a longer period, use Every()"));
+    }
+  }
+  return absl::OkStatus();
+}
 
 }  // namespace quern
