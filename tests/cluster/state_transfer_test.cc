@@ -138,6 +138,29 @@ TEST_P(StateTransferTest, StatesSurviveAnExportIntoEachStore) {
   }
 }
 
+// A catalog in which a grain is activated right after the first read.
+class ActivatingCatalog : public MemoryStateCatalog {
+ public:
+  void Find(const GrainId& id, Duration timeout,
+            std::function<void(StatusOr<StoredState>)> done) override {
+    MemoryStateCatalog::Find(id, timeout, [&](StatusOr<StoredState> found) {
+      if (!std::exchange(activated_, true)) Claim(*this, id, kHigh).value();
+      done(std::move(found));
+    });
+  }
+
+ private:
+  bool activated_ = false;
+};
+
+TEST(StateImportTest, AnActivationDuringAWriteDoesNotFailTheImport) {
+  MemoryStateCatalog from;
+  Put(from, {"user", "u"}, "new");
+  ActivatingCatalog to;
+
+  EXPECT_EQ(Counts(CopyStates(from, to)), "1 written, 0 kept");
+}
+
 TEST_P(StateTransferTest, AnImportReplacesAStateOnlyOnRequest) {
   MemoryStateCatalog from;
   Put(from, id_, "new");

@@ -37,7 +37,7 @@ StatusOr<std::vector<Page>> PageStore::ClaimUpTo(uint32_t count) {
   while (claims_.size() < count) {
     std::vector<GrainId> ids;
     for (size_t page = claims_.size(); page < count && ids.size() < kClaimsAtOnce; ++page) {
-      ids.emplace_back(kPageKind, shard_.id().key + "." + std::to_string(page));
+      ids.push_back(IdOf(page));
     }
     std::vector<StatusOr<ClaimedState>> claimed = shard_.ClaimAll(ids);
     for (size_t i = 0; i < ids.size(); ++i) {
@@ -45,6 +45,7 @@ StatusOr<std::vector<Page>> PageStore::ClaimUpTo(uint32_t count) {
           claimed[i].ok() ? DecodePage(claimed[i]->snapshot) : claimed[i].status();
       if (!page.ok()) return delivery::Prefixed("read " + ids[i].ToString(), page.status());
       pages.push_back(*std::move(page));
+      if (!claimed[i]->exists) missing_.insert(static_cast<uint32_t>(claims_.size()));
       claims_.push_back(std::move(claimed[i]->claim));
     }
   }
@@ -62,11 +63,38 @@ Status PageStore::Write(const std::map<uint32_t, Page>& pages) {
   for (const auto& [number, page] : pages) {
     failure.Update(result->status());
     written |= !absl::IsUnavailable(result->status());
+    missing_.erase(number);
     if (result->ok()) claims_[number] = *std::move(*result);
     ++result;
   }
   if (failure.ok() || !written) return failure;
   return absl::DeadlineExceededError("the change may not have been stored: " + failure.ToString());
+}
+
+// A StateStore reads only by claiming. Unlike a save, that leaves a missing record missing, so an
+// import still writes it.
+bool PageStore::FindsImport(bool is_empty) {
+  std::vector<uint32_t> numbers;
+  if (is_empty && !missing_.contains(0)) numbers.push_back(0);
+  for (auto it = missing_.begin(); it != missing_.end() && numbers.size() < kClaimsAtOnce; ++it) {
+    numbers.push_back(*it);
+  }
+  if (numbers.empty()) return false;
+  std::vector<GrainId> ids;
+  for (const uint32_t number : numbers) ids.push_back(IdOf(number));
+  std::vector<StatusOr<ClaimedState>> claimed = shard_.ClaimAll(ids);
+  for (size_t i = 0; i < numbers.size(); ++i) {
+    if (!claimed[i].ok()) continue;  // the next call tries again
+    const StatusOr<Page> page = DecodePage(claimed[i]->snapshot);
+    // The former claim stays, so this activation cannot overwrite what it has not loaded.
+    if (!page.ok() || !page->entries.empty()) return true;
+    if (numbers[i] < claims_.size()) claims_[numbers[i]] = std::move(claimed[i]->claim);
+  }
+  return false;
+}
+
+GrainId PageStore::IdOf(size_t page) const {
+  return GrainId(kPageKind, shard_.id().key + "." + std::to_string(page));
 }
 
 }  // namespace quern::schedule

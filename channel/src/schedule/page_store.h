@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "quern/runtime/internal/grain_access.h"
@@ -33,9 +34,19 @@ class PageStore {
   //   DEADLINE_EXCEEDED  Some may have been written.
   Status Write(const std::map<uint32_t, Page>& pages);
 
+  // Returns true if an import has stored schedules in a page that was missing when it was claimed, or
+  // in the first page of a shard that `is_empty`. All changes must have been written. Suspends.
+  bool FindsImport(bool is_empty);
+
+  // Returns the number of the last claimed page that the store does not have, plus one.
+  uint32_t end_of_missing() const { return missing_.empty() ? 0 : *missing_.rbegin() + 1; }
+
  private:
+  GrainId IdOf(size_t page) const;
+
   const internal::OwnActivation shard_;
   std::vector<StateClaim> claims_;  // by page
+  std::set<uint32_t> missing_;      // claimed, and never saved
 };
 
 }  // namespace quern::schedule

@@ -26,6 +26,7 @@ namespace {
 constexpr uint32_t kPagesMax = kSchedulesPerShardMax / kSchedulesPerPage;
 constexpr Duration kLoadTimeout = std::chrono::minutes(5);
 constexpr Duration kWarnEvery = std::chrono::seconds(10);
+constexpr Duration kImportCheckEvery = std::chrono::seconds(30);
 constexpr uint32_t kFailuresBeforeWarning = 5;
 
 struct Answer {
@@ -88,8 +89,10 @@ class ShardGrain : public Grain<ShardApi> {
     // A page is emptied before it is given up, because it is not read when it is used again.
     if (Status stored = Store(); !stored.ok()) return stored;
     PollBy(Now().steady);
-    if (table_.pages_in_use() == record_->pages) return absl::OkStatus();
-    record_->pages = table_.pages_in_use();
+    // A missing page is not given up, because an import may be about to write it.
+    const uint32_t needed = std::max(table_.pages_in_use(), pages_.end_of_missing());
+    if (needed == record_->pages) return absl::OkStatus();
+    record_->pages = needed;
     return record_.Save();
   }
 
@@ -128,6 +131,7 @@ class ShardGrain : public Grain<ShardApi> {
     timer_at_ = kNever;
     TakeAnswers();
     if (!Commit().ok() || internal::IsStopping(self_.system())) return;
+    if (EndsForAnImport()) return;
     while (auto delivery = table_.Next(Now())) Send(*std::move(delivery));
     PollBy(table_.has_changes() ? Now().steady : table_.NextEvent(Now()));
   }
@@ -157,6 +161,15 @@ class ShardGrain : public Grain<ShardApi> {
     Cancel(timer_);
     timer_ = After(time - Now().steady, Poll{});
     timer_at_ = time;
+  }
+
+  // Other grains notice an import when their next save fails, but an empty shard never saves.
+  bool EndsForAnImport() {
+    if (Now().steady < import_check_at_) return false;
+    import_check_at_ = TimeAfter(Now().steady, kImportCheckEvery);
+    if (!pages_.FindsImport(/*is_empty=*/table_.size() == 0)) return false;
+    self_.LoseState(absl::UnavailableError("schedules were imported, so the shard loads them"));
+    return true;
   }
 
   void AnswerWhenStored(const Status& changed, Deferred<void> reply) {
@@ -251,6 +264,7 @@ class ShardGrain : public Grain<ShardApi> {
   std::vector<Deferred<void>> waiting_;
   TimerId timer_ = 0;
   Time timer_at_ = kNever;
+  Time import_check_at_ = TimeAfter(Now().steady, kImportCheckEvery);
   Time quiet_until_ = Time::min();
   Counters& counters_ = self_.system().Service<Counters>();
   GaugeShare schedules_{counters_.schedules};

@@ -13,6 +13,8 @@ namespace {
 
 // States that are written at once, so that the target can commit them together.
 constexpr size_t kWritesMax = 64;
+// A grain that claims its record between the steps of a write makes that write begin again.
+constexpr int kTriesMax = 3;
 
 // Writes states into a store. Each is a read, a claim at the epoch that it has found, and a save.
 // That epoch never exceeds the one of the grain's next activation.
@@ -30,9 +32,7 @@ class StateWriter {
       ++running_;
     }
     // The callbacks of the three steps share it.
-    const auto next = std::make_shared<StoredState>(state);
-    to_.Find(state.id, options_.timeout,
-             [this, next](const StatusOr<StoredState>& found) { OnFound(next, found); });
+    Begin(std::make_shared<Write>(Write{state}));
     return absl::OkStatus();
   }
 
@@ -46,7 +46,22 @@ class StateWriter {
   }
 
  private:
-  using Next = std::shared_ptr<StoredState>;
+  struct Write : StoredState {
+    int tries = 0;
+  };
+  using Next = std::shared_ptr<Write>;
+
+  void Begin(const Next& next) {
+    ++next->tries;
+    to_.Find(next->id, options_.timeout,
+             [this, next](const StatusOr<StoredState>& found) { OnFound(next, found); });
+  }
+
+  // A deletion is not repeated, because it would remove what the new owner has saved.
+  void EndOrRepeat(const Next& next, const Status& status, bool written) {
+    if (absl::IsAborted(status) && next->exists && next->tries < kTriesMax) return Begin(next);
+    End(status, written);
+  }
 
   bool Keeps(const StoredState& next, bool exists) const {
     return next.exists ? exists && !options_.replace : !exists;
@@ -59,10 +74,14 @@ class StateWriter {
   }
 
   void OnClaimed(const Next& next, const StatusOr<ClaimedState>& claimed) {
-    if (!claimed.ok() || Keeps(*next, claimed->exists)) return End(claimed.status(), false);
-    const auto done = [this](const StatusOr<StateClaim>& saved) { End(saved.status(), true); };
+    if (!claimed.ok() || Keeps(*next, claimed->exists)) {
+      return EndOrRepeat(next, claimed.status(), false);
+    }
+    const auto done = [this, next](const StatusOr<StateClaim>& saved) {
+      EndOrRepeat(next, saved.status(), true);
+    };
     if (!next->exists) return to_.store().Clear(claimed->claim, options_.timeout, done);
-    to_.store().Save(claimed->claim, std::move(next->snapshot), options_.timeout, done);
+    to_.store().Save(claimed->claim, next->snapshot, options_.timeout, done);
   }
 
   void End(const Status& status, bool written) {

@@ -28,6 +28,7 @@ class FaultyStore : public MemoryStateStore {
   void Claim(const GrainId& id, const Epoch& epoch, Duration timeout,
              std::function<void(StatusOr<ClaimedState>)> done) override {
     if (IsAway(id)) return done(absl::UnavailableError("the store is away"));
+    epochs[id.ToString()] = epoch;
     MemoryStateStore::Claim(id, epoch, timeout, std::move(done));
   }
 
@@ -64,6 +65,7 @@ class FaultyStore : public MemoryStateStore {
   std::map<std::string, int> writes;  // by kind
   size_t bytes = 0;
   std::map<std::string, StateSnapshot> records;
+  std::map<std::string, Epoch> epochs;  // of the latest claim of each record
 
  private:
   bool IsAway(const GrainId& id) const { return away.has_value() && id.kind.starts_with(*away); }
