@@ -6,10 +6,13 @@
 #include <cstdlib>
 #include <utility>
 
+#include "control_plane/members.h"
+#include "options/control_plane_url.h"
 #include "options/flags.h"
 #include "options/help.h"
 #include "options/layers.h"
 #include "options/listing.h"
+#include "options/origins.h"
 #include "options/settings.h"
 #include "options/shown_text.h"
 
@@ -68,8 +71,12 @@ StatusOr<Configuration> TryConfigure(int argc, const char* const* argv, ClusterN
 Status CheckConfigFile(const std::string& path) {
   if (path.empty()) return absl::NotFoundError("the name of the configuration file is empty");
   ClusterNodeOptions options{.config_file = path};
-  const Status applied = internal::ApplyLayers({}, options);
-  return applied.ok() ? internal::CheckEachValue(options) : applied;
+  Status valid = internal::ApplyLayers({}, options);
+  if (valid.ok()) valid = internal::CheckEachValue(options);
+  if (!valid.ok()) return valid;
+  const auto url = *internal::ParseControlPlaneUrl("", options.control_plane);
+  if (url.kind != internal::ControlPlaneUrl::Kind::kMembers) return valid;
+  return internal::WithOrigin(internal::CheckMembersList(url.address), options);
 }
 
 }  // namespace quern

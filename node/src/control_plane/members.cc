@@ -1,5 +1,7 @@
 // The control plane members://, whose servers the nodes run themselves.
 
+#include "control_plane/members.h"
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -88,6 +90,11 @@ std::string WildcardOf(const std::string& listen) {
 }
 
 }  // namespace
+
+Status CheckMembersList(const std::string& list) {
+  const Status valid = NatsMembers::CheckList(list);
+  return valid.ok() ? valid : WithOptionName(valid, "control_plane");
+}
 
 StatusOr<std::unique_ptr<ControlPlaneSource>> OpenMembers(const std::string& list,
                                                           ControlPlaneSource::Options options) {

@@ -1,4 +1,5 @@
 #include "control_plane/control_plane_source.h"
+#include "control_plane/members.h"
 #include "options/environment.h"
 
 namespace quern::internal {
@@ -22,6 +23,8 @@ StatusOr<std::unique_ptr<ControlPlaneSource>> OpenNats(const std::string&,
                                                        ControlPlaneSource::Options options) {
   return WithoutNats(options);
 }
+
+Status CheckMembersList(const std::string&) { return absl::OkStatus(); }
 
 StatusOr<std::unique_ptr<ControlPlaneSource>> OpenMembers(const std::string&,
                                                           ControlPlaneSource::Options options) {

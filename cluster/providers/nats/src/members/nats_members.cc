@@ -172,6 +172,10 @@ StatusOr<std::unique_ptr<NatsMembers>> NatsMembers::Start(NatsMembersOptions opt
 
 NatsMembers::NatsMembers(std::unique_ptr<Impl> impl) : impl_(std::move(impl)), process_(getpid()) {}
 
+Status NatsMembers::CheckList(const std::string& members) {
+  return ServerList::Parse(members).status();
+}
+
 NatsMembers::~NatsMembers() {
   if (process_ != getpid()) (void)impl_.release();  // its threads exist only in the parent
 }

@@ -63,6 +63,10 @@ class NatsMembers {
   //   Other codes          As NatsServer::Start().
   static StatusOr<std::unique_ptr<NatsMembers>> Start(NatsMembersOptions options);
 
+  // Checks the option `members` alone.
+  //   INVALID_ARGUMENT  As from Start().
+  static Status CheckList(const std::string& members);
+
   // Stops the server of this node. In a forked child it does nothing.
   ~NatsMembers();
   NatsMembers(const NatsMembers&) = delete;
