@@ -50,6 +50,7 @@ quern_cc_library(
     src/methods/method.cc
     src/methods/overview.cc
     src/methods/prepared_message.cc
+    src/methods/member_servers.cc
     src/methods/problems.cc
     src/methods/steering.cc
     src/methods/targets.cc

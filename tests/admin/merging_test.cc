@@ -11,6 +11,7 @@
 #include "base/fields.h"
 #include "base/text.h"
 #include "front/json_api.h"
+#include "methods/member_servers.h"
 #include "methods/wait_graph.h"
 #include "quern/runtime/random.h"
 #include "request_fuzz.h"
@@ -119,6 +120,16 @@ TEST(TextTest, ACutTextStaysUtf8) {
   EXPECT_EQ(CleanText("ääää", 8), "ääää");
   EXPECT_EQ(CleanText("äääää", 8), "ää...");
   EXPECT_EQ(CleanText("a\xc3", 8), "a?");
+}
+
+TEST(MemberServersTest, NamesTheListedNodesThatAreNotUp) {
+  const auto missing = [](const std::string& url) {
+    return absl::StrJoin(MissingServers(url, [](const std::string& n) { return n == "b"; }), " ");
+  };
+
+  EXPECT_EQ(missing("members://a=127.0.0.1:7100,b=127.0.0.1:7102,c=[::1]:7104"), "a c");
+  EXPECT_EQ(missing("Members://web-1:7100, b, [fd00::3]/"), "web-1 fd00::3");
+  EXPECT_EQ(missing("nats://a,b,c"), "");
 }
 
 }  // namespace

@@ -14,6 +14,7 @@
 #include <absl/strings/str_split.h>
 
 #include "base/text.h"
+#include "methods/member_servers.h"
 #include "methods/wait_graph.h"
 #include "quern/cluster/events.h"
 #include "quern/datacenter/global_plane_health.h"
@@ -213,6 +214,31 @@ void AddUnansweredProblem(const v1::Unanswered& silent, v1::OverviewResponse& ov
                "Check its nodes and its network. See where its homes are with: quern datacenters");
 }
 
+// The server of a node ends with that node, and a node restarts a server that has failed.
+void CheckMemberServers(const LocalNode& asker, v1::OverviewResponse& overview) {
+  const auto setting = std::ranges::find(asker.facts.settings, "control_plane", &Setting::key);
+  const std::vector<cluster::MemberInfo> members = asker.host.membership().view.members;
+  if (setting == asker.facts.settings.end() || members.empty() || asker.health.stopping()) return;
+  const auto is_up = [&](const std::string& node) {
+    const std::string name = FullName(asker.facts.datacenter, node);
+    return std::ranges::count(members, node, &cluster::MemberInfo::node_id) > 0 &&
+           std::ranges::count(overview.unanswered(), name, &v1::Unanswered::node) == 0;
+  };
+  const std::vector<std::string> missing = MissingServers(setting->value, is_up);
+  if (missing.size() == 1) {
+    Problems{overview}.Add(
+        kWarning, "servers_missing",
+        StrCat("the node ", missing[0], " is missing, which runs one of the three servers"),
+        "Start it. If another of the three fails, the control plane loses its quorum.");
+  } else if (missing.size() > 1) {
+    Problems{overview}.Add(
+        kCritical, "servers_missing",
+        StrCat("the nodes ", absl::StrJoin(missing, " and "),
+               " are missing, and without their servers the control plane has no quorum"),
+        "Start them. Until two of the three servers run, no state is saved.");
+  }
+}
+
 // Returns a command with a name that is safe to paste into a shell, or else with a placeholder.
 std::string DrainCommand(const std::string& name) {
   const auto is_plain = [](char c) {
@@ -280,6 +306,7 @@ void AddProblemsOfCluster(const LocalNode& asker, v1::OverviewResponse& overview
     if (asker.health.stopping()) break;  // it closes its own streams
     AddUnansweredProblem(silent, overview);
   }
+  CheckMemberServers(asker, overview);
   CheckHomes(overview);
   for (const v1::Cycle& cycle : MarkCycles(*overview.mutable_long_waits())) {
     Problems{overview}.Add(
