@@ -5,7 +5,7 @@ endif()
 quern_cc_test(
   NAME quern_tools_test
   SRCS certificate_folder_test.cc endpoint_test.cc key_file_test.cc output_test.cc
-  DEPS quern::tools)
+  DEPS quern::tools quern::tools_commands)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME tools.program COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/program_test.py

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "tools/operate/verdict.h"
 #include "tools/output/text.h"
 #include "tools/output/text_table.h"
 
@@ -57,6 +58,16 @@ TEST(TextTableTest, BecomesBlocksIfNothingElseFits) {
   EXPECT_EQ(Formatted(30),
             "NAME  名前名\nN     12\nNODE  web-1\nTEXT  a text of thirty-one\n      characters\n\n"
             "NAME  a\\n\nN     3\nNODE  -\nTEXT  short\n");
+}
+
+TEST(VerdictTest, NamesANodeWhoseNameIsPartOfAWord) {
+  Verdict verdict;
+  verdict.problems = {{.node = "a", .text = "cannot reach it"},
+                      {.node = "eu/", .text = "the datacenter eu is down"}};
+
+  EXPECT_EQ(verdict.ToNagios(),
+            "QUERN CRITICAL - a: cannot reach it\nCRITICAL: a: cannot reach it\n"
+            "CRITICAL: the datacenter eu is down\n");
 }
 
 }  // namespace
