@@ -309,8 +309,11 @@ void TlsSession::Fail() {
     case SSL_R_BINDER_DOES_NOT_VERIFY:
       return Fail(CloseReason::kUnknownKey,
                   "the peer has no key of this cluster; give it the same key_file");
+    case SSL_R_WRONG_VERSION_NUMBER:  // the bytes are not a record of TLS
+      return Fail(CloseReason::kTlsVersion,
+                  "the peer does not speak TLS; name the port on which a node listens, not that "
+                  "of the control plane or of another service");
     case SSL_R_UNSUPPORTED_PROTOCOL:
-    case SSL_R_WRONG_VERSION_NUMBER:
     case SSL_R_VERSION_TOO_LOW:
       return Fail(CloseReason::kTlsVersion, "the peer has no TLS 1.3");
     default: {

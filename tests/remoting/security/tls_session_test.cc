@@ -120,6 +120,16 @@ TEST_F(TlsSessionTest, OlderVersionsOfTlsAreRefused) {
   EXPECT_EQ(RefusalOf(acceptor), "tls_version: the peer has no TLS 1.3");
 }
 
+TEST_F(TlsSessionTest, APeerThatSpeaksAnotherProtocolIsNotTakenForAnOldOne) {
+  TlsSession dialler(Load(files_.Certificates("quern://test/node")), Side::kDialler);
+  EXPECT_FALSE(dialler.Handshake());
+
+  dialler.Feed("INFO {\"server_id\":\"N\"}\r\n");
+
+  EXPECT_FALSE(dialler.Handshake());
+  EXPECT_THAT(RefusalOf(dialler), HasSubstr("does not speak TLS; name the port on which a node"));
+}
+
 TEST_F(TlsSessionTest, AClientHelloIsWithinTheLimit) {
   for (const SecurityOptions& options : {files_.Certificates("quern://test/node"),
                                          files_.Keys("keys", SecretFiles::KeyLine("node", 1))}) {
