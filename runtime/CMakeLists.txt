@@ -198,7 +198,6 @@ quern_cc_library(
     src/cell/mailbox_cell.cc
     src/cell/mailbox_census.cc
     src/cell/message_receiver.cc
-    src/cell/offload.cc
     src/cell/reentrancy.cc
     src/cell/refusals.cc
     src/cell/services.cc

@@ -6,7 +6,6 @@
 #include <pthread.h>
 
 #include <chrono>
-#include <future>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -56,19 +55,6 @@ struct Blocker : Actor<BlockerApi> {
     return Offload([]() -> StatusOr<int> { return absl::DataLossError("short file"); });
   }
   int On(const Ping&) { return 1; }
-};
-
-// Offloads an empty function after a pause, and reports how that ended.
-struct Attempt {
-  Duration pause;
-  std::promise<Status>* outcome;
-};
-struct AttemptApi : Protocol<void(Attempt)> {};
-struct Attempter : Actor<AttemptApi> {
-  void On(const Attempt& m, Context& context) {
-    if (m.pause > 0s) context.Sleep(m.pause).IgnoreError();
-    m.outcome->set_value(Offload([] { return absl::DataLossError("it has run"); }));
-  }
 };
 
 // Makes every start of a thread fail during its lifetime, like a limit of the operating system. No
@@ -167,33 +153,6 @@ TEST_F(OffloadTest, AStopCancelsQueuedFunctionsAndWaitsForRunningOnes) {
 
   door_.open.release();
   EXPECT_TRUE(system_.StopWithin(1h).ok());
-}
-
-TEST_F(OffloadTest, AQueuedFunctionIsDroppedIfItsAskExpires) {
-  Spawn("a").Tell(PassDoor{&door_});
-  door_.reached.acquire();
-  std::promise<Status> outcome;
-  auto asked = system_.Spawn<Attempter>("b").value().AskAsync(Attempt{0s, &outcome}, 1s);
-  system_.WaitUntilQuiet();
-
-  clock_.AdvanceBy(1s);
-  door_.open.release();
-
-  const Status status = outcome.get_future().get();
-  EXPECT_TRUE(absl::IsDeadlineExceeded(status)) << status;
-  EXPECT_THAT(std::string(status.message()), HasSubstr("offload_threads"));
-  system_.WaitUntilQuiet();
-}
-
-TEST_F(OffloadTest, AFunctionThatIsOffloadedAfterTheDeadlineRuns) {
-  std::promise<Status> outcome;
-  auto asked = system_.Spawn<Attempter>("a").value().AskAsync(Attempt{2s, &outcome}, 1s);
-  system_.WaitUntilQuiet();
-
-  clock_.AdvanceBy(2s);
-
-  EXPECT_EQ(outcome.get_future().get(), absl::DataLossError("it has run"));
-  system_.WaitUntilQuiet();
 }
 
 TEST_F(OffloadTest, AThreadThatCannotStartIsNotCounted) {

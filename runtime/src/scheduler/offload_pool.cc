@@ -6,11 +6,13 @@
 
 #include "base/describe_exception.h"
 #include "quern/runtime/limits.h"
+#include "quern/runtime/offload.h"
 #include "quern/runtime/outside_work.h"
 #include "scheduler/admission.h"
 #include "scheduler/environment.h"
 #include "scheduler/own_thread.h"
 #include "scheduler/runnable.h"
+#include "scheduler/scheduler.h"
 #include "scheduler/thread_headers.h"
 #include "scheduler/worker.h"
 
@@ -30,6 +32,12 @@ Status RunHere(const std::function<void()>& body) {
 }  // namespace
 
 constinit thread_local const ScheduledTurn* OffloadPool::offloader_ = nullptr;
+
+Status RunOffloaded(const std::function<void()>& body) {
+  Worker* worker = Worker::Current();
+  if (worker == nullptr) return RunHere(body);
+  return worker->scheduler().environment().schedulers().offload_pool().Run(body);
+}
 
 OffloadPool::OffloadPool(Environment& environment, int threads_max, size_t queue_max)
     : environment_(environment),
