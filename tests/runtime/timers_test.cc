@@ -302,8 +302,8 @@ TEST_F(TimersTest, CronFollowsTheCalendarOfItsTimeZone) {
   EXPECT_EQ(Ticks(), 2);
 }
 
-TEST_F(TimersTest, CronRefusesAStepBeyondItsField) {
-  EXPECT_TRUE(absl::IsInvalidArgument(ticker_.Ask(ByCalendar{"0 */90 * * * *", "UTC"})));
+TEST_F(TimersTest, CronAcceptsAStepBeyondItsFieldAsItAlwaysHas) {
+  EXPECT_TRUE(ticker_.Ask(ByCalendar{"0 */90 * * * *", "UTC"}).ok());
 }
 
 TEST_F(TimersTest, CronSkipsMissedTicks) {

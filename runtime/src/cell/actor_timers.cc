@@ -8,7 +8,6 @@
 #include "cell/mailbox_cell.h"
 #include "cell/turn.h"
 #include "messaging/envelope_extra.h"
-#include "quern/runtime/internal/cron_steps.h"
 #include "quern/runtime/limits.h"
 #include "scheduler/worker.h"
 
@@ -366,7 +365,6 @@ StatusOr<TimerId> StartCron(Cell* cell, std::string_view expression, std::string
                             std::unique_ptr<TickSource> tick) {
   StatusOr<CronSchedule> schedule = CronSchedule::Parse(expression, zone);
   if (!schedule.ok()) return schedule.status();
-  if (Status steps = CheckCronSteps(expression); !steps.ok()) return steps;
   ActorTimers* timers = TimersOf(cell, /*make=*/true);
   if (timers == nullptr) return CannotStart();
   return timers->StartCron(*CurrentTurn(), *std::move(schedule), std::move(tick));
