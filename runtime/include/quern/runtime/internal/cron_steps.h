@@ -1,5 +1,5 @@
 // Finds steps of a cron expression that cannot mean what they say: "*/90" minutes fires every hour.
-// New timers and schedules are checked. CronSchedule::Parse() accepts such steps, because stored
+// New schedules are checked. CronSchedule::Parse() accepts such steps, because timers and stored
 // schedules may have them.
 //
 // A pure function.
