@@ -149,7 +149,7 @@ class OperationTest(DatacenterTest):
         self.start()
         self.quern("label", "us-east", "shift=day")
 
-        self.assertIn('us-east had no label "shif". Did you mean "shift"?', self.quern("label", "us-east", "--remove", "shif"))
+        self.assertIn('us-east had no label "shifts". Did you mean "shift"?', self.quern("label", "us-east", "--remove", "shifts"))
         self.assertEqual(self.quern("drain", "dc", "eu-west", "--undo"), "eu-west was not drained.\n")
 
     def test_labels_are_set_and_removed_and_stay_text(self):
