@@ -150,7 +150,7 @@ TEST_F(GrainWorkersTest, AStopEndsAWorkerThatWaitsForItsPredecessor) {
   system_.WaitUntilQuiet();
   one.Tell(Note{});
 
-  ASSERT_TRUE(system_.Deactivate(one).ok());
+  EXPECT_TRUE(system_.Deactivate(one).ok());
   std::thread stopper([this] { system_.Stop(); });
   scene_.stage.Unlock();
   stopper.join();

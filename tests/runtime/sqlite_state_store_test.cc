@@ -239,7 +239,8 @@ TEST_F(SqliteStateStoreTest, SavesWhoseSharedCommitWasNotSyncedHaveAnUnknownOutc
   // The disk fails one sync of the log, and is full from then on.
   static sqlite3_io_methods failing;
   sqlite3_file* log = nullptr;
-  ASSERT_EQ(sqlite3_file_control(connection, "main", SQLITE_FCNTL_JOURNAL_POINTER, &log),
+  ASSERT_EQ(sqlite3_file_control(connection, "main", SQLITE_FCNTL_JOURNAL_POINTER,
+                                 static_cast<void*>(&log)),
             SQLITE_OK);
   failing = *log->pMethods;
   failing.xSync = [](sqlite3_file*, int) {

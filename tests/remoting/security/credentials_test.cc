@@ -121,7 +121,8 @@ TEST_F(CredentialsTest, RefusedFilesAreTriedAgainAndReportedOnce) {
 
   EXPECT_NE(second, first);
   EXPECT_EQ(credentials->Current(), second);
-  EXPECT_THAT(logger_.lines(), ElementsAre(HasSubstr("are not used")));
+  EXPECT_THAT(logger_.lines(),
+              ElementsAre(HasSubstr("are not used"), HasSubstr("are used from now on")));
 }
 
 TEST_F(CredentialsTest, ACertificateFromTheFutureNamesTheClock) {
@@ -159,14 +160,16 @@ TEST_F(CredentialsTest, AnIntermediateAuthorityIsTrustedWithoutItsRootAndSibling
   const Signed issuing = Authority("issuing", now_ + days(999), &root_);
   const Signed sibling = Authority("sibling", now_ + days(999), &root_);
   const auto context = Load(Files(issuing, {})).value()->Current();
-  const auto verdict = [&](const Signed& issuer) {
+  const auto verdict = [&](const Signed& issuer) -> const char* {
     TlsSession peer(Load(Files(issuer, {})).value()->Current(), TlsSession::Side::kAcceptor);
     TlsSession self(context, TlsSession::Side::kDialler);
-    peer.Feed(self.TakeOutput());
+    const std::string hello = self.TakeOutput();
+    peer.Feed(hello);
     (void)peer.Handshake();
-    self.Feed(peer.TakeOutput());
-    (void)self.Handshake();
-    return self.refusal().has_value() ? "refused" : "accepted";
+    const std::string answer = peer.TakeOutput();
+    self.Feed(answer);
+    if (self.Handshake()) return "accepted";
+    return self.refusal().has_value() ? "refused" : "undecided";
   };
 
   EXPECT_STREQ(verdict(issuing), "accepted");

@@ -9,7 +9,6 @@
 #define QUERN_RUNTIME_INTERNAL_FOREIGN_EPOCH_H_
 
 #include <cstdint>
-#include <string>
 #include <string_view>
 
 #include "quern/runtime/epoch.h"
@@ -23,7 +22,7 @@ inline constexpr uint64_t kForeignBit = uint64_t{1} << 63;
 // Returns the mark for epochs that come from `theirs` to `ours`, or 0 within one datacenter.
 inline uint64_t ForeignMark(std::string_view ours, std::string_view theirs) {
   if (ours == theirs) return 0;
-  return StableHash(GrainId("datacenter", std::string(theirs)), 0) | kForeignBit;
+  return StableHash(GrainId("datacenter", theirs), 0) | kForeignBit;
 }
 
 inline void MarkForeign(uint64_t mark, Epoch* epoch) {
