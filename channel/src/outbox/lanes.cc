@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <utility>
 
 #include <absl/strings/str_cat.h>
@@ -12,7 +13,8 @@
 namespace quern::outbox {
 namespace {
 
-constexpr size_t kLaneBytes = 48;  // an upper bound of its numbers and tags in the record
+constexpr size_t kLaneBytes = 48;          // an upper bound of its numbers and tags in the record
+constexpr size_t kStreamChangeBytes = 32;  // the same for a StreamChange
 constexpr uint64_t kNumberMax = uint64_t{1} << 62;
 
 size_t BytesOf(const Address& to) {
@@ -27,22 +29,57 @@ std::string Excess(size_t lanes, size_t longest, size_t bytes) {
   return "";
 }
 
+// Returns the messages of a lane with one parcel per stream, or no parcel if the record is malformed.
+std::vector<delivery::Parcel> SplitByStream(LaneRecord record, uint64_t last) {
+  std::vector<std::string>& messages = record.unconfirmed.messages;
+  std::vector<StreamChange>& starts = record.changes;
+  starts.insert(starts.begin(), {0, record.unconfirmed.stream, record.unconfirmed.first});
+  std::vector<delivery::Parcel> parcels;
+  for (size_t i = 0; i < starts.size(); ++i) {
+    const auto [begin, stream, first] = starts[i];
+    const size_t end = i + 1 < starts.size() ? starts[i + 1].index : messages.size();
+    if (end <= begin || end > messages.size()) return {};
+    if (first == 0 || first > last || end - begin - 1 > last - first) return {};
+    parcels.push_back({stream, first});
+    for (size_t m = begin; m < end; ++m) parcels.back().messages.push_back(std::move(messages[m]));
+  }
+  return parcels;
+}
+
 }  // namespace
 
 // The window is never asked whether it is full, and never gives a message up.
-Lanes::Lane::Lane(uint64_t its_id, delivery::Parcel parcel)
-    : id(its_id), window({.tries = 0}, std::move(parcel)) {}
+Lanes::Lane::Lane(uint64_t its_id, std::vector<delivery::Parcel> parcels)
+    : id(its_id),
+      window({.tries = 0}, std::move(parcels.front())),
+      later(std::make_move_iterator(parcels.begin() + 1), std::make_move_iterator(parcels.end())) {}
+
+size_t Lanes::Lane::size() const {
+  size_t count = window.stats().unconfirmed;
+  for (const delivery::Parcel& parcel : later) count += parcel.messages.size();
+  return count;
+}
 
 Status Lanes::Load(LanesRecord record) {
-  if (record.last > kNumberMax) return absl::DataLossError("the outbox has too high a number");
-  stream_ = record.stream;
+  if (record.last > kNumberMax || record.inherited.value_or(0) > record.last) {
+    return absl::DataLossError("the outbox has too high a number");
+  }
   last_ = record.last;
-  for (auto& [to, parcel] : record.lanes) {
-    if (parcel.messages.empty() || parcel.first == 0 || parcel.first > last_ ||
-        parcel.messages.size() - 1 > last_ - parcel.first || lanes_.contains(to)) {
+  if (record.era == era_) {
+    stream_ = record.stream;
+    inherited_ = record.inherited;
+  } else {
+    // The stream stays random. One that is derived from the record would be that of any lost era
+    // that has loaded the same copy.
+    inherited_ = record.last;
+  }
+  for (LaneRecord& lane : record.lanes) {
+    const Address to = lane.to;
+    std::vector<delivery::Parcel> parcels = SplitByStream(std::move(lane), last_);
+    if (parcels.empty() || lanes_.contains(to)) {
       return absl::DataLossError("the messages for " + to.receiver().ToString() + " are malformed");
     }
-    lanes_.try_emplace(std::move(to), ++last_lane_, std::move(parcel)).first->second.stored = true;
+    Begin(to, std::move(parcels)).stored = true;
   }
   return absl::OkStatus();
 }
@@ -71,7 +108,8 @@ Status Lanes::Fits(const std::vector<Outgoing>& messages) const {
     if (lane == lanes_.end()) continue;
     --lanes;
     bytes -= BytesOf(to);
-    longest = std::max(longest, count + lane->second.window.stats().unconfirmed);
+    if (IsInherited(lane->second.newest())) bytes += kStreamChangeBytes;
+    longest = std::max(longest, count + lane->second.size());
   }
   const OutboxStats held = stats();
   const std::string limit = Excess(lanes, longest, bytes + held.bytes);
@@ -88,19 +126,29 @@ void Lanes::Push(std::vector<Outgoing> messages, WallTime now) {
       std::chrono::floor<std::chrono::microseconds>(now.time_since_epoch()).count();
   const uint64_t first = std::max(last_, static_cast<uint64_t>(std::max<int64_t>(clock, 0))) + 1;
   for (auto& [to, message] : messages) {
-    auto lane = lanes_.find(to);
-    if (lane == lanes_.end()) {
-      const uint64_t stream = StableHash(GrainId("quern.outbox", to.type), stream_);
-      lane = lanes_.try_emplace(std::move(to), ++last_lane_, delivery::Parcel{stream, first}).first;
+    const auto found = lanes_.find(to);
+    Lane& lane = found != lanes_.end() ? found->second : Begin(to, {{StreamOf(to), first}});
+    if (IsInherited(lane.newest())) lane.later.push_back({StreamOf(to), first});
+    if (lane.later.empty()) {
+      last_ = std::max(last_, lane.window.Push(std::move(message)));
+    } else {
+      delivery::Parcel& parcel = lane.later.back();
+      last_ = std::max(last_, parcel.first + parcel.messages.size());
+      parcel.messages.push_back(std::move(message));
     }
-    last_ = std::max(last_, lane->second.window.Push(std::move(message)));
   }
 }
 
 LanesRecord Lanes::BeginWrite() {
-  LanesRecord record{stream_, last_};
+  LanesRecord record{.stream = stream_, .last = last_, .era = era_, .inherited = inherited_};
   for (auto& [to, lane] : lanes_) {
-    record.lanes.push_back({to, lane.window.Record()});
+    LaneRecord& written = record.lanes.emplace_back(LaneRecord{to, lane.window.Record()});
+    std::vector<std::string>& messages = written.unconfirmed.messages;
+    for (const delivery::Parcel& parcel : lane.later) {
+      written.changes.push_back(
+          {static_cast<uint32_t>(messages.size()), parcel.stream, parcel.first});
+      messages.insert(messages.end(), parcel.messages.begin(), parcel.messages.end());
+    }
     lane.in_write = lane.window.last();
   }
   outdated_ = false;
@@ -147,19 +195,29 @@ Lanes::Event Lanes::OnAnswer(const Address& to, uint64_t lane_id,
   Lane& lane = found->second;
   lane.slow_at = kNever;
   lane.slow = false;
-  const delivery::SendWindow::Outcome outcome = lane.window.OnAnswer(answer, now);
+  StatusOr<Confirmation> taken = answer;
+  // Only lost saves can have continued an inherited stream, and their messages came after these.
+  if (taken.ok() && IsInherited(lane.window.first())) {
+    taken->mark = std::min(taken->mark, lane.window.last());
+  }
+  const delivery::SendWindow::Outcome outcome = lane.window.OnAnswer(taken, now);
   if (outcome.superseded) {
-    delivery::Parcel parcel = lane.window.Record();
     stream_ = StableHash(GrainId("quern.outbox", std::to_string(answer->mark)), stream_);
-    parcel.stream = StableHash(GrainId("quern.outbox", to.type), stream_);
-    lanes_.erase(found);
-    lanes_.try_emplace(to, ++last_lane_, std::move(parcel));
+    lane.later.insert(lane.later.begin(), lane.window.Record())->stream = StreamOf(to);
+    Begin(to, std::move(lane.later));
     Outdate(TimeAfter(now, kOutboxTrimDelay));
     return Event::kRenumbered;
   }
   if (outcome.confirmed != 0) Outdate(TimeAfter(now, kOutboxTrimDelay));
-  if (lane.window.empty()) {
+  if (lane.window.empty() && lane.later.empty()) {
     lanes_.erase(found);
+    return Event::kNone;
+  }
+  if (lane.window.empty()) {
+    // The next stream waits for a record that begins with it. From the present record, a version
+    // without StreamChange would send its messages again under other numbers.
+    Begin(to, std::move(lane.later));
+    Outdate(now);
     return Event::kNone;
   }
   const bool stalled = lane.window.stalled_for(now) >= kStalledWarningAfter;
@@ -170,7 +228,7 @@ size_t Lanes::Discard(const GrainId& receiver, Time now) {
   size_t count = 0;
   std::erase_if(lanes_, [&](const auto& lane) {
     if (lane.first.receiver() != receiver) return false;
-    count += lane.second.window.stats().unconfirmed;
+    count += lane.second.size();
     return true;
   });
   if (count != 0) Outdate(now);
@@ -191,18 +249,35 @@ Time Lanes::NextEvent() const {
   return next;
 }
 
+bool Lanes::awaits_write() const {
+  return std::ranges::any_of(lanes_, [](const auto& lane) { return !lane.second.stored; });
+}
+
 OutboxStats Lanes::stats() const {
   OutboxStats all;
   for (const auto& [to, lane] : lanes_) {
     ProducerStats one = lane.window.stats();
     if (lane.slow) one.last_error = absl::DeadlineExceededError("it has not answered yet");
-    all.unconfirmed += one.unconfirmed;
-    all.bytes += BytesOf(to) + one.unconfirmed_bytes + one.unconfirmed * kWindowEntryBytes;
+    all.unconfirmed += lane.size();
+    all.bytes += BytesOf(to) + one.unconfirmed_bytes + lane.size() * kWindowEntryBytes;
+    for (const delivery::Parcel& parcel : lane.later) {
+      all.bytes += kStreamChangeBytes;
+      for (const std::string& message : parcel.messages) all.bytes += message.size();
+    }
     if (all.last_error.ok() && !one.last_error.ok()) {
       all.last_error = delivery::Prefixed("send to " + to.receiver().ToString(), one.last_error);
     }
   }
   return all;
+}
+
+uint64_t Lanes::StreamOf(const Address& to) const {
+  return StableHash(GrainId("quern.outbox", to.type), stream_);
+}
+
+Lanes::Lane& Lanes::Begin(const Address& to, std::vector<delivery::Parcel> parcels) {
+  lanes_.erase(to);
+  return lanes_.try_emplace(to, ++last_lane_, std::move(parcels)).first->second;
 }
 
 void Lanes::Outdate(Time trim_at) {

@@ -7,6 +7,10 @@
 //   for (Lanes::Send& send : lanes.Next(now)) Ask(send);
 //   lanes.OnAnswer(send.to, send.lane, answer, later);  // once for each
 //
+// A record of another Era may lack saves whose messages have arrived. Its messages are *inherited*:
+// they keep their stream and numbers, and new ones wait behind them in a new stream
+// (docs/internals/schedules.md).
+//
 // Owner only.
 
 #ifndef QUERN_CHANNEL_SRC_OUTBOX_LANES_H_
@@ -46,8 +50,9 @@ class Lanes {
     kRenumbered,
   };
 
-  // `stream` is a random number.
-  explicit Lanes(uint64_t stream) : stream_(stream) {}
+  // `stream` is a random number. Only a mirrored grain has an `era`.
+  explicit Lanes(uint64_t stream, std::optional<Era> era = std::nullopt)
+      : era_(era), stream_(stream) {}
 
   // Continues from a stored record. Call it first, if at all.
   //   DATA_LOSS  The record is malformed.
@@ -84,25 +89,39 @@ class Lanes {
   bool empty() const { return lanes_.empty(); }
   // Returns true if lanes have changed by an answer or by Discard() since BeginWrite().
   bool outdated() const { return outdated_; }
+  // Returns true if a lane sends nothing until the next write.
+  bool awaits_write() const;
   OutboxStats stats() const;
 
  private:
   struct Lane {
-    Lane(uint64_t its_id, delivery::Parcel parcel);
+    // `parcels` has one element per stream, and at least one.
+    Lane(uint64_t its_id, std::vector<delivery::Parcel> parcels);
+
+    size_t size() const;
+    // Returns a number of the stream that has the newest message.
+    uint64_t newest() const { return later.empty() ? window.first() : later.back().first; }
 
     const uint64_t id;
     delivery::SendWindow window;
-    std::optional<uint64_t> in_write;  // the last message of the write under way
-    bool stored = false;               // a record has its stream
+    std::vector<delivery::Parcel> later;  // the streams that follow when `window` is empty
+    std::optional<uint64_t> in_write;     // the last message of the write under way
+    bool stored = false;                  // a record has its stream
     bool stalled = false;
     Time slow_at = kNever;  // of the batch under way
     bool slow = false;
   };
 
+  uint64_t StreamOf(const Address& to) const;
+  bool IsInherited(uint64_t number) const { return number <= inherited_.value_or(0); }
+  // Replaces the lane of `to`, if there is one. The new lane is sent after the next write.
+  Lane& Begin(const Address& to, std::vector<delivery::Parcel> parcels);
   void Outdate(Time trim_at);
 
+  const std::optional<Era> era_;
   uint64_t stream_;
   uint64_t last_ = 0;
+  std::optional<uint64_t> inherited_;
   uint64_t last_lane_ = 0;
   std::map<Address, Lane> lanes_;
   bool outdated_ = false;

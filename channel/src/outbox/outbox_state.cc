@@ -1,5 +1,6 @@
 #include "quern/channel/outbox/outbox_state.h"
 
+#include <functional>
 #include <optional>
 
 #include <absl/strings/str_cat.h>
@@ -10,10 +11,19 @@
 #include "schedule/wake_up.h"
 
 namespace quern::outbox {
+namespace {
+
+// Reads GrainBase::epoch(), which is protected, for a member of the grain. It is never instantiated.
+struct GrainEpoch : GrainBase {
+  static const Epoch& Of(const GrainBase& grain) { return (grain.*&GrainEpoch::epoch)(); }
+};
+
+}  // namespace
 
 struct OutboxState::Parts {
-  // Puts the messages of a write into their lanes. Call it under `writing`. Suspends.
-  Status Admit(std::vector<Outgoing> messages);
+  // Puts the messages of a write into their lanes. Call it under `writing`. `rewrite` is for
+  // Relay::AwaitRoom(). Suspends.
+  Status Admit(std::vector<Outgoing> messages, const std::function<Status()>& rewrite);
 
   // Both are empty outside a System.
   const std::optional<internal::OwnActivation> grain = internal::OwnActivation::Get();
@@ -40,7 +50,8 @@ OutboxState::OutboxState(GrainBase* grain, uint32_t value_version, std::vector<M
       value_version_(value_version),
       parts_(std::make_unique<Parts>()) {
   if (!parts_->grain.has_value()) return;
-  parts_->relay.emplace(parts_->grain->system(), parts_->grain->id(), std::move(types));
+  parts_->relay.emplace(parts_->grain->system(), parts_->grain->id(), GrainEpoch::Of(*grain),
+                        std::move(types));
 }
 
 OutboxState::~OutboxState() = default;
@@ -81,7 +92,8 @@ Status OutboxState::Write(bool has_value) {
     admitted = absl::InvalidArgumentError(
         absl::StrCat("its state is nested deeper than ", kCodecDepthMax, " levels"));
   }
-  if (admitted.ok()) admitted = parts_->Admit(std::move(messages));
+  if (admitted.ok())
+    admitted = parts_->Admit(std::move(messages), [this] { return WriteRecord(); });
   if (!admitted.ok()) {
     if (grain.state_lost().ok()) {
       admitted = delivery::Prefixed("save " + grain.id().ToString(), admitted);
@@ -95,9 +107,10 @@ Status OutboxState::Write(bool has_value) {
   return written;
 }
 
-Status OutboxState::Parts::Admit(std::vector<Outgoing> messages) {
+Status OutboxState::Parts::Admit(std::vector<Outgoing> messages,
+                                 const std::function<Status()>& rewrite) {
   if (!mistake.ok() || messages.empty()) return mistake;
-  if (Status room = relay->AwaitRoom(messages); !room.ok()) return room;
+  if (Status room = relay->AwaitRoom(messages, rewrite); !room.ok()) return room;
   System& system = grain->system();
   if (!has_wake_up) {
     const Status set = schedule::SetWakeUp(system, grain->id());

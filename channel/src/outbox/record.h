@@ -5,6 +5,7 @@
 #define QUERN_CHANNEL_SRC_OUTBOX_RECORD_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -26,15 +27,35 @@ struct Address {
   auto operator<=>(const Address&) const = default;
 };
 
+// The place in a lane from which its messages belong to another stream.
+struct StreamChange {
+  uint32_t index = 0;  // of the first such message
+  uint64_t stream = 0;
+  uint64_t first = 0;  // its number
+};
+
 struct LaneRecord {
   Address to = {};
+  // Has the messages of all streams, so that a version without `changes` loses none.
   delivery::Parcel unconfirmed = {};
+  std::vector<StreamChange> changes = {};
+};
+
+// The part of its epoch within which a mirrored grain loses no save. In another era it continues
+// from a copy, which may lag.
+struct Era {
+  uint64_t home_term = 0;
+  uint64_t incarnation = 0;
+
+  bool operator==(const Era&) const = default;
 };
 
 struct LanesRecord {
   uint64_t stream = 0;  // a random number, from which the streams of new lanes are derived
   uint64_t last = 0;    // the highest number that a message has had
   std::vector<LaneRecord> lanes = {};
+  std::optional<Era> era = {};             // of the writer, if its state is mirrored
+  std::optional<uint64_t> inherited = {};  // the value of `last` when the era last changed
 };
 
 struct ValueRecord {

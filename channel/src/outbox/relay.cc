@@ -9,6 +9,7 @@
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
+#include "quern/runtime/placement.h"
 #include "schedule/counters.h"
 
 namespace quern::outbox {
@@ -19,6 +20,16 @@ namespace {
 uint64_t NewStream(System& system, const GrainId& grain) {
   const auto now = static_cast<uint64_t>(system.clock().WallNow().time_since_epoch().count());
   return internal::RandomOf(system).Next() ^ StableHash(grain, now);
+}
+
+// Other grains lose no save when their home moves, so they keep their streams, and their receivers need
+// no further marks.
+std::optional<Era> EraOf(const System& system, const GrainId& grain, const Epoch& epoch) {
+  const GrainPlacement* const placement = internal::PlacementOf(system, grain.kind);
+  const bool mirrored =
+      epoch.home_term != 0 && placement != nullptr && placement->home_state == HomeState::kMirrored;
+  if (!mirrored) return std::nullopt;
+  return Era{.home_term = epoch.home_term, .incarnation = epoch.incarnation};
 }
 
 struct Replied {
@@ -135,11 +146,12 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(Alarm)> {
 
 }  // namespace
 
-Relay::Relay(System& system, GrainId grain, std::vector<MessageType> types)
+Relay::Relay(System& system, GrainId grain, const Epoch& epoch, std::vector<MessageType> types)
     : system_(system),
       grain_(std::move(grain)),
       types_(std::move(types)),
-      shared_(std::make_shared<SharedLanes>(NewStream(system, grain_))) {}
+      shared_(
+          std::make_shared<SharedLanes>(NewStream(system, grain_), EraOf(system, grain_, epoch))) {}
 
 bool Relay::Notify() {
   if (!actor_) {
@@ -150,15 +162,20 @@ bool Relay::Notify() {
   return actor_.Tell(Advance{}) == TellResult::kAccepted;
 }
 
-Status Relay::AwaitRoom(const std::vector<Outgoing>& messages) {
+Status Relay::AwaitRoom(const std::vector<Outgoing>& messages,
+                        const std::function<Status()>& write) {
   const Time deadline = TimeAfter(system_.clock().Now(), kOutboxRoomTimeout);
   for (bool may_wait = true;;) {
     absl::ReleasableMutexLock lock(&shared_->mutex);
     Status fits = shared_->lanes.Fits(messages);
     const AwaitAnswer await{shared_->answers};
+    const bool awaits_write = shared_->lanes.awaits_write();
     lock.Release();
     const Duration left = deadline - system_.clock().Now();
     if (!absl::IsResourceExhausted(fits) || !may_wait || left <= Duration::zero()) return fits;
+    if (awaits_write) {
+      if (Status written = write(); !written.ok()) return written;
+    }
     may_wait = actor_.Ask(await, {.timeout = left, .reentrancy = Reentrancy::kStash}).ok();
   }
 }

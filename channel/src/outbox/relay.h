@@ -6,7 +6,9 @@
 #define QUERN_CHANNEL_SRC_OUTBOX_RELAY_H_
 
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include <absl/base/thread_annotations.h>
@@ -19,7 +21,7 @@ namespace quern::outbox {
 
 // The data that the grain and the actor share. Thread-safe.
 struct SharedLanes {
-  explicit SharedLanes(uint64_t stream) : lanes(stream) {}
+  SharedLanes(uint64_t stream, std::optional<Era> era) : lanes(stream, era) {}
 
   absl::Mutex mutex;
   Lanes lanes ABSL_GUARDED_BY(mutex);
@@ -34,7 +36,7 @@ using RelayApi = Protocol<void(Advance), void(AwaitAnswer)>;
 
 class Relay {
  public:
-  Relay(System& system, GrainId grain, std::vector<MessageType> types);
+  Relay(System& system, GrainId grain, const Epoch& epoch, std::vector<MessageType> types);
   ~Relay() { actor_.Stop(); }
   Relay(const Relay&) = delete;
   Relay& operator=(const Relay&) = delete;
@@ -50,8 +52,9 @@ class Relay {
   // system has stopped it; the messages then wait for the wake-up entry. Never suspends.
   bool Notify();
 
-  // Waits for room, at most for kOutboxRoomTimeout. Fails as Lanes::Fits() does. Suspends.
-  Status AwaitRoom(const std::vector<Outgoing>& messages);
+  // Waits for room, at most for kOutboxRoomTimeout. Calls `write` if a lane cannot drain without a
+  // write of the record. Fails as that call or Lanes::Fits() does. Suspends.
+  Status AwaitRoom(const std::vector<Outgoing>& messages, const std::function<Status()>& write);
 
   bool Sends(const std::string& type) const;
 
