@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -63,6 +64,19 @@ struct HomeContext {
     return keepers;
   }
 
+  // Makes `next` the present view, and notes the members that it no longer has.
+  void SetView(const cluster::ViewInfo& next) {
+    const Time now = clock.Now();
+    std::erase_if(departed, [&](const auto& entry) { return now - entry.second > lease.length; });
+    for (const cluster::MemberInfo& member : view.members) {
+      departed[member.address.process_id] = now;
+    }
+    for (const cluster::MemberInfo& member : next.members) {
+      departed.erase(member.address.process_id);
+    }
+    view = next;
+  }
+
   const std::string cluster;
   const std::string datacenter;
   const remoting::ProcessId self;
@@ -75,6 +89,8 @@ struct HomeContext {
   Clock& clock;
   Logger& logger;
   cluster::ViewInfo view{};  // the latest
+  // The members that were removed lately, and when. A node that joins again has a new process id.
+  std::map<remoting::ProcessId, Time> departed{};
   HomeTable table{};
   // The end of the latest lease that this node has got; at first, when it should have had one.
   Time leased_until = TimeAfter(clock.Now(), lease.fence_at);

@@ -31,7 +31,7 @@ class HomeProtocol {
   }
 
   void OnView(const cluster::ViewInfo& view) {
-    context_.view = view;
+    context_.SetView(view);
     const bool keeps = std::ranges::count(context_.Keepers(), context_.self,
                                           &remoting::PeerAddress::process_id) > 0;
     if (keeps && keeper_ == nullptr) keeper_ = std::make_unique<HomeKeeper>(context_);
@@ -49,7 +49,10 @@ class HomeProtocol {
     const bool was_last = std::ranges::all_of(context_.view.members, [this](const auto& member) {
       return member.address.process_id == context_.self;
     });
-    was_last&& keeper_ != nullptr ? keeper_->Close(done) : done();
+    if (!was_last) return done();
+    // It was never a keeper if all members have left at the same time.
+    if (keeper_ == nullptr) keeper_ = std::make_unique<HomeKeeper>(context_);
+    keeper_->Close(done);
   }
 
   HomeContext& context() { return context_; }

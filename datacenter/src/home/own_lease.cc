@@ -116,18 +116,30 @@ void OwnLease::RenewAfter(Duration delay) {
   timer_ = context_.executor->PostAfter(std::max(delay, Duration::zero()), [this] { Renew(); });
 }
 
+// When several members stop at once, the one that leaves last need not be the one that renewed last.
+// An unknown writer has joined after this node left, and serves.
+bool OwnLease::MayClose(const SeenLease& own) const {
+  const auto is_writer = [&](const auto& departed) {
+    return own.record.writer() == cluster::ToBytes(departed.first);
+  };
+  return WroteLast(own) || (own.open() && std::ranges::any_of(context_.departed, is_writer));
+}
+
 void OwnLease::Close(const std::function<void()>& done) {
   closed_ = true;
   valid_until_ = Time::min();
-  if (writing_) {
+  if (writing_ || !records_.loaded()) {
     context_.executor->PostAfter(context_.lease.renew_every / 100, [this, done] { Close(done); });
     return;
   }
   const SeenLease* own = records_.Find(context_.datacenter);
-  if (own == nullptr || !WroteLast(*own)) return done();
+  if (own == nullptr || !MayClose(*own)) return done();
   v1::HomeLease record = own->record;
   record.set_state(v1::HomeLease::STATE_CLOSED);
-  records_.Write(record, own->revision, [done](bool) { done(); });
+  records_.Write(record, own->revision, [this, done, revision = own->revision](bool applied) {
+    const bool was_outdated = !applied && records_.Find(context_.datacenter)->revision != revision;
+    was_outdated ? Close(done) : done();
+  });
 }
 
 }  // namespace quern::datacenter

@@ -26,8 +26,8 @@ class OwnLease {
   // Writes now if this keeper is the one that renews, and schedules the next renewal.
   void Renew();
 
-  // Gives up the lease for good, and says so in the record if this keeper has renewed it last. The
-  // caller makes sure that no member serves. `done` is called in either case.
+  // Gives up the lease for good, and says so in the record, unless a node that has joined since has
+  // renewed it. The caller makes sure that no member serves. `done` is called in either case.
   void Close(const std::function<void()>& done);
 
   // Returns true if the lease is valid, and this keeper has renewed it last.
@@ -38,6 +38,7 @@ class OwnLease {
 
  private:
   bool WroteLast(const SeenLease& own) const;
+  bool MayClose(const SeenLease& own) const;
   bool ShouldWrite(const SeenLease* own);
   v1::HomeLease NextRecord(const SeenLease* own);
   void OnWritten(Time began, bool applied);

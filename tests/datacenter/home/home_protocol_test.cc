@@ -1,5 +1,11 @@
 #include "home/home_protocol.h"
 
+#include <algorithm>
+#include <array>
+#include <string>
+#include <vector>
+
+#include <absl/strings/str_cat.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -315,6 +321,42 @@ TEST_F(HomeProtocolTest, TheLastMemberThatLeavesLetsItsHomeMoveAtOnce) {
   west.members[0]->protocol().OnLeft([] {});
 
   EXPECT_TRUE(RunUntilServed("west", "east", 500ms));
+}
+
+TEST_F(HomeProtocolTest, MembersThatLeaveTogetherLetTheirHomeMoveAtOnceInAnyOrder) {
+  Add("east");
+  std::array<size_t, 3> order = {0, 1, 2};
+  do {
+    for (const Duration gap : {0ms, 20ms, 60ms, 200ms}) {
+      const std::string name = absl::StrCat("west", registry.size());
+      Site& west = Add(name, 3, {.successors = {"east"}});
+      RunFor(30s);
+      const std::vector<HomeNode*> nodes = west.members;
+
+      for (const size_t next : order) {
+        Leave(west, *nodes[next]);
+        nodes[next]->protocol().OnLeft([] {});
+        RunFor(gap);
+      }
+
+      EXPECT_TRUE(RunUntilServed(name, "east", 1s)) << name;
+    }
+  } while (std::ranges::next_permutation(order).found);
+}
+
+TEST_F(HomeProtocolTest, TheLastMemberDoesNotCloseTheLeaseOfANodeThatJoinedAfterIt) {
+  Site& west = Add("west");
+  Add("east");
+  RunFor(30s);
+  HomeNode& former = *west.members[0];
+  Leave(west, former);
+  Join(west);
+  ASSERT_TRUE(RunUntilServed("west", "west", 5s));
+
+  former.protocol().OnLeft([] {});
+  RunFor(1min);
+
+  EXPECT_TRUE(west.members[0]->protocol().member().Serves(TermOf("west", 1)));
 }
 
 TEST_F(HomeProtocolTest, ASecondClusterWithTheSameNameServesOnlyAfterTheFirstHasGone) {

@@ -100,6 +100,13 @@ class HomeWorld {
     Publish(site);
   }
 
+  // Lets a node leave in order: it has ended its grains, and sees the view that removes it.
+  void Leave(Site& site, HomeNode& node) {
+    node.protocol().member().EndLeases();
+    Evict(site, node);
+    node.protocol().OnView(site.view);
+  }
+
   void CutOff(const Site& site, bool on) {
     for (const HomeNode* node : site.members) store.CutOff(node->name(), on);
   }
