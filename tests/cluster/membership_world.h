@@ -79,9 +79,12 @@ class Process : public MembershipPort, public MembershipObserver {
   Process(World& world, const std::string& name, uint8_t number);
 
   void SendToMember(const remoting::PeerAddress& to, remoting::SystemBody body) override;
-  void ProbeMember(const remoting::PeerAddress&, Duration,
+  void ProbeMember(const remoting::PeerAddress&, Duration timeout,
                    std::function<void(remoting::ProbeResult)> done) override {
-    executor->Post([this, done] { done(probe); });
+    if (probe_takes == Duration::zero()) return executor->Post([this, done] { done(probe); });
+    executor->PostAfter(std::min(probe_takes, timeout), [this, done, timeout] {
+      done(probe_takes > timeout ? remoting::ProbeResult::kInconclusive : probe);
+    });
   }
   bool ProcessIsGone(const Member& member) override { return gone.contains(member.node_id); }
   void SetSession(const remoting::PeerAddress& member, bool keep) override {
@@ -115,6 +118,7 @@ class Process : public MembershipPort, public MembershipObserver {
   Status evicted;
   Status frozen;
   remoting::ProbeResult probe = remoting::ProbeResult::kInconclusive;
+  Duration probe_takes = Duration::zero();
   std::set<std::string> gone;
   std::map<int, bool> sessions;  // by the number of the process: it is kept
 };

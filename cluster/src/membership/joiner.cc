@@ -15,6 +15,10 @@ namespace {
 // A lease is renewed ten times per length, so a live member is seen to renew within a fifth of it.
 constexpr int kLifeSigns = 5;
 
+// The first probe is short, so that dead members delay a join only briefly. A member that lives gets a
+// second one, which leaves a busy machine the time for a TLS handshake.
+constexpr Duration kSecondProbeTimeout = std::chrono::seconds(10);
+
 // From where an address can be dialled.
 enum class Scope : uint8_t {
   kEverywhere,
@@ -64,7 +68,8 @@ std::string Obstacle(const Member& self, const Member& member) {
 }
 
 // Returns the end of the sentence that begins with the member.
-std::string WhyUnreachable(const Member& self, const Member& member, bool refused) {
+std::string WhyUnreachable(const Member& self, const Member& member, remoting::ProbeResult result,
+                           bool timed_out) {
   if (!ShareALevel(self, member)) {
     return "speaks the protocol levels " + LevelsOf(member) + ", and this node " + LevelsOf(self) +
            ": upgrade by way of a version that speaks both, or stop all nodes first";
@@ -79,8 +84,12 @@ std::string WhyUnreachable(const Member& self, const Member& member, bool refuse
   if (MayMiss(self, member) || MayMiss(member, self)) {
     return "is on another machine or in another container, and " + Obstacle(self, member);
   }
-  if (refused) {
+  if (result == remoting::ProbeResult::kRefused) {
     return "lives, but nothing listens at this address: correct its advertised address (advertise)";
+  }
+  if (timed_out) {
+    return "lives, but does not answer at this address: check the firewall, and its advertised "
+           "address (advertise)";
   }
   if (HasUrl(member)) {
     return "does not accept this node's WebSocket: check that the URL leads there, and compare "
@@ -262,6 +271,28 @@ std::vector<Member> Joiner::Doubtful(const View& view) const {
   return doubtful;
 }
 
+// If both addresses have the same scope, a process that can dial one of them can dial the other.
+bool Joiner::ProbeSettles(const Member& member) const {
+  const Member& self = context_.options.self;
+  return ShareALevel(self, member) && (ScopeOf(self) == ScopeOf(member) || !MayMiss(member, self));
+}
+
+void Joiner::Probe(const Member& member, Duration timeout) {
+  Reach& look = reached_[member.process_id];
+  look.result.reset();
+  ++look.probes;
+  const Time deadline = TimeAfter(context_.clock.Now(), timeout);
+  context_.port->ProbeMember(
+      member.peer(), timeout,
+      context_.Posted([this, member, deadline](remoting::ProbeResult result) {
+        Reach& probed = reached_[member.process_id];
+        probed.result = result;
+        probed.timed_out =
+            result == remoting::ProbeResult::kInconclusive && context_.clock.Now() >= deadline;
+        probed.cleared = result == remoting::ProbeResult::kSameProcess && ProbeSettles(member);
+      }));
+}
+
 Status Joiner::CheckReach(const Member& member) {
   const remoting::ProcessId process = member.process_id;
   evictor_.leases().Read(process, [](const Status&) {});
@@ -272,27 +303,21 @@ Status Joiner::CheckReach(const Member& member) {
   if (is_new) {
     look.since = context_.clock.Now();
     look.moves = moves;
-    // If both addresses have the same scope, a process that can dial one of them can dial the other.
-    const Member& self = context_.options.self;
-    const bool settles =
-        ShareALevel(self, member) && (ScopeOf(self) == ScopeOf(member) || !MayMiss(member, self));
-    context_.port->ProbeMember(
-        member.peer(), context_.options.lease.renew_timeout,
-        context_.Posted([this, process, settles](remoting::ProbeResult result) {
-          Reach& probed = reached_[process];
-          probed.probed = true;
-          probed.refused = result == remoting::ProbeResult::kRefused;
-          probed.cleared = settles && result == remoting::ProbeResult::kSameProcess;
-        }));
+    Probe(member, context_.options.lease.renew_timeout);
     return absl::OkStatus();
   }
-  if (!look.probed || look.cleared) return absl::OkStatus();
+  if (!look.result || look.cleared) return absl::OkStatus();
   // An evictor that takes a dead member's lease moves it, too.
   if (moves > look.moves && !evictor_.leases().HasEnded(member)) {
+    if (look.result == remoting::ProbeResult::kInconclusive && look.probes == 1 &&
+        ProbeSettles(member)) {
+      Probe(member, std::min(kSecondProbeTimeout, TimeLeft() / 2));
+      return absl::OkStatus();
+    }
     const Member& self = context_.options.self;
-    return absl::FailedPreconditionError("join as " + self.node_id + ": member " + member.node_id +
-                                         " at " + member.address + " " +
-                                         WhyUnreachable(self, member, look.refused));
+    return absl::FailedPreconditionError(
+        "join as " + self.node_id + ": member " + member.node_id + " at " + member.address + " " +
+        WhyUnreachable(self, member, *look.result, look.timed_out));
   }
   const Duration watched = context_.clock.Now() - look.since;
   look.cleared = watched >= context_.LeaseLengthOf(member) / kLifeSigns;

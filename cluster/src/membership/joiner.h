@@ -66,6 +66,10 @@ class Joiner {
   // Returns true if this process and the member may be unable to dial each other.
   bool IsDoubtful(const Member& member) const;
 
+  // Returns true if an answer to a probe shows that both can dial each other.
+  bool ProbeSettles(const Member& member) const;
+  void Probe(const Member& member, Duration timeout);
+
   // Takes the next step of checking a member.
   //   OK                   No result yet, or the member is no longer doubtful: call again later.
   //   FAILED_PRECONDITION  The member is alive, and one of the two cannot reach the other.
@@ -75,9 +79,10 @@ class Joiner {
 
   struct Reach {
     Time since;
-    int moves = 0;         // of its lease when the check began
-    bool probed = false;   // the result of the probe is known
-    bool refused = false;  // nothing listens at the member's address
+    int moves = 0;  // of its lease when the check began
+    int probes = 0;
+    std::optional<remoting::ProbeResult> result;  // of the latest probe, once it has ended
+    bool timed_out = false;
     bool cleared = false;  // the member can be reached, or is not alive
   };
 

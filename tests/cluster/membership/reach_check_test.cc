@@ -92,6 +92,32 @@ TEST_F(ReachCheckTest, AJoinWithoutTheKeyFailsIfAMemberListensBeyondLoopback) {
                                                      "reached only with the cluster's key"));
 }
 
+// Members in two containers, which may or may not share their network.
+class SlowProbeTest : public MembershipTest {
+ protected:
+  Status JoinWhileAProbeTakes(Duration duration) {
+    world_.machine = "one";
+    world_.Joined("a");
+    world_.machine = "another container of it";
+    Process& b = world_.Join("b");
+    b.probe = remoting::ProbeResult::kSameProcess;
+    b.probe_takes = duration;
+    EXPECT_TRUE(Until([&] { return b.joined.has_value(); }, seconds(20)));
+    return b.joined.value_or(absl::UnknownError("the join has not ended"));
+  }
+};
+
+TEST_F(SlowProbeTest, AMemberThatAnswersSlowlyDoesNotFailTheJoin) {
+  EXPECT_EQ(JoinWhileAProbeTakes(seconds(2)), absl::OkStatus());
+}
+
+TEST_F(SlowProbeTest, AMemberThatNeverAnswersIsNamedBeforeTheJoinTimesOut) {
+  const Status joined = JoinWhileAProbeTakes(Duration::max());
+
+  EXPECT_TRUE(absl::IsFailedPrecondition(joined)) << joined;
+  EXPECT_THAT(std::string(joined.message()), HasSubstr("member a at 127.0.0.1:1"));
+}
+
 TEST_F(ReachCheckTest, MembersOfAPreviousBootDelayAJoinOnlyBriefly) {
   world_.machine = "one";
   for (const char* name : {"a", "b", "c"}) world_.Joined(name);

@@ -161,8 +161,8 @@ void EtcdLink::OnProbe(const EtcdHistory& asked, const GrpcEnd& end, const std::
   const std::string contradiction = asked.Contradiction(error, answer);
   if (!contradiction.empty()) {
     options_.logger->Log(LogLevel::kError,
-                         "control plane has lost writes that it had acknowledged: stop every node "
-                         "of the cluster, then start them again",
+                         "control plane has lost writes that it had acknowledged: if the cluster "
+                         "does not recover by itself, stop every node, then start them again",
                          {{"endpoint", address()}, {"why", contradiction}});
     history_ = {};
     ++losses_;
