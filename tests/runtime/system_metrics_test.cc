@@ -359,6 +359,19 @@ TEST_F(SystemMetricsTest, TheHelpOfASummaryExplainsItsCount) {
   EXPECT_EQ(page.find("class=\"\""), std::string::npos) << "a class without a name";
 }
 
+TEST_F(SystemMetricsTest, NoQuantileOfTheDepthIsAboveTheMostThatIsCounted) {
+  Histogram depths;
+  depths.Record(kMailboxSampleMax);
+  MetricsSnapshot snapshot;
+  snapshot.metrics.push_back({.name = metric_names::kMailboxDepth,
+                              .kind = MetricKind::kSummary,
+                              .distribution = depths.Snapshot()});
+
+  const std::string page = snapshot.ToPrometheus();
+
+  EXPECT_TRUE(absl::StrContains(page, "{quantile=\"0.99\"} 64\n")) << page;
+}
+
 TEST_F(SystemMetricsTest, EachMetricHasAHelpText) {
   system_.WaitUntilQuiet();
   TurnsUntil(kMetricSampleEvery);

@@ -66,7 +66,8 @@ std::string_view HelpOf(std::string_view name) {
     std::string_view name;
     std::string_view text;
   };
-  static_assert(kMetricSampleEvery == 64 && kWaitSampleEvery == 256);  // as the texts say
+  // The texts have these numbers.
+  static_assert(kMetricSampleEvery == 64 && kWaitSampleEvery == 256 && kMailboxSampleMax == 64);
   static constexpr Help kHelp[] = {
       {names::kAsks, "Asks that were sent."},
       {names::kAskTimeouts, "Asks that timed out, by the state of the target at that time."},
@@ -89,7 +90,7 @@ std::string_view HelpOf(std::string_view name) {
        "so the count is that of the samples, not of the messages."},
       {names::kMailboxDepth,
        "Messages that waited when a turn began, at most 64. One turn in 64 is measured, so the "
-       "count is that of the samples."},
+       "count is that of the samples. An actor whose handler is stuck begins no turn."},
       {names::kMailboxWaitSeconds,
        "Time from the arrival of a message to its handler. One message after one turn in 256 is "
        "measured, so the count is that of the samples."},
@@ -103,6 +104,13 @@ std::string_view HelpOf(std::string_view name) {
 std::string_view KindName(MetricKind kind) {
   static constexpr std::string_view kNames[] = {"counter", "gauge", "summary"};
   return kNames[static_cast<size_t>(kind)];
+}
+
+// A quantile is the upper bound of its bucket, which may be above the most that was ever counted.
+double QuantileOf(const Metric& metric, double quantile) {
+  const double value = static_cast<double>(metric.distribution.Quantile(quantile)) * metric.scale;
+  if (metric.name != metric_names::kMailboxDepth) return value;
+  return std::min(value, static_cast<double>(kMailboxSampleMax));
 }
 
 // `more` is another label, complete with its value, or "".
@@ -158,7 +166,7 @@ std::string MetricsSnapshot::ToPrometheus() const {
     }
     for (double quantile : kQuantiles) {
       AppendSample(&out, metric, "", absl::StrCat("quantile=\"", quantile, "\""),
-                   static_cast<double>(metric.distribution.Quantile(quantile)) * metric.scale);
+                   QuantileOf(metric, quantile));
     }
     AppendSample(&out, metric, "_sum", "",
                  static_cast<double>(metric.distribution.sum()) * metric.scale);
