@@ -319,9 +319,9 @@ TEST_F(MailboxKindsTest, ACustomMailboxChoosesTheMessageToDrop) {
 TEST_F(MailboxKindsTest, AMessageLostByACustomMailboxIsCountedAsDropped) {
   auto notes = system_.Spawn<Notes>({.mailbox = CustomMailbox<LatestOnly>(true)}, "n").value();
 
-  EXPECT_THROW(notes.Tell(Note{1}), std::runtime_error);
+  EXPECT_EQ(notes.Tell(Note{1}), TellResult::kUnreachable);
 
-  EXPECT_EQ(MailboxCountsOf(notes)->dropped_for(DeadLetterReason::kDropped), 1u);
+  EXPECT_EQ(MailboxCountsOf(notes)->dropped_for(DeadLetterReason::kFailed), 1u);
 }
 
 TEST_F(MailboxKindsTest, SpawnRefusesContradictoryOptions) {

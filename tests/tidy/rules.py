@@ -201,6 +201,7 @@ EXCEPTIONS = (
     Exception_("thread_local", "runtime/src/scheduler/", "the worker pointer"),
     Exception_("thread_local", "runtime/src/cell/dead_letters.cc", "a scope in which no fiber suspends"),
     Exception_("thread_local", "runtime/src/ask/reply_notice.h", "a scope in which no fiber suspends"),
+    Exception_("thread_local", "runtime/src/mailbox/queue_faults.h", "a scope in which no fiber suspends"),
     Exception_("print", "runtime/src/logger/guarded_logger.cc", "the Logger that was given has failed"),
     Exception_("thread_local", "cluster/providers/nats/src/tls_watch.cc", "OpenSSL does not say for which call it works"),
     Exception_("thread_local", "runtime/src/network/codec_scope.cc", "a scope in which no fiber suspends"),

@@ -1,9 +1,11 @@
 #include "cell/message_receiver.h"
 
 #include <algorithm>
+#include <vector>
 
 #include "base/always_inline.h"
 #include "cell/refusals.h"
+#include "mailbox/queue_faults.h"
 #include "messaging/call_chain.h"
 #include "metrics/class_metrics.h"
 #include "scheduler/schedule.h"
@@ -98,7 +100,13 @@ TellResult MessageReceiver::PostAtGate(Envelope* envelope) {
 }
 
 TellResult MessageReceiver::PostToPolicyMailbox(Envelope* envelope, Time arrived) {
-  const PolicyMailbox::Offered offered = extras_now()->policy->Offer(envelope, arrived, id());
+  QueueFaults faults;
+  PolicyMailbox::Offered offered =
+      faults.Collect([&] { return extras_now()->policy->Offer(envelope, arrived, id()); });
+  if (faults.any()) [[unlikely]] {
+    const bool failed = offered.reason == DeadLetterReason::kFailed;
+    EndQueueFaults(*this, faults, failed ? std::exchange(offered.dropped, nullptr) : nullptr);
+  }
   if (offered.dropped != nullptr) {
     if (offered.reason == DeadLetterReason::kStopped) {
       RefuseStopped(*this, offered.dropped);
@@ -162,7 +170,11 @@ Envelope* MessageReceiver::TakeFromExtras(Turn& turn) {
   }
   if ((extras_used_ & kPolicy) == 0) return nullptr;
   Time arrived = kNever;
-  Envelope* envelope = extras.policy->Take(&arrived);
+  QueueFaults faults;
+  Envelope* envelope = faults.Collect([&] { return extras.policy->Take(&arrived); });
+  if (faults.any()) [[unlikely]] {
+    EndQueueFaults(*this, faults);
+  }
   if (arrived != kNever) NoteWait(turn, arrived);
   return envelope;
 }
@@ -239,7 +251,11 @@ void MessageReceiver::CloseExtras(const std::function<void(Envelope*)>& sink) {
   }
   while (Envelope* envelope = extras.front.PopFront()) end(envelope);
   if (extras.policy == nullptr) return;
-  for (Envelope* envelope : extras.policy->Close(/*routed_again=*/sink != nullptr)) end(envelope);
+  QueueFaults faults;
+  const std::vector<Envelope*> waiting =
+      faults.Collect([&] { return extras.policy->Close(/*routed_again=*/sink != nullptr); });
+  if (faults.any()) EndQueueFaults(*this, faults);
+  for (Envelope* envelope : waiting) end(envelope);
 }
 
 std::optional<MailboxCounts> MailboxCountsOf(const Cell* cell) {

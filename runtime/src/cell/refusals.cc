@@ -5,8 +5,11 @@
 
 #include <absl/strings/str_cat.h>
 
+#include "base/describe_exception.h"
 #include "cell/message_receiver.h"
+#include "mailbox/queue_faults.h"
 #include "quern/runtime/death_watch.h"
+#include "quern/runtime/logger.h"
 
 namespace quern::internal {
 namespace {
@@ -59,6 +62,20 @@ void Refuse(const MessageReceiver& cell, Envelope* envelope, DeadLetterReason re
                                         .why = std::string(why.message())});
   }
   DropEnvelope(envelope, std::move(why));
+}
+
+void EndQueueFaults(const MessageReceiver& cell, const QueueFaults& faults, Envelope* refused) {
+  const std::string mailbox = "the mailbox of " + cell.Path();
+  for (Envelope* envelope : faults.destroyed()) {
+    Refuse(cell, envelope, DeadLetterReason::kDropped,
+           absl::ResourceExhaustedError(mailbox + " has dropped the message"));
+  }
+  Status thrown = DescribeException(faults.thrown(), mailbox);
+  if (refused != nullptr)
+    return Refuse(cell, refused, DeadLetterReason::kFailed, std::move(thrown));
+  if (thrown.ok()) return;
+  cell.services().logger().Log(LogLevel::kError, "a mailbox has thrown",
+                               {{"actor", cell.Path()}, {"why", thrown.ToString()}});
 }
 
 Status HookCycle(const Cell& cell, const Cell& awaited) {

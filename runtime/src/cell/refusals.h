@@ -10,6 +10,7 @@
 namespace quern::internal {
 
 class MessageReceiver;
+class QueueFaults;
 
 // Ends a message for a cell that has stopped. An ask is answered UNAVAILABLE.
 void RefuseStopped(const MessageReceiver& cell, Envelope* envelope);
@@ -23,6 +24,12 @@ void RefuseUnhandled(const MessageReceiver& cell, Envelope* envelope);
 
 // Ends a message for another reason, or because the system is stopping. An ask is answered `why`.
 void Refuse(const MessageReceiver& cell, Envelope* envelope, DeadLetterReason reason, Status why);
+
+// Ends the messages that the queue of a policy mailbox has destroyed; an ask is answered
+// RESOURCE_EXHAUSTED. If the program's code has thrown on the message `refused`, that ends with
+// UNKNOWN. An exception without such a message is logged.
+void EndQueueFaults(const MessageReceiver& cell, const QueueFaults& faults,
+                    Envelope* refused = nullptr);
 
 // The functions below detect asks that cannot be answered while their askers wait, and fail them
 // with the reason at once instead of letting them time out. There are two cases:

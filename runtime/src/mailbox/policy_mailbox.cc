@@ -1,8 +1,12 @@
 #include "mailbox/policy_mailbox.h"
 
+#include <cstdint>
+#include <exception>
 #include <utility>
 
+#include "base/describe_exception.h"
 #include "mailbox/mailbox_queues.h"
+#include "mailbox/queue_faults.h"
 #include "messaging/envelope_extra.h"
 
 namespace quern {
@@ -14,7 +18,7 @@ QueuedMessage& QueuedMessage::operator=(QueuedMessage&& other) noexcept {
 }
 
 QueuedMessage::~QueuedMessage() {
-  if (envelope_ == nullptr) return;
+  if (envelope_ == nullptr || internal::QueueFaults::Keep(envelope_)) return;
   internal::DropEnvelope(envelope_,
                          absl::ResourceExhaustedError("the mailbox has dropped the message"));
 }
@@ -49,6 +53,16 @@ MailboxOptions::Kind KindOf(const MailboxOptions& options) {
   return options.capacity != 0 ? Kind::kBounded : Kind::kUnbounded;
 }
 
+StatusOr<std::unique_ptr<MailboxQueue>> MakeCustomQueue(const MailboxOptions& options) {
+  std::unique_ptr<MailboxQueue> queue;
+  const std::exception_ptr thrown = Caught([&] {
+    if (options.custom) queue = options.custom();
+  });
+  if (thrown != nullptr) return DescribeException(thrown, "the constructor of a custom mailbox");
+  if (queue != nullptr) return queue;
+  return absl::InvalidArgumentError("a custom mailbox needs a function that creates its queue");
+}
+
 StatusOr<std::unique_ptr<MailboxQueue>> MakeQueue(const MailboxOptions& options) {
   switch (KindOf(options)) {
     case MailboxOptions::Kind::kUnbounded:
@@ -72,10 +86,7 @@ StatusOr<std::unique_ptr<MailboxQueue>> MakeQueue(const MailboxOptions& options)
     case MailboxOptions::Kind::kFair:
       return std::make_unique<FairQueue>(options.capacity);
     case MailboxOptions::Kind::kCustom:
-      if (std::unique_ptr<MailboxQueue> queue = options.custom ? options.custom() : nullptr) {
-        return queue;
-      }
-      return absl::InvalidArgumentError("a custom mailbox needs a function that creates its queue");
+      return MakeCustomQueue(options);
   }
   return nullptr;
 }
@@ -90,6 +101,17 @@ bool IsOwn(const Envelope& envelope, uint64_t owner) {
          (extra->own_result && extra->sender.actor_id == owner);
 }
 
+// Returns the next message. After an exception it tries again, as long as the queue shrinks or once
+// more. A queue that keeps throwing counts as empty until the next message arrives.
+QueuedMessage Dequeue(MailboxQueue& queue) {
+  QueuedMessage next;
+  size_t left = SIZE_MAX;
+  while (!QueueFaults::Try([&] { next = queue.Dequeue(); }) && queue.size() < left) {
+    left = queue.size();
+  }
+  return next;
+}
+
 }  // namespace
 
 StatusOr<std::unique_ptr<PolicyMailbox>> PolicyMailbox::Make(const MailboxOptions& options) {
@@ -101,7 +123,7 @@ StatusOr<std::unique_ptr<PolicyMailbox>> PolicyMailbox::Make(const MailboxOption
 
 PolicyMailbox::Offered PolicyMailbox::Offer(Envelope* envelope, Time arrived, uint64_t owner) {
   QueuedMessage message(envelope);
-  if (priority_) message.priority_ = priority_(message);
+  bool failed = priority_ && !QueueFaults::Try([&] { message.priority_ = priority_(message); });
   absl::MutexLock lock(&mutex_);
   ++counts_.sent;
   // A measured message may have been dropped, and this one may have its memory: forget it.
@@ -114,8 +136,11 @@ PolicyMailbox::Offered PolicyMailbox::Offer(Envelope* envelope, Time arrived, ui
     return {TellResult::kStopped, false, std::exchange(message.envelope_, nullptr),
             DeadLetterReason::kStopped};
   }
-  QueuedMessage without_room = queue_->Enqueue(std::move(message));
-  Envelope* const dropped = std::exchange(without_room.envelope_, nullptr);
+  // Afterwards `message` is the one without room, if there is one.
+  if (!failed) failed = !QueueFaults::Try([&] { message = queue_->Enqueue(std::move(message)); });
+  // A queue that throws has usually destroyed the message, but it may have kept it.
+  if (failed && QueueFaults::TakeBack(envelope)) message.envelope_ = envelope;
+  Envelope* const dropped = std::exchange(message.envelope_, nullptr);
   const bool refused = dropped == envelope;
   Offered offered;
   if (dropped != nullptr && IsOwn(*dropped, owner)) {
@@ -125,9 +150,11 @@ PolicyMailbox::Offered PolicyMailbox::Offer(Envelope* envelope, Time arrived, ui
     own_.push_back({dropped, counts_.taken + (first ? 0 : queue_->size() + own_.size())});
   } else if (dropped != nullptr) {
     offered.dropped = dropped;
-    offered.reason = refused ? DeadLetterReason::kFull : DeadLetterReason::kDropped;
+    offered.reason = failed    ? DeadLetterReason::kFailed
+                     : refused ? DeadLetterReason::kFull
+                               : DeadLetterReason::kDropped;
     ++counts_.dropped[static_cast<size_t>(offered.reason)];
-    if (refused) offered.result = TellResult::kFull;
+    if (refused) offered.result = failed ? TellResult::kUnreachable : TellResult::kFull;
   }
   if (offered.result == TellResult::kAccepted) offered.wake = std::exchange(drained_, false);
   return offered;
@@ -141,7 +168,7 @@ Envelope* PolicyMailbox::Take(Time* arrived) {
     ++counts_.taken;
     return own;
   }
-  QueuedMessage next = queue_->Dequeue();
+  QueuedMessage next = Dequeue(*queue_);
   if (!next) {
     drained_ = true;
     return nullptr;
@@ -158,7 +185,7 @@ std::vector<Envelope*> PolicyMailbox::Close(bool routed_again) {
   std::vector<Envelope*> waiting;
   absl::MutexLock lock(&mutex_);
   closed_ = true;
-  while (QueuedMessage next = queue_->Dequeue()) {
+  while (QueuedMessage next = Dequeue(*queue_)) {
     waiting.push_back(std::exchange(next.envelope_, nullptr));
   }
   for (const Own& own : std::exchange(own_, {})) waiting.push_back(own.envelope);
@@ -176,7 +203,7 @@ MailboxCounts PolicyMailbox::counts() const {
   absl::MutexLock lock(&mutex_);
   MailboxCounts counts = counts_;
   counts.queued = queue_->size() + own_.size();
-  // A custom queue may drop messages without reporting them. They are the difference.
+  // The messages that a custom queue has destroyed are the difference.
   uint64_t known = counts.taken + counts.queued;
   for (uint64_t dropped : counts.dropped) known += dropped;
   counts.dropped[static_cast<size_t>(DeadLetterReason::kDropped)] += counts.sent - known;

@@ -1,10 +1,12 @@
 #include "network/proxy_cell.h"
 
 #include <compare>
+#include <exception>
 #include <utility>
 
 #include <xxhash.h>
 
+#include "base/describe_exception.h"
 #include "cell/mailbox_cell.h"
 #include "messaging/envelope_extra.h"
 #include "network/remote_watch.h"
@@ -18,6 +20,12 @@ void StampEnvelope(Envelope& envelope, const WireEntry* wire) {
   EnvelopeExtra& extra = ExtraOf(envelope);
   extra.wire = wire;
   if (Turn* turn = CurrentTurn(); turn != nullptr) turn->cell->FillSender(&extra.sender);
+}
+
+[[gnu::cold]] void LogNotSent(const Cell& target, const std::exception_ptr& thrown) {
+  const Status why = DescribeException(thrown, "its Codec or the home rule");
+  target.services().logger().Log(LogLevel::kError, "a message was not sent",
+                                 {{"target", target.Path()}, {"why", why.ToString()}});
 }
 
 // Marks the ids of proxies. Other cells have small consecutive numbers.
@@ -48,7 +56,13 @@ TellResult ProxyCell::Post(Envelope* envelope) {
   }
   StampEnvelope(*envelope, wire_->Find(*envelope));
   envelope->extra->target = CellPtr<Cell>::Share(this);
-  return Route(RemoteMessage(envelope));
+  // The Codec or a home rule may throw. The RemoteMessage then fails its message as it is destroyed.
+  TellResult result = TellResult::kUnreachable;
+  const std::exception_ptr thrown = Caught([&] { result = Route(RemoteMessage(envelope)); });
+  if (thrown != nullptr) [[unlikely]] {
+    LogNotSent(*this, thrown);
+  }
+  return result;
 }
 
 RemoteActorCell::RemoteActorCell(NetworkServices& services, const WireTable* wire, std::string kind,

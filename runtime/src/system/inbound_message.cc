@@ -1,10 +1,12 @@
 #include "system/inbound_message.h"
 
+#include <exception>
 #include <memory>
 #include <string>
 #include <utility>
 
 #include "ask/answer_wait.h"
+#include "base/describe_exception.h"
 #include "cell/turn.h"
 #include "grain/grain_host.h"
 #include "grain/wake_state.h"
@@ -51,7 +53,12 @@ class InboundAsk final : public Completion, public RemoteAsker {
     EncodedReply& reply = *scratch;
     reply.body.clear();
     reply.sender = {};
-    reply.status = wire_->encode_reply(slot_, &reply.body);
+    const std::exception_ptr thrown =
+        Caught([&] { reply.status = wire_->encode_reply(slot_, &reply.body); });
+    if (thrown != nullptr) [[unlikely]] {
+      reply.status = DescribeException(thrown, "the Codec of the reply");
+      reply.body.clear();
+    }
     wire_->signature->destroy_slot(slot_);
     if (Turn* turn = CurrentTurn(); turn != nullptr) turn->cell->FillSender(&reply.sender);
     on_reply_(reply);
@@ -84,6 +91,18 @@ void WarnOfNamesakes(Logger& logger, const WireTable& wire, const WireEntry& fir
                 {"sent", later->signature->message_name},
                 {"arrives_as", first.signature->message_name}});
   }
+}
+
+// Constructs the message at `memory`, even if it fails.
+Status DecodeMessage(SystemCore& core, const WireEntry& entry, std::string_view body,
+                     void* memory) {
+  const CodecScope scope(core);
+  Status decoded;
+  const std::exception_ptr thrown = Caught([&] { decoded = entry.decode(body, memory); });
+  if (thrown != nullptr) [[unlikely]] {
+    decoded = DescribeException(thrown, "the Codec of " + std::string(entry.type_name()));
+  }
+  return decoded;
 }
 
 }  // namespace
@@ -120,10 +139,7 @@ StatusOr<RemoteMessage> DecodeInbound(SystemCore& core, const InboundType& type,
   const bool ask = static_cast<bool>(message.on_reply);
   Envelope* envelope =
       AllocateEnvelope(*entry->signature, type.index, ShapeOf(*entry->signature, ask));
-  const Status decoded = [&] {
-    const CodecScope scope(core);
-    return entry->decode(message.body, envelope->message());
-  }();
+  const Status decoded = DecodeMessage(core, *entry, message.body, envelope->message());
   envelope->flags |= Envelope::kBuilt;
   if (!decoded.ok()) {
     // The caller reports the error to the peer. The envelope is dropped without an answer.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "actor/actor_cell.h"
+#include "base/describe_exception.h"
 #include "grain/grain_host.h"
 #include "network/codec_scope.h"
 #include "network/hosted_options.h"
@@ -93,7 +94,11 @@ StatusOr<LocalActor> SystemNetworkPort::SpawnActor(const ActorSpawn& spawn) {
       OptionsOfSpawn(*hosted->options, spawn.options == nullptr ? defaults : *spawn.options);
   if (!options.ok()) return options.status();
   const CodecScope scope(core_);  // of the arguments
-  const StatusOr<CellPtr<Cell>> cell = hosted->spawn(&core_, spawn.name, spawn.arguments, *options);
+  StatusOr<CellPtr<Cell>> cell;
+  const std::exception_ptr thrown =
+      Caught([&] { cell = hosted->spawn(&core_, spawn.name, spawn.arguments, *options); });
+  if (thrown != nullptr)
+    return DescribeException(thrown, "spawn " + spawn.name + ": its arguments");
   if (!cell.ok()) return cell.status();
   return LocalActor{(*cell)->Path(), (*cell)->id()};
 }
