@@ -236,6 +236,7 @@ quern_cc_library(
     src/memory/thread_blocks.cc
     src/messaging/call_chain.cc
     src/messaging/envelope.cc
+    src/messaging/route_load.cc
     src/metrics/histogram.cc
     src/metrics/hot_cells.cc
     src/named/name_grain.cc
@@ -254,6 +255,8 @@ quern_cc_library(
     src/resilience/circuit_breaker.cc
     src/resilience/rate_limiter.cc
     src/routing/first_answer.cc
+    src/routing/routee_watch.cc
+    src/routing/router.cc
     src/routing/router_cell.cc
     src/scheduler/admission.cc
     src/scheduler/environment.cc

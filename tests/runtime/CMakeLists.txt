@@ -237,4 +237,6 @@ quern_runtime_test(
   NAME quern_runtime_remote_test
   SRCS
     ref_codec_test.cc
-    remote_actor_test.cc)
+    remote_actor_test.cc
+    remote_router_test.cc
+    throwing_callback_test.cc)

@@ -4,6 +4,7 @@
 #ifndef QUERN_TESTS_RUNTIME_LINKED_SYSTEMS_H_
 #define QUERN_TESTS_RUNTIME_LINKED_SYSTEMS_H_
 
+#include <atomic>
 #include <functional>
 #include <map>
 #include <memory>
@@ -22,8 +23,8 @@ namespace quern::testing {
 
 class LinkedSystem : public MessageRouter {
  public:
-  explicit LinkedSystem(const std::string& name)
-      : system({.name = name, .workers = 1}), process_(name + "#1") {}
+  explicit LinkedSystem(const std::string& name, Clock* clock = nullptr)
+      : system({.name = name, .workers = 1, .clock = clock}), process_(name + "#1") {}
   ~LinkedSystem() override { system.network_port().SetRouter(nullptr); }
 
   void LinkTo(LinkedSystem& other) {
@@ -58,7 +59,7 @@ class LinkedSystem : public MessageRouter {
   void RequestActor(ActorRequest request, Duration, FoundDone done) override {
     const std::string node = "//" + other_->system.name();
     const std::string prefix = request.actor.starts_with(node) ? node : other_->process_;
-    if (!request.actor.starts_with(prefix)) {
+    if (!finds_ || !request.actor.starts_with(prefix)) {
       return done(absl::NotFoundError("there is no node for " + request.actor));
     }
     request.actor.erase(0, prefix.size());
@@ -98,6 +99,9 @@ class LinkedSystem : public MessageRouter {
       EndWatch(number, /*node_lost=*/true);
     }
   }
+
+  // While false, requests about actors fail as if there were no other system.
+  void set_finds(bool finds) { finds_ = finds; }
 
   size_t watches() const {
     absl::MutexLock lock(&mutex_);
@@ -153,6 +157,7 @@ class LinkedSystem : public MessageRouter {
 
   const std::string process_;
   LinkedSystem* other_ = nullptr;
+  std::atomic<bool> finds_{true};
 
   mutable absl::Mutex mutex_;
   uint64_t last_watch_ ABSL_GUARDED_BY(mutex_) = 0;

@@ -7,6 +7,7 @@
 #include "memory/blocks.h"
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
+#include "messaging/route_load.h"
 #include "scheduler/runnable.h"
 
 namespace quern::internal {
@@ -15,9 +16,9 @@ namespace {
 // Destroys what few messages have: an extra and a call chain.
 void DestroyRest(Envelope* e) {
   if (e->flags & Envelope::kExtra) {
+    if (e->extra->load != nullptr) RouteLoad::Of(*e)->End(*e);
     e->flags &= static_cast<uint8_t>(~Envelope::kExtra);
     if (e->extra->tick != nullptr) e->extra->tick->End();
-    if (e->extra->load != nullptr) e->extra->load->fetch_sub(1, std::memory_order_relaxed);
     delete std::exchange(e->extra, nullptr);
   }
   if (e->is_ask()) CallChain::Release(std::exchange(e->ask().chain, nullptr));

@@ -1,9 +1,12 @@
 // Implements RemoteMessage, the handle through which a network layer owns an envelope.
 
+#include <exception>
 #include <utility>
 
+#include "base/describe_exception.h"
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
+#include "messaging/route_load.h"
 #include "network/codec_scope.h"
 #include "network/proxy_cell.h"
 #include "network/services.h"
@@ -24,6 +27,17 @@ const EnvelopeExtra& Extra(const Envelope* envelope) { return *envelope->extra; 
 NetworkServices& ServicesOf(const Envelope* envelope) {
   const EnvelopeExtra& extra = Extra(envelope);
   return static_cast<NetworkServices&>(extra.target ? extra.target->services() : *extra.receiver());
+}
+
+// Constructs the reply, or an error, in the slot of the ask.
+void DecodeReply(Envelope* envelope, std::string_view bytes) {
+  void* const slot = envelope->ask().slot;
+  const internal::CodecScope scope(ServicesOf(envelope).core());
+  const std::exception_ptr thrown =
+      internal::Caught([&] { Extra(envelope).wire->decode_reply(bytes, slot); });
+  if (thrown == nullptr) return;
+  const Status why = internal::DescribeException(thrown, "the Codec of the reply");
+  envelope->signature->construct_error(slot, absl::DataLossError(why.message()));
 }
 
 }  // namespace
@@ -92,10 +106,7 @@ void RemoteMessage::Complete(std::string_view encoded_reply, const SenderStamp& 
       return;
     }
     if (internal::ClaimReply(envelope)) {
-      {
-        const internal::CodecScope scope(ServicesOf(envelope).core());
-        Extra(envelope).wire->decode_reply(encoded_reply, envelope->ask().slot);
-      }
+      DecodeReply(envelope, encoded_reply);
       internal::FinishReply(envelope);
     }
   }
@@ -109,6 +120,10 @@ void RemoteMessage::Fail(Status status) && {
     ServicesOf(envelope).dead_letters().Add(
         *envelope, stopping ? DeadLetterReason::kSystemStopping : DeadLetterReasonOf(status),
         Extra(envelope).TargetName(), std::string(status.message()));
+  }
+  if (internal::RouteLoad* load = internal::RouteLoad::Of(*envelope);
+      load != nullptr && absl::IsDeadlineExceeded(status)) {
+    load->TimedOut(ServicesOf(envelope).clock().Now());
   }
   internal::DropEnvelope(envelope, std::move(status));
 }

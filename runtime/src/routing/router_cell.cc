@@ -6,83 +6,43 @@
 #include <xxhash.h>
 
 #include "actor/actor_cell.h"
-#include "actor/eviction_exemption.h"
+#include "actor/ended_actor.h"
+#include "base/describe_exception.h"
 #include "cell/dead_letters.h"
 #include "cell/mailbox_cell.h"
 #include "messaging/envelope_extra.h"
-#include "quern/runtime/actor.h"
-#include "quern/runtime/extensions.h"
+#include "messaging/route_load.h"
 #include "quern/runtime/limits.h"
 #include "quern/runtime/logger.h"
 #include "routing/first_answer.h"
+#include "routing/routee_watch.h"
 
 namespace quern::internal {
 namespace {
 
 uint64_t Hash(std::string_view text) { return XXH3_64bits(text.data(), text.size()); }
 
-// Holds the router as long as its actor lives. The two hold each other until the actor stops.
-class Seat {
- public:
-  void Set(CellPtr<Cell> router) {
-    absl::MutexLock lock(&mutex_);
-    router_ = std::move(router);
-  }
-  CellPtr<Cell> router() {
-    absl::MutexLock lock(&mutex_);
-    return router_;
-  }
-
- private:
-  absl::Mutex mutex_;
-  CellPtr<Cell> router_ ABSL_GUARDED_BY(mutex_);
-};
-
-// A dependency of that actor, through which RouterAt() finds the router.
-struct SeenSeat {
-  std::weak_ptr<Seat> seat;
-};
-
-// The actor with the router's name, which is the parent of the routees.
-struct PoolApi : Protocol<> {};
-struct Pool : Actor<PoolApi> {
-  explicit Pool(std::shared_ptr<Seat> seat) : seat_(std::move(seat)) {}
-  const std::shared_ptr<Seat> seat_;
-};
-
-Status Validate(const RouterOptions& options, std::string_view name, size_t size) {
-  const auto refuse = [&](auto... what) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("router ", absl::string_view(name.data(), name.size()), ": ", what...));
-  };
-  if (size < 1 || size > kRouteesMax) {
-    return refuse("the number of routees is ", size, ", but must be 1 to ", kRouteesMax);
-  }
-  if (options.strategy == Routing::kConsistentHash && !options.key) {
-    return refuse("consistent hashing needs a key: RouterOptions::key, made by RouteBy()");
-  }
-  if (options.virtual_nodes < 1 || options.virtual_nodes > kVirtualNodesMax) {
-    return refuse("virtual_nodes must be 1 to ", kVirtualNodesMax);
-  }
-  if (options.interval <= Duration::zero()) return refuse("interval must be above zero");
-  return absl::OkStatus();
-}
-
-Routee NewRoutee(CellPtr<Cell> cell, uint64_t number) {
-  const auto* local = dynamic_cast<const MailboxCell*>(cell.get());
-  const ActorNode* actor = AsActor(cell.get());
-  return {std::move(cell), local, number, std::make_shared<RouteLoad>(0), actor};
-}
-
 }  // namespace
 
-bool Routee::alive() const { return local == nullptr || !local->closed(); }
+bool Routee::alive() const {
+  return local != nullptr ? !local->closed() : watch == nullptr || !watch->ended();
+}
+
+bool Routee::lost() const { return watch != nullptr && watch->lost(); }
 
 bool Routee::down() const {
   if (actor == nullptr) return false;
   const ActorState state = actor->state();
   return state == ActorState::kRestarting || state == ActorState::kEscalated ||
          state == ActorState::kStopping;
+}
+
+bool RouterCell::Table::Uses(const Routee& routee) const {
+  if (!routee.lost()) return routee.alive();
+  routee.watch->LookUpIfDue();
+  return !routee.lost() || std::ranges::none_of(routees, [](const Routee& other) {
+    return other.alive() && !other.lost();
+  });
 }
 
 // Protects the current table from being freed while a sender reads it.
@@ -136,6 +96,22 @@ RouterCell::~RouterCell() {
   services_.Release();
 }
 
+Routee RouterCell::NewRoutee(CellPtr<Cell> cell, uint64_t number) {
+  const auto* router = dynamic_cast<const RouterCell*>(cell.get());
+  const MailboxCell* local =
+      router != nullptr ? &router->pool() : dynamic_cast<const MailboxCell*>(cell.get());
+  const ActorNode* actor = AsActor(cell.get());
+  std::shared_ptr<RouteeWatch> watch;
+  if (auto* remote = dynamic_cast<RemoteActorCell*>(cell.get()); remote != nullptr) {
+    watch = RouteeWatch::Start(CellPtr<RemoteActorCell>::Share(remote));
+  }
+  return {std::move(cell), local, number, std::make_shared<RouteLoad>(), actor, std::move(watch)};
+}
+
+const ActorNode& RouterCell::pool() const { return static_cast<const ActorNode&>(*parent_); }
+
+bool RouterCell::stopped() const { return pool().stopping() || pool().closed(); }
+
 std::unique_ptr<RouterCell::Table> RouterCell::NewTable(std::vector<Routee> routees) const {
   auto table = std::make_unique<Table>();
   table->routees = std::move(routees);
@@ -184,9 +160,12 @@ std::vector<Routee> RouterCell::Living() {
 }
 
 std::vector<CellPtr<Cell>> RouterCell::LivingRoutees() {
-  absl::MutexLock lock(&mutex_);
+  if (stopped()) return {};
+  const Reading reading(*this);
   std::vector<CellPtr<Cell>> cells;
-  for (Routee& routee : Living()) cells.push_back(std::move(routee.cell));
+  for (const Routee& routee : reading.table().routees) {
+    if (reading.table().Uses(routee)) cells.push_back(routee.cell);
+  }
   return cells;
 }
 
@@ -196,11 +175,18 @@ Status RouterCell::AddGiven(std::vector<CellPtr<Cell>> cells) {
     if (!cell)
       return absl::InvalidArgumentError(
           absl::StrCat(path_, ": one of the routees is an empty Ref"));
+    if (dynamic_cast<const EndedActor*>(cell.get()) != nullptr) continue;
     routees.push_back(NewRoutee(std::move(cell), /*number=*/0));
   }
   absl::MutexLock lock(&mutex_);
   Replace(std::move(routees));
   return absl::OkStatus();
+}
+
+void RouterCell::ReleaseGiven() {
+  if (spawner_ != nullptr) return;
+  absl::MutexLock lock(&mutex_);
+  Replace({});
 }
 
 Status RouterCell::Resize(int64_t delta) {
@@ -252,12 +238,12 @@ TellResult RouterCell::Post(Envelope* envelope) {
   }
   Reading reading(*this);
   const Table& table = reading.table();
-  if (table.routees.empty()) return NoRoutees(envelope);
+  if (table.routees.empty() || stopped()) return NoRoutees(envelope);
   switch (options_.strategy) {
     case Routing::kRoundRobin:
-      return ToOneFrom(envelope, table, next_.fetch_add(1, std::memory_order_relaxed));
+      return ToOne(envelope, table, /*at_random=*/false);
     case Routing::kRandom:
-      return ToOneFrom(envelope, table, RandomBelow(table.routees.size()));
+      return ToOne(envelope, table, /*at_random=*/true);
     case Routing::kConsistentHash:
       return ByKey(envelope, table);
     case Routing::kLeastMailbox:
@@ -269,20 +255,29 @@ TellResult RouterCell::Post(Envelope* envelope) {
       return envelope->is_ask() ? ToFirstAnswer(envelope, table) : ToAll(envelope, table);
     case Routing::kTailChopping:
       if (envelope->is_ask()) return ToFirstAnswer(envelope, table);
-      return ToOneFrom(envelope, table, RandomBelow(table.routees.size()));
+      return ToOne(envelope, table, /*at_random=*/true);
   }
   return NoRoutees(envelope);
 }
 
-// Forwards to the first living routee from `first` on. One that is down comes last.
-TellResult RouterCell::ToOneFrom(Envelope* envelope, const Table& table, uint64_t first) {
+// Draws a place, and forwards to the first living routee from there on. One that is down comes last.
+TellResult RouterCell::ToOne(Envelope* envelope, const Table& table, bool at_random) {
   const size_t size = table.routees.size();
+  const auto draw = [&] {
+    return at_random ? RandomBelow(size) : next_.fetch_add(1, std::memory_order_relaxed) % size;
+  };
+  size_t first = draw();
+  // A lost routee stays in the table. Draw again, or the one behind it would get both shares.
+  for (size_t i = 1; i < size && table.routees[first].lost(); ++i) {
+    if (table.Uses(table.routees[first])) break;
+    first = draw();
+  }
   const Routee* chosen = nullptr;
   bool saw_dead = false;
   for (size_t i = 0; i < size; ++i) {
     const Routee& routee = table.routees[(first + i) % size];
-    if (!routee.alive()) {
-      saw_dead = true;
+    if (!table.Uses(routee)) {
+      saw_dead |= !routee.alive();
     } else if (!routee.down()) {
       chosen = &routee;
       break;
@@ -305,23 +300,16 @@ void RouterCell::Prune() {
 
 TellResult RouterCell::ByKey(Envelope* envelope, const Table& table) {
   const RouteKey::Entry* entry = options_.key.Find(envelope->signature);
-  if (entry == nullptr) {
-    return ToOneFrom(envelope, table, next_.fetch_add(1, std::memory_order_relaxed));
-  }
+  if (entry == nullptr) return ToOne(envelope, table, /*at_random=*/false);
   std::string key;
-  {
-    std::unique_ptr<Envelope, void (*)(Envelope*)> guard(envelope, [](Envelope* e) {
-      DropEnvelope(e, absl::UnknownError("the router's key function threw"));
-    });
-    key = entry->key(envelope->message());
-    guard.release();
-  }
+  const std::exception_ptr thrown = Caught([&] { key = entry->key(envelope->message()); });
+  if (thrown != nullptr) return Threw(envelope, thrown, "the key function");
   auto at = std::lower_bound(table.ring.begin(), table.ring.end(),
                              std::pair<uint64_t, uint32_t>(Hash(key), 0));
   for (size_t i = 0; i < table.ring.size(); ++i, ++at) {
     if (at == table.ring.end()) at = table.ring.begin();
     const Routee& routee = table.routees[at->second];
-    if (routee.alive()) return routee.cell->Post(envelope);
+    if (table.Uses(routee)) return routee.cell->Post(envelope);
   }
   return NoRoutees(envelope);
 }
@@ -335,20 +323,15 @@ TellResult RouterCell::ToLeast(Envelope* envelope, const Table& table) {
   std::pair<bool, int64_t> least_rank;  // a routee that is down ranks behind all others
   for (size_t i = 0; i < size; ++i) {
     const Routee& routee = table.routees[(first + i) % size];
-    if (!routee.alive()) continue;
-    const std::pair<bool, int64_t> rank(routee.down(),
-                                        routee.load->load(std::memory_order_relaxed));
+    if (!table.Uses(routee)) continue;
+    const std::pair<bool, int64_t> rank(routee.down(), routee.load->Unhandled(services_.clock()));
     if (least != nullptr && rank >= least_rank) continue;
     least = &routee;
     least_rank = rank;
     if (!rank.first && rank.second == 0) break;
   }
   if (least == nullptr) return NoRoutees(envelope);
-  least->load->fetch_add(1, std::memory_order_relaxed);
-  std::shared_ptr<RouteLoad>& counted = ExtraOf(*envelope).load;
-  // Another router before this one may have counted the message.
-  if (counted != nullptr) counted->fetch_sub(1, std::memory_order_relaxed);
-  counted = least->load;
+  RouteLoad::Begin(least->load, *envelope);
   return least->cell->Post(envelope);
 }
 
@@ -363,9 +346,12 @@ TellResult RouterCell::ToAll(Envelope* envelope, const Table& table) {
   TellResult result = TellResult::kStopped;
   bool living = false;
   for (const Routee& routee : table.routees) {
-    if (!routee.alive()) continue;
+    if (!table.Uses(routee)) continue;
     living = true;
-    Envelope* copy = entry->copy(envelope->message(), /*ask=*/false);
+    Envelope* copy = nullptr;
+    const std::exception_ptr thrown =
+        Caught([&] { copy = entry->copy(envelope->message(), /*ask=*/false); });
+    if (thrown != nullptr) return Threw(original.release(), thrown, "the copy of the message");
     CopyOrigin(*envelope, *copy);
     const TellResult one = routee.cell->Post(copy);
     if (result != TellResult::kAccepted && one != TellResult::kStopped) result = one;
@@ -382,7 +368,7 @@ TellResult RouterCell::ToFirstAnswer(Envelope* envelope, const Table& table) {
   }
   std::vector<CellPtr<Cell>> living;
   for (const Routee& routee : table.routees) {
-    if (routee.alive()) living.push_back(routee.cell);
+    if (table.Uses(routee)) living.push_back(routee.cell);
   }
   if (living.empty()) return NoRoutees(envelope);
   const bool all = options_.strategy == Routing::kScatterGatherFirst;
@@ -396,19 +382,19 @@ TellResult RouterCell::ToFirstAnswer(Envelope* envelope, const Table& table) {
 }
 
 TellResult RouterCell::NoRoutees(Envelope* envelope) {
-  std::string why = path_ + " has no routees";
-  const ActorNode& pool = static_cast<const ActorNode&>(*parent_);
-  if (!pool.stopping() && !pool.closed() && !services_.stopping()) {
+  const bool has_stopped = stopped();
+  std::string why = path_ + (has_stopped ? " has stopped" : " has no routees");
+  if (!has_stopped && !services_.stopping()) {
     why += ": all have stopped, and a router does not replace them";
     if (spawner_ != nullptr) why += "; Resize() spawns new ones";
     if (!logged_empty_.exchange(true)) {
       services_.logger().Log(LogLevel::kError, "a router refuses its messages", {{"why", why}});
     }
   }
-  DeadLetterFor(
-      *envelope,
-      services_.stopping() ? DeadLetterReason::kSystemStopping : DeadLetterReason::kNotFound,
-      "no routees");
+  const DeadLetterReason reason = services_.stopping() ? DeadLetterReason::kSystemStopping
+                                  : has_stopped        ? DeadLetterReason::kStopped
+                                                       : DeadLetterReason::kNotFound;
+  DeadLetterFor(*envelope, reason, has_stopped ? "" : "no routees");
   DropEnvelope(envelope, absl::UnavailableError(why));
   return TellResult::kStopped;
 }
@@ -417,6 +403,15 @@ TellResult RouterCell::CannotCopy(Envelope* envelope, const char* why) {
   DeadLetterFor(*envelope, DeadLetterReason::kUnhandled, why);
   DropEnvelope(envelope, absl::FailedPreconditionError(absl::StrCat(path_, ": ", why)));
   return TellResult::kStopped;
+}
+
+// The exception must not reach the sender, which may be an I/O thread.
+TellResult RouterCell::Threw(Envelope* envelope, const std::exception_ptr& thrown,
+                             const char* what_ran) {
+  Status why = DescribeException(thrown, absl::StrCat(path_, ": ", what_ran));
+  DeadLetterFor(*envelope, DeadLetterReason::kFailed, std::string(why.message()).c_str());
+  DropEnvelope(envelope, std::move(why));
+  return TellResult::kUnreachable;
 }
 
 // Records a dead letter for a tell. An ask gets an error as its answer instead.
@@ -428,58 +423,6 @@ void RouterCell::DeadLetterFor(const Envelope& envelope, DeadLetterReason reason
 uint64_t RouterCell::RandomBelow(uint64_t bound) {
   TinyLockHolder lock(random_lock_);
   return random_->Below(bound);
-}
-
-StatusOr<CellPtr<Cell>> SpawnRoutee(Cell* parent, const SpawnRequest& request) {
-  auto cell = ActorCell::Spawn(static_cast<ActorNode&>(*parent), request);
-  if (!cell.ok()) return cell.status();
-  return CellPtr<Cell>::Adopt(cell->release());
-}
-
-StatusOr<CellPtr<Cell>> NewRouter(SystemCore* core, Cell* parent, const RouterRequest& request,
-                                  RouteeSpawner spawner, std::vector<CellPtr<Cell>> given) {
-  const bool spawns = spawner != nullptr;
-  const size_t size = spawns ? request.options.size : given.size();
-  if (Status valid = Validate(request.options, request.name, size); !valid.ok()) return valid;
-  // The dependencies give the pool's cell its ActorExtras. Only a cell that has these closes its
-  // family when it is stopped, so that a routee that is spawned too late is refused.
-  auto seat = std::make_shared<Seat>();
-  auto dependencies = std::make_shared<Extensions>();
-  dependencies->Add(std::make_shared<SeenSeat>(SeenSeat{seat}));
-  dependencies->Add(std::make_shared<EvictionExemption>());
-  const SpawnOptions kept{.dependencies = std::move(dependencies)};
-  StatusOr<Ref<PoolApi>> pool = Spawn<Pool>({core, parent}, &kept, request.name, seat);
-  if (!pool.ok()) return pool.status();
-  auto* router = new RouterCell(pool->cell()->services(), pool->cell(), pool->path(),
-                                request.options, request.type, std::move(spawner));
-  auto cell = CellPtr<Cell>::Adopt(router);
-  seat->Set(cell);
-  Status added =
-      spawns ? router->Resize(static_cast<int64_t>(size)) : router->AddGiven(std::move(given));
-  if (!added.ok()) {
-    pool->Stop();
-    return added;
-  }
-  return cell;
-}
-
-CellPtr<Cell> RouterAt(const ActorNode& actor, const Signature* const* signatures, size_t count) {
-  const Extensions* dependencies = actor.extras().dependencies.get();
-  const SeenSeat* seen = dependencies == nullptr ? nullptr : dependencies->Find<SeenSeat>();
-  const std::shared_ptr<Seat> seat = seen == nullptr ? nullptr : seen->seat.lock();
-  CellPtr<Cell> router = seat == nullptr ? CellPtr<Cell>() : seat->router();
-  const bool takes = router && static_cast<RouterCell*>(router.get())->Takes(signatures, count);
-  return takes ? router : CellPtr<Cell>();
-}
-
-Status ResizeRouter(Cell* router, int delta) {
-  if (router == nullptr) return absl::NotFoundError("resize: the RouterRef is empty");
-  return static_cast<RouterCell*>(router)->Resize(delta);
-}
-
-std::vector<CellPtr<Cell>> RouteesOf(Cell* router) {
-  if (router == nullptr) return {};
-  return static_cast<RouterCell*>(router)->LivingRoutees();
 }
 
 }  // namespace quern::internal

@@ -13,6 +13,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <exception>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -33,19 +34,21 @@ namespace quern::internal {
 
 class ActorNode;
 class MailboxCell;
-
-// The number of messages that a routee has been sent and has not finished. Shared with their
-// envelopes.
-using RouteLoad = std::atomic<int64_t>;
+class RouteeWatch;
+class RouteLoad;
 
 struct Routee {
   CellPtr<Cell> cell;
-  const MailboxCell* local = nullptr;  // null: a proxy, which always counts as alive
+  const MailboxCell* local = nullptr;  // the routee, or the actor of a router; null: a proxy
   uint64_t number = 0;                 // number in the order of spawning; 0: it was given
   std::shared_ptr<RouteLoad> load;     // for kLeastMailbox
   const ActorNode* actor = nullptr;    // null: not an actor of this process
+  std::shared_ptr<RouteeWatch> watch;  // only for an actor on another node
 
+  // Returns false once it is known to have stopped.
   bool alive() const;
+  // Returns true while its node is lost.
+  bool lost() const;
   // Returns true while it handles no messages because of a failure, a restart or a stop.
   bool down() const;
 };
@@ -58,6 +61,8 @@ class RouterCell final : public Cell {
   // Sets the routees of a router that does not spawn its own.
   //   INVALID_ARGUMENT  one of them is empty
   Status AddGiven(std::vector<CellPtr<Cell>> routees);
+  // Forgets those routees, which ends their watches. Call it when the router has stopped.
+  void ReleaseGiven();
   // Spawns or stops routees.
   //   FAILED_PRECONDITION  the routees were given, not spawned
   //   INVALID_ARGUMENT     the size would not be 1 to kRouteesMax
@@ -81,18 +86,28 @@ class RouterCell final : public Cell {
     std::vector<Routee> routees;
     // For kConsistentHash: hash, index in `routees`.
     std::vector<std::pair<uint64_t, uint32_t>> ring;
+
+    // Returns whether the routee gets messages: it is alive, and its node is not lost. If the nodes
+    // of all are lost, all are tried, because it may be this node that has been away.
+    bool Uses(const Routee& routee) const;
   };
   class Reading;
 
   ~RouterCell() override;
 
-  TellResult ToOneFrom(Envelope* envelope, const Table& table, uint64_t first);
+  static Routee NewRoutee(CellPtr<Cell> cell, uint64_t number);
+  const ActorNode& pool() const;
+  // Returns true once the router's own actor has begun to stop.
+  bool stopped() const;
+
+  TellResult ToOne(Envelope* envelope, const Table& table, bool at_random);
   TellResult ByKey(Envelope* envelope, const Table& table);
   TellResult ToLeast(Envelope* envelope, const Table& table);
   TellResult ToAll(Envelope* envelope, const Table& table);
   TellResult ToFirstAnswer(Envelope* envelope, const Table& table);
   TellResult NoRoutees(Envelope* envelope);
   TellResult CannotCopy(Envelope* envelope, const char* why);
+  TellResult Threw(Envelope* envelope, const std::exception_ptr& thrown, const char* what_ran);
   void DeadLetterFor(const Envelope& envelope, DeadLetterReason reason, const char* why);
   uint64_t RandomBelow(uint64_t bound);
 

@@ -1,0 +1,54 @@
+#include "routing/routee_watch.h"
+
+#include "quern/runtime/network_port.h"
+
+namespace quern::internal {
+
+std::shared_ptr<RouteeWatch> RouteeWatch::Start(CellPtr<RemoteActorCell> actor) {
+  auto self = std::make_shared<RouteeWatch>(std::move(actor));
+  const auto enter = [weak = self->weak_from_this()](State state) {
+    if (const auto alive = weak.lock()) alive->state_.store(state, std::memory_order_relaxed);
+  };
+  self->watch_->on_begun = [enter](const Status& begun) {
+    if (absl::IsUnavailable(begun)) enter(State::kLost);  // this node is between two memberships
+  };
+  self->watch_->on_ended = [enter](bool lost) { enter(lost ? State::kLost : State::kEnded); };
+  self->Watch();
+  return self;
+}
+
+RouteeWatch::~RouteeWatch() {
+  if (const RouterSlot::Use router = network().router().Enter()) {
+    router->UnwatchActor(actor_->Path(), watch_);
+  }
+}
+
+void RouteeWatch::Watch() {
+  const RouterSlot::Use router = network().router().Enter();
+  if (!router) return state_.store(State::kLost, std::memory_order_relaxed);
+  router->WatchActor(actor_->Path(), watch_);
+}
+
+// A new watch would not do as the question: one of an unknown node begins before it ends, and in
+// between the router would use the routee.
+void RouteeWatch::LookUpIfDue() {
+  const Time now = network().clock().Now();
+  Time due = next_look_up_.load(std::memory_order_relaxed);
+  if (now < due || !next_look_up_.compare_exchange_strong(due, TimeAfter(now, kLookUpEvery),
+                                                          std::memory_order_relaxed)) {
+    return;
+  }
+  const RouterSlot::Use router = network().router().Enter();
+  if (!router) return;
+  router->RequestActor({.order = ActorRequest::Order::kFind, .actor = actor_->Path()}, kLookUpEvery,
+                       [weak = weak_from_this()](const StatusOr<FoundActor>& found) {
+                         if (const auto self = weak.lock(); self && found.ok()) self->OnFound();
+                       });
+}
+
+void RouteeWatch::OnFound() {
+  State lost = State::kLost;
+  if (state_.compare_exchange_strong(lost, State::kRunning, std::memory_order_relaxed)) Watch();
+}
+
+}  // namespace quern::internal
