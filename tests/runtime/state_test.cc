@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "grain_test_kit.h"
+#include "quern/runtime/internal/grain_access.h"
 
 namespace quern::testing {
 namespace {
@@ -68,6 +69,75 @@ TEST_F(StateTest, MarksSurviveDeactivation) {
   EXPECT_EQ(Tallied().Ask(Add{5, "reader", 7}).value(), 5);
   EXPECT_EQ(Tallied().Ask(Add{5, "reader", 8}).value(), 10);
   EXPECT_EQ(Tallied().Ask(Add{5, "other", 7}).value(), 15);
+}
+
+struct MarkedApi : Protocol<void(Add)> {
+  static constexpr std::string_view kKind = "marked";
+};
+struct Marked : Grain<MarkedApi> {
+  Status On(const Add& m) {
+    state.set_mark(m.source, static_cast<uint64_t>(m.sequence));
+    return state.Save();
+  }
+  State<int64_t> state{this};
+};
+
+TEST_F(StateTest, AMarkOfZeroIsRemovedFromTheRecord) {
+  ASSERT_TRUE(system_.Host<Marked>().ok());
+  const Ref<MarkedApi> marked = system_.Grain<MarkedApi>("a");
+  ASSERT_TRUE(marked.Ask(Add{0, "stays", 1}).ok());
+  ASSERT_TRUE(marked.Ask(Add{0, "leaves", 2}).ok());
+
+  ASSERT_TRUE(marked.Ask(Add{0, "leaves", 0}).ok());
+  ASSERT_TRUE(marked.Ask(Add{0, "unknown", 0}).ok());
+
+  StateSnapshot stored;
+  store_.memory().Claim({"marked", "a"}, EpochHere(), seconds(1),
+                        [&](StatusOr<ClaimedState> claimed) { stored = claimed.value().snapshot; });
+  EXPECT_EQ(stored.marks, (decltype(stored.marks){{"stays", 1}}));
+}
+
+TEST_F(StateTest, TheErrorOfATooLargeStateNamesTheShareOfItsMarks) {
+  ASSERT_TRUE(Tallied().Ask(Add{1, std::string(1000, 'a'), 1}).ok());
+  store_.FailNext(absl::InvalidArgumentError("too large"));
+
+  const Status refused = Tallied().Ask(Add{1, std::string(1000, 'b'), 1}).status();
+
+  EXPECT_TRUE(absl::IsInvalidArgument(refused)) << refused;
+  EXPECT_NE(
+      refused.message().find(
+          "too large; its 2 marks take about 2032 bytes, and set_mark(source, 0) removes one"),
+      std::string::npos)
+      << refused;
+}
+
+// A state whose own work is a save, as that of an outbox.
+struct SavesOnWake : internal::WakeableState {
+  explicit SavesOnWake(GrainBase* grain) : WakeableState(grain, 1) {}
+  StatusOr<bool> OnWake(const internal::WakeState&) override {
+    if (Status saved = Save(); !saved.ok()) return saved;
+    return true;
+  }
+  bool EncodeValue(std::string*) const override { return true; }
+  Status DecodeValue(uint32_t, std::string_view) override { return absl::OkStatus(); }
+  void ResetValue() override {}
+};
+
+TEST_F(StateTest, AWakeUpWhoseSaveFailsIsNoDeadLetter) {
+  struct Woken : Grain<MarkedApi> {
+    void On(const Add&) {}
+    SavesOnWake state{this};
+  };
+  ASSERT_TRUE(system_.Host<Woken>().ok());
+  const auto woken = system_.Grain<internal::WakeStateApi>("a", "marked");
+  ASSERT_TRUE(woken.Ask(internal::WakeState{}).ok());
+  store_.FailNext(absl::UnavailableError("the store is away"));
+
+  woken.Tell(internal::WakeState{});
+  system_.WaitUntilQuiet();
+
+  EXPECT_TRUE(system_.network_port().Activations().empty()) << "the save has failed";
+  EXPECT_TRUE(system_.RecentDeadLetters().empty());
 }
 
 TEST_F(StateTest, TheRecordIsClaimedBeforeOnActivate) {

@@ -1,7 +1,11 @@
 #include "quern/runtime/state.h"
 
 #include <optional>
+#include <string>
 #include <utility>
+
+#include <absl/strings/cord.h>
+#include <absl/strings/str_cat.h>
 
 #include "grain/activation.h"
 #include "grain/store_call.h"
@@ -38,11 +42,41 @@ class MailboxHold {
   const bool holds_;
 };
 
+// The part of a snapshot that its marks take. The value does not show it, so the error of a state
+// that is too large names it.
+class MarksShare {
+ public:
+  explicit MarksShare(const std::optional<StateSnapshot>& snapshot) {
+    if (!snapshot.has_value()) return;
+    count_ = snapshot->marks.size();
+    for (const auto& [source, sequence] : snapshot->marks) bytes_ += source.size() + kMarkBytes;
+  }
+
+  // Returns the error of a store, with this share if it may be the cause.
+  Status AddTo(const Status& error) const {
+    if (!absl::IsInvalidArgument(error) || bytes_ < kNotableBytes) return error;
+    Status longer(error.code(),
+                  absl::StrCat(error.message(), "; its ", count_, " marks take about ", bytes_,
+                               " bytes, and set_mark(source, 0) removes one"));
+    error.ForEachPayload(
+        [&](auto type, const absl::Cord& payload) { longer.SetPayload(type, payload); });
+    return longer;
+  }
+
+ private:
+  static constexpr size_t kMarkBytes = 16;  // of an encoded mark, without its source
+  static constexpr size_t kNotableBytes = 1024;
+
+  size_t count_ = 0;
+  size_t bytes_ = 0;
+};
+
 // Saves the snapshot, or clears the record if there is none. Suspends.
 StatusOr<StateClaim> WriteRecord(Activation& activation, const StateClaim& claim,
                                  std::optional<StateSnapshot> snapshot) {
   StateStore& store = *activation.kind().state_store;
   const Duration timeout = activation.kind().options.state_timeout;
+  const MarksShare marks(snapshot);
   StatusOr<StateClaim> written = AwaitStore<StateClaim>(activation, timeout, [&](auto done) {
     if (snapshot.has_value()) {
       store.Save(claim, *std::move(snapshot), timeout, std::move(done));
@@ -50,7 +84,7 @@ StatusOr<StateClaim> WriteRecord(Activation& activation, const StateClaim& claim
       store.Clear(claim, timeout, std::move(done));
     }
   });
-  if (!written.ok()) return written;
+  if (!written.ok()) return marks.AddTo(written.status());
   if (Status in_time = CheckMirroredInTime(activation, *written); !in_time.ok()) return in_time;
   return written;
 }
@@ -73,10 +107,12 @@ uint64_t StateBase::mark(std::string_view source) const {
 
 void StateBase::set_mark(std::string_view source, uint64_t sequence) {
   const auto found = marks_.find(source);
-  if (found != marks_.end()) {
+  if (found == marks_.end()) {
+    if (sequence != 0) marks_.emplace(source, sequence);
+  } else if (sequence != 0) {
     found->second = sequence;
   } else {
-    marks_.emplace(source, sequence);
+    marks_.erase(found);
   }
 }
 
@@ -92,7 +128,10 @@ Status StateBase::Load(Activation* activation, ClaimedState claimed) {
         " and this program supports up to " + std::to_string(schema_version_) +
         ": host the grain where the newer program runs; the stored record is unchanged");
   }
-  marks_.insert(claimed.snapshot.marks.begin(), claimed.snapshot.marks.end());
+  // Older programs have stored marks of 0, too.
+  for (const auto& [source, sequence] : claimed.snapshot.marks) {
+    if (sequence != 0) marks_.emplace(source, sequence);
+  }
   const Status decoded = DecodeValue(stored_schema_version_, claimed.snapshot.data);
   if (decoded.ok()) return decoded;
   return Status(decoded.code(), "its state of schema version " +

@@ -1,14 +1,24 @@
 #include "grain/wake_state.h"
 
+#include <utility>
+
+#include "quern/runtime/context.h"
 #include "quern/runtime/internal/grain_access.h"
+#include "quern/runtime/logger.h"
 
 namespace quern::internal {
 namespace {
 
-void RunWake(void* state, Envelope* envelope, Context& /*context*/) {
+void RunWake(void* state, Envelope* envelope, Context& context) {
   auto* const wakeable = dynamic_cast<WakeableState*>(static_cast<StateBase*>(state));
   const auto& wake = *static_cast<const WakeState*>(envelope->message());
-  AnswerWith<bool>(envelope, wakeable == nullptr ? StatusOr<bool>(true) : wakeable->OnWake(wake));
+  StatusOr<bool> done = wakeable == nullptr ? StatusOr<bool>(true) : wakeable->OnWake(wake);
+  if (envelope->is_ask()) return AnswerWith<bool>(envelope, std::move(done));
+  if (done.ok()) return;
+  // This is no dead letter: the program has not sent the tell, and the wake-up entry repeats it.
+  context.logger().Log(LogLevel::kInfo,
+                       "the outbox of a grain was not saved; it is tried again later",
+                       {{"why", done.status().ToString()}});
 }
 
 }  // namespace
