@@ -49,7 +49,7 @@ class Server::Impl {
       : node_(system, host, std::move(facts), options.writable),
         api_(node_, streams),
         routes_(node_, api_, std::move(access)),
-        http_(std::in_place, [this](HttpRequest request, Respond respond) {
+        http_(std::in_place, system.logger(), [this](HttpRequest request, Respond respond) {
           routes_.Handle(std::move(request), std::move(respond));
         }) {}
   ~Impl() { Stop(); }

@@ -106,6 +106,29 @@ class BadRequestTest(NodeTest):
         self.assertLessEqual(len(list(descriptors.iterdir())), before + 66)
         self.assertEqual({read_all(connection) for connection in [*idle, slow]}, {b""})
 
+    def limit_descriptors(self, soft):
+        before = resource.prlimit(self.node.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(self.node.pid, resource.RLIMIT_NOFILE, (soft, before[1]))
+        return lambda: resource.prlimit(self.node.pid, resource.RLIMIT_NOFILE, before)
+
+    def test_few_descriptors_are_a_problem(self):
+        def advice():
+            return [problem["advice"] for problem in self.node.get("overview")["problems"] if problem["id"] == "descriptors_low"]
+
+        self.assertEqual(advice(), [])
+
+        self.limit_descriptors(len(os.listdir(f"/proc/{self.node.pid}/fd")) + 16)
+
+        self.assertIn("ulimit -n", advice()[0])
+
+    def test_a_node_without_descriptors_logs_that(self):
+        restore = self.limit_descriptors(3)
+
+        with connect(self.node):
+            self.node.wait_for("the process has no file descriptor left", PATIENCE, "the node names the cause")
+
+        restore()
+
     def test_slow_requests_neither_pile_up_nor_delay_health_checks(self):
         body = json.dumps({"target": "account/x", "message": "Sleep", "body": '{"ms": 50000}', "timeout_ms": 50_000})
         callers = [self.node.connection() for _ in range(50)]

@@ -4,7 +4,9 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <filesystem>
 #include <fstream>
+#include <system_error>
 
 namespace quern::admin {
 namespace {
@@ -25,6 +27,15 @@ size_t ResidentBytes() {
   size_t resident_pages = 0;
   std::ifstream("/proc/self/statm") >> mapped_pages >> resident_pages;  // proc_pid_statm(5)
   return resident_pages * static_cast<size_t>(sysconf(_SC_PAGESIZE));
+}
+
+std::optional<size_t> OpenDescriptors() {
+  std::error_code error;
+  std::filesystem::directory_iterator entry("/proc/self/fd", error);  // proc_pid_fd(5)
+  if (error == std::errc::too_many_files_open) return std::nullopt;
+  size_t count = 0;
+  for (; !error && entry != std::filesystem::directory_iterator(); entry.increment(error)) ++count;
+  return count;
 }
 
 }  // namespace quern::admin

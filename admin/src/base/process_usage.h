@@ -4,6 +4,7 @@
 #define QUERN_ADMIN_SRC_BASE_PROCESS_USAGE_H_
 
 #include <cstddef>
+#include <optional>
 
 #include "quern/runtime/clock.h"
 
@@ -12,6 +13,10 @@ namespace quern::admin {
 Duration ThreadCpuTime();
 Duration ProcessCpuTime();
 size_t ResidentBytes();  // 0 without /proc
+
+// Counts the open file descriptors, one by one. Returns 0 without /proc, and nullopt if none is left
+// for the count itself.
+std::optional<size_t> OpenDescriptors();
 
 }  // namespace quern::admin
 

@@ -60,14 +60,15 @@ class PlainStream final : public SocketStream {
 class Listener {
  public:
   Listener(asio::io_context& io, Fd fd, HttpClient::Listener kind, StreamMaker make_stream,
-           const HttpHandler& handler)
+           const HttpHandler& handler, Logger& logger)
       : io_(io),
         protocol_(remoting::LocalAddress(fd.get()).storage.ss_family, 0),
         socket_(io, protocol_, fd.release()),
         pause_(io),
         kind_(kind),
         make_stream_(std::move(make_stream)),
-        handler_(handler) {
+        handler_(handler),
+        logger_(logger) {
     AwaitConnection();
   }
 
@@ -83,9 +84,10 @@ class Listener {
     constexpr Duration kPauseWithoutDescriptors = std::chrono::milliseconds(100);
     Fd fd(::accept4(socket_.native_handle(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (!fd.valid() && errno == EAGAIN) return AwaitConnection();
+    const bool aborted = !fd.valid() && errno == ECONNABORTED;
+    if (!fd.valid() && !aborted) LogFailure(errno);
     // One connection at a time, so that those which exist are served between.
-    pause_.expires_after(fd.valid() || errno == ECONNABORTED ? Duration()
-                                                             : kPauseWithoutDescriptors);
+    pause_.expires_after(fd.valid() || aborted ? Duration() : kPauseWithoutDescriptors);
     pause_.async_wait([this](const error_code& closed) {
       if (!closed) Accept();
     });
@@ -98,6 +100,20 @@ class Listener {
     remoting::SetNoDelay(fd.release());
     connections_.push_back(
         HttpConnection::Start(make_stream_(std::move(socket)), std::move(client), handler_));
+  }
+
+  // The failure repeats after each pause while it lasts, so it is logged once per minute.
+  void LogFailure(int error) {
+    const Time now = SystemClock().Now();
+    if (now < next_log_) return;
+    next_log_ = TimeAfter(now, std::chrono::minutes(1));
+    logger_.Log(LogLevel::kWarn,
+                error == EMFILE
+                    ? "the admin port cannot accept: the process has no file descriptor "
+                      "left; raise its limit (ulimit -n, LimitNOFILE)"
+                    : "the admin port cannot accept",
+                {{"why", std::generic_category().message(error)},
+                 {"descriptors_max", remoting::DescriptorsMax()}});
   }
 
   // Closes the connection that has waited longest for its client, if there are too many. So idle and slow
@@ -130,6 +146,8 @@ class Listener {
   const HttpClient::Listener kind_;
   const StreamMaker make_stream_;
   const HttpHandler& handler_;
+  Logger& logger_;
+  Time next_log_ = Time::min();
   std::vector<std::weak_ptr<HttpConnection>> connections_;
 };
 
@@ -150,7 +168,7 @@ StatusOr<SocketAddress> Resolve(asio::io_context& io, remoting::Address address)
 
 class HttpServer::Impl {
  public:
-  explicit Impl(HttpHandler handler) : handler_(std::move(handler)) {}
+  Impl(Logger& logger, HttpHandler handler) : logger_(logger), handler_(std::move(handler)) {}
 
   StatusOr<std::string> Listen(const std::string& text, StreamMaker make_stream) {
     using enum HttpClient::Listener;
@@ -178,8 +196,8 @@ class HttpServer::Impl {
   }
 
   void Add(Fd fd, HttpClient::Listener kind, StreamMaker make_stream) {
-    listeners_.push_back(
-        std::make_unique<Listener>(io_, std::move(fd), kind, std::move(make_stream), handler_));
+    listeners_.push_back(std::make_unique<Listener>(io_, std::move(fd), kind,
+                                                    std::move(make_stream), handler_, logger_));
   }
 
   void Start() {
@@ -198,6 +216,7 @@ class HttpServer::Impl {
   }
 
  private:
+  Logger& logger_;
   const HttpHandler handler_;
   asio::io_context io_{1};
   std::unique_ptr<remoting::SocketFile> file_;
@@ -205,7 +224,8 @@ class HttpServer::Impl {
   std::thread thread_;
 };
 
-HttpServer::HttpServer(HttpHandler handler) : impl_(std::make_unique<Impl>(std::move(handler))) {}
+HttpServer::HttpServer(Logger& logger, HttpHandler handler)
+    : impl_(std::make_unique<Impl>(logger, std::move(handler))) {}
 HttpServer::~HttpServer() { Stop(); }
 
 StatusOr<std::string> HttpServer::Listen(const Options& options) {

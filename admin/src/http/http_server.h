@@ -8,13 +8,15 @@
 
 #include "http/http.h"
 #include "quern/admin/options.h"
+#include "quern/runtime/logger.h"
 #include "quern/runtime/status.h"
 
 namespace quern::admin {
 
 class HttpServer {
  public:
-  explicit HttpServer(HttpHandler handler);
+  // `logger` must outlive the server.
+  HttpServer(Logger& logger, HttpHandler handler);
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;

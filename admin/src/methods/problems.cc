@@ -13,11 +13,13 @@
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_split.h>
 
+#include "base/process_usage.h"
 #include "base/text.h"
 #include "methods/member_servers.h"
 #include "methods/wait_graph.h"
 #include "quern/cluster/events.h"
 #include "quern/datacenter/global_plane_health.h"
+#include "quern/remoting/internal/socket.h"
 
 namespace quern::admin {
 namespace {
@@ -32,6 +34,7 @@ constexpr Duration kRecent = std::chrono::minutes(1);
 constexpr Duration kRecentLoss = std::chrono::minutes(5);
 constexpr Duration kLongAsk = std::chrono::seconds(10);
 constexpr size_t kLongMailbox = 1'000;
+constexpr size_t kSpareDescriptorsMin = 32;
 constexpr std::string_view kGlobalWritesLost = "global_writes_lost";
 // The admin port does not link the module of schedules, which has this metric.
 constexpr std::string_view kSchedulesStalled = "quern_schedules_stalled";
@@ -86,6 +89,17 @@ void CheckSchedules(const MetricsSnapshot& metrics, const Problems& problems) {
                Counted(static_cast<size_t>(stalled), "schedule")),
         "Its log says why. If a time zone is missing, install tzdata and restart the node.");
   }
+}
+
+// A node without descriptors may be unable to answer, so the warning comes while some are left.
+void CheckDescriptors(const Problems& problems) {
+  const size_t limit = remoting::DescriptorsMax();
+  const size_t open = std::min(OpenDescriptors().value_or(limit), limit);
+  if (limit - open >= std::max(limit / 10, kSpareDescriptorsMin)) return;
+  problems.Add(open == limit ? kCritical : kWarning, "descriptors_low",
+               StrCat("its process uses ", open, " of ", limit, " file descriptors"),
+               "Raise the limit (ulimit -n, LimitNOFILE), or let the program accept fewer "
+               "connections. Without descriptors the node cannot connect to others.");
 }
 
 // A node that is cut off alone is reported as not ready.
@@ -202,8 +216,9 @@ void AddUnansweredProblem(const v1::Unanswered& silent, v1::OverviewResponse& ov
     return one.name() + "/" == silent.node();
   });
   if (row == overview.datacenters().end()) {
-    return problems.Add(kCritical, "unanswered", silent.why(),
-                        "Check that it runs, and that it is neither paused nor cut off.");
+    return problems.Add(
+        kCritical, "unanswered", silent.why(),
+        "Check that it runs, and that it is not paused, cut off or out of file descriptors.");
   }
   const std::string evidence =
       row->state() == "stale"
@@ -228,14 +243,15 @@ void CheckMemberServers(const LocalNode& asker, v1::OverviewResponse& overview) 
   if (missing.size() == 1) {
     Problems{overview}.Add(
         kWarning, "servers_missing",
-        StrCat("the node ", missing[0], " is missing, which runs one of the three servers"),
-        "Start it. If another of the three fails, the control plane loses its quorum.");
+        StrCat("the node ", missing[0], ", which runs one of the three servers, is gone or silent"),
+        "Start it, unless it runs. If another of the three fails, the control plane loses its "
+        "quorum.");
   } else if (missing.size() > 1) {
     Problems{overview}.Add(
         kCritical, "servers_missing",
         StrCat("the nodes ", absl::StrJoin(missing, " and "),
-               " are missing, and without their servers the control plane has no quorum"),
-        "Start them. Until two of the three servers run, no state is saved.");
+               " are gone or silent, and without their servers the control plane has no quorum"),
+        "Start them, unless they run. Until two of the three servers run, no state is saved.");
   }
 }
 
@@ -295,6 +311,7 @@ void AddProblemsOfNode(LocalNode& node, const MetricsSnapshot& metrics,
   CheckMembership(node, metrics, problems);
   CheckGlobalPlane(node, problems);
   CheckSchedules(metrics, problems);
+  CheckDescriptors(problems);
   CheckHandlers(node, waits, problems);
   CheckDeadLetters(node, problems);
   CheckTimeline(node, problems);
