@@ -3,14 +3,20 @@
 #include <arpa/inet.h>
 #include <poll.h>
 #include <quern/quern.h>
+#include <quern/runtime/future.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <array>
+#include <atomic>
+#include <chrono>
+#include <cstdio>
 #include <iostream>
 #include <map>
 #include <memory>
 #include <thread>
+#include <utility>
 
 // begin: chat-room
 struct Received {
@@ -54,6 +60,7 @@ struct Socket {
   ~Socket() { close(fd); }
 
   const int fd;
+  std::atomic<bool> busy = false;  // its actor handles what was read last
 };
 
 class Guest : public quern::Actor<GuestApi> {
@@ -93,11 +100,18 @@ class Door {
 
   void Serve(const std::stop_token& stop) {
     while (!stop.stop_requested()) {
-      std::vector<pollfd> sockets{{listener_, POLLIN, 0}};
-      for (const auto& [fd, connection] : open_) sockets.push_back({fd, POLLIN, 0});
+      std::vector<pollfd> sockets{{bell_->fd, POLLIN, 0}};
+      const bool pauses = std::exchange(accept_failed_, false);
+      if (!pauses && std::ssize(open_) < guests_max_) sockets.push_back({listener_, POLLIN, 0});
+      for (const auto& [fd, connection] : open_) {
+        if (!connection.socket->busy) sockets.push_back({fd, POLLIN, 0});
+      }
       poll(sockets.data(), sockets.size(), /*timeout=*/100);
+      eventfd_t rings = 0;
+      eventfd_read(bell_->fd, &rings);
       for (const pollfd& one : sockets) {
-        if (one.revents != 0) one.fd == listener_ ? Accept() : Read(one.fd);
+        if (one.revents == 0 || one.fd == bell_->fd) continue;
+        one.fd == listener_ ? Accept() : Read(one.fd);
       }
     }
     for (const auto& [fd, connection] : open_) connection.guest.Ask(Write{"bye\n"}).IgnoreError();
@@ -110,8 +124,9 @@ class Door {
   };
 
   void Accept() {
-    const int fd = accept(listener_, nullptr, nullptr);
-    if (fd < 0) return;
+    const int fd = accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC);
+    accept_failed_ = fd < 0;
+    if (accept_failed_) return std::perror("accept");
     const auto socket = std::make_shared<Socket>(fd);
     const auto guest = system_.Spawn<Guest>({.supervisor = quern::Directive::kStop},
                                             "guest-" + std::to_string(++count_), socket, room_);
@@ -121,16 +136,30 @@ class Door {
   void Read(int fd) {
     std::array<char, 4096> bytes{};
     const auto size = recv(fd, bytes.data(), bytes.size(), MSG_DONTWAIT);
-    const quern::Ref<GuestApi> guest = open_.at(fd).guest;
-    if (size > 0 && guest.Ask(Received{{bytes.begin(), bytes.begin() + size}}).ok()) return;
-    guest.Stop();
-    open_.erase(fd);
+    const Connection connection = open_.at(fd);
+    if (size <= 0) {
+      connection.guest.Stop();
+      open_.erase(fd);
+      return;
+    }
+    connection.socket->busy = true;
+    const auto done = [connection, bell = bell_](const quern::Status& handled) {
+      if (!handled.ok()) connection.guest.Stop();
+      connection.socket->busy = false;
+      eventfd_write(bell->fd, 1);  // ends the poll()
+    };
+    const Received received{{bytes.begin(), bytes.begin() + size}};
+    quern::AskThen(connection.guest, received, std::chrono::minutes(1), done);
   }
 
   quern::System& system_;
   const int listener_;
   const quern::Ref<RoomApi> room_ = system_.Spawn<Room>("room").value();
+  const std::shared_ptr<Socket> bell_ =
+      std::make_shared<Socket>(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
+  const int64_t guests_max_ = sysconf(_SC_OPEN_MAX) * 3 / 4;
   std::map<int, Connection> open_;
+  bool accept_failed_ = false;
   int count_ = 0;
 };
 // end: chat-door
