@@ -2,7 +2,7 @@ if(TARGET quern_node)
   set(nats_sources)
   set(nats_deps)
   if(TARGET quern_control_plane_nats AND QUERN_BUILD_TLS)
-    set(nats_sources node_recovery_test.cc secured_control_plane_test.cc)
+    set(nats_sources local_control_plane_test.cc node_recovery_test.cc secured_control_plane_test.cc)
     set(nats_deps quern::control_plane_nats OpenSSL::Crypto)
   endif()
   quern_cc_test(

@@ -343,7 +343,7 @@ TEST_F(ClusterNodeTest, TheErrorForASilentServerHidesThePassword) {
 
   EXPECT_EQ(refused, absl::UnavailableError(
                          "control_plane (QUERN_CONTROL_PLANE): no server answers at nats://" +
-                         server + ": start one with `nats-server -js`"));
+                         server + ": if none runs there, start one with `nats-server -js`"));
 }
 
 TEST_F(ClusterNodeTest, AnInvalidFileForAControlPlaneIsNamedWithItsOption) {

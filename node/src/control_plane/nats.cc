@@ -18,6 +18,8 @@ using cluster::NatsControlPlane;
 
 // After this time a warning says what is missing, and the program continues to wait.
 constexpr Duration kFirstTry = std::chrono::seconds(1);
+// A local server is known to run, so only a much longer silence deserves a warning.
+constexpr Duration kFirstLocalTry = std::chrono::seconds(10);
 
 class NatsSource : public ControlPlaneSource {
  public:
@@ -31,11 +33,12 @@ class NatsSource : public ControlPlaneSource {
         server_(std::move(server)) {}
 
   StatusOr<std::unique_ptr<cluster::ControlPlane>> Connect() override {
-    auto plane = TryToConnect(std::min(kFirstTry, options_.timeout));
-    if (absl::IsUnavailable(plane.status()) && options_.timeout > kFirstTry) {
+    const Duration first_try = server_ != nullptr ? kFirstLocalTry : kFirstTry;
+    auto plane = TryToConnect(std::min(first_try, options_.timeout));
+    if (absl::IsUnavailable(plane.status()) && options_.timeout > first_try) {
       options_.logger->Log(LogLevel::kWarn, std::string(plane.status().message()),
                            {{"waiting_s", options_.timeout / std::chrono::seconds(1)}});
-      plane = TryToConnect(options_.timeout - kFirstTry);
+      plane = TryToConnect(options_.timeout - first_try);
     }
     if (!plane.ok()) return plane.status();
     return *std::move(plane);
@@ -68,9 +71,16 @@ class NatsSource : public ControlPlaneSource {
     const Status& why = plane.status();
     if (absl::IsUnavailable(why) && why.message().find("no server answers") != std::string::npos) {
       return absl::UnavailableError(OptionName(options_.option) + ": no server answers at " +
-                                    shown_ + ": start one with `nats-server -js`");
+                                    shown_ + ": " + AdviceOnSilence());
     }
     return WithOptionNames(why, options_.option);
+  }
+
+  // A server that runs may be silent as well, if this machine or its own is overloaded.
+  const char* AdviceOnSilence() const {
+    if (server_ == nullptr) return "if none runs there, start one with `nats-server -js`";
+    return "the local server was started, but is slow or hangs; check the load of this machine and "
+           "its disk";
   }
 
   cluster::NatsSecurity Security() const {

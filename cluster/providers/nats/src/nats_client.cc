@@ -22,7 +22,8 @@ StatusOr<std::string_view> ToResult(const NatsAnswer& answer) {
   switch (answer.kind) {
     case NatsAnswer::Kind::kNobody:
       return absl::NotFoundError(
-          "the server has no JetStream (start it with -js), or no such stream");
+          "the server has no JetStream (start it with -js), or no such stream, or an election is "
+          "under way");
     case NatsAnswer::Kind::kUnsent:
       return absl::UnavailableError(why);
     case NatsAnswer::Kind::kTooLarge:

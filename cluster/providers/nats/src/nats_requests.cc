@@ -103,7 +103,9 @@ void NatsRequests::Took(natsMsg* message) {
   const auto parsed = std::from_chars(digits.data(), digits.data() + digits.size(), id);
   if (parsed.ec != std::errc()) return;
   if (natsMsg_IsNoResponders(message)) {
-    return Land(id, {NatsAnswer::Kind::kNobody, "the server has no JetStream, or not this bucket"});
+    return Land(id, {NatsAnswer::Kind::kNobody,
+                     "no server has taken the request: an election is under way, or JetStream or "
+                     "this bucket is missing"});
   }
   const auto length = static_cast<size_t>(natsMsg_GetDataLength(message));
   const std::string_view payload(natsMsg_GetData(message), length);

@@ -1,0 +1,60 @@
+// The control plane `local`, whose nats-server the node starts itself.
+
+#include <signal.h>
+
+#include <chrono>
+#include <fstream>
+#include <string>
+#include <thread>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "../runtime/temp_folder.h"
+#include "control_plane/control_plane_source.h"
+#include "quern/cluster/local_nats_server.h"
+
+namespace quern::internal {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Stops a process, and waits until the signal has taken effect (proc_pid_stat(5)).
+bool Pause(int pid) {
+  if (kill(pid, SIGSTOP) != 0) return false;
+  for (const Time end = SystemClock().Now() + 60s; SystemClock().Now() < end;) {
+    std::ifstream file("/proc/" + std::to_string(pid) + "/stat");
+    std::string line;
+    if (std::getline(file, line) && line.find(") T ") != std::string::npos) return true;
+    std::this_thread::yield();
+  }
+  return false;
+}
+
+TEST(LocalControlPlaneTest, TheErrorForASilentServerDoesNotAdviseToStartOne) {
+  const TempFolder folder;
+  const auto server = cluster::LocalNatsServer::Start(
+      {.data_folder = folder.path(), .start_timeout = 60s, .hang_timeout = 1h});
+  ASSERT_TRUE(server.ok()) << server.status();
+  const auto source = OpenLocal(folder.path(), {.option = "control_plane",
+                                                .cluster = "shop",
+                                                .datacenter = "",
+                                                .node = "a",
+                                                .data = "",
+                                                .lease = 10s,
+                                                .timeout = 10ms,
+                                                .logger = &NullLogger()});
+  ASSERT_TRUE(source.ok()) << source.status();
+  const int pid = (*server)->pid();
+  ASSERT_GT(pid, 0);
+
+  EXPECT_TRUE(Pause(pid));
+  const Status refused = (*source)->Connect().status();
+  ASSERT_EQ(kill(pid, SIGCONT), 0);
+
+  EXPECT_TRUE(absl::IsUnavailable(refused)) << refused;
+  EXPECT_THAT(refused.ToString(), ::testing::Not(::testing::HasSubstr("start one")));
+}
+
+}  // namespace
+}  // namespace quern::internal
