@@ -119,6 +119,18 @@ TEST_F(TopicsTest, ASlowSubscriberGetsItsPolicyAndHarmsNoOther) {
   EXPECT_EQ(hub(1).Stats().lost, 8);
 }
 
+TEST_F(TopicsTest, ASubscriptionUnderAKnownPatternOfItsHubMissesNothing) {
+  FormHubs(2);
+  const auto standing = hub(1).Subscribe<Text>("room.*", {.buffer = 1}).value();
+  ASSERT_THAT(hub(0).WaitForSubscribers<Text>("room.lobby"), IsOk());
+
+  const auto joined = hub(1).Subscribe<Text>("room.lobby").value();
+  for (const char* line : {"1", "2"}) ASSERT_THAT(hub(0).Publish("room.lobby", line), IsOk());
+  ASSERT_THAT(hub(0).Flush(), IsOk());
+
+  EXPECT_THAT(Drain(joined), ElementsAre("room.lobby=1", "room.lobby=2"));
+}
+
 TEST_F(TopicsTest, ABlockingSubscriberMakesPublishersWaitHereAndElsewhere) {
   FormHubs(3);
   const auto slow =
