@@ -13,6 +13,8 @@
 #include <string>
 #include <utility>
 
+#include "memory/page_size.h"
+
 // Null unless the program runs under AddressSanitizer (sanitizer/common_interface_defs.h).
 extern "C" {
 [[gnu::weak]] void __sanitizer_finish_switch_fiber(void* frames, const void** old_bottom,
@@ -26,11 +28,10 @@ extern "C" {
 namespace quern::internal {
 namespace {
 
-constexpr size_t kPage = 4096;
 constexpr size_t kBelowThisFrame = 64;  // words for locals, callees and the red zone
 constexpr size_t kStride = 8;           // words
 
-size_t WholePages(size_t bytes) { return (bytes + kPage - 1) & ~(kPage - 1); }
+size_t WholePages(size_t bytes) { return PageSize::OfKernel().RoundUp(bytes); }
 
 uintptr_t TopOf(const void* in_first_frame) {
   return WholePages(reinterpret_cast<uintptr_t>(in_first_frame));
@@ -39,7 +40,7 @@ uintptr_t TopOf(const void* in_first_frame) {
 // If the first frame begins in the second page from the top, TopOf() is one page too low. With one
 // page added, the result lies inside the stack in both cases; at worst the lowest page is left out.
 uintptr_t BottomOf(const void* in_first_frame, size_t size) {
-  return TopOf(in_first_frame) - size + kPage;
+  return TopOf(in_first_frame) - size + PageSize::OfKernel().bytes;
 }
 
 // Returns whether the kernel backs all memory with huge pages. The first touch of a large stack
@@ -56,14 +57,15 @@ bool HugePagesAlways() {
 
 // Returns the lowest page from `from` on that has memory, or `to`.
 QUERN_UNCHECKED_STACK uintptr_t LowestResident(uintptr_t from, uintptr_t to) {
-  unsigned char pages[256];  // for a megabyte; small, as it is on the stack being examined
+  const size_t page = PageSize::OfKernel().bytes;
+  unsigned char pages[256];  // small, as it is on the stack being examined
   while (from < to) {
-    const size_t count = std::min(std::size(pages), (to - from + kPage - 1) / kPage);
-    if (mincore(reinterpret_cast<void*>(from), count * kPage, pages) != 0) return from;
+    const size_t count = std::min(std::size(pages), (to - from + page - 1) / page);
+    if (mincore(reinterpret_cast<void*>(from), count * page, pages) != 0) return from;
     for (size_t i = 0; i < count; ++i) {
-      if ((pages[i] & 1) != 0) return from + i * kPage;
+      if ((pages[i] & 1) != 0) return from + i * page;
     }
-    from += count * kPage;
+    from += count * page;
   }
   return to;
 }
@@ -71,7 +73,7 @@ QUERN_UNCHECKED_STACK uintptr_t LowestResident(uintptr_t from, uintptr_t to) {
 // Returns the start of the first stride that is not all zero, or `end`.
 QUERN_UNCHECKED_STACK uintptr_t* LowestUsed(const void* in_first_frame, size_t size,
                                             const uintptr_t* end) {
-  const uintptr_t end_page = reinterpret_cast<uintptr_t>(end) & ~(kPage - 1);
+  const uintptr_t end_page = PageSize::OfKernel().RoundDown(reinterpret_cast<uintptr_t>(end));
   auto* word =
       reinterpret_cast<uintptr_t*>(LowestResident(BottomOf(in_first_frame, size), end_page));
   for (; word < end; word += kStride) {
@@ -141,7 +143,7 @@ size_t MappedBytesMax() {
 size_t StackBytesFor(size_t option, size_t runners, size_t address_space) {
   size_t bytes = option;
   if (option == 0) {
-    const size_t share = address_space / 2 / runners / kPage * kPage;
+    const size_t share = PageSize::OfKernel().RoundDown(address_space / 2 / runners);
     bytes = std::clamp(share, kRunnerStackBytesMin, kRunnerStackBytes);
   }
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
@@ -150,13 +152,7 @@ size_t StackBytesFor(size_t option, size_t runners, size_t address_space) {
   return WholePages(bytes);
 }
 
-// Stack and guard together have an odd number of pages. The tops of neighbouring stacks then do not
-// compete for the same set of the processor's TLB.
-size_t GuardBytes(size_t stack_bytes) {
-  const size_t pages = std::max<size_t>(stack_bytes / kPage / 16, 1);
-  const size_t odd = (stack_bytes / kPage + pages) % 2;
-  return (pages + (odd == 0 ? 1 : 0)) * kPage;
-}
+size_t GuardBytes(size_t stack_bytes) { return PageSize::OfKernel().GuardOf(stack_bytes); }
 
 bool FiberStack::HasRoomForSideFiber() { return StacksAreWithin(kPartsOfSideFibers); }
 
@@ -202,7 +198,7 @@ QUERN_UNCHECKED_STACK size_t WipeStack(const void* top, size_t size) {
 
 void TrimStack(const void* top, size_t size) {
   const uintptr_t bottom = BottomOf(top, size);
-  const uintptr_t kept = TopOf(top) - std::min(size, kKeptStackBytes);
+  const uintptr_t kept = TopOf(top) - std::min(size, WholePages(kKeptStackBytes));
   if (kept > bottom) madvise(reinterpret_cast<void*>(bottom), kept - bottom, MADV_DONTNEED);
 }
 

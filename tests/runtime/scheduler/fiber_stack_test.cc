@@ -12,6 +12,7 @@
 #include <regex>
 #include <string>
 
+#include "memory/page_size.h"
 #include "quern/quern.h"
 #include "quern/testing/fake_clock.h"
 #include "scheduler/scheduler.h"
@@ -119,7 +120,23 @@ TEST(HandlerStackTest, ALimitedAddressSpaceReducesTheDefaultSize) {
   EXPECT_EQ(internal::StackBytesFor(0, kRunners, 4096 * kMiB), 256 * 1024u);
   EXPECT_EQ(internal::StackBytesFor(0, kRunners, 100 * kMiB), kRunnerStackBytesMin);
 #endif
-  EXPECT_EQ(internal::StackBytesFor(5 * kMiB + 1, kRunners, 100 * kMiB), 5 * kMiB + 4096);
+  EXPECT_EQ(internal::StackBytesFor(5 * kMiB + 1, kRunners, 100 * kMiB),
+            5 * kMiB + internal::PageSize::OfKernel().bytes);
+}
+
+TEST(PageSizeTest, StacksAndGuardsAreWholePagesOfAnySize) {
+  for (const internal::PageSize page : {internal::PageSize{4096}, {16'384}, {65'536}}) {
+    for (const size_t wanted : {kRunnerStackBytesMin, kMiB + 1, kRunnerStackBytes}) {
+      const size_t stack = page.RoundUp(wanted);
+      const size_t guard = page.GuardOf(stack);
+
+      SCOPED_TRACE(std::to_string(wanted) + " bytes in pages of " + std::to_string(page.bytes));
+      EXPECT_EQ(stack % page.bytes, 0u);
+      EXPECT_EQ(guard % page.bytes, 0u);
+      EXPECT_GE(guard, internal::PageSize::kProbeDistance);
+      EXPECT_EQ((stack + guard) / page.bytes % 2, 1u);
+    }
+  }
 }
 
 }  // namespace
