@@ -1,4 +1,4 @@
-# How this project is compiled, alone or inside another one. Nothing here reaches the other one.
+# How this project is compiled, alone or inside another one. Only QUERN_STACK_PROBES reaches the other one.
 include_guard(GLOBAL)
 
 set(CMAKE_CXX_EXTENSIONS OFF)
@@ -22,6 +22,9 @@ if(NOT DEFINED CMAKE_POSITION_INDEPENDENT_CODE)
     set(CMAKE_POSITION_INDEPENDENT_CODE ON)  # a program's own shared library may link Quern
   endif()
 endif()
+
+# The one option that programs get from quern::runtime and from the files for pkg-config.
+set(QUERN_STACK_PROBES -fstack-clash-protection)
 
 # What every library of ours is compiled with on top.
 set(QUERN_LIBRARY_OPTIONS)

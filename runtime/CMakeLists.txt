@@ -326,6 +326,13 @@ quern_cc_library(
   DEPS quern::runtime_base
   PRIVATE_DEPS quern::fibers absl::flat_hash_set absl::strings absl::symbolize absl::synchronization absl::time Threads::Threads PkgConfig::XXHASH
   PRECOMPILE src/actor/actor_cell.h src/cell/message_loop.h src/scheduler/scheduler.h)
+# A frame that is larger than the guard below a handler's stack would step across it, into the stack of another handler. With this option
+# the compiler touches each page of a large frame. Quern's own frames are small, so a developer's build only exports the option.
+set(stack_probes $<$<COMPILE_LANGUAGE:CXX>:${QUERN_STACK_PROBES}>)
+target_compile_options(quern_runtime INTERFACE $<INSTALL_INTERFACE:${stack_probes}>)
+if(NOT QUERN_DEVELOPER)
+  target_compile_options(quern_runtime INTERFACE $<BUILD_INTERFACE:${stack_probes}>)
+endif()
 add_subdirectory(testing)
 if(QUERN_BUILD_FUZZ)
   # The fuzzer is guided by the branches of the code under it.

@@ -23,7 +23,8 @@ WORK = ROOT / "build/package"
 PREFIX = WORK / "prefix"
 CLANG = "clang++-19"
 
-# The flags that a user's compile command may contain: include folders, the language, and flags that CMake adds.
+STACK_PROBES = "-fstack-clash-protection"
+# The other flags that a user's compile command may contain: include folders, the language, and flags that CMake adds.
 OWN_FLAGS = r"-isystem|-I.*|-std=(c|gnu)\+\+20|-o|-c|-O\d|-g|-DNDEBUG|-fPI[CE]|-D\w+_EXPORTS|[^-].*"
 
 
@@ -54,10 +55,12 @@ def configure(source: Path, build: Path, *options: str) -> None:
 
 
 def check_flags(build: Path) -> None:
-    """Checks that no flag of Quern's own build reaches the program."""
+    """Checks that the program gets stack probes, and no flag of Quern's own build."""
     commands = json.loads((build / "compile_commands.json").read_text())
     command = next(entry["command"] for entry in commands if entry["file"].endswith("/outside/failures.cc"))
-    strange = [flag for flag in shlex.split(command) if not re.fullmatch(OWN_FLAGS, flag)]
+    if STACK_PROBES not in command:
+        raise Failed(f"a program that links Quern is compiled without {STACK_PROBES}")
+    strange = [flag for flag in shlex.split(command) if flag != STACK_PROBES and not re.fullmatch(OWN_FLAGS, flag)]
     link = run("ninja", "-C", build, "-t", "commands", "router").splitlines()[-1]
     strange += re.findall(r"\S*mold\S*|-Wl,--wrap\S*", link)
     if strange:
@@ -155,6 +158,8 @@ def pkg_config(build: Path) -> None:
     compiler = shutil.which("c++") or "g++"
     for package, program in (("quern_runtime", "failures.cc"), ("quern", "cluster.cc")):
         flags = shlex.split(run("pkg-config", "--cflags", "--libs", package, env=path))
+        if STACK_PROBES not in flags:
+            raise Failed(f"{package}.pc lacks {STACK_PROBES}")
         run(compiler, OUTSIDE / program, "-o", folder / "program", *flags)
         run(folder / "program")
 
