@@ -33,6 +33,7 @@ quern_cc_library(
     include/quern/remoting/compressor.h
     include/quern/remoting/internal/bearer_tokens.h
     include/quern/remoting/internal/link.h
+    include/quern/remoting/internal/openssl_failure.h
     include/quern/remoting/internal/reloaded.h
     include/quern/remoting/internal/socket.h
     include/quern/remoting/internal/socket_file.h

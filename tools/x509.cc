@@ -12,6 +12,8 @@
 #include <array>
 #include <ctime>
 
+#include "quern/runtime/check.h"
+
 namespace quern::tools {
 namespace {
 
@@ -34,7 +36,15 @@ Status OpenSslError(std::string_view what) {
 }
 
 Bio Reader(std::string_view text) {
-  return Bio(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
+  Bio bio(BIO_new_mem_buf(text.empty() ? "" : text.data(), static_cast<int>(text.size())));
+  QUERN_CHECK(bio != nullptr);
+  return bio;
+}
+
+Bio Writer() {
+  Bio bio(BIO_new(BIO_s_mem()));
+  QUERN_CHECK(bio != nullptr);
+  return bio;
 }
 
 std::string Contents(const Bio& bio) {
@@ -154,13 +164,13 @@ StatusOr<PrivateKey> ParsePrivateKey(std::string_view pem) {
 }
 
 std::string ToPem(X509* certificate) {
-  const Bio bio(BIO_new(BIO_s_mem()));
+  const Bio bio = Writer();
   PEM_write_bio_X509(bio.get(), certificate);
   return Contents(bio);
 }
 
 std::string ToPem(EVP_PKEY* key) {
-  const Bio bio(BIO_new(BIO_s_mem()));
+  const Bio bio = Writer();
   PEM_write_bio_PrivateKey(bio.get(), key, nullptr, nullptr, 0, nullptr, nullptr);
   return Contents(bio);
 }

@@ -49,6 +49,7 @@ Status Explain(const ClusterNodeOptions& options, const Status& joined) {
     if (!text.starts_with(file)) continue;
     return Status(joined.code(), OptionName(file) + text.substr(file.size()));
   }
+  if (text.starts_with("OpenSSL cannot")) return joined;  // no option is at fault
   const auto mentions = [&](std::string_view words) { return text.find(words) != text.npos; };
   const bool needs_key = absl::IsFailedPrecondition(joined) && text.ends_with("the cluster's key");
   const char* const option = absl::IsAlreadyExists(joined)           ? "node"

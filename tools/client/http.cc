@@ -18,6 +18,8 @@
 #include <absl/strings/ascii.h>
 #include <absl/time/time.h>
 
+#include "quern/remoting/internal/openssl_failure.h"
+
 namespace quern::tools {
 namespace {
 
@@ -57,7 +59,10 @@ class Connection {
 
   StatusOr<HttpResponse> Send(const HttpRequest& request) {
     if (!endpoint_.tls) return Exchange(socket_, request);
-    ssl::context context(ssl::context::tls_client);
+    SSL_CTX* const native = SSL_CTX_new(TLS_client_method());  // Asio would throw if this fails
+    if (native == nullptr) return remoting::OpenSslFailure("set up TLS");
+    SSL_CTX_set_min_proto_version(native, TLS1_2_VERSION);
+    ssl::context context(native);
     if (Status status = LoadFiles(context); !status.ok()) return status;
     ssl::stream<Protocol::socket&> stream(socket_, context);
     if (Status status = Handshake(stream); !status.ok()) return status;

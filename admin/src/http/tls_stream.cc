@@ -10,6 +10,7 @@
 #include <boost/asio/write.hpp>
 
 #include "http/socket_stream.h"
+#include "quern/remoting/internal/openssl_failure.h"
 #include "quern/remoting/internal/reloaded.h"
 
 namespace quern::admin {
@@ -63,7 +64,10 @@ class TlsStream final : public SocketStream {
 };
 
 struct TlsContext {
-  mutable ssl::context context{ssl::context::tls_server};
+  // Takes ownership of `native`.
+  explicit TlsContext(SSL_CTX* native) : context(native) {}
+
+  mutable ssl::context context;
 };
 
 Status Unusable(const std::string& option, const std::string& wanted, const error_code& error) {
@@ -73,9 +77,10 @@ Status Unusable(const std::string& option, const std::string& wanted, const erro
 }
 
 StatusOr<std::unique_ptr<TlsContext>> Load(const Options& options) {
-  auto loaded = std::make_unique<TlsContext>();
+  SSL_CTX* const native = SSL_CTX_new(TLS_server_method());  // Asio would throw if this fails
+  if (native == nullptr) return remoting::OpenSslFailure("set up TLS for the admin port");
+  auto loaded = std::make_unique<TlsContext>(native);
   ssl::context& context = loaded->context;
-  SSL_CTX* const native = context.native_handle();
   SSL_CTX_set_min_proto_version(native, TLS1_2_VERSION);
   SSL_CTX_set_cipher_list(native, "ECDHE+AESGCM:ECDHE+CHACHA20");  // RFC 9325, 4.2
   // Without resumption, each connection shows its certificate anew.

@@ -227,8 +227,14 @@ Status BeastClient::Connect() {
 
 #ifdef QUERN_OTLP_TLS
 Status BeastClient::PrepareTls() {
-  asio::ssl::context& context = tls_context_.emplace(asio::ssl::context::tls_client);
-  SSL_CTX_set_min_proto_version(context.native_handle(), TLS1_2_VERSION);
+  SSL_CTX* const native = SSL_CTX_new(TLS_client_method());  // Asio would throw if this fails
+  if (native == nullptr) {
+    ERR_clear_error();
+    return absl::FailedPreconditionError(
+        "endpoint: OpenSSL cannot set up TLS: check the providers in its configuration");
+  }
+  asio::ssl::context& context = tls_context_.emplace(native);
+  SSL_CTX_set_min_proto_version(native, TLS1_2_VERSION);
   context.set_verify_mode(asio::ssl::verify_peer);
   error_code error;
   if (collector_.ca_file.empty()) {
@@ -236,7 +242,7 @@ Status BeastClient::PrepareTls() {
     return absl::OkStatus();
   }
   // The file may hold an intermediate authority without its root.
-  X509_STORE_set_flags(SSL_CTX_get_cert_store(context.native_handle()), X509_V_FLAG_PARTIAL_CHAIN);
+  X509_STORE_set_flags(SSL_CTX_get_cert_store(native), X509_V_FLAG_PARTIAL_CHAIN);
   context.load_verify_file(collector_.ca_file, error);
   if (!error) return absl::OkStatus();
   return absl::InvalidArgumentError(
@@ -289,6 +295,7 @@ StatusOr<HttpAnswer> BeastClient::Exchange(const std::string& request) {
   if (!parser || !parser->is_header_done()) return read;
   return HttpAnswer{.status = parser->get().result_int(),
                     .retry_after = std::string(parser->get()[http::field::retry_after]),
+                    .content_type = std::string(parser->get()[http::field::content_type]),
                     .body = read.ok() ? std::move(parser->get().body()) : std::string()};
 }
 

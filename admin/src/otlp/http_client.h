@@ -18,7 +18,8 @@ namespace quern::admin::otlp {
 
 struct HttpAnswer {
   unsigned status = 0;
-  std::string retry_after;  // that header, or ""
+  std::string retry_after;   // that header, or ""
+  std::string content_type;  // the same
   std::string body;
 };
 

@@ -91,7 +91,8 @@ StatusOr<std::string> KeyTextOf(std::span<const std::string> passphrases,
                        key.bytes.data(), key.bytes.size()) != 1) {
       ERR_clear_error();
       return absl::FailedPreconditionError(
-          "cannot make a key of a passphrase: OpenSSL lacks scrypt or memory; use a key_file");
+          "cannot make a key of a passphrase: OpenSSL lacks scrypt or memory; check the providers "
+          "in its configuration, or use a key_file");
     }
     remoting::AppendNodeKey(key.bytes, &text);
   }
@@ -115,6 +116,7 @@ struct SuiteContexts {
       return nullptr;
     }
     by_suite[index] = EVP_CIPHER_CTX_new();
+    QUERN_CHECK(by_suite[index] != nullptr);
     const int result = EVP_CipherInit_ex2(by_suite[index], cipher, nullptr, nullptr, 1, nullptr);
     EVP_CIPHER_free(cipher);
     QUERN_CHECK(result == 1);

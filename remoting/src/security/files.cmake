@@ -6,6 +6,7 @@ if(QUERN_BUILD_TLS)
       src/security/credentials.cc
       src/security/key_ring.cc
       src/security/node_keys.cc
+      src/security/openssl_failure.cc
       src/security/secure_connection.cc
       src/security/secure_transport.cc
       src/security/tls_context.cc

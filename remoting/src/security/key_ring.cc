@@ -13,6 +13,8 @@
 #include "quern/remoting/limits.h"
 #include "quern/remoting/security.h"
 
+#include "quern/remoting/internal/openssl_failure.h"
+
 namespace quern::remoting {
 namespace {
 
@@ -55,13 +57,15 @@ std::optional<SecretKey> DecodeSecret(std::string_view text) {
   return secret;
 }
 
+// Returns "" if OpenSSL has no SHA-256.
 std::string IdOf(const SecretKey& secret) {
   std::array<uint8_t, kIdPrefix.size() + SecretKey::kBytes> input;
   std::copy(kIdPrefix.begin(), kIdPrefix.end(), input.begin());
   std::copy(secret.bytes().begin(), secret.bytes().end(), input.begin() + kIdPrefix.size());
   std::array<uint8_t, SHA256_DIGEST_LENGTH> digest;
-  SHA256(input.data(), input.size(), digest.data());
+  const bool hashed = SHA256(input.data(), input.size(), digest.data()) != nullptr;
   OPENSSL_cleanse(input.data(), input.size());
+  if (!hashed) return {};
 
   std::string id;
   for (const uint8_t byte : std::span(digest).first<8>()) {
@@ -109,6 +113,7 @@ StatusOr<RingKey> ParseKey(std::string_view text, size_t line) {
   const std::optional<SecretKey> secret = DecodeSecret(text);
   if (!secret) return LineError(line, "the key has a wrong character; copy it again");
   RingKey key(role, *secret);
+  if (key.id.empty()) return OpenSslFailure("compute the id of a key");
   key.line = line;
   return key;
 }

@@ -14,6 +14,9 @@
 #include <string_view>
 #include <utility>
 
+#include "quern/remoting/internal/openssl_failure.h"
+#include "quern/runtime/check.h"
+
 namespace quern::remoting {
 namespace {
 
@@ -106,8 +109,11 @@ StatusOr<TlsContext::Expiry> Verify(SSL_CTX* context, int purpose, const Securit
   const std::unique_ptr<X509_STORE_CTX, decltype(free)> check(X509_STORE_CTX_new(), free);
   STACK_OF(X509)* intermediates = nullptr;
   SSL_CTX_get0_chain_certs(context, static_cast<void*>(&intermediates));
-  X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context),
-                      SSL_CTX_get0_certificate(context), intermediates);
+  if (check == nullptr ||
+      X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context),
+                          SSL_CTX_get0_certificate(context), intermediates) != 1) {
+    return OpenSslFailure("verify a certificate");
+  }
   X509_STORE_CTX_set_purpose(check.get(), purpose);
   if (X509_verify_cert(check.get()) != 1) {
     ERR_clear_error();
@@ -149,6 +155,7 @@ StatusOr<PeerIdentity> IdentityInFile(const std::string& certificate_file) {
   if (!pem.ok()) return pem.status();
   const std::unique_ptr<BIO, decltype(&BIO_free)> reader(
       BIO_new_mem_buf(pem->data(), static_cast<int>(pem->size())), BIO_free);
+  QUERN_CHECK(reader != nullptr);
   const std::unique_ptr<X509, decltype(&X509_free)> certificate(
       PEM_read_bio_X509(reader.get(), nullptr, nullptr, nullptr), X509_free);
   if (certificate != nullptr) return IdentityOf(*certificate);
@@ -156,9 +163,8 @@ StatusOr<PeerIdentity> IdentityInFile(const std::string& certificate_file) {
                                     " has no certificate in PEM form (" + LastError() + ")");
 }
 
-TlsContext::TlsContext(PeerIdentity self)
-    : self_(std::move(self)), context_(SSL_CTX_new(TLS_method())) {
-  SSL_CTX* const context = context_.get();
+TlsContext::TlsContext(PeerIdentity self, SSL_CTX* context)
+    : self_(std::move(self)), context_(context) {
   SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
   SSL_CTX_set_ciphersuites(context, kCiphers);
   SSL_CTX_set_default_passwd_cb(context, NoPassword);
@@ -174,7 +180,9 @@ TlsContext::TlsContext(PeerIdentity self)
 
 StatusOr<std::shared_ptr<const TlsContext>> TlsContext::Load(const SecurityOptions& options,
                                                              PeerIdentity self) {
-  std::shared_ptr<TlsContext> context(new TlsContext(std::move(self)));
+  SSL_CTX* const native = SSL_CTX_new(TLS_method());
+  if (native == nullptr) return OpenSslFailure("set up TLS");
+  std::shared_ptr<TlsContext> context(new TlsContext(std::move(self), native));
   if (!options.key_file.empty()) {
     if (Status status = context->LoadKeys(options.key_file); !status.ok()) return status;
   }

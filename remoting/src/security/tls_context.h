@@ -36,7 +36,7 @@ class TlsContext {
   //   PERMISSION_DENIED    A file cannot be read.
   //   INVALID_ARGUMENT     A file has other contents than expected.
   //   FAILED_PRECONDITION  The certificate or an authority is not valid at this time, or the
-  //                        certificate is for another cluster, node or purpose.
+  //                        certificate is for another cluster, node or purpose, or OpenSSL cannot work.
   static StatusOr<std::shared_ptr<const TlsContext>> Load(const SecurityOptions& options,
                                                           PeerIdentity self);
   TlsContext(const TlsContext&) = delete;
@@ -54,7 +54,8 @@ class TlsContext {
     void operator()(SSL_CTX* context) const { SSL_CTX_free(context); }
   };
 
-  explicit TlsContext(PeerIdentity self);
+  // Takes ownership of `context`.
+  TlsContext(PeerIdentity self, SSL_CTX* context);
   Status LoadKeys(const std::string& file);
   Status LoadCertificates(const SecurityOptions& options);
   Status CheckOwnCertificate(const SecurityOptions& options);

@@ -93,6 +93,7 @@ void SplitIntoRecords(std::span<const std::string_view> parts,
 
 SSL_SESSION* SessionOf(SSL* ssl, const SecretKey& key) {
   SSL_SESSION* const session = SSL_SESSION_new();
+  QUERN_CHECK(session != nullptr);
   SSL_SESSION_set1_master_key(session, key.bytes().data(), key.bytes().size());
   SSL_SESSION_set_cipher(session, SSL_CIPHER_find(ssl, kCipherOfKeys.data()));
   SSL_SESSION_set_protocol_version(session, TLS1_3_VERSION);
@@ -129,6 +130,7 @@ struct TlsCallbacks {
   static BIO_METHOD* Method() {
     static BIO_METHOD* const method = [] {
       BIO_METHOD* made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "quern");
+      QUERN_CHECK(made != nullptr);
       BIO_meth_set_read(made, ReadInput);
       BIO_meth_set_write(made, WriteOutput);
       BIO_meth_set_ctrl(made, Control);
@@ -195,6 +197,7 @@ TlsSession::TlsSession(std::shared_ptr<const TlsContext> context, Side side)
   SSL* const ssl = ssl_.get();
   QUERN_CHECK(ssl != nullptr);
   BIO* const bio = BIO_new(TlsCallbacks::Method());
+  QUERN_CHECK(bio != nullptr);
   BIO_set_data(bio, this);
   BIO_set_init(bio, 1);
   SSL_set_bio(ssl, bio, bio);

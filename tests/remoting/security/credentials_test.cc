@@ -1,6 +1,7 @@
 #include "security/credentials.h"
 
 #include <fcntl.h>
+#include <openssl/provider.h>
 #include <openssl/x509v3.h>
 #include <sys/stat.h>
 
@@ -11,6 +12,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "asio/websocket/wss_layer.h"
 #include "remoting/security/secret_files.h"
 #include "runtime/collecting_logger.h"
 #include "security/tls_session.h"
@@ -174,6 +176,37 @@ TEST_F(CredentialsTest, AnIntermediateAuthorityIsTrustedWithoutItsRootAndSibling
 
   EXPECT_STREQ(verdict(issuing), "accepted");
   EXPECT_STREQ(verdict(sibling), "refused");
+}
+
+// While it exists, OpenSSL has no algorithms on this thread (OSSL_PROVIDER-null(7)).
+class WithoutAlgorithms {
+ public:
+  WithoutAlgorithms() = default;
+  ~WithoutAlgorithms() {
+    OSSL_LIB_CTX_set0_default(before_);
+    OSSL_PROVIDER_unload(provider_);
+    OSSL_LIB_CTX_free(library_);
+  }
+  WithoutAlgorithms(const WithoutAlgorithms&) = delete;
+  WithoutAlgorithms& operator=(const WithoutAlgorithms&) = delete;
+
+ private:
+  OSSL_LIB_CTX* const library_ = OSSL_LIB_CTX_new();
+  OSSL_PROVIDER* const provider_ = OSSL_PROVIDER_load(library_, "null");
+  OSSL_LIB_CTX* const before_ = OSSL_LIB_CTX_set0_default(library_);
+};
+
+TEST_F(CredentialsTest, AnOpenSslWithoutAlgorithmsIsAnErrorThatNamesItsConfiguration) {
+  const SecurityOptions files = Files(root_, {});
+  ASSERT_TRUE(Load(files).ok());  // OpenSSL initialises itself while it has algorithms
+  const std::string key = "quern-key:node:" + std::string(43, 'A');
+  const WithoutAlgorithms unusable;
+
+  for (const Status& status :
+       {Load(files).status(), LoadWssClient({}).status(), KeyRing::Parse(key).status()}) {
+    EXPECT_TRUE(absl::IsFailedPrecondition(status)) << status;
+    EXPECT_THAT(std::string(status.message()), HasSubstr("OPENSSL_CONF"));
+  }
 }
 
 }  // namespace

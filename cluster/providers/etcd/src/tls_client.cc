@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "etcd_files.h"
+#include "quern/remoting/internal/openssl_failure.h"
+#include "quern/runtime/check.h"
 
 namespace quern::cluster {
 namespace {
@@ -28,7 +30,9 @@ using Owned = std::unique_ptr<T, Free>;
 int NoPassphrase(char*, int, int, void*) { return -1; }
 
 Owned<BIO> Reader(const std::string& text) {
-  return Owned<BIO>(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
+  Owned<BIO> reader(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
+  QUERN_CHECK(reader != nullptr);
+  return reader;
 }
 
 StatusOr<std::vector<Owned<X509>>> ReadCertificates(const char* option, const std::string& path) {
@@ -87,7 +91,10 @@ class OpenSslClient : public TlsClient {
  public:
   OpenSslClient(Owned<SSL> ssl, const std::string& host) : ssl_(std::move(ssl)) {
     static constexpr unsigned char kHttp2[] = {2, 'h', '2'};
-    SSL_set_bio(ssl_.get(), BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+    BIO* const in = BIO_new(BIO_s_mem());
+    BIO* const out = BIO_new(BIO_s_mem());
+    QUERN_CHECK(in != nullptr && out != nullptr);
+    SSL_set_bio(ssl_.get(), in, out);
     SSL_set_alpn_protos(ssl_.get(), kHttp2, sizeof kHttp2);
     const std::string without_zone = host.substr(0, host.find('%'));
     if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl_.get()), without_zone.c_str()) != 1) {
@@ -154,7 +161,7 @@ class OpenSslClient : public TlsClient {
 StatusOr<std::unique_ptr<TlsClient>> StartTlsClient(const EtcdSecurity& security,
                                                     const std::string& host) {
   const Owned<SSL_CTX> context(SSL_CTX_new(TLS_client_method()));
-  if (context == nullptr) return absl::FailedPreconditionError("OpenSSL cannot make a context");
+  if (context == nullptr) return remoting::OpenSslFailure("set up TLS");
   SSL_CTX_set_min_proto_version(context.get(), TLS1_2_VERSION);
   SSL_CTX_set_options(context.get(), SSL_OP_NO_RENEGOTIATION);
   Status valid = Trust(context.get(), security.ca_file);
@@ -162,7 +169,7 @@ StatusOr<std::unique_ptr<TlsClient>> StartTlsClient(const EtcdSecurity& security
   ERR_clear_error();
   if (!valid.ok()) return valid;
   Owned<SSL> ssl(SSL_new(context.get()));
-  if (ssl == nullptr) return absl::FailedPreconditionError("OpenSSL cannot make a connection");
+  if (ssl == nullptr) return remoting::OpenSslFailure("begin a connection");
   return std::make_unique<OpenSslClient>(std::move(ssl), host);
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "option_file.h"
+#include "quern/runtime/check.h"
 
 namespace quern::cluster {
 namespace {
@@ -24,7 +25,9 @@ template <typename T>
 using OpenSslPtr = std::unique_ptr<T, OpenSslDeleter>;
 
 OpenSslPtr<BIO> Reader(const std::string& pem) {
-  return OpenSslPtr<BIO>(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
+  OpenSslPtr<BIO> reader(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
+  QUERN_CHECK(reader != nullptr);
+  return reader;
 }
 
 std::vector<OpenSslPtr<X509>> Certificates(const std::string& pem) {

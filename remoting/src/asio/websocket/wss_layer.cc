@@ -9,6 +9,7 @@
 #include <system_error>
 #include <utility>
 
+#include "quern/remoting/internal/openssl_failure.h"
 #include "quern/runtime/check.h"
 
 namespace quern::remoting {
@@ -140,8 +141,8 @@ class OpenSslLayer final : public ProtocolLayer {
 
 class OpenSslLayers final : public WssLayers {
  public:
-  OpenSslLayers() : context_(SSL_CTX_new(TLS_method()), SSL_CTX_free) {
-    QUERN_CHECK(context_ != nullptr);
+  // Takes ownership of `native`.
+  explicit OpenSslLayers(SSL_CTX* native) : context_(native, SSL_CTX_free) {
     SSL_CTX_set_min_proto_version(context(), TLS1_2_VERSION);
     SSL_CTX_set_cipher_list(context(), kTls12Ciphers);
     SSL_CTX_set_options(context(), SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET);
@@ -181,7 +182,9 @@ StatusOr<std::unique_ptr<WssLayers>> LoadWssServer(const WebSocketOptions& optio
         "set websocket.certificate_file and websocket.private_key_file; behind a proxy that ends "
         "TLS, listen on ws:// and advertise wss://");
   }
-  auto layers = std::make_unique<OpenSslLayers>();
+  SSL_CTX* const native = SSL_CTX_new(TLS_method());
+  if (native == nullptr) return OpenSslFailure("set up TLS for wss://");
+  auto layers = std::make_unique<OpenSslLayers>(native);
   if (SSL_CTX_use_certificate_chain_file(layers->context(), certificate.c_str()) != 1) {
     return Unusable("certificate_file", certificate, "a certificate");
   }
@@ -193,7 +196,9 @@ StatusOr<std::unique_ptr<WssLayers>> LoadWssServer(const WebSocketOptions& optio
 }
 
 StatusOr<std::unique_ptr<WssLayers>> LoadWssClient(const WebSocketOptions& options) {
-  auto layers = std::make_unique<OpenSslLayers>();
+  SSL_CTX* const native = SSL_CTX_new(TLS_method());
+  if (native == nullptr) return OpenSslFailure("set up TLS for wss://");
+  auto layers = std::make_unique<OpenSslLayers>(native);
   SSL_CTX_set_verify(layers->context(), SSL_VERIFY_PEER, nullptr);
   if (options.ca_file.empty()) {
     SSL_CTX_set_default_verify_paths(layers->context());
