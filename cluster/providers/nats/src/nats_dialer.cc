@@ -55,16 +55,6 @@ std::vector<std::string> DiscoveredBy(natsConnection* connection) {
   return urls;
 }
 
-// libnats opens its socket without SOCK_CLOEXEC (nats.c 3.4.1, natsSock_ConnectTcp). A child that
-// outlives this process would keep its subscriptions alive, and the server would send jobs there.
-void HideFromChildren(natsConnection* connection) {
-  char* ip = nullptr;
-  int port = 0;
-  if (natsConnection_GetLocalIPAndPort(connection, &ip, &port) != NATS_OK) return;
-  remoting::CloseOnExec(ip, port);
-  free(ip);
-}
-
 template <typename Shared>
 void OnClosed(natsConnection* connection, void* closure) {
   const std::unique_ptr<Closure<Shared>> mine(static_cast<Closure<Shared>*>(closure));
@@ -206,7 +196,8 @@ StatusOr<NatsLink> NatsDialer::DialAs(const NatsUrl& url, const std::string& wit
                               .credentials = Credentials()});
   }
   closure.release();
-  HideFromChildren(connection);
+  // A child that outlives this process would keep its subscriptions alive, and get their jobs.
+  remoting::CloseOnExec(connection, natsConnection_GetLocalIPAndPort);
   return NatsLink(connection, [](natsConnection* p) { natsConnection_Destroy(p); });
 }
 

@@ -6,7 +6,6 @@
 #endif
 
 #include <algorithm>
-#include <cstdlib>
 #include <system_error>
 #include <thread>
 #include <utility>
@@ -92,16 +91,6 @@ natsStatus Configure(const NatsDiscoveryOptions& options, natsOptions* settings)
   return status;
 }
 
-// libnats opens its socket without SOCK_CLOEXEC (nats.c 3.4.1, natsSock_ConnectTcp). A child that
-// outlives this process would keep its place in a queue group, and swallow questions.
-void HideFromChildren(natsConnection* connection) {
-  char* ip = nullptr;
-  int port = 0;
-  if (natsConnection_GetLocalIPAndPort(connection, &ip, &port) != NATS_OK) return;
-  remoting::CloseOnExec(ip, port);
-  free(ip);
-}
-
 // A connection to the server, which answers the questions of others. Its methods block.
 class NatsRendezvous {
  public:
@@ -155,7 +144,8 @@ class NatsRendezvous {
     natsStatus status = natsConnection_Connect(&connection, settings_.get());
     connection_.reset(connection);
     if (status != NATS_OK) return status;
-    HideFromChildren(connection);
+    // A child that outlives this process would stay in the queue group, and swallow questions.
+    remoting::CloseOnExec(connection, natsConnection_GetLocalIPAndPort);
     // The handler may run after this object is destroyed, so the subscription owns its argument.
     auto* const address = new std::string(address_);
     const auto release = [](void* text) { delete static_cast<std::string*>(text); };
