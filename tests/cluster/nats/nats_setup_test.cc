@@ -2,6 +2,7 @@
 
 #include <nats/nats.h>
 
+#include <memory>
 #include <string>
 #include <thread>
 #include <vector>
@@ -198,6 +199,31 @@ TEST(ServerInfoTest, AGreetingNamesVersionAndCluster) {
   EXPECT_EQ(info->cluster_addresses, (std::vector<std::string>{"a:1", "b:2"}));
   EXPECT_TRUE(absl::IsDataLoss(ParseServerInfo("{}").status()));
   EXPECT_TRUE(absl::IsDataLoss(ParseServerInfo("SSH-2.0").status()));
+}
+
+TEST(NatsSetupTest, AServerThatHasTooManyConnectionsIsNamedWithItsSetting) {
+  ConfiguredNatsServer server("max_connections: 1\n");
+  const std::string url = "nats://127.0.0.1:" + std::to_string(server.port());
+  const Time deadline = TimeAfter(SystemClock().Now(), 120s);
+
+  // The supervisor's probe or the first plane holds the only place. An attempt may end before a busy
+  // server answers.
+  std::unique_ptr<ControlPlane> occupant;
+  Status status;
+  while (status.message().find("raise max_connections") == std::string::npos) {
+    ASSERT_LT(SystemClock().Now(), deadline) << status;
+    auto plane = NatsControlPlane::Connect({.url = url, .cluster = "c", .connect_timeout = 1s});
+    status = plane.status();
+    if (plane.ok()) occupant = *std::move(plane);
+  }
+
+  EXPECT_TRUE(absl::IsUnavailable(status)) << status;
+}
+
+TEST(ServerInfoTest, AServerThatAcceptsConnectionsHasNoRefusal) {
+  NatsTestServer server;
+
+  EXPECT_EQ(ReadRefusal("127.0.0.1:" + std::to_string(server.server().port()), 60s), "");
 }
 
 }  // namespace

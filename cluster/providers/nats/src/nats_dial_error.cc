@@ -9,6 +9,7 @@ namespace quern::cluster {
 namespace {
 
 constexpr std::string_view kHandshakeError = "SSL handshake error: ";
+constexpr std::string_view kServerFull = "maximum connections exceeded";
 
 struct Alert {
   int code;
@@ -84,10 +85,25 @@ std::string ExplainHandshake(std::string_view words) {
   return ExplainCertificate(words) + " (" + std::string(words) + ")";
 }
 
+Status ExplainRefusal(const std::string& server, const std::string& refusal) {
+  return absl::UnavailableError(
+      server + " refuses the connection: " + refusal +
+      (refusal == kServerFull ? "; raise max_connections in its configuration" : ""));
+}
+
 }  // namespace
+
+bool MayHideRefusal(const FailedDial& dial) {
+  if (dial.alert != 0) return false;
+  // A server that has shown a certificate has not refused the connection.
+  if (dial.status == NATS_SSL_ERROR) return dial.words.find(":cert=") == std::string::npos;
+  return dial.status == NATS_PROTOCOL_ERROR || dial.status == NATS_IO_ERROR;
+}
 
 Status ExplainFailedDial(const FailedDial& dial) {
   if (dial.alert != 0) return ExplainAlert(dial);
+  if (!dial.refusal.empty()) return ExplainRefusal(dial.server, dial.refusal);
+  if (dial.words == kServerFull) return ExplainRefusal(dial.server, dial.words);
   switch (dial.status) {
     case NATS_CONNECTION_AUTH_FAILED:
       return absl::PermissionDeniedError(

@@ -1,6 +1,6 @@
 // Explains why no connection to a NATS server came about, and what to change.
 //
-// A pure function.
+// Pure functions.
 
 #ifndef QUERN_CLUSTER_SRC_NATS_DIAL_ERROR_H_
 #define QUERN_CLUSTER_SRC_NATS_DIAL_ERROR_H_
@@ -20,7 +20,13 @@ struct FailedDial {
   int alert = 0;                 // with which the server refused TLS (TlsWatch)
   bool has_certificate = false;  // a client certificate was configured
   std::string credentials = {};  // names those that were shown; empty: none
+  std::string refusal = {};      // the result of ReadRefusal()
 };
+
+// Returns true if the server may have sent a reason that the client library has lost. It discards
+// what arrives together with the greeting (nats.c 3.4.1, _readOp), and then finds the connection
+// closed.
+bool MayHideRefusal(const FailedDial& dial);
 
 // Returns the reason.
 //   PERMISSION_DENIED  The server refuses the credentials or the client's certificate, or asks for

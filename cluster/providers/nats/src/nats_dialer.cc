@@ -11,6 +11,7 @@
 #include "nats_connection.h"
 #include "nats_dial_error.h"
 #include "nats_limits.h"
+#include "nats_server_info.h"
 #include "quern/cluster/wake_event.h"
 #include "quern/remoting/internal/close_on_exec.h"
 #include "security_files.h"
@@ -184,16 +185,23 @@ StatusOr<NatsLink> NatsDialer::DialAs(const NatsUrl& url, const std::string& wit
   if (s == NATS_OK) s = natsOptions_SetErrorHandler(raw, &OnError<Shared>, closure.get());
   if (s == NATS_OK) s = natsOptions_SetClosedCB(raw, &OnClosed<Shared>, closure.get());
   natsConnection* connection = nullptr;
+  const Time began = clock_.Now();
   const TlsWatch watch(clock_, kNatsLoginTimeout);
   if (s == NATS_OK) s = natsConnection_Connect(&connection, raw);
   if (s != NATS_OK) {  // OnClosed is only called for established connections
     refused_ |= s != NATS_NO_SERVER;
-    return ExplainFailedDial({.server = url.shown,
-                              .status = s,
-                              .words = NatsWords(s),
-                              .alert = watch.alert(),
-                              .has_certificate = !security_.certificate_file.empty(),
-                              .credentials = Credentials()});
+    FailedDial dial{.server = url.shown,
+                    .status = s,
+                    .words = NatsWords(s),
+                    .alert = watch.alert(),
+                    .has_certificate = !security_.certificate_file.empty(),
+                    .credentials = Credentials()};
+    // A refusal comes at once. A server that hangs is not waited for a second time.
+    const bool prompt = clock_.Now() - began < std::chrono::milliseconds(kNatsDialTimeoutMs / 2);
+    if (prompt && MayHideRefusal(dial)) {
+      dial.refusal = ReadRefusal(url.host_port, kNatsGreetingTimeout);
+    }
+    return ExplainFailedDial(dial);
   }
   closure.release();
   // A child that outlives this process would keep its subscriptions alive, and get their jobs.

@@ -17,6 +17,9 @@ namespace quern::cluster {
 namespace {
 
 constexpr size_t kGreetingBytesMax = 32'768;
+constexpr size_t kRefusalBytesMax = 256;
+constexpr std::string_view kInfo = "INFO ";
+constexpr std::string_view kError = "-ERR '";
 
 struct FreeAddresses {
   void operator()(addrinfo* list) const { freeaddrinfo(list); }
@@ -29,25 +32,31 @@ bool Await(int fd, short events, Time deadline) {
   return ms > 0 && poll(&poll_fd, 1, static_cast<int>(ms)) > 0;
 }
 
-// Returns the first line without its line end, or "" if none arrived.
-std::string FirstLine(const addrinfo& address, Time deadline) {
+// Returns the first `count` lines without their line ends, or as many as have arrived.
+std::vector<std::string> FirstLines(const addrinfo& address, size_t count, Time deadline) {
   const UniqueFd fd(socket(address.ai_family, address.ai_socktype | SOCK_CLOEXEC | SOCK_NONBLOCK,
                            address.ai_protocol));
   connect(fd.get(), address.ai_addr, address.ai_addrlen);  // in progress; recv reports errors
+  std::vector<std::string> lines;
   std::string text;
   std::array<char, 4096> buffer;
   while (text.size() < kGreetingBytesMax && Await(fd.get(), POLLIN, deadline)) {
-    const ssize_t count = recv(fd.get(), buffer.data(), buffer.size(), 0);
-    if (count <= 0) break;
-    text.append(buffer.data(), static_cast<size_t>(count));
-    if (const size_t end = text.find("\r\n"); end != std::string::npos) return text.substr(0, end);
+    const ssize_t bytes = recv(fd.get(), buffer.data(), buffer.size(), 0);
+    if (bytes <= 0) break;
+    text.append(buffer.data(), static_cast<size_t>(bytes));
+    for (size_t end = text.find("\r\n"); end != std::string::npos; end = text.find("\r\n")) {
+      lines.push_back(text.substr(0, end));
+      if (lines.size() == count) return lines;
+      text.erase(0, end + 2);
+      shutdown(fd.get(), SHUT_WR);  // a server that has nothing to add then closes at once
+    }
   }
-  return {};
+  return lines;
 }
 
-}  // namespace
-
-StatusOr<ServerInfo> ReadServerInfo(const std::string& address, Duration timeout) {
+// Returns up to `count` lines of a server, of which the first is its greeting.
+StatusOr<std::vector<std::string>> Greeting(const std::string& address, size_t count,
+                                            Duration timeout) {
   const size_t colon = address.rfind(':');
   std::string host = address.substr(0, colon);
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
@@ -60,10 +69,25 @@ StatusOr<ServerInfo> ReadServerInfo(const std::string& address, Duration timeout
   const std::unique_ptr<addrinfo, FreeAddresses> list(found);
   const Time deadline = TimeAfter(SystemClock().Now(), timeout);
   for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
-    const std::string line = FirstLine(*one, deadline);
-    if (line.starts_with("INFO ")) return ParseServerInfo(std::string_view(line).substr(5));
+    std::vector<std::string> lines = FirstLines(*one, count, deadline);
+    if (!lines.empty() && lines.front().starts_with(kInfo)) return lines;
   }
   return absl::UnavailableError(address + " does not greet");
+}
+
+}  // namespace
+
+StatusOr<ServerInfo> ReadServerInfo(const std::string& address, Duration timeout) {
+  const auto lines = Greeting(address, 1, timeout);
+  if (!lines.ok()) return lines.status();
+  return ParseServerInfo(std::string_view(lines->front()).substr(kInfo.size()));
+}
+
+std::string ReadRefusal(const std::string& address, Duration timeout) {
+  const auto lines = Greeting(address, 2, timeout);
+  if (!lines.ok() || !lines->back().starts_with(kError)) return {};
+  const std::string text = lines->back().substr(kError.size(), kRefusalBytesMax);
+  return text.substr(0, text.rfind('\''));
 }
 
 bool IsVersionFrom(std::string_view version, int major, int minor, int patch) {

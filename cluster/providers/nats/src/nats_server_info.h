@@ -23,6 +23,10 @@ namespace quern::cluster {
 //   DATA_LOSS    The line is not the greeting of a nats-server.
 StatusOr<ServerInfo> ReadServerInfo(const std::string& address, Duration timeout);
 
+// Connects to "host:port" and returns the text of an -ERR that follows the greeting unprompted, such
+// as "maximum connections exceeded"; "" if there is none. Blocks the thread.
+std::string ReadRefusal(const std::string& address, Duration timeout);
+
 // Returns true if `version` ("2.9.21") is `major.minor.patch` or later, and false if it is
 // malformed.
 bool IsVersionFrom(std::string_view version, int major, int minor, int patch);
