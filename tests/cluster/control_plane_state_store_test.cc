@@ -339,6 +339,11 @@ class PoorPlane : public ScopedControlPlane {
     if (full) return done({CasOutcome::kUnsent, 0, "no space"});
     ScopedControlPlane::Create(table, key, std::move(value), timeout, std::move(done));
   }
+  void Update(Table table, std::string_view key, std::string value, uint64_t expected,
+              Duration timeout, CasCallback done) override {
+    if (value.size() > bytes_max) return done({CasOutcome::kUnsent, 0, "too large", true});
+    ScopedControlPlane::Update(table, key, std::move(value), expected, timeout, std::move(done));
+  }
   size_t value_bytes_max() const override { return bytes_max; }
   bool store_recreated() const override { return lost_writes; }
 
@@ -417,8 +422,23 @@ TEST_F(LossyStoreTest, AStateAboveTheSizeLimitIsRefusedAtOnce) {
   EXPECT_TRUE(absl::IsInvalidArgument(saved.status())) << saved.status();
   EXPECT_NE(saved.status().message().find("9000 bytes, the store takes 8976"), std::string::npos)
       << saved.status();
+  EXPECT_NE(saved.status().message().find("max_payload"), std::string::npos) << saved.status();
   EXPECT_EQ(time_.Now(), before);
   EXPECT_TRUE(SavePoorly(claim, std::string(8'976, 'x')).ok());
+}
+
+TEST_F(LossyStoreTest, AClaimOfAStateAboveALoweredLimitNamesTheWayOut) {
+  ASSERT_TRUE(SavePoorly(Claim(a_, 1), std::string(8'000, 'x')).ok());
+  poor_.bytes_max = 4'000;
+  Status claimed;
+
+  poor_store_.Claim(id_, Epoch{0, 1, 1, 2}, kTimeout,
+                    [&](const StatusOr<ClaimedState>& c) { claimed = c.status(); });
+  time_.RunFor(1s);
+
+  EXPECT_TRUE(absl::IsInvalidArgument(claimed)) << claimed;
+  EXPECT_NE(claimed.message().find("restore the limit"), std::string::npos) << claimed;
+  EXPECT_EQ(Stored().data().size(), 8'000u);
 }
 
 TEST_F(LossyStoreTest, AStoreThatLostWritesRefusesClaimsButAcceptsSaves) {

@@ -96,7 +96,12 @@ class ClaimOperation : public StateOperation {
     End(ClaimedState{{id_, epoch_, record.revision()}, record.exists(), record.snapshot()});
   }
 
-  void Fail(Status status) override { End(std::move(status)); }
+  void Fail(Status status) override {
+    if (!absl::IsInvalidArgument(status) || !offered_.exists()) return End(std::move(status));
+    End(absl::InvalidArgumentError(std::string(status.message()) +
+                                   "; an activation rewrites the stored state, so restore the "
+                                   "limit under which it was saved"));
+  }
 
   void End(StatusOr<ClaimedState> result) {
     done_(std::move(result));
@@ -142,7 +147,9 @@ class WriteOperation : public StateOperation {
     if (bytes <= limit - kStateClaimBytes) return absl::OkStatus();
     return absl::InvalidArgumentError(
         Tried() + ": the state has " + std::to_string(bytes) + " bytes, the store takes " +
-        std::to_string(limit - kStateClaimBytes) + ": keep less in one grain");
+        std::to_string(limit - kStateClaimBytes) +
+        ": keep less in one grain, or raise the limit of the store (max_payload of NATS) and "
+        "restart the node, which reads it when it connects");
   }
 
   void OfferOver(const GrainStateRecord& base) {

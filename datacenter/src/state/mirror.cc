@@ -44,7 +44,9 @@ Status Mirror::CheckSize(const GrainId& id, const HomeRecord& record) const {
   return absl::InvalidArgumentError(
       "save " + id.ToString() + ": the state has " + std::to_string(record.bytes()) +
       " bytes, the global control plane takes " +
-      std::to_string(limit - cluster::kStateClaimBytes) + ": keep less in one grain");
+      std::to_string(limit - cluster::kStateClaimBytes) +
+      ": keep less in one grain, or raise the limit of the store (max_payload of NATS) and "
+      "restart the node, which reads it when it connects");
 }
 
 // The last pause is left for the operation itself.
