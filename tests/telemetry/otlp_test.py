@@ -179,6 +179,12 @@ class RequestTest(Case):
             self.assertEqual((request["path"], request["headers"]["a"], request["headers"]["d"]), (path, "b c", "e="))
             self.assertEqual((span["with"]["service.name"], span["with"]["stage"]), ("till", "test"))
 
+    def test_the_sampler_of_opentelemetry_gets_a_warning_unless_a_sample_is_set(self):
+        url = self.collector().url
+        for sample, warns in (("0", True), ("1%", False)):
+            node = self.start(OTEL_EXPORTER_OTLP_ENDPOINT=url, OTEL_TRACES_SAMPLER="always_on", QUERN_TRACE_SAMPLE=sample)
+            self.assertEqual((node.stop(), "OTEL_TRACES_SAMPLER is ignored" in node.log()), (0, warns))
+
     def test_variables_for_another_library_do_not_stop_a_node(self):
         collector = self.collector()
         for variables, warns in (({"OTEL_EXPORTER_OTLP_PROTOCOL": "grpc"}, True), ({"OTEL_EXPORTER_OTLP_ENDPOINT": "unix:///a"}, True),
@@ -240,6 +246,13 @@ class FailureTest(Case):
             wait_for(lambda count=count: node.metric(DROPPED, "rejected") == count)
         self.assertEqual((len(collector.requests), node.metric(EXPORTED)), (4, 0))
         self.assertRegex(node.log(), 'has rejected some spans url=.* why="too old"')
+
+    def test_a_web_page_is_not_taken_for_the_answer_of_a_collector(self):
+        node = self.node(self.collector((200, {"Content-Type": "text/html; charset=utf-8"}, "<h1>Sign in</h1>")).url)
+        node.say("odd")
+        wait_for(lambda: node.metric(DROPPED, "rejected") == 1)
+        self.assertEqual(node.metric(EXPORTED), 0)
+        self.assertIn("it answers with a web page", node.log())
 
     def test_answers_in_other_forms_of_http_are_understood(self):
         collector = self.collector(b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n",

@@ -8,6 +8,7 @@
 #include <thread>
 
 #include <absl/base/call_once.h>
+#include <absl/strings/match.h>
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_cat.h>
 #include <absl/time/time.h>
@@ -163,6 +164,11 @@ void Exporter::Settle(uint64_t spans, const HttpAnswer& answer) {
   const otlp::Remarks remarks = otlp::DecodeRemarks(answer.body);
   if (answer.status / 100 != 2) {
     NoteFailure(Describe(answer.status, remarks.message));
+    return queue_.Settle({.rejected = spans});
+  }
+  // A login page, or a web application that serves every path, answers with 200 as well.
+  if (!answer.body.empty() && absl::StartsWithIgnoreCase(answer.content_type, "text/html")) {
+    NoteFailure("it answers with a web page; check the URL and the credentials in the headers");
     return queue_.Settle({.rejected = spans});
   }
   if (std::exchange(warned_away_, false)) {

@@ -97,7 +97,16 @@ admin::OtlpOptions Describe(const ClusterNodeOptions& options, const OtelVariabl
   return otlp;
 }
 
-Status Start(System& system, const ClusterNodeOptions& options, admin::OtlpOptions otlp) {
+// The variable is often set for all programs of a machine, and always_on would trace every message.
+void WarnOfSampler(Logger& logger, const ClusterNodeOptions& options, const OtelVariables& otel) {
+  if (options.trace_sample > 0 || otel.Get("TRACES_SAMPLER").empty()) return;
+  logger.Log(LogLevel::kWarn,
+             "OTEL_TRACES_SAMPLER is ignored: only traces that arrive as sampled are recorded",
+             {{"advice", "Set " + OptionName("trace_sample") + "."}});
+}
+
+Status Start(System& system, const ClusterNodeOptions& options, const OtelVariables& otel,
+             admin::OtlpOptions otlp) {
   otlp.headers_file = options.otlp_headers_file;
   otlp.logger = &system.logger();
   const auto exporter = admin::OtlpExporter::Start(std::move(otlp));
@@ -106,6 +115,7 @@ Status Start(System& system, const ClusterNodeOptions& options, admin::OtlpOptio
   if (!started.ok()) return started;
   system.logger().Log(LogLevel::kInfo, "spans are exported",
                       {{"url", (*exporter)->url()}, {"trace_sample", options.trace_sample}});
+  WarnOfSampler(system.logger(), options, otel);
   return absl::OkStatus();
 }
 
@@ -128,7 +138,7 @@ Status StartFromVariables(System& system, const ClusterNodeOptions& options,
   otlp.endpoint = otel.OfExporter("ENDPOINT");
   otlp.exact_endpoint = !otel.Get("EXPORTER_OTLP_TRACES_ENDPOINT").empty();
   otlp.headers = ParsePairs(otel.OfExporter("HEADERS"));
-  return Start(system, options, std::move(otlp));
+  return Start(system, options, otel, std::move(otlp));
 }
 
 }  // namespace
@@ -140,7 +150,7 @@ Status StartNodeTracing(System& system, const ClusterNodeOptions& options) {
   otlp.ca_file = otel.OfExporter("CERTIFICATE");
   if (!options.otlp_endpoint.empty()) {
     otlp.endpoint = options.otlp_endpoint;
-    const Status started = Start(system, options, std::move(otlp));
+    const Status started = Start(system, options, otel, std::move(otlp));
     return started.ok() ? started : WithOrigin(Renamed(started), options);
   }
   if (otel.AskForTraces()) {
