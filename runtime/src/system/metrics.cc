@@ -86,14 +86,17 @@ std::string_view HelpOf(std::string_view name) {
       {names::kStackBytes, "The most stack that a measured turn has used."},
       {names::kRunnerStackBytes, "The most that was used of any measured stack."},
       {names::kHandlerSeconds,
-       "Time for which a handler held its worker, without its waits. One turn in 64 is measured, "
-       "so the count is that of the samples, not of the messages."},
+       "Time for which a handler held its worker, without its waits. Quantiles cover the life of "
+       "the process. One turn in 64 is measured, so the count is that of the samples, not of the "
+       "messages."},
       {names::kMailboxDepth,
-       "Messages that waited when a turn began, at most 64. One turn in 64 is measured, so the "
-       "count is that of the samples. An actor whose handler is stuck begins no turn."},
+       "Messages that waited when a turn began, at most 64. Quantiles cover the life of the "
+       "process. One turn in 64 is measured, so the count is that of the samples. An actor "
+       "whose handler is stuck begins no turn."},
       {names::kMailboxWaitSeconds,
-       "Time from the arrival of a message to its handler. One message after one turn in 256 is "
-       "measured, so the count is that of the samples."},
+       "Time from the arrival of a message to its handler. Quantiles cover the life of the "
+       "process. One message after one turn in 256 is measured, so the count is that of the "
+       "samples."},
   };
   for (const Help& help : kHelp) {
     if (help.name == name) return help.text;
