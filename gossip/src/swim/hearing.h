@@ -34,8 +34,9 @@ class Hearing {
     fallbacks_ = to_the_fallback ? fallbacks_ + 1 : 0;
     if (fallbacks_ != kFallbacksMax) return;
     context_.Report("no_datagrams",
-                    "probes are answered only on connections, so news spread slowly; open the UDP "
-                    "port in the firewall, or set streams_only",
+                    "probes are answered only on connections, so news spread slowly; unless an "
+                    "earlier warning names the clocks or the key, open the UDP port in the "
+                    "firewall, or set streams_only",
                     from.address);
   }
 
