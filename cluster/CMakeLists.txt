@@ -153,6 +153,7 @@ quern_cc_library(
     src/node/network_host.cc
     src/node/outgoing_message.cc
     src/node/outsider_locate.cc
+    src/node/node.cc
     src/node/node_gossip.cc
     src/node/node_impl.cc
     src/node/node_router.cc

@@ -26,24 +26,6 @@ constexpr Duration kGoodbye = std::chrono::seconds(1);
 
 // ---- The beginning and the end
 
-StatusOr<std::unique_ptr<Node>> Node::Start(System& system, NodeOptions options) {
-  if (Status status = Validate(options); !status.ok()) return status;
-  if (options.logger == nullptr) options.logger = &system.logger();
-  auto node = std::make_unique<NodeImpl>(system, std::move(options));
-  if (Status status = node->Start(); !status.ok()) return status;
-  return node;
-}
-
-StatusOr<std::unique_ptr<Node>> StartSimulatedNode(System& system, NodeOptions options,
-                                                   std::unique_ptr<SimulatedIo> io,
-                                                   std::function<void(const Status&)> joined) {
-  if (Status status = Validate(options); !status.ok()) return status;
-  if (options.logger == nullptr) options.logger = &system.logger();
-  auto node = std::make_unique<NodeImpl>(system, std::move(options), std::move(io));
-  if (Status status = node->StartSimulated(std::move(joined)); !status.ok()) return status;
-  return node;
-}
-
 NodeImpl::NodeImpl(System& system, NodeOptions options, std::unique_ptr<SimulatedIo> io)
     : system_(system),
       context_{.options = std::move(options),
