@@ -1,5 +1,5 @@
 // The state store on a control plane with faults. state_store_conformance.h tests it on a healthy
-// one. The tests of a store that loses records extend the same fixture, so they share this file.
+// one.
 
 #include "quern/cluster/control_plane_state_store.h"
 
@@ -8,6 +8,7 @@
 
 #include <gtest/gtest.h>
 
+#include "control_plane_state_store_fixture.h"
 #include "quern/cluster/embedded_control_plane.h"
 #include "quern/cluster/keys.h"
 #include "quern/cluster/scoped_control_plane.h"
@@ -18,65 +19,6 @@ namespace quern::cluster {
 namespace {
 
 using namespace std::chrono_literals;
-
-class ControlPlaneStateStoreTest : public ::testing::Test {
- protected:
-  // A process that owns, or owned, the grain.
-  struct Process {
-    Process(ControlPlaneStateStoreTest& test, const std::string& node)
-        : executor(test.time_.NewExecutor()),
-          plane(test.store_.Connect(node, *executor)),
-          store(*plane, *executor,
-                {.cluster = "c",
-                 .writer = node,
-                 .clock = &test.time_,
-                 .random = test.random_.get()}) {}
-    std::unique_ptr<testing::VirtualExecutor> executor;
-    std::unique_ptr<EmbeddedControlPlane> plane;
-    ControlPlaneStateStore store;
-  };
-  using Saved = std::optional<StatusOr<StateClaim>>;
-
-  StateClaim Claim(Process& process, uint64_t counter) {
-    std::optional<StatusOr<ClaimedState>> claimed;
-    process.store.Claim(id_, Epoch{0, 1, 1, counter}, kTimeout,
-                        [&](StatusOr<ClaimedState> c) { claimed = std::move(c); });
-    EXPECT_TRUE(time_.RunUntil([&] { return claimed.has_value(); }, 30s));
-    EXPECT_TRUE(claimed->ok()) << claimed->status();
-    return (*claimed)->claim;
-  }
-  void StartSave(Process& process, const StateClaim& claim, std::string data, Saved* saved) {
-    StateSnapshot snapshot;
-    snapshot.data = std::move(data);
-    process.store.Save(claim, std::move(snapshot), kTimeout,
-                       [saved](StatusOr<StateClaim> s) { *saved = std::move(s); });
-  }
-  StatusOr<StateClaim> Save(Process& process, const StateClaim& claim, std::string data) {
-    Saved saved;
-    StartSave(process, claim, std::move(data), &saved);
-    EXPECT_TRUE(time_.RunUntil([&] { return saved.has_value(); }, 30s));
-    return *saved;
-  }
-  v1::GrainState Stored() {
-    v1::GrainState state;
-    reader_->Get(Table::kState, StateKey("c", id_), 1s, [&](StatusOr<Record> record) {
-      ASSERT_TRUE(record.ok()) << record.status();
-      ASSERT_TRUE(state.ParseFromString(record->value));
-    });
-    time_.RunFor(1s);
-    return state;
-  }
-
-  static constexpr Duration kTimeout = 5s;
-  const GrainId id_{"airport", "ORD"};
-  testing::VirtualTime time_;
-  std::unique_ptr<testing::VirtualExecutor> server_ = time_.NewExecutor();
-  std::unique_ptr<Random> random_ = SeededRandom(11);
-  EmbeddedStore store_{*server_, SeededRandom(5), {.latency_min = 1ms, .latency_max = 2ms}};
-  std::unique_ptr<EmbeddedControlPlane> reader_ = store_.Connect("reader", *server_);
-  Process a_{*this, "a"};
-  Process b_{*this, "b"};
-};
 
 TEST_F(ControlPlaneStateStoreTest, ASaveWhoseAnswerWasLostIsAppliedOnce) {
   const StateClaim claim = Claim(a_, 1);
