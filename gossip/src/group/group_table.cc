@@ -30,7 +30,7 @@ Selection::Changes Selection::Apply(const QueuedEvent& event) {
 }
 
 void Selection::Consider(const SharedMember& member, Changes& changes) {
-  if (!member->live() || !filter_.Matches(*member)) {
+  if (!member->live() || !Matches(*member)) {
     if (members_.erase(member->id) > 0) changes.emplace_back(GroupChange::kRemoved, member);
     return;
   }
@@ -42,6 +42,12 @@ void Selection::Consider(const SharedMember& member, Changes& changes) {
   }
 }
 
+bool Selection::Matches(const Member& member) const {
+  bool matches = false;
+  bridge_.Guard([&] { matches = filter_.Matches(member); }).IgnoreError();
+  return matches;
+}
+
 GroupTable::GroupTable(std::shared_ptr<Bridge> bridge, std::shared_ptr<Roster> roster,
                        Filter filter, GroupBase::MakeValue make)
     : bridge_(std::move(bridge)),
@@ -49,7 +55,7 @@ GroupTable::GroupTable(std::shared_ptr<Bridge> bridge, std::shared_ptr<Roster> r
       filter_(std::move(filter)),
       make_(std::move(make)),
       events_(roster_->Subscribe()),
-      selection_(filter_) {
+      selection_(filter_, *bridge_) {
   const auto gate = std::make_shared<CallbackGate>(bridge_, [this] {
     const absl::MutexLock lock(&mutex_);
     CatchUp();
@@ -124,8 +130,9 @@ Registration GroupBase::OnChange(std::function<void(GroupChange, const Member&)>
   // One step makes one call, so that the callback can cancel its registration at any point.
   const std::shared_ptr<EventQueue> events = table_->roster_->Subscribe();
   const auto gate = std::make_shared<CallbackGate>(
-      table_->bridge_, [events, callback = std::move(callback), selection = Selection(filter()),
-                        changes = Selection::Changes(), next = size_t{0}]() mutable {
+      table_->bridge_,
+      [events, callback = std::move(callback), selection = Selection(filter(), *table_->bridge_),
+       changes = Selection::Changes(), next = size_t{0}]() mutable {
         if (next < changes.size()) {
           const auto& [change, member] = changes[next++];
           callback(change, *member);

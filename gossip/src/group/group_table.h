@@ -15,6 +15,7 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "messaging/bridge.h"
 #include "messaging/roster.h"
 #include "quern/gossip/group.h"
 
@@ -25,15 +26,19 @@ class Selection {
  public:
   using Changes = std::vector<std::pair<GroupChange, SharedMember>>;
 
-  explicit Selection(Filter filter) : filter_(std::move(filter)) {}
+  // `bridge` reports the exceptions of the filter, and must outlive this object.
+  Selection(Filter filter, Bridge& bridge) : filter_(std::move(filter)), bridge_(bridge) {}
 
   Changes Apply(const QueuedEvent& event);
   const std::map<MemberId, SharedMember>& members() const { return members_; }
 
  private:
   void Consider(const SharedMember& member, Changes& changes);
+  // Returns false if the filter throws.
+  bool Matches(const Member& member) const;
 
   const Filter filter_;
+  Bridge& bridge_;
   std::map<MemberId, SharedMember> members_;
 };
 

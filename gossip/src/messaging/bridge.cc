@@ -1,9 +1,8 @@
 #include "messaging/bridge.h"
 
-#include <exception>
-
 #include "quern/gossip/internal/wait.h"
 #include "quern/remoting/streams.h"
+#include "quern/runtime/internal/guarded_call.h"
 
 // This module does not link the runtime, so it refers to these two of its functions weakly: they
 // are null in a program without actors (quern/runtime/internal/await_call.h).
@@ -102,17 +101,10 @@ std::map<std::string, uint64_t> Bridge::problems() const {
 }
 
 Status Bridge::Guard(absl::FunctionRef<void()> function) {
-  std::string text;
-  try {
-    function();
-    return absl::OkStatus();
-  } catch (const std::exception& error) {
-    text = error.what();
-  } catch (...) {
-    text = "something that is not a std::exception";
-  }
-  Report("exception", "a handler or callback has thrown; catch the exception there", text);
-  return absl::UnknownError("the handler threw: " + text);
+  const auto thrown = quern::internal::ThrownBy(function);
+  if (!thrown.has_value()) return absl::OkStatus();
+  Report("exception", "a handler or callback has thrown; catch the exception there", *thrown);
+  return absl::UnknownError("the handler threw: " + *thrown);
 }
 
 void Bridge::SetStopped(const Status& why) {

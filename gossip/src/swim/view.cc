@@ -7,6 +7,7 @@
 
 #include <absl/strings/escaping.h>
 #include <absl/strings/str_cat.h>
+#include "quern/runtime/internal/guarded_call.h"
 
 namespace quern::gossip {
 namespace {
@@ -24,6 +25,19 @@ std::span<const uint64_t> AccusersOf(const v1::MemberRecord& record) {
 
 Duration RetentionOf(MemberState state, const Timing& timing) {
   return state == MemberState::kLeft ? timing.left_retention : timing.failed_retention;
+}
+
+// Returns false also if the program's function throws, because the version comes from a peer.
+bool Accepts(const std::function<bool(std::string_view)>& accept, const v1::MemberRecord& record,
+             SwimContext& context) {
+  if (!accept) return true;
+  bool accepted = false;
+  const auto ask = [&] { accepted = accept(record.application_version()); };
+  if (const auto thrown = quern::internal::ThrownBy(ask)) {
+    context.Report("accept_version", "accept_version threw, so the peer is refused: " + *thrown,
+                   record.address());
+  }
+  return accepted;
 }
 
 }  // namespace
@@ -287,7 +301,7 @@ std::string View::VersionConflict(const v1::MemberRecord& record) const {
                         self().protocol_min, " to ", own.protocol_version,
                         "; upgrade the older one");
   }
-  if (accept_version_ && !accept_version_(record.application_version())) {
+  if (!Accepts(accept_version_, record, context_)) {
     return absl::StrCat(own.address, " (version \"", own.application_version,
                         "\") does not accept the application version \"",
                         absl::CHexEscape(record.application_version()), "\" of ", record.address());

@@ -1,6 +1,7 @@
 // Joining, members, events, quorum, metadata and groups, through the class that users hold.
 
 #include <set>
+#include <stdexcept>
 
 #include "sim_gossip.h"
 
@@ -57,6 +58,18 @@ TEST_F(GossipTest, AnApplicationVersionIsRefusedWithAReason) {
   EXPECT_THAT(Add({.application_version = "2.0"}).Join({AddressOf(0)}),
               StatusIs(Code::kFailedPrecondition, HasSubstr("2.0")));
   EXPECT_THAT(Add({.application_version = "1.7"}).Join({AddressOf(0)}), IsOk());
+  EXPECT_THAT(Names(at(0).AllMembers()), ElementsAre("a", "c"));
+}
+
+TEST_F(GossipTest, AVersionOnWhichAcceptVersionThrowsIsRefused) {
+  const auto from_one = [](std::string_view version) {
+    return std::stoi(std::string(version)) >= 1;
+  };
+  Add({.application_version = "1", .accept_version = from_one});
+
+  EXPECT_THAT(Add({.application_version = "nightly"}).Join({AddressOf(0)}),
+              StatusIs(Code::kFailedPrecondition, HasSubstr("nightly")));
+  EXPECT_THAT(Add({.application_version = "2"}).Join({AddressOf(0)}), IsOk());
   EXPECT_THAT(Names(at(0).AllMembers()), ElementsAre("a", "c"));
 }
 
@@ -355,6 +368,22 @@ TEST_F(GroupTest, FollowsMetadataAndFailures) {
   EXPECT_THAT(seen,
               ElementsAre("added b", "updated b", "added c", "removed b", "added a", "removed c"));
   EXPECT_EQ(west.size(), 1);
+}
+
+TEST_F(GroupTest, LeavesOutOnlyTheMemberOnWhichItsFilterThrows) {
+  Form(3);
+  const Group<> group = at(0).MakeGroup([](const Member& member) {
+    if (member.name == "b") throw std::runtime_error("no such key");
+    return true;
+  });
+  Strings seen;
+
+  const Registration watching = group.OnChange(
+      [&](GroupChange change, const Member& member) { seen.push_back(Describe(change, member)); });
+  Run(1s);
+
+  EXPECT_THAT(Names(group.Members()), UnorderedElementsAre("a", "c"));
+  EXPECT_THAT(seen, UnorderedElementsAre("added a", "added c"));
 }
 
 TEST_F(GroupTest, IsNeverBehindTheListOfMembers) {
