@@ -2,6 +2,7 @@
 
 #include <deque>
 #include <functional>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,6 +13,17 @@
 
 #include "quern/quern.h"
 #include "quern/remoting/limits.h"
+
+namespace {
+struct Unencodable {};
+}  // namespace
+
+template <>
+struct quern::Codec<Unencodable> {
+  static constexpr std::string_view kName = "test.Unencodable";
+  static void Encode(const Unencodable&, std::string*) { throw std::runtime_error("no bytes"); }
+  static Status Decode(std::string_view, Unencodable*) { return absl::OkStatus(); }
+};
 
 namespace quern::cluster {
 namespace {
@@ -24,13 +36,19 @@ struct Doer : Actor<DoerApi> {
   void On(const Do& m) { m.what(); }
 };
 
-struct LineApi : Protocol<void(std::string)> {
+struct LineApi : Protocol<void(std::string), void(Unencodable)> {
   static constexpr std::string_view kKind = "line";
 };
 struct Line : Grain<LineApi> {
   explicit Line(std::vector<std::string>* lines) : lines_(lines) {}
   void On(const std::string& text) { lines_->push_back(text); }
+  void On(const Unencodable&) {}
   std::vector<std::string>* lines_;
+};
+
+// No grain of this kind is hosted here.
+struct FarApi : Protocol<void(Unencodable)> {
+  static constexpr std::string_view kKind = "far";
 };
 
 // An executor that runs its closures when the test calls RunAll().
@@ -339,6 +357,32 @@ TEST_F(GrainCallerTest, AGrainIsLocatedAgainAfterItsActivationEnds) {
   port().Activate(GrainId("line", "a"), Epoch{.counter = 2}, [](const auto&) {});
   EXPECT_EQ(Locate(), 1u);  // returns the old epoch, so the grain is located again
   EXPECT_EQ(Lines(), "in line, located");
+}
+
+TEST_F(GrainCallerTest, AnAskThatCannotBeEncodedFailsOnceItsGrainIsLocated) {
+  auto reply = system_.Grain<LineApi>("b").AskAsync(Unencodable{}, std::chrono::hours(1));
+
+  executor_.RunAll();
+
+  ASSERT_TRUE(network_.asked.empty());
+  EXPECT_EQ(std::move(reply).Await(),
+            absl::InvalidArgumentError("the Codec of test.Unencodable threw: no bytes"));
+}
+
+TEST_F(GrainCallerTest, ATellThatCannotBeEncodedDoesNotHoldUpTheNextOne) {
+  const Ref<LineApi> line = system_.Grain<LineApi>("b");
+  EXPECT_EQ(line.Tell(Unencodable{}), TellResult::kAccepted);
+  EXPECT_EQ(line.Tell(std::string("x")), TellResult::kAccepted);
+
+  executor_.RunAll();
+
+  EXPECT_EQ(network_.told, "x");
+  EXPECT_EQ(system_.dead_letters(), 1u);
+}
+
+TEST_F(GrainCallerTest, ATellThatCannotBeEncodedIsRefusedIfItsKindIsNotHostedHere) {
+  EXPECT_EQ(system_.Grain<FarApi>("b").Tell(Unencodable{}), TellResult::kUnreachable);
+  EXPECT_EQ(system_.dead_letters(), 1u);
 }
 
 // Subscribers run on the thread that drops the message.

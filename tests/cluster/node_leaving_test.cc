@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <future>
+#include <stdexcept>
 
 #include "node_test_kit.h"
 
@@ -220,7 +221,7 @@ TEST_F(NodeLeavingTest, AnEvictedNodeMayBeReplacedOnItsSystem) {
   EXPECT_EQ(peer(1).Add("a", 1).value_or(-1), 2);
 }
 
-TEST_F(NodeLeavingTest, OnEvictedMayCallLeaveAndStopTheSystem) {
+TEST_F(NodeLeavingTest, OnEvictedMayCallLeaveStopTheSystemAndThrow) {
   lease_ = LeaseTimes().DividedBy(10);
   StartCluster(1);
   Peer& victim = MakePeer();
@@ -229,10 +230,12 @@ TEST_F(NodeLeavingTest, OnEvictedMayCallLeaveAndStopTheSystem) {
                                          [&] { return left = victim.node->Leave(); }),
             absl::OkStatus());
   NodeOptions options = OptionsFor(victim);
+  options.on_store_left = [](const FormerStore&) { throw std::runtime_error("no disk"); };
   options.on_evicted = [&](const Status&) {
     EXPECT_EQ(victim.node->Leave(), absl::OkStatus());
     victim.system->Stop();
     victim.evicted->Notify();
+    throw std::runtime_error("no pager");
   };
   victim.node = Node::Start(*victim.system, options).value();
   ASSERT_TRUE(peer(0).AwaitMembers(2));
@@ -243,6 +246,17 @@ TEST_F(NodeLeavingTest, OnEvictedMayCallLeaveAndStopTheSystem) {
 
   ASSERT_TRUE(victim.evicted->WaitForNotificationWithTimeout(absl::FromChrono(kPatience)));
   EXPECT_EQ(left, absl::OkStatus());
+}
+
+TEST_F(NodeLeavingTest, AViewObserverThatThrowsHidesNoViewFromTheNextOne) {
+  StartCluster(1);
+  const auto views = std::make_shared<ViewLog>();
+  peer(0).node->ObserveViews([](const ViewInfo&) { throw std::runtime_error("no pager"); });
+  peer(0).node->ObserveViews([views](const ViewInfo& view) { views->Add(view); });
+
+  ASSERT_EQ(Start(MakePeer()), absl::OkStatus());
+
+  EXPECT_TRUE(views->Await([](const ViewInfo& view) { return view.members.size() == 2; }));
 }
 
 TEST_F(NodeLeavingTest, AViewObserverMayCallLeave) {

@@ -129,6 +129,10 @@ TellResult SendToActor(remoting::Network& network, const ActorAddress& address,
   if (SplitActorPath(address.path).kind.empty()) path.append(message.kind()).push_back('@');
   path.append(address.path);
   if (!message.expects_reply()) return out.Tell(address.peer, message);
+  if (!out.encoded().ok()) {
+    std::move(message).Fail(out.encoded());
+    return TellResult::kUnreachable;
+  }
   network.AskBorrowed(address.peer, out.wire(),
                       [held = std::move(message)](remoting::UserReply& reply) mutable {
                         if (reply.status.ok())

@@ -174,9 +174,14 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
 
   void AskTogether(Group group) {
     const auto calls = std::make_shared<const std::vector<CallPtr>>(std::move(group.calls));
+    OutgoingMessage last(network_, calls->back()->message);  // has the latest deadline
+    if (!last.encoded().ok()) {
+      for (const CallPtr& call : *calls) std::move(call->message).Fail(last.encoded());
+      return;
+    }
     OutgoingBatch batch{
         .peer = std::move(group.peer),
-        .ask = OutgoingMessage(network_, calls->back()->message).wire(),  // has the latest deadline
+        .ask = last.wire(),
         .targets = {},
         .on_reply =
             [weak = weak_from_this(), calls](size_t target, const remoting::UserReply& reply) {
@@ -196,7 +201,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
   Status CheckSize(const GrainId& id, const RemoteMessage& message) const {
     if (message.expects_reply() || (local_ != nullptr && local_->Hosts(id.kind))) return {};
     std::string body;
-    message.Encode(&body);
+    if (Status encoded = EncodeBody(message, &body); !encoded.ok()) return encoded;
     if (body.size() <= network_.message_bytes_max()) return {};
     const std::string what = "tell " + id.ToString() + " " + std::string(message.type_name());
     return WhyNotSent(what, body.size(), TellResult::kUnreachable, {},
@@ -369,6 +374,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     // The message may have waited for its location in vain. An asker that gives up later cancels the
     // ask by its number. If it does so at this very moment, the handler runs until the deadline.
     if (call->message.given_up()) return;
+    if (!out.encoded().ok()) return std::move(call->message).Fail(out.encoded());
     call->asked = location.epoch;
     call->caller = weak_from_this();
     network_.AskBorrowed(location.peer, out.wire(),

@@ -63,6 +63,7 @@ void MemberRouter::Send(const GrainId& id, const Location& where, RemoteMessage 
     out.Tell(where.peer, message);
     return;
   }
+  if (!out.encoded().ok()) return std::move(message).Fail(out.encoded());
   node_.network->AskBorrowed(
       where.peer, out.wire(), [held = std::move(message)](remoting::UserReply& reply) mutable {
         reply.status.ok() ? std::move(held).Complete(reply.body, reply.sender)

@@ -12,15 +12,24 @@
 #include "quern/cluster/network_host.h"
 #include "quern/cluster/run_and_wait.h"
 #include "quern/cluster/v1/cluster.pb.h"
+#include "quern/runtime/internal/guarded_call.h"
 #include "quern/runtime/system.h"
 
 namespace quern::cluster {
 namespace {
 
+using quern::internal::GuardedCall;
+
 constexpr Duration kOwnProbeTimeout = std::chrono::seconds(5);
 // How long a member that left properly is still listened to, for its last replies and for tells
 // that it forwards.
 constexpr Duration kGoodbye = std::chrono::seconds(1);
+
+void ReportStoreLeft(const NodeOptions& options, Membership& membership) {
+  if (!options.on_store_left) return;
+  GuardedCall(*options.logger, "on_store_left",
+              [&] { options.on_store_left(membership.former_store()); });
+}
 
 }  // namespace
 
@@ -167,9 +176,7 @@ void NodeImpl::BeginJoin(const Membership::Done& done) {
     if (!id.ok()) return done(id.status());
     StartProtocols(*id);
     membership_->Join(limit, [this, done](const Status& joined) {
-      if (!joined.ok() && options_.on_store_left) {
-        options_.on_store_left(membership_->former_store());
-      }
+      if (!joined.ok()) ReportStoreLeft(options_, *membership_);
       done(joined);
     });
   };
@@ -288,8 +295,11 @@ Status NodeImpl::SetDrained(bool drained, Duration timeout) {
 // ---- Views
 
 void NodeImpl::ObserveViews(std::function<void(const ViewInfo&)> on_view) {
+  auto guarded = [this, on_view = std::move(on_view)](const ViewInfo& view) {
+    GuardedCall(*options_.logger, "view observer", [&] { on_view(view); });
+  };
   executor().Post(
-      [this, on_view = std::move(on_view)]() mutable { views_.Observe(std::move(on_view)); });
+      [this, guarded = std::move(guarded)]() mutable { views_.Observe(std::move(guarded)); });
 }
 
 void NodeImpl::OnView(const ViewPtr& view, bool continuous) {
@@ -354,7 +364,7 @@ void NodeImpl::OnEvicted(const Status& why) {
                        {{"node", options_.node_id}, {"why", why.ToString()}});
   context_.fence.SetEvicted(why);
   locks_->OnEvicted(why);
-  if (options_.on_store_left) options_.on_store_left(membership_->former_store());
+  ReportStoreLeft(options_, *membership_);
   for (const ActivationInfo& activation : context_.port.Activations()) {
     context_.port.Deactivate(activation.id, why);
   }
@@ -367,7 +377,8 @@ void NodeImpl::OnEvicted(const Status& why) {
     caller_->Stop();
     actors_->Stop();
     context_.network->Stop();
-    if (options_.on_evicted) options_.on_evicted(why);
+    if (!options_.on_evicted) return;
+    GuardedCall(*options_.logger, "on_evicted", [&] { options_.on_evicted(why); });
   });
 }
 

@@ -4,8 +4,16 @@
 #include <utility>
 
 #include "quern/cluster/actor_address.h"
+#include "quern/runtime/internal/guarded_call.h"
 
 namespace quern::cluster {
+
+Status EncodeBody(const RemoteMessage& message, std::string* body) {
+  const auto thrown = quern::internal::ThrownBy([&] { message.Encode(body); });
+  if (!thrown.has_value()) return absl::OkStatus();
+  return absl::InvalidArgumentError("the Codec of " + std::string(message.type_name()) +
+                                    " threw: " + *thrown);
+}
 
 OutgoingMessage::OutgoingMessage(remoting::Network& network, const RemoteMessage& message)
     : network_(network), wire_(message.expects_reply() ? memory_->ask : memory_->tell) {
@@ -15,7 +23,7 @@ OutgoingMessage::OutgoingMessage(remoting::Network& network, const RemoteMessage
   wire_.target_epoch = {};
   wire_.type_name = message.type_name();
   wire_.body.clear();
-  message.Encode(&wire_.body);
+  encoded_ = EncodeBody(message, &wire_.body);
   wire_.sender = message.sender();
   wire_.headers = message.headers();
   if (!message.expects_reply()) return;
@@ -31,6 +39,10 @@ OutgoingMessage::~OutgoingMessage() {
 
 TellResult OutgoingMessage::Tell(const remoting::PeerAddress& peer, RemoteMessage& message,
                                  IfFull if_full) {
+  if (!encoded_.ok()) {
+    std::move(message).Fail(encoded_);
+    return TellResult::kUnreachable;
+  }
   const TellResult sent = network_.TellBorrowed(peer, wire_);
   if (sent == TellResult::kFull && if_full == IfFull::kKeep) return sent;
   if (sent == TellResult::kAccepted) {

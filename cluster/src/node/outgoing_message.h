@@ -14,6 +14,11 @@
 
 namespace quern::cluster {
 
+// Encodes the message into `body`. A message that has waited for the location of its grain is encoded
+// on the I/O thread, so no exception may escape.
+//   INVALID_ARGUMENT  The message's Codec has thrown.
+Status EncodeBody(const RemoteMessage& message, std::string* body);
+
 class OutgoingMessage {
  public:
   // Encodes the message. The caller sets the target.
@@ -21,6 +26,10 @@ class OutgoingMessage {
   ~OutgoingMessage();
 
   remoting::UserMessage& wire() { return wire_; }
+
+  // Returns INVALID_ARGUMENT if the message's Codec has thrown. Then an ask must not be sent, and
+  // Tell() fails the message.
+  const Status& encoded() const { return encoded_; }
 
   // Sends a tell, and completes or fails the message. With kKeep, it is unchanged after kFull.
   enum class IfFull { kFail, kKeep };
@@ -37,6 +46,7 @@ class OutgoingMessage {
   remoting::Network& network_;
   const quern::internal::Scratch<Memory> memory_;
   remoting::UserMessage& wire_;
+  Status encoded_;
 };
 
 }  // namespace quern::cluster
