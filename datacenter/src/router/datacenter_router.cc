@@ -22,7 +22,9 @@ DatacenterRouter::DatacenterRouter(Options options, Registry& registry, remoting
       caller_({}, locator_, network, nullptr, executor, clock) {}
 
 Status DatacenterRouter::CheckRoute(const GrainId& id) const {
-  const std::string home = options_.home ? options_.home(id) : std::string();
+  const StatusOr<std::string> by_rule = HomeByRule(options_.home, id);
+  if (!by_rule.ok()) return by_rule.status();
+  const std::string& home = *by_rule;
   if (IsOwn(home)) return absl::OkStatus();
   if (home.empty()) {
     if (scopes_.WayOf(id.kind, /*has_rule=*/false) == Way::kByClaim) return absl::OkStatus();
@@ -37,7 +39,7 @@ Status DatacenterRouter::CheckRoute(const GrainId& id) const {
 
 // Any gateway leads a client to a global grain, and claims a new one for its own datacenter.
 std::string DatacenterRouter::EntryOf(const GrainId& id) const {
-  std::string home = options_.home ? options_.home(id) : std::string();
+  std::string home = HomeByRule(options_.home, id).value_or("");
   if (scopes_.WayOf(id.kind, !home.empty()) == Way::kFixed || registry_.Check(home).ok())
     return home;
   if (std::string nearest = NearestHost(registry_, id.kind); !nearest.empty()) return nearest;

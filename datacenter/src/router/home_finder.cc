@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "quern/runtime/internal/guarded_call.h"
+
 namespace quern::datacenter {
 namespace {
 
@@ -13,6 +15,16 @@ Status NotKnownYet(const GrainId& id) {
 }
 
 }  // namespace
+
+// The key comes from a caller, and the rule also runs on the I/O thread.
+StatusOr<std::string> HomeByRule(const HomeRule& rule, const GrainId& id) {
+  std::string home;
+  if (!rule) return home;
+  const auto thrown = quern::internal::ThrownBy([&] { home = rule(id); });
+  if (!thrown.has_value()) return home;
+  return absl::InvalidArgumentError("locate " + id.ToString() +
+                                    ": the home rule threw: " + *thrown);
+}
 
 std::string NearestHost(const Registry& registry, std::string_view kind) {
   std::optional<std::pair<Duration, std::string>> nearest;
@@ -41,7 +53,9 @@ bool HomeFinder::IsStarting() const {
 
 void HomeFinder::Find(const GrainId& id, IfUnclaimed if_unclaimed, Time deadline, Done done) {
   const std::string& own = homes_.context().datacenter;
-  const std::string named = rule_ ? rule_(id) : std::string();
+  const StatusOr<std::string> by_rule = HomeByRule(rule_, id);
+  if (!by_rule.ok()) return done(by_rule.status());
+  const std::string& named = *by_rule;
   const Way way = scopes_.WayOf(id.kind, !named.empty());
   if (way == Way::kCallers) return done(GrainHome{way, own});
   if (way == Way::kFixed) return done(GrainHome{way, named});

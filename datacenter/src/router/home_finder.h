@@ -16,6 +16,10 @@
 
 namespace quern::datacenter {
 
+// Returns the home that the rule names for the grain, or "". The rule may be null.
+//   INVALID_ARGUMENT  The rule has thrown.
+StatusOr<std::string> HomeByRule(const HomeRule& rule, const GrainId& id);
+
 struct GrainHome {
   Way way = Way::kCallers;
   std::string datacenter{};
@@ -43,7 +47,9 @@ class HomeFinder {
   // Returns true if the grain's home can fail over.
   bool IsGlobal(const GrainId& id) const;
 
-  Way WayOf(const GrainId& id) const { return scopes_.WayOf(id.kind, rule_ && !rule_(id).empty()); }
+  Way WayOf(const GrainId& id) const {
+    return scopes_.WayOf(id.kind, !HomeByRule(rule_, id).value_or("").empty());
+  }
 
   // Returns the home that a call from here would claim for the grain, or "" if it would claim none.
   std::string ProposalFor(const GrainId& id) const;

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
@@ -48,7 +49,10 @@ class GrainScopesTest : public ::testing::Test {
             [this](int, ClusterNodeOptions& node) {
               node.lease = 4s;
               node.log = LogLevel::kOff;
-              node.home = [](const GrainId& id) { return id.key.starts_with("eu") ? "eu" : ""; };
+              node.home = [](const GrainId& id) {
+                if (id.key == "malformed") throw std::runtime_error("no country");
+                return id.key.starts_with("eu") ? "eu" : "";
+              };
               if (node.datacenter == "edge") return;
               node.kinds = {KindOf<Visits>({.placement = {.scope = scope_}}),
                             KindOf<Door>({.placement = {.scope = GrainScope::kDatacenter}})};
@@ -87,6 +91,15 @@ TEST_F(GrainScopesTest, ByDefaultARuleFixesTheDatacenterAndOtherGrainsFailOver) 
 
   EXPECT_TRUE(absl::IsUnavailable(Visit("us", "eu-ann").status()));
   EXPECT_THAT(Visit("us", "bob"), IsOkAndHolds(3));
+}
+
+TEST_F(GrainScopesTest, ARuleThatThrowsFailsOneCall) {
+  Start(GrainScope::kAutomatic);
+
+  EXPECT_THAT(Visit("us", "malformed"),
+              StatusIs(absl::StatusCode::kInvalidArgument,
+                       ::testing::HasSubstr("the home rule threw: no country")));
+  EXPECT_THAT(Visit("us", "eu-ann"), IsOkAndHolds(1));
 }
 
 TEST_F(GrainScopesTest, AGlobalKindFailsOverWithARuleToo) {
