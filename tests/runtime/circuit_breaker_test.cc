@@ -38,6 +38,19 @@ class CircuitBreakerTest : public ::testing::Test {
   std::string changes_;
 };
 
+TEST_F(CircuitBreakerTest, AListenerThatThrowsIsLoggedAndLosesNoProbe) {
+  const auto listener = [](CircuitState, CircuitState) { throw std::runtime_error("no pager"); };
+  const auto breaker = CircuitBreaker::New(clock_, {.listener = listener}).value();
+  ::testing::internal::CaptureStderr();
+
+  Run(*breaker, 10, down_);
+  clock_.AdvanceBy(seconds(30));
+  Run(*breaker, 1, absl::OkStatus());
+
+  EXPECT_THAT(::testing::internal::GetCapturedStderr(), ::testing::HasSubstr("no pager"));
+  EXPECT_EQ(breaker->state(), CircuitState::kClosed);
+}
+
 TEST_F(CircuitBreakerTest, OpensWhenHalfOfAtLeastTenCallsFailed) {
   auto breaker = Make();
 

@@ -6,6 +6,7 @@
 
 #include <absl/strings/str_cat.h>
 
+#include "quern/runtime/internal/guarded_call.h"
 #include "quern/runtime/limits.h"
 
 namespace quern {
@@ -202,7 +203,12 @@ std::pair<uint64_t, uint64_t> CircuitBreaker::SumWindow(Time now) const {
 }
 
 void CircuitBreaker::Tell(Change change) const {
-  if (change.from != change.to && options_.listener) options_.listener(change.from, change.to);
+  if (change.from == change.to || !options_.listener) return;
+  const auto thrown = internal::ThrownBy([&] { options_.listener(change.from, change.to); });
+  if (!thrown.has_value()) return;
+  // A breaker belongs to no System, so it has no logger.
+  const auto logger = StderrLogger(options_.name, LogLevel::kError, LogFormat::kText, clock_);
+  internal::LogThrown(*logger, "listener", *thrown);
 }
 
 }  // namespace quern
