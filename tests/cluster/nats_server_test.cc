@@ -10,6 +10,7 @@
 
 #include <fstream>
 #include <semaphore>
+#include <stdexcept>
 
 #include "free_port.h"
 #include "nats_test_server.h"
@@ -160,6 +161,23 @@ TEST(NatsServerTest, AForkedChildLeavesTheServerOfItsParentAlone) {
   EXPECT_EQ((*another)->pid(), pid);
   EXPECT_EQ(kill(pid, 0), 0);
   EXPECT_STREQ(Name(Calls(*plane).Create("c.a", "still there").outcome), "applied");
+}
+
+TEST(NatsServerTest, AServerIsRestartedAlthoughOnEventThrows) {
+  const TempFolder folder;
+  std::counting_semaphore<> restarted(0);
+  const auto on_event = [&](const NatsServerEvent& event) {
+    if (event.kind == NatsServerEvent::Kind::kRestarted) restarted.release();
+    throw std::runtime_error("no pager");
+  };
+  const auto server = NatsServer::Start({.data_folder = folder.path(), .on_event = on_event});
+  ASSERT_TRUE(server.ok()) << server.status();
+  const pid_t pid = (*server)->pid();
+  ASSERT_GT(pid, 0);
+
+  kill(pid, SIGKILL);
+
+  EXPECT_TRUE(restarted.try_acquire_for(60s));
 }
 
 TEST(NatsServerTest, AServerIsNotRestartedBeyondTheLimit) {

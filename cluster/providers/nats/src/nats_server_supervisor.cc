@@ -12,6 +12,7 @@
 
 #include "cluster_configuration.h"
 #include "nats_server_diagnosis.h"
+#include "quern/runtime/internal/guarded_call.h"
 
 namespace quern::cluster {
 namespace {
@@ -275,7 +276,9 @@ std::string NatsServer::Supervisor::EndChild() {
 
 void NatsServer::Supervisor::Tell(NatsServerEvent::Kind kind, const std::string& detail) {
   options_.logger->Log(LogLevel::kWarn, detail, {{"port", port_}, {"restarts", restarts()}});
-  if (options_.on_event) options_.on_event({kind, detail, restarts_});
+  if (!options_.on_event) return;
+  quern::internal::GuardedCall(*options_.logger, "on_event",
+                               [&] { options_.on_event({kind, detail, restarts_}); });
 }
 
 }  // namespace quern::cluster
