@@ -137,7 +137,8 @@ PolicyMailbox::Offered PolicyMailbox::Offer(Envelope* envelope, Time arrived, ui
             DeadLetterReason::kStopped};
   }
   // Afterwards `message` is the one without room, if there is one.
-  if (!failed) failed = !QueueFaults::Try([&] { message = queue_->Enqueue(std::move(message)); });
+  MailboxQueue& queue = *queue_;
+  if (!failed) failed = !QueueFaults::Try([&] { message = queue.Enqueue(std::move(message)); });
   // A queue that throws has usually destroyed the message, but it may have kept it.
   if (failed && QueueFaults::TakeBack(envelope)) message.envelope_ = envelope;
   Envelope* const dropped = std::exchange(message.envelope_, nullptr);
