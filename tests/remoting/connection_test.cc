@@ -268,7 +268,7 @@ TEST(ConnectionTest, TheNumberOfPayloadsIsLimited) {
   Status sent = kept;
   sent.SetPayload("last", absl::Cord("value"));
 
-  EXPECT_EQ(WithPayloads(absl::InvalidArgumentError("no"), EncodePayloads(sent)), kept);
+  EXPECT_EQ(WithPayloads(absl::InvalidArgumentError("no"), PayloadsOf(sent)), kept);
 }
 
 TEST(ConnectionTest, ThePayloadsOfTheRuntimeAreNeitherSentNorAccepted) {
@@ -276,9 +276,12 @@ TEST(ConnectionTest, ThePayloadsOfTheRuntimeAreNeitherSentNorAccepted) {
   Status marked = plain;
   marked.SetPayload("quern.x", absl::Cord());
 
-  EXPECT_EQ(EncodePayloads(marked), "");
-  EXPECT_EQ(WithPayloads(plain, "\x22\x09\x0a\x07quern.x"), plain);
-  EXPECT_NE(WithPayloads(plain, "\x22\x09\x0a\x07other.x"), plain);
+  EXPECT_TRUE(PayloadsOf(marked).empty());
+  WirePayloads received;
+  received.Add()->set_name("quern.x");
+  EXPECT_EQ(WithPayloads(plain, received), plain);
+  received.Add()->set_name("other.x");
+  EXPECT_NE(WithPayloads(plain, received), plain);
 }
 
 TEST(ConnectionTest, ALongStatusTextIsCutBetweenCharacters) {

@@ -1,20 +1,16 @@
 #include "quern/remoting/status_payloads.h"
 
 #include <cstddef>
-#include <cstdint>
 #include <map>
+#include <string>
+#include <string_view>
 
 #include <absl/strings/cord.h>
 
 #include "connection/status_limits.h"
-#include "frame/fields.h"
 
 namespace quern::remoting {
 namespace {
-
-constexpr uint32_t kPayloadsField = 4;  // of WireStatus and ActivationFailure
-constexpr uint32_t kNameField = 1;
-constexpr uint32_t kValueField = 2;
 
 // Chooses the payloads of one status that may pass between nodes.
 class PayloadBudget {
@@ -37,41 +33,27 @@ class PayloadBudget {
 
 }  // namespace
 
-std::string EncodePayloads(const Status& status) {
+WirePayloads PayloadsOf(const Status& status) {
   std::map<std::string, absl::Cord> sorted;  // ForEachPayload() has no fixed order
   status.ForEachPayload([&](absl::string_view name, const absl::Cord& value) {
     sorted.emplace(std::string(name), value);
   });
-  std::string fields;
+  WirePayloads payloads;
   PayloadBudget budget;
-  for (const auto& payload : sorted) {
-    const std::string& name = payload.first;
-    const absl::Cord& value = payload.second;
+  for (const auto& [name, value] : sorted) {
     if (!budget.Admit(name, value.size())) continue;
-    std::string memory(3 * kFieldBytesMax + name.size() + value.size(), '\0');
-    FieldWriter out(memory.data());
-    out.Message(kPayloadsField, [&] {
-      out.Bytes(kNameField, name);
-      out.Bytes(kValueField, std::string(value));
-    });
-    fields += out.written();
+    wire::v1::StatusPayload& payload = *payloads.Add();
+    payload.set_name(name);
+    payload.set_value(std::string(value));
   }
-  return fields;
+  return payloads;
 }
 
-Status WithPayloads(Status status, std::string_view message) {
+Status WithPayloads(Status status, const WirePayloads& payloads) {
   PayloadBudget budget;
-  for (FieldReader in(message); in.Next();) {
-    if (in.tag() != BytesTag(kPayloadsField)) continue;
-    std::string_view name;
-    std::string_view value;
-    FieldReader payload(in.bytes());
-    while (payload.Next()) {
-      if (payload.tag() == BytesTag(kNameField)) name = payload.bytes();
-      if (payload.tag() == BytesTag(kValueField)) value = payload.bytes();
-    }
-    if (!payload.ok() || !budget.Admit(name, value.size())) continue;
-    status.SetPayload(std::string(name), absl::Cord(std::string(value)));
+  for (const wire::v1::StatusPayload& payload : payloads) {
+    if (!budget.Admit(payload.name(), payload.value().size())) continue;
+    status.SetPayload(payload.name(), absl::Cord(payload.value()));
   }
   return status;
 }

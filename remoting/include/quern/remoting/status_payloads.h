@@ -1,5 +1,4 @@
-// Carries the payloads of a status to another node, as a repeated field of the protobuf message that
-// has its code and text (proto/README.md). An older node skips that field.
+// Carries the payloads of a status to another node. An older node skips them.
 //
 // Payloads whose names begin with "quern." are the runtime's marks for its own process. They are
 // neither sent nor accepted.
@@ -9,20 +8,18 @@
 #ifndef QUERN_REMOTING_STATUS_PAYLOADS_H_
 #define QUERN_REMOTING_STATUS_PAYLOADS_H_
 
-#include <string>
-#include <string_view>
-
 #include "quern/runtime/status.h"
+#include "quern/wire/v1/wire.pb.h"
 
 namespace quern::remoting {
 
-// Returns the encoded fields, to be merged into the message. Payloads are taken in the order of their
-// names, and one that exceeds the limits is left out.
-std::string EncodePayloads(const Status& status);
+using WirePayloads = google::protobuf::RepeatedPtrField<wire::v1::StatusPayload>;
 
-// Returns `status` with the payloads in an encoded message, which is not trusted. Skips those that
-// are malformed or exceed the limits.
-Status WithPayloads(Status status, std::string_view message);
+// Takes the payloads in the order of their names, and leaves out one that exceeds the limits.
+WirePayloads PayloadsOf(const Status& status);
+
+// Returns `status` with `payloads`, which are not trusted. Skips those that exceed the limits.
+Status WithPayloads(Status status, const WirePayloads& payloads);
 
 }  // namespace quern::remoting
 
