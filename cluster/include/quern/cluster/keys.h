@@ -1,7 +1,7 @@
-// The keys of a cluster's records. Each key contains the id of the store's incarnation, so that a
-// writer that still uses a store's previous incarnation cannot touch the records of the rebuilt
-// one. Keys of grain state have no incarnation, because the state outlives the control plane that
-// guarded it.
+// The keys of a cluster's records. A key of a KeySpace contains the id of the store's incarnation,
+// so that a writer that still uses a store's previous incarnation cannot touch the records of the
+// rebuilt one. Records that must outlive an incarnation have keys without it: grain state, eager
+// grains, and the homes and claims of datacenters.
 //
 //   KeySpace keys("flights", incarnation.id);
 //   auto lease = keys.Key("lease", "node-1");  // flights.9f2c4a6b8d0e1f23.lease.node-1
@@ -44,7 +44,7 @@ class KeySpace {
 // by their prefix and parses them.
 std::string StateKey(std::string_view cluster, const GrainId& id);
 
-// Returns <cluster>.incarnation: the only control record whose key has no incarnation id.
+// Returns <cluster>.incarnation, the key of the record that has the current incarnation id.
 std::string StoreIncarnationKey(std::string_view cluster);
 
 // Returns OK if `key` is 1 to kControlPlaneKeyBytesMax bytes long and consists of non-empty tokens
