@@ -21,7 +21,6 @@ namespace {
 
 using quern::internal::GuardedCall;
 
-constexpr Duration kOwnProbeTimeout = std::chrono::seconds(5);
 // How long a member that left properly is still listened to, for its last replies and for tells
 // that it forwards.
 constexpr Duration kGoodbye = std::chrono::seconds(1);
@@ -94,24 +93,8 @@ Status NodeImpl::Start() {
   if (Status status = Join(); !status.ok()) return status;
   context_.port.SetRouter(router_.get());
   gossip_.AwaitPeers();
-  executor().Post([this] { CheckOwnAddress(); });
+  executor().Post([this] { CheckOwnAddress(context_); });
   return absl::OkStatus();
-}
-
-// A wrong advertised address would only show when other nodes fail to call this one. The node may be
-// unable to dial itself through a NAT, so this is a warning.
-void NodeImpl::CheckOwnAddress() {
-  if (context_.network == nullptr) return;
-  const std::string address = context_.network->identity().advertised_address;
-  context_.network->Probe({address, context_.process_id}, kOwnProbeTimeout,
-                          [this, address](remoting::ProbeResult result) {
-                            if (result != remoting::ProbeResult::kRefused) return;
-                            options_.logger->Log(
-                                LogLevel::kWarn,
-                                "nothing listens at the address that this node advertises; others "
-                                "may be unable to reach it",
-                                {{"address", address}});
-                          });
 }
 
 Status NodeImpl::StartNetwork() {

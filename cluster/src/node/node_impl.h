@@ -110,7 +110,6 @@ class NodeImpl : public Node,
   Status SetDrained(bool drained, Duration timeout);
   Status TakeSeat();
   Status StartNetwork();
-  void CheckOwnAddress();
   void ConnectNetwork(std::unique_ptr<remoting::Network> network);
   Status Join();
   void BeginJoin(const Membership::Done& done);
