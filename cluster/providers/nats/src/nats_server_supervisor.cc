@@ -110,22 +110,26 @@ bool NatsServer::Supervisor::AwaitDeath(std::string* how) {
       *how = Reap() + " after it had stopped answering";
       return true;
     }
-    if (write_failed_ && folder_.HasRoom()) {
+    if (write_failed_ && HasRoom()) {
       *how = EndChild() + " after a failed write, with space for its data again";
       return true;
     }
   }
 }
 
+bool NatsServer::Supervisor::HasRoom() {
+  const bool has_room = folder_.HasRoom();
+  if (!std::exchange(was_full_, !has_room) && !has_room) {
+    options_.logger->Log(
+        LogLevel::kError,
+        "nats-server is started again when there is space for its data in " + folder_.path(),
+        {{"port", port_}});
+  }
+  return has_room;
+}
+
 bool NatsServer::Supervisor::AwaitRoom() {
-  bool said = false;
-  while (!folder_.HasRoom()) {
-    if (!std::exchange(said, true)) {
-      options_.logger->Log(
-          LogLevel::kError,
-          "nats-server is started again when there is space for its data in " + folder_.path(),
-          {{"port", port_}});
-    }
+  while (!HasRoom()) {
     if (WaitFor(TimeAfter(SystemClock().Now(), kRoomPause), false) == Wait::kStop) return false;
   }
   return true;

@@ -49,6 +49,8 @@ class NatsServer::Supervisor {
   // Waits until the running child ends, or ends it if it does not work. Returns false if Stop() was
   // called.
   bool AwaitDeath(std::string* how);
+  // Returns true if the disk has space, and logs when it has become full.
+  bool HasRoom();
   // Waits for free disk space. Returns false if Stop() was called.
   bool AwaitRoom();
   // Starts the child again. Returns false if the attempt failed and may be repeated.
@@ -89,6 +91,7 @@ class NatsServer::Supervisor {
   std::unique_ptr<ServerProbe> probe_;
   std::deque<std::string> lines_;
   bool write_failed_ = false;  // the server refuses writes until it is restarted
+  bool was_full_ = false;      // at the last call of HasRoom()
 
   std::thread thread_;  // last: the thread uses all members above
 };
