@@ -87,9 +87,7 @@ class Contents : public std::enable_shared_from_this<Contents> {
 };
 
 std::unique_ptr<remoting::AsioIo> StartThread() {
-  auto io = remoting::AsioIo::Start({.name = "quern-store", .spin = {}});
-  QUERN_CHECK(io.ok());
-  return *std::move(io);
+  return remoting::AsioIo::Start({.name = "quern-store", .spin = {}}).value();
 }
 
 class Store final : public DurableStore {

@@ -6,6 +6,9 @@
 #include <fstream>
 #include <set>
 
+#include <absl/strings/match.h>
+
+#include "../../runtime/thread_limit.h"
 #include "jetstream_format.h"
 #include "jetstream_limits.h"
 #include "quern/channel/hub.h"
@@ -64,6 +67,33 @@ TEST_F(JetStreamStoreTest, RefusesBadOptionsWithoutShowingCredentials) {
   store_ = JetStreamStore({.url = server.url(), .replicas = 3}).value();
   EXPECT_THAT(Enqueue("x"), StatusIs(Code::kInvalidArgument, HasSubstr("replicas")));
   store_.reset();
+}
+
+// Writes one job, and repeats that until it succeeds or fails for lack of a thread.
+Status WriteOrLackThread(const std::string& url) {
+  const auto store = JetStreamStore({.url = url, .logger = &NullLogger()});
+  if (!store.ok()) return store.status();
+  while (true) {
+    const StoreWorld::Later<StatusOr<DurableWrite>> later;
+    (*store)->Enqueue({.name = "jobs", .type = "text"}, {.type = "text"}, 500ms, later);
+    const Status written = later.promise->get_future().get().status();
+    if (absl::StrContains(written.message(), "ulimit -u")) {
+      return absl::ResourceExhaustedError(written.message());
+    }
+    if (!absl::IsUnavailable(written) && !absl::IsDeadlineExceeded(written)) return written;
+  }
+}
+
+void WriteUnderThreadLimits() {
+  const TempFolder folder;
+  const auto server = cluster::NatsServer::Start({.data_folder = folder.path()}).value();
+  ExpectThreadLimitIsNamed([&] { return WriteOrLackThread(server->url()); });
+}
+
+// It runs in a new process, in which no other test has used NATS.
+TEST(JetStreamProcessTest, ALimitOnThreadsIsNamed) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  EXPECT_EXIT((WriteUnderThreadLimits(), _exit(HasFailure())), ::testing::ExitedWithCode(0), "");
 }
 
 TEST_F(JetStreamStoreTest, APausedServerGivesAnUnknownOutcomeAndADeadOneACertainFailure) {

@@ -16,6 +16,7 @@ namespace quern::cluster {
 namespace {
 
 constexpr uint64_t kReplies = 0;  // the receiver of answers; inboxes have the ids 1 and up
+constexpr Duration kThreadRetryPause = std::chrono::milliseconds(250);
 
 StatusOr<std::string_view> ToResult(const NatsAnswer& answer) {
   if (answer.kind == NatsAnswer::Kind::kAnswered) return answer.text;
@@ -62,11 +63,14 @@ class Client final : public NatsClient {
     connection_.Close();
   }
 
+  Status StartLoop() { return loop_.Start("the client of NATS"); }
+
   void Post(std::function<void()> closure) override {
     absl::call_once(started_, [this] {
-      requests_.Open();
-      loop_.Start();
-      connection_.Start(urls_, options_.security);
+      loop_.Post([this] {
+        requests_.Open();
+        Connect();
+      });
     });
     loop_.Post(std::move(closure));
   }
@@ -119,6 +123,14 @@ class Client final : public NatsClient {
   };
 
   using Done = std::function<void(StatusOr<std::string_view>)>;
+
+  // Treats the lack of a thread as an outage, which ends when one is free.
+  void Connect() {
+    const Status started = connection_.Start(urls_, options_.security);
+    if (started.ok()) return;
+    OnRefused(started);
+    loop_.After(kThreadRetryPause, [this] { Connect(); });
+  }
 
   // Returns a callback that calls `done`, unless OnForbidden() has done so before.
   Done UntilForbidden(const std::string& subject, Done done) {
@@ -211,7 +223,9 @@ StatusOr<std::unique_ptr<NatsClient>> NatsClient::Create(Options options,
   const auto files = SecurityFiles::Read(options.security, options.clock->WallNow());
   if (!files.ok()) return files.status();
   options.security.tls |= urls->tls();
-  return std::make_unique<Client>(std::move(options), *std::move(urls), std::move(changed));
+  auto client = std::make_unique<Client>(std::move(options), *std::move(urls), std::move(changed));
+  if (Status started = client->StartLoop(); !started.ok()) return started;
+  return client;
 }
 
 }  // namespace quern::cluster

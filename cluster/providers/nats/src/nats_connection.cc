@@ -1,9 +1,12 @@
 #include "nats_connection.h"
 
+#include <system_error>
+
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
 #include "nats_limits.h"
+#include "quern/runtime/internal/start_thread.h"
 
 namespace quern::cluster {
 
@@ -66,7 +69,7 @@ NatsConnection::NatsConnection(NatsLoop& loop, Events events)
 NatsConnection::~NatsConnection() { Close(); }
 
 // Closures that capture `this` run only on the loop, which ends before the connection is destroyed.
-void NatsConnection::Start(NatsUrls urls, NatsSecurity security) {
+Status NatsConnection::Start(NatsUrls urls, NatsSecurity security) {
   const auto posted = [this, shared = shared_](auto handler) {
     return [this, shared, handler](auto... what) {
       shared->Post([this, handler, what...] { (this->*handler)(what...); });
@@ -77,13 +80,18 @@ void NatsConnection::Start(NatsUrls urls, NatsSecurity security) {
       shared->Post([this, event, what...] { (events_.*event)(what...); });
     };
   };
-  dialer_ = std::make_unique<NatsDialer>(
-      loop_.clock(), std::move(urls), std::move(security),
-      NatsDialer::Callbacks{.connected = posted(&NatsConnection::Connected),
-                            .lost = posted(&NatsConnection::Lost),
-                            .failed = told(&Events::on_refused),
-                            .messages_dropped = told(&Events::on_messages_dropped),
-                            .forbidden = told(&Events::on_forbidden)});
+  try {
+    dialer_ = std::make_unique<NatsDialer>(
+        loop_.clock(), std::move(urls), std::move(security),
+        NatsDialer::Callbacks{.connected = posted(&NatsConnection::Connected),
+                              .lost = posted(&NatsConnection::Lost),
+                              .failed = told(&Events::on_refused),
+                              .messages_dropped = told(&Events::on_messages_dropped),
+                              .forbidden = told(&Events::on_forbidden)});
+  } catch (const std::system_error&) {  // from std::thread
+    return quern::internal::NoThreadFor("the connection to NATS");
+  }
+  return absl::OkStatus();
 }
 
 void NatsConnection::Close() {

@@ -75,8 +75,9 @@ class NatsConnection {
   NatsConnection(const NatsConnection&) = delete;
   NatsConnection& operator=(const NatsConnection&) = delete;
 
-  // Starts to connect. Call it once, on any thread.
-  void Start(NatsUrls urls, NatsSecurity security);
+  // Starts to connect. Call it on any thread, and not again after it has succeeded.
+  //   RESOURCE_EXHAUSTED  The process may not start a thread.
+  Status Start(NatsUrls urls, NatsSecurity security);
 
   // Ends the connection; nothing is posted afterwards. Blocks the thread. May be called on any
   // thread once the loop has stopped.

@@ -7,6 +7,7 @@
 #include <nats/nats.h>
 
 #include "nats_limits.h"
+#include "quern/runtime/internal/start_thread.h"
 
 namespace quern::cluster {
 
@@ -18,8 +19,8 @@ NatsLoop::~NatsLoop() {
   for (const Inbound& inbound : messages_) natsMsg_Destroy(inbound.message);
 }
 
-void NatsLoop::Start() {
-  thread_ = std::thread([this] { Run(); });
+Status NatsLoop::Start(std::string_view purpose) {
+  return quern::internal::StartThread(purpose, thread_, [this] { Run(); });
 }
 
 void NatsLoop::Stop() {

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <string_view>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -18,6 +19,7 @@
 
 #include "quern/cluster/wake_event.h"
 #include "quern/runtime/clock.h"
+#include "quern/runtime/status.h"
 
 typedef struct __natsMsg natsMsg;
 
@@ -34,7 +36,9 @@ class NatsLoop {
   NatsLoop(const NatsLoop&) = delete;
   NatsLoop& operator=(const NatsLoop&) = delete;
 
-  void Start();
+  // Starts the thread.
+  //   RESOURCE_EXHAUSTED  The process may not start one for `purpose`.
+  Status Start(std::string_view purpose);
 
   // Runs everything posted so far, then ends the thread. Later posts are dropped. Blocks the
   // thread.

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string>
 #include <string_view>
-#include <system_error>
 #include <utility>
 
 #include <absl/base/thread_annotations.h>
@@ -14,7 +13,6 @@
 #include "nats_server_info.h"
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/keys.h"
-#include "quern/runtime/internal/start_thread.h"
 #include "security_files.h"
 
 namespace quern::cluster {
@@ -133,12 +131,9 @@ Status NatsControlPlane::Session::Open() {
   requests_.Open();
   loop_.Post(
       [this] { loop_.After(options_.connect_timeout, [this] { AnswerOpen(set_up_error_); }); });
-  try {
-    loop_.Start();
-    connection_.Start(*std::move(urls), std::move(security));
-  } catch (const std::system_error&) {  // from std::thread
-    return quern::internal::NoThreadFor("the control plane");
-  }
+  Status started = loop_.Start("the control plane");
+  if (started.ok()) started = connection_.Start(*std::move(urls), std::move(security));
+  if (!started.ok()) return started;
   opened_.WaitForNotification();
   return open_status_;
 }

@@ -29,7 +29,8 @@ struct JetStreamStoreOptions {
 };
 
 // Returns a store. Never waits for a server.
-//   INVALID_ARGUMENT  An option, or a file that it names, is invalid.
+//   INVALID_ARGUMENT    An option, or a file that it names, is invalid.
+//   RESOURCE_EXHAUSTED  The process may not start a thread.
 StatusOr<std::shared_ptr<DurableStore>> JetStreamStore(JetStreamStoreOptions options);
 
 }  // namespace quern

@@ -39,9 +39,10 @@ class NatsClient {
 
   using Headers = std::vector<std::pair<const char*, std::string>>;
 
-  // Checks the options and reads the files that they name. It does not connect. `changed` is called
-  // when state() may have changed.
-  //   INVALID_ARGUMENT  The url or a file is invalid.
+  // Checks the options, reads the files that they name and starts the loop. It does not connect.
+  // `changed` is called when state() may have changed.
+  //   INVALID_ARGUMENT    The url or a file is invalid.
+  //   RESOURCE_EXHAUSTED  The process may not start a thread.
   static StatusOr<std::unique_ptr<NatsClient>> Create(Options options,
                                                       std::function<void()> changed);
 
@@ -49,7 +50,7 @@ class NatsClient {
   // thread, which must not be the loop.
   virtual ~NatsClient() = default;
 
-  // Runs `closure` on the loop. The first call starts the threads and connects.
+  // Runs `closure` on the loop. The first call connects.
   virtual void Post(std::function<void()> closure) = 0;
 
   // Sets a timer and returns its id, which is never 0.
