@@ -155,6 +155,35 @@ TEST_F(CallChainTest, ATimeoutReportsTwoActorsThatWaitForEachOther) {
                 "for /a, which waits for it in turn: a deadlock"));
 }
 
+TEST_F(CallChainTest, ATimeoutBehindADeadlockOfOthersNamesItOnce) {
+  auto a = Spawn("a");
+  auto b = Spawn("b");
+  const auto ask_later = [](const Ref<BankApi>& other) {
+    return Step{[other](Context& context) {
+      context.Sleep(1s).IgnoreError();
+      return other.Ask(Score{}, 1h).value_or(0);
+    }};
+  };
+  a.Tell(ask_later(b));
+  b.Tell(ask_later(a));
+  system_.WaitUntilQuiet();
+  clock_.AdvanceBy(1s);
+  system_.WaitUntilQuiet();
+  Status status;
+  Spawn("c").Tell(Step{[&](Context&) {
+    status = a.Ask(Score{}, 5s).status();
+    return 0;
+  }});
+  system_.WaitUntilQuiet();
+
+  clock_.AdvanceBy(5s);
+  system_.WaitUntilQuiet();
+
+  EXPECT_THAT(std::string(status.message()),
+              HasSubstr("for /a, which has waited 5000 ms in On(Step) for /b, which has waited "
+                        "5000 ms in On(Step) for /a: a deadlock ("));
+}
+
 TEST_F(CallChainTest, AnAskThatIsNotAwaitedIsNoCycle) {
   auto a = Spawn("a");
   auto b = Spawn("b");

@@ -398,6 +398,52 @@ TEST_F(LifecycleTest, AnAskInOnStopOfAParentThatWaitsForTheStopFailsAtOnce) {
   EXPECT_EQ(ReasonOf(heard), Reason::kAskCycle) << heard;
 }
 
+// Spawns, in its OnStart, a descendant whose OnStop asks the top of the tree.
+struct Ancestor : Actor<RunnerApi> {
+  Ancestor(int levels, Ref<RunnerApi> top, Status* heard)
+      : levels_(levels), top_(std::move(top)), heard_(heard) {}
+  Status OnStart(Context& context) {
+    const Ref<RunnerApi> top = top_ ? top_ : Ref<RunnerApi>(Self());
+    return levels_ > 1 ? context.Spawn<Ancestor>("child", levels_ - 1, top, heard_).status()
+                       : context.Spawn<Dependent>("child", Dependent::kStop, top, heard_).status();
+  }
+  Status On(const Act& m, Context& context) { return m.what(context); }
+  const int levels_;
+  const Ref<RunnerApi> top_;
+  Status* const heard_;
+};
+
+TEST_F(LifecycleTest, AnAskInOnStopOfAnAncestorThatRestartsOrStopsFailsAtOnce) {
+  for (const int levels : {1, 2}) {
+    Status heard;
+    auto top = system_.SpawnUnnamed<Ancestor>(levels, Ref<RunnerApi>(), &heard).value();
+    system_.WaitUntilQuiet();
+
+    top.Tell(Act{[](Context&) -> Status { throw std::runtime_error("fails"); }});
+    system_.WaitUntilQuiet();
+    Advance(1min);  // the pause before the restart
+    const Status at_restart = std::exchange(heard, absl::OkStatus());
+    top.Stop();
+    system_.WaitUntilQuiet();
+    const Status at_stop = heard;
+    Advance(2h);
+
+    EXPECT_EQ(ReasonOf(at_restart), Reason::kAskCycle) << at_restart;
+    EXPECT_EQ(ReasonOf(at_stop), Reason::kAskCycle) << at_stop;
+  }
+}
+
+TEST_F(LifecycleTest, AChildThatStopsAloneMayAskItsParentInOnStop) {
+  Status heard = absl::UnknownError("not asked");
+  auto top = system_.Spawn<Ancestor>("top", 1, Ref<RunnerApi>(), &heard).value();
+  system_.WaitUntilQuiet();
+
+  system_.Find<RunnerApi>("/top/child").value().Stop();
+  system_.WaitUntilQuiet();
+
+  EXPECT_TRUE(heard.ok()) << heard;
+}
+
 TEST_F(LifecycleTest, StopAndWaitFailsAtOnceIfOnStopAsksTheCaller) {
   auto parent = system_.Spawn<Runner>("a").value();
   Status heard = absl::UnknownError("not asked");

@@ -342,18 +342,17 @@ TurnResult ActorCell::FinishStop(Turn& turn) {
 
 TurnResult ActorCell::BeginRestart(Turn& turn, Duration pause, bool keep_object) {
   state_ = ActorState::kRestarting;
-  SetScreened(false);
   failures().SetPause(pause);
   EndWork();
   if (!keep_object) DestroyObject(turn);
   // Creates the table of children if there is none, so that no child is added before Rebuild():
   // OnStop may want to spawn one.
   family().escalations.Forget();
-  const bool alone = family().children.Stop(Children::Stopping::kStarted);
-  return alone ? Rebuild(turn) : TurnResult::kContinue;
+  return StopChildren(Children::Stopping::kStarted) ? Rebuild(turn) : TurnResult::kContinue;
 }
 
 TurnResult ActorCell::Rebuild(Turn& turn) {
+  SetScreened(false);
   RunOnStop(turn);
   EndWork();
   DestroyObject(turn);

@@ -243,7 +243,31 @@ bool ActorNode::StopChildren() {
   ActorExtras* have = extras_.GetIfCreated();
   if (have == nullptr) return true;
   Family& family = have->family.GetOr(&NoFamily());
-  return &family == &NoFamily() || family.children.Stop(Children::Stopping::kAll);
+  return &family == &NoFamily() || StopChildren(Children::Stopping::kAll);
+}
+
+bool ActorNode::StopChildren(Children::Stopping which) {
+  SetScreened(
+      true);  // before a child can learn of its stop, so that no ask of its OnStop is missed
+  if (family().children.Stop(which)) return true;
+  FailUnanswerableAsks(*this);
+  return false;
+}
+
+Status ActorNode::Hopeless(const CallChain& askers) const {
+  Family* const have = family_if_any();
+  for (const CallChain* link = &askers; have != nullptr && link != nullptr; link = link->outer()) {
+    const auto* const asker = dynamic_cast<const ActorNode*>(link->asker());
+    // In other states the asker runs a handler, whose wait its stop cancels.
+    if (asker == nullptr || (!asker->stopping() && asker->state() != ActorState::kRestarting))
+      continue;
+    const ActorNode* child = asker;
+    while (child != nullptr && child->parent_ != this) child = child->parent_;
+    if (child == nullptr || !have->children.IsAwaited(*child)) continue;
+    if (askers.FindWaiting(asker->id(), /*open_too=*/true) != nullptr)
+      return HookCycle(*asker, *this);
+  }
+  return MailboxCell::Hopeless(askers);
 }
 
 void ActorNode::EndWork() {

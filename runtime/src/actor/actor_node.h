@@ -65,6 +65,7 @@ class ActorNode : public MailboxCell {
   // Returns true if `waiter` waits, itself or through its asks, in a StopAndWait() of this actor or
   // of an ancestor. Thread-safe.
   bool StopAwaitedBy(const Cell& waiter) const override;
+  Status Hopeless(const CallChain& askers) const override;
 
   // Returns null for the root.
   ActorNode* parent() const { return parent_; }
@@ -135,6 +136,8 @@ class ActorNode : public MailboxCell {
   void EndWork();
   // Asks the children to stop, and prevents that any is added. Returns true if there is none.
   bool StopChildren();
+  // The same for some of them. Until SetScreened(false), asks that their OnStop waits for fail.
+  bool StopChildren(Children::Stopping which);
   // Returns the supervisor and limits of this actor, or else the system's.
   RestartLimits restart_limits() const;
 

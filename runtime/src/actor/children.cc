@@ -146,6 +146,12 @@ bool Children::AllGone() {
   return NoneLeft();
 }
 
+bool Children::IsAwaited(const ActorNode& child) {
+  absl::MutexLock lock(&mutex_);
+  return stopping_ == Stopping::kAll ||
+         (stopping_ == Stopping::kStarted && child.spawned_by_start());
+}
+
 bool Children::Stop(Stopping which) {
   Ended ended;
   std::vector<CellPtr<ActorNode>> asked;

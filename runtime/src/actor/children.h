@@ -61,6 +61,8 @@ class Children {
   std::vector<CellPtr<ActorNode>> From(std::string_view first, size_t max);
   // Returns true if all children that were asked to stop have ended.
   bool AllGone();
+  // Returns true if Stop() has asked this child to stop, so that the parent waits for its end.
+  bool IsAwaited(const ActorNode& child);
 
   std::vector<CellPtr<ActorNode>> All();
   // Returns the children that have had children of their own.

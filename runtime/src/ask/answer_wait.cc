@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include <absl/strings/str_cat.h>
 
@@ -46,6 +47,7 @@ std::string DescribeTarget(const Turn* turn, const AnswerWait& wait, Time now) {
   std::string_view asked_name = wait.asked->signature->message_name;
   // The handling worker's clock reading may be older than the asker's.
   Time begun = std::max(wait.asked->ask().begun(), wait.since);
+  std::vector<const Envelope*> passed;  // only compared
   for (int hops = 0; hops < kCallChainMax; ++hops) {
     const CellPtr<Cell> handler = target->Handler();
     auto* cell = static_cast<MailboxCell*>(handler.get());
@@ -67,6 +69,10 @@ std::string DescribeTarget(const Turn* turn, const AnswerWait& wait, Time now) {
     if (!parked.target) {
       return absl::StrCat(text, ", which waits ", in_store ? "for its state store " : "", where);
     }
+    if (parked.asked != nullptr && std::ranges::count(passed, parked.asked) > 0) {
+      return text + ": a deadlock";
+    }
+    passed.push_back(parked.asked);
     absl::StrAppend(&text, ", which has waited ", Milliseconds(now - parked.since), " ", where,
                     " for ", parked.target->Path());
     if (others_wait && parked.target->Handler().get() == turn->cell) {
