@@ -62,7 +62,6 @@ void DoNothing(milliseconds how_long) {
 // The size is the length of the idle period in milliseconds.
 Outcome AtRest(const Setup& setup) {
   SystemOptions options = OptionsFor(setup);
-  options.watchdog_after = kWatchdogDefault;  // the default for users
   Finish finish;
   System system(options);
   finish.Expect(kPairs);

@@ -78,7 +78,7 @@ struct Player : Actor<PlayerApi> {
 
 SystemOptions OptionsWith(const Setup& setup, const Variant& variant) {
   SystemOptions options = OptionsFor(setup);
-  if (variant.watchdog) options.watchdog_after = kWatchdogDefault;
+  if (!variant.watchdog) options.watchdog_after = Duration::zero();
   return options;
 }
 

@@ -16,7 +16,6 @@ inline SystemOptions OptionsFor(const Setup& setup) {
   SystemOptions options;
   options.name = "bench";
   options.workers = setup.workers;
-  options.watchdog_after = Duration::zero();  // some workloads block their workers on purpose
   return options;
 }
 

@@ -60,6 +60,7 @@ TEST_F(AllocationBurstTest, TheMemoryOfAMillionMessagesIsReturnedToMalloc) {
   const int64_t before = AllocationCount::LiveBytes();
 
   Burst();
+  LetTheWatchdogLook(3);  // one may be under way, one finds the blocks, and one finds them unused
   const int64_t after = AllocationCount::LiveBytes();
 
   constexpr int64_t kWithHeader = kBlock + 16 + 8;  // malloc's header; the block's address
@@ -73,7 +74,7 @@ TEST_F(AllocationBurstTest, TheMemoryOfAMillionMessagesIsReturnedToMalloc) {
 TEST_F(AllocationBurstTest, TheMemoryOfAMillionMessagesIsReturnedToTheKernel) {
   Burst();
 
-  LetTheWatchdogLook(4);  // one check finds freed blocks; the next one finds no more and trims
+  LetTheWatchdogLook(4);  // the look after the one that frees the blocks trims
 
   EXPECT_LE(AllocationCount::ResidentBytes(), resident_when_full_ - kMessages * kBlock / 2);
 }

@@ -45,6 +45,30 @@ TEST(MagazineTest, AFullDepotFreesFurtherBlocks) {
   for (const Magazine& magazine : kept) FreeAll(magazine);
 }
 
+TEST(MagazineTest, ADepotThatKeepsBurstsFreesOnlyWhatStaysUnused) {
+  MagazineDepot depot;
+  depot.KeepBursts();
+  const auto give = [&](size_t magazines) {
+    for (size_t i = 0; i < magazines; ++i) {
+      Magazine full = depot.TakeEmpty();
+      full.Push(std::malloc(BlockBytes(0)));
+      depot.GiveEmpty(depot.TakeEmpty(0, full));
+    }
+  };
+  const auto take = [&](size_t at_most) {
+    size_t taken = 0;
+    for (; taken < at_most && depot.Has(0); ++taken) FreeAll(depot.TakeFull(0, {}));
+    return taken;
+  };
+  give(kDepotMagazinesMax + 100);
+  depot.TrimAfterBurst();  // they have only just arrived
+
+  give(take(30));
+  depot.TrimAfterBurst();
+
+  EXPECT_EQ(take(SIZE_MAX), kDepotMagazinesMax + 30);
+}
+
 TEST(MagazineTest, TheDepotTrimsAfterABurstNotDuringIt) {
   MagazineDepot depot;
   const auto give = [&](size_t magazines) {

@@ -41,6 +41,7 @@ Magazine MagazineDepot::TakeFull(uint8_t block_class, Magazine empty) {
   if (empty.has_room()) empty_.push_back(empty);
   Magazine magazine = full.back();
   full.pop_back();
+  fewest_[block_class] = std::min(fewest_[block_class], full.size());
   count_[block_class].store(full.size(), std::memory_order_relaxed);
   return magazine;
 }
@@ -66,7 +67,7 @@ Magazine MagazineDepot::TakeEmpty() {
 bool MagazineDepot::Keep(uint8_t block_class, const Magazine& full) {
   absl::MutexLock lock(&mutex_);
   auto& all = full_[block_class];
-  if (all.size() >= kDepotMagazinesMax) return false;
+  if (all.size() >= kDepotMagazinesMax && !keeps_bursts_) return false;
   if (all.empty()) all.reserve(kDepotMagazinesMax);
   all.push_back(full);
   count_[block_class].store(all.size(), std::memory_order_relaxed);
@@ -74,13 +75,51 @@ bool MagazineDepot::Keep(uint8_t block_class, const Magazine& full) {
 }
 
 Magazine MagazineDepot::TakeEmpty(uint8_t block_class, Magazine full) {
-  if (Keep(block_class, full)) return TakeEmpty();
+  Magazine empty;
+  try {
+    empty = TakeEmpty();
+    if (Keep(block_class, full)) return empty;
+    GiveEmpty(empty);
+  } catch (const std::bad_alloc&) {
+    FreeAll(empty);  // the blocks below make room
+  }
   while (!full.empty()) std::free(full.Pop());
   freed_.fetch_add(1, std::memory_order_relaxed);
   return full;
 }
 
+void MagazineDepot::KeepBursts() {
+  absl::MutexLock lock(&mutex_);
+  keeps_bursts_ = true;
+}
+
+std::vector<Magazine> MagazineDepot::TakeUnused() {
+  std::vector<Magazine> unused;
+  const auto take_oldest = [&unused](std::vector<Magazine>& from, size_t idle) {
+    if (idle <= kDepotMagazinesMax) return;
+    const auto end = from.begin() + static_cast<ptrdiff_t>(idle - kDepotMagazinesMax);
+    unused.insert(unused.end(), from.begin(), end);
+    from.erase(from.begin(), end);
+  };
+  absl::MutexLock lock(&mutex_);
+  try {
+    for (int i = 0; i < kBlockClasses; ++i) {
+      take_oldest(full_[i], fewest_[i]);
+      fewest_[i] = full_[i].size();
+      count_[i].store(full_[i].size(), std::memory_order_relaxed);
+    }
+    take_oldest(empty_, empty_.size());
+  } catch (const std::bad_alloc&) {
+    keeps_bursts_ = false;  // memory is too scarce for that
+  }
+  return unused;
+}
+
 bool MagazineDepot::TrimAfterBurst() {
+  for (const Magazine& magazine : TakeUnused()) {
+    if (!magazine.empty()) freed_.fetch_add(1, std::memory_order_relaxed);
+    FreeAll(magazine);
+  }
   const uint64_t freed = freed_.load(std::memory_order_relaxed);
   const bool goes_on = std::exchange(freed_seen_, freed) != freed;
   if (goes_on || freed - freed_trimmed_ < kTrimMagazines) return false;

@@ -94,24 +94,34 @@ class MagazineDepot {
     return count_[block_class].load(std::memory_order_relaxed) != 0;
   }
   // Exchanges `full` for an empty magazine. Beyond kDepotMagazinesMax the blocks are freed instead
-  // of kept.
+  // of kept, unless KeepBursts() was called.
   Magazine TakeEmpty(uint8_t block_class, Magazine full);
   // Returns an empty magazine.
   Magazine TakeEmpty();
   // Keeps an empty magazine for reuse. No effect on one without room.
   void GiveEmpty(Magazine empty);
 
-  // Returns memory to the kernel after a burst: calls malloc_trim() if at least kTrimMagazines
+  // Keeps any number of full magazines from now on, so that workers do not spend their time in free()
+  // and malloc() during a burst. The caller must call TrimAfterBurst() often.
+  void KeepBursts();
+
+  // Frees the full magazines beyond kDepotMagazinesMax that were not needed since the last call (the
+  // working set of Bonwick and Adams, 3.6).
+  //
+  // Then returns memory to the kernel: calls malloc_trim() if at least kTrimMagazines
   // magazines were freed since the last trim and none since the last call. Without it glibc would
   // keep small blocks forever. Called periodically by one thread. Returns true if it trimmed.
   bool TrimAfterBurst();
 
  private:
   bool Keep(uint8_t block_class, const Magazine& full);
+  std::vector<Magazine> TakeUnused();
 
   absl::Mutex mutex_;
   std::vector<Magazine> full_[kBlockClasses] ABSL_GUARDED_BY(mutex_);
   std::vector<Magazine> empty_ ABSL_GUARDED_BY(mutex_);
+  bool keeps_bursts_ ABSL_GUARDED_BY(mutex_) = false;
+  size_t fewest_[kBlockClasses] ABSL_GUARDED_BY(mutex_) = {};  // full ones since TakeUnused()
   std::atomic<size_t> count_[kBlockClasses] = {};  // written under the lock, read without it
   std::atomic<uint64_t> freed_{0};                 // magazines whose blocks were freed
   // Only for the thread that trims.

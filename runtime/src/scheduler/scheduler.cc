@@ -160,7 +160,10 @@ void Scheduler::SetUpThread(int index) const {
 Scheduler::~Scheduler() { Stop(); }
 
 void Scheduler::StartWatchdog(Duration limit) {
-  if (driver_ == nullptr) watchdog_ = std::make_unique<Watchdog>(environment_, limit, &threads_);
+  if (driver_ != nullptr) return;
+  watchdog_ = std::make_unique<Watchdog>(environment_, limit, &threads_);
+  // A slower watchdog would leave the memory of a burst in the depot for too long.
+  if (limit <= kWatchdogDefault) depot().KeepBursts();
 }
 
 void Scheduler::Stop() {
