@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <string_view>
 #include <utility>
 
 #include "carrier/member_address.h"
@@ -54,21 +55,40 @@ std::vector<DnsRecord> InOrderOfTrial(const ares_srv_reply* replies) {
   return records;
 }
 
+// c-ares tries the next server after SERVFAIL or REFUSED, and reports ARES_ECONNREFUSED after the last.
+bool IsServerFailure(int status) {
+  return status == ARES_ESERVFAIL || status == ARES_EREFUSED || status == ARES_ECONNREFUSED;
+}
+
+// Returns the names that a search tries, the first one last (resolv.conf(5)). Returns none if `name`
+// is not searched for.
+std::vector<std::string> FullNames(ares_channeldata* channel, const std::string& name) {
+  ares_options settings{};
+  int mask = 0;
+  std::vector<std::string> names;
+  if (ares_save_options(channel, &settings, &mask) == ARES_SUCCESS && settings.ndomains > 0 &&
+      !name.ends_with('.')) {
+    for (const std::string_view domain : std::span(settings.domains, settings.ndomains)) {
+      if (domain == ".") continue;
+      names.push_back(name + "." + std::string(domain) + (domain.ends_with('.') ? "" : "."));
+    }
+    const bool is_first = std::ranges::count(name, '.') >= settings.ndots;
+    names.insert(is_first ? names.begin() : names.end(), name + ".");
+  }
+  ares_destroy_options(&settings);
+  std::ranges::reverse(names);
+  return names;
+}
+
 }  // namespace
 
 DnsQuery::DnsQuery(const DnsOptions& options, Resolver::Query query, std::string name)
-    : options_(options), name_(std::move(name)) {
+    : options_(options), query_(query), name_(std::move(name)) {
   if (const int status = Open(); status != ARES_SUCCESS) {
     Fail(status);
-  } else if (query == Resolver::Query::kServices) {
-    const auto done = [](void* self, int result, int, unsigned char* message, int bytes) {
-      static_cast<DnsQuery*>(self)->OnServices(result, message, bytes);
-    };
-    ares_search(channel_, name_.c_str(), ns_c_in, ns_t_srv, done, this);
   } else {
-    families_ = {AF_INET6, AF_INET};
-    if (options_.prefer_ipv6) std::ranges::reverse(families_);
-    AskForAddresses(AF_UNSPEC);
+    Ask(name_);
+    Continue();
   }
 }
 
@@ -94,6 +114,19 @@ int DnsQuery::Open() {
   return ares_set_servers_ports_csv(channel_, servers.c_str());
 }
 
+void DnsQuery::Ask(std::string name) {
+  asked_ = std::move(name);
+  if (query_ == Resolver::Query::kServices) {
+    const auto done = [](void* self, int result, int, unsigned char* message, int bytes) {
+      static_cast<DnsQuery*>(self)->OnServices(result, message, bytes);
+    };
+    return ares_search(channel_, asked_.c_str(), ns_c_in, ns_t_srv, done, this);
+  }
+  families_ = {AF_INET6, AF_INET};
+  if (options_.prefer_ipv6) std::ranges::reverse(families_);
+  AskForAddresses(AF_UNSPEC);
+}
+
 void DnsQuery::AskForAddresses(int family) {
   const ares_addrinfo_callback both = [](void* self, int status, int, ares_addrinfo* info) {
     static_cast<DnsQuery*>(self)->OnAddresses(status, info);
@@ -107,7 +140,7 @@ void DnsQuery::AskForAddresses(int family) {
   ares_addrinfo_hints hints{};
   hints.ai_flags = ARES_AI_NOSORT;  // sorting connects a socket to each address
   hints.ai_family = family;
-  ares_getaddrinfo(channel_, name_.c_str(), nullptr, &hints, family == AF_UNSPEC ? both : one,
+  ares_getaddrinfo(channel_, asked_.c_str(), nullptr, &hints, family == AF_UNSPEC ? both : one,
                    this);
   // The pause is longer than the wait for one server, and both families fit into the timeout.
   next_family_at_ =
@@ -148,12 +181,13 @@ void DnsQuery::Process(std::span<const pollfd> sockets) {
                     writable ? each.fd : ARES_SOCKET_BAD);
   }
   ares_process_fd(channel_, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
+  Continue();
   if (!result_.has_value() && SystemClock().Now() >= next_family_at_) AskForNextFamily();
 }
 
 void DnsQuery::OnAddresses(int status, const ares_addrinfo* info) {
   if (status == ARES_SUCCESS) TakeAddresses(*info);
-  if (!result_.has_value()) Fail(status == ARES_SUCCESS ? ARES_ENODATA : status);
+  failure_ = status == ARES_SUCCESS ? ARES_ENODATA : status;  // a result takes precedence
 }
 
 void DnsQuery::TakeAddresses(const ares_addrinfo& info) {
@@ -182,15 +216,30 @@ void DnsQuery::TakeAddresses(const ares_addrinfo& info) {
 void DnsQuery::OnServices(int status, const unsigned char* message, int bytes) {
   ares_srv_reply* replies = nullptr;
   if (status == ARES_SUCCESS) status = ares_parse_srv_reply(message, bytes, &replies);
-  if (status != ARES_SUCCESS) return Fail(status);
+  failure_ = status == ARES_SUCCESS ? ARES_ENODATA : status;  // a result takes precedence
+  if (status != ARES_SUCCESS) return;
   DnsAnswer answer{.records = InOrderOfTrial(replies), .ttl = limits::kServiceTtl};
   ares_free_data(replies);
-  if (answer.records.empty()) return Fail(ARES_ENODATA);
+  if (answer.records.empty()) return;
   if (answer.records.size() > limits::kDnsRecordsMax) {
     answer.omitted = answer.records.size() - limits::kDnsRecordsMax;
     answer.records.resize(limits::kDnsRecordsMax);
   }
   result_ = std::move(answer);
+}
+
+void DnsQuery::Continue() {
+  while (!result_.has_value() && failure_.has_value()) {
+    const int status = *std::exchange(failure_, std::nullopt);
+    server_failed_ |= IsServerFailure(status);
+    if (!left_.has_value() && (server_failed_ || status == ARES_EBADNAME)) {
+      left_ = FullNames(channel_, name_);
+    }
+    if (!left_.has_value() || left_->empty()) return Fail(server_failed_ ? ARES_ESERVFAIL : status);
+    std::string next = std::move(left_->back());
+    left_->pop_back();
+    Ask(std::move(next));
+  }
 }
 
 void DnsQuery::Fail(int status) {
@@ -199,6 +248,11 @@ void DnsQuery::Fail(int status) {
     result_ = absl::NotFoundError(failed + "the name has no usable record");
   } else if (status == ARES_ETIMEOUT) {
     result_ = absl::DeadlineExceededError(failed + "no name server answers");
+  } else if (status == ARES_ESERVFAIL) {
+    result_ = absl::UnavailableError(
+        failed +
+        "the name servers are not running, or answer with an error (SERVFAIL, REFUSED) for "
+        "it or for a domain of the search list");
   } else {
     result_ = absl::UnavailableError(failed + ares_strerror(status));
   }

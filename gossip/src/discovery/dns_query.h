@@ -7,6 +7,10 @@
 // does not begin that way, because the two families could then come from different search domains,
 // or one from /etc/hosts and the other from DNS.
 //
+// c-ares 1.18 ends its search at a domain whose server fails, and at the domain "." that
+// systemd-resolved writes. The C library continues. So after such an end, the lookup asks for each
+// full name by itself.
+//
 // It has one owner, which waits for its sockets.
 
 #ifndef QUERN_GOSSIP_SRC_DISCOVERY_DNS_QUERY_H_
@@ -45,16 +49,25 @@ class DnsQuery {
 
  private:
   int Open();
+  void Ask(std::string name);
   void AskForAddresses(int family);
   void AskForNextFamily();
   void OnAddresses(int status, const ares_addrinfo* info);
   // Makes the addresses the result, unless none is usable.
   void TakeAddresses(const ares_addrinfo& info);
   void OnServices(int status, const unsigned char* message, int bytes);
+  // After a failure, asks for the next full name or makes the failure the result. It must not run
+  // inside a callback, which c-ares also calls while the channel is destroyed.
+  void Continue();
   void Fail(int status);
 
   const DnsOptions& options_;
+  const Resolver::Query query_;
   const std::string name_;
+  std::string asked_;                             // `name_`, or one of its full names
+  std::optional<int> failure_;                    // of `asked_`, until Continue()
+  std::optional<std::vector<std::string>> left_;  // full names; the last one is next
+  bool server_failed_ = false;
   ares_channeldata* channel_ = nullptr;
   std::vector<int> families_;  // that have not been asked for alone; the last one is next
   Time next_family_at_ = kNever;

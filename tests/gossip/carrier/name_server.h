@@ -53,6 +53,7 @@ class NameServer final : private remoting::DatagramEvents {
   }
 
   Fault fault = Fault::kNone;
+  std::string broken_domain;  // questions below it get SERVFAIL
   bool drops_ipv6_questions = false;
   size_t alias_ttl = 0;  // if above 0, answers lead through a CNAME with this lifetime in seconds
   // A message holds about 4,000 addresses. With this, its header counts the others, too.
@@ -117,7 +118,10 @@ class NameServer final : private remoting::DatagramEvents {
       answers += record;
     }
     const bool truncated = count < all.size() && bytes_max == 512;
-    const size_t flags = 0x8180 | (truncated ? 0x200 : 0) | (fault == Fault::kFailure ? 2 : 0);
+    const bool fails =
+        fault == Fault::kFailure ||
+        (!broken_domain.empty() && question.find(Encoded(broken_domain)) != std::string::npos);
+    const size_t flags = 0x8180 | (truncated ? 0x200 : 0) | (fails ? 2 : 0);
     std::string id = query.substr(0, 2);
     if (fault == Fault::kWrongId) id[0] ^= 0x55;
     if (fault == Fault::kWrongName) question[1] = 'z';

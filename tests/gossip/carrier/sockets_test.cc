@@ -70,6 +70,26 @@ TEST_F(DnsResolverTest, FindsAddressesOfBothFamiliesWithTheirLifetime) {
   EXPECT_THAT(Expanded("other.test"), StatusIs(kNotFound, HasSubstr("other.test")));
 }
 
+TEST_F(DnsResolverTest, ASearchContinuesAfterTheRootAndAfterABrokenDomain) {
+  io->Run([&] {
+    server->AddAddress("shop.test", "127.0.0.2");
+    server->AddService("_g._tcp.test", 0, 0, 7, "shop.test");
+    server->broken_domain = "broken.test";
+  });
+  setenv("RES_OPTIONS", "ndots:5", 1);
+
+  for (const char* domain : {".", "broken.test"}) {
+    setenv("LOCALDOMAIN", domain, 1);
+
+    EXPECT_THAT(Expanded("shop.test").value().addresses, ElementsAre("127.0.0.2:1"));
+    EXPECT_THAT(Expanded("srv+_g._tcp.test").value().addresses, ElementsAre("127.0.0.2:7"));
+    EXPECT_THAT(std::string(Expanded("other.test").status().message()),
+                HasSubstr(*domain == '.' ? "no usable record" : "SERVFAIL"));
+  }
+  unsetenv("LOCALDOMAIN");
+  unsetenv("RES_OPTIONS");
+}
+
 TEST_F(DnsResolverTest, AnAnswerLivesNoLongerThanItsAlias) {
   io->Run([&] {
     server->AddAddress("shop.test", "127.0.0.2");
