@@ -188,6 +188,7 @@ class RequestTest(Case):
     def test_variables_for_another_library_do_not_stop_a_node(self):
         collector = self.collector()
         for variables, warns in (({"OTEL_EXPORTER_OTLP_PROTOCOL": "grpc"}, True), ({"OTEL_EXPORTER_OTLP_ENDPOINT": "unix:///a"}, True),
+                                 ({"OTEL_EXPORTER_OTLP_HEADERS": "a=" + "b" * 70_000}, True),
                                  ({"OTEL_SDK_DISABLED": "TRUE"}, False), ({"OTEL_TRACES_EXPORTER": "none"}, False)):
             node = self.start(**{"OTEL_EXPORTER_OTLP_ENDPOINT": collector.url, **variables})
             self.assertEqual((node.say("odd"), node.stop(), "no spans are exported" in node.log()), ("OK", 0, warns))
@@ -256,12 +257,13 @@ class FailureTest(Case):
 
     def test_answers_in_other_forms_of_http_are_understood(self):
         collector = self.collector(b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n",
-                                   b"HTTP/1.0 200 OK\r\n\r\n{}", b"HTTP/1.1 204 No Content\r\n\r\n")
+                                   b"HTTP/1.0 200 OK\r\n\r\n{}", b"HTTP/1.1 204 No Content\r\n\r\n",
+                                   b"HTTP/1.1 204 No Content\r\nSet-Cookie: " + b"c" * 20_000 + b"\r\n\r\n")
         node = self.node(collector.url)
-        for count in range(1, 4):
+        for count in range(1, 5):
             node.say("odd")
             wait_for(lambda count=count: node.metric(EXPORTED) == count)
-        self.assertEqual(len(collector.requests), 3)
+        self.assertEqual(len(collector.requests), 4)
         self.assertNotIn("does not take spans", node.log())
 
     def test_a_collector_that_hangs_costs_only_spans(self):

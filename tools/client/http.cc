@@ -200,6 +200,7 @@ class Connection {
     boost::beast::flat_buffer buffer;
     http::response_parser<http::string_body> parser;
     parser.body_limit(kAnswerBytesMax);
+    parser.header_limit(60'000);  // a proxy may add cookies; Beast throws for a field of 64 KiB
     // The header is read first, so that a length above the limit is refused before the body.
     error = Await([&](Done done) { http::async_read_header(stream, buffer, parser, done); });
     if (!error) error = Await([&](Done done) { http::async_read(stream, buffer, parser, done); });

@@ -95,6 +95,9 @@ std::string AddHeader(absl::string_view name, absl::string_view value, Collector
       std::ranges::any_of(value, absl::ascii_iscntrl)) {
     return "is not a header such as \"Authorization: Bearer TOKEN\"";
   }
+  if (lower.size() + value.size() > otlp_limits::kHeadersFileBytesMax) {  // Beast throws at 64 KiB
+    return absl::StrCat("has over ", otlp_limits::kHeadersFileBytesMax, " bytes");
+  }
   for (const char* own :
        {"connection", "content-encoding", "content-length", "content-type", "transfer-encoding"}) {
     if (lower == own) return absl::StrCat("sets ", own, ", which the exporter decides");

@@ -35,6 +35,7 @@ using boost::system::error_code;
 using Parser = http::response_parser<http::string_body>;
 
 constexpr size_t kReadBytes = 4096;
+constexpr uint32_t kAnswerHeaderBytesMax = 60'000;  // Beast throws for a field of 64 KiB
 constexpr Duration kLookupCheckEvery = std::chrono::milliseconds(5);
 
 Status Failed(const char* what, const error_code& error) {
@@ -301,6 +302,7 @@ StatusOr<HttpAnswer> BeastClient::Exchange(const std::string& request) {
 
 Status BeastClient::Read(Parser& parser, std::string& unread) {
   parser.body_limit(boost::none);  // the limit below leaves the status of a long answer readable
+  parser.header_limit(kAnswerHeaderBytesMax);
   for (size_t total = 0; total <= otlp_limits::kAnswerBytesMax;) {
     error_code error;
     while (!error && !unread.empty() && !parser.is_done()) {
