@@ -138,7 +138,11 @@ class ConfigFile {
     Seen& seen = seen_.insert({&setting, first}).first->second;
     if (!seen.pairs) return SetTwice(setting, entry, seen);
     if (entry.type == Type::kOther || entry.type == Type::kList) return Invalid(setting, entry);
-    seen.pairs->push_back(key + "=" + entry.value.text);
+    // The version 1.10 must not become the number 1.1.
+    const bool is_word = entry.type == Type::kWord;
+    seen.pairs->push_back(
+        key + "=" +
+        std::string(is_word ? ValueAsWritten(text_, entry) : std::string_view(entry.value.text)));
     return Set(setting, entry, {.items = seen.pairs});
   }
 

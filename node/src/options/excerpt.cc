@@ -108,6 +108,12 @@ std::string ExcerptOfValue(std::string_view text, const TomlEntry& entry) {
               HideSecrets(line.substr(begin, end - begin)) + (ends_here ? "" : ".."));
 }
 
+std::string_view ValueAsWritten(std::string_view text, const TomlEntry& entry) {
+  const std::string_view line = LineOf(text, entry.value_begin.line);
+  const size_t begin = OffsetOf(line, entry.value_begin.column);
+  return line.substr(begin, OffsetOf(line, entry.value_end.column) - begin);
+}
+
 std::string ExcerptOfKey(std::string_view text, const TomlEntry& entry) {
   const std::string_view line = LineOf(text, entry.key_begin.line);
   const std::string_view from = line.substr(OffsetOf(line, entry.key_begin.column));

@@ -19,6 +19,9 @@ namespace quern::internal {
 // Points at the value of a setting.
 std::string ExcerptOfValue(std::string_view text, const TomlEntry& entry);
 
+// Returns a value that has one line as the file has it. It is no excerpt, and hides nothing.
+std::string_view ValueAsWritten(std::string_view text, const TomlEntry& entry);
+
 // Points at a key, and hides its value.
 std::string ExcerptOfKey(std::string_view text, const TomlEntry& entry);
 
