@@ -170,6 +170,9 @@ std::string AdviceForZone(std::string_view zone) {
   for (const std::string& name : ZonesLike(zone)) {
     if (absl::LoadTimeZone(name, &loaded)) return absl::StrCat("did you mean \"", name, "\"?");
   }
+  if (!absl::LoadTimeZone("Europe/Berlin", &loaded)) {
+    return "this machine has no tz database: install tzdata, or check TZDIR";
+  }
   return "write a name of the tz database, such as Europe/Berlin or UTC";
 }
 
