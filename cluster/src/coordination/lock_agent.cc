@@ -245,8 +245,7 @@ LockState LockAgent::StateOf(const LockSituation& situation) const {
       state.number = grant.claim().number();
       state.is_own = state.process == context_.process;
     }
-    FencingToken token = state.newest;
-    if (grant.revision() != 0) token.revision = grant.revision();
+    const FencingToken token = TokenOf(grant, context_.node.store.number, lock_.revision());
     state.info.holders.push_back(
         {grant.node(), token, grant.claim().permits(), grant.value(), grant.datacenter()});
   }

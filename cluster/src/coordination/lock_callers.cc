@@ -70,8 +70,7 @@ void LockCallers::Reconcile(const v1::LockRecord& lock, uint64_t revision, bool 
     const uint64_t number = grant.claim().number();
     recorded.insert(number);
     if (!may_grant || !wishes_.contains(number)) continue;
-    const FencingToken token{context_.node.store.number,
-                             grant.revision() != 0 ? grant.revision() : revision};
+    const FencingToken token = TokenOf(grant, context_.node.store.number, revision);
     // The counters change first, so that a caller finds its own grant in them.
     EndWish(number);
     held_.insert(number);

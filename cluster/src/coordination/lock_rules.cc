@@ -156,6 +156,10 @@ LockPlan PlanLock(const LockSituation& situation, const GrantLimits& limits) {
   return LockPlanner(situation, limits).Plan();
 }
 
+FencingToken TokenOf(const v1::LockGrant& grant, uint64_t store_number, uint64_t revision) {
+  return {store_number, grant.revision() != 0 ? grant.revision() : revision};
+}
+
 bool StillWaits(const LockSituation& situation, const v1::LockQueue::Waiter& waiter) {
   if (waiter.ticket() <= situation.lock.served()) return false;
   return waiter.claim().process_id() == situation.process

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "quern/cluster/v1/lock.pb.h"
+#include "quern/fence_gate.h"
 
 namespace quern::cluster {
 
@@ -56,6 +57,10 @@ struct LockPlan {
 
 // Returns the next lock record: without the grants that have ended, and with the wishes that are next.
 LockPlan PlanLock(const LockSituation& situation, const GrantLimits& limits);
+
+// Returns the fencing token of a grant in the lock record of `revision`: the number of the store, and
+// the revision that first had the grant. The next writer of the record stamps that into the grant.
+FencingToken TokenOf(const v1::LockGrant& grant, uint64_t store_number, uint64_t revision);
 
 // Returns true if `waiter` has neither had its turn nor belongs to a process that is gone.
 bool StillWaits(const LockSituation& situation, const v1::LockQueue::Waiter& waiter);
