@@ -5,10 +5,12 @@
 #include <future>
 #include <map>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "ledger_cluster.h"
 #include "quern/channels.h"
+#include "quern/cluster_client.h"
 #include "quern/election.h"
 #include "quern/gossip/gossip.h"
 #include "quern/quorum.h"
@@ -118,6 +120,62 @@ TEST(NodeLifeTest, CallsOfPlainThreadsReturnAlthoughTheNodeCannotLeave) {
   EXPECT_THAT(node->Drain(kForEver), StatusIs(Code::kFailedPrecondition));
   stall(false);
   for (auto& [name, result] : calls) EXPECT_FALSE(result.get().ok()) << name;
+}
+
+struct MuteApi : Protocol<int64_t(int64_t)> {};
+
+// Never answers.
+struct Mute : Actor<MuteApi> {
+  explicit Mute(std::atomic<int>* its_count) : count(its_count) {}
+  void On(const int64_t&, Deferred<int64_t> reply) {
+    open.push_back(std::move(reply));
+    ++*count;
+    count->notify_all();
+  }
+  std::atomic<int>* const count;
+  std::vector<Deferred<int64_t>> open;
+};
+
+TEST(NodeLifeTest, AnAskOfAnotherNodeEndsWithAFailedLeaveWhichIsRepeated) {
+  LedgerCluster cluster;
+  cluster.options.system.stop_timeout = 3s;
+  std::atomic<int> asked{0};
+  std::future<Status> ask;
+  const auto stays = cluster.Start("a");
+  const auto stops = cluster.Start("b", 2);
+  ASSERT_THAT(stays->system().Spawn<Mute>("mute", &asked), IsOk());
+  const auto mute = stops->system().Find<MuteApi>("//a/mute").value();
+  ask = std::async(std::launch::async,
+                   [mute] { return mute.Ask(int64_t{1}, Duration::max()).status(); });
+  asked.wait(0);
+  cluster.store().Stall("b", true);
+
+  EXPECT_THAT(stops->Stop(), StatusIs(Code::kDeadlineExceeded));
+
+  ASSERT_EQ(ask.wait_for(kPatience), std::future_status::ready);
+  EXPECT_THAT(ask.get(), StatusIs(Code::kDeadlineExceeded, ::testing::HasSubstr("stopped")));
+  cluster.store().Stall("b", false);
+  while (stays->Members().size() > 1) std::this_thread::yield();
+}
+
+TEST(NodeLifeTest, AnAskOfAClientEndsWithItsSystem) {
+  LedgerCluster cluster;
+  std::atomic<int> asked{0};
+  std::future<Status> ask;
+  const auto node = cluster.Start("a");
+  ASSERT_THAT(node->system().Spawn<Mute>("mute", &asked), IsOk());
+  const auto client = ClusterClient::Connect({.cluster = cluster.options.cluster,
+                                              .nodes = {node->Members()[0].address}})
+                          .value();
+  const auto mute = client->Find<MuteApi>("//a/mute").value();
+  ask = std::async(std::launch::async,
+                   [mute] { return mute.Ask(int64_t{1}, Duration::max()).status(); });
+  asked.wait(0);
+
+  client->system().Stop();
+
+  ASSERT_EQ(ask.wait_for(kPatience), std::future_status::ready);
+  EXPECT_THAT(ask.get(), StatusIs(Code::kDeadlineExceeded, ::testing::HasSubstr("stopped")));
 }
 
 // Counts the tells that a node has dropped because it knew a newer activation of their sender.

@@ -66,7 +66,7 @@ TEST_F(PendingRequestsTest, TheEndOfAChannelEndsOnlyItsRequests) {
 
   requests_.EndChannel(1, unsent, unknown);
   EXPECT_THAT(log_, ElementsAre("a DEADLINE_EXCEEDED"));
-  requests_.EndAll(unsent, unknown);
+  requests_.EndAll();
 
   EXPECT_THAT(log_,
               ElementsAre("a DEADLINE_EXCEEDED", "b DEADLINE_EXCEEDED", "queued UNAVAILABLE"));

@@ -11,6 +11,7 @@
 #include "quern/cluster/option_timeout.h"
 #include "quern/cluster/run_and_wait.h"
 #include "quern/remoting/internal/address.h"
+#include "quern/remoting/internal/end_requests.h"
 #include "quern/runtime/system.h"
 
 namespace quern::cluster {
@@ -97,6 +98,13 @@ Status ClientImpl::Start() {
   if (Status status = StartNetwork(); !status.ok()) return status;
   if (Status status = AwaitMembers(); !status.ok()) return status;
   context_.port.SetRouter(router_.get());
+  // Plain threads must not wait for replies after the System has stopped.
+  on_system_end_.emplace(SystemEnd::Of(system_), [this, io = context_.scoped_io] {
+    io->Post([this] {
+      caller_->Stop();
+      remoting::EndRequests(*context_.network);
+    });
+  });
   return absl::OkStatus();
 }
 

@@ -13,6 +13,7 @@
 
 #include "client/contacts.h"
 #include "client/foreign_sessions.h"
+#include "coordination/system_end.h"
 #include "node/inbound_messages.h"
 #include "node/node_context.h"
 #include "node/node_router.h"
@@ -84,6 +85,7 @@ class ClientImpl : public Client, private Locator, private remoting::NetworkHand
   std::unique_ptr<InboundMessages> receiver_;
   std::unique_ptr<RemoteActors> actors_;
   std::unique_ptr<NodeRouter> router_;  // thread-safe
+  std::optional<SystemEnd::Callback> on_system_end_;
 };
 
 }  // namespace quern::cluster

@@ -4,11 +4,13 @@
 #include <string>
 
 #include "coordination/node_locks.h"
+#include "quern/remoting/internal/end_requests.h"
 
 namespace quern::cluster {
 namespace {
 
 constexpr Duration kDrainCheckEvery = std::chrono::milliseconds(10);
+constexpr Duration kRetryPause = std::chrono::seconds(1);
 // A node that has left stays for late tells until none has arrived for kLinger, at most kLingerMax.
 constexpr Duration kLinger = std::chrono::milliseconds(200);
 constexpr Duration kLingerMax = std::chrono::milliseconds(800);
@@ -68,9 +70,20 @@ Status GracefulLeave::Explain(const Status& result) const {
 }
 
 void GracefulLeave::OnSystemEnd() {
-  if (!peers_until_ || stopped_) return;
+  if (stopped_) return;
+  remoting::EndRequests(*context_.network);
+  if (!peers_until_) return;
   parts_.caller.Stop();
   parts_.gossip.Leave();
+  LeaveUntilOut();
+}
+
+// The node still renews its lease, so the others would keep it in their view for as long as it exists.
+void GracefulLeave::LeaveUntilOut() {
+  if (IsOut() || closed_.has_value()) return;
+  Leave(Duration::zero(), [this](const Status&) {
+    context_.io->PostAfter(kRetryPause, [this] { LeaveUntilOut(); });
+  });
 }
 
 void GracefulLeave::DeactivateAll(const std::vector<ActivationInfo>& activations) {

@@ -55,8 +55,9 @@ class GracefulLeave {
   // Returns the result of a leave. If its time has run out, that says what it waits for. Thread-safe.
   Status Explain(const Status& result) const;
 
-  // Ends gossip and the calls that wait for a grain, so that plain threads return even if the leave
-  // has failed. Does nothing before the first Leave(), which may still send those calls on.
+  // Ends the asks that await a reply from another node, so that plain threads return. After the first
+  // Leave(), which may still send calls on, it also ends gossip and the calls that wait for a grain,
+  // and repeats a leave that has failed.
   void OnSystemEnd();
 
   // Takes no further steps, because the node is being destroyed.
@@ -66,6 +67,7 @@ class GracefulLeave {
   // The leave waits for one of these at a time.
   enum class Awaits : uint8_t { kControlPlane, kGrains, kPeers, kLocks, kLastMessages };
 
+  void LeaveUntilOut();
   void DeactivateAll(const std::vector<ActivationInfo>& activations);
   bool HasDrained();
   Awaits WhatKeepsItHere();

@@ -9,6 +9,7 @@
 #include "connection/wire_convert.h"
 #include "network/options.h"
 #include "quern/remoting/internal/address.h"
+#include "quern/remoting/internal/end_requests.h"
 #include "quern/remoting/limits.h"
 #include "security/secure_transport.h"
 
@@ -189,10 +190,16 @@ void NetworkImpl::Stop() {
   channels_.Stop();
   probes_.Stop();
   listener_.reset();
-  env_.requests.EndAll(
-      absl::UnavailableError("this node stopped before it sent the message"),
-      absl::DeadlineExceededError("this node stopped before the reply arrived: outcome unknown"));
+  env_.requests.EndAll();
 }
+
+void NetworkImpl::EndRequests() {
+  if (channels_.stopped()) return;
+  Drain();
+  env_.requests.EndAll();
+}
+
+void EndRequests(Network& network) { dynamic_cast<NetworkImpl&>(network).EndRequests(); }
 
 std::ostream& operator<<(std::ostream& out, const PeerAddress& peer) {
   constexpr size_t kShown = 4;  // bytes, which is enough to tell processes apart

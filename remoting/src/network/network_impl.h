@@ -85,6 +85,7 @@ class NetworkImpl final : public Network {
   std::string bound_address() const override { return bound_address_; }
   NetworkStats stats() const override;
   void Stop() override;
+  void EndRequests();  // internal/end_requests.h
 
  private:
   void Drain();

@@ -8,6 +8,8 @@
 namespace quern::remoting {
 namespace {
 
+constexpr char kStoppedBeforeSending[] = "this node stopped before it sent the message";
+
 template <typename Reply, typename Ended>
 void EndEach(std::vector<Ended> ended, const Status& unsent, const Status& unknown) {
   for (Ended& request : ended) {
@@ -21,7 +23,9 @@ void EndEach(std::vector<Ended> ended, const Status& unsent, const Status& unkno
 uint64_t PendingRequests::Add(OutboundAsk ask) {
   const Time latest = clock_.Now() + limits::kDeadlineMax;
   const uint64_t id = asks_.Add(std::min(ask.deadline, latest), std::move(ask.done), ask.number);
-  if (asks_.size() > limits::kRequestsOutstandingMax) {
+  if (refuses_asks_) {
+    FailAsk(id, absl::UnavailableError(kStoppedBeforeSending));
+  } else if (asks_.size() > limits::kRequestsOutstandingMax) {
     FailAsk(id, absl::ResourceExhaustedError(
                     "too many asks of this node await a reply; try again later"));
   }
@@ -94,7 +98,11 @@ void PendingRequests::EndChannel(uint64_t channel, const Status& unsent, const S
   EndEach<StatusOr<SystemBody>>(calls_.TakeChannel(channel), unsent, unknown);
 }
 
-void PendingRequests::EndAll(const Status& unsent, const Status& unknown) {
+void PendingRequests::EndAll() {
+  const Status unsent = absl::UnavailableError(kStoppedBeforeSending);
+  const Status unknown =
+      absl::DeadlineExceededError("this node stopped before the reply arrived: outcome unknown");
+  refuses_asks_ = true;
   EndFailed();
   EndEach<UserReply>(asks_.TakeAll(), unsent, unknown);
   EndEach<StatusOr<SystemBody>>(calls_.TakeAll(), unsent, unknown);

@@ -48,11 +48,12 @@ class PendingRequests {
   void OnReply(uint64_t channel, uint64_t request_id, UserReply& reply);
   void OnReply(uint64_t channel, uint64_t request_id, StatusOr<SystemBody> reply);
 
-  // End the requests of a connection, or all of them: with `unsent` if they were guaranteed not
+  // Ends the requests of a connection: with `unsent` if they were guaranteed not
   // sent, else with `unknown`. The peer has read at most `read` user messages of the connection.
   void EndChannel(uint64_t channel, const Status& unsent, const Status& unknown,
                   uint64_t read = UINT64_MAX);
-  void EndAll(const Status& unsent, const Status& unknown);
+  // Ends all requests because this node stops. Later asks fail, too.
+  void EndAll();
 
  private:
   void EndSoon(absl::AnyInvocable<void()> end);
@@ -66,6 +67,7 @@ class PendingRequests {
   std::vector<absl::AnyInvocable<void()>> failed_;
   Executor::TimerId deadline_timer_ = 0;
   Time deadline_armed_ = kNever;
+  bool refuses_asks_ = false;
   Lifetime lifetime_;
 };
 
