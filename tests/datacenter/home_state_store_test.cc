@@ -58,7 +58,7 @@ TEST_F(HomeStateStoreTest, AWorkingCopyOfALaterTermRefusesTheClaimWithTheWayOut)
   const Status refused = Activate(*a2_, 1).claimed.status();
 
   EXPECT_EQ(ReasonOf(refused), Reason::kStaleEpoch);
-  EXPECT_NE(refused.message().find("delete the states of the kinds quern.mirror.*"),
+  EXPECT_NE(refused.message().find("purge the records of the kinds quern.mirror.*"),
             std::string::npos)
       << refused;
 }

@@ -10,6 +10,8 @@ namespace {
 
 // The text is for the caller of a grain, which knows nothing about epochs.
 constexpr char kTakenOver[] = ": a newer activation has taken the grain over; ask again";
+constexpr char kChanged[] =
+    ": another write, such as an import or a deletion, has changed the state; ask again";
 
 }  // namespace
 
@@ -64,9 +66,9 @@ Status StateOperation::OutOfTime() const {
 Status StateOperation::Refused(const Epoch& stored) {
   core_->refused.fetch_add(1, std::memory_order_relaxed);
   core_->Forget(id_);
-  return WithReason(
-      absl::AbortedError(Tried() + kTakenOver + " (stored epoch " + stored.ToString() + ")"),
-      Reason::kStaleEpoch);
+  const char* const why = stored == epoch_ ? kChanged : kTakenOver;
+  return WithReason(absl::AbortedError(Tried() + why + " (stored epoch " + stored.ToString() + ")"),
+                    Reason::kStaleEpoch);
 }
 
 void StateOperation::Later(std::function<void()> step) {

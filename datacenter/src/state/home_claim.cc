@@ -14,10 +14,11 @@ Status CutOff(const GrainId& id) {
 // A global control plane that has lost writes gives out terms below those of the working copies.
 Status WithRestoreAdvice(const Status& refused) {
   return WithReason(
-      absl::AbortedError(std::string(refused.message()) +
-                         "; if that lasts after the global control plane was restored or rebuilt, "
-                         "delete the states of the kinds quern.mirror.* in this datacenter "
-                         "(docs/state-stores.md)"),
+      absl::AbortedError(
+          std::string(refused.message()) +
+          "; if that lasts after the global control plane was restored or rebuilt, "
+          "purge the records of the kinds quern.mirror.* on the server of this datacenter "
+          "(docs/state-stores.md, \"After a restore of the global control plane\")"),
       Reason::kStaleEpoch);
 }
 
