@@ -117,6 +117,14 @@ groups:
           summary: "Handlers of {{ $labels.class }} keep throwing"
           advice: "See the errors: quern timeline"
 
+      - alert: QuernOutboxStuck
+        expr: min_over_time(quern_outbox_unconfirmed[15m]) > 0 and resets(quern_outbox_unconfirmed[15m]) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The outboxes of {{ $labels.instance }} do not get shorter"
+          advice: "Its log names the receivers that do not confirm."
+
       - alert: QuernGrainMovesFail
         expr: sum by (job) (rate(quern_grain_moves_failed_total[5m])) > 0
         for: 10m

@@ -203,6 +203,21 @@ tests:
               summary: "Handlers of Cart keep throwing"
               advice: "See the errors: quern timeline"
 
+  # A busy outbox is never empty, but shrinks now and then.
+  - interval: 1m
+    input_series:
+      - {series: 'quern_outbox_unconfirmed{job="quern-shop", instance="a"}', values: 3+1x20}
+      - {series: 'quern_outbox_unconfirmed{job="quern-shop", instance="b"}', values: 9x5 4x5 7x5 2x5}
+    alert_rule_test:
+      - {alertname: QuernOutboxStuck, eval_time: 10m}
+      - alertname: QuernOutboxStuck
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quern-shop, instance: a}
+            exp_annotations:
+              summary: "The outboxes of a do not get shorter"
+              advice: "Its log names the receivers that do not confirm."
+
   # One failed move does not count.
   - interval: 1m
     input_series:
