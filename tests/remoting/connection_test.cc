@@ -277,11 +277,8 @@ TEST(ConnectionTest, ThePayloadsOfTheRuntimeAreNeitherSentNorAccepted) {
   marked.SetPayload("quern.x", absl::Cord());
 
   EXPECT_TRUE(PayloadsOf(marked).empty());
-  WirePayloads received;
-  received.Add()->set_name("quern.x");
-  EXPECT_EQ(WithPayloads(plain, received), plain);
-  received.Add()->set_name("other.x");
-  EXPECT_NE(WithPayloads(plain, received), plain);
+  EXPECT_EQ(WithPayloads(plain, {{"quern.x", ""}}), plain);
+  EXPECT_NE(WithPayloads(plain, {{"other.x", ""}}), plain);
 }
 
 TEST(ConnectionTest, ALongStatusTextIsCutBetweenCharacters) {

@@ -14,14 +14,14 @@ void ToProto(const Status& failure, v1::ActivationFailure* out) {
   const absl::string_view message = failure.message();
   out->set_message(std::string(message.substr(0, remoting::limits::kStatusMessageBytesMax)));
   out->set_reason(std::string(ReasonName(ReasonOf(failure))));
-  *out->mutable_payloads() = remoting::PayloadsOf(failure);
+  remoting::WritePayloads(failure, out);
 }
 
 Status FromProto(const v1::ActivationFailure& failure) {
   const bool known = failure.code() >= 1 && failure.code() <= 16;
   const auto code =
       known ? static_cast<absl::StatusCode>(failure.code()) : absl::StatusCode::kUnknown;
-  const Status status = remoting::WithPayloads(Status(code, failure.message()), failure.payloads());
+  const Status status = remoting::ReadPayloads(Status(code, failure.message()), failure);
   return AsActivationOutcome(WithReason(status, ReasonFromName(failure.reason())));
 }
 

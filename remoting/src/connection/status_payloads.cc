@@ -33,27 +33,23 @@ class PayloadBudget {
 
 }  // namespace
 
-WirePayloads PayloadsOf(const Status& status) {
+Payloads PayloadsOf(const Status& status) {
   std::map<std::string, absl::Cord> sorted;  // ForEachPayload() has no fixed order
   status.ForEachPayload([&](absl::string_view name, const absl::Cord& value) {
     sorted.emplace(std::string(name), value);
   });
-  WirePayloads payloads;
+  Payloads payloads;
   PayloadBudget budget;
   for (const auto& [name, value] : sorted) {
-    if (!budget.Admit(name, value.size())) continue;
-    wire::v1::StatusPayload& payload = *payloads.Add();
-    payload.set_name(name);
-    payload.set_value(std::string(value));
+    if (budget.Admit(name, value.size())) payloads.emplace_back(name, std::string(value));
   }
   return payloads;
 }
 
-Status WithPayloads(Status status, const WirePayloads& payloads) {
+Status WithPayloads(Status status, const Payloads& payloads) {
   PayloadBudget budget;
-  for (const wire::v1::StatusPayload& payload : payloads) {
-    if (!budget.Admit(payload.name(), payload.value().size())) continue;
-    status.SetPayload(payload.name(), absl::Cord(payload.value()));
+  for (const auto& [name, value] : payloads) {
+    if (budget.Admit(name, value.size())) status.SetPayload(name, absl::Cord(value));
   }
   return status;
 }

@@ -129,14 +129,14 @@ void ToWire(const Status& status, wire::v1::WireStatus* out) {
   const absl::string_view message = status.message();
   out->set_message(Presentable({message.data(), message.size()}));
   out->set_reason(std::string(ReasonName(ReasonOf(status))));
-  *out->mutable_payloads() = PayloadsOf(status);
+  WritePayloads(status, out);
 }
 
 Status StatusFromWire(const wire::v1::WireStatus& wire) {
   const bool known = wire.code() >= 1 && wire.code() <= 16;
   const auto code = known ? static_cast<absl::StatusCode>(wire.code()) : absl::StatusCode::kUnknown;
-  return WithPayloads(WithReason(Status(code, wire.message()), ReasonFromName(wire.reason())),
-                      wire.payloads());
+  return ReadPayloads(WithReason(Status(code, wire.message()), ReasonFromName(wire.reason())),
+                      wire);
 }
 
 }  // namespace quern::remoting
