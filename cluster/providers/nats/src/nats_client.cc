@@ -16,7 +16,6 @@ namespace quern::cluster {
 namespace {
 
 constexpr uint64_t kReplies = 0;  // the receiver of answers; inboxes have the ids 1 and up
-constexpr Duration kThreadRetryPause = std::chrono::milliseconds(250);
 
 StatusOr<std::string_view> ToResult(const NatsAnswer& answer) {
   if (answer.kind == NatsAnswer::Kind::kAnswered) return answer.text;
@@ -129,7 +128,7 @@ class Client final : public NatsClient {
     const Status started = connection_.Start(urls_, options_.security);
     if (started.ok()) return;
     OnRefused(started);
-    loop_.After(kThreadRetryPause, [this] { Connect(); });
+    loop_.After(NatsConnection::kThreadRetryPause, [this] { Connect(); });
   }
 
   // Returns a callback that calls `done`, unless OnForbidden() has done so before.

@@ -102,13 +102,21 @@ void NatsConnection::Close() {
   dialer_.reset();
 }
 
+// The first subscription of a process starts the thread that delivers all messages. Without it no
+// answer would arrive, so the connection is held back until that thread runs.
 void NatsConnection::Connected(NatsLink link) {
   link_ = std::move(link);
-  for (auto& [id, entry] : subscribed_) SubscribeNow(entry);
-  events_.on_connected();
+  bool lacks_thread = false;
+  for (auto& [id, entry] : subscribed_) lacks_thread |= SubscribeNow(entry) == NATS_SYS_ERROR;
+  if (!lacks_thread) return events_.on_connected();
+  for (auto& [id, entry] : subscribed_) entry.subscription.reset();
+  held_back_ = loop_.After(kThreadRetryPause,
+                           [this, held = std::exchange(link_, nullptr)] { Connected(held); });
+  events_.on_refused(quern::internal::NoThreadFor("the client library of NATS"));
 }
 
 void NatsConnection::Lost(const std::string& why) {
+  loop_.Cancel(held_back_);
   for (auto& [id, entry] : subscribed_) entry.subscription.reset();
   link_.reset();
   events_.on_disconnected(why);
@@ -155,9 +163,9 @@ std::unique_ptr<NatsConnection::Subscription> NatsConnection::Subscribe(std::str
   return std::make_unique<Subscription>(*this, id);
 }
 
-// If this fails, the connection has just ended, and the next one creates the subscription.
-void NatsConnection::SubscribeNow(Subscribed& entry) {
-  if (link_ == nullptr) return;
+// If the connection has just ended, the next one creates the subscription.
+natsStatus NatsConnection::SubscribeNow(Subscribed& entry) {
+  if (link_ == nullptr) return NATS_CONNECTION_CLOSED;
   using Closure = Receiver<Shared>;
   auto closure = std::make_unique<Closure>(Closure{shared_, entry.receiver});
   const auto arrived = [](natsConnection*, natsSubscription*, natsMsg* message, void* to) {
@@ -165,15 +173,15 @@ void NatsConnection::SubscribeNow(Subscribed& entry) {
     target->shared->PostMessage(target->id, message);
   };
   natsSubscription* raw = nullptr;
-  if (natsConnection_Subscribe(&raw, link_.get(), entry.subject.c_str(), arrived, closure.get()) !=
-      NATS_OK) {
-    return;
-  }
+  const natsStatus made =
+      natsConnection_Subscribe(&raw, link_.get(), entry.subject.c_str(), arrived, closure.get());
+  if (made != NATS_OK) return made;
   entry.subscription.reset(raw);
   const natsStatus s = natsSubscription_SetOnCompleteCB(
       raw, [](void* to) { delete static_cast<Closure*>(to); }, closure.get());
   closure.release();  // the library uses it until OnComplete
   if (s == NATS_OK && !entry.bounded) natsSubscription_SetPendingLimits(raw, -1, -1);
+  return NATS_OK;
 }
 
 }  // namespace quern::cluster

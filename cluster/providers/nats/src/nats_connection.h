@@ -69,6 +69,9 @@ class NatsConnection {
     const uint64_t id_;
   };
 
+  // The pause before a thread that could not be started is tried again.
+  static constexpr Duration kThreadRetryPause = std::chrono::milliseconds(250);
+
   // `loop` must outlive the connection. The events run on the loop.
   NatsConnection(NatsLoop& loop, Events events);
   ~NatsConnection();
@@ -108,12 +111,13 @@ class NatsConnection {
 
   void Connected(NatsLink link);
   void Lost(const std::string& why);
-  void SubscribeNow(Subscribed& entry);
+  natsStatus SubscribeNow(Subscribed& entry);
 
   NatsLoop& loop_;
   const Events events_;
   const std::shared_ptr<Shared> shared_;
   NatsLink link_;
+  uint64_t held_back_ = 0;  // the timer that has a connection which lacks a thread
   std::map<uint64_t, Subscribed> subscribed_;
   uint64_t last_subscription_ = 0;
   std::unique_ptr<NatsDialer> dialer_;
