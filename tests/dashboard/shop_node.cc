@@ -8,6 +8,7 @@
 
 #include <quern/cluster_node.h>
 #include <quern/quern.h>
+#include <quern/schedules.h>
 
 #include <chrono>
 #include <cmath>
@@ -135,6 +136,9 @@ void Populate(quern::ClusterNode& node, const std::string& datacenter, int crowd
 int main(int argc, char** argv) {
   auto options = quern::ClusterNode::FromEnvironment(
       {.kinds = {quern::KindOf<shop::Cart>(), quern::KindOf<shop::Account>()}});
+  // A node has the metrics of outboxes only if it uses schedules.
+  if (options.ok() && std::getenv("SHOP_SCHEDULES") != nullptr)
+    options->kinds.push_back(quern::SchedulesKind());
   if (options.ok() && !options->datacenter.empty()) {
     options->home = [](const quern::GrainId& id) {
       return id.key.starts_with("eu-") ? "eu-west" : "us-east";

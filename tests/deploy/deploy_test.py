@@ -320,7 +320,7 @@ class MonitoringTest(DeployTest):
         variables = [one["query"] for one in self.BOARD["templating"]["list"] if one["type"] == "query"]
         queries = self.QUERIES + variables + [rule["expr"] for rule in self.ALERTS]
         busy = BUILD / "tests/dashboard/quern_shop_node"
-        node = Node(self, settings, busy)
+        node = Node(self, {**settings, "SHOP_SCHEDULES": "1"}, busy)
 
         def page():
             return node.get(job["metrics_path"], Authorization=f"Bearer {TOKEN}", Host="192.0.2.1:7070")[1]

@@ -122,7 +122,9 @@ TEST(NodeLifeTest, CallsOfPlainThreadsReturnAlthoughTheNodeCannotLeave) {
   for (auto& [name, result] : calls) EXPECT_FALSE(result.get().ok()) << name;
 }
 
-struct MuteApi : Protocol<int64_t(int64_t)> {};
+struct MuteApi : Protocol<int64_t(int64_t)> {
+  static constexpr std::string_view kKind = "mute";
+};
 
 // Never answers.
 struct Mute : Actor<MuteApi> {
