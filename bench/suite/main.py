@@ -168,6 +168,7 @@ def measure_all(arguments):
     plan = plan_for(all_systems, own_chosen, arguments, max(10.0, seconds - for_micro))
     quiet = schedule.Quiet(patience=arguments.patience)
     results.runs = schedule.Schedule(plan, runner, say_over_progress, progress, quiet).run()
+    results_module.save(results, arguments.out / "results.json")  # a micro case that fails must not cost these runs
     for program, names in with_micro:
         say(f"==> {program.name}")
         output = arguments.out / f"{program.name}.json"

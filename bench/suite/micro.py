@@ -1,4 +1,4 @@
-"""The micro cases: programs on Google Benchmark named <what>_bench, whose own tables they print."""
+"""The micro cases: programs on Google Benchmark, which print their own tables."""
 
 import itertools
 import json
@@ -7,9 +7,12 @@ import subprocess
 
 from figures import median
 
+# Other programs named *_bench have commands of their own, and would run whole when asked for a list.
+PROGRAMS = ("cluster/quern_cluster_bench", "runtime/quern_codec_bench", "runtime/quern_runtime_bench")
+
 
 def programs(folder):
-    return sorted(path for path in folder.rglob("*_bench") if path.is_file())
+    return [folder / name for name in PROGRAMS if (folder / name).is_file()]
 
 
 def cases(folder):

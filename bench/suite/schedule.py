@@ -84,9 +84,9 @@ class Schedule:
         end = self._begin + self._plan.seconds
         groups = [((names,) if isinstance(names, str) else names, systems) for names, systems in self._plan.workloads]
         for index, (names, systems) in enumerate(groups):
-            left = sum(self._weight(others) for others, _ in groups[index:])
+            left = sum(self._weight(*group) for group in groups[index:])
             # A group may use time that earlier ones have left, but at most twice its share.
-            share = max(0.0, end - self._clock()) * self._weight(names) / left
+            share = max(0.0, end - self._clock()) * self._weight(names, systems) / left
             cells = [Cell(system, name) for name in names for system in systems if name in system.sizes]
             self._run_cells(cells, index, min(end, self._clock() + 2 * share))
             runs += [run for cell in cells for run in cell.runs]
@@ -94,8 +94,9 @@ class Schedule:
                 self._say_cells(name, [cell for cell in cells if cell.workload == name])
         return runs
 
-    def _weight(self, names):
-        return sum(self._plan.rounds_for(name) for name in names)
+    def _weight(self, names, systems):
+        """The number of runs that a group needs."""
+        return sum(self._plan.rounds_for(name) for name in names) * max(1, len(systems))
 
     def _run_cells(self, cells, index, end):
         for round_number in range(max(self._plan.attempts_for(cell.workload) for cell in cells)):

@@ -9,6 +9,7 @@ from suite_kit import Folder, ended, line
 
 import catalog  # noqa: E402
 import measure  # noqa: E402
+import micro  # noqa: E402
 import schedule  # noqa: E402
 import systems  # noqa: E402
 from measure import Run  # noqa: E402
@@ -71,6 +72,14 @@ class RunnerTest(Folder):
             spinner.wait()
         self.assertFalse(run.kept)
         self.assertGreater(run.other_load, 0.1)
+
+
+class MicroTest(Folder):
+    def test_only_programs_on_google_benchmark_are_asked_for_cases(self):
+        folder = self.program("quern_delivery_bench", "print('one System, one worker')").parent
+        (folder / "runtime").mkdir()
+        codec = self.program("runtime/quern_codec_bench", "print('encode/real_time')")
+        self.assertEqual(micro.cases(folder), [(codec, ["encode"])])
 
 
 class FakeRunner:
@@ -140,6 +149,14 @@ class ScheduleTest(unittest.TestCase):
         runner.run = ten_seconds
         runs = schedule.Schedule(plan, runner, lambda text: None, quiet=NoWait(), clock=lambda: clock[0]).run()
         self.assertEqual([sum(r.workload == name for r in runs) for name in "vw"], [5, 5])
+
+    def test_a_workload_with_many_systems_gets_time_for_all_of_them(self):
+        many = [systems.System(name, name, ["x"], sizes={"v": 10}) for name in "ABCDEFGH"]
+        one = systems.System("Z", "Z", ["x"], sizes=dict.fromkeys("wxyz", 10))
+        plan = schedule.Plan([("v", many), *((name, [one]) for name in "wxyz")], 60, rounds=5)
+        runner = FakeRunner()
+        schedule.Schedule(plan, runner, lambda text: None, quiet=NoWait(), clock=lambda: len(runner.order)).run()
+        self.assertEqual((runner.order.count("H"), runner.order.count("Z")), (5, 20))
 
     def test_a_system_that_fails_twice_is_not_run_again(self):
         runner = FakeRunner(lambda system, n: Run(system, "w", trouble="crashes: SIGSEGV" if system == "B" else "",
