@@ -247,8 +247,8 @@ bool ActorNode::StopChildren() {
 }
 
 bool ActorNode::StopChildren(Children::Stopping which) {
-  SetScreened(
-      true);  // before a child can learn of its stop, so that no ask of its OnStop is missed
+  // This comes before a child can learn of its stop, so that no ask of its OnStop is missed.
+  SetScreened(true);
   if (family().children.Stop(which)) return true;
   FailUnanswerableAsks(*this);
   return false;
@@ -259,13 +259,14 @@ Status ActorNode::Hopeless(const CallChain& askers) const {
   for (const CallChain* link = &askers; have != nullptr && link != nullptr; link = link->outer()) {
     const auto* const asker = dynamic_cast<const ActorNode*>(link->asker());
     // In other states the asker runs a handler, whose wait its stop cancels.
-    if (asker == nullptr || (!asker->stopping() && asker->state() != ActorState::kRestarting))
+    if (asker == nullptr || (!asker->stopping() && asker->state() != ActorState::kRestarting)) {
       continue;
+    }
     const ActorNode* child = asker;
     while (child != nullptr && child->parent_ != this) child = child->parent_;
     if (child == nullptr || !have->children.IsAwaited(*child)) continue;
-    if (askers.FindWaiting(asker->id(), /*open_too=*/true) != nullptr)
-      return HookCycle(*asker, *this);
+    if (askers.FindWaiting(asker->id(), /*open_too=*/true) == nullptr) continue;
+    return HookCycle(*asker, *this);
   }
   return MailboxCell::Hopeless(askers);
 }
