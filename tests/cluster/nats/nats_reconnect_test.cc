@@ -2,11 +2,14 @@
 
 #include <future>
 
+#include <absl/strings/str_split.h>
 #include "../nats_test_server.h"
 #include "../plane_calls.h"
+
 #include "collected_log.h"
 #include "configured_nats_server.h"
 #include "nats_proxy.h"
+#include "nats_requests.h"
 #include "quern/cluster/nats_control_plane.h"
 
 namespace quern::cluster {
@@ -99,6 +102,19 @@ TEST(NatsReconnectTest, ThePlaneLeavesAServerThatServesNoRequests) {
   EXPECT_STREQ(Name(Calls(**plane).Create("c.a", "1").outcome), "applied");
 }
 
+// The answers are shortened ones of nats-server 2.15.
+TEST(NatsReconnectTest, NoDescriptionShowsContactWithTheCluster) {
+  using enum ClusterContact;
+  const std::string info = R"({"type":"io.nats.jetstream.api.v1.stream_info_response","config":{})";
+
+  EXPECT_EQ(ContactShownBy(info + R"(,"cluster":{"name":"x","replicas":[{"name":"a"}]}})"),
+            kMissing);
+  EXPECT_EQ(ContactShownBy(info + R"(,"cluster":{"name":"x","leader":"a"}})"), kUnknown);
+  EXPECT_EQ(ContactShownBy(info + "}"), kUnknown);
+  EXPECT_EQ(ContactShownBy(R"({"error":{"code":503,"err_code":10008}})"), kMissing);
+  EXPECT_EQ(ContactShownBy(R"({"error":{"code":404,"err_code":10037}})"), kShown);
+}
+
 std::string WithPassword(const std::string& password) {
   return "authorization { user: quern, password: \"" + password + "\" }\n";
 }
@@ -118,9 +134,11 @@ TEST(NatsReconnectTest, ThePlaneReconnectsOnceThePasswordIsCorrected) {
   server.Reconfigure(WithPassword("other"));
   EXPECT_TRUE(proxy.AwaitArrivals(4));
   EXPECT_TRUE(log.Await("refuses the user, password or token")) << log.Text();
+  // The watch may have started again before the server refused the password.
+  const std::vector<std::string> parts = absl::StrSplit(watched.Text(), "done");
   server.Reconfigure(WithPassword("hush"));
 
-  EXPECT_TRUE(watched.Await("done", 2)) << log.Text();
+  EXPECT_TRUE(watched.Await("done", static_cast<int>(parts.size()))) << log.Text();
   EXPECT_STREQ(Name(Calls(**plane).Create("c.a", "1").outcome), "applied");
   EXPECT_TRUE(watched.Await("put c.a=1")) << watched.Text();
   EXPECT_EQ(log.Text().find("hush"), std::string::npos) << log.Text();

@@ -39,6 +39,24 @@ TEST(NatsUrlTest, AnAvoidedServerFollowsTheDiscoveredOnes) {
   EXPECT_EQ(urls.InOrder(*random).back().host_port, "a:1");
 }
 
+TEST(NatsUrlTest, WithdrawnServersAreTriedLastUntilANewOneAppears) {
+  const auto random = SeededRandom(1);
+  NatsUrls urls = NatsUrls::Parse("nats://a:1").value();
+  const auto order = [&] {
+    std::string servers;
+    for (const NatsUrl& url : urls.InOrder(*random)) servers += url.host_port + " ";
+    return servers;
+  };
+  urls.Discovered({"nats://b:1", "nats://c:1"});
+
+  urls.Discovered({"nats://c:1"});
+  EXPECT_EQ(order(), "a:1 c:1 b:1 ");
+  urls.Discovered({});
+  EXPECT_EQ(order(), "a:1 c:1 b:1 ");
+  urls.Discovered({"nats://d:1"});
+  EXPECT_EQ(order(), "a:1 d:1 ");
+}
+
 TEST(NatsUrlTest, CredentialsMayBePercentEncoded) {
   const auto random = SeededRandom(1);
   const auto first = [&](const char* url) {

@@ -302,7 +302,7 @@ bool NatsDialer::AwaitEnd(natsConnection* connection, std::string* why) {
     }
     const Duration offset = WallOffset(clock_);
     highest_offset = std::max(highest_offset, offset);
-    if (changes_server) urls_.Discovered(DiscoveredBy(connection));
+    urls_.Discovered(DiscoveredBy(connection));
     if (changes_server && urls_.AvoidLast()) {
       closed_because = server_ + " serves no requests, and may be cut off from the other servers";
     } else if (highest_offset - offset > kPingInterval && !AnswersPing(connection)) {

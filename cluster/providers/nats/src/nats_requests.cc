@@ -22,14 +22,19 @@ std::string_view Why(NatsAnswer::Kind kind) {
   }
 }
 
-// Returns true for the answer of a server that knows no leader (nats-server, server/jetstream_api.go,
-// JSClusterNotAvailErr). An error follows the type at the start of an answer.
-bool IsLeaderless(std::string_view answer) {
-  constexpr size_t kHeadBytes = 200;
-  return answer.substr(0, kHeadBytes).find("\"err_code\":10008") != std::string_view::npos;
-}
-
 }  // namespace
+
+// An error follows the type at the start of an answer; `cluster` is near the end of a description.
+ClusterContact ContactShownBy(std::string_view answer) {
+  constexpr size_t kHeadBytes = 200;
+  constexpr size_t kNone = std::string_view::npos;
+  const std::string_view head = answer.substr(0, kHeadBytes);
+  if (head.find(R"("err_code":10008)") != kNone) return ClusterContact::kMissing;
+  if (head.find("_info_response") == kNone) return ClusterContact::kShown;
+  const size_t cluster = answer.rfind(R"("cluster":{)");
+  const bool lacks_leader = cluster != kNone && answer.find(R"("leader":")", cluster) == kNone;
+  return lacks_leader ? ClusterContact::kMissing : ClusterContact::kUnknown;
+}
 
 void NatsRequests::Open() {
   const std::string name =
@@ -99,8 +104,11 @@ void NatsRequests::Land(uint64_t id, const NatsAnswer& answer) {
   flights_.erase(found);
   loop_.Cancel(flight.timer);
   if (flight.is_request) {
-    const bool served = answer.kind == NatsAnswer::Kind::kAnswered && !IsLeaderless(answer.text);
-    served ? connection_.NoteServed() : connection_.NoteUnserved();
+    const ClusterContact contact = answer.kind == NatsAnswer::Kind::kAnswered
+                                       ? ContactShownBy(answer.text)
+                                       : ClusterContact::kMissing;
+    if (contact == ClusterContact::kShown) connection_.NoteServed();
+    if (contact == ClusterContact::kMissing) connection_.NoteUnserved();
   }
   flight.on_answer(answer);
   LaunchWaiting();

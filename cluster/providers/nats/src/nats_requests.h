@@ -31,6 +31,14 @@ struct NatsAnswer {
   std::string_view text;  // the payload, or the reason
 };
 
+// What an answer of JetStream tells about the server's contact with its cluster.
+enum class ClusterContact { kShown, kMissing, kUnknown };
+
+// A server without contact answers with the error 10008, or with its own description of a stream or
+// consumer, which names no leader. It still leads each consumer with one replica that it holds, so no
+// description shows contact (nats-server, server/jetstream_api.go, jsConsumerInfoRequest).
+ClusterContact ContactShownBy(std::string_view answer);
+
 struct NatsRequest {
   std::string subject;
   NatsConnection::Headers headers = {};

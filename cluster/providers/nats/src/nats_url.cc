@@ -170,20 +170,25 @@ std::vector<NatsUrl> NatsUrls::InOrder(Random& random) const {
   const auto is_other = [this](const NatsUrl& url) { return url.host_port != last_.host_port; };
   std::ranges::stable_partition(order, is_other);
   order.insert(order.end(), others.begin(), others.end());
-  if (avoids_last_) std::ranges::stable_partition(order, is_other);
+  order.insert(order.end(), withdrawn_.begin(), withdrawn_.end());
+  if (avoids_last_) {
+    Shuffle(order, random);  // the server may be known by a second name
+    std::ranges::stable_partition(order, is_other);
+  }
   return order;
 }
 
 bool NatsUrls::AvoidLast() {
-  avoids_last_ = configured_.size() + discovered_.size() > 1;
+  avoids_last_ = configured_.size() + discovered_.size() + withdrawn_.size() > 1;
   return avoids_last_;
 }
 
 void NatsUrls::Discovered(const std::vector<std::string>& urls) {
-  discovered_.clear();
+  std::vector<NatsUrl> known = std::exchange(discovered_, {});
+  known.insert(known.end(), withdrawn_.begin(), withdrawn_.end());
   for (const std::string& url : urls) {
     const std::optional<Parts> parts = Cut(url);
-    const auto is_it = [&](const NatsUrl& known) { return known.host_port == parts->host_port; };
+    const auto is_it = [&](const NatsUrl& given) { return given.host_port == parts->host_port; };
     if (!parts || std::ranges::any_of(configured_, is_it)) continue;
     NatsUrl other = Assemble("nats://", credentials_, parts->host_port);
     if (IsIpAddress(other.tls_name) && !IsIpAddress(last_.tls_name)) {
@@ -191,6 +196,12 @@ void NatsUrls::Discovered(const std::vector<std::string>& urls) {
     }
     discovered_.push_back(std::move(other));
   }
+  bool has_new = false;
+  for (const NatsUrl& url : discovered_) {
+    const auto is_it = [&](const NatsUrl& other) { return other.host_port == url.host_port; };
+    has_new |= std::erase_if(known, is_it) == 0;
+  }
+  withdrawn_ = has_new ? std::vector<NatsUrl>() : std::move(known);
 }
 
 }  // namespace quern::cluster

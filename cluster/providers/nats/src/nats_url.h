@@ -48,7 +48,7 @@ class NatsUrls {
   std::vector<std::string> Addresses() const;
 
   // Returns every server once, in the order in which to try them: those of the URL in random order,
-  // except that the last connected one follows the others, then the discovered ones.
+  // except that the last connected one follows the others, then the discovered ones, then the withdrawn ones.
   std::vector<NatsUrl> InOrder(Random& random) const;
 
   // Records the server to which a connection was made.
@@ -57,19 +57,21 @@ class NatsUrls {
     avoids_last_ = false;
   }
 
-  // Puts the last connected server behind the discovered ones as well, until the next connection.
+  // Until the next connection, the order is random, with the last connected server behind all others.
   // Returns false if no other server is known.
   bool AvoidLast();
 
   // Replaces the servers that a cluster has announced, as "nats://host:port". They use the first
   // credentials of the URL. If one is announced by its address only, its certificate has to name
   // the host of the last connected server, like in the other clients of NATS (nats.c 3.4.1, conn.c,
-  // _processInfo).
+  // _processInfo). Servers that are no longer announced count as withdrawn until a new one appears,
+  // because a server that is cut off from its cluster withdraws all others.
   void Discovered(const std::vector<std::string>& urls);
 
  private:
   std::vector<NatsUrl> configured_;
   std::vector<NatsUrl> discovered_;
+  std::vector<NatsUrl> withdrawn_;
   std::string credentials_;  // "user:password@" or "token@", as typed
   bool tls_ = false;
   std::string text_;
