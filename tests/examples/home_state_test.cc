@@ -132,6 +132,22 @@ TEST_F(GlobalStateCatalogTest, ADeletedStateStaysDeletedAlthoughAFormerOneExists
   EXPECT_EQ(Listed(global_), "");
 }
 
+// Like a datacenter other than the first one, this store has no former state of its own.
+TEST_F(GlobalStateCatalogTest, TheCopiedStateOfAPlainClusterIsFoundInAnyDatacenter) {
+  cluster::ControlPlaneStateCatalog plain(*west_plane, *io, {.cluster = "plain"});
+  for (const GrainId& id : {stored_, mirrored_}) {
+    const auto claimed = Await<StatusOr<ClaimedState>>(
+        [&](auto done) { plain.store().Claim(id, {0, 9, 9, 9}, 60s, done); });
+    ASSERT_TRUE(Await<StatusOr<StateClaim>>([&](auto done) {
+                  plain.store().Save(claimed->claim, {"old", 1, {}}, 60s, done);
+                }).ok());
+
+    ASSERT_TRUE(CopyStates(plain, global_, {.kind = id.kind}).ok());
+
+    EXPECT_EQ(Claim(id, 1).snapshot.data, "old");
+  }
+}
+
 TEST_F(GlobalStateCatalogTest, ChangingAMirroredStateNeedsTheCatalogsOfTheDatacenters) {
   GlobalStateCatalog alone(*global_plane, *io, {.cluster = "shop"});
   for (const GrainId& id : {stored_, mirrored_}) Put(id, 1, "tea");

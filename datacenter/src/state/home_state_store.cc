@@ -22,7 +22,8 @@ Status MovedAway(const GrainId& id) {
   return absl::FailedPreconditionError(
       "claim " + id.ToString() +
       ": the grain was global, and its state is in the global control plane: make the kind global "
-      "again, or stop the nodes and call CopyStates(global, own, {.kind = \"" +
+      "again (with a home rule that needs GrainScope::kGlobal), or stop the nodes and call "
+      "CopyStates(global, own, {.kind = \"" +
       id.kind + "\", .replace = true}) (docs/state-stores.md)");
 }
 
