@@ -131,6 +131,16 @@ TEST(MessageJsonTest, ValuesWithoutJsonAreShownAsNearlyAsPossible) {
                     HasSubstr(R"("due":"9999-12-31T)")));
 }
 
+TEST(MessageJsonTest, ElementsThatProtobufWouldDropOrJoinAreRefused) {
+  const auto outcome = [](const char* json) {
+    return JsonOf<std::vector<int64_t>>()->Encode(json).status().ToString();
+  };
+
+  EXPECT_THAT(outcome("[1, null, 2]"), HasSubstr("cannot be an element"));
+  EXPECT_THAT(outcome("[[1, 2], [3]]"), HasSubstr("a list within a list"));
+  EXPECT_EQ(outcome("[1, 2]"), "OK");
+}
+
 TEST(MessageJsonTest, AWholeNumberIsExactOrRefused) {
   for (const std::string number : {"9007199254740993.0", "-9223372036854775809",
                                    "9.007199254740993e15", "1.00000000000000000001"}) {

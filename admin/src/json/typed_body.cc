@@ -39,6 +39,7 @@ struct Scope {
   const Type* object = nullptr;  // the type whose fields are the keys, or the entry of a map
   const Field* field = nullptr;  // of the next value; null if it is unknown
   const Type* value = nullptr;   // of the next value; null unless it is a message
+  bool is_list = false;
   bool is_object = false;
   bool expects_key = false;
 
@@ -51,7 +52,7 @@ struct Scope {
 
 // Returns the scope that `bracket` opens inside `outer`.
 Scope Open(char bracket, const Scope& outer) {
-  if (bracket == '[') return {.field = outer.field, .value = outer.value};
+  if (bracket == '[') return {.field = outer.field, .value = outer.value, .is_list = true};
   const bool has_fields =
       outer.value != nullptr && outer.value->well_known_type() == Type::WELLKNOWNTYPE_UNSPECIFIED;
   return {.object = has_fields ? outer.value : nullptr, .is_object = true, .expects_key = true};
@@ -68,6 +69,24 @@ size_t EndOfString(std::string_view json) {
 Status Refusal(const Scope& scope, std::string_view text, const std::string& why) {
   return absl::InvalidArgumentError((scope.field == nullptr ? "" : scope.field->name() + ": ") +
                                     "\"" + CleanText(text, kShownBytesMax) + "\" " + why);
+}
+
+// Protobuf skips a null in a list, reads one in a map as zero, and joins lists within a list. `next` is
+// the first character of a value.
+Status CheckElement(char next, const Scope& scope) {
+  const bool in_map = scope.object != nullptr && scope.object->map_value() != nullptr;
+  if (scope.field == nullptr || (!scope.is_list && !in_map)) return absl::OkStatus();
+  const Type::WellKnownType known =
+      scope.value == nullptr ? Type::WELLKNOWNTYPE_UNSPECIFIED : scope.value->well_known_type();
+  if (known == Type::WELLKNOWNTYPE_VALUE || known == Type::WELLKNOWNTYPE_LISTVALUE) {
+    return absl::OkStatus();
+  }
+  const auto* enumeration = scope.field->enum_type();
+  const bool takes_null =
+      enumeration != nullptr && enumeration->full_name() == "google.protobuf.NullValue";
+  if (next == 'n' && !takes_null) return Refusal(scope, "null", "cannot be an element");
+  if (next == '[' && scope.is_list) return Refusal(scope, "[", "begins a list within a list");
+  return absl::OkStatus();
 }
 
 bool IsWholeNumber(const Field* field) {
@@ -140,6 +159,9 @@ StatusOr<std::string> NormalizeBody(std::string_view json, const Type& type) {
       continue;
     }
     if (next != '"') {
+      if (!scopes.back().expects_key) {
+        if (Status checked = CheckElement(next, scopes.back()); !checked.ok()) return checked;
+      }
       if (next == '{' || next == '[') scopes.push_back(Open(next, scopes.back()));
       if ((next == '}' || next == ']') && scopes.size() > 1) scopes.pop_back();
       if (next == ',') scopes.back().expects_key = scopes.back().is_object;
