@@ -10,6 +10,7 @@
 #include <vector>
 
 #include <absl/strings/match.h>
+#include <absl/strings/str_replace.h>
 #include <absl/strings/str_split.h>
 
 #include "quern/runtime/internal/classic_stream.h"
@@ -26,6 +27,12 @@ struct Hierarchy {
 
 bool HasCpu(const std::string& list) { return absl::StrContains("," + list + ",", ",cpu,"); }
 
+// The kernel writes these characters of a path in octal (fs/proc_namespace.c, show_mountinfo).
+std::string Unescaped(const std::string& path) {
+  return absl::StrReplaceAll(path,
+                             {{"\\040", " "}, {"\\011", "\t"}, {"\\012", "\n"}, {"\\134", "\\"}});
+}
+
 std::vector<Hierarchy> Hierarchies(const std::string& root) {
   std::vector<Hierarchy> found;
   std::ifstream file(root + "/proc/self/mountinfo");
@@ -34,6 +41,8 @@ std::vector<Hierarchy> Hierarchies(const std::string& root) {
     std::string skipped;
     Hierarchy one;
     words >> skipped >> skipped >> skipped >> one.top >> one.mount_point;
+    one.top = Unescaped(one.top);
+    one.mount_point = Unescaped(one.mount_point);
     while (words >> skipped && skipped != "-") {
     }
     std::string type;

@@ -76,6 +76,14 @@ TEST_F(AvailableCpusTest, AContainerThatSeesOnlyItsPartOfTheTreeFindsItsQuota) {
   EXPECT_EQ(CgroupCpus(root_), 1);
 }
 
+TEST_F(AvailableCpusTest, TheEscapesOfMountinfoAreUndone) {
+  Write("/proc/self/mountinfo", R"(33 32 0:30 /a\134x2db /my\040groups rw - cgroup2 cgroup2 rw)");
+  Write("/proc/self/cgroup", R"(0::/a\x2db/shop)");
+  Write("/my groups/shop/cpu.max", "200000 100000");
+
+  EXPECT_EQ(CgroupCpus(root_), 2);
+}
+
 TEST_F(AvailableCpusTest, CpusThatTheThreadMayNotUseDoNotCount) {
   int cpus = 0;
   std::thread([&] {
