@@ -182,7 +182,9 @@ TEST_F(ThrowingCallbackTest, AQueueWhoseConstructorThrowsFailsTheSpawn) {
 TEST_F(ThrowingCallbackTest, ACodecThatThrowsFailsOneMessage) {
   const auto echo = Remote();
 
-  EXPECT_EQ(echo.Ask(Word{"decode"}), absl::DataLossError("the Codec of word threw: bad word"));
+  EXPECT_EQ(
+      echo.Ask(Word{"decode"}),
+      absl::DataLossError("the Codec of word threw: bad word; the request word was not handled"));
   EXPECT_EQ(echo.Ask(Word{"encode"}).code(), absl::StatusCode::kAborted);
   EXPECT_EQ(Answer(echo, "encode"), "UNKNOWN: the Codec of the reply threw: bad word");
   EXPECT_EQ(Answer(echo, "decode"), "DATA_LOSS: the Codec of the reply threw: bad word");

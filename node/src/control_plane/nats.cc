@@ -3,6 +3,8 @@
 #include <string>
 #include <utility>
 
+#include <absl/strings/match.h>
+
 #include "control_plane/control_plane_source.h"
 #include "control_plane/server_source.h"
 #include "options/environment.h"
@@ -15,6 +17,9 @@ namespace {
 
 using cluster::LocalNatsServer;
 using cluster::NatsControlPlane;
+
+// The provider's error ends with this until an attempt to connect has ended.
+constexpr char kNoAnswer[] = "no server answers";
 
 // After this time a warning says what is missing, and the program continues to wait.
 constexpr Duration kFirstTry = std::chrono::seconds(1);
@@ -36,11 +41,16 @@ class NatsSource : public ControlPlaneSource {
     const Duration first_try = server_ != nullptr ? kFirstLocalTry : kFirstTry;
     auto plane = TryToConnect(std::min(first_try, options_.timeout));
     if (absl::IsUnavailable(plane.status()) && options_.timeout > first_try) {
-      options_.logger->Log(LogLevel::kWarn, std::string(plane.status().message()),
+      // On a busy machine, the first attempt to connect may not have ended yet.
+      const bool slow = server_ == nullptr && absl::EndsWith(plane.status().message(), kNoAnswer);
+      const std::string warning =
+          slow ? OptionName(options_.option) + ": still connecting to " + shown_
+               : std::string(Explain(plane.status()).message());
+      options_.logger->Log(LogLevel::kWarn, warning,
                            {{"waiting_s", options_.timeout / std::chrono::seconds(1)}});
       plane = TryToConnect(options_.timeout - first_try);
     }
-    if (!plane.ok()) return plane.status();
+    if (!plane.ok()) return Explain(plane.status());
     return *std::move(plane);
   }
 
@@ -59,17 +69,18 @@ class NatsSource : public ControlPlaneSource {
 
  private:
   StatusOr<std::unique_ptr<NatsControlPlane>> TryToConnect(Duration timeout) const {
-    auto plane = NatsControlPlane::Connect({.url = url_,
-                                            .cluster = options_.Place(),
-                                            .replicas = options_.replicas,
-                                            .lease_ttl = options_.lease,
-                                            .connect_timeout = timeout,
-                                            .logger = options_.logger,
-                                            .security = Security(),
-                                            .recreates_buckets = options_.recovers});
-    if (plane.ok()) return plane;
-    const Status& why = plane.status();
-    if (absl::IsUnavailable(why) && why.message().find("no server answers") != std::string::npos) {
+    return NatsControlPlane::Connect({.url = url_,
+                                      .cluster = options_.Place(),
+                                      .replicas = options_.replicas,
+                                      .lease_ttl = options_.lease,
+                                      .connect_timeout = timeout,
+                                      .logger = options_.logger,
+                                      .security = Security(),
+                                      .recreates_buckets = options_.recovers});
+  }
+
+  Status Explain(const Status& why) const {
+    if (absl::IsUnavailable(why) && absl::StrContains(why.message(), kNoAnswer)) {
       return absl::UnavailableError(OptionName(options_.option) + ": no server answers at " +
                                     shown_ + ": " + AdviceOnSilence());
     }

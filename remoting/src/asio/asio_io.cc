@@ -87,8 +87,9 @@ StatusOr<std::unique_ptr<AsioIo>> AsioIo::Start(Options options) {
   } catch (const std::system_error&) {  // Asio's errors have another type
     return quern::internal::NoThreadFor("I/O");
   } catch (const std::exception& error) {
-    return absl::ResourceExhaustedError("cannot start the I/O thread: " +
-                                        std::string(error.what()));
+    return absl::ResourceExhaustedError(
+        "cannot start the I/O thread, probably because no file descriptor is left (ulimit -n): " +
+        std::string(error.what()));
   }
 }
 

@@ -102,6 +102,10 @@ Status DecodeMessage(SystemCore& core, const WireEntry& entry, std::string_view 
   if (thrown != nullptr) [[unlikely]] {
     decoded = DescribeException(thrown, "the Codec of " + std::string(entry.type_name()));
   }
+  if (!decoded.ok()) [[unlikely]] {
+    return Status(decoded.code(), std::string(decoded.message()) + "; the request " +
+                                      std::string(entry.type_name()) + " was not handled");
+  }
   return decoded;
 }
 

@@ -1,5 +1,6 @@
 // The records of a state file. Implements claims, saves and clears as StateStore defines them. Each
-// operation is one step inside a transaction that the caller begins and commits.
+// operation is one step inside a transaction that the caller begins and commits. It also sets the
+// file's journal mode and how commits are synced.
 //
 // Only one process at a time has the file open, and each opening has a number. A claim from an
 // earlier opening therefore belongs to a process that has ended, so epochs are compared only within
