@@ -3,9 +3,9 @@
 #include <future>
 
 #include <absl/strings/str_split.h>
+
 #include "../nats_test_server.h"
 #include "../plane_calls.h"
-
 #include "collected_log.h"
 #include "configured_nats_server.h"
 #include "nats_proxy.h"
