@@ -47,7 +47,7 @@ struct Options {
   std::string cluster;
   std::vector<std::string> nodes;
   std::vector<std::string> clients;  // ROLE/NAME
-  int days = 365;
+  int days = static_cast<int>(CertificateFolder::Options().lifetime.count());
   bool force = false;
   bool check = false;
   bool json = false;

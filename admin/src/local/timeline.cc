@@ -27,7 +27,7 @@ std::string WhyMoved(cluster::MoveCause cause) {
     case cluster::MoveCause::kLeave:
       return "moved away from a node that leaves";
     default:
-      return "activated again after the loss of a node";
+      return "activated again after the loss of a node, or a change of datacenter";
   }
 }
 
