@@ -337,6 +337,20 @@ TEST(PeerLeaseTest, ARecoveryTakesOneLeaseIfHalfOfTheMembersTakePart) {
   EXPECT_EQ(world.ViewOf("c").control_plane_incarnation, 2u);
 }
 
+TEST(PeerLeaseTest, ARecoveryDoesNotWaitForMembersWhoseExitWasSeen) {
+  OutageWorld world(kThree, {.exit_provable = true, .opens_store = true, .recovers = true});
+  world.Kill("a");
+  world.Kill("b");
+  world.RunFor(100ms);
+  ASSERT_EQ(world.ViewOf("c").members.size(), 3u);  // an eviction would need a second witness
+
+  world.RestoreStore();
+  world.RunFor(1s);
+
+  EXPECT_LT(world.TimeUntilQuiet(), 2s);
+  EXPECT_EQ(world.ViewOf("c").control_plane_incarnation, 2u);
+}
+
 TEST(PeerLeaseTest, ARecoveryWithoutThemEndsAfterOutageMaxOrOnTheOperatorsWord) {
   for (const bool declared : {false, true}) {
     SimOptions options = WithOutageMax(60s);

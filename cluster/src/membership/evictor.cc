@@ -68,6 +68,17 @@ void Evictor::OnLeaseEnded(const remoting::ProcessId& process) {
   Evict({*member, "its lease has ended", false});
 }
 
+ViewPtr Evictor::WithoutPeerLeasesOfExited(const ViewPtr& view) const {
+  if (view == nullptr) return nullptr;
+  auto result = std::make_shared<View>(*view);
+  for (Member& member : result->members) {
+    if (witness_.HasWitnessed(member.process_id) || witness_.IsGone(member)) {
+      member.outage_max = Duration::zero();
+    }
+  }
+  return result;
+}
+
 void Evictor::Reset() {
   witness_.Reset();
   rule_.Reset();

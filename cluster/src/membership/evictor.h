@@ -49,6 +49,10 @@ class Evictor {
   // Evicts the member if its process is gone from this machine.
   void EvictIfGone(const Member& member);
 
+  // Returns `view` without the peer leases of the members that this one has seen exit. A recovery waits
+  // for a whole lease, so one witness is enough, as for the RemovalRule.
+  ViewPtr WithoutPeerLeasesOfExited(const ViewPtr& view) const;
+
   // Ends the evictions in progress.
   void Stop() { running_.clear(); }
 

@@ -179,7 +179,7 @@ class Membership::Impl {
   bool frozen() const { return tracker_.frozen(); }
   FormerStore former_store() const {
     return {context_.options.store,
-            context_.view,
+            evictor_.WithoutPeerLeasesOfExited(context_.view),
             context_.options.lease.length,
             frozen(),
             context_.self(),

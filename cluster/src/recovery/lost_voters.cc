@@ -19,6 +19,10 @@ void FillVoters(const FormerStore& former, v1::LostStore& store) {
     voter.set_process_id(ToBytes(member.process_id));
     voter.set_incarnation(member.incarnation);
     voter.set_has_peer_lease(member.outage_max > Duration::zero());  // perhaps by a lost view
+    // The member may have been seen to exit. Unlike `voters`, `ended` is merged from all reports.
+    if (!voter.has_peer_lease() && member.process_id != former.process) {
+      store.add_ended(voter.process_id());
+    }
     const auto known = former.view_versions.find(member.process_id);
     if (known != former.view_versions.end()) voter.set_view_version(known->second);
   }
