@@ -103,6 +103,19 @@ TEST_F(JetStreamSettingsTest, AWorkerUndoesEditsOfItsConsumer) {
   EXPECT_EQ(info.at("config").at("max_deliver").as_int64(), -1);
 }
 
+TEST_F(JetStreamSettingsTest, AReaderThatGetsNoConsumerIsLogged) {
+  Add("log", R"("max_consumers":1)");
+  ASSERT_THAT(Append("t", "record"), IsOk());
+  const std::string stream = layout_.Records(log_).name;
+  operator_.Ask("CONSUMER.DURABLE.CREATE." + stream + ".other",
+                R"({"stream_name":")" + stream +
+                    R"(","config":{"durable_name":"other","ack_policy":"explicit"}})");
+
+  EXPECT_THAT(Read({.pattern = "t", .from = 1, .count = 1}),
+              StatusIs(Code::kResourceExhausted, HasSubstr("max_consumers")));
+  EXPECT_THAT(logged_.Text(), HasSubstr("max_consumers"));
+}
+
 class JetStreamAccountTest : public ::testing::Test, public StoreWorld {
  protected:
   ~JetStreamAccountTest() override { store_.reset(); }

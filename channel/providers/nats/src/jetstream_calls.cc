@@ -31,6 +31,11 @@ bool IsRefusal(const Answer& answer) {
          !absl::IsNotFound(answer.error);
 }
 
+// Returns true for an error that lasts until a setting or a limit of the server is changed.
+bool NeedsOperator(const Status& error) {
+  return absl::IsFailedPrecondition(error) || absl::IsResourceExhausted(error);
+}
+
 // Returns true if a request to describe a resource has shown nothing that could be adopted.
 bool FindsNothing(const Answer& found) {
   return absl::IsNotFound(found.error) || absl::IsPermissionDenied(found.error);
@@ -116,7 +121,7 @@ void Calls::Created(const Resource& resource, const Answer& answer) {
   if (prepared_.size() >= kPreparedMax) prepared_.clear();
   if (result.ok()) prepared_[resource.request] = answer.replicas;
   if (result.ok()) refused_.erase(resource.name);
-  if (absl::IsFailedPrecondition(result)) LogRefusal(resource.name, result);
+  if (NeedsOperator(result)) LogRefusal(resource.name, result);
   const auto waiting = preparing_.extract(resource.request);
   for (const std::weak_ptr<Call>& weak : waiting.mapped()) {
     const CallPtr call = weak.lock();
@@ -153,9 +158,12 @@ void Calls::Send(const Request& request, Duration timeout, OnAnswer then) {
 void Calls::Ask(const CallPtr& call, Request request, OnAnswer then) {
   call->writing = request.writes;
   Send(request, std::min(kRequestTimeout, call->deadline - clock_.Now()),
-       [this, call, expected = request.expected, then = std::move(then)](const Answer& answer) {
+       [this, call, expected = request.expected, then = std::move(then),
+        opens_reader =
+            request.subject.starts_with("$JS.API.CONSUMER.CREATE.")](const Answer& answer) {
          if (call->finished) return;
          const Status error = FailureOf(*call, answer);
+         if (opens_reader && NeedsOperator(error)) LogRefusal("the consumer of a reader", error);
          // A write that succeeded counts as well: a later step of its call may fail.
          const bool applied = error.ok() || absl::IsDeadlineExceeded(error);
          call->may_be_done |= std::exchange(call->writing, false) && applied;

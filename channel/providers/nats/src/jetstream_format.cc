@@ -109,12 +109,16 @@ Status ErrorOf(int code, const std::string& description) {
       return absl::UnavailableError(
           text + ": another consumer takes the jobs of this queue; remove it (nats consumer rm)");
     case 10002:  // resources of the account
-    case 10026:  // its consumers
     case 10027:  // its streams
     case 10028:  // memory
     case 10047:  // storage
       return absl::ResourceExhaustedError(
           text + ": raise this limit of the account or the server, or remove what is not needed");
+    case 10026:  // its consumers, or those of a stream
+      return absl::ResourceExhaustedError(
+          text +
+          ": raise this limit of the account, or max_consumers of the stream; each durable "
+          "subscription needs a consumer");
     case kMaxBytesRequired:
       return absl::FailedPreconditionError(text);
     case 10120:  // the account has no limits for this number of replicas
