@@ -3,6 +3,7 @@
 #include <endian.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -15,6 +16,7 @@
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
+#include <iostream>
 #include <vector>
 
 namespace quern::tools {
@@ -86,7 +88,33 @@ Status Fill(int fd, std::string_view text, mode_t mode, const struct stat* old, 
   return status;
 }
 
+// Follows links, also one whose target does not exist yet.
+std::filesystem::path TargetOf(std::filesystem::path path) {
+  constexpr int kLinksMax = 40;  // as in path_resolution(7)
+  std::error_code error;
+  for (int i = 0; i < kLinksMax && std::filesystem::is_symlink(path, error); ++i) {
+    path = path.parent_path() / std::filesystem::read_symlink(path, error);
+  }
+  const std::filesystem::path target = std::filesystem::weakly_canonical(path, error);
+  return error ? path : target;
+}
+
 }  // namespace
+
+FolderLock::FolderLock(const std::string& path) {
+  std::filesystem::path target = TargetOf(path);
+  if (!target.has_filename()) target = target.parent_path();
+  const std::filesystem::path folder = target.has_parent_path() ? target.parent_path() : ".";
+  fd_ = open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd_ < 0 || flock(fd_, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return;
+  std::cerr << "quern: waiting for the program that has locked " << folder.string() << "\n";
+  while (flock(fd_, LOCK_EX) != 0 && errno == EINTR) {
+  }
+}
+
+FolderLock::~FolderLock() {
+  if (fd_ >= 0) close(fd_);
+}
 
 StatusOr<std::string> ReadFile(const std::string& path) {
   const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
@@ -112,9 +140,7 @@ StatusOr<std::string> ReadFile(const std::string& path) {
 }
 
 Status WriteFile(const std::string& path, std::string_view text, mode_t mode) {
-  std::error_code error;
-  std::string target = std::filesystem::weakly_canonical(path, error).string();
-  if (error) target = path;
+  const std::string target = TargetOf(path).string();
   struct stat old = {};
   const bool replaces = stat(target.c_str(), &old) == 0;
   if (replaces && !S_ISREG(old.st_mode)) {

@@ -31,6 +31,19 @@ StatusOr<std::string> ReadFile(const std::string& path);
 //   other codes          The system's error.
 Status WriteFile(const std::string& path, std::string_view text, mode_t mode);
 
+// Keeps other runs of this program from changing the files beside `path` while it lives. It locks the
+// folder, because WriteFile() replaces a file. A folder that cannot be opened or locked stays unlocked.
+class FolderLock {
+ public:
+  explicit FolderLock(const std::string& path);
+  ~FolderLock();
+  FolderLock(const FolderLock&) = delete;
+  FolderLock& operator=(const FolderLock&) = delete;
+
+ private:
+  int fd_ = -1;
+};
+
 // Returns the error `status` with the file that it is about.
 Status InFile(const std::string& path, const Status& status);
 

@@ -3,6 +3,7 @@
 program_test.py PROGRAM
 """
 
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -71,6 +72,20 @@ class KeysTest(ProgramTest):
         self.assertEqual(len(secrets), 2)
         for secret in secrets:
             self.assertNotIn(secret, printed)
+
+    def test_parallel_runs_keep_all_keys(self):
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            list(pool.map(lambda _: self.quern("keys", "shop.keys"), range(16)))
+
+        self.assertEqual(len(self.keys()), 16)
+
+    def test_a_link_to_a_missing_file_is_followed(self):
+        (self.folder / "real").mkdir()
+        (self.folder / "shop.keys").symlink_to("real/k")
+
+        self.quern("keys", "shop.keys")
+
+        self.assertEqual(len(self.keys("real/k")), 1)
 
     def test_only_the_owner_can_read_the_file(self):
         file = self.folder / "shop.keys"

@@ -115,7 +115,13 @@ Status AwaitDrain(Session& session, v1::DrainRequest request, v1::DrainResponse*
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - clock.Now());
     request.set_timeout_ms(
         static_cast<uint32_t>(std::clamp(left, kDrainStep / 10, kDrainStep).count()));
-    if (Status status = session.Call("Drain", request, response); !status.ok()) return status;
+    Status status = session.Call("Drain", request, response);
+    if (absl::IsDeadlineExceeded(status)) {
+      return absl::DeadlineExceededError(
+          std::string(status.message()) +
+          ". A drain also needs the control plane, and may still begin.  See: quern check");
+    }
+    if (!status.ok()) return status;
     if (response->done() || request.undo() || clock.Now() >= deadline) return absl::OkStatus();
     if (!request.node().empty()) request.set_node(response->node());  // with its datacenter
     if (session.prints_table()) progress.Show(response->grains());

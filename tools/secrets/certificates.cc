@@ -17,6 +17,7 @@
 #include "security/key_ring.h"
 #include "tools/command_line.h"
 #include "tools/commands.h"
+#include "tools/files.h"
 #include "tools/secrets/certificate_folder.h"
 
 namespace quern::tools {
@@ -210,6 +211,7 @@ int RunCertificates(std::vector<std::string> arguments) {
     owners = ParseOwners(options);
     if (!owners.ok()) return line.Refuse(std::string(owners.status().message()));
   }
+  const FolderLock lock(options.folder);
   CertificateFolder folder(
       options.folder, {.now = std::chrono::floor<std::chrono::seconds>(SystemClock().WallNow()),
                        .lifetime = std::chrono::days(options.days),

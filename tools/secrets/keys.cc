@@ -74,6 +74,7 @@ Status Write(const std::string& path, const KeyFile& file) {
 // Adds `key` to a file, which is created if there is none. Returns true if it is the
 // one to dial with.
 StatusOr<bool> AddTo(const std::string& path, const RingKey& key) {
+  const FolderLock lock(path);
   StatusOr<KeyFile> file = Read(path);
   if (absl::IsNotFound(file.status())) file = KeyFile::Parse("");
   if (!file.ok()) return file.status();
@@ -106,6 +107,7 @@ Status Add(const Options& options) {
 }
 
 Status MoveToTop(const Options& options) {
+  const FolderLock lock(options.file);
   StatusOr<KeyFile> file = Read(options.file);
   if (!file.ok()) return file.status();
   const std::string old = file->keys().empty() ? "" : KeyToDialWith(file->keys()).id;
@@ -122,6 +124,7 @@ Status MoveToTop(const Options& options) {
 }
 
 Status Remove(const Options& options) {
+  const FolderLock lock(options.file);
   StatusOr<KeyFile> file = Read(options.file);
   if (!file.ok()) return file.status();
   if (Status status = file->Remove(options.remove); !status.ok()) {
