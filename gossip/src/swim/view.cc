@@ -151,8 +151,10 @@ void View::BeginRun(MemberEntry& entry, const v1::MemberRecord& record) {
   if (!conflict.empty()) {
     context_.Report("version", "ignored a member: " + conflict, record.address());
   } else if (!record.name().empty() && record.name() == self().member.name) {
-    context_.Report("duplicate_name", "another member has this member's name; rename one of them",
-                    record.address());
+    context_.Report(
+        "duplicate_name",
+        "another member has this member's name; unless that is its former run, rename one of them",
+        record.address());
   }
 }
 
