@@ -31,7 +31,7 @@ struct NatsAnswer {
   std::string_view text;  // the payload, or the reason
 };
 
-// What an answer of JetStream tells about the server's contact with its cluster.
+// An answer of JetStream shows the contact of a server with its cluster, its lack, or neither.
 enum class ClusterContact { kShown, kMissing, kUnknown };
 
 // A server without contact answers with the error 10008, or with its own description of a stream or
