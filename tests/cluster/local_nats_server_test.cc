@@ -1,9 +1,15 @@
 #include "quern/cluster/local_nats_server.h"
 
+#include <linux/filter.h>
+#include <linux/seccomp.h>
 #include <signal.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <chrono>
+#include <cstddef>
 #include <future>
 #include <memory>
 #include <string>
@@ -26,6 +32,25 @@ std::unique_ptr<LocalNatsServer> Start(const std::string& folder,
 
 std::unique_ptr<LocalNatsServer> Start(const TempFolder& folder) {
   return Start(folder.path() + "/data");
+}
+
+// Calls `start` on a thread for which pidfd_open fails, as it does under valgrind. The threads that
+// it starts inherit that.
+template <typename F>
+auto WithoutPidfd(F start) {
+  return std::async(std::launch::async,
+                    [&] {
+                      sock_filter steps[] = {
+                          BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
+                          BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_pidfd_open, 0, 1),
+                          BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | ENOSYS),
+                          BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
+                      const sock_fprog filter{.len = std::size(steps), .filter = steps};
+                      EXPECT_EQ(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), 0);
+                      EXPECT_EQ(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter), 0);
+                      return start();
+                    })
+      .get();
 }
 
 TEST(LocalNatsServerTest, CallersShareOneServerAndTheLastOneStopsIt) {
@@ -99,6 +124,34 @@ TEST(LocalNatsServerTest, AKilledServerRestartsWithItsPortAndData) {
   ASSERT_TRUE(plane.ok()) << plane.status();
   EXPECT_EQ(Calls(**plane).Get("c.key")->value, "kept");
   EXPECT_EQ(server->url(), url);
+}
+
+TEST(LocalNatsServerTest, AKilledServerRestartsWithoutPidfd) {
+  const TempFolder folder;
+  const ServerHolder starter(folder.path() + "/data local");  // the server is not a child of this
+  const auto server = WithoutPidfd([&] { return Start(folder); });
+  ASSERT_TRUE(server);
+  kill(starter.pid(), SIGSTOP);  // it neither restarts nor reaps the server
+
+  kill(starter.server(), SIGKILL);
+  ASSERT_TRUE(AwaitEnd(starter.server()));
+
+  EXPECT_TRUE(NatsControlPlane::Connect({.url = server->url(), .cluster = "c"}).ok());
+  kill(starter.pid(), SIGKILL);
+  ASSERT_TRUE(AwaitEnd(starter.pid()));
+}
+
+TEST(LocalNatsServerTest, ASupervisedServerRestartsWithoutPidfd) {
+  const TempFolder folder;
+  const auto server =
+      WithoutPidfd([&] { return NatsServer::Start({.data_folder = folder.path()}); });
+  ASSERT_TRUE(server.ok()) << server.status();
+  const int pid = (*server)->pid();
+
+  kill(pid, SIGKILL);
+  ASSERT_TRUE(AwaitEnd(pid));
+
+  EXPECT_TRUE(NatsControlPlane::Connect({.url = (*server)->url(), .cluster = "c"}).ok());
 }
 
 TEST(LocalNatsServerTest, AHungServerRestartsWithItsData) {

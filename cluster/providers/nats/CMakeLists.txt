@@ -48,6 +48,8 @@ quern_cc_library(
     src/security_files.cc
     src/server_probe.cc
     src/stream_settings.cc
+    src/unique_fd.cc
+    src/watched_process.cc
     ${tls_srcs}
   DEPS quern::cluster_control_plane
   PRIVATE_DEPS quern::remoting absl::strings absl::synchronization absl::time Boost::headers ${tls_deps} PkgConfig::NATS)

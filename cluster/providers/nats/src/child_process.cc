@@ -1,14 +1,11 @@
 #include "child_process.h"
 
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
 #include <sys/prctl.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <cstring>
 
@@ -54,15 +51,6 @@ StatusOr<Pipe> NewPipe() {
 
 }  // namespace
 
-UniqueFd::~UniqueFd() {
-  if (fd_ >= 0) close(fd_);
-}
-
-UniqueFd AboveStandardStreams(UniqueFd fd) {
-  if (fd.get() < 0 || fd.get() > STDERR_FILENO) return fd;
-  return UniqueFd(fcntl(fd.get(), F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
-}
-
 StatusOr<std::unique_ptr<ChildProcess>> ChildProcess::Spawn(
     const std::vector<std::string>& arguments, const std::vector<int>& inherited) {
   StatusOr<Pipe> output = NewPipe();
@@ -91,20 +79,11 @@ StatusOr<std::unique_ptr<ChildProcess>> ChildProcess::Spawn(
     return absl::ErrnoToStatus(why, "run " + arguments[0]);
   }
   fcntl(output->read.get(), F_SETFL, O_NONBLOCK);
-  // A raw system call, because glibc 2.36 declares pidfd_open without C linkage.
-  UniqueFd exit(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
-  if (exit.get() < 0) {
-    const int error = errno;
-    kill(pid, SIGKILL);
-    waitpid(pid, nullptr, 0);
-    return absl::ErrnoToStatus(error, "pidfd_open");
-  }
-  return std::unique_ptr<ChildProcess>(
-      new ChildProcess(pid, std::move(output->read), std::move(exit)));
+  return std::unique_ptr<ChildProcess>(new ChildProcess(pid, std::move(output->read)));
 }
 
 ChildProcess::~ChildProcess() {
-  Signal(SIGKILL);
+  if (ended_.empty()) process_.Signal(SIGKILL);
   Reap();
 }
 
@@ -124,22 +103,6 @@ std::vector<std::string> ChildProcess::ReadLines() {
   // At its end a pipe stays readable, and poll() would return at once for ever.
   if (count == 0) output_ = UniqueFd();
   return lines;
-}
-
-// The pid is not reused before the child has been reaped, so it still refers to the child.
-void ChildProcess::Signal(int signal) {
-  if (ended_.empty()) kill(pid_, signal);
-}
-
-bool ChildProcess::AwaitEnd(Duration patience) {
-  const Time deadline = TimeAfter(SystemClock().Now(), patience);
-  while (true) {
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - SystemClock().Now());
-    pollfd fd{exit_.get(), POLLIN, 0};
-    const int events = poll(&fd, 1, static_cast<int>(std::max<int64_t>(left.count(), 0)));
-    if (events > 0) return true;
-    if (events == 0 && left.count() <= 0) return false;
-  }
 }
 
 std::string ChildProcess::Reap() {

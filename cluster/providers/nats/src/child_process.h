@@ -11,32 +11,11 @@
 #include <utility>
 #include <vector>
 
-#include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
+#include "unique_fd.h"
+#include "watched_process.h"
 
 namespace quern::cluster {
-
-// Owns a file descriptor.
-class UniqueFd {
- public:
-  explicit UniqueFd(int fd = -1) : fd_(fd) {}
-  UniqueFd(UniqueFd&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  UniqueFd& operator=(UniqueFd&& other) noexcept {
-    std::swap(fd_, other.fd_);
-    return *this;
-  }
-  ~UniqueFd();
-
-  int get() const { return fd_; }
-
- private:
-  int fd_;
-};
-
-// Returns the same file under a descriptor above 2. In a process that has closed its standard
-// streams, newly opened files get their numbers, and a child would mistake them for its input or
-// output.
-UniqueFd AboveStandardStreams(UniqueFd fd);
 
 class ChildProcess {
  public:
@@ -53,27 +32,20 @@ class ChildProcess {
 
   pid_t pid() const { return pid_; }
   int output_fd() const { return output_.get(); }  // readable: call ReadLines; -1 after its end
-  int exit_fd() const { return exit_.get(); }      // when readable, call Reap
+  WatchedProcess& process() { return process_; }   // when it has ended, call Reap
 
   // Returns the complete lines that have arrived. Never blocks.
   std::vector<std::string> ReadLines();
-
-  void Signal(int signal);
-
-  // Waits until the child has ended, also if signals interrupt the wait. Returns false after
-  // `patience`.
-  bool AwaitEnd(Duration patience);
 
   // Returns how the child ended: "exit 1" or "signal 9". Blocks until then.
   std::string Reap();
 
  private:
-  ChildProcess(pid_t pid, UniqueFd output, UniqueFd exit)
-      : pid_(pid), output_(std::move(output)), exit_(std::move(exit)) {}
+  ChildProcess(pid_t pid, UniqueFd output) : pid_(pid), output_(std::move(output)), process_(pid) {}
 
   const pid_t pid_;
   UniqueFd output_;
-  UniqueFd exit_;
+  WatchedProcess process_;
   std::string partial_line_;
   std::string ended_;  // the result of Reap()
 };

@@ -4,7 +4,6 @@
 #include <poll.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -13,6 +12,7 @@
 #include <filesystem>
 
 #include "quern/runtime/clock.h"
+#include "watched_process.h"
 
 namespace quern::cluster {
 namespace {
@@ -49,15 +49,6 @@ pid_t ReadHolder(int fd) {
   return static_cast<pid_t>(std::strtol(text, nullptr, 10));
 }
 
-// Returns false for a zombie, for which kill(pid, 0) would succeed.
-bool IsAlive(pid_t pid) {
-  if (pid <= 0) return false;
-  const UniqueFd process(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
-  if (process.get() < 0) return false;
-  pollfd ended{process.get(), POLLIN, 0};
-  return poll(&ended, 1, 0) == 0;
-}
-
 // Returns true if the file can grow, or if that cannot be determined.
 bool CanGrow(int fd) {
   struct stat before{};
@@ -85,7 +76,7 @@ Status LockFile(int fd, const std::string& path, Logger& logger) {
     }
     const Duration waited = SystemClock().Now() - began;
     const pid_t holder = ReadHolder(fd);
-    if (waited >= kHolderPatience && IsAlive(holder)) {
+    if (waited >= kHolderPatience && !WatchedProcess(holder).HasEnded()) {
       return absl::AlreadyExistsError(
           "nats-server: " + path + " is already in use by a nats-server of process " +
           std::to_string(holder) + ": stop that process or choose another folder");

@@ -14,9 +14,9 @@
 #include <string>
 #include <utility>
 
-#include "child_process.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/status.h"
+#include "unique_fd.h"
 
 namespace quern::cluster {
 

@@ -7,8 +7,8 @@
 #include <fstream>
 #include <string>
 
-#include "child_process.h"
 #include "quern/runtime/internal/classic_stream.h"
+#include "unique_fd.h"
 
 namespace quern::cluster {
 namespace {

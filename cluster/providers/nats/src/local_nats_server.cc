@@ -5,7 +5,6 @@
 #include <signal.h>
 #include <sys/eventfd.h>
 #include <sys/file.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -19,7 +18,6 @@
 #include <utility>
 #include <vector>
 
-#include "child_process.h"
 #include "data_folder.h"
 #include "detached_process.h"
 #include "free_port.h"
@@ -29,6 +27,8 @@
 #include "quern/runtime/internal/start_thread.h"
 #include "quern/runtime/random.h"
 #include "server_probe.h"
+#include "unique_fd.h"
+#include "watched_process.h"
 
 namespace quern::cluster {
 namespace {
@@ -116,7 +116,7 @@ class LocalNatsServer::Share {
   Status StartServer(uint16_t port);
   Status StartConfigured(const std::string& program, const DataFolder& folder, uint16_t port,
                          bool sync_always);
-  Status AwaitReady(pid_t pid, uint16_t port) const;
+  Status AwaitReady(pid_t pid, uint16_t port);
   void Watch(int pid);
   void EndServer();
 
@@ -130,7 +130,7 @@ class LocalNatsServer::Share {
   bool AwaitEnd();
   // Returns true if the server has logged a failed write since the last call.
   bool WriteFailed();
-  void Signal(int number, const char* why) const;
+  void Signal(int number, const char* why);
   bool Stopped(int milliseconds) const;
 
   const LocalNatsServerOptions options_;
@@ -138,7 +138,7 @@ class LocalNatsServer::Share {
   const UniqueFd stop_;
   UniqueFd gate_;
   UniqueFd users_;
-  UniqueFd exit_;  // of the server
+  WatchedProcess server_;
   std::streamoff log_read_ = 0;
   std::atomic<uint16_t> port_{0};
   std::atomic<int> pid_{0};
@@ -240,14 +240,13 @@ Status LocalNatsServer::Share::StartConfigured(const std::string& program, const
   return AwaitReady(*started, port);
 }
 
-Status LocalNatsServer::Share::AwaitReady(pid_t pid, uint16_t port) const {
+Status LocalNatsServer::Share::AwaitReady(pid_t pid, uint16_t port) {
   const Time deadline = TimeAfter(SystemClock().Now(), options_.start_timeout);
   while (ReadFile(File("log")).find("Server is ready") == std::string::npos) {
     // The server logs this before it writes its pid (server/server.go, Start), so the log was emptied.
     if (ReadPid() == pid && ReadFile(File("log")).find("Starting nats-server") == std::string::npos)
       break;
-    pollfd ended{exit_.get(), POLLIN, 0};
-    if (poll(&ended, 1, kPauseMs) > 0) {
+    if (server_.AwaitEnd(std::chrono::milliseconds(kPauseMs))) {
       int status = 0;
       const bool child = waitpid(pid, &status, WNOHANG) == pid;
       const std::string how = !child                ? "unseen"
@@ -256,7 +255,7 @@ Status LocalNatsServer::Share::AwaitReady(pid_t pid, uint16_t port) const {
       return DiagnoseNatsServer(Lines(ReadFile(File("log"))), how, port, folder_);
     }
     if (SystemClock().Now() >= deadline) {
-      kill(pid, SIGKILL);
+      server_.Signal(SIGKILL);
       return absl::DeadlineExceededError("nats-server was not ready in time on port " +
                                          std::to_string(port) + ": see " + File("log"));
     }
@@ -265,7 +264,7 @@ Status LocalNatsServer::Share::AwaitReady(pid_t pid, uint16_t port) const {
 }
 
 void LocalNatsServer::Share::Watch(int pid) {
-  exit_ = UniqueFd(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
+  server_ = WatchedProcess(pid);
   pid_ = pid;
   log_read_ = 0;
 }
@@ -294,11 +293,10 @@ bool LocalNatsServer::Share::WriteFailed() {
   return failed;
 }
 
-// Every process that uses the server may send the signal. The pidfd ensures that it reaches this
-// server and never a later one.
-void LocalNatsServer::Share::Signal(int number, const char* why) const {
+// Every process that uses the server may send the signal. It never reaches a later server.
+void LocalNatsServer::Share::Signal(int number, const char* why) {
   options_.logger->Log(LogLevel::kWarn, why, {{"pid", pid_.load()}, {"port", port_.load()}});
-  syscall(SYS_pidfd_send_signal, exit_.get(), number, nullptr, 0);
+  server_.Signal(number);
 }
 
 bool LocalNatsServer::Share::AwaitEnd() {
@@ -310,12 +308,11 @@ bool LocalNatsServer::Share::AwaitEnd() {
     if (asks) probe.Ask();
     const Time until = TimeAfter(SystemClock().Now(), pause);
     for (Duration left = pause; left > 0ns; left = until - SystemClock().Now()) {
-      pollfd fds[] = {{stop_.get(), POLLIN, 0}, {exit_.get(), POLLIN, 0}, {probe.fd(), POLLIN, 0}};
+      pollfd fds[] = {{stop_.get(), POLLIN, 0}, {server_.fd(), POLLIN, 0}, {probe.fd(), POLLIN, 0}};
       const auto ms = std::chrono::ceil<std::chrono::milliseconds>(std::min(left, kLookEvery));
-      if (poll(fds, 3, static_cast<int>(ms.count())) <= 0) continue;
-      probe.Read();
+      if (poll(fds, 3, server_.PollTimeout(static_cast<int>(ms.count()))) > 0) probe.Read();
       if ((fds[0].revents & POLLIN) != 0) return false;
-      if ((fds[1].revents & POLLIN) != 0) return true;
+      if (server_.HasEnded()) return true;
     }
     write_failed |= WriteFailed();
     if (probe.unanswered() >= kUnansweredMax) {
@@ -337,13 +334,13 @@ void LocalNatsServer::Share::Run() {
       const bool short_life = SystemClock().Now() - started < kShortLife;
       if (Stopped(short_life ? kRetryMs : 0)) return;
     }
-    exit_ = UniqueFd();
+    server_ = WatchedProcess();
     const Gate gate(gate_.get(), options_.start_timeout);
     const Status before = std::exchange(status, gate.open() ? Ensure(port_) : GateIsShut());
     started = SystemClock().Now();
     if (status.ok()) continue;
     if (status != before) options_.logger->Log(LogLevel::kError, std::string(status.message()));
-    exit_ = UniqueFd();
+    server_ = WatchedProcess();
   }
 }
 
@@ -362,12 +359,10 @@ void LocalNatsServer::Share::EndServer() {
   const int pid = ReadPid();
   if (pid == 0) return;
   Watch(pid);
-  kill(pid, SIGTERM);
-  pollfd ended{exit_.get(), POLLIN, 0};
-  const auto patience = std::chrono::duration_cast<std::chrono::milliseconds>(kStopPatience);
-  if (poll(&ended, 1, static_cast<int>(patience.count())) == 0) {
-    kill(pid, SIGKILL);
-    poll(&ended, 1, static_cast<int>(patience.count()));
+  server_.Signal(SIGTERM);
+  if (!server_.AwaitEnd(kStopPatience)) {
+    server_.Signal(SIGKILL);
+    server_.AwaitEnd(kStopPatience);
   }
   waitpid(pid, nullptr, WNOHANG);
 }

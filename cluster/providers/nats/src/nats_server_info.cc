@@ -10,8 +10,8 @@
 #include <charconv>
 #include <memory>
 
-#include "child_process.h"
 #include "nats_limits.h"
+#include "unique_fd.h"
 
 namespace quern::cluster {
 namespace {

@@ -104,9 +104,9 @@ bool NatsServer::Supervisor::AwaitDeath(std::string* how) {
       *how = Reap();
       return true;
     }
-    if (reload_.exchange(false)) child_->Signal(SIGHUP);
+    if (reload_.exchange(false)) child_->process().Signal(SIGHUP);
     if (probe_->unanswered() >= kUnansweredMax) {
-      child_->Signal(SIGKILL);
+      child_->process().Signal(SIGKILL);
       *how = Reap() + " after it had stopped answering";
       return true;
     }
@@ -233,14 +233,15 @@ NatsServer::Supervisor::Wait NatsServer::Supervisor::WaitFor(Time deadline, bool
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - SystemClock().Now());
     pollfd fds[] = {{stop_.get(), POLLIN, 0},
                     {child_ ? child_->output_fd() : -1, POLLIN, 0},
-                    {child_ ? child_->exit_fd() : -1, POLLIN, 0},
+                    {child_ ? child_->process().fd() : -1, POLLIN, 0},
                     {probe_ ? probe_->fd() : -1, POLLIN, 0}};
-    if (poll(fds, 4, static_cast<int>(std::clamp(left, 0ms, kPollMax).count())) < 0) continue;
+    const auto ms = static_cast<int>(std::clamp(left, 0ms, kPollMax).count());
+    if (poll(fds, 4, child_ ? child_->process().PollTimeout(ms) : ms) < 0) continue;
     const bool ready = TakeLines();
     if (probe_) probe_->Read();
     if ((fds[0].revents & POLLIN) != 0) return Wait::kStop;
     if (until_ready && ready) return Wait::kReady;
-    if ((fds[2].revents & POLLIN) != 0) return Wait::kDied;
+    if (child_ && child_->process().HasEnded()) return Wait::kDied;
     // Check the time last: after a pause of this process, events that arrived meanwhile count.
     if (left <= 0ms) return Wait::kTimeout;
   }
@@ -273,8 +274,8 @@ std::string NatsServer::Supervisor::Reap() {
 
 std::string NatsServer::Supervisor::EndChild() {
   if (!child_) return {};
-  child_->Signal(SIGTERM);
-  if (!child_->AwaitEnd(kStopPatience)) child_->Signal(SIGKILL);
+  child_->process().Signal(SIGTERM);
+  if (!child_->process().AwaitEnd(kStopPatience)) child_->process().Signal(SIGKILL);
   return Reap();
 }
 

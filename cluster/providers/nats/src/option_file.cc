@@ -8,8 +8,8 @@
 #include <cerrno>
 #include <cstring>
 
-#include "child_process.h"
 #include "nats_limits.h"
+#include "unique_fd.h"
 
 namespace quern::cluster {
 

@@ -14,7 +14,7 @@
 #include <string>
 #include <string_view>
 
-#include "child_process.h"
+#include "unique_fd.h"
 
 namespace quern::cluster {
 

@@ -77,7 +77,7 @@ Status CheckKeys(const ListedServer& server, const ServerInfo& info, const NatsS
 Status CheckProgram(const std::string& program) {
   const auto child = ChildProcess::Spawn({program, "--version"});
   if (!child.ok()) return Status(child.status().code(), "members: " + child.status().ToString());
-  (*child)->AwaitEnd(kVersionPatience);
+  (*child)->process().AwaitEnd(kVersionPatience);
   std::string version = "unknown";
   for (const std::string& line : (*child)->ReadLines()) {
     constexpr std::string_view kBegin = "nats-server: v";
