@@ -40,6 +40,7 @@ constexpr std::string_view kGlobalWritesLost = "global_writes_lost";
 constexpr std::string_view kSchedules = "quern_schedules";
 constexpr std::string_view kSchedulesStalled = "quern_schedules_stalled";
 constexpr std::string_view kSchedulesKind = "quern.schedules";
+constexpr std::string_view kClaimsFrozen = "quern_cluster_claims_frozen";
 constexpr std::string_view kKindUnhosted = "quern_cluster_kind_unhosted";
 
 std::string Seconds(Duration duration) { return StrCat(duration / std::chrono::seconds(1), " s"); }
@@ -73,6 +74,12 @@ void CheckMembership(LocalNode& node, const MetricsSnapshot& metrics, const Prob
         StrCat("the control plane does not answer; the node serves for at most ",
                static_cast<int64_t>(left), " s more"),
         "Bring the control plane back. Until then no state is saved there, and no node joins.");
+  }
+  if (metrics.Value(kClaimsFrozen) > 0) {
+    problems.Add(kCritical, "claims_frozen",
+                 "the control plane has lost writes, so no grain starts and no lock is granted",
+                 "With QUERN_RECOVER_CONTROL_PLANE=no, stop all nodes and then start them again. "
+                 "Otherwise the cluster recovers by itself.");
   }
   if (node.host.ServerIsDown()) {
     problems.Add(
@@ -332,12 +339,13 @@ void CheckHomes(const LocalNode& asker, v1::OverviewResponse& overview) {
           kCritical, "home_unserved",
           StrCat("the home ", home.name(), " has no live holder: ", home.holder(),
                  " has no nodes or does not renew its record"),
-          "Check the global control plane. Start the datacenter, or move its homes with: " +
+          "Check the global control plane. Start the datacenter, or move its homes; if none of its "
+          "successors runs, add --to DATACENTER to the command: " +
               command);
     } else if (home.holder() != home.name() && !drained.contains(home.name())) {
-      problems.Add(
-          kWarning, "home_away", StrCat("the home ", home.name(), " is held by ", home.holder()),
-          "It returns after its datacenter has been active for one lease. See: quern datacenters");
+      problems.Add(kWarning, "home_away",
+                   StrCat("the home ", home.name(), " is held by ", home.holder()),
+                   "It returns once its datacenter has run for one lease. See: quern datacenters");
     }
   }
 }

@@ -13,6 +13,7 @@ namespace {
 
 using metric_names::kClusterChanges;
 
+constexpr std::string_view kClaimsFrozen = "quern_cluster_claims_frozen";
 constexpr std::string_view kKindUnhosted = "quern_cluster_kind_unhosted";
 
 std::string_view HelpOfCount(std::string_view metric) {
@@ -103,6 +104,24 @@ void ClusterReport::OnPeerLease(Time latest_end) {
   peer_lease_end_ = latest_end;
 }
 
+void ClusterReport::Attach(const void* node, std::vector<const ControlPlane*> planes) {
+  std::erase(planes, nullptr);
+  const absl::MutexLock lock(&mutex_);
+  node_ = node;
+  planes_ = std::move(planes);
+  frozen_ = false;
+}
+
+void ClusterReport::Detach(const void* node) {
+  const absl::MutexLock lock(&mutex_);
+  if (node_ == node) planes_.clear();
+}
+
+void ClusterReport::OnFrozen() {
+  const absl::MutexLock lock(&mutex_);
+  frozen_ = true;
+}
+
 void ClusterReport::AddMetrics(MetricsSnapshot& snapshot) const {
   const auto add = [&](std::string_view name, MetricKind kind, auto value, std::string_view help) {
     snapshot.metrics.push_back(
@@ -119,6 +138,9 @@ void ClusterReport::AddMetrics(MetricsSnapshot& snapshot) const {
       "Time until the peer lease of this node ends at the latest; 0 while it needs none.");
   add(metric_names::kPeerLeases, MetricKind::kCounter, peer_leases_,
       "How often this node has begun to serve on a peer lease.");
+  const bool is_frozen = frozen_ || std::ranges::any_of(planes_, &ControlPlane::store_recreated);
+  add(kClaimsFrozen, MetricKind::kGauge, is_frozen ? 1 : 0,
+      "1 while this node claims nothing new, because its control plane has lost writes.");
   for (const auto& [kind, is_hosted] : hosted_) {
     if (is_hosted) continue;
     add(kKindUnhosted, MetricKind::kGauge, 1,

@@ -12,10 +12,12 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "quern/cluster/control_plane.h"
 #include "quern/cluster/events.h"
 #include "quern/cluster/view.h"
 #include "quern/runtime/system.h"
@@ -32,6 +34,12 @@ class ClusterReport final : public SystemService {
   void OnMove(const GrainId& id, MoveCause cause, const Status& result);
   // As MembershipObserver::OnPeerLease().
   void OnPeerLease(Time latest_end);
+
+  // Claims count as frozen after OnFrozen(), and while a plane has lost writes. A node attaches
+  // its planes, which replace those of the node before it, and detaches them before it ends.
+  void Attach(const void* node, std::vector<const ControlPlane*> planes);
+  void Detach(const void* node);
+  void OnFrozen();
 
   void Stop() override {}
   void AddMetrics(MetricsSnapshot& snapshot) const override;
@@ -50,6 +58,9 @@ class ClusterReport final : public SystemService {
   size_t members_ ABSL_GUARDED_BY(mutex_) = 0;
   uint32_t level_ ABSL_GUARDED_BY(mutex_) = 0;
   Time peer_lease_end_ ABSL_GUARDED_BY(mutex_) = Time::min();
+  const void* node_ ABSL_GUARDED_BY(mutex_) = nullptr;
+  std::vector<const ControlPlane*> planes_ ABSL_GUARDED_BY(mutex_);
+  bool frozen_ ABSL_GUARDED_BY(mutex_) = false;
   uint64_t peer_leases_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "coordination/node_locks.h"
+#include "node/cluster_report.h"
 #include "node/datacenter_lookup.h"
 #include "node/loss_signals.h"
 #include "node/member_list.h"
@@ -48,6 +49,7 @@ NodeImpl::NodeImpl(System& system, NodeOptions options, std::unique_ptr<Simulate
 NodeImpl::~NodeImpl() {
   if (seat_.has_value()) seat_->Leave();
   if (context_.scoped_io == nullptr) return;
+  system_.Service<ClusterReport>().Detach(this);
   gossip_.Destroy();
   context_.scoped_io->Cut();
   context_.io->Run([this] {
@@ -199,6 +201,7 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
     membership.ends_with_store = true;
     membership.store_lost_writes = LossSignals({&records_, &leases_, options_.states});
   }
+  system_.Service<ClusterReport>().Attach(this, {&records_, &leases_, options_.states});
   StartLocks(store);
   membership_ = std::make_unique<Membership>(membership, records_, leases_, executor(),
                                              *options_.clock, *options_.random, *options_.logger,
@@ -370,6 +373,7 @@ void NodeImpl::OnEvicted(const Status& why) {
 }
 
 void NodeImpl::OnFrozen(const Status& why) {
+  system_.Service<ClusterReport>().OnFrozen();
   options_.logger->Log(LogLevel::kError,
                        "the control plane has lost writes; nothing new is claimed here",
                        {{"node", options_.node_id}, {"why", why.ToString()}});

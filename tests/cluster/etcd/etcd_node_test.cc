@@ -95,6 +95,7 @@ TEST_F(EtcdNodeTest, AfterARestoreNoStateIsClaimedUntilTheNodesRestart) {
   etcd_.Restore(backup);
   ASSERT_TRUE(etcd_.log().Await("lost writes that it had acknowledged"));
   const StatusOr<int64_t> frozen = Append(*node, "b", 1);
+  EXPECT_EQ(node->system().Metrics().Value("quern_cluster_claims_frozen"), 1);
   node.reset();
   node = ClusterNode::Start(options).value();
 
@@ -115,6 +116,7 @@ TEST_F(EtcdNodeTest, AfterARestoreTheClusterContinuesWithTheStateOfTheBackup) {
   ASSERT_TRUE(etcd_.log().Await("joined the cluster again"));
 
   EXPECT_EQ(Append(*node, "a", 1).value(), 3);
+  EXPECT_EQ(node->system().Metrics().Value("quern_cluster_claims_frozen"), 0);
 }
 
 #ifdef QUERN_CLUSTER_HELLO
