@@ -223,6 +223,7 @@ quern_runtime_test(
     restart_budget_test.cc
     restart_test.cc
     state_stack_test.cc
+    poison_message_test.cc
     supervision_test.cc
     terminated_test.cc
     unnamed_test.cc
