@@ -92,7 +92,7 @@ class NatsSource : public ControlPlaneSource {
   const char* AdviceOnSilence() const {
     if (server_ == nullptr) return "if none runs there, start one with `nats-server -js`";
     return "the local server was started, but is slow or hangs; check the load of this machine and "
-           "its disk";
+           "its disk, and that its loopback interface is up";
   }
 
   cluster::NatsSecurity Security() const {
@@ -137,7 +137,11 @@ StatusOr<std::unique_ptr<ControlPlaneSource>> OpenLocal(std::string folder,
     if (!chosen.ok()) return chosen.status();
     folder = *std::move(chosen);
   }
-  auto server = LocalNatsServer::Start({.data_folder = folder, .logger = options.logger});
+  // A server with much data needs long to start, and is killed if it is not ready in time.
+  const Duration patience =
+      std::max(options.timeout, cluster::LocalNatsServerOptions{}.start_timeout);
+  auto server = LocalNatsServer::Start(
+      {.data_folder = folder, .start_timeout = patience, .logger = options.logger});
   if (!server.ok()) {
     return Status(server.status().code(),
                   OptionName(options.option) + ": " + std::string(server.status().message()));
