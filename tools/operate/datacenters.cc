@@ -111,8 +111,7 @@ std::string ResultText(const v1::DrainDatacenterResponse& response, bool undo) {
   const bool is_away = own != response.homes().end() && own->holder() != response.name();
   if (undo) {
     return response.name() + " is no longer drained." +
-           (is_away ? " Its home returns from " + own->holder() +
-                          " after it has been active for one lease."
+           (is_away ? " Its home returns from " + own->holder() + " once it has run for one lease."
                     : "");
   }
   return response.name() + " is drained." +

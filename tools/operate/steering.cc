@@ -47,7 +47,7 @@ Examples
   quern drain web-1 --timeout 30s        exit code 4 if grains are left by then
   quern drain web-1 --undo               the node gets its share of the grains again
   quern drain dc eu-west --to us-east    moves its global grains there, with their state
-  quern drain dc eu-west --undo          they return after one lease
+  quern drain dc eu-west --undo          they return once it has run for one lease
 
 NODE may be left out if --admin names a node, or if only one runs on this machine. After a timeout or
 Ctrl-C the grains continue to move. The node must allow changes (QUERN_ADMIN_WRITABLE=yes). If several

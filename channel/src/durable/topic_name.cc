@@ -54,6 +54,7 @@ Status ValidateTopic(std::string_view topic) { return Validate(topic, false); }
 
 Status ValidateTopicPattern(std::string_view pattern) { return Validate(pattern, true); }
 
+// The wildcards also appear in topic/pattern_index.h, and in jetstream_format.cc of the NATS provider.
 bool TopicMatches(std::string_view pattern, std::string_view topic) {
   while (!pattern.empty() && !topic.empty()) {
     const std::string_view wanted = TakeLevel(&pattern);

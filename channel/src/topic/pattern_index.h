@@ -1,5 +1,6 @@
 // A PatternIndex finds the values whose patterns match a topic. It is a trie of levels, so the cost
-// of a lookup does not grow with the number of patterns that do not match.
+// of a lookup does not grow with the number of patterns that do not match. The wildcards are those of
+// TopicMatches() in durable/topic_name.cc.
 //
 // Owner only. Patterns and topics must be valid.
 
