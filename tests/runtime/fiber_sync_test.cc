@@ -3,6 +3,7 @@
 #include <atomic>
 #include <chrono>
 #include <deque>
+#include <stdexcept>
 #include <string>
 #include <thread>
 #include <vector>
@@ -301,6 +302,25 @@ TEST_F(FiberGroupTest, WaitReturnsWhenEveryFiberHasEnded) {
   clock_.Advance(seconds(1));
 
   EXPECT_EQ(journal_.Await(2), "100 running, OK 100 done 0 running");
+}
+
+TEST_F(FiberGroupTest, AnExceptionBeforeWaitCancelsTheFibers) {
+  Go([&] {
+    try {
+      FiberGroup group;
+      group.Go([&] { journal_.Add(absl::StatusCodeToString(SleepFor(seconds(60)).code())); });
+      (void)SleepFor(seconds(1));
+      group.Go([&] { journal_.Add("the second has begun"); });
+      throw std::runtime_error("thrown");
+    } catch (const std::runtime_error& error) {
+      journal_.Add(error.what());
+    }
+  });
+  system_.WaitUntilQuiet();
+
+  clock_.Advance(seconds(1));
+
+  EXPECT_EQ(journal_.Await(2), "CANCELLED, thrown");
 }
 
 TEST_F(FiberGroupTest, FibersRunOneAtATimeOnTheWorkerOfTheHandler) {

@@ -27,9 +27,10 @@ struct FiberGroup::Shared {
   std::list<internal::Turn> turns;  // one per fiber, until the fiber has returned
   internal::Waiter* waiting = nullptr;
   Status failure;
+  bool is_abandoned = false;  // fibers that have not begun skip their function
 
   void Run(std::list<internal::Turn>::iterator turn, const std::function<void()>& fn) {
-    failure.Update(internal::DescribeException(internal::Caught(fn), "a fiber"));
+    if (!is_abandoned) failure.Update(internal::DescribeException(internal::Caught(fn), "a fiber"));
     if (turn->inner_chain != nullptr) internal::CallChain::Release(turn->inner_chain);
     turn->worker->tells().End();
     turn->worker->SetTurn(nullptr);
@@ -49,6 +50,12 @@ struct FiberGroup::Shared {
     }
     return true;
   }
+
+  // Cancels what the fibers wait for, and waits until they have returned.
+  void CancelAndWait(internal::Waiter& waiter) {
+    for (internal::Turn& turn : turns) internal::Waiter::CancelTurn(turn);
+    waiter.Wait();
+  }
 };
 
 FiberGroup::FiberGroup() : shared_(std::make_unique<Shared>()) {
@@ -56,7 +63,16 @@ FiberGroup::FiberGroup() : shared_(std::make_unique<Shared>()) {
   QUERN_CHECK(shared_->owner != nullptr);
 }
 
-FiberGroup::~FiberGroup() { QUERN_CHECK(shared_->turns.empty()); }
+// This may suspend during unwinding, as an exception to rule 1 of FIBERS.md: the fibers use the
+// stack of the handler, and nothing here throws.
+FiberGroup::~FiberGroup() {
+  if (shared_->turns.empty()) return;
+  QUERN_CHECK(internal::CurrentTurn() == shared_->owner);
+  shared_->is_abandoned = true;
+  internal::Waiter waiter;
+  shared_->waiting = &waiter;
+  shared_->CancelAndWait(waiter);
+}
 
 void FiberGroup::Go(std::function<void()> fn) {
   internal::Turn& owner = *shared_->owner;
@@ -83,11 +99,7 @@ Status FiberGroup::Wait() {
   if (!shared_->turns.empty()) {
     internal::Waiter waiter;
     shared_->waiting = &waiter;
-    if (!shared_->WaitUnlessStopping(waiter)) {
-      // The actor has been asked to stop: what its fibers wait for is cancelled as well.
-      for (internal::Turn& turn : shared_->turns) internal::Waiter::CancelTurn(turn);
-      waiter.Wait();
-    }
+    if (!shared_->WaitUnlessStopping(waiter)) shared_->CancelAndWait(waiter);
   }
   return std::exchange(shared_->failure, absl::OkStatus());
 }
