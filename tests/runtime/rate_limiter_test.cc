@@ -191,6 +191,16 @@ TEST_F(RateLimiterTest, APlainThreadGetsOnlyPermitsThatNeedNoWait) {
   EXPECT_EQ(limiter->Acquire(seconds(1), 2).code(), absl::StatusCode::kInvalidArgument);
 }
 
+TEST_F(RateLimiterTest, AQuotaMayBeAMillionPerDay) {
+  auto limiter = Make({.permits = 1'000'000, .per = std::chrono::hours(24)});
+  ASSERT_TRUE(limiter->TryAcquire(1'000'000));
+
+  clock_.AdvanceBy(std::chrono::hours(6));
+
+  EXPECT_TRUE(limiter->TryAcquire(250'000));
+  EXPECT_FALSE(limiter->TryAcquire());
+}
+
 TEST_F(RateLimiterTest, RefusesInvalidOptions) {
   const auto code = [&](RateLimiterOptions options) {
     return RateLimiter::New(clock_, options).status().code();
@@ -199,7 +209,7 @@ TEST_F(RateLimiterTest, RefusesInvalidOptions) {
   EXPECT_EQ(code({.permits = 0}), absl::StatusCode::kInvalidArgument);
   EXPECT_EQ(code({.per = Duration::zero()}), absl::StatusCode::kInvalidArgument);
   EXPECT_EQ(code({.burst = -1}), absl::StatusCode::kInvalidArgument);
-  EXPECT_EQ(code({.permits = int64_t{1} << 40}), absl::StatusCode::kInvalidArgument);
+  EXPECT_EQ(code({.permits = (int64_t{1} << 40) + 1}), absl::StatusCode::kInvalidArgument);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <numeric>
 
 #include <absl/strings/str_cat.h>
 
@@ -25,8 +26,17 @@ StatusOr<std::unique_ptr<RateLimiter>> RateLimiter::New(Clock& clock, RateLimite
   if (options.permits < 1 || options.per < Duration(1) || options.burst < 1) {
     return absl::InvalidArgumentError("rate limiter: permits, per and burst must be above zero");
   }
-  if (options.permits > kLevelMax || options.burst > kLevelMax / options.per.count()) {
-    return absl::InvalidArgumentError("rate limiter: permits or burst times per is too large");
+  // The same rate in lower terms leaves room for a larger burst.
+  const int64_t common = std::gcd(options.permits, options.per.count());
+  options.permits /= common;
+  options.per /= common;
+  if (options.permits > kLevelMax) {
+    return absl::InvalidArgumentError("rate limiter: the number of permits is too large");
+  }
+  if (const int64_t burst_max = kLevelMax / options.per.count(); options.burst > burst_max) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "rate limiter: the burst is ", options.burst, ", but at this rate it can be at most ",
+        burst_max, ": set a lower burst, or a round number of permits"));
   }
   return std::unique_ptr<RateLimiter>(new RateLimiter(clock, options));
 }
