@@ -77,6 +77,14 @@ TEST_F(DatacenterMapTest, ADrainNeedsAnotherDatacenterThatCanHoldHomes) {
   EXPECT_THAT(Refusal(nullptr), HasSubstr("there is no other datacenter"));
 }
 
+TEST_F(DatacenterMapTest, ADrainRefusesAnUnreachableRecipient) {
+  us().unreachable = true;
+
+  EXPECT_THAT(Refusal(nullptr), HasSubstr("can hold its homes: us does not answer"));
+  EXPECT_THAT(Refusal(&us()), HasSubstr("the recipient us does not answer"));
+  EXPECT_EQ(map_.CheckDrain(us(), nullptr), absl::OkStatus()) << "this is the manual failover";
+}
+
 TEST_F(DatacenterMapTest, ADrainSaysWhatItWaitsFor) {
   eu().drained = true;
   EXPECT_THAT(map_.WhatDrainAwaits(eu()), HasSubstr("if its own stays away, stop its nodes"));

@@ -157,7 +157,10 @@ void RemarkOnSchedules(Session& session, const std::string& name) {
     advice = problem.advice();
   }
   if (!advice.empty()) session.Remark(advice);
-  if (status.ok() && response.unanswered().empty()) return;
+  const auto is_its_own = [&](const v1::Unanswered& silent) {
+    return silent.node().starts_with(name + "/");
+  };
+  if (status.ok() && std::ranges::none_of(response.unanswered(), is_its_own)) return;
   session.Remark("Any schedules of " + name +
                  " stay there. They cannot be counted, because not all of its nodes answer.");
 }

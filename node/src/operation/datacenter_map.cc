@@ -28,8 +28,10 @@ bool AwaitsItsHome(const DatacenterMap& map, const Info& info) {
 bool IsGone(const Info& info) { return info.stale || info.state == DatacenterState::kInactive; }
 
 std::string WhyCannotHold(const DatacenterMap& map, const Info& info) {
-  const std::string why = map.WhyNotActive(info);
-  return why.empty() && !HasHome(map, info) ? "runs a version without homes" : why;
+  if (std::string why = map.WhyNotActive(info); !why.empty()) return why;
+  // A datacenter that has died has a valid record until its lease ends.
+  if (info.unreachable) return "does not answer this node (if it runs, ask one of its own nodes)";
+  return HasHome(map, info) ? "" : "runs a version without homes";
 }
 
 // Returns why no datacenter but `from` can hold homes, or "" if one can.
