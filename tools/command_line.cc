@@ -11,6 +11,7 @@
 #include <absl/strings/str_replace.h>
 #include <absl/time/time.h>
 
+#include "quern/runtime/internal/duration_text.h"
 #include "quern/runtime/internal/edit_distance.h"
 #include "tools/output/text.h"
 
@@ -39,25 +40,6 @@ class HelpFormatter : public CLI::Formatter {
  private:
   const std::string text_;
 };
-
-// Parses abseil's durations, also with spaces and with units that are spelled out.
-std::optional<absl::Duration> ParseDuration(const std::string& text) {
-  const std::string brief =
-      absl::StrReplaceAll(absl::AsciiStrToLower(text), {{" ", ""},
-                                                        {"milliseconds", "ms"},
-                                                        {"seconds", "s"},
-                                                        {"second", "s"},
-                                                        {"secs", "s"},
-                                                        {"sec", "s"},
-                                                        {"minutes", "m"},
-                                                        {"minute", "m"},
-                                                        {"mins", "m"},
-                                                        {"min", "m"},
-                                                        {"hours", "h"},
-                                                        {"hour", "h"}});
-  absl::Duration duration;
-  return absl::ParseDuration(brief, &duration) ? std::optional(duration) : std::nullopt;
-}
 
 // CLI11 takes the next word as the value of an option, also after "--name=" and if that word is another
 // option. Both happen when a variable of the shell is not set. This makes the empty value a word of its
@@ -165,13 +147,13 @@ void CommandLine::AddNumber(const std::string& name, const std::string& help, in
 void CommandLine::AddDuration(const std::string& name, const std::string& help,
                               std::chrono::milliseconds max, std::chrono::milliseconds* value) {
   const auto store = [=](const std::string& text) {
-    const std::optional<absl::Duration> duration = ParseDuration(text);
-    if (!duration || *duration < absl::Milliseconds(1) || *duration > absl::FromChrono(max)) {
+    const std::optional<Duration> duration = internal::ParseDuration(text);
+    if (!duration || *duration < std::chrono::milliseconds(1) || *duration > max) {
       throw CLI::ValidationError(name, "\"" + text + "\" is no duration from 1ms to " +
                                            absl::FormatDuration(absl::FromChrono(max)) +
                                            ". Write a number and a unit, such as 500ms or 5s");
     }
-    *value = absl::ToChronoMilliseconds(*duration);
+    *value = std::chrono::floor<std::chrono::milliseconds>(*duration);
   };
   impl_->app.add_option_function<std::string>(name, store, help)
       ->type_name("DURATION")

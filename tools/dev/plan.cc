@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cmath>
 #include <utility>
 
 #include <absl/strings/ascii.h>
@@ -10,6 +9,7 @@
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_split.h>
 
+#include "quern/runtime/internal/duration_text.h"
 #include "tools/dev/limits.h"
 #include "tools/output/text.h"
 
@@ -49,20 +49,6 @@ std::optional<Quantity> ParseQuantity(std::string_view given) {
   if (parsed.ec != std::errc() || parsed.ptr != end) return std::nullopt;
   quantity.unit = std::string(absl::StripAsciiWhitespace(end));
   return quantity;
-}
-
-std::optional<double> SecondsPer(std::string_view unit) {
-  static constexpr std::pair<std::string_view, double> kUnits[] = {
-      {"us", 1e-6}, {"µs", 1e-6},   {"microsecond", 1e-6},
-      {"ms", 1e-3}, {"msec", 1e-3}, {"millisecond", 1e-3},
-      {"s", 1},     {"sec", 1},     {"second", 1},
-      {"m", 60},    {"min", 60},    {"minute", 60},
-      {"h", 3600},  {"hour", 3600}};
-  if (unit.size() > 3 && unit.ends_with('s')) unit.remove_suffix(1);
-  for (const auto& [name, seconds] : kUnits) {
-    if (unit == name) return seconds;
-  }
-  return std::nullopt;
 }
 
 }  // namespace
@@ -113,20 +99,21 @@ StatusOr<std::vector<std::string>> ParseDatacenters(std::string_view text) {
 StatusOr<Duration> ParseDuration(std::string_view option, std::string_view text, Duration min,
                                  Duration max) {
   const std::string what = std::string(option) + ": " + Quoted(text);
-  std::optional<Quantity> quantity = ParseQuantity(text);
-  if (quantity && quantity->number == 0 && quantity->unit.empty()) quantity->unit = "s";
-  const std::optional<double> unit = quantity ? SecondsPer(quantity->unit) : std::nullopt;
-  if (!unit) {
+  std::string plain(text);
+  if (const std::optional<Quantity> quantity = ParseQuantity(text)) {
+    std::ranges::replace(plain, ',', '.');
+    if (quantity->number == 0 && quantity->unit.empty()) plain = "0";
+  }
+  const std::optional<Duration> duration = internal::ParseDuration(plain);
+  if (!duration) {
     return absl::InvalidArgumentError(
         what + " is no duration: write a number and ms, s, min or h, for example 80ms or 5s");
   }
-  const double nanoseconds = std::round(quantity->number * *unit * 1e9);
-  if (nanoseconds < static_cast<double>(min.count()) ||
-      nanoseconds > static_cast<double>(max.count())) {
+  if (*duration < min || *duration > max) {
     return absl::InvalidArgumentError(what + " is not between " + DurationText(min) + " and " +
                                       DurationText(max));
   }
-  return Duration(static_cast<Duration::rep>(nanoseconds));
+  return *duration;
 }
 
 StatusOr<double> ParseLoss(std::string_view text) {

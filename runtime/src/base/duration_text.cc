@@ -20,7 +20,7 @@ constexpr TimeUnit kTimeUnits[] = {
     {1h, {"h", "hr", "hrs", "hour", "hours"}},
     {1min, {"min", "m", "mins", "minute", "minutes"}},
     {1s, {"s", "sec", "secs", "second", "seconds"}},
-    {1ms, {"ms", "msec", "millis", "millisecond", "milliseconds"}},
+    {1ms, {"ms", "msec", "msecs", "millis", "millisecond", "milliseconds"}},
     {1us, {"us", "\xC2\xB5s", "\xCE\xBCs", "usec", "microsecond", "microseconds"}},  // micro, mu
     {1ns, {"ns", "nsec", "nanosecond", "nanoseconds"}},
 };
