@@ -154,7 +154,8 @@ class WriteOperation : public StateOperation {
     return absl::InvalidArgumentError(
         Tried() + ": the state has " + std::to_string(bytes) + " bytes, the store takes " +
         std::to_string(limit - kStateClaimBytes) +
-        ": keep less in one grain, or raise the limit of the store (max_payload of NATS; "
+        ": keep less in one grain, or raise the limit of the store (max_payload of NATS, up to 32 "
+        "MiB; "
         "--max-request-bytes of etcd, and max_request_bytes in its URL) and restart the node");
   }
 

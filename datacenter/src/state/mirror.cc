@@ -45,7 +45,8 @@ Status Mirror::CheckSize(const GrainId& id, const HomeRecord& record) const {
       "save " + id.ToString() + ": the state has " + std::to_string(record.bytes()) +
       " bytes, the global control plane takes " +
       std::to_string(limit - cluster::kStateClaimBytes) +
-      ": keep less in one grain, or raise the limit of the store (max_payload of NATS; "
+      ": keep less in one grain, or raise the limit of the store (max_payload of NATS, up to 32 "
+      "MiB; "
       "--max-request-bytes of etcd, and max_request_bytes in its URL) and restart the node");
 }
 

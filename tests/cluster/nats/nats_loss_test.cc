@@ -64,6 +64,22 @@ TEST(NatsLossTest, ASaveToAFullAccountIsNotReportedAsAConflict) {
   EXPECT_EQ(store.refused_writes(), 0u);
 }
 
+// Servers before 2.11.2 acknowledge such a record, and cannot read it from their files.
+TEST(NatsLossTest, AStateAbove32MiBIsRefusedWhateverTheMaxPayload) {
+  ConfiguredNatsServer server("max_payload: 64MB\n");
+  const auto plane = NatsControlPlane::Connect({.url = server.server().url(), .cluster = "c"});
+  ASSERT_TRUE(plane.ok()) << plane.status();
+  testing::ThreadExecutor executor;
+  ControlPlaneStateStore store(**plane, executor, {.cluster = "c"});
+  const auto claimed = Claim(store, GrainId("k", "x"), 1);
+  ASSERT_TRUE(claimed.ok()) << claimed.status();
+
+  const auto saved = Save(store, claimed->claim, std::string(32 << 20, 'x'));
+
+  EXPECT_TRUE(absl::IsInvalidArgument(saved.status())) << saved.status();
+  EXPECT_GT((*plane)->value_bytes_max(), size_t{31} << 20);
+}
+
 TEST(NatsLossTest, TheLargestStateIsSavedAndALargerOneIsRefused) {
   NatsTestServer server;
   const auto plane = server.Connect({.url = {}, .cluster = "c"});

@@ -102,6 +102,10 @@ Status ErrorOf(int code, const std::string& description) {
     case 10167:  // too many requests
       return absl::UnavailableError(text);
     case 10039:  // not enabled for the account
+      return absl::UnavailableError(
+          text +
+          ": start the server with JetStream (-js), and set `jetstream: enabled` in the user's "
+          "account, which must not be the system account");
     case 10076:  // not enabled
       return absl::UnavailableError(text + ": start the server with JetStream (-js)");
     case 10099:  // another consumer of a work queue has no filter

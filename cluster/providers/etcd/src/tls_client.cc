@@ -148,8 +148,9 @@ class OpenSslClient : public TlsClient {
       case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
       case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
       case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
-        return absl::PermissionDeniedError("it wants a client certificate that it trusts (" +
-                                           reason + "): set the control plane's certificate_file");
+        return absl::PermissionDeniedError(
+            "it wants a client certificate that it trusts (" + reason +
+            "): set the control plane's certificate_file to one that allows clientAuth");
       case SSL_R_WRONG_VERSION_NUMBER:
         return absl::UnavailableError(
             "it does not speak TLS: write etcd:// and set no certificate");

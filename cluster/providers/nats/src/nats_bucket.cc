@@ -59,7 +59,10 @@ Status Failed(const std::string& what, const std::string& why, int code = 0) {
         text +
         ": start the server with JetStream (-js); the service that "
         "Debian's package starts on port 4222 has none, and a leaf node needs "
-        "default_js_domain to reach that of its hub");
+        "default_js_domain to reach that of its hub" +
+        (code == JSNotEnabledErr
+             ? ""
+             : "; an account needs `jetstream: enabled`, and must not be the system account"));
   }
   if (code == JSStorageResourcesExceededErr || code == JSAccountResourcesExceededErr) {
     return absl::ResourceExhaustedError(text +

@@ -87,9 +87,7 @@ class Client final : public NatsClient {
                                               : absl::UnavailableError(text);
   }
 
-  size_t payload_bytes_max() const override {
-    return static_cast<size_t>(natsConnection_GetMaxPayload(connection_.get()));
-  }
+  size_t payload_bytes_max() const override { return connection_.payload_bytes_max(); }
 
   void Request(std::string subject, Headers headers, std::string payload, Duration timeout,
                std::function<void(StatusOr<std::string_view>)> done) override {

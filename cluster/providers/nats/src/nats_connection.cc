@@ -194,4 +194,9 @@ natsStatus NatsConnection::SubscribeNow(Subscribed& entry) {
   return NATS_OK;
 }
 
+size_t NatsConnection::payload_bytes_max() const {
+  return std::min(static_cast<size_t>(natsConnection_GetMaxPayload(link_.get())),
+                  kNatsPayloadBytesMax);
+}
+
 }  // namespace quern::cluster

@@ -103,6 +103,9 @@ class NatsConnection {
   // Returns the connection, or nullptr while disconnected.
   natsConnection* get() const { return link_.get(); }
 
+  // Returns the server's max_payload, but at most kNatsPayloadBytesMax.
+  size_t payload_bytes_max() const;
+
  private:
   // State used by the library's threads, which may outlive the connection.
   struct Shared;

@@ -49,7 +49,7 @@ Status ExplainAlert(const FailedDial& dial) {
       (dial.has_certificate
            ? " refuses the certificate in the control plane's certificate_file (" +
                  std::string(alert->text) +
-                 "): it has to come from an authority that the server trusts"
+                 "): it has to come from an authority that the server trusts, and allow clientAuth"
            : " wants a client certificate: name one in the control plane's certificate_file"));
 }
 

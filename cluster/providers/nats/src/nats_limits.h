@@ -19,6 +19,11 @@ inline constexpr size_t kNatsInFlightMax = 4096;
 // same record. It doubles each time.
 inline constexpr Duration kNatsBusyPauseMin = std::chrono::milliseconds(2);
 
+// Size of a message, whatever the server's max_payload. Its file store cannot read a record above
+// 32 MiB, which includes the subject, and servers before 2.11.2 acknowledge such a write all the
+// same (nats-server, server/filestore.go, rlBadThresh).
+inline constexpr size_t kNatsPayloadBytesMax = (32 << 20) - 4096;
+
 // Upper bound for the size of a write's headers.
 inline constexpr size_t kNatsHeaderBytesMax = 512;
 

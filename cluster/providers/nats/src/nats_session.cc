@@ -158,7 +158,7 @@ void NatsControlPlane::Session::OnMessage(uint64_t receiver, natsMsg* message) {
 
 void NatsControlPlane::Session::OnConnected() {
   refusal_.clear();
-  const auto payload_max = static_cast<size_t>(natsConnection_GetMaxPayload(connection_.get()));
+  const size_t payload_max = connection_.payload_bytes_max();
   value_bytes_max_ = payload_max - std::min(payload_max, kNatsHeaderBytesMax);
   if (!set_up_) {
     set_up_error_ = absl::UnavailableError("the server is connected, but JetStream answers slowly");

@@ -62,7 +62,7 @@ class NatsClient {
   //   UNAVAILABLE        All other causes.
   virtual Status state() const = 0;
 
-  // Returns the server's max_payload. It needs a connection.
+  // Returns the server's max_payload, or what its file store can hold if that is less. It needs a connection.
   virtual size_t payload_bytes_max() const = 0;
 
   // Sends a request. `done` gets the answer's payload, possibly inside this call, or:
