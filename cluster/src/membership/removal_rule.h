@@ -1,10 +1,10 @@
 // Decides when a member whose lease has been taken for its silence may be removed from the view. Such a
 // member may still serve on a peer lease. One of these rules that out:
 //
-//   - The view gives it no peer lease.
+//   - The view gives it no peer lease, or it is still joining.
 //   - Its process is known to have ended, or the operator has declared that.
 //   - Enough members have promised not to acknowledge it (PromiseCollector).
-//   - Its lease was taken longer ago than its LeaseTimes::outage_max. The time that has passed is noted in
+//   - Its lease was taken longer ago than PeerLeaseLengthOf() (view/voters.h). The time that has passed is noted in
 //     the lease record, so that an evictor which restarts does not begin again.
 
 #ifndef QUERN_CLUSTER_SRC_MEMBERSHIP_REMOVAL_RULE_H_

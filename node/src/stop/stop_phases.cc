@@ -15,6 +15,7 @@ struct PhaseRule {
 
 constexpr PhaseRule kRules[] = {{"unready", 2}, {"hooks", 2},  {"flush", 2},
                                 {"leave", 2},   {"actors", 3}, {"close", 3}};
+static_assert(std::size(kRules) == static_cast<size_t>(StopPhase::kClose) + 1);
 
 int64_t Milliseconds(Duration duration) { return duration / std::chrono::milliseconds(1); }
 
