@@ -11,6 +11,7 @@
 #include "codec_test.pb.h"
 #include "quern/runtime/state.h"
 #include "quern/runtime/system.h"
+#include "required_field.pb.h"
 
 namespace protobuf_state {
 struct Word {
@@ -80,6 +81,15 @@ TEST(ProtobufStateTest, MessagesWithinPlainStructsAreCheckedAndPlainStringsAreNo
   shelves.lines[1][1]->set_item(kCutInALetter);
 
   EXPECT_THAT(quern::internal::EncodeToStore(shelves, &stored).ToString(), HasSubstr("not UTF-8"));
+}
+
+TEST(ProtobufStateTest, AMessageWithoutARequiredFieldIsRefused) {
+  codec_test::Ticket ticket;
+  std::string stored;
+
+  EXPECT_TRUE(absl::IsInvalidArgument(quern::internal::EncodeToStore(ticket, &stored)));
+  ticket.set_holder("ada");
+  EXPECT_EQ(quern::internal::EncodeToStore(ticket, &stored), absl::OkStatus());
 }
 
 TEST(ProtobufStateTest, ACodecOfTheProgramIsCheckedToo) {

@@ -100,6 +100,21 @@ TEST(BareNumberTest, OneThatDoesNotFitIsRefused) {
   EXPECT_TRUE(read(-1, uint64_t{}).ok()) << "these are the bytes of the largest one";
 }
 
+TEST(BareNumberTest, ADoubleThatIsTooLargeForAFloatIsRefused) {
+  const auto fits = [](double written) {
+    std::string bytes;
+    Codec<double>::Encode(written, &bytes);
+    float read = 0;
+    return Codec<float>::Decode(bytes, &read).ok();
+  };
+
+  EXPECT_FALSE(fits(1e300));
+  EXPECT_FALSE(fits(-1e300));
+  EXPECT_TRUE(fits(0.1));
+  EXPECT_TRUE(fits(std::numeric_limits<float>::max()));
+  EXPECT_TRUE(fits(std::numeric_limits<double>::infinity()));
+}
+
 TEST_F(StateMigrationTest, TheMigrationGetsTheStoredVersion) {
   std::string euros;
   Codec<int64_t>::Encode(8, &euros);

@@ -47,6 +47,7 @@
 #include <concepts>
 #include <cstdint>
 #include <cstring>
+#include <limits>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -153,7 +154,14 @@ template <ProtobufMessage M>
 struct Codec<M> {
   static constexpr bool kIsProtobuf = true;
   static inline const std::string kName = M::descriptor()->full_name();
-  static void Encode(const M& m, std::string* out) { m.AppendToString(out); }
+  // AppendToString() may throw if a required field is missing. Decode() refuses such bytes.
+  static void Encode(const M& m, std::string* out) {
+    if constexpr (requires { m.AppendPartialToString(out); }) {
+      m.AppendPartialToString(out);
+    } else {
+      m.AppendToString(out);
+    }
+  }
   static Status Decode(std::string_view bytes, M* m) {
     if (m->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return absl::OkStatus();
     return absl::DataLossError("malformed " + kName);
@@ -193,6 +201,11 @@ struct Codec<N> {
     if constexpr (std::is_integral_v<N> && !std::is_same_v<N, char>) {
       if (static_cast<Wide>(static_cast<N>(wide)) != wide) {
         return absl::DataLossError("the number " + std::to_string(wide) + " does not fit its type");
+      }
+    } else if constexpr (std::is_same_v<N, float>) {
+      const double size = wide < 0 ? -wide : wide;
+      if (size > std::numeric_limits<float>::max() && size <= std::numeric_limits<double>::max()) {
+        return absl::DataLossError("the number does not fit a float");
       }
     }
     *n = static_cast<N>(wide);
