@@ -68,7 +68,7 @@ class Datacenters {
   // Waits for a drain that has begun, and fails like Drain(). ABORTED means that it is not drained.
   virtual Status WaitUntilDrained(std::string_view name, Duration timeout) const = 0;
 
-  // Ends a drain. The home of the datacenter returns after it has been active for one lease. Idempotent.
+  // Ends a drain. The home of the datacenter returns once it has run for one lease. Idempotent.
   virtual Status Undrain(std::string_view name) = 0;
 
   // Replaces the labels ("key=value") of a datacenter. An empty list restores those of

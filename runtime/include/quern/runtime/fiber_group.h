@@ -9,9 +9,8 @@
 // and another one continues only when one suspends. The actor handles no messages until the turn is
 // over.
 //
-// Owner only: one turn creates, fills and awaits a group. Destroying a group with running fibers is
-// a bug and terminates the program. An exception ends only the function that threw it; Wait()
-// reports it.
+// Owner only: one turn creates, fills, awaits and destroys a group. An exception in a fiber ends
+// only the function that threw it; Wait() reports it.
 
 #ifndef QUERN_RUNTIME_FIBER_GROUP_H_
 #define QUERN_RUNTIME_FIBER_GROUP_H_
@@ -31,6 +30,9 @@ class FiberGroup {
   FiberGroup();
   FiberGroup(const FiberGroup&) = delete;
   FiberGroup& operator=(const FiberGroup&) = delete;
+
+  // If fibers are left, it skips the functions that have not begun, cancels what the others wait
+  // for, and suspends until they have returned. So declare a group after all that its fibers use.
   ~FiberGroup();
 
   // Runs `fn` on a fiber of its own, which starts when this one suspends next. Never suspends.

@@ -36,7 +36,8 @@ struct RateLimiterOptions {
 class RateLimiter {
  public:
   // Makes a limiter with a full bucket. `clock` must outlive it.
-  //   INVALID_ARGUMENT  A count or time is below one, or permits times nanoseconds exceed 63 bits.
+  //   INVALID_ARGUMENT  A count or time is below one, or the burst is too large for an exact count
+  //                     at this rate; the message names the largest.
   static StatusOr<std::unique_ptr<RateLimiter>> New(Clock& clock, RateLimiterOptions options);
   RateLimiter(const RateLimiter&) = delete;
   RateLimiter& operator=(const RateLimiter&) = delete;

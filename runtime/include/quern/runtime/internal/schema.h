@@ -15,7 +15,8 @@
 
 namespace quern::internal {
 
-// The order matters: numbers come first, and what may be absent or repeated comes last.
+// The order matters: numbers come first, and what may be absent or repeated comes last. A new
+// kind also needs its JSON in admin/src/json/schema_descriptors.cc.
 enum class SchemaKind : uint8_t {
   kRefused,  // cannot be encoded
   // Varints.

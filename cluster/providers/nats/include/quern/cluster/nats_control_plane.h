@@ -113,7 +113,7 @@ class NatsControlPlane : public ControlPlane {
   std::unique_ptr<WatchHandle> Watch(Table table, std::string_view prefix,
                                      WatchCallback on_event) override;
 
-  // Returns the server's max_payload, or the stream's max_msg_size if that is lower, minus the
+  // Returns the server's max_payload (at most 32 MiB), or the stream's max_msg_size if that is lower, minus the
   // headers of a write.
   size_t value_bytes_max() const override;
 
