@@ -272,6 +272,7 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
   options.cluster.states = source_->StatesPlane();
   options.cluster.lease = LeaseOf(options_.lease, options_.outage_max);
   options.cluster.silent_members_are_gone = options_.silent_members_are_gone;
+  options.cluster.proof_of_exit = options_.proof_of_exit;
   options.cluster.join_timeout = options_.join_timeout;
   options.cluster.logger = logger_;
   options.cluster.wire = options_.wire;

@@ -210,6 +210,10 @@ struct ClusterNodeOptions {
   // of most nodes at once may stop the cluster for `outage_max`. If they do run, grains are active
   // twice. Set it for one start only.
   bool silent_members_are_gone = false;
+  // Replaces a node at once when its connections have ended and its address refuses new ones. Set it to
+  // false on all nodes if a firewall may reset the connections of a node that runs, or if another machine
+  // may get its address; the others then wait for its lease. QUERN_PROOF_OF_EXIT=no
+  bool proof_of_exit = true;
 
   // Metrics, health checks, the dashboard and the API for the program `quern`. The variables have the
   // names of its fields: QUERN_ADMIN_LISTEN=127.0.0.1:7070, QUERN_ADMIN_WRITABLE=yes

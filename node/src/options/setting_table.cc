@@ -129,6 +129,8 @@ constexpr Setting kSettings[] = {
      "How long a node serves without the control plane"},
     {"silent_members_are_gone", kAs<YesOrNo, &Node::silent_members_are_gone>,
      "For one start: the nodes that are silent now have exited"},
+    {"proof_of_exit", kAs<YesOrNo, &Node::proof_of_exit>,
+     "A node whose connections are reset and refused has exited"},
     {"recover_control_plane", kAs<YesOrNo, &Node::recover_control_plane>,
      "Continues after the control plane has lost writes"},
     {"replicas", kAs<Count, &Node::replicas>, "Replicas of the records in JetStream"},

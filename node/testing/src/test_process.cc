@@ -85,6 +85,7 @@ cluster::NodeOptions TestProcess::OptionsOfNode() {
                 .fence_at = options_.lease / 5 * 4,
                 .outage_max = options_.outage_max};
   node.silent_members_are_gone = options_.silent_members_are_gone;
+  node.proof_of_exit = options_.proof_of_exit;
   node.join_timeout = options_.join_timeout;
   node.wire = options_.wire;
   node.clock = &clock_;

@@ -113,6 +113,14 @@ TEST_F(EnvironmentTest, TheAdminPortAndTracingHaveVariables) {
   EXPECT_EQ(options_.trace_sample, 0.01);
 }
 
+TEST_F(EnvironmentTest, TheProofOfExitCanBeSwitchedOff) {
+  ASSERT_TRUE(options_.proof_of_exit);
+
+  ASSERT_TRUE(Apply({"QUERN_PROOF_OF_EXIT=no"}).ok());
+
+  EXPECT_FALSE(options_.proof_of_exit);
+}
+
 TEST_F(EnvironmentTest, TheLongestOutageMayBeZero) {
   ASSERT_TRUE(Apply({"QUERN_OUTAGE_MAX=10min", "QUERN_SILENT_MEMBERS_ARE_GONE=yes"}).ok());
   EXPECT_EQ(options_.outage_max, 10min);

@@ -110,6 +110,20 @@ class OutageTest : public ::testing::Test {
   std::optional<TestCluster> cluster_;
 };
 
+TEST(ProofOfExitTest, WithoutItACrashedNodeStaysForItsLease) {
+  const auto members_after_crash = [](bool proof_of_exit) {
+    TestCluster cluster({.nodes = 3, .configure = [=](int, ClusterNodeOptions& options) {
+                           options.proof_of_exit = proof_of_exit;
+                         }});
+    cluster.Crash(2);
+    cluster.RunFor(10s);
+    return cluster.system(0).Metrics().Value(metric_names::kClusterMembers);
+  };
+
+  EXPECT_EQ(members_after_crash(true), 2);
+  EXPECT_EQ(members_after_crash(false), 3);
+}
+
 TEST_F(OutageTest, TenMinutesFailNoCallThatDoesNotSaveAndEndNoGrain) {
   Start(3);
 

@@ -52,7 +52,8 @@ struct TestClusterOptions {
   int nodes = 3;                       // at least 1; per datacenter
   std::vector<HostedKind> kinds = {};  // of every node
   // Changes the options of a node, each time that it starts. These count: `kinds`, `roles`, `labels`,
-  // `lease`, `outage_max`, `silent_members_are_gone`, `join_timeout`, `expected_members`,
+  // `lease`, `outage_max`, `silent_members_are_gone`, `proof_of_exit`,
+  // `join_timeout`, `expected_members`,
   // `min_members`, `min_members_timeout`, `moves_per_second`, `disable_relocation`, `wire`, `log`
   // (here kError by default), `log_format`, and `system` except for its name, clock and random numbers.
   // With datacenters, these count too: `home`, `region`, `zone`, `datacenter_labels`,
