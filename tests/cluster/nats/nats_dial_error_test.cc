@@ -37,7 +37,7 @@ TEST(NatsDialErrorTest, AnAlertAboutACertificateSaysWhichOneIsMeant) {
   EXPECT_EQ(Explained(dial),
             "PERMISSION_DENIED: a:1 refuses the certificate in the control plane's "
             "certificate_file (bad certificate): it has to come from an authority that the server "
-            "trusts");
+            "trusts, and allow clientAuth");
   dial.alert = 70;
   EXPECT_EQ(Explained(dial), "UNAVAILABLE: a:1 refuses the TLS handshake with alert 70");
 }
