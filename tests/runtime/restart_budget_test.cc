@@ -33,9 +33,18 @@ TEST_F(RestartBudgetTest, PausesBeginAnewAfterATimeWithoutFailures) {
   (void)Next();
   (void)Next();
 
-  now_ += 20s;
+  now_ += 200ms + 20s;
 
   EXPECT_EQ(Next().value(), 100ms);
+}
+
+TEST_F(RestartBudgetTest, APauseIsNoTimeWithoutFailures) {
+  const Supervisor slow = Supervisor().Backoff({.min = 40s, .max = 5min, .reset_after = 1min});
+  const RestartLimits limits{slow, /*start_tries=*/1, /*start_timeout=*/1s, /*repeatable=*/true};
+
+  for (int failure = 0; failure < 4; ++failure) now_ += budget_.Next(limits, now_).value();
+
+  EXPECT_EQ(budget_.Next(limits, now_).value(), 5min);
 }
 
 TEST_F(RestartBudgetTest, RestartsAreLimitedWithinAWindow) {

@@ -58,7 +58,8 @@ StatusOr<Duration> RestartBudget::Next(const RestartLimits& limits, Time now) {
 }
 
 Duration RestartBudget::Pause(const RestartBackoff& backoff, Time now) {
-  if (now - last_failure_ >= backoff.reset_after) pause_ = Duration::zero();
+  // The pause itself shows nothing about the actor, so it does not count as time without a failure.
+  if (now - last_failure_ - pause_ >= backoff.reset_after) pause_ = Duration::zero();
   last_failure_ = now;
   const bool first = pause_ == Duration::zero();
   pause_ = first ? backoff.min : std::min(SaturatingMultiply(pause_, 2), backoff.max);
