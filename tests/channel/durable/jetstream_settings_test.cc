@@ -67,8 +67,18 @@ TEST_F(JetStreamSettingsTest, AStreamThatWouldLoseRecordsIsRefused) {
   }
 }
 
+TEST_F(JetStreamSettingsTest, AQueueMayHaveMaxBytesOnlyIfTheServerKeepsItsJobs) {
+  Add("jobs", R"("max_bytes":100000)");
+
+  if (operator_.KeepsRecordsAtMaxBytes()) {
+    EXPECT_THAT(UseAll(), IsOk());
+  } else {
+    EXPECT_THAT(UseAll(), StatusIs(Code::kFailedPrecondition, HasSubstr("upgrade the server")));
+  }
+}
+
 TEST_F(JetStreamSettingsTest, AnOperatorMayEditLimitsThatLoseNothing) {
-  const Strings cases[] = {{"jobs", R"("max_msgs":5,"max_bytes":100000)"},
+  const Strings cases[] = {{"jobs", R"("max_msgs":5)"},
                            {"dead", R"("max_msgs":-1,"discard":"old")"},
                            {"log", R"("max_bytes":100000,"max_age":3600000000000)"},
                            {"positions", R"("max_msgs_per_subject":5)"}};
@@ -153,6 +163,7 @@ TEST_F(JetStreamAccountTest, AQueueIsAdoptedAtTheLimitsOnStreamsAndConsumers) {
 
 TEST_F(JetStreamAccountTest, AStreamThatNeedsASizeIsCreatedAsTheErrorSays) {
   account_.emplace("max_bytes_required: true, max_file: 100MB");
+  if (!account_->admin().KeepsRecordsAtMaxBytes()) GTEST_SKIP() << "needs nats-server 2.10";
   Connect("app");
   const Status refused = Enqueue("job").status();
   ASSERT_THAT(refused, StatusIs(Code::kFailedPrecondition));

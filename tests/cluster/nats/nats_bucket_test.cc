@@ -66,6 +66,8 @@ TEST_F(NatsBucketTest, ABucketThatWouldLoseRecordsIsRefusedAndNotChanged) {
     cases.emplace_back(R"("persist_mode":"async")", "async");
     cases.emplace_back(R"("subject_transform":{"src":">","dest":"x.>"})", "transform");
     cases.emplace_back(R"("discard":"old","allow_msg_counter":true)", "counters");
+  } else if (!operator_.KeepsRecordsAtMaxBytes()) {
+    cases.emplace_back(R"("max_bytes":5000)", "upgrade the server");
   }
   for (const auto& [settings, words] : cases) {
     Add("state", settings);
@@ -78,6 +80,7 @@ TEST_F(NatsBucketTest, ABucketThatWouldLoseRecordsIsRefusedAndNotChanged) {
 
 TEST_F(NatsBucketTest, AFullBucketRefusesNewRecordsInsteadOfDroppingOldOnes) {
   for (const std::string limit : {R"("max_msgs":1)", R"("max_bytes":1000)"}) {
+    if (limit.find("bytes") != std::string::npos && !operator_.KeepsRecordsAtMaxBytes()) continue;
     Add("control", R"("discard":"old",)" + limit);
     const auto plane = Connect().value();
 
@@ -191,6 +194,7 @@ TEST(NatsAccountTest, BucketsAreAdoptedWhenAllStorageIsReserved) {
 
 TEST(NatsAccountTest, BucketsThatNeedASizeAreCreatedAsTheErrorSays) {
   LimitedAccount account("max_bytes_required: true, max_file: 100MB");
+  if (!account.admin().KeepsRecordsAtMaxBytes()) GTEST_SKIP() << "needs nats-server 2.10";
 
   for (int bucket = 0; bucket < 3; ++bucket) {
     const Status refused = Open(account, "app");

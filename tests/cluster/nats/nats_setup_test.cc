@@ -67,7 +67,7 @@ TEST(NatsSetupTest, AnExistingBucketKeepsTheSettingsOfAnOperator) {
   NatsTestServer server;
   StreamTool tool(server.url());
   tool.Add("c-control", [](jsStreamConfig& config) {
-    config.MaxBytes = 10'000'000;
+    config.MaxMsgs = 10'000'000;
     config.Description = "views";
     config.AllowDirect = true;  // as `nats kv add` sets it
   });
@@ -76,7 +76,7 @@ TEST(NatsSetupTest, AnExistingBucketKeepsTheSettingsOfAnOperator) {
 
   ASSERT_NE(plane, nullptr);
   const auto info = tool.Info("c-control");
-  EXPECT_EQ(info->Config->MaxBytes, 10'000'000);
+  EXPECT_EQ(info->Config->MaxMsgs, 10'000'000);
   EXPECT_STREQ(info->Config->Description, "views");
   EXPECT_FALSE(info->Config->AllowDirect);  // so that only the leader answers reads
   WatchLog log;

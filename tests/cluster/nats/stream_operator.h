@@ -58,6 +58,14 @@ class StreamOperator {
     return api.contains("level") && api.at("level").as_int64() >= 2;
   }
 
+  // Returns true if the server is 2.10 or later, whose streams have a compression.
+  bool KeepsRecordsAtMaxBytes() {
+    Add(R"({"name":"probe"})", R"("max_bytes":1024)");
+    const bool is_new = Config("probe").contains("compression");
+    Ask("STREAM.DELETE.probe");
+    return is_new;
+  }
+
  private:
   void Send(const std::string& verb, boost::json::object config, const std::string& settings) {
     const boost::json::object changes = boost::json::parse("{" + settings + "}").as_object();

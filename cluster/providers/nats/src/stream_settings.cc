@@ -61,6 +61,12 @@ std::string LimitFault(const json::object& config, const StreamUse& use) {
   if (is_bounded && !use.drops_oldest && TextOf(config, "discard") != "new") {
     return "would discard its oldest records when it is full: set its discard policy to \"new\"";
   }
+  // Servers before 2.10.5 admit a record without counting its subject, and then remove the oldest
+  // (server/filestore.go, storeRawMsg). Only those from 2.10 on show a compression.
+  if (NumberOf(config, "max_bytes") > 0 && !use.drops_oldest && !config.contains("compression")) {
+    return "has max_bytes, at which nats-server 2.9 removes the oldest records: upgrade the server "
+           "to 2.10.6 or later, or set max_bytes to -1 and limit max_msgs instead";
+  }
   const bool refuses_per_subject = FlagOf(config, "discard_new_per_subject");
   if (use.keyed && refuses_per_subject) {
     return "has discard_new_per_subject, so no record could be replaced: turn that off";
