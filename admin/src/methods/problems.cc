@@ -216,9 +216,10 @@ void CheckTimeline(LocalNode& node, const Problems& problems) {
     };
     if (event.type == "evicted" && now - event.time < kRecentLoss &&
         std::ranges::none_of(events, has_returned)) {
-      Problems{problems.overview}.Add(
-          kWarning, "node_lost", event.subject + " was evicted within the last five minutes",
-          "Its grains continue on other nodes. Its log says why it has ended.");
+      Problems{problems.overview}.Add(kWarning, "node_lost",
+                                      event.subject + " was evicted within the last five minutes",
+                                      "Its grains continue on other nodes, if any host their "
+                                      "kinds. Its log says why it has ended.");
     }
     if (event.type.ends_with("_failed") && now - event.time < kRecent) {
       failures += event.count;

@@ -129,7 +129,12 @@ void Joiner::Start(Duration timeout, Done done) {
 std::string Joiner::WhyLate() const {
   if (!blocker_) return "the control plane did not answer in time";
   const std::string blocked = "a member of that name is still in the view, at " + blocker_->address;
-  if (!blocker_->has_peer_lease || !evictor_.leases().HasEnded(*blocker_)) return blocked;
+  if (!evictor_.leases().HasEnded(*blocker_)) {
+    return blocked +
+           "; if it has crashed, its lease must end first: start again, or raise "
+           "QUERN_JOIN_TIMEOUT above the lease";
+  }
+  if (!blocker_->has_peer_lease) return blocked;
   return blocked + ", and may serve on the word of other silent members; " +
          std::string(kSilentMembersAdvice);
 }
