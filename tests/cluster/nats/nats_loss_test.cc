@@ -80,6 +80,21 @@ TEST(NatsLossTest, AStateAbove32MiBIsRefusedWhateverTheMaxPayload) {
   EXPECT_GT((*plane)->value_bytes_max(), size_t{31} << 20);
 }
 
+TEST(NatsLossTest, SeparateServersInOneUrlAreReported) {
+  const NatsTestServer first;
+  const NatsTestServer second;
+  const auto log_of = [](const std::string& url) {
+    CollectedLog log;
+    EXPECT_TRUE(NatsControlPlane::Connect({.url = url, .cluster = "c", .logger = &log}).ok());
+    return log.Text();
+  };
+
+  EXPECT_NE(log_of(first.url() + "," + second.url()).find("not one NATS cluster"),
+            std::string::npos);
+  EXPECT_EQ(log_of(first.url() + "," + first.url()).find("not one NATS cluster"),
+            std::string::npos);
+}
+
 TEST(NatsLossTest, TheLargestStateIsSavedAndALargerOneIsRefused) {
   NatsTestServer server;
   const auto plane = server.Connect({.url = {}, .cluster = "c"});

@@ -208,6 +208,7 @@ StatusOr<ServerInfo> ParseServerInfo(std::string_view text) {
   if (answer) info.version = TextOf(*answer, "version");
   if (info.version.empty()) return absl::DataLossError("not the greeting of a nats-server");
   info.name = TextOf(*answer, "server_name");
+  info.id = TextOf(*answer, "server_id");
   info.cluster = TextOf(*answer, "cluster");
   info.tls_required = FlagOf(*answer, "tls_required");
   const json::value* const urls = answer->if_contains("connect_urls");

@@ -83,6 +83,7 @@ struct ServerInfo {
   std::string name = {};
   std::string cluster = {};  // empty for a single server
   bool tls_required = false;
+  std::string id = {};  // differs for each run of a server
 };
 
 // `json` is the text after INFO. DATA_LOSS if it is not a greeting.

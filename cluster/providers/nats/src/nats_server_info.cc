@@ -127,4 +127,24 @@ Status CheckReplicatedWrites(std::vector<std::string> addresses, Logger& logger)
   return absl::OkStatus();
 }
 
+void ReportSeparateServers(const std::vector<std::string>& addresses, Logger& logger) {
+  if (addresses.size() < 2) return;
+  std::string first_id;
+  std::string first_address;
+  for (const std::string& address : addresses) {
+    const StatusOr<ServerInfo> info = ReadServerInfo(address, kNatsGreetingTimeout);
+    if (!info.ok()) continue;
+    if (!info->cluster.empty()) return;
+    if (first_id.empty()) {
+      first_id = info->id;
+      first_address = address;
+    } else if (info->id != first_id) {
+      return logger.Log(LogLevel::kError,
+                        "the servers in the url are not one NATS cluster, so nodes will split "
+                        "between them and lose state: name one server, or make them a cluster",
+                        {{"server", first_address}, {"other", address}});
+    }
+  }
+}
+
 }  // namespace quern::cluster

@@ -37,6 +37,10 @@ bool IsVersionFrom(std::string_view version, int major, int minor, int patch);
 // Blocks the thread.
 Status CheckReplicatedWrites(std::vector<std::string> addresses, Logger& logger);
 
+// Logs an error if two of `addresses` lead to single servers, each of which has its own data. Blocks
+// the thread.
+void ReportSeparateServers(const std::vector<std::string>& addresses, Logger& logger);
+
 }  // namespace quern::cluster
 
 #endif  // QUERN_CLUSTER_SRC_NATS_SERVER_INFO_H_

@@ -250,6 +250,7 @@ void NatsControlPlane::Session::TookBucket(NatsBucket& bucket,
     // Existing buckets may have replicas that this call did not request.
     const bool replicated =
         std::ranges::any_of(buckets_, [](const auto& b) { return b.replicas > 1; });
+    if (!replicated) ReportSeparateServers(addresses_, *options_.logger);
     return AnswerOpen(replicated ? CheckReplicatedWrites(addresses_, *options_.logger)
                                  : absl::OkStatus());
   }
