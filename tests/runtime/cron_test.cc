@@ -192,6 +192,7 @@ TEST(CronScheduleTest, TheErrorSaysThatARangeCannotWrap) {
   EXPECT_EQ(Error("0 0 22-2 * * *"),
             "cron \"0 0 22-2 * * *\": field 3 (hour) \"22-2\": a range cannot wrap around; list "
             "its two parts, 22-23,0-2");
+  EXPECT_TRUE(Error("0 0 22-2/2 * * *").ends_with("cannot wrap around; list its values"));
 }
 
 TEST(CronScheduleTest, AStepBeyondItsFieldIsFoundButStillParsed) {

@@ -328,7 +328,9 @@ void Channels::OnOpenEnd(Channel& channel, StreamEnd how, CloseReason reason) {
   for (PeerQueue* queue : queues) {
     if (is_kept && queue->keep_session) Pause(*queue);
   }
-  const std::string lost = "the connection to " + end.peer.node_id + " was lost";
+  const std::string lost = "the connection to " + end.peer.node_id +
+                           (end.peer.datacenter.empty() ? "" : " in " + end.peer.datacenter) +
+                           " was lost";
   if (channel.sender() != nullptr) channel.sender()->End(lost);
   large_.Continue();
   env_.requests.EndChannel(

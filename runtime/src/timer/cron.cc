@@ -101,6 +101,8 @@ std::string AdviceFor(const FieldRule& rule, std::string_view item) {
   if (const size_t dash = range.find('-'); dash != std::string_view::npos) {
     const int first = ParseValue(rule, range.substr(0, dash)).value_or(rule.min);
     const int last = ParseValue(rule, range.substr(dash + 1)).value_or(rule.max);
+    if (first > last && range != item)
+      return "a range with a step cannot wrap around; list its values";
     if (first > last) {
       return absl::StrCat("a range cannot wrap around; list its two parts, ", first, "-", rule.max,
                           ",", rule.min, "-", last);
