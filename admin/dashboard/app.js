@@ -22,6 +22,7 @@ import { empty, icon, iconButton, muted, name } from './widgets.js';
 
 const UNANSWERED_UNFOLDED = 3;
 
+// Each page needs an icon with its id in widgets.js.
 const PAGES = new Map([
   ['overview', { title: 'Overview', draw: overview }],
   ['map', { title: 'Map', draw: map }],

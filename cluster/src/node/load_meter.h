@@ -1,5 +1,6 @@
 // A LoadMeter says how busy this process has been between its last two readings. The steps are coarse
-// on purpose: among members that are about equally busy, the number of grains decides.
+// on purpose: among members that are about equally busy, the number of grains decides. Datacenters
+// are compared by the finer LoadGauge (datacenter/src/relay/load_gauge.h).
 //
 // Executor only.
 

@@ -1,5 +1,6 @@
 // A LoadGauge says how busy this process has been between its last two readings. It looks at the CPU
 // time per worker, and at the messages that wait when a turn begins. The higher of the two counts.
+// Members of one cluster are compared by the coarser LoadMeter (cluster/src/node/load_meter.h).
 //
 // Executor only.
 
