@@ -382,6 +382,29 @@ TEST_F(SqliteStateStoreTest, SavesFailAfterTheLogWasDeletedAndEarlierOnesAreKept
   EXPECT_EQ(Claim(*OpenStore(after_crash), Epoch{0, 1, 1, 1})->snapshot.data, "kept");
 }
 
+TEST_F(SqliteStateStoreTest, SavesFailAfterTheIndexOfTheLogWasDeleted) {
+  const auto store = OpenStore(file());
+  const auto saved = Save(*store, Claim(*store, Epoch{0, 1, 1, 1})->claim, "kept");
+  std::filesystem::remove(file() + "-shm");
+
+  const Status refused = Save(*store, *saved, "refused").status();
+
+  EXPECT_NE(refused.ToString().find("-shm was deleted"), std::string::npos) << refused;
+}
+
+TEST_F(SqliteStateStoreTest, AHardLinkOrADeletedLockFileAdmitsNoSecondUser) {
+  auto store = OpenStore(file());
+  const std::string link = folder_.path() + "/link.db";
+  std::filesystem::create_hard_link(file(), link);
+  std::filesystem::remove(file() + ".lock");
+
+  EXPECT_TRUE(absl::IsAlreadyExists(SqliteStateStore::Open({.path = link}).status()));
+  EXPECT_TRUE(absl::IsAlreadyExists(SqliteStateStore::Open({.path = file()}).status()));
+  EXPECT_TRUE(Save(*store, Claim(*store, Epoch{0, 1, 1, 1})->claim, "kept").ok());
+  store.reset();
+  EXPECT_EQ(SqliteStateStore::Open({.path = link}).status(), absl::OkStatus());
+}
+
 TEST_F(SqliteStateStoreTest, APathThatIsTooLongForSqliteIsNamedAsTheCause) {
   const std::string part = "/" + std::string(200, 'x');
 

@@ -1,5 +1,6 @@
 #include "file_lock.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -14,6 +15,8 @@ namespace {
 
 constexpr int kTries = 100;
 constexpr int kPauseMs = 10;
+// The first byte after those that SQLite locks (SHARED_FIRST and SHARED_SIZE in its src/os.h).
+constexpr off_t kOwnerByte = 0x4000'0200;
 
 // Returns, for example, "process 4711 on web-1". The host is included because a process id alone is
 // ambiguous if several containers share a folder.
@@ -74,6 +77,27 @@ StatusOr<FileLock> FileLock::Take(const std::string& path, Logger& logger) {
   // process holds it.
   if (ftruncate(fd, 0) != 0 || pwrite(fd, self.data(), self.size(), 0) < 0) return lock;
   return lock;
+}
+
+Status FileLock::TakeDatabase(const std::string& path) {
+  if (database_ != nullptr || access(path.c_str(), F_OK) != 0) return absl::OkStatus();
+  database_ = std::make_unique<OwnFile>(path);
+  struct flock lock{};
+  lock.l_type = F_WRLCK;
+  lock.l_whence = SEEK_SET;
+  lock.l_start = kOwnerByte;
+  lock.l_len = 1;
+  // SQLite explains a file that cannot be opened, and Take() has warned if there are no locks.
+  for (int tries = 1; fcntl(database_->fd(), F_OFD_SETLK, &lock) != 0 && errno == EAGAIN; ++tries) {
+    if (tries == kTries) {
+      return absl::AlreadyExistsError(
+          "state store: " + path +
+          " is in use by a process that has opened a hard link to it, or whose lock file was "
+          "deleted: stop that process, or use a real copy");
+    }
+    poll(nullptr, 0, kPauseMs);
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace quern::internal

@@ -26,6 +26,11 @@ class FileLock {
   //   PERMISSION_DENIED   the lock file cannot be created
   static StatusOr<FileLock> Take(const std::string& path, Logger& logger);
 
+  // Also locks the database itself, if it exists. That excludes a process which has another lock
+  // file, because of a hard link or because the first was deleted. Idempotent.
+  //   ALREADY_EXISTS  the database is locked
+  Status TakeDatabase(const std::string& path);
+
   FileLock(FileLock&& other) noexcept;
   FileLock& operator=(FileLock&&) = delete;
   ~FileLock();
@@ -34,6 +39,7 @@ class FileLock {
   explicit FileLock(std::unique_ptr<OwnFile> file);
 
   std::unique_ptr<OwnFile> file_;
+  std::unique_ptr<OwnFile> database_;  // is closed first
 };
 
 // Explains a failed system call on `path`: what the error means and what to do about it.

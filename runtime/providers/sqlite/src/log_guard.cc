@@ -27,10 +27,21 @@ void Lock(const OwnFile& file, short type, Bytes bytes) {
   fcntl(file.fd(), F_OFD_SETLK, &lock);
 }
 
+bool HasMoved(const OwnFile& file, const std::string& path) {
+  struct stat opened{};
+  struct stat named{};
+  if (fstat(file.fd(), &opened) != 0) return false;
+  return stat(path.c_str(), &named) != 0 || named.st_ino != opened.st_ino;
+}
+
 }  // namespace
 
 LogGuard::LogGuard(const std::string& path)
-    : log_path_(path + "-wal"), database_(path), index_(path + "-shm"), log_(log_path_) {
+    : log_path_(path + "-wal"),
+      index_path_(path + "-shm"),
+      database_(path),
+      index_(index_path_),
+      log_(log_path_) {
   Lock(database_, F_RDLCK, kDatabaseInUse);
   Lock(index_, F_RDLCK, kIndexInUse);
 }
@@ -42,11 +53,9 @@ Status LogGuard::status() const {
   return absl::OkStatus();
 }
 
-bool LogGuard::LogHasMoved() const {
-  struct stat opened{};
-  struct stat named{};
-  if (fstat(log_.fd(), &opened) != 0) return false;
-  return stat(log_path_.c_str(), &named) != 0 || named.st_ino != opened.st_ino;
+std::string LogGuard::MovedFile() const {
+  if (HasMoved(log_, log_path_)) return log_path_;
+  return HasMoved(index_, index_path_) ? index_path_ : "";
 }
 
 void LogGuard::AllowClose() { Lock(database_, F_UNLCK, kDatabaseInUse); }

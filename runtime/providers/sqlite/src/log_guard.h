@@ -30,14 +30,16 @@ class LogGuard {
   // Returns why a file could not be opened, with the codes of CannotWrite().
   Status status() const;
 
-  // Returns true if the path of the log no longer leads to the file that SQLite writes to.
-  bool LogHasMoved() const;
+  // Returns the path of the log or of its index if it no longer leads to the file that SQLite writes
+  // to, or else "".
+  std::string MovedFile() const;
 
   // Lets the connection take the exclusive lock with which it empties and deletes the log at its end.
   void AllowClose();
 
  private:
   const std::string log_path_;
+  const std::string index_path_;
   const OwnFile database_;
   const OwnFile index_;
   const OwnFile log_;

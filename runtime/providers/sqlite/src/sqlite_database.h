@@ -101,7 +101,7 @@ class SqliteDatabase {
   // Returns true if the path no longer leads to the open file.
   bool HasMoved() const;
   // The same for the write-ahead log, after GuardLog().
-  bool LogHasMoved() const { return guard_.has_value() && guard_->LogHasMoved(); }
+  std::string MovedLogFile() const { return guard_.has_value() ? guard_->MovedFile() : ""; }
 
   const std::string& path() const { return path_; }
   bool in_transaction() const { return sqlite3_get_autocommit(connection_.get()) == 0; }

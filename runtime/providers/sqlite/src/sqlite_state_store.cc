@@ -240,8 +240,10 @@ StatusOr<std::unique_ptr<SqliteStateStore>> SqliteStateStore::Open(
   if (Status checked = CheckNotMountedAlone(path); !checked.ok()) return checked;
   StatusOr<FileLock> lock = FileLock::Take(path, *options.logger);
   if (!lock.ok()) return lock.status();
+  if (Status taken = lock->TakeDatabase(path); !taken.ok()) return taken;
   StatusOr<std::unique_ptr<StateTable>> table = StateTable::Open(path, *options.logger);
   if (!table.ok()) return table.status();
+  if (Status taken = lock->TakeDatabase(path); !taken.ok()) return taken;  // it may be new
   auto writer = std::make_unique<Writer>(*std::move(table), *std::move(lock), *options.clock);
   if (Status started = writer->Start(); !started.ok()) return started;
   return std::unique_ptr<SqliteStateStore>(new SqliteStateStore(std::move(writer)));

@@ -205,13 +205,13 @@ Status StateTable::Commit() {
         "state store: " + database_->path() +
         " was deleted, moved or replaced while it was open: move it back, or restart the program");
   }
-  if (synced_ && database_->LogHasMoved()) {
+  if (const std::string moved = synced_ ? database_->MovedLogFile() : ""; !moved.empty()) {
     Rollback();
     // SQLite can still read the log, and this moves the saves that were confirmed into the database.
     database_->Execute("PRAGMA wal_checkpoint(FULL)").IgnoreError();
     return absl::FailedPreconditionError(
-        "state store: " + database_->path() +
-        "-wal was deleted, moved or replaced while it was open: restart the program");
+        "state store: " + moved +
+        " was deleted, moved or replaced while it was open: restart the program");
   }
   const Status committed = database_->Execute("COMMIT");
   if (committed.ok()) return committed;
