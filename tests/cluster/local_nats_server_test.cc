@@ -1,21 +1,19 @@
 #include "quern/cluster/local_nats_server.h"
 
-#include <linux/filter.h>
-#include <linux/seccomp.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include <cerrno>
 #include <chrono>
-#include <cstddef>
+#include <filesystem>
 #include <future>
 #include <memory>
 #include <string>
 #include <utility>
 
 #include "../runtime/french_numbers.h"
+#include "../runtime/without_system_call.h"
+#include "nats/collected_log.h"
 #include "nats_test_server.h"
 #include "plane_calls.h"
 #include "server_holder.h"
@@ -32,25 +30,6 @@ std::unique_ptr<LocalNatsServer> Start(const std::string& folder,
 
 std::unique_ptr<LocalNatsServer> Start(const TempFolder& folder) {
   return Start(folder.path() + "/data");
-}
-
-// Calls `start` on a thread for which pidfd_open fails, as it does under valgrind. The threads that
-// it starts inherit that.
-template <typename F>
-auto WithoutPidfd(F start) {
-  return std::async(std::launch::async,
-                    [&] {
-                      sock_filter steps[] = {
-                          BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
-                          BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_pidfd_open, 0, 1),
-                          BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | ENOSYS),
-                          BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
-                      const sock_fprog filter{.len = std::size(steps), .filter = steps};
-                      EXPECT_EQ(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), 0);
-                      EXPECT_EQ(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter), 0);
-                      return start();
-                    })
-      .get();
 }
 
 TEST(LocalNatsServerTest, CallersShareOneServerAndTheLastOneStopsIt) {
@@ -129,7 +108,7 @@ TEST(LocalNatsServerTest, AKilledServerRestartsWithItsPortAndData) {
 TEST(LocalNatsServerTest, AKilledServerRestartsWithoutPidfd) {
   const TempFolder folder;
   const ServerHolder starter(folder.path() + "/data local");  // the server is not a child of this
-  const auto server = WithoutPidfd([&] { return Start(folder); });
+  const auto server = WithoutSystemCall(SYS_pidfd_open, [&] { return Start(folder); });
   ASSERT_TRUE(server);
   kill(starter.pid(), SIGSTOP);  // it neither restarts nor reaps the server
 
@@ -143,8 +122,8 @@ TEST(LocalNatsServerTest, AKilledServerRestartsWithoutPidfd) {
 
 TEST(LocalNatsServerTest, ASupervisedServerRestartsWithoutPidfd) {
   const TempFolder folder;
-  const auto server =
-      WithoutPidfd([&] { return NatsServer::Start({.data_folder = folder.path()}); });
+  const auto server = WithoutSystemCall(
+      SYS_pidfd_open, [&] { return NatsServer::Start({.data_folder = folder.path()}); });
   ASSERT_TRUE(server.ok()) << server.status();
   const int pid = (*server)->pid();
 
@@ -196,6 +175,17 @@ TEST(LocalNatsServerTest, WritesSucceedAgainAfterAFullDisk) {
   ASSERT_TRUE(plane.ok()) << plane.status();
   EXPECT_EQ(Calls(**plane).Get("c.before")->value, "kept");
   EXPECT_STREQ(Name(Calls(**plane).Create("c.after", "new").outcome), "applied");
+}
+
+TEST(LocalNatsServerTest, ADeletedFolderIsReported) {
+  const TempFolder folder;
+  CollectedLog log;
+  const auto server = LocalNatsServer::Start({.data_folder = folder.path(), .logger = &log});
+  ASSERT_TRUE(server.ok()) << server.status();
+
+  std::filesystem::remove(folder.path() + "/nats-server.users");
+
+  EXPECT_TRUE(log.Await("folder of the local nats-server was deleted")) << log.Text();
 }
 
 TEST(LocalNatsServerTest, ATimeoutMayBeForEver) {

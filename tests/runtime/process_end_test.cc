@@ -21,6 +21,7 @@
 #include "quern/runtime/fiber_group.h"
 #include "quern/runtime/internal/stop_signals.h"
 #include "quern/runtime/random.h"
+#include "without_system_call.h"
 
 namespace quern {
 
@@ -354,6 +355,20 @@ TEST(StopSignalsTest, CopiesDoNotProlongTheTimeOfTheFirstSignal) {
   EXPECT_TRUE(signals.Record(Time(milliseconds(1501))));
   signals.Reset();
   EXPECT_FALSE(signals.Record(Time(milliseconds(9000))));
+}
+
+TEST(SystemRandomTest, ASeedIsFoundWithoutGetrandom) {
+  SystemRandom();
+
+  const int status = WithoutSystemCall(SYS_getrandom, [] {
+    const pid_t child = fork();  // its generator gets a new seed
+    if (child == 0) _exit(0);
+    int ended = -1;
+    waitpid(child, &ended, 0);
+    return ended;
+  });
+
+  EXPECT_EQ(status, 0);
 }
 
 TEST(SystemRandomTest, TheChildOfAForkDrawsOtherNumbers) {

@@ -1,10 +1,15 @@
 #include "quern/runtime/random.h"
 
 #include <atomic>
+#include <cerrno>
 
+#include <fcntl.h>
 #include <pthread.h>
 #include <sys/random.h>
+#include <unistd.h>
 #include <xxhash.h>
+
+#include "quern/runtime/check.h"
 
 namespace quern {
 namespace {
@@ -39,10 +44,18 @@ class SplitMix : public Random {
   std::atomic<uint64_t> state_;
 };
 
+// A seccomp filter may deny getrandom(2). It runs in forked children, so it uses only system calls.
 uint64_t KernelSeed() {
   uint64_t seed = 0;
-  while (getrandom(&seed, sizeof seed, 0) != sizeof seed) {
-  }
+  ssize_t count = 0;
+  do {
+    count = getrandom(&seed, sizeof seed, 0);
+  } while (count < 0 && errno == EINTR);
+  if (count == sizeof seed) return seed;
+  const int device = open("/dev/urandom", O_RDONLY | O_CLOEXEC);
+  const bool has_random_bytes = device >= 0 && read(device, &seed, sizeof seed) == sizeof seed;
+  QUERN_CHECK(has_random_bytes);
+  close(device);
   return seed;
 }
 

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <sys/eventfd.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -130,6 +131,7 @@ class LocalNatsServer::Share {
   bool AwaitEnd();
   // Returns true if the server has logged a failed write since the last call.
   bool WriteFailed();
+  void ReportDeletedFolder();
   void Signal(int number, const char* why);
   bool Stopped(int milliseconds) const;
 
@@ -140,6 +142,7 @@ class LocalNatsServer::Share {
   UniqueFd users_;
   WatchedProcess server_;
   std::streamoff log_read_ = 0;
+  bool is_folder_deleted_ = false;
   std::atomic<uint16_t> port_{0};
   std::atomic<int> pid_{0};
   std::thread thread_;
@@ -293,6 +296,16 @@ bool LocalNatsServer::Share::WriteFailed() {
   return failed;
 }
 
+void LocalNatsServer::Share::ReportDeletedFolder() {
+  struct stat users{};
+  if (is_folder_deleted_ || fstat(users_.get(), &users) != 0 || users.st_nlink > 0) return;
+  is_folder_deleted_ = true;
+  options_.logger->Log(LogLevel::kError,
+                       "the folder of the local nats-server was deleted, so saves are lost and new "
+                       "processes form another cluster: stop this process and the server",
+                       {{"data", folder_}, {"pid", pid_.load()}});
+}
+
 // Every process that uses the server may send the signal. It never reaches a later server.
 void LocalNatsServer::Share::Signal(int number, const char* why) {
   options_.logger->Log(LogLevel::kWarn, why, {{"pid", pid_.load()}, {"port", port_.load()}});
@@ -315,6 +328,7 @@ bool LocalNatsServer::Share::AwaitEnd() {
       if (server_.HasEnded()) return true;
     }
     write_failed |= WriteFailed();
+    ReportDeletedFolder();
     if (probe.unanswered() >= kUnansweredMax) {
       Signal(SIGKILL, "the local nats-server has stopped answering: it is killed");
     } else if (write_failed && DataFolder::HasRoomIn(folder_)) {
