@@ -157,6 +157,20 @@ TEST(MessageJsonTest, AWholeNumberIsExactOrRefused) {
   EXPECT_EQ(FromJson<double>("9007199254740993.0"), 9007199254740992.0);
 }
 
+TEST(MessageJsonTest, KeysWithoutDoubleQuotesAreCheckedToo) {
+  for (const char* body : {"{userId: 9007199254740993.0}", "{'userId': 9007199254740993.0}"}) {
+    EXPECT_THAT(JsonOf<shop::Twins>()->Encode(body).status().ToString(),
+                HasSubstr("would be rounded"));
+  }
+  EXPECT_EQ(FromJson<shop::Twins>("{userId: 9}").userId, 9);
+}
+
+TEST(MessageJsonTest, AnUnknownEscapeIsRefused) {
+  EXPECT_THAT(JsonOf<std::string>()->Encode(R"("C:\dir")").status().ToString(),
+              HasSubstr("write a backslash twice"));
+  EXPECT_EQ(FromJson<std::string>(R"("C:\\dir\n\u0041")"), "C:\\dir\nA");
+}
+
 TEST(MessageJsonTest, FieldsWithSimilarNamesStayApart) {
   EXPECT_EQ(ToJson(FromJson<shop::Twins>(R"({"userId": 9})")), R"({"user_id":0,"userId":9})");
 }

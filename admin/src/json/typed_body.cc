@@ -58,10 +58,11 @@ Scope Open(char bracket, const Scope& outer) {
   return {.object = has_fields ? outer.value : nullptr, .is_object = true, .expects_key = true};
 }
 
-// Returns the position of the quote that ends the string at the start of `json`, or npos.
+// Returns the position of the quote that ends the string at the start of `json`, or npos. Protobuf also
+// takes single quotes.
 size_t EndOfString(std::string_view json) {
   for (size_t i = 1; i < json.size(); i += json[i] == '\\' ? 2 : 1) {
-    if (json[i] == '"') return i;
+    if (json[i] == json.front()) return i;
   }
   return std::string_view::npos;
 }
@@ -69,6 +70,15 @@ size_t EndOfString(std::string_view json) {
 Status Refusal(const Scope& scope, std::string_view text, const std::string& why) {
   return absl::InvalidArgumentError((scope.field == nullptr ? "" : scope.field->name() + ": ") +
                                     "\"" + CleanText(text, kShownBytesMax) + "\" " + why);
+}
+
+// Protobuf drops the backslash of an escape that JSON does not have.
+Status CheckEscapes(std::string_view text, const Scope& scope) {
+  for (size_t i = text.find('\\'); i != std::string_view::npos; i = text.find('\\', i + 2)) {
+    if (std::string_view("\"'\\/bfnrtu").find(text[i + 1]) != std::string_view::npos) continue;
+    return Refusal(scope, text, "has an unknown escape (write a backslash twice)");
+  }
+  return absl::OkStatus();
 }
 
 // Protobuf skips a null in a list, reads one in a map as zero, and joins lists within a list. `next` is
@@ -158,7 +168,15 @@ StatusOr<std::string> NormalizeBody(std::string_view json, const Type& type) {
       json.remove_prefix(number.size());
       continue;
     }
-    if (next != '"') {
+    if (scopes.back().expects_key &&
+        (absl::ascii_isalpha(next) || next == '_')) {  // without quotes
+      const std::string key(json.substr(0, json.find_first_of(":,}] \t\r\n")));
+      scopes.back().TakeKey(key);
+      out += key;
+      json.remove_prefix(key.size());
+      continue;
+    }
+    if (next != '"' && next != '\'') {
       if (!scopes.back().expects_key) {
         if (Status checked = CheckElement(next, scopes.back()); !checked.ok()) return checked;
       }
@@ -172,13 +190,14 @@ StatusOr<std::string> NormalizeBody(std::string_view json, const Type& type) {
     const size_t end = EndOfString(json);
     if (end == std::string_view::npos) break;
     StatusOr<std::string> text = std::string(json.substr(1, end - 1));
+    if (Status checked = CheckEscapes(*text, scopes.back()); !checked.ok()) return checked;
     if (scopes.back().expects_key) {
       scopes.back().TakeKey(*text);
     } else {
       text = NormalizeString(*text, scopes.back());
       if (!text.ok()) return text;
     }
-    out += '"' + *text + '"';
+    out += next + *text + next;
     json.remove_prefix(end + 1);
   }
   return out.append(json);
