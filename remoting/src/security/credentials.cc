@@ -37,7 +37,7 @@ std::vector<Credentials::Stamp> Credentials::ReadStamps() const {
     if (!file->empty() && ::stat(file->c_str(), &info) == 0) {
       stamps.push_back({.inode = info.st_ino,
                         .bytes = info.st_size,
-                        .changed_ns = info.st_mtim.tv_sec * 1'000'000'000 + info.st_mtim.tv_nsec});
+                        .changed_ns = info.st_ctim.tv_sec * 1'000'000'000 + info.st_ctim.tv_nsec});
     } else {
       stamps.emplace_back();
     }

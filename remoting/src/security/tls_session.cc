@@ -37,7 +37,8 @@ constexpr std::array kAlerts = {
     AlertMeaning{SSL_AD_BAD_CERTIFICATE, CloseReason::kWrongIdentity,
                  "the peer refuses this node's certificate, which is for another cluster or role"},
     AlertMeaning{SSL_AD_HANDSHAKE_FAILURE, CloseReason::kUnknownKey,
-                 "the peer does not know this node's key; all nodes need the same key_file"},
+                 "the peer does not know this node's key; all nodes need the same key_file (if "
+                 "they have it, see the peer's log)"},
     AlertMeaning{SSL_AD_DECRYPT_ERROR, CloseReason::kUnknownKey,
                  "the peer has another key with the same id; all nodes need the same key_file"},
     AlertMeaning{SSL_AD_PROTOCOL_VERSION, CloseReason::kTlsVersion, "the peer has no TLS 1.3"},
