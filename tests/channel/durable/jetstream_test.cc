@@ -378,6 +378,8 @@ TEST(JetStreamFormatTest, DamagedInputIsReadWithoutACrash) {
       R"({"error":{"err_code":10077,"description":"full"}})"};
   EXPECT_EQ(jetstream::ParseAckSubject(samples[1]).value().sequence, 17);
   EXPECT_THAT(jetstream::ParseAnswer(samples[3]).error, StatusIs(Code::kResourceExhausted));
+  EXPECT_THAT(jetstream::ParseAnswer(R"({"error":{"err_code":10104,"description":"store"}})").error,
+              StatusIs(Code::kFailedPrecondition));
   EXPECT_THAT(jetstream::ParseAnswer("[]").error, StatusIs(Code::kDeadlineExceeded));
   const auto random = SeededRandom(1);
   for (int i = 0; i < 20'000; ++i) {

@@ -131,6 +131,8 @@ Status ErrorOf(int code, const std::string& description) {
     case 10153:  // its inactive_threshold
       return absl::FailedPreconditionError(text +
                                            ": change the limits of the account or the stream");
+    case 10104:  // the files of a consumer, as after a change of the server's encryption key
+      return absl::FailedPreconditionError(text + ": see the server's log");
     case 10077:  // storing failed, as in a stream with max_msgs messages
       return absl::ResourceExhaustedError(text);
     case kStoreFull:  // other replicas may have room, and store the record
