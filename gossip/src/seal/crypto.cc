@@ -17,6 +17,7 @@ namespace {
 // In the order of CipherSuite.
 constexpr std::array<const char*, 4> kCipherNames = {"AES-256-GCM", "AES-192-GCM", "AES-128-GCM",
                                                      "ChaCha20-Poly1305"};
+static_assert(IsSuite(kCipherNames.size()) && !IsSuite(kCipherNames.size() + 1));
 
 // Every member must derive the same key, so these never change.
 constexpr uint64_t kScryptCost = 1 << 15;

@@ -46,7 +46,7 @@ StatusOr<std::vector<Secret>> KeysInText(std::string_view text);
 // the cluster as its salt. Each takes 32 MiB and a few tenths of a second.
 StatusOr<std::string> KeyTextOf(std::span<const std::string> passphrases, std::string_view cluster);
 
-inline bool IsSuite(uint8_t number) { return number >= 1 && number <= 4; }
+constexpr bool IsSuite(uint8_t number) { return number >= 1 && number <= 4; }
 
 // Authenticated encryption with associated data (RFC 5116), in all suites.
 class Aead {
