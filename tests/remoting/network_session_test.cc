@@ -328,8 +328,9 @@ TEST(NetworkSessionTest, AnAskThatCrossesTheStopOfItsPeerIsGuaranteedNotToHaveRu
   cluster.time.RunFor(1s);
 
   EXPECT_TRUE(absl::IsDeadlineExceeded(read.reply.status)) << read.reply.status;
-  EXPECT_EQ(crossed.reply.status,
-            absl::UnavailableError("the connection to b was lost before the message was read"));
+  EXPECT_EQ(
+      crossed.reply.status,
+      absl::UnavailableError("the connection to b in dc was lost before the message was read"));
 }
 
 TEST(NetworkSessionTest, AReplyFunctionMayOutliveItsNetwork) {
