@@ -217,6 +217,29 @@ TEST(EtcdControlPlaneTest, AValueAboveTheRequestSizeIsRefusedForGood) {
   EXPECT_STREQ(Name(Calls(*untold).Create("c.a", "small").outcome), "applied");
 }
 
+TEST(EtcdControlPlaneTest, ALimitLearntFromARefusalEndsWithTheConnection) {
+  EtcdTestCluster etcd({.flags = {"--max-request-bytes=65536"}});
+  const auto plane = etcd.Connect();
+  const size_t configured = plane->value_bytes_max();
+  ASSERT_TRUE(Calls(*plane).Create("c.a", std::string(100'000, 'x')).permanent);
+  ASSERT_LT(plane->value_bytes_max(), configured);
+
+  etcd.Kill();
+  etcd.Start();
+  ASSERT_TRUE(etcd.log().Await("control plane reconnected"));
+  ASSERT_STREQ(Name(Calls(*plane).Create("c.a", "small").outcome), "applied");
+
+  EXPECT_EQ(plane->value_bytes_max(), configured);
+}
+
+TEST(EtcdControlPlaneTest, ARequestLimitAbove10MiBIsWarnedOf) {
+  EtcdTestCluster etcd;
+
+  const auto plane = etcd.Connect({.url = etcd.url() + "?max_request_bytes=16000000"});
+
+  EXPECT_TRUE(etcd.log().Await("etcd before 3.5.5 cannot start again"));
+}
+
 TEST(EtcdControlPlaneTest, AFullStoreIsReportedAndWritesContinueAfterItsRepair) {
   EtcdTestCluster etcd({.flags = {"--quota-backend-bytes=1000000", "--backend-batch-limit=1"}});
   const auto plane = etcd.Connect();

@@ -90,7 +90,16 @@ class EtcdControlPlane::Session {
         calls_(*io_, link_),
         records_(link_, calls_, EtcdRecords::Root(url, options.cluster), url.request_bytes_max,
                  logger_),
-        sweeper_(*io_, link_, records_, SaturatingMultiply(options.lease_ttl, kEtcdLeaseAges)) {}
+        sweeper_(*io_, link_, records_, SaturatingMultiply(options.lease_ttl, kEtcdLeaseAges)) {
+    // Older servers write such an entry, but refuse to read it (etcd, wal/decoder.go,
+    // maxWALEntrySizeLimit).
+    if (url.request_bytes_max > size_t{10} << 20) {
+      logger_.Log(LogLevel::kWarn,
+                  "max_request_bytes is above 10 MiB: after one such write, etcd before 3.5.5 "
+                  "cannot start again",
+                  {});
+    }
+  }
 
   Status Open(Duration timeout) {
     io_->Post([this, timeout] {
@@ -152,6 +161,7 @@ class EtcdControlPlane::Session {
 
  private:
   void OnReady() {
+    records_.OnConnected();
     AnswerOpen(absl::OkStatus());
     calls_.Pump();
     for (const auto& watch : watches_) watch->Advance();

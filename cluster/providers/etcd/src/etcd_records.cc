@@ -51,7 +51,8 @@ EtcdRecords::EtcdRecords(EtcdLink& link, EtcdCalls& calls, std::string root,
       calls_(calls),
       root_(std::move(root)),
       logger_(logger),
-      value_bytes_max_(request_bytes_max - kEtcdRequestOverheadBytes) {}
+      configured_bytes_max_(request_bytes_max - kEtcdRequestOverheadBytes),
+      value_bytes_max_(configured_bytes_max_) {}
 
 std::string EtcdRecords::KeyOf(Table table, std::string_view key) const {
   const char* const name = table == Table::kControl ? "control/"

@@ -37,6 +37,8 @@ class EtcdRecords {
 
   EtcdRange Range(Table table, std::string_view prefix) const { return {KeyOf(table, ""), prefix}; }
   size_t value_bytes_max() const { return value_bytes_max_; }
+  // Forgets what refusals have shown about that limit. A server changes it only by a restart.
+  void OnConnected() { value_bytes_max_ = configured_bytes_max_; }
 
  private:
   std::string KeyOf(Table table, std::string_view key) const;
@@ -46,6 +48,7 @@ class EtcdRecords {
   EtcdCalls& calls_;
   const std::string root_;
   Logger& logger_;
+  const size_t configured_bytes_max_;
   std::atomic<size_t> value_bytes_max_;
   EtcdError logged_ = EtcdError::kNone;  // each refusal is logged once, until a value is written
 };
