@@ -214,5 +214,14 @@ TEST_F(NatsSecurityTest, AServerThatFallsSilentDuringTheHandshakeOrTheLoginIsGiv
   EXPECT_TRUE(Says(login, "the login failed")) << login;
 }
 
+TEST(NatsCredentialsTest, AUserMayHaveAnEncodedColon) {
+  const ConfiguredNatsServer server(R"(authorization { user: "svc:shop", password: "p:w" })");
+
+  const auto plane = NatsControlPlane::Connect(
+      {.url = "nats://svc%3Ashop:p:w@127.0.0.1:" + std::to_string(server.port()), .cluster = "c"});
+
+  EXPECT_TRUE(plane.ok()) << plane.status();
+}
+
 }  // namespace
 }  // namespace quern::cluster

@@ -71,6 +71,11 @@ TEST(NatsUrlTest, CredentialsMayBePercentEncoded) {
   }
 }
 
+TEST(NatsUrlTest, APortAbove65535IsRefused) {
+  EXPECT_TRUE(NatsUrls::Parse("nats://a:65535").ok());
+  EXPECT_FALSE(NatsUrls::Parse("nats://a:65536").ok());
+}
+
 TEST(NatsUrlTest, OneUrlWithTlsDemandsItOfAllServers) {
   EXPECT_TRUE(NatsUrls::Parse("nats://a,TLS://b")->tls());
   EXPECT_FALSE(NatsUrls::Parse("nats://a,b")->tls());

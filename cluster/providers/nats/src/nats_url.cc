@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
 
 #include "jetstream_wire.h"
 #include "quern/remoting/internal/host_lookup.h"
@@ -44,6 +45,7 @@ std::optional<Parts> Cut(std::string_view url) {
   if (port.empty()) port = kDefaultPort;
   const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
   if (port.size() > 5 || !std::ranges::all_of(port, is_digit)) return std::nullopt;
+  if (port.size() == 5 && port > "65535") return std::nullopt;
   parts.host_port = std::string(host.empty() ? "localhost" : host) + ":" + std::string(port);
   return parts;
 }
@@ -72,13 +74,24 @@ std::string PercentDecoded(std::string_view text) {
   return decoded;
 }
 
+// Returns decoded credentials as text of JSON. The client library ends the user at the first colon, so
+// one that was encoded in the user stays hidden from it.
+std::string DecodedForJson(std::string_view credentials) {
+  const std::string decoded = PercentDecoded(credentials);
+  const size_t colon = credentials.find(':');
+  if (colon == std::string_view::npos || decoded == credentials) return EscapeJson(decoded);
+  const std::string user = PercentDecoded(credentials.substr(0, colon));
+  return absl::StrReplaceAll(EscapeJson(user), {{":", "\\u003a"}}) +
+         EscapeJson(decoded.substr(user.size()));
+}
+
 // The client library writes the credentials into JSON without escaping them (nats.c 3.4.1, conn.c,
 // _connectProto).
 NatsUrl Assemble(std::string_view scheme, std::string_view credentials,
                  const std::string& host_port) {
   const std::string begin(scheme.empty() ? "nats://" : scheme);
   const std::string typed = begin + EscapeJson(credentials) + host_port;
-  const std::string decoded = begin + EscapeJson(PercentDecoded(credentials)) + host_port;
+  const std::string decoded = begin + DecodedForJson(credentials) + host_port;
   return {decoded, decoded == typed ? "" : typed, host_port,
           remoting::CertificateNameOf(host_port)};
 }
