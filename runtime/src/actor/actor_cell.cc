@@ -1,3 +1,6 @@
+// All changes of an actor's state are in this one file. Start, stop, failure and restart lead into
+// each other, so they have to be read and checked together.
+
 #include "actor/actor_cell.h"
 
 #include <optional>
