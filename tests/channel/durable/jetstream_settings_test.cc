@@ -163,7 +163,7 @@ TEST_F(JetStreamAccountTest, AQueueIsAdoptedAtTheLimitsOnStreamsAndConsumers) {
 
 TEST_F(JetStreamAccountTest, AStreamThatNeedsASizeIsCreatedAsTheErrorSays) {
   account_.emplace("max_bytes_required: true, max_file: 100MB");
-  if (!account_->admin().KeepsRecordsAtMaxBytes()) GTEST_SKIP() << "needs nats-server 2.10";
+  if (!account_->admin().KeepsRecordsAtMaxBytes()) GTEST_SKIP() << "2.9 may not have max_bytes";
   Connect("app");
   const Status refused = Enqueue("job").status();
   ASSERT_THAT(refused, StatusIs(Code::kFailedPrecondition));

@@ -194,7 +194,7 @@ TEST(NatsAccountTest, BucketsAreAdoptedWhenAllStorageIsReserved) {
 
 TEST(NatsAccountTest, BucketsThatNeedASizeAreCreatedAsTheErrorSays) {
   LimitedAccount account("max_bytes_required: true, max_file: 100MB");
-  if (!account.admin().KeepsRecordsAtMaxBytes()) GTEST_SKIP() << "needs nats-server 2.10";
+  if (!account.admin().KeepsRecordsAtMaxBytes()) GTEST_SKIP() << "2.9 may not have max_bytes";
 
   for (int bucket = 0; bucket < 3; ++bucket) {
     const Status refused = Open(account, "app");
