@@ -106,6 +106,13 @@ TEST(StreamSummaryTest, ASummaryContainsSubjectsAndTheirTotal) {
   EXPECT_TRUE(absl::IsDataLoss(ParseStreamSummary("{}").status()));
 }
 
+TEST(StreamSummaryTest, AReplicaWithoutALeaderIsNotBelieved) {
+  const std::string stream = R"({"config":{"num_replicas":3},"state":{"last_seq":9},"cluster":)";
+
+  EXPECT_TRUE(absl::IsUnavailable(ParseStreamSummary(stream + R"({"name":"c"}})").status()));
+  EXPECT_TRUE(ParseStreamSummary(stream + R"({"leader":"s1"}})").ok());
+}
+
 TEST(Base64Test, OnlyWellFormedTextIsDecoded) {
   EXPECT_EQ(*DecodeBase64(""), "");
   EXPECT_EQ(*DecodeBase64("QQ=="), "A");

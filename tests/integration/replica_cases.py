@@ -81,7 +81,7 @@ class Replicas:
             broker.start()
 
     def judge_without_loss(self) -> None:
-        lines = self.cluster.said("lost writes")
+        lines = self.cluster.said("lost writes") + self.cluster.said("control plane bucket") + self.cluster.said("lost a bucket")
         expect("no loss is reported", not lines, lines)
         self.stage.judge(self.cluster.client)
 
@@ -164,6 +164,24 @@ def replicas_lose_their_quorum(stage: Stage) -> None:
     replicas.brokers["s0"].start()
     replicas.cluster.serves()
     expect("no node is fenced", not replicas.cluster.said("fenced"), replicas.cluster.said("fenced"))
+    replicas.judge_without_loss()
+
+
+@case(quick=False)
+def replicas_survivor_lags(stage: Stage) -> None:
+    """Three servers: only one that has missed writes is up for 40 s"""
+    replicas = Replicas(stage)
+    replicas.signal("s2", signal.SIGSTOP)
+    for name in ("s0", "s1"):  # a restart keeps later writes out of the socket buffers of s2
+        replicas.kill(name)
+        replicas.brokers[name].start()
+    replicas.cluster.serves()
+    replicas.kill("s0")
+    replicas.kill("s1")
+    replicas.signal("s2", signal.SIGCONT)
+    let_pass(stage, 40, "s2 describes its outdated streams")
+    replicas.brokers["s0"].start()
+    replicas.cluster.serves()
     replicas.judge_without_loss()
 
 

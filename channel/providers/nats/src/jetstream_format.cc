@@ -354,6 +354,13 @@ Answer ParseAnswer(std::string_view text) {
   if (Field(root, "state").is_object()) answer.config = json::serialize(Field(root, "config"));
   answer.created = TimeOf(Field(root, "created"));
   answer.replicas = Number(Field(Field(root, "config"), "num_replicas"));
+  const json::value& group = Field(root, "cluster");
+  if (answer.replicas > 1 && !answer.config.empty() && group.is_object() &&
+      Text(Field(group, "leader")).empty()) {
+    // Any replica answers then, also one that has missed writes.
+    answer.error =
+        absl::UnavailableError("the stream has no leader: most of its servers must be up");
+  }
   answer.messages = Number(Field(Field(root, "state"), "messages"));
   answer.first_sequence = Number(Field(Field(root, "state"), "first_seq"));
   answer.last_sequence = Number(Field(Field(root, "state"), "last_seq"));

@@ -182,6 +182,11 @@ StatusOr<StreamSummary> ParseStreamSummary(std::string_view text) {
     const auto limit = static_cast<int64_t>(NumberOf(*config, "max_msg_size"));
     if (limit > 0) summary.message_bytes_max = limit;
   }
+  const json::object* group = ObjectOf(*answer, "cluster");
+  if (summary.replicas > 1 && group != nullptr && TextOf(*group, "leader").empty()) {
+    // Any replica answers then, also one that has missed writes.
+    return absl::UnavailableError("the stream has no leader: most of its servers must be up");
+  }
   if (const json::object* subjects = ObjectOf(*state, "subjects")) {
     for (const auto& subject : *subjects) {
       summary.subjects.emplace_back(subject.key().data(), subject.key().size());
