@@ -189,15 +189,21 @@ void Relocator::Restart(const GrainId& id, const Epoch& epoch) {
     if (context_.fence.IsUp() || !lists_.Serves(term)) return Restart(id, epoch);
     Locate(id, epoch, [=, this](const StatusOr<Location>& location) {
       if (!location.ok()) Report(id, MoveCause::kLoss, location.status());
-      // OnActivate() may need the service whose outage has ended the grain.
-      const bool may_pass =
-          absl::IsUnavailable(location.status()) || EagerRestorer::MayPass(location.status());
-      if (location.ok() ? location->epoch <= epoch : may_pass) {
-        return Restart(id, epoch);
-      }
-      if (!location.ok() || !location->is_local) lists_.Remove(term, id);
+      OnLocated(id, epoch, location);
     });
   });
+}
+
+void Relocator::OnLocated(const GrainId& id, const Epoch& ended,
+                          const StatusOr<Location>& location) {
+  // OnActivate() may need the service whose outage has ended the grain.
+  const bool may_pass =
+      absl::IsUnavailable(location.status()) || EagerRestorer::MayPass(location.status());
+  if (location.ok() ? location->epoch <= ended : may_pass) return Restart(id, ended);
+  if (location.ok() && location->is_local) return;
+  const std::optional<GrainInfo> here = quern::internal::PeekGrain(system_.core(), id);
+  const bool is_back = location.ok() && here.has_value() && location->epoch < here->epoch;
+  if (!is_back) lists_.Remove(ended.home_term, id);
 }
 
 void Relocator::OnMoving(const GrainId& id) {
@@ -218,8 +224,10 @@ void Relocator::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   // It may have ended before OnHosted() could list it, and its former host has unlisted it.
   if (EagerList* list = is_eager ? lists_.Of(epoch.home_term) : nullptr) list->Add(id);
   if (!moves) return is_eager ? Restart(id, epoch) : lists_.Remove(epoch.home_term, id);
-  // An eager grain without another host stays in the list, until a later coordinator finds one.
-  if (context_.options.disable_relocation || !directory_.CanMove(id)) return;
+  if (context_.options.disable_relocation || !directory_.CanMove(id)) {
+    if (is_eager && (has_failed || !moved.empty())) Restart(id, epoch);
+    return;
+  }
   const MoveCause cause = moved.empty() ? MoveCause::kLeave : moved.mapped();
   is_eager ? HandOver(id, epoch, cause) : Report(id, cause, absl::OkStatus());
 }
@@ -229,9 +237,7 @@ void Relocator::HandOver(const GrainId& id, const Epoch& epoch, MoveCause cause)
   Locate(id, epoch, [this, id, epoch, cause](const StatusOr<Location>& location) {
     --handing_over_[id.kind];
     Report(id, cause, location.status());
-    const bool stays =
-        location.ok() ? location->is_local : EagerRestorer::MayPass(location.status());
-    if (!stays) lists_.Remove(epoch.home_term, id);
+    OnLocated(id, epoch, location);
   });
 }
 

@@ -75,8 +75,10 @@ class Relocator final : public HomeObserver {
 
   bool IsEager(const GrainId& id) const;
   void WatchFailures();
-  // Activates an eager grain again that has failed here, after a pause.
+  // Activates an eager grain again that has failed here, or whose move has failed, after a pause.
   void Restart(const GrainId& id, const Epoch& epoch);
+  // Unlists an eager grain that is active elsewhere or can never be, or tries again.
+  void OnLocated(const GrainId& id, const Epoch& ended, const StatusOr<Location>& location);
 
   const Member* self() const { return context_.view->Find(context_.process_id); }
   // Finds or activates a grain, in whichever datacenter it belongs to. `done` never runs within the

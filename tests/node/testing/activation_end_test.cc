@@ -96,6 +96,33 @@ TEST_P(ActivationEndTest, AnEagerGrainReturnsAfterAFailureButNotAfterItsOwnEnd) 
   EXPECT_FALSE(cluster_.NodeOf(id_).has_value());
 }
 
+TEST_P(ActivationEndTest, AnEagerGrainReturnsAfterItsMoveHasFailed) {
+  ASSERT_THAT(job().Ask(Step{}), IsOk());
+  const int host = cluster_.NodeOf(id_).value();
+  steps_ = {-1, -1};
+
+  ASSERT_THAT(cluster_.Drain(host), IsOk());
+  cluster_.RunFor(20s);
+
+  EXPECT_EQ(cluster_.NodeOf(id_), 1 - host);
+}
+
+TEST_P(ActivationEndTest, EagerGrainsSurviveDrainsOfAllNodesInQuickSuccession) {
+  for (int key = 0; key < 20; ++key) {
+    ASSERT_THAT(cluster_.system(0).Grain<JobApi>(std::to_string(key)).Ask(Step{}), IsOk());
+  }
+
+  for (int round = 0; round < 30; ++round) {
+    for (const int node : {round % 2, 1 - round % 2})
+      cluster_.Drain(node, 5ms + round * 1ms).IgnoreError();
+    cluster_.RunFor(20ms);
+    for (const int node : {0, 1}) ASSERT_THAT(cluster_.Undrain(node), IsOk());
+  }
+  cluster_.RunFor(30s);
+
+  EXPECT_EQ(cluster_.system(0).CountGrains() + cluster_.system(1).CountGrains(), 20);
+}
+
 TEST_P(ActivationEndTest, AnEagerGrainReturnsAfterAnOutageHasFailedItsSave) {
   ASSERT_THAT(job().Ask(Step{}), IsOk());
   const std::string host = TestCluster::NameOf(cluster_.NodeOf(id_).value());
