@@ -23,6 +23,7 @@
 #include "quern/gossip/gossip.h"
 #include "quern/runtime/inspection.h"
 #include "quern/runtime/internal/log_health.h"
+#include "quern/runtime/network_port.h"
 #include "stop/orderly_stop.h"
 #include "telemetry/node_log.h"
 #include "telemetry/node_tracing.h"
@@ -240,6 +241,8 @@ Status ClusterNode::Impl::StartSystem() {
   auto system = System::Start(std::move(options));
   if (!system.ok()) return system.status();
   system_ = *std::move(system);
+  // With a lease that can end, the System activates no grain on its own while the node joins.
+  system_->network_port().SetServingUntil(kNever - Duration(1));
   if (Status traces = internal::StartNodeTracing(*system_, options_); !traces.ok()) return traces;
   internal::UseDurableStore(*system_, source_->Queues());
   return home_states_.Attach(*system_, options_.lease);

@@ -270,19 +270,44 @@ struct Sleeper : Grain<SleeperApi> {
   int64_t sum = 0;
 };
 
-TEST(NodeLifeTest, TheMessagesBehindAHandlerThatTheStopCancelsMove) {
+// Returns the number of messages that are queued on a node, and handled by another one after its stop.
+StatusOr<int64_t> MovedMessages(int stateless_workers) {
   LedgerCluster cluster;
   cluster.options.stop_handler_timeout = 2s;
-  cluster.options.kinds = {KindOf<Sleeper>({.placement = {.strategy = PlacementStrategy::kLocal}})};
+  GrainOptions options{.placement = {.strategy = PlacementStrategy::kLocal}};
+  options.stateless_workers = stateless_workers;
+  cluster.options.kinds = {KindOf<Sleeper>(options)};
   const auto a = ClusterNode::Start(cluster.options).value();
   const auto b = ClusterNode::Start(cluster.options).value();
   const auto asleep = a->system().topics().Subscribe<int64_t>("asleep").value();
   for (const int64_t n : {-1, 1, 1, 1}) a->Grain<SleeperApi>("s").Tell(n);
-  ASSERT_THAT(asleep.Receive(kPatience), IsOk());
+  EXPECT_THAT(asleep.Receive(kPatience), IsOk());
+  EXPECT_THAT(a->Stop(), IsOk());
+  cluster.options.kinds = {};  // a host of stateless workers would ask one of its own
+  const auto caller = ClusterNode::Start(cluster.options).value();
+  return caller->Grain<SleeperApi>("s").Ask(int64_t{0}, kPatience);
+}
 
-  ASSERT_THAT(a->Stop(), IsOk());
+TEST(NodeLifeTest, TheMessagesBehindAHandlerThatTheStopCancelsMove) {
+  EXPECT_THAT(MovedMessages(/*stateless_workers=*/0), IsOkAndHolds(3));
+}
 
-  EXPECT_THAT(b->Grain<SleeperApi>("s").Ask(int64_t{0}, kPatience), IsOkAndHolds(3));
+TEST(NodeLifeTest, TheMessagesOfAStatelessWorkerMoveAtAStop) {
+  EXPECT_THAT(MovedMessages(/*stateless_workers=*/1), IsOkAndHolds(3));
+}
+
+TEST(NodeLifeTest, ANodeActivatesNoGrainBeforeItHasJoined) {
+  LedgerCluster cluster;
+  Status early;
+  cluster.options.kinds = {KindOf<Sleeper>(), [&](System& system) {
+                             early = system.Grain<SleeperApi>("s").Ask(int64_t{1}).status();
+                             return absl::OkStatus();
+                           }};
+
+  const auto node = ClusterNode::Start(cluster.options).value();
+
+  EXPECT_THAT(early, StatusIs(Code::kUnavailable, ::testing::HasSubstr("is joining")));
+  EXPECT_EQ(node->system().CountGrains(), 0);
 }
 
 TEST(NodeLifeTest, TwoClustersInOneProcessShareNothingDespiteEqualNames) {

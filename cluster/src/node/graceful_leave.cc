@@ -5,6 +5,7 @@
 
 #include "coordination/node_locks.h"
 #include "quern/remoting/internal/end_requests.h"
+#include "quern/runtime/internal/system_access.h"
 
 namespace quern::cluster {
 namespace {
@@ -36,6 +37,7 @@ void GracefulLeave::Leave(Duration timeout, Done done) {
   parts_.membership.Leave([this](const Status& status) {
     if (!status.ok()) return End(status);
     since_ = context_.view->version;
+    workers_ended_ = quern::internal::MoveStatelessWorkers(parts_.system);
     DeactivateAll(context_.port.Activations());
     CloseWhenDrained(TimeAfter(context_.options.clock->Now(), context_.options.lease.length));
   });
@@ -97,6 +99,7 @@ void GracefulLeave::DeactivateAll(const std::vector<ActivationInfo>& activations
 // activated here, until all grains that were here at the start have ended. After that nothing new
 // is activated, and the rest are deactivated as well.
 bool GracefulLeave::HasDrained() {
+  if (workers_ended_ != nullptr && !*workers_ended_) return false;
   const std::vector<ActivationInfo> here = context_.port.Activations();
   const bool first_have_ended = std::ranges::none_of(
       here,
@@ -173,6 +176,7 @@ void GracefulLeave::LingerUntilQuiet(Time deadline) {
 void GracefulLeave::End(const Status& status) {
   context_.io->Post([this, status] {
     const Status outcome = IsOut() ? absl::OkStatus() : status;
+    workers_ended_.reset();
     if (outcome.ok()) parts_.seat.Offer();
     context_.fence.SetLeaving(outcome.ok());
     for (const Done& done : std::exchange(waiting_, {})) done(outcome);

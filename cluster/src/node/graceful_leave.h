@@ -10,6 +10,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -38,6 +39,7 @@ class GracefulLeave {
     NodeGossip& gossip;
     Relocator& relocator;
     NodeLocks& locks;
+    System& system;
   };
 
   // All references must outlive this object, but `membership`, `directory`, `relocator` and `locks` only
@@ -61,7 +63,10 @@ class GracefulLeave {
   void OnSystemEnd();
 
   // Takes no further steps, because the node is being destroyed.
-  void Stop() { stopped_ = true; }
+  void Stop() {
+    stopped_ = true;
+    workers_ended_.reset();
+  }
 
  private:
   // The leave waits for one of these at a time.
@@ -81,6 +86,7 @@ class GracefulLeave {
   std::atomic<uint64_t> since_{0};  // the view in which this member started to leave
   std::atomic<Awaits> awaits_{Awaits::kControlPlane};
   std::optional<Time> peers_until_;  // from the first call on: when peers are given up
+  std::shared_ptr<const std::atomic<bool>> workers_ended_;  // set while stateless workers move
   bool gave_up_peers_ = false;
   bool retired_ = false;           // no new activations are started here
   std::function<bool()> sent_on_;  // set once drained: calls that waited have been sent on

@@ -208,7 +208,7 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
                                              protocol_port_.get(), observer);
   leave_ = std::make_unique<GracefulLeave>(
       context_, GracefulLeave::Parts{*membership_, *directory_, *caller_, *receiver_, *seat_,
-                                     gossip_, *relocator_, *locks_});
+                                     gossip_, *relocator_, *locks_, system_});
   on_system_end_.emplace(SystemEnd::Of(system_), [this, io = context_.scoped_io] {
     io->Post([this] { leave_->OnSystemEnd(); });
   });

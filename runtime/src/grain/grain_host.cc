@@ -380,9 +380,7 @@ Status GrainHost::Deactivate(const GrainId& id, Status why) {
 }
 
 void GrainHost::CancelAll() {
-  for (const CellPtr<Activation>& activation : Living()) {
-    if (activation->kind().options.stateless_workers == 0) activation->RequestStop();
-  }
+  for (const CellPtr<Activation>& activation : Living()) activation->RequestStop();
 }
 
 std::vector<ActivationInfo> GrainHost::Activations() const {

@@ -57,8 +57,9 @@ class GrainHost final : private ActivationOwner {
   // Ends the activation of a grain once its current handlers have returned.
   //   NOT_FOUND  the grain is not active here
   Status Deactivate(const GrainId& id, Status why);
-  // Ends all activations except stateless workers, and cancels the waits of their handlers.
+  // Ends all activations, and cancels the waits of their handlers.
   void CancelAll();
+  WorkerPools& pools() { return pools_; }
   std::vector<ActivationInfo> Activations() const;
 
   // Returns the current activation. Returns null if there is none or if the kind has stateless

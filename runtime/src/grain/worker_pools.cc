@@ -4,7 +4,9 @@
 #include <span>
 #include <utility>
 
+#include "grain/services.h"
 #include "messaging/call_chain.h"
+#include "messaging/envelope_extra.h"
 
 namespace quern::internal {
 namespace {
@@ -53,8 +55,12 @@ TellResult WorkerPools::Route(const GrainKind& kind, const GrainId& id, RemoteMe
   for (;;) {
     CellPtr<Activation> member;
     {
-      absl::MutexLock lock(&mutex_);
+      absl::ReleasableMutexLock lock(&mutex_);
       if (closed_) break;
+      if (!move_.expired()) {
+        lock.Release();
+        return SendAway(id, std::move(message));
+      }
       Pool& pool = pools_[id];
       member = Choose(pool, kind.options.stateless_workers);
       const auto begun = Begun(pool.members);
@@ -88,6 +94,26 @@ TellResult WorkerPools::Route(const GrainKind& kind, const GrainId& id, RemoteMe
   return TellResult::kStopped;
 }
 
+TellResult WorkerPools::SendAway(const GrainId& id, RemoteMessage message) {
+  if (const RouterSlot::Use router = services_.router().Enter()) {
+    // The sender moves too, and the next node would fence its former activation.
+    if (!message.get()->is_ask()) ExtraOf(*message.get()).sender.epoch = {};
+    return router->RouteGrain(id, std::move(message));
+  }
+  std::move(message).Fail(Stopping());
+  return TellResult::kStopped;
+}
+
+std::shared_ptr<const std::atomic<bool>> WorkerPools::Move(const Status& why) {
+  absl::MutexLock lock(&mutex_);
+  auto ended = std::make_shared<std::atomic<bool>>(pools_.empty());
+  move_ = ended;
+  for (const auto& [id, pool] : pools_) {
+    for (const auto& member : pool.members) member->RequestEnd(why);
+  }
+  return ended;
+}
+
 void WorkerPools::OnEnded(Activation& activation, ActivationEnd end) {
   const GrainKind& kind = activation.kind();
   const GrainId id = activation.grain_id();
@@ -115,6 +141,7 @@ void WorkerPools::OnEnded(Activation& activation, ActivationEnd end) {
     const auto limit = static_cast<size_t>(kind.options.stateless_workers);
     if (members.size() >= limit) members[limit - 1]->Begin({});  // the first successor
     if (members.empty()) pools_.erase(pool);
+    if (const auto move = move_.lock()) *move = pools_.empty();
   }
   live_.Gone();
 }

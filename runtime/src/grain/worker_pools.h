@@ -14,7 +14,9 @@
 #ifndef QUERN_RUNTIME_SRC_GRAIN_WORKER_POOLS_H_
 #define QUERN_RUNTIME_SRC_GRAIN_WORKER_POOLS_H_
 
+#include <atomic>
 #include <cstddef>
+#include <memory>
 #include <optional>
 #include <string_view>
 #include <unordered_map>
@@ -40,6 +42,9 @@ class WorkerPools final : private ActivationOwner {
   // Asks all members to end. Returns false if there are none.
   bool Deactivate(const GrainId& id, const Status& why);
 
+  // Implements MoveStatelessWorkers() (system_access.h).
+  std::shared_ptr<const std::atomic<bool>> Move(const Status& why);
+
   // Returns the info of the oldest member, with the messages of all members added up.
   std::optional<GrainInfo> Peek(const GrainId& id) const;
   // Lists the pools of `kind`, or of all kinds if it is empty.
@@ -59,6 +64,9 @@ class WorkerPools final : private ActivationOwner {
   void OnActivated(Activation&) override {}
   void OnEnded(Activation& activation, ActivationEnd end) override;
 
+  // Passes a message to the router, as for an ordinary grain.
+  TellResult SendAway(const GrainId& id, RemoteMessage message);
+
   // Returns the member that gets the next call, or null if a new member should be created.
   static CellPtr<Activation> Choose(Pool& pool, int workers_max);
   static GrainInfo InfoOf(const Pool& pool);
@@ -67,6 +75,7 @@ class WorkerPools final : private ActivationOwner {
   LiveCells& live_;
   mutable absl::Mutex mutex_;
   std::unordered_map<GrainId, Pool, GrainIdHash> pools_ ABSL_GUARDED_BY(mutex_);
+  std::weak_ptr<std::atomic<bool>> move_ ABSL_GUARDED_BY(mutex_);  // the result of Move()
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
 };
 

@@ -184,6 +184,10 @@ std::optional<GrainInfo> PeekGrain(SystemCore* core, const GrainId& id) {
 
 void CancelGrains(System& system) { system.core()->grain_host().CancelAll(); }
 
+std::shared_ptr<const std::atomic<bool>> MoveStatelessWorkers(System& system) {
+  return system.core()->grain_host().pools().Move(absl::UnavailableError("its node leaves"));
+}
+
 CellPtr<Cell> IfActive(const CellPtr<Cell>& grain) {
   const auto* proxy = dynamic_cast<const GrainProxyCell*>(grain.get());
   return proxy == nullptr ? grain : proxy->IfActive();

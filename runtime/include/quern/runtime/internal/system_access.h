@@ -4,7 +4,9 @@
 #ifndef QUERN_RUNTIME_INTERNAL_SYSTEM_ACCESS_H_
 #define QUERN_RUNTIME_INTERNAL_SYSTEM_ACCESS_H_
 
+#include <atomic>
 #include <cstdint>
+#include <memory>
 #include <string_view>
 
 #include <absl/functional/function_ref.h>
@@ -49,6 +51,10 @@ void DecodeFor(const System& system, absl::FunctionRef<void()> decode);
 // Ends all grains and named actors, and cancels the asks and sleeps of their handlers. Their waiting
 // messages are routed again.
 void CancelGrains(System& system);
+
+// Ends all stateless workers. While the result exists, their waiting messages and new ones are routed
+// like those of ordinary grains. It becomes true when all workers have ended, and may outlive the System.
+std::shared_ptr<const std::atomic<bool>> MoveStatelessWorkers(System& system);
 
 }  // namespace quern::internal
 
