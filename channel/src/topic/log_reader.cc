@@ -27,6 +27,7 @@ bool LogReader::Step() {
   }
   NoteHandled();
   if (!ended) {
+    Repeat();
     Feed();
     Read();
     if (!pausing_) Save();
@@ -37,24 +38,51 @@ bool LogReader::Step() {
   return reading_ == 0 && !saving_;
 }
 
-// A message whose handler has failed comes again at the next start, unless a later one is handled.
+// A message that an actor or grain has given up comes again at the next start, unless a later one is handled.
 void LogReader::NoteHandled() {
   std::vector<channel::Handled> handled;
   subscription_->inlet().TakeHandled(&handled);
   for (const auto& [ticket, status] : handled) {
-    if (ticket <= ticket_base_) continue;
+    if (Settle(ticket, status) || ticket <= ticket_base_) continue;
     fates_[ticket - ticket_base_] = status.ok() ? Fate::kHandled : Fate::kFailed;
   }
   for (; !fates_.empty() && fates_.begin()->second != Fate::kOpen; fates_.erase(fates_.begin())) {
     const auto [sequence, fate] = *fates_.begin();
-    if (fate == Fate::kFailed) {
-      if (failed_++ == 0) first_failed_ = sequence;
-      continue;
-    }
-    if (failed_ > 0) subscription_->Skip(std::exchange(failed_, 0), first_failed_);
-    position_ = sequence + 1;
+    last_has_failed_ = fate == Fate::kFailed;
+    if (!last_has_failed_) position_ = sequence + 1;
   }
-  if (fates_.empty() && read_.empty() && failed_ == 0) position_ = next_;
+  if (fates_.empty() && read_.empty() && !last_has_failed_) position_ = next_;
+}
+
+bool LogReader::Settle(uint64_t ticket, const Status& result) {
+  const auto found = copies_.find(ticket);
+  if (found == copies_.end()) return false;
+  Copy& copy = found->second;
+  if (result.ok()) {
+    if (copy.refusals > 0) --refused_;
+    copies_.erase(found);
+    return false;
+  }
+  if (copy.refusals++ == 0) ++refused_;
+  if (subscription_->ended()) return true;  // to the next subscription of this name
+  if (copy.refusals == topic_limits::kRedeliveryTriesQuiet) {
+    subscription_->WarnOfRefusals(copy.stored.sequence, result);
+  }
+  link().After(RedeliveryPause(copy.refusals), Then([this, ticket] { due_.push_back(ticket); }));
+  return true;
+}
+
+void LogReader::Repeat() {
+  for (; !due_.empty() && subscription_->inlet().Room(/*wake_after=*/1) > 0; due_.pop_front()) {
+    Deliver(copies_.at(due_.front()).stored, due_.front());
+  }
+}
+
+bool LogReader::Deliver(const StoredRecord& stored, uint64_t ticket) {
+  const auto& [type, bytes, id, topic] = stored.record;
+  return subscription_->Deliver(
+      {.topic = topic, .type = type, .value = bytes, .log_sequence = stored.sequence}, rewinds_,
+      ticket);
 }
 
 void LogReader::Feed() {
@@ -70,12 +98,14 @@ void LogReader::Feed() {
       continue;
     }
     if (subscription_->inlet().Room(/*wake_after=*/1) == 0) return;
-    if (fates_.size() >= topic_limits::kUnhandledMax) return;
+    if (fates_.size() >= topic_limits::kUnhandledMax || refused_ >= topic_limits::kReadBatch)
+      return;
     const uint64_t ticket = name_.empty() ? 0 : ticket_base_ + sequence;
-    const bool delivered = subscription_->Deliver(
-        {.topic = topic, .type = type, .value = bytes, .log_sequence = sequence}, rewinds_, ticket);
+    const bool delivered = Deliver(read_.front(), ticket);
     if (!delivered && subscription_->ended()) return;
-    if (delivered && ticket != 0) fates_[sequence] = Fate::kOpen;
+    if (!delivered || ticket == 0) continue;
+    fates_[sequence] = Fate::kOpen;
+    if (subscription_->needs_copies()) copies_[ticket].stored = std::move(read_.front());
   }
 }
 
@@ -129,7 +159,7 @@ void LogReader::Rewind(uint64_t next) {
   position_ = std::min(position_, next);
   saved_ = 0;  // it may be lost as well
   fates_.clear();
-  failed_ = 0;
+  last_has_failed_ = false;
 }
 
 void LogReader::Save() {

@@ -48,12 +48,21 @@ class LogReader final : public durable::StoreTask {
 
  private:
   enum class Fate : uint8_t { kOpen, kHandled, kFailed };
+  // A message that is delivered again if its subscriber calls Nack().
+  struct Copy {
+    StoredRecord stored;
+    uint64_t refusals = 0;
+  };
 
   bool Step() override;
   void Abandon() override { End(); }
   void End() { subscription_->End({.cause = CloseCause::kStopped}); }
   void NoteHandled();
+  // Returns true if the message will be delivered again.
+  bool Settle(uint64_t ticket, const Status& result);
+  void Repeat();
   void Feed();
+  bool Deliver(const StoredRecord& stored, uint64_t ticket);
   void SeekStart();
   void Read();
   void Took(StatusOr<LogBatch> batch);
@@ -68,11 +77,13 @@ class LogReader final : public durable::StoreTask {
   const std::string name_;
   // Until this is cleared, the reader has no position, and neither reads nor saves.
   std::optional<WallTime> start_time_;
-  std::deque<StoredRecord> read_;   // one batch, on its way into the buffer
-  std::map<uint64_t, Fate> fates_;  // of the messages that the position has not passed
-  uint64_t failed_ = 0;             // the last so many messages that have left fates_
-  uint64_t first_failed_ = 0;       // the sequence of the first of them
-  uint64_t next_;                   // of the next Read()
+  std::deque<StoredRecord> read_;    // one batch, on its way into the buffer
+  std::map<uint64_t, Fate> fates_;   // of the messages that the position has not passed
+  std::map<uint64_t, Copy> copies_;  // by ticket, until they are handled
+  std::deque<uint64_t> due_;         // the tickets of refused copies whose pause is over
+  size_t refused_ = 0;               // the copies that were refused at least once
+  bool last_has_failed_ = false;     // of the messages that have left fates_
+  uint64_t next_;                    // of the next Read()
   uint64_t position_;
   uint64_t saved_;
   // A ticket is a sequence plus this. Tickets up to it are of messages that the log has lost.

@@ -1,5 +1,6 @@
 #include "topic/subscription.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <absl/strings/str_cat.h>
@@ -7,8 +8,15 @@
 #include "local/channel_core.h"
 #include "local/network_ends.h"
 #include "local/passing_errors.h"
+#include "quern/channel/topic_limits.h"
 
 namespace quern::topic {
+
+Duration RedeliveryPause(uint64_t tries) {
+  const int64_t factor = int64_t{1} << std::min<uint64_t>(tries - 1, 30);
+  return std::min(SaturatingMultiply(topic_limits::kRedeliveryPauseMin, factor),
+                  topic_limits::kRedeliveryPauseMax);
+}
 
 Subscription::Subscription(Setup setup, channel::ReceiveHandle* handle)
     : type_(setup.type),
@@ -85,21 +93,16 @@ void Subscription::Lose(uint64_t count) {
   totals_->lost += count;
 }
 
-void Subscription::Skip(uint64_t count, uint64_t first_sequence) {
-  if (!reports_failures_) return;
-  Lose(count);
-  if (ended_) return;
-  logger_.Log(LogLevel::kError,
-              "a durable subscription loses messages that its subscriber has refused",
-              {{"subscription", name_},
-               {"sequence", first_sequence},
-               {"messages", count},
-               {"advice",
-                "To get a message again after Nack(), close the subscriber and subscribe anew."}});
+void Subscription::WarnOfRefusals(uint64_t sequence, const Status& why) {
+  logger_.Log(LogLevel::kWarn, "a durable subscription repeats a message that keeps failing",
+              {{"subscriber", name_},
+               {"sequence", sequence},
+               {"why", why},
+               {"advice", "To give a message up, call Ack() instead of Nack()."}});
 }
 
 std::function<void()> Subscription::LossCounter() {
-  reports_failures_ = false;
+  has_loss_counter_ = true;
   return [lost = lost_, totals = totals_] {
     ++*lost;
     ++totals->lost;

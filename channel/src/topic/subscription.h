@@ -35,6 +35,9 @@ inline bool IsDurable(const SubscriptionOptions& options) {
   return options.replay.has_value() || !options.name.empty();
 }
 
+// Returns the pause before a durable message is repeated that has failed `tries` times, from 1.
+Duration RedeliveryPause(uint64_t tries);
+
 class Subscription {
  public:
   struct Setup {
@@ -43,7 +46,7 @@ class Subscription {
     const SubscriptionOptions& options;
     std::string name;  // for the stats
     std::shared_ptr<Totals> totals;
-    Logger& logger;  // used only by Deliver() and Skip()
+    Logger& logger;  // used only by Deliver() and WarnOfRefusals()
   };
 
   // Writes the subscriber's handle to `handle`.
@@ -64,10 +67,11 @@ class Subscription {
   bool Deliver(const Publication& publication, uint64_t interruptions, uint64_t ticket = 0);
   void Lose(uint64_t count);
   // Returns a thread-safe function that does Lose(1), and may outlive this object. Its owner
-  // reports the messages that fail, so Skip() no longer does.
+  // repeats or reports the messages that fail.
   std::function<void()> LossCounter();
-  // Counts messages that the subscriber has refused and then read past. Logs them unless End() was called.
-  void Skip(uint64_t count, uint64_t first_sequence);
+  // Returns true if the reader of the log has to repeat a message that fails.
+  bool needs_copies() const { return !has_loss_counter_ && !holding_; }
+  void WarnOfRefusals(uint64_t sequence, const Status& why);
 
   // Closes the buffer for the subscriber, after the messages in it.
   void End(const CloseReason& reason);
@@ -97,7 +101,7 @@ class Subscription {
   // It is shared with the results of LossCounter().
   const std::shared_ptr<std::atomic<uint64_t>> lost_ = std::make_shared<std::atomic<uint64_t>>(0);
   bool holding_ = false;
-  bool reports_failures_ = true;
+  bool has_loss_counter_ = false;
   std::atomic<bool> ended_{false};
 };
 

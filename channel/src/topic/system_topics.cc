@@ -53,9 +53,7 @@ struct DurableRedelivery {
     if (failed.tries == topic_limits::kRedeliveryTriesQuiet) {
       Log(LogLevel::kWarn, "a durable subscription waits for its actor or grain", failed);
     }
-    const int64_t factor = int64_t{1} << std::min<uint64_t>(failed.tries - 1, 30);
-    return std::min(SaturatingMultiply(topic_limits::kRedeliveryPauseMin, factor),
-                    topic_limits::kRedeliveryPauseMax);
+    return topic::RedeliveryPause(failed.tries);
   }
 
   // Returns true if the grain has no host or no activation. The code may then be any.

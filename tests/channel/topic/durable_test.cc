@@ -369,7 +369,7 @@ TEST_F(DurableTopicTest, ANamedSubscriberContinuesBehindWhatItHasHandled) {
   EXPECT_EQ(Read(*open(NewProcess())), "d");
 }
 
-TEST_F(DurableTopicTest, ARefusedMessageComesAgainOrCountsAsLostIfALaterOneIsHandled) {
+TEST_F(DurableTopicTest, ARefusedMessageComesAgainAlsoAfterALaterOneIsHandled) {
   Topics& topics = NewProcess();
   const auto first = topics.Subscribe<Text>("t", {.name = "audit"}).value();
   Publish(topics, {"a", "b"});
@@ -380,8 +380,11 @@ TEST_F(DurableTopicTest, ARefusedMessageComesAgainOrCountsAsLostIfALaterOneIsHan
   EXPECT_EQ(Read(second, 1), "a");
   second.Nack(absl::UnavailableError("no database"));
 
-  EXPECT_EQ(Read(second), "b");
-  EXPECT_EQ(topics.Stats().lost, 1);
+  EXPECT_EQ(Read(second, 1), "b");
+  EXPECT_EQ(Read(second, 1), "a");
+  second.Close(absl::UnavailableError("no database"));
+  EXPECT_EQ(Read(topics.Subscribe<Text>("t", {.name = "audit"}).value(), 1), "a");
+  EXPECT_EQ(topics.Stats().lost, 0);
 }
 
 TEST_F(DurableTopicTest, ANamedSubscriberLeavesAMessageOfANewerProgramToItsSuccessor) {
