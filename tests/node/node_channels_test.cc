@@ -140,6 +140,20 @@ TEST_F(StoppingWorkerTest, ItsResultArrivesBeforeItsNodeLeavesAndTheNextJobStays
   EXPECT_EQ(Jobs(stays_->system()).Receive(kPatience).value_or(0), 2);
 }
 
+TEST_F(StoppingWorkerTest, ALongJobGetsTheHandlerTimeoutOfTheStop) {
+  options_.stop_handler_timeout = 25s;
+  StartWorker();
+  std::jthread finishes([&] {
+    worker_->system().WaitUntilStopping().IgnoreError();
+    EXPECT_TRUE(absl::IsDeadlineExceeded(feed_.Wait(kFeedFinishTimeout + 2s)));
+    go_.Send(0);
+  });
+
+  EXPECT_EQ(worker_->Stop(), Status());
+
+  EXPECT_EQ(results_.size(), kParts);
+}
+
 TEST_F(StoppingWorkerTest, AJobWhoseHandlerIsCancelledIsNotAcknowledged) {
   options_.system.stop_timeout = 4s;
   StartWorker();

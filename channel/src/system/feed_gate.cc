@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "quern/channel/limits.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/shutdown.h"
@@ -46,10 +45,9 @@ void FeedGate::Close() {
   if (const absl::MutexLock lock(&mutex_); std::exchange(closed_, true)) return;
   const WaitContext context{.clock = &system_.clock()};
   const Time now = context.Now();
-  const Time stop_ends =
-      std::clamp(internal::StopDeadlineOf(system_), now, TimeAfter(now, 2 * kFeedFinishTimeout));
+  const Duration stop_has_left = std::max(internal::StopDeadlineOf(system_), now) - now;
   size_t inside = 0;
-  left_.Await(context, TimeAfter(now, (stop_ends - now) / 2), [&] {
+  left_.Await(context, TimeAfter(now, std::min(timeout_.load(), stop_has_left / 2)), [&] {
     const absl::MutexLock lock(&mutex_);
     inside = inside_;
     return inside == 0;
@@ -59,9 +57,10 @@ void FeedGate::Close() {
     given_up_ = true;
   }
   if (inside == 0) return;
-  system_.logger().Log(LogLevel::kWarn,
-                       "the stop cancels handlers of channel values, which will be delivered again",
-                       {{"values", inside}});
+  system_.logger().Log(
+      LogLevel::kWarn, "the stop cancels handlers of channel values, which will be delivered again",
+      {{"values", inside},
+       {"advice", "For longer jobs, raise stop_handler_timeout and stop_timeout."}});
 }
 
 }  // namespace quern::channel

@@ -7,11 +7,13 @@
 #ifndef QUERN_CHANNEL_SRC_SYSTEM_FEED_GATE_H_
 #define QUERN_CHANNEL_SRC_SYSTEM_FEED_GATE_H_
 
+#include <atomic>
 #include <cstddef>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "quern/channel/limits.h"
 #include "quern/runtime/system_service.h"
 #include "wait/event_count.h"
 
@@ -34,7 +36,9 @@ class FeedGate final : public SystemService {
   void Leave(absl::FunctionRef<void()> acknowledge);
   bool closed() const;
 
-  // Refuses further values, and waits up to kFeedFinishTimeout for the others. It is for shutdown
+  void set_timeout(Duration timeout) { timeout_ = timeout; }
+
+  // Refuses further values, and waits up to that timeout for the others. It is for shutdown
   // hooks. Idempotent. Blocks the thread.
   void Close();
 
@@ -42,6 +46,7 @@ class FeedGate final : public SystemService {
 
  private:
   System& system_;
+  std::atomic<Duration> timeout_{kFeedFinishTimeout};
   EventCount left_;
   mutable absl::Mutex mutex_;
   size_t inside_ ABSL_GUARDED_BY(mutex_) = 0;

@@ -61,6 +61,10 @@ std::shared_ptr<DurableStore> SystemChannels::durable_store() const {
 
 void SystemChannels::FinishFeeds() { system_.Service<channel::FeedGate>().Close(); }
 
+void SystemChannels::SetFeedFinishTimeout(Duration timeout) {
+  system_.Service<channel::FeedGate>().set_timeout(timeout);
+}
+
 void SystemChannels::AddMetrics(MetricsSnapshot& snapshot) const {
   namespace names = metric_names;
   using enum MetricKind;

@@ -232,7 +232,7 @@ struct ClusterNodeOptions {
   // notice (docs/stopping.md). At most half of system.stop_timeout, of which it is a part.
   Duration stop_pause = Duration::zero();
   // If no grain has ended for this long while the node hands them over, the stop cancels the asks and
-  // sleeps of their handlers.
+  // sleeps of their handlers. Before that, running jobs of channels get this time, or 5 s if that is more.
   Duration stop_handler_timeout = std::chrono::seconds(5);
   // Reports to systemd if NOTIFY_SOCKET is set. False is for a program that does so itself.
   bool notify_systemd = true;

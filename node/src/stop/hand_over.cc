@@ -4,6 +4,7 @@
 
 #include "quern/channel/limits.h"
 #include "quern/channel/schedule/metric_names.h"
+#include "quern/channel/system_channels.h"
 #include "quern/cluster/wake_event.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/metrics.h"
@@ -29,6 +30,14 @@ void CancelHandlers(System& system) {
 }
 
 }  // namespace
+
+HandOver::HandOver(System& system, MembershipKeeper& membership, StopPhases& phases,
+                   Options options)
+    : system_(system), membership_(membership), phases_(phases), options_(options) {
+  if (options.handler_timeout > kFeedFinishTimeout) {
+    system.Service<SystemChannels>().SetFeedFinishTimeout(options.handler_timeout);
+  }
+}
 
 void HandOver::Run(StopPhase next) {
   absl::MutexLock lock(&mutex_);
@@ -57,7 +66,9 @@ Status HandOver::Finish(StopPhase next) {
 
 // Messages that stay in an outbox are saved. They are only late, until their grain is active again.
 void HandOver::Flush() {
-  const Duration budget = phases_.Enter(StopPhase::kFlush, kFeedFinishTimeout + kStopOutboxWaitMax);
+  const Duration for_feeds = std::clamp(options_.handler_timeout, kFeedFinishTimeout,
+                                        Duration::max() - kStopOutboxWaitMax);
+  const Duration budget = phases_.Enter(StopPhase::kFlush, for_feeds + kStopOutboxWaitMax);
   const Time phase_ends = TimeAfter(SystemClock().Now(), budget);
   FinishChannelWork(system_);
   const Time ends = std::min(phase_ends, SystemClock().Now() + kStopOutboxWaitMax);

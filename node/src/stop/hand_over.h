@@ -26,8 +26,7 @@ class HandOver {
   };
 
   // The three must outlive this object.
-  HandOver(System& system, MembershipKeeper& membership, StopPhases& phases, Options options)
-      : system_(system), membership_(membership), phases_(phases), options_(options) {}
+  HandOver(System& system, MembershipKeeper& membership, StopPhases& phases, Options options);
 
   // Runs the phases kFlush and kLeave, and then enters `next`. Returns early if grains do not end, so that
   // the stop of the System can cancel their handlers; the leave continues. Later calls only enter `next`.

@@ -33,6 +33,8 @@ class SystemChannels final : public SystemService, public Channels {
   // Lets actors finish the values of their Feeds (feed.h). The stop of the System does that itself; a
   // shutdown hook calls it if it must happen earlier. Idempotent. Blocks the thread.
   void FinishFeeds();
+  // Replaces kFeedFinishTimeout. A ClusterNode passes its stop_handler_timeout if that is longer.
+  void SetFeedFinishTimeout(Duration timeout);
 
   void Stop() override { Channels::Stop(); }
   void AddMetrics(MetricsSnapshot& snapshot) const override;
