@@ -116,6 +116,9 @@ Status ScheduleTable::Set(const ScheduleId& id, const Definition& definition, Wa
   if (slot.rule.ok() && slot.definition.timing == definition.timing &&
       definition.timing.kind != Timing::kAfter) {
     if (std::exchange(slot.definition, definition) != definition) NoteChange(place);
+    // A receiver whose clock is behind finds its tick early, and asks for the same time again.
+    slot.set_again =
+        !slot.rule->repeats() && now <= WallTimeAfter(slot.next, kScheduleClockSkewMax);
     return absl::OkStatus();
   }
   fresh.number = slot.number;
@@ -186,6 +189,7 @@ std::optional<ScheduleTable::Delivery> ScheduleTable::Next(Moment now) {
       queue_.Add(*number, ReceiverNumber(id), slot.next);
       continue;
     }
+    slot.set_again = false;
     const MissedTicks missed = slot.definition.missed;
     slot.sent =
         missed == MissedTicks::kDeliverAll ? slot.next : slot.rule->Latest(slot.next, now.wall);
@@ -218,7 +222,10 @@ uint32_t ScheduleTable::OnAnswer(uint64_t number, const StatusOr<bool>& answer, 
     if (!slot.paused && slot.failures >= kFailuresBeforeWarning) failing_.insert(number);
     return slot.failures;
   }
-  if (!id.is_wake_up()) {
+  if (slot.set_again) {
+    if (slot.paused || unstored_.contains(number)) return 0;
+    queue_.Add(number, ReceiverNumber(id), TimeAfter(now, RetryPause(++slot.repeats, number)));
+  } else if (!id.is_wake_up()) {
     Advance(place, slot.sent);
   } else if (*answer) {
     Erase(place);

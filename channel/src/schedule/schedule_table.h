@@ -92,6 +92,8 @@ class ScheduleTable {
     uint64_t number = 0;  // a new one makes the answer to that tick void
     uint32_t page = 0;
     uint32_t failures = 0;
+    uint16_t repeats = 0;    // of a single tick, because of `set_again`
+    bool set_again = false;  // since its single tick was last sent
     bool paused = false;
     Status last_error = {};
   };

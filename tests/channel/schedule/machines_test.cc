@@ -137,6 +137,21 @@ TEST(ScheduleTableTest, APauseDuringATickNeitherRepeatsNorOvertakesIt) {
   EXPECT_EQ(table.size(), 0);
 }
 
+TEST(ScheduleTableTest, ATimeThatIsSetAgainDuringItsTickTicksAgainAfterAPause) {
+  ScheduleTable table;
+  const auto set = [&] { return table.Set({"k", "a", "x"}, Defined(When::At(kWall)), kWall); };
+  ASSERT_THAT(set(), IsOk());
+  BytesOfChanges(table);
+  const uint64_t number = table.Next(kNow).value().number;
+
+  ASSERT_THAT(set(), IsOk());
+  table.OnAnswer(number, true, kNow.steady);
+
+  EXPECT_FALSE(table.Next(kNow).has_value());
+  table.OnAnswer(table.Next(Later(kTickRetryMin)).value().number, true, kNow.steady);
+  EXPECT_EQ(table.size(), 0);
+}
+
 TEST(ScheduleTableTest, ALateAnswerDoesNotEndAWakeUpEntryThatWasSetAgain) {
   ScheduleTable table;
   ASSERT_THAT(table.Set({"k", "a"}, {}, kWall), IsOk());
