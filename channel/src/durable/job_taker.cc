@@ -188,13 +188,30 @@ void JobTaker::GiveBack(const Held& held) {
   });
 }
 
-// If this fails, the job comes again after its visibility.
+// An acknowledgement is repeated while the job is hidden. After a failure, the job comes again.
 void JobTaker::Settle(const Held& held, Settlement how) {
   ++writes_;
   link().With([&](DurableStore& store) {
+    const bool done = how.kind == kDone;
     store.Settle(queue_, held.job, std::move(how), kCallTimeout,
-                 Then([this](const Status&) { --writes_; }));
+                 Then([this, held, done](const Status& result) {
+                   --writes_;
+                   if (!result.ok()) OnUnsettled(held, done, result);
+                 }));
   });
+}
+
+void JobTaker::OnUnsettled(const Held& held, bool done, const Status& why) {
+  if (!done || stopping() || link().Now() >= held.hidden_until) {
+    return logger_.Log(LogLevel::kWarn,
+                       "the result of a job is not stored, so the job stays queued",
+                       {{"channel", queue_.name}, {"sequence", held.job.sequence}, {"why", why}});
+  }
+  ++writes_;
+  link().After(durable_limits::kFailurePause, Then([this, held] {
+                 --writes_;
+                 Settle(held, {.kind = kDone});
+               }));
 }
 
 }  // namespace quern::durable

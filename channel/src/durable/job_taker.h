@@ -53,6 +53,7 @@ class JobTaker final : public StoreTask {
   void LogDeadLetter(const Held& held, const Status& why);
   void GiveBack(const Held& held);
   void Settle(const Held& held, Settlement how);
+  void OnUnsettled(const Held& held, bool done, const Status& why);
 
   const QueueSpec queue_;
   const std::shared_ptr<channel::Inlet> inlet_;

@@ -9,6 +9,7 @@
 #include <absl/strings/match.h>
 
 #include "../../runtime/thread_limit.h"
+#include "jetstream_congestion.h"
 #include "jetstream_format.h"
 #include "jetstream_limits.h"
 #include "quern/channel/hub.h"
@@ -67,6 +68,38 @@ TEST_F(JetStreamStoreTest, RefusesBadOptionsWithoutShowingCredentials) {
   store_ = JetStreamStore({.url = server.url(), .replicas = 3}).value();
   EXPECT_THAT(Enqueue("x"), StatusIs(Code::kInvalidArgument, HasSubstr("replicas")));
   store_.reset();
+}
+
+TEST_F(JetStreamStoreTest, AReaderThatKeepsUpLosesNothingWhenOtherTopicsFillTheLog) {
+  cluster::NatsTestServer server;
+  UseJetStream(server.url());
+  log_.records_max = 3;
+  LogBatch batch{.records = {}, .next = 1};
+
+  for (int i = 0; i < 8; ++i) {
+    ASSERT_THAT(Append(i == 7 ? "rare" : "busy", "x"), IsOk());
+    batch = Read({.pattern = "rare", .from = batch.next, .wait = i == 7 ? kPatience : 0s}).value();
+    EXPECT_EQ(batch.expired, 0);
+  }
+
+  EXPECT_EQ(batch.records.size(), 1);
+  store_.reset();
+}
+
+TEST(CongestionTest, PullsTakeTurnsOnlyAfterADelayBehindManyBytes) {
+  jetstream::Congestion congestion;
+  const Time now{};
+  congestion.OnRecord(100, now);
+  congestion.OnDelay(now);
+  EXPECT_FALSE(congestion.LastsAt(now));
+
+  congestion.OnRecord(1 << 20, now);
+  EXPECT_FALSE(congestion.LastsAt(now));
+  congestion.OnDelay(now);
+
+  EXPECT_TRUE(congestion.LastsAt(now));
+  EXPECT_EQ(congestion.RecordsPerTurn(), 1);
+  EXPECT_FALSE(congestion.LastsAt(now + jetstream::kCongestionTime));
 }
 
 // Writes one job, and repeats that until it succeeds or fails for lack of a thread.
@@ -380,6 +413,9 @@ TEST(JetStreamFormatTest, DamagedInputIsReadWithoutACrash) {
   EXPECT_THAT(jetstream::ParseAnswer(samples[3]).error, StatusIs(Code::kResourceExhausted));
   EXPECT_THAT(jetstream::ParseAnswer(R"({"error":{"err_code":10104,"description":"store"}})").error,
               StatusIs(Code::kFailedPrecondition));
+  const auto leaderless =
+      jetstream::ParseAnswer(R"({"config":{"num_replicas":3},"state":{},"cluster":{}})");
+  EXPECT_THAT(leaderless.error, StatusIs(Code::kUnavailable));
   EXPECT_THAT(jetstream::ParseAnswer("[]").error, StatusIs(Code::kDeadlineExceeded));
   const auto random = SeededRandom(1);
   for (int i = 0; i < 20'000; ++i) {

@@ -169,6 +169,7 @@ void Calls::Ask(const CallPtr& call, Request request, OnAnswer then) {
          call->may_be_done |= std::exchange(call->writing, false) && applied;
          if (error.ok() || expected.contains(answer.error_code)) return then(answer);
          Failed(call, error);
+         call->found_full |= answer.error_code == kStoreFull;
        });
 }
 
@@ -199,7 +200,7 @@ void Calls::Failed(const CallPtr& call, const Status& why) {
   if (const auto release = std::exchange(call->release, nullptr)) release();
   // The server is silent about a consumer that is gone, so any failure may mean that.
   for (const Resource& resource : call->needs) prepared_.erase(resource.request);
-  call->last_error = why;
+  if (!call->found_full) call->last_error = why;
   call->retry_timer = client_.After(kRetryPause, [this, call] { Attempt(call); });
 }
 

@@ -36,6 +36,7 @@ struct Call {
   bool finished = false;
   bool writing = false;      // a write has not been answered yet
   bool may_be_done = false;  // an earlier write had no clear answer
+  bool found_full = false;   // last_error says so, which explains later errors too
   bool pulls_one = false;    // the server has refused a pull for more
   Status last_error = absl::UnavailableError("the server does not answer");
   uint64_t deadline_timer = 0;

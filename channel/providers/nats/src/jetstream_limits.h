@@ -24,6 +24,12 @@ inline constexpr Duration kPullWaitMax = std::chrono::seconds(5);
 // nats-server 2.9 would end that pull without a status.
 inline constexpr size_t kPullBytesMax = 2'097'143;
 
+// If a pull gets no answer while many bytes arrive, the pulls of its connection take turns of about
+// kCongestedPullBytes. That ends when no turn has taken kSlowTurnTime for kCongestionTime.
+inline constexpr size_t kCongestedPullBytes = 512 << 10;
+inline constexpr Duration kSlowTurnTime = std::chrono::milliseconds(100);
+inline constexpr Duration kCongestionTime = std::chrono::seconds(10);
+
 // Before a job is settled that was taken longer ago than this, or on an earlier connection, the
 // stream has to show that it is still the job's. A job up to this size is simply read again.
 inline constexpr Duration kLeaseTrustTime = std::chrono::seconds(2);

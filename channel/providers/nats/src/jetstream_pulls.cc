@@ -9,6 +9,13 @@
 #include "jetstream_limits.h"
 
 namespace quern::jetstream {
+namespace {
+
+size_t BytesMax(const cluster::NatsClient& client) {
+  return std::max(kPullBytesMax, client.payload_bytes_max() + durable_limits::kRecordOverheadBytes);
+}
+
+}  // namespace
 
 PullerPtr Pulls::Reuse(const CallPtr& call, const std::string& key) {
   const auto found = kept_.find(key);
@@ -35,28 +42,53 @@ void Pulls::Lend(const CallPtr& call, const PullerPtr& puller) {
   call->release = [this, puller] { Drop(puller); };
 }
 
-// With both no_wait and expires, the server waits for the first message, sends what it has, and then
-// the status 408 (server/consumer.go, processNextMsgRequest).
-//
 // The count is chosen so that max_bytes rarely ends the pull: if the job that does not fit is a
 // redelivery, nats-server 2.9 counts a try for it (loopAndGatherMsgs).
 void Pulls::Pull(const CallPtr& call, const PullerPtr& puller, size_t count, Duration wait,
                  std::function<void(std::vector<StoredRecord>)> done) {
   wait = std::clamp(wait, kPullWaitMin, kPullWaitMax);
   puller->call = call;
-  const size_t bytes_max =
-      std::max(kPullBytesMax, client_.payload_bytes_max() + durable_limits::kRecordOverheadBytes);
-  const size_t fitting = bytes_max / (puller->record_bytes + durable_limits::kRecordOverheadBytes);
+  const size_t fitting =
+      BytesMax(client_) / (puller->record_bytes + durable_limits::kRecordOverheadBytes);
   puller->count =
       call->pulls_one ? 1 : std::min({count, calls_.batch_max(), std::max<size_t>(fitting, 1)});
   puller->done = std::move(done);
+  if (!congestion_.LastsAt(clock_.Now())) return Send(puller, wait);
   puller->timer = client_.After(wait + kRequestTimeout, [this, puller] {
+    End(puller, absl::UnavailableError("the link to the server is too slow for all its readers"));
+  });
+  waiting_.push_back(puller);
+  BeginTurn();
+}
+
+void Pulls::BeginTurn() {
+  if (turn_ != nullptr || waiting_.empty()) return;
+  turn_ = std::move(waiting_.front());
+  waiting_.pop_front();
+  turn_began_ = clock_.Now();
+  turn_->count = std::min(turn_->count, congestion_.RecordsPerTurn());
+  client_.Cancel(turn_->timer);
+  Send(turn_, kPullWaitMin);
+}
+
+void Pulls::EndTurn(const PullerPtr& puller) {
+  std::erase(waiting_, puller);
+  if (puller != turn_) return;
+  turn_ = nullptr;
+  BeginTurn();
+}
+
+// With both no_wait and expires, the server waits for the first message, sends what it has, and then
+// the status 408 (server/consumer.go, processNextMsgRequest).
+void Pulls::Send(const PullerPtr& puller, Duration wait) {
+  puller->timer = client_.After(wait + kRequestTimeout, [this, puller] {
+    congestion_.OnDelay(clock_.Now());
     End(puller, absl::UnavailableError("the server does not answer"));
   });
   client_.Publish(
       "$JS.API.CONSUMER.MSG.NEXT." + puller->consumer, puller->inbox,
       absl::StrCat(R"({"no_wait":true,"batch":)", puller->count, R"(,"expires":)", wait.count(),
-                   R"(,"max_bytes":)", puller->count == 1 ? 0 : bytes_max, "}"));
+                   R"(,"max_bytes":)", puller->count == 1 ? 0 : BytesMax(client_), "}"));
 }
 
 void Pulls::OnMessage(const PullerPtr& puller, const cluster::NatsClient::Message& message) {
@@ -69,12 +101,17 @@ void Pulls::OnMessage(const PullerPtr& puller, const cluster::NatsClient::Messag
   }
   puller->record_bytes =
       std::max(puller->records.empty() ? 0 : puller->record_bytes, message.payload.size());
+  const Time now = clock_.Now();
+  congestion_.OnRecord(message.payload.size(), now);
+  const bool is_large =
+      puller->record_bytes * (puller->records.size() + 1) > kCongestedPullBytes / 2;
+  if (puller == turn_ && is_large && now - turn_began_ > kSlowTurnTime) congestion_.OnDelay(now);
   StoredRecord& stored = puller->records.emplace_back(DecodeRecord(message.payload));
   stored.sequence = facts->sequence;
   stored.stored_at = facts->stored_at;
   if (!puller->is_reader) {
     stored.tries = static_cast<int>(std::min<uint64_t>(facts->tries, INT_MAX));
-    stored.lease = EncodeLease(message.reply, clock_.Now());
+    stored.lease = EncodeLease(message.reply, now);
   }
   if (puller->records.size() < puller->count) return;
   puller->status_may_follow = puller->count > 1;
@@ -99,6 +136,7 @@ void Pulls::End(const PullerPtr& puller, const Status& why) {
   const auto done = std::exchange(puller->done, nullptr);
   std::vector<StoredRecord> records = std::exchange(puller->records, {});
   client_.Cancel(puller->timer);
+  EndTurn(puller);
   if (!why.ok()) Drop(puller);
   if (why.ok() || !records.empty()) return done(std::move(records));
   calls_.Failed(call, why);
@@ -122,6 +160,8 @@ bool Pulls::Interrupt(const CallPtr& call) {
 }
 
 void Pulls::DropAll() {
+  congestion_.OnDelay(clock_.Now());
+  waiting_.clear();
   for (const auto& [inbox, puller] : std::map(open_)) {
     if (puller->call == nullptr) {
       Drop(puller);
@@ -143,6 +183,7 @@ void Pulls::Drop(const PullerPtr& puller) {
   if (puller->is_reader) client_.Publish("$JS.API.CONSUMER.DELETE." + puller->consumer, "", "");
   puller->call = nullptr;
   puller->done = nullptr;
+  EndTurn(puller);
 }
 
 }  // namespace quern::jetstream

@@ -8,6 +8,7 @@
 #define QUERN_CHANNEL_SRC_JETSTREAM_PULLS_H_
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -16,6 +17,7 @@
 #include <vector>
 
 #include "jetstream_calls.h"
+#include "jetstream_congestion.h"
 
 namespace quern::jetstream {
 
@@ -25,6 +27,7 @@ struct Puller {
   std::string consumer;     // "stream.name"
   bool is_reader = false;   // the consumer is its own, and delivers each record once
   uint64_t deliveries = 0;  // that have arrived from such a consumer
+  uint64_t caught_up = 0;   // the next sequence of the log when that consumer last had nothing left
   std::string key;          // under which it is kept; empty while it is in use
   uint64_t timer = 0;
   size_t record_bytes = 0;  // the largest of the last pull that had records
@@ -66,6 +69,10 @@ class Pulls {
 
  private:
   void Lend(const CallPtr& call, const PullerPtr& puller);
+  void Send(const PullerPtr& puller, Duration wait);
+  void BeginTurn();
+  // Takes a puller out of the turns, and lets the next one begin.
+  void EndTurn(const PullerPtr& puller);
   void OnMessage(const PullerPtr& puller, const cluster::NatsClient::Message& message);
   void OnStatus(const PullerPtr& puller, std::string_view status);
   void End(const PullerPtr& puller, const Status& why);
@@ -76,6 +83,10 @@ class Pulls {
   const Clock& clock_;
   std::map<std::string, PullerPtr> open_;  // by their inbox
   std::multimap<std::string, PullerPtr> kept_;
+  Congestion congestion_;
+  std::deque<PullerPtr> waiting_;  // for their turn
+  PullerPtr turn_;
+  Time turn_began_{};
 };
 
 }  // namespace quern::jetstream

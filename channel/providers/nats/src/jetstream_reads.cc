@@ -63,18 +63,25 @@ void Reads::Attempt(const CallPtr& call, const ReadPtr& read) {
 void Reads::CheckBookmark(const CallPtr& call, const ReadPtr& read) {
   const Bookmark mark = *read->bookmark;
   if (mark.sequence == 0) return OpenConsumer(call, read);
-  const Request get = GetMessage(call->needs[0], absl::StrCat(R"("seq":)", mark.sequence));
-  calls_.Ask(call, get, [=, this](const Answer& found) {
-    if (found.error.ok() && found.message.stored_at == mark.stored_at) {
-      return OpenConsumer(call, read);
-    }
+  // Each of these two checks can show that nothing is lost, and then opens the consumer.
+  const auto reread = [=, this](const std::function<void()>& otherwise) {
+    const Request get = GetMessage(call->needs[0], absl::StrCat(R"("seq":)", mark.sequence));
+    calls_.Ask(call, get, [=, this](const Answer& found) {
+      const bool same = found.error.ok() && found.message.stored_at == mark.stored_at;
+      same ? OpenConsumer(call, read) : otherwise();
+    });
+  };
+  const auto seek = [=, this](const std::function<void(uint64_t)>& otherwise) {
     const WallTime after = std::min(mark.stored_at, WallTime::max() - Duration(1)) + Duration(1);
     Seek(call, after, [=, this](uint64_t younger) {
-      if (younger <= mark.sequence && younger < read->query.from)
-        return Rewind(call, read, younger);
-      OpenConsumer(call, read);
+      const bool reused = younger <= mark.sequence && younger < read->query.from;
+      reused ? otherwise(younger) : OpenConsumer(call, read);
     });
-  });
+  };
+  const auto rewind = [=, this](uint64_t younger) { Rewind(call, read, younger); };
+  if (!has_large_records_) return reread([=] { seek(rewind); });
+  // Many readers that read large records again would fill a slow link.
+  seek([=](uint64_t younger) { reread([=] { rewind(younger); }); });
 }
 
 void Reads::Rewind(const CallPtr& call, const ReadPtr& read, uint64_t next) {
@@ -101,10 +108,13 @@ void Reads::Pull(const CallPtr& call, const ReadPtr& read, const PullerPtr& pull
 }
 
 // A reader that has got nothing asks how far its consumer has skipped. Where there is a gap, the
-// stream says whether its limits have caused that.
+// stream says whether its limits have caused that. Records that an idle reader has let pass are not missed.
 void Reads::Complete(const CallPtr& call, const ReadPtr& read, const PullerPtr& puller,
                      std::vector<StoredRecord> got) {
   const uint64_t from = read->query.from;
+  for (const StoredRecord& stored : got) {
+    has_large_records_ |= stored.record.bytes.size() > kRereadBytesMax;
+  }
   const auto batch = std::make_shared<LogBatch>();
   batch->next = got.empty() ? from : std::max(from, got.back().sequence + 1);
   // A consumer that is asked to start beyond the end starts at the end.
@@ -120,9 +130,15 @@ void Reads::Complete(const CallPtr& call, const ReadPtr& read, const PullerPtr& 
     read->done(std::move(*batch));
   };
   const auto check_gap = [=, this](uint64_t gap_end) {
-    if (gap_end <= from) return finish();
+    const bool idle = batch->records.empty();
+    if (gap_end <= from && !idle) return finish();
     calls_.Ask(call, StreamInfo(call->needs[0]), [=](const Answer& info) {
-      batch->expired = std::clamp(info.first_sequence, from, gap_end) - from;
+      const uint64_t gone_before =
+          idle ? info.first_sequence : std::min(info.first_sequence, gap_end);
+      const uint64_t unseen = std::max(from, puller->caught_up);
+      batch->expired = std::max(gone_before, unseen) - unseen;
+      batch->next = std::max(batch->next, gone_before);
+      if (idle) puller->caught_up = info.last_sequence + 1;
       read->bookmark = Bookmark{info.last_sequence, info.last_stored_at};
       finish();
     });

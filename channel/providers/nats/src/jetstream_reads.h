@@ -66,6 +66,7 @@ class Reads {
   const Clock& clock_;
   Logger& logger_;
   std::multimap<std::string, Bookmark> bookmarks_;  // of the readers that have no call in progress
+  bool has_large_records_ = false;                  // a reader has had one above kRereadBytesMax
 };
 
 }  // namespace quern::jetstream

@@ -45,6 +45,7 @@ class Store final : public DurableStore {
     owned_client_ = *std::move(client);
     client_ = owned_client_.get();
     Logger& logger = options.logger != nullptr ? *options.logger : *default_logger_;
+    logger_ = &logger;
     calls_.emplace(*client_, clock(), logger);
     pulls_.emplace(*client_, *calls_, clock());
     reads_.emplace(*client_, *calls_, *pulls_, clock(), logger);
@@ -359,9 +360,18 @@ class Store final : public DurableStore {
       if (!exhausted(job)) continue;
       StoredRecord last = job;
       --last.tries;
+      const auto report = [this, name = queue.name, sequence = job.sequence](const Status& buried) {
+        logger_->Log(
+            LogLevel::kWarn,
+            buried.ok() ? "a job of a durable channel becomes a dead letter"
+                        : "a job without tries stays queued: its dead letter is not stored",
+            {{"channel", name},
+             {"sequence", sequence},
+             {"why", buried.ok() ? std::string(durable::kNotSettled) : buried.ToString()}});
+      };
       Settle(queue, std::move(last),
              {.kind = Settlement::Kind::kDead, .reason = std::string(durable::kNotSettled)},
-             durable_limits::kCallTimeout, [](const Status&) {});
+             durable_limits::kCallTimeout, report);
     }
     std::erase_if(jobs, exhausted);
   }
@@ -384,6 +394,7 @@ class Store final : public DurableStore {
   const Layout layout_;
   const std::unique_ptr<Logger> default_logger_ =
       StderrLogger("nats", LogLevel::kWarn, LogFormat::kText, SystemClock());
+  Logger* logger_ = nullptr;
   // A token has no colon, so these ids differ from those of users.
   const std::string id_prefix_ =
       absl::StrCat(absl::Hex(SystemRandom().Next()), absl::Hex(SystemRandom().Next()), ":");
