@@ -49,6 +49,11 @@ Status SeparateValues(const CLI::App& app, std::vector<std::string>& words) {
     return word.starts_with('-') ? app.get_option_no_throw(word) : nullptr;
   };
   for (size_t i = 0; i < words.size() && words[i] != "--"; ++i) {
+    if (words[i].starts_with("-h") && words[i] != "-h" && words[i] != "-help") {
+      // CLI11 would read it as -h and further letters, print the help and succeed.
+      return absl::InvalidArgumentError("unknown option " + words[i] +
+                                        ": a long one begins with --");
+    }
     const bool is_empty = words[i].ends_with('=');
     const std::string name = words[i].substr(0, words[i].size() - (is_empty ? 1 : 0));
     const CLI::Option* option = find(name);

@@ -61,6 +61,9 @@ class ArgumentsTest(NoNodeTest):
     def test_a_misspelled_option_gets_a_suggestion(self):
         self.each_command("--clutser", "x", code=2, says='Did you mean "--cluster"')
 
+    def test_a_word_with_one_dash_is_not_taken_for_the_help(self):
+        self.assertIn("begins with --", self.quern("check", "-host", "x", code=2).stderr)
+
     def test_an_empty_value_does_not_mean_all(self):
         self.assertIn("--node is empty", self.quern("log-level", "debug", "--node", "", code=2).stderr)
         self.assertIn("--kind is empty", self.quern("log-level", "debug", "--kind=", "--json", code=2).stderr)

@@ -358,9 +358,11 @@ void CheckHomes(const LocalNode& asker, v1::OverviewResponse& overview) {
           kCritical, "home_unserved",
           StrCat("the home ", home.name(), " has no live holder: ", home.holder(),
                  " has no nodes or does not renew its record"),
-          "Check the global control plane. Start the datacenter, or move its homes; if none of its "
-          "successors runs, add --to DATACENTER to the command: " +
-              command);
+          StrCat("Check the global control plane. Start the datacenter, or move its homes",
+                 command.ends_with(" --undo")
+                     ? ""
+                     : "; if none of its successors runs, add --to DATACENTER to the command",
+                 ": ", command));
     } else if (home.holder() != home.name() && !drained.contains(home.name())) {
       problems.Add(kWarning, "home_away",
                    StrCat("the home ", home.name(), " is held by ", home.holder()),

@@ -18,8 +18,8 @@ namespace {
 
 using boost::system::error_code;
 
-constexpr int kTurnDatagrams = 64;            // then the other work of the loop has its turn
-constexpr int kReceiveBufferBytes = 2 << 20;  // the kernel grants at most net.core.rmem_max
+constexpr int kTurnDatagrams = 64;     // then the other work of the loop has its turn
+constexpr int kBufferBytes = 2 << 20;  // the kernel grants at most net.core.rmem_max or wmem_max
 constexpr int kSendAttempts = 3;
 
 void SetOption(int fd, int level, int name, int value) {
@@ -178,7 +178,9 @@ StatusOr<std::unique_ptr<DatagramSocket>> AsioDatagrams::Bind(const Options& opt
   if (!fd.valid()) return absl::ResourceExhaustedError(failed + ErrorText(errno));
   SetOption(fd.get(), SOL_SOCKET, SO_REUSEADDR, options.shared ? 1 : 0);
   SetOption(fd.get(), SOL_SOCKET, SO_BROADCAST, options.broadcast ? 1 : 0);
-  SetOption(fd.get(), SOL_SOCKET, SO_RCVBUF, kReceiveBufferBytes);
+  SetOption(fd.get(), SOL_SOCKET, SO_RCVBUF, kBufferBytes);
+  // Datagrams to a dead neighbour stay in this buffer, up to unres_qlen_bytes for each (arp(7)).
+  SetOption(fd.get(), SOL_SOCKET, SO_SNDBUF, kBufferBytes);
   SetOption(fd.get(), IPPROTO_IP, IP_RECVERR, 1);
   SetOption(fd.get(), IPPROTO_IPV6, IPV6_RECVERR, 1);
   SetOption(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, 0);

@@ -73,7 +73,8 @@ std::string BindErrorText(int error) {
     return "the port is taken by another process; choose another, or :0 for a free one";
   }
   if (error == EADDRNOTAVAIL) {
-    return "this machine has no such address; listen on 0.0.0.0:PORT, and advertise this address";
+    return "this machine has no such address; listen on 0.0.0.0:PORT, and advertise this address "
+           "(IPv6: [::]:PORT; a new address is usable after a few seconds)";
   }
   return ErrorText(error);
 }
