@@ -18,8 +18,8 @@ constexpr size_t kGatheredPartsMax = 64;
 
 StreamEnd EndOf(int error) {
   if (error == 0) return StreamEnd::kFin;
-  return error == ETIMEDOUT || error == EHOSTUNREACH || error == ENETUNREACH ? StreamEnd::kTimeout
-                                                                             : StreamEnd::kReset;
+  // A connection that times out reports its last ICMP error, which may be any, even ECONNREFUSED.
+  return error == ECONNRESET || error == EPIPE ? StreamEnd::kReset : StreamEnd::kTimeout;
 }
 
 // Sends the beginning of `parts` with one system call, and returns its result.
