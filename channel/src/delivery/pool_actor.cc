@@ -304,6 +304,9 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
       return absl::DeadlineExceededError(
           absl::StrCat("its worker ", loss.worker, " has ended: outcome unknown"));
     }
+    if (channel::ThrewAtAStop(answer)) {
+      return WithReason(absl::CancelledError(answer.message()), Reason::kCancelled);
+    }
     // A stop drops the Deferred of a job. A node that has crashed could not have reported that.
     if (loss.node_lost && absl::IsAborted(answer)) {
       return WithReason(

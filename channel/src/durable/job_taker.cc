@@ -13,6 +13,9 @@ bool JobTaker::Step() {
   const bool closed = stopping() || inlet_->state().closed;
   if (closed) inlet_->TakeBack();
   SettleHandled();
+  if (take_ == 0) {
+    for (const Held& held : std::exchange(returning_, {})) GiveBack(held);
+  }
   if (!closed) {
     Offer();
     Take();
@@ -20,9 +23,12 @@ bool JobTaker::Step() {
     ScheduleReview();
     return false;
   }
-  if (take_ != 0) link().With([&](DurableStore& store) { store.Cancel(take_); });
+  if (take_ != 0) {
+    link().With([&](DurableStore& store) { store.Cancel(take_); });
+    return false;
+  }
   for (const auto& [ticket, held] : std::exchange(held_, {})) GiveBack(held);
-  if (take_ != 0 || writes_ > 0) return false;
+  if (writes_ > 0) return false;
   inlet_->Unbind();
   return true;
 }
@@ -34,6 +40,11 @@ void JobTaker::SettleHandled() {
     const auto held = held_.extract(ticket);
     if (held.empty()) continue;
     on_demand_ = false;
+    settles_late_ |= link().Now() >= held.mapped().hidden_until;
+    if (settles_late_ && !std::exchange(has_been_late_, true)) {
+      logger_.Log(LogLevel::kWarn, "a job has outlasted its visibility, and may run again",
+                  {{"channel", queue_.name}, {"advice", "Raise visibility, or set extend_up_to."}});
+    }
     if (status.ok()) {
       Settle(held.mapped(), {.kind = kDone});
     } else if (link().Now() < held.mapped().hidden_until) {
@@ -71,6 +82,8 @@ void JobTaker::Offer() {
 }
 
 void JobTaker::Take() {
+  if (settles_late_ && writes_ > 0) return;
+  settles_late_ = false;
   if (take_ != 0 || pausing_ || held_.upper_bound(last_offered_) != held_.end()) return;
   const size_t count =
       std::min(inlet_->options().prefetch - held_.size(), inlet_->Room(/*wake_after=*/1));
@@ -131,7 +144,7 @@ void JobTaker::GiveBackUnread() {
   inlet_->TakeDemand();  // earlier receives do not count
   if (take_ != 0) link().With([&](DurableStore& store) { store.Cancel(take_); });
   for (const uint64_t ticket : unread) {
-    if (const auto held = held_.extract(ticket)) GiveBack(held.mapped());
+    if (auto held = held_.extract(ticket)) returning_.push_back(std::move(held.mapped()));
   }
 }
 

@@ -67,6 +67,10 @@ class JobTaker final : public StoreTask {
   bool extending_ = false;
   bool reviewing_ = false;
   bool on_demand_ = false;
+  bool has_been_late_ = false;
+  bool settles_late_ = false;  // a Take() could fetch that job before its acknowledgement arrives
+  // Unread jobs wait here for the end of a cancelled Take(), which would fetch them again.
+  std::vector<Held> returning_;
 };
 
 }  // namespace quern::durable

@@ -20,11 +20,18 @@ inline bool NeedsNewerProgram(const Status& error) {
                                      says("the number is too large for its type"));
 }
 
+// Returns true if a handler has thrown by taking the value() of a call that a stop has cancelled.
+inline bool ThrewAtAStop(const Status& error) {
+  return absl::IsUnknown(error) &&
+         absl::StrContains(error.message(), " threw: Bad StatusOr access: CANCELLED") &&
+         absl::StrContains(error.message(), " is stopping");
+}
+
 // Returns true for an error that says nothing against the message, and may pass.
 inline bool MayPass(const Status& error) {
   return absl::IsUnavailable(error) || absl::IsDeadlineExceeded(error) ||
          absl::IsResourceExhausted(error) || absl::IsAborted(error) || absl::IsCancelled(error) ||
-         NeedsNewerProgram(error);
+         NeedsNewerProgram(error) || ThrewAtAStop(error);
 }
 
 }  // namespace quern::channel

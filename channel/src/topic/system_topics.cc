@@ -11,6 +11,7 @@
 
 #include "local/passing_errors.h"
 #include "quern/channel/internal/durable_checks.h"
+#include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/system.h"
@@ -56,8 +57,13 @@ struct DurableRedelivery {
     return topic::RedeliveryPause(failed.tries);
   }
 
-  // Returns true if the grain has no host or no activation. The code may then be any.
+  // Returns true if the grain has no host or no activation, or the name no actor. The code may be any.
   bool HasNotStarted(const Status& error) const {
+    const std::string key = target.substr(target.find('/') + 1);
+    if (internal::IsNamedKind(target) &&
+        absl::StrContains(error.message(), " named \"" + key + "\"")) {
+      return true;
+    }
     return absl::StrContains(error.message(), "activate " + target + ": ") ||
            absl::StrContains(error.message(), "place " + target + ": ");
   }

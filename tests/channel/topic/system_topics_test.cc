@@ -10,6 +10,7 @@
 #include "quern/channel/memory_durable_store.h"
 #include "quern/channels.h"
 #include "quern/gossip/gossip.h"
+#include "quern/named_actors.h"
 #include "quern/quern.h"
 #include "quern/runtime/dump.h"
 #include "quern/runtime/metrics.h"
@@ -65,6 +66,7 @@ struct Scripted : Grain<ScriptedApi> {
   Status On(const Note& note) const {
     const Code code = results_.TryReceive().value_or(Code::kOk);
     out_.Send(note.text);
+    if (code == Code::kUnknown) (void)StatusOr<int>(absl::CancelledError("g is stopping")).value();
     return {code, "scripted"};
   }
   Sender<std::string> out_;
@@ -239,6 +241,36 @@ TEST_P(DurableListenerTest, AMessageComesAgainAfterAFailedActivationOrAnErrorTha
 
   EXPECT_EQ(SeenUntil("b"), " activate activate a a a a b");
   EXPECT_EQ(topics_.Stats().lost, 0);
+}
+
+TEST_P(DurableListenerTest, AMessageComesAgainIfAStopHasMadeItsHandlerThrow) {
+  Start({Code::kOk, Code::kUnknown});
+
+  EXPECT_EQ(SeenUntil("b"), " activate a activate a b");
+}
+
+struct EchoApi : Protocol<void(Note)> {
+  static constexpr std::string_view kKind = "topic_test.echo";
+  using Arguments = int;
+};
+struct Echo : Actor<EchoApi> {
+  explicit Echo(int /*unused*/) {}
+  Status On(const Note& note, Context& context) {
+    return context.system().topics().Publish("seen", note.text).status();
+  }
+};
+
+TEST_P(DurableListenerTest, MessagesWaitWhileANameHasNoActor) {
+  ASSERT_THAT(HostNamed<Echo>(system_), IsOk());
+  ASSERT_THAT(topics_.SetDurableStore(MemoryDurableStore()), IsOk());
+  const auto seen = topics_.Subscribe<std::string>("seen").value();
+  ASSERT_THAT(topics_.Publish("t", Note{"a"}, {.timeout = kPatience, .durable = true}), IsOk());
+  ASSERT_THAT(topics_.Subscribe<Note>("t", Named<EchoApi>(system_, "x"), options_), IsOk());
+  ASSERT_TRUE(Eventually([&] { return log_.Count("a durable subscription") > 0; }));
+
+  ASSERT_THAT(SpawnSingleton<EchoApi>(system_, "x"), IsOk());
+
+  EXPECT_EQ(seen.Receive(kPatience).value().value, "a");
 }
 
 TEST_P(DurableListenerTest, AMessageThatTheHandlerRefusesIsCountedAndLogged) {

@@ -85,7 +85,7 @@ class Receiver {
   // store is delivered again until it is acknowledged. Ack() does that for the value that this handle
   // has received last, and so does its next receive and its Close(), but not its destructor. Nack()
   // reports a failure instead, and so does a Close() with an error: the sender's receipt is then
-  // rejected, and a durable job (no topic message) is tried again. Each thread needs its own handle.
+  // rejected, and a durable job or topic message comes again. Each thread needs its own handle.
   void Ack() const { handle_.Confirm(absl::OkStatus()); }
   void Nack(const Status& why) const {
     handle_.Confirm(why.ok() ? absl::AbortedError("the receiver has refused the value") : why);
