@@ -17,6 +17,7 @@ if(TARGET quern_node)
       node_channels_test.cc
       node_gossip_test.cc
       node_life_test.cc
+      stop_mailbox_test.cc
       node_placement_test.cc
       node_wire_test.cc
       plain_struct_test.cc
@@ -54,7 +55,7 @@ endif()
 if(TARGET quern_node_testing)
   quern_cc_test(
     NAME quern_test_cluster_test
-    SRCS testing/activation_end_test.cc
+    SRCS testing/activation_end_test.cc testing/home_move_test.cc testing/stateless_test.cc
          testing/named_storm_test.cc testing/node_storm_test.cc testing/outage_test.cc testing/test_cluster_test.cc
          coordination/election_test.cc coordination/lock_faults_test.cc coordination/lock_rules_test.cc
          coordination/lock_storm_test.cc coordination/locks_test.cc

@@ -256,51 +256,12 @@ TEST_F(MutualEndTest, ATellBetweenTwoEndingGrainsArrivesUnlessItsSenderIsSuperse
   EXPECT_EQ(applied + superseded_.count, 2);
 }
 
-// A negative number sleeps. Others are added.
-struct SleeperApi : Protocol<int64_t(int64_t)> {
-  static constexpr std::string_view kKind = "sleeper";
-};
-struct Sleeper : Grain<SleeperApi> {
-  int64_t On(const int64_t& n, Context& context) {
-    if (n >= 0) return sum += n;
-    context.system().topics().Publish("asleep", n).IgnoreError();
-    context.Sleep(1h).IgnoreError();
-    return sum;
-  }
-  int64_t sum = 0;
-};
-
-// Returns the number of messages that are queued on a node, and handled by another one after its stop.
-StatusOr<int64_t> MovedMessages(int stateless_workers) {
-  LedgerCluster cluster;
-  cluster.options.stop_handler_timeout = 2s;
-  GrainOptions options{.placement = {.strategy = PlacementStrategy::kLocal}};
-  options.stateless_workers = stateless_workers;
-  cluster.options.kinds = {KindOf<Sleeper>(options)};
-  const auto a = ClusterNode::Start(cluster.options).value();
-  const auto b = ClusterNode::Start(cluster.options).value();
-  const auto asleep = a->system().topics().Subscribe<int64_t>("asleep").value();
-  for (const int64_t n : {-1, 1, 1, 1}) a->Grain<SleeperApi>("s").Tell(n);
-  EXPECT_THAT(asleep.Receive(kPatience), IsOk());
-  EXPECT_THAT(a->Stop(), IsOk());
-  cluster.options.kinds = {};  // a host of stateless workers would ask one of its own
-  const auto caller = ClusterNode::Start(cluster.options).value();
-  return caller->Grain<SleeperApi>("s").Ask(int64_t{0}, kPatience);
-}
-
-TEST(NodeLifeTest, TheMessagesBehindAHandlerThatTheStopCancelsMove) {
-  EXPECT_THAT(MovedMessages(/*stateless_workers=*/0), IsOkAndHolds(3));
-}
-
-TEST(NodeLifeTest, TheMessagesOfAStatelessWorkerMoveAtAStop) {
-  EXPECT_THAT(MovedMessages(/*stateless_workers=*/1), IsOkAndHolds(3));
-}
-
 TEST(NodeLifeTest, ANodeActivatesNoGrainBeforeItHasJoined) {
   LedgerCluster cluster;
   Status early;
-  cluster.options.kinds = {KindOf<Sleeper>(), [&](System& system) {
-                             early = system.Grain<SleeperApi>("s").Ask(int64_t{1}).status();
+  cluster.options.kinds = {KindOf<Ledger>({}, std::string("a"), cluster.on_end),
+                           [&](System& system) {
+                             early = system.Grain<LedgerApi>("s").Ask(int64_t{1}).status();
                              return absl::OkStatus();
                            }};
 

@@ -529,7 +529,7 @@ std::string PartitionOwner::WhyWaiting(const GrainId& id) const {
   const Duration since = core_.clock.Now() - *found->second.ordered;
   return why + host->node_id + " has been activating it for " +
          std::to_string(since / std::chrono::milliseconds(1)) +
-         " ms; if its OnActivate asks a grain that waits for this one, neither can finish";
+         " ms; its store may be away, or its OnActivate asks a grain that waits for this one";
 }
 
 std::vector<DirectoryEntry> PartitionOwner::entries() const {

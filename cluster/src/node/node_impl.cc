@@ -15,6 +15,7 @@
 #include "quern/cluster/run_and_wait.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/runtime/internal/guarded_call.h"
+#include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
 
 namespace quern::cluster {
@@ -193,6 +194,10 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
   membership.cluster_id = options_.cluster_id;
   membership.store = store;
   membership.self = DescribeSelf(context_, system_);
+  for (const KindPlacement& rule : membership.self.placements) {
+    quern::internal::SetFitsNode(system_, rule.kind,
+                                 std::ranges::count(membership.self.kinds, rule.kind) > 0);
+  }
   membership.lease = options_.lease;
   membership.proof_of_exit = options_.proof_of_exit;
   membership.silent_members_are_gone = options_.silent_members_are_gone;

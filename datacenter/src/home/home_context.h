@@ -38,6 +38,8 @@ class HomePort {
 
   // Asks the activations of a term on this node to end, and returns how many there are.
   virtual size_t EndGrains(uint64_t term, const Status& why) = 0;
+  // Cancels the asks and sleeps of their handlers.
+  virtual void CancelGrains(uint64_t /*term*/) {}
 
   // Acts as Registry::All().
   virtual std::vector<DatacenterInfo> Datacenters() const = 0;

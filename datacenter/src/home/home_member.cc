@@ -100,7 +100,12 @@ void HomeMember::OnTenure(const HomeInfo* before, const HomeInfo& now) {
   if (now.holder != own) return;
   if (!now.moving) return AskSoon();
   leases_.erase(now.term);  // the grains keep the rest of it, to end in order
-  if (ending_.insert(now.term).second) EndGrains(now, kEndPauseMin);
+  if (!ending_.insert(now.term).second) return;
+  EndGrains(now, kEndPauseMin);
+  // OnDeactivate() needs the rest of the lease to save.
+  context_.executor->PostAfter(context_.lease.length / 4, [this, term = now.term] {
+    if (ending_.contains(term)) context_.port.CancelGrains(term);
+  });
 }
 
 void HomeMember::Fence(uint64_t term) {

@@ -64,6 +64,19 @@ class NodePort final : public HomePort {
     return count;
   }
 
+  void CancelGrains(uint64_t term) override {
+    bool warned = false;
+    for (const ActivationInfo& activation : system_.network_port().Activations()) {
+      if (activation.epoch.home_term != term) continue;
+      quern::internal::CancelGrain(system_, activation.id);
+      if (std::exchange(warned, true)) continue;
+      system_.logger().Log(
+          LogLevel::kWarn,
+          "grains do not end: the move of their home cancels the asks and sleeps of their handlers",
+          {{"first", activation.id.ToString()}});
+    }
+  }
+
   std::vector<DatacenterInfo> Datacenters() const override { return registry_.All(); }
 
  private:

@@ -49,7 +49,8 @@ void HandOver::Run(StopPhase next) {
     AwaitLeave(patience);
     if (!left_) {
       CancelHandlers(system_);
-      AwaitLeave(std::max(patience / 4, kCancelTimeMin));
+      // A handler that computes or offloads cannot be cancelled, but may still return in time.
+      AwaitLeave(std::max((*leave_ends_ - SystemClock().Now()) / 4 * 3, kCancelTimeMin));
     }
   }
   phases_.Enter(next);

@@ -299,6 +299,10 @@ void GrainHost::OnEnded(Activation& activation, ActivationEnd end) {
   const GrainId id = activation.grain_id();
   const GrainKey key(id);
   const RouterSlot::Use router = services_.router().Enter();
+  // A node that leaves has cancelled OnActivate, so another node may try.
+  const bool interrupted = !end.was_active && router && activation.StopRequested() &&
+                           phase_.load(std::memory_order_acquire) == Phase::kServing;
+  if (interrupted) end.why = Stopping();
   Next next;
   Entry ended;
   Status not_begun;
@@ -311,7 +315,7 @@ void GrainHost::OnEnded(Activation& activation, ActivationEnd end) {
     if (ended.next != nullptr) next = std::move(*ended.next);
     // If the activation failed to start, or the message is older than the system's stop, it fails.
     // The others are routed again, in order and before newer ones.
-    if (end.was_active) {
+    if (end.was_active || interrupted) {
       const size_t old = std::min(activation.acceptance().old_waiting(), end.unhandled.size());
       const auto later = end.unhandled.begin() + static_cast<std::ptrdiff_t>(old);
       next.messages.insert(next.messages.begin(), later, end.unhandled.end());
@@ -329,7 +333,7 @@ void GrainHost::OnEnded(Activation& activation, ActivationEnd end) {
       absl::IsFailedPrecondition(end.why) && !end.was_active && !end.refused_by_grain;
   const bool of_the_grain = activation.MayServe() &&
                             phase_.load(std::memory_order_acquire) == Phase::kServing &&
-                            !superseded && !of_this_program;
+                            !superseded && !of_this_program && !interrupted;
   for (auto& done : ended.waiting) done(of_the_grain ? AsActivationOutcome(end.why) : end.why);
   for (auto& order : next.orders) order.done(not_begun);
   if (!router || phase_.load(std::memory_order_acquire) == Phase::kClosed) {
@@ -370,9 +374,11 @@ Status GrainHost::BeginNext(Shard& shard, const GrainKey& key, bool local, Next*
 }
 
 Status GrainHost::Deactivate(const GrainId& id, Status why) {
-  if (pools_.Deactivate(id, why)) return absl::OkStatus();
+  // Callers on other nodes reach an activation beside the pool.
+  const bool has_pool = pools_.Deactivate(id, why);
   const CellPtr<Activation> activation = Find(id);
   if (!activation) {
+    if (has_pool) return absl::OkStatus();
     return absl::NotFoundError("deactivate " + id.ToString() + ": it is not active here");
   }
   activation->RequestEnd(std::move(why));

@@ -72,7 +72,8 @@ const GrainKind* GrainKinds::Find(std::string_view kind) const {
 const GrainKind* GrainKinds::FindStateless(std::string_view kind) const {
   if (!has_stateless_.load(std::memory_order_acquire)) return nullptr;
   const GrainKind* hosted = Find(kind);
-  return hosted != nullptr && hosted->options.stateless_workers > 0 ? hosted : nullptr;
+  return hosted != nullptr && hosted->options.stateless_workers > 0 && hosted->fits_node ? hosted
+                                                                                         : nullptr;
 }
 
 std::vector<std::string> GrainKinds::Names() const {

@@ -42,7 +42,7 @@ class KindCallers {
   std::atomic<uint64_t> bits_{0};
 };
 
-// Immutable once it is hosted, except for `callers`.
+// Immutable once it is hosted, except for its last two fields.
 struct GrainKind {
   // Returns INVALID_ARGUMENT with the name of the kind and the option if one is out of range.
   Status Check() const;
@@ -62,6 +62,7 @@ struct GrainKind {
   std::shared_ptr<StoreRun> store_run;
   uint32_t number = 0;  // in the order in which kinds were hosted, from 0
   mutable KindCallers callers;
+  mutable std::atomic<bool> fits_node{true};  // this node has its role and labels
 };
 
 // A kind is never removed. Thread-safe; never suspends.
@@ -73,7 +74,7 @@ class GrainKinds {
 
   // Returns null if the kind is not hosted. The result is valid as long as this object.
   const GrainKind* Find(std::string_view kind) const;
-  // Returns null also if the kind has no stateless workers. Costs one load while no kind has any.
+  // Returns null also if the kind has no stateless workers here. Costs one load while no kind has any.
   const GrainKind* FindStateless(std::string_view kind) const;
   std::vector<std::string> Names() const;
 

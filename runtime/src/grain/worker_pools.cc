@@ -118,11 +118,11 @@ void WorkerPools::OnEnded(Activation& activation, ActivationEnd end) {
   const GrainKind& kind = activation.kind();
   const GrainId id = activation.grain_id();
   // Another member may handle the remaining messages. If this one never became active, they fail
-  // with its error.
+  // with its error, unless a stop has caused that.
   const size_t old = activation.acceptance().old_waiting();
   for (size_t i = 0; i < end.unhandled.size(); ++i) {
     RemoteMessage message(end.unhandled[i]);
-    if (!end.was_active) {
+    if (!end.was_active && !activation.StopRequested()) {
       std::move(message).Fail(end.why);
     } else if (i < old) {
       std::move(message).Fail(Stopping());

@@ -184,6 +184,14 @@ std::optional<GrainInfo> PeekGrain(SystemCore* core, const GrainId& id) {
 
 void CancelGrains(System& system) { system.core()->grain_host().CancelAll(); }
 
+void CancelGrain(System& system, const GrainId& id) {
+  if (const auto activation = system.core()->grain_host().Find(id)) activation->RequestStop();
+}
+
+void SetFitsNode(System& system, std::string_view kind, bool fits) {
+  if (const GrainKind* hosted = system.core()->grain_kinds().Find(kind)) hosted->fits_node = fits;
+}
+
 std::shared_ptr<const std::atomic<bool>> MoveStatelessWorkers(System& system) {
   return system.core()->grain_host().pools().Move(absl::UnavailableError("its node leaves"));
 }

@@ -117,7 +117,7 @@ TEST(FailoverTest, AMirroredSaveThatOutlastsAHandOverIsNotAcknowledged) {
   Scenario world;
   const GrainId id(kMirrored, "eu-1");
   ASSERT_EQ(world.Add("eu", id), "1 in eu");
-  const Entry slow = {.call = world.journal.NewCall(), .delay_ms = 2 * kLease / 1ms};
+  const Entry slow = {.call = world.journal.NewCall(), .hang_ms = 2 * kLease / 1ms};
   auto receipt = LedgerOf(world.In("eu"), id).AskAsync(slow, 3 * kLease);
   world.cluster.RunFor(1s);
 

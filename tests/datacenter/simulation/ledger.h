@@ -13,6 +13,7 @@
 
 #include "journal.h"
 #include "quern/quern.h"
+#include "quern/runtime/fiber_sync.h"
 #include "quern/testing/test_cluster.h"
 
 namespace quern::testing {
@@ -28,6 +29,7 @@ struct Entry {
   int64_t teller = 0;    // 0 in an ask
   int64_t delay_ms = 0;  // the handler sleeps so long first
   bool saves = true;
+  int64_t hang_ms = 0;  // like delay_ms, but it cannot be cancelled
 };
 
 struct Receipt {
@@ -64,6 +66,12 @@ class Ledger : public Grain<LedgerApi> {
   StatusOr<Receipt> On(const Entry& entry, Context& context) {
     journal_.OnHandler(author_, entry.call, entry.teller);
     if (entry.delay_ms > 0) context.Sleep(std::chrono::milliseconds(entry.delay_ms)).IgnoreError();
+    if (entry.hang_ms > 0) {
+      FiberMutex mutex;
+      const FiberMutexLock lock(mutex);
+      const Time until = context.system().clock().Now() + std::chrono::milliseconds(entry.hang_ms);
+      FiberCondVar().WaitUntil(mutex, until);
+    }
     if (Status saved = entry.saves ? Save(entry.call) : Status(); !saved.ok()) return saved;
     const Epoch& own = epoch();
     return Receipt{author_.grain,   author_.datacenter, balance_->total, own.home_term,

@@ -15,6 +15,7 @@
 #include "quern/runtime/random.h"
 
 namespace quern {
+struct GrainId;
 struct GrainPlacement;
 class StateStore;
 class System;
@@ -51,6 +52,10 @@ void DecodeFor(const System& system, absl::FunctionRef<void()> decode);
 // Ends all grains and named actors, and cancels the asks and sleeps of their handlers. Their waiting
 // messages are routed again.
 void CancelGrains(System& system);
+void CancelGrain(System& system, const GrainId& id);
+
+// Notes whether this node has the role and labels of a kind. Without them it runs no stateless workers.
+void SetFitsNode(System& system, std::string_view kind, bool fits);
 
 // Ends all stateless workers. While the result exists, their waiting messages and new ones are routed
 // like those of ordinary grains. It becomes true when all workers have ended, and may outlive the System.
