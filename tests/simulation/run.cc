@@ -31,6 +31,8 @@ int main(int argc, char** argv) {
   std::map<std::string, uint64_t> happened;
   for (uint64_t seed = first; seed < first + count; ++seed) {
     const auto result = quern::testing::RunChaos(seed, options);
+    const uint64_t done = seed - first + 1;
+    if (done % 100 == 0) std::cerr << "[" << done << "/" << count << "] seeds\n";
     effects += result.effects;
     duplicates += result.duplicates;
     after_loss += result.duplicates_after_loss;

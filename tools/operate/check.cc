@@ -143,12 +143,15 @@ int RunCheck(std::vector<std::string> arguments) {
   CommandLine& line = session.line();
   line.AddChoice("--output,-o,--format", {"text", "nagios", "json", "prometheus"},
                  "the format of the result", &options.format);
+  bool json = false;
+  line.Add("--json", "the same as --output json", &json);
   line.Add("--ready", "asks only whether the local node serves", &options.ready);
   line.Add("--alive", "asks only whether the local node makes progress", &options.alive);
   line.AddNumber("--min-nodes", "it is critical if fewer nodes answer", 1, 100'000,
                  &options.min_nodes);
   line.Add("--strict", "exit code 5 for a warning, too", &options.strict);
   if (const std::optional<int> code = session.Parse(std::move(arguments))) return *code;
+  if (json) options.format = "json";
 
   if (!options.ready && !options.alive)
     return Report(session, options, CheckCluster(session, options));
