@@ -143,7 +143,8 @@ Status NameGrain::SpawnAfterEnd(Turn& turn) {
 }
 
 Status NameGrain::Start(const NameRecord& record) {
-  StatusOr<std::shared_ptr<Tenancy>> begun = Tenancy::Begin(activation_, kind_.actors(), record);
+  StatusOr<std::shared_ptr<Tenancy>> begun =
+      Tenancy::Begin(activation_, kind_.actors(), record, restored_);
   if (!begun.ok()) return begun.status();
   tenancy_ = *std::move(begun);
   StayActive();

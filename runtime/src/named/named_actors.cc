@@ -75,10 +75,10 @@ Status SpawnUnderName(Cell& proxy, std::string arguments, const NamedSpawnOption
                                  .shares = if_taken == IfTaken::kShare},
                        options.timeout);
   if (!absl::IsNotFound(spawned)) return spawned;
-  return absl::NotFoundError("spawn \"" + named.grain_id().key +
-                             "\": no node hosts named actors of kind " +
-                             std::string(ActorKindOf(named.kind())) +
-                             "; call quern::HostNamed(), or add quern::NamedKindOf() to its kinds");
+  return absl::NotFoundError(
+      "spawn \"" + named.grain_id().key + "\": no node hosts named actors of kind " +
+      std::string(ActorKindOf(named.kind())) +
+      "; call quern::HostNamed() before a node joins, or add quern::NamedKindOf() to its kinds");
 }
 
 }  // namespace internal

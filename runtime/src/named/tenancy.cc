@@ -12,10 +12,11 @@ namespace quern::internal {
 
 StatusOr<std::shared_ptr<Tenancy>> Tenancy::Begin(Activation& activation,
                                                   const HostedActorKind& kind,
-                                                  const NameRecord& record) {
+                                                  const NameRecord& record, bool restored) {
   StatusOr<SpawnOptions> options = OptionsOfSpawn(*kind.options, {.profile = record.profile});
   if (!options.ok()) return options.status();
   auto tenancy = std::make_shared<Tenancy>(activation);
+  tenancy->restored_ = restored;
   Extensions dependencies = options->dependencies ? *options->dependencies : Extensions();
   dependencies.Add<ActorOwner>(tenancy);
   options->dependencies = std::make_shared<const Extensions>(std::move(dependencies));
@@ -90,7 +91,9 @@ void Tenancy::FillSender(SenderStamp* stamp) const {
 
 ActorOwner::StopCause Tenancy::NoteStop(StopCause cause) {
   StopCause first = StopCause::kNone;
-  return cause_.compare_exchange_strong(first, cause) ? cause : first;
+  if (cause_.compare_exchange_strong(first, cause)) first = cause;
+  // The actor keeps its messages for the next start, as if it were dismissed.
+  return first == StopCause::kFailedStart && restored_ ? StopCause::kDismissed : first;
 }
 
 // The activation is asked to end before it can continue, so that it never starts a second actor.

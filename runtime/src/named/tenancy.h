@@ -27,7 +27,7 @@ class Tenancy final : public ActorOwner {
   // Spawns the actor. Fails as a spawn by kind does.
   static StatusOr<std::shared_ptr<Tenancy>> Begin(Activation& activation,
                                                   const HostedActorKind& kind,
-                                                  const NameRecord& record);
+                                                  const NameRecord& record, bool restored);
 
   explicit Tenancy(Activation& activation);
 
@@ -71,6 +71,7 @@ class Tenancy final : public ActorOwner {
   FiberCondVar end_;
   bool ended_ ABSL_GUARDED_BY(end_mutex_) = false;
   std::vector<Envelope*> unhandled_ ABSL_GUARDED_BY(end_mutex_);
+  bool restored_ = false;  // from its record, so a start that fails is repeated
 };
 
 }  // namespace quern::internal

@@ -202,6 +202,21 @@ TEST_F(NamedStormTest, AStartThatFailsAfterAMoveIsRepeatedButAFirstOneFreesTheNa
   EXPECT_THAT(Running(), ::testing::ElementsAre("old"));
 }
 
+TEST_F(NamedStormTest, MessagesWaitWhileTheStartAfterAMoveFails) {
+  Start(1, 2);
+  ASSERT_THAT(SpawnNamed<JobApi>(cluster_->system(0), "job"), IsOk());
+  ASSERT_THAT(Running(), ::testing::SizeIs(1));
+  const int host = cluster_->NodeOf({"quern.named.job", "job"}).value();
+  witness_->starts_fail = true;
+  ASSERT_THAT(cluster_->Stop(host), IsOk());
+
+  auto answer = Named<JobApi>(cluster_->system(1 - host), "job").AskAsync(Tick{}, 1min);
+  cluster_->RunFor(20s);
+  witness_->starts_fail = false;
+
+  EXPECT_THAT(answer.Await(), IsOk());
+}
+
 TEST_F(NamedStormTest, AStoredActorSurvivesNodesThatHaveRelocationDisabled) {
   Start(1, 1);
   for (int i = 0; i < 12; ++i) {
