@@ -175,7 +175,8 @@ TEST(CronScheduleTest, RefusesAScheduleThatNeverOccurs) {
 TEST(CronScheduleTest, RefusesAnUnknownTimeZone) {
   EXPECT_EQ(Error("* * * * * *", "Mars/Olympus"),
             "cron \"* * * * * *\": there is no time zone \"Mars/Olympus\"; write a name of the tz "
-            "database, such as Europe/Berlin or UTC");
+            "database, such as Europe/Berlin or UTC; a new or an old name may need a newer tzdata, "
+            "or tzdata-legacy");
 }
 
 TEST(CronScheduleTest, SuggestsTheTimeZoneThatWasMeant) {

@@ -2,6 +2,7 @@
 
 #include <signal.h>
 #include <sqlite3.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -459,6 +460,17 @@ TEST_F(SqliteStateStoreTest, TheLogShrinksAfterItHasGrown) {
   for (const char* data : {"a", "b"}) claim = *Save(*store, claim, data);
 
   EXPECT_LE(std::filesystem::file_size(file() + "-wal"), 8u << 20);
+}
+
+TEST_F(SqliteStateStoreTest, ALimitOnFileSizesFailsASaveAndNotTheProcess) {
+  const auto save = [&] {
+    const auto store = OpenStore(file());
+    const rlimit limit{200'000, 200'000};
+    setrlimit(RLIMIT_FSIZE, &limit);
+    return Save(*store, Claim(*store, Epoch{0, 1, 1, 1})->claim, std::string(300'000, 'x')).ok();
+  };
+
+  EXPECT_EXIT(_exit(save()), ::testing::ExitedWithCode(0), "");
 }
 
 TEST_F(SqliteStateStoreTest, SavesFailWhileTheDiskIsFull) {

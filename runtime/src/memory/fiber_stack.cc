@@ -136,9 +136,12 @@ size_t MappingsMax() {
 }
 
 size_t MappedBytesMax() {
-  rlimit space{};
-  const bool limited = getrlimit(RLIMIT_AS, &space) == 0 && space.rlim_cur != RLIM_INFINITY;
-  return limited ? std::min<size_t>(PromisedBytes(), space.rlim_cur) : PromisedBytes();
+  size_t bytes = PromisedBytes();
+  for (const auto resource : {RLIMIT_AS, RLIMIT_DATA}) {  // both count private mappings
+    rlimit limit{};
+    if (getrlimit(resource, &limit) == 0) bytes = std::min<size_t>(bytes, limit.rlim_cur);
+  }
+  return bytes;
 }
 
 size_t StackBytesFor(size_t option, size_t runners, size_t address_space) {

@@ -173,9 +173,11 @@ std::string AdviceForZone(std::string_view zone) {
     if (absl::LoadTimeZone(name, &loaded)) return absl::StrCat("did you mean \"", name, "\"?");
   }
   if (!absl::LoadTimeZone("Europe/Berlin", &loaded)) {
-    return "this machine has no tz database: install tzdata, or check TZDIR";
+    return "this machine has no tz database: install tzdata, or check TZDIR; then, or if file "
+           "descriptors had run out, restart the program";
   }
-  return "write a name of the tz database, such as Europe/Berlin or UTC";
+  return "write a name of the tz database, such as Europe/Berlin or UTC; a new or an old name may "
+         "need a newer tzdata, or tzdata-legacy";
 }
 
 // Returns the lowest bit that is set at or above `from`, or -1.

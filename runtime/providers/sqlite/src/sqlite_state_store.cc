@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <csignal>
 #include <filesystem>
 #include <optional>
 #include <span>
@@ -160,6 +161,11 @@ class SqliteStateStore::Writer {
   using Calls = std::vector<std::unique_ptr<Call>>;
 
   void Run() {
+    // A write beyond `ulimit -f` then fails with EFBIG, and does not end the process (setrlimit(2)).
+    sigset_t too_large;
+    sigemptyset(&too_large);
+    sigaddset(&too_large, SIGXFSZ);
+    pthread_sigmask(SIG_BLOCK, &too_large, nullptr);
     for (Calls calls = Take(); !calls.empty(); calls = Take()) {
       const Status stored = Transact(calls);
       if (stored.ok() || calls.size() == 1) {
@@ -175,6 +181,7 @@ class SqliteStateStore::Writer {
         Answer({&call, 1}, unknown ? stored : alone);
       }
     }
+    table_.reset();  // the last checkpoint writes too
   }
 
   // Waits for calls and removes them from the queue. Returns none if the store is being closed.
@@ -215,8 +222,8 @@ class SqliteStateStore::Writer {
     }
   }
 
-  const FileLock lock_;                      // released after the table is closed
-  const std::unique_ptr<StateTable> table_;  // used only by thread_
+  const FileLock lock_;                // released after the table is closed
+  std::unique_ptr<StateTable> table_;  // used only by thread_
   const Clock& clock_;
   const size_t value_bytes_max_;
   std::atomic<uint64_t> refused_{0};
