@@ -36,6 +36,8 @@ std::optional<StatusOr<std::vector<Secret>>> WatchedKeyFile::ReadIfChanged() {
   if (std::exchange(stamp_, stamp) == stamp) return std::nullopt;
   StatusOr<std::vector<Secret>> keys = ReadKeys(path_, static_cast<size_t>(info.st_size));
   if (keys.ok()) return keys;
+  // A file that exists may be readable later, for example when a descriptor is free.
+  if (absl::IsNotFound(keys.status()) && info.st_ino != 0) stamp_.reset();
   return Status(keys.status().code(),
                 "key_file \"" + path_ + "\": " + std::string(keys.status().message()));
 }

@@ -69,8 +69,8 @@ void SystemdNotifier::Open(Logger& logger) {
 }
 
 // The socket is not connected, because systemd binds its own anew when it re-executes.
-void SystemdNotifier::Send(const std::string& message) {
-  if (address_.empty()) return;
+bool SystemdNotifier::Send(const std::string& message) {
+  if (address_.empty()) return false;
   sockaddr_un to{.sun_family = AF_UNIX, .sun_path = {}};
   std::ranges::copy(address_, to.sun_path);
   if (address_[0] == '@') to.sun_path[0] = '\0';  // an abstract name, whose length must be exact
@@ -79,10 +79,12 @@ void SystemdNotifier::Send(const std::string& message) {
                 reinterpret_cast<const sockaddr*>(&to), size) < 0) {
     const int error = errno;
     if (error == EINTR) continue;
-    if (warned_.exchange(true)) return;
-    return logger_->Log(LogLevel::kWarn, "cannot notify systemd",
-                        {{"socket", address_}, {"why", std::generic_category().message(error)}});
+    if (warned_.exchange(true)) return false;
+    logger_->Log(LogLevel::kWarn, "cannot notify systemd",
+                 {{"socket", address_}, {"why", std::generic_category().message(error)}});
+    return false;
   }
+  return true;
 }
 
 void SystemdNotifier::SetStatus(std::string_view status) { Send(StatusLine(status)); }
@@ -91,7 +93,7 @@ void SystemdNotifier::Ready(std::function<Health()> health) {
   if (address_.empty()) return;
   health_ = std::move(health);
   status_ = health_().status;
-  Send("READY=1\n" + StatusLine(status_));
+  ready_sent_ = Send("READY=1\n" + StatusLine(status_));
   if (const Status set = alarm_.Set(Duration::zero(), [this] { Watch(); }); !set.ok()) {
     logger_->Log(LogLevel::kError, "cannot feed the watchdog of systemd", {{"why", set}});
   }
@@ -99,6 +101,7 @@ void SystemdNotifier::Ready(std::function<Health()> health) {
 
 // A node that is not alive is checked at short intervals, so that it can recover in time.
 void SystemdNotifier::Watch() {
+  if (!ready_sent_ && !stopping_) ready_sent_ = Send("READY=1");
   const Health health = health_();
   if (std::exchange(status_, health.status) != health.status && !stopping_) SetStatus(status_);
   Duration delay = kLookEvery;

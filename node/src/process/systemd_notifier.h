@@ -47,7 +47,8 @@ class SystemdNotifier {
   void EndWatch() { alarm_.Close(); }
 
  private:
-  void Send(const std::string& message);
+  // Returns false if systemd has not taken the message.
+  bool Send(const std::string& message);
   void Watch();
 
   Logger* logger_ = nullptr;
@@ -61,6 +62,7 @@ class SystemdNotifier {
 
   // Used by Watch() only.
   std::string status_;
+  bool ready_sent_ = false;
   Time next_feed_ = Time::min();
 
   Alarm alarm_{"quern-systemd"};

@@ -25,7 +25,8 @@ void CancelHandlers(System& system) {
   system.logger().Log(LogLevel::kWarn,
                       "grains do not end: the stop cancels the asks and sleeps of their handlers",
                       {{"grains", system.CountGrains()},
-                       {"first", page.grains.empty() ? "" : page.grains[0].id.ToString()}});
+                       {"first", page.grains.empty() ? "" : page.grains[0].id.ToString()},
+                       {"advice", "To give them more time, raise stop_handler_timeout."}});
   CancelGrains(system);
 }
 
