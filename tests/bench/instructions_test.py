@@ -41,8 +41,9 @@ class InstructionsTest(unittest.TestCase):
 
     def test_an_idle_actor_takes_little_memory(self):
         # Up to 100 kB of the growth are stacks and pages of code. With fewer actors, they decide the rounding.
-        ended = subprocess.run([PROGRAM, "idle-actors", "--size", "1000000"], capture_output=True, text=True, timeout=60, check=True)
-        self.assertLessEqual(round(json.loads(ended.stdout)["bytes_each"]), IDLE_ACTOR_BYTES_MAX)  # whole pages are counted
+        runs = [subprocess.check_output([PROGRAM, "idle-actors", "--size", "1000000"], timeout=60) for _ in range(3)]
+        median = sorted(json.loads(run)["bytes_each"] for run in runs)[1]
+        self.assertLessEqual(round(median), IDLE_ACTOR_BYTES_MAX)  # whole pages are counted
 
 
 if __name__ == "__main__":
