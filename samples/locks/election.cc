@@ -15,6 +15,7 @@ struct Stand {};
 
 // Its handler runs until the node stops. While it waits, it occupies no thread.
 struct Candidate : quern::Actor<quern::Protocol<void(Stand)>> {
+  void OnStart() { Self().Tell(Stand{}); }  // also after a restart
   void On(const Stand&, quern::Context& context) {
     const quern::Election election(context.system(), "compactor");
     const auto lead = [this](const quern::LockGuard& term) {
@@ -45,9 +46,9 @@ int main() {
   quern::LeaderObserver observer = election.Observe();
   std::cout << election.HealthyLeader().status().message() << "\n";
 
-  a->Spawn<Candidate>("candidate").value().Tell(Stand{});
+  if (!a->Spawn<Candidate>("candidate").ok()) return 1;
   PrintNext(observer);
-  b->Spawn<Candidate>("candidate").value().Tell(Stand{});
+  if (!b->Spawn<Candidate>("candidate").ok()) return 1;
 
   if (!a->Stop().ok()) return 1;
   PrintNext(observer);
