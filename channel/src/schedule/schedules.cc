@@ -109,10 +109,11 @@ StatusOr<bool> VisitShard(const Ref<ShardApi>& shard, ListRequest request, const
 
 }  // namespace
 
+// It is part of a save, which a stop does not cancel.
 Status SetWakeUp(System& system, const GrainId& grain) {
   return Explained(ShardAt(system, ShardNumberOf(grain))
                        .Ask(SetRequest{.id = {grain.kind, grain.key}},
-                            AskOptions{.reentrancy = Reentrancy::kStash}));
+                            AskOptions{.reentrancy = Reentrancy::kStash, .uninterruptible = true}));
 }
 
 }  // namespace schedule

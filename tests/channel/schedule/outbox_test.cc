@@ -3,7 +3,9 @@
 #include "quern/outbox.h"
 
 #include "outbox_fixture.h"
+#include "quern/channels.h"
 #include "quern/runtime/fiber_group.h"
+#include "quern/runtime/internal/system_access.h"
 
 namespace quern::schedule_test {
 
@@ -253,6 +255,20 @@ TEST_F(OutboxTest, RemovingConfirmedMessagesStoresNoUnsavedChange) {
   Start();
 
   EXPECT_EQ(DeskText(), "saved");
+  EXPECT_EQ(Booked(), UpTo(1));
+}
+
+TEST_F(OutboxTest, AHandlerThatAStopHasCancelledCanStillSave) {
+  ASSERT_THAT(AtDesk([&](DeskState& state) {
+                internal::CancelGrain(*system_, {"desk", "t"});
+                EXPECT_THAT(Channel<int>(1).Receive(), StatusIs(Code::kCancelled));
+                state.Send(book(), Sold{"t", 1});
+                return state.Save();
+              }),
+              IsOk());
+
+  system_->RunFor(2min);
+
   EXPECT_EQ(Booked(), UpTo(1));
 }
 
