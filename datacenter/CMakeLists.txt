@@ -15,6 +15,7 @@ quern_cc_library(
   SRCS
     src/client/client.cc
     src/home/claims.cc
+    src/home/evacuation.cc
     src/home/global_plane_check.cc
     src/home/global_plane_health.cc
     src/home/hand_overs.cc

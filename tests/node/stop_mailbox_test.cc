@@ -1,5 +1,8 @@
 // The messages that wait for a busy grain while its node stops.
 
+#include <thread>
+#include <vector>
+
 #include <absl/synchronization/notification.h>
 #include <gtest/gtest.h>
 
@@ -67,6 +70,52 @@ TEST_P(StopMailboxTest, TheMessagesMoveToAnotherNode) {
   ASSERT_THAT(stops->Stop(), IsOk());
 
   EXPECT_THAT(caller->Grain<BusyApi>("b").Ask(int64_t{0}, kPatience), IsOkAndHolds(3));
+}
+
+class DatacenterStopTest : public ::testing::TestWithParam<int> {};
+INSTANTIATE_TEST_SUITE_P(Nodes, DatacenterStopTest, ::testing::Values(1, 3));
+
+// A grain that ends again and again keeps its sum in its state.
+struct BusySaver : Grain<BusyApi> {
+  explicit BusySaver(Channel<int> has_begun) : begun(std::move(has_begun)) {}
+
+  StatusOr<int64_t> On(const int64_t& n) {
+    if (n >= 0) return sum.SaveThen(*sum += n);
+    begun.Send(1);
+    return Channel<int>(1).Receive().status();
+  }
+
+  const Channel<int> begun;
+  State<int64_t> sum{this};
+};
+
+TEST_P(DatacenterStopTest, TheMessagesOfGlobalGrainsFollowTheirHome) {
+  const Channel<int> begun(1);
+  ClusterNodeOptions node{.cluster = "stop-datacenter", .log = LogLevel::kError};
+  node.control_plane = node.global_control_plane = "embedded";
+  node.stop_handler_timeout = 500ms;
+  node.lease = 20s;
+  node.kinds = {KindOf<BusySaver>(GrainOptions{}, begun)};
+  node.datacenter = "east";
+  const auto east = ClusterNode::Start(node).value();
+  node.datacenter = "west";
+  std::vector<std::unique_ptr<ClusterNode>> west(GetParam());
+  for (auto& member : west) member = ClusterNode::Start(node).value();
+  const std::vector<std::string> keys = {"a", "b", "c", "d", "e", "f", "g", "h"};
+  for (const std::string& key : keys) {
+    west[0]->Grain<BusyApi>(key).Tell(int64_t{-1});
+    for (int i = 0; i < 50; ++i) west[0]->Grain<BusyApi>(key).Tell(int64_t{1});
+    ASSERT_THAT(begun.Receive(kPatience), IsOk());
+  }
+
+  std::vector<std::jthread> stops;
+  stops.reserve(west.size());
+  for (auto& member : west) stops.emplace_back([&] { EXPECT_THAT(member->Stop(), IsOk()); });
+  stops.clear();
+
+  for (const std::string& key : keys) {
+    EXPECT_THAT(east->Grain<BusyApi>(key).Ask(int64_t{0}, kPatience), IsOkAndHolds(50)) << key;
+  }
 }
 
 }  // namespace

@@ -22,7 +22,8 @@ std::vector<HomeInfo> HandOvers::Advance(const Succession& succession, Duration 
   std::vector<HomeInfo> to_write;
   std::set<uint64_t> under_way;
   for (const HomeInfo& home : context_.table.HeldBy(context_.datacenter)) {
-    const std::string recipient = succession.RecipientOf(home);
+    std::string recipient = succession.RecipientOf(home);
+    if (recipient.empty() && evacuation_.Includes(home)) recipient = succession.HeirOf(home.holder);
     if (recipient.empty() && !home.moving) continue;
     under_way.insert(home.term);
     if (auto next = Step(home, recipient, lease_length)) to_write.push_back(*std::move(next));

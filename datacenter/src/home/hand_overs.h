@@ -17,6 +17,7 @@
 #include <optional>
 #include <set>
 
+#include "home/evacuation.h"
 #include "home/home_context.h"
 #include "home/succession.h"
 
@@ -25,8 +26,8 @@ namespace quern::datacenter {
 class HandOvers {
  public:
   // `progress` is called when Advance() may have more to do.
-  HandOvers(HomeContext& context, std::function<void()> progress)
-      : context_(context), progress_(std::move(progress)) {}
+  HandOvers(HomeContext& context, const Evacuation& evacuation, std::function<void()> progress)
+      : context_(context), evacuation_(evacuation), progress_(std::move(progress)) {}
 
   // Notes the terms that a member has released. Returns true if that is news.
   bool OnReport(const remoting::ProcessId& member, const v1::HomeLeaseRequest& report);
@@ -52,6 +53,7 @@ class HandOvers {
   void Copy(const HomeInfo& home, Move& move, bool quiet);
 
   HomeContext& context_;
+  const Evacuation& evacuation_;
   const std::function<void()> progress_;
   std::map<uint64_t, Move> moves_;  // by term
 };

@@ -14,7 +14,7 @@ constexpr int kChecksPerRenewal = 4;
 
 }  // namespace
 
-HomeKeeper::HomeKeeper(HomeContext& context)
+HomeKeeper::HomeKeeper(HomeContext& context, const Evacuation& evacuation)
     : context_(context),
       records_(context,
                [this] {
@@ -25,7 +25,7 @@ HomeKeeper::HomeKeeper(HomeContext& context)
                  const bool moved = context_.table.digest() != notified_digest_;
                  if (moved || std::ranges::any_of(records_.all(), is_closed)) CheckSoon();
                }),
-      hand_overs_(context, [this] { CheckSoon(); }),
+      hand_overs_(context, evacuation, [this] { CheckSoon(); }),
       lease_(
           context, records_,
           [this](Tenures* tenures) {

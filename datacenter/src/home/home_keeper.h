@@ -19,7 +19,7 @@ namespace quern::datacenter {
 class HomeKeeper {
  public:
   // Starts to watch the global control plane, and to answer members.
-  explicit HomeKeeper(HomeContext& context);
+  HomeKeeper(HomeContext& context, const Evacuation& evacuation);
 
   // Follows a new view, which is already in the context.
   void OnView();

@@ -34,7 +34,7 @@ class HomeProtocol {
     context_.SetView(view);
     const bool keeps = std::ranges::count(context_.Keepers(), context_.self,
                                           &remoting::PeerAddress::process_id) > 0;
-    if (keeps && keeper_ == nullptr) keeper_ = std::make_unique<HomeKeeper>(context_);
+    if (keeps && keeper_ == nullptr) keeper_ = std::make_unique<HomeKeeper>(context_, evacuation_);
     if (keeper_ != nullptr) keeper_->OnView();
     member_.OnView();
   }
@@ -44,6 +44,13 @@ class HomeProtocol {
     if (keeper_ != nullptr) keeper_->CheckSoon();
   }
 
+  // Acts as Evacuation::Request().
+  bool Evacuate(const HomeInfo& home) {
+    if (!evacuation_.Request(home)) return false;
+    if (keeper_ != nullptr) keeper_->CheckSoon();
+    return true;
+  }
+
   // For a node that has left its cluster. If it was the last member, its homes can move at once.
   void OnLeft(const std::function<void()>& done) {
     const bool was_last = std::ranges::all_of(context_.view.members, [this](const auto& member) {
@@ -51,7 +58,7 @@ class HomeProtocol {
     });
     if (!was_last) return done();
     // It was never a keeper if all members have left at the same time.
-    if (keeper_ == nullptr) keeper_ = std::make_unique<HomeKeeper>(context_);
+    if (keeper_ == nullptr) keeper_ = std::make_unique<HomeKeeper>(context_, evacuation_);
     keeper_->Close(done);
   }
 
@@ -59,6 +66,7 @@ class HomeProtocol {
   HomeTable& table() { return context_.table; }
   HomeMember& member() { return member_; }
   Claims& claims() { return claims_; }
+  const Evacuation& evacuation() const { return evacuation_; }
 
   // Returns a copy of the table. Thread-safe.
   std::vector<HomeInfo> Published() const {
@@ -70,6 +78,7 @@ class HomeProtocol {
   HomeContext context_;
   HomeMember member_{context_};
   Claims claims_{context_};
+  Evacuation evacuation_{context_};
   std::unique_ptr<HomeKeeper> keeper_;
 
   mutable absl::Mutex mutex_;

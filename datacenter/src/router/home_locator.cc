@@ -14,6 +14,8 @@ constexpr Duration kPauseMin = std::chrono::milliseconds(10);
 constexpr Duration kPauseMax = std::chrono::milliseconds(200);
 // The time that an owner gives the global control plane for a claim.
 constexpr Duration kTermPatience = std::chrono::seconds(3);
+// The time that members which all leave get to start a grain.
+constexpr Duration kLeaversPatience = std::chrono::seconds(1);
 // The processes of a datacenter change with its restarts. Beyond so many, all are forgotten.
 constexpr size_t kProcessesMax = 4096;
 
@@ -71,9 +73,24 @@ void HomeLocator::OnHome(const SearchPtr& search, const GrainHome& place) {
     if (place.home->moving) return TryAgain(search, NotOwner("its home is moving"));
   }
   if (!is_here) return AskGateway(search, place);
+  if (place.home.has_value()) return AskOwnCluster(search, *place.home);
   node_.LocateInCluster(
       search->id, search->stale, search->deadline,
       [this, search](const StatusOr<Location>& found) { OnLocated(search, found); });
+}
+
+// Members that leave still start the grains that OnDeactivate() calls, so a home is evacuated only
+// after they have refused. If there are several, the directory would ask them until the deadline.
+void HomeLocator::AskOwnCluster(const SearchPtr& search, const HomeInfo& home) {
+  const Time soon = context_.clock.Now() + kLeaversPatience;
+  const bool is_brief = homes_.evacuation().IsPossible() && soon < search->deadline;
+  node_.LocateInCluster(search->id, search->stale, is_brief ? soon : search->deadline,
+                        [this, search, home](const StatusOr<Location>& found) {
+                          if (absl::IsUnavailable(found.status()) && homes_.Evacuate(home)) {
+                            return TryAgain(search, found.status());
+                          }
+                          OnLocated(search, found);
+                        });
 }
 
 void HomeLocator::AskGateway(const SearchPtr& search, const GrainHome& place) {

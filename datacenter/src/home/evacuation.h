@@ -1,0 +1,45 @@
+// The homes that a datacenter hands over because all its members leave while messages still wait for
+// grains of these homes. The messages could not follow a failover, which begins after the last leave.
+//
+// A home is evacuated once at most, so datacenters that stop together do not pass it to and fro.
+// Executor only.
+
+#ifndef QUERN_DATACENTER_SRC_HOME_EVACUATION_H_
+#define QUERN_DATACENTER_SRC_HOME_EVACUATION_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "home/home_context.h"
+
+namespace quern::datacenter {
+
+class Evacuation {
+ public:
+  explicit Evacuation(const HomeContext& context) : context_(context) {}
+
+  // Returns true if all members leave, and a successor would then take the homes at once.
+  bool IsPossible() const;
+
+  // Asks for the move of a home that is held here. Returns true while it is worth waiting for.
+  bool Request(const HomeInfo& home);
+
+  // Returns true if the keeper should hand this tenure over.
+  bool Includes(const HomeInfo& home) const;
+
+ private:
+  struct Requested {
+    uint64_t term;
+    Time given_up;
+  };
+
+  bool IsSuccessor(const DatacenterInfo& other) const;
+
+  const HomeContext& context_;
+  std::map<std::string, Requested> requested_;  // by home
+};
+
+}  // namespace quern::datacenter
+
+#endif  // QUERN_DATACENTER_SRC_HOME_EVACUATION_H_
