@@ -1,12 +1,15 @@
 // A State with protobuf messages and other codecs that write bytes that they refuse to read.
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
+#include <unordered_set>
 #include <vector>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <boost/circular_buffer.hpp>
 
 #include "codec_test.pb.h"
 #include "quern/runtime/state.h"
@@ -16,6 +19,11 @@
 namespace protobuf_state {
 struct Word {
   std::string text;
+};
+
+using Bids = std::map<int, int, std::function<bool(int, int)>>;
+struct Book {
+  Bids bids = Bids(std::greater<>());
 };
 }  // namespace protobuf_state
 
@@ -90,6 +98,22 @@ TEST(ProtobufStateTest, AMessageWithoutARequiredFieldIsRefused) {
   EXPECT_TRUE(absl::IsInvalidArgument(quern::internal::EncodeToStore(ticket, &stored)));
   ticket.set_holder("ada");
   EXPECT_EQ(quern::internal::EncodeToStore(ticket, &stored), absl::OkStatus());
+}
+
+static_assert(!quern::internal::InspectType<std::optional<boost::circular_buffer<int>>>().whole);
+
+TEST(ProtobufStateTest, AContainerThatWouldLackItsComparatorOrHashIsRefused) {
+  const auto store = [](const auto& value) {
+    std::string stored;
+    return quern::internal::EncodeToStore(value, &stored).ToString();
+  };
+  protobuf_state::Book book;
+  book.bids = {{1, 1}, {2, 2}};
+  const std::unordered_set<int, size_t (*)(int)> set({1}, 1, [](int) { return size_t{0}; });
+
+  EXPECT_EQ(store(std::vector{book}), "OK");
+  EXPECT_THAT(store(std::vector{book.bids}), HasSubstr("null comparator"));
+  EXPECT_THAT(store(std::optional(set)), HasSubstr("or hash"));
 }
 
 TEST(ProtobufStateTest, ACodecOfTheProgramIsCheckedToo) {

@@ -360,6 +360,12 @@ bool ReadElement(ValueReader& reader, void* element) { return reader.Element(ele
 std::string_view BytesToRead(const ValueReader& reader) { return reader.bytes(); }
 bool HasRead(ValueReader& reader, Status status) { return reader.Accept(std::move(status)); }
 
+Status NoFunctionForKeys() {
+  return absl::DataLossError(
+      "a new container of this type has a null comparator or hash; use a function object, such as "
+      "std::greater<>");
+}
+
 Status ReadValue(const Schema& schema, std::string_view bytes, void* value) {
   ValueReader reader(bytes.size());
   return reader.Message(schema, WireInput(bytes), value) ? absl::OkStatus() : reader.Why(schema);

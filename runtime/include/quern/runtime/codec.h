@@ -122,6 +122,9 @@ Status EncodeToStore(const T& value, std::string* out) {
   if constexpr (NeedsReadBack<T>) {
     return ReadBack<T>(std::string_view(*out).substr(before));
   } else if constexpr (requires { Codec<T>::kIsDerived; }) {
+    if constexpr (InspectType<T>().may_lack_function) {
+      if (Status read = ReadBack<T>(std::string_view(*out).substr(before)); !read.ok()) return read;
+    }
     if constexpr (InspectType<T>().needs_read_back)
       return ReadBackParts(MessageSchema<T>(), &value);
   }

@@ -65,9 +65,10 @@ struct HeldValues {
 
 struct Schema {
   SchemaKind kind = SchemaKind::kRefused;
-  bool is_ref = false;           // a quern::Ref
-  bool needs_read_back = false;  // its Codec may write what it refuses to read
-  uint32_t size = 0;             // sizeof the type
+  bool is_ref = false;             // a quern::Ref
+  bool needs_read_back = false;    // its Codec may write what it refuses to read
+  bool may_lack_function = false;  // a container that compares or hashes through a pointer
+  uint32_t size = 0;               // sizeof the type
   // Fields of a message, alternatives of a variant, elements of an array. A tick of a duration
   // lasts count / parts seconds.
   uint32_t count = 0;
@@ -102,6 +103,9 @@ Status ReadBackParts(const Schema& schema, const void* value);
 // the bytes: a Ref in them, for example, cannot be decoded on every thread.
 Status NestedTooDeeply();
 Status Unreadable(const Status& decoded, bool is_protobuf);
+
+// Returns the error for a container whose comparator or hash is null.
+Status NoFunctionForKeys();
 
 // Reads into a newly constructed value.
 //   DATA_LOSS  The bytes are malformed; the text names the field at fault.

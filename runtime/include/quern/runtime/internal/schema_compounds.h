@@ -170,12 +170,38 @@ struct ElementOf<T> {
   using Type = std::pair<typename T::key_type, typename T::mapped_type>;
 };
 
+// A ring buffer would be decoded with a capacity of zero, and drop all its elements.
+template <typename T>
+inline constexpr SchemaKind kContainerKind =
+    requires(T& ring) { ring.set_capacity(0); } ? SchemaKind::kRefused : SchemaKind::kContainer;
+
+// True for a pointer to a function and for a std::function, but not for a lambda.
+template <typename F>
+concept MayBeNull = std::is_assignable_v<F&, std::nullptr_t> && std::is_constructible_v<bool, F>;
+template <typename T>
+concept MayLackFunction = MayBeNull<typename T::key_compare> || MayBeNull<typename T::hasher> ||
+                          MayBeNull<typename T::key_equal>;
+
+template <MayLackFunction T>
+bool LacksFunction(const T& container) {
+  const auto is_null = []<typename F>(const F& function) {
+    if constexpr (MayBeNull<F>) return !function;
+    return false;
+  };
+  if constexpr (requires { container.key_comp(); }) {
+    return is_null(container.key_comp());
+  } else {
+    return is_null(container.hash_function()) || is_null(container.key_eq());
+  }
+}
+
 // Covers maps, sets, lists, queues and bit vectors.
 template <IsContainer T>
-struct Compound<T> : CompoundOf<SchemaKind::kContainer, typename ElementOf<T>::Type> {
+struct Compound<T> : CompoundOf<kContainerKind<T>, typename ElementOf<T>::Type> {
   using Element = typename ElementOf<T>::Type;
   static constexpr void Fill(Schema& schema) {
     schema.element = ElementSchema<Element>();
+    schema.may_lack_function = MayLackFunction<T>;
     schema.renew = [](void* value, size_t) -> void* {
       static_cast<T*>(value)->clear();
       return nullptr;
@@ -197,6 +223,9 @@ struct Compound<T> : CompoundOf<SchemaKind::kContainer, typename ElementOf<T>::T
     };
     schema.read = [](void* value, ValueReader& reader) {
       T& container = *static_cast<T*>(value);
+      if constexpr (MayLackFunction<T>) {
+        if (LacksFunction(container)) return HasRead(reader, NoFunctionForKeys());
+      }
       Element element{};
       if (!ReadElement(reader, &element)) return false;
       const auto end = container.end();

@@ -242,6 +242,7 @@ struct SchemaParts {
   bool whole = true;  // nothing is refused
   bool refs = false;  // and a part is a Ref
   bool needs_read_back = false;
+  bool may_lack_function = false;
 };
 
 // Types may contain themselves.
@@ -263,6 +264,7 @@ constexpr SchemaParts InspectParts(const Schema& root) {
     const Schema& schema = *found[i];
     parts.refs = parts.refs || schema.is_ref;
     parts.needs_read_back = parts.needs_read_back || schema.needs_read_back;
+    parts.may_lack_function = parts.may_lack_function || schema.may_lack_function;
     if (schema.kind == SchemaKind::kRefused) return {.whole = false};
     if (schema.kind >= SchemaKind::kOptional && !add(schema.element)) return {.whole = false};
     if (schema.kind != SchemaKind::kMessage && schema.kind != SchemaKind::kVariant) continue;
