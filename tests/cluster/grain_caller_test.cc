@@ -13,6 +13,7 @@
 
 #include "quern/quern.h"
 #include "quern/remoting/limits.h"
+#include "quern/testing/fake_clock.h"
 
 namespace {
 struct Unencodable {};
@@ -43,6 +44,15 @@ struct Line : Grain<LineApi> {
   explicit Line(std::vector<std::string>* lines) : lines_(lines) {}
   void On(const std::string& text) { lines_->push_back(text); }
   void On(const Unencodable&) {}
+  std::vector<std::string>* lines_;
+};
+
+struct NarrowApi : Protocol<void(std::string)> {
+  static constexpr std::string_view kKind = "narrow";
+};
+struct Narrow : Grain<NarrowApi> {
+  explicit Narrow(std::vector<std::string>* lines) : lines_(lines) {}
+  void On(const std::string& text) { lines_->push_back(text); }
   std::vector<std::string>* lines_;
 };
 
@@ -211,7 +221,8 @@ class GrainCallerTest : public ::testing::Test, public MessageRouter {
 
   std::vector<std::string> lines_;
   std::atomic<int> routed_{0};
-  System system_{SystemOptions{.name = "caller", .workers = 1}};
+  testing::FakeClock clock_;
+  System system_{SystemOptions{.name = "caller", .workers = 1, .clock = &clock_}};
   QueueExecutor executor_;
   TakingNetwork network_;
   HeldLocator locator_;
@@ -250,6 +261,43 @@ TEST_F(GrainCallerTest, ATellThatIsTooLargeForTheNetworkIsRefused) {
   EXPECT_EQ(distant.Tell(std::string(remoting::limits::kMessageBytesMax + 1, 'x')),
             TellResult::kUnreachable);
   EXPECT_EQ(distant.Tell(std::string("small")), TellResult::kAccepted);
+}
+
+TEST_F(GrainCallerTest, AFullLocalGrainGetsEachTellThatWasAccepted) {
+  ASSERT_TRUE(system_.Host<Narrow>({.mailbox_capacity = 2}, &lines_).ok());
+  port().Activate(GrainId("narrow", "a"), Epoch{.counter = 1}, [](const auto&) {});
+  const Ref<NarrowApi> narrow = system_.Grain<NarrowApi>("a");
+  std::vector<std::string> accepted;
+  // The grain cannot run meanwhile, because there is one worker.
+  const auto in_one_turn = [&](std::initializer_list<std::string> texts) {
+    doer_.Tell(Do{[&] {
+      for (const std::string& text : texts) {
+        if (narrow.Tell(text) != TellResult::kFull) accepted.push_back(text);
+      }
+      executor_.EndPauses();
+      locator_.Release();
+    }});
+    system_.WaitUntilQuiet();
+  };
+
+  in_one_turn({"1", "2", "3"});
+  in_one_turn({"behind the queue"});
+  in_one_turn({"4", "5", "too many"});
+
+  EXPECT_EQ(Lines(), "1, 2, 3, 4, 5");
+  EXPECT_EQ(accepted, lines_);
+}
+
+TEST_F(GrainCallerTest, ATellOutlastsASearchThatBeganForAnEarlierCall) {
+  Tell(kept_, "early");
+  clock_.AdvanceBy(kTellPatience);
+  Tell(kept_, "late");
+
+  locator_.Fail(absl::UnavailableError("not found by the deadline"));
+  executor_.EndPauses();
+  Locate();
+
+  EXPECT_EQ(Lines(), "late");
 }
 
 TEST_F(GrainCallerTest, TellsThatWereAcceptedWithoutALocationWaitForCredits) {

@@ -117,6 +117,22 @@ class ClusterClientTest : public ::testing::Test {
   std::vector<std::unique_ptr<ClusterNode>> nodes_;
 };
 
+TEST_F(ClusterClientTest, TellsRightAfterTheStopOfANodeReachTheNextHost) {
+  StartNode("a");
+  StartNode("b");
+  const auto client = Connect().value();
+  std::vector<Ref<CounterApi>> counters;
+  for (int i = 0; i < 16; ++i) {
+    counters.push_back(client->Grain<CounterApi>(std::to_string(i)));
+    ASSERT_TRUE(counters.back().Ask(int64_t{1}, kPatience).ok());
+  }
+
+  nodes_[1]->system().Stop();
+  for (const auto& counter : counters) counter.Tell(int64_t{1});
+
+  for (const auto& counter : counters) EXPECT_EQ(counter.Ask(int64_t{0}, kPatience).value(), 2);
+}
+
 TEST_F(ClusterClientTest, GrainsAreCalledWhereverTheyAre) {
   StartNode("a");
   StartNode("b");

@@ -10,6 +10,7 @@
 #include "quern/cluster/option_text.h"
 #include "quern/cluster/option_timeout.h"
 #include "quern/cluster/run_and_wait.h"
+#include "quern/cluster/v1/cluster.pb.h"
 #include "quern/remoting/internal/address.h"
 #include "quern/remoting/internal/end_requests.h"
 #include "quern/runtime/system.h"
@@ -255,6 +256,9 @@ void ClientImpl::OnUnsure(const remoting::UnsureMessages& messages) {
 
 void ClientImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::SystemBody body,
                                  ReplySystem reply) {
+  if (body.type == v1::GrainsGone::descriptor()->full_name()) {
+    return caller_->ForgetProcess(from.process_id);
+  }
   const ActorMessage message = ActorMessageOf(body.type);
   if (message != ActorMessage::kOther && message != ActorMessage::kSpawn) {
     return actors_->OnMessage(from, body, reply);

@@ -4,6 +4,8 @@
 #include <string>
 
 #include "coordination/node_locks.h"
+#include "quern/cluster/protocol_message.h"
+#include "quern/cluster/v1/cluster.pb.h"
 #include "quern/remoting/internal/end_requests.h"
 #include "quern/runtime/internal/system_access.h"
 
@@ -117,6 +119,9 @@ bool GracefulLeave::HasDrained() {
 GracefulLeave::Awaits GracefulLeave::WhatKeepsItHere() {
   if (!parts_.receiver.drained() && HasDrained()) {
     parts_.receiver.SetDrained();
+    for (const remoting::PeerAddress& outsider : context_.outsiders) {
+      context_.network->SendSystem(outsider, Pack(v1::GrainsGone()));
+    }
     sent_on_ = parts_.caller.EarlierCallsHaveEnded();
   }
   if (!parts_.receiver.drained()) return Awaits::kGrains;

@@ -9,6 +9,7 @@
 
 #include "batch/batch_protocol.h"
 #include "batch/batch_sender.h"
+#include "node/grain_call.h"
 #include "node/outgoing_message.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/runtime/activation_outcome.h"
@@ -18,24 +19,8 @@
 namespace quern::cluster {
 
 constexpr Duration kLocateLeadMax = std::chrono::milliseconds(100);
-
-// A message on its way to a grain, and what has been tried so far.
-struct GrainCaller::Call {
-  Call(GrainId id_in, RemoteMessage message_in)
-      : id(std::move(id_in)), message(std::move(message_in)) {}
-
-  GrainId id;
-  RemoteMessage message;
-  Epoch stale;                 // the epoch of the location that proved wrong
-  Epoch asked;                 // the epoch of the location that it was last sent to
-  Epoch returned_by;           // the activation that has left it unhandled, if any
-  std::weak_ptr<Impl> caller;  // for the reply, whose callback has room for one pointer only
-  int redirects = 0;
-  bool lacks_credit = false;  // a tell that was accepted, and waits until its grain has room
-  Duration backoff = Duration::zero();
-  Time given_up = kNever;          // when to stop trying
-  std::shared_ptr<const int> era;  // kept alive by all calls that began in the same era
-};
+// A search that fails so close to its deadline has run out of time.
+constexpr Duration kLateWithin = std::chrono::milliseconds(400);
 
 // Replies and timers hold weak pointers, because they may arrive after the caller was destroyed.
 class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl> {
@@ -70,16 +55,16 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
       if (const quern::internal::Scratch<Location> location; locations_.Find(id, &*location)) {
         // No message is waiting, so one that goes straight to the activation cannot overtake
         // another.
-        if (location->is_local && DeliverHere(id, *location, message, DirectDelivery::kAllowed)) {
-          return TellResult::kAccepted;
-        }
-        if (!location->is_local) {
+        if (location->is_local) {
+          if (auto told = DeliverHere(id, *location, message, DirectDelivery::kAllowed))
+            return *told;
+        } else {
           if (!message.expects_reply()) return TellThere(id, message, *location);
           AskThere(NewCall(shard, id, std::move(message)), *location);
           return TellResult::kAccepted;
         }
       }
-    } else if (waiting->second.front()->lacks_credit) {
+    } else if (waiting->second.front()->lacks_credit && returned_by.IsZero()) {
       std::move(message).Fail(absl::ResourceExhaustedError(
           "call " + id.ToString() + ": too many earlier messages are not handled yet; slow down"));
       return TellResult::kFull;
@@ -276,17 +261,18 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
         stale = std::max(stale, call->stale);
       }
     }
+    const Time until = deadline;
     // The search ends a little before the ask does, so that the asker learns why it has failed.
     if (const Time now = clock_.Now(); deadline > now) {
       deadline -= std::min((deadline - now) / 10, kLocateLeadMax);
     }
     locator_.Locate(id, stale, deadline,
-                    [weak = weak_from_this(), id](StatusOr<Location> location) {
-                      if (const auto self = weak.lock()) self->OnLocated(id, location);
+                    [weak = weak_from_this(), id, until](StatusOr<Location> location) {
+                      if (const auto self = weak.lock()) self->OnLocated(id, location, until);
                     });
   }
 
-  void OnLocated(const GrainId& id, const StatusOr<Location>& location) {
+  void OnLocated(const GrainId& id, const StatusOr<Location>& location, Time until) {
     Shard& shard = ShardOf(id);
     Line calls;
     {
@@ -300,21 +286,23 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
       if (location.ok()) {
         locations_.Put(id, *location);
         if (!location->is_local) return SendLineThere(shard, std::move(calls), *location);
-        for (CallPtr& call : calls) DeliverInLine(shard, std::move(call), *location);
-        return;
+        return DeliverLineHere(shard, std::move(calls), *location);
       }
-      if (ReasonOf(location.status()) == Reason::kStorageUnavailable) KeepTells(shard, &calls);
+      const bool lacks_store = ReasonOf(location.status()) == Reason::kStorageUnavailable;
+      const bool is_late =
+          absl::IsUnavailable(location.status()) && until < clock_.Now() + kLateWithin;
+      if (lacks_store || is_late) KeepTells(shard, &calls, lacks_store ? Time::min() : until);
     }
     FailAll(calls, WithoutOutcomeMark(location.status()));
   }
 
-  // The grain's state could not be claimed, because the store is away or busy. Asks fail, but the
-  // senders of tells cannot try again, so those wait in the queue, in order, with growing pauses.
-  void KeepTells(Shard& shard, Line* calls) ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
+  // The store is away or busy, or the search has ended with the time of earlier calls. Asks fail, but
+  // the senders of tells cannot try again, so those that outlast `after` wait in the queue, in order.
+  void KeepTells(Shard& shard, Line* calls, Time after) ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
     Line failing;
     for (CallPtr& call : *calls) {
       const std::optional<Duration> pause = NextPause(*call);
-      if (!pause || call->message.expects_reply()) {
+      if (!pause || call->message.expects_reply() || call->given_up <= after) {
         failing.push_back(std::move(call));
       } else {
         Wait(shard, std::move(call), *pause);
@@ -339,10 +327,32 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
           TellThere(call.id, call.message, location, pause ? IfFull::kKeep : IfFull::kFail);
       progress = progress || sent == TellResult::kAccepted;
       if (sent != TellResult::kFull || !pause) continue;
-      call.lacks_credit = true;
-      Wait(shard, calls.front(), *pause);
-      return shard.waiting[call.id].swap(calls);
+      return WaitForRoom(shard, std::move(calls), *pause);
     }
+  }
+
+  // Does the same for a mailbox on this node.
+  void DeliverLineHere(Shard& shard, Line calls, const Location& location)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
+    for (bool progress = false; !calls.empty(); calls.pop_front()) {
+      Call& call = *calls.front();
+      if (local_ == nullptr || !local_->IsFull(call.id)) {
+        progress = true;
+      } else if (!call.message.expects_reply()) {
+        if (progress) call.given_up = TimeAfter(clock_.Now(), options_.tell_patience);
+        if (auto pause = NextPause(call)) return WaitForRoom(shard, std::move(calls), *pause);
+      }
+      DeliverInLine(shard, std::move(calls.front()), location);
+    }
+  }
+
+  void WaitForRoom(Shard& shard, Line calls, Duration pause)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
+    calls.front()->lacks_credit = true;
+    Line& line = shard.waiting[calls.front()->id];
+    Wait(shard, std::move(calls.front()), pause);
+    calls.pop_front();
+    line.splice(line.end(), calls);
   }
 
   void DeliverInLine(Shard& shard, CallPtr call, const Location& location)
@@ -355,28 +365,24 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     // that becomes idle at once may end each time before the tell arrives.
     const std::optional<Duration> pause = NextPause(*call);
     if (!pause || call->message.expects_reply()) {
-      return std::move(call->message).Fail(Lost(*call));
+      return std::move(call->message).Fail(call->Lost());
     }
     Wait(shard, std::move(call), *pause);
   }
 
-  // Returns the pause before the next attempt, or nothing if the call is given up before that.
   std::optional<Duration> NextPause(Call& call) const {
-    call.backoff =
-        std::clamp(SaturatingMultiply(call.backoff, 2), options_.retry_first, options_.retry_max);
-    if (TimeAfter(clock_.Now(), call.backoff) >= call.given_up) return std::nullopt;
-    return call.backoff;
+    return call.NextPause(options_, clock_.Now());
   }
 
-  // Returns false if the activation is no longer here; the message is then untouched.
-  bool DeliverHere(const GrainId& id, const Location& location, RemoteMessage& message,
-                   DirectDelivery direct) {
-    if (local_ == nullptr) return false;
-    using Outcome = GrainDelivery::Outcome;
-    const Outcome outcome = local_->DeliverToGrain(id, location.epoch, message, direct).outcome;
-    if (outcome == Outcome::kAccepted || outcome == Outcome::kRefused) return true;
+  // Returns nothing if the activation is no longer here; the message is then untouched.
+  std::optional<TellResult> DeliverHere(const GrainId& id, const Location& location,
+                                        RemoteMessage& message, DirectDelivery direct) {
+    if (local_ == nullptr) return std::nullopt;
+    using enum GrainDelivery::Outcome;
+    const GrainDelivery delivery = local_->DeliverToGrain(id, location.epoch, message, direct);
+    if (delivery.outcome == kAccepted || delivery.outcome == kRefused) return delivery.told;
     locations_.Erase(id, location.epoch);
-    return false;
+    return std::nullopt;
   }
 
   TellResult TellThere(const GrainId& id, RemoteMessage& message, const Location& location,
@@ -429,7 +435,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     locations_.Erase(call->id, asked);
     call->stale = asked;
     if (++call->redirects > options_.redirects_max)
-      return std::move(call->message).Fail(Lost(*call));
+      return std::move(call->message).Fail(call->Lost());
     GetInLine(call);
   }
 
@@ -452,13 +458,6 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
           .Fail(absl::UnavailableError("call " + call->id.ToString() + ": stopped"));
     }
     Wait(shard, call);
-  }
-
-  Status Lost(const Call& call) const {
-    return WithReason(
-        absl::AbortedError("call " + call.id.ToString() + ": it moved " +
-                           std::to_string(call.redirects) + " times while being called; try again"),
-        Reason::kMoved);
   }
 
   static void FailAll(Line& calls, const Status& status) {

@@ -7,6 +7,7 @@
 #define QUERN_CLUSTER_SRC_NODE_NODE_CONTEXT_H_
 
 #include <memory>
+#include <set>
 #include <utility>
 
 #include <absl/base/thread_annotations.h>
@@ -61,7 +62,8 @@ struct NodeContext {
   std::unique_ptr<remoting::AsioIo> io{};
   std::shared_ptr<ScopedExecutor> scoped_io{};  // of `io`, for callbacks that may outlive the node
   std::unique_ptr<remoting::Network> network{};
-  ViewPtr view{};  // the latest; null before the first
+  ViewPtr view{};                               // the latest; null before the first
+  std::set<remoting::PeerAddress> outsiders{};  // connected clients, and nodes of other datacenters
 };
 
 }  // namespace quern::cluster

@@ -452,6 +452,9 @@ void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::Sys
 // request back and forth.
 void NodeImpl::OnOutsiderMessage(const remoting::NodeIdentity& from,
                                  const remoting::SystemBody& body, const ReplySystem& reply) {
+  if (body.type == v1::GrainsGone::descriptor()->full_name()) {
+    return caller_->ForgetProcess(from.process_id);
+  }
   if (body.type == v1::LocateRequest::descriptor()->full_name()) {
     const bool is_client = from.role == remoting::NodeRole::kClient;
     return LocateForOutsider(
@@ -470,11 +473,14 @@ void NodeImpl::OnOutsiderMessage(const remoting::NodeIdentity& from,
 
 void NodeImpl::OnSessionUp(const remoting::NodeIdentity& peer) {
   if (membership_ != nullptr && IsMember(peer)) membership_->OnSessionUp(peer);
-  if (!IsMember(peer)) actors_->OnOutsiderUp(peer);
+  if (IsMember(peer)) return;
+  context_.outsiders.insert({peer.advertised_address, peer.process_id});
+  actors_->OnOutsiderUp(peer);
 }
 
 void NodeImpl::OnSessionDown(const remoting::SessionEnd& end) {
   if (membership_ != nullptr && IsMember(end.peer)) membership_->OnSessionDown(end);
+  context_.outsiders.erase({end.peer.advertised_address, end.peer.process_id});
   IsMember(end.peer) ? actors_->OnMemberDown(end.peer) : actors_->OnOutsiderDown(end.peer);
 }
 

@@ -211,7 +211,7 @@ GrainDelivery GrainHost::DeliverToGrain(const GrainId& id, const std::optional<E
   const Epoch here = activation ? activation->epoch() : ended_.Highest(id);
   if (!services_.lease().valid()) {
     std::move(message).Fail(NodeLease::ExpiredError(id.ToString()));
-    return {Outcome::kRefused, here};
+    return {Outcome::kRefused, here, TellResult::kUnreachable};
   }
   if (!activation) return {Outcome::kNotHere, here};
   if (activation->state() == ActivationState::kDeactivating) {
@@ -219,14 +219,14 @@ GrainDelivery GrainHost::DeliverToGrain(const GrainId& id, const std::optional<E
     if (activation->closed()) leaving_waits_.Remove(*activation);  // its own Remove() was too early
     if (cycle.ok()) return {Outcome::kNotHere, here};
     std::move(message).Fail(std::move(cycle));
-    return {Outcome::kRefused, here};
+    return {Outcome::kRefused, here, TellResult::kUnreachable};
   }
   if (expected.has_value() && *expected != here) return {Outcome::kStale, here};
   if (direct == DirectDelivery::kAllowed) AllowDirect(*message.get(), activation);
   const std::optional<TellResult> taken = activation->Offer(message.get());
   if (!taken.has_value()) return {Outcome::kNotHere, here};
   std::move(message).release();
-  return {*taken == TellResult::kAccepted ? Outcome::kAccepted : Outcome::kRefused, here};
+  return {*taken == TellResult::kAccepted ? Outcome::kAccepted : Outcome::kRefused, here, *taken};
 }
 
 void GrainHost::AllowDirect(const Envelope& envelope, const CellPtr<Activation>& activation) {

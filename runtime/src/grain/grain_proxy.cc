@@ -51,8 +51,7 @@ class IfActiveCell final : public ProxyCell {
     using enum GrainDelivery::Outcome;
     const GrainDelivery delivery =
         grains.grain_host().DeliverToGrain(id_, std::nullopt, message, DirectDelivery::kNotAllowed);
-    if (delivery.outcome == kAccepted) return TellResult::kAccepted;
-    if (delivery.outcome == kRefused) return TellResult::kFull;
+    if (delivery.outcome == kAccepted || delivery.outcome == kRefused) return delivery.told;
     std::move(message).Fail(absl::NotFoundError(Path() + " is not active"));
     return TellResult::kStopped;
   }

@@ -50,6 +50,13 @@ GrainDelivery SystemNetworkPort::DeliverToGrain(const GrainId& id,
   return core_.grain_host().DeliverToGrain(id, expected, message, direct);
 }
 
+bool SystemNetworkPort::IsFull(const GrainId& id) {
+  const CellPtr<Activation> activation = core_.grain_host().Find(id);
+  const PolicyMailbox* mailbox = activation ? activation->policy_mailbox() : nullptr;
+  return mailbox != nullptr &&
+         mailbox->counts().queued >= activation->kind().options.mailbox_capacity;
+}
+
 void SystemNetworkPort::RevokeDirect(const GrainId& id) { core_.grain_host().RevokeDirect(id); }
 
 void SystemNetworkPort::Deactivate(const GrainId& id, Status why) {

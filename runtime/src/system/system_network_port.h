@@ -36,6 +36,7 @@ class SystemNetworkPort final : public NetworkPort {
                 std::function<void(StatusOr<ActivationInfo>)> done) override;
   GrainDelivery DeliverToGrain(const GrainId& id, const std::optional<Epoch>& expected,
                                RemoteMessage& message, DirectDelivery direct) override;
+  bool IsFull(const GrainId& id) override;
   void RevokeDirect(const GrainId& id) override;
   void Deactivate(const GrainId& id, Status why) override;
   std::vector<ActivationInfo> Activations() const override;

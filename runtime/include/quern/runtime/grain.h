@@ -100,7 +100,7 @@ struct GrainOptions {
   // Bounds each claim, save and clear.
   Duration state_timeout = kStateTimeoutDefault;
   // How many messages may wait for an activation; further ones are refused: Tell returns kFull, an
-  // ask RESOURCE_EXHAUSTED. 0: no bound.
+  // ask RESOURCE_EXHAUSTED. A tell from another node is refused after Tell has returned. 0: no bound.
   size_t mailbox_capacity = 0;
   // Whether further messages are handled while a handler waits for an answer (reentrancy.h).
   Reentrancy reentrancy = Reentrancy::kOff;

@@ -162,7 +162,8 @@ struct GrainDelivery {
                 // UNAVAILABLE or FAILED_PRECONDITION (ask_cycle)
   };
   Outcome outcome;
-  Epoch epoch;  // of the activation here, or of the last one
+  Epoch epoch;                              // of the activation here, or of the last one
+  TellResult told = TellResult::kAccepted;  // what Tell() should return, if the message was taken
 };
 
 // Says whether later messages may bypass the MessageRouter.
@@ -238,6 +239,9 @@ class NetworkPort : public ActorPort {
   virtual GrainDelivery DeliverToGrain(const GrainId& id, const std::optional<Epoch>& expected,
                                        RemoteMessage& message,
                                        DirectDelivery direct = DirectDelivery::kNotAllowed) = 0;
+
+  // Returns true if the grain is active here, and has reached its mailbox_capacity.
+  virtual bool IsFull(const GrainId& /*id*/) { return false; }
 
   // Ends every bypass to that grain: messages that are sent after this has returned come to the
   // MessageRouter again. A MessageRouter calls it when it queues a message for the grain, or learns

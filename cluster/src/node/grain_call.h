@@ -1,0 +1,49 @@
+// A message on its way to a grain, and what has been tried so far. One thread uses it at a time.
+
+#ifndef QUERN_CLUSTER_SRC_NODE_GRAIN_CALL_H_
+#define QUERN_CLUSTER_SRC_NODE_GRAIN_CALL_H_
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "quern/cluster/grain_caller.h"
+
+namespace quern::cluster {
+
+struct GrainCaller::Call {
+  Call(GrainId id_in, RemoteMessage message_in)
+      : id(std::move(id_in)), message(std::move(message_in)) {}
+
+  // Returns the pause before the next attempt, or nothing if the call is given up before that.
+  std::optional<Duration> NextPause(const Options& options, Time now) {
+    backoff = std::clamp(SaturatingMultiply(backoff, 2), options.retry_first, options.retry_max);
+    if (TimeAfter(now, backoff) >= given_up) return std::nullopt;
+    return backoff;
+  }
+
+  Status Lost() const {
+    return WithReason(
+        absl::AbortedError("call " + id.ToString() + ": it moved " + std::to_string(redirects) +
+                           " times while being called; try again"),
+        Reason::kMoved);
+  }
+
+  GrainId id;
+  RemoteMessage message;
+  Epoch stale;                 // the epoch of the location that proved wrong
+  Epoch asked;                 // the epoch of the location that it was last sent to
+  Epoch returned_by;           // the activation that has left it unhandled, if any
+  std::weak_ptr<Impl> caller;  // for the reply, whose callback has room for one pointer only
+  int redirects = 0;
+  bool lacks_credit = false;  // a tell that was accepted, and waits until its grain has room
+  Duration backoff = Duration::zero();
+  Time given_up = kNever;          // when to stop trying
+  std::shared_ptr<const int> era;  // kept alive by all calls that began in the same era
+};
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_NODE_GRAIN_CALL_H_
