@@ -160,6 +160,25 @@ TEST(WatchdogStartTest, ALimitOnThreadsIsNamedWhicheverThreadOfTheSystemItHits) 
   });
 }
 
+struct OffloaderApi : Protocol<void(Hold)> {};
+struct Offloader : Actor<OffloaderApi> {
+  Status On(const Hold& m) {
+    return Offload([&] { HoldTheWorkerHere(m); });
+  }
+};
+
+TEST_F(WatchdogTest, FunctionsThatWaitLongForAnOffloadThreadAreReported) {
+  for (int i = 0; i <= kOffloadThreadsDefault; ++i) {
+    system_.Spawn<Offloader>("o" + std::to_string(i)).value().Tell(Hold{&reached_, &open_});
+  }
+  system_.WaitUntilQuiet();
+
+  LetItLook();
+
+  EXPECT_GE(logger_.Count("functions wait threads=32 waiting=1"), 1u);
+  for (int i = 0; i <= kOffloadThreadsDefault; ++i) open_.release();
+}
+
 TEST_F(WatchdogTest, ALongStopNamesTheHookThatItWaitsFor) {
   const auto hook = [this] {
     HoldTheWorkerHere({&reached_, &open_});

@@ -173,7 +173,7 @@ struct ClusterNodeOptions {
   LogLevel log = LogLevel::kInfo;
   LogFormat log_format = LogFormat::kText;
 
-  // All other options of the System. Only QUERN_WORKERS and QUERN_STOP_TIMEOUT are read from the
+  // All other options of the System. Only workers, offload_threads and stop_timeout are read from the
   // environment. If state_store is set, it replaces the cluster's and must be shared by all nodes;
   // for global grains, by those of all datacenters.
   SystemOptions system = {};

@@ -82,6 +82,8 @@ constexpr Setting kSettings[] = {
 
     {"workers", kAs<CountOrZero, &Node::system, &SystemOptions::workers>,
      "Threads that run actors; 0: one per CPU", "Process"},
+    {"offload_threads", kAs<Count, &Node::system, &SystemOptions::offload_threads>,
+     "Threads for calls that block, at most"},
     {"stop_timeout", kAs<Span, &Node::system, &SystemOptions::stop_timeout>,
      "Limit of the whole stop"},
     {"stop_pause", kAs<SpanOrZero, &Node::stop_pause>,

@@ -108,10 +108,11 @@ void OrderlyStop::OnHooksOverdue() {
 void OrderlyStop::LeaveWithTheSystem() {
   if (!hand_over_ || leaves_.exchange(true)) return;
   // If the stop has already begun, this fails, and the hook added in Joined() leaves the cluster.
-  Add(parts_.system, ShutdownPhase::kBeforeStop, "hand the grains over", [this] {
-    overdue_.Close();
-    hand_over_->Run(StopPhase::kActors);
-  });
+  Add(parts_.system, ShutdownPhase::kBeforeStop,
+      "the node's leave, which waits for its grains and peers", [this] {
+        overdue_.Close();
+        hand_over_->Run(StopPhase::kActors);
+      });
 }
 
 Status OrderlyStop::RunUntilSignal() {

@@ -19,6 +19,9 @@
 namespace quern::internal {
 namespace {
 
+constexpr Duration kLongWait = std::chrono::seconds(2);
+constexpr Duration kReportEvery = std::chrono::minutes(1);
+
 // Runs `body` on a plain thread, where no fiber is unwound. Returns what it throws as a Status.
 Status RunHere(const std::function<void()>& body) {
   try {
@@ -59,6 +62,21 @@ Status OffloadPool::Run(const std::function<void()>& body) {
   return std::move(task.result);
 }
 
+void OffloadPool::ReportLongWait(Time now) {
+  size_t waiting = 0;
+  {
+    absl::MutexLock lock(&mutex_);
+    if (queue_.empty() || now - queue_.front()->queued < kLongWait || now < next_report_) return;
+    next_report_ = now + kReportEvery;
+    waiting = queue_.size();
+  }
+  environment_.logger().Log(
+      LogLevel::kWarn, "all threads for Offload() are busy, and functions wait",
+      {{"threads", threads()},
+       {"waiting", waiting},
+       {"advice", "Give the calls that block a timeout, or raise offload_threads."}});
+}
+
 Status OffloadPool::Submit(Task* task) {
   JoinEnded();
   Idle* idle = nullptr;
@@ -75,6 +93,7 @@ Status OffloadPool::Submit(Task* task) {
       return absl::ResourceExhaustedError(
           "offload: no thread can be started; see ulimit -u and the container's limits");
     } else if (queue_.size() < queue_max_) {
+      task->queued = environment_.clock().Now();
       queue_.push_back(task);
     } else {
       return absl::ResourceExhaustedError(

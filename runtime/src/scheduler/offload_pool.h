@@ -50,6 +50,9 @@ class OffloadPool {
   // the thread.
   void Stop();
 
+  // Logs a warning, at most once a minute, if a function has waited long for a thread.
+  void ReportLongWait(Time now);
+
   int threads() const;
 
  private:
@@ -60,6 +63,7 @@ class OffloadPool {
     Status result;
     Waiter done;
     std::shared_ptr<OutsideTask> outside;  // null without a StepDriver
+    Time queued{};
   };
   // A thread without work. Lives on that thread's stack.
   struct Idle {
@@ -88,6 +92,7 @@ class OffloadPool {
   std::vector<Idle*> idle_ ABSL_GUARDED_BY(mutex_);  // the thread used last is at the end
   Threads threads_ ABSL_GUARDED_BY(mutex_);
   Threads ended_ ABSL_GUARDED_BY(mutex_);  // threads to be joined
+  Time next_report_ ABSL_GUARDED_BY(mutex_) = Time::min();
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
 };
 

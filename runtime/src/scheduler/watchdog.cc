@@ -10,6 +10,7 @@
 #include "quern/runtime/lifecycle_events.h"
 #include "quern/runtime/logger.h"
 #include "scheduler/environment.h"
+#include "scheduler/offload_pool.h"
 #include "scheduler/own_thread.h"
 #include "scheduler/scheduler.h"
 #include "scheduler/thread_stack.h"
@@ -73,6 +74,7 @@ void Watchdog::Look() {
   const size_t count = environment_->scheduler().worker_count();
   environment_->scheduler().KeepSpares(held < count ? 0 : static_cast<int>(held - count + 1));
   environment_->scheduler().depot().TrimAfterBurst();
+  environment_->schedulers().offload_pool().ReportLongWait(now);
   LookAtStop(now);
   looks_.fetch_add(1, std::memory_order_release);
 }
