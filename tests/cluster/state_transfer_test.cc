@@ -90,6 +90,18 @@ class StateTransferTest : public ::testing::TestWithParam<const char*> {
   const GrainId id_{"cart", "a"};
 };
 
+TEST(ScheduleTransferTest, APageThatIsLeftOutIsReported) {
+  MemoryStateStore from;
+  MemoryStateStore to;
+  Put(from, {"quern.schedules.page", "1.0"}, "reminders");
+  Put(to, {"quern.schedules.page", "1.0"}, "");
+
+  ::testing::internal::CaptureStderr();
+  EXPECT_EQ(Counts(CopyStates(from, to)), "0 written, 1 kept");
+
+  EXPECT_THAT(::testing::internal::GetCapturedStderr(), HasSubstr("schedules were not imported"));
+}
+
 TEST_P(StateTransferTest, AListHasTheSavedStatesInOrderAndDisturbsNoOwner) {
   const StateClaim owner = Put(catalog_, {"cart", "b"}, "22");
   Put(catalog_, {"cart.old", "a"}, "");

@@ -6,6 +6,7 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "quern/runtime/logger.h"
 #include "state/export_format.h"
 
 namespace quern {
@@ -15,6 +16,18 @@ namespace {
 constexpr size_t kWritesMax = 64;
 // A grain that claims its record between the steps of a write makes that write begin again.
 constexpr int kTriesMax = 3;
+// A record of this kind has the schedules of many grains, so an existing one is no newer version of it.
+constexpr std::string_view kSchedulePageKind = "quern.schedules.page";
+
+void WarnOfSchedules(size_t pages) {
+  StderrLogger("import", LogLevel::kWarn, LogFormat::kText, SystemClock())
+      ->Log(LogLevel::kWarn,
+            "schedules were not imported, because the target has used schedules or an outbox",
+            {{"pages", pages},
+             {"advice",
+              "Unless they were imported before, import the kinds quern.schedules and "
+              "quern.schedules.page with replace, and restart the nodes."}});
+}
 
 // Writes states into a store. Each is a read, a claim at the epoch that it has found, and a save.
 // That epoch never exceeds the one of the grain's next activation.
@@ -42,6 +55,7 @@ class StateWriter {
     AwaitFewerThan(1);
     status_.Update(source);
     if (!status_.ok()) return status_;
+    if (pages_left_out_ != 0) WarnOfSchedules(pages_left_out_);
     return counts_;
   }
 
@@ -68,6 +82,11 @@ class StateWriter {
   }
 
   void OnFound(const Next& next, const StatusOr<StoredState>& found) {
+    if (found.ok() && found->exists && Keeps(*next, true) && next->id.kind == kSchedulePageKind &&
+        found->snapshot.data != next->snapshot.data) {
+      absl::MutexLock lock(&mutex_);
+      ++pages_left_out_;
+    }
     if (!found.ok() || Keeps(*next, found->exists)) return End(found.status(), false);
     to_.store().Claim(next->id, found->epoch, options_.timeout,
                       [this, next](const StatusOr<ClaimedState>& c) { OnClaimed(next, c); });
@@ -100,6 +119,7 @@ class StateWriter {
   const StateTransferOptions& options_;
   absl::Mutex mutex_;
   size_t running_ ABSL_GUARDED_BY(mutex_) = 0;
+  size_t pages_left_out_ ABSL_GUARDED_BY(mutex_) = 0;
   ImportedStates counts_ ABSL_GUARDED_BY(mutex_);
   Status status_ ABSL_GUARDED_BY(mutex_);
 };
