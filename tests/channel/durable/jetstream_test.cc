@@ -86,6 +86,19 @@ TEST_F(JetStreamStoreTest, AReaderThatKeepsUpLosesNothingWhenOtherTopicsFillTheL
   store_.reset();
 }
 
+TEST(CongestionTest, ALongRoundTripAloneIsNoCongestion) {
+  jetstream::Congestion congestion;
+  const Time began{};
+  const Time now = began + 320ms;
+  congestion.OnRecord(1 << 20, now);
+
+  congestion.OnTurn(began, now, 300ms);
+  EXPECT_FALSE(congestion.LastsAt(now));
+
+  congestion.OnTurn(began, now, 1ms);
+  EXPECT_TRUE(congestion.LastsAt(now));
+}
+
 TEST(CongestionTest, PullsTakeTurnsOnlyAfterADelayBehindManyBytes) {
   jetstream::Congestion congestion;
   const Time now{};

@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <signal.h>
 
 #include "cluster/nats/configured_nats_server.h"
 #include "cluster/nats/nats_test_authority.h"
@@ -95,6 +96,19 @@ TEST_F(NatsDiscoveryTest, ContinuesAfterTheServerWasDown) {
   Add("shop", "127.0.0.1:2");
 
   EXPECT_THAT(FindAny(first), ElementsAre("127.0.0.1:2"));
+}
+
+TEST_F(NatsDiscoveryTest, AServerThatHangsIsGivenUp) {
+  Discovery& provider = Add("shop", "127.0.0.1:1");
+  const int pid = server->pid();
+  ASSERT_GT(pid, 0);
+
+  kill(pid, SIGSTOP);
+  Status found = Find(provider).status();
+  if (found.ok()) found = Find(provider).status();  // the signal takes a moment
+  kill(pid, SIGCONT);
+
+  EXPECT_THAT(found, StatusIs(kUnavailable));
 }
 
 TEST_F(NatsDiscoveryTest, APasswordMayBeEncodedOrHaveAnyCharacter) {

@@ -145,14 +145,16 @@ void Calls::LogRefusal(const std::string& stream, const Status& why) {
 void Calls::Send(const Request& request, Duration timeout, OnAnswer then) {
   cluster::NatsClient::Headers headers;
   if (!request.id.empty()) headers.emplace_back("Nats-Msg-Id", request.id);
-  client_.Request(request.subject, std::move(headers), request.payload, timeout,
-                  [this, then = std::move(then)](StatusOr<std::string_view> text) {
-                    Answer answer = ParseAnswer(text.value_or(""));
-                    if (!text.ok()) answer.error = text.status();
-                    if (answer.batch_max != 0)
-                      batch_max_ = std::min<size_t>(batch_max_, answer.batch_max);
-                    then(answer);
-                  });
+  client_.Request(
+      request.subject, std::move(headers), request.payload, timeout,
+      [this, then = std::move(then), sent = clock_.Now()](StatusOr<std::string_view> text) {
+        const Duration took = clock_.Now() - sent;
+        if (text.ok()) round_trip_ = std::min(took, round_trip_.value_or(took));
+        Answer answer = ParseAnswer(text.value_or(""));
+        if (!text.ok()) answer.error = text.status();
+        if (answer.batch_max != 0) batch_max_ = std::min<size_t>(batch_max_, answer.batch_max);
+        then(answer);
+      });
 }
 
 void Calls::Ask(const CallPtr& call, Request request, OnAnswer then) {
@@ -223,6 +225,7 @@ CallPtr Calls::Find(uint64_t id) const {
 
 void Calls::OnConnectionChanged() {
   connection_changed_ = clock_.Now();
+  round_trip_.reset();
   batch_max_ = durable_limits::kBatchMax;
   prepared_.clear();
   for (const auto& [id, call] : std::map(calls_)) {

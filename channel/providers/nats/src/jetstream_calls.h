@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -83,6 +84,9 @@ class Calls {
   // that into the configuration of each consumer (server/consumer.go, setConsumerConfigDefaults).
   size_t batch_max() const { return batch_max_; }
 
+  // Returns the time of the quickest answer on this connection, or zero before the first.
+  Duration round_trip() const { return round_trip_.value_or(Duration::zero()); }
+
   // Ends all calls with an error, and refuses later ones.
   void Close();
 
@@ -105,6 +109,7 @@ class Calls {
   std::map<std::string, std::vector<std::weak_ptr<Call>>> preparing_;
   std::set<std::string> refused_;  // the streams whose refusal has been logged
   Time connection_changed_{};
+  std::optional<Duration> round_trip_;
   size_t batch_max_ = durable_limits::kBatchMax;
   bool closed_ = false;
 };

@@ -25,9 +25,14 @@ class Congestion {
     if (period_bytes_ >= kCongestedPullBytes) busy_until_ = now + kCongestionTime;
   }
 
-  // Notes a pull that has timed out or lost its connection, or that was slow although it ran alone.
+  // Notes a pull that has timed out or lost its connection.
   void OnDelay(Time now) {
     if (now < busy_until_) until_ = now + kCongestionTime;
+  }
+
+  // Notes the progress of a large pull that runs alone. A distant server is not a slow link.
+  void OnTurn(Time began, Time now, Duration round_trip) {
+    if (now - began - round_trip > kSlowTurnTime) OnDelay(now);
   }
 
   bool LastsAt(Time now) const { return now < until_; }

@@ -25,7 +25,8 @@ inline constexpr Duration kPullWaitMax = std::chrono::seconds(5);
 inline constexpr size_t kPullBytesMax = 2'097'143;
 
 // If a pull gets no answer while many bytes arrive, the pulls of its connection take turns of about
-// kCongestedPullBytes. That ends when no turn has taken kSlowTurnTime for kCongestionTime.
+// kCongestedPullBytes. That ends when no turn has taken kSlowTurnTime more than a round trip for
+// kCongestionTime.
 inline constexpr size_t kCongestedPullBytes = 512 << 10;
 inline constexpr Duration kSlowTurnTime = std::chrono::milliseconds(100);
 inline constexpr Duration kCongestionTime = std::chrono::seconds(10);

@@ -105,7 +105,7 @@ void Pulls::OnMessage(const PullerPtr& puller, const cluster::NatsClient::Messag
   congestion_.OnRecord(message.payload.size(), now);
   const bool is_large =
       puller->record_bytes * (puller->records.size() + 1) > kCongestedPullBytes / 2;
-  if (puller == turn_ && is_large && now - turn_began_ > kSlowTurnTime) congestion_.OnDelay(now);
+  if (puller == turn_ && is_large) congestion_.OnTurn(turn_began_, now, calls_.round_trip());
   StoredRecord& stored = puller->records.emplace_back(DecodeRecord(message.payload));
   stored.sequence = facts->sequence;
   stored.stored_at = facts->stored_at;

@@ -88,11 +88,11 @@ Status Unanswered(const std::string& what, const std::string& subject) {
 // Sends a request about a stream, and returns the configuration in the answer, or NOT_FOUND if there
 // is no such stream. The functions of the client library for this drop all settings that it does not
 // know (nats.c 3.4.1, jsm.c, js_marshalStreamConfig).
-StatusOr<std::string> RequestConfig(natsConnection* connection, const std::string& subject,
+StatusOr<std::string> RequestConfig(const SetupLink& link, const std::string& subject,
                                     const std::string& payload, const std::string& what) {
   natsMsg* raw = nullptr;
-  const natsStatus s = natsConnection_RequestString(&raw, connection, subject.c_str(),
-                                                    payload.c_str(), kNatsSetupTryMs);
+  const natsStatus s = natsConnection_RequestString(&raw, link.connection, subject.c_str(),
+                                                    payload.c_str(), link.timeout_ms);
   const NatsPtr<natsMsg> reply(raw);
   if (s == NATS_TIMEOUT) return Unanswered(what, subject);
   // The first request starts the thread that delivers replies.
@@ -109,9 +109,9 @@ StatusOr<std::string> RequestConfig(natsConnection* connection, const std::strin
 
 // Corrects a bucket that exists, or refuses it. A bucket that is refused is not changed. Returns
 // NOT_FOUND if there is none.
-Status Adopt(natsConnection* connection, const NatsBucket& bucket) {
+Status Adopt(const SetupLink& link, const NatsBucket& bucket) {
   const StatusOr<std::string> config =
-      RequestConfig(connection, "$JS.API.STREAM.INFO." + bucket.stream, "",
+      RequestConfig(link, "$JS.API.STREAM.INFO." + bucket.stream, "",
                     "read the setup of stream " + bucket.stream);
   if (!config.ok()) return config.status();
   const BucketCorrection correction = CorrectBucket(*config, bucket.max_age);
@@ -123,7 +123,7 @@ Status Adopt(natsConnection* connection, const NatsBucket& bucket) {
   }
   if (correction.changes.empty()) return absl::OkStatus();
   const StatusOr<std::string> updated = RequestConfig(
-      connection, "$JS.API.STREAM.UPDATE." + bucket.stream, correction.config,
+      link, "$JS.API.STREAM.UPDATE." + bucket.stream, correction.config,
       "stream " + bucket.stream + " exists, and a control plane needs it with " +
           correction.changes + " (keep it: it may hold records), but the update fails");
   return correction.required ? updated.status() : absl::OkStatus();
@@ -139,12 +139,13 @@ std::string HowToCreate(const NatsBucket& bucket, int replicas) {
       kRepublishedSubjects, R"("}})");
 }
 
-Status Create(natsConnection* connection, const NatsBucket& bucket, int replicas) {
+Status Create(const SetupLink& link, const NatsBucket& bucket, int replicas) {
   jsOptions options;
   jsOptions_Init(&options);
-  options.Wait = kNatsSetupTryMs;
+  options.Wait = link.timeout_ms;
   jsCtx* raw = nullptr;
-  if (const natsStatus s = natsConnection_JetStream(&raw, connection, &options); s != NATS_OK) {
+  if (const natsStatus s = natsConnection_JetStream(&raw, link.connection, &options);
+      s != NATS_OK) {
     return Failed("reach JetStream", NatsWords(s));
   }
   const NatsPtr<jsCtx> context(raw);
@@ -157,7 +158,7 @@ Status Create(natsConnection* connection, const NatsBucket& bucket, int replicas
   const Status refused = Failed(what, NatsWords(s), code);
   // Another node may have created the stream since it was missing. The refusal can then be any: a
   // limit that this very stream has reached, or on nats-server 2.9.10 subjects that overlap.
-  if (Status adopted = Adopt(connection, bucket); !absl::IsNotFound(adopted)) return adopted;
+  if (Status adopted = Adopt(link, bucket); !absl::IsNotFound(adopted)) return adopted;
   if (code != JSStreamMaxBytesRequiredErr) return refused;
   return {refused.code(), absl::StrCat(refused.message(), ": ", HowToCreate(bucket, replicas))};
 }
@@ -176,9 +177,9 @@ std::string_view NatsBucket::KeyOf(std::string_view subject) const {
 
 // It looks before it creates, because a server checks the user's permissions and the account's limits
 // before it looks for the name (nats-server, server/jetstream_api.go, jsStreamCreateRequest).
-Status EnsureBucket(natsConnection* connection, const NatsBucket& bucket, int replicas) {
-  const Status adopted = Adopt(connection, bucket);
-  return absl::IsNotFound(adopted) ? Create(connection, bucket, replicas) : adopted;
+Status EnsureBucket(const SetupLink& link, const NatsBucket& bucket, int replicas) {
+  const Status adopted = Adopt(link, bucket);
+  return absl::IsNotFound(adopted) ? Create(link, bucket, replicas) : adopted;
 }
 
 }  // namespace quern::cluster

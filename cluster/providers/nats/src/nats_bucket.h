@@ -43,12 +43,17 @@ struct NatsBucket {
   void Saw(uint64_t sequence) const { highest = std::max(highest, sequence); }
 };
 
+struct SetupLink {
+  natsConnection* connection;
+  int64_t timeout_ms;  // of each request
+};
+
 // Creates the bucket's stream, or adopts an existing one. Blocks the thread for a few attempts at
 // most.
 //   UNAVAILABLE          Try again.
 //   RESOURCE_EXHAUSTED   The server's disk or the account has no space.
 //   FAILED_PRECONDITION  The stream exists with a configuration that would lose records.
-Status EnsureBucket(natsConnection* connection, const NatsBucket& bucket, int replicas);
+Status EnsureBucket(const SetupLink& link, const NatsBucket& bucket, int replicas);
 
 }  // namespace quern::cluster
 

@@ -71,9 +71,10 @@ inline constexpr size_t kNatsFileBytesMax = 1 << 20;
 // How long to wait for a server's greeting, when its version matters.
 inline constexpr Duration kNatsGreetingTimeout = std::chrono::milliseconds(500);
 
-// Time limit for creating a stream or reading its configuration, and the pause before the next
-// attempt.
+// Time limit for creating a stream or reading its configuration, to what it grows with the failures at
+// a start, and the pause before the next attempt.
 inline constexpr int64_t kNatsSetupTryMs = 1000;
+inline constexpr int64_t kNatsSetupTryMaxMs = 3000;
 inline constexpr Duration kNatsSetupPause = std::chrono::milliseconds(100);
 
 // Reads in progress for one listing. The number is small because a server drops the requests of all

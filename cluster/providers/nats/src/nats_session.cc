@@ -204,11 +204,13 @@ void NatsControlPlane::Session::SetUp() {
       return AnswerOpen(atomic);
   }
   for (const NatsBucket& bucket : buckets_) {
-    const Status ensured = EnsureBucket(connection_.get(), bucket, options_.replicas);
+    const Status ensured =
+        EnsureBucket({connection_.get(), set_up_try_ms_}, bucket, options_.replicas);
     if (absl::IsFailedPrecondition(ensured) || absl::IsResourceExhausted(ensured)) {
       return AnswerOpen(ensured);
     }
     if (ensured.ok()) continue;
+    set_up_try_ms_ = std::min(set_up_try_ms_ + kNatsSetupTryMs, kNatsSetupTryMaxMs);
     connection_.NoteUnserved();
     return SetUpLater(ensured);
   }
@@ -282,8 +284,8 @@ void NatsControlPlane::Session::TookMissingBucket(NatsBucket& bucket) {
 
 void NatsControlPlane::Session::Recreate(NatsBucket& bucket) {
   if (!options_.recreates_buckets || connection_.get() == nullptr) return;
-  const Status created =
-      EnsureBucket(connection_.get(), bucket, std::max(options_.replicas, bucket.replicas));
+  const Status created = EnsureBucket({connection_.get(), kNatsSetupTryMs}, bucket,
+                                      std::max(options_.replicas, bucket.replicas));
   if (!created.ok()) OnTrouble(std::string(created.message()));
   Doubt(bucket);
 }

@@ -92,6 +92,7 @@ class NatsControlPlane::Session {
   std::map<uint64_t, std::shared_ptr<NatsWatch>> watches_;
   bool set_up_ = false;
   uint64_t set_up_timer_ = 0;
+  int64_t set_up_try_ms_ = kNatsSetupTryMs;
   Status set_up_error_ = absl::UnavailableError("no server answers");
   std::string refusal_;  // reason of the last refusal that was logged
   std::string trouble_;  // why writes are refused, as logged last; empty while they succeed

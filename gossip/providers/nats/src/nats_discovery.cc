@@ -73,8 +73,19 @@ Status DialError(const std::string& server, natsStatus status) {
           failed + CauseOf(status) +
           "; its certificate has to name the host of url, and come from an authority in ca_file");
     default:
-      return absl::UnavailableError(failed + CauseOf(status));
+      break;
   }
+  const std::string cause = CauseOf(status);
+  if (cause.starts_with("base32")) {
+    return absl::UnavailableError(
+        failed +
+        "the seed in credentials_file is damaged, or its lines end with CR LF; convert them to LF");
+  }
+  if (cause.starts_with("Expected 'PONG'")) {
+    return absl::UnavailableError(
+        failed + cause + "; it may demand a client certificate, which discovery cannot present");
+  }
+  return absl::UnavailableError(failed + cause);
 }
 
 // Returns a name as one token of a subject.
@@ -178,7 +189,13 @@ class NatsRendezvous {
         seeds.emplace_back(natsMsg_GetData(message), bytes);
       natsMsg_Destroy(message);
     }
-    if (!seeds.empty() || !WasForbidden()) return seeds;
+    if (!seeds.empty()) return seeds;
+    // The library's own pings take six minutes to notice a server that hangs (nats.c 3.4.1, opts.h).
+    if (natsConnection_FlushTimeout(connection_.get(), TimeoutOf(options_).count()) != NATS_OK) {
+      connection_.reset();
+      return absl::UnavailableError("the server does not answer; the next round connects again");
+    }
+    if (!WasForbidden()) return seeds;
     // The server's own words name the inbox, and would make a new problem of each round.
     return absl::PermissionDeniedError(
         "the server forbids a subject; allow this user to publish and subscribe to " + subject_ +

@@ -34,7 +34,7 @@ Status Explain(const Status& status, std::string_view what, std::string_view nam
 
 // The reason of a dead letter whose last try was not settled.
 inline constexpr std::string_view kNotSettled =
-    "the last try was not settled within the visibility";
+    "the last try was not settled within the visibility, or tries_max was lowered";
 
 }  // namespace quern::durable
 
