@@ -13,6 +13,7 @@
 namespace quern::cluster {
 namespace {
 
+constexpr Duration kGoAwayGrace = std::chrono::milliseconds(500);
 // A message begins with a byte that says whether it is compressed, and its length, big endian.
 constexpr size_t kPrefixBytes = 5;
 
@@ -24,6 +25,8 @@ std::string Framed(std::string_view message) {
   }
   return bytes.append(message);
 }
+
+Status Closing() { return absl::UnavailableError("the server is closing the connection"); }
 
 size_t LengthOf(std::string_view framed) {
   size_t length = 0;
@@ -51,6 +54,8 @@ struct GrpcConnection::OpenCall {
   // The codes of gRPC are those of absl::Status.
   Status Verdict() const {
     if (code) return Status(static_cast<absl::StatusCode>(*code), message);
+    if (http_status == "413")
+      return absl::InvalidArgumentError("a proxy refuses the size: HTTP 413");
     return absl::UnavailableError("the answer is not gRPC but HTTP " + http_status +
                                   ": is this the client port of etcd?");
   }
@@ -127,9 +132,7 @@ struct GrpcConnection::Callbacks {
 
   static int OnFrame(nghttp2_session*, const nghttp2_frame* frame, void* self) {
     Self(self).greeted_ = true;
-    if (frame->hd.type == NGHTTP2_GOAWAY) {
-      Self(self).failure_ = absl::UnavailableError("the server is closing the connection");
-    }
+    if (frame->hd.type == NGHTTP2_GOAWAY) Self(self).OnGoAway();
     const bool of_call = frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA;
     const OpenCall* const call = of_call ? Find(self, frame->hd.stream_id) : nullptr;
     if (call != nullptr && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
@@ -199,10 +202,11 @@ int32_t GrpcConnection::Start(GrpcCall call) {
                                      Header("te", "trailers")};
   for (const auto& [name, value] : call.metadata) headers.push_back(Header(name, value));
   const nghttp2_data_provider body{.source = {}, .read_callback = Callbacks::ReadRequest};
-  int32_t id =
-      nghttp2_submit_request(session_, nullptr, headers.data(), headers.size(), &body, nullptr);
+  int32_t id = going_away_ ? -1
+                           : nghttp2_submit_request(session_, nullptr, headers.data(),
+                                                    headers.size(), &body, nullptr);
   if (id < 0) {  // a connection has 2^30 ids; the call ends with it, unsent
-    failure_ = absl::UnavailableError(nghttp2_strerror(id));
+    if (!going_away_) failure_ = absl::UnavailableError(nghttp2_strerror(id));
     id = std::min(calls_.empty() ? 0 : calls_.begin()->first, 0) - 1;
   }
   calls_[id] = std::make_shared<OpenCall>(OpenCall{.request = Framed(call.request),
@@ -260,11 +264,24 @@ void GrpcConnection::Flush() {
   if (!bytes.empty()) stream_->Write(std::move(bytes));
   const bool over =
       nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0;
+  const auto awaits_answer = [](const auto& entry) {
+    return entry.first > 0 && !entry.second->keep_open && !entry.second->end;
+  };
+  if (going_away_ && std::ranges::none_of(calls_, awaits_answer)) failure_.Update(Closing());
   if (failure_.ok() && (size < 0 || over)) {
     failure_ = absl::UnavailableError("it does not speak HTTP/2: is this the client port of etcd?");
   }
   for (const int32_t id : std::exchange(touched_, {})) Deliver(id);
   if (!failure_.ok()) Fail(Status(failure_));
+}
+
+// The server still answers the calls that it has begun (RFC 9113, 6.8). Proxies end each connection so
+// after a number of calls.
+void GrpcConnection::OnGoAway() {
+  if (std::exchange(going_away_, true)) return;
+  io_.PostAfter(kGoAwayGrace, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->Fail(Closing());
+  });
 }
 
 void GrpcConnection::OnBytes(std::string_view bytes) {

@@ -87,6 +87,7 @@ class GrpcConnection : public remoting::StreamEvents,
   void OnWritable() override {}
   void OnEnd(remoting::StreamEnd end) override;
 
+  void OnGoAway();
   void FlushSoon();
   void Flush();
   void Deliver(int32_t id);
@@ -102,7 +103,8 @@ class GrpcConnection : public remoting::StreamEvents,
   std::vector<int32_t> touched_;
   Status failure_;  // noticed inside nghttp2
   uint64_t answered_bytes_ = 0;
-  bool greeted_ = false;  // a frame of HTTP/2 has arrived
+  bool going_away_ = false;  // the server takes no further calls
+  bool greeted_ = false;     // a frame of HTTP/2 has arrived
   bool flush_posted_ = false;
   bool closed_ = false;
 };
