@@ -73,6 +73,16 @@ class ListingTest(NodeTest):
         self.assertRefused(405, "takes POST", a.get, "drain")
 
 
+class RequestTest(NodeTest):
+    def test_mistakes_in_the_json_of_a_request_are_explained(self):
+        a = self.start("a").serving()
+        for request, advice in ((r'{"target": "account/CORP\alice"}', b"backslash twice"), ('{"body": {"n": 5}}', b"as a string")):
+            status, answer, _ = a.fetch("/api/v1/ask", "POST", request, {"Content-Type": "application/json"})
+
+            self.assertEqual(status, 400)
+            self.assertIn(advice, answer)
+
+
 class MessageTest(NodeTest):
     def test_json_reaches_grains_and_actors_on_any_node(self):
         a, b = self.cluster("a", "b")

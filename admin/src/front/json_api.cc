@@ -12,6 +12,7 @@
 
 #include "base/fields.h"
 #include "base/text.h"
+#include "json/typed_body.h"
 #include "quern/runtime/internal/utf8.h"
 
 namespace quern::admin {
@@ -94,9 +95,16 @@ void CutUnanswered(Message& response) {
 StatusOr<std::unique_ptr<Message>> ParseRequest(const Method& method, const HttpRequest& http) {
   std::unique_ptr<Message> request = method.NewRequest();
   const std::string body(absl::StripPrefix(http.body, "\xEF\xBB\xBF"));
+  if (HasUnknownEscape(body)) {
+    return absl::InvalidArgumentError("the JSON has an unknown escape; write a backslash twice");
+  }
   if (!Normalized(body).empty()) {
     if (const auto parsed = pb::util::JsonStringToMessage(body, request.get()); !parsed.ok()) {
       const std::string why(parsed.message());
+      if (why.find("scalar field for type body") != std::string::npos) {
+        return absl::InvalidArgumentError(
+            R"(write the JSON of the body as a string: "body": "{\"n\": 5}")");
+      }
       return absl::InvalidArgumentError("the JSON is no " + request->GetDescriptor()->name() +
                                         " (" + why.substr(0, why.find('\n')) +
                                         "); for its fields " + Choices("", FieldNames(*request)));

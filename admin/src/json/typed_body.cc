@@ -72,15 +72,6 @@ Status Refusal(const Scope& scope, std::string_view text, const std::string& why
                                     "\"" + CleanText(text, kShownBytesMax) + "\" " + why);
 }
 
-// Protobuf drops the backslash of an escape that JSON does not have.
-Status CheckEscapes(std::string_view text, const Scope& scope) {
-  for (size_t i = text.find('\\'); i != std::string_view::npos; i = text.find('\\', i + 2)) {
-    if (std::string_view("\"'\\/bfnrtu").find(text[i + 1]) != std::string_view::npos) continue;
-    return Refusal(scope, text, "has an unknown escape (write a backslash twice)");
-  }
-  return absl::OkStatus();
-}
-
 // Protobuf skips a null in a list, reads one in a map as zero, and joins lists within a list. `next` is
 // the first character of a value.
 Status CheckElement(char next, const Scope& scope) {
@@ -153,6 +144,13 @@ StatusOr<std::string> NormalizeString(std::string_view text, const Scope& scope)
 
 }  // namespace
 
+bool HasUnknownEscape(std::string_view json) {
+  for (size_t i = json.find('\\'); i != std::string_view::npos; i = json.find('\\', i + 2)) {
+    if (json.substr(i + 1, 1).find_first_of("\"'\\/bfnrtu") != 0) return true;
+  }
+  return false;
+}
+
 StatusOr<std::string> NormalizeBody(std::string_view json, const Type& type) {
   std::string out;
   std::vector<Scope> scopes = {{.value = &type}};
@@ -190,7 +188,9 @@ StatusOr<std::string> NormalizeBody(std::string_view json, const Type& type) {
     const size_t end = EndOfString(json);
     if (end == std::string_view::npos) break;
     StatusOr<std::string> text = std::string(json.substr(1, end - 1));
-    if (Status checked = CheckEscapes(*text, scopes.back()); !checked.ok()) return checked;
+    if (HasUnknownEscape(*text)) {
+      return Refusal(scopes.back(), *text, "has an unknown escape (write a backslash twice)");
+    }
     if (scopes.back().expects_key) {
       scopes.back().TakeKey(*text);
     } else {

@@ -21,6 +21,9 @@ namespace quern::admin {
 StatusOr<std::string> NormalizeBody(std::string_view json,
                                     const google::protobuf::Descriptor& type);
 
+// Returns true for an escape that JSON does not have. Protobuf would drop its backslash.
+bool HasUnknownEscape(std::string_view json);
+
 }  // namespace quern::admin
 
 #endif  // QUERN_ADMIN_SRC_JSON_TYPED_BODY_H_
