@@ -11,7 +11,8 @@
 //
 // JSON has no form for text that is not UTF-8: its bad bytes arrive as U+FFFD, so two keys of a map
 // may become one. NaN, infinity and more than 100 levels cannot be decoded, and a State with them
-// is not saved. A number that does not fit its field is converted as by static_cast. Thread-safe.
+// is not saved; only in a field that takes null, such as a nlohmann::json, those numbers become null.
+// A number that does not fit its field is converted as by static_cast. Thread-safe.
 
 #ifndef QUERN_GOSSIP_JSON_H_
 #define QUERN_GOSSIP_JSON_H_

@@ -167,8 +167,8 @@ class Ref {
     if (cell_) cell_->RequestStop();
   }
 
-  // Stops the actor and waits until it and its children have been destroyed: objects that it has
-  // borrowed may be destroyed then, and its name is free. OK as well for an actor that has stopped
+  // Stops the actor and waits until it and its children have been destroyed: its name is free, and
+  // only its cancelled pipes may still use objects that it has borrowed. OK as well if it has stopped
   // before. Duration::max() waits as long as it takes. Suspends; blocks a plain thread.
   //   DEADLINE_EXCEEDED    The actor has been asked to stop and still runs.
   //   NOT_FOUND            The Ref is empty.
