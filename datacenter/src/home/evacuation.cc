@@ -25,15 +25,21 @@ bool Evacuation::IsPossible() const {
 bool Evacuation::Request(const HomeInfo& home) {
   if (!IsPossible()) return false;
   const Time now = context_.clock.Now();
-  const Requested fresh{home.term, TimeAfter(now, context_.lease.length / 2)};
-  const Requested& first = requested_.try_emplace(home.name, fresh).first->second;
-  return first.term == home.term && now < first.given_up;
+  const Requested& first =
+      requested_.try_emplace(home.name, Requested{home.term, now}).first->second;
+  return first.term == home.term && now - first.at < patience();
 }
 
-bool Evacuation::Includes(const HomeInfo& home) const {
+// A datacenter that has just died still has its lease, and would keep the home out of service. So the
+// recipient has to renew after the request. One that has missed two renewals is passed over.
+std::string Evacuation::RecipientOf(const HomeInfo& home, const Succession& succession) const {
   const auto found = requested_.find(home.name);
-  const bool wanted = home.moving || (found != requested_.end() && found->second.term == home.term);
-  return wanted && IsPossible();
+  const bool requested = found != requested_.end() && found->second.term == home.term;
+  if (!(requested || home.moving) || !IsPossible()) return "";
+  const Time lately = context_.clock.Now() - 2 * context_.lease.renew_every;
+  const std::string heir = succession.HeirOf(home.holder, lately);
+  const bool lives = home.moving || succession.HeirOf(home.holder, found->second.at) == heir;
+  return lives ? heir : "";
 }
 
 }  // namespace quern::datacenter

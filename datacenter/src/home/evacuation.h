@@ -12,6 +12,7 @@
 #include <string>
 
 #include "home/home_context.h"
+#include "home/succession.h"
 
 namespace quern::datacenter {
 
@@ -25,13 +26,16 @@ class Evacuation {
   // Asks for the move of a home that is held here. Returns true while it is worth waiting for.
   bool Request(const HomeInfo& home);
 
-  // Returns true if the keeper should hand this tenure over.
-  bool Includes(const HomeInfo& home) const;
+  // Returns the datacenter to which the keeper should hand this tenure now, or "".
+  std::string RecipientOf(const HomeInfo& home, const Succession& succession) const;
+
+  // Returns how long messages wait for an evacuation.
+  Duration patience() const { return context_.lease.length / 2; }
 
  private:
   struct Requested {
     uint64_t term;
-    Time given_up;
+    Time at;
   };
 
   bool IsSuccessor(const DatacenterInfo& other) const;

@@ -23,7 +23,7 @@ std::vector<HomeInfo> HandOvers::Advance(const Succession& succession, Duration 
   std::set<uint64_t> under_way;
   for (const HomeInfo& home : context_.table.HeldBy(context_.datacenter)) {
     std::string recipient = succession.RecipientOf(home);
-    if (recipient.empty() && evacuation_.Includes(home)) recipient = succession.HeirOf(home.holder);
+    if (recipient.empty()) recipient = evacuation_.RecipientOf(home, succession);
     if (recipient.empty() && !home.moving) continue;
     under_way.insert(home.term);
     if (auto next = Step(home, recipient, lease_length)) to_write.push_back(*std::move(next));

@@ -47,7 +47,7 @@ std::vector<std::string> Succession::AllOthers(std::string_view datacenter) cons
   return names;
 }
 
-std::string Succession::HeirOf(std::string_view datacenter) const {
+std::string Succession::HeirOf(std::string_view datacenter, Time renewed_since) const {
   std::vector<std::string> order;
   if (const auto lease = leases_.find(datacenter); lease != leases_.end()) {
     const auto& successors = lease->second.record.successors();
@@ -61,8 +61,13 @@ std::string Succession::HeirOf(std::string_view datacenter) const {
   if (const DatacenterInfo* info = InfoOf(datacenter); info != nullptr && info->drained) {
     order.insert(order.begin(), info->drain_to);
   }
-  const auto heir = std::ranges::find_if(
-      order, [&](const std::string& name) { return name != datacenter && CanHold(name); });
+  const auto heir = std::ranges::find_if(order, [&](const std::string& name) {
+    if (name == datacenter || !CanHold(name)) return false;
+    const SeenLease& lease = leases_.find(name)->second;
+    // The first sight of a record is no renewal.
+    return renewed_since == Time::min() ||
+           lease.changed > std::max(renewed_since, lease.alive_since);
+  });
   return heir == order.end() ? "" : *heir;
 }
 

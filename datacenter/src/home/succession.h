@@ -21,7 +21,8 @@ class Succession {
   // that a drain names, or else the first of its successors that is alive and not drained. The list is
   // not followed further, so datacenters may name each other. Without successors, all others are
   // candidates: first those that lack the fewest of its kinds, then those of its region, then by name.
-  std::string HeirOf(std::string_view datacenter) const;
+  // A datacenter that has not renewed its lease since `renewed_since` is passed over.
+  std::string HeirOf(std::string_view datacenter, Time renewed_since = Time::min()) const;
 
   // Returns the datacenter to which the holder should hand a home, or "" if it keeps it. A home
   // returns to the datacenter of its name once that has been alive for the length of a lease.

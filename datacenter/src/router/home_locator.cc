@@ -87,6 +87,9 @@ void HomeLocator::AskOwnCluster(const SearchPtr& search, const HomeInfo& home) {
   node_.LocateInCluster(search->id, search->stale, is_brief ? soon : search->deadline,
                         [this, search, home](const StatusOr<Location>& found) {
                           if (absl::IsUnavailable(found.status()) && homes_.Evacuate(home)) {
+                            search->deadline = std::min(
+                                search->deadline,
+                                TimeAfter(context_.clock.Now(), homes_.evacuation().patience()));
                             return TryAgain(search, found.status());
                           }
                           OnLocated(search, found);

@@ -323,6 +323,26 @@ TEST_F(HomeProtocolTest, TheLastMemberThatLeavesLetsItsHomeMoveAtOnce) {
   EXPECT_TRUE(RunUntilServed("west", "east", 500ms));
 }
 
+TEST_F(HomeProtocolTest, AnEvacuationPassesOverASuccessorThatHasJustDied) {
+  Site& west = Add("west", 1, {.successors = {"east", "north"}});
+  const Site& east = Add("east");
+  Add("north");
+  RunFor(30s);
+  CutOff(east, true);
+  RunFor(200ms);
+  HomeProtocol& last = west.members[0]->protocol();
+  const HomeInfo home = *last.table().Find("west");
+  ASSERT_FALSE(last.Evacuate(home));
+
+  west.view.members[0].departs = true;
+  last.OnView(west.view);
+  ASSERT_TRUE(last.Evacuate(home));
+
+  EXPECT_TRUE(RunUntilServed("west", "north", 6s));
+  RunFor(1s);
+  EXPECT_EQ(last.table().Find("west")->generation, 2U);
+}
+
 TEST_F(HomeProtocolTest, MembersThatLeaveTogetherLetTheirHomeMoveAtOnceInAnyOrder) {
   Add("east");
   std::array<size_t, 3> order = {0, 1, 2};
