@@ -14,7 +14,9 @@
 #include "grain_test_kit.h"
 #include "quern/quern.h"
 #include "quern/runtime/fiber_group.h"
+#include "quern/runtime/network_port.h"
 #include "quern/testing/fake_clock.h"
+#include "quern/testing/step_system.h"
 
 namespace quern::testing {
 
@@ -124,6 +126,36 @@ TEST_F(GrainTimersTest, CronTicksOnceInANightThatRepeatsTheHour) {
   EXPECT_EQ(TicksWithin(minutes(30), minutes(1)), 1u);
   EXPECT_EQ(TicksWithin(hours(24), minutes(1)), 0u) << "02:30 comes again that night";
   EXPECT_EQ(TicksWithin(hours(1), minutes(1)), 1u);
+}
+
+struct AlarmApi : Protocol<int64_t(Get), void(int64_t)> {
+  static constexpr std::string_view kKind = "alarm";
+};
+struct Alarm : Grain<AlarmApi> {
+  Status OnActivate() override {
+    After(seconds(2), int64_t{1});
+    Every(seconds(10), int64_t{100});
+    return absl::OkStatus();
+  }
+  void On(const int64_t& n) { sum += n; }
+  int64_t On(const Get&) const { return sum; }
+  int64_t sum = 0;
+};
+
+TEST(FencedTimersTest, TicksWaitForTheLeaseAndDoNotPileUp) {
+  StepSystem system;
+  ASSERT_TRUE(system.Host<Alarm>().ok());
+  const Ref<AlarmApi> alarm = system.Grain<AlarmApi>("a");
+  ASSERT_EQ(alarm.Ask(Get{}).value(), 0);
+
+  system.network_port().SetServingUntil(Time::min());
+  system.RunFor(seconds(35));
+  system.network_port().SetServingUntil(kNever);
+  system.RunFor(seconds(1));
+
+  EXPECT_EQ(alarm.Ask(Get{}).value(), 101);
+  system.network_port().SetServingUntil(Time::min());
+  system.RunFor(seconds(10));  // the grain ends with a postponed tick
 }
 
 TEST_F(GrainTimersTest, AnInvalidCronExpressionIsRefused) {

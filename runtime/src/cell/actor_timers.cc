@@ -108,11 +108,22 @@ void ActorTimers::NoteLastTick(TimerId id) {
   last_ticks_.push_back({id});
 }
 
+void ActorTimers::Postpone(Turn& turn, Envelope* tick) {
+  constexpr Duration kPause = std::chrono::milliseconds(500);
+  if (postponed_ == nullptr) postponed_ = std::make_unique<Postponed>();
+  postponed_->until = TimeAfter(turn.worker->ReadClock(), kPause);
+  postponed_->ticks.push_back(tick);
+  SetAlarm(turn);
+}
+
 void ActorTimers::CancelAll() {
   all_cancelled_ = last_serial_;
   last_ticks_.clear();
   for (const Timer& timer : timers_) {
     if (timer.mark != nullptr) timer.mark->Notify(nullptr);
+  }
+  if (const auto postponed = std::move(postponed_)) {
+    for (Envelope* tick : postponed->ticks) DropEnvelope(tick, absl::OkStatus());
   }
   timers_.clear();
   free_.clear();
@@ -181,6 +192,9 @@ std::vector<TimerInfo> ActorTimers::List(Turn& turn) const {
 void ActorTimers::Fire(Turn& turn) {
   const Time now = turn.worker->ReadClock();
   if (alarm_due_ <= now) alarm_due_ = kNever;
+  if (const auto postponed = std::move(postponed_)) {
+    for (Envelope* tick : postponed->ticks) turn.cell->Post(tick);
+  }
   while (!queue_.empty() && timers_[queue_.front()].due <= now) FireOne(turn, queue_.front(), now);
   SettleWaiting(turn, now);
   SetAlarm(turn);
@@ -308,8 +322,8 @@ void ActorTimers::SettleWaiting(Turn& turn, Time now) {
 // Makes the alarm fire when the first timer is due. An alarm on another worker cannot be moved: a
 // new one replaces it.
 void ActorTimers::SetAlarm(Turn& turn) {
-  if (queue_.empty()) return;
-  const Time due = timers_[queue_.front()].due;
+  Time due = postponed_ == nullptr ? kNever : postponed_->until;
+  if (!queue_.empty()) due = std::min(due, timers_[queue_.front()].due);
   if (alarm_due_ <= due) return;
   if (alarm_ == nullptr || !alarm_->Move(*turn.worker, due)) {
     alarm_.reset(CellTimer::Arm(*turn.worker, due, CellPtr<Runnable>::Share(turn.cell),

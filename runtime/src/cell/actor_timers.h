@@ -52,6 +52,9 @@ class ActorTimers {
   // Remembers the last tick of a timer until it is handled, so that Cancel() can still drop it.
   void NoteLastTick(TimerId id);
 
+  // Takes a detached tick that may not be handled now, and sends it again shortly.
+  void Postpone(Turn& turn, Envelope* tick);
+
  private:
   static constexpr uint16_t kNoSlot = UINT16_MAX;
 
@@ -81,6 +84,11 @@ class ActorTimers {
     bool cancelled = false;
   };
 
+  struct Postponed {
+    Time until;
+    std::vector<Envelope*> ticks;
+  };
+
   StatusOr<TimerId> Add(Turn& turn, Timer timer);
   uint16_t Find(TimerId id) const;
   TimerId IdOf(uint16_t slot) const;
@@ -108,6 +116,7 @@ class ActorTimers {
   std::vector<uint16_t> waiting_;
   // Ordered by age, at most kTimersPerActorMax. A tick that its mailbox has dropped remains.
   std::vector<LastTick> last_ticks_;
+  std::unique_ptr<Postponed> postponed_;  // mostly null
   uint32_t last_serial_ = 0;
   uint32_t all_cancelled_ = 0;  // ticks up to this serial are void
   CellTimerPtr alarm_;

@@ -281,7 +281,9 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
   if (for_state) [[unlikely]]
     thunk = WakeStateHandler(*envelope);
   if (thunk == nullptr) [[unlikely]] {
-    if (fenced) {
+    if (fenced && tick) {  // the lease may return, and the grain would wait for this tick for ever
+      object_.Timers(/*make=*/true)->Postpone(turn, Detach(turn, envelope));
+    } else if (fenced) {
       Refuse(*this, envelope, DeadLetterReason::kUnreachable, FencedError(Path()));
     } else {
       Refuse(*this, envelope, DeadLetterReason::kUnhandled, kind_->NoHandlerFor(*envelope));
