@@ -11,6 +11,7 @@
 #include "quern/cluster/embedded_control_plane.h"
 #include "quern/cluster/embedded_store.h"
 #include "quern/cluster/limits.h"
+#include "quern/runtime/activation_outcome.h"
 #include "quern/testing/virtual_time.h"
 #include "relocation/eager_list.h"
 #include "relocation/eager_restorer.h"
@@ -186,6 +187,20 @@ TEST_F(EagerGrainsTest, AGrainWithoutAHostWaitsForOneAndAGrainThatFailsIsGivenUp
 
   EXPECT_THAT(activated_, ElementsAre("fine", "homeless"));
   EXPECT_EQ(Records(), 0);
+}
+
+TEST_F(EagerGrainsTest, AGrainThatNeedsAnUnavailableServiceIsTriedAgain) {
+  for (const size_t number : {1U, 2U}) Start(number);
+  Add(2, {"room"});
+  time_.RunFor(2s);
+  refusals_ = {{"room", AsActivationOutcome(absl::UnavailableError("the deck is away"))}};
+
+  Crash(2);
+  time_.RunFor(5s);
+  refusals_.clear();
+  time_.RunFor(60s);
+
+  EXPECT_THAT(activated_, ElementsAre("room"));
 }
 
 TEST_F(EagerGrainsTest, TheNextCoordinatorFinishesTheWorkOfOneThatCrashes) {

@@ -196,9 +196,7 @@ void Relocator::Restart(const GrainId& id, const Epoch& epoch) {
 
 void Relocator::OnLocated(const GrainId& id, const Epoch& ended,
                           const StatusOr<Location>& location) {
-  // OnActivate() may need the service whose outage has ended the grain.
-  const bool may_pass =
-      absl::IsUnavailable(location.status()) || EagerRestorer::MayPass(location.status());
+  const bool may_pass = EagerRestorer::MayPass(location.status());
   if (location.ok() ? location->epoch <= ended : may_pass) return Restart(id, ended);
   if (location.ok() && location->is_local) return;
   const std::optional<GrainInfo> here = quern::internal::PeekGrain(system_.core(), id);

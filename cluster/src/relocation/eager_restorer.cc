@@ -34,12 +34,12 @@ bool EagerRestorer::MayPass(const Status& failure) {
   const Reason reason = ReasonOf(failure);
   const bool of_its_home =
       reason == Reason::kNotOwner || reason == Reason::kMoved || reason == Reason::kDcStale;
-  // A claim whose write gets no answer is DEADLINE_EXCEEDED, without a reason.
+  // A claim whose write gets no answer is DEADLINE_EXCEEDED, without a reason. OnActivate() may
+  // need the service whose outage has ended the grain.
   return reason == Reason::kStorageUnavailable || absl::IsDeadlineExceeded(failure) ||
-         of_its_home ||
-         (!of_the_grain && (absl::IsUnavailable(failure) || absl::IsNotFound(failure) ||
-                            absl::IsResourceExhausted(failure) || absl::IsCancelled(failure) ||
-                            absl::IsAborted(failure)));
+         of_its_home || absl::IsUnavailable(failure) ||
+         (!of_the_grain && (absl::IsNotFound(failure) || absl::IsResourceExhausted(failure) ||
+                            absl::IsCancelled(failure) || absl::IsAborted(failure)));
 }
 
 // A cluster without eager kinds reads nothing.
