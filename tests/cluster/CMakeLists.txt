@@ -40,6 +40,7 @@ endif()
 quern_cc_test(
   NAME quern_nats_test
   SRCS
+    data_folder_test.cc
     jetstream_wire_test.cc
     local_nats_server_test.cc
     nats_conformance_test.cc

@@ -91,8 +91,9 @@ class StateTransferTest : public ::testing::TestWithParam<const char*> {
 };
 
 TEST(ScheduleTransferTest, APageThatIsLeftOutIsReported) {
-  MemoryStateStore from;
-  MemoryStateStore to;
+  Stores stores;
+  StateCatalog& from = stores["Memory"];
+  StateCatalog& to = stores["Sqlite"];
   Put(from, {"quern.schedules.page", "1.0"}, "reminders");
   Put(to, {"quern.schedules.page", "1.0"}, "");
 

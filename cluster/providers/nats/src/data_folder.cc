@@ -131,11 +131,18 @@ bool DataFolder::HasRoomIn(const std::string& path) {
   return CanGrow(UniqueFd(open((path + kLockFile).c_str(), O_RDWR | O_CLOEXEC)).get());
 }
 
+// The server's own folder may be on another disk, and the root of a volume has a lost+found that only
+// root can read.
 uint64_t DataFolder::Capacity() const {
+  using enum std::filesystem::directory_options;
   std::error_code error;
-  const std::filesystem::space_info space = std::filesystem::space(path_, error);
+  const std::string store = path_ + "/jetstream";
+  const bool has_store = std::filesystem::is_directory(store, error);
+  const std::filesystem::space_info space =
+      std::filesystem::space(has_store ? store : path_, error);
   uint64_t bytes = error ? 0 : space.available / 4 * 3;
-  std::filesystem::recursive_directory_iterator files(path_, error);
+  std::filesystem::recursive_directory_iterator files(
+      store, follow_directory_symlink | skip_permission_denied, error);
   for (; !error && files != std::filesystem::recursive_directory_iterator();
        files.increment(error)) {
     std::error_code vanished;
