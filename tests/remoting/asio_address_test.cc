@@ -300,6 +300,18 @@ TEST_F(UnixSocketTest, NoFileIsLeftAtTheEnd) {
   EXPECT_EQ(Files(), 0u);
 }
 
+TEST_F(UnixSocketTest, AListenerWhoseFilesWereDeletedSparesThoseOfItsSuccessor) {
+  ASSERT_TRUE(line_.Listen(address_).ok());
+  std::filesystem::remove(path_);
+  std::filesystem::remove(std::string(path_) + ".lock");
+  Line successor;
+  ASSERT_TRUE(successor.Listen(address_).ok());
+
+  line_.StopListening();
+
+  EXPECT_EQ(Files(), 2u);
+}
+
 TEST_F(UnixSocketTest, TheSocketOfADeadProcessRefusesAndIsReplaced) {
   LeaveSocket();
   EXPECT_EQ(line_.Connect(address_),

@@ -99,7 +99,8 @@ std::string WhyUnreachable(const Member& self, const Member& member, remoting::P
            "address (advertise)";
   }
   if (HasUrl(member)) {
-    return "does not accept this node's WebSocket: check that the URL leads there, and compare "
+    return "does not accept this node's WebSocket: check that the URL leads there, that a proxy "
+           "passes the upgrade on, and compare "
            "wire.websocket (token_file, ca_file) and the keys of both";
   }
   if (self.secured) {

@@ -74,6 +74,8 @@ StatusOr<std::unique_ptr<SocketFile>> SocketFile::Take(const Address& address) {
 }
 
 SocketFile::~SocketFile() {
+  if (!LeadsTo(LockPath(path_), lock_))
+    return;  // it was deleted, and the path may have a new owner
   ::unlink(path_.c_str());
   ::unlink(LockPath(path_).c_str());
 }
