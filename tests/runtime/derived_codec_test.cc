@@ -214,6 +214,19 @@ TEST(DerivedCodecTest, UnitsOfTimeMayChange) {
             std::chrono::milliseconds::max());
 }
 
+struct OddWaits {
+  std::chrono::duration<uint64_t, std::milli> never{};
+  std::chrono::duration<double, std::milli> whole{};
+};
+TEST(DerivedCodecTest, UnsignedAndFloatingTimesComeBackUnchanged) {
+  const OddWaits waits{decltype(OddWaits::never)::max(), std::chrono::milliseconds(1001)};
+
+  const auto decoded = Decoded<OddWaits>(Encoded(waits));
+
+  EXPECT_EQ(decoded.never.count(), UINT64_MAX);
+  EXPECT_EQ(decoded.whole.count(), 1001);
+}
+
 struct Seen {
   WallTime at{};
 };

@@ -1,5 +1,6 @@
 #include "codec/wire_time.h"
 
+#include <cmath>
 #include <cstring>
 #include <limits>
 
@@ -54,6 +55,7 @@ void StoreTicks(SchemaKind kind, int64_t ticks, void* to) {
 
 WireTime LoadTime(const Schema& schema, const void* value) {
   const auto ticks = static_cast<int64_t>(LoadInteger(schema.element->kind, value));
+  if (ticks < 0 && schema.element->kind == SchemaKind::kUint64) return {kLongest, 0};
   if (schema.parts == 1) return {Multiply(ticks, schema.count), 0};
   const auto [seconds, rest] = Divide(Multiply(ticks, schema.count), schema.parts, schema.kind);
   return {seconds, static_cast<int32_t>(rest * kNanos / schema.parts)};
@@ -73,7 +75,11 @@ void StoreTime(const Schema& schema, WireTime time, void* value) {
       ticks = Divide(ticks, schema.count, schema.kind).quotient;
     }
   }
-  StoreTicks(schema.element->kind, ticks, value);
+  if (time.seconds == kLongest && schema.element->kind == SchemaKind::kUint64) {
+    StoreInteger(SchemaKind::kUint64, UINT64_MAX, value);
+  } else {
+    StoreTicks(schema.element->kind, ticks, value);
+  }
 }
 
 double LoadSeconds(const Schema& schema, const void* value) {
@@ -89,7 +95,10 @@ double LoadSeconds(const Schema& schema, const void* value) {
 }
 
 void StoreSeconds(const Schema& schema, double seconds, void* value) {
-  const double ticks = seconds * schema.parts / schema.count;
+  double ticks = seconds * schema.parts / schema.count;
+  // 1001 ms would come back as 1000.9999999999999.
+  if (const double whole = std::round(ticks); whole * schema.count / schema.parts == seconds)
+    ticks = whole;
   if (schema.element->kind == SchemaKind::kFloat) {
     const auto narrow = static_cast<float>(ticks);
     std::memcpy(value, &narrow, sizeof narrow);

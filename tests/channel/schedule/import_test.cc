@@ -94,6 +94,15 @@ TEST_F(ScheduleImportTest, LookingForAnImportDoesNotFenceTheShardItself) {
   EXPECT_EQ(store_->refused_writes(), 0);
 }
 
+TEST_F(ScheduleImportTest, TimesBeyondTheRangeOfTheClockAreRefused) {
+  const std::chrono::sys_days far = std::chrono::year(2600) / 1 / 1;
+
+  for (const When& when : {When::After(std::chrono::hours::max()), When::At(far)}) {
+    EXPECT_THAT(SetSchedule(diary(), "far", when),
+                StatusIs(absl::StatusCode::kInvalidArgument, ::testing::HasSubstr("100 years")));
+  }
+}
+
 TEST_F(ScheduleImportTest, AmbiguousDaysAreRefusedInANewSchedule) {
   EXPECT_THAT(SetSchedule(diary(), "new", When::Cron("0 0 9 */2 * MON")),
               StatusIs(absl::StatusCode::kInvalidArgument, HasSubstr("1-31/2")));

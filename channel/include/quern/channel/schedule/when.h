@@ -4,6 +4,7 @@
 #ifndef QUERN_CHANNEL_SCHEDULE_WHEN_H_
 #define QUERN_CHANNEL_SCHEDULE_WHEN_H_
 
+#include <concepts>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -39,6 +40,15 @@ class When {
   static When At(WallTime time) {
     return When({.kind = Timing::kAt, .time = time.time_since_epoch().count()});
   }
+  // These keep far times in coarser units from overflowing into the past, so that they are refused.
+  template <std::integral Rep, typename Period>
+  static When After(std::chrono::duration<Rep, Period> delay) {
+    return After(Saturated(delay));
+  }
+  template <std::integral Rep, typename Period>
+  static When At(std::chrono::sys_time<std::chrono::duration<Rep, Period>> time) {
+    return At(WallTime(Saturated(time.time_since_epoch())));
+  }
 
   // Returns a fixed rhythm. The first tick is due one period after the schedule was set.
   static When Every(Duration period) {
@@ -68,6 +78,13 @@ class When {
   const schedule::Timing& timing() const { return timing_; }
 
  private:
+  template <typename Span>
+  static Duration Saturated(Span span) {
+    const std::chrono::duration<double> wide = span;
+    if (wide >= Duration::max()) return Duration::max();
+    return wide <= Duration::min() ? Duration::min() : Duration(span);
+  }
+
   using Timing = schedule::Timing;
 
   Timing timing_;
