@@ -42,7 +42,9 @@ constexpr ReasonText kReasonTexts[] = {
     {"unhandled", "Give the actor a handler for this message, or do not send it in this state."},
     {"expired", "Increase the timeout of the ask, or reduce the load of the target."},
     {"poison", "Inspect this message: its handler fails on it every time."},
-    {"failed", "Use Ask() instead of Tell() if the sender has to see the error."},
+    {"failed",
+     "Use Ask() instead of Tell() if the sender has to see the error. If a grain could not start, "
+     "see GrainOptions::activate_tries."},
     {"not_found", "Check the path or the kind: there is no such actor or grain."},
     {"unreachable", "Check the node and the network; the sender may try again."},
 };

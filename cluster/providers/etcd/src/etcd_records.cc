@@ -17,7 +17,7 @@ CasResult TooLarge(size_t bytes, const std::string& limit) {
   return {.outcome = CasOutcome::kUnsent,
           .detail = "the value has " + std::to_string(bytes) + " bytes, etcd takes " + limit +
                     ": store less, or raise its --max-request-bytes and end the url with "
-                    "?max_request_bytes= and that number",
+                    "?max_request_bytes= and that number; a proxy before it may have a limit too",
           .permanent = true};
 }
 
