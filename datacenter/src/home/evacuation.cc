@@ -15,9 +15,7 @@ bool Evacuation::IsSuccessor(const DatacenterInfo& other) const {
 }
 
 bool Evacuation::IsPossible() const {
-  const auto& members = context_.view.members;
-  return context_.options.failover_after == Duration::zero() && !members.empty() &&
-         std::ranges::all_of(members, &cluster::MemberInfo::departs) &&
+  return context_.options.failover_after == Duration::zero() && context_.AllMembersLeave() &&
          std::ranges::any_of(context_.port.Datacenters(),
                              [this](const DatacenterInfo& other) { return IsSuccessor(other); });
 }

@@ -4,6 +4,7 @@
 #ifndef QUERN_DATACENTER_SRC_HOME_HOME_CONTEXT_H_
 #define QUERN_DATACENTER_SRC_HOME_HOME_CONTEXT_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -64,6 +65,11 @@ struct HomeContext {
       }
     }
     return keepers;
+  }
+
+  bool AllMembersLeave() const {
+    return !view.members.empty() &&
+           std::ranges::all_of(view.members, &cluster::MemberInfo::departs);
   }
 
   // Makes `next` the present view, and notes the members that it no longer has.

@@ -85,6 +85,7 @@ v1::HomeLease OwnLease::NextRecord(const SeenLease* own) {
   record.mutable_successors()->Assign(options.successors.begin(), options.successors.end());
   record.set_store_id(context_.view.store_id);
   record.set_writer(cluster::ToBytes(context_.self));
+  record.set_leaving_writer(context_.AllMembersLeave() ? record.writer() : "");
   return record;
 }
 

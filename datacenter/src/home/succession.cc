@@ -25,8 +25,11 @@ bool Succession::IsDrained(std::string_view datacenter) const {
 bool Succession::CanHold(std::string_view datacenter) const {
   const auto lease = leases_.find(datacenter);
   const DatacenterInfo* info = InfoOf(datacenter);
-  return lease != leases_.end() && lease->second.AliveAt(now_) && info != nullptr &&
-         !info->drained && info->state == DatacenterState::kActive;
+  if (lease == leases_.end()) return false;
+  const v1::HomeLease& record = lease->second.record;
+  const bool leaves = !record.writer().empty() && record.leaving_writer() == record.writer();
+  return !leaves && lease->second.AliveAt(now_) && info != nullptr && !info->drained &&
+         info->state == DatacenterState::kActive;
 }
 
 // The order is the same on every node: by missing kinds, then by region, then by name.
