@@ -68,8 +68,13 @@ void DirectoryClient::Try(const GrainId& id) {
 
 void DirectoryClient::OnReply(const GrainId& id, const StatusOr<v1::LocateReply>& reply) {
   Search& search = searches_.find(id)->second;
-  // If the last member is leaving and refuses, there is no other member to ask.
-  const bool nowhere = core_.retired && search.asking == core_.self;
+  // If the last member is leaving and refuses, there is no other member to ask. If several leave, each
+  // would wait for the end of the others.
+  const auto all_refuse = [&] {
+    return absl::IsUnavailable(reply.status()) &&
+           std::ranges::all_of(core_.view->members, &Member::departs);
+  };
+  const bool nowhere = core_.retired && (search.asking == core_.self || all_refuse());
   search.asking = {};
   if (!reply.ok()) {
     if (nowhere || IsFinal(reply.status())) return Finish(id, reply.status());

@@ -109,7 +109,7 @@ void OrderlyStop::LeaveWithTheSystem() {
   if (!hand_over_ || leaves_.exchange(true)) return;
   // If the stop has already begun, this fails, and the hook added in Joined() leaves the cluster.
   Add(parts_.system, ShutdownPhase::kBeforeStop,
-      "the node's leave, which waits for its grains and peers", [this] {
+      "quern: grains to end, or other nodes or datacenters to take their messages", [this] {
         overdue_.Close();
         hand_over_->Run(StopPhase::kActors);
       });

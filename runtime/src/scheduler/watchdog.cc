@@ -89,6 +89,11 @@ void Watchdog::LookAtStop(Time now) {
 
 void Watchdog::SayWhatStopWaitsFor(const std::string& hook) {
   if (hook.empty()) return environment_->hooks().LogWhatStopWaitsFor();
+  // The library's own hooks have a budget, and their names say what they wait for.
+  if (constexpr std::string_view kOwn = "quern: "; hook.starts_with(kOwn)) {
+    return environment_->logger().Log(LogLevel::kWarn, "the stop takes long",
+                                      {{"waits_for", hook.substr(kOwn.size())}});
+  }
   environment_->logger().Log(
       LogLevel::kWarn, "the stop waits for a shutdown hook that does not return", {{"hook", hook}});
 }
