@@ -144,7 +144,7 @@ struct Alarm : Grain<AlarmApi> {
 
 TEST(FencedTimersTest, TicksWaitForTheLeaseAndDoNotPileUp) {
   StepSystem system;
-  ASSERT_TRUE(system.Host<Alarm>().ok());
+  ASSERT_TRUE(system.Host<Alarm>({.idle_timeout = seconds(15)}).ok());
   const Ref<AlarmApi> alarm = system.Grain<AlarmApi>("a");
   ASSERT_EQ(alarm.Ask(Get{}).value(), 0);
 

@@ -283,6 +283,7 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
   if (thunk == nullptr) [[unlikely]] {
     if (fenced && tick) {  // the lease may return, and the grain would wait for this tick for ever
       object_.Timers(/*make=*/true)->Postpone(turn, Detach(turn, envelope));
+      if (kind_->options.ticks_keep_active) idleness_.NoteMessage(turn.worker->now());
     } else if (fenced) {
       Refuse(*this, envelope, DeadLetterReason::kUnreachable, FencedError(Path()));
     } else {
