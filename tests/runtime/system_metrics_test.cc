@@ -121,9 +121,11 @@ class SystemMetricsTest : public ::testing::Test {
     }
     return text;
   }
-  // Runs turns until their number is a multiple of `every`, so that the next one is sampled.
+  // Runs turns until the next one is sampled. The samples are at 0, 59, 123 and 187 modulo 251.
   void TurnsUntil(uint64_t every) {
-    while (static_cast<uint64_t>(Value(metric_names::kTurns, "0")) % every != 0) {
+    for (;;) {
+      const uint64_t turn = static_cast<uint64_t>(Value(metric_names::kTurns, "0")) % 251;
+      if (turn == 0 || (turn + 5) % every == 0) return;
       busy_.Tell(Mark{});
       system_.WaitUntilQuiet();
     }
@@ -159,6 +161,20 @@ TEST_F(SystemMetricsTest, TheTimeOfAHandlerExcludesItsWaits) {
   const HistogramSnapshot after = Distribution(metric_names::kHandlerSeconds);
   EXPECT_EQ(after.count() - before.count(), 2u);
   EXPECT_EQ(after.sum() - before.sum(), 100'000u);
+}
+
+TEST_F(SystemMetricsTest, BothOfTwoClassesThatTakeTurnsAreSampled) {
+  const auto repeater = system_.Spawn<Repeater>("repeater", busy_).value();
+
+  for (int i = 0; i < 640; ++i) {
+    busy_.Tell(Mark{});
+    system_.WaitUntilQuiet();
+    repeater.Tell(Repeat{0});
+    system_.WaitUntilQuiet();
+  }
+
+  EXPECT_GE(Distribution(metric_names::kHandlerSeconds).count(), 5u);
+  EXPECT_GE(Distribution(metric_names::kHandlerSeconds, kRepeaterClass).count(), 5u);
 }
 
 // A handler's first waits are all measured, and then one in sixteen.

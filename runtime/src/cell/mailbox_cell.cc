@@ -104,7 +104,7 @@ QUERN_ALWAYS_INLINE ClassMetrics::Entry& BeginMetricSample(MailboxCell& cell, Ce
   worker.PublishCounts();
   ClassMetrics::Entry& entry = worker.class_metrics().EntryOf(cell.ClassName());
   entry.depth.Record(cell.messages().Count(kMailboxSampleMax));
-  if (worker.counts().WaitSampleDue()) gate.RequestStamp();
+  if (worker.counts().TakeWaitSample()) gate.RequestStamp();
   return entry;
 }
 

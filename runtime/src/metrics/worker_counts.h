@@ -45,9 +45,9 @@ class WorkerCounts {
   // Called at each switch of fibers.
   void Beat() { beat_.store(beat() + 1, std::memory_order_relaxed); }
   // Returns whether the next turn may have to be measured: for the metrics, or for hot_cells().
-  bool SampleDue() const { return (static_cast<uint32_t>(turns()) & sample_mask_) == 0; }
+  bool SampleDue() const { return (phase() & sample_mask_) == 0; }
   // Returns whether the next turn is to be measured for the metrics.
-  bool MetricSampleDue() const { return (turns() & (kMetricSampleEvery - 1)) == 0; }
+  bool MetricSampleDue() const { return (phase() & (kMetricSampleEvery - 1)) == 0; }
   // Sets the table of the busiest cells, which sees every turn; null ends that. It is shared with
   // the thread that reads it.
   void SetHotCells(std::shared_ptr<HotCells> cells) {
@@ -56,7 +56,13 @@ class WorkerCounts {
   }
   const std::shared_ptr<HotCells>& hot_cells() const { return hot_cells_; }
   // Returns whether the waiting time of the next message to its actor is to be measured, too.
-  bool WaitSampleDue() const { return (turns() & (kWaitSampleEvery - 1)) == 0; }
+  bool TakeWaitSample() {
+    if ((phase() & (kWaitSampleEvery - 1)) != 0) return false;
+    // The samples thus repeat after 251 turns. With a period that is no prime, they would always
+    // hit the same one of several actors that take turns.
+    sample_shift_ += kWaitSampleEvery - 251;
+    return true;
+  }
   void Publish(size_t parked) {
     seen_begun_.store(asks_begun_, std::memory_order_relaxed);
     seen_ended_.store(asks_ended_, std::memory_order_relaxed);
@@ -74,8 +80,11 @@ class WorkerCounts {
   }
 
  private:
+  uint32_t phase() const { return static_cast<uint32_t>(turns()) + sample_shift_; }
+
   std::atomic<uint64_t> turns_{0};
   std::atomic<uint32_t> beat_{0};
+  uint32_t sample_shift_ = 0;
   uint32_t sample_mask_ = kMetricSampleEvery - 1;
   uint64_t asks_begun_ = 0;
   uint64_t asks_ended_ = 0;
