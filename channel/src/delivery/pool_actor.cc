@@ -45,11 +45,20 @@ struct SearchEnded {
 };
 struct WatchLasted {};
 struct Retry {};
+struct Deserted {};
 
 // Returns true if a watch was refused because this node is in no cluster, as after an eviction.
 bool IsOutOfCluster(const Status& watched) {
   return absl::IsUnavailable(watched) ||
          absl::EndsWith(watched.message(), "no network is installed");
+}
+
+// Returns true if the worker is a named actor that does not exist now. Its name may be spawned again.
+bool IsAbsent(const AnyWorker& worker, const Status& answer) {
+  if (!absl::IsNotFound(answer)) return false;
+  const std::string path(worker.path());
+  const std::string name = path.substr(path.find('/') + 1);
+  return absl::EndsWith(answer.message(), absl::StrCat(" named \"", name, "\" does not exist"));
 }
 
 // Watches one worker. A watch of another node waits for that node, and the pool must not.
@@ -129,7 +138,7 @@ class WorkerSearch : public Actor<Protocol<>, void(Retry), void(WatchLasted)> {
 
 class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss), void(Await),
                                void(JobReplied), void(WorkerEnded), void(AnswersOverdue),
-                               void(SearchEnded), void(Retry)> {
+                               void(SearchEnded), void(Retry), void(Deserted)> {
  public:
   PoolActor(std::shared_ptr<PoolTally> tally, JobType type)
       : tally_(std::move(tally)), type_(std::move(type)), board_(tally_->options().tries) {}
@@ -251,6 +260,10 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
   void On(JobReplied replied, Context& context) {
     Job& job = jobs_.at(replied.job);
     replied.answer = Explain(std::move(replied.answer), std::exchange(job.loss, {}));
+    if (const auto holder = workers_.find(job.holder);
+        holder != workers_.end() && IsAbsent(holder->second.ref, replied.answer)) {
+      replied.answer = absl::UnavailableError(replied.answer.message());
+    }
     job.holder = 0;
     if (const auto outcome = board_.OnAnswer(replied.job, replied.answer, context.clock().Now())) {
       if (!outcome->ok()) NoteGivenUp(*outcome, context);
@@ -272,6 +285,11 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
   void On(const Retry&, Context& context) {
     retry_at_ = kNever;
     Advance(context);
+  }
+
+  void On(const Deserted&, Context& context) {
+    context.logger().Log(LogLevel::kWarn, "jobs wait in a work pool that has no worker",
+                         {{"of", tally_->label()}, {"jobs", jobs_.size()}});
   }
 
  private:
@@ -373,6 +391,11 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
       retry_ = After(due - now, Retry{});
       retry_at_ = due;
     }
+    if (workers_.empty() && board_.stats().waiting != 0) {
+      if (deserted_ == 0) deserted_ = After(kStalledWarningAfter, Deserted{});
+    } else if (deserted_ != 0) {
+      Cancel(std::exchange(deserted_, 0));
+    }
     tally_->Update(board_.stats());
     AnswerWaiters();
   }
@@ -409,6 +432,7 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
   WorkerId last_worker_ = 0;
   Waiters waiters_;
   Status unreported_;  // the first job that was given up since the last Flush()
+  TimerId deserted_ = 0;
   TimerId retry_ = 0;
   Time retry_at_ = kNever;
 };

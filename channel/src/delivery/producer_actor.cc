@@ -173,7 +173,8 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
                              {{"of", queue_->label()},
                               {"lost", lost->size()},
                               {"stored", unconfirmed - std::min(unconfirmed, lost->size())},
-                              {"why", why.ToString()}});
+                              {"why", why.ToString()},
+                              {"advice", "Call Flush() before a stop."}});
       }
       for (const GivenUp& message : *lost) Report(message, context);
     }

@@ -12,6 +12,7 @@
 #include <gtest/gtest.h>
 
 #include "quern/delivery.h"
+#include "quern/named_actors.h"
 #include "quern/quern.h"
 #include "quern/runtime/dump.h"
 #include "quern/runtime/function_actor.h"
@@ -34,6 +35,7 @@ using Pool = WorkPool<int, int>;
 
 struct SquareApi : Protocol<int(int)> {
   static constexpr std::string_view kKind = "square";
+  using Arguments = int;
 };
 struct TextApi : Protocol<int(std::string)> {
   static constexpr std::string_view kKind = "text";
@@ -126,6 +128,26 @@ TEST_F(WorkPoolTest, JobsWaitForAWorkerAndAFullPoolHoldsTheProducerBack) {
   EXPECT_EQ(system_.Metrics().Value(metric_names::kWorkWorkers), 1);
   EXPECT_EQ(system_.Metrics().Value(metric_names::kWorkDone), 3);
   EXPECT_THAT(DumpActors(system_), HasSubstr("work pool \"squares\"  3 done"));
+}
+
+struct NamedSquarer : Actor<SquareApi> {
+  explicit NamedSquarer(int /*unused*/) {}
+  int On(const int& job) { return job * job; }
+};
+
+TEST_F(WorkPoolTest, JobsWaitWhileANamedWorkerIsAbsent) {
+  const Pool pool = Open();
+  ASSERT_THAT(HostNamed<NamedSquarer>(system_), IsOk());
+  const auto anna = SpawnNamed<SquareApi>(system_, "anna", 0).value();
+  ASSERT_THAT(pool.AddWorker(anna), IsOk());
+  ASSERT_THAT(anna.StopAndWait(1s), IsOk());
+
+  SubmitUpTo(pool, 4);
+  system_.RunFor(1min);
+  ASSERT_THAT(SpawnNamed<SquareApi>(system_, "anna", 0), IsOk());
+
+  EXPECT_THAT(pool.Flush(1min), IsOk());
+  ExpectSquares(4);
 }
 
 TEST_F(WorkPoolTest, TheJobOfADeadWorkerGoesToAnotherAtOnce) {
