@@ -1,8 +1,10 @@
 #include "test_process.h"
 
+#include <algorithm>
 #include <chrono>
 
 #include "quern/datacenter/simulated_node.h"
+#include "quern/runtime/internal/system_access.h"
 #include "system/system_core.h"
 
 namespace quern::testing::internal {
@@ -201,10 +203,14 @@ Status TestProcess::Stop() {
   SetPaused(false);
   Status left;
   if (joined_) {
+    const auto cancel =
+        executor_->PostAfter(std::min(options_.stop_handler_timeout, options_.lease / 2),
+                             [this] { quern::internal::CancelGrains(*system_); });
     left = WithNode([this](cluster::Node& node) {
       return datacenter_node_ != nullptr ? datacenter_node_->LeaveWithin(options_.lease)
                                          : node.LeaveWithin(options_.lease);
     });
+    executor_->Cancel(cancel);
   }
   running_ = false;
   system_->Stop();

@@ -22,7 +22,8 @@ struct Step {
   bool ends = false;
 };
 struct Throw {};
-struct JobApi : Protocol<void(Step), void(Throw)> {
+struct Nap {};
+struct JobApi : Protocol<void(Step), void(Throw), void(Nap)> {
   static constexpr std::string_view kKind = "job";
 };
 
@@ -41,6 +42,7 @@ struct Job : Grain<JobApi> {
     if (step.ends) DeactivateSoon();
     return state.Save();
   }
+  Status On(const Nap&, Context& context) { return context.Sleep(1h); }
   void On(const Throw&) { throw std::runtime_error("broken"); }
   void OnDeactivate(const Status& /*why*/) override { state.Save().IgnoreError(); }
 
@@ -72,6 +74,16 @@ TEST_P(ActivationEndTest, ATellThatAGrainHasSentItselfFollowsItsMove) {
   cluster_.RunFor(20s);
 
   EXPECT_EQ(steps_.size(), 500);
+}
+
+TEST_P(ActivationEndTest, AStopCancelsASleepingHandlerAsOnARealNode) {
+  job().Tell(Nap{});
+  job().Tell(Step{});
+  cluster_.RunFor(1s);
+
+  ASSERT_THAT(cluster_.Stop(cluster_.NodeOf(id_).value()), IsOk());
+
+  EXPECT_EQ(steps_.size(), 1);
 }
 
 TEST_P(ActivationEndTest, TellsKeepTheirOrderAcrossDeactivations) {
