@@ -5,6 +5,7 @@
 #include <iostream>
 #include <string_view>
 
+#include "quern/runtime/internal/utf8.h"
 #include "tools/files.h"
 
 namespace quern::tools {
@@ -52,6 +53,9 @@ StatusOr<std::string> ReadMessageBody(const std::string& argument) {
   if (body->starts_with(kByteOrderMark)) body->erase(0, kByteOrderMark.size());
   const std::string problem = ProblemOf(*body);
   if (problem.empty()) return body;
+  if (!quern::internal::IsUtf8(*body))
+    return absl::InvalidArgumentError(
+        "the body is not JSON: it is not UTF-8; convert it, as with iconv -f latin1 -t utf-8");
   return absl::InvalidArgumentError(
       "the body is not JSON: " + problem +
       (from_input || from_file ? "" : R"(. Quote it as in '{"name": "text"}', or write @FILE)"));
