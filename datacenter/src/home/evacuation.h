@@ -1,7 +1,7 @@
 // The homes that a datacenter hands over because all its members leave while messages still wait for
 // grains of these homes. The messages could not follow a failover, which begins after the last leave.
 //
-// A home is evacuated once at most, so datacenters that stop together do not pass it to and fro.
+// A home is evacuated once at most, so datacenters that stop together do not pass it around.
 // Executor only.
 
 #ifndef QUERN_DATACENTER_SRC_HOME_EVACUATION_H_
