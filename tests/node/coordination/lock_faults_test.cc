@@ -16,10 +16,16 @@ struct SitterApi : Protocol<void(std::string)> {
   static constexpr std::string_view kKind = "sitter";
 };
 
-// Its handler waits for a lock, and then keeps it until it is told to stop. Without a name it sleeps.
+// Its handler waits for a lock, and then keeps it until it is told to stop. Without a name it sleeps
+// for a minute, even if it is cancelled.
 struct Sitter : Grain<SitterApi> {
   void On(const std::string& name, Context& context) {
-    if (name.empty()) return SleepFor(1h).IgnoreError();
+    if (name.empty()) {
+      FiberMutex mutex;
+      const FiberMutexLock lock(mutex);
+      FiberCondVar().WaitUntil(mutex, context.clock().Now() + 1min);
+      return;
+    }
     const auto guard = ClusterLock(context.system(), name).Acquire({.timeout = kForEver});
     if (guard.ok()) guard->HoldFor(kForEver).IgnoreError();
   }
