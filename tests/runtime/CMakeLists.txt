@@ -48,6 +48,7 @@ quern_runtime_test(
   NAME quern_runtime_codec_test
   SRCS
     derived_codec_test.cc
+    library_types_codec_test.cc
     plain_state_test.cc
     ${PROJECT_SOURCE_DIR}/runtime/fuzz/codec_fuzz.cc)
 if(TARGET quern_runtime_codec_test)

@@ -125,6 +125,40 @@ struct Compound<std::vector<E, Allocator>>
   }
 };
 
+// Declared for decltype: returns the class that declares a member.
+template <typename Member, typename Class>
+Class* ClassOf(Member Class::*);
+
+// Returns the class from which T has its functions as a container, an optional or a variant.
+template <typename T>
+auto LibraryBaseOf() {
+  if constexpr (requires { ClassOf(&T::max_size); }) {
+    return decltype(ClassOf(&T::max_size))();
+  } else if constexpr (requires { ClassOf(&T::has_value); }) {
+    return decltype(ClassOf(&T::has_value))();
+  } else if constexpr (requires { ClassOf(&T::valueless_by_exception); }) {
+    return decltype(ClassOf(&T::valueless_by_exception))();
+  } else {
+    return static_cast<T*>(nullptr);
+  }
+}
+
+// Returns true if T has fields beside the values that it holds, such as a struct that is derived
+// from a vector. Only the values would be encoded.
+template <typename T>
+constexpr bool HasOwnFields() {
+  using Base = std::remove_pointer_t<decltype(LibraryBaseOf<T>())>;
+  if constexpr (std::is_aggregate_v<T>) {
+    if (kTakes<T, 2>) return true;
+  } else if constexpr (requires { T::static_capacity; }) {
+    return false;  // the small vectors of Boost add only room for elements
+  }
+  constexpr bool adds_vtable = std::is_polymorphic_v<T> && !std::is_polymorphic_v<Base>;
+  return sizeof(T) > sizeof(Base) + (adds_vtable ? sizeof(void*) : 0);
+}
+template <typename T, SchemaKind kind>
+inline constexpr SchemaKind kUnlessExtended = HasOwnFields<T>() ? SchemaKind::kRefused : kind;
+
 template <typename T>
 concept IsOptional = requires(T& value) {
   typename T::value_type;
@@ -134,7 +168,7 @@ concept IsOptional = requires(T& value) {
 };
 
 template <IsOptional T>
-struct Compound<T> : CompoundOf<SchemaKind::kOptional, typename T::value_type> {
+struct Compound<T> : CompoundOf<kUnlessExtended<T, SchemaKind::kOptional>, typename T::value_type> {
   static constexpr void Fill(Schema& schema) {
     schema.element = ElementSchema<typename T::value_type>();
     schema.view = [](const void* value) -> HeldValues {
@@ -144,15 +178,18 @@ struct Compound<T> : CompoundOf<SchemaKind::kOptional, typename T::value_type> {
     };
     schema.renew = [](void* value, size_t count) -> void* {
       T& optional = *static_cast<T*>(value);
-      if (count != 0) return std::addressof(optional.emplace());
       optional.reset();
-      return nullptr;
+      if (count == 0) return nullptr;
+      optional.emplace();  // that of Boost returns nothing
+      return std::addressof(*optional);
     };
   }
 };
 
+// A JSON value has the same functions, with itself as the element. It needs a Codec.
 template <typename T>
 concept IsContainer = requires(T& value, typename T::value_type element) {
+  requires !std::is_same_v<typename T::value_type, T>;
   value.begin();
   value.clear();
   value.insert(value.end(), std::move(element));
@@ -172,8 +209,10 @@ struct ElementOf<T> {
 
 // A ring buffer would be decoded with a capacity of zero, and drop all its elements.
 template <typename T>
+concept IsRingBuffer = requires(T& ring) { ring.set_capacity(0); };
+template <typename T>
 inline constexpr SchemaKind kContainerKind =
-    requires(T& ring) { ring.set_capacity(0); } ? SchemaKind::kRefused : SchemaKind::kContainer;
+    IsRingBuffer<T> ? SchemaKind::kRefused : kUnlessExtended<T, SchemaKind::kContainer>;
 
 // True for a pointer to a function and for a std::function, but not for a lambda.
 template <typename F>
@@ -244,7 +283,7 @@ struct Compound<T> : CompoundOf<kContainerKind<T>, typename ElementOf<T>::Type> 
 
 template <template <typename...> class V, typename... A>
   requires requires(const V<A...>& value) { value.valueless_by_exception(); }
-struct Compound<V<A...>> : CompoundOf<SchemaKind::kVariant, A...> {
+struct Compound<V<A...>> : CompoundOf<kUnlessExtended<V<A...>, SchemaKind::kVariant>, A...> {
   using T = V<A...>;
   static constexpr SchemaField kAlternatives[] = {
       {nullptr, ElementSchema<A>(), kElementKind<A>}...};
