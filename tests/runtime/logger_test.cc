@@ -57,6 +57,14 @@ TEST(LoggerTest, JsonKeepsTheTypesOfFields) {
             "\"message\":\"lost\",\"left_ms\":-1,\"share\":0.1,\"fenced\":true}\n");
 }
 
+TEST(LoggerTest, ALargeUnsignedNumberKeepsItsDigits) {
+  const std::string out = Written(LogFormat::kText, LogLevel::kInfo, [](Logger& logger) {
+    logger.Log(LogLevel::kInfo, "sent", {{"id", std::numeric_limits<uint64_t>::max()}});
+  });
+
+  EXPECT_EQ(out, "2026-01-31T12:34:56.789Z INFO  [west-1] sent id=18446744073709551615\n");
+}
+
 TEST(LoggerTest, MessagesBelowTheLevelAreNotWritten) {
   const std::string out = Written(LogFormat::kText, LogLevel::kWarn, [](Logger& logger) {
     EXPECT_FALSE(logger.IsOn(LogLevel::kInfo));

@@ -26,6 +26,7 @@ namespace quern {
 enum class LogLevel : int8_t { kTrace = -1, kDebug, kInfo, kWarn, kError, kOff };
 enum class LogFormat : uint8_t { kText, kJson };
 
+// A named value of a log line. An unsigned number beyond the range of int64_t is kept as text.
 struct LogField {
   using Value = std::variant<std::string, int64_t, double, bool>;
 
@@ -38,6 +39,8 @@ struct LogField {
       return v;
     else if constexpr (std::is_floating_point_v<T>)
       return static_cast<double>(v);
+    else if constexpr (std::is_unsigned_v<T> && sizeof(T) == sizeof(int64_t))
+      return v > INT64_MAX ? Value(std::to_string(v)) : Value(static_cast<int64_t>(v));
     else if constexpr (std::is_integral_v<T>)
       return static_cast<int64_t>(v);
     else if constexpr (std::is_convertible_v<T, std::string_view>)
