@@ -3,6 +3,8 @@
 #include <atomic>
 #include <map>
 
+#include <nats/nats.h>
+
 #include "../nats_test_server.h"
 #include "../plane_calls.h"
 #include "configured_nats_server.h"
@@ -38,8 +40,8 @@ int CreateRecords(ControlPlane& plane, const std::string& prefix, int count) {
 // A watch that counts the records reported since its last gap.
 class Watcher {
  public:
-  Watcher(NatsTestServer& server, const std::string& prefix)
-      : plane_(server.Connect({.url = {}, .cluster = "c"})),
+  Watcher(NatsTestServer& server, const std::string& prefix, Duration audit = 5s)
+      : plane_(server.Connect({.url = {}, .cluster = "c", .watch_audit = audit})),
         watch_(plane_->Watch(Table::kControl, prefix,
                              [this](const WatchEvent& event) { Took(event); })) {}
 
@@ -79,6 +81,40 @@ TEST(NatsManyRecordsTest, ManyWatchesAreCompleteAgainAfterAReconnect) {
   server.KillAndAwaitRestart();
 
   for (const auto& watcher : watchers) EXPECT_EQ(watcher->AwaitListing(1), kFew);
+}
+
+// Counts the requests to read one message, until `checks` more checks of watches have begun.
+int CountReads(natsSubscription* requests, int checks) {
+  int reads = 0;
+  int queued = 0;
+  EXPECT_EQ(natsSubscription_GetPending(requests, &queued, nullptr), NATS_OK);
+  natsMsg* request = nullptr;
+  while (checks > 0 && natsSubscription_NextMsg(&request, requests, 60'000) == NATS_OK) {
+    const std::string_view subject = natsMsg_GetSubject(request);
+    if (subject.starts_with("$JS.API.STREAM.MSG.GET.")) ++reads;
+    if (--queued < 0 && subject.starts_with("$JS.API.STREAM.INFO.")) --checks;
+    natsMsg_Destroy(request);
+  }
+  EXPECT_EQ(checks, 0);
+  return reads;
+}
+
+TEST(NatsManyRecordsTest, TheCheckOfAWatchSkipsChangesThatHaveArrived) {
+  NatsTestServer server;
+  const auto plane = server.Connect({.url = {}, .cluster = "c"});
+  Watcher watcher(server, "w", 100ms);
+  ASSERT_EQ(watcher.AwaitListing(0), 0);
+  natsConnection* spy = nullptr;
+  natsSubscription* requests = nullptr;
+  ASSERT_EQ(natsConnection_ConnectTo(&spy, server.url().c_str()), NATS_OK);
+  ASSERT_EQ(natsConnection_SubscribeSync(&requests, spy, "$JS.API.STREAM.>"), NATS_OK);
+  ASSERT_EQ(natsConnection_Flush(spy), NATS_OK);
+
+  for (int i = 0; i < 200; ++i) ASSERT_EQ(CreateRecords(*plane, "w." + std::to_string(i), 1), 1);
+
+  EXPECT_LT(CountReads(requests, 3), 100);
+  natsSubscription_Destroy(requests);
+  natsConnection_Destroy(spy);
 }
 
 TEST(NatsManyRecordsTest, AListAndAWatchMayBeLongerThanTheQueueOfRequests) {

@@ -163,12 +163,27 @@ void NatsWatch::ReadChanges() {
                 if (absl::IsCancelled(summary.status())) return;
                 if (!summary.ok()) return self->LookAgain();
                 if (!self->IsCurrent(summary->created, summary->last_sequence, heard)) return;
+                self->NoteKnownRevisions();
                 self->ReadNextChange(0, summary->last_sequence);
               });
 }
 
+void NatsWatch::NoteKnownRevisions() {
+  const uint64_t read_to = std::ranges::min_element(filters_, {}, &Filter::read_to)->read_to;
+  known_revisions_.clear();
+  for (const auto& [key, known] : known_) {
+    if (known.revision > read_to) known_revisions_.push_back(known.revision);
+  }
+  std::ranges::sort(known_revisions_);
+}
+
+// Each read is a round trip, so the changes that have arrived as events are skipped.
 void NatsWatch::ReadNextChange(size_t filter, uint64_t last_sequence) {
-  while (filter < filters_.size() && filters_[filter].read_to >= last_sequence) ++filter;
+  for (; filter < filters_.size(); ++filter) {
+    uint64_t& read_to = filters_[filter].read_to;
+    while (std::ranges::binary_search(known_revisions_, read_to + 1)) ++read_to;
+    if (read_to < last_sequence) break;
+  }
   if (filter == filters_.size()) return Looked(last_sequence);
   ReadNextMessage(requests_, bucket_, filters_[filter].keys, filters_[filter].read_to + 1,
                   [weak = weak_from_this(), round = round_, filter,

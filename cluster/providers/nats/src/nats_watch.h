@@ -71,6 +71,7 @@ class NatsWatch : public std::enable_shared_from_this<NatsWatch> {
   void ReadAll();
   void TookListing(uint64_t heard, StatusOr<NatsListing> listing);
   void ReadChanges();
+  void NoteKnownRevisions();
   void ReadNextChange(size_t filter, uint64_t last_sequence);
 
   // Returns false if the answer cannot be used; another scan then follows.
@@ -96,10 +97,11 @@ class NatsWatch : public std::enable_shared_from_this<NatsWatch> {
   std::vector<Filter> filters_;
   std::vector<std::unique_ptr<NatsConnection::Subscription>> subscriptions_;
   std::unordered_map<std::string, Known> known_;
-  uint64_t highest_ = 0;  // highest revision received or read so far
-  std::string created_;   // identifies the stream that `known_` describes
-  int losses_ = 0;        // `losses` of the bucket that `known_` describes
-  uint64_t round_ = 0;    // number of the current scan; answers of earlier ones are ignored
+  std::vector<uint64_t> known_revisions_;  // sorted; those that ReadChanges() need not read
+  uint64_t highest_ = 0;                   // highest revision received or read so far
+  std::string created_;                    // identifies the stream that `known_` describes
+  int losses_ = 0;                         // `losses` of the bucket that `known_` describes
+  uint64_t round_ = 0;  // number of the current scan; answers of earlier ones are ignored
   uint64_t timer_ = 0;
   Duration pause_ = kNatsReadPauseMin;
   bool complete_ = false;      // every record has been read once
