@@ -236,6 +236,23 @@ TEST(NatsSetupTest, AServerThatHasTooManyConnectionsIsNamedWithItsSetting) {
   EXPECT_TRUE(absl::IsUnavailable(status)) << status;
 }
 
+TEST(NatsSetupTest, ALimitOfSubscriptionsIsNamedWithItsSetting) {
+  ConfiguredNatsServer server("max_subscriptions: 4\n");
+  CollectedLog log;
+  const auto plane =
+      NatsControlPlane::Connect({.url = "nats://127.0.0.1:" + std::to_string(server.port()),
+                                 .cluster = "c",
+                                 .logger = &log})
+          .value();
+
+  std::vector<std::unique_ptr<WatchHandle>> watches;
+  for (const char* prefix : {"a", "b", "c"}) {
+    watches.push_back(plane->Watch(Table::kControl, prefix, [](const WatchEvent&) {}));
+  }
+
+  EXPECT_TRUE(log.Await("raise max_subscriptions")) << log.Text();
+}
+
 TEST(ServerInfoTest, AServerThatAcceptsConnectionsHasNoRefusal) {
   NatsTestServer server;
 

@@ -203,6 +203,9 @@ void NatsDialer::Run() {
       const bool ended = AwaitEnd(link->get(), &why);
       if (!ended) return;
       link->reset();
+      if (why == "maximum subscriptions exceeded") {
+        why += "; raise max_subscriptions in the configuration of the server or account";
+      }
       callbacks.lost(why);
       if (clock_.Now() - since >= kNatsLinkLasting) pause = kNatsRedialPauseMin;
     } else {
