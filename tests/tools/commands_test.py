@@ -355,7 +355,7 @@ class GuideTest(CommandTest):
         self.variables = {"QUERN_CLUSTER": self.cluster.name}
 
     def test_a_subscription_is_no_waiting_handler(self):
-        until("the feed", lambda: re.search("waiting .*ChannelFeed", run("actors", "--all", env=self.variables).stdout))
+        until("the feed", lambda: "FeedWatch" in run("actors", "--all", env=self.variables).stdout)
 
         self.assertEqual(self.json("waits", "--timeout", "20s")["waits"], [])
         actors = self.quern("actors", "--timeout", "20s")

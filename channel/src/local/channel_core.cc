@@ -108,7 +108,7 @@ ChannelStats ChannelCore::Stats() {
   for (const auto& end : roster_.receivers()) {
     Inbox& inbox = end->inbox;
     stats.receivers.push_back(
-        {end->handles, inbox.size(), inbox.capacity(), inbox.waiting().size()});
+        {end->handles, inbox.size(), inbox.capacity(), inbox.waiting_receives()});
   }
   // The queue gives a returned value a second outcome, which is not that of a send.
   const uint64_t passed_on = returned_.total() - returned_.waiting() - returned_in_vain_;
@@ -133,14 +133,35 @@ bool ChannelCore::TryMeet(ReceiveEnd& end, ReceivePlace& place, Aftermath& after
       if (inbox.waiting().Has(place)) inbox.waiting().Remove(place);  // else the channel has ended
     }
   }
+  NoteEmpty(inbox, after);
+  return false;
+}
+
+void ChannelCore::NoteEmpty(Inbox& inbox, Aftermath& after) {
   inbox.NoteEmpty(after);
   if (queue_.next_expiry() != kNever) queue_.Expire(after);  // a closed sender may wait for that
-  return false;
 }
 
 void ChannelCore::Enqueue(ReceiveEnd& end, ReceivePlace& place, Aftermath& after) {
   end.inbox.waiting().PushBack(place);
+  end.inbox.WakeWatcher(after);
   if (end.inbox.capacity() == 0) queue_.NoteWaitingReceive(after);
+}
+
+bool ChannelCore::WakeOnChange(const ReceiveHandle& handle, const NetworkWake& wake) {
+  ReceiveEnd& end = *handle.end();
+  Inbox& inbox = end.inbox;
+  Locked locked(*this);
+  if (inbox.capacity() == 0 || inbox.size() > 0 || inbox.waiting_receives() > 0) return false;
+  if (roster_.Ending(end) != nullptr || end.handles == 0) return false;
+  inbox.SetWatcher(wake);
+  NoteEmpty(inbox, locked);
+  return true;
+}
+
+void ChannelCore::ForgetWake(const ReceiveHandle& handle, const NetworkWake& wake) {
+  const Locked locked(*this);
+  if (Inbox& inbox = handle.end()->inbox; inbox.watcher() == wake) inbox.SetWatcher(nullptr);
 }
 
 std::optional<CloseReason> ChannelCore::Ending(const ReceiveEnd& end,

@@ -74,6 +74,11 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
   }
   // Queues a receive for which TryTake() has failed.
   void Enqueue(ReceiveEnd& end, ReceivePlace& place, Aftermath& after);
+  // Has `wake` called once when a receive may no longer have to wait. Returns false instead if the
+  // caller should receive now: it need not wait, or must do so itself, in a rendezvous or beside others.
+  bool WakeOnChange(const ReceiveHandle& handle, const NetworkWake& wake);
+  void ForgetWake(const ReceiveHandle& handle, const NetworkWake& wake);
+
   // Returns why a receive that has found no value must not wait, if so. It needs the lock.
   std::optional<CloseReason> Ending(const ReceiveEnd& end, const HandleState& handle) const;
   Status EndError(const CloseReason& reason) const;
@@ -95,6 +100,7 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
 
  private:
   bool TryMeet(ReceiveEnd& end, ReceivePlace& place, Aftermath& after);
+  void NoteEmpty(Inbox& inbox, Aftermath& after);
 
   const Identity identity_;
   SpinLock lock_;

@@ -43,6 +43,7 @@ void Inbox::Confirm(HandleState& handle, const Status& status, Aftermath& after)
 }
 
 void Inbox::Dismiss(const HandleState* handle, Aftermath& after) {
+  WakeWatcher(after);
   for (ReceivePlace* next = waiting_.front(); next != nullptr;) {
     ReceivePlace& place = *std::exchange(next, waiting_.After(*next));
     if (handle != nullptr && place.handle != handle) continue;
@@ -97,6 +98,6 @@ void Inbox::TakeHandled(std::vector<Handled>* out) {
   handled_.clear();
 }
 
-bool Inbox::TakeDemand() { return !std::exchange(awaits_demand_, true) || !waiting_.empty(); }
+bool Inbox::TakeDemand() { return !std::exchange(awaits_demand_, true) || waiting_receives() > 0; }
 
 }  // namespace quern::channel

@@ -56,8 +56,18 @@ class Inbox {
     if (ring_.size() == capacity_) return false;
     ring_.Push(value, tag);
     bytes_ += tag.bytes;
+    WakeWatcher(after);
     return true;
   }
+
+  // A watcher stands for a receive that waits without a fiber, and takes no value itself. It is woken
+  // once: by a value, by Dismiss(), or by another receive, which would get all values.
+  const NetworkWake& watcher() const { return watcher_; }
+  void SetWatcher(NetworkWake watcher) { watcher_ = std::move(watcher); }
+  void WakeWatcher(Aftermath& after) {
+    if (watcher_ != nullptr) after.Wake(std::exchange(watcher_, nullptr));
+  }
+  size_t waiting_receives() const { return waiting_.size() + (watcher_ != nullptr ? 1 : 0); }
 
   // Moves the oldest value of the buffer to `place`.
   void Take(ReceivePlace& place) {
@@ -119,6 +129,7 @@ class Inbox {
   size_t bytes_ = 0;
   size_t kept_ = 0;  // room that senders of this process leave to the network
   NetworkWake wake_;
+  NetworkWake watcher_;
 
   const size_t bytes_max_;
   size_t wake_after_ = 0;  // 0: the network does not wait for room

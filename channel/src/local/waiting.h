@@ -60,7 +60,7 @@ struct Place : ListNode {
   bool Claim() const { return waiting == nullptr || waiting->Claim(index); }
 };
 
-// A function that wakes the network. It is shared, because it is called after the lock was released.
+// A function that wakes the network or a feed. It is shared, because it is called after the lock was released.
 using NetworkWake = std::shared_ptr<const std::function<void()>>;
 
 // Collects the work that must not happen under the lock of a channel, and does it in its destructor:

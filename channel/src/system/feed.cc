@@ -1,5 +1,5 @@
 // A feed is an actor without a name. Its one handler receives each value and asks the target with it;
-// the reply is the back-pressure.
+// the reply is the back-pressure. It returns when the buffer is empty, so an idle feed has no fiber.
 
 #include "quern/channel/feed.h"
 
@@ -18,6 +18,7 @@
 #include "quern/runtime/logger.h"
 #include "quern/runtime/system.h"
 #include "system/feed_gate.h"
+#include "system/feed_phase.h"
 #include "wait/event_count.h"
 
 namespace quern {
@@ -40,11 +41,8 @@ constexpr int64_t kTriesQuiet = 10;
 }  // namespace
 
 struct FeedState {
-  // An actor that has not begun ends by itself; stopping it would make its message a dead letter.
-  // Both sides store their flag and then load the other, so at least one of them sees both.
   void Stop(internal::Cell& feed) {
-    stopping.store(true, std::memory_order_seq_cst);
-    if (begun.load(std::memory_order_seq_cst)) feed.RequestStop();
+    if (phase.Stop()) feed.RequestStop();
   }
 
   static bool IsDelivery(uint64_t step) { return step % 2 != 0; }
@@ -57,8 +55,7 @@ struct FeedState {
   // delivery that begins while the timer ends is seen by at least one of them.
   std::atomic<uint64_t> step{0};
   std::atomic<bool> timed{false};
-  std::atomic<bool> begun{false};
-  std::atomic<bool> stopping{false};
+  FeedPhase phase;
   std::atomic<bool> ended{false};
   bool completed = false;  // read after `ended`
   EventCount on_end;
@@ -85,19 +82,45 @@ class FeedLoop {
   Ref<FeedApi> target() const { return Ref<FeedApi>::FromCell(target_); }
   FeedState& state() const { return *state_; }
 
-  void Run(System& system, Ref<WatchApi> watch) {
+  void Open(System& system, Ref<FeedApi> feed, Ref<WatchApi> watch) {
     logger_ = &system.logger();
     watch_ = std::move(watch);
     losses_.Open(state_->channel, *logger_, system.clock());
-    state_->begun.store(true, std::memory_order_seq_cst);
-    while (!state_->stopping.load(std::memory_order_seq_cst)) {
+    // Tell() would give the message the headers and the trace of the sender of a value.
+    wake_ = std::make_shared<const std::function<void()>>([state = state_, feed = std::move(feed)] {
+      if (!state->phase.Call()) return;
+      feed.cell()->Post(internal::MakeEnvelope<void(RunFeed)>(0, /*ask=*/false, RunFeed{}));
+    });
+  }
+
+  // Delivers values. Returns true if the feed rests until the next RunFeed, and false if it must end.
+  bool Run() {
+    FeedPhase& phase = state_->phase;
+    if (!phase.Run()) return false;
+    while (!phase.stopped()) {
+      if (courier_->handle().size() == 0) {
+        if (!phase.Rest()) return false;
+        if (core().WakeOnChange(courier_->handle(), wake_)) return true;
+        if (!phase.Call() || !phase.Run()) return false;
+      }
       if (const Status taken = courier_->Take(); !taken.ok()) {
         if (absl::IsOutOfRange(taken)) Complete();
-        break;
+        return false;
       }
-      if (!Forward()) break;
+      if (!Forward()) return false;
     }
-    End();
+    return false;
+  }
+
+  void End() {
+    state_->phase.Stop();
+    if (courier_ != nullptr && wake_ != nullptr) core().ForgetWake(courier_->handle(), wake_);
+    wake_ = nullptr;
+    courier_.reset();
+    watch_ = {};
+    losses_.Close();
+    state_->ended.store(true, std::memory_order_release);
+    state_->on_end.NotifyAll();
   }
 
  private:
@@ -131,7 +154,7 @@ class FeedLoop {
         logger_->Log(LogLevel::kWarn, "a feed repeats a value that keeps failing",
                      {{"channel", state_->channel}, {"actor", state_->target}, {"why", status}});
       }
-      ending = !Pause(pause) || state_->stopping.load(std::memory_order_seq_cst);
+      ending = !Pause(pause) || state_->phase.stopped();
       pause = std::min(SaturatingMultiply(pause, 2), pause_max);
       status = Deliver();
     }
@@ -145,8 +168,7 @@ class FeedLoop {
     const bool gated = handle.owes_confirmation();
     for (uint64_t tries = 1; !gated || gate_.Enter(); ++tries) {
       const Status status = Watched([this] { return DeliverOnce(); });
-      const bool ending =
-          state_->stopping.load(std::memory_order_seq_cst) || (gated && gate_.closed());
+      const bool ending = state_->phase.stopped() || (gated && gate_.closed());
       std::optional<Duration> pause;
       if (!status.ok() && !ending) {
         pause = redelivery_({status, courier_->sequence(), tries, courier_->CanRepeat()});
@@ -235,32 +257,26 @@ class FeedLoop {
     state_->completed = true;
   }
 
-  void End() {
-    courier_.reset();
-    watch_ = {};
-    losses_.Close();
-    state_->ended.store(true, std::memory_order_release);
-    state_->on_end.NotifyAll();
-  }
-
   std::unique_ptr<Courier> courier_;
   const Redelivery redelivery_;  // may be null
   const internal::CellPtr<internal::Cell> target_;
   const std::shared_ptr<FeedState> state_;
   FeedGate& gate_;
-  Logger* logger_ = nullptr;  // these three are set by Run()
+  Logger* logger_ = nullptr;  // these four are set by Open()
+  NetworkWake wake_;
   Ref<WatchApi> watch_;
   LossLog losses_;
 };
 
 // Ends the feed when its target has stopped, and warns when the feed stands still. The actor of the
-// feed cannot do that itself, because it never leaves its handler. An idle feed has no timer.
+// feed cannot do that itself, because it waits in its handler. An idle feed has no timer.
 class FeedWatch : public Actor<WatchApi> {
  public:
   FeedWatch(std::shared_ptr<FeedLoop> loop, Ref<FeedApi> feed)
       : loop_(std::move(loop)), feed_(std::move(feed)) {}
 
   void OnStart(Context& context) {
+    context.PausePassivation();
     context.Watch(*this, loop_->target()).IgnoreError();  // grains and routers never end
   }
   void On(const Terminated& /*terminated*/) { loop_->state().Stop(*feed_.cell()); }
@@ -308,19 +324,21 @@ class ChannelFeed : public Actor<FeedApi> {
   explicit ChannelFeed(std::shared_ptr<FeedLoop> loop) : loop_(std::move(loop)) {}
 
   void OnStart(Context& context) {
+    context.PausePassivation();
     const auto watch = context.SpawnUnnamed<FeedWatch>(loop_, Self());
-    if (!watch.ok()) return context.Stop();
-    watch_ = *watch;
+    if (!watch.ok() || loop_->state().ended.load(std::memory_order_acquire)) return context.Stop();
+    loop_->Open(context.system(), Self(), *watch);
     Self().Tell(RunFeed{});
   }
   void On(const RunFeed& /*run*/, Context& context) {
-    loop_->Run(context.system(), watch_);
+    if (loop_->Run()) return;
+    loop_->End();
     context.Stop();
   }
+  void OnStop() { loop_->End(); }
 
  private:
   const std::shared_ptr<FeedLoop> loop_;
-  Ref<WatchApi> watch_;
 };
 
 }  // namespace

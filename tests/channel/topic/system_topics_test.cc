@@ -104,6 +104,23 @@ TEST(SystemTopicsTest, AnActorSubscribesOnceAndUntilItStops) {
   EXPECT_TRUE(Eventually([&] { return topics.Stats().subscriptions.empty(); }));
 }
 
+TEST(SystemTopicsTest, MoreActorsSubscribeThanHandlersMayWait) {
+  constexpr size_t kActors = 2 * kRunnersMax;
+  System system({.name = "test", .workers = 1});
+  const auto [out, seen] = MakeChannel<std::string>(kActors);
+  for (size_t i = 0; i < kActors; ++i) {
+    const Ref<RelayApi> relay = system.SpawnUnnamed<Relay>(out).value();
+    ASSERT_THAT(system.topics().Subscribe<Note>("user." + std::to_string(i), relay), IsOk());
+  }
+  system.WaitUntilQuiet();
+
+  for (size_t i = 0; i < kActors; ++i) {
+    ASSERT_THAT(system.topics().Publish("user." + std::to_string(i), Note{"hello"}), IsOk());
+  }
+
+  for (size_t i = 0; i < kActors; ++i) ASSERT_THAT(seen.Receive(kPatience), IsOk()) << i;
+}
+
 TEST(SystemTopicsTest, AMessageActivatesAGrainAgainAndAgain) {
   System system("test");
   ASSERT_THAT(system.Host<Room>({}, &system.topics()), IsOk());
