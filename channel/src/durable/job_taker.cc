@@ -185,10 +185,11 @@ void JobTaker::LogDeadLetter(const Held& held, const Status& why) {
                {"why", why}});
 }
 
-// A job that no handler has seen must not become a dead letter. On its last try, a copy replaces it.
+// A job that no handler has seen must not become a dead letter. In its last two tries, a copy replaces
+// it: nats-server 2.9 counts one more for the pull that was just cancelled (loopAndGatherMsgs).
 void JobTaker::GiveBack(const Held& held) {
   if (link().Now() >= held.hidden_until) return;
-  if (held.job.tries < queue_.tries_max) return Settle(held, {.kind = kRetry});
+  if (held.job.tries + 1 < queue_.tries_max) return Settle(held, {.kind = kRetry});
   DurableRecord copy = held.job.record;
   copy.id.clear();
   ++writes_;

@@ -123,6 +123,19 @@ TEST_F(DurableChannelTest, AJobThatAPausingWorkerHasPrefetchedIsNeitherDoubledNo
   }
 }
 
+// nats-server 2.9 may count a second try for a job that is given back.
+TEST_F(DurableChannelTest, AJobThatIsGivenBackKeepsTwoTries) {
+  Send({"a"});
+  const auto pauses = Worker({.visibility = 10s, .tries_max = 2});
+  Run(9s);
+  const auto other = Worker({.visibility = 10s, .tries_max = 2});
+
+  EXPECT_THAT(other.Receive(20s), IsOkAndHolds("a"));
+  other.Nack(absl::InternalError("once"));
+
+  EXPECT_THAT(other.Receive(20s), IsOkAndHolds("a"));
+}
+
 TEST_F(DurableChannelTest, AWorkerThatPausesAfterEachJobGetsEachOnce) {
   Send({"a", "b", "c"});
   const auto worker = Worker({.visibility = 10s, .tries_max = 1, .prefetch = 5});
