@@ -4,7 +4,6 @@
 #define QUERN_CHANNEL_SRC_DELIVERY_ACTOR_PARTS_H_
 
 #include <cstdint>
-#include <exception>
 #include <optional>
 #include <string>
 #include <utility>
@@ -17,6 +16,7 @@
 #include "quern/channel/delivery/limits.h"
 #include "quern/runtime/deferred.h"
 #include "quern/runtime/fiber_sync.h"
+#include "quern/runtime/internal/guarded_call.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/status.h"
 
@@ -70,11 +70,8 @@ class CallbackGate {
   void Run(Logger& logger, const std::string& label, absl::FunctionRef<void()> callback) {
     const FiberMutexLock lock(mutex_);
     if (closed_) return;
-    try {
-      callback();
-    } catch (const std::exception& error) {
-      logger.Log(LogLevel::kError, "a callback has thrown",
-                 {{"of", label}, {"what", error.what()}});
+    if (const auto thrown = internal::ThrownBy(callback)) {
+      logger.Log(LogLevel::kError, "a callback has thrown", {{"of", label}, {"what", *thrown}});
     }
   }
 

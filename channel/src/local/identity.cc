@@ -3,7 +3,6 @@
 #include <cxxabi.h>
 
 #include <cstdlib>
-#include <exception>
 #include <memory>
 
 #include <absl/strings/escaping.h>
@@ -11,6 +10,7 @@
 #include <xxhash.h>
 
 #include "quern/channel/limits.h"
+#include "quern/runtime/internal/guarded_call.h"
 
 namespace quern::channel {
 
@@ -39,11 +39,11 @@ Verdict Identity::Expired(bool has_receivers) const {
 
 Status Identity::Encode(const void* value, std::string* out) const {
   constexpr auto kInvalid = absl::StatusCode::kInvalidArgument;
-  try {
-    if (!type.encode(value, out)) return Error(kInvalid, "the value is nested too deeply");
-  } catch (const std::exception& error) {
-    return Error(kInvalid, absl::StrCat("the codec has thrown: ", error.what()));
+  bool encoded = false;
+  if (const auto thrown = internal::ThrownBy([&] { encoded = type.encode(value, out); })) {
+    return Error(kInvalid, "the codec has thrown: " + *thrown);
   }
+  if (!encoded) return Error(kInvalid, "the value is nested too deeply");
   if (out->size() <= kChannelValueBytesMax) return absl::OkStatus();
   return WithReason(
       Error(kInvalid, absl::StrCat("the value has ", out->size(), " bytes, and at most ",
@@ -54,12 +54,9 @@ Status Identity::Encode(const void* value, std::string* out) const {
 
 Status Identity::Decode(std::string_view bytes, void* slot) const {
   Status status;
-  try {
-    const auto decode = [&] { status = type.decode(bytes, slot); };
-    decode_scope ? decode_scope(decode) : decode();
-  } catch (const std::exception& error) {
-    status = absl::UnknownError(absl::StrCat("the codec has thrown: ", error.what()));
-  }
+  const auto decode = [&] { status = type.decode(bytes, slot); };
+  const auto thrown = internal::ThrownBy([&] { decode_scope ? decode_scope(decode) : decode(); });
+  if (thrown.has_value()) status = absl::UnknownError("the codec has thrown: " + *thrown);
   if (status.ok()) return status;
   return Error(absl::StatusCode::kDataLoss,
                absl::StrCat("cannot decode a ", type.wire_name(), ": ", status.message()));

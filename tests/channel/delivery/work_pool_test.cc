@@ -254,7 +254,9 @@ TEST_F(WorkPoolTest, AStopOfTheSystemCancelsTheJobsAndADestroyedPoolFreesItsName
 TEST_F(WorkPoolTest, JobsNeedNoCodecOrResultAndCallbacksMayThrow) {
   using Chore = std::function<void()>;
   int runs = 0;
-  const auto pool = WorkPool<Chore>::Open(system_, {}, [](const Chore&, const Status&) {
+  const auto pool = WorkPool<Chore>::Open(system_, {}, [&runs](const Chore&, const Status&) {
+                      if (runs == 1)
+                        throw runs;  // NOLINT(*-exception-baseclass): as some libraries do
                       throw std::runtime_error("callback");
                     }).value();
   const auto worker =
