@@ -65,6 +65,7 @@ class BadRequestTest(NodeTest):
         for request, expected in (
             (b"GET /alive HTTP/1.1\r\nX: " + b"x" * 100_000 + b"\r\n\r\n", [431]),
             (b"GET /alive HTTP/1.1\r\n" + b"X: y\r\n" * 10_000 + b"\r\n", [431]),
+            (b"GET /alive HTTP/1.1\r\n" + b"X: y\r\n" * 2_800 + b"\r\n", [431]),
             (b"GET /" + b"x" * 100_000 + b" HTTP/1.1\r\n\r\n", [431]),
             (post + b"Content-Length: 99999999999\r\n\r\n", [413]),
             (post + b"Transfer-Encoding: chunked\r\n\r\n" + (b"1000\r\n" + b" " * 4096 + b"\r\n") * 100, [413]),

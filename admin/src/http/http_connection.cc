@@ -61,6 +61,7 @@ class Connection final : public HttpConnection, public std::enable_shared_from_t
     parser_->header_limit(kHeaderBytesMax);
     parser_->body_limit(kBodyBytesMax);
     is_head_ = keeps_alive_ = has_continued_ = false;
+    header_bytes_ = 0;
     AwaitClient();
     Parse();
   }
@@ -88,7 +89,12 @@ class Connection final : public HttpConnection, public std::enable_shared_from_t
   void Parse() {
     error_code error;
     while (!unparsed_.empty() && !parser_->is_done() && !error) {
-      unparsed_.erase(0, parser_->put(boost::asio::buffer(unparsed_), error));
+      const bool in_header = !parser_->is_header_done();
+      const size_t parsed = parser_->put(boost::asio::buffer(unparsed_), error);
+      unparsed_.erase(0, parsed);
+      // Beast's own limit forgets the lines that an earlier call has parsed.
+      if (in_header && (header_bytes_ += parsed) > kHeaderBytesMax)
+        error = http::error::header_limit;
     }
     // Beast limits neither the extensions of a chunk nor trailers.
     const bool incomplete = !error || error == http::error::need_more;
@@ -182,6 +188,7 @@ class Connection final : public HttpConnection, public std::enable_shared_from_t
   boost::asio::steady_timer timer_;
   std::optional<http::request_parser<http::string_body>> parser_;
   std::array<char, 4096> buffer_{};
+  size_t header_bytes_ = 0;  // parsed so far
   std::string unparsed_;
   std::string output_;
   // These describe the present request.

@@ -1,6 +1,7 @@
 #include "json/message_json.h"
 
 #include <algorithm>
+#include <clocale>
 #include <cstdint>
 #include <utility>
 #include <vector>
@@ -28,6 +29,22 @@ namespace {
 
 namespace pb = google::protobuf;
 using Field = pb::FieldDescriptor;
+
+// Gives the thread the locale "C" while it lives. Protobuf prints the fraction of a duration with
+// printf (3.21, protostream_objectsource.cc, FormatNanos).
+class ClassicLocale {
+ public:
+  ClassicLocale() {
+    static const locale_t classic = newlocale(LC_ALL_MASK, "C", nullptr);
+    former_ = uselocale(classic);
+  }
+  ~ClassicLocale() { uselocale(former_); }
+  ClassicLocale(const ClassicLocale&) = delete;
+  ClassicLocale& operator=(const ClassicLocale&) = delete;
+
+ private:
+  locale_t former_;
+};
 
 constexpr char kUrlPrefix[] = "type.googleapis.com";
 constexpr absl::string_view kWrapper = R"({"value":)";
@@ -269,6 +286,7 @@ StatusOr<std::string> MessageJson::Decode(const std::string& bytes) const {
   options.always_print_primitive_fields = true;
   options.preserve_proto_field_names = true;
   std::string json;
+  const ClassicLocale decimal_point;
   const auto printed = pb::util::BinaryToJsonString(ResolverOf(*type_).get(), UrlOf(*type_),
                                                     message, &json, options);
   if (!printed.ok()) return absl::DataLossError(std::string(printed.message()));

@@ -134,6 +134,13 @@ StatusOr<std::string> NormalizeString(std::string_view text, const Scope& scope)
   const bool is_seconds = text.size() > 1 && text.ends_with('s') &&
                           text.find_first_not_of("-.0123456789") == text.size() - 1;
   const bool has_escapes = text.find('\\') != std::string_view::npos;
+  // Protobuf wraps seconds above 2^63 around before it checks their range.
+  if (double seconds = 0;
+      is_duration && is_seconds &&
+      absl::SimpleAtod(std::string(text.substr(0, text.size() - 1)), &seconds) &&
+      std::abs(seconds) > 1e18) {
+    return Refusal(scope, text, "is longer than 10,000 years");
+  }
   if (!is_duration || is_seconds || has_escapes) return std::string(text);
   const std::optional<Duration> duration = internal::ParseDuration(text);
   if (!duration) return Refusal(scope, text, "is no duration (write a number and ms, s, min or h)");

@@ -312,8 +312,9 @@ void CheckMemberServers(const LocalNode& asker, v1::OverviewResponse& overview) 
     Problems{overview}.Add(
         kCritical, "servers_missing",
         StrCat("the nodes ", absl::StrJoin(missing, " and "),
-               " are gone or silent, and without their servers the control plane has no quorum"),
-        "Start them, unless they run. Until two of the three servers run, no state is saved.");
+               " are gone or silent; if their servers are too, the control plane has no quorum"),
+        "Start them: no state is saved until two of the three servers run. If they are only busy, "
+        "check again with a longer --timeout.");
   }
 }
 
