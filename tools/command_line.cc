@@ -57,7 +57,11 @@ Status SeparateValues(const CLI::App& app, std::vector<std::string>& words) {
     const bool is_empty = words[i].ends_with('=');
     const std::string name = words[i].substr(0, words[i].size() - (is_empty ? 1 : 0));
     const CLI::Option* option = find(name);
-    if (option == nullptr || option->get_items_expected_max() == 0) continue;
+    if (option == nullptr) continue;
+    if (option->get_items_expected_max() == 0) {
+      if (is_empty) return absl::InvalidArgumentError(name + " is empty: write yes or no after =");
+      continue;
+    }
     ++i;
     if (is_empty) {
       words[i - 1] = name;

@@ -68,6 +68,7 @@ class ArgumentsTest(NoNodeTest):
         self.assertIn("--node is empty", self.quern("log-level", "debug", "--node", "", code=2).stderr)
         self.assertIn("--kind is empty", self.quern("log-level", "debug", "--kind=", "--json", code=2).stderr)
         self.assertIn("--kind needs a value", self.quern("log-level", "debug", "--kind", "--json", code=2).stderr)
+        self.assertIn("--json is empty", self.quern("members", "--json=", code=2).stderr)
         self.assertIn("NODE is empty", self.quern("drain", "", code=2).stderr)
 
     def test_wrong_values_say_what_to_write(self):
@@ -152,6 +153,8 @@ class BrokenNodeTest(NoNodeTest):
             (b"", 4, "closed the connection"),
             (b"HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n{", 4, "closed the connection"),
             (b"HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n{", 1, "longer than 16 MiB"),
+            (b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nX: " + b"x" * 70_000 + b"\r\n\r\n", 1, "does not speak HTTP"),
+            (b"HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 404 X\r\nContent-Length: 0\r\n\r\n", 1, "status 404"),
             ((200, "<html>"), 1, "not as an admin port"),
             ((404, "<html>"), 1, "status 404"),
             ((502, "<html>"), 4, "status 502"),

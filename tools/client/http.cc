@@ -198,12 +198,25 @@ class Connection {
     if (error == asio::error::timed_out) return NoAnswer(error);
 
     boost::beast::flat_buffer buffer;
+    StatusOr<HttpResponse> response = ReadResponse(stream, buffer);
+    // A proxy may send interim answers first (RFC 9110, 15.2).
+    while (response.ok() && response->status / 100 == 1) response = ReadResponse(stream, buffer);
+    return response;
+  }
+
+  template <typename Stream>
+  StatusOr<HttpResponse> ReadResponse(Stream& stream, boost::beast::flat_buffer& buffer) {
     http::response_parser<http::string_body> parser;
     parser.body_limit(kAnswerBytesMax);
-    parser.header_limit(60'000);  // a proxy may add cookies; Beast throws for a field of 64 KiB
+    parser.header_limit(60'000);  // a proxy may add cookies
     // The header is read first, so that a length above the limit is refused before the body.
-    error = Await([&](Done done) { http::async_read_header(stream, buffer, parser, done); });
-    if (!error) error = Await([&](Done done) { http::async_read(stream, buffer, parser, done); });
+    ErrorCode error =
+        Await([&](Done done) { http::async_read_header(stream, buffer, parser, done); });
+    try {
+      if (!error) error = Await([&](Done done) { http::async_read(stream, buffer, parser, done); });
+    } catch (const std::length_error&) {  // Beast does not limit trailers, and throws at 64 KiB
+      error = http::error::header_limit;
+    }
     if (error) return NoAnswer(error);
     return HttpResponse{static_cast<int>(parser.get().result_int()),
                         std::move(parser.get().body())};

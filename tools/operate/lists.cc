@@ -157,7 +157,8 @@ int RunActors(std::vector<std::string> arguments) {
   }
   if (session.listed_nothing()) {
     session.Remark(path.empty() ? "There are no actors."
-                                : "There are no actors below " + path + ".");
+                                : "There are no actors below " + path + ". \"quern explain " +
+                                      path + "\" shows that one itself.");
   }
   return code;
 }
