@@ -245,15 +245,18 @@ void DnsQuery::Continue() {
 
 void DnsQuery::Fail(int status) {
   const std::string failed = "cannot look up " + name_ + ": ";
+  // c-ares repeats a truncated answer over TCP, and reports that failure like any other.
+  const char* const needs_tcp = ". An answer above 512 bytes (30 addresses) needs TCP port 53";
   if (status == ARES_ENOTFOUND || status == ARES_ENODATA) {
     result_ = absl::NotFoundError(failed + "the name has no usable record");
   } else if (status == ARES_ETIMEOUT) {
-    result_ = absl::DeadlineExceededError(failed + "no name server answers");
+    result_ = absl::DeadlineExceededError(failed + "no name server answers" + needs_tcp);
   } else if (status == ARES_ESERVFAIL) {
     result_ = absl::UnavailableError(
         failed +
         "the name servers are not running, or answer with an error (SERVFAIL, REFUSED) for "
-        "it or for a domain of the search list");
+        "it or for a domain of the search list" +
+        needs_tcp);
   } else {
     result_ = absl::UnavailableError(failed + ares_strerror(status));
   }

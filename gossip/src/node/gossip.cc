@@ -95,7 +95,11 @@ std::shared_ptr<ExtensionLink> Gossip::Extend(ExtensionId id,
 
 Gossip::~Gossip() {
   Leave().IgnoreError();
-  QUERN_CHECK(state_->bridge->handlers().finished());  // else one of them destroys its Gossip
+  if (!state_->bridge->handlers().finished()) {
+    quern::internal::CheckFailed(
+        __FILE__, __LINE__,
+        "a handler destroys its own Gossip: call Leave() there, and destroy it elsewhere");
+  }
   state_->bridge->Close();
   state_->dispatcher->RemoveHandlers();
 }

@@ -189,6 +189,7 @@ TEST_F(NatsDiscoveryTest, WrongOptionsFailTheStart) {
         NatsDiscoveryOptions{.url = Url("nats://user:pass,word@", server->port())},
         NatsDiscoveryOptions{.url = server->url(), .credentials_file = folder.path() + "/none"},
         NatsDiscoveryOptions{.url = server->url(), .subject = "a.>"},
+        NatsDiscoveryOptions{.url = server->url(), .subject = "a.b."},
         NatsDiscoveryOptions{.url = server->url(), .ca_file = folder.path() + "/none"}}) {
     EXPECT_THAT(StartProvider(*NatsDiscovery(options), "shop", "127.0.0.1:1"),
                 StatusIs(kInvalidArgument));

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sched.h>
 
+#include <absl/strings/match.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -85,6 +86,7 @@ TEST_F(DnsResolverTest, ASearchContinuesAfterTheRootAndAfterABrokenDomain) {
     EXPECT_THAT(Expanded("srv+_g._tcp.test").value().addresses, ElementsAre("127.0.0.2:7"));
     EXPECT_THAT(std::string(Expanded("other.test").status().message()),
                 HasSubstr(*domain == '.' ? "no usable record" : "SERVFAIL"));
+    EXPECT_EQ(absl::StrContains(Expanded("other.test").status().message(), "TCP"), *domain != '.');
   }
   unsetenv("LOCALDOMAIN");
   unsetenv("RES_OPTIONS");

@@ -307,9 +307,10 @@ class NatsProvider final : public Discovery {
   Status Start(const Context& context) override {
     if (thread_.joinable())
       return absl::FailedPreconditionError("it serves another member already");
-    if (options_.subject.empty() ||
+    if (("." + options_.subject + ".").find("..") != std::string::npos ||
         options_.subject.find_first_of("*> \t\r\n") != std::string::npos) {
-      return absl::InvalidArgumentError("write the subject without blanks and wildcards");
+      return absl::InvalidArgumentError(
+          "write the subject as words with single dots between them, without blanks and wildcards");
     }
     rendezvous_ = std::make_unique<NatsRendezvous>(
         options_.subject + "." + TokenOf(context.cluster), context.address);
