@@ -57,7 +57,8 @@ std::string_view AdviceForSyntax(std::string_view parsers_words) {
 }
 
 bool Fits(const Setting& setting, const TomlEntry& entry) {
-  if (entry.type == Type::kOther || entry.value.text.find('\0') != std::string::npos) return false;
+  if (entry.type == Type::kOther || entry.type == Type::kDate) return false;
+  if (entry.value.text.find('\0') != std::string::npos) return false;
   const bool takes_text =
       setting.kind() == ValueKind::kText || setting.kind() == ValueKind::kUrl || setting.is_list();
   return !takes_text || entry.type != Type::kWord;
@@ -141,7 +142,7 @@ class ConfigFile {
     if (!seen.pairs) return SetTwice(setting, entry, seen);
     if (entry.type == Type::kOther || entry.type == Type::kList) return Invalid(setting, entry);
     // The version 1.10 must not become the number 1.1.
-    const bool is_word = entry.type == Type::kWord;
+    const bool is_word = entry.type == Type::kWord || entry.type == Type::kDate;
     seen.pairs->push_back(
         key + "=" +
         std::string(is_word ? ValueAsWritten(text_, entry) : std::string_view(entry.value.text)));

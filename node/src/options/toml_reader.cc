@@ -54,6 +54,7 @@ std::pair<Type, SettingValue> ValueOf(const toml::node& node) {
   if (const auto* flag = node.as_boolean()) return {Type::kWord, {flag->get() ? "true" : "false"}};
   if (const auto* real = node.as_floating_point())
     return {Type::kWord, {FormatNumber(real->get())}};
+  if (node.is_date() || node.is_time() || node.is_date_time()) return {Type::kDate, {}};
   if (!node.is_array()) return {Type::kOther, {}};
   std::vector<std::string> items;
   for (const toml::node& item : *node.as_array()) {

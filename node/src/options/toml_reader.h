@@ -28,6 +28,7 @@ struct TomlEntry {
   enum class Type : uint8_t {
     kText,  // a string or an integer
     kWord,  // a float or a boolean, which may be spelled otherwise in the file
+    kDate,  // a date, a time or both, without a value
     kList,  // an array of strings and integers
     kOther,
   };

@@ -130,6 +130,7 @@ TEST_F(ConfigTest, KeysAndValuesHaveSeveralForms) {
       [labels]
       gpu = true
       version = 1.10  # no number
+      built = 2024-01-15
       [log.levels]
       cart = "debug"
       bank.account = "trace"
@@ -144,7 +145,7 @@ TEST_F(ConfigTest, KeysAndValuesHaveSeveralForms) {
   EXPECT_EQ(options.listen, "7000");
   EXPECT_EQ(options.trace_sample, 0.25);
   EXPECT_TRUE(options.admin.writable && !options.admin.local_socket);
-  EXPECT_THAT(options.labels, ElementsAre("gpu=true", "version=1.10"));
+  EXPECT_THAT(options.labels, ElementsAre("gpu=true", "version=1.10", "built=2024-01-15"));
   EXPECT_THAT(options.log_levels, ElementsAre("cart=debug", "bank.account=trace"));
   EXPECT_EQ(options.wire.message_bytes_max, 64u << 20);
   EXPECT_EQ(options.wire.sockets.acceptors, 2);
