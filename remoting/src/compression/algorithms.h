@@ -1,4 +1,6 @@
-// The built-in compressors. Each is defined only if the build has found its library.
+// The built-in compressors. Each is defined only if the build has found its library. A new one is
+// also named in the settings of node/src/options, and its library in cmake/dependencies.cmake,
+// cmake/install.cmake, packages.txt and the Containerfile.
 
 #ifndef QUERN_REMOTING_SRC_COMPRESSION_ALGORITHMS_H_
 #define QUERN_REMOTING_SRC_COMPRESSION_ALGORITHMS_H_

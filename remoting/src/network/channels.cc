@@ -33,7 +33,8 @@ CreditTerms TermsOf(const NetworkContext& env) {
 std::string AdviceFor(CloseReason reason) {
   if (reason == CloseReason::kClusterId) return "; the peer has another name for its cluster";
   if (reason == CloseReason::kWrongProcess) {
-    return "; the process there has restarted, so Find() its actors again";
+    return "; the process there has restarted: the new one is known within seconds, then Find() "
+           "its actors again";
   }
   if (reason != CloseReason::kTlsMismatch) return "";
   return "; only one side has a key or certificates, so give both the same";
