@@ -131,6 +131,7 @@ quern_cc_library(
     include/quern/runtime/internal/encoded_target.h
     include/quern/runtime/internal/envelope.h
     include/quern/runtime/internal/handler_table.h
+    include/quern/runtime/internal/helper_actor.h
     include/quern/runtime/internal/points_elsewhere.h
     include/quern/runtime/internal/ref_codec.h
     include/quern/runtime/internal/result_of.h

@@ -13,6 +13,7 @@
 #include "delivery/job_board.h"
 #include "delivery/retry.h"
 #include "quern/runtime/header_scope.h"
+#include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/system.h"
 
 namespace quern::delivery {
@@ -444,8 +445,10 @@ StatusOr<Ref<PoolOwnerApi>> SpawnPool(System& system, const std::shared_ptr<Pool
   auto& census = system.Service<Census>();
   census.Add(tally);
   const std::string& name = tally->options().name;
-  const auto actor = name.empty() ? system.SpawnUnnamed<PoolActor>(tally, std::move(type))
-                                  : system.Spawn<PoolActor>(name, tally, std::move(type));
+  const auto actor =
+      name.empty()
+          ? system.SpawnUnnamed<PoolActor>(quern::internal::HelperOptions(), tally, std::move(type))
+          : system.Spawn<PoolActor>(quern::internal::HelperOptions(), name, tally, std::move(type));
   if (actor.ok()) return Ref<PoolOwnerApi>::FromCell(actor->cell());
   census.Remove(tally);
   return actor.status();

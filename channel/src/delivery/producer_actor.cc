@@ -6,6 +6,7 @@
 #include "delivery/census.h"
 #include "delivery/retry.h"
 #include "quern/runtime/header_scope.h"
+#include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/random.h"
 #include "quern/runtime/state_store.h"
@@ -223,7 +224,8 @@ StatusOr<Ref<ProducerApi>> SpawnProducer(System& system, std::shared_ptr<Produce
   if (!queue->options().durable) queue->Begin(NewStream(system), std::nullopt);
   auto& census = system.Service<Census>();
   census.Add(queue);
-  auto actor = system.SpawnUnnamed<ProducerActor>(queue, std::move(consumer), std::move(callbacks));
+  auto actor = system.SpawnUnnamed<ProducerActor>(quern::internal::HelperOptions(), queue,
+                                                  std::move(consumer), std::move(callbacks));
   if (!actor.ok()) census.Remove(queue);
   return actor;
 }

@@ -7,6 +7,7 @@
 
 #include "quern/channel/schedule/limits.h"
 #include "quern/runtime/header_scope.h"
+#include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/placement.h"
@@ -158,7 +159,8 @@ Relay::Relay(System& system, GrainId grain, const Epoch& epoch, std::vector<Mess
 
 bool Relay::Notify() {
   if (!actor_) {
-    const auto spawned = system_.SpawnUnnamed<RelayActor>(&system_, grain_, types_, shared_);
+    const auto spawned = system_.SpawnUnnamed<RelayActor>(quern::internal::HelperOptions(),
+                                                          &system_, grain_, types_, shared_);
     if (!spawned.ok()) return false;
     actor_ = *spawned;
   }

@@ -12,6 +12,7 @@
 #include "delivery/retry.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/internal/grain_access.h"
+#include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/logger.h"
 #include "quern/schedules.h"
 #include "schedule/counters.h"
@@ -115,7 +116,9 @@ Status Host(System& system, Site site) {
   const Status hosted = HostShards(system, site);
   if (absl::IsAlreadyExists(hosted))
     return absl::AlreadyExistsError("schedules are hosted already");
-  return hosted.ok() ? system.Spawn<ShardKeeper>(kShardKind, site).status() : hosted;
+  return hosted.ok() ? system.Spawn<ShardKeeper>(quern::internal::HelperOptions(), kShardKind, site)
+                           .status()
+                     : hosted;
 }
 
 }  // namespace
