@@ -164,6 +164,15 @@ void ChannelCore::ForgetWake(const ReceiveHandle& handle, const NetworkWake& wak
   if (Inbox& inbox = handle.end()->inbox; inbox.watcher() == wake) inbox.SetWatcher(nullptr);
 }
 
+void ChannelCore::PutBack(const ReceiveHandle& handle, void* value, const Origin& origin) {
+  ReceiveEnd& end = *handle.end();
+  Locked locked(*this);
+  const uint64_t ticket = std::exchange(handle.state().ticket, 0);
+  // The close of a buffer has made the network deliver such a value again.
+  if (ticket != 0 && (end.handles == 0 || roster_.shut())) return;
+  end.inbox.PutBack(value, {.origin = origin, .ticket = ticket}, locked);
+}
+
 std::optional<CloseReason> ChannelCore::Ending(const ReceiveEnd& end,
                                                const HandleState& handle) const {
   if (handle.closed) return CloseReason{};

@@ -79,6 +79,9 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
   bool WakeOnChange(const ReceiveHandle& handle, const NetworkWake& wake);
   void ForgetWake(const ReceiveHandle& handle, const NetworkWake& wake);
 
+  // Moves the value that `handle` has received last back to the front of its buffer.
+  void PutBack(const ReceiveHandle& handle, void* value, const Origin& origin);
+
   // Returns why a receive that has found no value must not wait, if so. It needs the lock.
   std::optional<CloseReason> Ending(const ReceiveEnd& end, const HandleState& handle) const;
   Status EndError(const CloseReason& reason) const;

@@ -18,6 +18,13 @@ bool Inbox::HandOver(void* value, const ValueTag& tag, Aftermath& after) {
   return false;
 }
 
+void Inbox::PutBack(void* value, const ValueTag& tag, Aftermath& after) {
+  --received_;
+  if (HandOver(value, tag, after)) return;
+  ring_.PushFront(value, tag);
+  WakeWatcher(after);
+}
+
 void Inbox::NoteRoomForNetwork(bool has_senders, Aftermath& after) {
   if (has_senders && contended_) {
     networks_turn_ = !networks_turn_;

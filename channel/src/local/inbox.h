@@ -53,12 +53,15 @@ class Inbox {
   // Moves a value to a waiting receive or into the buffer. Returns false if there is no room.
   bool Put(void* value, const ValueTag& tag, Aftermath& after) {
     if (!waiting_.empty() && HandOver(value, tag, after)) return true;
-    if (ring_.size() == capacity_) return false;
+    if (ring_.size() >= capacity_) return false;
     ring_.Push(value, tag);
     bytes_ += tag.bytes;
     WakeWatcher(after);
     return true;
   }
+
+  // Undoes a receive, even if the buffer then holds more than its capacity.
+  void PutBack(void* value, const ValueTag& tag, Aftermath& after);
 
   // A watcher stands for a receive that waits without a fiber, and takes no value itself. It is woken
   // once: by a value, by Dismiss(), or by another receive, which would get all values.
@@ -111,7 +114,9 @@ class Inbox {
   bool TakeDemand();
 
  private:
-  size_t Free() const { return capacity_ == 0 ? waiting_.size() : capacity_ - ring_.size(); }
+  size_t Free() const {
+    return capacity_ == 0 ? waiting_.size() : capacity_ - std::min(capacity_, ring_.size());
+  }
   bool HandOver(void* value, const ValueTag& tag, Aftermath& after);
   void Fill(ReceivePlace& place, const ValueTag& tag) {
     place.filled = true;

@@ -63,6 +63,15 @@ class ValueRing {
     if (tagged_) tags_[index] = tag;
   }
 
+  // Moves `value` to the front.
+  void PushFront(void* value, const ValueTag& tag) {
+    if (size_ == slots_) Grow();
+    first_ = (first_ - 1) & (slots_ - 1);
+    ++size_;
+    type_.move(At(first_), value);
+    if (tagged_) tags_[first_] = tag;
+  }
+
   // Moves the first value into the uninitialised `slot`.
   void Pop(void* slot, ValueTag* tag) {
     void* const value = At(first_);

@@ -7,6 +7,7 @@
 #include <atomic>
 #include <chrono>
 
+#include <absl/strings/match.h>
 #include <absl/strings/str_cat.h>
 
 #include "local/channel_core.h"
@@ -14,6 +15,7 @@
 #include "local/passing_errors.h"
 #include "quern/channel/limits.h"
 #include "quern/runtime/death_watch.h"
+#include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/system.h"
@@ -132,33 +134,55 @@ class FeedLoop {
 
   // The sender has its receipt already, so only the feed can repeat the value or report its loss.
   bool DeliverOrLose() {
-    Status status = Deliver();
-    if (!status.ok() && core().repeats() && courier_->CanRepeat()) status = Repeat(status);
-    if (!status.ok()) {
+    std::optional<Status> status = Deliver();
+    if (HasStopped(*status) && PutBack()) return false;
+    if (!status->ok() && core().repeats() && courier_->CanRepeat()) status = Repeat(*status);
+    if (!status.has_value()) return false;
+    if (!status->ok()) {
       core().CountLost(1);
-      losses_.Add(1, absl::StrCat(state_->target, " has not handled it: ", status.ToString()));
+      losses_.Add(1, absl::StrCat(state_->target, " has not handled it: ", status->ToString()));
     }
-    return MayGoOn(status);
+    return MayGoOn(*status);
   }
 
   // Repeats a value that has failed, with exponential backoff, and returns the last result. An error
-  // that may pass has no limit of tries while the feed runs.
-  Status Repeat(Status status) {
+  // that may pass has no limit of tries. If the feed ends after only such errors, the value returns to
+  // the buffer, and there is no result. One that the handler has refused must not, or it could stop one
+  // successor after the other.
+  std::optional<Status> Repeat(Status status) {
     const ReceiveOptions& options = courier_->handle().end()->options;
     const Duration pause_max = std::max(options.retry_delay, kFeedPause);
     Duration pause = kFeedPause;
     bool ending = false;
+    bool refused = false;
     for (int64_t tries = 1; !status.ok(); ++tries) {
+      refused |= !MayPass(status);
       if (tries >= options.tries_max && (ending || !MayPass(status))) break;
-      if (tries == kTriesQuiet) {
-        logger_->Log(LogLevel::kWarn, "a feed repeats a value that keeps failing",
-                     {{"channel", state_->channel}, {"actor", state_->target}, {"why", status}});
-      }
+      if (tries == kTriesQuiet) WarnOfRepeats(status);
       ending = !Pause(pause) || state_->phase.stopped();
+      if (ending && !refused && PutBack()) return std::nullopt;
       pause = std::min(SaturatingMultiply(pause, 2), pause_max);
       status = Deliver();
     }
     return status;
+  }
+
+  void WarnOfRepeats(const Status& why) const {
+    logger_->Log(LogLevel::kWarn, "a feed repeats a value that keeps failing",
+                 {{"channel", state_->channel}, {"actor", state_->target}, {"why", why}});
+  }
+
+  // Returns true if the target has stopped for good before its handler saw the value.
+  bool HasStopped(const Status& delivered) const {
+    return absl::IsUnavailable(delivered) &&
+           absl::StartsWith(delivered.message(), state_->target + " has stopped");
+  }
+
+  // Makes the value unread again. Returns false if the delivery has consumed it.
+  bool PutBack() {
+    if (!courier_->CanRepeat()) return false;
+    core().PutBack(courier_->handle(), courier_->value(), courier_->origin());
+    return true;
   }
 
   // The source does not repeat a single value, so the feed does. It pauses outside the gate, so that
@@ -171,7 +195,7 @@ class FeedLoop {
       const bool ending = state_->phase.stopped() || (gated && gate_.closed());
       std::optional<Duration> pause;
       if (!status.ok() && !ending) {
-        pause = redelivery_({status, courier_->sequence(), tries, courier_->CanRepeat()});
+        pause = redelivery_({status, courier_->origin().sequence, tries, courier_->CanRepeat()});
       }
       const bool settled = status.ok() || (!ending && !pause.has_value());
       if (gated) {
@@ -192,7 +216,10 @@ class FeedLoop {
     Status status;
     if (gate_.Enter()) {
       status = Deliver();
-      gate_.Leave([&] { handle.Confirm(status); });
+      const bool unread = HasStopped(status) && PutBack();
+      gate_.Leave(
+          [&] { handle.Confirm(status); });  // a value that was put back has taken its ticket along
+      if (unread) return false;
     }
     if (!gate_.closed()) return MayGoOn(status);
     handle.Disown();
@@ -210,7 +237,9 @@ class FeedLoop {
       if (!absl::IsResourceExhausted(status) || !courier_->CanRepeat()) return status;
       const WaitContext context;
       const Time until = context.DeadlineAfter(PatienceWhileFull());
-      while (absl::IsResourceExhausted(status) && context.Now() < until && Pause()) {
+      for (int64_t tries = 1; absl::IsResourceExhausted(status) && context.Now() < until && Pause();
+           ++tries) {
+        if (tries == kPatienceMin / kFeedPause) WarnOfRepeats(status);
         status = DeliverOnce();
       }
       return status;
@@ -276,7 +305,6 @@ class FeedWatch : public Actor<WatchApi> {
       : loop_(std::move(loop)), feed_(std::move(feed)) {}
 
   void OnStart(Context& context) {
-    context.PausePassivation();
     context.Watch(*this, loop_->target()).IgnoreError();  // grains and routers never end
   }
   void On(const Terminated& /*terminated*/) { loop_->state().Stop(*feed_.cell()); }
@@ -324,7 +352,6 @@ class ChannelFeed : public Actor<FeedApi> {
   explicit ChannelFeed(std::shared_ptr<FeedLoop> loop) : loop_(std::move(loop)) {}
 
   void OnStart(Context& context) {
-    context.PausePassivation();
     const auto watch = context.SpawnUnnamed<FeedWatch>(loop_, Self());
     if (!watch.ok() || loop_->state().ended.load(std::memory_order_acquire)) return context.Stop();
     loop_->Open(context.system(), Self(), *watch);
@@ -357,8 +384,10 @@ StatusOr<Feed> Feed::Start(std::unique_ptr<channel::Courier> courier,
   auto state = std::make_shared<channel::FeedState>();
   state->channel = courier->handle().name();
   state->target = target->Path();
-  const auto actor = system->SpawnUnnamed<channel::ChannelFeed>(std::make_shared<channel::FeedLoop>(
-      std::move(courier), target, state, gate, std::move(redelivery)));
+  const auto actor = system->SpawnUnnamed<channel::ChannelFeed>(
+      quern::internal::HelperOptions(),
+      std::make_shared<channel::FeedLoop>(std::move(courier), target, state, gate,
+                                          std::move(redelivery)));
   if (!actor.ok()) return actor.status();
   state->actor = actor->cell();
   return Feed(std::move(state));

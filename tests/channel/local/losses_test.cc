@@ -47,7 +47,7 @@ class Consumer : public Actor<OrderApi> {
     script_->handled.push_back(order.number);
     return absl::OkStatus();
   }
-  void On(const Unlock& /*unlock*/) {}
+  void On(const Unlock& /*unlock*/, Context& context) { context.Sleep(1h).IgnoreError(); }
 
  private:
   Script* script_;
@@ -226,15 +226,75 @@ TEST_F(AcceptedValuesTest, AtMostOnceAFailedValueIsLoggedAndNotRepeated) {
   EXPECT_THAT(Losses(), ElementsAre(AllOf(HasSubstr("/consumer"), HasSubstr("no database"))));
 }
 
-TEST_F(AcceptedValuesTest, AConsumerThatStopsDuringTheRepeatsLeavesTheOtherValues) {
+TEST_F(AcceptedValuesTest, AConsumerThatStopsDuringTheRepeatsLeavesThatValueToo) {
   script_ = {.failures = 1000, .error = absl::UnavailableError("no database")};
   EXPECT_THAT(Consume(kAtLeastOnce), ElementsAre(1));
 
   consumer_.Stop();
   system_.RunFor(1s);
 
-  EXPECT_EQ(system_.Receive<Order>("orders")->size(), 3);
-  EXPECT_THAT(Losses(), ElementsAre(HasSubstr("values=1")));
+  EXPECT_EQ(system_.Receive<Order>("orders")->size(), 4);
+  EXPECT_THAT(Losses(), IsEmpty());
+}
+
+TEST_F(AcceptedValuesTest, AValueInTheMailboxOfAConsumerThatStopsGoesToItsSuccessor) {
+  for (const SendOptions& options : {SendOptions{}, kAtLeastOnce}) {
+    script_ = {};
+    consumer_ = system_.SpawnUnnamed<Consumer>(&script_).value();
+    consumer_.Tell(Unlock{});
+    system_.RunFor(1s);
+    const Sender<Order> sender = system_.Send<Order>("orders", options).value();
+    for (int i = 1; i <= 3; ++i) EXPECT_TRUE(sender.Send(Order{i}).accepted());
+    system_.RunFor(1s);
+
+    consumer_.Stop();
+    system_.RunFor(1min);
+    consumer_ = system_.SpawnUnnamed<Consumer>(&script_).value();
+    system_.RunFor(1min);
+
+    EXPECT_THAT(script_.handled, ElementsAre(1, 2, 3));
+    EXPECT_THAT(Losses(), IsEmpty());
+    consumer_.Stop();
+    system_.RunFor(1s);
+  }
+}
+
+TEST_F(AcceptedValuesTest, AValueReturnsToAFullBufferAndToARendezvous) {
+  for (const size_t capacity : {0, 1}) {
+    const Channel<Order> channel(capacity);
+    consumer_ = system_.SpawnUnnamed<Consumer>(&script_).value();
+    consumer_.Tell(Unlock{});
+    const Feed feed = channel.ReceiveInto(consumer_).value();
+    system_.RunFor(1s);
+    for (size_t i = 0; i <= capacity; ++i) channel.Send(Order{static_cast<int>(i)});
+
+    consumer_.Stop();
+    system_.RunFor(1s);
+
+    EXPECT_FALSE(channel.TrySend(Order{9}).accepted());
+    for (size_t i = 0; i <= capacity; ++i) EXPECT_EQ(channel.TryReceive().value().number, i);
+    EXPECT_FALSE(channel.TryReceive().has_value());
+  }
+}
+
+TEST_F(AcceptedValuesTest, AFeedNamesTheErrorOfAnActorThatStaysFull) {
+  script_ = {.failures = 600, .error = absl::ResourceExhaustedError("no quota")};
+
+  EXPECT_THAT(Consume({}), ElementsAre(1, 2, 3, 4, 5));
+  EXPECT_THAT(log_.lines(),
+              ::testing::Contains(AllOf(HasSubstr("repeats"), HasSubstr("no quota"))));
+}
+
+TEST(FeedEvictionTest, TheActorsOfAFeedDoNotCountTowardsTheLimit) {
+  Script script;
+  StepSystem system({.system = {.eviction = {.limit = 1}}});
+  const auto consumer = system.Spawn<Consumer>("consumer", &script).value();
+  system.RunFor(1min);
+
+  EXPECT_TRUE(system.Send<Order>("orders")->Send(Order{1}).accepted());
+  system.RunFor(1s);
+
+  EXPECT_THAT(script.handled, ElementsAre(1));
 }
 
 TEST_F(AcceptedValuesTest, AFeedWarnsWhileAStashedValueHoldsItBack) {

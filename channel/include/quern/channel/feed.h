@@ -21,7 +21,8 @@
 // again whatever the handler returns.
 //
 // The feed has its own reference to the receive buffer. It ends when this object is destroyed, the
-// channel is closed, or the actor has stopped; values that it has not taken stay in the buffer.
+// channel is closed, or the actor has stopped. Values that it has not taken stay in the buffer, and
+// one that was still in the mailbox of the stopped actor returns there if it can be copied.
 // If that was the last reference to a named buffer, they go to the next receiver.
 //
 // Thread-safe, except for assignment.
@@ -77,7 +78,9 @@ class Courier {
   // Asks the target with that value. Suspends.
   virtual Status Deliver(const AskOptions& options) = 0;
   virtual bool CanRepeat() const = 0;
-  virtual uint64_t sequence() const = 0;  // of that value's Origin
+  // Return that value, which is intact after Deliver() if CanRepeat(), and its origin.
+  virtual void* value() = 0;
+  virtual const Origin& origin() const = 0;
   virtual void Announce(ChannelClosed closed) = 0;
 };
 
@@ -100,7 +103,7 @@ class CourierOf final : public Courier {
     StatusOr<Received<T>> received = receiver_.ReceiveWithOrigin();
     if (!received.ok()) return received.status();
     value_.emplace(std::move(received->value));
-    sequence_ = received->origin.sequence;
+    origin_ = received->origin;
     return absl::OkStatus();
   }
 
@@ -121,7 +124,8 @@ class CourierOf final : public Courier {
   }
 
   bool CanRepeat() const override { return CanCopy<T>; }
-  uint64_t sequence() const override { return sequence_; }
+  void* value() override { return value_.has_value() ? std::addressof(*value_) : nullptr; }
+  const Origin& origin() const override { return origin_; }
 
   void Announce([[maybe_unused]] ChannelClosed closed) override {
     if constexpr (Accepts<Api, ChannelClosed>) target_.Tell(std::move(closed));
@@ -131,7 +135,7 @@ class CourierOf final : public Courier {
   const Receiver<T> receiver_;
   const Ref<Api> target_;
   std::optional<T> value_;
-  uint64_t sequence_ = 0;
+  Origin origin_;
 };
 
 }  // namespace channel
@@ -156,7 +160,8 @@ class [[nodiscard]] Feed {
   }
   ~Feed() { Stop(); }
 
-  // Asks the feed to end. A value that it has taken is still delivered. Idempotent. Never waits.
+  // Asks the feed to end. A value that it has taken is still delivered, and a feed that starts before
+  // this one has ended may overtake it. Idempotent. Never waits.
   void Stop() const;
 
   // Returns true if the feed has ended. Never waits.
