@@ -416,6 +416,12 @@ TEST(JetStreamFormatTest, StoredBytesAndNamesNeverChange) {
   EXPECT_EQ(jetstream::Tokens("a b.*.é.>", true), "a%20b.*.%c3%a9.>");
 }
 
+TEST(JetStreamFormatTest, ADuplicateWithoutASequenceIsNotStored) {
+  EXPECT_THAT(jetstream::ParseAnswer(R"({"seq":0,"duplicate":true})").error,
+              StatusIs(Code::kDeadlineExceeded));
+  EXPECT_THAT(jetstream::ParseAnswer(R"({"seq":7,"duplicate":true})").error, StatusIs(Code::kOk));
+}
+
 TEST(JetStreamFormatTest, DamagedInputIsReadWithoutACrash) {
   const Strings samples = {
       jetstream::EncodeRecord({"T", "value", "i", "t"}, 3, "r"),

@@ -350,6 +350,13 @@ Answer ParseAnswer(std::string_view text) {
     return answer;
   }
   answer.write = {Number(Field(root, "seq")), Field(root, "duplicate") == json::value(true)};
+  // A replicated stream notes an id before it stores the message, and keeps it after a refusal
+  // (nats-server 2.10.14 to 2.10.29, jetstream_cluster.go, processClusteredInboundMsg).
+  if (answer.write.duplicate && answer.write.sequence == 0) {
+    answer.error = absl::DeadlineExceededError(
+        "the server knows the id of the record, but has not stored it; nats-server 2.10 keeps an "
+        "id that it has refused for two minutes");
+  }
   answer.description = Text(Field(Field(root, "config"), "description"));
   if (Field(root, "state").is_object()) answer.config = json::serialize(Field(root, "config"));
   answer.created = TimeOf(Field(root, "created"));
