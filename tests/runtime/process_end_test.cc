@@ -287,6 +287,17 @@ TEST_F(ProcessEndTest, AForkedChildCanStartASystemOfItsOwn) {
   EXPECT_EXIT(run(), ExitedWithCode(kStatus), "");
 }
 
+TEST_F(ProcessEndTest, ASignalEndsAForkedChild) {
+  const auto run = [] {
+    System::CatchSignals();
+    const System system("parent");
+    const int status = StatusOfFork([] { return raise(SIGTERM) == 0; });
+    _exit(status == 128 + SIGTERM ? kStatus : 1);
+  };
+
+  EXPECT_EXIT(run(), ExitedWithCode(kStatus), "");
+}
+
 struct Fork {
   bool returns;
 };

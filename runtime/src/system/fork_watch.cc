@@ -11,6 +11,7 @@
 #include <absl/synchronization/mutex.h>
 
 #include "scheduler/own_thread.h"
+#include "system/signals.h"
 #include "system/system_core.h"
 
 namespace quern::internal {
@@ -32,6 +33,7 @@ void InChild() ABSL_NO_THREAD_SAFETY_ANALYSIS {
   const std::vector<SystemCore*> former = systems->all;
   systems = new Systems;
   OwnThread::OnForked();
+  ForgetSignalsOfParent();
   for (SystemCore* core : former) core->OnForked();
 }
 

@@ -11,6 +11,7 @@
 #include <atomic>
 #include <chrono>
 #include <optional>
+#include <utility>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
@@ -71,6 +72,15 @@ void ForgetWord() {
   }
 }
 
+// The actions that our handler has last replaced, for the child of a fork.
+struct sigaction programs_actions[std::size(kSignals)];
+
+bool IsCaught(int number) {
+  struct sigaction now{};
+  sigaction(number, nullptr, &now);
+  return now.sa_handler == &OnSignal;
+}
+
 // Installs our signal handlers during its lifetime. The destructor restores the former ones, except
 // where the program has replaced ours.
 class Handlers {
@@ -79,13 +89,14 @@ class Handlers {
     struct sigaction action{};
     action.sa_handler = &OnSignal;
     action.sa_flags = SA_RESTART;
-    for (size_t i = 0; i < std::size(kSignals); ++i) sigaction(kSignals[i], &action, &former_[i]);
+    for (size_t i = 0; i < std::size(kSignals); ++i) {
+      sigaction(kSignals[i], &action, &former_[i]);
+      if (former_[i].sa_handler != &OnSignal) programs_actions[i] = former_[i];
+    }
   }
   ~Handlers() {
     for (size_t i = 0; i < std::size(kSignals); ++i) {
-      struct sigaction now{};
-      sigaction(kSignals[i], nullptr, &now);
-      if (now.sa_handler == &OnSignal) sigaction(kSignals[i], &former_[i], nullptr);
+      if (IsCaught(kSignals[i])) sigaction(kSignals[i], &former_[i], nullptr);
     }
   }
   Handlers(const Handlers&) = delete;
@@ -149,6 +160,18 @@ void CatchSignalsOfInit() {
 void CatchSignals() {
   early_ends.store(true, std::memory_order_relaxed);
   CatchEarly();
+}
+
+// A child inherits the handlers (signal(7)), but not the thread that waits for them.
+void ForgetSignalsOfParent() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+  for (size_t i = 0; i < std::size(kSignals); ++i) {
+    if (IsCaught(kSignals[i])) sigaction(kSignals[i], &programs_actions[i], nullptr);
+  }
+  waiting_word = nullptr;
+  handlers_running = 0;
+  early_signal = 0;
+  delete std::exchange(early_handlers, nullptr);
+  stop_signals.Reset();
 }
 
 Status RunUntilSignal(SystemCore& core) {

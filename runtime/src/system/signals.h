@@ -16,6 +16,9 @@ void CatchSignals();
 // signal does not end the process. Thread-safe.
 void CatchSignalsOfInit();
 
+// Gives SIGINT and SIGTERM their former actions in the child of a fork.
+void ForgetSignalsOfParent();
+
 // Implements System::RunUntilSignal(). Blocks the thread.
 Status RunUntilSignal(SystemCore& core);
 
