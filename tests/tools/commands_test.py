@@ -361,6 +361,7 @@ class GuideTest(CommandTest):
         actors = self.quern("actors", "--timeout", "20s")
         self.assertNotIn("Feed", actors.stdout)
         self.assertIn("--all also shows 2 actors", actors.stderr)
+        self.assertEqual(len(self.quern("actors", "--limit", "1", "--timeout", "20s").stdout.splitlines()), 2)
         self.quern("ask", "account/a", "Nap", "--timeout", "100ms", code=4)
         until("a stack", lambda: "account/a" in run("stack", "--limit", "1", "--timeout", "20s", env=self.variables).stdout)
 

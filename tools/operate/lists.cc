@@ -130,6 +130,12 @@ int RunActors(std::vector<std::string> arguments) {
   v1::ActorsRequest request;
   request.set_under(path);
   request.set_children_only(children);
+  int hidden = 0;
+  session.Hide([&](const google::protobuf::Message& row) {
+    const bool hides = !all && IsPartOfFeed(static_cast<const v1::Actor&>(row));
+    hidden += hides ? 1 : 0;
+    return hides;
+  });
   v1::ActorsResponse response;
   Status status = session.List("Actors", request, &response);
   if (status.ok() && session.listed_nothing()) status = CheckTarget(session, path);
@@ -141,12 +147,7 @@ int RunActors(std::vector<std::string> arguments) {
                    {"QUEUED", kNumber},
                    {"CHILDREN", kNumber | kMinor},
                    {"CLASS", kMinor}});
-  int hidden = 0;
   for (const v1::Actor& actor : response.actors()) {
-    if (!all && IsPartOfFeed(actor)) {
-      ++hidden;
-      continue;
-    }
     table.Add({actor.path(), actor.node(), actor.waiting() ? "waiting" : actor.state(),
                actor.has_queued() ? CountText(actor.queued()) : "?", CountText(actor.children()),
                actor.actor_class()});

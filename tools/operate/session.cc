@@ -144,6 +144,20 @@ void Complain(std::string_view text) {
                    "\n";
 }
 
+// Removes the hidden rows, and those beyond `count`. Returns false if there were such further ones.
+bool KeepRows(Message& page, const Field* field, const std::function<bool(const Message&)>& hides,
+              int64_t count) {
+  const auto& reflection = *page.GetReflection();
+  int kept = 0;
+  for (int i = 0; i < reflection.FieldSize(page, field); ++i) {
+    if (!hides(reflection.GetRepeatedMessage(page, field, i)))
+      reflection.SwapElements(&page, field, kept++, i);
+  }
+  while (reflection.FieldSize(page, field) > std::min<int64_t>(kept, count))
+    reflection.RemoveLast(&page, field);
+  return kept <= count;
+}
+
 }  // namespace
 
 Session::Session(std::string command, std::string help, int features)
@@ -226,9 +240,14 @@ Status Session::List(const std::string& method, const Message& request, Message*
     const std::unique_ptr<Message> next = CopyOf(request);
     const std::unique_ptr<Message> page(response->New());
     SetText(*next, "after", after);
-    FillNumber(*next, "limit", std::min<int64_t>(wanted - rows_listed_, kPageRowsMax));
+    const bool hides = hides_ != nullptr && prints_table();
+    FillNumber(
+        *next, "limit",
+        hides && !first ? kPageRowsMax : std::min<int64_t>(wanted - rows_listed_, kPageRowsMax));
     if (Status status = Call(method, *next, page.get()); !status.ok()) return status;
 
+    if (hides && !KeepRows(*page, field, hides_, wanted - rows_listed_))
+      SetText(*page, "next", "more");
     rows_listed_ += page->GetReflection()->FieldSize(*page, field);
     if (streams) {
       PrintRows(*page, field);

@@ -16,9 +16,11 @@
 #define QUERN_TOOLS_OPERATE_SESSION_H_
 
 #include <chrono>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "quern/admin/v1/admin.pb.h"
@@ -64,6 +66,9 @@ class Session {
   Status List(const std::string& method, const Message& request, Message* response,
               const std::string& rows = "");
 
+  // Makes List() drop the rows for which `hides` is true, if it prints a table. They do not count for --limit.
+  void Hide(std::function<bool(const Message& row)> hides) { hides_ = std::move(hides); }
+
   // Prints `text`, or `response` in the chosen format of JSON, and names its unanswered parts. Returns
   // kExitUnanswered if a list is incomplete for that reason.
   int Show(const Message& response, std::string_view text);
@@ -105,6 +110,7 @@ class Session {
   std::optional<AdminClient> client_;
   bool may_repeat_ = true;
   std::string rows_field_;
+  std::function<bool(const Message&)> hides_;
   int64_t rows_listed_ = 0;
 };
 
