@@ -23,6 +23,7 @@ EtcdError ErrorOf(const GrpcEnd& end) {
       {"authentication is not enabled", EtcdError::kAuthOff},
       {"etcdserver: request is too large", EtcdError::kRequestTooLarge},
       {"received message larger than max", EtcdError::kRequestTooLarge},
+      {"trying to send message larger than max", EtcdError::kRequestTooLarge},  // by etcd's proxy
       {"HTTP 413", EtcdError::kRequestTooLarge},
       {"required revision has been compacted", EtcdError::kCompacted},
       {"required revision is a future revision", EtcdError::kFutureRevision},
