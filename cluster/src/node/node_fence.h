@@ -65,7 +65,8 @@ class NodeFence {
     }
     return absl::UnavailableError(what + ": " + node_id_ + " was evicted from its cluster (" +
                                   std::string(eviction_.message()) +
-                                  "); start another node on this System, or end the process");
+                                  "); a ClusterNode joins again by default, else start another "
+                                  "node on this System or end the process");
   }
 
  private:
