@@ -70,6 +70,21 @@ def own_servers_killed_in_turn(stage: Stage) -> None:
 
 
 @case(quick=False)
+def own_servers_get_new_disks(stage: Stage) -> None:
+    """members://: under load, each of the three nodes gets an empty disk as soon as the one before has started"""
+    cluster = start(stage)
+    for name in NAMES * 2:
+        stage.say(f"{name} gets an empty disk")
+        cluster.nodes[name].kill()
+        shutil.rmtree(stage.folder / name)
+        cluster.start(name)
+    cluster.serves()
+    lines = cluster.said("may lack data") + cluster.said("lost writes")
+    expect("each server has copied the data before its node starts", not lines, lines)
+    stage.judge(cluster.client)
+
+
+@case(quick=False)
 def own_servers_all_stop(stage: Stage) -> None:
     """members://: all three nodes stop at once and start again; then all are killed, and only two return"""
     cluster = start(stage)

@@ -26,6 +26,7 @@ quern_cc_library(
     src/members/key_certificates.cc
     src/members/member_checks.cc
     src/members/nats_members.cc
+    src/members/server_health.cc
     src/members/server_list.cc
     src/nats_bucket.cc
     src/nats_client.cc

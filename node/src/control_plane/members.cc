@@ -47,6 +47,7 @@ class MembersSource : public ControlPlaneSource {
                                               .logger = options_.logger,
                                               .security = members_->security(),
                                               .recreates_buckets = options_.recovers});
+      if (plane.ok() && !std::exchange(has_connected_, true)) AwaitCopy();
       if (plane.ok()) return *std::move(plane);
       const Status why = WithOptionName(members_->Diagnose(), options_.option);
       if (!absl::IsUnavailable(why)) return why;
@@ -77,9 +78,26 @@ class MembersSource : public ControlPlaneSource {
   std::string ToString() const override { return "members://" + list_; }
 
  private:
+  // An operator takes a node that is ready for the sign that the next one may be stopped or replaced.
+  void AwaitCopy() const {
+    for (Duration left = options_.timeout; left > Duration::zero(); left -= kTry) {
+      const Status copied = members_->AwaitCopy(std::min(left, kTry));
+      if (copied.ok()) return;
+      const bool waits = absl::IsDeadlineExceeded(copied) && left > kTry;
+      options_.logger->Log(waits ? LogLevel::kWarn : LogLevel::kError,
+                           waits
+                               ? "the start waits until the server of this node has copied the data"
+                               : "the server of this node may lack data: stop no other node until "
+                                 "a restart of this one has passed without this error",
+                           {{"why", std::string(copied.message())}});
+      if (!waits) return;
+    }
+  }
+
   const Options options_;
   const std::string list_;
   const std::unique_ptr<NatsMembers> members_;
+  bool has_connected_ = false;
   // It is destroyed before the server.
   ServerStates states_;
 };

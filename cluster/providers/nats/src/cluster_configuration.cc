@@ -17,6 +17,12 @@ std::string TlsBlock(const NatsSecurity& security) {
          "\n  verify: true\n  min_version: \"1.3\"\n  timeout: 5\n}\n";
 }
 
+// If this is the only account, other clients still need no login (server/server.go, configureAccounts).
+std::string SystemAccount(const std::string& password) {
+  if (password.empty()) return {};
+  return "accounts { $SYS { users: [{user: system, password: " + Quoted(password) + "}] } }\n";
+}
+
 }  // namespace
 
 // The routes include the server's own, because their number is the size of the cluster that it expects
@@ -28,8 +34,9 @@ std::string ClusterConfiguration(const NatsServerCluster& cluster, const std::st
   for (const std::string& route : cluster.routes) routes += "  " + Quoted("nats://" + route) + "\n";
   // A reload forgets the name on the command line (server/opts.go, MergeOptions).
   return "server_name: " + Quoted(name) + "\n" + TlsBlock(cluster.security) +
-         "cluster {\nname: " + Quoted(cluster.name) + "\nhost: " + Quoted(cluster.host) +
-         "\nport: " + std::to_string(port + 1) + "\nadvertise: " + Quoted(cluster.advertise) +
+         SystemAccount(cluster.system_password) + "cluster {\nname: " + Quoted(cluster.name) +
+         "\nhost: " + Quoted(cluster.host) + "\nport: " + std::to_string(port + 1) +
+         "\nadvertise: " + Quoted(cluster.advertise) +
          "\nno_advertise: true\nping_interval: \"2s\"\nroutes: [\n" + routes + "]\n" +
          TlsBlock(cluster.security) + "}\n";
 }

@@ -10,7 +10,7 @@
 
 namespace quern::cluster {
 
-// Returns the name and the blocks `tls` and `cluster` for a server that takes clients on `port`.
+// Returns the name and the blocks `tls`, `accounts` and `cluster` for a server that takes clients on `port`.
 std::string ClusterConfiguration(const NatsServerCluster& cluster, const std::string& name,
                                  uint16_t port);
 

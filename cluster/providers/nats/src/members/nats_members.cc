@@ -5,10 +5,14 @@
 #include <limits>
 #include <utility>
 
+#include <absl/strings/str_cat.h>
+
 #include "../default_logger.h"
 #include "key_certificates.h"
 #include "member_checks.h"
 #include "quern/cluster/nats_server.h"
+#include "quern/runtime/random.h"
+#include "server_health.h"
 #include "server_list.h"
 
 namespace quern::cluster {
@@ -41,6 +45,15 @@ class NatsMembers::Impl {
       options_.logger->Log(LogLevel::kInfo, "the control plane uses the changed keys", {});
       if (server_ != nullptr) server_->Reload();
     });
+  }
+
+  Status AwaitCopy(Duration timeout) const {
+    if (own_ == nullptr) return absl::OkStatus();
+    return AwaitCurrentServer(
+        {.url = "nats://system:" + system_password_ + "@" + own_->address.HostAndPort(),
+         .security = security(),
+         .logger = &NullLogger()},
+        own_->Name(), timeout);
   }
 
   Status Diagnose() const {
@@ -145,7 +158,8 @@ class NatsMembers::Impl {
         .name = cluster_name_,
         .host = options_.listen_host.empty() ? own_->address.host : options_.listen_host,
         .advertise = own_->RouteAddress(),
-        .security = security()};
+        .security = security(),
+        .system_password = system_password_};
     for (const ListedServer& server : list_.servers)
       cluster.routes.push_back(server.RouteAddress());
     if (certificates_ != nullptr) cluster.descriptors = certificates_->descriptors();
@@ -156,6 +170,8 @@ class NatsMembers::Impl {
   const ServerList list_;
   const ListedServer* const own_;  // null if this node only connects
   const std::string cluster_name_;
+  const std::string system_password_ =
+      absl::StrCat("p", absl::Hex(SystemRandom().Next()), absl::Hex(SystemRandom().Next()));
   std::unique_ptr<KeyCertificates> certificates_;  // null without a key file
   std::unique_ptr<NatsServer> server_;
 };
@@ -183,6 +199,7 @@ std::string NatsMembers::url() const { return impl_->url(); }
 NatsSecurity NatsMembers::security() const { return impl_->security(); }
 bool NatsMembers::has_server() const { return impl_->server() != nullptr; }
 int NatsMembers::pid() const { return has_server() ? impl_->server()->pid() : 0; }
+Status NatsMembers::AwaitCopy(Duration timeout) const { return impl_->AwaitCopy(timeout); }
 Status NatsMembers::Diagnose() const { return impl_->Diagnose(); }
 
 }  // namespace quern::cluster

@@ -79,6 +79,12 @@ class NatsMembers {
   bool has_server() const;  // this node is one of the three
   int pid() const;          // of its server; 0 while it does not run
 
+  // Waits until the server of this node has a current copy of all data. Until then no other server may
+  // stop, or lose its disk. Returns at once on a node without a server. Blocks the thread.
+  //   DEADLINE_EXCEEDED  The copy is not current after `timeout`.
+  //   UNAVAILABLE        The server has not answered for five seconds.
+  Status AwaitCopy(Duration timeout) const;
+
   // Asks each server, and returns why JetStream does not answer: an error as from Start(), or
   // UNAVAILABLE, which names the servers that are missing. Blocks the thread.
   Status Diagnose() const;

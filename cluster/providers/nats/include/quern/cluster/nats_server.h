@@ -67,6 +67,8 @@ struct NatsServerCluster {
   std::vector<std::string> routes = {};  // those of all servers, this one included
   NatsSecurity security = {};            // with a certificate, clients and servers need one as well
   std::vector<int> descriptors = {};     // that it inherits, for files below /proc/self/fd
+  std::string system_password =
+      {};  // of the user "system" of the system account; empty: no such user
 };
 
 struct NatsServerOptions {
