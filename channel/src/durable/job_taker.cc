@@ -42,8 +42,13 @@ void JobTaker::SettleHandled() {
     on_demand_ = false;
     settles_late_ |= link().Now() >= held.mapped().hidden_until;
     if (settles_late_ && !std::exchange(has_been_late_, true)) {
-      logger_.Log(LogLevel::kWarn, "a job has outlasted its visibility, and may run again",
-                  {{"channel", queue_.name}, {"advice", "Raise visibility, or set extend_up_to."}});
+      logger_.Log(
+          LogLevel::kWarn, "a job has outlasted its visibility, and may run again",
+          {{"channel", queue_.name},
+           {"advice",
+            inlet_->options().extend_up_to > Duration::zero()
+                ? "It ran beyond extend_up_to, or the store was away: raise that, or visibility."
+                : "Raise visibility, or set extend_up_to."}});
     }
     if (status.ok()) {
       Settle(held.mapped(), {.kind = kDone});

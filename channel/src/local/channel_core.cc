@@ -153,7 +153,7 @@ bool ChannelCore::WakeOnChange(const ReceiveHandle& handle, const NetworkWake& w
   Inbox& inbox = end.inbox;
   Locked locked(*this);
   if (inbox.capacity() == 0 || inbox.size() > 0 || inbox.waiting_receives() > 0) return false;
-  if (roster_.Ending(end) != nullptr || end.handles == 0) return false;
+  if (Ending(end, handle.state()).has_value()) return false;
   inbox.SetWatcher(wake);
   NoteEmpty(inbox, locked);
   return true;
@@ -171,6 +171,20 @@ void ChannelCore::PutBack(const ReceiveHandle& handle, void* value, const Origin
   // The close of a buffer has made the network deliver such a value again.
   if (ticket != 0 && (end.handles == 0 || roster_.shut())) return;
   end.inbox.PutBack(value, {.origin = origin, .ticket = ticket}, locked);
+}
+
+void ChannelCore::NoteTries(const Origin& value, int64_t tries) {
+  const Locked locked(*this);
+  if (tries_.size() >= kChannelEndsMax) tries_.erase(tries_.begin());
+  tries_.emplace_back(value, tries);
+}
+
+int64_t ChannelCore::TriesOf(const Origin& value) {
+  const Locked locked(*this);
+  const auto found = std::find_if(tries_.rbegin(), tries_.rend(), [&](const auto& entry) {
+    return entry.first.sender == value.sender && entry.first.sequence == value.sequence;
+  });
+  return found == tries_.rend() ? 0 : found->second;
 }
 
 std::optional<CloseReason> ChannelCore::Ending(const ReceiveEnd& end,

@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include <absl/functional/function_ref.h>
 
@@ -82,6 +83,10 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
   // Moves the value that `handle` has received last back to the front of its buffer.
   void PutBack(const ReceiveHandle& handle, void* value, const Origin& origin);
 
+  // Remember how often such a value has failed, for the latest kChannelEndsMax of them.
+  void NoteTries(const Origin& value, int64_t tries);
+  int64_t TriesOf(const Origin& value);
+
   // Returns why a receive that has found no value must not wait, if so. It needs the lock.
   std::optional<CloseReason> Ending(const ReceiveEnd& end, const HandleState& handle) const;
   Status EndError(const CloseReason& reason) const;
@@ -111,6 +116,7 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
   SendQueue queue_{identity_, roster_};
   ReturnedValues returned_{identity_, roster_, queue_};
   uint64_t returned_in_vain_ = 0;  // values that still waited when the channel was shut
+  std::vector<std::pair<Origin, int64_t>> tries_;  // the oldest first
   uint64_t random_;
   std::atomic<bool> repeats_{false};  // the lock orders its store before the values of that sender
   std::atomic<uint64_t> lost_{0};

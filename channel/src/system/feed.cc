@@ -146,23 +146,23 @@ class FeedLoop {
   }
 
   // Repeats a value that has failed, with exponential backoff, and returns the last result. An error
-  // that may pass has no limit of tries. If the feed ends after only such errors, the value returns to
-  // the buffer, and there is no result. One that the handler has refused must not, or it could stop one
-  // successor after the other.
+  // that may pass has no limit of tries. If the feed ends first, the value returns to the buffer, and
+  // there is no result. It keeps its count of tries, or it could stop one successor after the other.
   std::optional<Status> Repeat(Status status) {
     const ReceiveOptions& options = courier_->handle().end()->options;
     const Duration pause_max = std::max(options.retry_delay, kFeedPause);
     Duration pause = kFeedPause;
-    bool ending = false;
-    bool refused = false;
-    for (int64_t tries = 1; !status.ok(); ++tries) {
-      refused |= !MayPass(status);
-      if (tries >= options.tries_max && (ending || !MayPass(status))) break;
+    for (int64_t tries = core().TriesOf(courier_->origin()) + 1; !status.ok(); ++tries) {
+      if (tries >= options.tries_max && !MayPass(status)) break;
       if (tries == kTriesQuiet) WarnOfRepeats(status);
-      ending = !Pause(pause) || state_->phase.stopped();
-      if (ending && !refused && PutBack()) return std::nullopt;
+      const bool ending = !Pause(pause) || state_->phase.stopped();
+      if (!ending) status = Deliver();
+      if (ending || HasStopped(status)) {
+        core().NoteTries(courier_->origin(), tries);
+        PutBack();
+        return std::nullopt;
+      }
       pause = std::min(SaturatingMultiply(pause, 2), pause_max);
-      status = Deliver();
     }
     return status;
   }
@@ -216,9 +216,8 @@ class FeedLoop {
     Status status;
     if (gate_.Enter()) {
       status = Deliver();
-      const bool unread = HasStopped(status) && PutBack();
-      gate_.Leave(
-          [&] { handle.Confirm(status); });  // a value that was put back has taken its ticket along
+      const bool unread = HasStopped(status) && PutBack();  // then there is nothing to confirm
+      gate_.Leave([&] { handle.Confirm(status); });
       if (unread) return false;
     }
     if (!gate_.closed()) return MayGoOn(status);
@@ -417,7 +416,7 @@ Status Feed::Wait(Duration timeout) const {
     }
     if (state_->completed) return absl::OkStatus();
   }
-  return absl::AbortedError("the feed was stopped before its channel was closed");
+  return absl::AbortedError("the feed was stopped before the end of its channel");
 }
 
 }  // namespace quern

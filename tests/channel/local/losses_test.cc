@@ -259,6 +259,22 @@ TEST_F(AcceptedValuesTest, AValueInTheMailboxOfAConsumerThatStopsGoesToItsSucces
   }
 }
 
+TEST_F(AcceptedValuesTest, AValueThatStopsItsConsumersHasAllItsTriesAndNoMore) {
+  const Sender<Order> sender =
+      system_.Send<Order>("orders", {.buffer = 9, .delivery = DeliveryMode::kAtLeastOnce}).value();
+  for (int i = 1; i <= 3; ++i) sender.Send(Order{i});
+  script_ = {.failures = 9};
+
+  for (int i = 0; i < 5; ++i) {
+    consumer_ = system_.SpawnUnnamed<Consumer>({.supervisor = Directive::kStop}, &script_).value();
+    system_.RunFor(1s);
+  }
+
+  EXPECT_THAT(script_.handled, ElementsAre(1, 3));
+  EXPECT_EQ(9 - script_.failures, ReceiveOptions{}.tries_max);
+  EXPECT_THAT(Losses(), ElementsAre(HasSubstr("bad order")));
+}
+
 TEST_F(AcceptedValuesTest, AValueReturnsToAFullBufferAndToARendezvous) {
   for (const size_t capacity : {0, 1}) {
     const Channel<Order> channel(capacity);
