@@ -10,6 +10,7 @@
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/cluster/nats_control_plane.h"
+#include "stream_operator.h"
 
 namespace quern::cluster {
 namespace {
@@ -62,6 +63,26 @@ TEST(NatsLossTest, ASaveToAFullAccountIsNotReportedAsAConflict) {
   EXPECT_TRUE(log.Await("resource limits exceeded for account (10002): raise the limits"))
       << log.Text();
   EXPECT_EQ(store.refused_writes(), 0u);
+}
+
+// Servers before 2.15 report another time of creation after this sequence.
+TEST(NatsLossTest, AnEditBetweenTwoRestartsIsNoLoss) {
+  NatsTestServer server;
+  Calls(*server.Connect({.url = {}, .bucket = "b"})).Create("c.a", "1", Table::kState);
+  server.KillAndAwaitRestart();
+  for (const char* stream : {"KV_b-state", "KV_b-lease"}) {
+    StreamOperator(server.url()).Edit(stream, R"("max_msgs":100000)");
+  }
+  CollectedLog log;
+  const auto plane = server.Connect({.url = {}, .bucket = "b", .logger = &log});
+
+  server.KillAndAwaitRestart();
+
+  ASSERT_TRUE(log.Await("reconnected"));
+  const auto listed = AwaitResult<StatusOr<std::vector<Record>>>(
+      [&](auto done) { plane->List(Table::kState, "c", 60s, done); });
+  EXPECT_EQ(listed.value().size(), 1);
+  EXPECT_FALSE(plane->store_recreated()) << log.Text();
 }
 
 // Servers before 2.11.2 acknowledge such a record, and cannot read it from their files.

@@ -5,6 +5,7 @@
 #include <charconv>
 #include <optional>
 
+#include <absl/time/time.h>
 #include <boost/json/src.hpp>  // this file compiles the library for all others
 
 #include "json_fields.h"
@@ -176,6 +177,13 @@ StatusOr<StreamSummary> ParseStreamSummary(std::string_view text) {
   if (state == nullptr) return NotAnAnswer();
   StreamSummary summary;
   summary.created = TextOf(*answer, "created");
+  absl::Time created;
+  absl::Time first;
+  summary.has_older_record =
+      NumberOf(*state, "messages") > 0 &&
+      absl::ParseTime(absl::RFC3339_full, summary.created, &created, nullptr) &&
+      absl::ParseTime(absl::RFC3339_full, TextOf(*state, "first_ts"), &first, nullptr) &&
+      first < created;
   summary.last_sequence = NumberOf(*state, "last_seq");
   if (const json::object* config = ObjectOf(*answer, "config")) {
     summary.replicas = std::max(static_cast<int>(NumberOf(*config, "num_replicas")), 1);

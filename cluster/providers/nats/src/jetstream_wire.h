@@ -55,6 +55,7 @@ StatusOr<StoredMessage> ParseStoredMessage(std::string_view json);
 // A stream and one page of its subjects.
 struct StreamSummary {
   std::string created;  // as the server writes it; with the name, it identifies the stream
+  bool has_older_record = false;  // than `created`, which the server has then changed
   uint64_t last_sequence = 0;
   int replicas = 1;
   int64_t message_bytes_max = -1;  // -1: the stream has no limit

@@ -261,7 +261,11 @@ void NatsControlPlane::Session::TookBucket(NatsBucket& bucket,
   if (!summary.ok()) return Doubt(bucket);
   bucket.missing = false;
   const std::string before = std::exchange(bucket.created, summary->created);
-  if (!before.empty() && before != summary->created) {
+  // After an edit and a restart, a single server before 2.15 gives a stream the time of its previous
+  // start (2.10.29, server/filestore.go, UpdateConfig). Leases are never that old, and may be forgotten.
+  const bool may_be_redated = summary->replicas == 1 && summary->last_sequence >= highest &&
+                              (summary->has_older_record || bucket.max_age > Duration::zero());
+  if (!before.empty() && before != summary->created && !may_be_redated) {
     bucket.highest = summary->last_sequence;
     ++bucket.era;
     LostWrites(bucket, "control plane bucket was rebuilt: its records are others");
