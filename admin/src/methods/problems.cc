@@ -71,11 +71,11 @@ void CheckMembership(LocalNode& node, const MetricsSnapshot& metrics, const Prob
       problems.Add(is_severe ? kCritical : kWarning, "not_ready", check.detail, check.advice);
   }
   if (const double left = metrics.Value(metric_names::kPeerLeaseSecondsLeft); left > 0) {
-    problems.Add(
-        kCritical, "control_plane_away",
-        StrCat("the control plane does not answer; the node serves for at most ",
-               static_cast<int64_t>(left), " s more"),
-        "Bring the control plane back. Until then no state is saved there, and no node joins.");
+    problems.Add(kCritical, "control_plane_away",
+                 StrCat("the control plane does not answer; the node serves for at most ",
+                        static_cast<int64_t>(left), " s more"),
+                 "Bring the control plane back; if it runs, the log of the node says why it "
+                 "refuses. Until then no state is saved there, and no node joins.");
   }
   if (metrics.Value(kClaimsFrozen) > 0) {
     problems.Add(kCritical, "claims_frozen",

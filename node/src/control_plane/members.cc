@@ -84,12 +84,14 @@ class MembersSource : public ControlPlaneSource {
       const Status copied = members_->AwaitCopy(std::min(left, kTry));
       if (copied.ok()) return;
       const bool waits = absl::IsDeadlineExceeded(copied) && left > kTry;
-      options_.logger->Log(waits ? LogLevel::kWarn : LogLevel::kError,
-                           waits
-                               ? "the start waits until the server of this node has copied the data"
-                               : "the server of this node may lack data: stop no other node until "
-                                 "a restart of this one has passed without this error",
-                           {{"why", std::string(copied.message())}});
+      options_.logger->Log(
+          waits ? LogLevel::kWarn : LogLevel::kError,
+          waits ? "the start waits until the server of this node has copied the data"
+                : "the server of this node may lack data: stop no other node until "
+                  "a restart of this one has passed without this error",
+          {{"why", std::string(copied.message())},
+           {"advice",
+            "If the data is small, check that the servers reach each other on PORT + 1."}});
       if (!waits) return;
     }
   }
