@@ -337,7 +337,7 @@ Status ClusterNode::Impl::Join() {
       std::ranges::any_of(membership_->ActiveMembers(), is_founder)) {
     logger_->Log(LogLevel::kInfo,
                  "this datacenter is new, and has a state store of its own; if the cluster has run "
-                 "without datacenters, stop it and copy its state: see docs/datacenters.md",
+                 "without datacenters, stop it and copy its state: see docs/operate/datacenters.md",
                  {{"datacenter", options_.datacenter}});
   }
   return absl::OkStatus();

@@ -1,4 +1,4 @@
-"""Actors and suspended handlers of a live process or a core, in gdb. See docs/debugging.md.
+"""Actors and suspended handlers of a live process or a core, in gdb. See docs/operate/debugging.md.
 
     gdb -p PID                    (or: gdb PROGRAM CORE)
     (gdb) source runtime/gdb/quern_gdb.py

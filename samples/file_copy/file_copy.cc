@@ -1,4 +1,4 @@
-// Copies a file from one node to another through a compressed stream (docs/streams.md). Memory stays
+// Copies a file from one node to another through a compressed stream (docs/use/streams.md). Memory stays
 // the same for any size, and a copy that is cut short never gets the final name.
 //
 //   file_copy FILE FOLDER     without arguments, the program copies itself to a temporary folder

@@ -1,4 +1,4 @@
-// The sample on a cluster that `quern dev` runs (docs/dev.md): the program of its nodes, and the
+// The sample on a cluster that `quern dev` runs (docs/use/dev.md): the program of its nodes, and the
 // demo's view of that cluster.
 //
 //   quern dev --dcs us-west,us-east --rtt 80ms -- flights serve

@@ -1,6 +1,6 @@
 // Two nodes that share a key. Their connections are encrypted, and a node without the key is
 // refused. A real cluster has a node per machine, and `quern keys shop.keys` makes the file
-// (docs/security.md).
+// (docs/operate/security.md).
 
 #include <quern/cluster_node.h>
 #include <quern/quern.h>

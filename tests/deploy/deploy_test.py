@@ -346,7 +346,7 @@ class MonitoringTest(DeployTest):
     def test_each_command_and_variable_in_a_comment_or_an_advice_exists(self):
         text = "\n".join(path.read_text() for path in sorted(DEPLOY.rglob("*")) if path.is_file())
         commands = set(re.findall(r"(?:[`:] ?|-- |^)quern ([a-z][a-z-]+)((?: --[a-z-]+| \w+)*)", text, re.MULTILINE))
-        documented = set(re.findall(r"QUERN_\w+", (ROOT / "docs/configuration.md").read_text()))
+        documented = set(re.findall(r"QUERN_\w+", (ROOT / "docs/reference/configuration.md").read_text()))
 
         self.assertIn(("top", " --sort queued"), commands)
         for command, rest in commands:

@@ -1,4 +1,4 @@
-// The examples of locks.h, fence_gate.h, election.h and quorum.h, and of docs/locks.md.
+// The examples of locks.h, fence_gate.h, election.h and quorum.h, and of docs/use/locks.md.
 
 #include "quern/locks.h"
 

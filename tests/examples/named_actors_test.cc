@@ -1,4 +1,4 @@
-// The examples of quern/named_actors.h, quern/ask_many.h and docs/named-actors.md.
+// The examples of quern/named_actors.h, quern/ask_many.h and docs/use/named-actors.md.
 
 #include "quern/named_actors.h"
 

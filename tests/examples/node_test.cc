@@ -171,7 +171,7 @@ void CallWithASystem() {
   auto count = system.Grain<CartApi>("alice").Ask(Add{"tea"});
 }
 
-// ---- cluster/node_gossip_options.h, docs/gossip/clusters.md
+// ---- cluster/node_gossip_options.h, docs/use/gossip/clusters.md
 
 struct Ping {
   int number = 0;

@@ -1,4 +1,4 @@
-// The examples of quern/schedules.h and docs/schedules.md.
+// The examples of quern/schedules.h and docs/use/schedules.md.
 
 #include "quern/schedules.h"
 

@@ -1,4 +1,4 @@
-// The examples of docs/state-stores.md and state_transfer.h, on a real etcd.
+// The examples of docs/use/state-stores.md and state_transfer.h, on a real etcd.
 
 #include "quern/runtime/state_transfer.h"
 

@@ -46,7 +46,7 @@ if(TARGET quern_node AND QUERN_BUILD_TOML)
     SRCS config/config_test.cc config/environment_test.cc config/values_test.cc ../examples/config_test.cc
          ${PROJECT_SOURCE_DIR}/node/fuzz/config_fuzz.cc
     DEPS quern::node)
-  target_compile_definitions(quern_config_test PRIVATE QUERN_CONFIGURATION_PAGE="${PROJECT_SOURCE_DIR}/docs/configuration.md")
+  target_compile_definitions(quern_config_test PRIVATE QUERN_CONFIGURATION_PAGE="${PROJECT_SOURCE_DIR}/docs/reference/configuration.md")
   if(TARGET quern_control_plane_nats)
     target_compile_definitions(quern_config_test PRIVATE QUERN_TEST_WITH_NATS)
   endif()

@@ -230,7 +230,7 @@ quern_runtime_test(
     unnamed_test.cc
   DEPS absl::flat_hash_set)
 
-# Behaviour that users of other actor runtimes expect, and mistakes known from there: docs/goakt.md.
+# Behaviour that users of other actor runtimes expect, and mistakes known from there: docs/from/goakt.md.
 quern_runtime_test(
   NAME quern_runtime_behaviours_test
   SRCS behaviours_test.cc)

@@ -1,5 +1,5 @@
 // Behaviour that users of other actor runtimes expect, and mistakes that were made there
-// (docs/goakt.md): the cases that no other test covers.
+// (docs/from/goakt.md): the cases that no other test covers.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -110,25 +110,25 @@ MACHINE_PATH = r"(?<![\w.])/(?:work|root|home)/\w"
 # Pages whose table rows end with the tests that show them, or with one of these words.
 PAGES_WITH_PROOF = {
     "tests/tidy/capabilities.md": ("no test yet",),
-    "docs/failures.md": ("no test yet",),
-    "docs/channels/delivery-faults.md": ("no test yet",),
+    "tests/faults.md": ("no test yet",),
+    "tests/delivery_faults.md": ("no test yet",),
     "tests/tidy/goakt_rows.md": ("Not wanted:", "Planned"),
-    "docs/gossip/from-alan.md": ("Not wanted:", "Planned"),
-    "docs/gossip/from-cluster.md": ("Not wanted:", "Planned"),
-    "docs/gossip/from-gossip.md": ("Not wanted:", "Planned"),
+    "docs/from/alan.md": ("Not wanted:", "Planned"),
+    "docs/from/burntsushi-cluster.md": ("Not wanted:", "Planned"),
+    "docs/from/paularlott-gossip.md": ("Not wanted:", "Planned"),
     "tests/tidy/gossip_rows.md": ("Planned",),
-    "docs/channels/from-dchan.md": ("Not wanted:", "Planned"),
+    "docs/from/dchan.md": ("Not wanted:", "Planned"),
     "tests/tidy/channel_rows.md": ("Not wanted:", "Planned"),
 }
 
 # Pages whose tables give names of the API, with the first column that has them.
 PAGES_WITH_NAMES = {
-    "docs/akka.md": 1,
-    "docs/caf.md": 1,
-    "docs/erlang.md": 1,
-    "docs/goakt.md": 1,
-    "docs/orleans.md": 1,
-    "docs/features.md": 0,
+    "docs/from/akka.md": 1,
+    "docs/from/caf.md": 1,
+    "docs/from/erlang.md": 1,
+    "docs/from/goakt.md": 1,
+    "docs/from/orleans.md": 1,
+    "docs/concepts/features.md": 0,
     "docs/reference/errors.md": 0,
     "tests/tidy/goakt_rows.md": 1,
 }
@@ -155,21 +155,22 @@ class ShownCode:
 
 
 PAGES_WITH_CODE = {
-    "docs/channels/durable.md": ShownCode(("samples/channels/", "tests/examples/"), whole=False),
-    "docs/configuration.md": ShownCode(("tests/examples/",), whole=False),
-    "docs/logging.md": ShownCode(("tests/examples/",), whole=False),
-    "docs/tracing.md": ShownCode(("tests/examples/",), whole=False),
-    "docs/locks.md": ShownCode(("tests/examples/",), whole=False),
-    "docs/schedules.md": ShownCode(("samples/schedules/", "tests/examples/"), whole=False),
-    "docs/outbox.md": ShownCode(("samples/schedules/",), whole=False),
-    "docs/named-actors.md": ShownCode(("tests/examples/",), whole=False),
-    "docs/state-stores.md": ShownCode(("tests/examples/",), whole=False),
-    "docs/channels/topics.md": ShownCode(("tests/examples/",), whole=False),
-    "docs/channels/delivery.md": ShownCode(("samples/channels/",), whole=False),
+    "docs/use/channels/durable.md": ShownCode(("samples/channels/", "tests/examples/"), whole=False),
+    "docs/reference/configuration.md": ShownCode(("tests/examples/",), whole=False),
+    "docs/operate/logging.md": ShownCode(("tests/examples/",), whole=False),
+    "docs/operate/tracing.md": ShownCode(("tests/examples/",), whole=False),
+    "docs/use/locks.md": ShownCode(("tests/examples/",), whole=False),
+    "docs/use/schedules.md": ShownCode(("samples/schedules/", "tests/examples/"), whole=False),
+    "docs/use/outbox.md": ShownCode(("samples/schedules/",), whole=False),
+    "docs/use/named-actors.md": ShownCode(("tests/examples/",), whole=False),
+    "docs/operate/backup.md": ShownCode(("tests/examples/",), whole=False),
+    "docs/use/state-stores.md": ShownCode(("tests/examples/",), whole=False),
+    "docs/use/channels/topics.md": ShownCode(("tests/examples/",), whole=False),
+    "docs/use/channels/delivery.md": ShownCode(("samples/channels/",), whole=False),
     "README.md": ShownCode(("samples/hello/", "samples/cluster_hello/"), whole=True),
-    "docs/channels/README.md": ShownCode(("samples/channels/",), whole=False),
-    "docs/gossip/clusters.md": ShownCode(("tests/examples/",), whole=False),
-    "docs/gossip/README.md": ShownCode(("samples/gossip/",), whole=False),
+    "docs/use/channels/README.md": ShownCode(("samples/channels/",), whole=False),
+    "docs/use/gossip/clusters.md": ShownCode(("tests/examples/",), whole=False),
+    "docs/use/gossip/README.md": ShownCode(("samples/gossip/",), whole=False),
 }
 
 LINES_WARN = 500

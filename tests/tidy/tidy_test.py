@@ -265,12 +265,12 @@ class PagesTest(unittest.TestCase):
         sample = "#include <quern/quern.h>\nint main() {\n  First();\n\n  Second();\n  Third();\n}\n"
 
         def manual(code):
-            return findings({"docs/gossip/clusters.md": f"# Gossip\n```cpp\n{code}```\n", "tests/examples/a.cc": sample})
+            return findings({"docs/use/gossip/clusters.md": f"# Gossip\n```cpp\n{code}```\n", "tests/examples/a.cc": sample})
 
         self.assertEqual(manual("First();\n\nSecond();\n"), [])
         self.assertEqual(manual("int main() {\n  First();\n"), [])
         for differs in ("First();\nSecond();\n", "Fourth();\n", "st();\n", "Third()\n"):
-            self.assertEqual(manual(differs), ["code block docs/gossip/clusters.md:2"], differs)
+            self.assertEqual(manual(differs), ["code block docs/use/gossip/clusters.md:2"], differs)
 
     def test_a_link_leads_somewhere(self):
         files = {"docs/a.md": "[x](../README.md) [y](gone.md) [z](https://example.org/q)\n", "README.md": ""}
@@ -289,12 +289,12 @@ class PagesTest(unittest.TestCase):
         body = "class Door {\n  void Knock();\n};\nclass Gate : public Door {\n  void Close();  // not Shut()\n};\nvoid Paint();"
 
         def table(name):
-            return findings({path: header(tidy.expected_guard(path), body), "docs/akka.md": f"| `Theirs` | `{name}` |\n"})
+            return findings({path: header(tidy.expected_guard(path), body), "docs/from/akka.md": f"| `Theirs` | `{name}` |\n"})
 
         for name in ("Gate", "Gate::Close()", "Gate::Knock", "Paint", "std::mutex"):
             self.assertEqual(table(name), [], name)
         for name in ("Fence", "Shut()", "Gate::Paint", "Door::Close", "Fence<T>"):
-            self.assertEqual(table(name), ["names docs/akka.md:1"], name)
+            self.assertEqual(table(name), ["names docs/from/akka.md:1"], name)
 
 
 class ExceptionsTest(unittest.TestCase):

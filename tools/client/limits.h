@@ -1,4 +1,4 @@
-// The limits of the program `quern` as a client of admin ports (docs/cli.md).
+// The limits of the program `quern` as a client of admin ports (docs/reference/cli.md).
 
 #ifndef QUERN_TOOLS_CLIENT_LIMITS_H_
 #define QUERN_TOOLS_CLIENT_LIMITS_H_

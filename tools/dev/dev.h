@@ -1,4 +1,4 @@
-// `quern dev`: runs a cluster on this machine, and steers it (docs/dev.md).
+// `quern dev`: runs a cluster on this machine, and steers it (docs/use/dev.md).
 
 #ifndef QUERN_TOOLS_DEV_DEV_H_
 #define QUERN_TOOLS_DEV_DEV_H_

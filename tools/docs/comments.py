@@ -17,7 +17,7 @@ SENTENCE_END = re.compile(r"(?<!\.)(?<!\be\.g)(?<!\bi\.e)\.(?= [A-Z`\"]|$)")
 def escape(text: str) -> str:
     """Returns one line of prose in which Doxygen finds no command, and links the names that it knows.
 
-    The name of a page, such as docs/wire.md, becomes a link to that page of the site.
+    The name of a page, such as docs/use/wire.md, becomes a link to that page of the site.
     """
     text = re.sub(r"""[\\@&$#<>%"]""", r"\\\g<0>", text)
     text = re.sub(r"-{2,3}", r"\\\g<0>", text)

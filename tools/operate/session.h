@@ -114,7 +114,7 @@ class Session {
   int64_t rows_listed_ = 0;
 };
 
-// Returns the exit code that docs/cli.md gives for an error.
+// Returns the exit code that docs/reference/cli.md gives for an error.
 int ExitCodeOf(const Status& status);
 
 }  // namespace quern::tools

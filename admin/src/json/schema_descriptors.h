@@ -1,4 +1,4 @@
-// Describes plain structs (docs/codec.md) as the protobuf messages that their bytes are, so that protobuf
+// Describes plain structs (docs/use/codec.md) as the protobuf messages that their bytes are, so that protobuf
 // can convert them to and from JSON.
 
 #ifndef QUERN_ADMIN_SRC_JSON_SCHEMA_DESCRIPTORS_H_

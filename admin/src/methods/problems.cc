@@ -157,7 +157,7 @@ void CheckSchedulesLeft(LocalNode& node, const MetricsSnapshot& metrics, const P
                       ", which a drain does not move; no ticks are sent while ",
                       node.facts.datacenter, " is stopped"),
                "Before you retire the datacenter, set them in another one and cancel them here. "
-               "See docs/datacenters.md.");
+               "See docs/operate/datacenters.md.");
 }
 
 // A node without descriptors may be unable to answer, so the warning comes while some are left.
@@ -184,8 +184,7 @@ void CheckGlobalPlane(LocalNode& node, const Problems& problems) {
         kCritical, std::string(kGlobalWritesLost),
         "the global control plane has lost writes, so global grains have stopped",
         "Stop all nodes of all datacenters, and only then start them. For mirrored grains, first "
-        "see the limits in "
-        "docs/state-stores.md.");
+        "see docs/operate/backup.md.");
   }
 }
 

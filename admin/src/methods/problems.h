@@ -1,4 +1,4 @@
-// Decides what is wrong with a cluster, and what to do about it. docs/admin.md lists the problems.
+// Decides what is wrong with a cluster, and what to do about it. docs/operate/admin.md lists the problems.
 
 #ifndef QUERN_ADMIN_SRC_METHODS_PROBLEMS_H_
 #define QUERN_ADMIN_SRC_METHODS_PROBLEMS_H_

@@ -1,4 +1,4 @@
-// Everything about channels (docs/channels/README.md). A program that uses no System needs to link
+// Everything about channels (docs/use/channels/README.md). A program that uses no System needs to link
 // only quern::channel.
 //
 //   quern::System system("shop");

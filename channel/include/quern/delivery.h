@@ -1,4 +1,4 @@
-// Reliable delivery between actors and grains, and work pulling (docs/channels/delivery.md).
+// Reliable delivery between actors and grains, and work pulling (docs/use/channels/delivery.md).
 //
 //   ReliableProducer  sends messages to one consumer: in order, once, until they are confirmed
 //   Batch, Marks      the consumer's side of it

@@ -1,6 +1,6 @@
 // A grain that saves its State and then sends a message can crash between the two. A StateWithOutbox
 // does both in one step: it stores the outgoing messages in the same write as the value, and sends them
-// until they are confirmed, also after a crash. This is the transactional outbox (docs/outbox.md).
+// until they are confirmed, also after a crash. This is the transactional outbox (docs/use/outbox.md).
 //
 //   struct Order : quern::Grain<OrderApi> {
 //     quern::Status On(const Place& place, quern::Context& context) {

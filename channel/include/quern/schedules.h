@@ -1,6 +1,6 @@
 // A schedule sends ticks to a grain or a named actor: once, at intervals, or by the calendar. Unlike a
 // timer it is stored, so it outlives the activation, the node and the whole cluster. Each tick goes to
-// the receiver once in the whole cluster, and again until it is confirmed (docs/schedules.md).
+// the receiver once in the whole cluster, and again until it is confirmed (docs/use/schedules.md).
 //
 //   quern::Status hosted = quern::HostSchedules(system);   // in a cluster: quern::SchedulesKind()
 //   const auto report = system.Grain<ReportApi>("sales");  // lists void(quern::ScheduleTick)

@@ -1,4 +1,4 @@
-// Everything about topics (docs/channels/topics.md). A program that uses no System needs to link only
+// Everything about topics (docs/use/channels/topics.md). A program that uses no System needs to link only
 // quern::channel.
 
 #ifndef QUERN_TOPICS_H_

@@ -11,7 +11,7 @@
 namespace quern::channel {
 
 // Returns true if a receiver has refused a message that a newer program can read: one with a new
-// type, a new alternative of a variant, or a wider integer (docs/codec.md). Only the code and the
+// type, a new alternative of a variant, or a wider integer (docs/use/codec.md). Only the code and the
 // text of such an error arrive from an older node, so the text decides.
 inline bool NeedsNewerProgram(const Status& error) {
   const auto says = [&](const char* text) { return absl::StrContains(error.message(), text); };

@@ -1,4 +1,4 @@
-// An Election gives a role to one candidate of a cluster at a time (docs/locks.md). The leader's
+// An Election gives a role to one candidate of a cluster at a time (docs/use/locks.md). The leader's
 // function is its scope: the next leader begins only after it has returned, or after its node was
 // evicted. In that case the guard has reported the loss at least a tenth of a lease before.
 //

@@ -1,4 +1,4 @@
-// Locks, read-write locks and semaphores for all nodes of a cluster (docs/locks.md). Callers get them in
+// Locks, read-write locks and semaphores for all nodes of a cluster (docs/use/locks.md). Callers get them in
 // the order of their arrival. A grant lasts as long as the lease of its node, so it needs no renewal,
 // and it ends when that node is evicted or leaves.
 //

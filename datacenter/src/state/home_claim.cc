@@ -18,7 +18,7 @@ Status WithRestoreAdvice(const Status& refused) {
           std::string(refused.message()) +
           "; if that lasts after the global control plane was restored or rebuilt, "
           "purge the records of the kinds quern.mirror.* on the server of this datacenter "
-          "(docs/state-stores.md, \"After a restore of the global control plane\")"),
+          "(docs/operate/backup.md, \"After a restore of the global control plane\")"),
       Reason::kStaleEpoch);
 }
 

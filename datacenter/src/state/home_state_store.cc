@@ -24,7 +24,7 @@ Status MovedAway(const GrainId& id) {
       ": the grain was global, and its state is in the global control plane: make the kind global "
       "again (with a home rule that needs GrainScope::kGlobal), or stop the nodes and call "
       "CopyStates(global, own, {.kind = \"" +
-      id.kind + "\", .replace = true}) (docs/state-stores.md)");
+      id.kind + "\", .replace = true}) (docs/use/state-stores.md)");
 }
 
 }  // namespace

@@ -23,16 +23,16 @@
 //                            FOLDER (quern/cluster/local_nats_server.h).
 //   members://A,B,C          The nodes named A, B and C each run one server of a JetStream cluster in
 //                            their data folder, and further nodes connect to these
-//                            (docs/members.md).
+//                            (docs/operate/members.md).
 //   nats://HOST:PORT         A nats-server with JetStream; separate several with commas. User and
 //                            password, or a token, precede the host and an '@'. Logs never show
 //                            them.
 //   tls://HOST:PORT          The same, and refuses servers without TLS.
 //   etcd://HOST:PORT         The members of an etcd cluster, separated by commas; etcds:// for TLS
-//                            (docs/etcd.md).
+//                            (docs/operate/etcd.md).
 //
 // Each option that is text or a number can also be set in a TOML file, and by an environment variable
-// named QUERN_ and the option in capitals (docs/configuration.md has the table). Both override the
+// named QUERN_ and the option in capitals (docs/reference/configuration.md has the table). Both override the
 // program, because the person who runs a program has the last word; the log names the options they have
 // changed. Empty variables count as unset. A name that resembles one of the variables is refused,
 // with a suggestion. quern/config.h adds flags. A program can also have the last word itself:
@@ -230,7 +230,7 @@ struct ClusterNodeOptions {
   double trace_sample = 0;
 
   // A stop begins with this pause, in which the node serves but is not ready, so that load balancers
-  // notice (docs/stopping.md). At most half of system.stop_timeout, of which it is a part.
+  // notice (docs/operate/stopping.md). At most half of system.stop_timeout, of which it is a part.
   Duration stop_pause = Duration::zero();
   // If no grain has ended for this long while the node hands them over, the stop cancels the asks and
   // sleeps of their handlers. Before that, running jobs of channels get this time, or 5 s if that is more.
@@ -288,7 +288,7 @@ class ClusterNode {
   Status RunUntilSignal();
 
   // Leaves the cluster, so that the grains here move to other nodes in an orderly way, then stops
-  // the System within its stop_timeout (docs/stopping.md has the phases). While the kBeforeStop hooks
+  // the System within its stop_timeout (docs/operate/stopping.md has the phases). While the kBeforeStop hooks
   // of system().shutdown() run, the node is still a member, unless they take two thirds of that time.
   // A hook that does not return blocks this call. Idempotent. Blocks the thread.
   Status Stop();
@@ -355,7 +355,7 @@ class ClusterNode {
   // eviction that member has stopped, and this returns a new one once the node has joined again.
   std::shared_ptr<gossip::Gossip> gossip() const;
 
-  // Opens a byte stream to a listener (docs/streams.md). `node` is the name of a member, or the address
+  // Opens a byte stream to a listener (docs/use/streams.md). `node` is the name of a member, or the address
   // of any node, such as one of another datacenter. Suspends a handler; blocks a plain thread. Fails as
   // remoting::Streams::Open(); NOT_FOUND also if there is no such member.
   StatusOr<remoting::ByteStream> OpenStream(std::string_view node, std::string_view name,

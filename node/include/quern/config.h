@@ -1,5 +1,5 @@
 // Completes the options of a ClusterNode from a TOML file, the environment and the command line, each of
-// which overrides the one before (docs/configuration.md). The program gets --config, --print-config,
+// which overrides the one before (docs/reference/configuration.md). The program gets --config, --print-config,
 // --help and a flag for each setting, and may add flags of its own.
 //
 //   int main(int argc, char** argv) {

@@ -1,4 +1,4 @@
-// Lists, labels and drains the datacenters of a cluster, from any of its nodes (docs/datacenters.md). The
+// Lists, labels and drains the datacenters of a cluster, from any of its nodes (docs/operate/datacenters.md). The
 // commands `quern datacenters`, `quern label` and `quern drain dc` do the same from outside.
 //
 //   quern::Datacenters& datacenters = us->datacenters();

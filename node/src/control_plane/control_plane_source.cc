@@ -30,7 +30,8 @@ void WarnOfUnusedState(const ControlPlaneUrl& url, const std::string& data, Logg
   logger.Log(
       LogLevel::kWarn,
       "the data folder has grain state of another control plane, which this node does not read",
-      {{"path", unused}, {"advice", "copy the state (docs/state-stores.md), then move this away"}});
+      {{"path", unused},
+       {"advice", "copy the state (docs/use/state-stores.md), then move this away"}});
 }
 
 }  // namespace quern::internal

@@ -1,5 +1,5 @@
 // The one table from which the keys of the file, the variables, the flags, --help and --print-config
-// follow. A new row also needs one in docs/configuration.md, which a test compares with it.
+// follow. A new row also needs one in docs/reference/configuration.md, which a test compares with it.
 
 #include "options/setting.h"
 #include "options/setting_types.h"

@@ -1,4 +1,4 @@
-// The OrderlyStop of a node puts its phases (docs/stopping.md) into the hooks of the System:
+// The OrderlyStop of a node puts its phases (docs/operate/stopping.md) into the hooks of the System:
 //
 //   kBeforeStop        first hook   unready, with the pause
 //                      program's    hooks

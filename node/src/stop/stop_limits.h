@@ -1,4 +1,4 @@
-// Limits of the orderly stop of a node (docs/stopping.md).
+// Limits of the orderly stop of a node (docs/operate/stopping.md).
 
 #ifndef QUERN_NODE_SRC_STOP_STOP_LIMITS_H_
 #define QUERN_NODE_SRC_STOP_STOP_LIMITS_H_

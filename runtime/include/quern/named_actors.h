@@ -1,7 +1,7 @@
 // A named actor has a name in the whole cluster, and outlives its node: when that leaves or fails, the
 // actor is started again on another one, with the same arguments and without its memory. At most one
 // actor of a kind runs under a name at any time. A singleton is a named actor that every node may ask
-// for (docs/named-actors.md).
+// for (docs/use/named-actors.md).
 //
 //   quern::Status hosted = quern::HostNamed<Lobby>(system);  // on each node where it may run
 //   quern::StatusOr<quern::Ref<LobbyApi>> lobby = quern::SpawnNamed<LobbyApi>(system, "eu-1", {8});

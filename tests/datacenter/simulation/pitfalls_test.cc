@@ -1,5 +1,5 @@
 // Nine mistakes that are easily made in a runtime for several datacenters, each as a test on whole
-// nodes that Quern passes. docs/failures.md lists them.
+// nodes that Quern passes. tests/faults.md lists them.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -145,7 +145,7 @@ TEST_F(EnvironmentTest, SwitchingTheFailoverOffMeansWaitingForEver) {
   EXPECT_FALSE(Apply({"QUERN_FAILOVER_AFTER=30"}).ok());
 }
 
-// A row of docs/configuration.md: | `QUERN_CLUSTER` | `shop` | ..
+// A row of docs/reference/configuration.md: | `QUERN_CLUSTER` | `shop` | ..
 TEST_F(EnvironmentTest, TheDocumentationShowsAValidValueForEachVariable) {
   std::ifstream page(QUERN_CONFIGURATION_PAGE);
   std::vector<std::string> variables;

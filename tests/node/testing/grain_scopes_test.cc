@@ -1,4 +1,4 @@
-// The table in docs/datacenters.md that says where a grain lives.
+// The table in docs/operate/datacenters.md that says where a grain lives.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

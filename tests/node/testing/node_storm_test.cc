@@ -96,7 +96,7 @@ class NodeStorm {
     for (int node = 0; node < kNodes; ++node) Equip(node);
   }
 
-  // Injects faults that overlap. Eager grains may be forgotten then (docs/placement.md).
+  // Injects faults that overlap. Eager grains may be forgotten then (docs/use/placement.md).
   void Rage() {
     CallAll();
     for (int i = 0; i < 16; ++i) {

@@ -1,4 +1,4 @@
-// Limits of the admin port (docs/admin.md).
+// Limits of the admin port (docs/operate/admin.md).
 
 #ifndef QUERN_ADMIN_LIMITS_H_
 #define QUERN_ADMIN_LIMITS_H_

@@ -1,4 +1,4 @@
-// The options of a node's admin port (docs/admin.md), which serves metrics, health checks, a JSON API
+// The options of a node's admin port (docs/operate/admin.md), which serves metrics, health checks, a JSON API
 // and the dashboard. A plain value.
 
 #ifndef QUERN_ADMIN_OPTIONS_H_

@@ -1,4 +1,4 @@
-// The admin port of one node (docs/admin.md): metrics, health checks, the JSON API and the dashboard. It
+// The admin port of one node (docs/operate/admin.md): metrics, health checks, the JSON API and the dashboard. It
 // also answers the admin ports of the other nodes. A ClusterNode starts one; a program that assembles its
 // node by hand implements a Host and does the same.
 //

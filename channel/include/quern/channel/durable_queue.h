@@ -1,5 +1,5 @@
 // A DurableQueue<T> is a direct view of the queue behind a durable channel. It shows the depth and the
-// dead letters, and adds jobs with an id that makes a retry safe (docs/channels/durable.md).
+// dead letters, and adds jobs with an id that makes a retry safe (docs/use/channels/durable.md).
 //
 //   const quern::DurableQueue<Job> queue(store, "jobs");
 //   const auto letters = queue.DeadLetters().value();

@@ -1,6 +1,6 @@
 // A DurableStore keeps work queues and logs that outlive the processes that use them. Durable
 // channels and topics are built on it, so programs only choose one: JetStreamStore, or
-// MemoryDurableStore in tests (docs/channels/durable.md).
+// MemoryDurableStore in tests (docs/use/channels/durable.md).
 //
 // A queue gives each job to one taker at a time, until the job is acknowledged or becomes a dead
 // letter. A log keeps records in one order, and any number of readers replay them. The first call that

@@ -13,7 +13,7 @@
 // message follows the last value. A value is acknowledged when its handler has returned without an
 // error. After RESOURCE_EXHAUSTED, a copy is offered again; a durable job for half its visibility.
 // After other errors, a value of this process is repeated if its sender has chosen a mode beyond at
-// most once; a value that is given up is logged (docs/channels/README.md). A value that is stashed
+// most once; a value that is given up is logged (docs/use/channels/README.md). A value that is stashed
 // or deferred has no answer yet and holds back all later ones, of which the log warns.
 //
 // When the System stops, a handler whose value needs an acknowledgement gets kFeedFinishTimeout to

@@ -103,7 +103,7 @@ class Channels {
   // Leaves the channels of the cluster; those of this process continue. Idempotent. Waits briefly.
   void Detach();
 
-  // Sets the store of the ends with DeliveryMode::kDurable (docs/channels/durable.md), or removes it
+  // Sets the store of the ends with DeliveryMode::kDurable (docs/use/channels/durable.md), or removes it
   // with null. Call it before they are opened: those on an earlier store get and pass no more values.
   // Opening a durable end waits for the store, and fails as DurableStore does.
   void SetDurableStore(std::shared_ptr<DurableStore> store);

@@ -1,4 +1,4 @@
-// The options of the two ends of a named channel (docs/channels/README.md).
+// The options of the two ends of a named channel (docs/use/channels/README.md).
 //
 // Plain values.
 

@@ -39,7 +39,7 @@ class SystemTopics final : public SystemService, public Topics {
   // Subscribes an actor or grain, whose Api accepts TopicMessage<T> or else T. It gets the next message
   // when its handler has returned, so the options apply as to any subscriber (feed.h). A durable
   // subscription repeats a message while the target is away, or fails with an error that may pass
-  // (docs/channels/topics.md).
+  // (docs/use/channels/topics.md).
   //
   // The subscription belongs to this System. It ends with Unsubscribe(), or when the actor stops. For a
   // grain it outlasts the activation, and a message activates the grain, on any node. Subscribing the

@@ -1,4 +1,4 @@
-// The options of topics, and the messages that subscribers get (docs/channels/topics.md).
+// The options of topics, and the messages that subscribers get (docs/use/channels/topics.md).
 //
 // Plain values.
 

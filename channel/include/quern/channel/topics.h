@@ -1,6 +1,6 @@
 // Topics is a hub for publish/subscribe, in one process or among the members of a Gossip. Each
 // subscription whose pattern matches a topic gets each of its messages once, and those of one process
-// in the order of their Publish() calls. It is told how many it has lost (docs/channels/topics.md).
+// in the order of their Publish() calls. It is told how many it has lost (docs/use/channels/topics.md).
 //
 //   quern::Topics topics;
 //   topics.Attach(*gossip);

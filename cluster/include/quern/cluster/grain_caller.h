@@ -1,6 +1,6 @@
 // The caller's side of a grain call: finds the grain, sends the message there, and follows the
-// grain when it moves. Messages from one sender to one grain stay in order: while a grain is being
-// located, its messages wait in a queue.
+// grain when it moves. Messages from one sender to one grain stay in order unless it moves: while
+// a grain is being located, its messages wait in a queue.
 //
 //   GrainCaller caller(options, locator, network, &port, executor, clock);
 //   TellResult sent = caller.Route(GrainId("cart", "alice"), std::move(message));

@@ -197,7 +197,7 @@ class Node {
   virtual Executor& executor() = 0;
   virtual remoting::Network& network() = 0;
 
-  // Returns this node's member of the cluster's gossip (docs/gossip/clusters.md): metadata, groups,
+  // Returns this node's member of the cluster's gossip (docs/use/gossip/clusters.md): metadata, groups,
   // broadcasts, requests and streams. It stops when the node leaves, is evicted or is destroyed; its
   // calls then fail with UNAVAILABLE. Null only in a Node of another implementation.
   virtual std::shared_ptr<gossip::Gossip> gossip() { return nullptr; }

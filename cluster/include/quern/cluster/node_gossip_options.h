@@ -1,4 +1,4 @@
-// The options of the gossip of a node (docs/gossip/clusters.md). The name, the tags, the addresses and
+// The options of the gossip of a node (docs/use/gossip/clusters.md). The name, the tags, the addresses and
 // the keys are those of the node.
 //
 //   options.gossip.on_start = [](quern::gossip::Gossip& gossip) {

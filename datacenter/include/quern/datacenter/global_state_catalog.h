@@ -1,5 +1,5 @@
 // The state of a cluster's global grains as a StateCatalog, for the functions of
-// quern/runtime/state_transfer.h (docs/state-stores.md). Any process may make one, also while the
+// quern/runtime/state_transfer.h (docs/use/state-stores.md). Any process may make one, also while the
 // datacenters run.
 //
 //   quern::cluster::ControlPlaneStateCatalog west(*west_plane, *io, {.cluster = "shop"});

@@ -1,4 +1,4 @@
-// The limits of homes that fail over (docs/datacenters.md).
+// The limits of homes that fail over (docs/operate/datacenters.md).
 
 #ifndef QUERN_DATACENTER_HOME_LIMITS_H_
 #define QUERN_DATACENTER_HOME_LIMITS_H_

@@ -1,4 +1,4 @@
-// The limits of the state of grains whose home can fail over (docs/state-stores.md).
+// The limits of the state of grains whose home can fail over (docs/use/state-stores.md).
 
 #ifndef QUERN_DATACENTER_HOME_STATE_LIMITS_H_
 #define QUERN_DATACENTER_HOME_STATE_LIMITS_H_

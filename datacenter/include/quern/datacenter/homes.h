@@ -1,4 +1,4 @@
-// A home is a set of grains that fail over together (docs/datacenters.md). Each datacenter has a home
+// A home is a set of grains that fail over together (docs/operate/datacenters.md). Each datacenter has a home
 // with its name, and holds it. After a loss or a drain another datacenter holds it, under a higher
 // term.
 //

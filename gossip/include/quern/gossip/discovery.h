@@ -1,5 +1,5 @@
 // How a member finds the first members of its cluster. It learns all others from them
-// (docs/gossip/discovery.md).
+// (docs/use/gossip/discovery.md).
 //
 //   quern::gossip::DiscoveryOptions discovery{.seeds = {"10.0.0.7:7946", "srv+_gossip._tcp.shop"}};
 //   discovery.providers.push_back(quern::gossip::FileDiscovery("/etc/shop/seeds"));

@@ -1,5 +1,5 @@
 // A Gossip makes a process a member of a cluster that has no server. Members find each other, know
-// which of them are alive, share metadata, and exchange messages (docs/gossip/README.md).
+// which of them are alive, share metadata, and exchange messages (docs/use/gossip/README.md).
 //
 //   auto gossip = quern::gossip::Gossip::Start({.name = "web-1"}).value();
 //   gossip->On<Ping>([](const Ping& ping) { return ping.number + 1; });
@@ -223,7 +223,7 @@ class Gossip {
   //   DEADLINE_EXCEEDED    None has come within `timeout`.
   StatusOr<Message> Receive(Duration timeout = Duration::max());
 
-  // ---- Duplex streams of bytes (docs/streams.md). They fail as in remoting::Streams.
+  // ---- Duplex streams of bytes (docs/use/streams.md). They fail as in remoting::Streams.
 
   StatusOr<remoting::StreamListener> ListenForStreams(std::string_view name,
                                                       const remoting::StreamOptions& options = {});

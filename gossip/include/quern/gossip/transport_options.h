@@ -1,5 +1,5 @@
 // Where a member listens, how its packets travel, and how they are protected
-// (docs/gossip/security.md).
+// (docs/use/gossip/security.md).
 //
 //   quern::gossip::TransportOptions transport{.listen = "0.0.0.0:7946"};
 //   transport.security.key_file = "shop.keys";
@@ -67,7 +67,7 @@ struct TransportOptions {
 
   remoting::WireOptions wire{};  // compression, the largest message, sockets and WebSockets
 
-  // Makes a transport of the program's own (docs/transports.md), on the I/O thread. It may build on
+  // Makes a transport of the program's own (docs/use/transports.md), on the I/O thread. It may build on
   // `sockets`. It carries all traffic, so no UDP is used, and keys and TLS apply on top of it.
   std::function<std::unique_ptr<remoting::Transport>(Executor& executor,
                                                      remoting::Transport& sockets)>

@@ -1,5 +1,5 @@
 // Makes a ByteStream a stream of Asio: it meets SyncReadStream, SyncWriteStream, AsyncReadStream
-// and AsyncWriteStream, so asio::async_read(), read_until() and the like work on it (docs/streams.md).
+// and AsyncWriteStream, so asio::async_read(), read_until() and the like work on it (docs/use/streams.md).
 //
 //   error::eof                The peer has finished writing.
 //   error::connection_reset   The stream was cut or abandoned; last_failure() has the reason.

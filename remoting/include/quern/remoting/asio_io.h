@@ -20,7 +20,7 @@
 //   10.0.0.5:7000, [fe80::1%eth0]:7000    0.0.0.0 listens on all IPv4 addresses, [::] on IPv6, too
 //   web-1:7000                            looked up for each connection, because names move
 //   unix:/run/shop/web-1.sock             on this machine; only the same user can connect
-//   ws://web-1:7000/quern, wss://..       a WebSocket (docs/transports.md)
+//   ws://web-1:7000/quern, wss://..       a WebSocket (docs/use/transports.md)
 //
 // Without Options::beyond_loopback, all but loopback addresses and Unix sockets are refused with
 // FAILED_PRECONDITION. Every socket is CLOEXEC. Unless Options::sockets says otherwise, it has

@@ -1,5 +1,5 @@
 // One end of a duplex stream of bytes between two nodes, for data that are too large for a message
-// or have no end (docs/streams.md). The writer waits for a slow reader, so memory stays bounded.
+// or have no end (docs/use/streams.md). The writer waits for a slow reader, so memory stays bounded.
 //
 //   auto stream = node.OpenStream("archive", "files", {.compress = true});
 //   if (!stream.ok()) return stream.status();

@@ -2,7 +2,7 @@
 //
 // Connections are encrypted with TLS 1.3. Both sides authenticate with a key that all nodes of a
 // cluster have, or with certificates. The program `quern` makes either in one command
-// (docs/security.md): `quern keys shop.keys`.
+// (docs/operate/security.md): `quern keys shop.keys`.
 //
 //   quern::remoting::SecurityOptions security{.key_file = "shop.keys"};
 //   quern::Status valid = security.Validate();

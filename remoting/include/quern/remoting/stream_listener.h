@@ -1,4 +1,4 @@
-// Receives the streams that peers open to one name on this node (docs/streams.md).
+// Receives the streams that peers open to one name on this node (docs/use/streams.md).
 //
 //   auto stream = listener.Accept();
 //   if (!stream.ok()) return stream.status();

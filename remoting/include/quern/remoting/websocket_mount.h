@@ -1,6 +1,6 @@
 // Lets a node share the port of an HTTP server in the same program. The server hands over the
 // sockets of requests for the node's path, before or after it has answered them. Any server that
-// can release a file descriptor will do (docs/transports.md).
+// can release a file descriptor will do (docs/use/transports.md).
 //
 //   auto mount = std::make_shared<quern::remoting::WebSocketMount>();
 //   quern::remoting::WireOptions wire{.websocket = {.mount = mount}};

@@ -1,4 +1,4 @@
-// Options for ws:// and wss:// addresses (docs/transports.md). The files are read again when they
+// Options for ws:// and wss:// addresses (docs/use/transports.md). The files are read again when they
 // change. Plain values.
 
 #ifndef QUERN_REMOTING_WEBSOCKET_OPTIONS_H_

@@ -1,5 +1,5 @@
 // How a node sends messages to other nodes: compression, connections, sizes and flow control
-// (docs/wire.md). The nodes of a cluster may have different options.
+// (docs/use/wire.md). The nodes of a cluster may have different options.
 //
 //   quern::remoting::WireOptions wire{.compression = "zstd", .message_bytes_max = 32 << 20};
 //   quern::Status valid = wire.Validate();

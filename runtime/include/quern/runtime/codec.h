@@ -17,7 +17,7 @@
 //   }  // namespace shop
 //
 // To keep older and newer programs compatible, add fields at the end, and never move, remove or
-// retype one. docs/codec.md lists every type and rule.
+// retype one. docs/use/codec.md lists every type and rule.
 //
 // The name of a message on the wire is that of its type, here shop.Order. Types in an anonymous
 // namespace or a function, and template instances, have to define a name; so does a renamed type,

@@ -1,5 +1,5 @@
 // A DatacenterChoice describes a datacenter instead of naming it. Each spawn chooses anew among the
-// datacenters that fit, host the kind and can be used (docs/placement.md).
+// datacenters that fit, host the kind and can be used (docs/use/placement.md).
 //
 //   quern::Datacenter europe = system.In({.region = "eu"});  // the nearest one there
 //   quern::Datacenter idle_gpus =

@@ -1,5 +1,5 @@
 // An Inspector looks into a running system for operators: which actors there are, which ones are busy,
-// which handlers wait for what, and where in their code. The admin port (docs/admin.md) is built on it.
+// which handlers wait for what, and where in their code. The admin port (docs/operate/admin.md) is built on it.
 //
 //   auto& inspector = system.Service<quern::Inspector>();
 //   for (const quern::WaitingHandler& handler : inspector.Waits(100ms)) {

@@ -1,5 +1,5 @@
 // GrainPlacement says on which nodes of a cluster the grains of a kind run, and when they move
-// (docs/placement.md). It is one of the GrainOptions, and has no effect outside a cluster.
+// (docs/use/placement.md). It is one of the GrainOptions, and has no effect outside a cluster.
 //
 //   quern::GrainPlacement placement{.strategy = quern::PlacementStrategy::kLeastLoaded,
 //                                   .role = "render",
@@ -41,7 +41,7 @@ enum class Relocation : uint8_t {
 };
 
 // Says how many grains share one kind and key if there are several datacenters
-// (docs/datacenters.md).
+// (docs/operate/datacenters.md).
 enum class GrainScope : uint8_t {
   // One, which stays in the datacenter that the home rule names. If the rule names none, a
   // ClusterNode acts as for kGlobal.

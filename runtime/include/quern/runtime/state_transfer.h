@@ -1,5 +1,5 @@
 // Lists, deletes, exports and imports the state of grains, also between different stores
-// (docs/state-stores.md).
+// (docs/use/state-stores.md).
 //
 //   std::ofstream out(path, std::ios::binary);
 //   quern::StatusOr<size_t> exported = quern::ExportStates(sqlite, out);

@@ -19,6 +19,8 @@
 //   DATA_LOSS            A frame or record is corrupt.
 //   UNKNOWN              A handler or callback threw an exception.
 //   INTERNAL             A bug in Quern.
+//
+// A handler that has run can return any code, such as the UNAVAILABLE of its own ask or save.
 
 #ifndef QUERN_RUNTIME_STATUS_H_
 #define QUERN_RUNTIME_STATUS_H_

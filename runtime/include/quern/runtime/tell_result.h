@@ -1,5 +1,5 @@
-// A TellResult says what became of a Tell. Tell never waits, and drops are never silent: they are
-// also counted and recorded as dead letters.
+// A TellResult says what became of a Tell. Tell never waits, and a refused message is also
+// recorded as a dead letter. An accepted one can still be lost (docs/concepts/guarantees.md).
 
 #ifndef QUERN_RUNTIME_TELL_RESULT_H_
 #define QUERN_RUNTIME_TELL_RESULT_H_

@@ -1,6 +1,6 @@
 // A Tell is lost if its connection breaks or its receiver crashes. A ReliableProducer sends messages
 // to one actor or grain until they are confirmed. The consumer applies them in order and once
-// (marks.h), whatever happens to connections, and wherever a grain moves.
+// (marks.h), across lost connections and moves. docs/concepts/guarantees.md has the exceptions.
 //
 //   auto bookings = quern::ReliableProducer<Booking>::Open(system, ledger).value();
 //   for (int64_t cents = 1; cents <= 1000; ++cents) {

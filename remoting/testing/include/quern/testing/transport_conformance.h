@@ -1,4 +1,4 @@
-// Checks that a Transport keeps the rules on which a Network relies (docs/transports.md). All of
+// Checks that a Transport keeps the rules on which a Network relies (docs/use/transports.md). All of
 // Quern's transports pass this suite, and it needs no particular test framework.
 //
 //   quern::Status conforms = quern::testing::CheckTransport({

@@ -1,4 +1,4 @@
-// A DurableStore on NATS JetStream, 2.9 or later (docs/channels/durable.md). Link
+// A DurableStore on NATS JetStream, 2.9 or later (docs/use/channels/durable.md). Link
 // quern::channel_nats.
 //
 // The store connects at its first call; until then it has no thread. A connection that ends is

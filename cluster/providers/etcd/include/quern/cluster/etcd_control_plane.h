@@ -1,4 +1,4 @@
-// A ControlPlane on etcd 3.4 or later (docs/etcd.md; ARCHITECTURE.md, D12).
+// A ControlPlane on etcd 3.4 or later (docs/operate/etcd.md; ARCHITECTURE.md, D12).
 //
 //   auto plane = EtcdControlPlane::Connect({.url = "etcd://a:2379,b:2379", .cluster = "flights"});
 //   if (!plane.ok()) return plane.status();
