@@ -9,6 +9,8 @@
 #ifndef QUERN_CLUSTER_PROTOCOL_MESSAGE_H_
 #define QUERN_CLUSTER_PROTOCOL_MESSAGE_H_
 
+#include <string>
+
 #include "quern/remoting/network.h"
 #include "quern/runtime/status.h"
 
@@ -20,7 +22,7 @@ class ActivationFailure;
 
 template <typename M>
 remoting::SystemBody Pack(const M& message) {
-  return {M::descriptor()->full_name(), message.SerializeAsString()};
+  return {std::string(M::descriptor()->full_name()), message.SerializeAsString()};
 }
 
 // Returns the message, or the error in `body`. DATA_LOSS if it has another type or does not parse.
@@ -29,7 +31,8 @@ StatusOr<M> Unpack(const StatusOr<remoting::SystemBody>& body) {
   if (!body.ok()) return body.status();
   M message;
   if (body->type != M::descriptor()->full_name() || !message.ParseFromString(body->bytes)) {
-    return absl::DataLossError("expected " + M::descriptor()->full_name() + ", got " + body->type);
+    return absl::DataLossError("expected " + std::string(M::descriptor()->full_name()) + ", got " +
+                               body->type);
   }
   return message;
 }

@@ -150,13 +150,13 @@ concept ProtobufMessage =
     requires(const M& m, M& out, std::string* bytes, const void* data, int size) {
       { m.AppendToString(bytes) } -> std::same_as<bool>;
       { out.ParseFromArray(data, size) } -> std::same_as<bool>;
-      { M::descriptor()->full_name() } -> std::convertible_to<std::string>;
+      std::string(M::descriptor()->full_name());  // a view from protobuf 30 on
     };
 
 template <ProtobufMessage M>
 struct Codec<M> {
   static constexpr bool kIsProtobuf = true;
-  static inline const std::string kName = M::descriptor()->full_name();
+  static inline const std::string kName{M::descriptor()->full_name()};
   // AppendToString() may throw if a required field is missing. Decode() refuses such bytes.
   static void Encode(const M& m, std::string* out) {
     if constexpr (requires { m.AppendPartialToString(out); }) {
