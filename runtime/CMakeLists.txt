@@ -26,6 +26,7 @@ quern_cc_library(
     include/quern/runtime/internal/foreign_epoch.h
     include/quern/runtime/internal/guarded_call.h
     include/quern/runtime/internal/guarded_logger.h
+    include/quern/runtime/internal/hex.h
     include/quern/runtime/internal/json_text.h
     include/quern/runtime/internal/log_health.h
     include/quern/runtime/internal/runtime_waits.h

@@ -8,7 +8,6 @@
 #include <sstream>
 #include <string>
 
-#include <absl/strings/escaping.h>
 #include <gmock/gmock.h>
 
 #include "../runtime/state_store_conformance.h"
@@ -16,6 +15,7 @@
 #include "plane_calls.h"
 #include "quern/cluster/control_plane_state_catalog.h"
 #include "quern/cluster/embedded_control_plane.h"
+#include "quern/runtime/internal/hex.h"
 #include "quern/runtime/memory_state_catalog.h"
 #include "quern/runtime/sqlite_state_store.h"
 #include "thread_executor.h"
@@ -219,7 +219,7 @@ TEST(StateCatalogTest, ARecordThatIsNoStateIsNamed) {
 }
 
 TEST(StateExportTest, TheFormatStaysReadable) {
-  std::istringstream in(absl::HexStringToBytes(
+  std::istringstream in(quern::internal::BytesOfHex(
       "717565726e2073746174657320310a3b00000000000000040000000000000063617274010000000000000061"
       "030000000000000074656103000000000000000300000000000000776562090000000000000038328cb8a5f7"
       "4c50100000000000000000000000000000000100000000000000e5c08c4aa7aefb0c"));

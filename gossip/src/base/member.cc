@@ -8,6 +8,8 @@
 #include <absl/strings/escaping.h>
 #include <absl/strings/str_cat.h>
 
+#include "quern/runtime/internal/hex.h"
+
 namespace quern::gossip {
 
 MemberId MemberId::Generate(Random& random) {
@@ -22,7 +24,7 @@ StatusOr<MemberId> MemberId::Parse(std::string_view text) {
   absl::StripAsciiWhitespace(&digits);
   std::erase(digits, '-');
   if (digits.size() == 32 && std::ranges::all_of(digits, absl::ascii_isxdigit)) {
-    if (const auto id = FromBytes(absl::HexStringToBytes(digits))) return *id;
+    if (const auto id = FromBytes(quern::internal::BytesOfHex(digits))) return *id;
   }
   return absl::InvalidArgumentError(
       absl::StrCat("\"", absl::CHexEscape(std::string(text.substr(0, 64))),

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include <absl/strings/ascii.h>
-#include <absl/strings/escaping.h>
 #include <absl/strings/match.h>
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_split.h>
@@ -16,6 +15,7 @@
 #include "options/environment.h"
 #include "options/origins.h"
 #include "quern/admin/otlp_exporter.h"
+#include "quern/runtime/internal/hex.h"
 #include "quern/runtime/tracing.h"
 
 namespace quern::internal {
@@ -62,7 +62,8 @@ std::string PercentDecoded(absl::string_view text) {
   std::string decoded;
   while (!text.empty()) {
     const bool escaped = text.front() == '%' && is_digit(1) && is_digit(2);
-    decoded += escaped ? absl::HexStringToBytes(text.substr(1, 2)) : std::string(1, text.front());
+    decoded +=
+        escaped ? quern::internal::BytesOfHex({text.data() + 1, 2}) : std::string(1, text.front());
     text.remove_prefix(escaped ? 3 : 1);
   }
   return decoded;

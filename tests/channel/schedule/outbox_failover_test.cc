@@ -4,12 +4,12 @@
 #include <algorithm>
 #include <optional>
 
-#include <absl/strings/escaping.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "grains.h"
 #include "outbox/lanes.h"
+#include "quern/runtime/internal/hex.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/random.h"
 #include "quern/testing/status_matchers.h"
@@ -142,7 +142,7 @@ TEST_F(InheritedLanesTest, ARecordOfAVersionWithoutErasIsInherited) {
 }
 
 TEST_F(InheritedLanesTest, StoredBytesDoNotChange) {
-  const std::string bytes = absl::HexStringToBytes(
+  const std::string bytes = quern::internal::BytesOfHex(
       "080210091a1f0a090a016b1201611a0174120a080310041a016d1a016e1a060801100718092204080510062804");
   LanesRecord record;
   ASSERT_THAT(Codec<LanesRecord>::Decode(bytes, &record), IsOk());

@@ -1,8 +1,7 @@
 // The stored record of a StateWithOutbox, as other versions of a program read it.
 
-#include <absl/strings/escaping.h>
-
 #include "outbox_fixture.h"
+#include "quern/runtime/internal/hex.h"
 
 namespace quern::schedule_test {
 namespace {
@@ -93,7 +92,7 @@ TEST_F(OutboxTest, AValueThatDoesNotParseIsReportedWithItsOwnVersion) {
 TEST_F(OutboxTest, StoredRecordsOfTheFirstVersionOpen) {
   Crash();
   const auto put = [&](const GrainId& id, uint32_t version, const char* hex) {
-    store_->Put(id, {absl::HexStringToBytes(hex), version, {}});
+    store_->Put(id, {quern::internal::BytesOfHex(hex), version, {}});
   };
   put({"quern.schedules", "7"}, 1, "0801");
   put({"quern.schedules.page", "7.0"}, 1,
