@@ -192,6 +192,22 @@ TEST(NatsReconnectTest, APasswordIsTriedDecodedAndAsTyped) {
   }
 }
 
+TEST(NatsReconnectTest, APasswordWithAPercentSignLogsInAndIsNeverShown) {
+  ConfiguredNatsServer server(WithPassword("top%secret"));
+  const auto connect = [&](const std::string& password) {
+    const std::string url =
+        "nats://quern:" + password + "@127.0.0.1:" + std::to_string(server.port());
+    return NatsControlPlane::Connect({.url = url, .cluster = "c"}).status();
+  };
+
+  const Status wrong = connect("other%secret");
+
+  EXPECT_EQ(connect("top%25secret"), absl::OkStatus());
+  EXPECT_EQ(connect("top%secret"), absl::OkStatus());
+  EXPECT_FALSE(wrong.ok());
+  EXPECT_EQ(wrong.ToString().find("secret"), std::string::npos) << wrong;
+}
+
 TEST(NatsReconnectTest, RequestsFailAtOnceDuringAReconnect) {
   NatsTestServer server;
   NatsProxy proxy(server.server().port());

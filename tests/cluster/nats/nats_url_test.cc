@@ -1,5 +1,6 @@
 #include "nats_url.h"
 
+#include <absl/strings/str_replace.h>
 #include <gtest/gtest.h>
 
 namespace quern::cluster {
@@ -64,9 +65,10 @@ TEST(NatsUrlTest, CredentialsMayBePercentEncoded) {
   };
 
   EXPECT_EQ(first("nats://u:p%40s%2fs%2C@a:1").url, "nats://u:p@s/s,@a:1");
-  EXPECT_EQ(first("nats://u:p%40s%2fs%2C@a:1").as_typed, "nats://u:p%40s%2fs%2C@a:1");
+  EXPECT_EQ(first("nats://u:p%40s%2fs%2C@a:1").as_typed,
+            R"(nats://u:p\u002540s\u00252fs\u00252C@a:1)");
   for (const char* raw : {"nats://u:p@ss:w/rd%1@a:1", "nats://u:100%@a:1", "nats://u:%00@a:1"}) {
-    EXPECT_EQ(first(raw).url, raw);
+    EXPECT_EQ(first(raw).url, absl::StrReplaceAll(raw, {{"%", "\\u0025"}}));
     EXPECT_EQ(first(raw).as_typed, "");
   }
 }

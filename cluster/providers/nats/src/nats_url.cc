@@ -74,14 +74,20 @@ std::string PercentDecoded(std::string_view text) {
   return decoded;
 }
 
+// Returns credentials as text of JSON without a '%'. From 3.9 on the client library decodes a URL
+// itself, and its error for a lone '%' shows the password (nats.c, url.c, _decodeAndDup).
+std::string EscapeForUrl(std::string_view text) {
+  return absl::StrReplaceAll(EscapeJson(text), {{"%", "\\u0025"}});
+}
+
 // Returns decoded credentials as text of JSON. The client library ends the user at the first colon, so
 // one that was encoded in the user or token stays hidden from it.
 std::string DecodedForJson(std::string_view credentials) {
   const std::string decoded = PercentDecoded(credentials);
-  if (decoded == credentials) return EscapeJson(decoded);
+  if (decoded == credentials) return EscapeForUrl(decoded);
   const std::string user = PercentDecoded(credentials.substr(0, credentials.find(':')));
-  return absl::StrReplaceAll(EscapeJson(user), {{":", "\\u003a"}}) +
-         EscapeJson(decoded.substr(user.size()));
+  return absl::StrReplaceAll(EscapeForUrl(user), {{":", "\\u003a"}}) +
+         EscapeForUrl(decoded.substr(user.size()));
 }
 
 // The client library writes the credentials into JSON without escaping them (nats.c 3.4.1, conn.c,
@@ -89,7 +95,7 @@ std::string DecodedForJson(std::string_view credentials) {
 NatsUrl Assemble(std::string_view scheme, std::string_view credentials,
                  const std::string& host_port) {
   const std::string begin(scheme.empty() ? "nats://" : scheme);
-  const std::string typed = begin + EscapeJson(credentials) + host_port;
+  const std::string typed = begin + EscapeForUrl(credentials) + host_port;
   const std::string decoded = begin + DecodedForJson(credentials) + host_port;
   return {decoded, decoded == typed ? "" : typed, host_port,
           remoting::CertificateNameOf(host_port)};

@@ -31,12 +31,12 @@ std::string PercentDecoded(std::string_view text) {
 }
 
 // The client library writes the credentials into JSON without escaping them (nats.c 3.4.1, conn.c,
-// _connectProto).
+// _connectProto). From 3.9 on it would decode a '%' once more (url.c, _decodeAndDup).
 std::string JsonEscaped(std::string_view text) {
   std::string escaped;
   for (const char c : text) {
     const auto byte = static_cast<unsigned char>(c);
-    escaped += c == '"' || c == '\\' || byte < ' '
+    escaped += c == '"' || c == '\\' || c == '%' || byte < ' '
                    ? absl::StrCat("\\u", absl::Hex(byte, absl::kZeroPad4))
                    : std::string(1, c);
   }
