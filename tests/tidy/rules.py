@@ -241,6 +241,7 @@ EXCEPTIONS = (
     Exception_("socket", "samples/guide/chat_server.cc", "it shows how a program joins its own sockets and actors"),
     Exception_("thread", "samples/guide/chat_server.cc", "the same"),
     Exception_("environment", "samples/flights/dev_cluster.cc", "`quern dev exec` passes its own path in a variable"),
+    Exception_("environment", "gossip/src/discovery/search_list.cc", "resolv.conf(5) defines two variables"),
     Exception_("environment", "tools/dev/janitor.cc", "the user's folder for temporary files"),
     Exception_("socket", "tools/dev/control.cc", "an abstract socket for packets, with the credentials of the peer"),
     Exception_("socket", "tools/dev/port.cc", "a port is reserved by a socket that does not listen"),

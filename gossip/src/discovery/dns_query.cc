@@ -9,12 +9,12 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
-#include <string_view>
 #include <utility>
 
 #include "carrier/member_address.h"
 #include "discovery/discovery_limits.h"
 #include "discovery/sample.h"
+#include "discovery/search_list.h"
 
 namespace quern::gossip {
 namespace {
@@ -58,26 +58,6 @@ std::vector<DnsRecord> InOrderOfTrial(const ares_srv_reply* replies) {
 // c-ares tries the next server after SERVFAIL or REFUSED, and reports ARES_ECONNREFUSED after the last.
 bool IsServerFailure(int status) {
   return status == ARES_ESERVFAIL || status == ARES_EREFUSED || status == ARES_ECONNREFUSED;
-}
-
-// Returns the names that a search tries, the first one last (resolv.conf(5)). Returns none if `name`
-// is not searched for.
-std::vector<std::string> FullNames(ares_channeldata* channel, const std::string& name) {
-  ares_options settings{};
-  int mask = 0;
-  std::vector<std::string> names;
-  if (ares_save_options(channel, &settings, &mask) == ARES_SUCCESS && settings.ndomains > 0 &&
-      !name.ends_with('.')) {
-    for (const std::string_view domain : std::span(settings.domains, settings.ndomains)) {
-      if (domain == ".") continue;
-      names.push_back(name + "." + std::string(domain) + (domain.ends_with('.') ? "" : "."));
-    }
-    const bool is_first = std::ranges::count(name, '.') >= settings.ndots;
-    names.insert(is_first ? names.begin() : names.end(), name + ".");
-  }
-  ares_destroy_options(&settings);
-  std::ranges::reverse(names);
-  return names;
 }
 
 }  // namespace
@@ -234,7 +214,8 @@ void DnsQuery::Continue() {
     const int status = *std::exchange(failure_, std::nullopt);
     server_failed_ |= IsServerFailure(status);
     if (!left_.has_value() && (server_failed_ || status == ARES_EBADNAME)) {
-      left_ = FullNames(channel_, name_);
+      left_ = SearchList::OfThisMachine().FullNames(name_);
+      std::ranges::reverse(*left_);
     }
     if (!left_.has_value() || left_->empty()) return Fail(server_failed_ ? ARES_ESERVFAIL : status);
     std::string next = std::move(left_->back());

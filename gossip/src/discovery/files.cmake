@@ -2,6 +2,7 @@ list(APPEND hdrs include/quern/gossip/discovery.h)
 list(APPEND srcs
     src/discovery/file_discovery.cc
     src/discovery/lan_discovery.cc
+    src/discovery/search_list.cc
     src/discovery/seed_round.cc
     src/discovery/seeker.cc)
 if(TARGET PkgConfig::QUERN_CARES)

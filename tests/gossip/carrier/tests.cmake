@@ -8,6 +8,7 @@ quern_cc_test(
     carrier/network_carrier_test.cc
     carrier/real_cluster_test.cc
     carrier/sealer_test.cc
+    carrier/search_list_test.cc
     carrier/seeker_test.cc
     carrier/sockets_test.cc
     ${PROJECT_SOURCE_DIR}/gossip/fuzz/carrier_fuzz.cc
