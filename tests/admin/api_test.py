@@ -142,7 +142,7 @@ class MessageTest(NodeTest):
         self.assertRefused(403, "expired", a.ask, "account/x", "Fail", {"why": "expired", "unauthenticated": True})
         for name, number in (("int64", 300), ("double", 1e300)):
             self.assertRefused(400, "does not fit", a.ask, "account/x", name, number)
-        self.assertRefused(400, "invalid value -1", a.ask, "account/x", "int64", -1)  # its type is unsigned
+        self.assertRefused(400, "a body looks like 0", a.ask, "account/x", "int64", -1)  # its type is unsigned
         self.assertRefused(429, "the message was handled", a.ask, "account/x", "Repeat", {"bytes": 300_000})
         self.assertRefused(504, "", a.ask, "account/x", "Sleep", {"ms": 30_000}, timeout_ms=100)
 

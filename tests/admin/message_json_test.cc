@@ -1,6 +1,7 @@
 #include "json/message_json.h"
 
 #include <chrono>
+#include <list>
 #include <map>
 #include <optional>
 #include <set>
@@ -11,6 +12,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <nlohmann/json.hpp>
 
 namespace shop {
 
@@ -98,7 +100,20 @@ TEST(MessageJsonTest, EveryKindOfFieldComesBackAsItWasWritten) {
   EXPECT_EQ(order.serial, 9007199254740993);
   EXPECT_EQ(order.tags_by_name.at("a").text, "b");
   EXPECT_EQ(order.within, std::chrono::milliseconds(1500));
-  EXPECT_EQ(ToJson(order), json);
+  // The order of the keys depends on the release of protobuf.
+  EXPECT_EQ(nlohmann::json::parse(ToJson(order)), nlohmann::json::parse(json));
+}
+
+TEST(MessageJsonTest, AFieldThatTheBytesLackIsShownAsZero) {
+  EXPECT_EQ(JsonOf<shop::Twins>()->Decode("").value(), R"({"user_id":0,"userId":0})");
+}
+
+TEST(MessageJsonTest, AListOfPairsKeepsItsOrderAndItsNegativeNumbers) {
+  using Pairs = std::list<std::pair<int32_t, int32_t>>;
+
+  EXPECT_EQ(FromJson<Pairs>(R"({"3": -1, "-7": 2, "1": -2147483648})"),
+            (Pairs{{3, -1}, {-7, 2}, {1, INT32_MIN}}));
+  EXPECT_EQ(FromJson<std::vector<int32_t>>("[-1, 2]"), (std::vector<int32_t>{-1, 2}));
 }
 
 TEST(MessageJsonTest, AMissingFieldKeepsItsDefaultAndAZeroDoesNot) {
@@ -149,6 +164,8 @@ TEST(MessageJsonTest, AWholeNumberIsExactOrRefused) {
     EXPECT_THAT(JsonOf<std::vector<int64_t>>()->Encode("[1, " + number + "]").status().ToString(),
                 HasSubstr("would be rounded"));
   }
+  EXPECT_FALSE(JsonOf<int64_t>()->Encode(R"("9007199254740993.0")").ok());
+  EXPECT_EQ(FromJson<int64_t>("-9007199254740993"), -9007199254740993);
   EXPECT_EQ(FromJson<int64_t>("-9223372036854775808"), INT64_MIN);
   EXPECT_EQ(FromJson<uint64_t>("18446744073709551615"), UINT64_MAX);
   EXPECT_EQ(FromJson<int64_t>("1e18"), 1'000'000'000'000'000'000);

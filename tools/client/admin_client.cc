@@ -7,6 +7,7 @@
 #include <google/protobuf/descriptor.pb.h>
 #include <google/protobuf/util/json_util.h>
 
+#include "admin/src/base/protobuf_versions.h"
 #include "quern/admin/v1/admin.pb.h"
 #include "quern/runtime/check.h"
 #include "tools/client/http.h"
@@ -41,7 +42,7 @@ Status CheckTexts(const Message& message) {
   for (const protobuf::FieldDescriptor* field : fields) {
     if (field->is_repeated() || field->type() != protobuf::FieldDescriptor::TYPE_STRING) continue;
     if (!IsUtf8(reflection.GetString(message, field))) {
-      return absl::InvalidArgumentError("the " + field->name() + " is not UTF-8");
+      return absl::InvalidArgumentError("the " + std::string(field->name()) + " is not UTF-8");
     }
   }
   return absl::OkStatus();
@@ -113,10 +114,8 @@ bool OnlyReads(const std::string& method) {
 }
 
 std::string ToJson(const Message& message, bool indented) {
-  protobuf::util::JsonPrintOptions options;
+  protobuf::util::JsonPrintOptions options = admin::FullJsonOptions();
   options.add_whitespace = indented;
-  options.always_print_primitive_fields = true;
-  options.preserve_proto_field_names = true;
   std::string json;
   QUERN_CHECK(protobuf::util::MessageToJsonString(message, &json, options).ok());
   absl::StripTrailingAsciiWhitespace(&json);

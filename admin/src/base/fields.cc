@@ -78,7 +78,7 @@ void CleanTexts(Message& message) {
     const bool is_text = field->type() == Field::TYPE_STRING;
     if (!is_text && field->type() != Field::TYPE_MESSAGE) continue;
     // A cut would spoil these, which are parsed or become part of a cursor.
-    const std::string& name = field->name();
+    const std::string_view name = field->name();
     const bool is_whole =
         name == "reply" || name == "example" || name == "definition" || name == "path";
     const size_t bytes_max = is_whole ? kAnswerBytesMax / 3 : kTextBytesMax;

@@ -11,6 +11,7 @@
 #include <google/protobuf/util/json_util.h>
 
 #include "base/fields.h"
+#include "base/protobuf_versions.h"
 #include "base/text.h"
 #include "json/typed_body.h"
 #include "quern/runtime/internal/utf8.h"
@@ -24,7 +25,7 @@ using Field = pb::FieldDescriptor;
 std::vector<std::string> FieldNames(const Message& message) {
   std::vector<std::string> names;
   for (int i = 0; i < message.GetDescriptor()->field_count(); ++i)
-    names.push_back(message.GetDescriptor()->field(i)->name());
+    names.emplace_back(message.GetDescriptor()->field(i)->name());
   return names;
 }
 
@@ -100,13 +101,13 @@ StatusOr<std::unique_ptr<Message>> ParseRequest(const Method& method, const Http
   }
   if (!Normalized(body).empty()) {
     if (const auto parsed = pb::util::JsonStringToMessage(body, request.get()); !parsed.ok()) {
-      const std::string why(parsed.message());
-      if (why.find("scalar field for type body") != std::string::npos) {
+      const std::string why = JsonErrorText(parsed);
+      if (SaysNoString(why, "body")) {
         return absl::InvalidArgumentError(
             R"(write the JSON of the body as a string: "body": "{\"n\": 5}")");
       }
-      return absl::InvalidArgumentError("the JSON is no " + request->GetDescriptor()->name() +
-                                        " (" + why.substr(0, why.find('\n')) +
+      return absl::InvalidArgumentError("the JSON is no " +
+                                        std::string(request->GetDescriptor()->name()) + " (" + why +
                                         "); for its fields " + Choices("", FieldNames(*request)));
     }
   }
@@ -135,11 +136,8 @@ HttpResponse PageResponse(const Method& method, const Message& request, Message&
 }
 
 HttpResponse JsonResponse(unsigned status, const Message& message) {
-  pb::util::JsonPrintOptions options;
-  options.always_print_primitive_fields = true;
-  options.preserve_proto_field_names = true;
   HttpResponse response{.status = status, .content_type = "application/json"};
-  if (!pb::util::MessageToJsonString(message, &response.body, options).ok())
+  if (!pb::util::MessageToJsonString(message, &response.body, FullJsonOptions()).ok())
     return {.status = 500, .body = "the answer has no JSON\n"};
   response.body += '\n';
   return response;

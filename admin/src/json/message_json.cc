@@ -15,11 +15,13 @@
 #include <google/protobuf/dynamic_message.h>
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
+#include <google/protobuf/unknown_field_set.h>
 #include <google/protobuf/util/json_util.h>
 #include <google/protobuf/util/time_util.h>
 #include <google/protobuf/util/type_resolver_util.h>
 #include <google/protobuf/wrappers.pb.h>
 
+#include "base/protobuf_versions.h"
 #include "base/text.h"
 #include "json/schema_descriptors.h"
 #include "json/typed_body.h"
@@ -71,7 +73,7 @@ std::string Encoded(const T& value) {
 template <typename Wrapper>
 auto Unwrapped(const std::string& bytes) {
   Wrapper wrapper;
-  wrapper.ParseFromString(bytes);
+  if (!wrapper.ParseFromString(bytes)) wrapper.Clear();
   return wrapper.value();
 }
 
@@ -139,6 +141,36 @@ void ClampTime(pb::Message& time, int64_t seconds_min, int64_t seconds_max) {
                   std::clamp(access.GetInt64(time, seconds), seconds_min, seconds_max));
 }
 
+// Sets a missing field of proto2 to its default. Protobuf 3.21 prints such a field anyway, and current
+// releases leave it out.
+void MakePresent(pb::Message& message, const Field* field) {
+  const pb::Reflection& access = *message.GetReflection();
+  if (!field->has_presence() || field->containing_oneof() != nullptr) return;
+  if (access.HasField(message, field)) return;
+  switch (field->cpp_type()) {
+    case Field::CPPTYPE_INT32:
+      return access.SetInt32(&message, field, field->default_value_int32());
+    case Field::CPPTYPE_INT64:
+      return access.SetInt64(&message, field, field->default_value_int64());
+    case Field::CPPTYPE_UINT32:
+      return access.SetUInt32(&message, field, field->default_value_uint32());
+    case Field::CPPTYPE_UINT64:
+      return access.SetUInt64(&message, field, field->default_value_uint64());
+    case Field::CPPTYPE_DOUBLE:
+      return access.SetDouble(&message, field, field->default_value_double());
+    case Field::CPPTYPE_FLOAT:
+      return access.SetFloat(&message, field, field->default_value_float());
+    case Field::CPPTYPE_BOOL:
+      return access.SetBool(&message, field, field->default_value_bool());
+    case Field::CPPTYPE_ENUM:
+      return access.SetEnum(&message, field, field->default_value_enum());
+    case Field::CPPTYPE_STRING:
+      return access.SetString(&message, field, std::string(field->default_value_string()));
+    case Field::CPPTYPE_MESSAGE:
+      return;
+  }
+}
+
 // Changes the values that have no JSON. Protobuf would refuse such times, and silently drop such bytes of a string.
 void MakePrintable(pb::Message& message) {
   using pb::util::TimeUtil;
@@ -148,6 +180,9 @@ void MakePrintable(pb::Message& message) {
   if (known == pb::Descriptor::WELLKNOWNTYPE_TIMESTAMP)
     return ClampTime(message, TimeUtil::kTimestampMinSeconds, TimeUtil::kTimestampMaxSeconds);
   const pb::Reflection& access = *message.GetReflection();
+  for (int i = 0; i < message.GetDescriptor()->field_count(); ++i) {
+    MakePresent(message, message.GetDescriptor()->field(i));
+  }
   std::vector<const Field*> fields;
   access.ListFields(message, &fields);
   for (const Field* field : fields) {
@@ -177,9 +212,28 @@ std::string Printable(const pb::Descriptor& type, const std::string& bytes) {
   {
     pb::io::CodedOutputStream coded(&output);
     coded.SetSerializationDeterministic(true);  // maps are sorted
-    message->SerializePartialToCodedStream(&coded);
+    if (!message->SerializePartialToCodedStream(&coded)) return bytes;
   }
   return printable;
+}
+
+// Returns the message with each int32 widened to 64 bits, because the codec of a struct refuses a number
+// that is too large for its field. A parsed message would lose the order of a list of pairs.
+std::string SignExtended(const pb::Descriptor& type, const std::string& bytes) {
+  pb::UnknownFieldSet values;
+  if (!values.ParseFromString(bytes)) return bytes;
+  for (int i = 0; i < values.field_count(); ++i) {
+    pb::UnknownField& value = *values.mutable_field(i);
+    const Field& field = *type.FindFieldByNumber(value.number());
+    if (field.type() == Field::TYPE_INT32 && value.type() == pb::UnknownField::TYPE_VARINT) {
+      value.set_varint(static_cast<uint64_t>(static_cast<int32_t>(value.varint())));
+    } else if (field.type() == Field::TYPE_MESSAGE) {
+      value.set_length_delimited(
+          SignExtended(*field.message_type(), std::string(value.length_delimited())));
+    }
+  }
+  std::string extended;
+  return values.SerializeToString(&extended) ? extended : bytes;
 }
 
 // Returns the value of the one field of a JSON object.
@@ -238,10 +292,10 @@ StatusOr<std::string> MessageJson::ToProtobuf(const std::string& json) const {
   options.case_insensitive_enum_parsing = true;
   const auto parsed =
       pb::util::JsonToBinaryString(ResolverOf(*type_).get(), UrlOf(*type_), *body, &bytes, options);
-  if (parsed.ok()) return bytes;
-  // A syntax error has further lines with a piece of the text.
-  const std::string text(parsed.message());
-  const absl::string_view line = absl::string_view(text).substr(0, text.find('\n'));
+  if (parsed.ok()) {
+    return kJsonParserOmitsSignBits && kind_ == Kind::kSchema ? SignExtended(*type_, bytes) : bytes;
+  }
+  const std::string line = JsonErrorText(parsed);
   return refusal(absl::StripPrefix(absl::StripSuffix(line, "."), ": "));
 }
 
@@ -282,13 +336,10 @@ StatusOr<std::string> MessageJson::Decode(const std::string& bytes) const {
   const std::string message = kind_ == Kind::kReal ? Wrapped<pb::DoubleValue>(real)
                               : is_text ? Wrapped<pb::StringValue>(CleanText(bytes, SIZE_MAX))
                                         : Printable(*type_, bytes);
-  pb::util::JsonPrintOptions options;
-  options.always_print_primitive_fields = true;
-  options.preserve_proto_field_names = true;
   std::string json;
   const ClassicLocale decimal_point;
   const auto printed = pb::util::BinaryToJsonString(ResolverOf(*type_).get(), UrlOf(*type_),
-                                                    message, &json, options);
+                                                    message, &json, FullJsonOptions());
   if (!printed.ok()) return absl::DataLossError(std::string(printed.message()));
   return is_wrapped_ ? WithoutWrapper(json) : json;
 }

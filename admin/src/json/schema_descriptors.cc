@@ -13,6 +13,8 @@
 #include <google/protobuf/duration.pb.h>
 #include <google/protobuf/timestamp.pb.h>
 
+#include "base/protobuf_versions.h"
+
 namespace quern::admin {
 namespace {
 
@@ -189,24 +191,14 @@ class FileWriter {
   std::set<std::string> taken_ = {"google"};
 };
 
-class FirstError final : public pb::DescriptorPool::ErrorCollector {
- public:
-  void AddError(const std::string&, const std::string& element, const pb::Message*, ErrorLocation,
-                const std::string& message) override {
-    if (text.empty()) text = element + ": " + message;
-  }
-
-  std::string text;
-};
-
 }  // namespace
 
 StatusOr<const pb::Descriptor*> DescribeSchema(const Schema& schema, pb::DescriptorPool& pool) {
   FileWriter writer;
   writer.MessageFor(schema);
-  FirstError error;
+  FirstDescriptorError error;
   const pb::FileDescriptor* const file = pool.BuildFileCollectingErrors(writer.file(), &error);
-  if (file == nullptr) return absl::InternalError("describe a struct: " + error.text);
+  if (file == nullptr) return absl::InternalError("describe a struct: " + error.text());
   return file->message_type(0);
 }
 

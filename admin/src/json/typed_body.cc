@@ -23,6 +23,8 @@ using Type = google::protobuf::Descriptor;
 using Field = google::protobuf::FieldDescriptor;
 
 constexpr size_t kShownBytesMax = 60;
+constexpr char kWouldBeRounded[] =
+    "would be rounded (write only the digits of a whole number of 64 bits)";
 
 // Returns the field that a key of an object stands for, or null.
 const Field* FieldOf(const Type& object, const std::string& key) {
@@ -68,8 +70,9 @@ size_t EndOfString(std::string_view json) {
 }
 
 Status Refusal(const Scope& scope, std::string_view text, const std::string& why) {
-  return absl::InvalidArgumentError((scope.field == nullptr ? "" : scope.field->name() + ": ") +
-                                    "\"" + CleanText(text, kShownBytesMax) + "\" " + why);
+  return absl::InvalidArgumentError(
+      (scope.field == nullptr ? "" : std::string(scope.field->name()) + ": ") + "\"" +
+      CleanText(text, kShownBytesMax) + "\" " + why);
 }
 
 // Protobuf skips a null in a list, reads one in a map as zero, and joins lists within a list. `next` is
@@ -123,10 +126,21 @@ bool IsRounded(const std::string& number) {
   return SignificantDigits(absl::StrFormat("%.0f", real)) != SignificantDigits(number);
 }
 
+// From release 22 on, protobuf reads all 64 bits of a whole number only from digits between quotes.
+std::string QuotedIfLong(const std::string& number) {
+  double real = 0;
+  if (!absl::SimpleAtod(number, &real) || std::abs(real) < 0x1p53) return number;
+  const bool is_digits = number.find_first_of(".eE") == std::string::npos;
+  return '"' + (is_digits ? number : absl::StrFormat("%.0f", real)) + '"';
+}
+
 // Returns the text of a string value as protobuf reads it.
 StatusOr<std::string> NormalizeString(std::string_view text, const Scope& scope) {
   if (IsWholeNumber(scope.field) && !text.empty() && absl::ascii_isalpha(text.front())) {
     return Refusal(scope, text, "is no whole number (an enum of C++ is written as its number)");
+  }
+  if (ExpectsWholeNumber(scope) && IsRounded(std::string(text))) {
+    return Refusal(scope, text, kWouldBeRounded);
   }
   const bool is_duration =
       scope.value != nullptr && scope.value->well_known_type() == Type::WELLKNOWNTYPE_DURATION;
@@ -169,11 +183,8 @@ StatusOr<std::string> NormalizeBody(std::string_view json, const Type& type) {
     const char next = json.front();
     if ((next == '-' || absl::ascii_isdigit(next)) && ExpectsWholeNumber(scopes.back())) {
       const std::string number(json.substr(0, json.find_first_not_of("+-.0123456789eE")));
-      if (IsRounded(number)) {
-        return Refusal(scopes.back(), number,
-                       "would be rounded (write only the digits of a whole number of 64 bits)");
-      }
-      out += number;
+      if (IsRounded(number)) return Refusal(scopes.back(), number, kWouldBeRounded);
+      out += scopes.back().expects_key ? number : QuotedIfLong(number);
       json.remove_prefix(number.size());
       continue;
     }
