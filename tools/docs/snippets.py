@@ -143,7 +143,8 @@ def run_command(command: str, root: Path, build: Path, seconds: float = COMMAND_
         if failure:
             last = printed.splitlines()[-10:] + err.read_text(encoding="utf-8", errors="replace").splitlines()[-30:]
             raise Problem("\n".join([f"`{command}` {failure}", *last]))
-        return printed
+        # Current abseil adds the place of its origin to a status that is written to a stream.
+        return re.sub(r"\n=== Source Location Trace: ===\n(.*:\d+\n)*", "", printed)
 
 
 @dataclass
