@@ -103,8 +103,8 @@ TEST_F(ActivationOrderTest, ALostOrderIsDroppedAfterItsCallersGaveUp) {
   };
   StartThree();
   const GrainId id = cluster_.OwnedBy("a");
-  cluster_.lost = {v1::ActivateRequest::descriptor()->full_name(),
-                   v1::ActivationQuery::descriptor()->full_name()};
+  cluster_.lost = {std::string(v1::ActivateRequest::descriptor()->full_name()),
+                   std::string(v1::ActivationQuery::descriptor()->full_name())};
   ASSERT_FALSE(cluster_.Locate("b", id).ok());
   ASSERT_EQ(cluster_.node("a").directory->entries().size(), 1u);
 

@@ -85,7 +85,7 @@ TEST(ActorWireTest, AnAnswerThatAnOlderNodeGaveSaysSo) {
 TEST(ActorWireTest, OlderNodesUnderstandASpawnWithoutOptions) {
   SpawnOrder order;
   order.request.set_kind("reader");
-  const std::string plain = v1::SpawnRequest::descriptor()->full_name();
+  const std::string plain(v1::SpawnRequest::descriptor()->full_name());
   EXPECT_EQ(ToBody(order).type, plain);
 
   order.options.timeout = 1min;  // of the spawn, not of the actor

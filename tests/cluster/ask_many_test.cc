@@ -199,14 +199,15 @@ TEST_F(AskManyTest, AMalformedBatchIsRefusedAndTheNodeContinues) {
   const auto send = [&](const std::string& body) {
     remoting::UserReply reply;
     OnExecutor([&](absl::Notification& done) {
-      peer(0).node->network().Ask({host.advertised_address, host.process_id},
-                                  {.grain = GrainId("echo", "0"),
-                                   .type_name = v1::AskBatch::descriptor()->full_name(),
-                                   .body = body},
-                                  [&](remoting::UserReply answer) {
-                                    reply = std::move(answer);
-                                    done.Notify();
-                                  });
+      peer(0).node->network().Ask(
+          {host.advertised_address, host.process_id},
+          {.grain = GrainId("echo", "0"),
+           .type_name = std::string(v1::AskBatch::descriptor()->full_name()),
+           .body = body},
+          [&](remoting::UserReply answer) {
+            reply = std::move(answer);
+            done.Notify();
+          });
     });
     return reply;
   };

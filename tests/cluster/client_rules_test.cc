@@ -42,7 +42,8 @@ TEST(ClientRulesTest, AClientMayDoOnlyWhatARuleAllows) {
 
 template <typename Request>
 remoting::SystemBody Body(const Request& request) {
-  return {.type = request.descriptor()->full_name(), .bytes = request.SerializeAsString()};
+  return {.type = std::string(request.descriptor()->full_name()),
+          .bytes = request.SerializeAsString()};
 }
 
 TEST(ClientRulesTest, ANamedActorNeedsTheRulesOfItsOwnKind) {

@@ -108,7 +108,8 @@ class Cluster {
   template <typename M>
   StatusOr<remoting::SystemBody> Deliver(const std::string& from, const std::string& to,
                                          const M& message) {
-    return DeliverBody(from, to, {M::descriptor()->full_name(), message.SerializeAsString()});
+    return DeliverBody(from, to,
+                       {std::string(M::descriptor()->full_name()), message.SerializeAsString()});
   }
 
   StatusOr<remoting::SystemBody> DeliverBody(const std::string& from, const std::string& to,
@@ -166,7 +167,7 @@ inline void Node::Call(const remoting::PeerAddress& to, remoting::SystemBody bod
     executor->PostAfter(timeout, [done] { done(absl::DeadlineExceededError("no answer")); });
   }
   if (v1::ReportRequest report; body.type == v1::ReportRequest::descriptor()->full_name()) {
-    report.ParseFromString(body.bytes);
+    static_cast<void>(report.ParseFromString(body.bytes));
     ++cluster.reports_to[to.address];
     cluster.largest_report = std::max(cluster.largest_report, report.activations_size());
   }

@@ -123,7 +123,7 @@ TEST_F(FailedActivationTest, FailuresOfAnOlderHostAreRetriedWithBackoff) {
   cluster_.rewrite = [](remoting::SystemBody& body) {
     v1::ActivateRequest order;
     if (body.type != v1::ActivateRequest::descriptor()->full_name()) return;
-    order.ParseFromString(body.bytes);
+    static_cast<void>(order.ParseFromString(body.bytes));
     order.clear_reads_failure();
     body.bytes = order.SerializeAsString();
   };

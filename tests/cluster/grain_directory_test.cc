@@ -419,7 +419,9 @@ TEST_F(GrainDirectoryTest, TheNumberOfHeldMessagesIsLimited) {
   remoting::NodeIdentity from;
   for (int i = 0; i < 3; ++i) {
     cluster_.node("a").directory->OnMessage(
-        from, {v1::ReportWanted::descriptor()->full_name(), wanted.SerializeAsString()}, nullptr);
+        from,
+        {std::string(v1::ReportWanted::descriptor()->full_name()), wanted.SerializeAsString()},
+        nullptr);
   }
 
   const Time before = cluster_.time.Now();

@@ -114,7 +114,7 @@ TEST_F(PlacementTest, AChoiceThatGetsLostIsAskedForAgainInTheNextView) {
   placement_.choose = [](const GrainId&, const std::vector<PlacementCandidate>&) { return 0; };
   Add("a", /*hosts=*/false);
   Form({"b"});
-  cluster_.lost = {v1::ChooseRequest::descriptor()->full_name()};
+  cluster_.lost = {std::string(v1::ChooseRequest::descriptor()->full_name())};
   cluster_.node("a").executor->PostAfter(seconds(1), [this] {
     cluster_.lost.clear();
     Show();
@@ -284,7 +284,7 @@ TEST_F(PlacementTest, AnExplanationPlacesNothingAndPredictsTheHost) {
 
 TEST_F(PlacementTest, AQuestionToASilentOwnerEndsAtItsDeadline) {
   Form({"a", "b"});
-  cluster_.lost = {v1::InspectRequest::descriptor()->full_name()};
+  cluster_.lost = {std::string(v1::InspectRequest::descriptor()->full_name())};
 
   EXPECT_TRUE(absl::IsUnavailable(Inspect(cluster_.OwnedBy("b")).status()));
 }

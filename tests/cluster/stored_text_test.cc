@@ -109,11 +109,11 @@ TEST_F(StoredTextTest, MarksAreWrittenAsTheMapThatOlderNodesRead) {
 // Collects the fields of type `string`. Protobuf writes invalid UTF-8 in them, but cannot read it.
 void FindStrings(const google::protobuf::Descriptor* type, std::set<std::string>* seen,
                  std::set<std::string>* strings) {
-  if (!seen->insert(type->full_name()).second) return;
+  if (!seen->emplace(type->full_name()).second) return;
   for (int i = 0; i < type->field_count(); ++i) {
     const google::protobuf::FieldDescriptor* field = type->field(i);
     if (field->type() == google::protobuf::FieldDescriptor::TYPE_STRING) {
-      strings->insert(field->full_name());
+      strings->emplace(field->full_name());
     }
     if (field->message_type() != nullptr) FindStrings(field->message_type(), seen, strings);
   }

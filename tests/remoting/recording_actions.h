@@ -147,7 +147,7 @@ template <typename Body>
 std::string Framed(FrameType type, uint16_t lane, const Body& body) {
   std::string out;
   const size_t begin = BeginFrame(&out);
-  body.AppendToString(&out);
+  static_cast<void>(body.AppendToString(&out));
   EndFrame(begin, type, lane, &out);
   return out;
 }

@@ -124,7 +124,7 @@ std::string Serialised(const google::protobuf::Message& message) {
   google::protobuf::io::StringOutputStream stream(&bytes);
   google::protobuf::io::CodedOutputStream out(&stream);
   out.SetSerializationDeterministic(true);
-  message.SerializeToCodedStream(&out);
+  static_cast<void>(message.SerializeToCodedStream(&out));
   out.Trim();
   return bytes;
 }

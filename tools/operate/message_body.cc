@@ -30,7 +30,7 @@ std::string ProblemOf(std::string_view text) {
   boost::json::parse_options options;
   options.max_depth = kDepthMax;
   boost::json::parser parser({}, options);
-  boost::json::error_code error;
+  boost::system::error_code error;
   const std::string_view valid = text.substr(0, parser.write(text.data(), text.size(), error));
   if (!error) return "";
   return error.message() + " at line " + std::to_string(std::ranges::count(valid, '\n') + 1) +

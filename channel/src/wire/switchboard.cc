@@ -44,7 +44,7 @@ void Switchboard::Wake(uint64_t id) { Run(id); }
 // ---- Frames
 
 void Switchboard::Send(const MemberId& to, const v1::Frame& frame) {
-  frame.SerializeToString(&outgoing_);
+  static_cast<void>(frame.SerializeToString(&outgoing_));
   if (to == context_.self) {
     return port_.executor().Post([this, bytes = outgoing_] { OnPacket(context_.self, bytes); });
   }

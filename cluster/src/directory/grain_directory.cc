@@ -78,7 +78,7 @@ class GrainDirectory::Impl {
                          (self.*role.*handle)(from, message, reply);
                        });
     };
-    return {M::descriptor()->full_name(), parse};
+    return {std::string(M::descriptor()->full_name()), parse};
   }
 
   static const std::map<std::string, Handler, std::less<>>& Handlers() {

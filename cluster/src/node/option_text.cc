@@ -4,9 +4,9 @@
 #include <string>
 
 #include <absl/strings/escaping.h>
-#include <google/protobuf/stubs/common.h>
 
 #include "quern/remoting/limits.h"
+#include "quern/runtime/internal/utf8.h"
 
 namespace quern::cluster {
 namespace {
@@ -14,12 +14,6 @@ namespace {
 constexpr size_t kShownBytesMax = 100;
 
 bool IsControl(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; }
-
-// Uses the same check as protobuf's parser.
-bool IsUtf8(std::string_view text) {
-  return google::protobuf::internal::IsStructurallyValidUTF8(text.data(),
-                                                             static_cast<int>(text.size()));
-}
 
 Status Refused(std::string_view option, std::string_view value, std::string_view rule) {
   const std::string shown = absl::CHexEscape(std::string(value.substr(0, kShownBytesMax)));
@@ -31,8 +25,8 @@ Status Refused(std::string_view option, std::string_view value, std::string_view
 }  // namespace
 
 Status CheckName(std::string_view option, std::string_view name) {
-  const bool valid = name.size() <= remoting::limits::kHelloNameBytesMax && IsUtf8(name) &&
-                     !std::ranges::any_of(name, IsControl);
+  const bool valid = name.size() <= remoting::limits::kHelloNameBytesMax &&
+                     quern::internal::IsUtf8(name) && !std::ranges::any_of(name, IsControl);
   if (valid) return absl::OkStatus();
   return Refused(option, name,
                  "use at most " + std::to_string(remoting::limits::kHelloNameBytesMax) +
@@ -40,7 +34,7 @@ Status CheckName(std::string_view option, std::string_view name) {
 }
 
 Status CheckText(std::string_view option, std::string_view text) {
-  return IsUtf8(text) ? absl::OkStatus() : Refused(option, text, "use UTF-8");
+  return quern::internal::IsUtf8(text) ? absl::OkStatus() : Refused(option, text, "use UTF-8");
 }
 
 }  // namespace quern::cluster

@@ -209,7 +209,7 @@ void SimCluster::CheckStored() {
   std::map<std::string, uint64_t> stored;
   for (const cluster::Record& record : records) {
     cluster::v1::GrainState state;
-    state.ParseFromString(record.value);
+    static_cast<void>(state.ParseFromString(record.value));
     uint64_t& applied = stored[record.key];
     for (const cluster::v1::SourceMark& mark : state.marks()) {
       if (mark.source() == "events") applied = mark.sequence();

@@ -42,7 +42,7 @@ class MessageTable {
       const StatusOr<M> message = cluster::Unpack<M>(body);
       message.ok() ? handle(from, *message, reply) : reply(message.status());
     };
-    entries_[M::descriptor()->full_name()] = {senders, std::move(parse)};
+    entries_[std::string(M::descriptor()->full_name())] = {senders, std::move(parse)};
   }
 
   // Returns false if the type has no handler for this sender.

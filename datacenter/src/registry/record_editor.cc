@@ -98,7 +98,7 @@ void RecordEditor::OnRead(const EditPtr& edit, const std::string& id,
   if (!read.ok()) return TryLater(edit);
   if (!std::exchange(edit->heir, {}).empty()) return Try(edit);
   v1::Datacenter record;
-  record.ParseFromString(read->value);
+  static_cast<void>(record.ParseFromString(read->value));
   edit->change(record);
   ++edit->unknown_writes;
   store_.Write(std::move(record), read->revision, [this, edit](const cluster::CasResult& result) {

@@ -4,10 +4,9 @@
 #include <cstring>
 #include <string>
 
-#include <google/protobuf/stubs/common.h>
-
 #include "quern/remoting/limits.h"
 #include "quern/remoting/status_payloads.h"
+#include "quern/runtime/internal/utf8.h"
 
 namespace quern::remoting {
 namespace {
@@ -28,7 +27,7 @@ std::string Presentable(std::string_view text) {
   // A character has up to three continuation bytes, and the cut must not split it.
   for (int i = 0; i < 3 && size < text.size() && (text[size] & 0xC0) == 0x80; ++i) --size;
   std::string cut(text.substr(0, size));
-  if (google::protobuf::internal::IsStructurallyValidUTF8(cut)) return cut;
+  if (quern::internal::IsUtf8(cut)) return cut;
   for (char& c : cut) {
     if (static_cast<unsigned char>(c) >= 0x80) c = '?';
   }
@@ -63,9 +62,8 @@ bool IsPrintable(std::string_view text) {
 
 bool IsName(std::string_view name, size_t bytes_max) {
   if (name.empty() || name.size() > bytes_max) return false;
-  return IsPrintable(name) || (!std::ranges::any_of(name, IsControl) &&
-                               google::protobuf::internal::IsStructurallyValidUTF8(
-                                   name.data(), static_cast<int>(name.size())));
+  return IsPrintable(name) ||
+         (!std::ranges::any_of(name, IsControl) && quern::internal::IsUtf8(name));
 }
 
 Status TooLarge(std::string_view what, size_t bytes, size_t bytes_max) {

@@ -168,7 +168,7 @@ void StreamProtocol::Close(const Status& why) {
 
 void StreamProtocol::Send(const StreamControl& control) {
   std::string frame(kControl);
-  control.AppendToString(&frame);
+  static_cast<void>(control.AppendToString(&frame));
   actions_.SendFrame(frame, {});
 }
 
