@@ -37,7 +37,7 @@ inline void PauseProcessor() {
 #if defined(__x86_64__)
   __builtin_ia32_pause();
 #elif defined(__aarch64__)
-  asm volatile("yield");
+  asm volatile("isb");  // `yield` takes no time on a core without hardware threads
 #endif
 }
 

@@ -2,8 +2,33 @@
 
 #include <gtest/gtest.h>
 
+#include <string_view>
+
+// The linker defines these two around the section of PauseOnce().
+extern const char kPauseCodeBegin[] asm("__start_quern_pause");
+extern const char kPauseCodeEnd[] asm("__stop_quern_pause");
+
 namespace quern::internal {
 namespace {
+
+[[gnu::noinline, gnu::section("quern_pause")]] void PauseOnce() { CpuPause(); }
+
+// Reads the machine code, because an emulator says nothing about time.
+TEST(CpuPauseTest, EmitsAnInstructionThatTakesTime) {
+#if defined(__x86_64__)
+  constexpr std::string_view kInstruction = "\xf3\x90";  // pause
+#elif defined(__aarch64__)
+  constexpr std::string_view kInstruction = "\xdf\x3f\x03\xd5";  // isb
+#else
+  constexpr std::string_view kInstruction;
+  GTEST_SKIP() << "CpuPause() has no instruction for this processor";
+#endif
+
+  PauseOnce();
+
+  const std::string_view code(&kPauseCodeBegin[0], &kPauseCodeEnd[0]);
+  EXPECT_NE(code.find(kInstruction), std::string_view::npos);
+}
 
 TEST(SpinLimitTest, SpinsThatFindNothingBecomeShorterDownToNone) {
   SpinLimit limit(100);
