@@ -276,6 +276,7 @@ quern_cc_library(
     src/scheduler/environment.cc
     src/scheduler/header_scope.cc
     src/scheduler/idle_loop.cc
+    src/scheduler/idle_stack.cc
     src/scheduler/offload_pool.cc
     src/scheduler/outside_board.cc
     src/scheduler/own_thread.cc

@@ -82,6 +82,12 @@ struct SanitizedStack {
   void* frames = nullptr;  // the sanitizer's state while another stack is in use
 };
 
+// Returns the bounds of a stack of `bytes` whose first frame is at `frame`. That frame may begin in
+// the second page of the stack, so the size leaves one page out.
+inline SanitizedStack SanitizedStackBelow(const void* frame, size_t bytes) {
+  return {.top = static_cast<const char*>(frame) + sizeof(void*), .size = bytes - 4096};
+}
+
 // Returns whether the program runs under AddressSanitizer. It is enough that the program is
 // compiled for it; Quern need not be.
 inline bool UnderAddressSanitizer() { return &__sanitizer_start_switch_fiber != nullptr; }

@@ -64,15 +64,14 @@ bool RunnerPool::StartSideFiber(ScheduledTurn* turn, std::function<void()> body)
 }
 
 Runner* RunnerPool::Begin(const void* frame) {
+  ClearInheritedExceptionState();
   auto* context = Context::active();
   auto* runner = new Runner(context, &worker_);
   context->set_properties(runner);
   SetRunning(runner);
   runner->stack_top = frame;
   if (UnderAddressSanitizer()) {
-    // The first frame may begin in the second page of the stack, so the size leaves one page out.
-    runner->sanitized = {.top = static_cast<const char*>(frame) + sizeof(void*),
-                         .size = stack_bytes_ - 4096};
+    runner->sanitized = SanitizedStackBelow(frame, stack_bytes_);
     NoteSwitch(nullptr, &runner->sanitized);
   }
   runner->next = std::exchange(all_, runner);

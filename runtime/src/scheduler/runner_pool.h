@@ -27,6 +27,7 @@
 #include "memory/fiber_stack.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/limits.h"
+#include "scheduler/exception_state.h"
 
 namespace quern::internal {
 
@@ -34,13 +35,6 @@ class TurnSample;
 class Waiter;
 class Worker;
 struct ScheduledTurn;
-
-// The Itanium ABI's __cxa_eh_globals. The C++ library keeps it per thread, but it belongs to a
-// fiber and must follow it.
-struct ExceptionState {
-  void* caught = nullptr;
-  unsigned uncaught = 0;
-};
 
 // The state of a runner, or of another fiber of a worker. Reached through the fiber's context and
 // deleted with it.

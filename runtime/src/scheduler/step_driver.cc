@@ -12,9 +12,9 @@
 #include "quern/runtime/check.h"
 #include "quern/runtime/logger.h"
 #include "scheduler/environment.h"
+#include "scheduler/exception_state.h"
 #include "scheduler/runnable.h"
 #include "scheduler/scheduler.h"
-#include "scheduler/worker_algorithm.h"
 
 namespace quern::internal {
 namespace {
@@ -320,7 +320,8 @@ boost::fibers::context* StepDriver::PickNext() {
   // The exception state follows the fiber, as in WorkerAlgorithm.
   ExceptionState& kept = out != nullptr ? out->exceptions : main_exceptions_;
   if (active != main_) {
-    kept = std::exchange(thread, std::exchange(main_exceptions_, {}));
+    if (!kBoostKeepsExceptionState)
+      kept = std::exchange(thread, std::exchange(main_exceptions_, {}));
     if (running_ != nullptr) running_->runners().SetRunning(nullptr);
     Worker::SetCurrent(nullptr);
     if (UnderAddressSanitizer()) NoteSwitch(SanitizedStackOf(out), nullptr);
@@ -329,8 +330,10 @@ boost::fibers::context* StepDriver::PickNext() {
   Context* next = std::exchange(next_, nullptr);
   if (next == nullptr) return std::exchange(dispatcher_, nullptr);
   auto* runner = static_cast<Runner*>(next->get_properties());
-  kept = std::exchange(
-      thread, runner != nullptr ? std::exchange(runner->exceptions, {}) : ExceptionState{});
+  if (!kBoostKeepsExceptionState) {
+    kept = std::exchange(
+        thread, runner != nullptr ? std::exchange(runner->exceptions, {}) : ExceptionState{});
+  }
   Worker::SetCurrent(running_);
   if (running_ != nullptr) running_->runners().SetRunning(runner);
   if (UnderAddressSanitizer()) NoteSwitch(nullptr, SanitizedStackOf(runner));

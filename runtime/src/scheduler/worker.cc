@@ -6,6 +6,7 @@
 
 #include "quern/runtime/internal/wake_batch.h"
 #include "scheduler/admission.h"
+#include "scheduler/idle_stack.h"
 #include "scheduler/own_thread.h"
 #include "scheduler/scheduler.h"
 #include "scheduler/worker_algorithm.h"
@@ -42,7 +43,8 @@ Worker::~Worker() = default;
 
 void Worker::Run() {
   SetCurrent(this);
-  boost::fibers::use_scheduling_algorithm<WorkerAlgorithm>(*this);
+  IdleStack idle_stack(idle_loop_);
+  boost::fibers::use_scheduling_algorithm<WorkerAlgorithm>(*this, idle_stack);
   const OwnThread own(scheduler_.environment(), this);
   std::optional<WakeBatch> wake_ups;  // IdleLoop flushes it
   if (driver_ == nullptr) wake_ups.emplace(WakeBatch::Lasts::kUntilIdle);

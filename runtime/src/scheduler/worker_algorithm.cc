@@ -1,19 +1,13 @@
 #include "scheduler/worker_algorithm.h"
 
-#include <cxxabi.h>
-
 #include <utility>
 
 #include "memory/fiber_stack.h"
+#include "scheduler/idle_stack.h"
 #include "scheduler/scheduler.h"
 #include "scheduler/worker.h"
 
 namespace quern::internal {
-
-// The layout is fixed by the Itanium C++ ABI, section 2.2.2.
-ExceptionState* ThreadExceptionState() {
-  return reinterpret_cast<ExceptionState*>(abi::__cxa_get_globals());
-}
 
 void WorkerAlgorithm::awakened(Context* context) noexcept {
   if (context->is_context(boost::fibers::type::dispatcher_context)) {
@@ -31,7 +25,7 @@ WorkerAlgorithm::Context* WorkerAlgorithm::pick_next() noexcept {
   Context* next = Pick(active);
   if (next == nullptr || next == active) return next;
   auto* runner = static_cast<Runner*>(next->get_properties());
-  SwitchExceptionState(active, runner);
+  if constexpr (!kBoostKeepsExceptionState) SwitchExceptionState(active, runner);
   runners.SetRunning(runner);
   worker_.counts().Beat();
   if (UnderAddressSanitizer()) [[unlikely]] {
@@ -77,8 +71,7 @@ WorkerAlgorithm::Context* WorkerAlgorithm::TakeDispatcher() {
                                                                          Runner* next) {
   ExceptionState& thread = *exceptions_;
   if (thread.caught != nullptr || thread.uncaught != 0) [[unlikely]] {
-    // Only runners run users' code. The main fiber and the dispatcher are never inside a catch
-    // block.
+    // The main fiber and the dispatcher never suspend inside a catch block.
     if (auto* out = static_cast<Runner*>(active->get_properties()); out != nullptr) {
       out->exceptions = std::exchange(thread, {});
     }
@@ -96,7 +89,7 @@ bool WorkerAlgorithm::has_ready_fibers() const noexcept {
 void WorkerAlgorithm::suspend_until(const std::chrono::steady_clock::time_point& limit) noexcept {
   // Either withdraw the request and return, or sleep. To withdraw it and sleep would lose a
   // wake-up.
-  if (!worker_.fibers().TakeDispatchRequest()) worker_.idle_loop().Run(limit);
+  if (!worker_.fibers().TakeDispatchRequest()) idle_stack_.Run(limit);
 }
 
 void WorkerAlgorithm::notify() noexcept {

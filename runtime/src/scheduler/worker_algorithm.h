@@ -1,7 +1,6 @@
 // The scheduling algorithm that Boost.Fiber calls when it needs the next fiber. pick_next() is the
 // only place where fibers switch. So that is where the worker notes which runner runs, and where
-// libstdc++'s exception state follows the fiber (Boost.Context before 1.88 leaves it with the
-// thread).
+// the exception state follows the fiber (exception_state.h).
 //
 // Boost's dispatcher fiber frees ended fibers and wakes those that sleep in Boost's own primitives.
 // It runs when nothing else can, when it was asked for (ReadyFibers), and every kDispatchEvery
@@ -18,22 +17,22 @@
 #include <boost/fiber/algo/algorithm.hpp>
 #include <boost/fiber/context.hpp>
 
+#include "scheduler/exception_state.h"
+
 namespace quern::internal {
 
+class IdleStack;
 class Worker;
-struct ExceptionState;
 struct Runner;
-
-// Returns the exception state of the calling thread. The address never changes during the thread's
-// life.
-ExceptionState* ThreadExceptionState();
 
 class WorkerAlgorithm : public boost::fibers::algo::algorithm {
  public:
   using Context = boost::fibers::context;
 
-  // Must be created on the worker's thread.
-  explicit WorkerAlgorithm(Worker& worker) : worker_(worker), exceptions_(ThreadExceptionState()) {}
+  // Must be created on the worker's thread. `idle_stack` is not used once the thread ends: Boost
+  // then calls notify() before each suspend_until().
+  WorkerAlgorithm(Worker& worker, IdleStack& idle_stack)
+      : worker_(worker), idle_stack_(idle_stack), exceptions_(ThreadExceptionState()) {}
 
   void awakened(Context* context) noexcept override;
   Context* pick_next() noexcept override;
@@ -50,6 +49,7 @@ class WorkerAlgorithm : public boost::fibers::algo::algorithm {
   void SwitchExceptionState(Context* active, Runner* next);
 
   Worker& worker_;
+  IdleStack& idle_stack_;
   ExceptionState* const exceptions_;  // the thread's
   Context* dispatcher_ = nullptr;     // null while it runs
   uint32_t picks_ = 0;

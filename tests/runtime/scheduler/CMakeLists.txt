@@ -10,7 +10,9 @@ quern_runtime_test(
     available_cpus_test.cc
     crash_reports_test.cc
     dispatcher_test.cc
+    exception_state_test.cc
     fiber_stack_test.cc
+    idle_stack_test.cc
     lock_holder_test.cc
     long_sleep_test.cc
     stop_limit_test.cc)
