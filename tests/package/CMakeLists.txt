@@ -1,6 +1,6 @@
 # Installs the libraries of this build and uses them in another project. `./dev package` tests the other ways to use
 # them.
-if(QUERN_SANITIZE OR NOT $CACHE{QUERN_INSTALL})
+if(QUERN_SANITIZE OR NOT $CACHE{QUERN_INSTALL} OR QUERN_INSTALL_OBSTACLE)
   return()
 endif()
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
@@ -10,4 +10,5 @@ if(TARGET quern_gossip)
 endif()
 add_test(NAME package.installed COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/main.py ${ways} --quern
                                         ${PROJECT_BINARY_DIR})
-set_tests_properties(package.installed PROPERTIES LABELS integration TIMEOUT 600)
+add_test(NAME package.boost COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/main.py boost)
+set_tests_properties(package.installed package.boost PROPERTIES LABELS integration TIMEOUT 600)

@@ -22,6 +22,7 @@ OUTSIDE = ROOT / "tests/package/outside"
 WORK = ROOT / "build/package"
 PREFIX = WORK / "prefix"
 CLANG = "clang++-19"
+OFFLINE = "-DQUERN_BOOST_DOWNLOAD=OFF"
 
 STACK_PROBES = "-fstack-clash-protection"
 # The other flags that a user's compile command may contain: include folders, the language, and flags that CMake adds.
@@ -86,6 +87,9 @@ def check_installed(prefix: Path) -> None:
     missing = {path.split("/include/")[1] for path in public} - headers
     if missing:
         raise Failed(f"public headers that are not installed: {', '.join(sorted(missing))}")
+    for file in (*prefix.rglob("*.cmake"), *prefix.rglob("*.pc")):
+        if re.search("Boost::|boost_(fiber|context)", file.read_text()):
+            raise Failed(f"{file.name} makes programs link the machine's Boost")
     for archive in prefix.rglob("libquern_*.a"):
         symbol = re.search(r"\S*(?<!\d)5boost\S*| (make|jump|ontop)_fcontext", run("nm", "-P", archive))
         if symbol:
@@ -176,9 +180,42 @@ def deb(build: Path) -> None:
     use("deb-program", f"-DCMAKE_PREFIX_PATH={folder}/root/usr")
 
 
+def expect_refusal(sentence: str, *command: str | Path) -> None:
+    """Runs a command, which must fail with a message that matches `sentence`."""
+    try:
+        run(*command)
+    except Failed as failure:
+        if not re.search(sentence, " ".join(str(failure).split())):
+            raise
+    else:
+        raise Failed(f"{shlex.join(map(str, command))}  succeeded instead of saying: {sentence}")
+
+
+def boost(_: Path) -> None:
+    """which of Debian's files of Boost.Fiber an offline machine links, and what it is told if they do not suffice"""
+    if not Path("/etc/debian_version").exists() or "CONDA_PREFIX" in os.environ:
+        print("        Boost is not Debian's: skipped")
+        return
+    folder = fresh("boost")
+    build = folder / "build"
+    configure(OUTSIDE, build, "-DQUERN_FROM=folder", f"-DQUERN_SOURCE={ROOT}", "-DQUERN_BUILD_CLUSTER=OFF", OFFLINE)
+    for target, library in (("router", "libboost_fiber.a"), ("ask", "libboost_fiber.so")):
+        if library not in run("ninja", "-C", build, "-t", "commands", target).splitlines()[-1]:
+            raise Failed(f"{target} does not link {library}")
+
+    run("cmake", build, "-DQUERN_INSTALL=ON")
+    expect_refusal("cannot be installed.*QUERN_BOOST_SOURCE_DIR", "cmake", "--install", build, "--prefix", folder / "prefix")
+    expect_refusal("ThreadSanitizer needs.*QUERN_BOOST_SOURCE_DIR", "cmake", build, "-DQUERN_SANITIZE=thread")
+    expect_refusal("is not the top folder", "cmake", build, f"-DQUERN_BOOST_SOURCE_DIR={folder}")
+    for name in ("boost/version.hpp", "libs/fiber/src/context.cpp", "libs/context/src/fiber.cpp"):
+        (folder / name).parent.mkdir(parents=True)
+        (folder / name).write_text('#define BOOST_LIB_VERSION "1_74"\n')
+    expect_refusal("has Boost 1.74, but", "cmake", build)
+
+
 def subdirectory(_: Path) -> None:
-    """add_subdirectory, Debug"""
-    use("subdirectory", "-DQUERN_FROM=folder", f"-DQUERN_SOURCE={ROOT}", "-DCMAKE_BUILD_TYPE=Debug")
+    """add_subdirectory, Debug, without a download"""
+    use("subdirectory", "-DQUERN_FROM=folder", f"-DQUERN_SOURCE={ROOT}", "-DCMAKE_BUILD_TYPE=Debug", OFFLINE)
 
 
 def fetch_content(_: Path) -> None:
@@ -190,8 +227,8 @@ def fetch_content(_: Path) -> None:
     use("fetch-content", "-DQUERN_FROM=git", *source, "-DCMAKE_BUILD_TYPE=RelWithDebInfo", *options)
 
 
-FROM_SOURCE = (subdirectory, fetch_content)
-WAYS = (installed, components, gossip, channel, clang, pkg_config, deb, subdirectory, fetch_content)
+FROM_SOURCE = (boost, subdirectory, fetch_content)
+WAYS = (installed, components, gossip, channel, clang, pkg_config, deb, boost, subdirectory, fetch_content)
 
 
 def own_build() -> Path:
