@@ -1,4 +1,4 @@
-"""Measures clusters of real processes in network namespaces: Quern's gossip, and two libraries for Go if that is there.
+"""Measures clusters of real processes in network namespaces: Quern's gossip, and two libraries for Go if they are at hand.
 
 `./dev gossip` builds and runs it; RESULTS.md has the method. It needs root and ip, and ends with status 77 without them.
 """
@@ -26,7 +26,8 @@ PATIENCE = 180.0
 SETTLE = 10.0  # before the traffic at rest is counted
 SKIPPED = 77
 SIZE_MAX = 200
-PEERS = {"memberlist": "github.com/hashicorp/memberlist", "paularlott": "github.com/paularlott/gossip"}
+PEERS = ("memberlist", "paularlott")
+BUILT_PEERS = ("memberlist",)  # from their Go modules; the others need a ready program
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
@@ -141,6 +142,20 @@ def measure(cluster: Cluster, size: int, trials: int, rest: float) -> dict[str, 
     return figures
 
 
+def find_peer(name: str) -> str | None:
+    """Returns the ready program that NAME_PROGRAM names, or else one that it builds, or says why there is none."""
+    variable = f"{name.upper()}_PROGRAM"
+    if named := os.environ.get(variable):
+        if program := shutil.which(os.path.expanduser(named)):
+            return os.path.abspath(program)
+        print(f"without {name}: {variable} names no executable file: {named}")
+        return None
+    if name in BUILT_PEERS:
+        return build_peer(name)
+    print(f"without {name}: {variable} is not set: it names a ready program of bench/peers/{name}")
+    return None
+
+
 def build_peer(name: str) -> str | None:
     """Returns the program, or says why there is none."""
     if shutil.which("go") is None:
@@ -148,14 +163,10 @@ def build_peer(name: str) -> str | None:
         return None
     folder = ROOT / "build/bench" / name
     shutil.copytree(ROOT / "bench/peers" / name, folder, dirs_exist_ok=True)
-    commands = [["go", "build", "-mod=mod", "-o", "member", "."]]
-    if checkout := os.environ.get(f"{name.upper()}_DIR"):
-        commands.insert(0, ["go", "mod", "edit", f"-replace={PEERS[name]}={pathlib.Path(checkout).resolve()}"])
-    for command in commands:
-        built = subprocess.run(command, cwd=folder, check=False, capture_output=True, text=True)
-        if built.returncode != 0:
-            print(f"without {name}: {built.stderr.strip()}\n{name.upper()}_DIR may name a checkout of it")
-            return None
+    built = subprocess.run(["go", "build", "-mod=mod", "-o", "member", "."], cwd=folder, check=False, capture_output=True, text=True)
+    if built.returncode != 0:
+        print(f"without {name}: {built.stderr.strip()}")
+        return None
     return str(folder / "member")
 
 
@@ -205,7 +216,7 @@ def main() -> int:
         return SKIPPED
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the namespaces are removed
     programs = {"quern": options.member} if "quern" in options.systems else {}
-    programs |= {name: peer for name in PEERS if name in options.systems and (peer := build_peer(name))}
+    programs |= {name: peer for name in PEERS if name in options.systems and (peer := find_peer(name))}
     for size in options.sizes if programs else []:
         network = hosts.Hosts(size)
         try:

@@ -1,7 +1,7 @@
 """The systems that run side by side: how each is found, built and started.
 
-Programs of peers are built outside of the tree, below build/peers, from our sources in bench/peers and what the machine
-has of the peer itself. A peer that is not at hand raises Missing with the reason, and keeps its row.
+A peer's program is built below build/peers, from our source in bench/peers and a package of the peer, or it is a ready
+program that NAME_PROGRAM names. A peer that is not at hand raises Missing with the reason, and keeps its row.
 """
 
 import hashlib
@@ -70,17 +70,6 @@ def tool(name, why):
     return path
 
 
-def folder_of(variable, contains, why):
-    """The folder that an environment variable names, when it contains a path."""
-    value = os.environ.get(variable)
-    if not value:
-        raise Missing(f"{variable} is not set: {why}")
-    folder = pathlib.Path(value).expanduser().resolve()
-    if not (folder / contains).exists():
-        raise Missing(f"{variable} names no {why}: it has no {contains}")
-    return folder
-
-
 class Workshop:
     """Where peers are built: copies of our sources, remembered by what they were built from."""
 
@@ -114,7 +103,10 @@ def sources_of(*names):
 def read_sizes(system):
     """Asks a program which workloads it has, with their usual sizes."""
     listing = run_tool([*system.command, "--list"], environment=system.environment)
-    system.sizes = {name: int(size) for name, size in (line.split() for line in listing.splitlines() if line.strip())}
+    try:
+        system.sizes = {name: int(size) for name, size in (line.split() for line in listing.splitlines() if line.strip())}
+    except ValueError as error:
+        raise Missing(f"{pathlib.Path(system.command[0]).name} --list does not print a workload and a size per line") from error
 
 
 def git_version(folder):
@@ -139,81 +131,33 @@ def compile_cc(workshop, name, sources, flags, inputs=()):
     return [str(program)]
 
 
-def debian_caf_version(why_missing):
+def debian_caf_version():
     if not pathlib.Path("/usr/include/caf/all.hpp").exists():
-        raise Missing(why_missing)
+        raise Missing("Debian's libcaf-dev is not installed")
     return "Debian " + run_tool(["dpkg-query", "-W", "-f", "${Version}", "libcaf-dev"])
 
 
 def caf_remote(workshop):
-    version = debian_caf_version("Debian's libcaf-dev is not installed")
+    version = debian_caf_version()
     return compile_cc(workshop, "caf_remote", sources_of("caf_remote"), ["-lcaf_io", "-lcaf_core"], [version]), version
 
 
 def caf(workshop):
-    sources = [PEERS / "caf" / "caf_workloads.cc"]
-    if not os.environ.get("CAF_DIR"):
-        version = debian_caf_version("CAF_DIR is not set, and Debian's libcaf-dev is not installed")
-        return compile_cc(workshop, "caf", sources, ["-lcaf_core"], [version]), version
-    folder = pathlib.Path(os.environ["CAF_DIR"]).expanduser().resolve()
-    if (folder / "CMakeCache.txt").exists():  # a build tree
-        source = pathlib.Path(next(line for line in (folder / "CMakeCache.txt").read_text().splitlines()
-                                   if line.startswith("CMAKE_HOME_DIRECTORY")).split("=", 1)[1])
-        includes = [source / "libcaf_core", folder / "libcaf_core"]
-        libraries = folder / "libcaf_core"
-    else:  # an installation
-        includes, libraries = [folder / "include"], folder / "lib"
-    if not list(libraries.glob("libcaf_core.*")):
-        raise Missing("CAF_DIR names neither an installation nor a build of CAF: it has no libcaf_core")
-    flags = [*(f"-I{path}" for path in includes), f"-L{libraries}", f"-Wl,-rpath,{libraries}", "-lcaf_core"]
-    library = sorted(libraries.glob("libcaf_core.*"))[0]
-    version = next((path.name.removeprefix("libcaf_core.so.") for path in libraries.glob("libcaf_core.so.*.*")), "")
-    return compile_cc(workshop, "caf", sources, flags, [library]), version
-
-
-def sobjectizer(workshop):
-    checkout = folder_of("SOBJECTIZER_DIR", "dev/so_5/version.hpp", "checkout of SObjectizer")
-    cmake = tool("cmake", "SObjectizer's library is built by it")
-    folder = workshop.folder / "sobjectizer"
-    commit = git_version(checkout)
-
-    def build():
-        run_tool([cmake, "-S", str(checkout / "dev"), "-B", str(folder), "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release",
-                  "-DSOBJECTIZER_BUILD_SHARED=OFF"])
-        run_tool([cmake, "--build", str(folder), "-j2"])
-
-    workshop.once("sobjectizer_library", [commit], build)
-    library = next(folder.rglob("libso_s.*.a"))
-    version = library.name.removeprefix("libso_s.").removesuffix(".a")
-    sources = [PEERS / "sobjectizer" / "sobjectizer_workloads.cc"]
-    return compile_cc(workshop, "sobjectizer", sources, [f"-I{checkout / 'dev'}", str(library)], [commit]), version
+    version = debian_caf_version()
+    return compile_cc(workshop, "caf", [PEERS / "caf" / "caf_workloads.cc"], ["-lcaf_core"], [version]), version
 
 
 # --- Go --------------------------------------------------------------------------------------------------------------
 
 
-def build_go(workshop, name, replace=()):
-    """`replace`: (module, folder) pairs."""
+def build_go(workshop, name):
     go = tool("go", "the peers in Go need it")
     folder = workshop.copy(name, "go_harness")
     program = folder / f"{name.replace('-', '_')}_workloads"
-    edits = [f"-replace={module}={path}" for module, path in replace]
-
-    def build():
-        if edits:
-            run_tool([go, "mod", "edit", *edits], cwd=folder)
-        run_tool([go, "build", "-mod=mod", "-o", str(program), "."], cwd=folder)
-
     version = run_tool([go, "env", "GOVERSION"]).strip()
-    workshop.once(name, [*sources_of(name, "go_harness"), version, *edits], build)
+    workshop.once(name, [*sources_of(name, "go_harness"), version],
+                  lambda: run_tool([go, "build", "-mod=mod", "-o", str(program), "."], cwd=folder))
     return [str(program)], version
-
-
-def goakt(workshop):
-    folder = folder_of("GOAKT_DIR", "go.mod", "checkout of goakt")
-    commit = git_version(folder)
-    command, go = build_go(workshop, "goakt", [("github.com/tochemey/goakt/v4", folder)])
-    return command, f"{commit}, {go}"
 
 
 def proto_actor(workshop):
@@ -221,13 +165,6 @@ def proto_actor(workshop):
     text = (PEERS / "proto-actor" / "go.mod").read_text()
     version = next(line.split()[1] for line in text.splitlines() if "protoactor-go v" in line)
     return command, f"{version}, {go}"
-
-
-def ergo(workshop):
-    folder = folder_of("ERGO_DIR", "ergo.go", "checkout of ergo")
-    commit = git_version(folder)
-    command, go = build_go(workshop, "ergo", [("ergo.services/ergo", folder)])
-    return command, f"{commit}, {go}"
 
 
 # --- Rust ------------------------------------------------------------------------------------------------------------
@@ -299,27 +236,42 @@ def pekko(workshop):
 class Peer:
     name: str
     title: str
-    prepare: Callable        # Workshop -> (command, version); raises Missing
+    build: Callable | None = None  # Workshop -> (command, version); raises Missing. None: only a ready program
     arguments: tuple = ()    # appended after the name of the workload
     sizes: tuple = ()        # pairs (workload, size) where the usual size would take too long
     without: tuple = ()      # workloads that make no sense for this system
     environment: tuple = ()
+    folder: str = ""         # of its source in bench/peers, where that is not its name
+
+    def prepare(self, workshop: Workshop) -> tuple[list[str], str]:
+        """Returns the command and the version of the ready program, or else of one that it builds. Raises Missing."""
+        folder = self.folder or self.name
+        prefix = folder.upper().replace("-", "_")
+        if named := os.environ.get(f"{prefix}_PROGRAM"):
+            program = shutil.which(os.path.expanduser(named))
+            if program is None:
+                raise Missing(f"{prefix}_PROGRAM names no executable file: {named}")
+            return [os.path.abspath(program)], os.environ.get(f"{prefix}_VERSION") or f"unknown version ({prefix}_VERSION is not set)"
+        if self.build is None:
+            raise Missing(f"{prefix}_PROGRAM is not set: it names a ready program of bench/peers/{folder}")
+        return self.build(workshop)
 
 
 PEERS_ALL = (
     Peer("caf", "CAF", caf),
-    Peer("goakt", "goakt", goakt),
+    Peer("goakt", "goakt"),
     Peer("erlang", "Erlang/OTP", erlang),
     Peer("pekko", "Pekko", pekko),
-    Peer("pekko-64", "Pekko, throughput 64", pekko, ("--throughput", "64"), without=("ask", "ask-thread", "idle-actors")),
+    Peer("pekko-64", "Pekko, throughput 64", pekko, ("--throughput", "64"), without=("ask", "ask-thread", "idle-actors"),
+         folder="pekko"),
     Peer("proto-actor", "proto.actor", proto_actor),
-    Peer("ergo", "Ergo", ergo, without=("ask-thread",)),
-    Peer("sobjectizer", "SObjectizer", sobjectizer),
+    Peer("ergo", "Ergo", without=("ask-thread",)),
+    Peer("sobjectizer", "SObjectizer"),
     Peer("kameo", "kameo", kameo),
     Peer("ractor", "ractor", ractor),
-    Peer("actix-together", "actix, together", actix),
+    Peer("actix-together", "actix, together", actix, folder="actix"),
     Peer("actix-apart", "actix, apart", actix, ("--apart",),
-         (("ping-pong", 100_000), ("thread-ring", 100_000), ("ask", 50_000)), ("ask-thread", "idle-actors")),
+         (("ping-pong", 100_000), ("thread-ring", 100_000), ("ask", 50_000)), ("ask-thread", "idle-actors"), folder="actix"),
 )
 
 
@@ -334,7 +286,8 @@ class Lineup:
 
 LOCAL = Lineup("workloads/quern_workloads", "floor/quern_floor", PEERS_ALL)
 REMOTE = Lineup("remote/quern_remote_workloads", "remote/quern_remote_floor",
-                (*(peer for peer in PEERS_ALL if peer.prepare in (ergo, proto_actor, goakt, erlang)), Peer("caf", "CAF", caf_remote)))
+                (*(peer for peer in PEERS_ALL if peer.name in ("ergo", "proto-actor", "goakt", "erlang")),
+                 Peer("caf", "CAF", caf_remote, folder="caf_remote")))
 
 
 def find_all(programs, workshop_folder, wanted, say, lineup=LOCAL):
@@ -353,7 +306,7 @@ def find_all(programs, workshop_folder, wanted, say, lineup=LOCAL):
             system.missing = "not asked for"
             continue
         try:
-            say(f"build {peer.title}")
+            say(f"prepare {peer.title}")
             command, system.version = peer.prepare(workshop)
             system.command = command
             read_sizes(system)

@@ -187,7 +187,7 @@ class RecordedTest(unittest.TestCase):
 
     def test_recorded_figures_replace_only_absent_peers(self):
         results = results_of({("quern", "ping-pong"): [1e6] * 3, ("floor", "loop-pair"): [100e6]})
-        results.systems.append({"name": "caf", "title": "CAF", "version": "", "missing": "CAF_DIR is not set"})
+        results.systems.append({"name": "caf", "title": "CAF", "version": "", "missing": "libcaf-dev is not installed"})
         [cell] = targets.standings(results, self.MACHINES)[0].cells
         self.assertTrue(cell.recorded)
         self.assertIn("recorded", tables.cell_text(cell))
@@ -401,5 +401,5 @@ class MainTest(Folder):
 
 
 if __name__ == "__main__":
-    os.environ.pop("CAF_DIR", None)
+    os.environ.pop("CAF_PROGRAM", None)
     unittest.main()

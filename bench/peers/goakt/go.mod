@@ -2,9 +2,7 @@ module quern/bench/goakt
 
 go 1.26
 
-require (
-	github.com/tochemey/goakt/v4 v4.0.0
-	quern/bench/harness v0.0.0
-)
+// The version of the peer is not pinned: the driver takes this program ready-made (bench/README.md).
+require quern/bench/harness v0.0.0
 
 replace quern/bench/harness => ../go_harness
