@@ -1,11 +1,12 @@
 # admin: the admin port of a node, with metrics, health checks, the JSON API and the dashboard.
 file(GLOB own CONFIGURE_DEPENDS dashboard/*.html dashboard/*.css dashboard/*.js dashboard/*.svg)
-file(GLOB uplot CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/third_party/uplot/*.js ${PROJECT_SOURCE_DIR}/third_party/uplot/*.css)
+include(chart_library.cmake)
+quern_find_chart_library(chart_library /usr/share/javascript/chart.js/chart.min.js)
 set(embedded ${CMAKE_CURRENT_BINARY_DIR}/dashboard_files.cc)
 add_custom_command(
   OUTPUT ${embedded}
-  COMMAND ${CMAKE_COMMAND} -Doutput=${embedded} "-Down=$<JOIN:${own},|>" "-Duplot=$<JOIN:${uplot},|>" -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
-  DEPENDS embed.cmake ${own} ${uplot}
+  COMMAND ${CMAKE_COMMAND} -Doutput=${embedded} "-Down=$<JOIN:${own},|>" "-Dchart_library=${chart_library}" -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
+  DEPENDS embed.cmake ${own} ${chart_library}
   VERBATIM)
 
 if(QUERN_BUILD_TLS)

@@ -1,6 +1,6 @@
 // The first page: problems, then totals, rates and nodes.
 
-import { Chart } from './chart.js';
+import { canDraw, Chart } from './chart.js';
 import { coresOf, queryCluster, rates, toneOfProblem, toneOfState } from './cluster.js';
 import { h } from './dom.js';
 import { bytes, compact, count, countOf, duration, percent, words } from './format.js';
@@ -63,6 +63,8 @@ export function overview(page) {
       problems(answer),
       totals(answer),
       h('div.charts', null, charts.map((chart) => chart.element)),
+      !canDraw && h('p.muted', null, 'This program was built without Chart.js. For charts, install the package ', h('code', null, 'libjs-chart.js'),
+        ' or set the CMake variable ', h('code', null, 'QUERN_CHART_JS'), ', and build Quern again.'),
       card('Nodes', null, table(COLUMNS, answer.nodes, (node) => ({ key: node.name })),
         answer.next && empty(`This table and the charts cover the first ${count(answer.nodes.length)} nodes.`)),
     ];

@@ -105,12 +105,12 @@ class BadRequestTest(NodeTest):
                 self.assertEqual(statuses(self.node, f"GET {target} HTTP/1.1\r\nHost: {host}\r\n\r\n".encode()), [expected])
 
     def test_paths_reach_no_files_and_stay_text(self):
-        for path in ("/../../etc/passwd", "/%2e%2e/etc/passwd", "//etc/passwd", "/uplot/../index.html", "/index.html%00", "/alive/../metrics", "/api/v1/../../metrics", "/api/v1/<script>%0d%0aX:y"):
+        for path in ("/../../etc/passwd", "/%2e%2e/etc/passwd", "//etc/passwd", "/lib/../index.html", "/index.html%00", "/alive/../metrics", "/api/v1/../../metrics", "/api/v1/<script>%0d%0aX:y"):
             status, body, headers = self.node.fetch(path)
             self.assertEqual((status, json.loads(body)["code"], headers["X-Content-Type-Options"], headers["X"]), (404, "NOT_FOUND", "nosniff", None), path)
         status, _, headers = self.node.fetch("/")
         self.assertEqual((status, headers["Content-Type"]), (200, "text/html; charset=utf-8"))
-        self.assertEqual(self.node.fetch("/uplot/uPlot.min.css")[0], 200)
+        self.assertEqual(self.node.fetch("/lib/chart.js")[0], 200)
         self.assertIn("default-src 'none'", headers["Content-Security-Policy"])
 
     def test_pages_of_other_origins_get_nothing(self):

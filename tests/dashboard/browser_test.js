@@ -108,6 +108,49 @@ describe('The dashboard', () => {
     });
   });
 
+  it('draws the lines in the colours of the theme, even if that has changed on another page', async () => {
+    const tab = await open('', { colorScheme: 'light', deviceScaleFactor: 2 });
+    const switchTheme = () => tab.getByRole('button', { name: 'Switch between dark and light' }).click();
+    const isDrawn = () => eventually(async () => assert.ok(await pixelsOfLine(tab, 'Asks per second') > 20));
+    await isDrawn();
+
+    await tab.goto(`${cluster.url}#/waits`);
+    await switchTheme();
+    await tab.goto(`${cluster.url}#/overview`);
+    await isDrawn();
+
+    await tab.getByRole('button', { name: 'Pause' }).click();
+    await switchTheme();
+    await isDrawn();
+    assert.equal(await tab.getByText('libjs-chart.js').count(), 0);
+  });
+
+  it('shows the moment under the pointer in every chart', async () => {
+    const tab = await open();
+    const chart = tab.locator('.chart', { hasText: 'Asks per second' });
+    const times = () => tab.locator('.chart h2 .muted').allTextContents();
+    await chart.locator('.legend b', { hasText: /\d/ }).waitFor();
+
+    await chart.locator('canvas').hover({ position: { x: 55, y: 50 } });
+
+    await chart.locator('.legend b', { hasText: '–' }).waitFor(); // the first answer has no rates
+    assert.match((await times()).join(' '), /^(\d\d:\d\d:\d\d)( \1){5}$/);
+    await tab.mouse.move(0, 0);
+    await eventually(async () => assert.deepEqual(await times(), []));
+  });
+
+  it('shows the numbers and names the package without Chart.js', async () => {
+    const tab = await open();
+    await tab.route('**/lib/chart.js', (route) => route.fulfill({ contentType: 'text/javascript', body: '' })); // as such a build does
+
+    await tab.reload();
+    await tab.getByRole('button', { name: 'Switch between dark and light' }).click();
+
+    await tab.locator('.chart', { hasText: 'Asks per second' }).locator('.legend b', { hasText: /[1-9]/ }).waitFor();
+    assert.deepEqual([await tab.getByText('libjs-chart.js').count(), await tab.locator('canvas').count()], [1, 0]);
+    await tab.screenshot({ path: join(OUTPUT, 'overview-without-charts.png') });
+  });
+
   it('takes the picture', async () => {
     const tab = await open('', { colorScheme: 'dark', viewport: { width: 1280, height: 860 }, deviceScaleFactor: 1.5 });
     await nextCalls(tab, 3);
@@ -366,6 +409,18 @@ describe('The dashboard', () => {
     await eventually(async () => assert.equal(await map.locator('.node').count(), 3));
   });
 });
+
+// Counts the opaque pixels of a chart that have the colour of its first swatch.
+function pixelsOfLine(tab, title) {
+  return tab.locator('.chart', { hasText: title }).evaluate((chart) => {
+    const wanted = [...getComputedStyle(chart.querySelector('.swatch')).color.match(/\d+/g), 255];
+    const canvas = chart.querySelector('canvas');
+    const copy = new OffscreenCanvas(canvas.width, canvas.height).getContext('2d'); // Chromium warns when one canvas is read often
+    copy.drawImage(canvas, 0, 0);
+    const { data } = copy.getImageData(0, 0, canvas.width, canvas.height);
+    return data.filter((_, at) => at % 4 === 0 && wanted.every((part, index) => Math.abs(data[at + index] - part) < 4)).length;
+  });
+}
 
 function isDark(tab) {
   return tab.evaluate(() => getComputedStyle(document.body).backgroundColor.match(/\d+/g).every((part) => part < 128));

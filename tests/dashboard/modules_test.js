@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 
+import { DECIMAL_STEPS, ticksOf, TIME_STEPS_MS } from '../../admin/dashboard/axis.js';
 import * as format from '../../admin/dashboard/format.js';
 import { Poller } from '../../admin/dashboard/poller.js';
 import { HISTORY_MS, Rates } from '../../admin/dashboard/rates.js';
@@ -16,16 +17,27 @@ function served(folder) {
 }
 
 describe('The files', () => {
-  it('have at most 150 kB together', (t) => {
-    const size = [...served('admin/dashboard'), ...served('third_party/uplot')].reduce((sum, [, content]) => sum + content.length, 0);
+  it('have at most 100 kB together, without Chart.js', (t) => {
+    const size = served('admin/dashboard').reduce((sum, [, content]) => sum + content.length, 0);
     t.diagnostic(`${size} bytes`);
-    assert.ok(size <= 150_000, `${size} bytes`);
+    assert.ok(size <= 100_000, `${size} bytes`);
   });
 
   it('never parse text as HTML', () => {
     for (const [name, content] of served('admin/dashboard')) {
       assert.doesNotMatch(String(content), /(inner|outer|Adjacent|set)HTML|document\.write|DOMParser|ContextualFragment/, name);
     }
+  });
+});
+
+describe('An axis', () => {
+  it('has the smallest round step that fits', () => {
+    assert.deepEqual([0.01, 1, 400, 401].map((max) => ticksOf({ min: 0, max }, DECIMAL_STEPS, 4)),
+      [[0, 0.01], [0, 0.5, 1], [0, 100, 200, 300, 400], [0, 200, 400]]);
+  });
+
+  it('labels round times, and none where there is no room', () => {
+    assert.deepEqual([3, 0].map((parts) => ticksOf({ min: 7000, max: 67_000 }, TIME_STEPS_MS, parts)), [[30_000, 60_000], []]);
   });
 });
 
