@@ -161,7 +161,15 @@ class PagesTest(unittest.TestCase):
         self.assertIn("/docs/guide/z\n/docs/guide/a\n/docs/guide/b\n", texts["docs/guide/README.md"])
 
     def test_a_new_manual_is_in_the_navigation(self) -> None:
-        self.assertIn(":caption: Manuals\n\n/docs/new\n", self.prepare({"README.md": "", "docs/new.md": ""})["README.md"])
+        texts = self.prepare(dict.fromkeys(("README.md", "docs/use/new.md", "docs/use/a/README.md", "docs/use/a/b.md"), ""))
+
+        self.assertIn(":caption: Use\n\n/docs/use/new\n/docs/use/a/README\n```", texts["README.md"])
+        self.assertIn("/docs/use/a/b\n", texts["docs/use/a/README.md"])
+
+    def test_a_diagram_stays_a_picture(self) -> None:
+        page = "![A call](docs/images/call.svg)\n"
+
+        self.assertEqual(self.prepare({"README.md": page, "docs/images/call.svg": "<svg/>"}), {"README.md": page})
 
 
 class SiteCheckTest(unittest.TestCase):

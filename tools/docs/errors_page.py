@@ -26,7 +26,7 @@ A call that can fail returns a `quern::Status` or a `quern::StatusOr<T>` ([statu
 - `message()` is for people. It says what was tried, on what, and why that failed. Do not parse it.
 
 An error that your handler returns reaches the asker with your code. The [API reference](api.md) lists the codes of each call,
-and [When things break](../../tests/faults.md) says what follows each fault.
+and [Troubleshooting](../operate/troubleshooting.md) goes by symptom.
 
 ## Codes
 

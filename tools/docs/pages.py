@@ -14,24 +14,18 @@ import tree
 ROOT_PAGE = "README.md"
 API_PAGE = "docs/reference/api.md"
 
-# The side bar. A page stands under the first pattern that matches it. The pages in the folder of a README.md stand below it,
-# in the order of its links. A page that matches no pattern is built if another one links to it.
+# The side bar. A page stands under the first pattern that matches it; a * matches no slash. The pages in the folder of a
+# README.md stand below it, in the order of its links. A page that matches no pattern is built if another one links to it.
 NAVIGATION = {
-    "Start": ("docs/guide/README.md", "docs/install.md", "docs/concepts/features.md"),
-    "Manuals": ("docs/operate/nats.md", "docs/reference/configuration.md", "docs/operate/stopping.md",
-                "docs/use/placement.md", "docs/operate/datacenters.md", "docs/use/named-actors.md", "docs/operate/members.md", "docs/operate/etcd.md",
-                "docs/use/locks.md", "docs/use/state-stores.md", "docs/use/schedules.md", "docs/use/outbox.md",
-                "docs/operate/security.md", "docs/use/codec.md", "docs/use/wire.md", "docs/use/streams.md", "docs/use/transports.md",
-                "docs/use/gossip/README.md", "docs/use/channels/README.md", "tests/faults.md", "docs/operate/debugging.md",
-                "docs/operate/logging.md", "docs/operate/tracing.md",
-                "docs/operate/dashboard.md", "deploy/README.md"),
-    "Reference": (API_PAGE, "docs/reference/limits.md", "docs/reference/errors.md", "docs/performance.md", "CHANGELOG.md",
-                  "docs/roadmap.md"),
-    "Coming from": ("docs/from/akka.md", "docs/from/caf.md", "docs/from/erlang.md", "docs/from/goakt.md", "docs/from/orleans.md"),
-    "Project": ("ARCHITECTURE.md", "runtime/FIBERS.md", "bench/README.md", "proto/README.md", "samples/flights/README.md",
-                "CONTRIBUTING.md"),
+    "Start": ("docs/guide/README.md", "docs/install.md"),
+    "Concepts": ("docs/concepts/overview.md", "docs/concepts/guarantees.md", "docs/concepts/*.md"),
+    "Use": ("docs/use/*.md", "docs/use/*/README.md"),
+    "Operate": ("docs/operate/checklist.md", "docs/operate/troubleshooting.md", "deploy/README.md", "docs/operate/*.md"),
+    "Reference": ("docs/reference/*.md", "docs/*.md", "CHANGELOG.md"),
+    "Coming from": ("docs/from/*.md",),
+    "Project": ("ARCHITECTURE.md", "docs/internals/*/README.md", "runtime/FIBERS.md", "bench/README.md", "proto/README.md",
+                "samples/flights/README.md", "CONTRIBUTING.md"),
 }
-OTHER_MANUALS = re.compile(r"docs/(?:[^/]+\.md|[^/]+/README\.md)")  # they follow the manuals above
 CHILDREN = {"ARCHITECTURE.md": "docs/internals/*.md"}
 
 LANGUAGES = {".h": "cpp", ".cc": "cpp", ".py": "python", ".proto": "proto", ".cmake": "cmake"}
@@ -65,11 +59,12 @@ class Pages:
         self.texts: tree.Files = {}
 
     def prepare(self) -> tree.Files:
-        sections = {caption: [page for page in pages if page in self.paths] for caption, pages in NAVIGATION.items()}
-        listed = [page for pages in sections.values() for page in pages]
-        others = [path for path in self.paths if OTHER_MANUALS.fullmatch(path) and path not in listed]
-        sections["Manuals"] += others
-        listed += others
+        sections: dict[str, list[str]] = {}
+        listed: list[str] = []
+        for caption, patterns in NAVIGATION.items():
+            found = dict.fromkeys(page for pattern in patterns for page in self.matching(pattern))
+            sections[caption] = [page for page in found if page not in listed]
+            listed += sections[caption]
         children = {page: [child for child in self.children(page) if child not in listed] for page in listed}
         in_navigation = [ROOT_PAGE, *listed, *(child for own in children.values() for child in own)]
         for page in in_navigation:
@@ -81,9 +76,12 @@ class Pages:
         front = "---\norphan: true\nnosearch: true\n---\n"
         return {page: text if page in in_navigation else front + text for page, text in self.texts.items()}
 
+    def matching(self, pattern: str) -> list[str]:
+        return [path for path in fnmatch.filter(self.paths, pattern) if path.count("/") == pattern.count("/")]
+
     def children(self, page: str) -> list[str]:
         pattern = CHILDREN.get(page, page.removesuffix("README.md") + "*.md" if page.endswith("/README.md") else "")
-        found = [path for path in fnmatch.filter(self.paths, pattern) if path != page]
+        found = [path for path in self.matching(pattern) if path != page]
         linked = [_resolve(page, match["target"]) for match in CODE_OR_LINK.finditer(self.read(page)) if match["target"]]
         return sorted(found, key=lambda path: linked.index(path) if path in linked else len(linked))
 
@@ -113,7 +111,7 @@ class Pages:
             return match.group()
         if not any(known == path or known.startswith(f"{path}/") for known in self.paths):
             raise tree.DocsError(f"{page}: the link {match['target']} leads nowhere")
-        if path.endswith(".png"):  # build.py copies the pictures
+        if path.endswith((".png", ".svg")):  # build.py copies the pictures
             return match.group()
         if tree.is_public_header(path):
             return f"]({_relative(page, 'api/' + self.api_pages[tree.include_name(path)])}){{.external}}"
