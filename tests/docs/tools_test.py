@@ -122,7 +122,13 @@ class ReferenceTest(unittest.TestCase):
     def test_a_changed_limit_makes_its_page_stale(self) -> None:
         self.change("runtime/include/quern/runtime/limits.h", "kHeadersMax = ", "kHeadersMax = 1 + ")
 
-        self.assertEqual(list(reference.stale(self.files)), ["docs/reference/limits.md"])
+        self.assertEqual(list(reference.stale(self.files)), ["docs/reference/limits.md", "docs/internals/constants.md"])
+
+    def test_a_selected_limit_that_is_gone_is_an_error(self) -> None:
+        self.change("runtime/include/quern/runtime/limits.h", "kHeadersMax = ", "kFieldsMax = ")
+
+        with self.assertRaisesRegex(tree.DocsError, "quern/runtime/limits.h has no kHeadersMax"):
+            limits_page.make_selection(self.files)
 
     def test_a_new_reason_needs_advice(self) -> None:
         self.change(errors_page.STATUS, "  kNone,\n", "  kNone,\n  kTooHot,  // UNAVAILABLE\n")

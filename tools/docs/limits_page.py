@@ -1,6 +1,7 @@
-"""Makes docs/reference/limits.md from all headers that are named limits.h or *_limits.h."""
+"""Makes the pages of limits and of all constants from the headers that are named limits.h or *_limits.h."""
 
 import re
+import tomllib
 from dataclasses import dataclass
 
 import comments
@@ -16,13 +17,23 @@ CAPTION_WORDS_MAX = 4  # a comment that begins with so short a sentence, such as
 SHARED_ROW_MAX = 3  # so many constants under one comment share a row, if none has a comment of its own
 
 INTRODUCTION = """\
-# Limits and defaults
+# Constants
 
 <!-- tools/docs/reference.py writes this page from the headers. -->
 
-Every queue, table, retry and frame has a named bound. This page lists them by header. A constant that initialises an
-option names that option in its row. The [API reference](api.md) shows all options with their defaults,
-and [Errors](errors.md) says what to do when a call reaches a limit.
+This page lists the named bounds of queues, tables, retries and frames by header. A constant that initialises an
+option names that option in its row. [Limits](../reference/limits.md) has those that programs meet most often.
+"""
+
+SELECTION = "tools/docs/limits.toml"
+SELECTION_INTRODUCTION = """\
+# Limits
+
+<!-- tools/docs/reference.py writes this page from the headers and tools/docs/limits.toml. -->
+
+These are the limits that programs meet most often; [Constants](../internals/constants.md) has all of them. The
+[size of a state](../use/state-stores.md#the-size-of-a-state) depends on its store. Mailboxes have no bound unless you
+[set one](../guide/overload.md), and the number of stored records has none.
 """
 
 
@@ -101,14 +112,42 @@ def _section(path: str, header: declarations.Header, known: dict[str, int], opti
     return text + _table(rows)
 
 
+def _headers(files: tree.Files) -> dict[str, list[str]]:
+    """Returns the headers of limits by module, in the order of the page."""
+    headers = sorted(filter(is_limits_header, files), key=lambda path: (not tree.is_public_header(path), len(path), path))
+    modules = [*MODULES, *sorted(path.split("/")[0] for path in headers)]
+    return {module: own for module in modules if (own := [path for path in headers if path.startswith(f"{module}/")])}
+
+
 def make(files: tree.Files) -> str:
     options = _options(files)
-    headers = sorted(filter(is_limits_header, files), key=lambda path: (not tree.is_public_header(path), len(path), path))
     text = INTRODUCTION
     known: dict[str, int] = {}  # a later constant of the same name hides the earlier one, as an inner namespace does
-    for module in dict.fromkeys([*MODULES, *sorted(path.split("/")[0] for path in headers)]):
-        own = [path for path in headers if path.startswith(f"{module}/")]
-        if own:
-            text += f"\n## {MODULES.get(module, module.capitalize())}\n"
-            text += "".join(_section(path, declarations.parse(path, files[path]), known, options) for path in own)
+    for module, own in _headers(files).items():
+        text += f"\n## {MODULES.get(module, module.capitalize())}\n"
+        text += "".join(_section(path, declarations.parse(path, files[path]), known, options) for path in own)
+    return text
+
+
+def _values(files: tree.Files) -> dict[tuple[str, str], str]:
+    """Returns the value of each constant, by the name of its header and its own."""
+    known: dict[str, int] = {}
+    values = {}
+    for path in (path for own in _headers(files).values() for path in own):
+        members = [member for _, member in declarations.walk(declarations.parse(path, files[path]).members)]
+        for member in (member for group in _groups(members) for member in group):
+            values[tree.include_name(path), member.name] = _row(path, member, known, []).values[0]
+    return values
+
+
+def make_selection(files: tree.Files) -> str:
+    values = _values(files)
+    text = SELECTION_INTRODUCTION
+    for heading, headers in tomllib.loads(files[SELECTION]).items():
+        text += f"\n## {heading}\n\n| Limit | Value |\n| --- | --- |\n"
+        for header, rows in headers.items():
+            for name, meaning in rows.items():
+                if (header, name) not in values:
+                    raise tree.DocsError(f"{SELECTION}: {header} has no {name}; correct or delete that row")
+                text += f"| {meaning} | {values[header, name]} |\n"
     return text

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the pages of docs/reference that are made from the headers. With --check it only fails if one of them is stale."""
+"""Writes the pages that are made from the headers. With --check it only fails if one of them is stale."""
 
 import argparse
 import sys
@@ -8,8 +8,10 @@ import errors_page
 import limits_page
 import tree
 
-PAGES = {"docs/reference/limits.md": limits_page.make, "docs/reference/errors.md": errors_page.make}
-SOURCES = rf"/include/.*\.h$|limits\.h$|^docs/reference/.*\.md$|^{errors_page.ADVICE}$|^{errors_page.DEAD_LETTER_TEXTS}$"
+PAGES = {"docs/reference/limits.md": limits_page.make_selection, "docs/internals/constants.md": limits_page.make,
+         "docs/reference/errors.md": errors_page.make}
+SOURCES = "|".join([r"/include/.*\.h$", r"limits\.h$",
+                    *(f"^{path}$" for path in (*PAGES, limits_page.SELECTION, errors_page.ADVICE, errors_page.DEAD_LETTER_TEXTS))])
 
 
 def stale(files: tree.Files) -> tree.Files:
