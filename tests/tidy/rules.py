@@ -113,11 +113,7 @@ PAGES_WITH_PROOF = {
     "tests/faults.md": ("no test yet",),
     "tests/delivery_faults.md": ("no test yet",),
     "tests/tidy/goakt_rows.md": ("Not wanted:", "Planned"),
-    "docs/from/alan.md": ("Not wanted:", "Planned"),
-    "docs/from/burntsushi-cluster.md": ("Not wanted:", "Planned"),
-    "docs/from/paularlott-gossip.md": ("Not wanted:", "Planned"),
     "tests/tidy/gossip_rows.md": ("Planned",),
-    "docs/from/dchan.md": ("Not wanted:", "Planned"),
     "tests/tidy/channel_rows.md": ("Not wanted:", "Planned"),
 }
 
