@@ -1,6 +1,6 @@
 // Announces abseil's Mutex, CondVar and Notification to ThreadSanitizer. Debian's library is not
 // built for it, so that everything a Mutex guards would look like a race, and no order of locks
-// would be seen. The linker (--wrap, see quern.cmake) sends the program's own calls here, where
+// would be seen. The linker (--wrap, see tsan_absl.cmake) sends the program's own calls here, where
 // they are announced as abseil itself does it when it is built for the sanitizer. Readers' locks
 // and waits until a Time are not used.
 
@@ -14,46 +14,43 @@ using absl::CondVar;
 using absl::Mutex;
 using absl::Notification;
 
-// The names as the linker knows them; `debian3` is the inline namespace of Debian's package.
-#define QUERN_REAL_(name) asm("__real__ZN4absl7debian35Mutex" name)
-#define QUERN_WRAP_(name) asm("__wrap__ZN4absl7debian35Mutex" name)
-#define QUERN_REAL_CONDVAR_(name) asm("__real__ZN4absl7debian37CondVar" name)
-#define QUERN_WRAP_CONDVAR_(name) asm("__wrap__ZN4absl7debian37CondVar" name)
-#define QUERN_REAL_NOTIFICATION_(k, name) asm("__real__ZN" k "4absl7debian312Notification" name)
-#define QUERN_WRAP_NOTIFICATION_(k, name) asm("__wrap__ZN" k "4absl7debian312Notification" name)
+#ifdef QUERN_SYMBOL_AWAIT
+using Timeout = absl::Duration;
+#else
+using Timeout = absl::synchronization_internal::KernelTimeout;
+#endif
 
 extern "C" {
-void RealDestroy(Mutex*) QUERN_REAL_("D1Ev");
-void RealLock(Mutex*) QUERN_REAL_("4LockEv");
-bool RealTryLock(Mutex*) QUERN_REAL_("7TryLockEv");
-void RealUnlock(Mutex*) QUERN_REAL_("6UnlockEv");
-void RealAwait(Mutex*, const Condition&) QUERN_REAL_("5AwaitERKNS0_9ConditionE");
-bool RealAwaitWithTimeout(Mutex*, const Condition&, absl::Duration)
-    QUERN_REAL_("16AwaitWithTimeoutERKNS0_9ConditionENS0_8DurationE");
+// A current library that was built with NDEBUG lacks the first function.
+[[gnu::weak]] void RealDestroy(Mutex*) asm("__real_" QUERN_SYMBOL_DESTROY);
+void WrapDestroy(Mutex*) asm("__wrap_" QUERN_SYMBOL_DESTROY);
+void RealLock(Mutex*) asm("__real_" QUERN_SYMBOL_LOCK);
+void WrapLock(Mutex*) asm("__wrap_" QUERN_SYMBOL_LOCK);
+bool RealTryLock(Mutex*) asm("__real_" QUERN_SYMBOL_TRY_LOCK);
+bool WrapTryLock(Mutex*) asm("__wrap_" QUERN_SYMBOL_TRY_LOCK);
+void RealUnlock(Mutex*) asm("__real_" QUERN_SYMBOL_UNLOCK);
+void WrapUnlock(Mutex*) asm("__wrap_" QUERN_SYMBOL_UNLOCK);
+bool RealAwaitWithTimeout(Mutex*, const Condition&,
+                          Timeout) asm("__real_" QUERN_SYMBOL_TIMED_AWAIT);
+bool WrapAwaitWithTimeout(Mutex*, const Condition&,
+                          Timeout) asm("__wrap_" QUERN_SYMBOL_TIMED_AWAIT);
+bool RealWaitWithTimeout(CondVar*, Mutex*, Timeout) asm("__real_" QUERN_SYMBOL_TIMED_WAIT);
+bool WrapWaitWithTimeout(CondVar*, Mutex*, Timeout) asm("__wrap_" QUERN_SYMBOL_TIMED_WAIT);
+#ifdef QUERN_SYMBOL_AWAIT
+void RealAwait(Mutex*, const Condition&) asm("__real_" QUERN_SYMBOL_AWAIT);
+void WrapAwait(Mutex*, const Condition&) asm("__wrap_" QUERN_SYMBOL_AWAIT);
+void RealWait(CondVar*, Mutex*) asm("__real_" QUERN_SYMBOL_WAIT);
+void WrapWait(CondVar*, Mutex*) asm("__wrap_" QUERN_SYMBOL_WAIT);
+#endif
 
-void WrapDestroy(Mutex*) QUERN_WRAP_("D1Ev");
-void WrapLock(Mutex*) QUERN_WRAP_("4LockEv");
-bool WrapTryLock(Mutex*) QUERN_WRAP_("7TryLockEv");
-void WrapUnlock(Mutex*) QUERN_WRAP_("6UnlockEv");
-void WrapAwait(Mutex*, const Condition&) QUERN_WRAP_("5AwaitERKNS0_9ConditionE");
-bool WrapAwaitWithTimeout(Mutex*, const Condition&, absl::Duration)
-    QUERN_WRAP_("16AwaitWithTimeoutERKNS0_9ConditionENS0_8DurationE");
-
-void RealWait(CondVar*, Mutex*) QUERN_REAL_CONDVAR_("4WaitEPNS0_5MutexE");
-bool RealWaitWithTimeout(CondVar*, Mutex*, absl::Duration)
-    QUERN_REAL_CONDVAR_("15WaitWithTimeoutEPNS0_5MutexENS0_8DurationE");
-void WrapWait(CondVar*, Mutex*) QUERN_WRAP_CONDVAR_("4WaitEPNS0_5MutexE");
-bool WrapWaitWithTimeout(CondVar*, Mutex*, absl::Duration)
-    QUERN_WRAP_CONDVAR_("15WaitWithTimeoutEPNS0_5MutexENS0_8DurationE");
-
-void RealNotify(Notification*) QUERN_REAL_NOTIFICATION_("", "6NotifyEv");
-void RealWaitFor(const Notification*) QUERN_REAL_NOTIFICATION_("K", "19WaitForNotificationEv");
-bool RealWaitForWithTimeout(const Notification*, absl::Duration)
-    QUERN_REAL_NOTIFICATION_("K", "30WaitForNotificationWithTimeoutENS0_8DurationE");
-void WrapNotify(Notification*) QUERN_WRAP_NOTIFICATION_("", "6NotifyEv");
-void WrapWaitFor(const Notification*) QUERN_WRAP_NOTIFICATION_("K", "19WaitForNotificationEv");
-bool WrapWaitForWithTimeout(const Notification*, absl::Duration)
-    QUERN_WRAP_NOTIFICATION_("K", "30WaitForNotificationWithTimeoutENS0_8DurationE");
+void RealNotify(Notification*) asm("__real_" QUERN_SYMBOL_NOTIFY);
+void WrapNotify(Notification*) asm("__wrap_" QUERN_SYMBOL_NOTIFY);
+void RealWaitFor(const Notification*) asm("__real_" QUERN_SYMBOL_WAIT_FOR);
+void WrapWaitFor(const Notification*) asm("__wrap_" QUERN_SYMBOL_WAIT_FOR);
+bool RealWaitForWithTimeout(const Notification*,
+                            absl::Duration) asm("__real_" QUERN_SYMBOL_TIMED_WAIT_FOR);
+bool WrapWaitForWithTimeout(const Notification*,
+                            absl::Duration) asm("__wrap_" QUERN_SYMBOL_TIMED_WAIT_FOR);
 }
 
 namespace {
@@ -73,7 +70,7 @@ auto Announced(Mutex* mutex, Wait wait) {
 }  // namespace
 
 void WrapDestroy(Mutex* mutex) {
-  RealDestroy(mutex);
+  if (RealDestroy != nullptr) RealDestroy(mutex);
   __tsan_mutex_destroy(mutex, __tsan_mutex_not_static);
 }
 
@@ -97,15 +94,12 @@ void WrapUnlock(Mutex* mutex) {
   __tsan_mutex_post_unlock(mutex, 0);
 }
 
+#ifdef QUERN_SYMBOL_AWAIT
 void WrapAwait(Mutex* mutex, const Condition& condition) {
   Announced(mutex, [&] {
     RealAwait(mutex, condition);
     return true;
   });
-}
-
-bool WrapAwaitWithTimeout(Mutex* mutex, const Condition& condition, absl::Duration timeout) {
-  return Announced(mutex, [&] { return RealAwaitWithTimeout(mutex, condition, timeout); });
 }
 
 void WrapWait(CondVar* changed, Mutex* mutex) {
@@ -114,8 +108,13 @@ void WrapWait(CondVar* changed, Mutex* mutex) {
     return true;
   });
 }
+#endif
 
-bool WrapWaitWithTimeout(CondVar* changed, Mutex* mutex, absl::Duration timeout) {
+bool WrapAwaitWithTimeout(Mutex* mutex, const Condition& condition, Timeout timeout) {
+  return Announced(mutex, [&] { return RealAwaitWithTimeout(mutex, condition, timeout); });
+}
+
+bool WrapWaitWithTimeout(CondVar* changed, Mutex* mutex, Timeout timeout) {
   return Announced(mutex, [&] { return RealWaitWithTimeout(changed, mutex, timeout); });
 }
 
