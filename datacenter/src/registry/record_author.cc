@@ -106,7 +106,7 @@ void RecordAuthor::Write() {
   const RecordTable::Entry* entry = context_.table.EntryOf(id);
   if (role_ == Role::kDeputy && !DeputyShouldRenew(entry)) return WriteAfter(period);
   v1::Datacenter record;
-  if (entry != nullptr) record.ParseFromString(entry->value);
+  if (entry != nullptr) static_cast<void>(record.ParseFromString(entry->value));
   if (entry != nullptr && IsOfAnotherCluster(*entry, *author_)) {
     if (retired_) return FinishRetiring(absl::OkStatus());
     if (!MayReplaceOtherCluster(*entry)) return WriteAfter(period / 4);
