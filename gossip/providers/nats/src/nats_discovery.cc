@@ -357,7 +357,8 @@ class NatsProvider final : public Discovery {
 
   void Loop() {
     while (true) {
-      mutex_.LockWhen(absl::Condition(+[](Task* task) { return *task != Task::kNone; }, &task_));
+      mutex_.Lock();
+      mutex_.Await(absl::Condition(+[](Task* task) { return *task != Task::kNone; }, &task_));
       const Task task = std::exchange(task_, Task::kNone);
       const std::weak_ptr<Found> asker = asker_;
       mutex_.Unlock();
