@@ -1,3 +1,7 @@
+if(NOT TARGET quern_channel_nats)
+  return()
+endif()
+
 # The conformance suite runs on the store in memory, in virtual time, and on a real nats-server.
 quern_cc_test(
   NAME quern_durable_test
