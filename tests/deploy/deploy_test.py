@@ -189,7 +189,7 @@ class ContainerTest(DeployTest):
 
     def test_the_build_uses_packages_options_and_targets_of_the_project(self):
         lists = "".join(path.read_text() for path in (ROOT / "tools/CMakeLists.txt", ROOT / "CMakeLists.txt"))
-        listed = set(re.findall(r"^[\w+.-]+", (ROOT / "packages.txt").read_text(), re.MULTILINE))
+        listed = set(re.findall(r"^[\w+.-]+", (ROOT / "packages.txt").read_text().replace("BOOST", "1.81"), re.MULTILINE))
         targets = (BUILD / "CMakeFiles/TargetDirectories.txt").read_text()
 
         self.assertLessEqual(self.packages(self.BUILDER), listed)
