@@ -135,20 +135,20 @@ class DevTest(Machine):
     def test_each_command_adds_only_what_it_needs(self) -> None:
         watched = {"g++", "nats-server", "libcli11-dev", "python3", "libgtest-dev", "etcd-server", "fish", "chromium"}
         expected: set[str] = set()
-        for command, added in (("build hello", "g++"), ("demo", "nats-server"), ("build cluster_hello", ""),
-                               ("build quern hello", "libcli11-dev"), ("build", "python3 libgtest-dev"), ("test", "etcd-server fish")):
+        for command, added in (("build hello", "g++"), ("demo", "nats-server libcli11-dev"), ("build cluster_hello", ""),
+                               ("build quern hello", ""), ("build", "python3 libgtest-dev"), ("test", "etcd-server fish")):
             expected.update(added.split())
 
             self.call(f"./dev {command}")
 
             self.assertEqual(watched & set(self.lines("installed")), expected, command)
-        self.assertEqual(len(self.lines("apt.log", "update")), 5)
+        self.assertEqual(len(self.lines("apt.log", "update")), 4)
 
     def test_a_command_that_needs_more_configures_again_and_test_demands_all(self) -> None:
         for command in ("demo", "build hello", "test", "demo"):
             self.call(f"./dev {command} --no-install")
 
-        self.assertEqual([line.partition("=")[2] for line in self.lines("cmake.log", "--preset")], ["TOOLS;BENCH;TESTS", ""])
+        self.assertEqual([line.partition("=")[2] for line in self.lines("cmake.log", "--preset")], ["BENCH;TESTS", ""])
         self.assertFalse((self.root / "apt.log").exists())
 
     def test_hello_works_after_a_configuration_has_failed_for_the_tests(self) -> None:
