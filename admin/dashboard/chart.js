@@ -14,7 +14,7 @@ const VALUE_PARTS_MAX = 4;
 // In pixels.
 const VALUE_AXIS_WIDTH = 54;
 const TIME_LABEL_WIDTH = 48;
-const TIME_LABEL_DISTANCE_MIN = 84;
+const TIME_LABEL_DISTANCE_MIN = 62;
 
 export class Chart {
   // All charts have the same width and times, and share the pointer.

@@ -37,7 +37,7 @@ describe('An axis', () => {
   });
 
   it('labels round times, and none where there is no room', () => {
-    assert.deepEqual([3, 0].map((parts) => ticksOf({ min: 7000, max: 67_000 }, TIME_STEPS_MS, parts)), [[30_000, 60_000], []]);
+    assert.deepEqual([3, 0].map((parts) => ticksOf({ min: 7000, max: 67_000 }, TIME_STEPS_MS, parts)), [[20_000, 40_000, 60_000], []]);
   });
 });
 
