@@ -63,3 +63,5 @@ if(TARGET quern_compat_records_test)
   target_compile_definitions(quern_compat_store_test
                              PRIVATE QUERN_COMPAT_STORE="${CMAKE_CURRENT_BINARY_DIR}/jetstream")
 endif()
+
+add_subdirectory(ffa97f91)
