@@ -28,9 +28,20 @@ def member_killed(stage: Stage) -> None:
 @case(quick=False)
 def rolling_upgrade(stage: Stage) -> None:
     """Three members of the first version are replaced one by one, and one is rolled back. No ask fails."""
-    old = os.environ.get("QUERN_OLD_NODE")
+    upgrade_from(stage, "QUERN_OLD_NODE")
+
+
+@case(quick=False)
+def rolling_upgrade_from_ffa97f91(stage: Stage) -> None:
+    """Three members of commit ffa97f91 are replaced one by one, and one is rolled back. No ask fails."""
+    upgrade_from(stage, "QUERN_OLD_NODE_FFA97F91")
+
+
+def upgrade_from(stage: Stage, variable: str) -> None:
+    """Upgrades a cluster of the program that the environment variable names."""
+    old = os.environ.get(variable)
     if not old:
-        raise Failure("the old node is built", ["./dev faults rolling_upgrade builds it, and sets QUERN_OLD_NODE"])
+        raise Failure("the old node is built", [f"./dev faults builds it, and sets {variable}"])
     broker = stage.broker()
     broker.start()
 

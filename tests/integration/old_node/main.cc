@@ -1,4 +1,4 @@
-// The roles `node` and `client` of the fault cases, for a build with the first version of Quern.
+// The roles `node` and `client` of the fault cases, for a build with an earlier version of Quern.
 
 #include <string_view>
 
