@@ -48,12 +48,22 @@ uintptr_t BottomOf(const void* in_first_frame, size_t size) {
 // would then cost two megabytes. From Linux 6.7 on, MAP_STACK prevents that; before, each stack has
 // to opt out.
 bool HugePagesAlways() {
-  static const bool always = [] {
-    std::ifstream file("/sys/kernel/mm/transparent_hugepage/enabled");
-    std::string word;
-    return file >> word && word == "[always]";
-  }();
-  return always;
+  std::ifstream file("/sys/kernel/mm/transparent_hugepage/enabled");
+  std::string word;
+  return file >> word && word == "[always]";
+}
+
+// Returns the remembered result of `Read`, which threads that race may each call. A static with an
+// initializer has a lock: a child that is forked while a starting worker holds it would wait for ever.
+template <auto Read>
+size_t KernelSetting() {
+  static constinit std::atomic<size_t> known{SIZE_MAX};
+  size_t value = known.load(std::memory_order_relaxed);
+  if (value == SIZE_MAX) {
+    value = Read();
+    known.store(value, std::memory_order_relaxed);
+  }
+  return value;
 }
 
 // Returns the lowest page from `from` on that has memory, or `to`.
@@ -111,7 +121,7 @@ constexpr size_t kPartsOfStacks = 7 * 2;
 std::atomic<size_t> stacks_in_use{0};
 
 bool StacksAreWithin(size_t parts) {
-  static const size_t mappings_max = MappingsMax();
+  const size_t mappings_max = KernelSetting<MappingsMax>();
   return 2 * stacks_in_use.load(std::memory_order_relaxed) < mappings_max / 16 * parts;
 }
 
@@ -172,7 +182,7 @@ boost::context::stack_context FiberStack::allocate() {
     munmap(memory, size);
     throw std::bad_alloc();
   }
-  if (HugePagesAlways()) madvise(bottom, bytes_, MADV_NOHUGEPAGE);
+  if (KernelSetting<HugePagesAlways>() != 0) madvise(bottom, bytes_, MADV_NOHUGEPAGE);
   if (UnderAddressSanitizer()) __asan_unpoison_memory_region(bottom, bytes_);
   boost::context::stack_context stack;
   stack.size = size;
