@@ -100,7 +100,7 @@ void FanIn(benchmark::State& state, int producers, int64_t burst) {
   state.SetItemsProcessed(state.iterations());
 }
 
-void FromThread(benchmark::State& state, int64_t burst) {
+void TellFromThread(benchmark::State& state, int64_t burst) {
   System system(TwoWorkers());
   Finish finish;
   auto sink = system.Spawn<Sink>("sink", &finish).value();
@@ -128,7 +128,7 @@ void RegisterTellBenchmarks() {
   benchmark::RegisterBenchmark("tell/fan-in 8 producers", FanIn, 8, 25'000)
       ->MeasureProcessCPUTime()
       ->UseRealTime();
-  benchmark::RegisterBenchmark("tell/from a thread", FromThread, 200'000)
+  benchmark::RegisterBenchmark("tell/from a thread", TellFromThread, 200'000)
       ->MeasureProcessCPUTime()
       ->UseRealTime();
 }

@@ -22,7 +22,7 @@ cluster::Balance BalanceOf(ClientBalance balance) {
 }
 
 // Adds the way to a key if that is missing.
-Status Explain(const Status& connected) {
+Status ExplainConnect(const Status& connected) {
   const std::string text(connected.message());
   if (text.find("need the cluster's key") == std::string::npos) return connected;
   return Status(connected.code(), text +
@@ -62,7 +62,7 @@ class ClusterClient::Impl {
     client.node_timeout = options_.node_timeout;
     client.wire = options_.wire;
     auto connected = cluster::Client::Connect(*system_, std::move(client));
-    if (!connected.ok()) return Explain(connected.status());
+    if (!connected.ok()) return ExplainConnect(connected.status());
     client_ = *std::move(connected);
     wire_.Attach(client_->network(), client_->executor());
     // A stop does not cancel an offloaded function that waits for a stream.

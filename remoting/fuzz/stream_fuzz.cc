@@ -28,9 +28,9 @@ class FuzzedEnd final : private Executor, private StreamLink::Owner {
   }
 
   size_t Call(unsigned char byte) {
-    enum { kRead, kReceive, kWrite, kFinish, kAbort, kDestroy, kOpen, kPair, kCalls };
+    enum { kRead, kReceive, kWrite, kFinish, kAbort, kDestroy, kOpenStream, kPair, kCalls };
     const int call = byte % kCalls;
-    if (call == kOpen && link_ && link_->idle()) link_->Open(NewPipe(), "name");
+    if (call == kOpenStream && link_ && link_->idle()) link_->Open(NewPipe(), "name");
     if (call == kPair && link_ && link_->idle()) link_->Pair(NewPipe());
     if (call == kDestroy) stream_.reset();
     if (!stream_) return 0;

@@ -9,7 +9,7 @@
 namespace flights {
 namespace {
 
-constexpr ColumnNames kColumns[] = {
+constexpr ColumnNames kAirportColumns[] = {
     {"iata", "iata code, airport code, code, airport"},
     {"longitude", "lon, long, lng, longitude degrees"},
 };
@@ -24,7 +24,7 @@ bool ParseDegrees(std::string text, double* degrees) {
 }  // namespace
 
 quern::StatusOr<Airports> Airports::Load(const std::string& path, Options options) {
-  auto table = CsvTable::Open(path, kColumns);
+  auto table = CsvTable::Open(path, kAirportColumns);
   if (!table.ok()) return table.status();
   CsvTable& row = **table;
   Airports airports;

@@ -32,7 +32,7 @@ constexpr std::array<ColumnNames, kColumns> kColumnNames = {{
      "arrival airport"},
 }};
 
-quern::Status Malformed(const std::string& what, std::string_view cell) {
+quern::Status MalformedCell(const std::string& what, std::string_view cell) {
   return absl::InvalidArgumentError(what + " " + Excerpt(cell));
 }
 
@@ -146,10 +146,10 @@ quern::Status Import::ReadRow(const CsvTable& row, Flight* flight, int* minute, 
     return status;
   }
   if (quern::Status status = ReadNumber(row, kDistance, distance); !status.ok()) return status;
-  if (*distance < 0) return Malformed("distance is negative:", row.cell(kDistance));
+  if (*distance < 0) return MalformedCell("distance is negative:", row.cell(kDistance));
   for (const size_t column : {kOrigin, kDestination}) {
     std::optional<std::string> code = ReadCode(row.cell(column));
-    if (!code) return Malformed("not an airport code:", row.cell(column));
+    if (!code) return MalformedCell("not an airport code:", row.cell(column));
     (column == kOrigin ? flight->origin : flight->destination) = *std::move(code);
   }
   return absl::OkStatus();
@@ -161,7 +161,7 @@ quern::Status Import::ReadNumber(const CsvTable& row, size_t column, int32_t* nu
   const size_t index = column - kDelay;
   const std::optional<int64_t> value = ReadWholeNumber(cell, three_decimals_[index]);
   if (!value || *value < INT32_MIN || *value > INT32_MAX) {
-    return Malformed(
+    return MalformedCell(
         (column == kDelay ? "delay" : "distance") + std::string(" is not a whole number:"), cell);
   }
   all_end_in_three_zeros_[index] = all_end_in_three_zeros_[index] && EndsInThreeZeros(cell);

@@ -61,7 +61,7 @@ CLI::Validator Count() {
 }
 
 // Removes the leading zeros of a whole number. CLI11 itself would read "010" as an octal number.
-CLI::Validator Decimal() {
+CLI::Validator DecimalNumber() {
   return CLI::Validator(
       [](std::string& text) {
         const size_t begin = text.find_first_not_of(" \t+-");
@@ -91,7 +91,7 @@ void AddDemoOptions(CLI::App* app, DemoOptions* options, std::string* kill, std:
       ->capture_default_str()
       ->group("Input");
   app->add_option("--rows", options->row_limit, "only the first N rows, 0 for all")
-      ->transform(Decimal())
+      ->transform(DecimalNumber())
       ->check(Count())
       ->type_name("N")
       ->capture_default_str()
@@ -99,7 +99,7 @@ void AddDemoOptions(CLI::App* app, DemoOptions* options, std::string* kill, std:
   app->add_flag("--strict", options->strict, "stop at the first malformed row")->group("Input");
 
   app->add_option("--nodes", options->nodes, "node processes in each datacenter, 1 to 8")
-      ->transform(Decimal())
+      ->transform(DecimalNumber())
       ->check(CLI::Range(1, kNodesPerDatacenterMax).description(""))
       ->type_name("N")
       ->capture_default_str()
@@ -225,11 +225,11 @@ Command ParseNode(std::vector<std::string> arguments) {
   app.add_option("--airports", options.airports_path)->required();
   app.add_option("--border", options.border_west)->required();
   app.add_option("--lease-divisor", options.lease_divisor)
-      ->transform(Decimal())
+      ->transform(DecimalNumber())
       ->check(CLI::Range(1, 100));
   app.add_option("--key-file", options.key_file);
   app.add_option("--compress", options.compression);
-  app.add_option("--control-fd", options.control_fd)->transform(Decimal())->required();
+  app.add_option("--control-fd", options.control_fd)->transform(DecimalNumber())->required();
   if (auto stop = Parse(&app, std::move(arguments))) return *stop;
   const auto parsed = ParseNodeName(name);
   if (!parsed) return Usage("--name " + name + ": not DC/NODE.");

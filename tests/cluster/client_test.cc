@@ -32,13 +32,13 @@ struct Watcher : Actor<WatcherApi> {
 
 class ClientTest : public NodeTest {
  protected:
-  std::unique_ptr<Client> Connect(System& system) {
+  std::unique_ptr<cluster::Client> Connect(System& system) {
     ClientOptions options;
     options.cluster_id = "test";
     for (const MemberInfo& member : peer(0).node->view().members) {
       options.nodes.push_back(member.address.address);
     }
-    auto client = Client::Connect(system, options);
+    auto client = cluster::Client::Connect(system, options);
     EXPECT_TRUE(client.ok()) << client.status();
     return client.ok() ? *std::move(client) : nullptr;
   }
@@ -87,7 +87,7 @@ TEST_F(ClientTest, AWatchReportsTheLossOfTheNode) {
 TEST_F(ClientTest, TheErrorNamesTheWrongOption) {
   System system("outside");
   const auto refusal = [&](const ClientOptions& options) {
-    return Client::Connect(system, options).status();
+    return cluster::Client::Connect(system, options).status();
   };
 
   EXPECT_TRUE(absl::IsInvalidArgument(refusal({.nodes = {"127.0.0.1:7000"}})));

@@ -29,7 +29,7 @@
 #include "quern/quern.h"
 #include "quern/runtime/function_actor.h"
 
-namespace quern {
+namespace quern::cluster_node_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -445,4 +445,4 @@ TEST_F(ClusterNodeTest, TheEnvironmentIsReadOnce) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::cluster_node_test

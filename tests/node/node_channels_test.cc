@@ -14,7 +14,7 @@
 #include "quern/gossip/gossip.h"
 #include "quern/topics.h"
 
-namespace quern {
+namespace quern::node_channels_test {
 namespace {
 
 using namespace std::literals;
@@ -193,4 +193,4 @@ TEST_F(NodeChannelsTest, ANodeWithADataFolderKeepsNoDurableJobsInMemory) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::node_channels_test

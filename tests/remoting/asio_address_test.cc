@@ -31,7 +31,7 @@
 #include "quern/remoting/limits.h"
 #include "quern/testing/fake_clock.h"
 
-namespace quern::remoting {
+namespace quern::remoting::asio_address_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -478,4 +478,4 @@ TEST(HostLookupTest, ASlowLookupGoesOnAndServesALaterCall) {
 }
 
 }  // namespace
-}  // namespace quern::remoting
+}  // namespace quern::remoting::asio_address_test

@@ -10,7 +10,7 @@
 #include "chunk_fuzz.h"
 #include "quern/runtime/random.h"
 
-namespace quern::remoting {
+namespace quern::remoting::chunk_test {
 namespace {
 
 using Result = ChunkAssembler::Result;
@@ -109,4 +109,4 @@ TEST(ChunkTest, APeerThatSendsRandomChunksAndCreditsFailsNoCheck) {
 }
 
 }  // namespace
-}  // namespace quern::remoting
+}  // namespace quern::remoting::chunk_test

@@ -21,7 +21,7 @@ using ::testing::IsEmpty;
 using ::testing::SizeIs;
 using namespace std::chrono_literals;
 
-UserMessage Letter(std::string body, std::string type = "test.Letter") {
+UserMessage TypedLetter(std::string body, std::string type = "test.Letter") {
   UserMessage message;
   message.grain = GrainId("box", "k");
   message.type_name = std::move(type);
@@ -34,8 +34,8 @@ TEST(ConnectionTest, MessagesAreReadFromSingleBytes) {
   TestEnd b(TestNode("b"), false);
   a.connection.Start();
   Exchange(a, b, 1);
-  UserMessage one = Letter("one");
-  UserMessage two = Letter("two", "test.Other");
+  UserMessage one = TypedLetter("one");
+  UserMessage two = TypedLetter("two", "test.Other");
 
   ASSERT_TRUE(AddUser(a.connection.encoder(), 0, one, a.now).ok());
   ASSERT_TRUE(AddUser(a.connection.encoder(), 7, two, a.now).ok());
@@ -49,7 +49,7 @@ TEST(ConnectionTest, MessagesAreReadFromSingleBytes) {
 TEST(ConnectionTest, QueuedMessagesAreSentInOneFrame) {
   OpenPair pair;
   for (int i = 0; i < 100; ++i) {
-    UserMessage message = Letter("m" + std::to_string(i));
+    UserMessage message = TypedLetter("m" + std::to_string(i));
     ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, message, pair.a.now).ok());
   }
   EXPECT_THAT(pair.a.actions.sent, IsEmpty());
@@ -64,7 +64,7 @@ TEST(ConnectionTest, QueuedMessagesAreSentInOneFrame) {
 TEST(ConnectionTest, ATypeNameIsSentOncePerConnectionAndDirection) {
   OpenPair pair;
   const auto send = [&](const std::string& type) {
-    UserMessage message = Letter("x", type);
+    UserMessage message = TypedLetter("x", type);
     EXPECT_TRUE(AddUser(pair.a.connection.encoder(), 0, message, pair.a.now).ok());
     pair.a.connection.Flush();
     wire::v1::UserBatch batch;
@@ -204,7 +204,7 @@ TEST(ConnectionTest, ARepeatedSequenceNumberIsRefused) {
 
 TEST(ConnectionTest, MessagesOfAnOlderGenerationAreDiscarded) {
   OpenPair pair;
-  UserMessage message = Letter("old");
+  UserMessage message = TypedLetter("old");
   pair.b.actions.forward = CloseReason::kStaleGeneration;
 
   ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, message, pair.a.now).ok());
@@ -322,8 +322,8 @@ TEST(ConnectionTest, AMessageLargerThanThePeersFramesIsNotSent) {
   hello.mutable_limits()->set_frame_bytes_max(2000);
   TestEnd b(TestNode("b"), false);
   b.Hear(HelloFrame(hello));
-  UserMessage large = Letter(std::string(2000, 'x'));
-  UserMessage small = Letter("x");
+  UserMessage large = TypedLetter(std::string(2000, 'x'));
+  UserMessage small = TypedLetter("x");
 
   const Status status = AddUser(b.connection.encoder(), 0, large, b.now);
 
@@ -335,7 +335,7 @@ TEST(ConnectionTest, AMessageLargerThanThePeersFramesIsNotSent) {
 TEST(ConnectionTest, ABatchAboveTheSoftLimitStartsAnotherFrame) {
   OpenPair pair;
   for (int i = 0; i < 10; ++i) {
-    UserMessage message = Letter(std::string(limits::kBatchBytesSoft / 4, 'x'));
+    UserMessage message = TypedLetter(std::string(limits::kBatchBytesSoft / 4, 'x'));
     ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, message, pair.a.now).ok());
   }
   pair.a.connection.Flush();
@@ -347,8 +347,8 @@ TEST(ConnectionTest, ABatchAboveTheSoftLimitStartsAnotherFrame) {
 
 TEST(ConnectionTest, AMessageOfTheMaximumSizeArrives) {
   OpenPair pair;
-  UserMessage small = Letter("x");
-  UserMessage large = Letter(std::string(limits::kMessageBytesMax, 'x'));
+  UserMessage small = TypedLetter("x");
+  UserMessage large = TypedLetter(std::string(limits::kMessageBytesMax, 'x'));
   for (size_t i = 0; i < limits::kCallChainMax; ++i) {
     large.call_chain.emplace_back(limits::kActorPathBytesMax, 'p');
   }
@@ -365,11 +365,11 @@ TEST(ConnectionTest, AMessageOfTheMaximumSizeArrives) {
 TEST(ConnectionTest, BothSidesLimitTheNumberOfTypes) {
   OpenPair pair;
   for (uint32_t i = 0; i < limits::kTypesMax; ++i) {
-    UserMessage message = Letter("x", "t" + std::to_string(i));
+    UserMessage message = TypedLetter("x", "t" + std::to_string(i));
     ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, message, pair.a.now).ok());
   }
-  UserMessage one_more = Letter("x", "one.more");
-  UserMessage known = Letter("x", "t0");
+  UserMessage one_more = TypedLetter("x", "one.more");
+  UserMessage known = TypedLetter("x", "t0");
 
   EXPECT_TRUE(
       absl::IsResourceExhausted(AddUser(pair.a.connection.encoder(), 0, one_more, pair.a.now)));
@@ -440,8 +440,8 @@ TEST(ConnectionTest, AFrameThatArrivesTooSlowlyClosesTheConnection) {
 TEST(ConnectionTest, AClosedConnectionIgnoresTheRestOfItsInput) {
   OpenPair pair;
   pair.b.actions.close_on_user = true;
-  UserMessage one = Letter("one");
-  UserMessage two = Letter("two");
+  UserMessage one = TypedLetter("one");
+  UserMessage two = TypedLetter("two");
 
   ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, one, pair.a.now).ok());
   ASSERT_TRUE(AddUser(pair.a.connection.encoder(), 0, two, pair.a.now).ok());
@@ -454,7 +454,7 @@ TEST(ConnectionTest, AClosedConnectionIgnoresTheRestOfItsInput) {
 
 TEST(ConnectionTest, EveryBatchCarriesTheCurrentViewVersion) {
   OpenPair pair;
-  UserMessage one = Letter("one");
+  UserMessage one = TypedLetter("one");
   UserReply two{.status = {}, .body = "two"};
 
   pair.a.local.view_version = 4;

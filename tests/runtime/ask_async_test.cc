@@ -18,7 +18,7 @@
 #include "quern/testing/fake_clock.h"
 #include "test_size.h"
 
-namespace quern {
+namespace quern::ask_async_test {
 namespace {
 
 using ::testing::AnyOf;
@@ -342,4 +342,4 @@ TEST_F(AskAsyncTest, PendingAsksAreNotLimitedByTheNumberOfRunners) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::ask_async_test

@@ -18,7 +18,7 @@
 #include "quern/testing/fake_clock.h"
 #include "test_size.h"
 
-namespace quern {
+namespace quern::ask_race_test {
 namespace {
 
 using testing::FakeClock;
@@ -201,4 +201,4 @@ TEST(AskRaceTest, APlainThreadGetsTheRightReplyOrATimeout) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::ask_race_test

@@ -12,7 +12,7 @@
 #include "quern/quern.h"
 #include "quern/testing/fake_clock.h"
 
-namespace quern {
+namespace quern::ask_test {
 namespace {
 
 using testing::FakeClock;
@@ -271,4 +271,4 @@ TEST_F(AskTest, ManyHandlersMayWaitAtOnce) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::ask_test

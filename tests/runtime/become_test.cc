@@ -8,7 +8,7 @@
 #include "quern/runtime/limits.h"
 #include "quern/testing/fake_clock.h"
 
-namespace quern {
+namespace quern::become_test {
 namespace {
 
 using testing::FakeClock;
@@ -179,4 +179,4 @@ static_assert(!internal::kIsState<Base, TwoUnknown>);
 static_assert(!internal::kIsState<Base, WrongReturn>);
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::become_test

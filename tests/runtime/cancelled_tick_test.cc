@@ -9,7 +9,7 @@
 #include "quern/quern.h"
 #include "quern/testing/fake_clock.h"
 
-namespace quern {
+namespace quern::cancelled_tick_test {
 namespace {
 
 using testing::FakeClock;
@@ -113,4 +113,4 @@ TEST_P(CancelledTickTest, APausedTimerTicksOnePeriodAfterItIsResumed) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::cancelled_tick_test

@@ -9,7 +9,7 @@
 
 #include "life_test_kit.h"
 
-namespace quern {
+namespace quern::context_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -101,4 +101,4 @@ TEST_F(ContextTest, AHandlerCanUseItsSystem) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::context_test

@@ -13,7 +13,7 @@
 
 #include "quern/quern.h"
 
-namespace quern {
+namespace quern::crash_reporter_test {
 namespace {
 
 struct Recurse {};
@@ -101,4 +101,4 @@ TEST(CrashReporterDeathTest, ASignalDoesNotMakeTheReportWaitForAFullStderr) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::crash_reporter_test

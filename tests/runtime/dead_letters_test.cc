@@ -16,7 +16,7 @@
 #include "quern/testing/fake_clock.h"
 #include "system/system_core.h"
 
-namespace quern {
+namespace quern::dead_letters_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -295,4 +295,4 @@ TEST_F(DeadLettersTest, EachStatusIsMappedToAReason) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::dead_letters_test

@@ -11,7 +11,7 @@
 
 namespace quern::testing {
 
-struct Do {
+struct Perform {
   std::function<void(Context&)> what;
 };
 struct Act {
@@ -20,7 +20,7 @@ struct Act {
 struct RoomApi : Protocol<void(Act)> {
   static constexpr std::string_view kKind = "room";
 };
-struct DoerApi : Protocol<void(Do), void(Act)> {};
+struct PerformerApi : Protocol<void(Perform), void(Act)> {};
 
 }  // namespace quern::testing
 
@@ -33,8 +33,8 @@ struct Codec<testing::Act> : EmptyCodec<testing::Act> {
 
 namespace quern::testing {
 
-struct Doer : Actor<DoerApi> {
-  void On(const Do& m, Context& context) { m.what(context); }
+struct Performer : Actor<PerformerApi> {
+  void On(const Perform& m, Context& context) { m.what(context); }
   Status On(const Act& m, Context& context) { return m.what(context); }
 };
 struct Room : Grain<RoomApi> {

@@ -62,7 +62,7 @@ class DirectRouteTest : public ::testing::Test {
   void SetUp() override {
     ASSERT_TRUE(system_->Host<Tally>({.idle_timeout = seconds(10)}).ok());
     ASSERT_TRUE(system_->Host<Room>().ok());
-    doer_ = system_->Spawn<Doer>("doer").value();
+    doer_ = system_->Spawn<Performer>("doer").value();
     Reach();
   }
 
@@ -75,7 +75,7 @@ class DirectRouteTest : public ::testing::Test {
   }
   // Runs `what` in a handler.
   void Run(std::function<void(Context&)> what) {
-    doer_.Tell(Do{std::move(what)});
+    doer_.Tell(Perform{std::move(what)});
     system_->WaitUntilQuiet();
   }
   Journal& journal() { return scene_.journal; }
@@ -87,7 +87,7 @@ class DirectRouteTest : public ::testing::Test {
   std::unique_ptr<System> system_ = std::make_unique<System>(
       SystemOptions{.name = "direct_route", .workers = 2, .clock = &clock_});
   Ref<TallyApi> grain_ = system_->Grain<TallyApi>("a");
-  Ref<DoerApi> doer_;
+  Ref<PerformerApi> doer_;
 };
 
 TEST_F(DirectRouteTest, KeepsTheOrderOfTellsAndAsks) {
@@ -140,7 +140,7 @@ TEST_F(DirectRouteTest, BatchedTellsReachTheNextActivationInOrder) {
 
 TEST_F(DirectRouteTest, TellsOfABlockedHandlerAreDelivered) {
   if (!internal::BiasedLock::Available()) GTEST_SKIP() << "this kernel has no membarrier";
-  doer_.Tell(Do{[&](Context&) {
+  doer_.Tell(Perform{[&](Context&) {
     for (int i = 0; i < 20; ++i) grain_.Tell(Note{std::to_string(i)});
     gone_.acquire();
   }});
@@ -316,9 +316,9 @@ TEST_F(DirectRouteTest, AMailboxCapacityIsKept) {
 
 TEST_F(DirectRouteTest, MessagesOfAnotherSystemArriveInOrder) {
   System other(SystemOptions{.name = "other", .workers = 1, .clock = &clock_});
-  const auto doer = other.Spawn<Doer>("doer").value();
+  const auto doer = other.Spawn<Performer>("doer").value();
 
-  doer.Tell(Do{[&](Context&) {
+  doer.Tell(Perform{[&](Context&) {
     for (int i = 0; i < 100; ++i) grain_.Tell(Note{std::to_string(i)});
   }});
   other.WaitUntilQuiet();
@@ -329,14 +329,14 @@ TEST_F(DirectRouteTest, MessagesOfAnotherSystemArriveInOrder) {
 
 TEST_F(DirectRouteTest, ARefMayOutliveItsSystem) {
   System other(SystemOptions{.name = "other", .workers = 1, .clock = &clock_});
-  const auto doer = other.Spawn<Doer>("doer").value();
+  const auto doer = other.Spawn<Performer>("doer").value();
   Run([&](Context&) { grain_.Tell(Note{"in time"}); });
   system_->Stop();
   system_.reset();
 
   std::optional<TellResult> told;
   Status asked;
-  doer.Tell(Do{[&](Context&) {
+  doer.Tell(Perform{[&](Context&) {
     told = grain_.Tell(Note{"too late"});
     asked = grain_.Ask(Get{}, hours(1)).status();
   }});

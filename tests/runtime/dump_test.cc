@@ -12,7 +12,7 @@
 #include "quern/testing/fake_clock.h"
 #include "quern/testing/step_system.h"
 
-namespace quern {
+namespace quern::dump_test {
 namespace {
 
 using testing::FakeClock;
@@ -63,7 +63,7 @@ TEST_F(DumpTest, ShowsTheTreeAndWhatEachHandlerWaitsFor) {
   EXPECT_EQ(dump,
             "system \"shop\": 2 actors, 2 waiting handlers, 0 dead letters\n"
             "/cart  Cart  running, in AddItem for 812 ms: asks /stock "
-            "quern::{anonymous}::Reserve; 2 queued\n"
+            "quern::dump_test::{anonymous}::Reserve; 2 queued\n"
             "/stock  Stock  running, in Reserve for 812 ms: waits; 0 queued\n");
 }
 
@@ -139,7 +139,7 @@ TEST(StepDumpTest, ADumpOfAStepSystemRunsNoStep) {
   EXPECT_EQ(dump,
             "system \"shop\": 2 actors, 2 waiting handlers, 0 dead letters\n"
             "/cart  Cart  running, in AddItem for 0 ms: asks /stock "
-            "quern::{anonymous}::Reserve; 0 queued\n"
+            "quern::dump_test::{anonymous}::Reserve; 0 queued\n"
             "/stock  Stock  running, in Reserve for 0 ms: waits; 0 queued\n");
 }
 
@@ -150,4 +150,4 @@ TEST_F(DumpTest, AStoppedSystemIsShownAsStopped) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::dump_test

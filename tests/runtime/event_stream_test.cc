@@ -38,16 +38,16 @@ struct Shipped {
   int order;
 };
 struct Unrelated {};
-struct Ping {};
+struct Nudge {};
 struct Crash {};
 struct Seen {};
 struct PullOne {
   Duration timeout;
 };
 
-struct WorkApi : Protocol<int(Ping), void(Crash)> {};
+struct WorkApi : Protocol<int(Nudge), void(Crash)> {};
 struct Work : Actor<WorkApi> {
-  int On(const Ping&) { return 1; }
+  int On(const Nudge&) { return 1; }
   void On(const Crash&) { throw std::runtime_error("crash"); }
 };
 

@@ -9,7 +9,7 @@
 #include "quern/quern.h"
 #include "quern/testing/fake_clock.h"
 
-namespace quern {
+namespace quern::forward_test {
 namespace {
 
 using testing::FakeClock;
@@ -260,4 +260,4 @@ TEST_F(ForwardTest, AnUnhandledAskIsRefused) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::forward_test

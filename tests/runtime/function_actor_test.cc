@@ -10,7 +10,7 @@
 #include "quern/runtime/function_actor.h"
 #include "quern/testing/fake_clock.h"
 
-namespace quern {
+namespace quern::function_actor_test {
 namespace {
 
 using testing::FakeClock;
@@ -88,4 +88,4 @@ TEST_F(FunctionActorTest, CanBeSpawnedAsAChild) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::function_actor_test

@@ -73,7 +73,7 @@ class GrainPassageTest : public ::testing::Test {
     port().SetRouter(&router_);
     Activate(kId, 1);
     Activate({"room", "a"}, 1);
-    doer_ = system_.Spawn<Doer>("doer").value();
+    doer_ = system_.Spawn<Performer>("doer").value();
     Run([&](Context&) { grain_.Tell(Note{"first"}); });
     journal().Clear();
     router_.Asked();
@@ -86,7 +86,7 @@ class GrainPassageTest : public ::testing::Test {
   }
   // Runs `what` in a handler of an actor.
   void Run(std::function<void(Context&)> what) {
-    doer_.Tell(Do{std::move(what)});
+    doer_.Tell(Perform{std::move(what)});
     system_.WaitUntilQuiet();
   }
   void Tell(std::string text) {
@@ -106,7 +106,7 @@ class GrainPassageTest : public ::testing::Test {
   System system_{SystemOptions{.name = "passage", .workers = 2, .clock = &clock_}};
   PassingRouter router_{port()};
   Ref<TallyApi> grain_ = system_.Grain<TallyApi>("a");
-  Ref<DoerApi> doer_;
+  Ref<PerformerApi> doer_;
   TellResult told_ = TellResult::kStopped;
 };
 

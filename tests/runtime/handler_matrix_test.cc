@@ -9,7 +9,7 @@
 
 #include "quern/quern.h"
 
-namespace quern {
+namespace quern::handler_matrix_test {
 namespace {
 
 struct Get {
@@ -260,4 +260,4 @@ static_assert(kRefusedAs<WrongDeferred, BadDeferred<WrongDeferred>>);
 static_assert(kRefusedAs<DeferredAndReturn, BadDeferred<DeferredAndReturn>>);
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::handler_matrix_test

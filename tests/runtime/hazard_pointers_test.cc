@@ -19,13 +19,14 @@ TEST(HazardPointersTest, AwaitNoneWaitsForAGuard) {
   PosixSemaphore inside(0);
   PosixSemaphore seen(0);
   System system(SystemOptions{.name = "hazard_pointers", .workers = 1, .clock = &clock});
-  internal::HazardPointers hazard_pointers(1);
+  quern::internal::HazardPointers hazard_pointers(1);
   alignas(64) static char somewhere;  // compared alone
-  auto* activation = reinterpret_cast<internal::Activation*>(&somewhere);
-  std::atomic<internal::Activation*> found{activation};
+  auto* activation = reinterpret_cast<quern::internal::Activation*>(&somewhere);
+  std::atomic<quern::internal::Activation*> found{activation};
   std::atomic<bool> nobody{false};
-  system.Spawn<Doer>("doer").value().Tell(Do{[&](Context&) {
-    const internal::HazardGuard visit(hazard_pointers, *internal::Worker::Current(), found);
+  system.Spawn<Performer>("doer").value().Tell(Perform{[&](Context&) {
+    const quern::internal::HazardGuard visit(hazard_pointers, *quern::internal::Worker::Current(),
+                                             found);
     EXPECT_EQ(visit.get(), activation);
     inside.release();
     seen.acquire();
@@ -39,7 +40,7 @@ TEST(HazardPointersTest, AwaitNoneWaitsForAGuard) {
     nobody.store(true);
   });
   hazard_pointers.AwaitNone(
-      reinterpret_cast<internal::Activation*>(&inside));  // that one has no visitor
+      reinterpret_cast<quern::internal::Activation*>(&inside));  // that one has no visitor
   seen.release();
   waiting.join();
 
@@ -49,11 +50,12 @@ TEST(HazardPointersTest, AwaitNoneWaitsForAGuard) {
 TEST(HazardPointersTest, AGuardOfAClearedPointerIsEmpty) {
   ManualClock clock;
   System system(SystemOptions{.name = "hazard_pointers", .workers = 1, .clock = &clock});
-  internal::HazardPointers hazard_pointers(1);
-  std::atomic<internal::Activation*> found{nullptr};
+  quern::internal::HazardPointers hazard_pointers(1);
+  std::atomic<quern::internal::Activation*> found{nullptr};
   std::optional<bool> visited;
-  system.Spawn<Doer>("doer").value().Tell(Do{[&](Context&) {
-    const internal::HazardGuard visit(hazard_pointers, *internal::Worker::Current(), found);
+  system.Spawn<Performer>("doer").value().Tell(Perform{[&](Context&) {
+    const quern::internal::HazardGuard visit(hazard_pointers, *quern::internal::Worker::Current(),
+                                             found);
     visited = static_cast<bool>(visit);
   }});
   system.WaitUntilQuiet();

@@ -24,7 +24,7 @@
 #include "system/system_core.h"
 #include "threading/biased_lock.h"
 
-namespace quern {
+namespace quern::held_worker_test {
 namespace {
 
 using testing::FakeClock;
@@ -169,4 +169,4 @@ TEST_F(HeldWorkerTest, AHandlerParkedOnAHeldWorkerContinuesWithIt) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::held_worker_test

@@ -18,7 +18,7 @@
 #include "quern/runtime/function_actor.h"
 #include "quern/testing/fake_clock.h"
 
-namespace quern {
+namespace quern::lifecycle_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -487,4 +487,4 @@ TEST(StopInOnStartTest, NoMessageIsHandledAfterwards) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::lifecycle_test

@@ -18,7 +18,7 @@
 #include "quern/runtime/fiber_group.h"
 #include "quern/testing/fake_clock.h"
 
-namespace quern {
+namespace quern::mailbox_kinds_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -433,4 +433,4 @@ TEST_F(OwnMessagesTest, PipeResultsAndTicksPassAFullPriorityMailbox) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::mailbox_kinds_test

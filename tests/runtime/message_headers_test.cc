@@ -19,7 +19,7 @@
 #include "quern/runtime/router.h"
 #include "quern/testing/fake_clock.h"
 
-namespace quern {
+namespace quern::message_headers_test {
 namespace {
 
 using ::testing::Each;
@@ -251,4 +251,4 @@ TEST_F(MessageHeadersTest, DeadLettersAndFailuresNameTheTrace) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::message_headers_test

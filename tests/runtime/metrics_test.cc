@@ -16,7 +16,7 @@
 #include "quern/quern.h"
 #include "quern/runtime/metric_names.h"
 
-namespace quern {
+namespace quern::metrics_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -139,7 +139,7 @@ TEST(MetricsTest, TurnsAndDeadLettersAreCountedAndClassesSampled) {
   EXPECT_EQ(metrics.Value(metric_names::kWorkers), 1);
   EXPECT_GE(metrics.Value(metric_names::kTurns, "0"), 4 * kMetricSampleEvery);
   EXPECT_GE(metrics.Value(metric_names::kRunners, "0"), 1);
-  const Metric* handlers = metrics.Find(metric_names::kHandlerSeconds, "quern::{anonymous}::Echo");
+  const Metric* handlers = metrics.Find(metric_names::kHandlerSeconds, "quern::metrics_test::{anonymous}::Echo");
   ASSERT_NE(handlers, nullptr);
   EXPECT_GE(handlers->distribution.count(), 2u);
   EXPECT_EQ(metrics.Find("nothing"), nullptr);
@@ -193,4 +193,4 @@ TEST(MetricsTest, ToPrometheusWritesItsTextFormat) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::metrics_test

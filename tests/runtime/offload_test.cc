@@ -17,7 +17,7 @@
 #include "scheduler/offload_pool.h"
 #include "system/system_core.h"
 
-namespace quern {
+namespace quern::offload_test {
 namespace {
 
 using testing::FakeClock;
@@ -180,4 +180,4 @@ TEST_F(OffloadTest, AnIdleThreadEnds) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::offload_test

@@ -14,7 +14,7 @@
 #include "quern/runtime/limits.h"
 #include "quern/testing/fake_clock.h"
 
-namespace quern {
+namespace quern::pipe_to_test {
 namespace {
 
 using ::testing::AnyOf;
@@ -127,7 +127,7 @@ class PipeToTest : public ::testing::Test {
  protected:
   std::string Results() {
     system_.WaitUntilQuiet();
-    return loader_.Ask(quern::Results{}).value();
+    return loader_.Ask(pipe_to_test::Results{}).value();
   }
   void Tell(auto message) {
     loader_.Tell(std::move(message));
@@ -270,4 +270,4 @@ TEST_F(PipeToTest, ASystemStopsWithOpenPipes) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::pipe_to_test

@@ -38,8 +38,8 @@ struct Counter : Actor<CounterApi, void(Tick), void(Late)> {
   int total_ = 0;
 };
 
-using Seen = std::remove_cvref_t<decltype(*std::declval<System&>().Spawn<Counter>(""))>;
-static_assert(std::same_as<Seen, Ref<CounterApi>>);
+using SpawnedRef = std::remove_cvref_t<decltype(*std::declval<System&>().Spawn<Counter>(""))>;
+static_assert(std::same_as<SpawnedRef, Ref<CounterApi>>);
 static_assert(!Accepts<CounterApi, Tick>);
 static_assert(Accepts<Counter::Handled, Tick> && Accepts<Counter::Handled, Get>);
 static_assert(std::convertible_to<Ref<Counter::Handled>, Ref<CounterApi>>);

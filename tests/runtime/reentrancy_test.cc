@@ -22,7 +22,7 @@
 #include "quern/testing/fake_clock.h"
 #include "test_size.h"
 
-namespace quern {
+namespace quern::reentrancy_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -497,4 +497,4 @@ TEST_F(ReentrancyTest, MessagesUnstashedAfterAWaitAreHandledAtOnce) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::reentrancy_test

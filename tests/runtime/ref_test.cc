@@ -17,7 +17,7 @@
 #include "life_test_kit.h"
 #include "posix_semaphore.h"
 
-namespace quern {
+namespace quern::ref_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -245,4 +245,4 @@ TEST_F(StopAndWaitTest, AllWaitingCallersAreNotified) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::ref_test

@@ -21,7 +21,7 @@
 #include "quern/quern.h"
 #include "quern/testing/fake_clock.h"
 
-namespace quern {
+namespace quern::shutdown_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -495,4 +495,4 @@ TEST_F(RunUntilSignalTest, OnlyOneSystemPerProcessWaitsForSignals) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::shutdown_test

@@ -16,7 +16,7 @@
 #include "system/system_core.h"
 #include "threading/biased_lock.h"
 
-namespace quern {
+namespace quern::stealing_test {
 namespace {
 
 using internal::BiasedLock;
@@ -119,4 +119,4 @@ TEST_F(StealingTest, ASingleCellBehindAWokenFiberRunsElsewhere) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::stealing_test

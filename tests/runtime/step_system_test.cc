@@ -17,7 +17,7 @@
 #include "quern/runtime/future.h"
 #include "scheduler/outside_board.h"
 
-namespace quern {
+namespace quern::step_system_test {
 namespace {
 
 using testing::StepSystem;
@@ -326,4 +326,4 @@ TEST(OutsideBoardTest, WorkThatDoesNotEndIsIgnoredUntilResume) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::step_system_test

@@ -12,7 +12,7 @@
 #include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/supervision.h"
 
-namespace quern {
+namespace quern::supervision_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -448,4 +448,4 @@ TEST_F(DefaultSupervisorTest, TheSystemsSupervisorIsTheDefault) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::supervision_test

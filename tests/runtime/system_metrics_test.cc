@@ -25,7 +25,7 @@
 #include "quern/runtime/metrics.h"
 #include "quern/testing/fake_clock.h"
 
-namespace quern {
+namespace quern::system_metrics_test {
 namespace {
 
 using testing::FakeClock;
@@ -63,7 +63,7 @@ struct Busy : Actor<BusyApi> {
 
   FakeClock* clock_;
 };
-constexpr char kBusyClass[] = "quern::{anonymous}::Busy";
+constexpr char kBusyClass[] = "quern::system_metrics_test::{anonymous}::Busy";
 
 // Holds its worker until `open` is released.
 struct HolderApi : Protocol<void(Mark)> {};
@@ -101,7 +101,7 @@ struct Repeater : Actor<RepeaterApi> {
   }
   Ref<BusyApi> busy_;
 };
-constexpr char kRepeaterClass[] = "quern::{anonymous}::Repeater";
+constexpr char kRepeaterClass[] = "quern::system_metrics_test::{anonymous}::Repeater";
 
 class SystemMetricsTest : public ::testing::Test {
  protected:
@@ -407,4 +407,4 @@ TEST_F(SystemMetricsTest, EachMetricHasAHelpText) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::system_metrics_test

@@ -20,7 +20,7 @@
 #include "system/system_core.h"
 #include "threading/biased_lock.h"
 
-namespace quern {
+namespace quern::tell_batcher_test {
 namespace {
 
 using testing::FakeClock;
@@ -216,4 +216,4 @@ TEST_F(TellBatcherTest, EndWaitsWhileAnotherThreadPushesTheMessages) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::tell_batcher_test

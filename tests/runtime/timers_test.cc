@@ -12,7 +12,7 @@
 #include "quern/runtime/limits.h"
 #include "quern/testing/fake_clock.h"
 
-namespace quern {
+namespace quern::timers_test {
 namespace {
 
 using std::chrono::hours;
@@ -444,4 +444,4 @@ TEST(PlainTimersTest, NoTimerStartsOutsideASystem) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::timers_test

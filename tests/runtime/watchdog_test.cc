@@ -24,7 +24,7 @@
 #include "system/system_core.h"
 #include "thread_limit.h"
 
-namespace quern {
+namespace quern::watchdog_test {
 namespace {
 
 using ::testing::Each;
@@ -393,4 +393,4 @@ TEST_F(WatchdogTest, ALimitOfZeroDisablesIt) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::watchdog_test

@@ -6,7 +6,7 @@
 
 #include "temp_file.h"
 
-namespace flights {
+namespace flights::fleet_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -113,4 +113,4 @@ TEST_F(FleetTest, LeaveEndsEvenANodeThatIgnoresTheSignal) {
 }
 
 }  // namespace
-}  // namespace flights
+}  // namespace flights::fleet_test

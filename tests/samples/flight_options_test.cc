@@ -2,7 +2,7 @@
 
 #include <gmock/gmock.h>
 
-namespace flights {
+namespace flights::flight_options_test {
 namespace {
 
 using ::testing::AllOf;
@@ -132,4 +132,4 @@ TEST(DidYouMeanTest, SuggestsOnlySimilarWords) {
 }
 
 }  // namespace
-}  // namespace flights
+}  // namespace flights::flight_options_test

@@ -11,7 +11,7 @@
 #include "quern/runtime/random.h"
 #include "temp_file.h"
 
-namespace flights {
+namespace flights::flight_verifier_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -174,4 +174,4 @@ TEST(VerifierTest, AcceptsTheSameRowsAsTheReaders) {
 }
 
 }  // namespace
-}  // namespace flights
+}  // namespace flights::flight_verifier_test

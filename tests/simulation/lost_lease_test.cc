@@ -9,7 +9,7 @@
 #include "quern/testing/sim_cluster.h"
 #include "quern/testing/sim_lease_age.h"
 
-namespace quern::testing {
+namespace quern::testing::lost_lease_test {
 namespace {
 
 using cluster::internal::ProtocolFault;
@@ -107,4 +107,4 @@ TEST(LostLeaseScenarioTest, EvictingAnyLeaseThatTheViewNamesIsDetected) {
 }
 
 }  // namespace
-}  // namespace quern::testing
+}  // namespace quern::testing::lost_lease_test

@@ -25,7 +25,7 @@ namespace {
 
 using Words = std::vector<std::string>;
 
-constexpr char kHelp[] =
+constexpr char kCompletionHelp[] =
     R"(Prints a script that completes commands, options, and live names of nodes, kinds, grains and messages.
 
 Usage: quern completion bash|zsh|fish
@@ -213,7 +213,7 @@ int RunCompletion(std::span<const Command> commands, Words arguments) {
   }
 
   std::string name;
-  CommandLine line("completion", kHelp);
+  CommandLine line("completion", kCompletionHelp);
   line.Add("SHELL", &name);
   if (const std::optional<int> code = line.Parse(std::move(arguments))) return *code;
   const StatusOr<std::string> shell =

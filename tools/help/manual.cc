@@ -17,7 +17,7 @@
 namespace quern::tools {
 namespace {
 
-constexpr char kHelp[] = R"(Prints the man page, which is also installed with the program.
+constexpr char kManualHelp[] = R"(Prints the man page, which is also installed with the program.
 
 Usage: quern manual
 
@@ -108,7 +108,8 @@ std::string Section(const std::string& name, const HelpPage& page, std::string* 
 }  // namespace
 
 int RunManual(std::span<const Command> commands, std::vector<std::string> arguments) {
-  if (const auto code = CommandLine("manual", kHelp).Parse(std::move(arguments))) return *code;
+  if (const auto code = CommandLine("manual", kManualHelp).Parse(std::move(arguments)))
+    return *code;
 
   std::string sections;
   std::string common;

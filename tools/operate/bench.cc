@@ -23,7 +23,7 @@ namespace {
 using enum TextTable::Trait;
 using std::chrono::milliseconds;
 
-constexpr char kHelp[] =
+constexpr char kBenchHelp[] =
     R"(Measures the rate and the latency of one message on a cluster, or of actors on this machine.
 
 Usage: quern bench TARGET MESSAGE [BODY] [options]
@@ -128,7 +128,7 @@ int RunBench(std::vector<std::string> arguments) {
   int keys = 1;
   int clients = 1;
   milliseconds duration = std::chrono::seconds(1);
-  Session session("bench", kHelp, Session::kScoped);
+  Session session("bench", kBenchHelp, Session::kScoped);
   CommandLine& line = session.line();
   line.Add("TARGET", request.mutable_target());
   line.Add("MESSAGE", request.mutable_message());

@@ -16,7 +16,7 @@ namespace {
 
 using Level = Verdict::Level;
 
-constexpr char kHelp[] = R"(Says whether the cluster is healthy, and what to do if it is not.
+constexpr char kHealthHelp[] = R"(Says whether the cluster is healthy, and what to do if it is not.
 
 Usage: quern check [options]
 
@@ -139,7 +139,7 @@ int Report(Session& session, const Options& options, const StatusOr<Verdict>& re
 
 int RunCheck(std::vector<std::string> arguments) {
   Options options;
-  Session session("check", kHelp, Session::kScoped | Session::kNoFormat);
+  Session session("check", kHealthHelp, Session::kScoped | Session::kNoFormat);
   CommandLine& line = session.line();
   line.AddChoice("--output,-o,--format", {"text", "nagios", "json", "prometheus"},
                  "the format of the result", &options.format);

@@ -14,7 +14,7 @@
 namespace quern::tools {
 namespace {
 
-constexpr char kHelp[] =
+constexpr char kConfigHelp[] =
     R"(Shows the settings of a running node and where each came from, or checks a file.
 
 Usage: quern config [options]
@@ -55,7 +55,7 @@ int RunConfig(std::vector<std::string> arguments) {
     return CheckFile({arguments.begin() + 1, arguments.end()});
   }
   bool changed = false;
-  Session session("config", kHelp, Session::kScoped);
+  Session session("config", kConfigHelp, Session::kScoped);
   session.line().Add("--changed", "leaves out the defaults", &changed);
   if (const std::optional<int> code = session.Parse(std::move(arguments))) return *code;
 

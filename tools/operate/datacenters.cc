@@ -51,7 +51,7 @@ outlasts restarts. It replaces QUERN_DATACENTER_LABELS until the last label is r
 allow changes (QUERN_ADMIN_WRITABLE=yes).
 )";
 
-constexpr milliseconds kDrainStep{500};
+constexpr milliseconds kDatacenterDrainStep{500};
 // A node may wait so long to join again and for the global control plane.
 constexpr milliseconds kChangeTime = std::chrono::seconds(20);
 
@@ -257,7 +257,7 @@ int DrainDatacenter(Session& session, v1::DrainDatacenterRequest request, Time d
   do {
     const auto left = std::chrono::ceil<milliseconds>(deadline - SystemClock().Now());
     request.set_timeout_ms(
-        static_cast<uint32_t>(std::clamp(left, milliseconds(1), kDrainStep).count()));
+        static_cast<uint32_t>(std::clamp(left, milliseconds(1), kDatacenterDrainStep).count()));
     const Status status = session.Call("DrainDatacenter", request, &response, kChangeTime);
     if (!status.ok()) return session.Fail(status);
     request.set_only_wait(true);  // so that it does not reverse an undo from another terminal

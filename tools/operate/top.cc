@@ -23,7 +23,7 @@ namespace {
 using enum TextTable::Trait;
 using std::chrono::milliseconds;
 
-constexpr char kHelp[] =
+constexpr char kTopHelp[] =
     R"(Shows the busiest actors and grains. The figures are estimates from samples.
 
 Usage: quern top [options]
@@ -127,7 +127,7 @@ int RunTop(std::vector<std::string> arguments) {
   v1::TopRequest request;
   bool once = false;
   milliseconds interval = std::chrono::seconds(2);
-  Session session("top", kHelp, Session::kScoped | Session::kLimited);
+  Session session("top", kTopHelp, Session::kScoped | Session::kLimited);
   session.line().AddChoice("--sort", {"cpu", "messages", "queued"}, "the order of the rows",
                            request.mutable_sort());
   session.line().AddDuration("--interval", "the pause between two refreshes", std::chrono::hours(1),

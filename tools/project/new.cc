@@ -23,7 +23,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr char kHelp[] =
+constexpr char kNewHelp[] =
     R"(Makes a CMake project with a node, a grain and a test. It overwrites no file.
 
 Usage: quern new FOLDER [options]
@@ -48,7 +48,7 @@ bool IsProjectName(const std::string& name) {
          std::ranges::all_of(name, is_allowed);
 }
 
-std::string NameOf(const fs::path& folder) {
+std::string ProjectNameOf(const fs::path& folder) {
   std::error_code error;
   const fs::path path = fs::absolute(folder, error).lexically_normal();
   return (path.has_filename() ? path : path.parent_path()).filename().string();
@@ -96,13 +96,13 @@ std::string NextSteps(const std::string& folder, const std::string& name) {
 int RunNew(std::vector<std::string> arguments) {
   std::string folder;
   std::string name;
-  CommandLine line("new", kHelp);
+  CommandLine line("new", kNewHelp);
   line.Add("FOLDER", &folder);
   line.Add("--name", "NAME", "of the program and the cluster; by default that of the folder",
            &name);
   if (const std::optional<int> code = line.Parse(std::move(arguments))) return *code;
 
-  if (name.empty()) name = NameOf(folder);
+  if (name.empty()) name = ProjectNameOf(folder);
   if (!IsProjectName(name)) {
     return line.Refuse("\"" + name + "\" cannot name a project. Give --name a letter and up to " +
                        std::to_string(kNameBytesMax - 1) + " further letters, digits, '-' or '_'");

@@ -21,7 +21,7 @@ namespace {
 namespace json = boost::json;
 using remoting::RingKey;
 
-constexpr char kHelp[] =
+constexpr char kKeysHelp[] =
     R"(Makes and checks the keys with which the nodes and clients of a cluster recognise each other.
 
 Usage: quern keys FILE [options]
@@ -37,7 +37,7 @@ To replace a key without an interruption, copy the file to every node after each
   quern keys shop.keys --remove ID   removes the old one
 )";
 
-struct Options {
+struct KeyOptions {
   std::string file;
   std::string role{remoting::kRoleOfNodes};
   std::string client_file;
@@ -51,7 +51,7 @@ struct Options {
 
 json::object ToJson(const RingKey& key) { return {{"id", key.id}, {"role", key.role}}; }
 
-void Print(const Options& options, const json::object& result, const std::string& text) {
+void PrintResult(const KeyOptions& options, const json::object& result, const std::string& text) {
   std::cout << (options.json ? PrintableJson(json::serialize(result)) + "\n" : text);
 }
 
@@ -85,7 +85,7 @@ StatusOr<bool> AddTo(const std::string& path, const RingKey& key) {
   return KeyToDialWith(file->keys()).id == key.id;
 }
 
-Status Add(const Options& options) {
+Status Add(const KeyOptions& options) {
   const StatusOr<RingKey> key = remoting::MakeKey(options.role);
   if (!key.ok()) return key.status();
   const StatusOr<bool> first = AddTo(options.file, *key);
@@ -105,12 +105,12 @@ Status Add(const Options& options) {
   } else if (!*first) {
     next = "Copy it to every node, then: quern keys " + options.file + " --first " + key->id + "\n";
   }
-  Print(options, {{"file", options.file}, {"added", ToJson(*key)}},
-        options.file + " has the new key " + key->id + " (" + key->role + "). " + next);
+  PrintResult(options, {{"file", options.file}, {"added", ToJson(*key)}},
+              options.file + " has the new key " + key->id + " (" + key->role + "). " + next);
   return absl::OkStatus();
 }
 
-Status MoveToTop(const Options& options) {
+Status MoveToTop(const KeyOptions& options) {
   const FolderLock lock(options.file);
   StatusOr<KeyFile> file = Read(options.file);
   if (!file.ok()) return file.status();
@@ -121,13 +121,13 @@ Status MoveToTop(const Options& options) {
   if (Status status = Write(options.file, *file); !status.ok()) return status;
   const std::string next =
       old == options.first ? "." : ", then: quern keys " + options.file + " --remove " + old;
-  Print(options, {{"file", options.file}, {"first", options.first}},
-        options.file + " dials with the key " + options.first +
-            ". Copy it to every machine that uses it" + next + "\n");
+  PrintResult(options, {{"file", options.file}, {"first", options.first}},
+              options.file + " dials with the key " + options.first +
+                  ". Copy it to every machine that uses it" + next + "\n");
   return absl::OkStatus();
 }
 
-Status Remove(const Options& options) {
+Status Remove(const KeyOptions& options) {
   const FolderLock lock(options.file);
   StatusOr<KeyFile> file = Read(options.file);
   if (!file.ok()) return file.status();
@@ -135,13 +135,13 @@ Status Remove(const Options& options) {
     return InFile(options.file, status);
   }
   if (Status status = Write(options.file, *file); !status.ok()) return status;
-  Print(options, {{"file", options.file}, {"removed", options.remove}},
-        options.file + " no longer has the key " + options.remove +
-            ". Copy it to every machine that uses it.\n");
+  PrintResult(options, {{"file", options.file}, {"removed", options.remove}},
+              options.file + " no longer has the key " + options.remove +
+                  ". Copy it to every machine that uses it.\n");
   return absl::OkStatus();
 }
 
-int Check(const Options& options) {
+int Check(const KeyOptions& options) {
   const StatusOr<KeyFile> file = Read(options.file);
   if (!file.ok()) return Fail(file.status());
   std::vector<std::vector<std::string>> rows = {{"ID", "ROLE", "LINE", "USE"}};
@@ -157,8 +157,8 @@ int Check(const Options& options) {
   } else if ((ModeOf(options.file) & 0007) != 0) {
     problem = "every user of this machine can read it; chmod 600 " + options.file;
   }
-  Print(options, {{"file", options.file}, {"keys", keys}, {"problem", problem}},
-        keys.empty() ? "" : Table(rows));
+  PrintResult(options, {{"file", options.file}, {"keys", keys}, {"problem", problem}},
+              keys.empty() ? "" : Table(rows));
   if (problem.empty()) return kExitOk;
   return Fail(absl::FailedPreconditionError(options.file + ": " + problem));
 }
@@ -166,8 +166,8 @@ int Check(const Options& options) {
 }  // namespace
 
 int RunKeys(std::vector<std::string> arguments) {
-  Options options;
-  CommandLine line("keys", kHelp);
+  KeyOptions options;
+  CommandLine line("keys", kKeysHelp);
   line.Add("FILE", &options.file);
   line.Add("--role", "ROLE", "who uses the key: node (default), or a role of clients",
            &options.role);

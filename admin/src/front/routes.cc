@@ -27,14 +27,14 @@ HttpResponse WithSafeHeaders(HttpResponse response) {
   return response;
 }
 
-HttpResponse Refusal(unsigned status, const std::string& text) {
+HttpResponse HttpRefusal(unsigned status, const std::string& text) {
   HttpResponse response = ErrorResponse(absl::InvalidArgumentError(text));
   response.status = status;
   return response;
 }
 
 HttpResponse WrongMethod(const std::string& allowed) {
-  HttpResponse response = Refusal(405, "this path takes " + allowed);
+  HttpResponse response = HttpRefusal(405, "this path takes " + allowed);
   response.headers.emplace_back("Allow", allowed);
   return response;
 }
@@ -127,7 +127,7 @@ std::variant<HttpResponse, Routes::Work> Routes::ChooseMethod(const HttpRequest&
   // A page of another origin cannot send this type without asking first (CORS), and that is refused.
   if (request.method == "POST" &&
       !Normalized(request.content_type).starts_with("application/json")) {
-    return Refusal(415, "send the header Content-Type: application/json");
+    return HttpRefusal(415, "send the header Content-Type: application/json");
   }
   return [this, method](const HttpRequest& http) { return CallMethod(*method, http); };
 }

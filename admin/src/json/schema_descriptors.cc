@@ -21,7 +21,7 @@ namespace {
 namespace pb = google::protobuf;
 using internal::Schema;
 using internal::SchemaKind;
-using Field = pb::FieldDescriptorProto;
+using FieldProto = pb::FieldDescriptorProto;
 using enum SchemaKind;
 
 // Returns a name that protobuf accepts: "shop::Box<int>" becomes "Box".
@@ -89,7 +89,7 @@ class FileWriter {
     message.set_name(name);
     if (schema.is_ref) {
       for (const char* part : {"kind", "key", "address"})
-        NewField(message, part).set_type(Field::TYPE_STRING);
+        NewField(message, part).set_type(FieldProto::TYPE_STRING);
     } else {
       AddFields(schema, message);
     }
@@ -97,12 +97,12 @@ class FileWriter {
   }
 
  private:
-  static Field& NewField(pb::DescriptorProto& message, const std::string& name) {
-    Field& field = *message.add_field();
+  static FieldProto& NewField(pb::DescriptorProto& message, const std::string& name) {
+    FieldProto& field = *message.add_field();
     field.set_name(name);
     field.set_json_name(name);  // or else user_id would also take the values of userId
     field.set_number(message.field_size());
-    field.set_label(Field::LABEL_OPTIONAL);
+    field.set_label(FieldProto::LABEL_OPTIONAL);
     return field;
   }
 
@@ -111,13 +111,13 @@ class FileWriter {
     if (schema.kind == kVariant) message.add_oneof_decl()->set_name("_one");
     for (uint32_t i = 0; i < schema.count; ++i) {
       const Schema& part = *schema.fields[i].schema;
-      Field& field = NewField(message, names[i]);
+      FieldProto& field = NewField(message, names[i]);
       if (schema.kind == kVariant) field.set_oneof_index(0);
       if (part.kind == kOptional) {  // in a oneof, so that the JSON has no zero for an empty one
         field.set_oneof_index(message.oneof_decl_size());
         message.add_oneof_decl()->set_name("_has_" + names[i]);
       } else if (part.kind > kOptional) {
-        field.set_label(Field::LABEL_REPEATED);
+        field.set_label(FieldProto::LABEL_REPEATED);
       }
       if (IsMap(part)) {
         SetMapType(*part.element, message, field);
@@ -128,7 +128,7 @@ class FileWriter {
   }
 
   // Protobuf prescribes the name of the entry: "tag_counts" has a "TagCountsEntry".
-  void SetMapType(const Schema& pair, pb::DescriptorProto& message, Field& field) {
+  void SetMapType(const Schema& pair, pb::DescriptorProto& message, FieldProto& field) {
     std::string name;
     for (size_t i = 0; i < field.name().size(); ++i) {
       const char letter = field.name()[i];
@@ -140,49 +140,49 @@ class FileWriter {
     entry.mutable_options()->set_map_entry(true);
     SetType(*pair.fields[0].schema, NewField(entry, "key"));
     SetType(*pair.fields[1].schema, NewField(entry, "value"));
-    field.set_type(Field::TYPE_MESSAGE);
+    field.set_type(FieldProto::TYPE_MESSAGE);
     field.set_type_name("." + message.name() + "." + entry.name());
   }
 
-  void SetType(const Schema& schema, Field& field) {
+  void SetType(const Schema& schema, FieldProto& field) {
     field.set_type(TypeOf(schema));
-    if (field.type() != Field::TYPE_MESSAGE) return;
+    if (field.type() != FieldProto::TYPE_MESSAGE) return;
     field.set_type_name(schema.kind == kDuration    ? ".google.protobuf.Duration"
                         : schema.kind == kTimePoint ? ".google.protobuf.Timestamp"
                                                     : MessageFor(schema));
   }
 
-  static Field::Type TypeOf(const Schema& schema) {
+  static FieldProto::Type TypeOf(const Schema& schema) {
     switch (schema.kind) {
       case kBool:
-        return Field::TYPE_BOOL;
+        return FieldProto::TYPE_BOOL;
       case kInt8:
       case kInt16:
       case kInt32:
-        return Field::TYPE_INT32;
+        return FieldProto::TYPE_INT32;
       case kInt64:
-        return Field::TYPE_INT64;
+        return FieldProto::TYPE_INT64;
       case kUint8:
       case kUint16:
       case kUint32:
-        return Field::TYPE_UINT32;
+        return FieldProto::TYPE_UINT32;
       case kUint64:
-        return Field::TYPE_UINT64;
+        return FieldProto::TYPE_UINT64;
       case kFloat:
-        return Field::TYPE_FLOAT;
+        return FieldProto::TYPE_FLOAT;
       case kDouble:
-        return Field::TYPE_DOUBLE;
+        return FieldProto::TYPE_DOUBLE;
       case kString:
-        return Field::TYPE_STRING;
+        return FieldProto::TYPE_STRING;
       case kBytes:
-        return Field::TYPE_BYTES;
+        return FieldProto::TYPE_BYTES;
       case kCustom:
-        return schema.is_ref ? Field::TYPE_MESSAGE : Field::TYPE_BYTES;
+        return schema.is_ref ? FieldProto::TYPE_MESSAGE : FieldProto::TYPE_BYTES;
       case kDuration:
       case kTimePoint:
-        return IsReal(schema.element->kind) ? Field::TYPE_DOUBLE : Field::TYPE_MESSAGE;
+        return IsReal(schema.element->kind) ? FieldProto::TYPE_DOUBLE : FieldProto::TYPE_MESSAGE;
       default:
-        return Field::TYPE_MESSAGE;
+        return FieldProto::TYPE_MESSAGE;
     }
   }
 

@@ -56,7 +56,7 @@ Status List(const Call& call, const v1::DatacentersRequest& request,
   return absl::OkStatus();
 }
 
-std::string CursorOf(const v1::Datacenter& row) { return row.name(); }
+std::string DatacenterCursor(const v1::Datacenter& row) { return row.name(); }
 
 Status ChangeDrain(const Call& call, const v1::DrainDatacenterRequest& request,
                    const DatacenterInfo& before) {
@@ -159,7 +159,7 @@ constinit const Method kDatacenters = {.name = "Datacenters",
                                        .reach = kOneNode,
                                        .answer = kTyped<List>,
                                        .rows = "datacenters",
-                                       .cursor = kTyped<CursorOf>};
+                                       .cursor = kTyped<DatacenterCursor>};
 constinit const Method kDrainDatacenter = {
     .name = "DrainDatacenter", .reach = kOneNode, .timeout = seconds(1), .answer = kTyped<Drain>};
 constinit const Method kLabelDatacenter = {

@@ -44,7 +44,7 @@ v1::Counts CountsOf(const MetricsSnapshot& metrics, size_t waiting_handlers) {
   return counts;
 }
 
-void Describe(LocalNode& node, const MetricsSnapshot& metrics, v1::Node& row) {
+void DescribeNode(LocalNode& node, const MetricsSnapshot& metrics, v1::Node& row) {
   const Membership membership = node.host.membership();
   const auto& members = membership.view.members;
   const auto self = std::ranges::find(members, node.facts.node, &cluster::MemberInfo::node_id);
@@ -84,7 +84,7 @@ Status Answer(const Call& call, const v1::OverviewRequest& request,
   }
   if (node.name > request.after()) {
     v1::Node& row = *response.add_nodes();
-    Describe(node, metrics, row);
+    DescribeNode(node, metrics, row);
     *row.mutable_counts() = response.total();
   }
   AddProblemsOfNode(node, metrics, waits, response);

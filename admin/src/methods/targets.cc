@@ -204,22 +204,22 @@ Status Bench(const Call& call, const v1::BenchRequest& request, v1::BenchRespons
   return absl::OkStatus();
 }
 
-constexpr auto kTarget = Method::Reach::kTarget;
+constexpr auto kReachTarget = Method::Reach::kTarget;
 
 }  // namespace
 
 constinit const Method kExplain = {
-    .name = "Explain", .reach = kTarget, .timeout = seconds(2), .answer = kTyped<Explain>};
+    .name = "Explain", .reach = kReachTarget, .timeout = seconds(2), .answer = kTyped<Explain>};
 constinit const Method kDescribe = {.name = "Describe",
-                                    .reach = kTarget,
+                                    .reach = kReachTarget,
                                     .timeout = seconds(2),
                                     .answer = kTyped<Describe>,
                                     .rows = "messages"};
 constinit const Method kAsk = {
-    .name = "Ask", .reach = kTarget, .timeout = seconds(5), .answer = kTyped<Ask>};
+    .name = "Ask", .reach = kReachTarget, .timeout = seconds(5), .answer = kTyped<Ask>};
 constinit const Method kTell = {
-    .name = "Tell", .reach = kTarget, .timeout = seconds(5), .answer = kTyped<Tell>};
+    .name = "Tell", .reach = kReachTarget, .timeout = seconds(5), .answer = kTyped<Tell>};
 constinit const Method kBench = {
-    .name = "Bench", .reach = kTarget, .timeout = seconds(5), .answer = kTyped<Bench>};
+    .name = "Bench", .reach = kReachTarget, .timeout = seconds(5), .answer = kTyped<Bench>};
 
 }  // namespace quern::admin

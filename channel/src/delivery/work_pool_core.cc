@@ -13,7 +13,7 @@
 namespace quern::delivery {
 namespace {
 
-Status Validate(const WorkPoolOptions& options) {
+Status ValidatePool(const WorkPoolOptions& options) {
   const auto wrong = [](const std::string& what) {
     return absl::InvalidArgumentError("open work pool: " + what);
   };
@@ -98,7 +98,7 @@ class PoolHandle final : public WorkPoolCore {
 
 StatusOr<std::unique_ptr<WorkPoolCore>> WorkPoolCore::Open(System& system, WorkPoolOptions options,
                                                            JobType type) {
-  if (Status valid = Validate(options); !valid.ok()) return valid;
+  if (Status valid = ValidatePool(options); !valid.ok()) return valid;
   auto tally = std::make_shared<PoolTally>(std::move(options));
   auto actor = SpawnPool(system, tally, std::move(type));
   if (!actor.ok()) return Prefixed("open work pool", actor.status());

@@ -50,7 +50,7 @@ void Retire(ChannelCore& core) {
 }
 
 // Adds the numbers of a further durable end to those of its name.
-void Merge(const ChannelStats& from, ChannelStats* into) {
+void AddStats(const ChannelStats& from, ChannelStats* into) {
   into->senders += from.senders;
   into->receivers.insert(into->receivers.end(), from.receivers.begin(), from.receivers.end());
   into->waiting_sends += from.waiting_sends;
@@ -288,7 +288,7 @@ ChannelsStats HubState::Stats() const {
     ChannelStats one = entry.core->Stats();
     one.durable = entry.durable;
     if (!stats.channels.empty() && stats.channels.back().name == one.name) {
-      Merge(one, &stats.channels.back());
+      AddStats(one, &stats.channels.back());
     } else {
       stats.channels.push_back(std::move(one));
     }

@@ -16,7 +16,7 @@ using channel::v1::TopicPacket;
 constexpr uint64_t kNumberMax = uint64_t{1} << 62;  // so that sums cannot overflow
 
 // This is less than the sender counts, so a sender that keeps to its window is never refused.
-size_t CostOf(const TopicEntry& entry) {
+size_t ReceivedCostOf(const TopicEntry& entry) {
   return entry.topic().size() + entry.type().size() + entry.value().size() +
          topic_limits::kEntryOverheadBytes;
 }
@@ -48,7 +48,7 @@ PacketTo InStreams::OnPacket(const gossip::MemberId& from, TopicPacket& packet, 
     if (number++ != stream.received + 1) continue;
     if (stream.held_bytes >= topic_limits::kWindowBytesMax) break;
     ++stream.received;
-    stream.held_bytes += CostOf(entry);
+    stream.held_bytes += ReceivedCostOf(entry);
     stream.held.push_back(std::move(entry));
   }
   Drain(stream, deliver);
@@ -93,7 +93,7 @@ bool InStreams::Drain(Stream& stream, Deliver deliver) {
                   entry.interrupted()})) {
       break;
     }
-    stream.held_bytes -= CostOf(entry);
+    stream.held_bytes -= ReceivedCostOf(entry);
   }
   return stream.held.size() < before;
 }

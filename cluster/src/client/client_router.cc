@@ -8,7 +8,7 @@
 namespace quern::cluster {
 namespace {
 
-constexpr std::string_view kNodeMark = "//";
+constexpr std::string_view kNodePrefix = "//";
 
 using SpawnDone = std::function<void(StatusOr<std::string>)>;
 
@@ -62,7 +62,7 @@ void ClientRouter::SpawnActor(const ActorSpawn& spawn, Duration timeout, SpawnDo
 
 void ClientRouter::RequestActor(ActorRequest request, Duration timeout, FoundDone done) {
   client_.io->Post([this, request = std::move(request), timeout, done = std::move(done)] {
-    const Status known = request.actor.starts_with(kNodeMark)
+    const Status known = request.actor.starts_with(kNodePrefix)
                              ? FindByNode(*client_.view, request.actor).status()
                              : absl::OkStatus();
     if (!absl::IsNotFound(known)) return remote_actors_.requests().Send(request, timeout, done);
@@ -72,9 +72,9 @@ void ClientRouter::RequestActor(ActorRequest request, Duration timeout, FoundDon
 
 void ClientRouter::SendToDatacenter(ActorRequest request, const Status& unknown, Time deadline,
                                     FoundDone done) {
-  const std::string rest = request.actor.substr(kNodeMark.size());
+  const std::string rest = request.actor.substr(kNodePrefix.size());
   const std::string datacenter = rest.substr(0, rest.find('/'));
-  request.actor.erase(kNodeMark.size(), datacenter.size() + 1);
+  request.actor.erase(kNodePrefix.size(), datacenter.size() + 1);
   auto send = [this, request = std::move(request), unknown, deadline,
                done = std::move(done)](const StatusOr<remoting::SystemBody>& answer) mutable {
     const StatusOr<FoundDatacenter> found = ReadLookupReply(answer);

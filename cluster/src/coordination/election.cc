@@ -16,7 +16,7 @@ using cluster::About;
 using cluster::LockName;
 using cluster::LockState;
 
-LockName NameOf(const std::string& name, LockScope scope) {
+LockName ElectionName(const std::string& name, LockScope scope) {
   return {.is_election = true, .text = name, .scope = scope};
 }
 
@@ -64,7 +64,7 @@ Status Confirm(const LockName& name, const LockState& state, const cluster::Pati
 
 StatusOr<LockGuard> Election::Campaign(const CampaignOptions& options) const {
   return cluster::AcquireLock(*system_,
-                              {.name = NameOf(name_, scope_), .eligible = options.eligible},
+                              {.name = ElectionName(name_, scope_), .eligible = options.eligible},
                               {.timeout = options.timeout,
                                .value = options.value,
                                .require_quorum = options.require_quorum,
@@ -90,17 +90,17 @@ Status Election::KeepLeading(const Work& work, const CampaignOptions& options) c
 
 StatusOr<Leader> Election::CurrentLeader(Duration timeout) const {
   const StatusOr<LockState> state =
-      ReadWithLeader(NameOf(name_, scope_), cluster::PatienceOf(*system_, timeout));
+      ReadWithLeader(ElectionName(name_, scope_), cluster::PatienceOf(*system_, timeout));
   if (!state.ok()) return state.status();
   return *LeaderIn(*state);
 }
 
 StatusOr<Leader> Election::HealthyLeader(Duration timeout) const {
   const cluster::Patience patience = cluster::PatienceOf(*system_, timeout);
-  const StatusOr<LockState> state = ReadWithLeader(NameOf(name_, scope_), patience);
+  const StatusOr<LockState> state = ReadWithLeader(ElectionName(name_, scope_), patience);
   if (!state.ok()) return state.status();
-  if (Status healthy = Confirm(NameOf(name_, scope_), *state, patience); !healthy.ok()) {
-    return About("", NameOf(name_, scope_), healthy);
+  if (Status healthy = Confirm(ElectionName(name_, scope_), *state, patience); !healthy.ok()) {
+    return About("", ElectionName(name_, scope_), healthy);
   }
   return *LeaderIn(*state);
 }
@@ -115,7 +115,7 @@ StatusOr<LeaderEvent> LeaderObserver::Next(Duration timeout) {
   };
   const cluster::Patience patience{*system_, TimeAfter(system_->clock().Now(), timeout)};
   const StatusOr<LockState> state =
-      cluster::FollowLock(NameOf(name_, scope_), patience, is_news, &reading_);
+      cluster::FollowLock(ElectionName(name_, scope_), patience, is_news, &reading_);
   if (!state.ok()) return state.status();
   if (reported_) return LeaderEvent{LeaderEvent::Kind::kLost, *std::exchange(reported_, {})};
   reported_ = LeaderIn(*state);

@@ -11,7 +11,7 @@
 namespace quern::cluster {
 namespace {
 
-constexpr Duration kGatewayPatience = std::chrono::seconds(5);
+constexpr Duration kLookupTimeout = std::chrono::seconds(5);
 
 StatusOr<NodeExtension::SpawnPlace> PlaceOf(const NodeContext& node,
                                             const v1::DatacenterLookupRequest& request) {
@@ -76,7 +76,7 @@ void AnswerLookupRequest(NodeContext& node, const remoting::SystemBody& body,
     return pass_on(AnswerMembersRequest(all, *node.view));
   }
   node.options.extension->CallDatacenter(place->datacenter, all,
-                                         node.options.clock->Now() + kGatewayPatience, pass_on);
+                                         node.options.clock->Now() + kLookupTimeout, pass_on);
 }
 
 StatusOr<FoundDatacenter> ReadLookupReply(const StatusOr<remoting::SystemBody>& answer) {

@@ -14,7 +14,7 @@ namespace quern::cluster {
 namespace {
 
 constexpr Duration kActivateTimeout = std::chrono::seconds(10);
-constexpr Duration kDrainCheckEvery = std::chrono::milliseconds(50);
+constexpr Duration kMovesCheckEvery = std::chrono::milliseconds(50);
 constexpr Duration kWarnEvery = std::chrono::seconds(10);
 constexpr Duration kReviveEvery = std::chrono::seconds(1);
 
@@ -304,7 +304,7 @@ void Relocator::AwaitDrained(Time deadline, std::function<void(Status)> done) {
   }
   // Counting takes time, so it is rare while there are many.
   const size_t per_check = std::max(context_.options.moves_per_second / 4, 1);
-  records_.After(left > per_check ? 5 * kDrainCheckEvery : kDrainCheckEvery,
+  records_.After(left > per_check ? 5 * kMovesCheckEvery : kMovesCheckEvery,
                  [this, deadline, done = std::move(done)] { AwaitDrained(deadline, done); });
 }
 

@@ -16,7 +16,7 @@ namespace {
 using remoting::Address;
 
 // Returns an empty string for other families than IPv4 and IPv6.
-std::string HostOf(const sockaddr& address) {
+std::string NumericHostOf(const sockaddr& address) {
   const void* bytes = nullptr;
   if (address.sa_family == AF_INET) bytes = &reinterpret_cast<const sockaddr_in&>(address).sin_addr;
   if (address.sa_family == AF_INET6) {
@@ -34,7 +34,7 @@ bool IsOfAnInterface(const std::string& host) {
   const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> owned(list, &freeifaddrs);
   for (const ifaddrs* entry = list; entry != nullptr; entry = entry->ifa_next) {
     if (entry->ifa_addr == nullptr || (entry->ifa_flags & IFF_LOOPBACK) != 0) continue;
-    if (HostOf(*entry->ifa_addr) == host) return true;
+    if (NumericHostOf(*entry->ifa_addr) == host) return true;
   }
   return false;
 }

@@ -10,7 +10,7 @@ namespace quern::testing {
 namespace {
 
 constexpr int kRedirectsMax = 3;
-constexpr Duration kRetryEvery = std::chrono::milliseconds(20);
+constexpr Duration kCallRetryEvery = std::chrono::milliseconds(20);
 
 std::string EncodeAsk(const GrainId& id, const Epoch& epoch) {
   cluster::v1::ActivateRequest ask;
@@ -66,10 +66,10 @@ void SimCaller::OnAnswer(const AskingPtr& asking, const cluster::Location& locat
 }
 
 void SimCaller::Retry(const AskingPtr& asking) {
-  if (world_.time.Now() + kRetryEvery >= asking->deadline) {
+  if (world_.time.Now() + kCallRetryEvery >= asking->deadline) {
     return asking->done(absl::UnavailableError(asking->id.ToString() + ": not reached in time"));
   }
-  node_.executor().PostAfter(kRetryEvery, [this, asking] { Try(asking); });
+  node_.executor().PostAfter(kCallRetryEvery, [this, asking] { Try(asking); });
 }
 
 }  // namespace quern::testing

@@ -21,7 +21,7 @@ using cluster::Record;
 using cluster::Table;
 
 // A mark that is in use changes within so many periods of renewal.
-constexpr int kRenewalsWatched = 3;
+constexpr int kMarkRenewalsWatched = 3;
 constexpr Duration kLookEvery = std::chrono::milliseconds(200);
 
 std::string MarkKey(const cluster::NodeOptions& node) {
@@ -49,7 +49,7 @@ struct Sight {
 // The mark is read first, so the right global control plane is not behind it.
 StatusOr<Sight> Look(const NodeOptions& options) {
   const cluster::NodeOptions& node = options.cluster;
-  const Duration timeout = SaturatingMultiply(node.lease.renew_timeout, kRenewalsWatched);
+  const Duration timeout = SaturatingMultiply(node.lease.renew_timeout, kMarkRenewalsWatched);
   const auto silence = [&](const std::string& text, const Status& why) {
     return absl::DeadlineExceededError(
         "join " + node.datacenter + ": " + text +
@@ -83,7 +83,7 @@ bool Fits(const Sight& sight, const Sight& earlier) {
          !sight.noted.lost_writes();
 }
 
-Status Refusal(const std::string& datacenter, const Sight& sight) {
+Status MarkRefusal(const std::string& datacenter, const Sight& sight) {
   if (sight.noted.lost_writes()) {
     return absl::FailedPreconditionError(
         "join " + datacenter +
@@ -115,7 +115,7 @@ Status CheckGlobalMark(const NodeOptions& options) {
     return absl::OkStatus();
   }
   const Clock& clock = SystemClock();
-  const Duration watched = SaturatingMultiply(node.lease.renew_every, kRenewalsWatched);
+  const Duration watched = SaturatingMultiply(node.lease.renew_every, kMarkRenewalsWatched);
   const Time deadline = TimeAfter(clock.Now(), node.join_timeout);
   std::optional<Sight> first;  // that did not fit
   Time refuses_at;
@@ -135,7 +135,7 @@ Status CheckGlobalMark(const NodeOptions& options) {
     }
     if (!fits && !is_free) {
       if (clock.Now() < refuses_at) continue;
-      if (sight->revision != first->revision) return Refusal(node.datacenter, *sight);
+      if (sight->revision != first->revision) return MarkRefusal(node.datacenter, *sight);
       if (clock.Now() < TimeAfter(refuses_at, node.lease.length)) continue;  // they may be paused
     }
     if (Claim(node, *sight) || (fits && !is_free)) return absl::OkStatus();

@@ -5,7 +5,7 @@
 namespace quern::gossip {
 namespace {
 
-size_t SizeOf(const Message& message) {
+size_t QueuedSizeOf(const Message& message) {
   return message.payload().type().size() + message.payload().bytes().size();
 }
 
@@ -53,11 +53,11 @@ bool Dispatcher::Accepts(std::string_view type) const {
 Dispatcher::Route Dispatcher::Admit(const Message& message) {
   const absl::MutexLock lock(&mutex_);
   if (FindHandler(message.payload().type()) != nullptr) {
-    return handler_budget_.Take(message.from().id, SizeOf(message)) ? Route::kHandler
-                                                                    : Route::kFull;
+    return handler_budget_.Take(message.from().id, QueuedSizeOf(message)) ? Route::kHandler
+                                                                          : Route::kFull;
   }
   if (!has_inbox_) return Route::kNone;
-  if (!inbox_budget_.Take(message.from().id, SizeOf(message))) return Route::kFull;
+  if (!inbox_budget_.Take(message.from().id, QueuedSizeOf(message))) return Route::kFull;
   inbox_.push_back(message);
   return Route::kInbox;
 }
@@ -92,7 +92,7 @@ void Dispatcher::RunHandler(const Message& message) {
   SharedHandler handler;
   {
     const absl::MutexLock lock(&mutex_);
-    handler_budget_.Release(message.from().id, SizeOf(message));
+    handler_budget_.Release(message.from().id, QueuedSizeOf(message));
     handler = FindHandler(message.payload().type());
   }
   if (handler == nullptr) return RefuseUnhandled(message);
@@ -126,7 +126,7 @@ StatusOr<Message> Dispatcher::Receive(Duration timeout) {
     if (inbox_.empty()) return closed_;
     message = std::move(inbox_.front());
     inbox_.pop_front();
-    inbox_budget_.Release(message->from().id, SizeOf(*message));
+    inbox_budget_.Release(message->from().id, QueuedSizeOf(*message));
     return true;
   };
   const Time deadline = bridge_->DeadlineAfter(timeout);

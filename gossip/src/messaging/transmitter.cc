@@ -8,8 +8,8 @@ namespace quern::gossip {
 namespace {
 
 constexpr int kBatchMax = 256;  // messages in one closure, so that probes are not delayed
-constexpr Duration kRetryPause = std::chrono::milliseconds(2);  // while the carrier is full
-constexpr Duration kInTransitMax = std::chrono::seconds(5);     // older messages need no flush
+constexpr Duration kResendPause = std::chrono::milliseconds(2);  // while the carrier is full
+constexpr Duration kInTransitMax = std::chrono::seconds(5);      // older messages need no flush
 constexpr Duration kCallMax = std::chrono::hours(24);
 
 StatusOr<Payload> DecodeAnswer(const std::string& bytes) {
@@ -57,7 +57,7 @@ void Transmitter::Drain(const MemberId& to) {
     Outgoing* const message = queues.Front(to);
     if (message == nullptr) return;
     const Status taken = Transmit(to, *message);
-    if (absl::IsResourceExhausted(taken)) return retry_.SetIfIdle(kRetryPause);
+    if (absl::IsResourceExhausted(taken)) return retry_.SetIfIdle(kResendPause);
     const OnAnswer done = std::move(message->done);
     queues.Pop(to);
     if (taken.ok()) {

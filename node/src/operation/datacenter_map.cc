@@ -14,7 +14,7 @@ using datacenter::DatacenterState;
 using datacenter::HomeInfo;
 using Info = DatacenterMap::Info;
 
-constexpr size_t kNameBytesShown = 255;
+constexpr size_t kMapNameBytesShown = 255;
 
 bool HasHome(const DatacenterMap& map, const Info& info) {
   return std::ranges::count(map.homes, info.id, &HomeInfo::name) > 0;
@@ -80,7 +80,7 @@ StatusOr<const Info*> DatacenterMap::Find(std::string_view name) const {
   }
   if (similar.size() == 1) return similar.front();
   return absl::NotFoundError("there is no datacenter \"" +
-                             absl::Utf8SafeCHexEscape(typed.substr(0, kNameBytesShown)) +
+                             absl::Utf8SafeCHexEscape(typed.substr(0, kMapNameBytesShown)) +
                              "\"; choose from " + absl::StrJoin(names, ", "));
 }
 

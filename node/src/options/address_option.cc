@@ -9,12 +9,10 @@
 namespace quern::internal {
 namespace {
 
-using remoting::Address;
-
 constexpr std::string_view kScheme = "tcp://";
 
 // Removes surrounding blanks, the scheme and the slash that a copied URL may end with.
-std::string_view Trim(std::string_view text) {
+std::string_view TrimAscii(std::string_view text) {
   while (!text.empty() && absl::ascii_isspace(text.front())) text.remove_prefix(1);
   while (!text.empty() && absl::ascii_isspace(text.back())) text.remove_suffix(1);
   if (absl::AsciiStrToLower(std::string(text.substr(0, kScheme.size()))) != kScheme) return text;
@@ -39,8 +37,8 @@ std::string WithHostAndPort(std::string_view text) {
   return colons == 1 ? whole : "[" + whole + "]:0";  // several: IPv6 without brackets
 }
 
-StatusOr<Address> Parse(const std::string& option, std::string_view text) {
-  StatusOr<Address> address = Address::Parse(WithHostAndPort(Trim(text)));
+StatusOr<remoting::Address> Parse(const std::string& option, std::string_view text) {
+  StatusOr<remoting::Address> address = remoting::Address::Parse(WithHostAndPort(TrimAscii(text)));
   if (address.ok()) return address;
   return absl::InvalidArgumentError(option + ": " + std::string(address.status().message()));
 }
@@ -48,16 +46,16 @@ StatusOr<Address> Parse(const std::string& option, std::string_view text) {
 }  // namespace
 
 StatusOr<std::string> CompleteAddress(const std::string& option, std::string_view text) {
-  if (Trim(text).empty()) return std::string("127.0.0.1:0");
-  const StatusOr<Address> address = Parse(option, text);
+  if (TrimAscii(text).empty()) return std::string("127.0.0.1:0");
+  const StatusOr<remoting::Address> address = Parse(option, text);
   if (!address.ok()) return address.status();
   return address->ToString();
 }
 
 StatusOr<std::string> CompleteAdvertised(const std::string& option, std::string_view text) {
-  const std::string_view trimmed = Trim(text);
+  const std::string_view trimmed = TrimAscii(text);
   if (trimmed.empty()) return std::string();
-  const StatusOr<Address> address = Parse(option, text);
+  const StatusOr<remoting::Address> address = Parse(option, text);
   if (!address.ok()) return address.status();
   if (!IsPort(trimmed) && !address->IsWildcard()) return address->ToString();
   return absl::InvalidArgumentError(option + " is \"" + std::string(trimmed) +

@@ -11,7 +11,7 @@
 namespace quern::internal {
 namespace {
 
-constexpr size_t kNone = std::string_view::npos;
+constexpr size_t kNotFound = std::string_view::npos;
 
 bool BeginsCharacter(char byte) { return (byte & 0xC0) != 0x80; }
 
@@ -28,7 +28,7 @@ size_t OffsetOf(std::string_view line, size_t column) {
 std::string_view LineOf(std::string_view text, size_t line) {
   for (; line > 1; --line) {
     const size_t end = text.find('\n');
-    if (end == kNone) return {};
+    if (end == kNotFound) return {};
     text.remove_prefix(end + 1);
   }
   return text.substr(0, text.find('\n'));
@@ -56,7 +56,7 @@ std::string LineBefore(std::string_view text, const TomlEntry& entry, size_t col
   const size_t key = OffsetOf(line, entry.key_begin.column);
   const size_t end = std::max(OffsetOf(line, column), key);
   const size_t brace = line.substr(0, key).find('{');
-  if (brace == kNone || line.substr(0, key).find(',') == kNone) {
+  if (brace == kNotFound || line.substr(0, key).find(',') == kNotFound) {
     return std::string(line.substr(0, end));
   }
   return std::string(line.substr(0, brace)) + "{ .., " + std::string(line.substr(key, end - key));
@@ -77,7 +77,7 @@ std::string Mask(std::string_view text) {
   std::string masked;
   for (const char byte : text) {
     if (!BeginsCharacter(byte)) continue;
-    masked += std::string_view(" \t=\"'[]{},").find(byte) == kNone ? '*' : byte;
+    masked += std::string_view(" \t=\"'[]{},").find(byte) == kNotFound ? '*' : byte;
   }
   return masked;
 }
@@ -87,8 +87,8 @@ bool IsKnownLine(std::string_view text, size_t line_number) {
   const std::string_view line = LineOf(text, line_number);
   std::string_view name = line.substr(0, NameLength(line));
   name.remove_prefix(std::min(name.find_first_not_of(" \t["), name.size()));
-  if (name.empty() || line.find('{') != kNone) return false;
-  if (TrimSpace(line).starts_with('[') && line.find_first_of("=\"'") == kNone) return true;
+  if (name.empty() || line.find('{') != kNotFound) return false;
+  if (TrimSpace(line).starts_with('[') && line.find_first_of("=\"'") == kNotFound) return true;
   const std::string plain = PlainName(name);
   const std::string_view key = std::string_view(plain).substr(plain.starts_with("quern_") ? 6 : 0);
   return std::ranges::any_of(AllSettings(), [key](const Setting& setting) {
@@ -118,8 +118,9 @@ std::string ExcerptOfKey(std::string_view text, const TomlEntry& entry) {
   const std::string_view line = LineOf(text, entry.key_begin.line);
   const std::string_view from = line.substr(OffsetOf(line, entry.key_begin.column));
   const size_t end = from.find_first_of("=#");
-  return Draw(entry.key_begin.line, LineBefore(text, entry, entry.key_begin.column),
-              std::string(from.substr(0, end)) + (end != kNone && from[end] == '=' ? "= .." : ""));
+  return Draw(
+      entry.key_begin.line, LineBefore(text, entry, entry.key_begin.column),
+      std::string(from.substr(0, end)) + (end != kNotFound && from[end] == '=' ? "= .." : ""));
 }
 
 std::string ExcerptOfError(std::string_view text, TextPlace place) {
@@ -128,7 +129,7 @@ std::string ExcerptOfError(std::string_view text, TextPlace place) {
   if (!IsKnownLine(text, place.line)) {
     line = Mask(line);
   } else if (const std::string_view whole = LineOf(text, place.line);
-             whole.find("://") != kNone || whole.find_first_of("@?") != kNone) {
+             whole.find("://") != kNotFound || whole.find_first_of("@?") != kNotFound) {
     // The URL may be cut anywhere, so all of it is masked.
     const size_t scheme = line.find("://");
     const size_t begin = scheme < line.find('@') ? scheme + 3 : NameLength(line);

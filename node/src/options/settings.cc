@@ -80,13 +80,13 @@ Status CheckNames(const ClusterNodeOptions& options) {
 
 // Validates the options of the wire, and adds the variable to the name that begins the error.
 Status CheckWire(const remoting::WireOptions& wire) {
-  constexpr std::string_view kPrefix = "wire.";
+  constexpr std::string_view kWirePrefix = "wire.";
   Status valid = wire.Validate();
   const std::string text(valid.message());
-  if (!text.starts_with(kPrefix) || text.starts_with("wire.compressors")) return valid;
+  if (!text.starts_with(kWirePrefix) || text.starts_with("wire.compressors")) return valid;
   const size_t end = std::min(text.find_first_of(" :"), text.size());
-  const std::string option = text.substr(kPrefix.size(), end - kPrefix.size());
-  return Status(valid.code(), std::string(kPrefix) + OptionName(option) + text.substr(end));
+  const std::string option = text.substr(kWirePrefix.size(), end - kWirePrefix.size());
+  return Status(valid.code(), std::string(kWirePrefix) + OptionName(option) + text.substr(end));
 }
 
 StatusOr<std::vector<remoting::ClientRule>> ClientRulesOf(const ClusterNodeOptions& options) {

@@ -16,7 +16,7 @@
 namespace quern::internal {
 namespace {
 
-constexpr Duration kLookEvery = std::chrono::seconds(1);
+constexpr Duration kStatusEvery = std::chrono::seconds(1);
 constexpr Duration kLookEveryMin = std::chrono::milliseconds(1);
 // Covers the time between the end of a stop and that of the process.
 constexpr Duration kExitTime = std::chrono::seconds(2);
@@ -104,14 +104,15 @@ void SystemdNotifier::Watch() {
   if (!ready_sent_ && !stopping_) ready_sent_ = Send("READY=1");
   const Health health = health_();
   if (std::exchange(status_, health.status) != health.status && !stopping_) SetStatus(status_);
-  Duration delay = kLookEvery;
+  Duration delay = kStatusEvery;
   if (watchdog_ > Duration::zero()) {
     const Time now = SystemClock().Now();
     if (health.alive && now >= next_feed_) {
       Send("WATCHDOG=1");
       next_feed_ = TimeAfter(now, watchdog_ / 2);
     }
-    delay = std::clamp(health.alive ? next_feed_ - now : watchdog_ / 10, kLookEveryMin, kLookEvery);
+    delay =
+        std::clamp(health.alive ? next_feed_ - now : watchdog_ / 10, kLookEveryMin, kStatusEvery);
   }
   alarm_.Set(delay, [this] { Watch(); }).IgnoreError();  // its thread exists
 }

@@ -12,13 +12,13 @@ namespace quern::remoting {
 namespace {
 
 // The format has no window above 32 KiB, which bounds the decoder. The 16 selects gzip's header.
-constexpr int kWindowBits = MAX_WBITS + 16;
+constexpr int kGzipWindowBits = MAX_WBITS + 16;
 constexpr int kMemoryLevel = 8;  // zlib's default
 
 struct GzipEncoder : z_stream {
   GzipEncoder() : z_stream{} {
-    const int result =
-        deflateInit2(this, Z_BEST_SPEED, Z_DEFLATED, kWindowBits, kMemoryLevel, Z_DEFAULT_STRATEGY);
+    const int result = deflateInit2(this, Z_BEST_SPEED, Z_DEFLATED, kGzipWindowBits, kMemoryLevel,
+                                    Z_DEFAULT_STRATEGY);
     QUERN_CHECK(result == Z_OK);
   }
   GzipEncoder(const GzipEncoder&) = delete;
@@ -28,7 +28,7 @@ struct GzipEncoder : z_stream {
 
 struct GzipDecoder : z_stream {
   GzipDecoder() : z_stream{} {
-    const int result = inflateInit2(this, kWindowBits);
+    const int result = inflateInit2(this, kGzipWindowBits);
     QUERN_CHECK(result == Z_OK);
   }
   GzipDecoder(const GzipDecoder&) = delete;

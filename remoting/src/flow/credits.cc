@@ -9,13 +9,13 @@
 namespace quern::remoting {
 namespace {
 
-using Wire = wire::v1::Credits;
+using WireCredits = wire::v1::Credits;
 using wire::v1::Handled;
 
 void Write(const FlowAmount& amount, FrameWriter& writer) {
   std::array<char, 256> memory;  // GCC cannot see that Message() needs less than 128 here
   FieldWriter out(memory.data());
-  out.Message(Wire::kHandledFieldNumber, [&] {
+  out.Message(WireCredits::kHandledFieldNumber, [&] {
     out.Fixed64(Handled::kFlowFieldNumber, amount.flow);
     out.Varint(Handled::kMessagesFieldNumber, amount.messages);
     out.Varint(Handled::kBytesFieldNumber, amount.bytes);
@@ -23,7 +23,7 @@ void Write(const FlowAmount& amount, FrameWriter& writer) {
   writer.Append(out.written());
 }
 
-bool Read(std::string_view bytes, FlowAmount* out) {
+bool ReadAmount(std::string_view bytes, FlowAmount* out) {
   FieldReader in(bytes);
   while (in.Next()) {
     if (in.tag() == Fixed64Tag(Handled::kFlowFieldNumber)) out->flow = in.number();
@@ -38,8 +38,8 @@ bool Read(std::string_view bytes, FlowAmount* out) {
 void WriteCredits(const Credits& credits, FrameWriter& writer) {
   std::array<char, 2 * kFieldBytesMax> memory;
   FieldWriter head(memory.data());
-  head.Varint(Wire::kReceivedFieldNumber, credits.received);
-  head.Varint(Wire::kWindowBytesFieldNumber, credits.window_bytes);
+  head.Varint(WireCredits::kReceivedFieldNumber, credits.received);
+  head.Varint(WireCredits::kWindowBytesFieldNumber, credits.window_bytes);
   std::span<const FlowAmount> left = credits.handled;
   do {
     const size_t count = std::min<size_t>(left.size(), limits::kReportMessagesMax);
@@ -55,11 +55,12 @@ bool ReadCredits(std::string_view body, Credits* out) {
   out->handled.clear();
   FieldReader in(body);
   while (in.Next()) {
-    if (in.tag() == VarintTag(Wire::kReceivedFieldNumber)) out->received = in.number();
-    if (in.tag() == VarintTag(Wire::kWindowBytesFieldNumber)) out->window_bytes = in.number();
-    if (in.tag() != BytesTag(Wire::kHandledFieldNumber)) continue;
+    if (in.tag() == VarintTag(WireCredits::kReceivedFieldNumber)) out->received = in.number();
+    if (in.tag() == VarintTag(WireCredits::kWindowBytesFieldNumber))
+      out->window_bytes = in.number();
+    if (in.tag() != BytesTag(WireCredits::kHandledFieldNumber)) continue;
     if (out->handled.size() == limits::kReportMessagesMax) return false;
-    if (!Read(in.bytes(), &out->handled.emplace_back())) return false;
+    if (!ReadAmount(in.bytes(), &out->handled.emplace_back())) return false;
   }
   return in.ok();
 }

@@ -21,7 +21,7 @@ struct Record {
   bool is_large;
 };
 
-size_t BytesOf(const EncodedMessage& message, size_t body_bytes) {
+size_t RecordBytesOf(const EncodedMessage& message, size_t body_bytes) {
   return sizeof(Record) + message.type_name.size() + message.fields.size() + body_bytes;
 }
 
@@ -40,7 +40,7 @@ void MessageQueue::Push(const QueuedMessage& message, std::string& body) {
                       .is_ask = message.is_ask,
                       .is_error = message.is_error,
                       .is_large = message.is_large};
-  const size_t bytes = BytesOf(encoded, record.body_bytes);
+  const size_t bytes = RecordBytesOf(encoded, record.body_bytes);
   if (blocks_.empty() || blocks_.back().capacity() - blocks_.back().size() < bytes) {
     // Blocks begin small, because the executor may take each message alone.
     const size_t next = blocks_.empty() ? 0 : 4 * blocks_.back().capacity();
@@ -88,7 +88,7 @@ QueuedMessage MessageQueue::Front() {
 void MessageQueue::Pop(const QueuedMessage& front) {
   --size_;
   if (front.is_large) large_.Pop();
-  at_ += BytesOf(front.encoded, front.is_large ? 0 : front.encoded.body.size());
+  at_ += RecordBytesOf(front.encoded, front.is_large ? 0 : front.encoded.body.size());
   if (at_ < blocks_.front().size()) return;
   buffers_->Give(blocks_.Pop());
   at_ = 0;

@@ -37,7 +37,7 @@ Duration SaturatingAdd(Duration a, Duration b) {
 }
 
 // Multiplies in integers, so that "0.1s" is exact. `number` consists of digits and points.
-std::optional<Duration> Multiply(std::string_view number, Duration unit) {
+std::optional<Duration> TimesUnit(std::string_view number, Duration unit) {
   if (std::ranges::count(number, '.') > 1 || number.empty() || number == ".") return std::nullopt;
   const size_t point = std::min(number.find('.'), number.size());
   Duration whole = Duration::zero();
@@ -68,7 +68,7 @@ std::optional<Duration> ParseDuration(std::string_view text) {
       return !name.empty() && std::ranges::count(one.names, name) > 0;
     });
     if (unit == std::end(kTimeUnits) || unit->length >= previous) return std::nullopt;
-    const std::optional<Duration> part = Multiply(number, unit->length);
+    const std::optional<Duration> part = TimesUnit(number, unit->length);
     if (!part) return std::nullopt;
     sum = SaturatingAdd(sum, *part);
     previous = unit->length;

@@ -11,7 +11,7 @@
 namespace quern::internal {
 namespace {
 
-Status Stopping() { return absl::UnavailableError("the system is stopping"); }
+Status PoolsStopping() { return absl::UnavailableError("the system is stopping"); }
 
 bool Takes(const CellPtr<Activation>& member) {
   return member->state() != ActivationState::kDeactivating;
@@ -90,7 +90,7 @@ TellResult WorkerPools::Route(const GrainKind& kind, const GrainId& id, RemoteMe
     }
     // The member began to end in between: choose again.
   }
-  std::move(message).Fail(Stopping());
+  std::move(message).Fail(PoolsStopping());
   return TellResult::kStopped;
 }
 
@@ -100,7 +100,7 @@ TellResult WorkerPools::SendAway(const GrainId& id, RemoteMessage message) {
     if (!message.get()->is_ask()) ExtraOf(*message.get()).sender.epoch = {};
     return router->RouteGrain(id, std::move(message));
   }
-  std::move(message).Fail(Stopping());
+  std::move(message).Fail(PoolsStopping());
   return TellResult::kStopped;
 }
 
@@ -125,7 +125,7 @@ void WorkerPools::OnEnded(Activation& activation, ActivationEnd end) {
     if (!end.was_active && !activation.StopRequested()) {
       std::move(message).Fail(end.why);
     } else if (i < old) {
-      std::move(message).Fail(Stopping());
+      std::move(message).Fail(PoolsStopping());
     } else {
       Route(kind, id, std::move(message));
     }

@@ -37,8 +37,8 @@ struct RawStack {
 };
 
 // Shared with the workers, which may answer after CollectStacks() has returned.
-struct Collected {
-  explicit Collected(size_t workers) : answered(workers), missing(workers) {}
+struct CollectedStacks {
+  explicit CollectedStacks(size_t workers) : answered(workers), missing(workers) {}
 
   absl::Mutex mutex;
   std::vector<RawStack> stacks ABSL_GUARDED_BY(mutex);
@@ -50,7 +50,7 @@ struct Collected {
 // that worker as done when the last one has ended.
 class Unwinder final : public Waiter::Visitor {
  public:
-  Unwinder(WaitingHandler handler, std::shared_ptr<Collected> into)
+  Unwinder(WaitingHandler handler, std::shared_ptr<CollectedStacks> into)
       : stack_{.handler = std::move(handler)}, into_(std::move(into)) {}
 
   void Visit() override {
@@ -62,7 +62,7 @@ class Unwinder final : public Waiter::Visitor {
 
  private:
   RawStack stack_;
-  const std::shared_ptr<Collected> into_;
+  const std::shared_ptr<CollectedStacks> into_;
 };
 
 const Turn& TurnOf(const Runner* runner) { return *static_cast<const Turn*>(runner->turn); }
@@ -87,7 +87,7 @@ WaitingHandler Describe(const Runner* runner, Time now) {
 }
 
 void UnwindHere(Worker& worker, const std::string& target, size_t limit,
-                const std::shared_ptr<Collected>& into) {
+                const std::shared_ptr<CollectedStacks>& into) {
   std::vector<Runner*> chosen;
   for (Runner* runner = worker.runners().first(); runner != nullptr; runner = runner->next) {
     if (runner->turn == nullptr || runner->waiter == nullptr) continue;
@@ -95,7 +95,8 @@ void UnwindHere(Worker& worker, const std::string& target, size_t limit,
   }
   std::ranges::sort(chosen, {}, WaitsSince);
   chosen.resize(std::min(chosen.size(), limit));
-  const std::shared_ptr<Collected> of_worker(into.get(), [into](auto*) { into->missing.Done(); });
+  const std::shared_ptr<CollectedStacks> of_worker(into.get(),
+                                                   [into](auto*) { into->missing.Done(); });
   const Time now = worker.scheduler().clock().Now();
   for (Runner* runner : chosen) {
     auto* const unwinder = new Unwinder(Describe(runner, now), of_worker);
@@ -142,7 +143,7 @@ std::vector<HandlerStack> CollectStacks(const SystemCore& core, std::string_view
   std::array<void*, 1> warm_up{};
   backtrace(warm_up.data(), 1);  // the first call loads a library, which should not delay a worker
   const std::vector<Worker*> workers = core.schedulers().AllWorkers();
-  const auto collected = std::make_shared<Collected>(workers.size());
+  const auto collected = std::make_shared<CollectedStacks>(workers.size());
   for (size_t i = 0; i < workers.size(); ++i) {
     workers[i]->Post(NewInboxCall([=, target = std::string(target)](Worker& here) {
       UnwindHere(here, target, limit, collected);

@@ -26,7 +26,7 @@ const Tenancy* TenancyOf(const Turn* turn) {
 }
 
 // Returns an error if `name` waits for the end of one of the askers, and so can never answer.
-Status CheckAskers(const CallChain& askers, const NameProxyCell& name) {
+Status CheckAskersOfName(const CallChain& askers, const NameProxyCell& name) {
   for (const CallChain* link = &askers; link != nullptr; link = link->outer()) {
     // An actor that does not stop yet runs a handler, whose wait the stop cancels.
     const auto* const actor = dynamic_cast<const ActorNode*>(link->asker());
@@ -55,7 +55,7 @@ Ref<NameApi> NameProxyCell::name() const {
 
 TellResult NameProxyCell::Post(Envelope* envelope) {
   if (envelope->is_ask() && envelope->ask().chain != nullptr) {
-    if (Status cycle = CheckAskers(*envelope->ask().chain, *this); !cycle.ok()) {
+    if (Status cycle = CheckAskersOfName(*envelope->ask().chain, *this); !cycle.ok()) {
       DropEnvelope(envelope, std::move(cycle));
       return TellResult::kUnreachable;
     }

@@ -16,7 +16,7 @@ std::string NameOf(std::string_view first, const Envelope& envelope) {
   return std::string(first).append(" ").append(ShortName(envelope.signature->message_name));
 }
 
-void Describe(OpenSpan& span, const Cell& target, const Envelope& envelope) {
+void SetAttributes(OpenSpan& span, const Cell& target, const Envelope& envelope) {
   span.Set({"quern.target", target.Path()});
   span.Set({"quern.message", envelope.signature->message_name});
 }
@@ -31,7 +31,7 @@ class HandlerSpan final : public OpenSpan, private Completion {
                  NameOf(ShortName(turn.runnable->ClassName()), envelope),
                  envelope.is_ask() ? SpanKind::kServer : SpanKind::kConsumer),
         envelope_(envelope) {
-    Describe(*this, *turn.runnable, envelope);
+    SetAttributes(*this, *turn.runnable, envelope);
     Set({"quern.kind", turn.runnable->ClassName()});
     Completion* const self = this;
     if (envelope.is_ask()) asker_ = std::exchange(envelope.ask().completion, self);
@@ -76,7 +76,7 @@ std::unique_ptr<OpenSpan> BeginTrace(const Environment& system, const Cell& targ
   auto span = std::make_unique<OpenSpan>(system, tracer->exporter(), headers,
                                          NameOf(ask ? "ask" : "tell", envelope),
                                          ask ? SpanKind::kClient : SpanKind::kProducer);
-  Describe(*span, target, envelope);
+  SetAttributes(*span, target, envelope);
   SetHeaders(envelope, headers);
   return span;
 }

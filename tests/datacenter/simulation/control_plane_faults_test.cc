@@ -8,7 +8,7 @@
 #include "quern/datacenter/global_plane_health.h"
 #include "scenario.h"
 
-namespace quern::testing {
+namespace quern::testing::control_plane_faults_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -122,4 +122,4 @@ TEST(ControlPlaneFaultTest, ADatacenterWithoutItsOwnControlPlaneKeepsItsHomeUnti
 }
 
 }  // namespace
-}  // namespace quern::testing
+}  // namespace quern::testing::control_plane_faults_test

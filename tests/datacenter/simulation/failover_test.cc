@@ -13,7 +13,7 @@
 #include "quern/testing/status_matchers.h"
 #include "scenario.h"
 
-namespace quern::testing {
+namespace quern::testing::failover_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -416,4 +416,4 @@ TEST(FailoverTest, WithoutALimitOfTheDelayOnlyADrainMovesTheHome) {
 }
 
 }  // namespace
-}  // namespace quern::testing
+}  // namespace quern::testing::failover_test

@@ -14,7 +14,7 @@
 #include "quern/testing/status_matchers.h"
 #include "scenario.h"
 
-namespace quern::testing {
+namespace quern::testing::pitfalls_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -307,4 +307,4 @@ TEST_F(DatacenterPitfallTest, SpawnsFollowLabelsRoundTripsDrainsAndLosses) {
 }
 
 }  // namespace
-}  // namespace quern::testing
+}  // namespace quern::testing::pitfalls_test

@@ -6,7 +6,7 @@
 #include "remoting/transport/http_server.h"
 #include "remoting/transport/transport_fixtures.h"
 
-namespace quern::remoting {
+namespace quern::remoting::websocket_mount_test {
 namespace {
 
 using absl::StatusCode;
@@ -136,4 +136,4 @@ TEST(WebSocketPortTest, ListeningBeyondLoopbackNeedsTheClustersKey) {
 }
 
 }  // namespace
-}  // namespace quern::remoting
+}  // namespace quern::remoting::websocket_mount_test

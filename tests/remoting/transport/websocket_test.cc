@@ -4,7 +4,7 @@
 #include "quern/testing/status_matchers.h"
 #include "remoting/transport/transport_fixtures.h"
 
-namespace quern::remoting {
+namespace quern::remoting::websocket_test {
 namespace {
 
 using absl::StatusCode;
@@ -263,4 +263,4 @@ TEST_F(WebSocketTest, ADialEndsIfTheServerClosesOrIsSilent) {
 }
 
 }  // namespace
-}  // namespace quern::remoting
+}  // namespace quern::remoting::websocket_test

@@ -26,7 +26,7 @@
 #include "quern/testing/fake_clock.h"
 #include "test_size.h"
 
-namespace quern {
+namespace quern::admission_test {
 namespace {
 
 using testing::FakeClock;
@@ -333,4 +333,4 @@ TEST_F(AdmissionTest, AWaitFailsWithAReasonIfThereIsNoFiber) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::admission_test

@@ -16,7 +16,7 @@
 #include "quern/testing/fake_clock.h"
 #include "quern/testing/step_system.h"
 
-namespace quern {
+namespace quern::dispatcher_test {
 namespace {
 
 using testing::FakeClock;
@@ -160,4 +160,4 @@ TEST(StepDispatcherTest, AStepSystemAcceptsAnyDispatcherAndUsesOneThread) {
 }
 
 }  // namespace
-}  // namespace quern
+}  // namespace quern::dispatcher_test

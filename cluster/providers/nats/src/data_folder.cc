@@ -25,7 +25,7 @@ constexpr off_t kRoomBytes = 1 << 20;
 // Time for a killed process to end, and for its server, which the kernel kills next.
 constexpr Duration kHolderPatience = 1s;
 constexpr Duration kOrphanPatience = 5s;
-constexpr int kPauseMs = 10;
+constexpr int kLockPauseMs = 10;
 
 Status CannotUse(const std::string& path, int error) {
   if (error == ENOSPC || error == EDQUOT) {
@@ -92,7 +92,7 @@ Status LockFile(int fd, const std::string& path, Logger& logger) {
                                       "supervisor: end it (fuser " +
                                       path + kLockFile + " names it) or choose another folder");
     }
-    poll(nullptr, 0, kPauseMs);
+    poll(nullptr, 0, kLockPauseMs);
   }
   WriteHolder(fd);
   return absl::OkStatus();

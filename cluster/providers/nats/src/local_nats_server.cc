@@ -38,7 +38,7 @@ using namespace std::chrono_literals;
 
 constexpr int kPauseMs = 10;
 constexpr int kPidTries = 100;
-constexpr int kPortTries = 5;
+constexpr int kLocalPortTries = 5;
 constexpr int kRetryMs = 1000;
 constexpr Duration kShortLife = 10s;  // after a shorter life a server is restarted with a pause
 constexpr Duration kStopPatience = 5s;
@@ -225,7 +225,7 @@ Status LocalNatsServer::Share::StartServer(uint16_t port) {
   if (!folder.ok()) return folder.status();
   Status status;
   bool sync_always = true;
-  for (int i = 0; i < kPortTries; ++i) {
+  for (int i = 0; i < kLocalPortTries; ++i) {
     const StatusOr<uint16_t> chosen =
         port != 0 ? port : FindFreePort(EphemeralRange(), SystemRandom());
     if (!chosen.ok()) return chosen.status();

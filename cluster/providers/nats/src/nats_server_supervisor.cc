@@ -21,21 +21,21 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr size_t kLinesKept = 20;
-constexpr Duration kStopPatience = 5s;
+constexpr Duration kServerStopTimeout = 5s;
 constexpr Duration kRoomPause = 1s;
 constexpr std::chrono::milliseconds kPollMax = 1h;
 
 // The configuration file is an inherited descriptor.
 constexpr const char* kDescriptors = "/proc/self/fd/";
 
-bool Contains(const std::string& line, const char* words) {
+bool LineHas(const std::string& line, const char* words) {
   return line.find(words) != std::string::npos;
 }
 
 // Matches "nats-server: /proc/self/fd/7:3:3: unknown field .." and "open /proc/self/fd/7: no such
 // file ..".
 bool RejectsConfiguration(const std::string& line) {
-  return Contains(line, kDescriptors) && !Contains(line, "Using configuration file");
+  return LineHas(line, kDescriptors) && !LineHas(line, "Using configuration file");
 }
 
 }  // namespace
@@ -266,10 +266,10 @@ bool NatsServer::Supervisor::TakeLines() {
   for (std::string& line : child_->ReadLines()) {
     // A server of a cluster says that it is ready before it has bound the port for routes.
     ready |=
-        Contains(line, options_.cluster ? "Listening for route connections" : "Server is ready");
-    write_failed_ |= Contains(line, kWriteFailed);
-    write_failed_ |= options_.cluster && Contains(line, kJetStreamDisabled);
-    const bool alarms = Contains(line, "Failed to reload");
+        LineHas(line, options_.cluster ? "Listening for route connections" : "Server is ready");
+    write_failed_ |= LineHas(line, kWriteFailed);
+    write_failed_ |= options_.cluster && LineHas(line, kJetStreamDisabled);
+    const bool alarms = LineHas(line, "Failed to reload");
     options_.logger->Log(alarms ? LogLevel::kError : LogLevel::kDebug, line, {{"port", port_}});
     lines_.push_back(std::move(line));
     if (lines_.size() > kLinesKept) lines_.pop_front();
@@ -288,7 +288,7 @@ std::string NatsServer::Supervisor::Reap() {
 std::string NatsServer::Supervisor::EndChild() {
   if (!child_) return {};
   child_->process().Signal(SIGTERM);
-  if (!child_->process().AwaitEnd(kStopPatience)) child_->process().Signal(SIGKILL);
+  if (!child_->process().AwaitEnd(kServerStopTimeout)) child_->process().Signal(SIGKILL);
   return Reap();
 }
 

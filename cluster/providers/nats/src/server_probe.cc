@@ -14,7 +14,7 @@ constexpr std::string_view kLineEnd = "\r\n";
 constexpr std::string_view kGreeting =
     "CONNECT {\"verbose\":false,\"pedantic\":false,\"name\":\"quern supervisor\"}\r\n"
     "SUB _INBOX.quern.supervisor 1\r\n";
-constexpr size_t kLineBytesMax = 1 << 16;
+constexpr size_t kProbeLineBytesMax = 1 << 16;
 constexpr std::string_view kQuestion = "PUB $JS.API.INFO _INBOX.quern.supervisor 0\r\n\r\n";
 
 }  // namespace
@@ -54,7 +54,7 @@ void ServerProbe::Read() {
       received_.erase(0, end + kLineEnd.size());
       Take(line);
     }
-    if (received_.size() > kLineBytesMax) Disconnect();
+    if (received_.size() > kProbeLineBytesMax) Disconnect();
   }
 }
 

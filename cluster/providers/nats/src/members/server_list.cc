@@ -15,7 +15,7 @@ namespace {
 
 using remoting::Address;
 
-Status Invalid(const std::string& problem) {
+Status InvalidMembers(const std::string& problem) {
   return absl::InvalidArgumentError("members: " + problem);
 }
 
@@ -29,13 +29,14 @@ StatusOr<ListedServer> ParseServer(const std::string& entry) {
   const StatusOr<Address> address = Address::Parse(place);
   if (equals == 0 || !address.ok() || address->kind == Address::Kind::kUnix ||
       address->scheme != Address::Scheme::kNone) {
-    return Invalid("\"" + entry + "\" is malformed" + advice);
+    return InvalidMembers("\"" + entry + "\" is malformed" + advice);
   }
   if (address->IsWildcard()) {
-    return Invalid("\"" + entry + "\" cannot be dialled: name an address of the machine");
+    return InvalidMembers("\"" + entry + "\" cannot be dialled: name an address of the machine");
   }
   if (address->port == 0 || address->port == UINT16_MAX) {
-    return Invalid("\"" + entry + "\" needs a port from 1 to 65534; it also uses the next one");
+    return InvalidMembers("\"" + entry +
+                          "\" needs a port from 1 to 65534; it also uses the next one");
   }
   return ListedServer{equals == std::string::npos ? address->host : entry.substr(0, equals),
                       *address};
@@ -43,16 +44,16 @@ StatusOr<ListedServer> ParseServer(const std::string& entry) {
 
 Status CheckApart(const ListedServer& a, const ListedServer& b) {
   if (a.node == b.node) {
-    return Invalid("the node " + a.node +
-                   " is listed twice: write NODE=HOST:PORT with the name of each node");
+    return InvalidMembers("the node " + a.node +
+                          " is listed twice: write NODE=HOST:PORT with the name of each node");
   }
   if (a.address.host == b.address.host && std::abs(a.address.port - b.address.port) < 2) {
-    return Invalid(a.ToString() + " and " + b.ToString() +
-                   " overlap, because each server also uses the port after its own");
+    return InvalidMembers(a.ToString() + " and " + b.ToString() +
+                          " overlap, because each server also uses the port after its own");
   }
   if (a.address.IsLoopback() != b.address.IsLoopback()) {
-    return Invalid(a.ToString() + " and " + b.ToString() +
-                   " cannot reach each other: use loopback for all three, or for none");
+    return InvalidMembers(a.ToString() + " and " + b.ToString() +
+                          " cannot reach each other: use loopback for all three, or for none");
   }
   return absl::OkStatus();
 }
@@ -72,7 +73,8 @@ std::string ListedServer::ToString() const { return node + " at " + address.Host
 StatusOr<ServerList> ServerList::Parse(std::string_view text) {
   // This comes before the split, because an error about one entry could show a piece of a password.
   if (text.find('@') != std::string_view::npos) {
-    return Invalid("the list takes no credentials, because the cluster's key secures the servers");
+    return InvalidMembers(
+        "the list takes no credentials, because the cluster's key secures the servers");
   }
   if (text.ends_with('/')) text.remove_suffix(1);
   ServerList list;
@@ -87,9 +89,9 @@ StatusOr<ServerList> ServerList::Parse(std::string_view text) {
     list.servers.push_back(*std::move(server));
   }
   if (list.servers.size() != NatsMembers::kCount) {
-    return Invalid("the list has " + std::to_string(list.servers.size()) +
-                   " nodes: name exactly the three that run a server, as in "
-                   "members://web-1,web-2,web-3; further nodes get the same list");
+    return InvalidMembers("the list has " + std::to_string(list.servers.size()) +
+                          " nodes: name exactly the three that run a server, as in "
+                          "members://web-1,web-2,web-3; further nodes get the same list");
   }
   std::ranges::sort(list.servers, {}, &ListedServer::node);
   return list;
