@@ -61,10 +61,9 @@ quern_cc_library(
     ${tls_source}
   DEPS quern::runtime quern::remoting quern::cluster quern::datacenter
   PRIVATE_DEPS quern::admin_proto absl::str_format absl::strings absl::synchronization Boost::headers Threads::Threads ${tls_deps}
-  PRECOMPILE <quern/runtime/system.h> <quern/cluster/node.h> <google/protobuf/message.h> <google/protobuf/map_field_inl.h>
-             <absl/strings/str_cat.h> <absl/synchronization/mutex.h>)
-# Nothing here is hot, and every program with a ClusterNode compiles it.
-target_compile_options(quern_admin PRIVATE $<$<CONFIG:Release>:-O1>)
+  COLD)
+quern_unit(quern_admin http src/http)
+quern_unit(quern_admin methods src/methods src/cluster)
 
 # otlp: sends spans to a collector of OpenTelemetry.
 set(otlp_tls_deps)
@@ -84,7 +83,8 @@ quern_cc_library(
     src/otlp/otlp_json.cc
     src/otlp/span_queue.cc
   DEPS quern::runtime
-  PRIVATE_DEPS absl::strings absl::synchronization absl::time Boost::headers protobuf::libprotobuf ${otlp_tls_deps} Threads::Threads)
+  PRIVATE_DEPS absl::strings absl::synchronization absl::time Boost::headers protobuf::libprotobuf ${otlp_tls_deps} Threads::Threads
+  COLD)
 if(QUERN_SANITIZE MATCHES "thread")
   target_compile_definitions(quern_otlp PRIVATE BOOST_ASIO_DISABLE_FENCED_BLOCK)  # as in remoting
 endif()

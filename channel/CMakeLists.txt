@@ -17,6 +17,8 @@ quern_cc_library(
   SRCS ${srcs}
   DEPS quern::gossip quern::runtime_base
   PRIVATE_DEPS absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization PkgConfig::XXHASH ${private_deps})
+quern_unit(quern_channel wire src/wire src/stream src/hub)
+quern_unit(quern_channel topic src/topic)
 
 # channel_actors: the channels and topics of a System, and reliable delivery between actors.
 quern_cc_library(
@@ -25,6 +27,7 @@ quern_cc_library(
   SRCS ${actor_srcs}
   DEPS quern::channel quern::runtime
   PRIVATE_DEPS absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization ${actor_private_deps})
+quern_unit(quern_channel_actors schedule src/schedule src/outbox)
 
 add_subdirectory(providers/nats)
 if(QUERN_BUILD_FUZZ)

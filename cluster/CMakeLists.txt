@@ -92,6 +92,8 @@ foreach(variant "protocol" "protocol_with_faults;INTERNAL")
     DEPS quern::runtime_base quern::remoting quern::cluster_control_plane absl::synchronization
     PRIVATE_DEPS quern::cluster_proto PkgConfig::XXHASH)
 endforeach()
+quern_unit(quern_cluster_protocol membership COLD src/membership src/recovery)
+quern_unit(quern_cluster_protocol_with_faults membership src/membership src/recovery)
 target_compile_definitions(quern_cluster_protocol_with_faults PUBLIC QUERN_FAULT_INJECTION)
 
 # node: combines the two with a System and a Network. Programs link this library.
@@ -181,6 +183,8 @@ quern_cc_library(
     src/relocation/eager_restorer.cc
   DEPS quern::runtime quern::remoting quern::gossip quern::cluster_control_plane quern::cluster_protocol absl::synchronization
   PRIVATE_DEPS quern::cluster_proto quern::lock_proto absl::str_format)
+quern_unit(quern_cluster coordination COLD src/coordination src/relocation)
+quern_unit(quern_cluster calls src/batch src/client src/node/actor_ src/node/remote_actors)
 
 add_subdirectory(testing)
 if(QUERN_BUILD_FUZZ)

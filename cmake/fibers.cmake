@@ -93,15 +93,15 @@ file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/fibers.cc CONTENT "// The archives o
 add_library(quern_fibers STATIC ${PROJECT_BINARY_DIR}/fibers.cc)
 add_library(quern::fibers ALIAS quern_fibers)
 
-block(PROPAGATE QUERN_BOOST_ARCHIVES QUERN_INSTALL_OBSTACLE QUERN_FIBERS_SANITIZED)
+block(PROPAGATE QUERN_BOOST_ARCHIVES QUERN_INSTALL_OBSTACLE)
   quern_boost_file(context_archive context a)
   quern_boost_file(archive fiber a)
   quern_boost_file(shared fiber so)
   quern_archive_fits(fits "${archive}")
-  string(REGEX MATCH "thread" QUERN_FIBERS_SANITIZED "${QUERN_SANITIZE}")
+  string(REGEX MATCH "thread" thread_sanitizer "${QUERN_SANITIZE}")
 
   set(sources "")
-  if(QUERN_BOOST_SOURCE_DIR OR QUERN_FIBERS_SANITIZED OR NOT (archive OR shared) OR (QUERN_INSTALL AND NOT fits))
+  if(QUERN_BOOST_SOURCE_DIR OR thread_sanitizer OR NOT (archive OR shared) OR (QUERN_INSTALL AND NOT fits))
     quern_boost_sources(sources advice)
   endif()
 
@@ -109,7 +109,7 @@ block(PROPAGATE QUERN_BOOST_ARCHIVES QUERN_INSTALL_OBSTACLE QUERN_FIBERS_SANITIZ
   set(QUERN_INSTALL_OBSTACLE "")
   if(sources)
     quern_compile_fibers(${sources})
-  elseif(QUERN_FIBERS_SANITIZED)
+  elseif(thread_sanitizer)
     message(FATAL_ERROR "Quern: ThreadSanitizer needs Boost.Fiber compiled for it, and ${advice}.")
   elseif(NOT (archive OR shared))
     message(FATAL_ERROR "Quern: Boost.Fiber is missing, and ${advice}, or install it "

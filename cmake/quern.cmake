@@ -26,6 +26,8 @@ if(NOT absl_VERSION OR absl_VERSION VERSION_GREATER_EQUAL 20250814)
 endif()
 # Frame pointers cost a message a twentieth of its time; a build that is profiled or sanitized has them.
 target_compile_options(quern_options INTERFACE $<$<NOT:$<CONFIG:Release>>:-fno-omit-frame-pointer>)
+# GCC collects its garbage from 128 MiB on, which takes a tenth of the time of a unit.
+target_compile_options(quern_options INTERFACE $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=524288>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 18)
   # Clang 18 gave constrained function templates other names (its release notes); Debian's abseil has the ones of GCC.
   target_compile_options(quern_options INTERFACE -fclang-abi-compat=17)
@@ -63,62 +65,24 @@ function(quern_left_out result)
   endforeach()
 endfunction()
 
-# Instruments those of the sources that QUERN_SANITIZE_SOURCES names by their paths in the checkout. All others are compiled as for the
-# release, so the compiler cache has them. Stacks are not checked, because the fibers of such a build do not announce their switches.
-# Headers must not learn of the sanitizer: absl::FixedArray would get red zones, and so another layout than in the other sources.
-function(quern_sanitize_chosen)
-  foreach(source ${ARGN})
-    cmake_path(ABSOLUTE_PATH source OUTPUT_VARIABLE path)
-    cmake_path(RELATIVE_PATH path BASE_DIRECTORY ${PROJECT_SOURCE_DIR})
-    if(path IN_LIST QUERN_SANITIZE_SOURCES)
-      set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all
-                                                    --param=asan-stack=0 -U__SANITIZE_ADDRESS__ -Wno-error)
-      set_property(SOURCE ${source} PROPERTY SKIP_PRECOMPILE_HEADERS ON)
-    endif()
-  endforeach()
-endfunction()
+include(shared_headers)
+include(units)
 
-# Parsing the standard library, abseil and protobuf is about half of what a source costs, so a developer's build with GCC does it
-# once. Targets that link the runtime get quern/quern.h that way as well. The builds with sanitizers and clang-tidy still notice a missing
-# #include.
-if(QUERN_DEVELOPER AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT QUERN_SANITIZE)
-  set(common_headers
-      <algorithm> <array> <atomic> <chrono> <deque> <functional> <map> <memory> <optional> <set> <span> <string> <thread>
-      <unordered_map> <variant> <vector> <absl/container/flat_hash_map.h> <absl/functional/any_invocable.h> <absl/status/statusor.h>
-      <absl/strings/str_cat.h> <absl/strings/str_join.h> <absl/strings/str_split.h> <absl/synchronization/mutex.h>)
-  if(QUERN_BUILD_CLUSTER)
-    list(APPEND common_headers <google/protobuf/extension_set.h> <google/protobuf/generated_message_reflection.h>
-         <google/protobuf/map_field_inl.h> <google/protobuf/message.h>)
-  endif()
-  file(CONFIGURE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/shared_headers.cc CONTENT "// Compiled for its headers alone.\n")
-  foreach(layer base runtime)
-    add_library(quern_${layer}_shared_headers OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/shared_headers.cc)
-    target_link_libraries(quern_${layer}_shared_headers PRIVATE quern_options)
-    target_compile_options(quern_${layer}_shared_headers PRIVATE ${QUERN_LIBRARY_OPTIONS})
-    target_precompile_headers(quern_${layer}_shared_headers PRIVATE ${common_headers})
-  endforeach()
-  target_include_directories(quern_runtime_shared_headers PRIVATE ${PROJECT_SOURCE_DIR}/runtime/include)
-  target_precompile_headers(quern_runtime_shared_headers PRIVATE <quern/quern.h>)
-endif()
-
-# quern_share_headers(target dependency..). Samples are left out, because they show users what to include.
-function(quern_share_headers target)
-  if(NOT TARGET quern_base_shared_headers OR CMAKE_CURRENT_SOURCE_DIR MATCHES "^${PROJECT_SOURCE_DIR}/samples")
-    return()
-  endif()
+# quern_share_optimised_headers(target dependency..). The runtime itself shares none: it is built the same with and without protobuf.
+function(quern_share_optimised_headers target)
   list(FILTER ARGN INCLUDE REGEX "^quern::(runtime|cluster|channel_actors|datacenter|admin|node|quern)$")
   if(ARGN)
-    target_precompile_headers(${target} REUSE_FROM quern_runtime_shared_headers)
-  else()
-    target_precompile_headers(${target} REUSE_FROM quern_base_shared_headers)
+    quern_share_headers(${target} runtime)
+  elseif(NOT target MATCHES "^quern_runtime(_base)?$")
+    quern_share_headers(${target} base)
   endif()
 endfunction()
 
-# quern_cc_library(NAME n [INCLUDE dir] [HDRS ..] [SRCS ..] [DEPS ..] [PRIVATE_DEPS ..] [PRECOMPILE ..] [INTERNAL])
-# INCLUDE is the public include root (default: include). src/ stays private. PRECOMPILE: headers that most sources include; users,
-# who compile a library once, wait half as long. INTERNAL: for this project's own tests.
+# quern_cc_library(NAME n [INCLUDE dir] [HDRS ..] [SRCS ..] [DEPS ..] [PRIVATE_DEPS ..] [COLD] [INTERNAL])
+# INCLUDE is the public include root (default: include). src/ stays private. COLD: optimised less (units.cmake).
+# INTERNAL: for this project's own tests.
 function(quern_cc_library)
-  cmake_parse_arguments(A "INTERNAL" "NAME;INCLUDE" "HDRS;SRCS;DEPS;PRIVATE_DEPS;PRECOMPILE" ${ARGN})
+  cmake_parse_arguments(A "COLD;INTERNAL" "NAME;INCLUDE" "HDRS;SRCS;DEPS;PRIVATE_DEPS" ${ARGN})
   quern_left_out(left_out ${A_DEPS} ${A_PRIVATE_DEPS})
   if(left_out)
     return()
@@ -131,15 +95,15 @@ function(quern_cc_library)
   quern_installed_deps(private_deps ${A_PRIVATE_DEPS})
   if(A_SRCS)
     add_library(${target} STATIC ${A_SRCS})
-    quern_sanitize_chosen(${A_SRCS})
+    quern_compile_in_units(${target})
     set(scope PUBLIC)
     target_include_directories(${target} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/src)
     target_compile_options(${target} PRIVATE $<TARGET_PROPERTY:quern_options,INTERFACE_COMPILE_OPTIONS> ${QUERN_LIBRARY_OPTIONS})
     target_link_libraries(${target} PUBLIC ${deps} PRIVATE ${private_deps})
-    if(A_PRECOMPILE AND NOT QUERN_DEVELOPER)
-      target_precompile_headers(${target} PRIVATE ${A_PRECOMPILE})
+    if(A_COLD)
+      target_compile_options(${target} PRIVATE ${QUERN_COLD_OPTIONS})
     endif()
-    quern_share_headers(${target} ${A_DEPS} ${A_PRIVATE_DEPS})
+    quern_share_optimised_headers(${target} ${A_DEPS} ${A_PRIVATE_DEPS})
   else()
     add_library(${target} INTERFACE)
     set(scope INTERFACE)
@@ -158,10 +122,10 @@ function(quern_cc_library)
   endif()
 endfunction()
 
-# quern_proto_library(NAME n SRCS a.proto .. [DEPS ..] [INTERNAL]): generated code, compiled without our warnings. INTERNAL: it
+# quern_proto_library(NAME n SRCS a.proto .. [DEPS ..] [COLD] [INTERNAL]): generated code, compiled without our warnings. INTERNAL: it
 # is not installed.
 function(quern_proto_library)
-  cmake_parse_arguments(A "INTERNAL" "NAME" "SRCS;DEPS" ${ARGN})
+  cmake_parse_arguments(A "COLD;INTERNAL" "NAME" "SRCS;DEPS" ${ARGN})
   set(target quern_${A_NAME})
   add_library(${target} STATIC ${A_SRCS})
   protobuf_generate(TARGET ${target} LANGUAGE cpp IMPORT_DIRS ${CMAKE_CURRENT_SOURCE_DIR}
@@ -169,37 +133,36 @@ function(quern_proto_library)
   target_include_directories(${target} SYSTEM PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_BINARY_DIR}>)
   target_link_libraries(${target} PUBLIC protobuf::libprotobuf ${A_DEPS})
   target_compile_features(${target} PUBLIC cxx_std_20)
-  target_compile_options(${target} PRIVATE ${QUERN_LIBRARY_OPTIONS})
-  if(QUERN_SANITIZE)
-    target_compile_options(${target} PRIVATE -fsanitize=${QUERN_SANITIZE})
+  target_compile_options(${target} PRIVATE $<TARGET_PROPERTY:quern_options,INTERFACE_COMPILE_OPTIONS> ${QUERN_LIBRARY_OPTIONS} -w)
+  if(A_COLD)
+    target_compile_options(${target} PRIVATE ${QUERN_COLD_OPTIONS})
   endif()
+  quern_share_headers(${target} base)
   add_library(quern::${A_NAME} ALIAS ${target})
   if(NOT A_INTERNAL)
     quern_install(${A_NAME} DEPS protobuf::libprotobuf ${A_DEPS})
   endif()
 endfunction()
 
-# quern_cc_binary(NAME n SRCS .. DEPS ..)
+# quern_cc_binary(NAME n SRCS .. DEPS .. [UNOPTIMISED]). UNOPTIMISED: the program's own code runs for moments.
 function(quern_cc_binary)
-  cmake_parse_arguments(A "" "NAME" "SRCS;DEPS" ${ARGN})
+  cmake_parse_arguments(A "UNOPTIMISED" "NAME" "SRCS;DEPS" ${ARGN})
   add_executable(${A_NAME} ${A_SRCS})
+  quern_compile_in_units(${A_NAME})
   target_link_libraries(${A_NAME} PRIVATE quern_options ${A_DEPS})
-  quern_share_headers(${A_NAME} ${A_DEPS})
+  if(A_UNOPTIMISED)
+    target_compile_options(${A_NAME} PRIVATE -O0)
+    quern_share_headers(${A_NAME} program)
+  else()
+    quern_share_optimised_headers(${A_NAME} ${A_DEPS})
+  endif()
 endfunction()
 
-# What nearly every test includes, compiled once. With this and -O1 a test source costs half the time.
-if(QUERN_BUILD_TESTS)
-  file(CONFIGURE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/test_headers.cc CONTENT "// Compiled for its headers alone.\n")
-  add_library(quern_test_headers OBJECT ${CMAKE_CURRENT_BINARY_DIR}/test_headers.cc)
-  target_link_libraries(quern_test_headers PRIVATE quern_options quern::runtime GTest::gmock GTest::gtest)
-  target_compile_options(quern_test_headers PRIVATE -O1)
-  target_precompile_headers(quern_test_headers PRIVATE <gmock/gmock.h> <gtest/gtest.h> <quern/quern.h>)
-endif()
-
-# quern_cc_test(NAME n SRCS .. DEPS .. [LABELS ..] [TIMEOUT s] [ENVIRONMENT A=b] [SERIAL] [OWN_OPTIONS]): a gtest binary, each case a ctest
-# case. OWN_OPTIONS: the caller sets compiler options that do not go with the common precompiled headers.
+# quern_cc_test(NAME n SRCS .. DEPS .. [LABELS ..] [TIMEOUT s] [ENVIRONMENT A=b] [SERIAL] [OPTIMISED] [OWN_OPTIONS]): a gtest binary,
+# each case a ctest case. OPTIMISED: it simulates for longer than it compiles.
+# OWN_OPTIONS: the caller sets compiler options that do not go with the common precompiled headers.
 function(quern_cc_test)
-  cmake_parse_arguments(A "SERIAL;OWN_OPTIONS" "NAME;TIMEOUT;ENVIRONMENT" "SRCS;DEPS;LABELS" ${ARGN})
+  cmake_parse_arguments(A "SERIAL;OPTIMISED;OWN_OPTIONS" "NAME;TIMEOUT;ENVIRONMENT" "SRCS;DEPS;LABELS" ${ARGN})
   if(NOT QUERN_BUILD_TESTS)
     return()
   endif()
@@ -211,9 +174,13 @@ function(quern_cc_test)
   endif()
   add_executable(${A_NAME} ${A_SRCS})
   target_link_libraries(${A_NAME} PRIVATE quern_options ${A_DEPS} GTest::gmock GTest::gtest GTest::gtest_main)
-  if(NOT A_OWN_OPTIONS)
+  quern_compile_in_units(${A_NAME})
+  if(A_OPTIMISED)
     target_compile_options(${A_NAME} PRIVATE -O1)
-    target_precompile_headers(${A_NAME} REUSE_FROM quern_test_headers)
+    quern_share_headers(${A_NAME} runtime)
+  elseif(NOT A_OWN_OPTIONS)
+    target_compile_options(${A_NAME} PRIVATE -O0)
+    quern_share_headers(${A_NAME} test)
   endif()
   if(QUERN_SANITIZE)
     # g++ 12 misreads the standard library where a sanitizer has changed what is inlined.

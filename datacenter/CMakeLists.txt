@@ -63,3 +63,4 @@ quern_cc_library(
     src/state/reconciliation.cc
   DEPS quern::cluster
   PRIVATE_DEPS quern::datacenter_proto quern::cluster_proto)
+quern_unit(quern_datacenter records COLD src/registry src/relay src/home src/node)

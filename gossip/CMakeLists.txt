@@ -15,6 +15,8 @@ quern_cc_library(
   DEPS quern::remoting quern::runtime_base
   PRIVATE_DEPS quern::gossip_proto absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization PkgConfig::XXHASH
                ${private_deps})
+quern_unit(quern_gossip membership COLD src/swim src/discovery src/group src/map)
+quern_unit(quern_gossip packets src/base src/seal src/carrier)
 
 add_subdirectory(testing)
 add_subdirectory(providers/nats)

@@ -77,7 +77,9 @@ quern_cc_library(
     src/wire/node_wire.cc
     ${sources}
   DEPS quern::runtime quern::remoting quern::gossip quern::cluster quern::channel_actors quern::admin
-  PRIVATE_DEPS quern::datacenter quern::otlp ${parts} absl::strings absl::synchronization absl::time)
+  PRIVATE_DEPS quern::datacenter quern::otlp ${parts} absl::strings absl::synchronization absl::time
+  COLD)
+quern_unit(quern_node options src/options)
 
 add_subdirectory(testing)
 if(QUERN_BUILD_FUZZ)

@@ -86,6 +86,9 @@ quern_cc_library(
   DEPS quern::runtime_base quern::grain_wire
   PRIVATE_DEPS quern::wire_proto absl::flat_hash_map absl::synchronization Boost::headers ${tls_deps}
                Threads::Threads PkgConfig::XXHASH ${private_deps})
+quern_unit(quern_remoting websocket src/asio/websocket)
+quern_unit(quern_remoting asio src/asio)
+quern_unit(quern_remoting network src/network src/connection src/frame src/flow src/chunk src/base)
 
 # asio_bridge: asks as Asio operations, for programs that use Asio. A header-only target, because it exposes Asio's types.
 quern_cc_library(

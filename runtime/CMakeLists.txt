@@ -339,8 +339,11 @@ quern_cc_library(
     src/trace/span_table.cc
     src/trace/tracer.cc
   DEPS quern::runtime_base
-  PRIVATE_DEPS quern::fibers absl::flat_hash_set absl::strings absl::symbolize absl::synchronization absl::time Threads::Threads PkgConfig::XXHASH
-  PRECOMPILE src/actor/actor_cell.h src/cell/message_loop.h src/scheduler/scheduler.h)
+  PRIVATE_DEPS quern::fibers absl::flat_hash_set absl::strings absl::symbolize absl::synchronization absl::time Threads::Threads PkgConfig::XXHASH)
+quern_unit(quern_runtime scheduler src/scheduler src/memory src/metrics src/threading src/timer src/sync)
+quern_unit(quern_runtime cell src/cell src/ask src/mailbox src/messaging src/trace)
+quern_unit(quern_runtime actor src/actor src/event src/routing src/resilience)
+quern_unit(quern_runtime grain src/grain src/named src/network)
 # A frame that is larger than the guard below a handler's stack would step across it, into the stack of another handler. With this option
 # the compiler touches each page of a large frame. Quern's own frames are small, so a developer's build only exports the option.
 set(stack_probes $<$<COMPILE_LANGUAGE:CXX>:${QUERN_STACK_PROBES}>)

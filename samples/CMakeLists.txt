@@ -1,10 +1,11 @@
 # The samples, in order of difficulty. Each shows one idea, and the tests run all of them.
 
 # quern_sample_program(NAME n SRCS .. DEPS ..): builds the program <n>. Its target is
-# quern_sample_<n>, because another project may have a target <n>. Ninja accepts both names.
+# quern_sample_<n>, because another project may have a target <n>. Ninja accepts both names. It is not
+# optimised: samples run for moments, and an optimiser would turn the recursion of guide/handlers.cc into a loop.
 function(quern_sample_program)
   cmake_parse_arguments(A "" "NAME" "SRCS;DEPS" ${ARGN})
-  quern_cc_binary(NAME quern_sample_${A_NAME} SRCS ${A_SRCS} DEPS ${A_DEPS})
+  quern_cc_binary(NAME quern_sample_${A_NAME} SRCS ${A_SRCS} DEPS ${A_DEPS} UNOPTIMISED)
   set_target_properties(quern_sample_${A_NAME} PROPERTIES OUTPUT_NAME ${A_NAME})
 endfunction()
 

@@ -36,7 +36,8 @@ quern_cc_library(
     x509.cc
   DEPS quern::cluster quern::remoting OpenSSL::Crypto
   PRIVATE_DEPS absl::str_format absl::strings absl::time Boost::headers CLI11::CLI11 OpenSSL::SSL
-  INTERNAL)
+  COLD INTERNAL)
+quern_unit(quern_tools command_line command_line)
 target_include_directories(quern_tools PUBLIC ${PROJECT_SOURCE_DIR}/remoting/src)  # the format of key files
 
 # The provider for NATS compiles Boost.JSON, too, and a program can have only one copy.
@@ -87,7 +88,7 @@ quern_cc_library(
     project/project_files.cc
   DEPS quern::tools quern::admin_proto
   PRIVATE_DEPS quern::node absl::str_format absl::strings absl::time Boost::headers
-  INTERNAL)
+  COLD INTERNAL)
 
 add_subdirectory(dev)
 

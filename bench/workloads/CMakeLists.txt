@@ -44,3 +44,9 @@ quern_cc_binary(
     trapezoid.cc
     uct.cc
   DEPS quern::runtime quern::bench_harness)
+# Many workloads name their actors alike. Those are in different units.
+quern_unit(quern_workloads first a_star ask.cc bank big bounded_buffer chameneos create fairness)
+quern_unit(quern_workloads second ask_load barber counting dictionary filter_bank idle mailbox_performance main)
+quern_unit(quern_workloads third at_rest fork_join grains million payload philosophers quick_sort radix_sort)
+quern_unit(quern_workloads fourth features logistic_map matrix sieve skynet smokers tell_many thread_ring)
+set_source_files_properties(pi_precision.cc trapezoid.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

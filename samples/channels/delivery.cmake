@@ -1,4 +1,3 @@
 foreach(name reliable_delivery work_pulling)
   quern_sample(NAME ${name} SRCS ${name}.cc DEPS quern::channel_actors EXPECTED expected/${name}.txt)
-  target_compile_options(quern_sample_${name} PRIVATE -O0)  # they run for moments
 endforeach()

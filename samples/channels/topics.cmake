@@ -1,6 +1,4 @@
 quern_sample(NAME topic_chat SRCS topic_chat.cc DEPS quern::channel EXPECTED expected/topic_chat.txt)
-target_compile_options(quern_sample_topic_chat PRIVATE -O0)
 if(TARGET quern_channel_nats)
   quern_sample(NAME durable_jobs SRCS durable_jobs.cc DEPS quern::channel_nats EXPECTED expected/durable_jobs.txt)
-  target_compile_options(quern_sample_durable_jobs PRIVATE -O0)
 endif()

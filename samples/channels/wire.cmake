@@ -1,7 +1,6 @@
 quern_sample(NAME channels_pipeline SRCS pipeline.cc DEPS quern::channel EXPECTED expected/pipeline.txt)
 quern_sample_program(NAME channels_from_dchan SRCS from_dchan.cc DEPS quern::channel)
 foreach(name pipeline from_dchan)
-  target_compile_options(quern_sample_channels_${name} PRIVATE -O0)  # they run for moments
 endforeach()
 
 find_package(Python3 COMPONENTS Interpreter)

@@ -66,7 +66,10 @@ quern_cc_library(
     whole_number.cc
     zstd_file.cc
   DEPS quern::runtime_base quern::flights_proto absl::synchronization
-  PRIVATE_DEPS absl::strings PkgConfig::ZSTD ZLIB::ZLIB)
+  PRIVATE_DEPS absl::strings PkgConfig::ZSTD ZLIB::ZLIB
+  COLD)
+# CLI11 is large, and runs once.
+set_source_files_properties(options.cc PROPERTIES COMPILE_OPTIONS -O0 SKIP_PRECOMPILE_HEADERS ON)
 
 # flights_actors: the airports and readers that a node hosts.
 quern_cc_library(

@@ -7,5 +7,4 @@ if(QUERN_BUILD_TLS)
 endif()
 foreach(name ${names})
   quern_sample(NAME gossip_${name} SRCS ${name}.cc DEPS quern::gossip EXPECTED expected/${name}.txt)
-  target_compile_options(quern_sample_gossip_${name} PRIVATE -O0)  # they run for moments, and there are many
 endforeach()

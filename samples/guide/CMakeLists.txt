@@ -16,10 +16,6 @@ quern_sample_program(NAME chat_server SRCS chat_server.cc DEPS quern::runtime)
 quern_sample_program(NAME shop_node SRCS shop_node.cc DEPS quern::node)
 quern_sample_program(NAME tour SRCS tour.cc talking.cc many.cc resilience.cc handlers.cc grains.cc cluster.cc operation.cc
                      DEPS quern::node quern::sqlite_state_store absl::synchronization)
-# They run for moments. An optimiser would also turn the recursion of handlers.cc into a loop.
-target_compile_options(quern_sample_chat_server PRIVATE -O0)
-target_compile_options(quern_sample_shop_node PRIVATE -O0)
-target_compile_options(quern_sample_tour PRIVATE -O0)
 
 # A sanitizer would report the mistakes that the guide makes on purpose, and programs of users do not link its runtime.
 if(NOT QUERN_BUILD_TESTS OR QUERN_SANITIZE)

@@ -12,6 +12,7 @@ from suite_kit import SUITE, Folder
 sys.path.append(str(SUITE.parent / "gossip_hosts"))
 
 import compare_hosts  # noqa: E402
+
 import systems  # noqa: E402
 
 LISTING = "echo ping-pong 1000; echo ask-thread 10"

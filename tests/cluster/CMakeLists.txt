@@ -52,7 +52,7 @@ quern_cc_test(
   LABELS integration
   TIMEOUT 120)
 target_include_directories(quern_nats_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/providers/nats/src)
-quern_cc_binary(NAME quern_nats_server_holder SRCS nats_server_holder.cc DEPS quern::control_plane_nats)
+quern_cc_binary(NAME quern_nats_server_holder SRCS nats_server_holder.cc DEPS quern::control_plane_nats UNOPTIMISED)
 target_compile_definitions(quern_nats_test
                            PRIVATE QUERN_NATS_SERVER_HOLDER="$<TARGET_FILE:quern_nats_server_holder>")
 add_dependencies(quern_nats_test quern_nats_server_holder)
@@ -96,3 +96,4 @@ if(TARGET quern_cluster)
     TIMEOUT 120)
   target_include_directories(quern_node_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src ${PROJECT_SOURCE_DIR}/cluster/fuzz)
 endif()
+quern_unit(quern_node_test nodes node_)

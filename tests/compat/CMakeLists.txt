@@ -1,6 +1,6 @@
 # Programs of the first version, grouped so that they cost little: their headers are compiled once a group, without
 # optimisation. README.md says what may be changed here.
-if(NOT TARGET quern_datacenter OR (QUERN_SANITIZE MATCHES "thread" AND NOT QUERN_FIBERS_SANITIZED))
+if(NOT TARGET quern_datacenter)
   return()
 endif()
 
@@ -9,7 +9,6 @@ function(quern_compat_test)
   cmake_parse_arguments(A "" "NAME" "" ${ARGN})
   quern_cc_test(${ARGN} OWN_OPTIONS)
   if(TARGET ${A_NAME})
-    set_target_properties(${A_NAME} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 6)
     target_compile_options(${A_NAME} PRIVATE -O0 -Wno-deprecated-declarations)
   endif()
 endfunction()

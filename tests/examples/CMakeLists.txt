@@ -1,7 +1,4 @@
 # The examples in the banners of the public headers. tests/tidy compares them with these programs.
-if(QUERN_SANITIZE MATCHES "thread" AND NOT QUERN_FIBERS_SANITIZED)
-  return()  # cmake/fibers.cmake has said why
-endif()
 quern_cc_test(
   NAME quern_examples_test
   SRCS

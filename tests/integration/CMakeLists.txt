@@ -14,10 +14,9 @@ if(TARGET quern_control_plane_etcd)
   target_compile_definitions(quern_faults PRIVATE QUERN_FAULTS_WITH_ETCD)
 endif()
 
-quern_cc_binary(NAME quern_whole_node SRCS whole_node.cc DEPS quern::node)
-quern_cc_binary(NAME quern_datacenter_node SRCS datacenter_node.cc DEPS quern::node)
-target_compile_options(quern_datacenter_node PRIVATE -O1)
-quern_cc_binary(NAME quern_lock_node SRCS lock_node.cc DEPS quern::node)
+quern_cc_binary(NAME quern_whole_node SRCS whole_node.cc DEPS quern::node UNOPTIMISED)
+quern_cc_binary(NAME quern_datacenter_node SRCS datacenter_node.cc DEPS quern::node UNOPTIMISED)
+quern_cc_binary(NAME quern_lock_node SRCS lock_node.cc DEPS quern::node UNOPTIMISED)
 
 add_test(NAME faults.history COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/history_test.py)
 set_tests_properties(faults.history PROPERTIES LABELS unit TIMEOUT 60)
@@ -30,15 +29,13 @@ if(TARGET quern_sample_cluster_hello AND TARGET quern_tool)
 endif()
 
 if(TARGET quern_node AND TARGET quern_sqlite_state_store)
-  quern_cc_binary(NAME quern_schedule_node SRCS ../channel/schedule/node_main.cc DEPS quern::node quern::channel_actors)
-  target_compile_options(quern_schedule_node PRIVATE -O1)
+  quern_cc_binary(NAME quern_schedule_node SRCS ../channel/schedule/node_main.cc DEPS quern::node quern::channel_actors UNOPTIMISED)
   add_test(NAME integration.schedules
            COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/schedules_test.py $<TARGET_FILE:quern_schedule_node>)
   set_tests_properties(integration.schedules PROPERTIES LABELS integration TIMEOUT 300 SKIP_RETURN_CODE 77)
 endif()
 
-quern_cc_binary(NAME quern_stopping_node SRCS stopping_node.cc DEPS quern::node)
-target_compile_options(quern_stopping_node PRIVATE -O1)
+quern_cc_binary(NAME quern_stopping_node SRCS stopping_node.cc DEPS quern::node UNOPTIMISED)
 foreach(case StopTest SystemdTest DeadNodeTest SettingsTest)
   add_test(NAME integration.${case}
            COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/stop_test.py $<TARGET_FILE:quern_stopping_node> ${case})

@@ -26,6 +26,7 @@ if(TARGET quern_node)
          quern::control_plane_embedded quern::datacenter quern::runtime_testing ${nats_deps}
     LABELS integration
     TIMEOUT 120)
+  quern_unit(quern_cluster_node_test node node_)
   # Some tests include private headers of the module.
   target_include_directories(quern_cluster_node_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
   quern_cc_test(
@@ -35,7 +36,6 @@ if(TARGET quern_node)
     LABELS integration
     TIMEOUT 240)
   target_include_directories(quern_datacenters_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
-  target_compile_options(quern_datacenters_test PRIVATE -O1)
 endif()
 if(TARGET quern_node AND TARGET quern_sqlite_state_store AND TARGET quern_control_plane_nats)
   quern_cc_test(NAME quern_home_states_test SRCS home_states_test.cc DEPS quern::node LABELS integration TIMEOUT 120)

@@ -110,7 +110,7 @@ def installed(build: Path) -> None:
     install(build)
     fixed = re.search(r"^CMAKE_POSITION_INDEPENDENT_CODE:\w+=OFF$", (build / "CMakeCache.txt").read_text(), re.MULTILINE)
     shared = "OFF" if fixed else "ON"  # the presets leave it out
-    use("installed", f"-DCMAKE_PREFIX_PATH={PREFIX}", "-DCMAKE_BUILD_TYPE=Release", f"-DSHARED_LIBRARY={shared}")
+    use("installed", f"-DCMAKE_PREFIX_PATH={PREFIX}", f"-DSHARED_LIBRARY={shared}")
 
 
 def components(build: Path) -> None:

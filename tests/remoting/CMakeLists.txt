@@ -39,8 +39,6 @@ quern_cc_test(
     ${PROJECT_SOURCE_DIR}/remoting/fuzz/connection_fuzz.cc
   DEPS quern::remoting quern::remoting_testing quern::wire_proto absl::flat_hash_map
   LABELS unit)
-# g++ 12 at -O1 misreads strings that are copied from a literal.
-set_source_files_properties(corpus_test.cc PROPERTIES COMPILE_OPTIONS "-Wno-array-bounds;-Wno-stringop-overflow")
 target_include_directories(quern_remoting_test PRIVATE ${PROJECT_SOURCE_DIR}/remoting/src
                                                        ${PROJECT_SOURCE_DIR}/remoting/fuzz)
 target_compile_definitions(quern_remoting_test

@@ -1,7 +1,3 @@
-if(QUERN_SANITIZE MATCHES "thread" AND NOT QUERN_FIBERS_SANITIZED)
-  return()  # cmake/fibers.cmake has printed the reason
-endif()
-
 # quern_runtime_test(NAME n SRCS .. [DEPS ..] ..): like quern_cc_test, with the libraries that all tests of the runtime
 # need, and with its private headers.
 function(quern_runtime_test)

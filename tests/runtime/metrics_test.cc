@@ -139,7 +139,8 @@ TEST(MetricsTest, TurnsAndDeadLettersAreCountedAndClassesSampled) {
   EXPECT_EQ(metrics.Value(metric_names::kWorkers), 1);
   EXPECT_GE(metrics.Value(metric_names::kTurns, "0"), 4 * kMetricSampleEvery);
   EXPECT_GE(metrics.Value(metric_names::kRunners, "0"), 1);
-  const Metric* handlers = metrics.Find(metric_names::kHandlerSeconds, "quern::metrics_test::{anonymous}::Echo");
+  const Metric* handlers =
+      metrics.Find(metric_names::kHandlerSeconds, "quern::metrics_test::{anonymous}::Echo");
   ASSERT_NE(handlers, nullptr);
   EXPECT_GE(handlers->distribution.count(), 2u);
   EXPECT_EQ(metrics.Find("nothing"), nullptr);

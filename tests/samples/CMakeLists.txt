@@ -8,8 +8,6 @@ quern_cc_test(
        flight_totals_test.cc flight_verifier_test.cc holding_state_store_test.cc reader_work_test.cc
        temp_file.h text_source_test.cc time_of_day_test.cc whole_number_test.cc
   DEPS quern::flights_core PkgConfig::ZSTD ZLIB::ZLIB)
-# g++ 12 at -O1 misreads strings that are copied from a literal.
-set_source_files_properties(flight_csv_test.cc PROPERTIES COMPILE_OPTIONS "-Wno-array-bounds;-Wno-stringop-overflow")
 target_compile_definitions(quern_flights_test PRIVATE
   FLIGHTS_DATA_DIR="${PROJECT_SOURCE_DIR}/samples/flights/data")
 

@@ -1,6 +1,6 @@
 # Simulations in virtual time and one thread. `quern_simulation_run` runs any number of seeds.
 quern_cc_test(
-  NAME quern_simulation_test
+  NAME quern_simulation_test OPTIMISED
   SRCS chaos_test.cc lost_lease_test.cc peer_lease_bugs_test.cc peer_lease_test.cc planted_bugs_test.cc scenarios_test.cc
   DEPS quern::cluster_testing
   # A larger cache of glibc's malloc saves a quarter of the time.

@@ -37,7 +37,8 @@ TEST_P(FiveNodesChaosTest, AHundredSeedsCauseNoViolation) {
   ExpectSafeStorms(GetParam(), 100, {.nodes = 5});
 }
 
-INSTANTIATE_TEST_SUITE_P(FirstSeed, FiveNodesChaosTest, ::testing::Range<uint64_t>(1, 1001, 100),
+// `./dev sim` runs a thousand.
+INSTANTIATE_TEST_SUITE_P(FirstSeed, FiveNodesChaosTest, ::testing::Range<uint64_t>(1, 201, 100),
                          ::testing::PrintToStringParamName());
 
 class FiftyNodesChaosTest : public ::testing::TestWithParam<uint64_t> {};

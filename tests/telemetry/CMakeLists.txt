@@ -1,7 +1,4 @@
 # Log levels, traces, and the page of metrics.
-if(QUERN_SANITIZE MATCHES "thread" AND NOT QUERN_FIBERS_SANITIZED)
-  return()  # cmake/fibers.cmake has printed the reason
-endif()
 quern_cc_test(
   NAME quern_telemetry_test
   SRCS log_levels_test.cc tracing_test.cc ../examples/telemetry_test.cc
@@ -16,8 +13,7 @@ if(TARGET quern_node)
   target_include_directories(quern_node_telemetry_test PRIVATE ${PROJECT_SOURCE_DIR}/channel/src ${PROJECT_SOURCE_DIR}/cluster/src)
 
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
-  quern_cc_binary(NAME quern_traced_node SRCS traced_node.cc DEPS quern::node)
-  target_compile_options(quern_traced_node PRIVATE -O1)
+  quern_cc_binary(NAME quern_traced_node SRCS traced_node.cc DEPS quern::node UNOPTIMISED)
   add_test(NAME integration.otlp COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/otlp_test.py
                                          $<TARGET_FILE:quern_traced_node>)
   set_tests_properties(integration.otlp PROPERTIES LABELS integration TIMEOUT 300)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs clang-tidy on C++ sources, many at once: `python3 tests/tidy/analyse.py --build build/release FILE..`.
+"""Runs clang-tidy on C++ sources, many at once: `python3 tests/tidy/analyse.py --build build/alone FILE..`.
 
 Nearly all the time that clang-tidy takes goes into headers, which a source shares with its neighbours. So sources that are
 compiled alike are included in one unit, which takes hardly longer than one of them. Sources that define the same names beside
@@ -26,10 +26,11 @@ UNIT_OPTIONS = ("--quiet", f"--config-file={ROOT}/.clang-tidy", "--checks=-bugpr
                 f"--header-filter=^{ROOT}/", f"--exclude-header-filter=^{ROOT}/build/")
 FINDING = re.compile(r"^[^\s:][^:\n]*:\d+:\d+: (?:error|warning): .*$", re.MULTILINE)
 # "class Counter final : public Actor {", "using Names = ..", "constexpr int kMax = 3;", "std::string Print(..": the name.
-DEFINITION = re.compile(r"(?!using [\w:]+;|using namespace|static_assert|TEST|TYPED_TEST|INSTANTIATE|namespace)"
-                        r"[^=({;]*?(\w+)(?: final)?\s*(?:[=({;\[]|: |$)")
+DEFINITION = re.compile(r"(?!using [^=]+;|template|static_assert|TEST|TYPED_TEST|INSTANTIATE|namespace)"
+                        r"[^=({;]*?(?<![\w:])(\w+)(?: final)?\s*(?:[=({;\[]|: |$)")
+RAW_STRING = re.compile(r'R"(\w*)\(.*?\)\1"', re.DOTALL)
 # Makes no difference to what a source says.
-INDIFFERENT = re.compile(r"-[OWgf]|-DNDEBUG$|-DBOOST_\w+_NO_LIB$")
+INDIFFERENT = re.compile(r"-[OWgf]|--param|-DNDEBUG$|-DBOOST_\w+_NO_LIB$")
 DOES_NOT_COMPILE = "[clang-diagnostic-error]"
 
 
@@ -59,6 +60,7 @@ class Unit:
 def local_names(text: str) -> frozenset[str]:
     """Names that a source defines in anonymous namespaces, as clang-format leaves them: at the beginning of a line."""
     found = set()
+    text = RAW_STRING.sub('""', text)
     for inside in re.findall(r"^namespace \{$(.*?)^\}  // namespace$", text, re.MULTILINE | re.DOTALL):
         for line in re.findall(r"^[A-Za-z].*$", inside, re.MULTILINE):
             if name := DEFINITION.match(line):
@@ -75,8 +77,6 @@ def read_command(path: str, command: str, text: str) -> Source:
             next(words)
         elif word == "-include":
             header = next(words)
-            if "_shared_headers" in header:  # only for speed: the source must compile without it
-                header = ""
         elif word == "-isystem":
             folders += [word, next(words)]
         elif word.startswith("-I"):
@@ -133,7 +133,7 @@ def pairs(folders: tuple[str, ...]) -> list[tuple[str, ...]]:
 def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--clang-tidy", default="clang-tidy")
-    parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build" / "release")
+    parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build" / "alone")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 2)
     parser.add_argument("files", nargs="*", help="below the root; those that the build does not compile are left out")
     arguments = parser.parse_args(words)

@@ -20,7 +20,7 @@ add_test(NAME tools.bad_input COMMAND ${python} ${here}/bad_input_test.py $<TARG
 set_tests_properties(tools.bad_input ${long})
 if(TARGET quern_control_plane_nats)
   quern_proto_library(NAME zoo_proto SRCS zoo.proto INTERNAL)
-  quern_cc_binary(NAME quern_zoo_node SRCS zoo_node.cc DEPS quern::node quern::zoo_proto)
+  quern_cc_binary(NAME quern_zoo_node SRCS zoo_node.cc DEPS quern::node quern::zoo_proto UNOPTIMISED)
   set(programs $<TARGET_FILE:quern_tool> $<TARGET_FILE:quern_zoo_node>)
   add_test(NAME tools.commands COMMAND ${python} ${here}/commands_test.py ${programs})
   add_test(NAME tools.completion COMMAND ${python} ${here}/completion_test.py ${programs})

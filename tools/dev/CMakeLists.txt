@@ -43,4 +43,4 @@ quern_cc_library(
     steering.cc
   DEPS quern::tools quern::remoting quern::control_plane_nats
   PRIVATE_DEPS quern::node absl::strings
-  INTERNAL)
+  COLD INTERNAL)

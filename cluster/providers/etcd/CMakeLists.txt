@@ -21,4 +21,5 @@ quern_cc_library(
     src/lease_sweeper.cc
     ${tls_srcs}
   DEPS quern::cluster_control_plane
-  PRIVATE_DEPS quern::remoting quern::etcd_proto absl::strings absl::synchronization ${tls_deps} PkgConfig::QUERN_NGHTTP2)
+  PRIVATE_DEPS quern::remoting quern::etcd_proto absl::strings absl::synchronization ${tls_deps} PkgConfig::QUERN_NGHTTP2
+  COLD)

@@ -55,3 +55,6 @@ quern_cc_library(
     ${tls_srcs}
   DEPS quern::cluster_control_plane
   PRIVATE_DEPS quern::remoting absl::strings absl::synchronization absl::time Boost::headers ${tls_deps} PkgConfig::NATS)
+quern_unit(quern_control_plane_nats records src/jetstream_wire src/nats_bucket src/nats_client src/nats_con src/nats_listing src/nats_loop
+           src/nats_requests src/nats_session src/nats_watch src/nats_writer)
+quern_unit(quern_control_plane_nats setup COLD src)

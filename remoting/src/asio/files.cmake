@@ -19,3 +19,5 @@ list(APPEND srcs
     src/asio/stream_pump.cc
     src/asio/stream_queues.cc
     src/asio/threaded_stream.cc)
+# Its <linux/tcp.h> cannot stand beside the <netinet/tcp.h> of the others.
+set_source_files_properties(src/asio/login_watch.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -1,6 +1,7 @@
 # The simulated cluster and its storms, for the tests and for `./dev channels storm`.
 add_library(quern_channel_storms STATIC wire/sim_nodes.cc wire/storm.cc)
 target_link_libraries(quern_channel_storms PUBLIC quern_options quern::channel quern::gossip_testing absl::inlined_vector absl::strings)
+quern_compile_in_units(quern_channel_storms)
 target_compile_options(quern_channel_storms PRIVATE -O1)
 quern_cc_binary(NAME quern_channel_storm SRCS wire/storm_main.cc DEPS quern_channel_storms)
 

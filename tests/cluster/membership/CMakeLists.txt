@@ -1,6 +1,6 @@
 # The renewal, loss, replacement and observation of leases, in virtual time.
 quern_cc_test(
-  NAME quern_membership_test
+  NAME quern_membership_test OPTIMISED
   SRCS
     bad_records_test.cc
     lease_times_test.cc

@@ -29,7 +29,6 @@ if(QUERN_BUILD_TLS)
   quern_cc_binary(
     NAME quern_three_servers_test
     SRCS three_servers_test.cc
-    DEPS quern::control_plane_nats quern::control_plane_testing quern::remoting GTest::gmock GTest::gtest_main)
-  target_compile_options(quern_three_servers_test PRIVATE -O1)
+    DEPS quern::control_plane_nats quern::control_plane_testing quern::remoting GTest::gmock GTest::gtest_main UNOPTIMISED)
   target_include_directories(quern_three_servers_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/providers/nats/src)
 endif()

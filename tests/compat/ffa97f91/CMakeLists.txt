@@ -23,7 +23,7 @@ target_compile_options(quern_compat_api PRIVATE -O0 -Wno-deprecated-declarations
 add_executable(quern_compat_shop shop/main.cc shop/records.cc shop/serve.cc)
 target_link_libraries(quern_compat_shop PRIVATE quern_options quern::quern protobuf::libprotobuf)
 target_compile_options(quern_compat_shop PRIVATE -O0 -Wno-deprecated-declarations)
-set_target_properties(quern_compat_shop PROPERTIES UNITY_BUILD ON)
+quern_compile_in_units(quern_compat_shop)
 
 # quern_compat_cases(script class case..)
 function(quern_compat_cases script class)

@@ -1,7 +1,3 @@
-if(NOT COMMAND quern_runtime_test OR (QUERN_SANITIZE MATCHES "thread" AND NOT QUERN_FIBERS_SANITIZED))
-  return()  # cmake/fibers.cmake has printed the reason
-endif()
-
 # Stacks of handlers, and workers with very many waiting handlers.
 quern_runtime_test(
   NAME quern_runtime_scheduler_test
@@ -16,8 +12,9 @@ quern_runtime_test(
     lock_holder_test.cc
     long_sleep_test.cc
     stop_limit_test.cc)
-# g++ 12 at -O1 misreads strings that are copied from a literal.
-set_source_files_properties(fiber_stack_test.cc PROPERTIES COMPILE_OPTIONS "-Wno-array-bounds;-Wno-stringop-overflow")
+# The depths that it tests are those of optimised programs.
+set_source_files_properties(fiber_stack_test.cc PROPERTIES SKIP_PRECOMPILE_HEADERS ON
+                            COMPILE_OPTIONS "-O1;-Wno-array-bounds;-Wno-stringop-overflow")
 if(TARGET quern_runtime_scheduler_test)
   target_include_directories(quern_runtime_scheduler_test PRIVATE ${PROJECT_SOURCE_DIR}/tests/runtime)
 endif()
