@@ -170,9 +170,9 @@ class CommentStartsTest(unittest.TestCase):
                 'auto s = "// What"; int What;\n')
         self.assertEqual(findings({"tests/a.cc": text}), [])
 
-    def test_comments_of_others_are_not_read(self):
+    def test_comments_of_frozen_programs_are_not_read(self):
         text = "// What it is.\n"
-        self.assertEqual(findings({"third_party/a.cc": text, "tests/compat/programs/a.cc": text}), [])
+        self.assertEqual(findings({"tests/compat/programs/a.cc": text}), [])
 
 
 class SizeTest(unittest.TestCase):

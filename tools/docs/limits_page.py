@@ -45,7 +45,7 @@ class Row:
 
 
 def is_limits_header(path: str) -> bool:
-    return bool(re.search(r"[/_]limits\.h$", path)) and path.split("/")[0] not in ("samples", "tests", "bench", "third_party")
+    return bool(re.search(r"[/_]limits\.h$", path)) and path.split("/")[0] not in ("samples", "tests", "bench")
 
 
 def _prose(text: str) -> str:
