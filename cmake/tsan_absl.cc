@@ -1,8 +1,8 @@
 // Announces abseil's Mutex, CondVar and Notification to ThreadSanitizer. Debian's library is not
 // built for it, so that everything a Mutex guards would look like a race, and no order of locks
 // would be seen. The linker (--wrap, see tsan_absl.cmake) sends the program's own calls here, where
-// they are announced as abseil itself does it when it is built for the sanitizer. Readers' locks
-// and waits until a Time are not used.
+// they are announced as abseil itself does it when it is built for the sanitizer. Waits until a
+// Time, and locks with a condition, are not used.
 
 #include <absl/synchronization/mutex.h>
 #include <absl/synchronization/notification.h>
@@ -13,6 +13,7 @@ using absl::Condition;
 using absl::CondVar;
 using absl::Mutex;
 using absl::Notification;
+using absl::ReleasableMutexLock;
 
 #ifdef QUERN_SYMBOL_AWAIT
 using Timeout = absl::Duration;
@@ -30,6 +31,12 @@ bool RealTryLock(Mutex*) asm("__real_" QUERN_SYMBOL_TRY_LOCK);
 bool WrapTryLock(Mutex*) asm("__wrap_" QUERN_SYMBOL_TRY_LOCK);
 void RealUnlock(Mutex*) asm("__real_" QUERN_SYMBOL_UNLOCK);
 void WrapUnlock(Mutex*) asm("__wrap_" QUERN_SYMBOL_UNLOCK);
+void RealReaderLock(Mutex*) asm("__real_" QUERN_SYMBOL_READER_LOCK);
+void WrapReaderLock(Mutex*) asm("__wrap_" QUERN_SYMBOL_READER_LOCK);
+void RealReaderUnlock(Mutex*) asm("__real_" QUERN_SYMBOL_READER_UNLOCK);
+void WrapReaderUnlock(Mutex*) asm("__wrap_" QUERN_SYMBOL_READER_UNLOCK);
+void RealRelease(ReleasableMutexLock*) asm("__real_" QUERN_SYMBOL_RELEASE);
+void WrapRelease(ReleasableMutexLock*) asm("__wrap_" QUERN_SYMBOL_RELEASE);
 bool RealAwaitWithTimeout(Mutex*, const Condition&,
                           Timeout) asm("__real_" QUERN_SYMBOL_TIMED_AWAIT);
 bool WrapAwaitWithTimeout(Mutex*, const Condition&,
@@ -91,6 +98,27 @@ bool WrapTryLock(Mutex* mutex) {
 void WrapUnlock(Mutex* mutex) {
   __tsan_mutex_pre_unlock(mutex, 0);
   RealUnlock(mutex);
+  __tsan_mutex_post_unlock(mutex, 0);
+}
+
+void WrapReaderLock(Mutex* mutex) {
+  __tsan_mutex_pre_lock(mutex, __tsan_mutex_read_lock);
+  RealReaderLock(mutex);
+  __tsan_mutex_post_lock(mutex, __tsan_mutex_read_lock, 0);
+}
+
+void WrapReaderUnlock(Mutex* mutex) {
+  __tsan_mutex_pre_unlock(mutex, __tsan_mutex_read_lock);
+  RealReaderUnlock(mutex);
+  __tsan_mutex_post_unlock(mutex, __tsan_mutex_read_lock);
+}
+
+// Release() unlocks inside the library, where the linker wraps nothing.
+void WrapRelease(ReleasableMutexLock* lock) {
+  static_assert(sizeof(ReleasableMutexLock) == sizeof(void*), "its only member is the mutex");
+  Mutex* const mutex = *reinterpret_cast<Mutex**>(lock);
+  __tsan_mutex_pre_unlock(mutex, 0);
+  RealRelease(lock);
   __tsan_mutex_post_unlock(mutex, 0);
 }
 
