@@ -190,7 +190,9 @@ Status RunUntilSignal(SystemCore& core) {
     const Unblocked unblocked;
     word.fetch_or(early_signal.exchange(0, std::memory_order_acq_rel), std::memory_order_acq_rel);
     while (word.load(std::memory_order_acquire) == 0) {
-      FutexWait(word, 0, std::nullopt);
+      // The kernel restarts a wait without a timeout after a signal. ThreadSanitizer, which runs
+      // the handler only after the wait, would then never run it.
+      FutexWait(word, 0, kSleepMax);
     }
     status = core.StopBy(TimeAfter(core.clock().Now(), core.options().stop_timeout));
   }
