@@ -8,11 +8,9 @@
 
 #include <stdlib.h>
 
-#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <iostream>
-#include <iterator>
 #include <string>
 #include <vector>
 
@@ -91,6 +89,20 @@ struct Archive : quern::Actor<ArchiveApi> {
   }
 };
 
+bool AreEqual(const fs::path& one, const fs::path& other) {
+  const auto next_block = [](std::ifstream& file) {
+    std::string block(kBlockBytes, '\0');
+    block.resize(file.read(block.data(), kBlockBytes).gcount());
+    return block;
+  };
+  std::ifstream first(one, std::ios::binary);
+  std::ifstream second(other, std::ios::binary);
+  while (first && second) {
+    if (next_block(first) != next_block(second)) return false;
+  }
+  return first.eof() && second.eof();
+}
+
 bool Copy(const fs::path& file, const fs::path& folder) {
   const auto start = [](const char* name) {
     return quern::ClusterNode::Start({.node = name, .log = quern::LogLevel::kError}).value();
@@ -106,10 +118,7 @@ bool Copy(const fs::path& file, const fs::path& folder) {
     std::cerr << copied.message() << "\n";
     return false;
   }
-  using Bytes = std::istreambuf_iterator<char>;
-  std::ifstream original(file, std::ios::binary);
-  std::ifstream copy(folder / file.filename(), std::ios::binary);
-  const bool same = std::equal(Bytes(original), Bytes(), Bytes(copy), Bytes());
+  const bool same = AreEqual(file, folder / file.filename());
   std::cout << "the copy of " << file.filename() << (same ? " is identical\n" : " differs\n");
   return same;
 }
