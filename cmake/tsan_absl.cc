@@ -148,7 +148,11 @@ bool WrapWaitWithTimeout(CondVar* changed, Mutex* mutex, Timeout timeout) {
 
 void WrapNotify(Notification* notification) {
   __tsan_release(notification);
+  // Under its own lock, the library evaluates the waiters' condition. An unoptimised program has an
+  // instrumented copy of that function, whose read would seem to race with the destructor.
+  __tsan_mutex_pre_signal(notification, 0);
   RealNotify(notification);
+  __tsan_mutex_post_signal(notification, 0);
 }
 
 void WrapWaitFor(const Notification* notification) {
