@@ -24,7 +24,7 @@ create_sysroot() {
   mkdir -p "$work/root/usr/lib"
   ln -s usr/lib "$work/root/lib"
   cmake/private_apt.sh "$work" arm64 install --download-only --yes --no-install-recommends "libboost-fiber$boost-dev" \
-    libabsl-dev libxxhash-dev libsqlite3-dev libzstd-dev libgtest-dev libgmock-dev > "$build/download.log" 2>&1 ||
+    libabsl-dev libxxhash-dev libsqlite3-dev libzstd-dev libgtest-dev libgmock-dev nlohmann-json3-dev > "$build/download.log" 2>&1 ||
     fail "apt could not download the arm64 packages: see $build/download.log."
   for package in "$work"/archives/*.deb; do
     dpkg-deb --fsys-tarfile "$package" | tar -x --keep-directory-symlink -C "$work/root"
@@ -40,8 +40,19 @@ cmake --preset aarch64
 [ "${1:-}" != --configure ] || exit 0
 
 cmake --build "$build" --parallel "$(nproc)" --target tests/runtime/all tests/runtime/scheduler/all
-# The machine's gdb cannot read an emulated process, and qemu ignores a limit on the address space.
-left_out='^(GdbTest\.|AdmissionTest\.AWaitFailsWithAReasonIfThereIsNoFiber$)'
+cannot_run=(
+  GdbTest                                         # the machine's gdb cannot read an emulated process
+  AWaitFailsWithAReasonIfThereIsNoFiber           # qemu ignores a limit on the address space
+  ASeedIsFoundWithoutGetrandom                    # qemu refuses seccomp
+  AForkedChildCanStartASystemOfItsOwn             # qemu 7.2 fails an assertion at a new thread after a fork
+  ACrashKeepsItsSignalIfStderrTakesNothing        # qemu writes its own report of the crash to the full stderr
+  ASignalDoesNotMakeTheReportWaitForAFullStderr   # the same
+  ReportsTheActorTheMessageAndTheStack            # absl::Symbolize() finds no name there, even in a program without Quern
+  AReportOfAWaitForAFutureGivesAdvice             # the same
+  TheWatchdogNamesTheHandlerThatHoldsTheLock      # the same, and the watchdog can do this only on x86-64
+  WaitingThreadsCheckTheClockEveryMinute          # /proc shows the system calls of qemu
+)
+left_out=$(IFS='|'; echo "${cannot_run[*]}")
 status=0
 for suite in runtime runtime/scheduler; do
   ctest --test-dir "$build/tests/$suite" --parallel "$(nproc)" --output-on-failure --exclude-regex "$left_out" "$@" || status=1
