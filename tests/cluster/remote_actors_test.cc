@@ -102,7 +102,12 @@ struct Twin : Actor<TwinApi> {
   }
 };
 
-class RemoteActorsTest : public NodeTest {
+// The first base class, so that it outlives the nodes: their guards report to it until they stop.
+struct WithEnds {
+  Ends ends_;
+};
+
+class RemoteActorsTest : protected WithEnds, public NodeTest {
  protected:
   // Starts two nodes, the first one with a room.
   void StartRoom() {
@@ -114,7 +119,6 @@ class RemoteActorsTest : public NodeTest {
   }
 
   Ref<RoomApi> room_;
-  Ends ends_;
 };
 
 TEST_F(RemoteActorsTest, RefsInMessagesReachTheirActorsOnOtherNodes) {
