@@ -7,8 +7,19 @@
 # CMake's UNITY_BUILD has no options per unit, and writes absolute paths, with which two checkouts cannot share the compiler cache.
 include_guard(GLOBAL)
 
+# With newer GCC on x86, -O1 must repeat two machine options that -O2 implies, or it refuses the precompiled headers.
+include(CheckCXXCompilerFlag)
+check_cxx_compiler_flag(-munroll-only-small-loops QUERN_HAS_SMALL_LOOPS_OPTION)
+set(QUERN_O1 -O1)
+if(QUERN_HAS_SMALL_LOOPS_OPTION AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT QUERN_SANITIZE)
+  list(APPEND QUERN_O1 -munroll-only-small-loops -mvzeroupper)
+endif()
+
 # Code whose own speed matters little: it runs rarely, or waits for a server. -O1 generates it in half the time of -O2.
-set(QUERN_COLD_OPTIONS $<$<AND:$<CONFIG:Release>,$<NOT:$<BOOL:${QUERN_SANITIZE}>>>:-O1>)
+set(QUERN_COLD_OPTIONS)
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT QUERN_SANITIZE)
+  set(QUERN_COLD_OPTIONS ${QUERN_O1})
+endif()
 
 # quern_unit(target name [COLD] prefix..): the sources whose paths begin so are a unit, unless an earlier call has taken them.
 function(quern_unit target name)
