@@ -1,5 +1,6 @@
 // Built instead of the other sources of this folder if there is no OpenSSL.
 
+#include "quern/remoting/internal/tls_watch.h"
 #include "security/secure_transport.h"
 
 namespace quern::remoting {
