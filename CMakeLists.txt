@@ -32,10 +32,10 @@ include(install)
 include(quern)
 include(fibers)
 
-# Arrows run one way: proto, runtime <- remoting <- gossip <- cluster <- channel <- datacenter <- admin <- node.
-set(modules runtime)
+# Arrows run one way: proto, runtime_base <- support <- runtime <- remoting <- gossip <- cluster <- channel <- datacenter <- admin <- node.
+set(modules support runtime)
 if(QUERN_BUILD_CLUSTER)
-  set(modules proto runtime remoting gossip cluster channel datacenter admin node)
+  set(modules proto support runtime remoting gossip cluster channel datacenter admin node)
 endif()
 foreach(module ${modules})
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${module}/CMakeLists.txt)

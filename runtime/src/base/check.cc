@@ -9,6 +9,12 @@
 
 namespace quern::internal {
 
+#ifdef NDEBUG
+[[gnu::weak]] extern const bool kDebugChecksOn = false;
+#else
+[[gnu::weak]] extern const bool kDebugChecksOn = true;
+#endif
+
 void CheckFailed(const char* file, int line, const char* expression) {
   const char* slash = std::strrchr(file, '/');
   // The check may have failed for lack of memory, so nothing is allocated.

@@ -36,6 +36,10 @@ class Executor {
   // Cancels a timer. Returns true if the closure will not run; false if it has run, is running or
   // is unknown. Thread-safe.
   virtual bool Cancel(TimerId id) = 0;
+
+  // Returns false if the caller is known to run beside this executor's closures, which code that is
+  // "executor only" must not. Only assertions use it. Thread-safe.
+  virtual bool IsCallerSerialized() const { return true; }
 };
 
 }  // namespace quern

@@ -1,0 +1,5 @@
+// Linked into every program of the tests and simulations, where it switches QUERN_DCHECK on.
+
+#include "quern/runtime/check.h"
+
+const bool quern::internal::kDebugChecksOn = true;
