@@ -2,4 +2,4 @@
 
 #include "quern/runtime/check.h"
 
-const bool quern::internal::kDebugChecksOn = true;
+const volatile bool quern::internal::kDebugChecksOn = true;

@@ -10,9 +10,9 @@
 namespace quern::internal {
 
 #ifdef NDEBUG
-[[gnu::weak]] extern const bool kDebugChecksOn = false;
+[[gnu::weak]] extern const volatile bool kDebugChecksOn = false;
 #else
-[[gnu::weak]] extern const bool kDebugChecksOn = true;
+[[gnu::weak]] extern const volatile bool kDebugChecksOn = true;
 #endif
 
 void CheckFailed(const char* file, int line, const char* expression) {

@@ -18,8 +18,8 @@ namespace quern::internal {
 [[noreturn]] void CheckFailed(const char* file, int line, const char* expression);
 
 // True if QUERN_DCHECK evaluates its condition. The linker decides, so that tests and benchmarks
-// share one build of the libraries (tests/checks_on.cc).
-extern const bool kDebugChecksOn;
+// share one build of the libraries (tests/checks_on.cc). Without volatile, GCC folds the default.
+extern const volatile bool kDebugChecksOn;
 
 }  // namespace quern::internal
 
