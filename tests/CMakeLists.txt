@@ -3,8 +3,8 @@ add_library(quern_checks_on OBJECT checks_on.cc)
 target_include_directories(quern_checks_on PRIVATE ${PROJECT_SOURCE_DIR}/runtime/include)
 set(QUERN_PROGRAM_DEPS quern_checks_on quern::support)
 
-# The tree mirrors the modules; bench, compile_fail, examples, tidy and integration stand beside them.
-set(suites support runtime runtime/scheduler telemetry examples samples bench compile_fail package tidy docs)
+# The tree mirrors the modules; bench, compile_fail, examples and integration stand beside them.
+set(suites support runtime runtime/scheduler telemetry examples samples bench compile_fail package docs)
 if(TARGET quern_control_plane_nats)  # some tests of clusters need it, too
   list(APPEND suites remoting tools cluster cluster/nats cluster/etcd cluster/membership datacenter simulation integration compat node admin)
 endif()
@@ -19,3 +19,4 @@ foreach(suite ${suites})
     add_subdirectory(${suite})
   endif()
 endforeach()
+add_subdirectory(${PROJECT_SOURCE_DIR}/tools/lint lint)

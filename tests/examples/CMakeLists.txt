@@ -1,4 +1,4 @@
-# The examples in the banners of the public headers. tests/tidy compares them with these programs.
+# The examples in the banners of the public headers. tools/lint compares them with these programs.
 quern_cc_test(
   NAME quern_examples_test
   SRCS

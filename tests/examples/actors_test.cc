@@ -1,5 +1,5 @@
 // The examples in the headers about actors: how they are written, and what a handler may do.
-// tests/tidy compares each with the header that is named above it.
+// tools/lint compares each with the header that is named above it.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -5,7 +5,7 @@
 //   quern::Time deadline = quern::TimeAfter(clock.Now(), timeout);  // kNever for Duration::max()
 //
 // Thread-safe. Only implementations of Clock read the system's clocks. Nothing adds a duration to
-// the present time with a bare `+`, which overflows (tests/tidy refuses both).
+// the present time with a bare `+`, which overflows (tools/lint refuses both).
 
 #ifndef QUERN_RUNTIME_CLOCK_H_
 #define QUERN_RUNTIME_CLOCK_H_

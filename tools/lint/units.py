@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the units of a build (cmake/units.cmake): `python3 tests/tidy/units.py build/release`.
+"""Checks the units of a build (cmake/units.cmake): `python3 tools/lint/units.py build/release`.
 
 Two sources of a unit must not define the same local name. The compiler refuses most such pairs, but it takes two functions for
 overloads, and a call may then reach that of the other source.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Walks the tracked files and reports what breaks the house rules: `python3 tests/tidy/tidy.py`.
+"""Walks the tracked files and reports what breaks the house rules: `python3 tools/lint/tidy.py`.
 
 The rules are tables in rules.py; README.md says why each exists. Exit code 0: clean, 1: findings.
 """
@@ -404,9 +404,9 @@ def excuse(findings, exceptions):
     kept = [finding for finding in findings if not any(covers(e, finding) for e in exceptions)]
     for exception in exceptions:
         if not exception.reason:
-            kept.append(Finding("exceptions", "tests/tidy/rules.py", 1, f"{exception.path} has no reason"))
+            kept.append(Finding("exceptions", "tools/lint/rules.py", 1, f"{exception.path} has no reason"))
         if not any(covers(exception, finding) for finding in findings):
-            kept.append(Finding("exceptions", "tests/tidy/rules.py", 1,
+            kept.append(Finding("exceptions", "tools/lint/rules.py", 1,
                                 f"the exception \"{exception.rule}\" for {exception.path} excuses nothing; delete it"))
     return kept
 

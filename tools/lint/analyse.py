@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs clang-tidy on C++ sources, many at once: `python3 tests/tidy/analyse.py --build build/alone FILE..`.
+"""Runs clang-tidy on C++ sources, many at once: `python3 tools/lint/analyse.py --build build/alone FILE..`.
 
 Nearly all the time that clang-tidy takes goes into headers, which a source shares with its neighbours. So sources that are
 compiled alike are included in one unit, which takes hardly longer than one of them. Sources that define the same names beside

@@ -109,12 +109,12 @@ MACHINE_PATH = r"(?<![\w.])/(?:work|root|home)/\w"
 
 # Pages whose table rows end with the tests that show them, or with one of these words.
 PAGES_WITH_PROOF = {
-    "tests/tidy/capabilities.md": ("no test yet",),
+    "tests/capabilities.md": ("no test yet",),
     "tests/faults.md": ("no test yet",),
     "tests/delivery_faults.md": ("no test yet",),
-    "tests/tidy/goakt_rows.md": ("Not wanted:", "Planned"),
-    "tests/tidy/gossip_rows.md": ("Planned",),
-    "tests/tidy/channel_rows.md": ("Not wanted:", "Planned"),
+    "tests/goakt_rows.md": ("Not wanted:", "Planned"),
+    "tools/lint/gossip_rows.md": ("Planned",),
+    "tools/lint/channel_rows.md": ("Not wanted:", "Planned"),
 }
 
 # Pages whose tables give names of the API, with the first column that has them.
@@ -126,13 +126,13 @@ PAGES_WITH_NAMES = {
     "docs/from/orleans.md": 1,
     "docs/concepts/features.md": 0,
     "docs/reference/errors.md": 0,
-    "tests/tidy/goakt_rows.md": 1,
+    "tests/goakt_rows.md": 1,
 }
 
 # Pages that map requirements to tests, with the rows that they must have.
 REQUIRED_ROWS = {
-    "tests/tidy/channel_rows.md": tuple(f"D{n}" for n in range(1, 35)),
-    "tests/tidy/gossip_rows.md": (
+    "tools/lint/channel_rows.md": tuple(f"D{n}" for n in range(1, 35)),
+    "tools/lint/gossip_rows.md": (
         *(f"A{n}" for n in range(1, 30)),
         *(f"B{n}" for n in range(1, 22)),
         *(f"G{n}" for n in range(1, 44)),

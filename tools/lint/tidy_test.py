@@ -238,17 +238,17 @@ class ExamplesTest(unittest.TestCase):
 class PagesTest(unittest.TestCase):
     def test_a_feature_names_tests_that_exist(self):
         page = "| Capability | Tests |\n| --- | --- |\n| a | `GateTest.Closes`, `tidy.tree`, `samples.hello` |\n| b | `GateTest.Gone` |\n| c | none |\n| d | no test yet |\n"
-        files = {"tests/tidy/capabilities.md": page, "tests/runtime/gate_test.cc": "TEST_F(GateTest, Closes) {}\n",
-                 "tests/tidy/CMakeLists.txt": "add_test(NAME tidy.tree COMMAND x)\n",
+        files = {"tests/capabilities.md": page, "tests/runtime/gate_test.cc": "TEST_F(GateTest, Closes) {}\n",
+                 "tools/lint/CMakeLists.txt": "add_test(NAME tidy.tree COMMAND x)\n",
                  "samples/CMakeLists.txt": "add_test(\n  NAME samples.${A_NAME} COMMAND y)\n"}
-        self.assertEqual(findings(files), ["proof tests/tidy/capabilities.md:4", "proof tests/tidy/capabilities.md:5"])
+        self.assertEqual(findings(files), ["proof tests/capabilities.md:4", "proof tests/capabilities.md:5"])
 
     def test_a_row_of_another_systems_names_gives_a_test_or_a_reason(self):
         page = "| Theirs | Ours | Shown by |\n| --- | --- | --- |\n| a | b | Planned |\n| c | d | Not wanted: e |\n| f | g | no test yet |\n"
-        self.assertEqual(findings({"tests/tidy/goakt_rows.md": page}), ["proof tests/tidy/goakt_rows.md:5"])
+        self.assertEqual(findings({"tests/goakt_rows.md": page}), ["proof tests/goakt_rows.md:5"])
 
     def test_a_map_of_requirements_has_every_row(self):
-        path = "tests/tidy/gossip_rows.md"
+        path = "tools/lint/gossip_rows.md"
         page = "# Rows\n" + "".join(f"| {row} | Planned |\n" for row in rules.REQUIRED_ROWS[path])
         self.assertEqual(findings({path: page}), [])
         self.assertEqual(findings({path: page.replace("| B7 | Planned |\n", "")}), [f"proof {path}:1"])
@@ -305,11 +305,11 @@ class ExceptionsTest(unittest.TestCase):
 
     def test_an_exception_that_excuses_nothing_is_found(self):
         self.assertEqual(findings({}, (rules.Exception_("thread", "runtime/src/a.cc", "owns the threads"),)),
-                         ["exceptions tests/tidy/rules.py:1"])
+                         ["exceptions tools/lint/rules.py:1"])
 
     def test_an_exception_needs_a_reason(self):
         self.assertEqual(findings(self.THREAD, (rules.Exception_("thread", "runtime/src/", ""),)),
-                         ["exceptions tests/tidy/rules.py:1"])
+                         ["exceptions tools/lint/rules.py:1"])
 
 
 if __name__ == "__main__":
