@@ -55,18 +55,18 @@ struct Workload {
 };
 
 constexpr std::array kWorkloads = {
-    Workload{"at_most_once", "C4: 500,000/s"},
-    Workload{"at_least_once", "C4: 300,000/s", DeliveryMode::kAtLeastOnce},
-    Workload{"effectively_once", "C4: 300,000/s", DeliveryMode::kEffectivelyOnce},
+    Workload{"at_most_once", "500,000/s"},
+    Workload{"at_least_once", "300,000/s", DeliveryMode::kAtLeastOnce},
+    Workload{"effectively_once", "300,000/s", DeliveryMode::kEffectivelyOnce},
     Workload{.name = "default_buffer", .target = "", .buffer = kChannelBufferDefault},
     Workload{.name = "one_in_flight", .target = "", .one_in_flight = true},
     Workload{.name = "rtt_1ms", .target = "50 times the next row", .round_trip = 1ms},
     Workload{.name = "rtt_1ms_one", .target = "", .one_in_flight = true, .round_trip = 1ms},
-    Workload{.name = "latency", .target = "C5: 60, 300 and 2,000 us", .send_every = 20us},
-    Workload{.name = "slow_consumer", .target = "C6: 16 MiB", .receive_every = 1ms, .buffer = 100},
+    Workload{.name = "latency", .target = "60, 300 and 2,000 us", .send_every = 20us},
+    Workload{.name = "slow_consumer", .target = "16 MiB", .receive_every = 1ms, .buffer = 100},
     Workload{.name = "idle", .target = "", .send_every = 500us},
     Workload{.name = "stream",
-             .target = "C8: 16 MiB, 3 times the p99 of idle",
+             .target = "16 MiB, 3 times the p99 of idle",
              .send_every = 500us,
              .with_stream = true},
 };

@@ -61,7 +61,7 @@ void Experiment::Print(const Figure& figure) {
                  std::isfinite(figure.value) ? number(figure.value) : "null",
                  limited ? number(figure.limit) : "null", met ? "true" : "false");
   } else {
-    absl::PrintF("%-4s %5d  %-58s %6d %9s %7s%s\n", row, figure.members, figure.what, figure.runs,
+    absl::PrintF("%-10s %5d  %-58s %6d %9s %7s%s\n", row, figure.members, figure.what, figure.runs,
                  number(figure.value), limited ? number(figure.limit) : "", met ? "" : "  MISSED");
   }
   (void)std::fflush(stdout);

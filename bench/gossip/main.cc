@@ -20,25 +20,26 @@ struct Row {
   const char* name;
   const char* title;
   void (*measure)(Experiment&);
+  const char* former_name;  // still accepted as an argument
 };
 
 constexpr Row kRows[] = {
-    {"M1", "a join spreads", MeasureJoin},
-    {"M2", "cold start", MeasureColdStart},
-    {"M3", "a host dies, profile lan", MeasureHostLossLan},
-    {"M4", "a host dies, profile local", MeasureHostLossLocal},
-    {"M5", "a process dies", MeasureCrash},
-    {"M6", "a member leaves", MeasureLeave},
-    {"M7", "false verdicts under packet loss", MeasurePacketLoss},
-    {"M8", "false verdicts beside stalled members", MeasureStalls},
-    {"M9", "false verdicts with one-way links", MeasureOneWayLinks},
-    {"M10", "a partition heals", MeasurePartition},
-    {"M11", "cost at rest", MeasureIdleCost},
-    {"M12", "cost of churn", MeasureChurn},
-    {"M13", "memory", MeasureMemory},
-    {"M14", "metadata spreads", MeasureMetadata},
-    {"C1", "broadcast under loss and restarts", MeasureDelivery},
-    {"C2", "cost of broadcast", MeasureBroadcastCost},
+    {"join", "a join spreads", MeasureJoin, "m1"},
+    {"cold_start", "cold start", MeasureColdStart, "m2"},
+    {"host_lan", "a host dies, profile lan", MeasureHostLossLan, "m3"},
+    {"host_local", "a host dies, profile local", MeasureHostLossLocal, "m4"},
+    {"crash", "a process dies", MeasureCrash, "m5"},
+    {"leave", "a member leaves", MeasureLeave, "m6"},
+    {"loss", "false verdicts under packet loss", MeasurePacketLoss, "m7"},
+    {"stalls", "false verdicts beside stalled members", MeasureStalls, "m8"},
+    {"one_way", "false verdicts with one-way links", MeasureOneWayLinks, "m9"},
+    {"partition", "a partition heals", MeasurePartition, "m10"},
+    {"idle", "cost at rest", MeasureIdleCost, "m11"},
+    {"churn", "cost of churn", MeasureChurn, "m12"},
+    {"memory", "memory", MeasureMemory, "m13"},
+    {"metadata", "metadata spreads", MeasureMetadata, "m14"},
+    {"delivery", "broadcast under loss and restarts", MeasureDelivery, "c1"},
+    {"broadcast", "cost of broadcast", MeasureBroadcastCost, "c2"},
 };
 
 int Usage(const std::string& mistake) {
@@ -46,7 +47,7 @@ int Usage(const std::string& mistake) {
   std::ostream& out = mistake.empty() ? std::cout : std::cerr;
   out << "Usage: quern_gossip_sim [--seed N] [--scale X] [--sizes 5,32,100,1000] [--json] [ROW..]\n"
          "  --scale multiplies the number of trials and the length of long runs (default 1)\n";
-  for (const Row& row : kRows) out << absl::StrFormat("  %-4s %s\n", row.name, row.title);
+  for (const Row& row : kRows) out << absl::StrFormat("  %-10s %s\n", row.name, row.title);
   return mistake.empty() ? 0 : 2;
 }
 
@@ -79,14 +80,16 @@ int Main(const std::vector<std::string>& arguments) {
         return Usage(argument + " is unknown, or lacks a valid value");
       }
     } else {
-      const Row* row = std::ranges::find(kRows, absl::AsciiStrToUpper(argument), &Row::name);
+      const std::string name = absl::AsciiStrToLower(argument);
+      const Row* row = std::ranges::find(kRows, name, &Row::name);
+      if (row == std::end(kRows)) row = std::ranges::find(kRows, name, &Row::former_name);
       if (row == std::end(kRows)) return Usage("there is no row " + argument);
       rows.push_back(*row);
     }
   }
   if (rows.empty()) rows.assign(std::begin(kRows), std::end(kRows));
   if (!experiment.json) {
-    absl::PrintF("%-4s %5s  %-58s %6s %9s %7s\n", "row", "size", "figure", "runs", "value",
+    absl::PrintF("%-10s %5s  %-58s %6s %9s %7s\n", "row", "size", "figure", "runs", "value",
                  "limit");
   }
   for (const Row& row : rows) {

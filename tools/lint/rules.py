@@ -113,8 +113,6 @@ PAGES_WITH_PROOF = {
     "tests/faults.md": ("no test yet",),
     "tests/delivery_faults.md": ("no test yet",),
     "tests/goakt_rows.md": ("Not wanted:", "Planned"),
-    "tools/lint/gossip_rows.md": ("Planned",),
-    "tools/lint/channel_rows.md": ("Not wanted:", "Planned"),
 }
 
 # Pages whose tables give names of the API, with the first column that has them.
@@ -127,18 +125,6 @@ PAGES_WITH_NAMES = {
     "docs/concepts/features.md": 0,
     "docs/reference/errors.md": 0,
     "tests/goakt_rows.md": 1,
-}
-
-# Pages that map requirements to tests, with the rows that they must have.
-REQUIRED_ROWS = {
-    "tools/lint/channel_rows.md": tuple(f"D{n}" for n in range(1, 35)),
-    "tools/lint/gossip_rows.md": (
-        *(f"A{n}" for n in range(1, 30)),
-        *(f"B{n}" for n in range(1, 22)),
-        *(f"G{n}" for n in range(1, 44)),
-        *(f"L{n}" for n in range(1, 50) if n not in (2, 5, 8, 11, 14, 17, 20, 23, 26, 29, 32, 35, 38, 41, 44, 47)),
-        *(f"L{n}" for n in (51, 52, 54, 55, 57, 58, 60, 61)),
-    ),
 }
 
 

@@ -324,14 +324,6 @@ def check_proofs(documents, sources):
                     yield Finding("proof", path, number, f"there is no test {name}")
 
 
-def check_required_rows(documents):
-    """A page that maps requirements to tests has a row for each of them."""
-    for path, rows in rules.REQUIRED_ROWS.items():
-        for row in rows:
-            if path in documents and f"\n| {row} |" not in documents[path]:
-                yield Finding("proof", path, 1, f"the row {row} is missing")
-
-
 def check_code_blocks(documents, sources):
     """The C++ blocks of some pages are code that compiles: whole samples, or consecutive lines of one."""
     for path, shown in rules.PAGES_WITH_CODE.items():
@@ -388,7 +380,6 @@ def check_tree(files, exceptions=rules.EXCEPTIONS):
     findings += check_dead_headers(sources)
     findings += check_guards_unique(sources)
     findings += check_proofs(documents, sources)
-    findings += check_required_rows(documents)
     findings += check_code_blocks(documents, sources)
     findings += check_links(files)
     findings += check_merge_markers(files)

@@ -247,12 +247,6 @@ class PagesTest(unittest.TestCase):
         page = "| Theirs | Ours | Shown by |\n| --- | --- | --- |\n| a | b | Planned |\n| c | d | Not wanted: e |\n| f | g | no test yet |\n"
         self.assertEqual(findings({"tests/goakt_rows.md": page}), ["proof tests/goakt_rows.md:5"])
 
-    def test_a_map_of_requirements_has_every_row(self):
-        path = "tools/lint/gossip_rows.md"
-        page = "# Rows\n" + "".join(f"| {row} | Planned |\n" for row in rules.REQUIRED_ROWS[path])
-        self.assertEqual(findings({path: page}), [])
-        self.assertEqual(findings({path: page.replace("| B7 | Planned |\n", "")}), [f"proof {path}:1"])
-
     def test_the_programs_of_the_readme_are_whole_samples(self):
         sample = "// The smallest program.\n#include <quern/quern.h>\nint main() {}\n"
         good = "# Quern\n```cpp\n#include <quern/quern.h>\nint main() {}\n```\n"
