@@ -14,7 +14,7 @@ quern_cc_library(
   SRCS ${srcs}
   DEPS quern::remoting quern::runtime_base
   PRIVATE_DEPS quern::gossip_proto absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization PkgConfig::XXHASH
-               ${private_deps})
+               quern::support ${private_deps})
 quern_unit(quern_gossip membership COLD src/swim src/discovery src/group src/map)
 quern_unit(quern_gossip packets src/base src/seal src/carrier)
 

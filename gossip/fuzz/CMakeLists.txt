@@ -1,7 +1,7 @@
 # The libFuzzer targets (preset `fuzz`, clang). The tests run the same functions on the corpus and on random input.
 if(QUERN_BUILD_TLS)
   add_executable(quern_carrier_fuzz carrier_fuzz.cc carrier_fuzz_main.cc)
-  target_link_libraries(quern_carrier_fuzz PRIVATE quern_options quern::gossip absl::flat_hash_map)
+  target_link_libraries(quern_carrier_fuzz PRIVATE quern_options quern::gossip quern::support absl::flat_hash_map)
   target_include_directories(quern_carrier_fuzz PRIVATE ${PROJECT_SOURCE_DIR}/gossip/src)
   target_compile_options(quern_carrier_fuzz PRIVATE -fsanitize=fuzzer)
   target_link_options(quern_carrier_fuzz PRIVATE -fsanitize=fuzzer)

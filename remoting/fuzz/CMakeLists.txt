@@ -1,7 +1,7 @@
 # The libFuzzer targets (preset `fuzz`, clang). The tests run the same functions on the corpus and on random input.
 function(quern_remoting_fuzz name)
   add_executable(quern_${name}_fuzz ${ARGN})
-  target_link_libraries(quern_${name}_fuzz PRIVATE quern_options quern::remoting quern::wire_proto)
+  target_link_libraries(quern_${name}_fuzz PRIVATE quern_options quern::remoting quern::support quern::wire_proto)
   target_include_directories(quern_${name}_fuzz PRIVATE ${PROJECT_SOURCE_DIR}/remoting/src)
   target_compile_options(quern_${name}_fuzz PRIVATE -fsanitize=fuzzer)
   target_link_options(quern_${name}_fuzz PRIVATE -fsanitize=fuzzer)

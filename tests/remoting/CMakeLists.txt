@@ -37,7 +37,7 @@ quern_cc_test(
     ${PROJECT_SOURCE_DIR}/remoting/fuzz/chunk_fuzz.cc
     ${PROJECT_SOURCE_DIR}/remoting/fuzz/compression_fuzz.cc
     ${PROJECT_SOURCE_DIR}/remoting/fuzz/connection_fuzz.cc
-  DEPS quern::remoting quern::remoting_testing quern::wire_proto absl::flat_hash_map
+  DEPS quern::remoting quern::support quern::remoting_testing quern::wire_proto absl::flat_hash_map
   LABELS unit)
 target_include_directories(quern_remoting_test PRIVATE ${PROJECT_SOURCE_DIR}/remoting/src
                                                        ${PROJECT_SOURCE_DIR}/remoting/fuzz)
@@ -57,7 +57,7 @@ if(QUERN_BUILD_TLS)
       security/tls_session_test.cc
       ${PROJECT_SOURCE_DIR}/remoting/fuzz/tls_fuzz.cc
       ${PROJECT_SOURCE_DIR}/tools/x509.cc
-    DEPS quern::remoting quern::remoting_testing OpenSSL::SSL
+    DEPS quern::remoting quern::support quern::remoting_testing OpenSSL::SSL
     LABELS unit)
   if(TARGET quern_remoting_security_test)
     target_include_directories(quern_remoting_security_test
@@ -69,7 +69,7 @@ endif()
 quern_cc_test(
   NAME quern_remoting_asio_test
   SRCS address_loss_test.cc asio_address_test.cc asio_io_test.cc asio_test.cc bad_input_test.cc
-  DEPS quern::remoting quern::runtime_testing Boost::headers
+  DEPS quern::remoting quern::support quern::runtime_testing Boost::headers
   LABELS integration)
 target_include_directories(quern_remoting_asio_test PRIVATE ${PROJECT_SOURCE_DIR}/remoting/src)
 

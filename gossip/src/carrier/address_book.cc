@@ -45,7 +45,7 @@ void AddressBook::Doubt(const MemberAddress& address) {
 }
 
 void AddressBook::Stop() {
-  guard_.Disarm();
+  lifetime_.End();
   entries_.clear();
 }
 
@@ -53,7 +53,7 @@ void AddressBook::LookUp(const MemberAddress& address, Entry& entry) {
   if (std::exchange(entry.looking, true)) return;
   entry.asked_at = clock_.Now();
   Expand(address, resolver_,
-         guard_.Wrap([this, name = address.ToString()](StatusOr<Expansion> answer) {
+         lifetime_.Guard([this, name = address.ToString()](StatusOr<Expansion> answer) {
            OnAnswer(name, std::move(answer));
          }));
 }

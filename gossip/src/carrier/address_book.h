@@ -13,9 +13,9 @@
 #include <string>
 #include <vector>
 
-#include "carrier/callback_guard.h"
 #include "carrier/expansion.h"
 #include "carrier/problem_log.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::gossip {
 
@@ -56,7 +56,7 @@ class AddressBook {
   const Clock& clock_;
   ProblemLog& problems_;
   std::map<std::string, Entry> entries_;
-  CallbackGuard guard_;
+  support::Lifetime lifetime_;
 };
 
 }  // namespace quern::gossip

@@ -57,7 +57,7 @@ void Dialler::Dial(const Peer& peer, remoting::Links::Dialled done) {
       attempt->failure = absl::UnavailableError("cannot reach " + attempt->peer.address + ": " +
                                                 std::string(addresses.status().message()));
     }
-    parts_.executor.Post(guard_.Wrap([this, attempt] { TryNext(attempt); }));
+    parts_.executor.Post(lifetime_.Guard([this, attempt] { TryNext(attempt); }));
   });
 }
 
@@ -72,7 +72,7 @@ void Dialler::TryNext(const std::shared_ptr<Attempt>& attempt) {
   attempt->self_connections = SelfConnections();
   parts_.network.links()->Dial(
       {attempt->address(), attempt->peer.process_id},
-      guard_.Wrap([this, attempt](StatusOr<std::unique_ptr<remoting::Link>> link) {
+      lifetime_.Guard([this, attempt](StatusOr<std::unique_ptr<remoting::Link>> link) {
         if (!link.ok()) {
           attempt->failure = link.status();
           return OnFailed(attempt);
@@ -90,7 +90,7 @@ void Dialler::OnFailed(const std::shared_ptr<Attempt>& attempt) {
   if (ends == 0) return TryNext(attempt);
   parts_.network.Probe(
       {attempt->address(), parts_.network.identity().process_id}, parts_.connect_timeout,
-      guard_.Wrap([this, attempt, ends](ProbeResult result) {
+      lifetime_.Guard([this, attempt, ends](ProbeResult result) {
         if (result != ProbeResult::kSameProcess) return TryNext(attempt);
         if (ends == 1) {
           parts_.problems.Report(kTwin, attempt->address());
@@ -159,7 +159,7 @@ void Dialler::Probe(const Peer& peer, Duration timeout, Probed done) {
 void Dialler::ProbeAll(const Peer& peer, const StatusOr<Addresses>& addresses, Duration timeout,
                        const Probed& done) {
   if (!addresses.ok()) {
-    return parts_.executor.Post(guard_.Wrap([done] { done(ProbeResult::kInconclusive); }));
+    return parts_.executor.Post(lifetime_.Guard([done] { done(ProbeResult::kInconclusive); }));
   }
   struct Tally {
     size_t outstanding;
@@ -169,7 +169,7 @@ void Dialler::ProbeAll(const Peer& peer, const StatusOr<Addresses>& addresses, D
   const StatusOr<MemberAddress> name = MemberAddress::Parse(peer.address, 0);
   for (const std::string& address : *addresses) {
     parts_.network.Probe({address, peer.process_id}, timeout,
-                         guard_.Wrap([this, tally, name, address, done](ProbeResult result) {
+                         lifetime_.Guard([this, tally, name, address, done](ProbeResult result) {
                            if (name.ok() && result == ProbeResult::kSameProcess)
                              parts_.book.Prefer(*name, address);
                            tally->result = Combined(tally->result, result);

@@ -13,9 +13,9 @@
 #include <string>
 
 #include "carrier/address_book.h"
-#include "carrier/callback_guard.h"
 #include "carrier/carrier.h"
 #include "quern/remoting/internal/link.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::gossip {
 
@@ -46,7 +46,7 @@ class Dialler {
   // Returns true if the member is reached by way of another address, which carries no datagrams.
   bool HasRoute(const remoting::ProcessId& member);
 
-  void Stop() { guard_.Disarm(); }
+  void Stop() { lifetime_.End(); }
 
  private:
   struct Route {
@@ -68,7 +68,7 @@ class Dialler {
 
   const Parts parts_;
   std::map<remoting::ProcessId, Route> routes_;
-  CallbackGuard guard_;
+  support::Lifetime lifetime_;
 };
 
 }  // namespace quern::gossip

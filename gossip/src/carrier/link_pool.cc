@@ -74,14 +74,15 @@ void LinkPool::Call(const Peer& to, Channel channel, std::string_view bytes, Dur
                     Carrier::OnReply done) {
   const StatusOr<PeerLink*> link = LinkFor(to, bytes.size());
   if (link.ok()) return (*link)->Call(channel, bytes, timeout, std::move(done));
-  parts_.executor.Post(guard_.Wrap([done = std::move(done), why = link.status()] { done(why); }));
+  parts_.executor.Post(
+      lifetime_.Guard([done = std::move(done), why = link.status()] { done(why); }));
 }
 
 StatusOr<PeerLink*> LinkPool::LinkFor(const Peer& to, size_t bytes) {
   const auto refused = [&](absl::StatusCode code, const std::string& why) {
     return Status(code, "cannot send to " + to.address + ": " + why);
   };
-  if (!guard_.armed()) return refused(absl::StatusCode::kUnavailable, "this member has stopped");
+  if (lifetime_.ended()) return refused(absl::StatusCode::kUnavailable, "this member has stopped");
   if (bytes > parts_.packet_bytes_max) {
     return refused(absl::StatusCode::kInvalidArgument,
                    "the packet has " + std::to_string(bytes) +
@@ -154,7 +155,7 @@ void LinkPool::CloseIdle() {
 }
 
 void LinkPool::Stop() {
-  guard_.Disarm();
+  lifetime_.End();
   idle_alarm_.Cancel();
   for (const auto& [key, link] : std::exchange(dialled_, {})) link->Close();
   for (const auto& [key, link] : std::exchange(accepted_, {})) link->Close();

@@ -14,11 +14,11 @@
 #include <string>
 
 #include "base/alarm.h"
-#include "carrier/callback_guard.h"
 #include "carrier/dialler.h"
 #include "carrier/packet_sink.h"
 #include "carrier/peer_link.h"
 #include "carrier/problem_log.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::gossip {
 
@@ -51,7 +51,7 @@ class LinkPool final : private PeerLink::Owner {
   void Deliver(uint8_t channel, const Packet& packet, Respond respond) override;
   void OnLinkEnd(PeerLink& link, const Status& why) override;
   void OnMalformed(const PeerLink& link) override;
-  bool HasStopped() const override { return !guard_.armed(); }
+  bool HasStopped() const override { return lifetime_.ended(); }
 
   std::shared_ptr<PeerLink> NewLink(const Peer& peer);
   StatusOr<PeerLink*> LinkFor(const Peer& to, size_t bytes);
@@ -66,7 +66,7 @@ class LinkPool final : private PeerLink::Owner {
   std::multimap<remoting::ProcessId, std::shared_ptr<PeerLink>>
       accepted_;  // the Network bounds them
   Alarm idle_alarm_;
-  CallbackGuard guard_;
+  support::Lifetime lifetime_;
 };
 
 }  // namespace quern::gossip

@@ -11,9 +11,9 @@
 
 #include <absl/synchronization/mutex.h>
 
-#include "carrier/callback_guard.h"
 #include "discovery/discovery_limits.h"
 #include "discovery/dns_query.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::gossip {
 namespace {
@@ -140,7 +140,7 @@ class DnsResolver final : public Resolver {
         executor_(executor),
         thread_(std::move(options), [this](uint64_t id, StatusOr<DnsAnswer> answer) {
           executor_.Post(
-              guard_.Wrap([this, id, answer = std::move(answer)] { Finish(id, answer); }));
+              lifetime_.Guard([this, id, answer = std::move(answer)] { Finish(id, answer); }));
         }) {}
 
   ~DnsResolver() override {
@@ -150,7 +150,7 @@ class DnsResolver final : public Resolver {
   void Lookup(Query query, const std::string& name, Done done) override {
     const std::string failed = "cannot look up " + name + ": ";
     if (lookups_.size() >= limits::kDnsLookupsMax || !thread_.Start()) {
-      return executor_.Post(guard_.Wrap([failed, done = std::move(done)] {
+      return executor_.Post(lifetime_.Guard([failed, done = std::move(done)] {
         done(absl::ResourceExhaustedError(failed + "too many lookups, threads or open files"));
       }));
     }
@@ -180,7 +180,7 @@ class DnsResolver final : public Resolver {
   Executor& executor_;
   std::map<uint64_t, PendingLookup> lookups_;
   uint64_t last_id_ = 0;
-  const CallbackGuard guard_;
+  const support::Lifetime lifetime_;
   QueryThread thread_;  // the last member, because it uses the others until it ends
 };
 

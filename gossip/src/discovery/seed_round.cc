@@ -47,9 +47,10 @@ void SeedRound::Supply(std::vector<std::string> seeds) {
       Consider(seed->place.ToString());
     } else {
       ++sources_;
-      Expand(*seed, shared_.resolver, guard_.Wrap([this, name = *seed](StatusOr<Expansion> found) {
-        OnExpanded(name, std::move(found));
-      }));
+      Expand(*seed, shared_.resolver,
+             lifetime_.Guard([this, name = *seed](StatusOr<Expansion> found) {
+               OnExpanded(name, std::move(found));
+             }));
     }
   }
   --sources_;
@@ -89,8 +90,9 @@ void SeedRound::Advance() {
     }
     ++under_way_;
     ++attempts_;
-    shared_.owner.JoinAddress(
-        address, guard_.Wrap([this, address](const Status& status) { OnJoined(address, status); }));
+    shared_.owner.JoinAddress(address, lifetime_.Guard([this, address](const Status& status) {
+      OnJoined(address, status);
+    }));
   }
   if (under_way_ == 0 && sources_ == 0) end_.Set(Duration::zero());
 }

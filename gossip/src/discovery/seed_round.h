@@ -13,11 +13,11 @@
 #include <vector>
 
 #include "base/alarm.h"
-#include "carrier/callback_guard.h"
 #include "carrier/expansion.h"
 #include "carrier/problem_log.h"
 #include "discovery/discovery_limits.h"
 #include "discovery/seeker.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::gossip {
 
@@ -70,7 +70,7 @@ class SeedRound {
   size_t successes_ = 0;
   std::vector<Status> failures_;  // the first few
   Alarm end_;
-  const CallbackGuard guard_;
+  const support::Lifetime lifetime_;
 };
 
 }  // namespace quern::gossip

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "discovery/seed_round.h"
+#include "quern/support/backoff.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::gossip {
 namespace {
@@ -73,7 +75,7 @@ class SeekerImpl final : public Seeker {
   uint64_t last_join_ = 0;
   Alarm next_round_;
   Alarm patience_;
-  const CallbackGuard guard_;
+  const support::Lifetime lifetime_;
 };
 
 SeekerImpl::SeekerImpl(DiscoveryOptions options, const Parts& parts)
@@ -111,7 +113,7 @@ void SeekerImpl::Join(std::vector<std::string> seeds, std::function<void(StatusO
     valid = absl::InvalidArgumentError("the list of seeds is empty; give the address of a member");
   }
   if (!valid.ok()) {
-    return shared_.executor.Post(guard_.Wrap([valid, done = std::move(done)] { done(valid); }));
+    return shared_.executor.Post(lifetime_.Guard([valid, done = std::move(done)] { done(valid); }));
   }
   for (const std::string& seed : seeds) {
     if (std::ranges::count(joined_seeds_, seed) > 0) continue;
@@ -128,7 +130,8 @@ void SeekerImpl::Join(std::vector<std::string> seeds, std::function<void(StatusO
       *(joins_[id] = std::make_unique<SeedRound>(
             shared_, SeedRound::Options{limits::kJoinRound, true}, std::move(ended)));
   round.Expect();
-  shared_.executor.Post(guard_.Wrap([&round, seeds = std::move(seeds)] { round.Supply(seeds); }));
+  shared_.executor.Post(
+      lifetime_.Guard([&round, seeds = std::move(seeds)] { round.Supply(seeds); }));
 }
 
 void SeekerImpl::Refresh() {
@@ -159,7 +162,7 @@ void SeekerImpl::Ask(Source& source) {
   if (std::exchange(source.finding, true)) return;
   source.awaited = true;
   round_->Expect();
-  source.provider->Find(guard_.Wrap([this, &source](StatusOr<std::vector<std::string>> seeds) {
+  source.provider->Find(lifetime_.Guard([this, &source](StatusOr<std::vector<std::string>> seeds) {
     OnFound(source, std::move(seeds));
   }));
 }
@@ -200,8 +203,7 @@ void SeekerImpl::EndRound() {
     retry_pause_ = options_.retry_min;
   }
   if (pause == Duration::max()) return;
-  next_round_.Set(pause -
-                  Duration(shared_.random.Below(static_cast<uint64_t>(pause.count() / 4 + 1))));
+  next_round_.Set(support::Jittered(pause, shared_.random));
 }
 
 }  // namespace

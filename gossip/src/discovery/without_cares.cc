@@ -1,7 +1,7 @@
 // Built instead of dns_resolver.cc and dns_query.cc if there is no c-ares.
 
-#include "carrier/callback_guard.h"
 #include "discovery/dns_resolver.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::gossip {
 namespace {
@@ -11,7 +11,7 @@ class MissingResolver final : public Resolver {
   explicit MissingResolver(Executor& executor) : executor_(executor) {}
 
   void Lookup(Query, const std::string& name, Done done) override {
-    executor_.Post(guard_.Wrap([name, done = std::move(done)] {
+    executor_.Post(lifetime_.Guard([name, done = std::move(done)] {
       done(absl::UnavailableError(
           "cannot look up " + name +
           ": names need a Quern that was built with c-ares (libc-ares-dev)"));
@@ -20,7 +20,7 @@ class MissingResolver final : public Resolver {
 
  private:
   Executor& executor_;
-  const CallbackGuard guard_;
+  const support::Lifetime lifetime_;
 };
 
 }  // namespace

@@ -7,6 +7,7 @@
 
 #include "map/replica.h"
 #include "messaging/callback_gate.h"
+#include "quern/support/backoff.h"
 
 namespace quern::gossip {
 namespace {
@@ -214,7 +215,7 @@ void MapService::Tick() {
 }
 
 void MapService::OnTickDone(Status synced) {
-  pause_ = synced.ok() ? interval_ : std::min(interval_, SaturatingMultiply(pause_, 2));
+  pause_ = synced.ok() ? interval_ : support::Backoff(pause_, interval_).At(1);
   parts_.bridge->PostAfter(pause_, Weakly(&MapService::Tick));
 }
 

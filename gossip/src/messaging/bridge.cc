@@ -33,20 +33,10 @@ void Wakeups::NotifyAll() {
 Bridge::Bridge(Executor& executor, const Clock& clock, Logger& logger, WaitFunction simulated_wait)
     : clock_(clock),
       simulated_wait_(std::move(simulated_wait)),
-      executor_(&executor),
+      executor_(executor),
       logger_(&logger),
       handlers_(simulated_wait_ ? &executor : nullptr) {
   handlers_.WhenFinished([this] { handlers_finished_.NotifyAll(); });
-}
-
-void Bridge::Post(Executor::Closure closure) {
-  const absl::MutexLock lock(&mutex_);
-  if (executor_ != nullptr) executor_->Post(std::move(closure));
-}
-
-void Bridge::PostAfter(Duration delay, Executor::Closure closure) {
-  const absl::MutexLock lock(&mutex_);
-  if (executor_ != nullptr) executor_->PostAfter(delay, std::move(closure));
 }
 
 bool Bridge::WaitOnce(Duration timeout, const ArmWake& arm, WaitKind kind) {
@@ -126,8 +116,8 @@ void Bridge::FinishHandlers() {
 
 void Bridge::Close() {
   handlers_.Join();
+  executor_.Stop();
   const absl::MutexLock lock(&mutex_);
-  executor_ = nullptr;
   logger_ = nullptr;
 }
 

@@ -25,6 +25,7 @@
 #include "quern/runtime/executor.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/status.h"
+#include "quern/support/scoped_executor.h"
 
 namespace quern::gossip {
 
@@ -60,8 +61,10 @@ class Bridge {
   HandlerQueue& handlers() { return handlers_; }
 
   // After Close(), these destroy the closure without running it.
-  void Post(Executor::Closure closure);
-  void PostAfter(Duration delay, Executor::Closure closure);
+  void Post(Executor::Closure closure) { executor_.PostUnguarded(std::move(closure)); }
+  void PostAfter(Duration delay, Executor::Closure closure) {
+    executor_.PostAfter(delay, std::move(closure));
+  }
 
   // Waits until `ready()`, which is tried at once and after each notification.
   //   DEADLINE_EXCEEDED  The deadline has passed. The message is `what` and " in time".
@@ -97,8 +100,8 @@ class Bridge {
 
   const Clock& clock_;
   const WaitFunction simulated_wait_;
+  support::ScopedExecutor executor_;
   mutable absl::Mutex mutex_;
-  Executor* executor_ ABSL_GUARDED_BY(mutex_);
   Logger* logger_ ABSL_GUARDED_BY(mutex_);
   Status stopped_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, uint64_t> problems_ ABSL_GUARDED_BY(mutex_);

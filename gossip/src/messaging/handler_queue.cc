@@ -16,9 +16,7 @@ bool HandlerQueue::Post(std::function<void()> job) {
   const absl::MutexLock lock(&mutex_);
   if (closed_) return false;
   if (simulation_ != nullptr) {
-    simulation_->Post([open = simulation_open_, job = std::move(job)] {
-      if (*open) job();
-    });
+    simulation_->Post(simulated_jobs_.Guard(std::move(job)));
     return true;
   }
   jobs_.push_back(std::move(job));
@@ -88,7 +86,7 @@ void HandlerQueue::Close() {
   std::deque<std::function<void()>> dropped;  // destroyed after the lock
   const absl::MutexLock lock(&mutex_);
   closed_ = true;
-  *simulation_open_ = false;
+  simulated_jobs_.End();
   dropped.swap(jobs_);
 }
 

@@ -19,6 +19,7 @@
 #include <absl/synchronization/mutex.h>
 
 #include "quern/runtime/executor.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::gossip {
 
@@ -67,7 +68,7 @@ class HandlerQueue {
   size_t resuming_ ABSL_GUARDED_BY(mutex_) = 0;   // jobs that want their turn back; they go first
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
   // A simulation's executor keeps its jobs, and outlives this object.
-  const std::shared_ptr<bool> simulation_open_ = std::make_shared<bool>(true);
+  support::Lifetime simulated_jobs_;
 };
 
 }  // namespace quern::gossip

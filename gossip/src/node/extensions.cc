@@ -4,6 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "quern/support/lifetime.h"
+
 namespace quern::gossip {
 namespace {
 
@@ -13,8 +15,7 @@ constexpr size_t kBroadcastHeadBytes = 2;
 
 }  // namespace
 
-class Extensions::Port final : public std::enable_shared_from_this<Port>,
-                               public ExtensionPort,
+class Extensions::Port final : public ExtensionPort,
                                public Executor,
                                public Receiver,
                                public Membership::Observer {
@@ -50,11 +51,14 @@ class Extensions::Port final : public std::enable_shared_from_this<Port>,
 
   // ---- Executor
 
-  void Post(Closure closure) override { parts_.member.executor.Post(Guarded(std::move(closure))); }
+  void Post(Closure closure) override {
+    parts_.member.executor.Post(lifetime_.Guard(std::move(closure)));
+  }
   TimerId PostAfter(Duration delay, Closure closure) override {
-    return parts_.member.executor.PostAfter(delay, Guarded(std::move(closure)));
+    return parts_.member.executor.PostAfter(delay, lifetime_.Guard(std::move(closure)));
   }
   bool Cancel(TimerId id) override { return parts_.member.executor.Cancel(id); }
+  bool IsCallerSerialized() const override { return parts_.member.executor.IsCallerSerialized(); }
 
   // ---- ExtensionPort
 
@@ -77,11 +81,7 @@ class Extensions::Port final : public std::enable_shared_from_this<Port>,
   void Call(const MemberId& to, std::string_view bytes, Duration timeout, OnReply done) override {
     const StatusOr<Peer> peer = LivePeer(to);
     if (!peer.ok()) return Post([done = std::move(done), why = peer.status()] { done(why); });
-    parts_.member.carrier.Call(
-        *peer, channel(), bytes, timeout,
-        [weak = weak_from_this(), done = std::move(done)](StatusOr<std::string> reply) {
-          if (!weak.expired()) done(std::move(reply));
-        });
+    parts_.member.carrier.Call(*peer, channel(), bytes, timeout, lifetime_.Guard(std::move(done)));
   }
 
   Status Broadcast(std::string_view bytes) override {
@@ -120,18 +120,13 @@ class Extensions::Port final : public std::enable_shared_from_this<Port>,
     return std::string(MetadataPrefixOf(id_)).append(key);
   }
 
-  Closure Guarded(Closure closure) {
-    return [weak = weak_from_this(), closure = std::move(closure)] {
-      if (!weak.expired()) closure();
-    };
-  }
-
   StatusOr<Peer> LivePeer(const MemberId& id) const {
     const Member* member = Find(id);
     if (member != nullptr && member->live() && id != self().id) return PeerOf(*member);
     return absl::UnavailableError("cannot send to " + id.ToString() + ": it is not a live peer");
   }
 
+  const support::Lifetime lifetime_;  // first, because the extension may post while it is destroyed
   const Parts& parts_;
   const ExtensionId id_;
   const std::shared_ptr<Extension> extension_;

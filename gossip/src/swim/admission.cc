@@ -19,7 +19,7 @@ void Admission::Join(const std::string& address, bool reconnect, Membership::Don
                 absl::StrCat("cannot join ", address, ": ", peer.status().message())));
   };
   context_.carrier.Call({address, {}}, Channel::kSwim, hello.SerializeAsString(),
-                        context_.timing.call_timeout, context_.Guard(on_reply));
+                        context_.timing.call_timeout, context_.lifetime.Guard(on_reply));
 }
 
 StatusOr<Peer> Admission::ReadAnswer(const std::string& bytes, bool reconnect) {
@@ -127,7 +127,8 @@ void Admission::Check(const std::shared_ptr<Candidate>& candidate, const Peer& p
     }
     if (--candidate->open_checks == 0) Conclude(*candidate);
   };
-  context_.carrier.Probe(peer, context_.timing.call_timeout / 2, context_.Guard(on_result));
+  context_.carrier.Probe(peer, context_.timing.call_timeout / 2,
+                         context_.lifetime.Guard(on_result));
 }
 
 void Admission::Conclude(const Candidate& candidate) {

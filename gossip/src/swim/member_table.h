@@ -32,7 +32,7 @@ struct MemberEntry {
   bool listed = false;  // observers have seen kJoined, and no kRemoved since
   Time ended{};         // when it failed or left
   Time reconnect_due{};
-  Duration reconnect_pause{};
+  int64_t reconnects = 0;  // that were scheduled since it became a tombstone
   Time next_exit_check{};
 
   // These belong to the table.

@@ -43,7 +43,7 @@ void MetadataFetcher::Fetch(const MemberEntry& entry, const Wish& wish) {
     }
   };
   context_.carrier.Call(wish.holder, Channel::kSwim, request.SerializeAsString(),
-                        context_.timing.call_timeout, context_.Guard(on_reply));
+                        context_.timing.call_timeout, context_.lifetime.Guard(on_reply));
 }
 
 StatusOr<std::string> MetadataFetcher::Answer(const v1::SwimPacket::Fetch& request) const {

@@ -171,7 +171,7 @@ void Prober::GoIndirect(uint32_t sequence, Probe& probe, const MemberEntry& entr
     on_fallback_ack_(target, reply.ack());
   };
   context_.carrier.Call(probe.target, Channel::kSwim, packet.SerializeAsString(), rest,
-                        context_.Guard(on_reply));
+                        context_.lifetime.Guard(on_reply));
 }
 
 void Prober::AskHelpers(uint32_t sequence, Probe& probe, const MemberEntry& entry) {
@@ -209,10 +209,10 @@ void Prober::OnProbeRequest(const Peer& from, const v1::SwimPacket::ProbeRequest
   }
   if (request.dial()) {
     if (entry) entry->next_exit_check = probe->due;  // the refusal must not start another check
-    context_.carrier.Probe(probe->target, timeout,
-                           context_.Guard([this, sequence = sequence_](ProbeResult result) {
-                             OnDialled(sequence, result);
-                           }));
+    context_.carrier.Probe(
+        probe->target, timeout,
+        context_.lifetime.Guard(
+            [this, sequence = sequence_](ProbeResult result) { OnDialled(sequence, result); }));
     return;
   }
   v1::SwimPacket packet;
@@ -257,7 +257,7 @@ void Prober::CheckExit(MemberEntry& entry) {
   entry.next_exit_check = TimeAfter(now, timing.probe_timeout);
   probe->incarnation = entry.member.incarnation;
   context_.carrier.Probe(probe->target, timing.probe_timeout,
-                         context_.Guard([this, sequence = sequence_](ProbeResult result) {
+                         context_.lifetime.Guard([this, sequence = sequence_](ProbeResult result) {
                            OnDialled(sequence, result);
                          }));
 }

@@ -4,19 +4,27 @@
 #include <tuple>
 #include <vector>
 
+#include "quern/support/backoff.h"
+
 namespace quern::gossip {
 namespace {
 
 // In a larger cluster, about this many members dial a failed one in each round.
 constexpr size_t kChasers = 8;
 
+void ScheduleReconnect(const SwimContext& context, MemberEntry& entry) {
+  const support::Backoff backoff(context.timing.reconnect_min, context.timing.reconnect_max);
+  const Duration pause = support::Jittered(backoff.At(entry.reconnects++), context.random);
+  entry.reconnect_due = TimeAfter(context.clock.Now(), pause);
+}
+
 }  // namespace
 
 void Reconnector::OnTombstone(MemberEntry& entry) {
-  entry.reconnect_pause = context_.timing.reconnect_min;
+  entry.reconnects = 0;
   entry.reconnect_due = kNever;
   if (entry.member.state == MemberState::kFailed && entry.shun == MemberEntry::Shun::kNo) {
-    entry.reconnect_due = TimeAfter(context_.clock.Now(), context_.Jitter(entry.reconnect_pause));
+    ScheduleReconnect(context_, entry);
   }
   WakeAt(std::min(entry.reconnect_due, view_.ExpiryOf(entry)));
 }
@@ -60,8 +68,7 @@ void Reconnector::Sweep() {
 }
 
 bool Reconnector::Chase(MemberEntry& entry) {
-  entry.reconnect_pause = std::min(2 * entry.reconnect_pause, context_.timing.reconnect_max);
-  entry.reconnect_due = TimeAfter(context_.clock.Now(), context_.Jitter(entry.reconnect_pause));
+  ScheduleReconnect(context_, entry);
   const MemberTable& table = view_.table();
   if (context_.random.Below(table.live_count()) >= kChasers) return false;
 

@@ -7,12 +7,11 @@
 #define QUERN_GOSSIP_SRC_SWIM_SWIM_CONTEXT_H_
 
 #include <algorithm>
-#include <memory>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "quern/gossip/limits.h"
+#include "quern/support/lifetime.h"
 #include "swim/membership.h"
 
 namespace quern::gossip {
@@ -53,23 +52,10 @@ struct SwimContext : Membership::Parts {
     if (++stats.problems[kind] == 1) logger.Log(LogLevel::kWarn, advice, {{"peer", peer}});
   }
 
-  // Returns a callback for the carrier that does nothing once the Membership is gone.
-  template <typename Fn>
-  auto Guard(Fn fn) const {
-    return [weak = std::weak_ptr(lifetime), fn = std::move(fn)](auto&&... arguments) {
-      if (!weak.expired()) fn(std::forward<decltype(arguments)>(arguments)...);
-    };
-  }
-
-  // Returns a random duration between a half and the whole of `duration`.
-  Duration Jitter(Duration duration) const {
-    return duration - Duration(random.Below(duration.count() / 2 + 1));
-  }
-
   Timing timing;
   LocalHealth health{timing};
   MembershipStats stats;
-  const std::shared_ptr<const int> lifetime = std::make_shared<int>();
+  const support::Lifetime lifetime;  // of the callbacks that the carrier gets
 };
 
 }  // namespace quern::gossip

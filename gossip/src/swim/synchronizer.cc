@@ -6,6 +6,8 @@
 
 #include <absl/container/flat_hash_map.h>
 
+#include "quern/support/backoff.h"
+
 namespace quern::gossip {
 namespace {
 
@@ -40,8 +42,9 @@ void Synchronizer::OnAck(const Peer& from, const v1::SwimPacket::Ack& ack) {
   Sync(from, [this, before = table.hash()](const Status& /*result*/) {
     syncing_ = false;
     futile_ = view_.table().hash() == before ? std::min(futile_ + 1, 16) : 0;
-    const Duration pause = context_.timing.probe_interval / 2 * (1 << futile_);
-    not_before_ = TimeAfter(context_.clock.Now(), std::min(pause, context_.timing.sync_interval));
+    const support::Backoff backoff(context_.timing.probe_interval / 2,
+                                   context_.timing.sync_interval);
+    not_before_ = TimeAfter(context_.clock.Now(), backoff.At(futile_));
   });
 }
 
@@ -55,9 +58,10 @@ void Synchronizer::Sync(const Peer& peer, Membership::Done done) {
   view_.WriteAccusation(IdOf(peer), request);
   context_.carrier.Call(
       peer, Channel::kSwim, request.SerializeAsString(), context_.timing.call_timeout,
-      context_.Guard([this, peer, done = std::move(done)](const StatusOr<std::string>& reply) {
-        done(reply.ok() ? OnReply(peer, *reply) : reply.status());
-      }));
+      context_.lifetime.Guard(
+          [this, peer, done = std::move(done)](const StatusOr<std::string>& reply) {
+            done(reply.ok() ? OnReply(peer, *reply) : reply.status());
+          }));
 }
 
 size_t Synchronizer::BytesMax() const {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "quern/runtime/check.h"
+#include "quern/support/backoff.h"
 
 namespace quern::testing {
 
@@ -53,8 +54,10 @@ void SimMembers::KeepJoining(SimMember& member, const std::string& address, Dura
     member->Join(
         address, /*reconnect=*/false, [this, &member, address, pause](const Status& result) {
           if (result.ok() || absl::IsAlreadyExists(result)) return;
-          KeepJoining(member, address,
-                      std::clamp<Duration>(2 * pause, milliseconds(250), milliseconds(30'000)));
+          KeepJoining(
+              member, address,
+              support::Backoff(std::max<Duration>(pause, milliseconds(125)), milliseconds(30'000))
+                  .At(1));
         });
   });
 }

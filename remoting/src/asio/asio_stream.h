@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "asio/asio_socket.h"
-#include "base/lifetime.h"
 #include "quern/remoting/internal/socket.h"
+#include "quern/support/lifetime.h"
 #include "security/socket_stream.h"
 
 namespace quern::remoting {
@@ -42,7 +42,7 @@ class AsioStream : public SocketStream {
  private:
   const std::string peer_address_;
   const std::string local_address_;
-  Lifetime lifetime_;
+  support::Lifetime lifetime_;
 };
 
 // A stream whose socket is served by the executor's own thread.

@@ -6,6 +6,7 @@
 #include <absl/container/inlined_vector.h>
 
 #include "quern/remoting/limits.h"
+#include "quern/support/backoff.h"
 
 namespace quern::remoting {
 namespace {
@@ -403,15 +404,12 @@ void Channels::OnDialFailed(Channel& channel, const std::string& error) {
   queue.Fail(lane, absl::UnavailableError(error));
 }
 
-// Waits before the next dial of a session, or of a peer that could not be reached. The pause
-// doubles with each failure. Up to half of it is random, so that many nodes do not reconnect at the
-// same time.
+// Waits before the next dial of a session, or of a peer that could not be reached.
 void Channels::Pause(PeerQueue& queue) {
   if (stopped_ || queue.closed() || queue.retry != 0) return;
-  const int doublings = std::clamp(queue.failures - 1, 0, 10);
-  const Duration pause = std::min(limits::kRedialMin * (1 << doublings), limits::kRedialMax);
-  const auto chance = Duration(env_.random->Below(static_cast<uint64_t>(pause.count() / 2)));
-  queue.retry = env_.executor.PostAfter(pause * 3 / 4 + chance, lifetime_.Guard([this, &queue] {
+  constexpr support::Backoff kRedial(limits::kRedialMin, limits::kRedialMax);
+  const Duration pause = support::Jittered(kRedial.At(queue.failures - 1), *env_.random);
+  queue.retry = env_.executor.PostAfter(pause, lifetime_.Guard([this, &queue] {
     queue.retry = 0;
     queue.SetDown(false);
     EnsureSession(queue);

@@ -18,13 +18,13 @@
 
 #include <absl/container/flat_hash_map.h>
 
-#include "base/lifetime.h"
 #include "network/channel.h"
 #include "network/credit_reports.h"
 #include "network/large_lanes.h"
 #include "network/link_table.h"
 #include "network/network_context.h"
 #include "network/peers.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::remoting {
 
@@ -106,7 +106,7 @@ class Channels {
   CreditReports reports_{env_, *this};
   LargeLanes large_{env_, *this};
   LinkTable links_{env_, *this};
-  Lifetime lifetime_;
+  support::Lifetime lifetime_;
 };
 
 }  // namespace quern::remoting

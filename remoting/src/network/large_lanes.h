@@ -16,6 +16,7 @@
 
 #include "chunk/chunk.h"
 #include "network/network_context.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::remoting {
 
@@ -57,7 +58,7 @@ class LargeLanes {
   std::map<uint64_t, Time> used_at_;  // by large channel
   uint64_t served_last_ = 0;          // the user channel that has sent the last chunk
   bool posted_ = false;
-  Lifetime lifetime_;
+  support::Lifetime lifetime_;
 };
 
 }  // namespace quern::remoting

@@ -18,6 +18,7 @@
 #include "network/outbox.h"
 #include "network/pending_requests.h"
 #include "quern/remoting/network.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::remoting {
 
@@ -118,7 +119,7 @@ struct NetworkContext {
   SendFence fence{};
   NetworkCounters counters{};
   PendingRequests requests{executor, clock};
-  Lifetime lifetime{};
+  support::Lifetime lifetime{};
 };
 
 }  // namespace quern::remoting

@@ -15,10 +15,10 @@
 #include <cstdint>
 #include <vector>
 
-#include "base/lifetime.h"
 #include "network/outbox.h"
 #include "network/request_table.h"
 #include "quern/remoting/network.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::remoting {
 
@@ -68,7 +68,7 @@ class PendingRequests {
   Executor::TimerId deadline_timer_ = 0;
   Time deadline_armed_ = kNever;
   bool refuses_asks_ = false;
-  Lifetime lifetime_;
+  support::Lifetime lifetime_;
 };
 
 }  // namespace quern::remoting

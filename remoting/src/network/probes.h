@@ -13,8 +13,8 @@
 #include <map>
 #include <memory>
 
-#include "base/lifetime.h"
 #include "network/network_context.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::remoting {
 
@@ -35,7 +35,7 @@ class Probes {
   std::map<uint64_t, std::unique_ptr<Probe>> probes_;
   uint64_t last_id_ = 0;
   bool stopped_ = false;
-  Lifetime lifetime_;
+  support::Lifetime lifetime_;
 };
 
 }  // namespace quern::remoting

@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
-#include "base/lifetime.h"
 #include "quern/remoting/compressor.h"
 #include "quern/remoting/internal/link.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::remoting {
 
@@ -56,7 +56,7 @@ class SocketLink final : public Link, public StreamEvents {
   std::string unpacked_;
   std::string sending_;
   std::string packed_;
-  Lifetime lifetime_;
+  support::Lifetime lifetime_;
 };
 
 }  // namespace quern::remoting

@@ -9,7 +9,7 @@
 #include <memory>
 #include <string>
 
-#include "base/lifetime.h"
+#include "quern/support/lifetime.h"
 #include "stream/link_pool.h"
 #include "stream/stream_link.h"
 
@@ -48,7 +48,7 @@ class StreamDialler final : private StreamLink::Owner {
   Executor& executor_;
   LinkPool pool_;
   std::list<Outgoing> streams_;
-  Lifetime lifetime_;
+  support::Lifetime lifetime_;
 };
 
 }  // namespace quern::remoting

@@ -9,8 +9,8 @@
 #include <memory>
 #include <string>
 
-#include "base/lifetime.h"
 #include "quern/remoting/internal/link.h"
+#include "quern/support/lifetime.h"
 #include "stream/stream_pipe.h"
 #include "stream/stream_protocol.h"
 
@@ -78,7 +78,7 @@ class StreamLink final : private LinkEvents, private StreamProtocol::Actions {
   std::shared_ptr<StreamPipe> pipe_;  // set in kOpening and kOpen
   bool congested_ = false;            // the next turn waits for OnWritable()
   Status lost_;
-  Lifetime lifetime_;
+  support::Lifetime lifetime_;
 };
 
 }  // namespace quern::remoting

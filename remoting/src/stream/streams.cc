@@ -9,6 +9,7 @@
 #include <absl/functional/any_invocable.h>
 
 #include "quern/runtime/check.h"
+#include "quern/support/lifetime.h"
 #include "stream/link_pair.h"
 #include "stream/stream_acceptor.h"
 #include "stream/stream_dialler.h"
@@ -86,7 +87,7 @@ class Attached {
   StreamAcceptor acceptor_;
   StreamDialler dialler_;
   WrappedSockets sockets_;
-  Lifetime lifetime_;
+  support::Lifetime lifetime_;
 };
 
 }  // namespace

@@ -8,8 +8,9 @@
 #include <string>
 #include <utility>
 
-#include "base/lifetime.h"
 #include "quern/remoting/internal/address.h"
+#include "quern/support/lifetime.h"
+#include "quern/support/scoped_executor.h"
 #include "transport/memory_pipe.h"
 
 namespace quern::remoting {
@@ -18,7 +19,7 @@ namespace quern::remoting {
 class MemoryPorts {
  public:
   struct Port {
-    std::shared_ptr<PeerExecutor> executor;
+    std::shared_ptr<support::ScopedExecutor> executor;
     std::weak_ptr<const Transport::AcceptCallback> on_accept;  // expires with the listener
   };
 
@@ -84,8 +85,8 @@ class MemoryTransport final : public Transport {
   MemoryTransport(std::shared_ptr<MemoryPorts> ports, Executor& executor)
       : ports_(std::move(ports)),
         executor_(executor),
-        for_peers_(std::make_shared<PeerExecutor>(executor)) {}
-  ~MemoryTransport() override { for_peers_->Revoke(); }
+        for_peers_(std::make_shared<support::ScopedExecutor>(executor)) {}
+  ~MemoryTransport() override { for_peers_->Stop(); }
 
   StatusOr<std::unique_ptr<Listener>> Listen(const std::string& address,
                                              AcceptCallback on_accept) override {
@@ -104,7 +105,7 @@ class MemoryTransport final : public Transport {
     PendingDial& dial = dials_[id] = {.events = events, .done = std::move(done)};
     const auto finish = lifetime_.Guard([this, id](const Status& status) { Finish(id, status); });
     const auto answer = [finish, dialler = for_peers_](const Status& status) {
-      dialler->Post([finish, status] { finish(status); });
+      dialler->PostUnguarded([finish, status] { finish(status); });
     };
     const StatusOr<Address> parsed = Address::Parse(address);
     if (!parsed.ok()) return answer(parsed.status());
@@ -118,7 +119,7 @@ class MemoryTransport final : public Transport {
     dial.timer = executor_.PostAfter(timeout, [finish, address] {
       finish(absl::DeadlineExceededError("cannot reach " + address + ": no answer in time"));
     });
-    port->executor->Post([answer, address, pipe = dial.pipe, listener = port->on_accept] {
+    port->executor->PostUnguarded([answer, address, pipe = dial.pipe, listener = port->on_accept] {
       const auto on_accept = listener.lock();
       if (on_accept == nullptr) return answer(Refused(address));
       answer(absl::OkStatus());  // first, so that it precedes what on_accept writes
@@ -147,9 +148,9 @@ class MemoryTransport final : public Transport {
 
   const std::shared_ptr<MemoryPorts> ports_;
   Executor& executor_;
-  const std::shared_ptr<PeerExecutor> for_peers_;
+  const std::shared_ptr<support::ScopedExecutor> for_peers_;
   std::map<uint64_t, PendingDial> dials_;
-  Lifetime lifetime_;
+  support::Lifetime lifetime_;
 };
 
 }  // namespace

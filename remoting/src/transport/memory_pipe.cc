@@ -5,16 +5,6 @@
 
 namespace quern::remoting {
 
-void PeerExecutor::Post(Executor::Closure closure) {
-  const absl::MutexLock lock(&mutex_);
-  if (executor_ != nullptr) executor_->Post(std::move(closure));
-}
-
-void PeerExecutor::Revoke() {
-  const absl::MutexLock lock(&mutex_);
-  executor_ = nullptr;
-}
-
 class MemoryPipe::UserStream final : public Stream {
  public:
   UserStream(std::shared_ptr<MemoryPipe> pipe, size_t side) : pipe_(std::move(pipe)), side_(side) {}
@@ -43,7 +33,7 @@ void MemoryPipe::Start(size_t side, StreamEvents* events) {
 template <typename Event, typename... Arguments>
 void MemoryPipe::TellPeer(size_t side, Event event, Arguments... arguments) {
   const size_t peer = Other(side);
-  places_[peer].executor->Post(
+  places_[peer].executor->PostUnguarded(
       [pipe = shared_from_this(), peer, event, ... arguments = std::move(arguments)] {
         const End& end = pipe->ends_[peer];
         if (!end.closed && end.events != nullptr) std::invoke(event, *pipe, peer, arguments...);

@@ -9,28 +9,10 @@
 #include <string>
 #include <utility>
 
-#include <absl/base/thread_annotations.h>
-#include <absl/synchronization/mutex.h>
-
 #include "quern/remoting/transport.h"
-#include "quern/runtime/executor.h"
+#include "quern/support/scoped_executor.h"
 
 namespace quern::remoting {
-
-// The executor of a transport as its peers see it. They share it, because they may outlive that
-// executor. Thread-safe.
-class PeerExecutor {
- public:
-  explicit PeerExecutor(Executor& executor) : executor_(&executor) {}
-
-  // Drops `closure` after Revoke().
-  void Post(Executor::Closure closure);
-  void Revoke();
-
- private:
-  absl::Mutex mutex_;
-  Executor* executor_ ABSL_GUARDED_BY(mutex_);
-};
 
 class MemoryPipe : public std::enable_shared_from_this<MemoryPipe> {
  public:
@@ -40,7 +22,7 @@ class MemoryPipe : public std::enable_shared_from_this<MemoryPipe> {
   static constexpr size_t kWindowBytes = 256u << 10;
 
   struct Place {
-    std::shared_ptr<PeerExecutor> executor;
+    std::shared_ptr<support::ScopedExecutor> executor;  // shared, because peers may outlive it
     std::string address;
   };
 

@@ -7,5 +7,5 @@ quern_cc_test(
 quern_cc_test(
   NAME quern_gossip_loopback_test
   SRCS node/loopback_test.cc ../examples/gossip_api_test.cc
-  DEPS quern::gossip quern::runtime quern::runtime_testing
+  DEPS quern::gossip quern::support quern::runtime quern::runtime_testing
   LABELS integration)

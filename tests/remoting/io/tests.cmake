@@ -5,7 +5,7 @@ endif()
 quern_cc_test(
   NAME quern_remoting_io_test
   SRCS io/acceptor_test.cc io/asio_stream_test.cc io/socket_options_test.cc io/threaded_stream_test.cc
-  DEPS quern::remoting quern::remoting_testing
+  DEPS quern::remoting quern::support quern::remoting_testing
   LABELS integration)
 target_include_directories(quern_remoting_io_test PRIVATE ${PROJECT_SOURCE_DIR}/remoting/src ${PROJECT_SOURCE_DIR}/tests)
 if(QUERN_SANITIZE)

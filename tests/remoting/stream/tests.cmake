@@ -8,6 +8,6 @@ quern_cc_test(
     stream/stream_protocol_test.cc
     stream/streams_test.cc
     ${PROJECT_SOURCE_DIR}/remoting/fuzz/stream_fuzz.cc
-  DEPS quern::remoting quern::remoting_testing Boost::headers
+  DEPS quern::remoting quern::support quern::remoting_testing Boost::headers
   LABELS unit)
 target_include_directories(quern_stream_test PRIVATE ${PROJECT_SOURCE_DIR}/remoting/src ${PROJECT_SOURCE_DIR}/remoting/fuzz)

@@ -6,7 +6,7 @@ quern_cc_test(
     transport/websocket_mount_test.cc
     transport/websocket_test.cc
     ${PROJECT_SOURCE_DIR}/tests/examples/transports_test.cc
-  DEPS quern::remoting quern::remoting_testing
+  DEPS quern::remoting quern::support quern::remoting_testing
   LABELS integration)
 target_include_directories(quern_transport_test PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests
                                                         ${PROJECT_SOURCE_DIR}/remoting/src)
