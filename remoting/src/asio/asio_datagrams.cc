@@ -22,10 +22,6 @@ constexpr int kTurnDatagrams = 64;     // then the other work of the loop has it
 constexpr int kBufferBytes = 2 << 20;  // the kernel grants at most net.core.rmem_max or wmem_max
 constexpr int kSendAttempts = 3;
 
-void SetDatagramOption(int fd, int level, int name, int value) {
-  ::setsockopt(fd, level, name, &value, sizeof value);
-}
-
 StatusOr<SocketAddress> PlaceOf(const std::string& text) {
   const StatusOr<Address> address = Address::Parse(text);
   if (!address.ok()) return address.status();
@@ -176,14 +172,14 @@ StatusOr<std::unique_ptr<DatagramSocket>> AsioDatagrams::Bind(const Options& opt
   }
   Fd fd(::socket(place->storage.ss_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!fd.valid()) return absl::ResourceExhaustedError(failed + ErrorText(errno));
-  SetDatagramOption(fd.get(), SOL_SOCKET, SO_REUSEADDR, options.shared ? 1 : 0);
-  SetDatagramOption(fd.get(), SOL_SOCKET, SO_BROADCAST, options.broadcast ? 1 : 0);
-  SetDatagramOption(fd.get(), SOL_SOCKET, SO_RCVBUF, kBufferBytes);
+  SetOption(fd.get(), SOL_SOCKET, SO_REUSEADDR, options.shared ? 1 : 0);
+  SetOption(fd.get(), SOL_SOCKET, SO_BROADCAST, options.broadcast ? 1 : 0);
+  SetOption(fd.get(), SOL_SOCKET, SO_RCVBUF, kBufferBytes);
   // Datagrams to a dead neighbour stay in this buffer, up to unres_qlen_bytes for each (arp(7)).
-  SetDatagramOption(fd.get(), SOL_SOCKET, SO_SNDBUF, kBufferBytes);
-  SetDatagramOption(fd.get(), IPPROTO_IP, IP_RECVERR, 1);
-  SetDatagramOption(fd.get(), IPPROTO_IPV6, IPV6_RECVERR, 1);
-  SetDatagramOption(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, 0);
+  SetOption(fd.get(), SOL_SOCKET, SO_SNDBUF, kBufferBytes);
+  SetOption(fd.get(), IPPROTO_IP, IP_RECVERR, 1);
+  SetOption(fd.get(), IPPROTO_IPV6, IPV6_RECVERR, 1);
+  SetOption(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, 0);
   if (::bind(fd.get(), place->get(), place->bytes) != 0) {
     if (errno != EADDRINUSE) return absl::UnavailableError(failed + ErrorText(errno));
     return absl::UnavailableError(

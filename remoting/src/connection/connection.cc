@@ -21,18 +21,6 @@ bool LooksLikeTls(std::string_view bytes) {
          bytes[2] >= 1 && bytes[2] <= 4;
 }
 
-// Returns true for the frames that may be large and compressed.
-bool IsData(FrameType type) {
-  return IsKnownFrameType(type) && type != FrameType::kHello && type != FrameType::kClose &&
-         type != FrameType::kPing && type != FrameType::kPong;
-}
-
-bool Carries(uint16_t lane, FrameType data) {
-  if (data == FrameType::kSystemBatch) return lane == kSystemLane;
-  if (data == FrameType::kLink) return lane == kLinkLane;
-  return IsUserLane(lane) || (data == FrameType::kChunk && lane == kLargeLane);
-}
-
 }  // namespace
 
 Connection::Connection(ConnectionOptions options, ConnectionActions& actions, Time now)
@@ -54,8 +42,7 @@ void Connection::Start() {
 
 void Connection::SendHello() {
   OwnHello own = options_.hello;
-  own.lane = lane_;
-  own.compressors = options_.local->compressors->names();
+  own.lane = lane_;  // the acceptor has learned it from the dialler
   hello_sent_ = true;
   SendControl(FrameType::kHello, MakeHello(options_.local->identity, own));
 }
@@ -88,10 +75,10 @@ CloseReason Connection::OnFrameHeader(const FrameHeader& header) {
   if (header.type == FrameType::kHello || header.lane != lane_) {
     return CloseReason::kUnexpectedFrame;
   }
-  if (IsData(header.type)) {
-    return Carries(lane_, header.type) ? CloseReason::kNone : CloseReason::kUnexpectedFrame;
-  }
-  if (IsKnownFrameType(header.type) && (header.flags & kFlagCompressed) != 0) {
+  const auto [role, fits_lane] = TraitsOf(header.type, lane_);
+  if (!fits_lane) return CloseReason::kUnexpectedFrame;
+  if (role == FrameRole::kBatch || role == FrameRole::kData) return CloseReason::kNone;
+  if (role == FrameRole::kControl && (header.flags & kFlagCompressed) != 0) {
     return CloseReason::kMalformedFrame;
   }
   return header.bytes > limits::kHelloBytesMax ? CloseReason::kFrameTooLarge : CloseReason::kNone;
@@ -117,7 +104,7 @@ CloseReason Connection::OnCompressedFrame(FrameType type, std::string_view body)
 }
 
 CloseReason Connection::OnData(FrameType type, std::string_view body) {
-  const CloseReason reason = type <= FrameType::kSystemBatch
+  const CloseReason reason = TraitsOf(type, lane_).role == FrameRole::kBatch
                                  ? batches_.Read(type, body, now_, actions_)
                                  : actions_.OnFrame(type, body);
   return state_ == State::kClosed ? CloseReason::kNone : reason;

@@ -45,8 +45,7 @@ struct LocalNode {
 // The functions that a connection calls on its owner. Messages arrive through BatchSink.
 class ConnectionActions : public BatchSink, public ByteSink {
  public:
-  // Handles a frame of the type kCredits, kChunk or kLink. Any result but kNone closes the
-  // connection.
+  // Handles a frame with FrameRole::kData. Any result but kNone closes the connection.
   virtual CloseReason OnFrame(FrameType, std::string_view) { return CloseReason::kUnexpectedFrame; }
 
   // Called when the peer's Hello is valid. May complete the peer's identity. Any result but kNone

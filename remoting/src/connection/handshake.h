@@ -54,7 +54,7 @@ struct PeerHello {
   std::vector<std::string> compressors;
 };
 
-// The contents of our own Hello, except for the identity.
+// The contents of our own Hello, except for the identity. NetworkContext::NewHello() fills it.
 struct OwnHello {
   uint16_t lane = kUserLane;
   uint64_t generation = 0;

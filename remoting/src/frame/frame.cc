@@ -21,10 +21,6 @@ bool IsIgnorable(const FrameHeader& header) {
 
 }  // namespace
 
-bool IsKnownFrameType(FrameType type) {
-  return type >= FrameType::kHello && type <= FrameType::kLink;
-}
-
 size_t BeginFrame(std::string* out) {
   const size_t begin = out->size();
   out->append(kFrameHeaderBytes, '\0');

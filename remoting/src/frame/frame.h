@@ -63,7 +63,44 @@ inline bool IsLane(uint32_t lane) {
   return lane < kLanes || (lane >= kLargeLane && lane <= kProbeLane);
 }
 
-bool IsKnownFrameType(FrameType type);
+enum class FrameRole : uint8_t {
+  kUnknown,
+  kControl,  // for the Connection; small, and never compressed
+  kBatch,    // for its BatchDecoder
+  kData,     // for its owner
+};
+
+struct FrameTraits {
+  FrameRole role;
+  bool fits_lane = true;
+};
+
+// Returns what a frame of this type is, and whether `lane` may carry it.
+inline FrameTraits TraitsOf(FrameType type, uint16_t lane) {
+  switch (type) {
+    case FrameType::kHello:
+    case FrameType::kClose:
+    case FrameType::kPing:
+    case FrameType::kPong:
+      return {FrameRole::kControl};
+    case FrameType::kUserBatch:
+    case FrameType::kReplyBatch:
+      return {FrameRole::kBatch, IsUserLane(lane)};
+    case FrameType::kSystemBatch:
+      return {FrameRole::kBatch, lane == kSystemLane};
+    case FrameType::kCredits:
+      return {FrameRole::kData, IsUserLane(lane)};
+    case FrameType::kChunk:
+      return {FrameRole::kData, IsUserLane(lane) || lane == kLargeLane};
+    case FrameType::kLink:
+      return {FrameRole::kData, lane == kLinkLane};
+  }
+  return {FrameRole::kUnknown};
+}
+
+inline bool IsKnownFrameType(FrameType type) {
+  return TraitsOf(type, kUserLane).role != FrameRole::kUnknown;
+}
 
 inline constexpr uint8_t kFlagCompressed = 0x01;
 inline constexpr uint8_t kFlagIgnorable = 0x02;

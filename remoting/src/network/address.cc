@@ -5,14 +5,15 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
+#include <optional>
+#include <utility>
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
-#include <absl/strings/match.h>
 
 #include "connection/wire_convert.h"
 #include "quern/remoting/limits.h"
+#include "quern/support/url.h"
 
 namespace quern::remoting {
 namespace {
@@ -80,24 +81,29 @@ StatusOr<Address> ParseUnix(std::string_view text) {
   return Address{.kind = Address::Kind::kUnix, .host = std::string(path)};
 }
 
-StatusOr<Address> ParseHostAndPort(std::string_view text) {
-  const size_t colon = text.rfind(':');
-  if (colon == std::string_view::npos || !IsPlain(text)) return NotAnAddress(text);
-  Address address;
-  const char* const text_end = text.data() + text.size();
-  const auto [end, error] = std::from_chars(text.data() + colon + 1, text_end, address.port);
-  if (error != std::errc() || end != text_end) return NotAnAddress(text);
-  address.host = text.substr(0, colon);
-  if (address.host.starts_with('[') && address.host.ends_with(']')) {
+std::optional<Address> HostAndPortOf(const support::Url& url, uint16_t default_port) {
+  const std::optional<uint16_t> port = url.PortOr(default_port);
+  if (!port.has_value()) return std::nullopt;
+  Address address{.host = url.host, .port = *port};
+  if (url.bracketed) {
     address.kind = Address::Kind::kIpv6;
-    address.host = UsualIpv6(address.host.substr(1, address.host.size() - 2));
-    if (address.host.empty()) return NotAnAddress(text);
+    address.host = UsualIpv6(address.host);
+    if (address.host.empty()) return std::nullopt;
   } else if (!IsIpv4(address.host)) {
     address.kind = Address::Kind::kName;
-    if (!IsHostName(address.host)) return NotAnAddress(text);
+    if (!IsHostName(address.host)) return std::nullopt;
     absl::AsciiStrToLower(&address.host);
   }
   return address;
+}
+
+StatusOr<Address> ParseHostAndPort(std::string_view text) {
+  if (!IsPlain(text) || text.find_first_of("/?@") != std::string_view::npos)
+    return NotAnAddress(text);
+  const auto url = support::Url::Split(text);
+  std::optional<Address> address = HostAndPortOf(url, 0);
+  if (!address.has_value() || !url.port.has_value()) return NotAnAddress(text);
+  return *std::move(address);
 }
 
 std::string PrefixOf(Address::Scheme scheme) {
@@ -110,19 +116,13 @@ StatusOr<Address> ParseUrl(std::string_view text, Address::Scheme scheme) {
         "the address of a WebSocket has neither '@' nor '?': put a token into "
         "websocket.token_file");
   }
-  const std::string_view rest = text.substr(PrefixOf(scheme).size());
-  const size_t slash = std::min(rest.find('/'), rest.size());
-  std::string authority(rest.substr(0, slash));
-  if (authority.ends_with(']') || authority.find(':') == std::string::npos) {
-    authority.append(":").append(std::to_string(Address::DefaultPort(scheme)));
-  }
-  StatusOr<Address> address = ParseHostAndPort(authority);
-  if (address.ok()) {
+  const auto url = support::Url::Split(text);
+  std::optional<Address> address = HostAndPortOf(url, Address::DefaultPort(scheme));
+  const auto is_allowed = [](unsigned char c) { return absl::ascii_isgraph(c) && c != '#'; };
+  if (address.has_value() && std::ranges::all_of(text, is_allowed)) {
     address->scheme = scheme;
-    address->path = slash == rest.size() ? "/" : rest.substr(slash);
-    if (IsPlain(address->ToString()) && std::ranges::all_of(rest, absl::ascii_isgraph)) {
-      return address;
-    }
+    address->path = url.path.empty() ? "/" : url.path;
+    if (IsPlain(address->ToString())) return *std::move(address);
   }
   return Refused(text, "is not the address of a WebSocket: write " + PrefixOf(scheme) +
                            "HOST:PORT/PATH in at most " +
@@ -133,10 +133,9 @@ StatusOr<Address> ParseUrl(std::string_view text, Address::Scheme scheme) {
 }  // namespace
 
 Address::Scheme Address::SchemeOf(std::string_view text) {
-  for (const Scheme scheme : {Scheme::kWs, Scheme::kWss}) {
-    if (absl::StartsWithIgnoreCase({text.data(), text.size()}, PrefixOf(scheme))) return scheme;
-  }
-  return Scheme::kNone;
+  const std::string scheme = support::ConsumeScheme(text);
+  if (scheme == "wss") return Scheme::kWss;
+  return scheme == "ws" ? Scheme::kWs : Scheme::kNone;
 }
 
 StatusOr<Address> Address::Parse(std::string_view text) {

@@ -18,20 +18,6 @@ bool IsOrdinary(CloseReason reason) {
          reason == CloseReason::kWrongProcess;
 }
 
-// The peer reports when a quarter of the smallest limit is handled, so that a sender to a quick
-// receiver never runs out of credit.
-CreditTerms TermsOf(const NetworkContext& env) {
-  const WireOptions& wire = env.wire;
-  const size_t bytes =
-      std::min({wire.receiver_bytes_max, wire.connection_bytes_max, wire.node_bytes_max});
-  const auto quarter = [](size_t limit) {
-    return static_cast<uint32_t>(std::min<size_t>(limit / 4, UINT32_MAX));
-  };
-  return {.window_bytes = env.budget->WindowFor(0),
-          .report_messages = quarter(wire.receiver_messages_max),
-          .report_bytes = quarter(bytes)};
-}
-
 std::string AdviceFor(CloseReason reason) {
   if (reason == CloseReason::kClusterId) return "; the peer has another name for its cluster";
   if (reason == CloseReason::kWrongProcess) {
@@ -62,14 +48,12 @@ Channels::Channels(NetworkContext& env, Peers& peers) : env_(env), peers_(peers)
 }
 
 // The id is also the generation, because both rise with each new connection.
-Channel& Channels::New(ConnectionOptions options, std::string address) {
+Channel& Channels::New(bool dialler, uint16_t lane, const PeerAddress& peer) {
   const uint64_t id = ++last_id_;
-  options.local = &env_.local;
-  options.hello.generation = id;
-  options.hello.nonce = NewNonce(*env_.random);
-  options.hello.credits = TermsOf(env_);
+  ConnectionOptions options{
+      .local = &env_.local, .dialler = dialler, .hello = env_.NewHello(lane, id, peer.process_id)};
   auto& slot = channels_[id];
-  slot = std::make_unique<Channel>(*this, env_, std::move(options), std::move(address));
+  slot = std::make_unique<Channel>(*this, env_, std::move(options), peer.address);
   env_.counters.connections.Set(channels_.size());
   return *slot;
 }
@@ -137,7 +121,7 @@ StreamEvents* Channels::Accept(std::unique_ptr<Stream> stream) {
     oldest.connection().Abandon();
     Retire(oldest);
   }
-  Channel& channel = New({.dialler = false}, "");
+  Channel& channel = New(/*dialler=*/false, kUserLane, {});
   handshakes_.insert(channel.id);
   channel.Attach(std::move(stream));
   return &channel;
@@ -281,13 +265,27 @@ void Channels::OnOpen(Channel& channel, const PeerHello& peer) {
 }
 
 CloseReason Channels::OnFrame(Channel& channel, FrameType type, std::string_view body) {
-  if (type == FrameType::kLink) return links_.OnFrame(channel, body);
-  if (type == FrameType::kChunk) return large_.OnChunk(channel, body);
-  if (!ReadCredits(body, &credits_) || !channel.sender()->window().OnCredits(credits_)) {
-    return CloseReason::kMalformedFrame;
+  switch (type) {
+    case FrameType::kLink:
+      return links_.OnFrame(channel, body);
+    case FrameType::kChunk:
+      return large_.OnChunk(channel, body);
+    case FrameType::kCredits:
+      if (!ReadCredits(body, &credits_) || !channel.sender()->window().OnCredits(credits_)) {
+        return CloseReason::kMalformedFrame;
+      }
+      OnWritable(channel);
+      return CloseReason::kNone;
+    case FrameType::kHello:
+    case FrameType::kClose:
+    case FrameType::kPing:
+    case FrameType::kPong:
+    case FrameType::kUserBatch:
+    case FrameType::kReplyBatch:
+    case FrameType::kSystemBatch:
+      break;  // the Connection handles these
   }
-  OnWritable(channel);
-  return CloseReason::kNone;
+  return CloseReason::kUnexpectedFrame;
 }
 
 void Channels::OnWritable(Channel& channel) {
@@ -365,8 +363,7 @@ void Channels::Dial(PeerQueue& queue, uint16_t lane) {
 }
 
 Channel& Channels::Connect(const PeerAddress& peer, uint16_t lane) {
-  Channel& channel =
-      New({.dialler = true, .hello = {.lane = lane, .expected = peer.process_id}}, peer.address);
+  Channel& channel = New(/*dialler=*/true, lane, peer);
   env_.transport->Connect(
       peer.address, env_.connect_timeout, &channel,
       lifetime_.Guard([this, id = channel.id](StatusOr<std::unique_ptr<Stream>> stream) {

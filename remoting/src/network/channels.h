@@ -74,7 +74,7 @@ class Channels {
   void OnEnd(Channel& channel, StreamEnd how, CloseReason reason);
 
  private:
-  Channel& New(ConnectionOptions options, std::string address);
+  Channel& New(bool dialler, uint16_t lane, const PeerAddress& peer);
   std::vector<Channel*> InOrder() const;
   void Retire(Channel& channel);
   void Tick();

@@ -6,6 +6,7 @@
 #ifndef QUERN_REMOTING_SRC_NETWORK_NETWORK_CONTEXT_H_
 #define QUERN_REMOTING_SRC_NETWORK_NETWORK_CONTEXT_H_
 
+#include <algorithm>
 #include <atomic>
 #include <map>
 #include <memory>
@@ -104,6 +105,24 @@ class NetworkCounters {
 };
 
 struct NetworkContext {
+  // Returns the Hello of a new connection. It asks the peer to report when a quarter of the smallest
+  // limit is handled, so that a sender to a quick receiver never runs out of credit.
+  OwnHello NewHello(uint16_t lane, uint64_t generation = 0, const ProcessId& expected = {}) const {
+    const size_t bytes =
+        std::min({wire.receiver_bytes_max, wire.connection_bytes_max, wire.node_bytes_max});
+    const auto quarter = [](size_t limit) {
+      return static_cast<uint32_t>(std::min<size_t>(limit / 4, UINT32_MAX));
+    };
+    return {.lane = lane,
+            .generation = generation,
+            .expected = expected,
+            .nonce = NewNonce(*random),
+            .credits = {.window_bytes = budget->WindowFor(0),
+                        .report_messages = quarter(wire.receiver_messages_max),
+                        .report_bytes = quarter(bytes)},
+            .compressors = local.compressors->names()};
+  }
+
   Transport* transport;
   Executor& executor;
   Clock& clock;

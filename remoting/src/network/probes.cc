@@ -13,9 +13,7 @@ class Probes::Probe final : public StreamEvents, private ConnectionActions {
       : meant_(meant),
         clock_(env.clock),
         done_(std::move(done)),
-        connection_({.local = &env.local,
-                     .dialler = true,
-                     .hello = {.lane = kProbeLane, .nonce = NewNonce(*env.random)}},
+        connection_({.local = &env.local, .dialler = true, .hello = env.NewHello(kProbeLane)},
                     *this, clock_.Now()) {}
 
   // Handles the result of Transport::Connect.
