@@ -3,6 +3,12 @@ add_library(quern_checks_on OBJECT checks_on.cc)
 target_include_directories(quern_checks_on PRIVATE ${PROJECT_SOURCE_DIR}/runtime/include)
 set(QUERN_PROGRAM_DEPS quern_checks_on quern::support)
 
+# Of an inline function's copies the linker keeps the first, and those of tests are not optimised. So the libraries come first, which mold allows.
+if(QUERN_MOLD AND QUERN_DEVELOPER)
+  string(REPLACE "<OBJECTS> -o <TARGET> <LINK_LIBRARIES>" "-o <TARGET> <LINK_LIBRARIES> <OBJECTS>" CMAKE_CXX_LINK_EXECUTABLE
+                 "${CMAKE_CXX_LINK_EXECUTABLE}")
+endif()
+
 # The tree mirrors the modules; bench, compile_fail, examples and integration stand beside them.
 set(suites support runtime runtime/scheduler telemetry examples samples bench compile_fail package docs)
 if(TARGET quern_control_plane_nats)  # some tests of clusters need it, too
