@@ -122,6 +122,7 @@ class CommandTest(Folder):
         self.tree = self.folder / "tree"
         shutil.copytree(SUITE, self.tree / "bench" / "suite", ignore=shutil.ignore_patterns("__pycache__"))
         shutil.copy(SUITE.parents[1] / "dev", self.tree)
+        shutil.copytree(SUITE.parents[1] / "tools/drivers", self.tree / "tools/drivers")
         (self.tree / ".gitignore").write_text("/build/\n")
         self.program("tools/cmake", CMAKE)
         self.write_program(seconds=0.001)

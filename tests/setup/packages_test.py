@@ -47,6 +47,7 @@ class Machine(unittest.TestCase):
             (self.root / folder).mkdir(parents=True)
         for name in ("dev", "packages.txt", "tools/install_packages"):
             shutil.copy(ROOT / name, self.root / name)
+        shutil.copytree(ROOT / "tools/drivers", self.root / "tools/drivers")
         for name, text in PROGRAMS.items():
             self.program(f"bin/{name}", text)
         self.program("build/release/samples/flights/flights", "true")

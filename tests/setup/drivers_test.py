@@ -1,0 +1,89 @@
+"""Runs the commands of tools/drivers on the pretended machine, where each program only prints how it was called."""
+
+import re
+import unittest
+
+from packages_test import ROOT, Machine
+
+ECHO = 'echo "${0##*/} $*" | tee -a calls'
+SUITE = "python3 -B bench/suite/main.py"
+
+
+class DriversTest(Machine):
+    def setUp(self) -> None:
+        super().setUp()
+        for name in ("python3", "node", "npm", "go", "nats-server", "clang-format-19"):
+            self.program(f"bin/{name}", ECHO)
+        self.program("bin/git", "true")
+        self.program("bin/ninja", "echo 'codec/a_fuzz: CXX_EXECUTABLE_LINKER'")
+        (self.root / "build/old-node/c981ca5/quern").mkdir(parents=True)
+        for name in ("tools/lint/requirements.txt", "build/python/requirements.txt", "tools/docs/requirements.txt", ".ci/run",
+                     "build/python-docs/requirements.txt", "tests/dashboard/package-lock.json", "build/dashboard/installed.json",
+                     "build/python/bin/codespell", "build/python/bin/ruff", "build/python/bin/mypy", "build/python-docs/bin/python",
+                     "build/fuzz/codec/a_fuzz", "build/asan/tests/a_test", "build/release/tests/simulation/quern_simulation_run",
+                     "build/release/tests/channel/quern_channel_storm", "build/release/bench/channels/quern_channels_bench"):
+            self.program(name, ECHO)
+
+    def test_each_command_builds_its_target_and_passes_its_arguments_on(self) -> None:
+        for command, target, last_call in (
+                ("bench", "bench/all", f"{SUITE}$"),
+                ("bench remote --quick", "bench/remote/all", f"{SUITE} remote --quick"),
+                ("bench --compile --quick", None, "compile_bench.py --runs 1"),
+                ("bench cluster asks", "quern_lock_bench", "measure_targets.py --build build/release asks"),
+                ("bench admin --help", None, "measure_costs.py --build build/release --help"),
+                ("gossip --sizes 8", "quern_gossip_member", "compare_hosts.py --member /.*/quern_gossip_member --sizes 8"),
+                ("channels 9 latency", "quern_channels_bench", "quern_channels_bench 9 latency"),
+                ("channels storm 3", "quern_channel_storm", "quern_channel_storm 3"),
+                ("sim 010 7", "quern_simulation_run", "quern_simulation_run 7 10"),
+                ("faults pause", "build/release", "main.py --program .*/quern_faults pause"),
+                ("dashboard --picture", "quern_shop_node", "browser_test.js build/release --picture"),
+                ("sanitize a_test", "a_test", "a_test --gtest_brief=1"),
+                ("fuzz 5", "a_fuzz", "a_fuzz -max_total_time=5"),
+                ("package deb", None, "tests/package/main.py deb"),
+                ("docs", None, "tools/docs/build.py"),
+                ("lint", None, "mypy")):
+            with self.subTest(command):
+                self.write(**{"cmake.log": "", "calls": ""})
+
+                self.call(f"./dev {command} --no-install")
+
+                self.assertRegex(self.lines("calls")[-1], last_call)
+                self.assertRegex(" ".join(self.lines("cmake.log", "--build")), target or "^$")
+
+    def test_each_benchmark_of_the_table_exists_and_is_in_the_help(self) -> None:
+        rows = re.findall(r"^([\w-]+) +\w+ +(bench/\w+)/([\w.]+)", (ROOT / "tools/drivers/bench.sh").read_text(), re.MULTILINE)
+        self.assertTrue(rows)
+        for name, folder, program in rows:
+            self.program(f"build/release/{folder}/{program}", ECHO)
+
+            self.assertIn(program, self.call(f"./dev bench {name} --no-install").splitlines()[0])
+            self.assertRegex(self.call("./dev help"), rf"\n  bench.* {name}\b")
+            self.assertTrue((ROOT / folder / program).exists() or f"NAME {program}" in (ROOT / folder / "CMakeLists.txt").read_text())
+
+    def test_a_benchmark_passes_its_exit_code_on_and_holds_no_lock(self) -> None:
+        self.program("bin/python3", "flock -n build/release/.lock true && exit 77")
+
+        self.call("./dev gossip --no-install", code=77)
+
+    def test_wrong_usage_is_explained_without_python(self) -> None:
+        for command, said in (("bnch", 'mean "bench"'), ("steps", "unknown command"), ("lint --alon", 'mean "--alone"'),
+                              ("clean --al", 'mean "--all"'), ("fuzz long", "number of seconds"), ("sim datacenters x", "number of seeds"),
+                              ("docs x", "no argument"), ("dashboard --pictur", 'mean "--picture"'), ("bench --against", "needs a commit")):
+            self.assertIn(said, self.call(f"./dev {command}", code=2))
+        self.assertFalse((self.root / "calls").exists())
+
+    def test_python_is_installed_before_it_runs(self) -> None:
+        self.program("bin/python3", "grep -q ^python3 installed")
+        for command in ("gossip", "bench datacenters", "package", "lint", "faults pause"):
+            self.write(installed="")
+
+            self.call(f"./dev {command}")
+
+    def test_lint_finds_a_syntax_error_in_a_driver(self) -> None:
+        self.program("tools/drivers/sim.sh", "if")
+
+        self.assertIn("FAILED  shell syntax", self.call("./dev lint --no-install", code=1))
+
+
+if __name__ == "__main__":
+    unittest.main()

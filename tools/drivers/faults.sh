@@ -1,0 +1,37 @@
+# ./dev faults: runs the fault cases on real processes.
+
+source tools/drivers/versions.sh
+
+cmd_faults() {
+  local -a servers=()
+  local server broken=""
+  if [[ " $* " == *" --list "* ]]; then
+    python3 -B tests/integration/main.py --list
+    return
+  fi
+  install_packages test
+  build_targets
+  if ((!$#)) || [[ " $* " == *" rolling_upgrade "* ]]; then build_old_node c981ca5 QUERN_OLD_NODE; fi
+  if ((!$#)) || [[ " $* " == *" rolling_upgrade_from_ffa97f91 "* ]]; then build_old_node ffa97f91 QUERN_OLD_NODE_FFA97F91; fi
+  if server=$(PATH=$PATH:/usr/sbin command -v nats-server); then servers+=("$server"); fi
+  if [[ ${QUERN_NATS_SERVER:-} == "${servers[0]:-}" ]]; then unset QUERN_NATS_SERVER; fi  # that one is no second
+  build_current_nats_server
+  server=${QUERN_NATS_SERVER:-$PWD/$kCurrentNatsServer}
+  if [[ -x $server && $server != "${servers[0]:-}" ]]; then servers+=("$server"); fi
+  ((${#servers[@]})) || fail "faults" "no nats-server was found" "apt-get install nats-server, or set QUERN_NATS_SERVER"
+  ((${#servers[@]} > 1)) || say "    only one nats-server is here; set QUERN_NATS_SERVER, or install Go, to test with a second"
+  for server in "${servers[@]}"; do
+    say "==> faults with $("$server" --version)"
+    export QUERN_NATS_SERVER=$server
+    python3 -B tests/integration/main.py --program "build/$preset/tests/integration/quern_faults" "$@" 9>&- ||
+      broken+=" $server"
+    if ((!$#)); then (run_ctest -L integration -E '^faults\.') || broken+=" $server"; fi
+    if ((!$#)); then "build/$preset/tests/cluster/nats/quern_three_servers_test" --gtest_brief=1 9>&- || broken+=" $server"; fi
+  done
+  if ((!$#)); then
+    say "==> faults with $(etcd --version | sed -n 1p)"
+    "build/$preset/tests/cluster/etcd/quern_etcd_test" --gtest_also_run_disabled_tests --gtest_filter='*.DISABLED_*' 9>&- ||
+      broken+=" etcd"
+  fi
+  [[ -z $broken ]] || fail "faults with$broken" "a promise does not hold, see above" "./dev faults CASE"
+}

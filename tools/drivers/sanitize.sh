@@ -1,0 +1,28 @@
+# ./dev sanitize: runs test programs under sanitizers.
+
+# Test programs that ./dev sanitize runs when none is named: where a mistake is a wrong access to memory.
+readonly kSanitized=(quern_remoting_test quern_remoting_io_test quern_stream_test)
+
+cmd_sanitize() {
+  [[ $preset == tsan ]] || preset=asan
+  if (($#)); then install_packages test; else install_packages; fi
+  if [[ ${1:-} == --since ]]; then
+    git rev-parse --quiet --verify "${2:-}^{commit}" >/dev/null || usage_error "--since needs a commit"
+    preset=changed
+    configure
+    # The memory of the runtime has another layout under AddressSanitizer, so its sources cannot be mixed.
+    step "choose the sources" build/logs/configure-changed.log quiet "./dev clean, then the same command again" cmake --preset changed \
+      "-DQUERN_SANITIZE_SOURCES=$(git diff --name-only "$2" -- '*/src/*.cc' ':!runtime' ':!*/testing/*' | paste -sd ';')"
+    shift 2
+  fi
+  (($#)) || set -- "${kSanitized[@]}"
+  local target program
+  build_targets "$@"
+  export ASAN_OPTIONS=detect_stack_use_after_return=0:strict_string_checks=1 UBSAN_OPTIONS=print_stacktrace=1
+  export TSAN_OPTIONS=die_after_fork=0:suppressions=$PWD/tests/tsan.supp
+  for target in "$@"; do
+    program=$(find "build/$preset/tests" -name "$target" -type f -perm -u+x | head -n 1)
+    [[ -n $program ]] || fail "sanitize $target" "it is no test program" "ls build/$preset/tests/*"
+    step "$target under sanitizers" "build/logs/$target.log" quiet "$program" "$program" --gtest_brief=1
+  done
+}

@@ -1,0 +1,26 @@
+# Builds other versions of Quern and of nats-server, for the fault cases and the benchmarks.
+
+readonly kCurrentNatsServer=build/nats-server/nats-server
+
+# Builds a nats-server that is new enough for replicas, if Go is there and the user has named no other.
+build_current_nats_server() {
+  local -r current=v2.15.2
+  if [[ -z ${QUERN_NATS_SERVER:-} && ! -x $kCurrentNatsServer ]] && command -v go >/dev/null; then
+    step "build nats-server $current" build/logs/nats-server.log quiet "set QUERN_NATS_SERVER to a current nats-server" \
+      env GOBIN="$PWD/${kCurrentNatsServer%/*}" go install "github.com/nats-io/nats-server/v2@$current"
+  fi
+}
+
+# build_old_node COMMIT VARIABLE: builds a node of the fault cases with that commit, and exports its path in the variable.
+build_old_node() {
+  local -r commit=$1 variable=$2 folder=build/old-node/$1
+  if [[ ! -d $folder/quern ]]; then
+    step "check out $commit" build/logs/old-node.log quiet "git fetch --unshallow" \
+      bash -c "set -o pipefail; mkdir -p $folder && git archive --prefix=quern/ $commit | tar -x -C $folder"
+  fi
+  step "configure the old node" build/logs/old-node.log quiet "rm -r $folder, then the same command again" \
+    cmake -G Ninja -S tests/integration/old_node -B $folder/build -DOLD_QUERN="$PWD/$folder/quern" -DOLD_COMMIT="$commit"
+  step "build the old node" build/logs/old-node.log progress "rm -r $folder, then the same command again" \
+    cmake --build $folder/build -j "$jobs"
+  export "$variable=$PWD/$folder/build/quern_old_node"
+}
