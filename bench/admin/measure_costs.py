@@ -7,7 +7,6 @@ A missed target is marked in the table.
 
 from __future__ import annotations
 
-import argparse
 import collections.abc
 import contextlib
 import functools
@@ -25,13 +24,10 @@ import typing
 import urllib.request
 
 import processes
+import target_table
 from rows import Row, spread
 
-import fingerprint
-
 RESULTS = pathlib.Path(__file__).with_name("RESULTS.md")
-HEADING = "## Results\n"
-HEADER = "| Measure | Median (range) | Target | |\n| --- | --- | --- | --- |"
 RUNS = 5
 PATIENCE = 120.0
 CLUSTER = f"admin-bench-{os.getpid()}"
@@ -143,28 +139,5 @@ def answers(build: pathlib.Path) -> list[Row]:
     return [*rows, Row("`overview` while one of them is paused", spread(times, " ms"), "300 ms", statistics.median(times) <= 300)]
 
 
-MEASUREMENTS = {measure.__name__: measure for measure in (tells, viewer, a_million, answers)}
-
-
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--build", type=pathlib.Path, required=True, help="the folder with the built programs")
-    parser.add_argument("--write", action="store_true", help="replace the table in RESULTS.md")
-    parser.add_argument("names", nargs="*", metavar="MEASUREMENT", help=", ".join(MEASUREMENTS))
-    options = parser.parse_args()
-    if set(options.names) - set(MEASUREMENTS) or (options.write and options.names):
-        parser.error(f"name some of {', '.join(MEASUREMENTS)}, or none for all; --write needs all")
-    machine = fingerprint.take(options.build)
-    lines = [f"{fingerprint.in_words(machine)}. The load average was {machine['load'][0]:.1f} at the start.", "", HEADER]
-    print(*lines, sep="\n", flush=True)
-    for name in options.names or MEASUREMENTS:
-        rows = [str(row) for row in MEASUREMENTS[name](options.build)]
-        print(*rows, sep="\n", flush=True)
-        lines += rows
-    if options.write:
-        RESULTS.write_text("\n".join([RESULTS.read_text().partition(HEADING)[0] + HEADING, *lines, ""]))
-    return 0
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(target_table.main(__doc__, (tells, viewer, a_million, answers), lambda build, _: build, RESULTS))
