@@ -7,6 +7,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/docs"))
 
+import api  # noqa: E402
 import comments  # noqa: E402
 import constants  # noqa: E402
 import errors_page  # noqa: E402
@@ -198,6 +199,20 @@ class SiteCheckTest(unittest.TestCase):
         self.assertEqual(self.problems('<script src="//example.org/a.js"></script>', '@import "https://example.org/f.css";'),
                          ["a.html: it loads //example.org/a.js from the network",
                           "s.css: it loads https://example.org/f.css from the network"])
+
+
+class FrontPageTest(unittest.TestCase):
+    HEADERS = {f"runtime/include/quern/{name}.h": "// A thing.\n" for name in "abc"}
+
+    def test_the_headers_for_programs_come_first(self) -> None:
+        page = api.front_page(self.HEADERS, {"internal": ["quern/a.h"], "providers": ["quern/b.h"], "programs": ["quern/c.h"]})
+
+        self.assertRegex(page, r"(?s)For programs.*quern/c\.h.*For providers.*quern/b\.h.*Internal.*quern/a\.h")
+        self.assertEqual(page.count("<tr>"), 3)
+
+    def test_an_unlisted_header_is_an_error(self) -> None:
+        with self.assertRaisesRegex(tree.DocsError, "lacks quern/b.h"):
+            api.front_page(self.HEADERS, {"internal": ["quern/a.h"], "providers": [], "programs": ["quern/c.h"]})
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 
 import shutil
 import subprocess
+import tomllib
 import xml.etree.ElementTree as ElementTree
 from dataclasses import dataclass
 from pathlib import Path
@@ -12,6 +13,8 @@ import header_filter
 import tree
 
 HERE = Path(__file__).resolve().parent
+HEADER_LIST = "tools/lint/headers.toml"
+TITLES = {"programs": "For programs", "providers": "For providers", "internal": "Internal"}
 
 
 @dataclass(frozen=True)
@@ -24,18 +27,27 @@ class Name:
     anchor: str = ""
 
 
-def _front_page(headers: tree.Files) -> str:
-    """Returns the first page: each header with its first sentence, by folder."""
-    text = '\\mainpage API reference\n\n<a href="../docs/reference/api.html">Where to begin</a> | '
-    text += '<a href="../index.html">The guide and the manuals</a>\n'
+def _folder_tables(headers: tree.Files) -> str:
+    """Returns a table per folder, which has each header with its first sentence."""
     folders: dict[str, str] = {}
     for path in sorted(headers, key=tree.include_name):
         name = tree.include_name(path)
         summary = comments.escape(comments.first_sentence(declarations.parse(path, headers[path]).banner))
         folder, _, file = name.rpartition("/")
         folders[folder] = folders.get(folder, "") + f'<tr><td>\\ref {name} "{file}"</td><td>{summary}</td></tr>\n'
-    for folder in sorted(folders, key=lambda folder: (folder not in ("quern", "quern/runtime"), folder)):
-        text += f'\n<h2>{folder}/</h2>\n<table class="terms">\n{folders[folder]}</table>\n'
+    return "".join(f'\n<h3>{folder}/</h3>\n<table class="terms">\n{folders[folder]}</table>\n'
+                   for folder in sorted(folders, key=lambda folder: (folder not in ("quern", "quern/runtime"), folder)))
+
+
+def front_page(headers: tree.Files, groups: dict[str, list[str]]) -> str:
+    """Returns the first page, which begins with the headers for programs."""
+    if unlisted := set(map(tree.include_name, headers)).difference(*(groups[group] for group in TITLES)):
+        raise tree.DocsError(f"{HEADER_LIST} lacks {', '.join(sorted(unlisted))}")
+    text = '\\mainpage API reference\n\n<a href="../docs/reference/api.html">Where to begin</a> | '
+    text += '<a href="../index.html">The guide and the manuals</a>\n'
+    for group, title in TITLES.items():
+        text += f"\n<h2>{title}</h2>\n"
+        text += _folder_tables({path: code for path, code in headers.items() if tree.include_name(path) in groups[group]})
     return "".join(f"/// {line}\n" for line in text.split("\n"))
 
 
@@ -65,7 +77,8 @@ def build(headers: tree.Files, work: Path, out: Path) -> list[Name]:
         filtered = work / "include" / tree.include_name(path)
         filtered.parent.mkdir(parents=True, exist_ok=True)
         filtered.write_text(header_filter.convert(path, text, bases), encoding="utf-8")
-    (work / "include/front.dox").write_text(_front_page(headers), encoding="utf-8")
+    groups = tomllib.loads((tree.ROOT / HEADER_LIST).read_text(encoding="utf-8"))
+    (work / "include/front.dox").write_text(front_page(headers, groups), encoding="utf-8")
     shutil.copy(HERE / "api.css", work)
     if shutil.which("doxygen") is None:
         raise tree.DocsError("doxygen: command not found")

@@ -8,6 +8,9 @@ from dataclasses import dataclass
 # Arrows run one way: a module includes itself and those before it.
 MODULES = ("runtime", "remoting", "gossip", "cluster", "channel", "datacenter", "admin", "node")
 
+# Sorts the public headers by their readers.
+HEADER_LIST = "tools/lint/headers.toml"
+
 # Generated code: who may include quern/<name>/v1/*.pb.h.
 PROTO_USERS = {
     "wire": ("remoting", "gossip", "cluster", "datacenter"),

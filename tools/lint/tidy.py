@@ -8,7 +8,9 @@ import os
 import re
 import subprocess
 import sys
-from collections import defaultdict
+import tomllib
+from collections import Counter, defaultdict
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 import examples
@@ -62,6 +64,10 @@ class Source:
     @property
     def is_public(self):
         return self.is_header and "/include/" in self.path
+
+    @property
+    def is_installed(self) -> bool:
+        return self.is_public and self.module not in (None, "support")
 
     @property
     def module(self):
@@ -291,6 +297,19 @@ def check_dead_headers(sources):
             yield Finding("dead header", source.path, 1, "no file includes it")
 
 
+def check_header_list(documents: dict[str, str], sources: list[Source]) -> Iterator[Finding]:
+    """The list has each public header once, and nothing else."""
+    if rules.HEADER_LIST not in documents:
+        return
+    listed = Counter(name for group in tomllib.loads(documents[rules.HEADER_LIST]).values() for name in group)
+    present = {s.path.split("/include/", 1)[1]: s.path for s in sources if s.is_installed and "/internal/" not in s.path}
+    for name, path in present.items():
+        if listed[name] != 1:
+            yield Finding("header list", path, 1, f"put it into exactly one group of {rules.HEADER_LIST}")
+    for name in sorted(listed.keys() - present.keys()):
+        yield Finding("header list", rules.HEADER_LIST, 1, f"{name} is gone, but programs may include it; leave a header at that path")
+
+
 def check_guards_unique(sources):
     seen = {}
     for source in sources:
@@ -350,7 +369,7 @@ def check_links(files):
 
 def check_names(documents, sources):
     """The names that some pages give to Quern's classes, functions and options exist."""
-    api = names.Api("\n".join(source.code) for source in sources if source.is_public and source.module and "/internal/" not in source.path)
+    api = names.Api("\n".join(source.code) for source in sources if source.is_installed and "/internal/" not in source.path)
     for path, first_column in rules.PAGES_WITH_NAMES.items():
         for line, name in names.unknown(documents.get(path, ""), first_column, api):
             yield Finding("names", path, line, f"no public header has {name}")
@@ -378,6 +397,7 @@ def check_tree(files, exceptions=rules.EXCEPTIONS):
     findings += check_folders(sources)
     findings += check_examples(sources)
     findings += check_dead_headers(sources)
+    findings += check_header_list(documents, sources)
     findings += check_guards_unique(sources)
     findings += check_proofs(documents, sources)
     findings += check_code_blocks(documents, sources)
@@ -422,7 +442,7 @@ def read(path):
 
 
 def main():
-    wanted = (".h", ".cc", ".md", ".cmake", "CMakeLists.txt", ".proto")
+    wanted = (".h", ".cc", ".md", ".cmake", "CMakeLists.txt", ".proto", rules.HEADER_LIST)
     files = {path: read(path) if path.endswith(wanted) else "" for path in tracked_files()}
     findings = check_tree(files)
     for finding in findings:

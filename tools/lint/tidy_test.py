@@ -209,6 +209,25 @@ class HeadersTest(unittest.TestCase):
         self.assertEqual([str(f.path) for f in tidy.check_tree(files, ()) if f.rule == "dead header"], ["runtime/src/x/a.h"])
 
 
+class HeaderListTest(unittest.TestCase):
+    PATH = "runtime/include/quern/a.h"
+
+    def listed(self, groups: str, path: str = PATH) -> list[str]:
+        return findings({rules.HEADER_LIST: groups, path: header(tidy.expected_guard(path))})
+
+    def test_a_public_header_stands_in_exactly_one_group(self) -> None:
+        self.assertEqual(self.listed('programs = ["quern/a.h"]'), [])
+        for groups in ("programs = []", 'programs = ["quern/a.h"]\ninternal = ["quern/a.h"]'):
+            self.assertEqual(self.listed(groups), [f"header list {self.PATH}:1"])
+
+    def test_a_listed_header_may_not_vanish(self) -> None:
+        self.assertEqual(self.listed('internal = ["quern/a.h", "quern/b.h"]'), [f"header list {rules.HEADER_LIST}:1"])
+
+    def test_other_headers_need_no_line(self) -> None:
+        for path in ("runtime/include/quern/internal/a.h", "support/include/quern/support/a.h", "bench/include/quern/a.h"):
+            self.assertEqual(self.listed("programs = []", path), [])
+
+
 class ExamplesTest(unittest.TestCase):
     PROGRAM = "#include <gate.h>\nTEST(GateExample, Closes) {\n  Gate gate;\n  gate.Close();  // waits\n}\n"
 
