@@ -10,6 +10,7 @@ quern_cc_library(
     include/quern/cluster/control_plane_state_store.h
     include/quern/cluster/internal/full_store.h
     include/quern/cluster/internal/read_window.h
+    include/quern/cluster/internal/typed_records.h
     include/quern/cluster/keys.h
     include/quern/cluster/option_timeout.h
     include/quern/cluster/scoped_control_plane.h
@@ -29,7 +30,7 @@ quern_cc_library(
     src/control_plane/store_incarnation.cc
     src/control_plane/wake_event.cc
   DEPS quern::runtime_base quern::grain_wire absl::synchronization
-  PRIVATE_DEPS quern::cluster_proto)
+  PRIVATE_DEPS quern::support quern::cluster_proto)
 add_subdirectory(providers)
 
 # protocol: membership and directory, without I/O. Simulations link a variant of the same sources with injected faults that
@@ -38,6 +39,8 @@ set(protocol_hdrs
     include/quern/cluster/directory.h
     include/quern/cluster/former_store.h
     include/quern/cluster/grain_directory.h
+    include/quern/cluster/internal/lease_renewal.h
+    include/quern/cluster/internal/placement_traits.h
     include/quern/cluster/lease_times.h
     include/quern/cluster/limits.h
     include/quern/cluster/location_cache.h
@@ -90,7 +93,7 @@ foreach(variant "protocol" "protocol_with_faults;INTERNAL")
     HDRS ${protocol_hdrs}
     SRCS ${protocol_srcs}
     DEPS quern::runtime_base quern::remoting quern::cluster_control_plane absl::synchronization
-    PRIVATE_DEPS quern::cluster_proto PkgConfig::XXHASH)
+    PRIVATE_DEPS quern::support quern::cluster_proto PkgConfig::XXHASH)
 endforeach()
 quern_unit(quern_cluster_protocol membership COLD src/membership src/recovery)
 quern_unit(quern_cluster_protocol_with_faults membership src/membership src/recovery)
@@ -106,6 +109,7 @@ quern_cc_library(
     include/quern/cluster/delete_in_process.h
     include/quern/cluster/events.h
     include/quern/cluster/grain_caller.h
+    include/quern/cluster/internal/load_meter.h
     include/quern/cluster/locate_request.h
     include/quern/cluster/lock_limits.h
     include/quern/cluster/name_check.h
@@ -143,7 +147,6 @@ quern_cc_library(
     src/coordination/node_locks.cc
     src/coordination/own_session.cc
     src/coordination/session_peers.cc
-    src/coordination/session_records.cc
     src/node/actor_address.cc
     src/node/actor_requests.cc
     src/node/actor_spawner.cc
@@ -182,7 +185,7 @@ quern_cc_library(
     src/relocation/eager_lists.cc
     src/relocation/eager_restorer.cc
   DEPS quern::runtime quern::remoting quern::gossip quern::cluster_control_plane quern::cluster_protocol absl::synchronization
-  PRIVATE_DEPS quern::cluster_proto quern::lock_proto absl::str_format)
+  PRIVATE_DEPS quern::support quern::cluster_proto quern::lock_proto absl::str_format)
 quern_unit(quern_cluster coordination COLD src/coordination src/relocation)
 quern_unit(quern_cluster calls src/batch src/client src/node/actor_ src/node/remote_actors)
 

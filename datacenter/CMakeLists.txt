@@ -38,7 +38,6 @@ quern_cc_library(
     src/registry/record_store.cc
     src/registry/record_table.cc
     src/registry/registry.cc
-    src/relay/load_gauge.cc
     src/relay/prober.cc
     src/relay/registry_member.cc
     src/relay/relay.cc
@@ -62,5 +61,5 @@ quern_cc_library(
     src/state/mirror_repair.cc
     src/state/reconciliation.cc
   DEPS quern::cluster
-  PRIVATE_DEPS quern::datacenter_proto quern::cluster_proto)
+  PRIVATE_DEPS quern::support quern::datacenter_proto quern::cluster_proto)
 quern_unit(quern_datacenter records COLD src/registry src/relay src/home src/node)

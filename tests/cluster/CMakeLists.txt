@@ -91,7 +91,7 @@ if(TARGET quern_cluster)
       run_and_wait_test.cc
       view_publisher_test.cc
       ${PROJECT_SOURCE_DIR}/cluster/fuzz/actor_message_fuzz.cc
-    DEPS quern::cluster quern::cluster_proto quern::control_plane_embedded quern::runtime_testing
+    DEPS quern::cluster quern::cluster_proto quern::control_plane_embedded quern::runtime_testing quern::support
     LABELS integration
     TIMEOUT 120)
   target_include_directories(quern_node_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src ${PROJECT_SOURCE_DIR}/cluster/fuzz)

@@ -1,18 +1,18 @@
 if(TARGET quern_datacenter)
   quern_cc_test(NAME quern_datacenter_test SRCS gateways_test.cc registry_test.cc
                 DEPS quern::datacenter quern::datacenter_proto quern::cluster_proto quern::control_plane_embedded
-                     quern::runtime_testing)
+                     quern::runtime_testing quern::support)
   # The router is private; its tests see the module's own sources.
   target_include_directories(quern_datacenter_test PRIVATE ${PROJECT_SOURCE_DIR}/datacenter/src)
   quern_cc_test(NAME quern_home_test OPTIMISED SRCS home/home_protocol_test.cc
-                DEPS quern::datacenter quern::datacenter_proto quern::control_plane_embedded quern::runtime_testing)
+                DEPS quern::datacenter quern::datacenter_proto quern::control_plane_embedded quern::runtime_testing quern::support)
   target_include_directories(quern_home_test PRIVATE ${PROJECT_SOURCE_DIR}/datacenter/src)
   quern_cc_test(NAME quern_home_state_test
                 SRCS home_state_store_test.cc home_state_storm_test.cc mirror_repair_test.cc ../examples/home_state_test.cc
-                DEPS quern::datacenter quern::datacenter_proto quern::control_plane_embedded quern::runtime_testing)
+                DEPS quern::datacenter quern::datacenter_proto quern::control_plane_embedded quern::runtime_testing quern::support)
   target_include_directories(quern_home_state_test PRIVATE ${PROJECT_SOURCE_DIR}/datacenter/src)
   quern_cc_test(NAME quern_relay_test OPTIMISED SRCS relay/relay_test.cc
-                DEPS quern::datacenter quern::datacenter_proto quern::control_plane_embedded quern::runtime_testing)
+                DEPS quern::datacenter quern::datacenter_proto quern::control_plane_embedded quern::runtime_testing quern::support)
   target_include_directories(quern_relay_test PRIVATE ${PROJECT_SOURCE_DIR}/datacenter/src)
   quern_cc_test(NAME quern_datacenter_sockets_test SRCS sockets_test.cc
                 DEPS quern::datacenter quern::datacenter_proto quern::control_plane_embedded absl::synchronization)

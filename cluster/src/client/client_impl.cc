@@ -81,7 +81,7 @@ ClientImpl::~ClientImpl() {
   if (context_.io == nullptr) return;
   if (context_.network != nullptr)
     AwaitDelivery(*context_.network, *context_.io, *client_options_.logger);
-  context_.scoped_io->Cut();
+  context_.scoped_io->Stop();
   context_.io->Run([this] {
     contacts_.Stop();
     if (caller_ != nullptr) caller_->Stop();
@@ -102,7 +102,7 @@ Status ClientImpl::Start() {
   context_.port.SetRouter(router_.get());
   // Plain threads must not wait for replies after the System has stopped.
   on_system_end_.emplace(SystemEnd::Of(system_), [this, io = context_.scoped_io] {
-    io->Post([this] {
+    io->PostUnguarded([this] {
       caller_->Stop();
       remoting::EndRequests(*context_.network);
     });
@@ -123,7 +123,7 @@ Status ClientImpl::StartNetwork() {
   auto io = StartIoFor(network);
   if (!io.ok()) return io.status();
   context_.io = *std::move(io);
-  context_.scoped_io = std::make_shared<ScopedExecutor>(*context_.io);
+  context_.scoped_io = std::make_shared<support::ScopedExecutor>(*context_.io);
   Status status;
   context_.io->Run([&] {
     auto started =

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "quern/cluster/internal/typed_records.h"
 #include "quern/cluster/keys.h"
 
 namespace quern::cluster {
@@ -42,8 +43,7 @@ StateOperation::StateOperation(std::shared_ptr<Core> core, const char* verb, Gra
       epoch_(epoch),
       key_(StateKey(core_->options.cluster, id_)),
       nonce_(core_->options.random->Next()),
-      deadline_(TimeAfter(core_->options.clock->Now(), timeout)),
-      backoff_(kStoreBackoffMin) {}
+      deadline_(TimeAfter(core_->options.clock->Now(), timeout)) {}
 
 Duration StateOperation::Left() const { return deadline_ - core_->options.clock->Now(); }
 
@@ -72,11 +72,11 @@ Status StateOperation::Refused(const Epoch& stored) {
 }
 
 void StateOperation::Later(std::function<void()> step) {
-  core_->executor.PostAfter(backoff_, [self = shared_from_this(), step = std::move(step)] {
+  const Duration delay = support::Jittered(backoff_.Next(), *core_->options.random);
+  core_->executor.PostAfter(delay, [self = shared_from_this(), step = std::move(step)] {
     if (self->core_->closed) return self->Fail(self->Closed());
     step();
   });
-  backoff_ = std::min(backoff_ * 2, kStoreBackoffMax);
 }
 
 // A read that times out may be one of a large record on a slow link, so later ones get more time.
@@ -116,11 +116,8 @@ void StateOperation::Offer(GrainStateRecord& next, uint64_t expected) {
     self->core_->writing_bytes -= bytes;
     self->TookCas(result);
   };
-  if (expected == 0) {
-    core_->plane.Create(Table::kState, key_, std::move(value), timeout, std::move(took));
-  } else {
-    core_->plane.Update(Table::kState, key_, std::move(value), expected, timeout, std::move(took));
-  }
+  internal::WriteRecord(core_->plane, Table::kState, key_, std::move(value), expected, timeout,
+                        std::move(took));
 }
 
 void StateOperation::TookCas(const CasResult& result) {

@@ -23,6 +23,7 @@
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/cluster/internal/read_window.h"
+#include "quern/support/backoff.h"
 
 namespace quern::cluster {
 
@@ -124,7 +125,7 @@ class StateOperation : public std::enable_shared_from_this<StateOperation> {
   void Offer(GrainStateRecord& next, uint64_t expected);
   virtual void OnOffered(const CasResult& result) = 0;
 
-  // Runs `step` after a pause, which doubles each time.
+  // Runs `step` after an exponential backoff with jitter.
   void Later(std::function<void()> step);
 
   // Answers with an error. Called at most once.
@@ -157,7 +158,7 @@ class StateOperation : public std::enable_shared_from_this<StateOperation> {
   void TookCas(const CasResult& result);
 
   Time deadline_;
-  Duration backoff_;
+  support::Backoff backoff_{kStoreBackoffMin, kStoreBackoffMax};
   Duration unanswered_for_{};  // the sum of the reads that have timed out
 };
 

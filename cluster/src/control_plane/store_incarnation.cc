@@ -8,6 +8,7 @@
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/keys.h"
 #include "quern/cluster/v1/cluster.pb.h"
+#include "quern/support/backoff.h"
 
 namespace quern::cluster {
 namespace {
@@ -75,8 +76,7 @@ class Opening : public std::enable_shared_from_this<Opening> {
   void ReadLater(std::string why) {
     last_error_ = std::move(why);
     if (Left() <= Duration::zero()) return Fail(last_error_);
-    executor_.PostAfter(backoff_, [self = shared_from_this()] { self->Read(); });
-    backoff_ = std::min(backoff_ * 2, kStoreBackoffMax);
+    executor_.PostAfter(backoff_.Next(), [self = shared_from_this()] { self->Read(); });
   }
 
   void Fail(const std::string& why) {
@@ -89,7 +89,7 @@ class Opening : public std::enable_shared_from_this<Opening> {
   const std::string key_;
   const Time deadline_;
   const std::function<void(StatusOr<StoreIdentity>)> done_;
-  Duration backoff_ = kStoreBackoffMin;
+  support::Backoff backoff_{kStoreBackoffMin, kStoreBackoffMax};
   std::string last_error_ = "no time left";
 };
 

@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "control_plane/posted.h"
 #include "quern/cluster/control_plane_limits.h"
+#include "quern/cluster/internal/typed_records.h"
 #include "quern/cluster/lock_limits.h"
+#include "quern/support/backoff.h"
 
 namespace quern::cluster {
 namespace {
@@ -12,11 +15,6 @@ namespace {
 constexpr Duration kRoundTripMax = std::chrono::milliseconds(50);  // a longer one counts as this
 constexpr int kYieldRoundTrips = 4;
 constexpr int kConflictRoundTripsMax = 32;
-constexpr int kDoublingsMax = 16;
-
-Duration Doubled(Duration pause, int times) {
-  return pause * (1 << std::min(times, kDoublingsMax));
-}
 
 }  // namespace
 
@@ -26,19 +24,11 @@ CachedRecord::CachedRecord(LockContext& context, std::string key,
 
 template <typename Handler>
 auto CachedRecord::Posted(Handler handler) {
-  return [&executor = context_.node.executor, alive = std::weak_ptr(alive_),
-          handler = std::move(handler)](auto result) mutable {
-    executor.Post([alive, handler, result = std::move(result)] {
-      if (!alive.expired()) handler(result);
-    });
-  };
+  return internal::Posted(context_.node.executor, lifetime_, std::move(handler));
 }
 
 void CachedRecord::After(Duration pause, std::function<void()> closure) {
-  context_.node.executor.PostAfter(pause,
-                                   [alive = std::weak_ptr(alive_), run = std::move(closure)] {
-                                     if (!alive.expired()) run();
-                                   });
+  context_.node.executor.PostAfter(pause, lifetime_.Guard(std::move(closure)));
 }
 
 void CachedRecord::Read() {
@@ -78,12 +68,8 @@ void CachedRecord::Write(const google::protobuf::MessageLite& next) {
           context_.window.End();
           OnWritten(sent, expected, {key_, bytes, result.revision}, result);
         });
-        ControlPlane& plane = context_.node.plane;
-        if (expected == 0 || seems_deleted_) {
-          plane.Create(Table::kControl, key_, bytes, kStoreAttemptMax, std::move(done));
-        } else {
-          plane.Update(Table::kControl, key_, bytes, expected, kStoreAttemptMax, std::move(done));
-        }
+        internal::WriteRecord(context_.node.plane, Table::kControl, key_, bytes,
+                              seems_deleted_ ? 0 : expected, kStoreAttemptMax, std::move(done));
       });
 }
 
@@ -141,7 +127,7 @@ void CachedRecord::Succeed(const Sent& sent, Cause cause) {
 void CachedRecord::Fail(std::string trouble, Cause cause) {
   trouble_ = trouble.empty() ? "it cannot be reached" : std::move(trouble);
   const Duration pause_max = std::max(kStoreBackoffMax, context_.spacing);
-  After(std::min(Doubled(kStoreBackoffMin, failures_++), pause_max), [this, cause] {
+  After(support::Backoff(kStoreBackoffMin, pause_max).At(failures_++), [this, cause] {
     busy_ = false;
     changed_(cause);
   });

@@ -17,6 +17,7 @@
 #include <google/protobuf/message_lite.h>
 
 #include "coordination/lock_context.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::cluster {
 
@@ -99,7 +100,7 @@ class CachedRecord {
   int conflicts_ = 0;  // writes in a row that were not applied
   std::string trouble_;
   std::unique_ptr<WatchHandle> watch_;
-  const std::shared_ptr<const int> alive_ = std::make_shared<const int>(0);
+  support::Lifetime lifetime_;
 };
 
 }  // namespace quern::cluster

@@ -1,6 +1,4 @@
-// The session of this process in the global control plane, which it renews while it uses global locks. Each
-// write that is applied lets it hold locks until `fence_at` after the write began. Another process waits
-// for the longer `length` after it saw that write, and then needs a compare-and-set on the same record.
+// The session of this process in the global control plane, which it renews while it uses global locks.
 //
 // Executor only.
 
@@ -13,6 +11,7 @@
 #include <string>
 
 #include "coordination/session_records.h"
+#include "quern/cluster/internal/lease_renewal.h"
 
 namespace quern::cluster {
 
@@ -29,13 +28,13 @@ class OwnSession {
   bool Close();
 
   uint64_t number() const { return number_; }
-  Time valid_until() const { return valid_until_; }
+  Time valid_until() const { return renewal_.valid_until(); }
   // Returns true from a Use() that finds little of the lease left until a renewal succeeds or fails.
   bool opening() const { return opening_; }
 
  private:
   void Renew();
-  void OnWritten(Time began, bool applied, const std::optional<StoredSession>& state);
+  void OnWritten(bool applied, const std::optional<StoredSession>& state);
   bool Learn(const StoredSession& state);
   void RenewAfter(Duration delay);
 
@@ -46,11 +45,10 @@ class OwnSession {
   const std::function<void()> changed_;
   uint64_t number_ = 1;
   uint64_t revision_ = 0;
-  Time valid_until_ = Time::min();
+  internal::LeaseRenewal renewal_{records_.executor(), node_.clock, node_.lease,
+                                  [this] { Renew(); }};
   bool renewing_ = false;  // a write or its timer is under way
-  bool writing_ = false;
   bool opening_ = false;
-  bool closing_ = false;
   bool end_was_tried_ = false;
 };
 

@@ -114,8 +114,8 @@ void SessionPeers::Locate(const std::string& process, Located done) {
 void SessionPeers::EndRemoved(const std::string& process, Time deadline) {
   if (node_.clock.Now() >= deadline) return;
   const auto again = [this, process, deadline] {
-    records_.After(node_.lease.renew_every / 2,
-                   [this, process, deadline] { EndRemoved(process, deadline); });
+    records_.executor().PostAfter(node_.lease.renew_every / 2,
+                                  [this, process, deadline] { EndRemoved(process, deadline); });
   };
   records_.Read(process, [this, process, again](const std::optional<StoredSession>& state) {
     if (!state.has_value()) return again();

@@ -5,47 +5,46 @@
 #ifndef QUERN_CLUSTER_SRC_COORDINATION_SESSION_RECORDS_H_
 #define QUERN_CLUSTER_SRC_COORDINATION_SESSION_RECORDS_H_
 
-#include <cstdint>
-#include <functional>
 #include <memory>
-#include <optional>
 #include <string>
+#include <utility>
 
 #include "coordination/lock_context.h"
+#include "quern/cluster/internal/typed_records.h"
+#include "quern/cluster/process_id.h"
+#include "quern/support/scoped_executor.h"
 
 namespace quern::cluster {
 
-// One state of a session's record. The value of a missing or corrupt record is empty.
-struct StoredSession {
-  v1::LockSession value{};
-  uint64_t revision = 0;  // 0: there is no record
-};
+using StoredSession = internal::TypedRecord<v1::LockSession>;
 
 class SessionRecords {
  public:
-  // `state` is empty if the control plane has not answered. Unless the write was `applied`, it may be stale.
-  using ReadDone = std::function<void(const std::optional<StoredSession>& state)>;
-  using WriteDone = std::function<void(bool applied, const std::optional<StoredSession>& state)>;
+  using Records = internal::TypedRecords<v1::LockSession>;
 
   explicit SessionRecords(const LockNode& node) : node_(node), keys_(node.cluster, node.store.id) {}
+  ~SessionRecords() { executor_->Stop(); }
 
   const LockNode& node() const { return node_; }
+  Executor& executor() { return *executor_; }
 
-  void Read(const std::string& process, ReadDone done);
-
-  // Replaces the record at the revision of `next`. Unless that was applied for certain, it reads the record.
-  void Write(const std::string& process, const StoredSession& next, WriteDone done);
-
-  void After(Duration delay, std::function<void()> closure);
+  void Read(const std::string& process, Records::ReadDone done) {
+    records_.Read(KeyOf(process), std::move(done));
+  }
+  void Write(const std::string& process, const StoredSession& next, Records::WriteDone done) {
+    records_.Write(KeyOf(process), next, std::move(done));
+  }
 
  private:
-  template <typename Handler>
-  auto Posted(Handler handler);
-  std::string KeyOf(const std::string& process) const;
+  std::string KeyOf(const std::string& process) const {
+    return keys_.Key("lock_session", ToHex(ProcessIdFromBytes(process)));
+  }
 
   const LockNode node_;
   const KeySpace keys_;
-  const std::shared_ptr<const int> alive_ = std::make_shared<const int>(0);
+  const std::shared_ptr<support::ScopedExecutor> executor_ =
+      std::make_shared<support::ScopedExecutor>(node_.executor);
+  Records records_{node_.plane, executor_, node_.lease.renew_every};
 };
 
 }  // namespace quern::cluster

@@ -1,5 +1,6 @@
 #include "directory/activation_host.h"
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <utility>
@@ -163,10 +164,8 @@ void ActivationHost::Start(const GrainId& id, Order order) {
   unregistering_.erase(id);
   const Epoch epoch = order.epoch;
   core_.port->Activate(id, epoch,
-                       [this, weak = std::weak_ptr<const int>(core_.alive), id,
-                        order = std::move(order)](const StatusOr<ActivationInfo>& info) {
-                         if (!weak.expired()) OnStarted(id, order, info);
-                       });
+                       core_.lifetime->Guard(std::bind_front(&ActivationHost::OnStarted, this, id,
+                                                             std::move(order))));
 }
 
 void ActivationHost::OnStarted(const GrainId& id, const Order& order,
@@ -246,7 +245,7 @@ void ActivationHost::Unregister(const GrainId& id) {
           unregistering_.erase(pending);
           return;
         }
-        core_.After(core_.NextBackoff(&pending->second.backoff), [this, id, attempt] {
+        core_.After(core_.NextBackoff(&pending->second.retries), [this, id, attempt] {
           const auto again = unregistering_.find(id);
           if (again != unregistering_.end() && again->second.attempt == attempt) Unregister(id);
         });

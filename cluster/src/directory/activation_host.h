@@ -79,7 +79,7 @@ class ActivationHost {
 
   struct Unregistering {
     Epoch epoch;
-    Duration backoff{};
+    int64_t retries = 0;
     uint64_t attempt = 0;
   };
   std::unordered_map<GrainId, Unregistering, GrainIdHash> unregistering_;

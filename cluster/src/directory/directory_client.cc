@@ -135,7 +135,7 @@ void DirectoryClient::AskHost(const GrainId& id, const Member& host) {
 void DirectoryClient::RetryLater(const GrainId& id, Search& search) {
   search.asking = {};
   const uint64_t attempt = ++search.attempt;
-  core_.After(core_.NextBackoff(&search.backoff), [this, id, attempt] {
+  core_.After(core_.NextBackoff(&search.retries), [this, id, attempt] {
     const auto still = searches_.find(id);
     if (still != searches_.end() && still->second.attempt == attempt) Try(id);
   });
@@ -172,7 +172,7 @@ void DirectoryClient::OnView() {
     if (owner != nullptr && owner->process_id != search.asking) ids.push_back(id);
   }
   for (const GrainId& id : ids) {
-    searches_.find(id)->second.backoff = {};
+    searches_.find(id)->second.retries = 0;
     Try(id);
   }
 }

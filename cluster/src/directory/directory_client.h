@@ -37,7 +37,7 @@ class DirectoryClient {
     std::vector<Caller> callers;
     remoting::ProcessId asking{};  // the member asked; zero while no request is in progress
     uint64_t attempt = 0;
-    Duration backoff{};
+    int64_t retries = 0;
     Time hosts_at = Time::min();  // when the hosts are asked next; Time::min(): not planned
     Status last = absl::UnavailableError("no owner known yet");
   };

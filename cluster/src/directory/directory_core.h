@@ -4,8 +4,10 @@
 #define QUERN_CLUSTER_SRC_DIRECTORY_DIRECTORY_CORE_H_
 
 #include <algorithm>
+#include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -14,6 +16,7 @@
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/cluster/wire_convert.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::cluster::internal {
 
@@ -61,7 +64,7 @@ struct DirectoryCore {
   Executor::TimerId After(Duration delay, std::function<void()> closure);
 
   // Returns the next pause between retries, which doubles from retry_first to retry_max.
-  Duration NextBackoff(Duration* backoff) const;
+  Duration NextBackoff(int64_t* retries) const;
 
   const DirectoryOptions options;
   Executor& executor;
@@ -83,7 +86,7 @@ struct DirectoryCore {
   DirectoryStats stats{};  // the counters; sizes are filled in on request
 
   // Replaced by Reset(), which disables the callbacks of the previous incarnation.
-  std::shared_ptr<const int> alive = std::make_shared<const int>(0);
+  std::optional<support::Lifetime> lifetime{std::in_place};
 };
 
 }  // namespace quern::cluster::internal

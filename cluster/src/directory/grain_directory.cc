@@ -41,7 +41,7 @@ class GrainDirectory::Impl {
     };
   }
 
-  ~Impl() { core.alive.reset(); }
+  ~Impl() { core.lifetime->End(); }
 
   void OnMessage(const remoting::NodeIdentity& from, remoting::SystemBody body, Reply reply) {
     const auto found = Handlers().find(body.type);
@@ -177,7 +177,7 @@ void GrainDirectory::Close() {
 
 void GrainDirectory::Reset(const remoting::ProcessId& new_self) {
   internal::DirectoryCore& core = impl_->core;
-  core.alive = std::make_shared<const int>(0);
+  core.lifetime.emplace();
   core.serving_until = Time::min();
   core.retired = false;
   impl_->owner.Reset();

@@ -16,7 +16,7 @@ struct Inspector::Search {
   GrainId id;
   GrainDirectory::LocateDone done;
   Executor::TimerId timer = 0;
-  Duration backoff{};
+  int64_t retries = 0;
   Status last = absl::UnavailableError("its owner has not answered");
 };
 
@@ -51,7 +51,7 @@ void Inspector::OnReply(const std::shared_ptr<Search>& search,
                         const StatusOr<v1::LocateReply>& reply) {
   if (!reply.ok()) {
     search->last = reply.status();
-    core_.After(core_.NextBackoff(&search->backoff), [this, search] { Try(search); });
+    core_.After(core_.NextBackoff(&search->retries), [this, search] { Try(search); });
     return;
   }
   core_.executor.Cancel(search->timer);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "quern/cluster/internal/placement_traits.h"
 #include "quern/cluster/limits.h"
 #include "quern/cluster/process_id.h"
 #include "quern/cluster/wire_convert.h"
@@ -90,7 +91,7 @@ bool Mover::CanMove(const GrainId& id) const {
 // The hash gives each joiner its fair share of the grains, also of kinds with another strategy.
 const Member* Mover::JoinerFor(const GrainId& id) const {
   const PlacementRule rule(core_, id.kind);
-  const bool stays = rule.chooser != nullptr || rule.strategy == PlacementStrategy::kLocal;
+  const bool stays = rule.chooser != nullptr || TraitsOf(rule.strategy).stays_on_join;
   if (stays || rule.candidates.empty()) return nullptr;
   const Member* const host = HostByHash(id, *core_.view, rule.candidates);
   return joiners_.contains(host->process_id) && host->process_id != core_.self ? host : nullptr;

@@ -438,7 +438,8 @@ v1::LocateReply PartitionOwner::LocationOf(const GrainId& id, const Entry& entry
 void PartitionOwner::Answer(const GrainId& id, Entry& entry) {
   const v1::LocateReply answer = LocationOf(id, entry);
   if (!answer.has_activation()) return Free(entry);
-  entry.backoff = {};
+  entry.retries = 0;
+  entry.placed_again = false;
   const remoting::SystemBody body = Pack(answer);
   for (const Waiter& waiter : TakeWaiters(entry)) waiter.reply(body);
 }
@@ -469,7 +470,7 @@ void PartitionOwner::Free(Entry& entry) {
 
 void PartitionOwner::Pause(const GrainId& id, Entry& entry) {
   entry.ticket = ++last_ticket_;
-  core_.After(core_.NextBackoff(&entry.backoff), [this, id, ticket = entry.ticket] {
+  core_.After(core_.NextBackoff(&entry.retries), [this, id, ticket = entry.ticket] {
     if (Awaiting(id, ticket) != nullptr) Advance(id);
   });
 }
@@ -478,8 +479,7 @@ void PartitionOwner::Pause(const GrainId& id, Entry& entry) {
 // somewhere. This limits the cost of a failure that repeats.
 void PartitionOwner::PlaceAgain(const GrainId& id, Entry& entry) {
   Free(entry);
-  if (entry.backoff > Duration::zero()) return Pause(id, entry);
-  entry.backoff = Duration(1);
+  if (std::exchange(entry.placed_again, true) || entry.retries > 0) return Pause(id, entry);
   Advance(id);
 }
 

@@ -66,15 +66,16 @@ class PartitionOwner {
 
   struct Entry {
     Phase phase = Phase::kUnplaced;
-    bool confirmed = false;  // kActive: the host has said that it serves
-    bool choosing = false;   // kUnplaced: the term or the program's strategy is being asked for
-    uint64_t term = 0;       // kUnplaced: of the grain's home, once it is known
+    bool confirmed = false;     // kActive: the host has said that it serves
+    bool choosing = false;      // kUnplaced: the term or the program's strategy is being asked for
+    bool placed_again = false;  // since its callers were last answered
+    uint64_t term = 0;          // kUnplaced: of the grain's home, once it is known
     Epoch epoch;
     Epoch claimed_gone;           // kAsking: the epoch that a caller did not find there
     std::optional<Time> ordered;  // when the host was told to activate it; unset after use
     remoting::ProcessId host{};
     uint64_t ticket = 0;  // identifies the awaited call or pause; older answers are ignored
-    Duration backoff{};
+    int64_t retries = 0;
     std::set<remoting::ProcessId> refused_by;  // hosts that refused this placement
     Status refusal;                            // the reason given by the last of them
     std::vector<Waiter> waiters;

@@ -6,26 +6,9 @@
 
 #include <xxhash.h>
 
+#include "quern/cluster/internal/placement_traits.h"
+
 namespace quern::cluster::internal {
-namespace {
-
-const char* InWords(PlacementStrategy strategy) {
-  switch (strategy) {
-    case PlacementStrategy::kHash:
-      break;
-    case PlacementStrategy::kLocal:
-      return "on the node that calls it first";
-    case PlacementStrategy::kRandom:
-      return "at random";
-    case PlacementStrategy::kRoundRobin:
-      return "on each node in turn";
-    case PlacementStrategy::kLeastLoaded:
-      return "on a node with little load";
-  }
-  return "by the hash of its identity";
-}
-
-}  // namespace
 
 // While the nodes are replaced by a new release, the member that has joined last has its options.
 PlacementRule::PlacementRule(const DirectoryCore& core, std::string_view kind) {
@@ -52,7 +35,8 @@ PlacementRule::PlacementRule(const DirectoryCore& core, std::string_view kind) {
 }
 
 std::string PlacementRule::ToString() const {
-  const std::string how = chooser != nullptr ? "by the program's own strategy" : InWords(strategy);
+  const std::string how = chooser != nullptr ? "by the program's own strategy"
+                                             : std::string(TraitsOf(strategy).in_words);
   return "it is placed " + how + (needs.empty() ? "" : ", among the nodes with " + needs);
 }
 

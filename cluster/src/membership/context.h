@@ -5,13 +5,16 @@
 
 #include <cstdint>
 #include <functional>
-#include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
+#include "control_plane/posted.h"
+#include "quern/cluster/internal/typed_records.h"
 #include "quern/cluster/keys.h"
 #include "quern/cluster/membership.h"
 #include "quern/cluster/process_id.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::cluster::internal {
 
@@ -31,31 +34,19 @@ struct MembershipContext {
   // unless the membership was destroyed or has begun a new incarnation before.
   template <typename Function>
   auto Posted(Function function) {
-    return [this_executor = &executor, weak = std::weak_ptr<const int>(alive),
-            function = std::move(function)](auto... args) {
-      this_executor->Post([weak, function, ... args = std::move(args)] {
-        if (!weak.expired()) function(args...);
-      });
-    };
+    return internal::Posted(executor, *lifetime, std::move(function));
   }
 
   // Writes a record at the revision at which it was read; 0 creates it. `done` is posted as above.
   template <typename Done>
   void Write(ControlPlane& plane, Table table, const std::string& key, std::string value,
              uint64_t revision, Duration timeout, Done done) {
-    if (revision == 0) {
-      plane.Create(table, key, std::move(value), timeout, Posted(std::move(done)));
-    } else {
-      plane.Update(table, key, std::move(value), revision, timeout, Posted(std::move(done)));
-    }
+    WriteRecord(plane, table, key, std::move(value), revision, timeout, Posted(std::move(done)));
   }
 
   // Runs `closure` after `delay`, under the same conditions.
   Executor::TimerId After(Duration delay, std::function<void()> closure) {
-    return executor.PostAfter(
-        delay, [weak = std::weak_ptr<const int>(alive), closure = std::move(closure)] {
-          if (!weak.expired()) closure();
-        });
+    return executor.PostAfter(delay, lifetime->Guard(std::move(closure)));
   }
 
   // Returns the length by which a member's lease is judged: its own, or ours if it joined before
@@ -90,7 +81,7 @@ struct MembershipContext {
   Phase phase = Phase::kIdle;
 
   // Replaced in a new incarnation, which disables the callbacks of the previous one.
-  std::shared_ptr<const int> alive = std::make_shared<const int>(0);
+  std::optional<support::Lifetime> lifetime{std::in_place};
 };
 
 }  // namespace quern::cluster::internal

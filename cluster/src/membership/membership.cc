@@ -55,7 +55,7 @@ class Membership::Impl {
         joiner_(context_, views_, evictor_, [this] { OnEntered(); }) {}
 
   ~Impl() {
-    context_.alive.reset();
+    context_.lifetime->End();
     tracker_.StopWatching();
   }
 
@@ -125,7 +125,7 @@ class Membership::Impl {
     if (context_.phase != Phase::kOut) {
       return done(absl::FailedPreconditionError("rejoin: this incarnation is not over"));
     }
-    context_.alive = std::make_shared<const int>(0);
+    context_.lifetime.emplace();
     views_.Reset(absl::CancelledError("a new incarnation begins"));
     evictor_.Reset();
     sessions_.Reset();

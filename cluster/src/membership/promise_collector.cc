@@ -7,6 +7,7 @@
 
 #include "fault_injection.h"
 #include "quern/cluster/protocol_message.h"
+#include "quern/support/backoff.h"
 #include "view/view_record.h"
 #include "view/voters.h"
 
@@ -55,9 +56,8 @@ void PromiseCollector::Ask(const Member& victim) {
   const Time now = context_.clock.Now();
   if (now < collection.ask_at) return;
   const LeaseTimes& times = context_.options.lease;
-  collection.pause =
-      std::max(std::min(2 * collection.pause, times.length / 4), times.renew_every / 8);
-  collection.ask_at = TimeAfter(now, collection.pause);
+  const support::Backoff backoff(times.renew_every / 8, times.length / 4);
+  collection.ask_at = TimeAfter(now, backoff.At(collection.rounds++));
   v1::PromiseRequest request;
   request.set_view_version(context_.view->version);
   request.set_process_id(ToBytes(victim.process_id));

@@ -41,7 +41,7 @@ class PromiseCollector {
     uint64_t lease_id = 0;
     std::map<remoting::ProcessId, Time> binding_from{};  // by the member that has promised
     Time ask_at = Time::min();
-    Duration pause{};
+    int64_t rounds = 0;
   };
   struct Departure {
     Time seen;

@@ -4,6 +4,7 @@
 
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/limits.h"
+#include "quern/support/backoff.h"
 
 namespace quern::cluster {
 namespace {
@@ -18,9 +19,7 @@ bool IsFinal(const Status& status) {
 }  // namespace
 
 Duration RetryPause(int tries) {
-  constexpr Duration kFirst = std::chrono::milliseconds(50);
-  constexpr Duration kLongest = std::chrono::seconds(1);
-  return std::min(kFirst * (1 << std::clamp(tries, 0, 10)), kLongest);
+  return support::Backoff(std::chrono::milliseconds(50), std::chrono::seconds(1)).At(tries);
 }
 
 void ActorWatches::Watch(const std::string& address, const WatchPtr& watch) {

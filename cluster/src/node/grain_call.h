@@ -3,13 +3,14 @@
 #ifndef QUERN_CLUSTER_SRC_NODE_GRAIN_CALL_H_
 #define QUERN_CLUSTER_SRC_NODE_GRAIN_CALL_H_
 
-#include <algorithm>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "quern/cluster/grain_caller.h"
+#include "quern/support/backoff.h"
 
 namespace quern::cluster {
 
@@ -19,7 +20,7 @@ struct GrainCaller::Call {
 
   // Returns the pause before the next attempt, or nothing if the call is given up before that.
   std::optional<Duration> NextPause(const Options& options, Time now) {
-    backoff = std::clamp(SaturatingMultiply(backoff, 2), options.retry_first, options.retry_max);
+    const Duration backoff = support::Backoff(options.retry_first, options.retry_max).At(retries++);
     if (TimeAfter(now, backoff) >= given_up) return std::nullopt;
     return backoff;
   }
@@ -39,7 +40,7 @@ struct GrainCaller::Call {
   std::weak_ptr<Impl> caller;  // for the reply, whose callback has room for one pointer only
   int redirects = 0;
   bool lacks_credit = false;  // a tell that was accepted, and waits until its grain has room
-  Duration backoff = Duration::zero();
+  int64_t retries = 0;
   Time given_up = kNever;          // when to stop trying
   std::shared_ptr<const int> era;  // kept alive by all calls that began in the same era
 };

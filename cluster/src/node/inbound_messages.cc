@@ -125,9 +125,9 @@ void InboundMessages::DeliverFromBatch(const remoting::UserMessage& ask,
   arrived.on_reply = [io = context_.scoped_io, asked = ask.grain,
                       on_answer = std::move(on_answer)](EncodedReply& answer) {
     Sign(answer, asked);
-    io->Post([on_answer, reply = remoting::UserReply{.status = answer.status,
-                                                     .body = std::move(answer.body),
-                                                     .sender = answer.sender}]() mutable {
+    io->PostUnguarded([on_answer, reply = remoting::UserReply{.status = answer.status,
+                                                              .body = std::move(answer.body),
+                                                              .sender = answer.sender}]() mutable {
       on_answer(std::move(reply));
     });
   };

@@ -1,4 +1,4 @@
-#include "node/load_meter.h"
+#include "quern/cluster/internal/load_meter.h"
 
 #include <sys/resource.h>
 
@@ -11,12 +11,15 @@
 #include "quern/runtime/metric_names.h"
 #include "quern/runtime/metrics.h"
 
-namespace quern::cluster {
+namespace quern::cluster::internal {
 namespace {
 
 // Each threshold that is reached adds 1 to the pressure.
 constexpr std::array kCpuShares = {0.25, 0.5, 0.75};
-constexpr std::array kMailboxDepths = {4.0, 16.0, 48.0};  // the metric counts up to 64
+constexpr std::array kMailboxDepths = {4.0, 16.0, 48.0};
+constexpr double kMailboxDepthMax = 64;  // the metric counts no further
+// A few turns with full mailboxes are a burst, not the load of a datacenter.
+constexpr uint64_t kTurnsMin = 16;
 
 uint32_t Reached(const std::array<double, 3>& thresholds, double value) {
   return static_cast<uint32_t>(std::ranges::upper_bound(thresholds, value) - thresholds.begin());
@@ -39,15 +42,26 @@ LoadMeter::Reading LoadMeter::Read() const {
   return reading;
 }
 
+LoadMeter::Load LoadMeter::Measure(uint64_t turns_min) {
+  const Reading before = std::exchange(last_, Read());
+  if (last_.at <= before.at) return {};
+  return {.cpu = std::chrono::duration<double>(last_.cpu - before.cpu) / (last_.at - before.at) /
+                 std::max(system_.workers(), 1),
+          .depth = static_cast<double>(last_.messages - before.messages) /
+                   static_cast<double>(std::max(last_.turns - before.turns, turns_min))};
+}
+
+uint32_t LoadMeter::Percent() {
+  const auto [cpu, depth] = Measure(kTurnsMin);
+  return static_cast<uint32_t>(kPercentMax *
+                               std::min(std::max(cpu, depth / kMailboxDepthMax), 1.0));
+}
+
 uint32_t LoadMeter::Pressure() {
   if (system_.clock().Now() - last_.at < kLoadLifetime / 2) return pressure_;
-  const Reading before = std::exchange(last_, Read());
-  const double cpu = std::chrono::duration<double>(last_.cpu - before.cpu) /
-                     (last_.at - before.at) / system_.workers();
-  const double depth = static_cast<double>(last_.messages - before.messages) /
-                       static_cast<double>(std::max<uint64_t>(last_.turns - before.turns, 1));
+  const auto [cpu, depth] = Measure(/*turns_min=*/1);
   pressure_ = Reached(kCpuShares, cpu) + Reached(kMailboxDepths, depth);
   return pressure_;
 }
 
-}  // namespace quern::cluster
+}  // namespace quern::cluster::internal

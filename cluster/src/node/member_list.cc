@@ -2,27 +2,12 @@
 
 #include <memory>
 
+#include "node/member_projections.h"
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "view/view_record.h"
 
 namespace quern::cluster {
-namespace {
-
-// Returns the part of a member that clients need. Processes and machines are not their business.
-Member Shown(const Member& member) {
-  Member shown;
-  shown.node_id = member.node_id;
-  shown.process_id = member.process_id;
-  shown.incarnation = member.incarnation;
-  shown.address = member.address;
-  shown.state = member.state;
-  shown.roles = member.roles;
-  shown.kinds = member.kinds;
-  return shown;
-}
-
-}  // namespace
 
 remoting::SystemBody MembersRequestFor(const ViewPtr& known) {
   v1::MembersRequest request;
@@ -47,7 +32,7 @@ StatusOr<remoting::SystemBody> AnswerMembersRequest(const remoting::SystemBody& 
   record->set_partition_count(view.partition_count);
   record->set_hash_seed(view.hash_seed);
   for (const Member& member : view.members) {
-    internal::FillMember(Shown(member), record->add_members());
+    internal::FillMember(ForClients(member), record->add_members());
   }
   return Pack(reply);
 }

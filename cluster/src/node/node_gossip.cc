@@ -9,6 +9,7 @@
 #include "quern/gossip/limits.h"
 #include "quern/gossip/options.h"
 #include "quern/remoting/internal/address.h"
+#include "quern/support/backoff.h"
 
 namespace quern::cluster {
 namespace {
@@ -18,7 +19,7 @@ constexpr Duration kFirstJoinPatienceWithKeys = std::chrono::seconds(3);
 constexpr int kFirstJoinAttempts = 3;
 // A new member joins by itself, and a failed one is usually evicted. Others look for it after this.
 constexpr Duration kSeekPauseMin = std::chrono::seconds(1);
-constexpr int kSeekDoublingsMax = 3;
+constexpr Duration kSeekPauseMax = std::chrono::seconds(8);
 // The view names the members to contact, so gossip need not remember those that are gone.
 constexpr Duration kRetentionMax = std::chrono::minutes(5);
 
@@ -199,7 +200,7 @@ void NodeGossip::OnJoined(const Status& status) {
   if (!has_met_peers_ && failures_ < kFirstJoinAttempts) Seek();
   if (joining_) return;
   if (met_) std::exchange(met_, nullptr)();
-  SeekAfter(kSeekPauseMin * (1 << std::min(failures_, kSeekDoublingsMax)));
+  SeekAfter(support::Backoff(kSeekPauseMin, kSeekPauseMax).At(failures_));
 }
 
 }  // namespace quern::cluster

@@ -46,7 +46,7 @@ NodeImpl::~NodeImpl() {
   if (context_.scoped_io == nullptr) return;
   system_.Service<ClusterReport>().Detach(this);
   gossip_.Destroy();
-  context_.scoped_io->Cut();
+  context_.scoped_io->Stop();
   context_.io->Run([this] {
     address_watch_.reset();
     if (caller_ != nullptr) caller_->Stop();
@@ -116,7 +116,7 @@ Status NodeImpl::StartNetwork() {
     if (!io.ok()) return io.status();
     context_.io = *std::move(io);
   }
-  context_.scoped_io = std::make_shared<ScopedExecutor>(*context_.io);
+  context_.scoped_io = std::make_shared<support::ScopedExecutor>(*context_.io);
   Status status;
   context_.io->Run([&] {
     auto started = remoting::Network::Start(std::move(network), context_.io->transport(),
@@ -170,7 +170,7 @@ void NodeImpl::BeginJoin(const Membership::Done& done) {
   // The control plane answers on a thread of its own, while messages of peers already arrive.
   OpenStoreIncarnation(records_, executor(), store,
                        [scoped = context_.scoped_io, join](const StatusOr<StoreIdentity>& id) {
-                         scoped->Post([join, id] { join(id); });
+                         scoped->PostUnguarded([join, id] { join(id); });
                        });
 }
 
@@ -213,25 +213,26 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
       context_, GracefulLeave::Parts{*membership_, *directory_, *caller_, *receiver_, *seat_,
                                      gossip_, *relocator_, *locks_, system_});
   on_system_end_.emplace(SystemEnd::Of(system_), [this, io = context_.scoped_io] {
-    io->Post([this] { leave_->OnSystemEnd(); });
+    io->PostUnguarded([this] { leave_->OnSystemEnd(); });
   });
 }
 
 void NodeImpl::StartLocks(const StoreIdentity& store) {
   locks_ = std::make_unique<NodeLocks>(
       system_.Service<LockService>(),
-      LockNode{.cluster = options_.cluster_id,
-               .name = options_.node_id,
-               .process = context_.process_id,
-               .store = store,
-               .lease = options_.lease,
-               .plane = records_,
-               .executor = executor(),
-               .network = *context_.network,
-               .clock = *options_.clock,
-               .random = *options_.random,
-               .logger = *options_.logger,
-               .post = std::bind_front(&ScopedExecutor::Post, context_.scoped_io)},
+      LockNode{
+          .cluster = options_.cluster_id,
+          .name = options_.node_id,
+          .process = context_.process_id,
+          .store = store,
+          .lease = options_.lease,
+          .plane = records_,
+          .executor = executor(),
+          .network = *context_.network,
+          .clock = *options_.clock,
+          .random = *options_.random,
+          .logger = *options_.logger,
+          .post = std::bind_front(&support::ScopedExecutor::PostUnguarded, context_.scoped_io)},
       [this](uint64_t at_least) { protocol_port_->FetchView(at_least); });
   if (options_.extension == nullptr) return;
   locks_->ShareWithOtherDatacenters(options_.datacenter,

@@ -7,11 +7,11 @@
 #include <functional>
 #include <utility>
 
-#include "node/load_meter.h"
 #include "node/node_context.h"
 #include "node/relocator.h"
 #include "node/same_machine.h"
 #include "quern/cluster/grain_directory.h"
+#include "quern/cluster/internal/load_meter.h"
 #include "quern/cluster/node_extension.h"
 #include "quern/runtime/internal/system_access.h"
 
@@ -56,7 +56,7 @@ class ProtocolPort : public MembershipPort, public DirectoryPort {
     context_.port.Activate(
         id, epoch,
         [scoped = context_.scoped_io, done = std::move(done)](StatusOr<ActivationInfo> info) {
-          scoped->Post([done, info = std::move(info)] { done(info); });
+          scoped->PostUnguarded([done, info = std::move(info)] { done(info); });
         });
   }
   void Deactivate(const GrainId& id, const Status& why) override {
@@ -80,7 +80,7 @@ class ProtocolPort : public MembershipPort, public DirectoryPort {
   NodeContext& context_;
   const System& system_;
   const std::function<void(uint64_t at_least)> fetch_view_;
-  LoadMeter load_{system_, /*counts_cpu=*/!context_.simulated};
+  internal::LoadMeter load_{system_, /*counts_cpu=*/!context_.simulated};
   Relocator* relocator_ = nullptr;
 };
 

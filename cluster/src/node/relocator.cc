@@ -36,17 +36,17 @@ class Relocator::Keeper final : public quern::internal::NameKeeper {
   void Keep(const GrainId& id, const Epoch& epoch, bool is_new,
             std::function<void(bool)> done) override {
     if (is_new && !takes_new_) return done(false);
-    io_->Post(
+    io_->PostUnguarded(
         [&to = relocator_, id, epoch, done = std::move(done)] { to.KeepName(id, epoch, done); });
   }
   void Release(const GrainId& id) override {
-    io_->Post([&to = relocator_, id] { to.ReleaseName(id); });
+    io_->PostUnguarded([&to = relocator_, id] { to.ReleaseName(id); });
   }
 
  private:
   Relocator& relocator_;
   const bool takes_new_;
-  const std::shared_ptr<ScopedExecutor> io_;  // is cut before the Relocator is destroyed
+  const std::shared_ptr<support::ScopedExecutor> io_;  // stops before the Relocator ends
 };
 
 Relocator::Relocator(NodeContext& context, System& system, GrainDirectory& directory,
@@ -175,7 +175,7 @@ void Relocator::WatchFailures() {
   auto subscribed = system_.events().Subscribe<GrainDeactivated>(
       [this, io = context_.scoped_io](const GrainDeactivated& end) {
         if (end.why.ok() || end.epoch.IsZero()) return;
-        io->Post([this, id = end.id] { failed_.insert(id); });
+        io->PostUnguarded([this, id = end.id] { failed_.insert(id); });
       });
   if (subscribed.ok()) failures_ = *std::move(subscribed);
 }

@@ -38,7 +38,7 @@ RemoteActors::RemoteActors(NodeContext& context)
       watchers_(
           context.port, Calls(),
           [scoped = context.scoped_io](Executor::Closure closure) {
-            scoped->Post(std::move(closure));
+            scoped->PostUnguarded(std::move(closure));
           },
           *context.io, NumberOf(context.process_id)),
       lost_(*context.io, kLostAfter,

@@ -1,6 +1,5 @@
 #include "quern/cluster/run_and_wait.h"
 
-#include <algorithm>
 #include <atomic>
 #include <memory>
 #include <utility>
@@ -10,13 +9,6 @@
 #include "quern/remoting/asio_io.h"
 
 namespace quern::cluster {
-namespace {
-
-// The clock includes the time for which the machine is suspended, but the timeout of a sleeping
-// thread does not. Limiting each sleep bounds the difference.
-constexpr Duration kSleepMax = std::chrono::minutes(1);
-
-}  // namespace
 
 bool RunAndWait(Executor& executor, Duration limit,
                 std::function<void(std::function<void()> done)> work) {
@@ -40,7 +32,7 @@ bool RunAndWait(Executor& executor, Duration limit,
   while (!wait->over) {
     const Duration left = deadline - SystemClock().Now();
     if (left <= Duration::zero()) return false;
-    wait->wake.Wait(std::min(left, kSleepMax));
+    wait->wake.Wait(left);
   }
   return true;
 }

@@ -13,6 +13,7 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "node/member_projections.h"
 #include "quern/cluster/node.h"
 #include "quern/cluster/view.h"
 
@@ -56,19 +57,7 @@ class ViewPublisher {
     ViewInfo info;
     info.version = view.version;
     info.control_plane_incarnation = view.control_plane_incarnation;
-    for (const Member& member : view.members) {
-      info.members.push_back({.node_id = member.node_id,
-                              .address = member.peer(),
-                              .incarnation = member.incarnation,
-                              .active = member.state == MemberState::kActive,
-                              .kinds = member.kinds,
-                              .drained = member.drained,
-                              .departs = member.departs(),
-                              .placements = member.placements,
-                              .roles = member.roles,
-                              .knows_homes = member.knows_homes,
-                              .gateway_weight = member.gateway_weight});
-    }
+    for (const Member& member : view.members) info.members.push_back(ForPrograms(member));
     info.level = view.Level();
     info.store_id = store_id_;
     const Member* coordinator = view.Coordinator();

@@ -5,13 +5,15 @@
 #define QUERN_CLUSTER_SRC_RECOVERY_RECOVERY_CALLS_H_
 
 #include <functional>
-#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "control_plane/posted.h"
+#include "quern/cluster/internal/typed_records.h"
 #include "quern/cluster/scoped_control_plane.h"
 #include "quern/runtime/executor.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::cluster::internal {
 
@@ -22,46 +24,30 @@ class RecoveryCalls {
   // A missing record is returned with revision 0.
   void Get(Table table, const std::string& key, ControlPlane::GetCallback done) {
     plane_.Get(table, key, kTimeout,
-               Posted<StatusOr<Record>>([key, done = std::move(done)](StatusOr<Record> read) {
+               Posted(executor_, lifetime_, [key, done = std::move(done)](StatusOr<Record> read) {
                  done(absl::IsNotFound(read.status()) ? Record{key, "", 0} : std::move(read));
                }));
   }
 
   void List(Table table, const std::string& prefix, ControlPlane::ListCallback done) {
-    plane_.List(table, prefix, kTimeout, Posted(std::move(done)));
+    plane_.List(table, prefix, kTimeout, Posted(executor_, lifetime_, std::move(done)));
   }
 
   // Writes `record` at its revision; 0 creates it.
   void Write(Table table, Record record, ControlPlane::CasCallback done) {
-    if (record.revision == 0) {
-      plane_.Create(table, record.key, std::move(record.value), kTimeout, Posted(std::move(done)));
-    } else {
-      plane_.Update(table, record.key, std::move(record.value), record.revision, kTimeout,
-                    Posted(std::move(done)));
-    }
+    WriteRecord(plane_, table, record.key, std::move(record.value), record.revision, kTimeout,
+                Posted(executor_, lifetime_, std::move(done)));
   }
 
   void After(Duration delay, std::function<void()> closure) {
-    executor_.PostAfter(delay, [alive = std::weak_ptr(alive_), run = std::move(closure)] {
-      if (!alive.expired()) run();
-    });
+    executor_.PostAfter(delay, lifetime_.Guard(std::move(closure)));
   }
 
  private:
   static constexpr Duration kTimeout = std::chrono::seconds(2);
 
-  template <typename Result>
-  std::function<void(Result)> Posted(std::function<void(Result)> handler) {
-    return [&executor = executor_, alive = std::weak_ptr(alive_),
-            handler = std::move(handler)](Result result) {
-      executor.Post([alive, handler, result = std::move(result)]() mutable {
-        if (!alive.expired()) handler(std::move(result));
-      });
-    };
-  }
-
   Executor& executor_;
-  const std::shared_ptr<const int> alive_ = std::make_shared<const int>(0);
+  support::Lifetime lifetime_;
   ScopedControlPlane plane_;  // destroyed first: it waits for callbacks that post to the executor
 };
 

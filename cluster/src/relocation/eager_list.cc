@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "quern/cluster/internal/typed_records.h"
 #include "quern/cluster/v1/cluster.pb.h"
 
 namespace quern::cluster {
@@ -108,10 +109,8 @@ void EagerList::Write(Stored& record, std::optional<std::string> value) {
   ControlPlane& plane = records_.plane();
   constexpr Duration kTimeout = EagerRecords::kTimeout;
   if (!value) return plane.Delete(Table::kControl, record.key, record.revision, kTimeout, done);
-  if (record.revision == 0) {
-    return plane.Create(Table::kControl, record.key, *std::move(value), kTimeout, done);
-  }
-  plane.Update(Table::kControl, record.key, *std::move(value), record.revision, kTimeout, done);
+  internal::WriteRecord(plane, Table::kControl, record.key, *std::move(value), record.revision,
+                        kTimeout, done);
 }
 
 // A part is found only through the record of its host, so its callers wait for that one, too.

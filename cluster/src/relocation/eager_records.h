@@ -10,10 +10,12 @@
 #include <string>
 #include <utility>
 
+#include "control_plane/posted.h"
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/keys.h"
 #include "quern/cluster/process_id.h"
 #include "quern/runtime/executor.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::cluster {
 
@@ -60,19 +62,11 @@ class EagerRecords {
   // Returns a callback for any thread that runs `handler` on the executor, while this object lives.
   template <typename Handler>
   auto Posted(Handler handler) const {
-    return [&executor = executor_, alive = std::weak_ptr<const int>(alive_),
-            handler = std::move(handler)](auto result) {
-      executor.Post([alive, handler, result = std::move(result)]() mutable {
-        if (!alive.expired()) handler(std::move(result));
-      });
-    };
+    return internal::Posted(executor_, *lifetime_, std::move(handler));
   }
 
   void After(Duration delay, std::function<void()> closure) const {
-    executor_.PostAfter(delay,
-                        [alive = std::weak_ptr<const int>(alive_), run = std::move(closure)] {
-                          if (!alive.expired()) run();
-                        });
+    executor_.PostAfter(delay, lifetime_->Guard(std::move(closure)));
   }
 
  private:
@@ -81,7 +75,8 @@ class EagerRecords {
   const std::string parts_;
   const std::string tenure_;  // the end of each HostKey()
   Executor& executor_;
-  const std::shared_ptr<const int> alive_ = std::make_shared<const int>(0);
+  // The copies of this object share it.
+  const std::shared_ptr<support::Lifetime> lifetime_ = std::make_shared<support::Lifetime>();
 };
 
 }  // namespace quern::cluster

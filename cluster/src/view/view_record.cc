@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "quern/cluster/control_plane_limits.h"
+#include "quern/cluster/internal/placement_traits.h"
 #include "quern/cluster/limits.h"
 #include "quern/cluster/process_id.h"
 #include "view/voters.h"
@@ -53,13 +54,9 @@ Member ToMember(const v1::Member& record) {
   member.labels.assign(record.labels().begin(), record.labels().end());
   member.drained = record.drained();
   for (const v1::KindPlacement& placement : record.placements()) {
-    const bool known =
-        placement.strategy() <= static_cast<uint32_t>(PlacementStrategy::kLeastLoaded);
-    const bool known_scope = placement.scope() <= static_cast<uint32_t>(GrainScope::kGlobal);
-    member.placements.push_back({placement.kind(),
-                                 static_cast<PlacementStrategy>(known ? placement.strategy() : 0),
-                                 placement.chooses(), placement.needs(), placement.eager(),
-                                 static_cast<GrainScope>(known_scope ? placement.scope() : 0)});
+    member.placements.push_back(
+        {placement.kind(), FromStored<PlacementStrategy>(placement.strategy()), placement.chooses(),
+         placement.needs(), placement.eager(), FromStored<GrainScope>(placement.scope())});
   }
   member.knows_homes = record.knows_homes();
   if (record.has_gateway_weight()) member.gateway_weight = record.gateway_weight();

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "quern/cluster/internal/placement_traits.h"
 #include "quern/testing/sim_lease_age.h"
 
 namespace quern::testing {
@@ -24,11 +25,8 @@ SimOptions OptionsFor(Random& random, const ChaosOptions& chaos, Loss loss, uint
   SimOptions options;
   options.opens_store = loss != Loss::kNone;
   options.recovers = options.opens_store && seed / 5 % 2 == 0;
-  constexpr cluster::PlacementStrategy kStrategies[] = {
-      cluster::PlacementStrategy::kHash, cluster::PlacementStrategy::kLocal,
-      cluster::PlacementStrategy::kRandom, cluster::PlacementStrategy::kRoundRobin,
-      cluster::PlacementStrategy::kLeastLoaded};
-  options.placement = kStrategies[random.Below(5)];
+  options.placement =
+      static_cast<PlacementStrategy>(random.Below(cluster::internal::CountOf<PlacementStrategy>()));
   options.partitions = static_cast<uint32_t>(1 + random.Below(16));
   options.exit_provable = random.Below(3) != 0;
   options.one_machine = random.Below(3) == 0;

@@ -5,6 +5,7 @@
 
 #include "quern/cluster/limits.h"
 #include "quern/datacenter/home_limits.h"
+#include "quern/support/backoff.h"
 
 namespace quern::datacenter {
 namespace {
@@ -23,7 +24,7 @@ struct Claims::Search {
   std::string proposal;
   Time deadline;
   Done done;
-  Duration pause = kPauseMin;
+  support::Backoff backoff{kPauseMin, kPauseMax};
 };
 
 std::string ClaimPrefix(std::string_view cluster, std::string_view kind) {
@@ -102,14 +103,14 @@ void Claims::Create(const SearchPtr& search) {
 }
 
 void Claims::ReadAgain(const SearchPtr& search, std::string_view why) {
-  if (TimeAfter(context_.clock.Now(), search->pause) >= search->deadline) {
+  const Duration pause = search->backoff.Next();
+  if (TimeAfter(context_.clock.Now(), pause) >= search->deadline) {
     const Status silent = absl::UnavailableError(
         "find the home of " + search->id.ToString() +
         ": the global control plane has not answered in time: " + std::string(why));
     return Finish(*search, WithReason(silent, Reason::kStorageUnavailable));
   }
-  context_.executor->PostAfter(search->pause, [this, search] { Read(search); });
-  search->pause = std::min(2 * search->pause, kPauseMax);
+  context_.executor->PostAfter(pause, [this, search] { Read(search); });
 }
 
 void Claims::Finish(const Search& search, const StatusOr<std::string>& home) {

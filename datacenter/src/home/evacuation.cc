@@ -2,22 +2,15 @@
 
 #include <algorithm>
 
-#include <absl/strings/match.h>
-
 namespace quern::datacenter {
 
-bool Evacuation::IsSuccessor(const DatacenterInfo& other) const {
-  const auto& successors = context_.options.successors;
-  const auto names_it = [&](const auto& name) { return absl::EqualsIgnoreCase(name, other.id); };
-  return other.id != context_.datacenter && other.state == DatacenterState::kActive &&
-         !other.drained && !other.stale &&
-         (successors.empty() || std::ranges::any_of(successors, names_it));
-}
-
+// Only keepers see the leases, so the registry says here which datacenters are alive.
 bool Evacuation::IsPossible() const {
   return context_.options.failover_after == Duration::zero() && context_.AllMembersLeave() &&
-         std::ranges::any_of(context_.port.Datacenters(),
-                             [this](const DatacenterInfo& other) { return IsSuccessor(other); });
+         std::ranges::any_of(context_.port.Datacenters(), [this](const DatacenterInfo& other) {
+           return other.id != context_.datacenter && !other.stale &&
+                  MayInherit(other, context_.options.successors);
+         });
 }
 
 bool Evacuation::Request(const HomeInfo& home) {

@@ -38,8 +38,6 @@ class Evacuation {
     Time at;
   };
 
-  bool IsSuccessor(const DatacenterInfo& other) const;
-
   const HomeContext& context_;
   std::map<std::string, Requested> requested_;  // by home
 };

@@ -6,6 +6,7 @@
 //      out, and the mirror is asked again.
 //   4. A renewal writes the next tenure. If no recipient is wanted any more, the holder is its own.
 //
+// Step 3 is not paced by moves_per_second: no grain of the home can start anywhere until all have ended.
 // Only the mark is stored, so another keeper can continue from there. Executor only.
 
 #ifndef QUERN_DATACENTER_SRC_HOME_HAND_OVERS_H_

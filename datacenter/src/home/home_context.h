@@ -14,12 +14,12 @@
 #include <vector>
 
 #include "base/message_table.h"
-#include "base/stoppable_executor.h"
 #include "home/home_table.h"
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/node.h"
 #include "quern/datacenter/homes.h"
 #include "quern/datacenter/registry.h"
+#include "quern/support/scoped_executor.h"
 
 namespace quern::datacenter {
 
@@ -91,7 +91,8 @@ struct HomeContext {
   const HomeOptions options;
   const cluster::LeaseTimes lease;
   cluster::ControlPlane& global;
-  const std::shared_ptr<StoppableExecutor> executor;  // shared with callbacks of other threads
+  const std::shared_ptr<support::ScopedExecutor>
+      executor;  // shared with callbacks of other threads
   MessageTable& messages;
   HomePort& port;
   Clock& clock;

@@ -4,13 +4,14 @@
 #include <utility>
 
 #include "home/lease_records.h"
+#include "quern/support/backoff.h"
 
 namespace quern::datacenter {
 namespace {
 
 // Each look for the grains of a term visits all activations, so the pauses grow.
-constexpr Duration kEndPauseMin = std::chrono::milliseconds(5);
-constexpr Duration kEndPauseMax = std::chrono::milliseconds(500);
+constexpr support::Backoff kEndBackoff(std::chrono::milliseconds(5),
+                                       std::chrono::milliseconds(500));
 // A node that has no lease asks so many times more often.
 constexpr int kHurry = 8;
 
@@ -94,14 +95,14 @@ void HomeMember::OnTenure(const HomeInfo* before, const HomeInfo& now) {
     released_.erase(before->term);
     if (before->holder == own) {
       Fence(before->term);
-      if (ending_.insert(before->term).second) EndGrains(*before, kEndPauseMin);
+      if (ending_.insert(before->term).second) EndGrains(*before);
     }
   }
   if (now.holder != own) return;
   if (!now.moving) return AskSoon();
   leases_.erase(now.term);  // the grains keep the rest of it, to end in order
   if (!ending_.insert(now.term).second) return;
-  EndGrains(now, kEndPauseMin);
+  EndGrains(now);
   // OnDeactivate() needs the rest of the lease to save.
   context_.executor->PostAfter(context_.lease.length / 4, [this, term = now.term] {
     if (ending_.contains(term)) context_.port.CancelGrains(term);
@@ -114,7 +115,7 @@ void HomeMember::Fence(uint64_t term) {
 }
 
 // The grains are counted again behind the fence, because an owner may have placed one meanwhile.
-void HomeMember::EndGrains(const HomeInfo& home, Duration pause) {
+void HomeMember::EndGrains(const HomeInfo& home, int looks) {
   const Status why = WithReason(
       absl::AbortedError("the home " + home.name + " moves to another datacenter"), Reason::kMoved);
   if (context_.port.EndGrains(home.term, why) == 0) {
@@ -124,8 +125,8 @@ void HomeMember::EndGrains(const HomeInfo& home, Duration pause) {
       return Flush(home);
     }
   }
-  context_.executor->PostAfter(
-      pause, [this, home, pause] { EndGrains(home, std::min(2 * pause, kEndPauseMax)); });
+  context_.executor->PostAfter(kEndBackoff.At(looks),
+                               [this, home, looks] { EndGrains(home, looks + 1); });
 }
 
 void HomeMember::Flush(const HomeInfo& home) {

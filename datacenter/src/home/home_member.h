@@ -40,7 +40,7 @@ class HomeMember {
   void OnReply(Time asked, const v1::HomeLeaseReply& reply);
   void OnTenure(const HomeInfo* before, const HomeInfo& now);
   void Fence(uint64_t term);
-  void EndGrains(const HomeInfo& home, Duration pause);
+  void EndGrains(const HomeInfo& home, int looks = 0);
   void Flush(const HomeInfo& home);
 
   HomeContext& context_;

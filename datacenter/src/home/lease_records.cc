@@ -8,7 +8,6 @@
 namespace quern::datacenter {
 namespace {
 
-using cluster::CasResult;
 using cluster::Table;
 using cluster::WatchEvent;
 
@@ -49,23 +48,23 @@ const SeenLease* LeaseRecords::Find(std::string_view datacenter) const {
 // No node deletes a record. If another program does, writes at the known revision keep failing, which
 // is safe: a new record would begin with terms that were used before.
 void LeaseRecords::OnEvent(const WatchEvent& event) {
-  if (event.kind == WatchEvent::Kind::kPut) return Adopt(event.record);
+  if (event.kind == WatchEvent::Kind::kPut)
+    return Adopt(event.record.key, Records::State::Parse(event.record));
   if (event.kind != WatchEvent::Kind::kInitialDone) return;
   loaded_ = true;
   changed_();
 }
 
-void LeaseRecords::Adopt(const cluster::Record& stored) {
-  v1::HomeLease record;
-  if (!record.ParseFromString(stored.value) || KeyOf(record.datacenter()) != stored.key) {
+void LeaseRecords::Adopt(const std::string& key, Records::State stored) {
+  if (KeyOf(stored.value.datacenter()) != key) {
     return context_.logger.Log(LogLevel::kError, "ignored a lease of homes that cannot be parsed",
-                               {{"key", stored.key}});
+                               {{"key", key}});
   }
-  SeenLease& seen = leases_[record.datacenter()];
+  SeenLease& seen = leases_[stored.value.datacenter()];
   if (stored.revision <= seen.revision) return;
   const Time now = context_.clock.Now();
   if (seen.revision == 0 || !seen.AliveAt(now)) seen.alive_since = now;
-  seen.record = std::move(record);
+  seen.record = std::move(stored.value);
   seen.revision = stored.revision;
   seen.changed = now;
   context_.table.Merge(seen.record.tenures());
@@ -73,27 +72,12 @@ void LeaseRecords::Adopt(const cluster::Record& stored) {
 }
 
 void LeaseRecords::Write(const v1::HomeLease& record, uint64_t revision, Done done) {
-  const cluster::Record written{KeyOf(record.datacenter()), record.SerializeAsString()};
-  const Duration timeout = context_.lease.renew_every;
-  auto reread = context_.executor->Wrap<StatusOr<cluster::Record>>(
-      [this, done](const StatusOr<cluster::Record>& read) {
-        if (read.ok()) Adopt(*read);
-        done(false);
-      });
-  auto answered = context_.executor->Wrap<CasResult>(
-      [this, written, timeout, reread = std::move(reread), done](const CasResult& result) {
-        if (result.outcome != cluster::CasOutcome::kApplied) {
-          return context_.global.Get(Table::kControl, written.key, timeout, reread);
-        }
-        Adopt({written.key, written.value, result.revision});
-        done(true);
-      });
-  if (revision == 0) {
-    context_.global.Create(Table::kControl, written.key, written.value, timeout, answered);
-  } else {
-    context_.global.Update(Table::kControl, written.key, written.value, revision, timeout,
-                           answered);
-  }
+  const std::string key = KeyOf(record.datacenter());
+  records_.Write(key, {record, revision},
+                 [this, key, done = std::move(done)](bool applied, const auto& state) {
+                   if (state.has_value() && state->revision != 0) Adopt(key, *state);
+                   done(applied);
+                 });
 }
 
 }  // namespace quern::datacenter

@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "home/home_context.h"
+#include "quern/cluster/internal/typed_records.h"
 
 namespace quern::datacenter {
 
@@ -58,14 +59,17 @@ class LeaseRecords {
   void Write(const v1::HomeLease& record, uint64_t revision, Done done);
 
  private:
+  using Records = cluster::internal::TypedRecords<v1::HomeLease>;
+
   std::string KeyOf(std::string_view datacenter) const {
     return LeaseKey(context_.cluster, datacenter);
   }
   void OnEvent(const cluster::WatchEvent& event);
-  void Adopt(const cluster::Record& stored);
+  void Adopt(const std::string& key, Records::State stored);
 
   HomeContext& context_;
   const std::function<void()> changed_;
+  Records records_{context_.global, context_.executor, context_.lease.renew_every};
   ByDatacenter leases_;
   bool loaded_ = false;
   std::unique_ptr<cluster::WatchHandle> watch_;

@@ -31,7 +31,7 @@ bool OwnLease::WroteLast(const SeenLease& own) const {
 bool OwnLease::renews() const {
   const SeenLease* own = records_.Find(context_.datacenter);
   return rank_.has_value() && own != nullptr && WroteLast(*own) &&
-         context_.clock.Now() < valid_until_;
+         context_.clock.Now() < renewal_.valid_until();
 }
 
 bool OwnLease::ShouldWrite(const SeenLease* own) {
@@ -54,7 +54,7 @@ bool OwnLease::ShouldWrite(const SeenLease* own) {
   if (own == nullptr) return false;
   // The coordinator may renew the record, and yet be cut off from the members.
   const Time soon = TimeAfter(context_.clock.Now(), context_.lease.fence_at / 2);
-  if (std::max(context_.leased_until, valid_until_) < soon) return true;
+  if (std::max(context_.leased_until, renewal_.valid_until()) < soon) return true;
   return WroteLast(*own) || context_.clock.Now() - own->changed >
                                 SaturatingMultiply(context_.lease.renew_every, kMissedRenewals + 1);
 }
@@ -90,31 +90,22 @@ v1::HomeLease OwnLease::NextRecord(const SeenLease* own) {
 }
 
 void OwnLease::Renew() {
-  if (closed_ || !rank_.has_value()) return;
-  write_again_ = writing_;
-  if (writing_) return;
+  if (renewal_.closed() || !rank_.has_value()) return;
+  write_again_ = renewal_.writing();
+  if (renewal_.writing()) return;
   const SeenLease* own = records_.Find(context_.datacenter);
-  if (!ShouldWrite(own)) return RenewAfter(context_.lease.renew_every / 2);
-  writing_ = true;
+  if (!ShouldWrite(own)) return renewal_.RenewAfter(context_.lease.renew_every / 2);
+  renewal_.BeginWrite();
   records_.Write(NextRecord(own), own == nullptr ? 0 : own->revision,
-                 [this, began = context_.clock.Now()](bool applied) { OnWritten(began, applied); });
+                 [this](bool applied) { OnWritten(applied); });
 }
 
-void OwnLease::OnWritten(Time began, bool applied) {
-  writing_ = false;
-  if (closed_) return;
-  if (!applied) return RenewAfter(context_.lease.renew_every / 8);
-  const cluster::LeaseTimes& lease = context_.lease;
-  const Time now = context_.clock.Now();
-  if (valid_until_ < TimeAfter(now, lease.fence_at / 2)) steady_since_ = now;
-  valid_until_ = began + lease.fence_at;
-  RenewAfter(write_again_ ? Duration::zero() : began + lease.renew_every - now);
+void OwnLease::OnWritten(bool applied) {
+  const bool had_gap = renewal_.runs_low();
+  renewal_.EndWrite(applied, /*again_at_once=*/applied && write_again_);
+  if (!applied || renewal_.closed()) return;
+  if (had_gap) steady_since_ = context_.clock.Now();
   renewed_();
-}
-
-void OwnLease::RenewAfter(Duration delay) {
-  if (timer_ != 0) context_.executor->Cancel(timer_);
-  timer_ = context_.executor->PostAfter(std::max(delay, Duration::zero()), [this] { Renew(); });
 }
 
 // When several members stop at once, the one that leaves last need not be the one that renewed last.
@@ -127,9 +118,8 @@ bool OwnLease::MayClose(const SeenLease& own) const {
 }
 
 void OwnLease::Close(const std::function<void()>& done) {
-  closed_ = true;
-  valid_until_ = Time::min();
-  if (writing_ || !records_.loaded()) {
+  renewal_.Close();
+  if (renewal_.writing() || !records_.loaded()) {
     context_.executor->PostAfter(context_.lease.renew_every / 100, [this, done] { Close(done); });
     return;
   }

@@ -1,6 +1,5 @@
-// Renews the lease of this datacenter on its homes. Each write that is applied lets this keeper give
-// leases until `fence_at` after the write began. A successor waits for the longer `length` after it
-// saw that write, and then needs a compare-and-set on the same record. Executor only.
+// Renews the lease of this datacenter on its homes. This keeper gives leases while that is valid.
+// Executor only.
 
 #ifndef QUERN_DATACENTER_SRC_HOME_OWN_LEASE_H_
 #define QUERN_DATACENTER_SRC_HOME_OWN_LEASE_H_
@@ -11,6 +10,7 @@
 
 #include "home/home_context.h"
 #include "home/lease_records.h"
+#include "quern/cluster/internal/lease_renewal.h"
 
 namespace quern::datacenter {
 
@@ -32,7 +32,7 @@ class OwnLease {
 
   // Returns true if the lease is valid, and this keeper has renewed it last.
   bool renews() const;
-  Time valid_until() const { return valid_until_; }
+  Time valid_until() const { return renewal_.valid_until(); }
   // Returns the time since which its renewals have succeeded without a long gap.
   Time steady_since() const { return steady_since_; }
 
@@ -41,21 +41,18 @@ class OwnLease {
   bool MayClose(const SeenLease& own) const;
   bool ShouldWrite(const SeenLease* own);
   v1::HomeLease NextRecord(const SeenLease* own);
-  void OnWritten(Time began, bool applied);
-  void RenewAfter(Duration delay);
+  void OnWritten(bool applied);
 
   HomeContext& context_;
   LeaseRecords& records_;
   const std::function<void(Tenures*)> amend_;
   const std::function<void()> renewed_;
   std::optional<size_t> rank_;
-  Executor::TimerId timer_ = 0;
-  Time valid_until_ = Time::min();
+  cluster::internal::LeaseRenewal renewal_{*context_.executor, context_.clock, context_.lease,
+                                           [this] { Renew(); }};
   Time steady_since_ = kNever;
   Time longer_until_ = Time::min();  // leases of another keeper's length may be valid until then
-  bool writing_ = false;
   bool write_again_ = false;
-  bool closed_ = false;
   bool warned_ = false;
 };
 

@@ -8,6 +8,12 @@
 
 namespace quern::datacenter {
 
+bool MayInherit(const DatacenterInfo& heir, std::span<const std::string> successors) {
+  const auto names_it = [&](const auto& name) { return absl::EqualsIgnoreCase(name, heir.id); };
+  return heir.state == DatacenterState::kActive && !heir.drained &&
+         (successors.empty() || std::ranges::any_of(successors, names_it));
+}
+
 Succession::Succession(const LeaseRecords::ByDatacenter& leases,
                        std::vector<DatacenterInfo> datacenters, Time now)
     : leases_(leases), datacenters_(std::move(datacenters)), now_(now) {}
@@ -28,8 +34,7 @@ bool Succession::CanHold(std::string_view datacenter) const {
   if (lease == leases_.end()) return false;
   const v1::HomeLease& record = lease->second.record;
   const bool leaves = !record.writer().empty() && record.leaving_writer() == record.writer();
-  return !leaves && lease->second.AliveAt(now_) && info != nullptr && !info->drained &&
-         info->state == DatacenterState::kActive;
+  return !leaves && lease->second.AliveAt(now_) && info != nullptr && MayInherit(*info);
 }
 
 // The order is the same on every node: by missing kinds, then by region, then by name.

@@ -4,6 +4,7 @@
 #ifndef QUERN_DATACENTER_SRC_HOME_SUCCESSION_H_
 #define QUERN_DATACENTER_SRC_HOME_SUCCESSION_H_
 
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,6 +12,9 @@
 #include "home/lease_records.h"
 
 namespace quern::datacenter {
+
+// Returns true if the registry lets `heir` take homes, and `successors` names it or is empty.
+bool MayInherit(const DatacenterInfo& heir, std::span<const std::string> successors = {});
 
 class Succession {
  public:

@@ -10,13 +10,14 @@
 #include "node/node_port.h"
 #include "node/topic_port.h"
 #include "quern/cluster/delete_in_process.h"
+#include "quern/cluster/internal/load_meter.h"
 #include "quern/cluster/run_and_wait.h"
 #include "quern/cluster/scoped_control_plane.h"
 #include "quern/datacenter/simulated_node.h"
 #include "quern/runtime/system.h"
+#include "quern/support/scoped_executor.h"
 #include "registry/global_mark.h"
 #include "registry/restored_view.h"
-#include "relay/load_gauge.h"
 #include "relay/registry_member.h"
 #include "router/datacenter_router.h"
 #include "state/mirror_repair.h"
@@ -32,7 +33,7 @@ class NodeImpl : public Node {
         options_(std::move(options)),
         extension_(std::move(extension)),
         cluster_(std::move(cluster)),
-        executor_(std::make_shared<StoppableExecutor>(cluster_->executor())),
+        executor_(std::make_shared<support::ScopedExecutor>(cluster_->executor())),
         global_(*options_.global),
         own_(*options_.cluster.records),
         registry_({.cluster_id = options_.cluster.cluster_id,
@@ -91,9 +92,10 @@ class NodeImpl : public Node {
     if (options_.topics)
       topics_.emplace(options_.topics, cluster_->network(), extension_->messages(), *executor_,
                       *node.random);
-    records_.emplace(
-        options_, registry_, cluster_->network(), extension_->messages(),
-        [gauge = LoadGauge(system_, !simulated)]() mutable { return gauge.Measure(); });
+    records_.emplace(options_, registry_, cluster_->network(), extension_->messages(),
+                     [meter = cluster::internal::LoadMeter(system_, !simulated)]() mutable {
+                       return meter.Percent();
+                     });
     if (!simulated) mark_.emplace(options_, registry_.parts().context, own_);
     router_.scopes().OnView(cluster_->view());
     cluster_->ObserveViews([this](const cluster::ViewInfo& view) { OnView(view); });
@@ -225,7 +227,7 @@ class NodeImpl : public Node {
   const NodeOptions options_;
   const std::shared_ptr<Extension> extension_;
   std::unique_ptr<cluster::Node> cluster_;
-  const std::shared_ptr<StoppableExecutor> executor_;
+  const std::shared_ptr<support::ScopedExecutor> executor_;
   cluster::ScopedControlPlane global_;
   cluster::ScopedControlPlane own_;
   Registry registry_;

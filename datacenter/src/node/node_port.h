@@ -11,6 +11,7 @@
 #include "quern/cluster/node_extension.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
+#include "quern/support/scoped_executor.h"
 
 namespace quern::datacenter {
 
@@ -18,7 +19,7 @@ class NodePort final : public HomePort {
  public:
   // The references must outlive this object.
   NodePort(System& system, remoting::Network& network, const Registry& registry,
-           const MessageTable& messages, StoppableExecutor& executor)
+           const MessageTable& messages, support::ScopedExecutor& executor)
       : system_(system),
         network_(network),
         registry_(registry),
@@ -95,7 +96,7 @@ class NodePort final : public HomePort {
   remoting::Network& network_;
   const Registry& registry_;
   const MessageTable& messages_;
-  StoppableExecutor& executor_;
+  support::ScopedExecutor& executor_;
   cluster::HomeObserver* observer_ = nullptr;
 };
 

@@ -4,6 +4,7 @@
 
 #include "quern/cluster/process_id.h"
 #include "quern/datacenter/v1/topic_relay.pb.h"
+#include "registry/authorship.h"
 
 namespace quern::datacenter {
 namespace {
@@ -25,18 +26,6 @@ void Send(remoting::Network& network, const std::string& address, std::string pa
   network.SendSystem({address.substr(kProcessBytes),
                       cluster::ProcessIdFromBytes(address.substr(0, kProcessBytes))},
                      cluster::Pack(relay));
-}
-
-// Returns the oldest member, preferring those that are active, and then those that may be gateways.
-const cluster::MemberInfo* BridgeIn(const cluster::ViewInfo& view) {
-  const auto rank = [](const cluster::MemberInfo& member) {
-    return std::pair(member.active, member.gateway_weight > 0);
-  };
-  const cluster::MemberInfo* best = nullptr;
-  for (const cluster::MemberInfo& member : view.members) {
-    if (member.knows_homes && (best == nullptr || rank(member) > rank(*best))) best = &member;
-  }
-  return best;
 }
 
 }  // namespace

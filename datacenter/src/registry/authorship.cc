@@ -1,9 +1,11 @@
 #include "registry/authorship.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "quern/datacenter/registry_limits.h"
@@ -13,11 +15,22 @@ namespace {
 
 using cluster::MemberInfo;
 
+// Returns the active members first, then by weight up to `weight_max`, then the oldest first. Nodes of
+// all versions must rank alike.
+std::vector<const MemberInfo*> RankMembers(const cluster::ViewInfo& view, uint32_t weight_max) {
+  std::vector<const MemberInfo*> members;
+  for (const MemberInfo& member : view.members) members.push_back(&member);
+  std::ranges::stable_sort(members, std::greater(), [weight_max](const MemberInfo* member) {
+    return std::pair(member->active, std::min(member->gateway_weight, weight_max));
+  });
+  return members;
+}
+
 // A member with the weight 0 is a gateway only if all others have that weight, too.
-void AddGateways(std::vector<const MemberInfo*> members, Authorship& author) {
-  std::ranges::stable_sort(members, std::greater(), &MemberInfo::gateway_weight);
+void AddGateways(const cluster::ViewInfo& view, Authorship& author) {
+  const std::vector<const MemberInfo*> members = RankMembers(view, UINT32_MAX);
   for (const MemberInfo* member : members) {
-    if (author.info.gateways.size() == kGatewaysMax) return;
+    if (!member->active || author.info.gateways.size() == kGatewaysMax) return;
     if (member->gateway_weight == 0 && members.front()->gateway_weight > 0) return;
     author.info.gateways.push_back(member->address);
     author.info.gateway_weights.push_back(member->gateway_weight);
@@ -38,8 +51,16 @@ void AddKinds(const std::vector<const MemberInfo*>& members, DatacenterInfo& inf
     }
   }
   for (const auto& [kind, scope] : scopes) {
-    if (scope == GrainScope::kGlobal) info.global_kinds.push_back(kind);
-    if (scope == GrainScope::kDatacenter) info.local_kinds.push_back(kind);
+    switch (scope) {
+      case GrainScope::kGlobal:
+        info.global_kinds.push_back(kind);
+        break;
+      case GrainScope::kDatacenter:
+        info.local_kinds.push_back(kind);
+        break;
+      case GrainScope::kAutomatic:
+        break;
+    }
   }
 }
 
@@ -66,8 +87,14 @@ Authorship AuthorshipOf(const NodeOptions& options, const cluster::ViewInfo& vie
   info.claims_homes =
       options.homes.claims && std::ranges::all_of(view.members, &MemberInfo::knows_homes);
   AddKinds(active, info);
-  AddGateways(active, author);
+  AddGateways(view, author);
   return author;
+}
+
+const MemberInfo* BridgeIn(const cluster::ViewInfo& view) {
+  const std::vector<const MemberInfo*> members = RankMembers(view, /*weight_max=*/1);
+  const auto first = std::ranges::find_if(members, &MemberInfo::knows_homes);
+  return first == members.end() ? nullptr : *first;
 }
 
 }  // namespace quern::datacenter

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "quern/cluster/internal/typed_records.h"
 #include "quern/cluster/keys.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/cluster/wake_event.h"
@@ -31,13 +32,8 @@ std::string MarkKey(const cluster::NodeOptions& node) {
 // `expected` is 0 if there is no mark yet.
 void WriteMark(ControlPlane& own, const cluster::NodeOptions& node, const v1::GlobalMark& mark,
                uint64_t expected, ControlPlane::CasCallback done) {
-  const Duration timeout = node.lease.renew_timeout;
-  if (expected == 0) {
-    return own.Create(Table::kLease, MarkKey(node), mark.SerializeAsString(), timeout,
-                      std::move(done));
-  }
-  own.Update(Table::kLease, MarkKey(node), mark.SerializeAsString(), expected, timeout,
-             std::move(done));
+  cluster::internal::WriteRecord(own, Table::kLease, MarkKey(node), mark.SerializeAsString(),
+                                 expected, node.lease.renew_timeout, std::move(done));
 }
 
 struct Sight {

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "quern/cluster/internal/typed_records.h"
 #include "quern/datacenter/v1/datacenter.pb.h"
 
 namespace quern::datacenter {
@@ -128,9 +129,8 @@ void RecordStore::Write(v1::Datacenter record, uint64_t expected, WriteDone done
         context_.table.Notify();
         done(result);
       });
-  const Duration timeout = context_.options.try_timeout;
-  if (expected == 0) return global_.Create(Table::kControl, key, value, timeout, on_written);
-  global_.Update(Table::kControl, key, value, expected, timeout, std::move(on_written));
+  cluster::internal::WriteRecord(global_, Table::kControl, key, value, expected,
+                                 context_.options.try_timeout, std::move(on_written));
 }
 
 }  // namespace quern::datacenter

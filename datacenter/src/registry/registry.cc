@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "quern/support/scoped_executor.h"
 #include "registry/registry_parts.h"
 
 namespace quern::datacenter {
@@ -30,13 +31,13 @@ void RegistryParts::WatchClock() {
 
 Registry::Registry(Options options, cluster::ControlPlane& global, Executor& executor, Clock& clock,
                    Random& random, Logger& logger)
-    : parts_(
-          new RegistryParts{.context = {.options = std::move(options),
-                                        .executor = std::make_shared<StoppableExecutor>(executor),
-                                        .clock = clock,
-                                        .random = random,
-                                        .logger = logger},
-                            .global = global}) {}
+    : parts_(new RegistryParts{
+          .context = {.options = std::move(options),
+                      .executor = std::make_shared<support::ScopedExecutor>(executor),
+                      .clock = clock,
+                      .random = random,
+                      .logger = logger},
+          .global = global}) {}
 
 Registry::~Registry() {
   parts_->Stop();

@@ -5,15 +5,16 @@
 
 #include <memory>
 
-#include "base/stoppable_executor.h"
 #include "quern/datacenter/registry.h"
+#include "quern/support/scoped_executor.h"
 #include "registry/record_table.h"
 
 namespace quern::datacenter {
 
 struct RegistryContext {
   const Registry::Options options;
-  const std::shared_ptr<StoppableExecutor> executor;  // shared with callbacks of other threads
+  const std::shared_ptr<support::ScopedExecutor>
+      executor;  // shared with callbacks of other threads
   Clock& clock;
   Random& random;
   Logger& logger;

@@ -25,7 +25,7 @@ namespace quern::datacenter {
 
 class RegistryMember {
  public:
-  // `measure_load` acts as LoadGauge::Measure(). The references must be valid until RegistryParts::Stop().
+  // `measure_load` acts as LoadMeter::Percent(). The references must be valid until RegistryParts::Stop().
   RegistryMember(const NodeOptions& options, Registry& registry, remoting::Network& network,
                  MessageTable& messages, std::function<uint32_t()> measure_load);
 

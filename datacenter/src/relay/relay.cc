@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "quern/cluster/internal/load_meter.h"
 #include "quern/datacenter/v1/relay.pb.h"
-#include "relay/load_gauge.h"
 
 namespace quern::datacenter {
 namespace {
@@ -38,7 +38,8 @@ Relay::Relay(RegistryContext& context, remoting::Network& network, MessageTable&
       Senders::kMembers,
       [this](const remoting::NodeIdentity& from, const auto& request, const auto& reply) {
         followers_[{from.advertised_address, from.process_id}] = {
-            .asked = context_.clock.Now(), .load = std::min(request.load(), kLoadMax)};
+            .asked = context_.clock.Now(),
+            .load = std::min(request.load(), cluster::internal::LoadMeter::kPercentMax)};
         reply(cluster::Pack(ChangesSince(request.since())));
       });
   context_.table.Observe([this] { HintSoon(); });

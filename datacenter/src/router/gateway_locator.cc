@@ -53,9 +53,7 @@ struct Gateways::Attempt {
 Gateways::Gateways(Registry& registry, remoting::Network& network, Clock& clock,
                    Duration try_timeout)
     : registry_(registry), network_(network), clock_(clock), try_timeout_(try_timeout) {
-  registry_.Observe([weak = std::weak_ptr(self_)] {
-    if (const auto self = weak.lock()) (*self)->EndUnreachable();
-  });
+  registry_.Observe(lifetime_.Guard([this] { EndUnreachable(); }));
 }
 
 void Gateways::Call(const std::string& datacenter, const remoting::SystemBody& body, Time deadline,

@@ -13,6 +13,7 @@
 #include "quern/datacenter/node.h"
 #include "quern/datacenter/registry.h"
 #include "quern/remoting/network.h"
+#include "quern/support/lifetime.h"
 #include "router/gateway_order.h"
 
 namespace quern::datacenter {
@@ -68,7 +69,7 @@ class Gateways {
   uint64_t last_number_ = 0;
   std::map<uint64_t, AttemptPtr> waiting_;  // by number
   // The registry's observer holds it weakly, because the registry may outlive this object.
-  const std::shared_ptr<Gateways*> self_ = std::make_shared<Gateways*>(this);
+  support::Lifetime lifetime_;
 };
 
 class GatewayLocator : public cluster::Locator {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "quern/cluster/locate_request.h"
+#include "quern/support/backoff.h"
 
 namespace quern::datacenter {
 namespace {
@@ -32,7 +33,7 @@ struct HomeLocator::Search {
   Time deadline;
   Located done;
   bool is_global = false;
-  Duration pause = kPauseMin;
+  support::Backoff backoff{kPauseMin, kPauseMax};
 };
 
 HomeLocator::HomeLocator(HomeFinder& finder, HomeProtocol& homes, const Registry& registry,
@@ -135,15 +136,14 @@ void HomeLocator::OnLocated(const SearchPtr& search, const StatusOr<Location>& l
 }
 
 void HomeLocator::TryAgain(const SearchPtr& search, const Status& why) {
-  if (TimeAfter(context_.clock.Now(), search->pause) >= search->deadline ||
-      context_.executor->stopped()) {
+  const Duration pause = search->backoff.Next();
+  if (TimeAfter(context_.clock.Now(), pause) >= search->deadline || context_.executor->stopped()) {
     if (absl::IsUnavailable(why)) return search->done(why);
     return search->done(
         absl::UnavailableError("locate " + search->id.ToString() +
                                ": not found by the deadline; last: " + std::string(why.message())));
   }
-  context_.executor->PostAfter(search->pause, [this, search] { Try(search); });
-  search->pause = std::min(2 * search->pause, kPauseMax);
+  context_.executor->PostAfter(pause, [this, search] { Try(search); });
 }
 
 Status HomeLocator::CheckServed(const GrainId& id, const HomeInfo& home) const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "quern/cluster/control_plane_state_catalog.h"
+#include "quern/support/backoff.h"
 
 namespace quern::datacenter {
 namespace {
@@ -200,8 +201,8 @@ void MirrorQueue::End(const Attempt& attempt, const StatusOr<Outcome>& outcome) 
     if (outcome.ok()) {
       ages_.insert(entry.since = entry.next_since);
     } else {  // the jitter separates nodes that race for one record
-      const auto jitter = static_cast<Duration::rep>(context_.options.random->Next() % 1024);
-      entry.due = context_.Now() + kMirrorRetryPause / 2 + kMirrorRetryPause / 1024 * jitter;
+      entry.due =
+          TimeAfter(context_.Now(), support::Jittered(kMirrorRetryPause, *context_.options.random));
     }
     due_.emplace(entry.due, id);
   }

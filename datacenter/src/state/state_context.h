@@ -5,10 +5,10 @@
 
 #include <memory>
 
-#include "base/stoppable_executor.h"
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/datacenter/global_plane_health.h"
 #include "quern/datacenter/home_state_store.h"
+#include "quern/support/scoped_executor.h"
 
 namespace quern::datacenter {
 
@@ -16,7 +16,7 @@ struct StateContext {
   // `options.global` is not null.
   StateContext(Executor& inner, const HomeStateStoreOptions& given)
       : options(given),
-        executor(std::make_shared<StoppableExecutor>(inner)),
+        executor(std::make_shared<support::ScopedExecutor>(inner)),
         global(*options.global, inner, GlobalOptions()),
         copies(*options.global, inner, GlobalOptions()) {}
 
@@ -31,7 +31,8 @@ struct StateContext {
   Time Now() const { return options.clock->Now(); }
 
   const HomeStateStoreOptions& options;
-  const std::shared_ptr<StoppableExecutor> executor;  // shared with callbacks of other threads
+  const std::shared_ptr<support::ScopedExecutor>
+      executor;  // shared with callbacks of other threads
   cluster::ControlPlaneStateStore global;
   // The same records, for the mirror. Its copies neither take the turns of activations nor count as
   // their refused writes.

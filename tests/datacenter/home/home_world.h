@@ -18,6 +18,7 @@
 #include "home/home_protocol.h"
 #include "quern/cluster/embedded_control_plane.h"
 #include "quern/cluster/embedded_store.h"
+#include "quern/support/scoped_executor.h"
 #include "quern/testing/virtual_time.h"
 
 namespace quern::datacenter {
@@ -56,7 +57,7 @@ class HomeNode final : public HomePort {
   HomeWorld& world_;
   remoting::NodeIdentity identity_;
   std::unique_ptr<testing::VirtualExecutor> executor_;
-  std::shared_ptr<StoppableExecutor> stoppable_;
+  std::shared_ptr<support::ScopedExecutor> stoppable_;
   std::unique_ptr<cluster::EmbeddedControlPlane> plane_;
   MessageTable messages_;
   std::optional<HomeProtocol> protocol_;
@@ -186,7 +187,7 @@ inline HomeNode::HomeNode(HomeWorld& world, const std::string& datacenter, uint8
                           HomeOptions options, const cluster::LeaseTimes& lease)
     : world_(world),
       executor_(world.time.NewExecutor()),
-      stoppable_(std::make_shared<StoppableExecutor>(*executor_)),
+      stoppable_(std::make_shared<support::ScopedExecutor>(*executor_)),
       messages_(datacenter) {
   identity_.datacenter = datacenter;
   identity_.node_id = datacenter + "-" + std::to_string(number);

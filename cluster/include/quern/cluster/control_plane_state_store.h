@@ -43,7 +43,7 @@ struct ControlPlaneStateStoreOptions {
   std::string cluster;
   std::string writer = {};  // names the process to people who read the records
   Clock* clock = &SystemClock();
-  Random* random = &SystemRandom();  // makes the nonces; its Next() must be thread-safe
+  Random* random = &SystemRandom();  // for nonces and jitter; its Next() must be thread-safe
   // The claims that run at once; at least 1. Each takes two round trips, so a distant plane needs more.
   size_t claims_max = kStateClaimsMax;
 };

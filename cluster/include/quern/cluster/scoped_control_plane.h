@@ -18,6 +18,7 @@
 #include <string>
 #include <string_view>
 
+#include "quern/cluster/callback_gate.h"
 #include "quern/cluster/control_plane.h"
 
 namespace quern::cluster {
@@ -49,10 +50,8 @@ class ScopedControlPlane : public ControlPlane {
   void ForgetLostWrites() override { plane_.ForgetLostWrites(); }
 
  private:
-  class Scope;
-
   ControlPlane& plane_;
-  const std::shared_ptr<Scope> scope_;
+  const std::shared_ptr<CallbackGate> gate_;  // shared with the callbacks
 };
 
 }  // namespace quern::cluster
