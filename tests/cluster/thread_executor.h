@@ -35,6 +35,9 @@ class ThreadExecutor : public Executor {
     std::lock_guard lock(mutex_);
     return std::erase_if(due_, [id](const auto& entry) { return entry.first.second == id; }) > 0;
   }
+  bool IsCallerSerialized() const override {
+    return std::this_thread::get_id() == thread_.get_id();
+  }
 
  private:
   using SteadyTime = std::chrono::steady_clock::time_point;

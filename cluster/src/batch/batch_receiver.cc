@@ -6,6 +6,7 @@
 #include "batch/batch_protocol.h"
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/wire_convert.h"
+#include "quern/runtime/check.h"
 
 namespace quern::cluster {
 namespace {
@@ -114,6 +115,7 @@ void BatchReceiver::OnDeactivated(const GrainId& id, const Epoch& epoch) {
 }
 
 void BatchReceiver::ReplyIfDue(uint64_t id, Batch& batch) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   if (!batch.replier) return;
   if (batch.unanswered == 0 || batch.ready_bytes >= message_bytes_max_) return Reply(id, batch);
   if (batch.ready.empty() || batch.timer != 0) return;

@@ -3,6 +3,7 @@
 #include <tuple>
 
 #include "quern/cluster/actor_address.h"
+#include "quern/runtime/check.h"
 
 namespace quern::cluster {
 namespace {
@@ -23,6 +24,7 @@ ForeignSessions::ForeignSessions(NodeContext& context)
       absences_(*context.io, kGiveUpAfter, std::bind_front(&ForeignSessions::GiveUp, this)) {}
 
 void ForeignSessions::Keep(const remoting::PeerAddress& node) {
+  QUERN_DCHECK(context_.io->IsCallerSerialized());
   if (context_.network == nullptr || context_.view == nullptr) return;
   if (node.address.empty() || IsMember(node.process_id)) return;
   if (!kept_.insert(node.process_id).second) return;

@@ -7,6 +7,7 @@
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/internal/typed_records.h"
 #include "quern/cluster/lock_limits.h"
+#include "quern/runtime/check.h"
 #include "quern/support/backoff.h"
 
 namespace quern::cluster {
@@ -32,6 +33,7 @@ void CachedRecord::After(Duration pause, std::function<void()> closure) {
 }
 
 void CachedRecord::Read() {
+  QUERN_DCHECK(!busy_);
   busy_ = true;
   Get(std::nullopt);
 }
@@ -61,6 +63,7 @@ void CachedRecord::OnRead(const Sent& sent, std::optional<uint64_t> failed_at,
 }
 
 void CachedRecord::Write(const google::protobuf::MessageLite& next) {
+  QUERN_DCHECK(!busy_);
   busy_ = true;
   context_.window.Begin(
       /*urgent=*/true, [this, expected = revision_, bytes = next.SerializeAsString()] {

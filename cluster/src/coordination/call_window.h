@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "quern/cluster/lock_limits.h"
+#include "quern/runtime/check.h"
 
 namespace quern::cluster {
 
@@ -23,6 +24,7 @@ class CallWindow {
   }
 
   void End() {
+    QUERN_DCHECK(under_way_ > 0);
     --under_way_;
     auto& waiting = urgent_.empty() ? others_ : urgent_;
     if (waiting.empty()) return;

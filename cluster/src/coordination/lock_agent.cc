@@ -7,6 +7,7 @@
 
 #include "quern/cluster/lock_limits.h"
 #include "quern/cluster/protocol_message.h"
+#include "quern/runtime/check.h"
 
 namespace quern::cluster {
 namespace {
@@ -123,6 +124,7 @@ std::optional<v1::LockClaim> LockAgent::Barrier() const {
 }
 
 void LockAgent::Step() {
+  QUERN_DCHECK(context_.node.executor.IsCallerSerialized());
   if (context_.waits_for_session) return;
   if (callers_.wishes().empty() && callers_.oldest_release() == 0) lock_races_lost_ = 0;
   const Status impediment = context_.impediment();
@@ -147,6 +149,7 @@ void LockAgent::Step() {
       situation, {.may_grant = may_grant,
                   .queue_known_through = lock_races_lost_ < kLockRacesMax ? queue_known_through : 0,
                   .overtakes = Overtakes()});
+  QUERN_DCHECK(plan.granted.empty() || (may_grant && plan.needs_write));
   Answer(situation, plan, impediment);
   const uint64_t unanswered = callers_.NewestUnanswered(plan.granted);
 

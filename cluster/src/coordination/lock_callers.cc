@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "quern/runtime/check.h"
+
 namespace quern::cluster {
 
 uint64_t LockCallers::Add(std::shared_ptr<LockRequest> request) {
@@ -64,12 +66,17 @@ void LockCallers::Withdraw(const LockRequest& request) {
 }
 
 void LockCallers::Reconcile(const v1::LockRecord& lock, uint64_t revision, bool may_grant) {
+  // Each request waits, holds or releases.
+  QUERN_DCHECK(requests_.size() == wishes_.size() + held_.size() + releasing_.size());
   std::set<uint64_t> recorded;
   for (const v1::LockGrant& grant : lock.grants()) {
     if (grant.claim().process_id() != context_.process) continue;
     const uint64_t number = grant.claim().number();
     recorded.insert(number);
     if (!may_grant || !wishes_.contains(number)) continue;
+    // Other processes ignore the grants of a session that has ended.
+    QUERN_DCHECK(!context_.is_global() ||
+                 wishes_.at(number).grant.claim().incarnation() == context_.incarnation);
     const FencingToken token = TokenOf(grant, context_.node.store.number, revision);
     // The counters change first, so that a caller finds its own grant in them.
     EndWish(number);

@@ -5,6 +5,7 @@
 
 #include "quern/cluster/process_id.h"
 #include "quern/cluster/protocol_message.h"
+#include "quern/runtime/check.h"
 
 namespace quern::cluster {
 namespace {
@@ -148,6 +149,7 @@ void LockTable::Evacuate(LockAgent& agent, uint64_t through) const {
 }
 
 void LockTable::OnServingUntil(Time until) {
+  QUERN_DCHECK(context_.node.executor.IsCallerSerialized());
   if (end_) return;
   Executor& executor = context_.node.executor;
   if (lapse_ != 0) executor.Cancel(std::exchange(lapse_, 0));
@@ -222,6 +224,7 @@ bool LockTable::GiveUp() {
 }
 
 void LockTable::End(const Dismissal& dismissal) {
+  QUERN_DCHECK(context_.node.executor.IsCallerSerialized());
   if (end_) return;
   end_ = dismissal;
   lease_->Set(Time::min());

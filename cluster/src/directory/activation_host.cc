@@ -8,6 +8,7 @@
 #include "fault_injection.h"
 #include "quern/cluster/process_id.h"
 #include "quern/runtime/activation_outcome.h"
+#include "quern/runtime/check.h"
 #include "view/view_record.h"
 
 namespace quern::cluster::internal {
@@ -158,6 +159,7 @@ void ActivationHost::OnActivate(const remoting::NodeIdentity& from,
 }
 
 void ActivationHost::Start(const GrainId& id, Order order) {
+  QUERN_DCHECK(!hosted_.contains(id) && !core_.retired);
   Hosted& hosted = hosted_[id];
   hosted.epoch = order.epoch;
   hosted.ordered_in = core_.version();

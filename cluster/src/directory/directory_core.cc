@@ -1,11 +1,13 @@
 #include "directory/directory_core.h"
 
 #include "control_plane/posted.h"
+#include "quern/runtime/check.h"
 #include "quern/support/backoff.h"
 
 namespace quern::cluster::internal {
 
 Executor::TimerId DirectoryCore::After(Duration delay, std::function<void()> closure) {
+  QUERN_DCHECK(executor.IsCallerSerialized());
   return executor.PostAfter(delay, lifetime->Guard(std::move(closure)));
 }
 
@@ -15,6 +17,7 @@ Duration DirectoryCore::NextBackoff(int64_t* retries) const {
 
 void DirectoryCore::CallBytes(const remoting::PeerAddress& to, remoting::SystemBody body,
                               DirectoryPort::CallDone done) {
+  QUERN_DCHECK(executor.IsCallerSerialized());
   auto guarded = lifetime->Guard(std::move(done));
   if (to.process_id != self)
     return port->Call(to, std::move(body), options.call_timeout, std::move(guarded));

@@ -10,6 +10,7 @@
 #include "directory/mover.h"
 #include "directory/partition_owner.h"
 #include "fault_injection.h"
+#include "quern/runtime/check.h"
 
 namespace quern::cluster {
 
@@ -140,6 +141,7 @@ GrainDirectory::GrainDirectory(DirectoryOptions options, Executor& executor, Clo
 GrainDirectory::~GrainDirectory() = default;
 
 void GrainDirectory::OnView(const ViewPtr& view, bool continuous) {
+  QUERN_DCHECK(impl_->core.executor.IsCallerSerialized());
   internal::DirectoryCore& core = impl_->core;
   if (core.view != nullptr && view->version <= core.view->version) return;
   continuous =
@@ -159,6 +161,7 @@ void GrainDirectory::OnView(const ViewPtr& view, bool continuous) {
 }
 
 void GrainDirectory::OnServingUntil(Time until) {
+  QUERN_DCHECK(impl_->core.executor.IsCallerSerialized());
   const bool was_fenced = impl_->core.fenced();
   impl_->core.serving_until = until;
   if (was_fenced && !impl_->core.fenced()) impl_->owner.AdvanceAll();
@@ -193,12 +196,15 @@ void GrainDirectory::Reset(const remoting::ProcessId& new_self) {
 bool GrainDirectory::Handles(std::string_view type) { return Impl::Handles(type); }
 void GrainDirectory::OnMessage(const remoting::NodeIdentity& from, remoting::SystemBody body,
                                Reply reply) {
+  QUERN_DCHECK(impl_->core.executor.IsCallerSerialized());
   impl_->OnMessage(from, std::move(body), std::move(reply));
 }
 void GrainDirectory::OnDeactivated(const GrainId& id, const Epoch& epoch) {
+  QUERN_DCHECK(impl_->core.executor.IsCallerSerialized());
   impl_->host.OnDeactivated(id, epoch);
 }
 void GrainDirectory::Locate(const GrainId& id, const Epoch& stale, Time deadline, LocateDone done) {
+  QUERN_DCHECK(impl_->core.executor.IsCallerSerialized());
   impl_->client.Locate(id, stale, deadline, std::move(done));
 }
 

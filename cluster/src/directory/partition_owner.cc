@@ -10,6 +10,7 @@
 #include "quern/cluster/limits.h"
 #include "quern/cluster/process_id.h"
 #include "quern/runtime/activation_outcome.h"
+#include "quern/runtime/check.h"
 #include "view/view_record.h"
 
 namespace quern::cluster::internal {
@@ -54,6 +55,7 @@ void PartitionOwner::Reset() {
     FailWaiters(entry, absl::UnavailableError("locate " + id.ToString() +
                                               ": this member has left the view"));
   }
+  QUERN_DCHECK(waiting_ == 0);
   entries_.clear();
   expiries_.clear();
   hosts_.ForgetActivations();
@@ -277,6 +279,10 @@ void PartitionOwner::AskChooser(const GrainId& id, Entry& entry, const Placement
 }
 
 void PartitionOwner::PlaceOn(const GrainId& id, Entry& entry, const Member& host) {
+  // An epoch is minted only by the owner, once it knows that no member runs the grain.
+  QUERN_DCHECK(entry.phase == Phase::kUnplaced && partitions_.Owns(id) && !core_.frozen);
+  QUERN_DCHECK(partitions_.missing(PartitionOf(id, *core_.view)).empty() ||
+               Injected(ProtocolFault::kPlaceBeforeReports));
   if (!Injected(ProtocolFault::kMintSameEpoch)) ++counter_;
   ++core_.stats.placements;
   entry.phase = Phase::kOrdered;
@@ -303,6 +309,7 @@ void PartitionOwner::Order(const GrainId& id, Entry& entry) {
 
 void PartitionOwner::OnOrdered(const GrainId& id, Entry& entry,
                                const StatusOr<v1::ActivateReply>& reply) {
+  QUERN_DCHECK(entry.phase == Phase::kOrdered);
   if (!reply.ok()) return OnRefused(id, entry, reply.status());
   if (reply->has_failure()) return OnFailed(id, entry, reply->failure());
   if (!reply->has_activation()) {
@@ -406,6 +413,7 @@ void PartitionOwner::Ask(const GrainId& id, Entry& entry) {
 
 void PartitionOwner::OnAnswered(const GrainId& id, Entry& entry,
                                 const StatusOr<v1::Redirect>& reply) {
+  QUERN_DCHECK(entry.phase == Phase::kAsking);
   entry.phase = Phase::kActive;
   if (!reply.ok()) return Pause(id, entry);
   if (reply->has_failure()) return OnFailed(id, entry, reply->failure());
@@ -436,6 +444,7 @@ v1::LocateReply PartitionOwner::LocationOf(const GrainId& id, const Entry& entry
 }
 
 void PartitionOwner::Answer(const GrainId& id, Entry& entry) {
+  QUERN_DCHECK(entry.phase == Phase::kActive && entry.confirmed);
   const v1::LocateReply answer = LocationOf(id, entry);
   if (!answer.has_activation()) return Free(entry);
   entry.retries = 0;
@@ -449,6 +458,7 @@ void PartitionOwner::FailWaiters(Entry& entry, const Status& status) {
 }
 
 std::vector<PartitionOwner::Waiter> PartitionOwner::TakeWaiters(Entry& entry) {
+  QUERN_DCHECK(waiting_ >= entry.waiters.size());
   waiting_ -= entry.waiters.size();
   return std::exchange(entry.waiters, {});
 }

@@ -14,6 +14,7 @@
 #include "quern/cluster/keys.h"
 #include "quern/cluster/membership.h"
 #include "quern/cluster/process_id.h"
+#include "quern/runtime/check.h"
 #include "quern/support/lifetime.h"
 
 namespace quern::cluster::internal {
@@ -46,6 +47,7 @@ struct MembershipContext {
 
   // Runs `closure` after `delay`, under the same conditions.
   Executor::TimerId After(Duration delay, std::function<void()> closure) {
+    QUERN_DCHECK(executor.IsCallerSerialized());
     return executor.PostAfter(delay, lifetime->Guard(std::move(closure)));
   }
 

@@ -6,6 +6,7 @@
 #include "fault_injection.h"
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/unknown_write.h"
+#include "quern/runtime/check.h"
 #include "view/view_record.h"
 
 namespace quern::cluster::internal {
@@ -85,6 +86,7 @@ void LeaseKeeper::Renew() {
 
 void LeaseKeeper::OnRenewed(const v1::Lease& record, const Renewal& renewal,
                             const CasResult& result) {
+  QUERN_DCHECK(in_flight_);
   in_flight_ = false;
   if (!running_) return;
   if (result.outcome == CasOutcome::kApplied) return Won(renewal, result.revision, record);
@@ -145,6 +147,7 @@ void LeaseKeeper::ContinueAt(uint64_t revision, const v1::Lease& record) {
 }
 
 void LeaseKeeper::Won(const Renewal& renewal, uint64_t revision, const v1::Lease& record) {
+  QUERN_DCHECK(renewal.lease_id == lease_id_ && renewal.sent >= last_won_);
   trouble_.clear();
   ContinueAt(revision, record);
   last_won_ = renewal.sent;

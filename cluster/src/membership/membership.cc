@@ -14,6 +14,7 @@
 #include "membership/view_writer.h"
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/cluster.pb.h"
+#include "quern/runtime/check.h"
 #include "view/view_record.h"
 
 namespace quern::cluster {
@@ -144,6 +145,7 @@ class Membership::Impl {
   // ---- Messages
 
   void OnMessage(const remoting::NodeIdentity& from, const remoting::SystemBody& body) {
+    QUERN_DCHECK(context_.executor.IsCallerSerialized());
     if (v1::ViewPushed pushed;
         Parse(body, pushed) && internal::CheckViewRecord(pushed.view()).ok()) {
       tracker_.Learn(pushed.view(), false);
@@ -166,10 +168,12 @@ class Membership::Impl {
     evictor_.OnSessionUp(peer.process_id);
   }
   void OnSessionDown(const remoting::SessionEnd& end) {
+    QUERN_DCHECK(context_.executor.IsCallerSerialized());
     sessions_.OnSession(end.peer.process_id, false);
     evictor_.OnSessionDown(end);
   }
   void OnSuspicion(const remoting::ProcessId& process, bool suspected) {
+    QUERN_DCHECK(context_.executor.IsCallerSerialized());
     evictor_.OnSuspicion(process, suspected);
   }
 
@@ -282,6 +286,7 @@ class Membership::Impl {
   // ---- The lease
 
   void OnRenewed(const internal::LeaseKeeper::Renewal& renewal, uint64_t revision) {
+    QUERN_DCHECK(lost_.ok());
     const bool late = internal::Injected(internal::ProtocolFault::kLeaseFromAnswer);
     const Time until =
         (late ? context_.clock.Now() : renewal.sent) + context_.options.lease.fence_at;

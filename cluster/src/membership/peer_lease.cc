@@ -4,6 +4,7 @@
 
 #include "fault_injection.h"
 #include "quern/cluster/protocol_message.h"
+#include "quern/runtime/check.h"
 #include "view/voters.h"
 
 namespace quern::cluster::internal {
@@ -79,6 +80,9 @@ void PeerLease::Count() {
     return !round_->barred.contains(process);
   });
   if (!IsMajority(static_cast<size_t>(count), context_.view->members.size())) return;
+  QUERN_DCHECK(std::ranges::all_of(round_->acknowledged, [this](const auto& voter) {
+    return context_.view->Find(voter) != nullptr;
+  }));
   const Time began = std::exchange(round_, std::nullopt)->began;
   AskAt(began + grant() / kRoundsPerGrant);
   switch_.OnUsedUntil(began + context_.options.lease.length);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "quern/runtime/check.h"
+
 namespace quern::cluster::internal {
 
 // A renewal that was confirmed late may grant less than the peers have.
@@ -16,6 +18,7 @@ void ServingTime::OnRenewed(Time until) {
 }
 
 void ServingTime::OnAcknowledged(Time until, Time latest_end) {
+  QUERN_DCHECK(until <= latest_end);
   if (until <= until_ || until <= context_.clock.Now()) return;
   peers_until_ = until;
   told_fenced_ = false;
@@ -33,6 +36,9 @@ void ServingTime::OnAcknowledged(Time until, Time latest_end) {
 // The warning comes a little after the lease has run out. A process that resumes after its eviction
 // learns of the eviction first and then logs only that.
 void ServingTime::Extend(Time until) {
+  // No renewal and no vote grants more than fence_at, and none revives a membership that has ended.
+  QUERN_DCHECK(until <= TimeAfter(context_.clock.Now(), context_.options.lease.fence_at));
+  QUERN_DCHECK(context_.phase != Phase::kClosing && context_.phase != Phase::kOut);
   until_ = until;
   observer_.OnServingUntil(until);
   context_.executor.Cancel(timer_);

@@ -5,6 +5,7 @@
 
 #include "fault_injection.h"
 #include "quern/cluster/unknown_write.h"
+#include "quern/runtime/check.h"
 #include "view/view_record.h"
 
 namespace quern::cluster::internal {
@@ -119,6 +120,8 @@ bool ViewWriter::WrittenBefore(const v1::View& record) const {
 }
 
 void ViewWriter::Write(v1::View record, uint64_t revision) {
+  // A new view is the child of the latest one that this member knows.
+  QUERN_DCHECK(context_.view == nullptr || record.id() == context_.view->id);
   const uint64_t nonce = context_.Nonce();
   record.set_version(record.version() + 1);
   record.set_parent_id(record.id());

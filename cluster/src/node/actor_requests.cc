@@ -7,6 +7,7 @@
 #include "node/actor_wire.h"
 #include "node/member_list.h"
 #include "quern/cluster/node_extension.h"
+#include "quern/runtime/check.h"
 #include "quern/runtime/internal/name_request.h"
 
 namespace quern::cluster {
@@ -53,6 +54,7 @@ StatusOr<ActorAddress> FindByNode(const View& view, std::string_view text) {
 }
 
 void ActorRequests::Send(ActorRequest request, Duration timeout, ActorRouter::FoundDone done) {
+  QUERN_DCHECK(context_.io->IsCallerSerialized());
   if (context_.fence.evicted() || context_.view == nullptr) {
     return done(context_.fence.Why("reach " + request.actor));
   }

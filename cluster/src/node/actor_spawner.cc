@@ -8,6 +8,7 @@
 
 #include "quern/cluster/process_id.h"
 #include "quern/cluster/protocol_message.h"
+#include "quern/runtime/check.h"
 
 namespace quern::cluster {
 namespace {
@@ -64,6 +65,7 @@ void ActorSpawner::OnRequest(const remoting::SystemBody& body, const Done& reply
 }
 
 void ActorSpawner::Spawn(const remoting::SystemBody& request, Duration timeout, Done done) {
+  QUERN_DCHECK(context_.io->IsCallerSerialized());
   StatusOr<SpawnOrder> order = ReadSpawnOrder(request);
   if (!order.ok()) return done(order.status());
   const ViewPtr view = context_.view != nullptr ? context_.view : std::make_shared<const View>();

@@ -3,11 +3,13 @@
 #include <algorithm>
 
 #include "quern/cluster/limits.h"
+#include "quern/runtime/check.h"
 
 namespace quern::cluster {
 
 StatusOr<WatchState> ActorWatchers::OnOrder(const remoting::PeerAddress& from,
                                             const WatchOrder& order) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   Watcher& watcher = watchers_[from.process_id];
   watcher.peer = from;
   const auto found = watcher.actors.find(order.actor);
@@ -35,6 +37,7 @@ StatusOr<WatchState> ActorWatchers::OnOrder(const remoting::PeerAddress& from,
 
 void ActorWatchers::OnEnd(const remoting::ProcessId& process, const std::string& actor,
                           uint64_t number) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   const auto found = watchers_.find(process);
   if (found == watchers_.end()) return;
   Watcher& watcher = found->second;

@@ -4,6 +4,7 @@
 
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/limits.h"
+#include "quern/runtime/check.h"
 #include "quern/support/backoff.h"
 
 namespace quern::cluster {
@@ -23,6 +24,7 @@ Duration RetryPause(int tries) {
 }
 
 void ActorWatches::Watch(const std::string& address, const WatchPtr& watch) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   const std::string what = "watch " + address + ": ";
   if (stopped_) {
     return watch->on_begun(absl::UnavailableError(what + "this node has left its cluster"));
@@ -47,6 +49,7 @@ void ActorWatches::Watch(const std::string& address, const WatchPtr& watch) {
 }
 
 void ActorWatches::Unwatch(const std::string& address, const WatchPtr& watch) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   const StatusOr<ActorAddress> parsed = ActorAddress::Parse(address);
   if (!parsed.ok()) return;
   Watched* const watched = Find(parsed->peer.process_id, parsed->path, /*number=*/0);

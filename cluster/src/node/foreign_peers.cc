@@ -5,6 +5,7 @@
 
 #include "node/member_list.h"
 #include "quern/cluster/node_extension.h"
+#include "quern/runtime/check.h"
 
 namespace quern::cluster {
 namespace {
@@ -21,6 +22,7 @@ constexpr size_t kGoneMax = 256;
 }  // namespace
 
 void ForeignPeers::Follow(const remoting::PeerAddress& process) {
+  QUERN_DCHECK(context_.io->IsCallerSerialized());
   const remoting::ProcessId& id = process.process_id;
   if (context_.options.extension == nullptr || process.address.empty() || IsMember(id)) return;
   if (!peers_.contains(id)) {

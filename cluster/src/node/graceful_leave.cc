@@ -7,6 +7,7 @@
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/remoting/internal/end_requests.h"
+#include "quern/runtime/check.h"
 #include "quern/runtime/internal/system_access.h"
 
 namespace quern::cluster {
@@ -29,6 +30,7 @@ bool GracefulLeave::IsOut() const {
 }
 
 void GracefulLeave::Leave(Duration timeout, Done done) {
+  QUERN_DCHECK(context_.io->IsCallerSerialized());
   if (IsOut()) return done(absl::OkStatus());
   if (closed_.has_value()) return done(*closed_);
   waiting_.push_back(std::move(done));
@@ -74,6 +76,7 @@ Status GracefulLeave::Explain(const Status& result) const {
 }
 
 void GracefulLeave::OnSystemEnd() {
+  QUERN_DCHECK(context_.io->IsCallerSerialized());
   if (stopped_) return;
   remoting::EndRequests(*context_.network);
   if (!peers_until_) return;

@@ -13,6 +13,7 @@
 #include "node/outgoing_message.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/runtime/activation_outcome.h"
+#include "quern/runtime/check.h"
 #include "quern/runtime/dead_letter_hold.h"
 #include "quern/runtime/internal/returned_messages.h"
 
@@ -124,6 +125,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
   }
 
   void Stop() {
+    QUERN_DCHECK(executor_.IsCallerSerialized());
     for (Shard& shard : shards_) {
       std::unordered_map<GrainId, Line, GrainIdHash> waiting;
       {
@@ -249,6 +251,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
 
   // Executor only.
   void Resolve(const GrainId& id) {
+    QUERN_DCHECK(executor_.IsCallerSerialized());
     Time deadline = Time::min();
     Epoch stale;
     {

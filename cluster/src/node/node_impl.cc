@@ -14,6 +14,7 @@
 #include "quern/cluster/network_host.h"
 #include "quern/cluster/run_and_wait.h"
 #include "quern/cluster/v1/cluster.pb.h"
+#include "quern/runtime/check.h"
 #include "quern/runtime/internal/guarded_call.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
@@ -298,6 +299,7 @@ void NodeImpl::ObserveViews(std::function<void(const ViewInfo&)> on_view) {
 
 void NodeImpl::OnView(const ViewPtr& view, bool continuous) {
   const ViewPtr previous = std::exchange(context_.view, view);
+  QUERN_DCHECK(previous == nullptr || previous->version < view->version);
   seat_->SetKindsElsewhere(kinds_of_others_.In(
       *view, context_.process_id,
       [this](const Member& member) { return protocol_port_->ProcessIsGone(member); }));
@@ -427,6 +429,7 @@ bool NodeImpl::IsMember(const remoting::NodeIdentity& peer) const {
 
 void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::SystemBody body,
                                ReplySystem reply) {
+  QUERN_DCHECK(executor().IsCallerSerialized());
   if (membership_ == nullptr || directory_ == nullptr) {
     if (reply) reply(absl::UnavailableError("node " + options_.node_id + " has not joined yet"));
     return;

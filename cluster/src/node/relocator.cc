@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "quern/runtime/activation_outcome.h"
+#include "quern/runtime/check.h"
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/lifecycle_events.h"
@@ -85,6 +86,7 @@ void Relocator::OnPeerLease(Time latest_end) {
 }
 
 void Relocator::OnHomeArrived(const std::string& home, uint64_t term, ControlPlane& global) {
+  QUERN_DCHECK(context_.io->IsCallerSerialized());
   const EagerRecords::Home tenure{context_.options.cluster_id, home, term, store_id_};
   lists_.Hold(term, EagerRecords(global, tenure, *context_.io));
 }
@@ -114,6 +116,7 @@ void Relocator::StopNamedActors(std::optional<uint64_t> term) {
 
 void Relocator::KeepName(const GrainId& id, const Epoch& epoch,
                          const std::function<void(bool)>& done) {
+  QUERN_DCHECK(context_.io->IsCallerSerialized());
   EagerList* const list = lists_.Of(epoch.home_term);
   if (list == nullptr) return;  // evicted, or its home has moved: the activation is about to end
   const uint64_t former =
@@ -209,6 +212,7 @@ void Relocator::OnMoving(const GrainId& id) {
 }
 
 void Relocator::OnDeactivated(const GrainId& id, const Epoch& epoch) {
+  QUERN_DCHECK(context_.io->IsCallerSerialized());
   const auto moved = moving_.extract(id);
   const bool has_failed = failed_.erase(id) > 0;
   if (context_.view == nullptr || self() == nullptr || context_.fence.evicted()) return;

@@ -36,7 +36,7 @@ SimNode::SimNode(SimWorld world, std::string name, uint64_t seed)
       name_(std::move(name)),
       host_name_(world.options.new_hosts ? std::to_string(seed) : name_),
       random_(SeededRandom(seed ^ NameHash(name_))),
-      executor_(world_.time.NewExecutor()),
+      executor_(world_.time.NewNodeExecutor()),
       records_(Connect(world_, name_, *executor_)),
       leases_(Connect(world_, name_ + ".lease", *executor_)),
       state_records_(Connect(world_, name_ + ".state", *executor_)),

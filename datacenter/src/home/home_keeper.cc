@@ -6,6 +6,8 @@
 
 #include <absl/strings/match.h>
 
+#include "quern/runtime/check.h"
+
 namespace quern::datacenter {
 namespace {
 
@@ -72,12 +74,14 @@ void HomeKeeper::OnView() {
 // A process outside the view gets no lease, because a hand-over waits only for the members.
 void HomeKeeper::OnRequest(const remoting::ProcessId& member, const v1::HomeLeaseRequest& request,
                            const MessageTable::Reply& reply) {
+  QUERN_DCHECK(context_.executor->IsCallerSerialized());
   const bool is_member = std::ranges::any_of(
       context_.view.members, [&](const auto& known) { return known.address.process_id == member; });
   if (!is_member) return reply(absl::UnavailableError("the asker is not in this keeper's view"));
   if (hand_overs_.OnReport(member, request)) CheckSoon();
   v1::HomeLeaseReply answer;
   if (const Time now = context_.clock.Now(); now < lease_.valid_until()) {
+    QUERN_DCHECK(lease_.valid_until() - now <= context_.lease.fence_at);
     answer.set_valid_for_us(ToMicroseconds(lease_.valid_until() - now));
     for (const HomeInfo& home : context_.table.HeldBy(context_.datacenter)) {
       if (!home.moving) answer.add_terms(home.term);
@@ -135,6 +139,8 @@ std::vector<HomeInfo> HomeKeeper::TenuresToWrite() {
 // This one write is the verdict. A renewal that was applied meanwhile makes it fail, and once it is
 // applied, the other datacenter must read it before it can renew again.
 void HomeKeeper::TakeOver(const SeenLease& lost) {
+  // An open lease is taken only after this node has seen it unchanged for its whole length.
+  QUERN_DCHECK(!lost.open() || context_.clock.Now() - lost.changed >= lost.length());
   const std::string name = lost.record.datacenter();
   if (!taking_over_.insert(name).second) return;
   v1::HomeLease record = lost.record;

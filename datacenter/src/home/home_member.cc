@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "home/lease_records.h"
+#include "quern/runtime/check.h"
 #include "quern/support/backoff.h"
 
 namespace quern::datacenter {
@@ -78,6 +79,7 @@ void HomeMember::OnReply(Time asked, const v1::HomeLeaseReply& reply) {
   context_.leased_until = std::max(context_.leased_until, until);
   for (const HomeInfo& home : context_.table.HeldBy(context_.datacenter)) {
     if (home.moving || std::ranges::count(reply.terms(), home.term) == 0) continue;
+    QUERN_DCHECK(!ending_.contains(home.term) && !released_.contains(home.term));
     Time& lease = leases_.try_emplace(home.term, until).first->second;
     lease = std::max(lease, until);
     context_.port.SetServingUntil(home.term, lease);
@@ -110,6 +112,7 @@ void HomeMember::OnTenure(const HomeInfo* before, const HomeInfo& now) {
 }
 
 void HomeMember::Fence(uint64_t term) {
+  QUERN_DCHECK(context_.executor->IsCallerSerialized());
   leases_.erase(term);
   context_.port.SetServingUntil(term, Time::min());
 }
@@ -140,6 +143,7 @@ void HomeMember::Flush(const HomeInfo& home) {
       context_.executor->PostAfter(context_.lease.renew_timeout, [this, home] { Flush(home); });
       return;
     }
+    QUERN_DCHECK(!leases_.contains(home.term) && !ending_.contains(home.term));
     released_.insert(home.term);
     AskSoon();
   };

@@ -17,6 +17,7 @@
 #include "home/home_context.h"
 #include "home/home_keeper.h"
 #include "home/home_member.h"
+#include "quern/runtime/check.h"
 
 namespace quern::datacenter {
 
@@ -31,6 +32,7 @@ class HomeProtocol {
   }
 
   void OnView(const cluster::ViewInfo& view) {
+    QUERN_DCHECK(context_.executor->IsCallerSerialized());
     context_.SetView(view);
     const bool keeps = std::ranges::count(context_.Keepers(), context_.self,
                                           &remoting::PeerAddress::process_id) > 0;
@@ -46,6 +48,7 @@ class HomeProtocol {
 
   // Acts as Evacuation::Request().
   bool Evacuate(const HomeInfo& home) {
+    QUERN_DCHECK(context_.executor->IsCallerSerialized());
     if (!evacuation_.Request(home)) return false;
     if (keeper_ != nullptr) keeper_->CheckSoon();
     return true;
@@ -53,6 +56,7 @@ class HomeProtocol {
 
   // For a node that has left its cluster. If it was the last member, its homes can move at once.
   void OnLeft(const std::function<void()>& done) {
+    QUERN_DCHECK(context_.executor->IsCallerSerialized());
     const bool was_last = std::ranges::all_of(context_.view.members, [this](const auto& member) {
       return member.address.process_id == context_.self;
     });

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "quern/runtime/check.h"
 #include "registry/record_format.h"
 
 namespace quern::datacenter {
@@ -40,6 +41,7 @@ RecordAuthor::RecordAuthor(RegistryContext& context, RecordStore& store)
 }
 
 void RecordAuthor::Author(Authorship authorship, Role role) {
+  QUERN_DCHECK(context_.executor->IsCallerSerialized());
   if (retired_) {
     std::exchange(retired_,
                   nullptr)(absl::AbortedError("retire: this node writes the record again"));
@@ -51,12 +53,14 @@ void RecordAuthor::Author(Authorship authorship, Role role) {
 }
 
 void RecordAuthor::Yield() {
+  QUERN_DCHECK(context_.executor->IsCallerSerialized());
   author_.reset();
   ++epoch_;
 }
 
 // The last member is a deputy if it is drained, and it then writes the last state as well.
 void RecordAuthor::Retire(DatacenterState last, std::function<void(Status)> done) {
+  QUERN_DCHECK(context_.executor->IsCallerSerialized());
   if (!author_) return done(absl::OkStatus());
   author_->info.state = last;
   role_ = Role::kCoordinator;

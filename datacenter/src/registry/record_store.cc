@@ -4,6 +4,7 @@
 
 #include "quern/cluster/internal/typed_records.h"
 #include "quern/datacenter/v1/datacenter.pb.h"
+#include "quern/runtime/check.h"
 
 namespace quern::datacenter {
 namespace {
@@ -120,6 +121,7 @@ void RecordStore::Read(const std::string& id, ReadDone done) {
 }
 
 void RecordStore::Write(v1::Datacenter record, uint64_t expected, WriteDone done) {
+  QUERN_DCHECK(context_.executor->IsCallerSerialized());
   record.set_nonce(context_.random.Next());
   const std::string key = keys_->Key(kKeyType, record.id());
   const std::string value = record.SerializeAsString();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "quern/runtime/check.h"
 #include "quern/support/scoped_executor.h"
 #include "registry/registry_parts.h"
 
@@ -46,6 +47,7 @@ Registry::~Registry() {
 }
 
 void Registry::Start() {
+  QUERN_DCHECK(parts_->context.executor->IsCallerSerialized());
   parts_->store.SetWatching(true);
   parts_->WatchClock();
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "quern/runtime/check.h"
 #include "registry/gateway_ping.h"
 
 namespace quern::datacenter {
@@ -45,6 +46,7 @@ Prober::Prober(RegistryContext& context, remoting::Network& network, std::string
 }
 
 void Prober::SetScope(Scope scope) {
+  QUERN_DCHECK(context_.executor->IsCallerSerialized());
   if (std::exchange(scope_, scope) == scope) return;
   links_.clear();
   ++run_;

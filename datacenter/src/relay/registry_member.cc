@@ -6,6 +6,7 @@
 
 #include "quern/datacenter/registry_limits.h"
 #include "quern/datacenter/v1/relay.pb.h"
+#include "quern/runtime/check.h"
 #include "registry/authorship.h"
 
 namespace quern::datacenter {
@@ -60,6 +61,7 @@ RegistryMember::RegistryMember(const NodeOptions& options, Registry& registry,
 }
 
 void RegistryMember::OnView(const cluster::ViewInfo& view) {
+  QUERN_DCHECK(parts_.context.executor->IsCallerSerialized());
   std::vector<remoting::PeerAddress> relays = RelaysOf(view);
   is_relay_ = std::erase_if(relays, [this](auto& relay) { return relay.process_id == self_; }) > 0;
   follower_.SetRelays(relays);

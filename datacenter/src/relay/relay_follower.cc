@@ -7,6 +7,7 @@
 
 #include "quern/datacenter/v1/datacenter.pb.h"
 #include "quern/datacenter/v1/relay.pb.h"
+#include "quern/runtime/check.h"
 
 namespace quern::datacenter {
 namespace {
@@ -34,6 +35,7 @@ RelayFollower::RelayFollower(RegistryContext& context, remoting::Network& networ
 }
 
 void RelayFollower::SetRelays(const std::vector<remoting::PeerAddress>& relays) {
+  QUERN_DCHECK(context_.executor->IsCallerSerialized());
   const size_t gone = std::erase_if(sources_, [&](const Source& source) {
     return std::ranges::count(relays, source.relay) == 0;
   });

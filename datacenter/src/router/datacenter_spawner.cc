@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "quern/cluster/actor_address.h"
+#include "quern/runtime/check.h"
 #include "quern/runtime/spawn_options.h"
 #include "registry/registry_parts.h"
 #include "router/datacenter_ranking.h"
@@ -110,6 +111,7 @@ void DatacenterSpawner::Choose(const JobPtr& job) {
 }
 
 void DatacenterSpawner::TryNext(const JobPtr& job) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   if (stopped_) {
     return job->done(
         absl::UnavailableError("spawn " + job->spawn.name + ": this node has stopped"));

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "quern/cluster/locate_request.h"
+#include "quern/runtime/check.h"
 #include "quern/support/backoff.h"
 
 namespace quern::datacenter {
@@ -56,6 +57,7 @@ void HomeLocator::Locate(const GrainId& id, const Epoch& stale, Time deadline, L
 }
 
 void HomeLocator::Try(const SearchPtr& search) {
+  QUERN_DCHECK(context_.executor->IsCallerSerialized());
   finder_.Find(search->id, HomeFinder::IfUnclaimed::kClaim, search->deadline,
                [this, search](const StatusOr<GrainHome>& place) {
                  search->is_global = !place.ok() || place->home.has_value();
@@ -159,6 +161,7 @@ Status HomeLocator::CheckServed(const GrainId& id, const HomeInfo& home) const {
 }
 
 void HomeLocator::FindTerm(const GrainId& id, std::function<void(StatusOr<uint64_t>)> done) {
+  QUERN_DCHECK(context_.executor->IsCallerSerialized());
   const auto answer = context_.executor->Wrap<StatusOr<uint64_t>>(std::move(done));
   finder_.Find(id, HomeFinder::IfUnclaimed::kClaim, context_.clock.Now() + kTermPatience,
                [this, id, answer](const StatusOr<GrainHome>& place) {

@@ -1,5 +1,7 @@
 #include "state/home_claim.h"
 
+#include "quern/runtime/check.h"
+
 namespace quern::datacenter {
 namespace {
 
@@ -59,6 +61,7 @@ void HomeClaim::StartMirrored() {
 
 // A node that is cut off fails at once. Otherwise most callers would give up before they learn why.
 void HomeClaim::ClaimGlobal(Step next) {
+  QUERN_DCHECK(context_.executor->IsCallerSerialized());
   if (context_.health != nullptr && context_.health->state() == GlobalPlaneHealth::State::kCutOff) {
     return request_.done(CutOff(request_.id));
   }

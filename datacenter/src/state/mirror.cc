@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "quern/runtime/check.h"
+
 namespace quern::datacenter {
 namespace {
 
@@ -14,6 +16,7 @@ constexpr uint64_t kAnnouncePauseMsMax = 50;
 
 void Mirror::Save(const StateClaim& claim, HomeRecord record, Time deadline,
                   std::function<void(StatusOr<StateClaim>)> done) {
+  QUERN_DCHECK(context_.executor->IsCallerSerialized());
   if (Status fits = CheckSize(claim.id, record); !fits.ok()) return done(std::move(fits));
   record.version = SaveVersion{claim.epoch, claim.revision};
   record.term = claim.epoch.home_term;

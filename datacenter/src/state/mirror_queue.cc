@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "quern/cluster/control_plane_state_catalog.h"
+#include "quern/runtime/check.h"
 #include "quern/support/backoff.h"
 
 namespace quern::datacenter {
@@ -17,6 +18,7 @@ std::pair<SaveVersion, Epoch> RankOf(const MirrorQueue::Copy& copy) {
 }  // namespace
 
 void MirrorQueue::Add(Copy copy, Done done) {
+  QUERN_DCHECK(context_.executor->IsCallerSerialized());
   const Time now = context_.Now();
   const auto [at, is_new] = entries_.try_emplace(copy.id);
   Entry& entry = at->second;
@@ -47,6 +49,7 @@ void MirrorQueue::Replace(Entry& entry, Copy copy) {
 }
 
 void MirrorQueue::Flush(std::optional<uint64_t> term, Done done) {
+  QUERN_DCHECK(context_.executor->IsCallerSerialized());
   const auto left = std::make_shared<size_t>(0);  // 0 once `done` was called
   const Done count_down = [left, done](const Status& status) {
     if (*left == 0) return;
