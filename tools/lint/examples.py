@@ -37,7 +37,7 @@ def foreign(sources):
     """Yields (path, line number) of each example that is in no program."""
     programs = [source.text for source in sources if source.path.startswith(PROGRAMS)]
     for source in sources:
-        if source.is_public and source.module:
+        if source.is_installed:
             for line, code in examples(source.lines):
                 if not is_part(code, programs):
                     yield source.path, line

@@ -5,8 +5,8 @@ Everything that a person may want to change is a table here; tidy.py only applie
 
 from dataclasses import dataclass
 
-# Arrows run one way: a module includes itself and those before it.
-MODULES = ("runtime", "remoting", "gossip", "cluster", "channel", "datacenter", "admin", "node")
+# Arrows run one way: a module includes itself and those before it. The target runtime_base lies below all of them.
+MODULES = ("support", "runtime", "remoting", "gossip", "cluster", "channel", "datacenter", "admin", "node")
 
 # Sorts the public headers by their readers.
 HEADER_LIST = "tools/lint/headers.toml"
@@ -35,21 +35,27 @@ class Fence:
 FENCES = (
     Fence("Boost.Fiber and Boost.Context", r"^boost/(fiber|context)/", ("runtime/src/",)),
     Fence("Asio and Beast", r"^boost/(asio|beast)\b",
-          ("remoting/src/asio/", "admin/src/http/", "admin/src/otlp/http_client.cc",
+          ("remoting/src/asio/", "admin/src/http/", "support/src/http_client.cc",
            "remoting/include/quern/remoting/asio_", "tests/remoting/asio_bridge_test.cc", "tests/remoting/stream/",
-           "tests/remoting/transport/", "tools/client/http.cc")),
+           "tests/remoting/transport/")),
     Fence("zstd", r"^zstd(_errors)?\.h$", ("samples/", "remoting/src/compression/")),
     Fence("brotli", r"^brotli/", ("remoting/src/compression/",)),
     Fence("OpenSSL", r"^openssl/",
           ("remoting/src/security/", "remoting/src/asio/websocket/", "tools/", "cluster/providers/nats/src/", "tests/remoting/security/",
            "admin/src/http/tls_stream.cc", "gossip/src/seal/", "gossip/providers/nats/src/",
-           "cluster/providers/etcd/src/tls_client.cc", "tests/cluster/nats/openssl_exit_test.cc")),
+           "cluster/providers/etcd/src/tls_client.cc", "tests/cluster/nats/openssl_exit_test.cc", "support/src/nats/tls_watch.cc",
+           "support/include/quern/support/openssl.h", "support/src/openssl.cc", "support/src/tls.cc", "support/src/x509.cc")),
     Fence("nghttp2", r"^nghttp2/", ("cluster/providers/etcd/src/grpc_connection.cc",)),
     Fence("c-ares", r"^ares(_\w+)?\.h$", ("gossip/src/discovery/",)),
-    Fence("NATS", r"^nats/|^nats\.h$", ("cluster/providers/nats/", "gossip/providers/nats/", "channel/providers/nats/")),
+    Fence("NATS", r"^nats/|^nats\.h$",
+          ("cluster/providers/nats/", "gossip/providers/nats/", "channel/providers/nats/", "support/src/nats/",
+           "support/include/quern/support/nats_connect.h")),
     Fence("toml++", r"^toml\+\+/", ("node/src/options/toml_reader.cc",)),
     Fence("SQLite", r"^sqlite3\.h$", ("runtime/providers/sqlite/",)),
 )
+
+# A program that links only quern::runtime needs neither OpenSSL nor protobuf, so the runtime uses only the target quern::support.
+RUNTIME_FENCE = r"^openssl/|^google/protobuf/|\.pb\.h$|^quern/support/(?!(?:backoff|cause|fd|futex|lifetime|scoped_executor|url)\.h$)"
 
 # Types that no public header shows.
 PUBLIC_FENCE = r"^boost/|^zstd|^nats/|^nats\.h$|^sqlite3\.h$|^openssl/|^google/protobuf/|\.pb\.h$"
@@ -194,7 +200,7 @@ EXCEPTIONS = (
     Exception_("print", "runtime/testing/src/step_system.cc", "the seed belongs in the output of GoogleTest"),
     Exception_("print", "node/testing/src/test_cluster.cc", "the same"),
     Exception_("thread_local", "runtime/src/system/crash_reporter.cc", "a signal stack belongs to its thread"),
-    Exception_("thread_local", "remoting/src/security/tls_watch.cc", "OpenSSL does not say for which call it works"),
+    Exception_("thread_local", "support/src/nats/tls_watch.cc", "OpenSSL does not say for which call it works"),
     Exception_("thread_local", "runtime/src/network/codec_scope.cc", "a scope in which no fiber suspends"),
     Exception_("thread_local", "remoting/src/security/tls_session.cc", "a buffer that is used up before the next call"),
     Exception_("thread_local", "runtime/include/quern/runtime/internal/reused_memory.h", "a scope in which no fiber suspends"),
@@ -243,7 +249,7 @@ EXCEPTIONS = (
     Exception_("thread", "gossip/src/messaging/handler_queue.h", "handlers may wait, and the module has no fibers"),
     Exception_("thread", "gossip/src/messaging/handler_queue.cc", "the same threads"),
     Exception_("thread", "runtime/include/quern/runtime/internal/start_thread.h", "starts the threads of providers"),
-    Exception_("thread", "remoting/include/quern/remoting/internal/login_watch.h", "interrupts a library that blocks"),
+    Exception_("thread", "support/src/nats/login_watch.h", "interrupts a library that blocks"),
     Exception_("thread_local", "runtime/include/quern/runtime/internal/returned_messages.h", "its scope never suspends"),
     Exception_("thread", "remoting/src/asio/", "the I/O thread, and lookups that block"),
     Exception_("clock", "remoting/src/asio/", "Asio's timers run on the steady clock"),
@@ -252,13 +258,36 @@ EXCEPTIONS = (
     Exception_("socket", "remoting/src/asio/address_loss.cc", "it asks the kernel for a route, and sends nothing"),
     Exception_("thread", "gossip/src/discovery/dns_resolver.cc", "c-ares needs a loop that waits for its sockets"),
     Exception_("spread class", "gossip/src/seal/without_openssl.cc", "it is built instead of crypto.cc"),
-    Exception_("thread", "admin/src/otlp/", "the exporter's thread, and lookups that block"),
-    Exception_("detach", "admin/src/otlp/http_client.cc", "getaddrinfo() cannot be interrupted, and a stop must not wait for it"),
+    Exception_("thread", "admin/src/otlp/", "the exporter's thread"),
+    Exception_("detach", "support/src/http_client.cc", "getaddrinfo() cannot be interrupted, and a stop must not wait for it"),
     Exception_("thread", "gossip/providers/nats/", "blocking calls of the client"),
     Exception_("random", "tests/remoting/asio_test.cc", "a forked process has a copy of SystemRandom's state"),
     Exception_("environment", "tools/client/node_choice.cc", "the variables that name a node's admin port"),
     Exception_("environment", "tools/dev/dev.cc", "QUERN_CLUSTER names the cluster, as for the other commands"),
     Exception_("environment", "tools/output/terminal.cc", "TERM and NO_COLOR"),
-    Exception_("socket", "tools/client/http.cc", "the client of admin ports"),
+    Exception_("thread", "support/src/http_client.cc", "lookups that block"),
     Exception_("clock", "tests/cluster/thread_executor.h", "timers of tests that run against real processes"),
+    Exception_("clock", "support/src/watched_process.cc", "the benchmarks of other libraries compile it without the runtime"),
+    Exception_("thread_local", "tools/command_line.cc", "a scope in which no fiber suspends"),
+    Exception_("spread class", "runtime/src/system/prometheus_text.cc", "one output format of a public struct of plain data"),
+    Exception_("dead header", "remoting/include/quern/remoting/internal/login_watch.h", "it keeps an include path valid"),
+    Exception_("dead header", "remoting/include/quern/remoting/internal/openssl_failure.h", "the same"),
+    Exception_("dead header", "remoting/include/quern/remoting/internal/tls_watch.h", "the same"),
+    Exception_("launcher", "tools/dev/janitor.cc", "the child starts no program, and must outlive its parent"),
+    Exception_("percent coding", "channel/src/durable/topic_name.cc", "stored names, with escapes in lower case"),
+    Exception_("URL splitting", "node/src/options/excerpt.cc", "it masks what may be a piece of a URL in a malformed line"),
+    Exception_("HTTP client", "remoting/src/asio/websocket/websocket_layer.cc", "the upgrade to a WebSocket, on a stream of the transport"),
+    Exception_("HTTP client", "tools/dev/port.cc", "a probe that must not block its loop, and reads only the status"),
+    Exception_("backoff", "gossip/testing/src/sim_fabric.cc", "it models the retransmissions of TCP"),
+    Exception_("backoff", "runtime/src/scheduler/idle_loop.h", "it adapts to the load, and retries nothing"),
+    Exception_("callback guard", "cluster/src/node/grain_caller.cc", "the pointers count calls that are under way"),
+    Exception_("callback guard", "gossip/src/messaging/callback_gate.h", "it schedules a handler, and a public header names the class"),
+    Exception_("JSON escaping", "node/src/options/shown_text.cc", "escapes for a terminal and for TOML"),
+    Exception_("JSON escaping", "tools/output/text.cc", "it escapes the characters that control a terminal"),
+    Exception_("error text", "admin/src/base/protobuf_versions.h", "protobuf's texts enter here"),
+    Exception_("error text", "cluster/providers/etcd/src/etcd_error.cc", "etcd's texts enter here"),
+    Exception_("error text", "admin/src/cluster/peer_calls.cc", "it shortens the text for display"),
+    Exception_("error text", "gossip/src/carrier/network_carrier.cc", "it respells the name of an option for display"),
+    Exception_("error text", "node/src/options/option_errors.cc", "the same"),
+    Exception_("error text", "node/src/options/origins.cc", "it hides a secret in the text, and adds where the option was set"),
 )

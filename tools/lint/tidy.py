@@ -13,6 +13,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
+import copies
 import examples
 import folders
 import links
@@ -93,7 +94,7 @@ class Source:
             found.add("placement")
         if self.is_header:
             found.add("headers")
-        if self.is_public:
+        if self.is_public and self.module != "support":
             found.add("public")
         return found
 
@@ -135,6 +136,8 @@ def check_layers(source, header_homes):
             continue
         home = header_homes.get(path)
         target = home.split("/", 1)[0] if home else (re.match(r"^quern/(\w+)/", path) or [None, None])[1]
+        if (source.module, target) == ("support", "runtime"):
+            continue  # check_support() decides
         if target in rules.MODULES and rules.MODULES.index(target) > own_rank:
             yield Finding("layers", source.path, line,
                           f"{source.module} may not include {path}: arrows run {' <- '.join(rules.MODULES)}")
@@ -149,6 +152,36 @@ def check_layers(source, header_homes):
             yield Finding("layers", source.path, line, "quern/quern.h is for users; include what you need")
 
 
+def base_headers(documents: dict[str, str]) -> set[str]:
+    """Returns the headers that CMake lists for the target runtime_base."""
+    target = documents.get("runtime/CMakeLists.txt", "").partition("NAME runtime_base")[2].partition("SRCS")[0]
+    return set(re.findall(r"include/(\S+\.h)", target))
+
+
+def check_support(source: Source, header_homes: dict[str, str], base: set[str]) -> Iterator[Finding]:
+    """The support layer lies between runtime_base and the runtime, and is not installed."""
+    for line, path in source.includes:
+        of_runtime = path.startswith("quern/runtime/") or header_homes.get(path, "").startswith("runtime/")
+        if source.module == "support" and of_runtime and path not in base:
+            yield Finding("support", source.path, line, f"{path} is no header of runtime_base (runtime/CMakeLists.txt)")
+        if source.is_installed and path.startswith("quern/support/"):
+            yield Finding("support", source.path, line, f"{path} is not installed, so only sources and private headers include it")
+        if source.module == "runtime" and re.search(rules.RUNTIME_FENCE, path):
+            yield Finding("support", source.path, line, f"{path}: the runtime needs no OpenSSL, no protobuf, and only quern::support")
+
+
+def check_copies(source: Source) -> Iterator[Finding]:
+    """The product has each mechanism once, and does not decide by the text of an error."""
+    if source.module is None and not source.path.startswith("tools/"):
+        return
+    code = COMMENT_OR_LITERAL.sub(lambda match: "\n" * match[0].count("\n") if match[0][0] == "/" else match[0], source.text)
+    for mechanism, position in copies.second_copies(source.path, code):
+        yield Finding(mechanism.name, source.path, code.count("\n", 0, position) + 1, f"a second copy; use {mechanism.home[0]}")
+    for position in copies.searches_in_errors(source.path, code):
+        yield Finding("error text", source.path, code.count("\n", 0, position) + 1,
+                      f"decide by the code or by HasCause(); only {copies.TRANSLATOR} reads the texts of errors")
+
+
 def check_fences(source):
     if source.module is None and not source.path.startswith("samples/"):
         return
@@ -157,7 +190,7 @@ def check_fences(source):
             if re.search(fence.include, path) and not source.path.startswith(fence.allowed):
                 yield Finding("fences", source.path, line,
                               f"{path}: {fence.name} only in {', '.join(fence.allowed)}")
-        if source.is_public and re.search(rules.PUBLIC_FENCE, path):
+        if source.is_installed and re.search(rules.PUBLIC_FENCE, path):
             yield Finding("public", source.path, line,
                           f"{path} in a public header; hide it behind a private implementation")
 
@@ -383,11 +416,13 @@ def check_tree(files, exceptions=rules.EXCEPTIONS):
     sources = [Source(path, text) for path, text in files.items() if path.endswith((".h", ".cc"))]
     documents = {path: text for path, text in files.items() if not path.endswith((".h", ".cc"))}
     homes = {source.path.split("/include/", 1)[1]: source.path for source in sources if source.is_public}
+    base = base_headers(documents)
     findings = []
     for source in sources:
         findings += check_layers(source, homes)
+        findings += check_support(source, homes, base)
         for check in (check_fences, check_bans, check_placeholders, check_length, check_function_length, check_guard,
-                      check_banner, check_comment_starts):
+                      check_banner, check_comment_starts, check_copies):
             findings += check(source)
     for path, text in documents.items():
         if path.endswith((".cmake", "CMakeLists.txt", ".proto")):

@@ -2,6 +2,7 @@
 
 import unittest
 
+import copies
 import rules
 import tidy
 
@@ -44,6 +45,70 @@ class LayersTest(unittest.TestCase):
     def test_the_umbrella_is_for_users(self):
         files = {"runtime/src/a.cc": "#include <quern/quern.h>\n", "samples/b.cc": "#include <quern/quern.h>\n"}
         self.assertEqual(findings(files), ["layers runtime/src/a.cc:1"])
+
+
+class SupportTest(unittest.TestCase):
+    CMAKE = {"runtime/CMakeLists.txt": "NAME runtime_base HDRS include/quern/runtime/clock.h SRCS a.cc\n"
+                                       "NAME runtime HDRS include/quern/runtime/system.h SRCS b.cc\n"}
+
+    def test_it_includes_only_runtime_base(self) -> None:
+        text = '#include "quern/runtime/clock.h"\n#include "quern/runtime/system.h"\n#include "quern/remoting/network.h"\n'
+        self.assertEqual(findings(self.CMAKE | {"support/src/a.cc": text}), ["support support/src/a.cc:2", "layers support/src/a.cc:3"])
+
+    def test_no_installed_header_includes_it(self) -> None:
+        paths = ("cluster/include/quern/internal/a.h", "cluster/src/b.h", "support/include/quern/support/c.h")
+        files = {path: header(tidy.expected_guard(path), '#include "quern/support/url.h"') for path in paths}
+        self.assertEqual(findings(files), [f"support {paths[0]}:8"])
+
+    def test_the_runtime_needs_neither_openssl_nor_protobuf(self) -> None:
+        for include in ("openssl/ssl.h", "google/protobuf/message.h", "a.pb.h", "quern/support/tls.h"):
+            self.assertIn("support runtime/src/a.cc:1", findings({"runtime/src/a.cc": f"#include <{include}>\n"}), include)
+        self.assertEqual(findings({"runtime/src/a.cc": '#include "quern/support/futex.h"\n'}), [])
+
+
+class CopiesTest(unittest.TestCase):
+    PLANTED = {
+        "TLS context": ("SSL_CTX_new(TLS_method());", "ssl::context tls(ssl::context::tls_client);"),
+        "certificate": ("X509* made = X509_new();",),
+        "NATS connection": ("natsConnection_Connect(&connection, options);",),
+        "launcher": ("pid = ::fork();", "posix_spawnp(&pid, name);"),
+        "futex": ("syscall(SYS_futex, &word);",),
+        "percent coding": ("if (text[i] != '%') continue;", "out += '%';"),
+        "URL splitting": ('url.find("://");', 'absl::StrSplit(url, "://");', 'constexpr char kMark[] = "://";'),
+        "HTTP client": ("http::response_parser<Body> parser;", r'Send("GET / HTTP/1.1\r\n");'),
+        "backoff": ("delay *= 2;", "a->pause =\n    std::min(2 * a->pause, kMax);", "Retry(std::min(backoff_ * 2, kMax));",
+                    "return kPauseMin * (1 << tries);", "return std::min(kFirst * (1 << tries), kLast);"),
+        "callback guard": ("class CallbackGate : public Base {};", "std::weak_ptr<const int> alive;"),
+        "descriptor class": ("class UniqueFd {};",),
+        "JSON escaping": (r'Format("\\u%04x", c);',),
+    }
+
+    def test_each_mechanism_is_refused_outside_its_home(self) -> None:
+        self.assertEqual(set(self.PLANTED), {mechanism.name for mechanism in copies.MECHANISMS})
+        for mechanism in copies.MECHANISMS:
+            for code in self.PLANTED[mechanism.name]:
+                with self.subTest(code):
+                    for path in ("cluster/src/a.cc", "tools/a.cc", "support/src/a.cc"):
+                        self.assertEqual(findings({path: f"/* A\n thing. */\n{code}\n"}), [f"{mechanism.name} {path}:3"])
+                    home = mechanism.home[-1]
+                    self.assertEqual(findings({home: header(tidy.expected_guard(home), code), "tests/a.cc": code}), [])
+
+    def test_code_that_only_looks_alike_passes(self) -> None:
+        text = ('// fork() and SSL_CTX_new\npthread_atfork(a);\nurl = scheme + "://" + host;\nhost.find(\'%\');\nclass Fd;\n'
+                "batch = std::min(batch * 2, kMax);\nif (left < 2 * pause) return;\nnatsConnection_ConnectedUrl(c);\n")
+        self.assertEqual(findings({"cluster/src/a.cc": text}), [])
+
+    def test_only_the_translator_searches_the_text_of_an_error(self) -> None:
+        for code in ('absl::StrContains(\n    result.status().message(), "x");', 'why->message().find("x");', 'a.message() == "x";',
+                     "logged_ != all[0].message();", 'std::string(a.message()).ends_with("x");',
+                     'std::string_view text(a.message().data(), 3); text.starts_with("x");',
+                     'auto rest = a.message(); absl::ConsumePrefix(&rest, "x");'):
+            with self.subTest(code):
+                self.assertEqual(findings({"channel/src/a.cc": code, copies.TRANSLATOR: code}), ["error text channel/src/a.cc:1"])
+
+    def test_the_text_of_an_error_may_be_shown(self) -> None:
+        text = 'void F() {\n  auto text = a.message();\n  Log(text, 0 == a.message().size());\n}\nvoid G() {\n  text.find("x");\n}\n'
+        self.assertEqual(findings({"channel/src/a.cc": text}), [])
 
 
 class FoldersTest(unittest.TestCase):
