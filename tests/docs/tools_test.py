@@ -1,5 +1,6 @@
 """The tools of the documentation, on small inputs. `./dev docs` runs them on the tree, with Doxygen and Sphinx."""
 
+import re
 import sys
 import tempfile
 import unittest
@@ -213,6 +214,17 @@ class FrontPageTest(unittest.TestCase):
     def test_an_unlisted_header_is_an_error(self) -> None:
         with self.assertRaisesRegex(tree.DocsError, "lacks quern/b.h"):
             api.front_page(self.HEADERS, {"internal": ["quern/a.h"], "providers": [], "programs": ["quern/c.h"]})
+
+
+class SpanAttributesTest(unittest.TestCase):
+    def test_the_table_names_exactly_the_attributes_of_the_header(self) -> None:
+        header = (tree.ROOT / "runtime/include/quern/runtime/internal/span_attributes.h").read_text()
+        page = (tree.ROOT / "docs/internals/edge-cases/operation.md").read_text()
+
+        rows = page.partition("| Attribute | Value |\n")[2].partition("\n\n")[0].splitlines()
+        listed = [name for row in rows for name in re.findall(r"`(.+?)`", row.split("|")[1])]
+
+        self.assertCountEqual(listed, [*re.findall(r'= "(.+)";', header), "error.type"])  # the exporter adds the last one
 
 
 if __name__ == "__main__":
