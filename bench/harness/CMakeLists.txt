@@ -10,4 +10,5 @@ quern_cc_library(
     include/quern/bench/process.h
     include/quern/bench/stopwatch.h
     include/quern/bench/workload.h
-  SRCS src/other_process.cc src/process.cc src/program.cc src/stopwatch.cc)
+  SRCS src/other_process.cc src/process.cc src/program.cc src/stopwatch.cc
+  PRIVATE_DEPS quern::support_process)

@@ -120,9 +120,11 @@ def compile_cc(workshop, name, sources, flags, inputs=()):
     """Our harness and one peer's program."""
     harness = ROOT / "bench" / "harness"
     program = workshop.folder / f"{name}_workloads"
-    all_sources = [*sources, *sorted((harness / "src").glob("*.cc"))]
+    all_sources = [*sources, *sorted((harness / "src").glob("*.cc")), ROOT / "support/src/subprocess.cc",
+                   ROOT / "support/src/watched_process.cc"]
+    includes = [harness / "include", ROOT / "support/include", ROOT / "runtime/include"]
     compiler = os.environ.get("CXX", "c++")
-    command = [compiler, "-std=c++20", "-O3", "-DNDEBUG", f"-I{harness / 'include'}", *map(str, all_sources),
+    command = [compiler, "-std=c++20", "-O3", "-DNDEBUG", *(f"-I{folder}" for folder in includes), *map(str, all_sources),
                "-o", str(program), *flags, "-pthread"]
     tool(compiler, "a C++20 compiler")
     headers = sorted((harness / "include").rglob("*.h"))
