@@ -56,8 +56,7 @@ if(QUERN_BUILD_TLS)
       security/security_options_test.cc
       security/tls_session_test.cc
       ${PROJECT_SOURCE_DIR}/remoting/fuzz/tls_fuzz.cc
-      ${PROJECT_SOURCE_DIR}/tools/x509.cc
-    DEPS quern::remoting quern::support quern::remoting_testing OpenSSL::SSL
+    DEPS quern::remoting quern::support quern::remoting_testing quern::support_tls OpenSSL::SSL
     LABELS unit)
   if(TARGET quern_remoting_security_test)
     target_include_directories(quern_remoting_security_test

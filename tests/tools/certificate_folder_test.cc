@@ -95,9 +95,9 @@ TEST_F(CertificateFolderTest, ARenewedAuthorityKeepsItsCertificatesValid) {
 
   EXPECT_NE(Read("ca.pem"), authority);
   const std::string node = Read("web-1.pem");
-  const auto old_authority = ParseCertificates(authority).value();
-  const auto certificate = ParseCertificates(node).value();
-  EXPECT_TRUE(IsIssuedBy(certificate.front().get(), old_authority.front().get()));
+  const auto old_authority = support::ParseCertificates(authority).value();
+  const auto certificate = support::ParseCertificates(node).value();
+  EXPECT_TRUE(support::IsIssuedBy(certificate.front().get(), old_authority.front().get()));
   EXPECT_THAT(Problems(almost_ten_years), ElementsAre());
 }
 

@@ -25,8 +25,8 @@ constexpr days kSoon{30};
 // A certificate that was looked for.
 struct CertificateFolder::Found {
   CertificateEntry entry;
-  Certificate certificate = {};  // null if there is none
-  PrivateKey key = {};           // null if there is none
+  support::Certificate certificate = {};  // null if there is none
+  support::PrivateKey key = {};           // null if there is none
 
   bool ends_soon = false;  // or has ended
 
@@ -52,14 +52,14 @@ StatusOr<CertificateFolder::Found> CertificateFolder::Find(const std::string& na
   const StatusOr<std::string> pem = ReadFile(PathOf(name));
   if (!pem.ok() && !absl::IsNotFound(pem.status())) return pem.status();
   if (pem.ok()) {
-    StatusOr<std::vector<Certificate>> certificates = ParseCertificates(*pem);
+    StatusOr<std::vector<support::Certificate>> certificates = support::ParseCertificates(*pem);
     if (!certificates.ok()) return InFile(PathOf(name), certificates.status());
     found.certificate = std::move(certificates->front());
   }
   const StatusOr<std::string> key_pem = ReadFile(KeyPathOf(name));
   if (!key_pem.ok() && !absl::IsNotFound(key_pem.status())) return key_pem.status();
   if (key_pem.ok()) {
-    StatusOr<PrivateKey> key = ParsePrivateKey(*key_pem);
+    StatusOr<support::PrivateKey> key = support::ParsePrivateKey(*key_pem);
     if (!key.ok()) return InFile(KeyPathOf(name), key.status());
     found.key = *std::move(key);
   }
@@ -67,11 +67,14 @@ StatusOr<CertificateFolder::Found> CertificateFolder::Find(const std::string& na
   if (certificate == nullptr) return found;
 
   CertificateEntry& entry = found.entry;
-  entry.uri = UriOf(certificate);
-  entry.end = EndOf(certificate);
+  entry.uri = support::UriOf(certificate);
+  if (!std::ranges::all_of(entry.uri, [](char c) { return c > ' ' && c < 0x7F; })) entry.uri = "";
+  entry.end = support::EndOf(certificate);
   entry.state = "valid";
   found.ends_soon = entry.end <= options_.now + kSoon;
-  const auto issued = [&](const Certificate& by) { return IsIssuedBy(certificate, by.get()); };
+  const auto issued = [&](const support::Certificate& by) {
+    return support::IsIssuedBy(certificate, by.get());
+  };
   if (found.ends_soon) {
     entry.problems.emplace_back(entry.end <= options_.now ? "expired" : "expires within 30 days");
   }
@@ -93,7 +96,7 @@ StatusOr<CertificateFolder::Found> CertificateFolder::Find(const std::string& na
 Status CertificateFolder::ReadAuthority() {
   const StatusOr<std::string> pem = ReadFile(PathOf(kAuthority));
   if (!pem.ok()) return pem.status();
-  StatusOr<std::vector<Certificate>> certificates = ParseCertificates(*pem);
+  StatusOr<std::vector<support::Certificate>> certificates = support::ParseCertificates(*pem);
   if (!certificates.ok()) return InFile(PathOf(kAuthority), certificates.status());
   authorities_ = *std::move(certificates);
   return absl::OkStatus();
@@ -113,8 +116,9 @@ StatusOr<CertificateEntry> CertificateFolder::EnsureAuthority(std::string_view c
 
   CertificateEntry entry = found->entry;
   if (!found->certificate || found->ends_soon) {
-    const std::string old = found->certificate ? CommonNameOf(found->certificate.get()) : "";
-    const CertificateRequest request = {
+    const std::string old =
+        found->certificate ? support::CommonNameOf(found->certificate.get()) : "";
+    const support::CertificateRequest request = {
         .common_name = old.empty() ? std::string(common_name) : old,
         .begin = options_.now - kClockDifference,
         .end = options_.now + kAuthorityLifetime,
@@ -145,11 +149,11 @@ StatusOr<CertificateEntry> CertificateFolder::Ensure(const std::string& name,
     if (!found->ends_soon) return found->entry;
   }
   if (options_.force) found->key = nullptr;
-  const CertificateRequest request = {
+  const support::CertificateRequest request = {
       .common_name = uri.substr(uri.find("//") + 2),
       .uri = uri,
       .begin = options_.now - kClockDifference,
-      .end = std::min(options_.lifetime + options_.now, EndOf(authorities_.front().get())),
+      .end = std::min(options_.lifetime + options_.now, support::EndOf(authorities_.front().get())),
   };
   return Replace(&*found, request);
 }
@@ -157,21 +161,23 @@ StatusOr<CertificateEntry> CertificateFolder::Ensure(const std::string& name,
 // Writes a new certificate, and a new key if `found` has none. The key comes first, so that a
 // certificate always has one.
 StatusOr<CertificateEntry> CertificateFolder::Replace(Found* found,
-                                                      const CertificateRequest& request) {
+                                                      const support::CertificateRequest& request) {
   const std::string& name = found->entry.name;
   if (!found->key) {
-    StatusOr<PrivateKey> key = MakePrivateKey();
+    StatusOr<support::PrivateKey> key = support::MakePrivateKey();
     if (!key.ok()) return key.status();
     found->key = *std::move(key);
-    Status status = WriteFile(KeyPathOf(name), ToPem(found->key.get()), kSecretMode);
+    Status status = WriteFile(KeyPathOf(name), support::ToPem(found->key.get()), kSecretMode);
     if (!status.ok()) return status;
   }
   const bool authority = request.uri.empty();
-  const Issuer issuer =
-      authority ? Issuer() : Issuer{authorities_.front().get(), authority_key_.get()};
-  const StatusOr<Certificate> certificate = MakeCertificate(request, found->key.get(), issuer);
+  const support::Issuer issuer =
+      authority ? support::Issuer()
+                : support::Issuer{authorities_.front().get(), authority_key_.get()};
+  const StatusOr<support::Certificate> certificate =
+      support::MakeCertificate(request, found->key.get(), issuer);
   if (!certificate.ok()) return certificate.status();
-  Status status = WriteFile(PathOf(name), ToPem(certificate->get()), kPublicMode);
+  Status status = WriteFile(PathOf(name), support::ToPem(certificate->get()), kPublicMode);
   if (!status.ok()) return status;
   return CertificateEntry{.name = name,
                           .uri = request.uri,

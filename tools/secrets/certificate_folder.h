@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "quern/runtime/status.h"
-#include "tools/x509.h"
+#include "quern/support/x509.h"
 
 namespace quern::tools {
 
@@ -59,12 +59,13 @@ class CertificateFolder {
   std::string KeyPathOf(std::string_view name) const;
   StatusOr<Found> Find(const std::string& name) const;
   Status ReadAuthority();
-  StatusOr<CertificateEntry> Replace(Found* found, const CertificateRequest& request);
+  StatusOr<CertificateEntry> Replace(Found* found, const support::CertificateRequest& request);
 
   const std::string path_;
   const Options options_;
-  std::vector<Certificate> authorities_;  // the first one signs; several while one replaces another
-  PrivateKey authority_key_;
+  std::vector<support::Certificate>
+      authorities_;  // the first one signs; several while one replaces another
+  support::PrivateKey authority_key_;
 };
 
 }  // namespace quern::tools

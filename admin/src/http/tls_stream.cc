@@ -1,6 +1,5 @@
 // Implements TlsStreams() with OpenSSL.
 
-#include <openssl/err.h>
 #include <openssl/ssl.h>
 
 #include <utility>
@@ -10,9 +9,9 @@
 #include <boost/asio/write.hpp>
 
 #include "http/socket_stream.h"
-#include "quern/remoting/internal/openssl_failure.h"
 #include "quern/remoting/internal/reloaded.h"
 #include "quern/remoting/internal/trial_handshake.h"
+#include "quern/support/tls.h"
 
 namespace quern::admin {
 namespace {
@@ -71,10 +70,10 @@ struct TlsContext {
   mutable ssl::context context;
 };
 
-Status Unusable(const std::string& option, const std::string& wanted, const error_code& error) {
+Status Unusable(const std::string& option, const std::string& wanted, const Status& why) {
   // The value is not shown, because it may be the key itself instead of a path.
   return absl::InvalidArgumentError(option + " is not the path of a PEM file with " + wanted +
-                                    " (" + error.message() + ")");
+                                    " (" + std::string(why.message()) + ")");
 }
 
 // OpenSSL also loads revocation lists from the file, and succeeds with those alone
@@ -99,30 +98,14 @@ Status CheckAuthorities(SSL_CTX* native, const std::string& file, Logger& logger
 }
 
 StatusOr<std::unique_ptr<TlsContext>> Load(const Options& options, Logger& logger) {
-  SSL_CTX* const native = SSL_CTX_new(TLS_method());  // Asio would throw if this fails
-  if (native == nullptr) return remoting::OpenSslFailure("set up TLS for the admin port");
+  auto context = support::NewTlsContext(support::TlsProfile::kOutward);
+  if (!context.ok()) return context.status();
+  SSL_CTX* const native = context->release();
   auto loaded = std::make_unique<TlsContext>(native);
-  ssl::context& context = loaded->context;
-  SSL_CTX_set_min_proto_version(native, TLS1_2_VERSION);
-  SSL_CTX_set_cipher_list(native, "ECDHE+AESGCM:ECDHE+CHACHA20");  // RFC 9325, 4.2
-  // Without resumption, each connection shows its certificate anew.
-  SSL_CTX_set_session_cache_mode(native, SSL_SESS_CACHE_OFF);
-  SSL_CTX_set_options(native, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION);
-  SSL_CTX_set_num_tickets(native, 0);
-  // OpenSSL's own callback would ask for the password of a key on the terminal.
-  context.set_password_callback(
-      [](size_t, ssl::context::password_purpose) { return std::string(); });
-  error_code error;
-  context.use_certificate_chain_file(options.certificate_file, error);
-  if (error) return Unusable("admin.certificate_file", "a certificate", error);
-  context.use_private_key_file(options.private_key_file, ssl::context::pem, error);
-  if (error) return Unusable("admin.private_key_file", "the key of the certificate", error);
-  // OpenSSL has one slot per type of key, so it has not compared a key of another type.
-  if (SSL_CTX_check_private_key(native) != 1) {
-    ERR_clear_error();
-    return absl::InvalidArgumentError(
-        "admin.private_key_file has a key of another type than the first certificate of its chain");
-  }
+  Status used = support::UseCertificateChain(native, options.certificate_file);
+  if (!used.ok()) return Unusable("admin.certificate_file", "a certificate", used);
+  used = support::UsePrivateKey(native, options.private_key_file);
+  if (!used.ok()) return Unusable("admin.private_key_file", "the key of the certificate", used);
   const Status tried = remoting::TryHandshake(native, "admin.certificate_file", /*mutual=*/false);
   if (!tried.ok()) return tried;
   if (X509_cmp_current_time(X509_get0_notAfter(SSL_CTX_get0_certificate(native))) < 0) {
@@ -130,13 +113,12 @@ StatusOr<std::unique_ptr<TlsContext>> Load(const Options& options, Logger& logge
                {{"file", options.certificate_file}});
   }
   if (options.ca_file.empty()) return loaded;
-  context.load_verify_file(options.ca_file, error);
-  if (error) return Unusable("admin.ca_file", "the certificate of an authority", error);
+  used = support::TrustAuthorities(native, options.ca_file);
+  if (!used.ok()) return Unusable("admin.ca_file", "the certificate of an authority", used);
   if (Status usable = CheckAuthorities(native, options.ca_file, logger); !usable.ok())
     return usable;
-  // The file may hold an intermediate authority without its root.
-  X509_STORE_set_flags(SSL_CTX_get_cert_store(native), X509_V_FLAG_PARTIAL_CHAIN);
-  context.set_verify_mode(ssl::verify_peer);  // a client without one still gets the health checks
+  // A client without a certificate still gets the health checks.
+  loaded->context.set_verify_mode(ssl::verify_peer);
   return loaded;
 }
 

@@ -2,7 +2,7 @@ set(tls_srcs src/without_openssl.cc)
 set(tls_deps)
 if(QUERN_BUILD_TLS)
   set(tls_srcs src/tls_client.cc)
-  set(tls_deps OpenSSL::Crypto OpenSSL::SSL)
+  set(tls_deps quern::support_tls OpenSSL::Crypto OpenSSL::SSL)
 endif()
 quern_cc_library(
   NAME control_plane_etcd
@@ -21,5 +21,5 @@ quern_cc_library(
     src/lease_sweeper.cc
     ${tls_srcs}
   DEPS quern::cluster_control_plane
-  PRIVATE_DEPS quern::remoting quern::etcd_proto absl::strings absl::synchronization ${tls_deps} PkgConfig::QUERN_NGHTTP2
+  PRIVATE_DEPS quern::remoting quern::support quern::etcd_proto absl::strings absl::synchronization ${tls_deps} PkgConfig::QUERN_NGHTTP2
   COLD)

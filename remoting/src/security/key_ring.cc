@@ -13,7 +13,7 @@
 #include "quern/remoting/limits.h"
 #include "quern/remoting/security.h"
 
-#include "quern/remoting/internal/openssl_failure.h"
+#include "quern/support/openssl.h"
 
 namespace quern::remoting {
 namespace {
@@ -113,7 +113,7 @@ StatusOr<RingKey> ParseKey(std::string_view text, size_t line) {
   const std::optional<SecretKey> secret = DecodeSecret(text);
   if (!secret) return LineError(line, "the key has a wrong character; copy it again");
   RingKey key(role, *secret);
-  if (key.id.empty()) return OpenSslFailure("compute the id of a key");
+  if (key.id.empty()) return support::OpenSslFailure("compute the id of a key");
   key.line = line;
   return key;
 }

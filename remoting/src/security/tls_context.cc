@@ -2,41 +2,28 @@
 
 #include <openssl/crypto.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include <array>
 #include <cerrno>
 #include <cstring>
-#include <ctime>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
 #include <string_view>
 #include <utility>
 
-#include "quern/remoting/internal/openssl_failure.h"
 #include "quern/remoting/internal/trial_handshake.h"
-#include "quern/runtime/check.h"
+#include "quern/support/tls.h"
+#include "quern/support/x509.h"
 
 namespace quern::remoting {
 namespace {
 
-constexpr std::string_view kUriScheme = "quern://";
 constexpr auto kChainDepthMax = 4;
-
-// Both have SHA-256, which the keys need: the hash belongs to a pre-shared key (RFC 8446, 4.2.11).
-constexpr char kCiphers[] = "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256";
 
 std::string NameOf(std::string_view option, const std::string& file) {
   return std::string(option) + " \"" + file + "\"";
-}
-
-// Removes the reasons of earlier calls, and returns the latest one.
-std::string LastError() {
-  const char* const reason = ERR_reason_error_string(ERR_peek_last_error());
-  ERR_clear_error();
-  return reason == nullptr ? "unknown reason" : reason;
 }
 
 StatusOr<std::string> ReadFile(std::string_view option, const std::string& file) {
@@ -56,15 +43,6 @@ StatusOr<std::string> ReadFile(std::string_view option, const std::string& file)
   }
   if (in) return absl::InvalidArgumentError(what + " is empty");
   return absl::InvalidArgumentError(what + " cannot be read: " + std::strerror(error));
-}
-
-// A private key with a password would make OpenSSL ask for it on the terminal.
-int NoPassword(char*, int, int, void*) { return -1; }
-
-std::chrono::sys_seconds TimeOf(const ASN1_TIME* time) {
-  std::tm parts{};
-  if (ASN1_TIME_to_tm(time, &parts) != 1) return {};
-  return std::chrono::sys_seconds(std::chrono::seconds(::timegm(&parts)));
 }
 
 // Returns the subject and the file of the authority at `depth` of a chain that has been built.
@@ -111,14 +89,13 @@ Status ErrorOf(const X509_STORE_CTX* check, const SecurityOptions& options) {
 
 // Verifies the certificate of `context` as a peer would for `purpose`, an X509_PURPOSE_*.
 StatusOr<TlsContext::Expiry> Verify(SSL_CTX* context, int purpose, const SecurityOptions& options) {
-  const auto free = [](X509_STORE_CTX* check) { X509_STORE_CTX_free(check); };
-  const std::unique_ptr<X509_STORE_CTX, decltype(free)> check(X509_STORE_CTX_new(), free);
+  const support::Owned<X509_STORE_CTX> check(X509_STORE_CTX_new());
   STACK_OF(X509)* intermediates = nullptr;
   SSL_CTX_get0_chain_certs(context, static_cast<void*>(&intermediates));
   if (check == nullptr ||
       X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context),
                           SSL_CTX_get0_certificate(context), intermediates) != 1) {
-    return OpenSslFailure("verify a certificate");
+    return support::OpenSslFailure("verify a certificate");
   }
   X509_STORE_CTX_set_purpose(check.get(), purpose);
   X509_STORE_CTX_set_depth(check.get(), kChainDepthMax);
@@ -129,7 +106,7 @@ StatusOr<TlsContext::Expiry> Verify(SSL_CTX* context, int purpose, const Securit
   TlsContext::Expiry first{.time = std::chrono::sys_seconds::max(), .authority = {}};
   const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(check.get());
   for (int depth = 0; depth < sk_X509_num(chain); ++depth) {
-    const auto end = TimeOf(X509_get0_notAfter(sk_X509_value(chain, depth)));
+    const auto end = support::EndOf(sk_X509_value(chain, depth));
     if (end >= first.time) continue;
     first.time = end;
     if (depth > 0) first.authority = AuthorityAt(check.get(), depth, options);
@@ -140,60 +117,30 @@ StatusOr<TlsContext::Expiry> Verify(SSL_CTX* context, int purpose, const Securit
 }  // namespace
 
 StatusOr<PeerIdentity> IdentityOf(const X509& certificate) {
-  const auto free = [](GENERAL_NAMES* names) { GENERAL_NAMES_free(names); };
-  const std::unique_ptr<GENERAL_NAMES, decltype(free)> names(
-      static_cast<GENERAL_NAMES*>(
-          X509_get_ext_d2i(&certificate, NID_subject_alt_name, nullptr, nullptr)),
-      free);
-  const int count = names == nullptr ? 0 : sk_GENERAL_NAME_num(names.get());
-  for (int i = 0; i < count; ++i) {
-    const GENERAL_NAME* name = sk_GENERAL_NAME_value(names.get(), i);
-    if (name->type != GEN_URI) continue;
-    const ASN1_IA5STRING* uri = name->d.uniformResourceIdentifier;
-    const std::string_view text(reinterpret_cast<const char*>(ASN1_STRING_get0_data(uri)),
-                                static_cast<size_t>(ASN1_STRING_length(uri)));
-    if (text.starts_with(kUriScheme)) return PeerIdentity::FromUri(text);
-  }
+  const std::string uri = support::UriOf(&certificate);
+  if (!uri.empty()) return PeerIdentity::FromUri(uri);
   return absl::NotFoundError("it has no URI of the form quern://CLUSTER/ROLE/NAME");
 }
 
 StatusOr<PeerIdentity> IdentityInFile(const std::string& certificate_file) {
   const StatusOr<std::string> pem = ReadFile("certificate_file", certificate_file);
   if (!pem.ok()) return pem.status();
-  const std::unique_ptr<BIO, decltype(&BIO_free)> reader(
-      BIO_new_mem_buf(pem->data(), static_cast<int>(pem->size())), BIO_free);
-  QUERN_CHECK(reader != nullptr);
-  const std::unique_ptr<X509, decltype(&X509_free)> certificate(
-      PEM_read_bio_X509(reader.get(), nullptr, nullptr, nullptr), X509_free);
-  if (certificate != nullptr) return IdentityOf(*certificate);
-  return absl::InvalidArgumentError(NameOf("certificate_file", certificate_file) +
-                                    " has no certificate in PEM form (" + LastError() + ")");
+  const auto chain = support::ParseCertificates(*pem);
+  if (chain.ok()) return IdentityOf(*chain->front());
+  return absl::InvalidArgumentError(NameOf("certificate_file", certificate_file) + ": " +
+                                    std::string(chain.status().message()));
 }
 
-TlsContext::TlsContext(PeerIdentity self, SSL_CTX* context)
-    : self_(std::move(self)), context_(context) {
-  SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
-  SSL_CTX_set_ciphersuites(context, kCiphers);
-  SSL_CTX_set_default_passwd_cb(context, NoPassword);
-  SSL_CTX_set_verify_depth(context, kChainDepthMax);
-  // A resumed session would outlive the key or the certificate that began it.
-  SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-  SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
-  SSL_CTX_set_num_tickets(context, 0);
-  SSL_CTX_set_session_id_context(context, kSessionContext.data(), kSessionContext.size());
-  // A handshake that stalls then keeps no buffers.
-  SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
+TlsContext::TlsContext(PeerIdentity self, support::Owned<SSL_CTX> context)
+    : self_(std::move(self)), context_(std::move(context)) {
+  SSL_CTX_set_verify_depth(context_.get(), kChainDepthMax);
 }
 
 StatusOr<std::shared_ptr<const TlsContext>> TlsContext::Load(const SecurityOptions& options,
                                                              PeerIdentity self) {
-  SSL_CTX* const native = SSL_CTX_new(TLS_method());
-  if (native == nullptr) return OpenSslFailure("set up TLS");
-  std::shared_ptr<TlsContext> context(new TlsContext(std::move(self), native));
-  if (const auto max = SSL_CTX_get_max_proto_version(native); max != 0 && max < TLS1_3_VERSION) {
-    return absl::FailedPreconditionError(
-        "nodes need TLS 1.3, which MaxProtocol in openssl.cnf forbids");
-  }
+  auto native = support::NewTlsContext(support::TlsProfile::kBetweenNodes);
+  if (!native.ok()) return native.status();
+  std::shared_ptr<TlsContext> context(new TlsContext(std::move(self), *std::move(native)));
   if (!options.key_file.empty()) {
     if (Status status = context->LoadKeys(options.key_file); !status.ok()) return status;
   }
@@ -228,33 +175,29 @@ Status TlsContext::LoadCertificates(const SecurityOptions& options) {
     if (!text.ok()) return text.status();
     OPENSSL_cleanse(text->data(), text->size());
   }
-  const auto invalid = [](std::string_view option, const std::string& file, std::string_view why) {
+  const auto invalid = [](const Status& used, std::string_view option, const std::string& file,
+                          std::string_view why) {
     return absl::InvalidArgumentError(NameOf(option, file) + " " + std::string(why) + " (" +
-                                      LastError() + ")");
+                                      std::string(used.message()) + ")");
   };
-  ERR_clear_error();
   SSL_CTX* const context = context_.get();
-  if (SSL_CTX_use_certificate_chain_file(context, options.certificate_file.c_str()) != 1) {
-    // The library of SSL judges a certificate only after that of PEM has read it.
-    const bool weak = ERR_GET_LIB(ERR_peek_error()) == ERR_LIB_SSL;
-    return invalid("certificate_file", options.certificate_file,
+  if (Status used = support::UseCertificateChain(context, options.certificate_file); !used.ok()) {
+    const bool weak = absl::IsFailedPrecondition(used);
+    return invalid(used, "certificate_file", options.certificate_file,
                    weak ? "has a certificate that OpenSSL refuses: its key or signature may be too "
                           "weak for the security level in openssl.cnf"
                         : "has no certificate in PEM form");
   }
-  if (SSL_CTX_use_PrivateKey_file(context, options.private_key_file.c_str(), SSL_FILETYPE_PEM) !=
-          1 ||
-      SSL_CTX_check_private_key(context) != 1) {
+  if (Status used = support::UsePrivateKey(context, options.private_key_file); !used.ok()) {
     return invalid(
-        "private_key_file", options.private_key_file,
+        used, "private_key_file", options.private_key_file,
         "has no private key without a password that belongs to the first certificate in " +
             NameOf("certificate_file", options.certificate_file));
   }
-  if (SSL_CTX_load_verify_file(context, options.ca_file.c_str()) != 1) {
-    return invalid("ca_file", options.ca_file, "has no certificate in PEM form, or a damaged one");
+  if (Status used = support::TrustAuthorities(context, options.ca_file); !used.ok()) {
+    return invalid(used, "ca_file", options.ca_file,
+                   "has no certificate in PEM form, or a damaged one");
   }
-  // The file may hold an intermediate authority without its root.
-  X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);
   if (Status own = CheckOwnCertificate(options); !own.ok()) return own;
   return TryHandshake(context, NameOf("certificate_file", options.certificate_file),
                       /*mutual=*/true);

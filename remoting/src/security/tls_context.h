@@ -8,19 +8,16 @@
 
 #include <openssl/ssl.h>
 
-#include <array>
 #include <chrono>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "quern/remoting/security.h"
+#include "quern/support/openssl.h"
 #include "security/key_ring.h"
 
 namespace quern::remoting {
-
-// OpenSSL treats a pre-shared key as a session that is resumed, and accepts sessions of one context.
-inline constexpr std::array<unsigned char, 5> kSessionContext = {'q', 'u', 'e', 'r', 'n'};
 
 class TlsContext {
  public:
@@ -50,18 +47,13 @@ class TlsContext {
   const std::optional<Expiry>& expires() const { return expires_; }
 
  private:
-  struct Free {
-    void operator()(SSL_CTX* context) const { SSL_CTX_free(context); }
-  };
-
-  // Takes ownership of `context`.
-  TlsContext(PeerIdentity self, SSL_CTX* context);
+  TlsContext(PeerIdentity self, support::Owned<SSL_CTX> context);
   Status LoadKeys(const std::string& file);
   Status LoadCertificates(const SecurityOptions& options);
   Status CheckOwnCertificate(const SecurityOptions& options);
 
   const PeerIdentity self_;
-  std::unique_ptr<SSL_CTX, Free> context_;
+  const support::Owned<SSL_CTX> context_;
   std::optional<KeyRing> keys_;
   std::optional<Expiry> expires_;
 };

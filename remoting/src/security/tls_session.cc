@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "quern/runtime/check.h"
+#include "quern/support/tls.h"
 
 namespace quern::remoting {
 namespace {
@@ -17,7 +18,6 @@ namespace {
 constexpr size_t kRecordBytesMax = 16384;  // the plain text of one record (RFC 8446, 5.1)
 // Records are passed on in groups, which hold a chunk of 64 KiB with its headers.
 constexpr size_t kGroupBytes = 5 * kRecordBytesMax;
-constexpr std::array<unsigned char, 2> kCipherOfKeys = {0x13, 0x01};  // TLS_AES_128_GCM_SHA256
 
 // The alerts of RFC 8446, 6.2 by which a peer says what is wrong with this side.
 struct AlertMeaning {
@@ -94,16 +94,6 @@ void SplitIntoRecords(std::span<const std::string_view> parts,
   if (filled > 0) on_record({joined.data(), filled});
 }
 
-SSL_SESSION* SessionOf(SSL* ssl, const SecretKey& key) {
-  SSL_SESSION* const session = SSL_SESSION_new();
-  QUERN_CHECK(session != nullptr);
-  SSL_SESSION_set1_master_key(session, key.bytes().data(), key.bytes().size());
-  SSL_SESSION_set_cipher(session, SSL_CIPHER_find(ssl, kCipherOfKeys.data()));
-  SSL_SESSION_set_protocol_version(session, TLS1_3_VERSION);
-  SSL_SESSION_set1_id_context(session, kSessionContext.data(), kSessionContext.size());
-  return session;
-}
-
 }  // namespace
 
 // The functions that OpenSSL calls. SSL_get_app_data() is the TlsSession.
@@ -151,7 +141,7 @@ struct TlsCallbacks {
     const RingKey& key = KeyToDialWith(keys->entries());
     *id = reinterpret_cast<const unsigned char*>(key.id.data());
     *id_bytes = key.id.size();
-    *psk = SessionOf(ssl, key.secret);
+    *psk = support::NewKeySession(ssl, key.secret.bytes());
     return 1;
   }
 
@@ -164,7 +154,7 @@ struct TlsCallbacks {
     const RingKey* const key = keys->Find({reinterpret_cast<const char*>(id), id_bytes});
     if (key == nullptr) return 1;
     session.peer_ = {.cluster = {}, .role = key->role, .name = {}};
-    *psk = SessionOf(ssl, key->secret);
+    *psk = support::NewKeySession(ssl, key->secret.bytes());
     return 1;
   }
 

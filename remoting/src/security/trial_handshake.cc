@@ -4,22 +4,20 @@
 #include <openssl/ssl.h>
 
 #include <array>
-#include <memory>
 #include <string>
 
-#include "quern/remoting/internal/openssl_failure.h"
+#include "quern/support/openssl.h"
 
 namespace quern::remoting {
 
 Status TryHandshake(SSL_CTX* context, std::string_view certificate, bool mutual) {
   constexpr int kTurnsMax = 64;  // a long chain passes the buffer in several parts
-  using Ssl = std::unique_ptr<SSL, decltype(&SSL_free)>;
-  const std::array<Ssl, 2> ends = {Ssl(SSL_new(context), SSL_free),
-                                   Ssl(SSL_new(context), SSL_free)};
+  using Ssl = support::Owned<SSL>;
+  const std::array<Ssl, 2> ends = {Ssl(SSL_new(context)), Ssl(SSL_new(context))};
   BIO* of_client = nullptr;
   BIO* of_server = nullptr;
   if (!ends[0] || !ends[1] || BIO_new_bio_pair(&of_client, 0, &of_server, 0) != 1) {
-    return OpenSslFailure("try a handshake");
+    return support::OpenSslFailure("try a handshake");
   }
   SSL_set_bio(ends[0].get(), of_client, of_client);
   SSL_set_bio(ends[1].get(), of_server, of_server);

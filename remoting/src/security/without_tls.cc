@@ -1,6 +1,5 @@
 // Built instead of the other sources of this folder if there is no OpenSSL.
 
-#include "quern/remoting/internal/tls_watch.h"
 #include "security/secure_transport.h"
 
 namespace quern::remoting {
@@ -21,8 +20,5 @@ StatusOr<std::unique_ptr<Transport>> NewSecureTransport(Transport&, Executor&, C
 StatusOr<std::string> NewKey(std::string_view) { return WithoutTls(); }
 
 StatusOr<PeerIdentity> IdentityInFile(const std::string&) { return WithoutTls(); }
-
-// The client library of NATS then waits without a time limit for the end of a handshake.
-void WatchTlsOfThisThread(TlsWatch*) {}
 
 }  // namespace quern::remoting

@@ -12,8 +12,7 @@ quern_cc_test(
     carrier/seeker_test.cc
     carrier/sockets_test.cc
     ${PROJECT_SOURCE_DIR}/gossip/fuzz/carrier_fuzz.cc
-    ${PROJECT_SOURCE_DIR}/tools/x509.cc
-  DEPS quern::gossip quern::support quern::remoting_testing quern::runtime_testing absl::flat_hash_map OpenSSL::SSL Threads::Threads)
+  DEPS quern::gossip quern::support quern::remoting_testing quern::runtime_testing absl::flat_hash_map quern::support_tls OpenSSL::SSL Threads::Threads)
 target_include_directories(quern_gossip_carrier_test PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests
                                                              ${PROJECT_SOURCE_DIR}/remoting/src ${PROJECT_SOURCE_DIR}/gossip/fuzz)
 if(TARGET quern_gossip_nats)

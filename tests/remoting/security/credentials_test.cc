@@ -36,8 +36,8 @@ struct SteppedClock : Clock {
 };
 
 struct Signed {
-  tools::PrivateKey key = tools::MakePrivateKey().value();
-  tools::Certificate certificate;
+  support::PrivateKey key = support::MakePrivateKey().value();
+  support::Certificate certificate;
 };
 
 class CredentialsTest : public ::testing::Test {
@@ -46,8 +46,8 @@ class CredentialsTest : public ::testing::Test {
   Signed Authority(const std::string& name, sys_seconds end, const Signed* issuer = nullptr) const {
     Signed made;
     made.certificate =
-        tools::MakeCertificate({.common_name = name, .begin = now_ - days(9), .end = end},
-                               made.key.get(), {})
+        support::MakeCertificate({.common_name = name, .begin = now_ - days(9), .end = end},
+                                 made.key.get(), {})
             .value();
     if (issuer == nullptr) return made;
     X509* const certificate = made.certificate.get();
@@ -58,15 +58,15 @@ class CredentialsTest : public ::testing::Test {
   }
 
   // Writes the files of a certificate. `usage` replaces its extended key usage.
-  SecurityOptions Files(const Signed& issuer, tools::CertificateRequest request,
+  SecurityOptions Files(const Signed& issuer, support::CertificateRequest request,
                         const char* usage = nullptr,
-                        const tools::PrivateKey& key = tools::MakePrivateKey().value()) {
+                        const support::PrivateKey& key = support::MakePrivateKey().value()) {
     request.common_name = "test";
     if (request.uri.empty()) request.uri = "quern://test/node";
     if (request.begin == sys_seconds()) request.begin = now_ - days(1);
     if (request.end == sys_seconds()) request.end = now_ + days(365);
-    const tools::Certificate made =
-        tools::MakeCertificate(request, key.get(), {issuer.certificate.get(), issuer.key.get()})
+    const support::Certificate made =
+        support::MakeCertificate(request, key.get(), {issuer.certificate.get(), issuer.key.get()})
             .value();
     if (usage != nullptr) {
       Remove(made.get(), NID_ext_key_usage);
@@ -76,9 +76,9 @@ class CredentialsTest : public ::testing::Test {
       X509_sign(made.get(), issuer.key.get(), EVP_sha256());
     }
     SecurityOptions options;
-    options.certificate_file = files_.Write("node.pem", tools::ToPem(made.get()));
-    options.private_key_file = files_.Write("node-key.pem", tools::ToPem(key.get()));
-    options.ca_file = files_.Write("ca.pem", tools::ToPem(issuer.certificate.get()));
+    options.certificate_file = files_.Write("node.pem", support::ToPem(made.get()));
+    options.private_key_file = files_.Write("node-key.pem", support::ToPem(key.get()));
+    options.ca_file = files_.Write("ca.pem", support::ToPem(issuer.certificate.get()));
     return options;
   }
 
@@ -136,7 +136,7 @@ TEST_F(CredentialsTest, RefusedFilesAreTriedAgainAndReportedOnce) {
 }
 
 TEST_F(CredentialsTest, AKeyWithWhichTlsCannotSignIsRefused) {
-  const tools::PrivateKey key(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "secp256k1"));
+  const support::PrivateKey key(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "secp256k1"));
 
   EXPECT_THAT(Outcome(Files(root_, {}, nullptr, key)), HasSubstr("fails in a handshake"));
 }
@@ -144,7 +144,7 @@ TEST_F(CredentialsTest, AKeyWithWhichTlsCannotSignIsRefused) {
 TEST_F(CredentialsTest, AnAuthorityBelowTheSecurityLevelIsRefused) {
   Signed weak;
   weak.key.reset(EVP_PKEY_Q_keygen(nullptr, nullptr, "RSA", size_t{512}));
-  weak.certificate = tools::MakeCertificate(
+  weak.certificate = support::MakeCertificate(
                          {.common_name = "weak", .begin = now_ - days(9), .end = now_ + days(999)},
                          weak.key.get(), {})
                          .value();

@@ -17,44 +17,44 @@
 #include <vector>
 
 #include "quern/remoting/security.h"
+#include "quern/support/x509.h"
 #include "runtime/temp_folder.h"
 #include "security/key_ring.h"
-#include "tools/x509.h"
 
 namespace quern::remoting {
 
 // An authority that signs certificates.
 class TestAuthority {
  public:
-  TestAuthority() : key_(tools::MakePrivateKey().value()) {
-    certificate_ = tools::MakeCertificate({.common_name = "test authority",
-                                           .uri = "",
-                                           .begin = Now() - std::chrono::hours(1),
-                                           .end = Now() + std::chrono::hours(24 * 3650)},
-                                          key_.get(), {})
+  TestAuthority() : key_(support::MakePrivateKey().value()) {
+    certificate_ = support::MakeCertificate({.common_name = "test authority",
+                                             .uri = "",
+                                             .begin = Now() - std::chrono::hours(1),
+                                             .end = Now() + std::chrono::hours(24 * 3650)},
+                                            key_.get(), {})
                        .value();
   }
 
   // Returns a certificate and its key.
   std::pair<std::string, std::string> Sign(const std::string& uri,
                                            std::chrono::seconds valid_for) const {
-    const tools::PrivateKey key = tools::MakePrivateKey().value();
-    const auto certificate = tools::MakeCertificate({.common_name = "test",
-                                                     .uri = uri,
-                                                     .begin = Now() - std::chrono::hours(48),
-                                                     .end = Now() + valid_for},
-                                                    key.get(), {certificate_.get(), key_.get()});
-    return {tools::ToPem(certificate->get()), tools::ToPem(key.get())};
+    const support::PrivateKey key = support::MakePrivateKey().value();
+    const auto certificate = support::MakeCertificate({.common_name = "test",
+                                                       .uri = uri,
+                                                       .begin = Now() - std::chrono::hours(48),
+                                                       .end = Now() + valid_for},
+                                                      key.get(), {certificate_.get(), key_.get()});
+    return {support::ToPem(certificate->get()), support::ToPem(key.get())};
   }
-  std::string Pem() const { return tools::ToPem(certificate_.get()); }
+  std::string Pem() const { return support::ToPem(certificate_.get()); }
 
  private:
   static std::chrono::sys_seconds Now() {
     return std::chrono::floor<std::chrono::seconds>(SystemClock().WallNow());
   }
 
-  tools::PrivateKey key_;
-  tools::Certificate certificate_;
+  support::PrivateKey key_;
+  support::Certificate certificate_;
 };
 
 class SecretFiles {

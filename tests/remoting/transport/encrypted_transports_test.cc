@@ -3,10 +3,10 @@
 #include <gmock/gmock.h>
 
 #include "asio/websocket/websocket_limits.h"
+#include "quern/support/x509.h"
 #include "quern/testing/status_matchers.h"
 #include "remoting/transport/transport_fixtures.h"
 #include "security/secure_transport.h"
-#include "tools/x509.h"
 
 namespace quern::remoting {
 namespace {
@@ -24,16 +24,16 @@ constexpr char kPort[] = "web-1:443";
 WebSocketOptions CertificateFor(const TempFolder& folder, const std::string& host) {
   const auto now = std::chrono::floor<std::chrono::seconds>(SystemClock().WallNow());
   const std::chrono::hours hour(1);
-  tools::CertificateRequest request{.common_name = "ca", .begin = now - hour, .end = now + hour};
-  const tools::PrivateKey ca_key = tools::MakePrivateKey().value();
-  const tools::Certificate ca = tools::MakeCertificate(request, ca_key.get(), {}).value();
+  support::CertificateRequest request{.common_name = "ca", .begin = now - hour, .end = now + hour};
+  const support::PrivateKey ca_key = support::MakePrivateKey().value();
+  const support::Certificate ca = support::MakeCertificate(request, ca_key.get(), {}).value();
   request.common_name = host;
   request.uri = "quern://shop/node";
-  const tools::PrivateKey key = tools::MakePrivateKey().value();
-  const auto own = tools::MakeCertificate(request, key.get(), {ca.get(), ca_key.get()}).value();
-  return {.certificate_file = WriteFile(folder, host + ".pem", tools::ToPem(own.get())),
-          .private_key_file = WriteFile(folder, host + "-key.pem", tools::ToPem(key.get())),
-          .ca_file = WriteFile(folder, host + "-ca.pem", tools::ToPem(ca.get()))};
+  const support::PrivateKey key = support::MakePrivateKey().value();
+  const auto own = support::MakeCertificate(request, key.get(), {ca.get(), ca_key.get()}).value();
+  return {.certificate_file = WriteFile(folder, host + ".pem", support::ToPem(own.get())),
+          .private_key_file = WriteFile(folder, host + "-key.pem", support::ToPem(key.get())),
+          .ca_file = WriteFile(folder, host + "-ca.pem", support::ToPem(ca.get()))};
 }
 
 class SecureSide {

@@ -11,8 +11,8 @@ quern_cc_test(
 target_include_directories(quern_transport_test PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests
                                                         ${PROJECT_SOURCE_DIR}/remoting/src)
 if(QUERN_BUILD_TLS)
-  target_sources(quern_transport_test PRIVATE transport/encrypted_transports_test.cc ${PROJECT_SOURCE_DIR}/tools/x509.cc)
-  target_link_libraries(quern_transport_test PRIVATE OpenSSL::SSL)
+  target_sources(quern_transport_test PRIVATE transport/encrypted_transports_test.cc)
+  target_link_libraries(quern_transport_test PRIVATE quern::support_tls OpenSSL::SSL)
 endif()
 if(TARGET quern_node)
   target_sources(quern_transport_test PRIVATE transport/websocket_cluster_test.cc)

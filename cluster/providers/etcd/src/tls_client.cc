@@ -1,7 +1,6 @@
 #include "tls_client.h"
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
@@ -10,59 +9,34 @@
 #include <vector>
 
 #include "etcd_files.h"
-#include "quern/remoting/internal/openssl_failure.h"
 #include "quern/runtime/check.h"
+#include "quern/support/tls.h"
+#include "quern/support/x509.h"
 
 namespace quern::cluster {
 namespace {
 
-struct Free {
-  void operator()(BIO* p) const { BIO_free(p); }
-  void operator()(EVP_PKEY* p) const { EVP_PKEY_free(p); }
-  void operator()(SSL* p) const { SSL_free(p); }
-  void operator()(SSL_CTX* p) const { SSL_CTX_free(p); }
-  void operator()(X509* p) const { X509_free(p); }
-};
-template <typename T>
-using Owned = std::unique_ptr<T, Free>;
+using support::Owned;
 
-// Keeps OpenSSL from asking for a passphrase on the terminal.
-int NoPassphrase(char*, int, int, void*) { return -1; }
-
-Owned<BIO> Reader(const std::string& text) {
-  Owned<BIO> reader(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
-  QUERN_CHECK(reader != nullptr);
-  return reader;
+Status InFile(const char* option, const std::string& path, const Status& why) {
+  return why.ok() ? why : EtcdFileError(option, path + ": " + std::string(why.message()));
 }
 
 StatusOr<std::vector<Owned<X509>>> ReadCertificates(const char* option, const std::string& path) {
   const StatusOr<std::string> text = ReadEtcdFile(option, path);
   if (!text.ok()) return text.status();
-  const Owned<BIO> in = Reader(*text);
-  std::vector<Owned<X509>> certificates;
-  while (X509* const next = PEM_read_bio_X509(in.get(), nullptr, NoPassphrase, nullptr)) {
-    certificates.emplace_back(next);
-  }
-  // The end of the text is reported as this error (PEM_read_bio_X509(3)).
-  if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
-    return EtcdFileError(
-        option, path + ": certificate " + std::to_string(certificates.size() + 1) + " is damaged");
-  }
-  if (certificates.empty()) return EtcdFileError(option, path + " has no certificate in PEM");
+  auto certificates = support::ParseCertificates(*text);
+  if (!certificates.ok()) return InFile(option, path, certificates.status());
   return certificates;
 }
 
+// The authorities in `ca_file` are trusted in addition to those of the system.
 Status Trust(SSL_CTX* context, const std::string& ca_file) {
-  SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
-  SSL_CTX_set_default_verify_paths(context);
-  if (ca_file.empty()) return absl::OkStatus();
-  const auto authorities = ReadCertificates("ca_file", ca_file);
-  if (!authorities.ok()) return authorities.status();
-  X509_STORE* const store = SSL_CTX_get_cert_store(context);
-  for (const Owned<X509>& authority : *authorities) X509_STORE_add_cert(store, authority.get());
-  // The file may hold an intermediate authority without its root, as it may for etcdctl.
-  X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
-  return absl::OkStatus();
+  Status status = support::VerifyServers(context, "");
+  if (!status.ok() || ca_file.empty()) return status;
+  status = ReadCertificates("ca_file", ca_file).status();  // OpenSSL would block on a pipe
+  if (!status.ok()) return status;
+  return InFile("ca_file", ca_file, support::TrustAuthorities(context, ca_file));
 }
 
 Status Identify(SSL_CTX* context, const EtcdSecurity& security) {
@@ -76,16 +50,15 @@ Status Identify(SSL_CTX* context, const EtcdSecurity& security) {
   if (!chain.ok()) return chain.status();
   const StatusOr<std::string> text = ReadEtcdFile("private_key_file", key_file);
   if (!text.ok()) return text.status();
-  const Owned<EVP_PKEY> key(
-      PEM_read_bio_PrivateKey(Reader(*text).get(), nullptr, NoPassphrase, nullptr));
-  if (key == nullptr) {
+  const StatusOr<support::PrivateKey> key = support::ParsePrivateKey(*text);
+  if (!key.ok()) {
     return EtcdFileError("private_key_file", key_file + " has no key in PEM without a passphrase");
   }
   if (SSL_CTX_use_certificate(context, chain->front().get()) != 1) {
     return EtcdFileError("certificate_file", security.certificate_file + " is too weak for TLS");
   }
   for (size_t i = 1; i < chain->size(); ++i) SSL_CTX_add1_chain_cert(context, (*chain)[i].get());
-  if (SSL_CTX_use_PrivateKey(context, key.get()) != 1 || SSL_CTX_check_private_key(context) != 1) {
+  if (SSL_CTX_use_PrivateKey(context, key->get()) != 1 || SSL_CTX_check_private_key(context) != 1) {
     return EtcdFileError("private_key_file",
                          key_file + " is not the key of " + security.certificate_file);
   }
@@ -94,20 +67,13 @@ Status Identify(SSL_CTX* context, const EtcdSecurity& security) {
 
 class OpenSslClient : public TlsClient {
  public:
-  OpenSslClient(Owned<SSL> ssl, const std::string& host) : ssl_(std::move(ssl)) {
+  explicit OpenSslClient(Owned<SSL> ssl) : ssl_(std::move(ssl)) {
     static constexpr unsigned char kHttp2[] = {2, 'h', '2'};
     BIO* const in = BIO_new(BIO_s_mem());
     BIO* const out = BIO_new(BIO_s_mem());
     QUERN_CHECK(in != nullptr && out != nullptr);
     SSL_set_bio(ssl_.get(), in, out);
     SSL_set_alpn_protos(ssl_.get(), kHttp2, sizeof kHttp2);
-    const std::string without_zone = host.substr(0, host.find('%'));
-    if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl_.get()), without_zone.c_str()) != 1) {
-      std::string name = host;
-      if (name.ends_with('.')) name.pop_back();  // certificates have no final dot
-      SSL_set1_host(ssl_.get(), name.c_str());
-      SSL_set_tlsext_host_name(ssl_.get(), name.data());
-    }
     SSL_connect(ssl_.get());
   }
 
@@ -166,17 +132,18 @@ class OpenSslClient : public TlsClient {
 
 StatusOr<std::unique_ptr<TlsClient>> StartTlsClient(const EtcdSecurity& security,
                                                     const std::string& host) {
-  const Owned<SSL_CTX> context(SSL_CTX_new(TLS_client_method()));
-  if (context == nullptr) return remoting::OpenSslFailure("set up TLS");
-  SSL_CTX_set_min_proto_version(context.get(), TLS1_2_VERSION);
-  SSL_CTX_set_options(context.get(), SSL_OP_NO_RENEGOTIATION);
-  Status valid = Trust(context.get(), security.ca_file);
-  if (valid.ok()) valid = Identify(context.get(), security);
+  const auto context = support::NewTlsContext(support::TlsProfile::kOutward);
+  if (!context.ok()) return context.status();
+  Status valid = Trust(context->get(), security.ca_file);
+  if (valid.ok()) valid = Identify(context->get(), security);
   ERR_clear_error();
   if (!valid.ok()) return valid;
-  Owned<SSL> ssl(SSL_new(context.get()));
-  if (ssl == nullptr) return remoting::OpenSslFailure("begin a connection");
-  return std::make_unique<OpenSslClient>(std::move(ssl), host);
+  Owned<SSL> ssl(SSL_new(context->get()));
+  if (ssl == nullptr) return support::OpenSslFailure("begin a connection");
+  if (!support::ExpectHost(ssl.get(), host)) {
+    return absl::InvalidArgumentError("the url has a host that no certificate can name");
+  }
+  return std::make_unique<OpenSslClient>(std::move(ssl));
 }
 
 }  // namespace quern::cluster

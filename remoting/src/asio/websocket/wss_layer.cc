@@ -6,40 +6,31 @@
 
 #include <array>
 #include <string>
-#include <system_error>
 #include <utility>
 
-#include "quern/remoting/internal/openssl_failure.h"
 #include "quern/remoting/internal/trial_handshake.h"
 #include "quern/runtime/check.h"
+#include "quern/support/tls.h"
 
 namespace quern::remoting {
 namespace {
 
 constexpr size_t kRecordBytes = SSL3_RT_MAX_PLAIN_LENGTH;
-constexpr size_t kRecordOverheadBytes = 32;                      // the header, a nonce and the tag
-constexpr char kTls12Ciphers[] = "ECDHE+AESGCM:ECDHE+CHACHA20";  // RFC 9325, 4.2
+constexpr size_t kRecordOverheadBytes = 32;  // the header, a nonce and the tag
 
-// Returns the cause of the last failure, and clears OpenSSL's list of errors.
-std::string TakeError() {
-  const auto error = ERR_peek_error();
-  ERR_clear_error();
-  if (ERR_SYSTEM_ERROR(error)) return std::generic_category().message(ERR_GET_REASON(error));
-  const char* const reason = ERR_reason_error_string(error);
-  return reason == nullptr ? "unknown reason" : reason;
-}
-
-Status Unusable(std::string_view option, const std::string& file, std::string_view wanted) {
+Status Unusable(std::string_view option, const std::string& file, std::string_view wanted,
+                const Status& why) {
   const bool is_contents = file.find("-----BEGIN") != std::string::npos;  // never shown
-  return absl::InvalidArgumentError(
-      "websocket." + std::string(option) + (is_contents ? "" : " \"" + file + "\"") +
-      " is not the path of a PEM file with " + std::string(wanted) + " (" + TakeError() + ")");
+  return absl::InvalidArgumentError("websocket." + std::string(option) +
+                                    (is_contents ? "" : " \"" + file + "\"") +
+                                    " is not the path of a PEM file with " + std::string(wanted) +
+                                    " (" + std::string(why.message()) + ")");
 }
 
 // Bytes pass through the memory BIOs one record at a time, because those never shrink.
 class OpenSslLayer final : public ProtocolLayer {
  public:
-  explicit OpenSslLayer(SSL_CTX* context) : ssl_(SSL_new(context), SSL_free) {
+  explicit OpenSslLayer(SSL_CTX* context) : ssl_(SSL_new(context)) {
     QUERN_CHECK(ssl_ != nullptr && in_ != nullptr && out_ != nullptr);
     SSL_set_bio(ssl_.get(), in_, out_);
   }
@@ -48,7 +39,9 @@ class OpenSslLayer final : public ProtocolLayer {
 
   void Connect(const Address& server) {
     SSL_set_connect_state(ssl_.get());
-    if (!ExpectHost(server)) return SetEnd({.why = "no certificate can name this host"});
+    if (!support::ExpectHost(ssl_.get(), server.host)) {
+      return SetEnd({.why = "no certificate can name this host"});
+    }
     std::string nothing;
     Advance(&nothing);
   }
@@ -82,18 +75,6 @@ class OpenSslLayer final : public ProtocolLayer {
   std::string TakeOutput() override { return std::exchange(output_, {}); }
 
  private:
-  // The name that the client indicates has no final dot, and is never a number (RFC 6066, 3).
-  bool ExpectHost(const Address& server) {
-    std::string host = server.host.substr(0, server.host.find('%'));
-    if (server.kind != Address::Kind::kName) {
-      return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl_.get()), host.c_str()) == 1;
-    }
-    if (host.ends_with('.')) host.pop_back();
-    SSL_set_hostflags(ssl_.get(), X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    return SSL_set1_host(ssl_.get(), host.c_str()) == 1 &&
-           SSL_set_tlsext_host_name(ssl_.get(), host.data()) == 1;
-  }
-
   void Advance(std::string* payload) {
     ERR_clear_error();
     int result = has_opened() ? 1 : SSL_do_handshake(ssl_.get());
@@ -113,7 +94,7 @@ class OpenSslLayer final : public ProtocolLayer {
   }
 
   void Fail() {
-    const std::string error = TakeError();
+    const std::string error = support::TakeOpenSslError();
     const auto verdict = SSL_get_verify_result(ssl_.get());
     if (verdict == X509_V_OK) {
       return SetEnd({.why = "TLS has failed (" + error + ")" +
@@ -134,7 +115,7 @@ class OpenSslLayer final : public ProtocolLayer {
     BIO_reset(out_);
   }
 
-  const std::unique_ptr<SSL, decltype(&SSL_free)> ssl_;
+  const support::Owned<SSL> ssl_;
   BIO* const in_ = BIO_new(BIO_s_mem());  // ssl_ owns both
   BIO* const out_ = BIO_new(BIO_s_mem());
   std::string output_;
@@ -142,35 +123,22 @@ class OpenSslLayer final : public ProtocolLayer {
 
 class OpenSslLayers final : public WssLayers {
  public:
-  // Takes ownership of `native`.
-  explicit OpenSslLayers(SSL_CTX* native) : context_(native, SSL_CTX_free) {
-    SSL_CTX_set_min_proto_version(context(), TLS1_2_VERSION);
-    SSL_CTX_set_cipher_list(context(), kTls12Ciphers);
-    SSL_CTX_set_options(context(), SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET);
-    SSL_CTX_set_session_cache_mode(context(), SSL_SESS_CACHE_OFF);
-    SSL_CTX_set_num_tickets(context(), 0);
-    SSL_CTX_set_mode(context(), SSL_MODE_RELEASE_BUFFERS);
-    // OpenSSL would ask for the password of a key on the terminal.
-    SSL_CTX_set_default_passwd_cb(context(), [](char*, int, int, void*) { return -1; });
-    ERR_clear_error();
-  }
-
-  SSL_CTX* context() const { return context_.get(); }
+  explicit OpenSslLayers(support::Owned<SSL_CTX> context) : context_(std::move(context)) {}
 
   std::unique_ptr<ProtocolLayer> NewServer() const override {
-    auto layer = std::make_unique<OpenSslLayer>(context());
+    auto layer = std::make_unique<OpenSslLayer>(context_.get());
     layer->Accept();
     return layer;
   }
 
   std::unique_ptr<ProtocolLayer> NewClient(const Address& server) const override {
-    auto layer = std::make_unique<OpenSslLayer>(context());
+    auto layer = std::make_unique<OpenSslLayer>(context_.get());
     layer->Connect(server);
     return layer;
   }
 
  private:
-  const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> context_;
+  const support::Owned<SSL_CTX> context_;
 };
 
 }  // namespace
@@ -183,35 +151,27 @@ StatusOr<std::unique_ptr<WssLayers>> LoadWssServer(const WebSocketOptions& optio
         "set websocket.certificate_file and websocket.private_key_file; behind a proxy that ends "
         "TLS, listen on ws:// and advertise wss://");
   }
-  SSL_CTX* const native = SSL_CTX_new(TLS_method());
-  if (native == nullptr) return OpenSslFailure("set up TLS for wss://");
-  auto layers = std::make_unique<OpenSslLayers>(native);
-  if (SSL_CTX_use_certificate_chain_file(layers->context(), certificate.c_str()) != 1) {
-    return Unusable("certificate_file", certificate, "a certificate");
+  auto context = support::NewTlsContext(support::TlsProfile::kOutward);
+  if (!context.ok()) return context.status();
+  SSL_CTX* const native = context->get();
+  if (Status used = support::UseCertificateChain(native, certificate); !used.ok()) {
+    return Unusable("certificate_file", certificate, "a certificate", used);
   }
-  if (SSL_CTX_use_PrivateKey_file(layers->context(), key.c_str(), SSL_FILETYPE_PEM) != 1 ||
-      SSL_CTX_check_private_key(layers->context()) != 1) {
-    return Unusable("private_key_file", key, "the certificate's key, without a password");
+  if (Status used = support::UsePrivateKey(native, key); !used.ok()) {
+    return Unusable("private_key_file", key, "the certificate's key, without a password", used);
   }
   const Status tried = TryHandshake(native, "websocket.certificate_file", /*mutual=*/false);
   if (!tried.ok()) return tried;
-  return layers;
+  return std::make_unique<OpenSslLayers>(*std::move(context));
 }
 
 StatusOr<std::unique_ptr<WssLayers>> LoadWssClient(const WebSocketOptions& options) {
-  SSL_CTX* const native = SSL_CTX_new(TLS_method());
-  if (native == nullptr) return OpenSslFailure("set up TLS for wss://");
-  auto layers = std::make_unique<OpenSslLayers>(native);
-  SSL_CTX_set_verify(layers->context(), SSL_VERIFY_PEER, nullptr);
-  if (options.ca_file.empty()) {
-    SSL_CTX_set_default_verify_paths(layers->context());
-  } else if (SSL_CTX_load_verify_file(layers->context(), options.ca_file.c_str()) != 1) {
-    return Unusable("ca_file", options.ca_file, "certificates");
-  } else {
-    // The file may hold an intermediate authority without its root.
-    X509_STORE_set_flags(SSL_CTX_get_cert_store(layers->context()), X509_V_FLAG_PARTIAL_CHAIN);
+  auto context = support::NewTlsContext(support::TlsProfile::kOutward);
+  if (!context.ok()) return context.status();
+  if (Status used = support::VerifyServers(context->get(), options.ca_file); !used.ok()) {
+    return Unusable("ca_file", options.ca_file, "certificates", used);
   }
-  return layers;
+  return std::make_unique<OpenSslLayers>(*std::move(context));
 }
 
 }  // namespace quern::remoting

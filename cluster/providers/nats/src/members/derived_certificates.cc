@@ -1,19 +1,19 @@
 #include "derived_certificates.h"
 
 #include <openssl/crypto.h>
-#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include <array>
-#include <memory>
+#include <chrono>
+#include <utility>
 #include <vector>
 
 #include <absl/strings/escaping.h>
 
 #include "quern/remoting/internal/node_keys.h"
+#include "quern/support/x509.h"
 
 namespace quern::cluster {
 namespace {
@@ -22,52 +22,27 @@ namespace {
 constexpr std::string_view kAuthorityPurpose = "quern members authority";
 constexpr std::string_view kNodePurpose = "quern members node";
 constexpr size_t kNameBytes = 8;  // of the public key, in the name of a certificate
+// The last second of 9999 stands for no expiration date (RFC 5280, 4.1.2.5).
+constexpr std::chrono::sys_seconds kNoExpiration{std::chrono::seconds(253'402'300'799)};
 
-struct Free {
-  void operator()(BIO* bio) const { BIO_free(bio); }
-  void operator()(EVP_PKEY* key) const { EVP_PKEY_free(key); }
-  void operator()(X509* certificate) const { X509_free(certificate); }
-  void operator()(X509_EXTENSION* extension) const { X509_EXTENSION_free(extension); }
-};
-template <typename T>
-using Owned = std::unique_ptr<T, Free>;
-
-// A key and its certificate. Both are null after a failure.
 struct Signer {
-  Owned<EVP_PKEY> key;
-  Owned<X509> certificate;
+  support::PrivateKey key;
+  support::Certificate certificate;
 };
 
 const unsigned char* Unsigned(std::string_view text) {
   return reinterpret_cast<const unsigned char*>(text.data());
 }
 
-Owned<EVP_PKEY> DeriveKey(const remoting::NodeKey& key, std::string_view purpose) {
+support::PrivateKey DeriveKey(const remoting::NodeKey& key, std::string_view purpose) {
   std::array<uint8_t, 32> seed{};
   const bool derived = HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()),
                             Unsigned(purpose), purpose.size(), seed.data(), nullptr) != nullptr;
-  Owned<EVP_PKEY> result(
+  support::PrivateKey result(
       derived ? EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, nullptr, seed.data(), seed.size())
               : nullptr);
   OPENSSL_cleanse(seed.data(), seed.size());
   return result;
-}
-
-// Names the certificate after its key, so that the authorities of two keys differ.
-bool SetSubject(X509* certificate, EVP_PKEY* key) {
-  std::string bytes(32, '\0');
-  size_t size = bytes.size();
-  if (EVP_PKEY_get_raw_public_key(key, reinterpret_cast<uint8_t*>(bytes.data()), &size) != 1) {
-    return false;
-  }
-  const std::string name = "quern " + absl::BytesToHexString(bytes.substr(0, kNameBytes));
-  return X509_NAME_add_entry_by_NID(X509_get_subject_name(certificate), NID_commonName,
-                                    MBSTRING_ASC, Unsigned(name), -1, -1, 0) == 1;
-}
-
-bool Add(X509* certificate, int nid, const std::string& value) {
-  const Owned<X509_EXTENSION> extension(X509V3_EXT_conf_nid(nullptr, nullptr, nid, value.c_str()));
-  return extension != nullptr && X509_add_ext(certificate, extension.get(), -1) == 1;
 }
 
 std::string AlternativeNames(const ServerList& list) {
@@ -81,60 +56,52 @@ std::string AlternativeNames(const ServerList& list) {
   return names;
 }
 
-// Returns a certificate from `issuer` for the hosts of `list`, or an authority if `issuer` is null.
-Signer Issue(const remoting::NodeKey& secret, const Signer* issuer, const ServerList& list) {
-  Signer made{DeriveKey(secret, issuer == nullptr ? kAuthorityPurpose : kNodePurpose),
-              Owned<X509>(X509_new())};
-  X509* const certificate = made.certificate.get();
-  if (made.key == nullptr || certificate == nullptr) return {};
-  const Signer& signer = issuer == nullptr ? made : *issuer;
-  const bool extended = issuer == nullptr
-                            ? Add(certificate, NID_basic_constraints, "critical,CA:TRUE") &&
-                                  Add(certificate, NID_key_usage, "critical,keyCertSign")
-                            : Add(certificate, NID_key_usage, "critical,digitalSignature") &&
-                                  Add(certificate, NID_ext_key_usage, "serverAuth,clientAuth") &&
-                                  Add(certificate, NID_subject_alt_name, AlternativeNames(list));
-  const bool complete =
-      extended && X509_set_version(certificate, X509_VERSION_3) == 1 &&
-      ASN1_INTEGER_set(X509_get_serialNumber(certificate), issuer == nullptr ? 1 : 2) == 1 &&
-      ASN1_TIME_set_string_X509(X509_getm_notBefore(certificate), "19700101000000Z") == 1 &&
-      // RFC 5280, 4.1.2.5: the certificate has no expiration date.
-      ASN1_TIME_set_string_X509(X509_getm_notAfter(certificate), "99991231235959Z") == 1 &&
-      SetSubject(certificate, made.key.get()) &&
-      X509_set_issuer_name(certificate, X509_get_subject_name(signer.certificate.get())) == 1 &&
-      X509_set_pubkey(certificate, made.key.get()) == 1 &&
-      X509_sign(certificate, signer.key.get(), nullptr) > 0;
-  return complete ? std::move(made) : Signer();
-}
-
-// Appends what `write` writes to a BIO. Returns false if it fails.
-template <typename Write>
-bool Append(std::string& text, Write write) {
-  const Owned<BIO> bio(BIO_new(BIO_s_secmem()));
-  if (bio == nullptr || write(bio.get()) != 1) return false;
-  char* data = nullptr;
-  const auto size = BIO_get_mem_data(bio.get(), &data);
-  text.append(data, static_cast<size_t>(size));
-  return true;
-}
-
-bool AppendCertificate(std::string& text, const Signer& signer) {
-  return signer.certificate != nullptr &&
-         Append(text, [&](BIO* bio) { return PEM_write_bio_X509(bio, signer.certificate.get()); });
-}
-
-bool Derive(const std::vector<remoting::NodeKey>& keys, const ServerList& list,
-            DerivedCertificates& derived) {
-  std::vector<Signer> authorities;
-  for (const remoting::NodeKey& key : keys) {
-    authorities.push_back(Issue(key, nullptr, list));
-    if (!AppendCertificate(derived.authorities, authorities.back())) return false;
+// Returns a certificate from `issuer` for the hosts of `list`, or an authority if `issuer` is empty.
+// Nothing in it is random, so that all nodes compute the same bytes.
+StatusOr<Signer> Issue(const remoting::NodeKey& secret, const support::Issuer& issuer,
+                       const ServerList& list) {
+  const bool authority = issuer.certificate == nullptr;
+  support::PrivateKey key = DeriveKey(secret, authority ? kAuthorityPurpose : kNodePurpose);
+  std::string bytes(32, '\0');
+  size_t size = bytes.size();
+  if (key == nullptr || EVP_PKEY_get_raw_public_key(
+                            key.get(), reinterpret_cast<uint8_t*>(bytes.data()), &size) != 1) {
+    return absl::InternalError("derive certificates from the keys: " + support::TakeOpenSslError());
   }
-  const Signer own = Issue(keys.front(), &authorities.front(), list);
-  return AppendCertificate(derived.certificate, own) && Append(derived.private_key, [&](BIO* bio) {
-           return PEM_write_bio_PrivateKey(bio, own.key.get(), nullptr, nullptr, 0, nullptr,
-                                           nullptr);
-         });
+  // The certificate is named after its key, so that the authorities of two keys differ.
+  support::CertificateRequest request = {
+      .common_name = "quern " + absl::BytesToHexString(bytes.substr(0, kNameBytes)),
+      .end = kNoExpiration,
+      .serial = authority ? 1 : 2};
+  if (authority) {
+    request.extensions = {{NID_basic_constraints, "critical,CA:TRUE"},
+                          {NID_key_usage, "critical,keyCertSign"}};
+  } else {
+    request.extensions = {{NID_key_usage, "critical,digitalSignature"},
+                          {NID_ext_key_usage, "serverAuth,clientAuth"},
+                          {NID_subject_alt_name, AlternativeNames(list)}};
+  }
+  StatusOr<support::Certificate> made = support::MakeCertificate(request, key.get(), issuer);
+  if (!made.ok()) return made.status();
+  return Signer{std::move(key), *std::move(made)};
+}
+
+StatusOr<DerivedCertificates> Derive(const std::vector<remoting::NodeKey>& keys,
+                                     const ServerList& list) {
+  DerivedCertificates derived;
+  Signer first;
+  for (const remoting::NodeKey& key : keys) {
+    StatusOr<Signer> authority = Issue(key, {}, list);
+    if (!authority.ok()) return authority.status();
+    derived.authorities += support::ToPem(authority->certificate.get());
+    if (first.key == nullptr) first = *std::move(authority);
+  }
+  const StatusOr<Signer> own =
+      Issue(keys.front(), {first.certificate.get(), first.key.get()}, list);
+  if (!own.ok()) return own.status();
+  derived.certificate = support::ToPem(own->certificate.get());
+  derived.private_key = support::ToPem(own->key.get());
+  return derived;
 }
 
 }  // namespace
@@ -142,14 +109,9 @@ bool Derive(const std::vector<remoting::NodeKey>& keys, const ServerList& list,
 StatusOr<DerivedCertificates> DeriveCertificates(std::string_view keys, const ServerList& list) {
   StatusOr<std::vector<remoting::NodeKey>> secrets = remoting::ParseNodeKeys(keys);
   if (!secrets.ok()) return secrets.status();
-  DerivedCertificates derived;
-  const bool complete = Derive(*secrets, list, derived);
+  StatusOr<DerivedCertificates> derived = Derive(*secrets, list);
   for (remoting::NodeKey& secret : *secrets) OPENSSL_cleanse(secret.data(), secret.size());
-  if (complete) return derived;
-  const char* const reason = ERR_reason_error_string(ERR_peek_last_error());
-  ERR_clear_error();
-  return absl::InternalError(std::string("derive certificates from the keys: ") +
-                             (reason == nullptr ? "OpenSSL failed" : reason));
+  return derived;
 }
 
 }  // namespace quern::cluster

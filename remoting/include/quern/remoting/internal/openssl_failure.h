@@ -10,12 +10,16 @@
 
 #include "quern/runtime/status.h"
 
-namespace quern::remoting {
+namespace quern::support {
 
-// Returns FAILED_PRECONDITION with OpenSSL's last reason, and clears this thread's list of errors.
+// Returns FAILED_PRECONDITION with OpenSSL's reason, and clears this thread's list of errors.
 // `action` completes "OpenSSL cannot".
 Status OpenSslFailure(std::string_view action);
 
+}  // namespace quern::support
+
+namespace quern::remoting {
+using support::OpenSslFailure;
 }  // namespace quern::remoting
 
 #endif  // QUERN_REMOTING_INTERNAL_OPENSSL_FAILURE_H_

@@ -1,4 +1,4 @@
-#include "tools/x509.h"
+#include "quern/support/x509.h"
 
 #include <openssl/bio.h>
 #include <openssl/ec.h>
@@ -8,32 +8,18 @@
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
 
-#include <algorithm>
 #include <array>
 #include <ctime>
 
 #include "quern/runtime/check.h"
 
-namespace quern::tools {
+namespace quern::support {
 namespace {
 
 constexpr size_t kCommonNameBytesMax = 64;  // ub-common-name of RFC 5280
 constexpr int kSerialBits = 159;            // RFC 5280: at most 20 bytes, and positive
 
-template <auto kFree>
-struct Free {
-  template <typename T>
-  void operator()(T* object) const {
-    kFree(object);
-  }
-};
-using Bio = std::unique_ptr<BIO, Free<BIO_free>>;
-
-Status OpenSslError(std::string_view what) {
-  const char* reason = ERR_reason_error_string(ERR_peek_last_error());
-  ERR_clear_error();
-  return absl::InternalError(std::string(what) + ": " + (reason == nullptr ? "failed" : reason));
-}
+using Bio = Owned<BIO>;
 
 Bio Reader(std::string_view text) {
   Bio bio(BIO_new_mem_buf(text.empty() ? "" : text.data(), static_cast<int>(text.size())));
@@ -42,7 +28,7 @@ Bio Reader(std::string_view text) {
 }
 
 Bio Writer() {
-  Bio bio(BIO_new(BIO_s_mem()));
+  Bio bio(BIO_new(BIO_s_secmem()));
   QUERN_CHECK(bio != nullptr);
   return bio;
 }
@@ -53,18 +39,13 @@ std::string Contents(const Bio& bio) {
   return std::string(data, static_cast<size_t>(size));
 }
 
-std::chrono::sys_seconds ToTime(const ASN1_TIME* time) {
-  std::tm parts = {};
-  ASN1_TIME_to_tm(time, &parts);
-  return std::chrono::sys_seconds(std::chrono::seconds(timegm(&parts)));
-}
-
 bool SetTime(ASN1_TIME* to, std::chrono::sys_seconds time) {
   return ASN1_TIME_set(to, static_cast<time_t>(time.time_since_epoch().count())) != nullptr;
 }
 
-bool SetSerial(X509* certificate) {
-  const std::unique_ptr<BIGNUM, Free<BN_free>> serial(BN_new());
+bool SetSerial(X509* certificate, std::optional<int> fixed) {
+  if (fixed) return ASN1_INTEGER_set(X509_get_serialNumber(certificate), *fixed) == 1;
+  const Owned<BIGNUM> serial(BN_new());
   return serial && BN_rand(serial.get(), kSerialBits, BN_RAND_TOP_ANY, BN_RAND_BOTTOM_ANY) == 1 &&
          BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(certificate)) != nullptr;
 }
@@ -79,7 +60,7 @@ bool SetSubject(X509* certificate, std::string_view name) {
 
 // Adds the URI as it is. OpenSSL's textual form of this extension would split it at a comma.
 bool AddUri(X509* certificate, const std::string& uri) {
-  const std::unique_ptr<GENERAL_NAMES, Free<GENERAL_NAMES_free>> names(GENERAL_NAMES_new());
+  const Owned<GENERAL_NAMES> names(GENERAL_NAMES_new());
   GENERAL_NAME* name = GENERAL_NAME_new();
   ASN1_IA5STRING* text = ASN1_IA5STRING_new();
   if (!names || name == nullptr || text == nullptr ||
@@ -97,15 +78,19 @@ bool AddUri(X509* certificate, const std::string& uri) {
 bool AddExtension(X509* certificate, X509* issuer, int nid, const char* value) {
   X509V3_CTX context;
   X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
-  const std::unique_ptr<X509_EXTENSION, Free<X509_EXTENSION_free>> extension(
-      X509V3_EXT_conf_nid(nullptr, &context, nid, value));
+  const Owned<X509_EXTENSION> extension(X509V3_EXT_conf_nid(nullptr, &context, nid, value));
   return extension && X509_add_ext(certificate, extension.get(), -1) == 1;
 }
 
-bool AddExtensions(X509* certificate, X509* issuer, bool authority) {
+bool AddExtensions(X509* certificate, X509* issuer, const CertificateRequest& request) {
   const auto add = [&](int nid, const char* value) {
     return AddExtension(certificate, issuer, nid, value);
   };
+  for (const auto& [nid, value] : request.extensions) {
+    if (!add(nid, value.c_str())) return false;
+  }
+  if (!request.extensions.empty()) return true;
+  const bool authority = request.uri.empty();
   const bool uses = authority ? add(NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
                                     add(NID_key_usage, "critical,keyCertSign,cRLSign")
                               : add(NID_basic_constraints, "critical,CA:FALSE") &&
@@ -117,47 +102,49 @@ bool AddExtensions(X509* certificate, X509* issuer, bool authority) {
 
 }  // namespace
 
-void FreeX509::operator()(X509* certificate) const { X509_free(certificate); }
-void FreeX509::operator()(EVP_PKEY* key) const { EVP_PKEY_free(key); }
-
 StatusOr<PrivateKey> MakePrivateKey() {
   PrivateKey key(EVP_EC_gen("P-256"));
-  if (!key) return OpenSslError("make a private key");
+  if (!key) return absl::InternalError("make a private key: " + TakeOpenSslError());
   return key;
 }
 
 StatusOr<Certificate> MakeCertificate(const CertificateRequest& request, EVP_PKEY* key,
                                       const Issuer& issuer) {
-  const bool authority = request.uri.empty();
+  ERR_clear_error();
   Certificate certificate(X509_new());
   X509* const made = certificate.get();
-  X509* const signer = authority ? made : issuer.certificate;
+  const Issuer signer = issuer.certificate == nullptr ? Issuer{made, key} : issuer;
+  // Ed25519 has its own digest.
+  const EVP_MD* const digest = EVP_PKEY_is_a(signer.key, "ED25519") == 1 ? nullptr : EVP_sha256();
   const bool complete =
-      made != nullptr && X509_set_version(made, X509_VERSION_3) == 1 && SetSerial(made) &&
-      SetTime(X509_getm_notBefore(made), request.begin) &&
+      made != nullptr && X509_set_version(made, X509_VERSION_3) == 1 &&
+      SetSerial(made, request.serial) && SetTime(X509_getm_notBefore(made), request.begin) &&
       SetTime(X509_getm_notAfter(made), request.end) && SetSubject(made, request.common_name) &&
-      X509_set_issuer_name(made, X509_get_subject_name(signer)) == 1 &&
-      X509_set_pubkey(made, key) == 1 && (authority || AddUri(made, request.uri)) &&
-      AddExtensions(made, signer, authority) &&
-      X509_sign(made, authority ? key : issuer.key, EVP_sha256()) > 0;
-  if (!complete) return OpenSslError("make a certificate for " + request.common_name);
-  return certificate;
+      X509_set_issuer_name(made, X509_get_subject_name(signer.certificate)) == 1 &&
+      X509_set_pubkey(made, key) == 1 && (request.uri.empty() || AddUri(made, request.uri)) &&
+      AddExtensions(made, signer.certificate, request) && X509_sign(made, signer.key, digest) > 0;
+  if (complete) return certificate;
+  return absl::InternalError("make a certificate for " + request.common_name + ": " +
+                             TakeOpenSslError());
 }
 
 StatusOr<std::vector<Certificate>> ParseCertificates(std::string_view pem) {
   const Bio bio = Reader(pem);
   std::vector<Certificate> certificates;
-  while (X509* next = PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr)) {
+  while (X509* next = PEM_read_bio_X509(bio.get(), nullptr, NoPassword, nullptr)) {
     certificates.emplace_back(next);
   }
-  ERR_clear_error();  // the end of the text counts as an error
-  if (certificates.empty()) return absl::InvalidArgumentError("this is no certificate (PEM)");
-  return certificates;
+  // The end of the text is reported as this error (PEM_read_bio_X509(3)).
+  const bool whole = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+  ERR_clear_error();
+  if (whole && !certificates.empty()) return certificates;
+  return absl::InvalidArgumentError(
+      whole ? "the file has no certificate in PEM form"
+            : "certificate " + std::to_string(certificates.size() + 1) + " is damaged");
 }
 
 StatusOr<PrivateKey> ParsePrivateKey(std::string_view pem) {
-  const auto no_password = [](char*, int, int, void*) { return -1; };  // else OpenSSL asks for it
-  PrivateKey key(PEM_read_bio_PrivateKey(Reader(pem).get(), nullptr, no_password, nullptr));
+  PrivateKey key(PEM_read_bio_PrivateKey(Reader(pem).get(), nullptr, NoPassword, nullptr));
   ERR_clear_error();
   if (!key) return absl::InvalidArgumentError("this is no private key (PEM, without a password)");
   return key;
@@ -182,8 +169,8 @@ std::string CommonNameOf(X509* certificate) {
   return size > 0 ? std::string(name.data(), static_cast<size_t>(size)) : "";
 }
 
-std::string UriOf(X509* certificate) {
-  const std::unique_ptr<GENERAL_NAMES, Free<GENERAL_NAMES_free>> names(static_cast<GENERAL_NAMES*>(
+std::string UriOf(const X509* certificate) {
+  const Owned<GENERAL_NAMES> names(static_cast<GENERAL_NAMES*>(
       X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
   for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
     const GENERAL_NAME* name = sk_GENERAL_NAME_value(names.get(), i);
@@ -191,18 +178,15 @@ std::string UriOf(X509* certificate) {
     const ASN1_IA5STRING* ia5 = name->d.uniformResourceIdentifier;
     const std::string_view uri(reinterpret_cast<const char*>(ASN1_STRING_get0_data(ia5)),
                                static_cast<size_t>(ASN1_STRING_length(ia5)));
-    const bool printable = std::ranges::all_of(uri, [](char c) { return c > ' ' && c < 0x7F; });
-    if (uri.starts_with("quern://") && printable) return std::string(uri);
+    if (uri.starts_with("quern://")) return std::string(uri);
   }
   return "";
 }
 
-std::chrono::sys_seconds BeginOf(X509* certificate) {
-  return ToTime(X509_get0_notBefore(certificate));
-}
-
 std::chrono::sys_seconds EndOf(X509* certificate) {
-  return ToTime(X509_get0_notAfter(certificate));
+  std::tm parts = {};
+  if (ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &parts) != 1) return {};
+  return std::chrono::sys_seconds(std::chrono::seconds(timegm(&parts)));
 }
 
 bool IsIssuedBy(X509* certificate, X509* authority) {
@@ -212,4 +196,4 @@ bool IsIssuedBy(X509* certificate, X509* authority) {
   return issued;
 }
 
-}  // namespace quern::tools
+}  // namespace quern::support

@@ -1,33 +1,33 @@
 // X.509 certificates and their private keys, as PEM text and as objects of OpenSSL.
 
-#ifndef QUERN_TOOLS_X509_H_
-#define QUERN_TOOLS_X509_H_
-
-#include <openssl/types.h>
+#ifndef QUERN_SUPPORT_X509_H_
+#define QUERN_SUPPORT_X509_H_
 
 #include <chrono>
-#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "quern/runtime/status.h"
+#include "quern/support/openssl.h"
 
-namespace quern::tools {
+namespace quern::support {
 
-struct FreeX509 {
-  void operator()(X509* certificate) const;
-  void operator()(EVP_PKEY* key) const;
-};
-using Certificate = std::unique_ptr<X509, FreeX509>;
-using PrivateKey = std::unique_ptr<EVP_PKEY, FreeX509>;
+using Certificate = Owned<X509>;
+using PrivateKey = Owned<EVP_PKEY>;
 
 // The contents of a new certificate.
 struct CertificateRequest {
   std::string common_name = {};  // ASCII, for people; what X.509 has no space for is cut
-  std::string uri = {};          // in the subject alternative names; empty: it is an authority's
+  std::string uri = {};          // in the subject alternative names, unless it is empty
   std::chrono::sys_seconds begin = {};
   std::chrono::sys_seconds end = {};
+  std::optional<int> serial = std::nullopt;  // random without one
+  // Each has a NID and a value as in x509v3_config(5). Empty: the usual ones of a node or, without a
+  // `uri`, of an authority.
+  std::vector<std::pair<int, std::string>> extensions = {};
 };
 
 // The certificate and private key that sign another certificate.
@@ -39,12 +39,11 @@ struct Issuer {
 // Returns a new key for ECDSA on the curve P-256.
 StatusOr<PrivateKey> MakePrivateKey();
 
-// Returns a certificate for the owner of `key`. An authority's is signed by its own key; `issuer`
-// is ignored.
+// Returns a certificate for the owner of `key`. With an empty `issuer`, that key signs it.
 StatusOr<Certificate> MakeCertificate(const CertificateRequest& request, EVP_PKEY* key,
                                       const Issuer& issuer);
 
-// Parse PEM text, or say in INVALID_ARGUMENT that it is something else. A text may have several
+// Parse the text of a PEM file, or say in INVALID_ARGUMENT what is wrong. A text may have several
 // certificates, but one key, which is not encrypted.
 StatusOr<std::vector<Certificate>> ParseCertificates(std::string_view pem);
 StatusOr<PrivateKey> ParsePrivateKey(std::string_view pem);
@@ -53,13 +52,12 @@ std::string ToPem(X509* certificate);
 std::string ToPem(EVP_PKEY* key);
 
 std::string CommonNameOf(X509* certificate);
-std::string UriOf(X509* certificate);  // the quern:// URI that names the owner, or ""
-std::chrono::sys_seconds BeginOf(X509* certificate);
+std::string UriOf(const X509* certificate);  // the first quern:// URI, unchecked, or ""
 std::chrono::sys_seconds EndOf(X509* certificate);
 
 // Returns true if the owner of `authority` has signed `certificate`.
 bool IsIssuedBy(X509* certificate, X509* authority);
 
-}  // namespace quern::tools
+}  // namespace quern::support
 
-#endif  // QUERN_TOOLS_X509_H_
+#endif  // QUERN_SUPPORT_X509_H_
