@@ -11,7 +11,7 @@ add_custom_command(
 
 if(QUERN_BUILD_TLS)
   set(tls_source src/http/tls_stream.cc)
-  set(tls_deps OpenSSL::Crypto OpenSSL::SSL)
+  set(tls_deps quern::support_tls OpenSSL::Crypto OpenSSL::SSL)
 else()
   set(tls_source src/http/without_tls.cc)
 endif()
@@ -60,17 +60,12 @@ quern_cc_library(
     ${embedded}
     ${tls_source}
   DEPS quern::runtime quern::remoting quern::cluster quern::datacenter
-  PRIVATE_DEPS quern::admin_proto absl::str_format absl::strings absl::synchronization Boost::headers Threads::Threads ${tls_deps}
+  PRIVATE_DEPS quern::admin_proto quern::support absl::str_format absl::strings absl::synchronization Boost::headers Threads::Threads ${tls_deps}
   COLD)
 quern_unit(quern_admin http src/http)
 quern_unit(quern_admin methods src/methods src/cluster)
 
 # otlp: sends spans to a collector of OpenTelemetry.
-set(otlp_tls_deps)
-if(QUERN_BUILD_TLS)
-  set(otlp_tls_deps OpenSSL::Crypto OpenSSL::SSL)
-  set_source_files_properties(src/otlp/http_client.cc PROPERTIES COMPILE_DEFINITIONS QUERN_OTLP_TLS)
-endif()
 quern_cc_library(
   NAME otlp
   HDRS
@@ -78,16 +73,12 @@ quern_cc_library(
     include/quern/admin/otlp_limits.h
   SRCS
     src/otlp/collector.cc
-    src/otlp/http_client.cc
     src/otlp/otlp_exporter.cc
     src/otlp/otlp_json.cc
     src/otlp/span_queue.cc
   DEPS quern::runtime
-  PRIVATE_DEPS absl::strings absl::synchronization absl::time Boost::headers protobuf::libprotobuf ${otlp_tls_deps} Threads::Threads
+  PRIVATE_DEPS absl::strings absl::synchronization absl::time protobuf::libprotobuf quern::support quern::support_http Threads::Threads
   COLD)
-if(QUERN_SANITIZE MATCHES "thread")
-  target_compile_definitions(quern_otlp PRIVATE BOOST_ASIO_DISABLE_FENCED_BLOCK)  # as in remoting
-endif()
 
 if(QUERN_BUILD_FUZZ)
   # The fuzzer needs coverage information from the code that it tests.

@@ -18,7 +18,6 @@ quern_cc_library(
     output/text_table.h
     secrets/certificate_folder.h
     secrets/key_file.h
-    x509.h
   SRCS
     client/endpoint.cc
     client/http.cc
@@ -33,9 +32,8 @@ quern_cc_library(
     secrets/certificates.cc
     secrets/key_file.cc
     secrets/keys.cc
-    x509.cc
-  DEPS quern::cluster quern::remoting OpenSSL::Crypto
-  PRIVATE_DEPS absl::str_format absl::strings absl::time Boost::headers CLI11::CLI11 OpenSSL::SSL
+  DEPS quern::cluster quern::remoting quern::support_tls OpenSSL::Crypto
+  PRIVATE_DEPS absl::str_format absl::strings absl::time Boost::headers CLI11::CLI11 quern::support quern::support_http
   COLD INTERNAL)
 quern_unit(quern_tools command_line command_line)
 target_include_directories(quern_tools PUBLIC ${PROJECT_SOURCE_DIR}/remoting/src)  # the format of key files
@@ -60,6 +58,7 @@ quern_cc_library(
     operate/local_bench.h
     operate/message_body.h
     operate/name_checks.h
+    operate/output_option.h
     operate/session.h
     operate/verdict.h
     project/project_files.h

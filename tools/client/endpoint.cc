@@ -7,7 +7,8 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/match.h>
-#include <absl/strings/numbers.h>
+
+#include "quern/support/url.h"
 
 namespace quern::tools {
 namespace {
@@ -44,42 +45,29 @@ StatusOr<Endpoint> Endpoint::Parse(std::string_view text) {
     return Malformed(text, "it has a space or an unusual character");
   }
 
-  Endpoint endpoint;
-  endpoint.tls = Consume(rest, "https://");
-  const bool is_url = endpoint.tls || Consume(rest, "http://");
-  if (absl::StrContains(rest, "://")) return Malformed(text, "the scheme is unknown");
-  rest.erase(std::min(rest.find_first_of("?#"), rest.size()));  // a URL of the dashboard
-  if (const size_t slash = rest.find('/'); slash != std::string::npos) {
-    endpoint.prefix = rest.substr(slash, rest.find_last_not_of('/') + 1 - slash);
-    rest.erase(slash);
-  }
-  if (absl::StrContains(rest, "@")) {
+  support::Url url = support::Url::Split(rest);  // the query of a dashboard is ignored
+  const bool tls = url.scheme == "https";
+  const bool is_url = tls || url.scheme == "http";
+  if (url.credentials) {
     return absl::InvalidArgumentError("the address of an admin port has no user: use --token-file");
   }
-
-  std::string port = endpoint.tls ? "443" : "80";
-  if (const size_t colon = rest.rfind(':'); colon != std::string::npos && !rest.ends_with(']')) {
-    port = rest.substr(colon + 1);
-    rest.erase(colon);
-  } else if (!is_url) {
-    if (rest.empty() || !std::ranges::all_of(rest, absl::ascii_isdigit)) {
+  if (!is_url && !url.scheme.empty()) return Malformed(text, "the scheme is unknown");
+  if (!is_url && !url.port) {
+    if (url.host.empty() || !std::ranges::all_of(url.WrittenHost(), absl::ascii_isdigit)) {
       return Malformed(text, "the port is missing");
     }
-    port = std::exchange(rest, "");
+    url.port = std::exchange(url.host, "");
   }
-  uint32_t number = 0;
-  if (!absl::SimpleAtoi(port, &number) || number == 0 || number > UINT16_MAX) {
-    return Malformed(text, "the port is no number from 1 to 65535");
-  }
-  endpoint.port = static_cast<uint16_t>(number);
-
-  if (rest.starts_with('[') && rest.ends_with(']')) {
-    rest = rest.substr(1, rest.size() - 2);
-  } else if (absl::StrContains(rest, ":")) {
+  const uint16_t port = url.PortOr(tls ? 443 : 80).value_or(0);
+  if (port == 0) return Malformed(text, "the port is no number from 1 to 65535");
+  if (!url.bracketed && absl::StrContains(url.host, ":")) {
     return Malformed(text, "an IPv6 address needs brackets, as in [::1]:7070");
   }
-  endpoint.host = rest.empty() || rest == "0.0.0.0" ? "127.0.0.1" : rest == "::" ? "::1" : rest;
-  return endpoint;
+  if (url.host.empty() || url.host == "0.0.0.0") url.host = "127.0.0.1";
+  return Endpoint{.host = url.host == "::" ? "::1" : url.host,
+                  .port = port,
+                  .tls = tls,
+                  .prefix = url.path.substr(0, url.path.find_last_not_of('/') + 1)};
 }
 
 std::string Endpoint::ToString() const {

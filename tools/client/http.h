@@ -4,7 +4,7 @@
 //   StatusOr<HttpResponse> ready = Fetch(*node, {.path = "/ready"});
 //   if (ready.ok() && ready->status == 200) ..
 //
-// Hides Beast and Asio. Thread-safe.
+// Thread-safe.
 
 #ifndef QUERN_TOOLS_CLIENT_HTTP_H_
 #define QUERN_TOOLS_CLIENT_HTTP_H_

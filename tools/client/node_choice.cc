@@ -7,6 +7,7 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/match.h>
 
+#include "quern/support/url.h"
 #include "tools/command_line.h"
 #include "tools/files.h"
 
@@ -51,8 +52,7 @@ StatusOr<Endpoint> WithCredentials(const NodeChoice& choice, const std::string& 
   if (const auto local = LocalNode::Parse(endpoint->socket_path)) return local->endpoint;
 
   if (!(choice.ca_file + choice.certificate_file + choice.server_name).empty()) {
-    if (absl::StartsWithIgnoreCase(endpoint->ToString(), "http://") &&
-        absl::StrContains(address, "://")) {
+    if (support::Url::Split(std::string(absl::StripAsciiWhitespace(address))).scheme == "http") {
       return absl::InvalidArgumentError("certificates need https://, not " + address);
     }
     endpoint->tls = true;

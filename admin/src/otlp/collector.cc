@@ -8,10 +8,12 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/match.h>
-#include <absl/strings/numbers.h>
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_split.h>
 #include <absl/strings/strip.h>
+
+#include "quern/support/url.h"
+#include "quern/version.h"
 
 namespace quern::admin::otlp {
 namespace {
@@ -25,62 +27,47 @@ Status BadEndpoint(absl::string_view why) {
       absl::StrCat("endpoint: ", why, "; write a URL such as http://localhost:4318"));
 }
 
-// Takes HOST, HOST:PORT or [ADDRESS]:PORT. `collector.port` has the default.
-Status SetAuthority(absl::string_view authority, Collector& collector) {
-  if (absl::StrContains(authority, '@')) {
+Status SetAuthority(const support::Url& url, Collector& collector) {
+  if (url.credentials) {
     return BadEndpoint("the URL has a user or password, which belongs in the file of headers");
   }
-  const bool bracketed = absl::StartsWith(authority, "[");
-  const size_t end = authority.find(bracketed ? ']' : ':');
-  if (bracketed && end == authority.npos) return BadEndpoint("the URL has a [ without its ]");
-  const absl::string_view host = authority.substr(0, bracketed ? end + 1 : end);
-  collector.host = std::string(bracketed ? host.substr(1, host.size() - 2) : host);
-  if (collector.host.empty()) return BadEndpoint("the URL has no host");
-  if (absl::string_view rest = authority.substr(host.size()); !rest.empty()) {
-    uint32_t port = 0;
-    if (!absl::ConsumePrefix(&rest, ":") || !absl::SimpleAtoi(rest, &port) || port == 0 ||
-        port > UINT16_MAX) {
-      return BadEndpoint("the port must be a number from 1 to 65535");
-    }
-    collector.port = static_cast<uint16_t>(port);
+  if (url.host.starts_with('[')) return BadEndpoint("the URL has a [ without its ]");
+  if (url.host.empty()) return BadEndpoint("the URL has no host");
+  const uint16_t usual = collector.http.tls ? 443 : 80;
+  const uint16_t port = url.PortOr(url.scheme.empty() ? kOtlpHttpPort : usual).value_or(0);
+  if (port == 0 || (!url.bracketed && absl::StrContains(url.host, ':'))) {
+    return BadEndpoint("the port must be a number from 1 to 65535");
   }
-  collector.authority = std::string(host);
-  if (collector.port != (collector.tls ? 443 : 80)) {
-    absl::StrAppend(&collector.authority, ":", collector.port);
-  }
+  collector.http.host = url.host;
+  collector.http.port = port;
+  collector.authority = url.WrittenHost();
+  if (port != usual) absl::StrAppend(&collector.authority, ":", port);
   return absl::OkStatus();
 }
 
-std::string TargetOf(absl::string_view rest, bool exact) {
-  rest = rest.substr(0, rest.find('#'));
-  absl::string_view path = rest.substr(0, rest.find('?'));
-  const absl::string_view query = rest.substr(path.size());
-  if (exact) return absl::StrCat(path.empty() ? "/" : path, query);
+std::string TargetOf(const support::Url& url, bool exact) {
+  absl::string_view path = url.path;
+  if (exact) return absl::StrCat(path.empty() ? "/" : path, url.query);
   while (absl::EndsWith(path, "/")) path.remove_suffix(1);
   absl::ConsumeSuffix(&path, kTracesPath);
-  return absl::StrCat(path, kTracesPath, query);
+  return absl::StrCat(path, kTracesPath, url.query);
 }
 
 Status SetEndpoint(const OtlpOptions& options, Collector& collector) {
-  absl::string_view url = absl::StripAsciiWhitespace(options.endpoint);
-  if (url.size() > otlp_limits::kUrlBytesMax) {
+  const std::string text(absl::StripAsciiWhitespace(options.endpoint));
+  if (text.size() > otlp_limits::kUrlBytesMax) {
     return BadEndpoint(absl::StrCat("the URL has over ", otlp_limits::kUrlBytesMax, " bytes"));
   }
-  if (!std::ranges::all_of(url, absl::ascii_isgraph)) {
+  if (!std::ranges::all_of(text, absl::ascii_isgraph)) {
     return BadEndpoint("the URL has a space or a character outside of ASCII");
   }
-  collector.port = kOtlpHttpPort;
-  if (const size_t end = url.find("://"); end != url.npos) {
-    collector.tls = absl::EqualsIgnoreCase(url.substr(0, end), "https");
-    if (!collector.tls && !absl::EqualsIgnoreCase(url.substr(0, end), "http")) {
-      return BadEndpoint("spans are sent by OTLP/HTTP, so the scheme must be http or https");
-    }
-    collector.port = collector.tls ? 443 : 80;
-    url.remove_prefix(end + 3);
+  const support::Url url = support::Url::Split(text);
+  collector.http.tls = url.scheme == "https";
+  if (!collector.http.tls && url.scheme != "http" && !url.scheme.empty()) {
+    return BadEndpoint("spans are sent by OTLP/HTTP, so the scheme must be http or https");
   }
-  const absl::string_view authority = url.substr(0, url.find_first_of("/?#"));
-  collector.target = TargetOf(url.substr(authority.size()), options.exact_endpoint);
-  return SetAuthority(authority, collector);
+  collector.target = TargetOf(url, options.exact_endpoint);
+  return SetAuthority(url, collector);
 }
 
 // Returns what is wrong with the header, or "" if it was added.
@@ -102,7 +89,7 @@ std::string AddHeader(absl::string_view name, absl::string_view value, Collector
        {"connection", "content-encoding", "content-length", "content-type", "transfer-encoding"}) {
     if (lower == own) return absl::StrCat("sets ", own, ", which the exporter decides");
   }
-  collector.headers[lower] = std::string(value);
+  collector.http.headers[lower] = std::string(value);
   return "";
 }
 
@@ -143,8 +130,12 @@ Status AddHeadersOfFile(const std::string& path, Collector& collector) {
 
 StatusOr<Collector> Collector::Of(const OtlpOptions& options) {
   Collector collector;
-  collector.ca_file = options.ca_file;
+  collector.http.body_bytes_max = otlp_limits::kAnswerBytesMax;
+  collector.http.ca_file = options.ca_file;
   if (Status valid = SetEndpoint(options, collector); !valid.ok()) return valid;
+  collector.http.headers["host"] = collector.authority;
+  collector.http.headers["user-agent"] = absl::StrCat(
+      "Quern/", QUERN_VERSION_MAJOR, ".", QUERN_VERSION_MINOR, ".", QUERN_VERSION_PATCH);
   int number = 0;
   for (const auto& [name, value] : options.headers) {
     ++number;
@@ -158,7 +149,8 @@ StatusOr<Collector> Collector::Of(const OtlpOptions& options) {
 }
 
 std::string Collector::Url() const {
-  return absl::StrCat(tls ? "https://" : "http://", authority, target.substr(0, target.find('?')));
+  return absl::StrCat(http.tls ? "https://" : "http://", authority,
+                      target.substr(0, target.find('?')));
 }
 
 }  // namespace quern::admin::otlp

@@ -3,11 +3,10 @@
 #ifndef QUERN_ADMIN_SRC_OTLP_COLLECTOR_H_
 #define QUERN_ADMIN_SRC_OTLP_COLLECTOR_H_
 
-#include <cstdint>
-#include <map>
 #include <string>
 
 #include "quern/admin/otlp_exporter.h"
+#include "quern/support/http_client.h"
 
 namespace quern::admin::otlp {
 
@@ -19,13 +18,9 @@ struct Collector {
   // Returns the URL without its query.
   std::string Url() const;
 
-  bool tls = false;
-  std::string host;  // without the brackets of an IPv6 address
-  uint16_t port = 0;
-  std::string authority;                       // for the header Host
-  std::string target;                          // the path and the query
-  std::map<std::string, std::string> headers;  // by their names in lower case
-  std::string ca_file;
+  support::HttpClient::Options http;  // the names of its headers are in lower case
+  std::string authority;
+  std::string target;  // the path and the query
 };
 
 }  // namespace quern::admin::otlp

@@ -14,21 +14,22 @@
 #include <absl/time/time.h>
 
 #include "otlp/collector.h"
-#include "otlp/http_client.h"
 #include "otlp/otlp_json.h"
 #include "otlp/span_queue.h"
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/random.h"
+#include "quern/support/backoff.h"
+#include "quern/support/http_client.h"
 
 namespace quern::admin {
 namespace {
 
-using otlp::HttpAnswer;
+using support::HttpAnswer;
 
 constexpr uint16_t kOtlpGrpcPort = 4317;
 
 // The specification forbids a retry after any other status.
-bool IsRetryable(unsigned status) {
+bool IsRetryable(int status) {
   return status == 429 || status == 502 || status == 503 || status == 504;
 }
 
@@ -44,16 +45,36 @@ Duration RetryAfter(const std::string& text) {
   return std::clamp(absl::ToChronoNanoseconds(wait), Duration::zero(), otlp_limits::kRetryAfterMax);
 }
 
-// Returns a pause of exponential backoff, with a jitter of a quarter to either side.
-Duration Backoff(int failures) {
-  const Duration pause = otlp_limits::kFirstPause * (int64_t{1} << (failures - 1));
-  return pause * 3 / 4 + pause * static_cast<int64_t>(SystemRandom().Below(500)) / 1000;
+const char* Describe(support::HttpFailure::Kind kind) {
+  switch (kind) {
+    using enum support::HttpFailure::Kind;
+    case kLookup:
+      return "cannot look up its name";
+    case kConnect:
+    case kForbidden:
+      return "cannot connect";
+    case kHandshake:
+      return "the handshake of TLS has failed";
+    case kUntrusted:
+    case kMisnamed:
+      return "its certificate is refused";
+    case kNotHttp:
+    case kTooLong:
+      return "its answer is not HTTP/1";
+    case kNoAnswer:
+    case kTlsEnded:
+      break;
+  }
+  return "it has not answered";
 }
 
 // A gateway in front of the collector may give its reason as plain text.
 std::string Describe(const HttpAnswer& answer) {
   constexpr size_t kTextBytesMax = 200;
-  const unsigned status = answer.status;
+  const int status = answer.status;
+  if (status == 0 && answer.failure) {
+    return absl::StrCat(Describe(answer.failure->kind), ": ", answer.failure->why);
+  }
   const std::string remark =
       absl::StartsWithIgnoreCase(answer.content_type, "text/plain")
           ? answer.body.substr(0, std::min(answer.body.find_first_of("\r\n"), kTextBytesMax))
@@ -71,10 +92,11 @@ std::string Describe(const HttpAnswer& answer) {
 class Exporter final : public OtlpExporter {
  public:
   Exporter(OtlpOptions options, const otlp::Collector& collector,
-           std::unique_ptr<otlp::HttpClient> client)
+           std::unique_ptr<support::HttpClient> client)
       : options_(std::move(options)),
         url_(collector.Url()),
-        has_grpc_port_(collector.port == kOtlpGrpcPort),
+        target_(collector.target),
+        has_grpc_port_(collector.http.port == kOtlpGrpcPort),
         client_(std::move(client)) {}
   ~Exporter() override { Stop(); }
 
@@ -116,11 +138,12 @@ class Exporter final : public OtlpExporter {
 
   const OtlpOptions options_;
   const std::string url_;
+  const std::string target_;
   const bool has_grpc_port_;
   const std::unique_ptr<Logger> standard_error_ =
       StderrLogger(options_.service, LogLevel::kWarn, LogFormat::kText, SystemClock());
   Logger& logger_ = options_.logger != nullptr ? *options_.logger : *standard_error_;
-  const std::unique_ptr<otlp::HttpClient> client_;
+  const std::unique_ptr<support::HttpClient> client_;
   otlp::SpanQueue queue_;
   std::atomic<bool> stopping_{false};
   absl::once_flag stopped_;
@@ -148,18 +171,20 @@ void Exporter::Run() {
 }
 
 bool Exporter::Deliver(const std::vector<SpanData>& batch) {
+  support::Backoff backoff(otlp_limits::kFirstPause, Duration::max());
   for (int tries = 1; tries <= otlp_limits::kTriesMax; ++tries) {
-    const StatusOr<HttpAnswer> answer =
-        client_->Post(otlp::EncodeRequest(options_.resource, batch), options_.timeout);
-    if (answer.ok() && !IsRetryable(answer->status)) {
-      Settle(batch.size(), *answer);
+    const HttpAnswer answer = client_->Send(target_, otlp::EncodeRequest(options_.resource, batch),
+                                            TimeAfter(SystemClock().Now(), options_.timeout));
+    if (answer.status != 0 && !IsRetryable(answer.status)) {  // even if its body is incomplete
+      Settle(batch.size(), answer);
       return true;
     }
-    NoteFailure(answer.ok() ? Describe(*answer) : std::string(answer.status().message()));
+    NoteFailure(Describe(answer));
     if (stopping_) break;
-    const Duration demanded = answer.ok() ? RetryAfter(answer->retry_after) : Duration::zero();
+    const Duration demanded = RetryAfter(answer.retry_after);
     const Time not_before = TimeAfter(SystemClock().Now(), demanded);
-    client_->Pause(std::max(demanded, Backoff(tries)), [this] { return stopping_.load(); });
+    client_->Pause(std::max(demanded, support::Jittered(backoff.Next(), SystemRandom())),
+                   [this] { return stopping_.load(); });
     // A stop ends the pause for one last try, unless the collector has asked for more time.
     if (SystemClock().Now() < not_before) break;
   }
@@ -250,8 +275,12 @@ StatusOr<std::shared_ptr<OtlpExporter>> OtlpExporter::Start(OtlpOptions options)
   }
   const StatusOr<otlp::Collector> collector = otlp::Collector::Of(options);
   if (!collector.ok()) return collector.status();
-  StatusOr<std::unique_ptr<otlp::HttpClient>> client = otlp::HttpClient::Make(*collector);
-  if (!client.ok()) return client.status();
+  auto client = support::HttpClient::Make(collector->http);
+  if (const Status& made = client.status(); !made.ok()) {
+    if (absl::IsResourceExhausted(made)) return made;
+    const char* const option = absl::IsInvalidArgument(made) ? "ca_file: " : "endpoint: ";
+    return Status(made.code(), absl::StrCat(option, made.message()));
+  }
   options.resource = ResourceOf(options);
   auto exporter = std::make_shared<Exporter>(std::move(options), *collector, *std::move(client));
   if (Status started = exporter->StartThread(); !started.ok()) return started;
