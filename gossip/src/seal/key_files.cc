@@ -16,12 +16,10 @@ constexpr size_t kKeyFileBytesMax = 1 << 20;
 
 // Reads without a stream, whose buffer would keep a copy of the secrets.
 StatusOr<std::vector<Secret>> ReadKeys(const std::string& path, size_t bytes) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  const support::Fd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
   std::string text(std::min(bytes, kKeyFileBytesMax), '\0');
-  const ssize_t got = fd < 0 ? -1 : ::read(fd, text.data(), text.size());
-  const int error = errno;
-  if (fd >= 0) ::close(fd);
-  if (got < 0) return absl::NotFoundError(std::generic_category().message(error));
+  const ssize_t got = fd.valid() ? ::read(fd.get(), text.data(), text.size()) : -1;
+  if (got < 0) return absl::NotFoundError(std::generic_category().message(errno));
   StatusOr<std::vector<Secret>> keys = KeysInText({text.data(), static_cast<size_t>(got)});
   Erase(text.data(), text.size());
   return keys;
@@ -55,10 +53,6 @@ StatusOr<std::unique_ptr<PassphraseKeyFile>> PassphraseKeyFile::Make(
   if (written) return file;
   return absl::ResourceExhaustedError("cannot keep the keys of the passphrases in memory: " +
                                       std::generic_category().message(error));
-}
-
-PassphraseKeyFile::~PassphraseKeyFile() {
-  if (fd_ >= 0) ::close(fd_);
 }
 
 }  // namespace quern::gossip

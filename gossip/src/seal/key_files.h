@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "quern/runtime/status.h"
+#include "quern/support/fd.h"
 #include "seal/crypto.h"
 
 namespace quern::gossip {
@@ -43,14 +44,11 @@ class PassphraseKeyFile {
                                                            std::string_view cluster);
 
   explicit PassphraseKeyFile(int fd) : fd_(fd) {}
-  ~PassphraseKeyFile();
-  PassphraseKeyFile(const PassphraseKeyFile&) = delete;
-  PassphraseKeyFile& operator=(const PassphraseKeyFile&) = delete;
 
-  std::string path() const { return "/proc/self/fd/" + std::to_string(fd_); }
+  std::string path() const { return "/proc/self/fd/" + std::to_string(fd_.get()); }
 
  private:
-  const int fd_;
+  const support::Fd fd_;
 };
 
 }  // namespace quern::gossip

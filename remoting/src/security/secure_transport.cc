@@ -6,8 +6,9 @@
 #include <optional>
 #include <utility>
 
-#include "base/lifetime.h"
 #include "quern/remoting/limits.h"
+#include "quern/runtime/check.h"
+#include "quern/support/lifetime.h"
 #include "security/credentials.h"
 #include "security/secure_connection.h"
 #include "security/socket_stream.h"
@@ -113,7 +114,7 @@ class SecureTransport final : public Transport {
   PendingHandshakes handshakes_;  // accepted, with a TlsSession
   std::map<uint64_t, Dial> dials_;
   std::map<CloseReason, Time> logged_at_;
-  Lifetime lifetime_;
+  support::Lifetime lifetime_;
 };
 
 class SecureTransport::SecureListener final : public Listener {
@@ -131,6 +132,7 @@ class SecureTransport::SecureListener final : public Listener {
 
 StatusOr<std::unique_ptr<Listener>> SecureTransport::Listen(const std::string& address,
                                                             AcceptCallback on_accept) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   auto shared = std::make_shared<AcceptCallback>(std::move(on_accept));
   auto listener = inner_.Listen(address, [this, shared](std::unique_ptr<Stream> stream) {
     return Accept(std::move(stream), shared);
@@ -141,6 +143,7 @@ StatusOr<std::unique_ptr<Listener>> SecureTransport::Listen(const std::string& a
 
 StreamEvents* SecureTransport::Accept(std::unique_ptr<Stream> stream,
                                       const SharedCallback& on_accept) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   if (strangers_.size() >= StrangersMax(*stream)) EvictOldest(strangers_);
   const uint64_t id = ++last_id_;
   auto connection = std::make_shared<SecureConnection>(
@@ -193,6 +196,7 @@ void SecureTransport::Expire(uint64_t id) {
 
 void SecureTransport::Connect(const std::string& address, Duration timeout, StreamEvents* events,
                               ConnectDone done) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   const uint64_t id = ++last_id_;
   auto connection = std::make_shared<SecureConnection>(SecureConnection::Handshake{
       .on_hello = nullptr,
@@ -211,6 +215,7 @@ void SecureTransport::Connect(const std::string& address, Duration timeout, Stre
 }
 
 void SecureTransport::OnConnected(uint64_t id, StatusOr<std::unique_ptr<Stream>> stream) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   const auto found = dials_.find(id);
   if (!stream.ok()) {
     const ConnectDone done = std::move(found->second.done);

@@ -7,6 +7,7 @@
 #include <absl/strings/str_split.h>
 
 #include "quern/remoting/internal/client_rule_check.h"
+#include "quern/support/url.h"
 
 namespace quern::remoting {
 namespace {
@@ -15,48 +16,10 @@ constexpr std::string_view kScheme = "quern://";
 constexpr std::array<std::string_view, 8> kOperations = {"*",     "tell", "ask",   "find",
                                                          "spawn", "stop", "watch", "stream"};
 
-// The unreserved characters of RFC 3986.
-bool IsPlain(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
-         c == '_' || c == '.' || c == '~';
-}
-
-void AppendEncoded(std::string_view text, std::string* out) {
-  constexpr std::string_view kHex = "0123456789ABCDEF";
-  for (const char c : text) {
-    if (IsPlain(c)) {
-      *out += c;
-    } else {
-      const auto byte = static_cast<unsigned char>(c);
-      *out += '%';
-      *out += kHex[byte >> 4];
-      *out += kHex[byte & 15];
-    }
-  }
-}
-
-int HexValue(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
 bool Decode(std::string_view text, std::string* out) {
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      if (!IsPlain(text[i])) return false;
-      *out += text[i];
-      continue;
-    }
-    if (i + 2 >= text.size()) return false;
-    const int high = HexValue(text[i + 1]);
-    const int low = HexValue(text[i + 2]);
-    if (high < 0 || low < 0) return false;
-    *out += static_cast<char>(high * 16 + low);
-    i += 2;
-  }
-  return true;
+  *out = support::PercentDecoded(text);
+  return support::HasValidEscapes(text) &&
+         std::ranges::all_of(text, [](char c) { return c == '%' || support::IsUnreserved(c); });
 }
 
 Status Missing(std::string_view option, std::string_view why) {
@@ -66,15 +29,9 @@ Status Missing(std::string_view option, std::string_view why) {
 }  // namespace
 
 std::string PeerIdentity::ToUri() const {
-  std::string uri(kScheme);
-  AppendEncoded(cluster, &uri);
-  uri += '/';
-  AppendEncoded(role, &uri);
-  if (!name.empty()) {
-    uri += '/';
-    AppendEncoded(name, &uri);
-  }
-  return uri;
+  using support::PercentEncoded;
+  return std::string(kScheme) + PercentEncoded(cluster) + "/" + PercentEncoded(role) +
+         (name.empty() ? "" : "/") + PercentEncoded(name);
 }
 
 StatusOr<PeerIdentity> PeerIdentity::FromUri(std::string_view uri) {

@@ -5,6 +5,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "etcd_limits.h"
+#include "quern/runtime/check.h"
 
 namespace quern::cluster {
 namespace {
@@ -25,6 +26,7 @@ void EtcdCalls::Write(const etcd::v1::TxnRequest& request, Time deadline, Done d
 }
 
 void EtcdCalls::Add(Call call) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   if (closed_) return call.done({EtcdError::kUnsent, Closed()});
   if (waiting_.size() >= kEtcdBacklogMax) {
     return call.done({EtcdError::kUnsent, absl::UnavailableError(absl::StrCat(
@@ -91,6 +93,7 @@ void EtcdCalls::Finish(uint64_t id, EtcdAnswer answer) {
 }
 
 void EtcdCalls::Close() {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   closed_ = true;
   while (!calls_.empty()) GiveUp(calls_.begin()->first, true);
 }

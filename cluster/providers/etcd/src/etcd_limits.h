@@ -50,7 +50,7 @@ inline constexpr int kEtcdListRestartsMax = 3;
 inline constexpr Duration kEtcdOwnListTimeout = std::chrono::seconds(60);
 
 // The pause after all endpoints have failed, and before a watch starts again. It doubles, and up to
-// as much again is added at random.
+// a quarter is taken off at random.
 inline constexpr Duration kEtcdPauseMin = std::chrono::milliseconds(20);
 inline constexpr Duration kEtcdPauseMax = std::chrono::milliseconds(500);
 

@@ -5,13 +5,15 @@
 
 #include "etcd_files.h"
 #include "etcd_limits.h"
+#include "quern/runtime/check.h"
 #include "quern/runtime/random.h"
+#include "quern/support/backoff.h"
 
 namespace quern::cluster {
 
 Duration EtcdPause(int failures) {
-  const Duration pause = std::min(kEtcdPauseMin * (1 << std::min(failures, 16)), kEtcdPauseMax);
-  return pause + Duration(SystemRandom().Below(static_cast<uint64_t>(pause.count())));
+  constexpr support::Backoff kBackoff(kEtcdPauseMin, kEtcdPauseMax);
+  return support::Jittered(kBackoff.At(failures), SystemRandom());
 }
 
 EtcdLink::EtcdLink(remoting::AsioIo& io, Options options)
@@ -20,6 +22,7 @@ EtcdLink::EtcdLink(remoting::AsioIo& io, Options options)
 void EtcdLink::Open() { Dial(); }
 
 void EtcdLink::Close() {
+  QUERN_DCHECK(io_.IsCallerSerialized());
   ready_ = false;
   io_.Cancel(timer_);
   if (const auto last = std::exchange(connection_, nullptr)) last->Close("the plane is closed");
@@ -44,6 +47,7 @@ int32_t EtcdLink::Stream(GrpcCall call) {
 }
 
 int32_t EtcdLink::Call(std::string_view method, std::string_view request, OnAnswer done) {
+  QUERN_DCHECK(io_.IsCallerSerialized());
   answered_at_call_ = connection_->answered_bytes();
   auto response = std::make_shared<std::optional<std::string>>();
   return Stream({.method = method,
@@ -73,12 +77,13 @@ void EtcdLink::React(const GrpcEnd& end, uint64_t login) {
 // ---- Becoming ready
 
 void EtcdLink::Dial() {
+  QUERN_DCHECK(io_.IsCallerSerialized());
   const EtcdEndpoint& endpoint = options_.url.endpoints[endpoint_];
   GrpcConnection::Options dial{
       .address = endpoint.address,
       .timeout = SaturatingMultiply(options_.endpoint_timeout, kEtcdGreetingTimeoutsMax),
       .start_tls = nullptr,
-      .on_failed = [this](const Status& why) { Leave(why); }};
+      .on_failed = [this](const Status& why, bool names_address) { Leave(why, names_address); }};
   if (options_.url.tls) {
     dial.start_tls = [this, &endpoint] { return StartTlsClient(options_.security, endpoint.host); };
   }
@@ -189,7 +194,7 @@ void EtcdLink::BecomeReady() {
   ready_ = was_ready_ = true;
   failures_ = 0;
   logins_in_a_row_ = 0;
-  logged_.clear();
+  logged_ = absl::OkStatus();
   contradicting_.clear();
   std::ranges::fill(troubles_, absl::OkStatus());
   options_.on_ready();
@@ -219,12 +224,12 @@ void EtcdLink::Tick() {
   if (due && ready_ && !probing_) Probe();
 }
 
-void EtcdLink::Leave(const Status& why) {
+void EtcdLink::Leave(const Status& why, bool names_address) {
+  QUERN_DCHECK(io_.IsCallerSerialized());
   const std::shared_ptr<GrpcConnection> left = std::exchange(connection_, nullptr);
   if (left == nullptr) return;
   const std::string reason(why.message());
-  const std::string named =
-      reason.find(address()) == std::string::npos ? address() + ": " + reason : reason;
+  const std::string named = names_address ? reason : address() + ": " + reason;
   if (std::exchange(ready_, false)) {
     options_.logger->Log(LogLevel::kWarn, "control plane disconnected", {{"why", named}});
   } else {
@@ -243,8 +248,8 @@ void EtcdLink::Leave(const Status& why) {
   const Status all = trouble();
   const bool denied = absl::IsPermissionDenied(all);
   // A refusal before the first success is the result of Connect().
-  if ((was_ready_ || !denied) && logged_ != all.message()) {
-    logged_ = std::string(all.message());
+  if ((was_ready_ || !denied) && logged_ != all) {
+    logged_ = all;
     options_.logger->Log(denied ? LogLevel::kError : LogLevel::kWarn,
                          "control plane cannot be reached: trying again", {{"why", logged_}});
   }

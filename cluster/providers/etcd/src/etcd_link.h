@@ -81,7 +81,7 @@ class EtcdLink {
   void React(const GrpcEnd& end, uint64_t login);
   void Tick();
   // Gives the endpoint up, and dials the next one.
-  void Leave(const Status& why);
+  void Leave(const Status& why, bool names_address = false);
   bool has_credentials() const;
 
   remoting::AsioIo& io_;
@@ -96,7 +96,7 @@ class EtcdLink {
   size_t failures_ = 0;             // since the link was last ready
   uint64_t connections_ = 0;
   bool was_ready_ = false;
-  std::string logged_;  // the last trouble in the log
+  Status logged_;  // the last trouble in the log
 
   std::string token_;  // valid at every member
   uint64_t logins_ = 0;

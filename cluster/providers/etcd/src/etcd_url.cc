@@ -5,8 +5,12 @@
 
 #include <absl/strings/ascii.h>
 
+#include "quern/support/url.h"
+
 namespace quern::cluster {
 namespace {
+
+using support::PercentDecoded;
 
 constexpr size_t kNone = std::string_view::npos;
 
@@ -21,10 +25,10 @@ std::string_view Trimmed(std::string_view text) {
   return text;
 }
 
-std::optional<size_t> Number(std::string_view text, int base = 10) {
+std::optional<size_t> Number(std::string_view text) {
   size_t number = 0;
   const char* const last = text.data() + text.size();
-  const auto [end, error] = std::from_chars(text.data(), last, number, base);
+  const auto [end, error] = std::from_chars(text.data(), last, number);
   if (error != std::errc() || end != last) return std::nullopt;
   return number;
 }
@@ -32,12 +36,12 @@ std::optional<size_t> Number(std::string_view text, int base = 10) {
 // Removes known schemes from the front of `text`. Returns false if there is none.
 bool TakeSchemes(std::string_view& text, EtcdUrl& url) {
   bool found = false;
-  for (size_t end = 0; (end = text.find("://")) != kNone; found = true) {
-    const std::string scheme = absl::AsciiStrToLower(std::string(text.substr(0, end)));
+  for (std::string_view rest = text;; found = true) {
+    const std::string scheme = support::ConsumeScheme(rest);
     const bool secure = scheme == "etcds" || scheme == "https";
     if (!secure && scheme != "etcd" && scheme != "http") break;
     url.tls |= secure;
-    text.remove_prefix(end + 3);
+    text = rest;
   }
   return found;
 }
@@ -72,27 +76,22 @@ Status TakeQuery(std::string_view& text, EtcdUrl& url) {
   return absl::OkStatus();
 }
 
-// No error shows `text`: if the '@' was forgotten, it is the password.
-StatusOr<EtcdEndpoint> ParseEndpoint(std::string_view text) {
-  const bool bracketed = text.starts_with('[');
-  const size_t end = bracketed ? text.find(']') : std::min(text.find(':'), text.size());
-  if (end == kNone) return Malformed("has a [ without a ]");
-  const std::string_view host = bracketed ? text.substr(1, end - 1) : text.substr(0, end);
-  const std::string_view rest = text.substr(end + (bracketed ? 1 : 0));
-  if (!bracketed && std::ranges::count(text, ':') > 1) {
+// No error shows a part: if the '@' was forgotten, it is the password.
+StatusOr<EtcdEndpoint> EndpointOf(const support::Url& url) {
+  const std::string& host = url.host;
+  if (host.starts_with('[') && host.find(']') == kNone) return Malformed("has a [ without a ]");
+  if (!url.bracketed && host.find(':') != kNone) {
     return Malformed("has an IPv6 address without brackets, or credentials without an @");
   }
-  const auto allowed = [bracketed](char c) {
+  const auto allowed = [&url](char c) {
     return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '.' || c == '-' || c == '_' ||
-           (bracketed && (c == ':' || c == '%'));
+           (url.bracketed && (c == ':' || c == '%'));
   };
   if (host.empty()) return Malformed("lacks a host");
   if (!std::ranges::all_of(host, allowed)) return Malformed("has a host that is not a name");
-  size_t port = 2379;
-  if (!rest.empty()) port = rest.starts_with(':') ? Number(rest.substr(1)).value_or(0) : 0;
-  if (port < 1 || port > 65535) return Malformed("has a port that is not from 1 to 65535");
-  const std::string shown(text.substr(0, text.size() - rest.size()));
-  return EtcdEndpoint{std::string(host), shown + ":" + std::to_string(port)};
+  const uint16_t port = url.PortOr(2379).value_or(0);
+  if (port == 0) return Malformed("has a port that is not from 1 to 65535");
+  return EtcdEndpoint{host, url.WrittenHost() + ":" + std::to_string(port)};
 }
 
 Status AddEndpoint(std::string_view text, bool last, EtcdUrl& url) {
@@ -104,7 +103,8 @@ Status AddEndpoint(std::string_view text, bool last, EtcdUrl& url) {
     url.prefix = PercentDecoded(text.substr(slash));
     text = text.substr(0, slash);
   }
-  StatusOr<EtcdEndpoint> endpoint = ParseEndpoint(text);
+  if (text.find('#') != kNone) return Malformed("has a host that is not a name");
+  StatusOr<EtcdEndpoint> endpoint = EndpointOf(support::Url::Split(text));
   if (!endpoint.ok()) return endpoint.status();
   url.endpoints.push_back(*std::move(endpoint));
   return absl::OkStatus();
@@ -133,17 +133,6 @@ std::string EtcdUrl::ToString() const {
   for (const EtcdEndpoint& endpoint : endpoints) text += endpoint.address + ",";
   text.pop_back();
   return prefix == EtcdUrl().prefix ? text : text + prefix;
-}
-
-std::string PercentDecoded(std::string_view text) {
-  std::string bytes;
-  for (size_t i = 0; i < text.size(); ++i) {
-    const bool escape = text[i] == '%' && i + 2 < text.size();
-    const std::optional<size_t> byte = escape ? Number(text.substr(i + 1, 2), 16) : std::nullopt;
-    bytes.push_back(byte ? static_cast<char>(*byte) : text[i]);
-    if (byte) i += 2;
-  }
-  return bytes;
 }
 
 }  // namespace quern::cluster

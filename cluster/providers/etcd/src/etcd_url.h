@@ -39,9 +39,6 @@ struct EtcdUrl {
   size_t request_bytes_max = kEtcdRequestBytesDefault;
 };
 
-// Replaces each %XX by its byte. Any other percent sign stays.
-std::string PercentDecoded(std::string_view text);
-
 }  // namespace quern::cluster
 
 #endif  // QUERN_CLUSTER_SRC_ETCD_URL_H_

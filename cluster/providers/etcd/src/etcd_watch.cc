@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "etcd_limits.h"
+#include "quern/runtime/check.h"
 
 namespace quern::cluster {
 
@@ -18,6 +19,7 @@ EtcdWatch::EtcdWatch(Executor& executor, EtcdLink& link, EtcdCalls& calls, EtcdR
       on_event_(std::move(on_event)) {}
 
 void EtcdWatch::Advance() {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   if (stopped_ || listing_ || !link_.ready()) return;
   executor_.Cancel(timer_);
   if (losses_ != link_.losses()) {
@@ -104,6 +106,7 @@ void EtcdWatch::Report(Kind kind, Record record) {
 }
 
 void EtcdWatch::Stop() {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   if (std::exchange(stopped_, true)) return;
   executor_.Cancel(timer_);
   EndStream();

@@ -9,6 +9,7 @@
 #include "etcd_limits.h"
 #include "etcd_url.h"
 #include "quern/runtime/check.h"
+#include "quern/support/url.h"
 
 namespace quern::cluster {
 namespace {
@@ -113,7 +114,7 @@ struct GrpcConnection::Callbacks {
     const std::string_view name = View(name_bytes, name_size);
     const std::string_view value = View(value_bytes, value_size);
     if (name == ":status") call->http_status = value;
-    if (name == "grpc-message") call->message = PercentDecoded(value);
+    if (name == "grpc-message") call->message = support::PercentDecoded(value);
     if (name == "grpc-status") {
       int code = static_cast<int>(absl::StatusCode::kUnknown);
       std::from_chars(value.data(), value.data() + value.size(), code);
@@ -185,7 +186,9 @@ GrpcConnection::~GrpcConnection() { nghttp2_session_del(session_); }
 
 void GrpcConnection::OnConnected(StatusOr<std::unique_ptr<remoting::Stream>> stream) {
   if (closed_) return;
-  if (!stream.ok()) return Fail(absl::UnavailableError(stream.status().message()));
+  if (!stream.ok()) {
+    return Fail(absl::UnavailableError(stream.status().message()), /*names_address=*/true);
+  }
   stream_ = *std::move(stream);
   if (options_.start_tls) {
     StatusOr<std::unique_ptr<TlsClient>> tls = options_.start_tls();
@@ -333,9 +336,9 @@ void GrpcConnection::OnEnd(remoting::StreamEnd) {
           : "it ends the connection during the handshake: if it has no TLS, write etcd://"));
 }
 
-void GrpcConnection::Fail(const Status& why) {
+void GrpcConnection::Fail(const Status& why, bool names_address) {
   if (closed_) return;
-  options_.on_failed(why);
+  options_.on_failed(why, names_address);
   Close(std::string(why.message()));
 }
 

@@ -50,7 +50,7 @@ class GrpcConnection : public remoting::StreamEvents,
     // Called when that is established. Null: no TLS.
     std::function<StatusOr<std::unique_ptr<TlsClient>>()> start_tls;
     // Called once when the connection fails, before its calls end.
-    std::function<void(const Status&)> on_failed;
+    std::function<void(const Status& why, bool names_address)> on_failed;
   };
 
   // Calls may be started at once; they wait for the connection.
@@ -91,7 +91,7 @@ class GrpcConnection : public remoting::StreamEvents,
   void FlushSoon();
   void Flush();
   void Deliver(int32_t id);
-  void Fail(const Status& why);
+  void Fail(const Status& why, bool names_address = false);
 
   remoting::AsioIo& io_;
   const Options options_;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "etcd_limits.h"
+#include "quern/runtime/check.h"
 
 namespace quern::cluster {
 namespace {
@@ -12,10 +13,12 @@ Time Deadline() { return TimeAfter(SystemClock().Now(), kEtcdOwnListTimeout); }
 }  // namespace
 
 void LeaseSweeper::Start() {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   if (!std::exchange(started_, true) && !stopped_) Sweep();
 }
 
 void LeaseSweeper::Stop() {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   stopped_ = true;
   executor_.Cancel(timer_);
 }

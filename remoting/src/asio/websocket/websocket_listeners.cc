@@ -4,7 +4,8 @@
 #include <utility>
 
 #include "asio/websocket/mount_point.h"
-#include "base/lifetime.h"
+#include "quern/runtime/internal/cause.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::remoting {
 namespace {
@@ -82,7 +83,7 @@ class MountListener final : public Listener {
   const WebSocketTransportOptions& options_;
   Executor& executor_;
   Upgrades upgrades_;
-  Lifetime lifetime_;
+  support::Lifetime lifetime_;
   const bool attached_;  // last, because Receive() uses the others
 };
 
@@ -103,7 +104,8 @@ StatusOr<std::unique_ptr<Listener>> ListenOnMount(const Address& url, Upgrades::
         "server");
   }
   if (!options.beyond_loopback && !url.IsLoopback()) {
-    return absl::FailedPreconditionError(std::string(kNeedsKey));
+    return quern::internal::WithCause(absl::FailedPreconditionError(std::string(kNeedsKey)),
+                                      quern::internal::ErrorCause::kNeedsKey);
   }
   auto listener = std::make_unique<MountListener>(url, std::move(upgrades), options);
   if (listener->attached()) return listener;

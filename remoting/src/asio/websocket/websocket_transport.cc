@@ -7,7 +7,9 @@
 
 #include "asio/websocket/websocket_connection.h"
 #include "asio/websocket/websocket_listeners.h"
-#include "base/lifetime.h"
+#include "quern/runtime/check.h"
+#include "quern/runtime/internal/cause.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::remoting {
 namespace {
@@ -15,8 +17,13 @@ namespace {
 using StreamOrError = StatusOr<std::unique_ptr<Stream>>;
 
 Status Cannot(std::string_view verb, const std::string& address, const Status& why) {
-  return Status(why.code(),
-                "cannot " + std::string(verb) + " " + address + ": " + std::string(why.message()));
+  return quern::internal::Reworded(
+      why, "cannot " + std::string(verb) + " " + address + ": " + std::string(why.message()));
+}
+
+Status CannotListenOn(const std::string& address, const Status& why) {
+  return quern::internal::WithCause(Cannot("listen on", address, why),
+                                    quern::internal::ErrorCause::kOption, "listen");
 }
 
 // Omits the default port (RFC 6455, 4.1) and the zone of an IPv6 address (RFC 6874, 4).
@@ -74,7 +81,7 @@ class WebSocketTransport final : public Transport {
   Reloaded<WssLayers> client_tls_;
   uint64_t last_id_ = 0;
   std::map<uint64_t, PendingDial> dials_;
-  Lifetime lifetime_;
+  support::Lifetime lifetime_;
 };
 
 // Makes layers_, tokens_ and `tls`, which may be null, ready for use.
@@ -87,6 +94,7 @@ Status WebSocketTransport::Prepare(Reloaded<WssLayers>* tls) {
 
 StatusOr<std::unique_ptr<Listener>> WebSocketTransport::Listen(const std::string& address,
                                                                AcceptCallback on_accept) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   const bool mounted = options_.websocket.mount != nullptr;
   if (!mounted && Address::SchemeOf(address) == Address::Scheme::kNone) {
     return below_.Listen(address, std::move(on_accept));
@@ -95,7 +103,7 @@ StatusOr<std::unique_ptr<Listener>> WebSocketTransport::Listen(const std::string
   if (!url.ok()) return url.status();
   // The server of a mount has read the request, so any TLS has ended before it.
   auto* const tls = url->scheme == Address::Scheme::kWss && !mounted ? &server_tls_ : nullptr;
-  if (const Status ready = Prepare(tls); !ready.ok()) return Cannot("listen on", address, ready);
+  if (const Status ready = Prepare(tls); !ready.ok()) return CannotListenOn(address, ready);
   Upgrades::Options upgrades{.below = below_,
                              .executor = executor_,
                              .layers = *layers_,
@@ -105,7 +113,7 @@ StatusOr<std::unique_ptr<Listener>> WebSocketTransport::Listen(const std::string
                              .on_accept = std::move(on_accept)};
   if (!mounted) return ListenOnPort(*url, std::move(upgrades));
   auto listener = ListenOnMount(*url, std::move(upgrades), options_);
-  if (!listener.ok()) return Cannot("listen on", address, listener.status());
+  if (!listener.ok()) return CannotListenOn(address, listener.status());
   return listener;
 }
 
@@ -120,6 +128,7 @@ StatusOr<WebSocketConnection::Layers> WebSocketTransport::ClientLayers(const Add
 
 void WebSocketTransport::Connect(const std::string& address, Duration timeout, StreamEvents* events,
                                  std::function<void(StreamOrError)> done) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   if (Address::SchemeOf(address) == Address::Scheme::kNone) {
     return below_.Connect(address, timeout, events, std::move(done));
   }
@@ -143,6 +152,7 @@ void WebSocketTransport::Connect(const std::string& address, Duration timeout, S
 }
 
 void WebSocketTransport::OnConnected(uint64_t id, StreamOrError stream) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   const PendingDial& dial = dials_.at(id);
   if (!stream.ok()) {
     Finish(id, std::move(stream));
