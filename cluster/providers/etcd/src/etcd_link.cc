@@ -251,7 +251,8 @@ void EtcdLink::Leave(const Status& why, bool names_address) {
   if ((was_ready_ || !denied) && logged_ != all) {
     logged_ = all;
     options_.logger->Log(denied ? LogLevel::kError : LogLevel::kWarn,
-                         "control plane cannot be reached: trying again", {{"why", logged_}});
+                         "control plane cannot be reached: trying again",
+                         {{"why", std::string(all.message())}});
   }
   options_.on_all_failed();
 }
