@@ -1,6 +1,8 @@
 #include "state_table.h"
 
+#include <algorithm>
 #include <cstring>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <utility>
@@ -9,7 +11,6 @@ namespace quern::internal {
 namespace {
 
 constexpr int64_t kApplicationId = 0x5175726E;  // "Qurn"; identifies our files, also to file(1)
-constexpr int64_t kFormat = 1;
 
 // A page of states ends when it has reached one of these.
 constexpr size_t kPageStatesMax = 256;
@@ -22,8 +23,10 @@ constexpr size_t kRowOverheadBytes = 128;
 // which SQLite makes a checkpoint.
 constexpr int64_t kIdleLogBytesMax = 8 << 20;
 
+// Entry N turns a file of format N into one of format N + 1. A change of the tables is a new entry.
+//
 // A row without a schema version has no state: it was claimed but never saved, or it was cleared.
-constexpr const char* kCreate = R"(
+constexpr const char* kMigrations[] = {R"(
 CREATE TABLE grain_state (
   kind TEXT NOT NULL,
   key TEXT NOT NULL,
@@ -40,7 +43,22 @@ CREATE TABLE grain_state (
 CREATE INDEX grain_state_empty ON grain_state (opening) WHERE schema_version IS NULL;
 CREATE TABLE runs (last INTEGER NOT NULL);
 INSERT INTO runs VALUES (0);
-)";
+)"};
+constexpr int64_t kFormat = std::ssize(kMigrations);
+
+// Returns the statements that mark a file as ours, of the present format.
+std::string FormatPragmas() {
+  return "PRAGMA application_id = " + std::to_string(kApplicationId) +
+         "; PRAGMA user_version = " + std::to_string(kFormat);
+}
+
+// Brings a file to the present format, in one transaction.
+Status Migrate(SqliteDatabase& database, int64_t format) {
+  if (format == kFormat) return absl::OkStatus();
+  std::string statements = "BEGIN IMMEDIATE; " + FormatPragmas() + ";";
+  for (; format < kFormat; ++format) statements += kMigrations[format];
+  return database.Execute(statements + "COMMIT");
+}
 
 int64_t Signed(uint64_t number) { return static_cast<int64_t>(number); }
 uint64_t Unsigned(int64_t number) { return static_cast<uint64_t>(number); }
@@ -130,19 +148,15 @@ Status StateTable::CheckFormat() {
   if (!tables.ok()) return tables.status();
   const StatusOr<int64_t> application = database_->ReadNumber("PRAGMA application_id");
   if (!application.ok()) return application.status();
-  if (*tables == 0 && *application == 0) {
-    return database_->Execute(
-        "BEGIN IMMEDIATE; PRAGMA application_id = " + std::to_string(kApplicationId) +
-        "; PRAGMA user_version = " + std::to_string(kFormat) + ";" + kCreate + "COMMIT");
-  }
+  if (*tables == 0 && *application == 0) return Migrate(*database_, 0);
   const StatusOr<int64_t> format = database_->ReadNumber("PRAGMA user_version");
   if (!format.ok()) return format.status();
   const std::string file = "state store: " + database_->path();
   if (*application == 0 &&
       database_->ReadNumber("SELECT count(home_term) FROM grain_state WHERE 0").ok()) {
-    return absl::FailedPreconditionError(
-        file + " has lost its marks, as a copy by .dump does: run \"PRAGMA application_id = " +
-        std::to_string(kApplicationId) + "; PRAGMA user_version = 1\" on it");
+    return absl::FailedPreconditionError(file +
+                                         " has lost its marks, as a copy by .dump does: run \"" +
+                                         FormatPragmas() + "\" on it");
   }
   if (*application != kApplicationId) {
     return absl::FailedPreconditionError(file + " belongs to another program: name another file");
@@ -153,7 +167,7 @@ Status StateTable::CheckFormat() {
         ", this program reads up to " + std::to_string(kFormat) +
         "): start the newer program, or name another file");
   }
-  return absl::OkStatus();
+  return Migrate(*database_, std::max<int64_t>(*format, 1));  // the first tables exist
 }
 
 Status StateTable::PrepareAll() {
