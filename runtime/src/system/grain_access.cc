@@ -52,6 +52,12 @@ std::optional<GrainId> GrainIdOf(const Cell& cell) {
 
 bool HasRouter(const System& system) { return !system.core()->router().empty(); }
 
+// The lease of a node can end, from before it hosts its kinds.
+bool IsSteppedAlone(const System& system) {
+  return system.core()->options().step_driver != nullptr &&
+         system.core()->lease().ValidAt(kNever - Duration(1));
+}
+
 bool IsStopping(const System& system) { return system.core()->stopping(); }
 
 void ForgetSenderEpochs(System& system) { system.core()->sender_epochs().Clear(); }

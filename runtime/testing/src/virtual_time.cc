@@ -19,6 +19,12 @@ std::unique_ptr<VirtualExecutor> VirtualTime::NewExecutor() {
   return std::unique_ptr<VirtualExecutor>(new VirtualExecutor(this));
 }
 
+std::unique_ptr<VirtualExecutor> VirtualTime::NewNodeExecutor() {
+  std::unique_ptr<VirtualExecutor> executor = NewExecutor();
+  executor->is_node_ = true;
+  return executor;
+}
+
 uint64_t VirtualTime::Schedule(VirtualExecutor* owner, Time due, Executor::Closure closure) {
   if (free_.empty()) {
     QUERN_CHECK(events_.size() < (size_t{1} << kIndexBits));
@@ -70,7 +76,9 @@ bool VirtualTime::Step() {
   if (VirtualExecutor& owner = *events_[IndexOf(id)].owner; owner.frozen_) {
     owner.held_.push_back(id);
   } else {
+    const auto* const outer = std::exchange(running_node_, owner.is_node_ ? &owner : nullptr);
     Take(id)();
+    running_node_ = outer;
   }
   return true;
 }
@@ -114,6 +122,10 @@ bool VirtualExecutor::Cancel(TimerId id) {
   if (!time_->IsPending(id)) return false;
   time_->Take(id);
   return true;
+}
+
+bool VirtualExecutor::IsCallerSerialized() const {
+  return !is_node_ || time_->running_node_ == nullptr || time_->running_node_ == this;
 }
 
 void VirtualExecutor::Thaw() {

@@ -31,6 +31,9 @@ std::optional<GrainId> GrainIdOf(const Cell& cell);
 // Returns true while a network layer routes the calls of grains. Thread-safe.
 bool HasRouter(const System& system);
 
+// Returns true for a System that a test steps, unless it belongs to a node of a TestCluster.
+bool IsSteppedAlone(const System& system);
+
 // Returns true once the system has begun to deactivate its grains. Thread-safe.
 bool IsStopping(const System& system);
 

@@ -35,6 +35,9 @@ class VirtualTime : public Clock {
 
   // Creates an executor, which must not outlive this object.
   std::unique_ptr<VirtualExecutor> NewExecutor();
+  // Creates one that stands for the thread of a node: its IsCallerSerialized() is false within the
+  // closures of other nodes. The test and the executors of its tools may still call into the node.
+  std::unique_ptr<VirtualExecutor> NewNodeExecutor();
 
   // Moves the clock to the due time of the next closure and runs it. Returns false if nothing is
   // scheduled.
@@ -75,6 +78,7 @@ class VirtualTime : public Clock {
 
   Time now_{std::chrono::seconds(1)};
   uint64_t posted_ = 0;
+  const VirtualExecutor* running_node_ = nullptr;  // only compared: its closure may destroy it
   std::vector<Event> events_;
   std::vector<uint32_t> free_;  // indexes into events_
   std::vector<Due> heap_;       // the earliest first; cancelled ones are removed lazily
@@ -87,6 +91,7 @@ class VirtualExecutor : public Executor {
   void Post(Closure closure) override;
   TimerId PostAfter(Duration delay, Closure closure) override;
   bool Cancel(TimerId id) override;
+  bool IsCallerSerialized() const override;
 
   void Freeze() { frozen_ = true; }
   void Thaw();
@@ -98,6 +103,7 @@ class VirtualExecutor : public Executor {
 
   VirtualTime* const time_;
   bool frozen_ = false;
+  bool is_node_ = false;
   std::vector<TimerId> held_;  // fell due while frozen
 };
 
