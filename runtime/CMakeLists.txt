@@ -20,9 +20,12 @@ quern_cc_library(
     include/quern/runtime/datacenter_choice.h
     include/quern/runtime/placement.h
     include/quern/runtime/headers.h
+    include/quern/runtime/internal/callback_gate.h
+    include/quern/runtime/internal/cause.h
     include/quern/runtime/internal/classic_stream.h
     include/quern/runtime/internal/duration_text.h
     include/quern/runtime/internal/edit_distance.h
+    include/quern/runtime/internal/fd.h
     include/quern/runtime/internal/foreign_epoch.h
     include/quern/runtime/internal/guarded_call.h
     include/quern/runtime/internal/guarded_logger.h
@@ -35,6 +38,7 @@ quern_cc_library(
     include/quern/runtime/internal/schema_compounds.h
     include/quern/runtime/internal/schema_of.h
     include/quern/runtime/internal/sender_epochs.h
+    include/quern/runtime/internal/span_attributes.h
     include/quern/runtime/internal/start_thread.h
     include/quern/runtime/internal/stop_signals.h
     include/quern/runtime/internal/struct_fields.h
@@ -55,6 +59,7 @@ quern_cc_library(
     include/quern/runtime/telemetry_limits.h
     include/quern/runtime/tell_result.h
   SRCS
+    src/base/cause.cc
     src/base/check.cc
     src/base/clock.cc
     src/base/duration_text.cc
@@ -65,6 +70,7 @@ quern_cc_library(
     src/base/local_actor.cc
     src/base/random.cc
     src/base/status.cc
+    src/base/traceparent.cc
     src/base/utf8.cc
     src/base/version.cc
     src/base/wake_batch.cc
@@ -84,7 +90,7 @@ quern_cc_library(
     src/state/memory_state_store.cc
     src/state/state_transfer.cc
   DEPS absl::status absl::statusor
-  PRIVATE_DEPS absl::synchronization PkgConfig::XXHASH)
+  PRIVATE_DEPS absl::strings absl::synchronization PkgConfig::XXHASH)
 
 # runtime: actors and grains in one process. Fiber is its own affair: no public header shows it.
 quern_cc_library(
@@ -315,6 +321,7 @@ quern_cc_library(
     src/system/inbound_message.cc
     src/system/network_inbox.cc
     src/system/network_seat.cc
+    src/system/prometheus_text.cc
     src/system/ref_codec.cc
     src/system/refs.cc
     src/system/remote_spawn.cc
@@ -339,7 +346,7 @@ quern_cc_library(
     src/trace/span_table.cc
     src/trace/tracer.cc
   DEPS quern::runtime_base
-  PRIVATE_DEPS quern::fibers absl::flat_hash_set absl::strings absl::symbolize absl::synchronization absl::time Threads::Threads PkgConfig::XXHASH)
+  PRIVATE_DEPS quern::fibers quern::support absl::flat_hash_set absl::strings absl::symbolize absl::synchronization absl::time Threads::Threads PkgConfig::XXHASH)
 quern_unit(quern_runtime scheduler src/scheduler src/memory src/metrics src/threading src/timer src/sync)
 quern_unit(quern_runtime cell src/cell src/ask src/mailbox src/messaging src/trace)
 quern_unit(quern_runtime actor src/actor src/event src/routing src/resilience)

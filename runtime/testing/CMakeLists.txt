@@ -13,7 +13,7 @@ quern_cc_library(
     include/quern/testing/virtual_time.h
   SRCS src/fake_clock.cc src/mailbox_matchers.cc src/probe_log.cc src/step_system.cc src/virtual_time.cc
   DEPS quern::runtime quern::runtime_base absl::synchronization
-  PRIVATE_DEPS quern::fibers absl::strings absl::time)
+  PRIVATE_DEPS quern::fibers quern::support absl::strings absl::time)
 # The headers report to GoogleTest: the one that the program uses, fetched or installed.
 target_link_libraries(quern_runtime_testing PUBLIC $<TARGET_NAME_IF_EXISTS:GTest::gmock>)
 # The step system uses private headers of the scheduler.

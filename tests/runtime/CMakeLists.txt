@@ -5,7 +5,7 @@ function(quern_runtime_test)
   quern_cc_test(
     NAME ${A_NAME}
     SRCS ${A_SRCS}
-    DEPS quern::runtime quern::runtime_testing absl::strings absl::synchronization ${A_DEPS}
+    DEPS quern::runtime quern::runtime_testing quern::support absl::strings absl::synchronization ${A_DEPS}
     ${A_UNPARSED_ARGUMENTS})
   if(TARGET ${A_NAME})
     target_include_directories(${A_NAME} PRIVATE ${PROJECT_SOURCE_DIR}/runtime/src)
@@ -33,6 +33,7 @@ quern_runtime_test(
     ask_async_test.cc
     ask_race_test.cc
     call_chain_test.cc
+    cause_test.cc
     conservation_test.cc
     mailbox_kinds_test.cc
     reentrancy_test.cc

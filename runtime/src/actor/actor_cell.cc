@@ -18,6 +18,7 @@
 #include "quern/runtime/context.h"
 #include "quern/runtime/death_watch.h"
 #include "quern/runtime/event_stream.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/lifecycle_events.h"
 #include "quern/runtime/logger.h"
 #include "scheduler/worker.h"
@@ -71,7 +72,7 @@ StatusOr<CellPtr<ActorNode>> ActorCell::Spawn(ActorNode& parent, const SpawnRequ
     scheduler = *found;
   }
   if (services.stopping()) {
-    return services.Refused(absl::UnavailableError("spawn: the system is stopping"));
+    return services.Refused(StopError("spawn: the system is stopping"));
   }
   auto* const cell = ::new (Allocate(request)) ActorCell(&services, &parent, request);
   auto node = CellPtr<ActorNode>::Adopt(cell);

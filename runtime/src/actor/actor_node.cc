@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "actor/marks.h"
 #include "actor/pipes.h"
 #include "cell/refusals.h"
 #include "cell/turn.h"
@@ -295,6 +296,10 @@ RestartLimits ActorNode::restart_limits() const {
 std::string ActorNode::EndCause() const {
   const Failures* failures = extras().failures.get();
   return failures == nullptr ? "" : failures->end_cause();
+}
+
+bool ActorNode::ReadsCauses() const {
+  return MailboxCell::ReadsCauses() || HasMark<CauseReader>(*this);
 }
 
 bool ActorNode::StopAwaitedBy(const Cell& waiter) const {

@@ -66,6 +66,7 @@ class ActorNode : public MailboxCell {
   // of an ancestor. Thread-safe.
   bool StopAwaitedBy(const Cell& waiter) const override;
   Status Hopeless(const CallChain& askers) const override;
+  bool ReadsCauses() const override;
 
   // Returns null for the root.
   ActorNode* parent() const { return parent_; }

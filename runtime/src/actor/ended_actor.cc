@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "messaging/envelope_extra.h"
+#include "quern/runtime/internal/cause.h"
 
 namespace quern::internal {
 
@@ -21,7 +22,7 @@ TellResult EndedActor::Post(Envelope* envelope) {
                                   .message = envelope->signature->message_name,
                                   .sender_id = SenderIdOf(*envelope)});
   }
-  DropEnvelope(envelope, absl::UnavailableError(path_ + " has stopped"));
+  DropEnvelope(envelope, StopError(path_ + " has stopped", path_));
   return TellResult::kStopped;
 }
 

@@ -1,5 +1,5 @@
-// Marks are empty dependencies by which parts of Quern recognise their own actors: HelperActor and
-// EvictionExemption.
+// Marks are empty dependencies by which parts of Quern recognise their own actors: HelperActor,
+// CauseReader and EvictionExemption.
 
 #ifndef QUERN_RUNTIME_SRC_ACTOR_MARKS_H_
 #define QUERN_RUNTIME_SRC_ACTOR_MARKS_H_

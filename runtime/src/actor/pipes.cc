@@ -12,6 +12,7 @@
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/circuit_breaker.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/limits.h"
 #include "scheduler/waiter.h"
 #include "scheduler/worker.h"
@@ -152,7 +153,7 @@ Status StartPipe(Turn& turn, CellPtr<Cell> to, std::unique_ptr<PipeWork> work,
     return absl::FailedPreconditionError("pipe: " + turn.cell->Path() + " is not an actor");
   if (!to) return absl::NotFoundError("pipe: the Ref of the receiver is empty");
   if (actor->stopping() || actor->StopRequested()) {
-    return absl::UnavailableError("pipe: " + actor->Path() + " is stopping");
+    return StopError("pipe: " + actor->Path() + " is stopping");
   }
   const Time now = turn.worker->ReadClock();
   const Time deadline = TimeAfter(now, options.timeout);

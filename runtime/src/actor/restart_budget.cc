@@ -8,6 +8,8 @@
 
 #include <absl/strings/str_cat.h>
 
+#include "quern/support/backoff.h"
+
 namespace quern::internal {
 namespace {
 
@@ -62,7 +64,7 @@ Duration RestartBudget::Pause(const RestartBackoff& backoff, Time now) {
   if (now - last_failure_ - pause_ >= backoff.reset_after) pause_ = Duration::zero();
   last_failure_ = now;
   const bool first = pause_ == Duration::zero();
-  pause_ = first ? backoff.min : std::min(SaturatingMultiply(pause_, 2), backoff.max);
+  pause_ = first ? backoff.min : support::Backoff(pause_, backoff.max).At(1);
   return pause_;
 }
 

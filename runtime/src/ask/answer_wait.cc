@@ -12,6 +12,7 @@
 #include "base/short_name.h"
 #include "cell/refusals.h"
 #include "messaging/envelope_extra.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/limits.h"
 #include "scheduler/admission.h"
 #include "scheduler/offload_pool.h"
@@ -120,7 +121,10 @@ Uninterrupted::~Uninterrupted() {
 // Errors are built in cold functions, so that the usual path of an ask does not save the registers
 // that they need.
 [[gnu::cold]] Status StoppedError(const Cell& target) {
-  return target.services().Refused(absl::UnavailableError(target.Path() + " has stopped"));
+  const Status why = StopError(target.Path() + " has stopped", target.Path());
+  const Turn* turn = CurrentTurn();
+  const bool reads = turn != nullptr && turn->cell->ReadsCauses();
+  return target.services().Refused(reads ? why : WithoutReceiverCauses(why));
 }
 
 [[gnu::cold]] Status NoTimeoutError(const Cell& target, Duration timeout) {

@@ -7,6 +7,7 @@
 #include "cell/dead_letters.h"
 #include "memory/thread_blocks.h"
 #include "messaging/envelope_extra.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/limits.h"
 #include "scheduler/adaptive_spin.h"
 #include "scheduler/admission.h"
@@ -23,16 +24,19 @@ namespace {
 // Wakes a waiter when the reply is in its slot.
 class WaiterCompletion final : public Completion {
  public:
-  // The reply to `envelope` goes to `slot`.
-  WaiterCompletion(CellServices& services, Envelope* envelope, void* slot) : waiter_(&services) {
+  // The reply to `envelope` goes to `slot`. `asker` is null on a plain thread.
+  WaiterCompletion(CellServices& services, Envelope* envelope, void* slot, const MailboxCell* asker)
+      : waiter_(&services), asker_(asker) {
     envelope->ask().slot = slot;
     envelope->ask().completion = this;
   }
   void Done() override { waiter_.Wake(); }
+  bool ReadsCauses() const override { return asker_ != nullptr && asker_->ReadsCauses(); }
   Waiter& waiter() { return waiter_; }
 
  private:
   Waiter waiter_;
+  const MailboxCell* const asker_;
 };
 
 // Returns the chain that the handlers of nested asks see: this turn's actor, and the askers that
@@ -98,7 +102,7 @@ QUERN_ALWAYS_INLINE bool AwaitAnswer(Turn* turn, Envelope* envelope, Waiter& wai
 QUERN_ALWAYS_INLINE bool SendFromHandler(Turn& turn, Envelope* envelope, void* slot,
                                          const AnswerWait& wait, Status* status) {
   Cell& cell = *wait.target;
-  WaiterCompletion completion(cell.services(), envelope, slot);
+  WaiterCompletion completion(cell.services(), envelope, slot, turn.cell);
   cell.Post(envelope);
   // An asker further up the chain may have begun to await its own ask after Post() checked for
   // cycles. Check again, now that the message is visible to that asker.
@@ -127,7 +131,7 @@ QUERN_ALWAYS_INLINE bool SendFromHandler(Turn& turn, Envelope* envelope, void* s
 bool SendFromThread(Envelope* envelope, void* slot, const AnswerWait& wait, Status* status) {
   CellServices& services = wait.target->services();
   services.asks().Begun();
-  WaiterCompletion completion(services, envelope, slot);
+  WaiterCompletion completion(services, envelope, slot, nullptr);
   AdaptiveSpin spin(services.scheduler());
   CallChain* const chain = envelope->ask().chain;  // null unless the function was offloaded
   if (chain != nullptr) chain->AddRef();
@@ -285,11 +289,9 @@ void ReportWrappedError(const Envelope& envelope, const Status& status) {
 }
 
 // Returns true if the error only says that the system's stop has reached another actor or grain
-// first. Recognises the texts of StoppedError() and of stopping grains.
+// first.
 bool IsCausedByTheStop(const CellServices& services, const Status& status) {
-  const std::string_view text(status.message().data(), status.message().size());
-  return services.stopping() && absl::IsUnavailable(status) &&
-         (text.ends_with(" has stopped") || text.ends_with(" is stopping"));
+  return services.stopping() && HasCause(status, ErrorCause::kStopped);
 }
 
 void ReportFailedTell(const Envelope& envelope, const Status& status) {

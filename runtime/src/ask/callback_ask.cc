@@ -88,6 +88,7 @@ void CallbackAsk::Post(void* slot, Time deadline) {
   envelope->ask().deadline = deadline;
   envelope->ask().slot = slot;
   envelope->ask().completion = this;
+  reads_causes_ = turn != nullptr && turn->cell->ReadsCauses();
   const std::shared_ptr<CallbackAsk> keep = self_;  // Post() may call Done()
   if (turn != nullptr && !turn->piped && turn->cell->open_work() != nullptr) {
     self_ = {std::make_shared<AskerAtWork>(keep, *turn->cell, deadline), this};

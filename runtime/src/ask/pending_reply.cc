@@ -211,6 +211,8 @@ void PendingReply::AwaitDone() {
   StopListening();
 }
 
+bool PendingReply::ReadsCauses() const { return target_->services().stopping(); }
+
 void PendingReply::Cancel() {
   if (envelope_ == nullptr || answered()) return;
   const std::string why = "ask " + target_->Path() + ": cancelled; the handler may or may not run";

@@ -74,6 +74,7 @@ class alignas(kMessageAlignmentMax) PendingReply final : public Completion {
 
   // Called by the replier.
   void Done() override;
+  bool ReadsCauses() const override;
 
  private:
   ~PendingReply();

@@ -36,6 +36,8 @@ class ReplyNotice final : private Completion {
   }
 
  private:
+  bool ReadsCauses() const override { return asker_->ReadsCauses(); }
+
   void Done() override {
     Withdraw();
     before_reply_();

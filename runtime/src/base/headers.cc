@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <vector>
 
+#include "base/traceparent.h"
 #include "quern/runtime/limits.h"
-#include "quern/runtime/random.h"
 
 namespace quern {
 namespace internal {
@@ -100,50 +100,6 @@ void Apply(const Header& change, std::vector<Header>* headers) {
   }
 }
 
-// The parts of a traceparent: VERSION-TRACEID-SPANID-FLAGS.
-constexpr size_t kTraceIdAt = 3;
-constexpr size_t kTraceIdDigits = 32;
-constexpr size_t kSpanIdAt = 36;
-constexpr size_t kSpanIdDigits = 16;
-constexpr size_t kFlagsAt = 53;
-constexpr size_t kTraceparentBytes = 55;  // later versions may append "-" and more
-
-bool IsHex(std::string_view text) {
-  return std::ranges::all_of(
-      text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
-}
-
-bool IsId(std::string_view text) {
-  return IsHex(text) && text.find_first_not_of('0') != std::string_view::npos;
-}
-
-bool IsTraceparent(std::string_view text) {
-  if (text.size() < kTraceparentBytes) return false;
-  const std::string_view version = text.substr(0, 2);
-  const bool longer = text.size() > kTraceparentBytes;
-  if (longer && (version == "00" || text[kTraceparentBytes] != '-')) return false;
-  return IsHex(version) && version != "ff" && text[kTraceIdAt - 1] == '-' &&
-         IsId(text.substr(kTraceIdAt, kTraceIdDigits)) && text[kSpanIdAt - 1] == '-' &&
-         IsId(text.substr(kSpanIdAt, kSpanIdDigits)) && text[kFlagsAt - 1] == '-' &&
-         IsHex(text.substr(kFlagsAt, 2));
-}
-
-std::string_view TraceIdIn(std::string_view traceparent) {
-  return traceparent.empty() ? traceparent : traceparent.substr(kTraceIdAt, kTraceIdDigits);
-}
-
-void AppendHex(uint64_t number, std::string* out) {
-  for (int shift = 60; shift >= 0; shift -= 4) {
-    out->push_back("0123456789abcdef"[(number >> shift) & 0xf]);
-  }
-}
-
-uint64_t NotZero(Random& random) {
-  uint64_t number = 0;
-  while (number == 0) number = random.Next();
-  return number;
-}
-
 }  // namespace
 
 internal::HeaderBlock::HeaderBlock(const std::vector<Header>& headers) {
@@ -168,7 +124,7 @@ std::string_view Headers::Find(std::string_view name) const {
   return block_ == nullptr ? std::string_view() : ValueOf(block_->headers(), name);
 }
 
-std::string_view Headers::trace_id() const { return TraceIdIn(Find(kTraceparent)); }
+std::string_view Headers::trace_id() const { return internal::TraceIdIn(Find(kTraceparent)); }
 
 const Header* Headers::begin() const {
   return block_ == nullptr ? nullptr : block_->headers().data();
@@ -190,33 +146,16 @@ StatusOr<Headers> Headers::With(std::span<const Header> changes) const {
   for (const Header& change : changes) {
     if (Status valid = CheckName(change.name); !valid.ok()) return valid;
     const bool is_parent = SameName(change.name, kTraceparent);
-    if (is_parent && !change.value.empty() && !IsTraceparent(change.value)) continue;
+    if (is_parent && !change.value.empty() && !internal::IsTraceparent(change.value)) continue;
     new_state = new_state || SameName(change.name, kTracestate);
     Apply(change, &changed);
   }
   // A tracestate belongs to one trace.
-  const std::string_view trace = TraceIdIn(ValueOf(changed, kTraceparent));
+  const std::string_view trace = internal::TraceIdIn(ValueOf(changed, kTraceparent));
   if (trace.empty() || (trace != trace_id() && !new_state)) Apply({kTracestate, {}}, &changed);
   if (changed.empty()) return Headers();
   if (Status fits = CheckSize(changed); !fits.ok()) return fits;
   return Headers(new internal::HeaderBlock(changed));
-}
-
-std::string NewSpan(std::string_view parent, Random& random) {
-  const bool continues = IsTraceparent(parent);
-  std::string span = "00-";
-  if (continues) {
-    span.append(TraceIdIn(parent));
-  } else {
-    AppendHex(NotZero(random), &span);
-    AppendHex(NotZero(random), &span);
-  }
-  span.push_back('-');
-  AppendHex(NotZero(random), &span);
-  // Only the lowest bit of the flags, `sampled`, is defined in version 00.
-  const bool sampled = !continues || std::string_view("02468ace").find(parent[kFlagsAt + 1]) ==
-                                         std::string_view::npos;
-  return span.append(sampled ? "-01" : "-00");
 }
 
 }  // namespace quern

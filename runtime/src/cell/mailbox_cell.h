@@ -63,6 +63,10 @@ class MailboxCell : public MessageReceiver {
   // only.
   virtual void OnReturnedError(Turn&, const Status&) {}
 
+  // Returns true if the asks of this cell fail with all their causes. During the system's stop they
+  // do, because ReportFailedTell() reads an error that a handler passes on. Thread-safe.
+  virtual bool ReadsCauses() const { return services().stopping(); }
+
   // Describes a waiting handler in `*seen`: the one that handles `asked` if there is one, else any.
   // Returns false if no handler waits. Thread-safe.
   bool InspectParked(ParkedAsk* seen, const Envelope* asked) const;

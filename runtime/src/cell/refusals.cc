@@ -9,6 +9,7 @@
 #include "cell/message_receiver.h"
 #include "mailbox/queue_faults.h"
 #include "quern/runtime/death_watch.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/logger.h"
 
 namespace quern::internal {
@@ -32,9 +33,12 @@ void RefuseStopped(const MessageReceiver& cell, Envelope* envelope) {
         cell.services().stopping() ? DeadLetterReason::kSystemStopping : DeadLetterReason::kStopped,
         path);
   }
-  const std::string cause = envelope->is_ask() ? cell.EndCause() : std::string();
-  DropEnvelope(envelope, absl::UnavailableError(
-                             absl::StrCat(path, " has stopped", cause.empty() ? "" : ": ", cause)));
+  Status why;
+  if (envelope->is_ask()) {
+    const std::string cause = cell.EndCause();
+    why = StopError(absl::StrCat(path, " has stopped", cause.empty() ? "" : ": ", cause), path);
+  }
+  DropEnvelope(envelope, std::move(why));
 }
 
 void RefuseFull(const MessageReceiver& cell, Envelope* envelope, DeadLetterReason reason) {

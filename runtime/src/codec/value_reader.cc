@@ -10,6 +10,7 @@
 #include "codec/wire_format.h"
 #include "codec/wire_input.h"
 #include "codec/wire_time.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/schema.h"
 #include "quern/runtime/limits.h"
 
@@ -40,6 +41,11 @@ class ValueReader {
   bool Fail(const char* why) {
     why_ = why;
     return false;
+  }
+  // Fails for a value that a newer program can read.
+  bool Unknown(const char* why) {
+    is_unknown_ = true;
+    return Fail(why);
   }
   bool Malformed() { return Fail("the bytes are not in protobuf's format"); }
   bool OtherType() { return Fail("the bytes hold a value of another type"); }
@@ -80,6 +86,7 @@ class ValueReader {
   std::string_view bytes_;
   // The reason and the place of a failure.
   const char* why_ = nullptr;
+  bool is_unknown_ = false;
   Status own_;
   const Schema* struct_ = nullptr;
   uint32_t field_ = 0;
@@ -159,7 +166,7 @@ bool ValueReader::Number(SchemaKind kind, WireInput& in, void* value) {
   if (kind == SchemaKind::kFloat) return in.Fixed(static_cast<float*>(value)) || Malformed();
   uint64_t number = 0;
   if (!in.Varint(&number)) return Malformed();
-  return StoreInteger(kind, number, value) || Fail("the number is too large for its type");
+  return StoreInteger(kind, number, value) || Unknown("the number is too large for its type");
 }
 
 // Reads a value that is neither a container nor an optional.
@@ -252,7 +259,7 @@ bool ValueReader::Variant(const Schema& schema, WireInput body, void* value) {
   // An empty message stands for std::monostate, or for an empty struct as the first alternative.
   const Schema& first = *schema.fields[0].schema;
   if (first.kind != SchemaKind::kMessage || first.count != 0) {
-    return Fail("this program does not have that alternative of the variant");
+    return Unknown("this program does not have that alternative of the variant");
   }
   schema.renew(value, 0);
   return true;
@@ -353,7 +360,8 @@ Status ValueReader::Why(const Schema& root) const {
   }
   text += std::string(": ") + why_;
   if (!own_.ok()) text += ": " + std::string(own_.message());
-  return absl::DataLossError(text);
+  const Status error = absl::DataLossError(text);
+  return is_unknown_ ? WithCause(error, ErrorCause::kUnknownValue) : WithCausesOf(error, own_);
 }
 
 bool ReadElement(ValueReader& reader, void* element) { return reader.Element(element); }

@@ -7,8 +7,6 @@
 #include <tuple>
 #include <utility>
 
-#include <absl/strings/match.h>
-
 #include "codec/wire_format.h"
 #include "codec/wire_time.h"
 #include "quern/runtime/internal/schema.h"
@@ -372,9 +370,8 @@ Status NestedTooDeeply() {
                                     " levels");
 }
 
-Status Unreadable(const Status& decoded, bool is_protobuf) {
+Status Unreadable(const Status& decoded, bool lacks_cause) {
   if (!absl::IsDataLoss(decoded) && !absl::IsInvalidArgument(decoded)) return absl::OkStatus();
-  const bool lacks_cause = is_protobuf && absl::StartsWith(decoded.message(), "malformed");
   return absl::InvalidArgumentError(
       "could not be read again: " + std::string(decoded.message()) +
       (lacks_cause ? "; a string field is not UTF-8 (declare it as bytes), a required field is "

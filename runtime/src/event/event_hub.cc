@@ -8,6 +8,7 @@
 #include "base/describe_exception.h"
 #include "base/type_twin.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/internal/cause.h"
 #include "scheduler/admission.h"
 #include "scheduler/environment.h"
 #include "scheduler/own_thread.h"
@@ -148,7 +149,7 @@ bool EventCallbackSink::active() const {
 
 Status EventHub::Add(const EventType& type, std::shared_ptr<EventSink> sink) {
   absl::MutexLock lock(&mutex_);
-  if (closed_) return absl::UnavailableError("subscribe: the system has stopped");
+  if (closed_) return StopError("subscribe: the system has stopped");
   if (count_ >= kEventSubscriptionsMax) {
     return absl::ResourceExhaustedError(absl::StrCat(
         "subscribe: the system has ", kEventSubscriptionsMax,

@@ -16,6 +16,7 @@
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/event_stream.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/lifecycle_events.h"
 #include "quern/runtime/logger.h"
 #include "scheduler/worker.h"
@@ -28,11 +29,7 @@ constexpr Duration kFirstMessageWait = std::chrono::seconds(2);
 
 // Returns `why` with `what` in front of its message. Payloads are kept.
 Status Tried(const std::string& what, const Status& why) {
-  if (why.ok()) return why;
-  Status status(why.code(), what + ": " + std::string(why.message()));
-  why.ForEachPayload(
-      [&](auto name, const absl::Cord& payload) { status.SetPayload(name, payload); });
-  return status;
+  return why.ok() ? why : Reworded(why, what + ": " + std::string(why.message()));
 }
 
 bool IsTick(const Envelope& envelope) {

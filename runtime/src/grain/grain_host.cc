@@ -10,6 +10,7 @@
 #include "grain/services.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/activation_outcome.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/returned_messages.h"
 #include "quern/runtime/limits.h"
 #include "scheduler/scheduler.h"
@@ -22,7 +23,7 @@ ActivationInfo InfoOf(const Activation& activation) {
   return {activation.grain_id(), activation.epoch(), activation.state()};
 }
 
-Status Stopping() { return absl::UnavailableError("the system is stopping"); }
+Status Stopping() { return StopError("the system is stopping"); }
 
 Status StaleOrder(const GrainId& id, const Epoch& epoch, const Epoch& last) {
   return WithReason(
@@ -323,7 +324,11 @@ void GrainHost::OnEnded(Activation& activation, ActivationEnd end) {
     }
     not_begun = BeginNext(shard, key, !router, &next);
   }
-  FailAll(std::move(end.unhandled), end.was_active ? Stopping() : end.why);
+  if (!end.unhandled.empty()) {
+    FailAll(
+        std::move(end.unhandled),
+        end.was_active ? Stopping() : WithCause(end.why, ErrorCause::kNotStarted, id.ToString()));
+  }
   // An end caused by a lost lease, a system stop or a newer activation says nothing about the grain
   // itself. A stale epoch that OnActivate returns belongs to another grain, which it has asked.
   const bool superseded = ReasonOf(end.why) == Reason::kStaleEpoch && !end.refused_by_grain;

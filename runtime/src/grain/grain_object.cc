@@ -10,6 +10,7 @@
 #include "grain/store_call.h"
 #include "quern/runtime/limits.h"
 #include "quern/runtime/state.h"
+#include "quern/support/backoff.h"
 #include "scheduler/timer_wheel.h"
 #include "scheduler/waiter.h"
 #include "scheduler/worker.h"
@@ -73,7 +74,7 @@ class ActivationLimit : private TimerNode {
 Status GrainObject::Activate(Turn& turn) {
   const GrainOptions& options = activation_.kind().options;
   ActivationLimit limit(turn, options.activate_timeout);
-  Duration pause = kRestartBackoffMin;
+  support::Backoff backoff(kRestartBackoffMin, kRestartBackoffMax);
   for (int tries = 1;; ++tries) {
     const Status activated = TryToActivate(turn, limit.until());
     if (activated.ok()) break;
@@ -81,11 +82,11 @@ Status GrainObject::Activate(Turn& turn) {
     if (!last && !limit.passed()) {
       Destroy();
       Waiter waiter;
-      const Time next = std::min(TimeAfter(turn.worker->ReadClock(), pause), limit.until());
+      const Time next =
+          std::min(TimeAfter(turn.worker->ReadClock(), backoff.Next()), limit.until());
       const bool stopped =
           waiter.Wait(next, /*cancellable=*/true) == Waiter::Outcome::kCancelled && !limit.passed();
       if (stopped) return activated;
-      pause = std::min(2 * pause, kRestartBackoffMax);
     }
     if (limit.passed()) return limit.Error(tries, activated);
     if (last) return activated;

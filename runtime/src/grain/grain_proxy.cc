@@ -7,6 +7,7 @@
 #include "grain/grain_host.h"
 #include "messaging/call_chain.h"
 #include "quern/runtime/grain_finder.h"
+#include "quern/runtime/internal/cause.h"
 
 namespace quern::internal {
 namespace {
@@ -142,7 +143,7 @@ TellResult GrainProxyCell::Route(RemoteMessage message) {
   }
   GrainHost& host = grains().grain_host();
   if (grains().stopping() && !host.TakesWhileStopping(*message.get())) {
-    std::move(message).Fail(absl::UnavailableError(Path() + ": the system is stopping"));
+    std::move(message).Fail(StopError(Path() + ": the system is stopping"));
     return TellResult::kStopped;
   }
   // Stateless workers are always local.

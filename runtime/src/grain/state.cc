@@ -10,6 +10,7 @@
 #include "grain/activation.h"
 #include "grain/store_call.h"
 #include "quern/runtime/grain.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/state_versions.h"
 
 namespace quern::internal {
@@ -56,12 +57,8 @@ class MarksShare {
   // Returns the error of a store, with this share if it may be the cause.
   Status AddTo(const Status& error) const {
     if (!absl::IsInvalidArgument(error) || bytes_ < kNotableBytes) return error;
-    Status longer(error.code(),
-                  absl::StrCat(error.message(), "; its ", count_, " marks take about ", bytes_,
-                               " bytes, and set_mark(source, 0) removes one"));
-    error.ForEachPayload(
-        [&](auto type, const absl::Cord& payload) { longer.SetPayload(type, payload); });
-    return longer;
+    return Reworded(error, absl::StrCat(error.message(), "; its ", count_, " marks take about ",
+                                        bytes_, " bytes, and set_mark(source, 0) removes one"));
   }
 
  private:
@@ -103,9 +100,9 @@ Status StateIsTooNew(StateVersions versions) {
 }
 
 Status StateDoesNotParse(StateVersions versions, const Status& error) {
-  return Status(error.code(), absl::StrCat("its state of schema version ", versions.stored,
-                                           " (this program: ", versions.program,
-                                           ") does not parse: ", error.message()));
+  return Reworded(BlameReceiver(error),
+                  absl::StrCat("its state of schema version ", versions.stored, " (this program: ",
+                               versions.program, ") does not parse: ", error.message()));
 }
 
 StateBase::StateBase(GrainBase* grain, uint32_t schema_version)

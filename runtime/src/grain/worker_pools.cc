@@ -7,11 +7,12 @@
 #include "grain/services.h"
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
+#include "quern/runtime/internal/cause.h"
 
 namespace quern::internal {
 namespace {
 
-Status PoolsStopping() { return absl::UnavailableError("the system is stopping"); }
+Status PoolsStopping() { return StopError("the system is stopping"); }
 
 bool Takes(const CellPtr<Activation>& member) {
   return member->state() != ActivationState::kDeactivating;
@@ -123,7 +124,7 @@ void WorkerPools::OnEnded(Activation& activation, ActivationEnd end) {
   for (size_t i = 0; i < end.unhandled.size(); ++i) {
     RemoteMessage message(end.unhandled[i]);
     if (!end.was_active && !activation.StopRequested()) {
-      std::move(message).Fail(end.why);
+      std::move(message).Fail(WithCause(end.why, ErrorCause::kNotStarted, id.ToString()));
     } else if (i < old) {
       std::move(message).Fail(PoolsStopping());
     } else {

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "actor/actor_cell.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/system.h"
 #include "routing/router_cell.h"
 #include "system/actor_refs.h"
@@ -51,7 +52,12 @@ Status EncodedTarget::Send(const WireEntry& type, InboundMessage message) const 
   const bool is_ask = message.on_reply != nullptr;
   ArrivedMessage arrived{wire_->kind,    type.type_name(),   message.body,    message.deadline,
                          message.sender, message.call_chain, message.headers, message.asker};
-  if (is_ask) arrived.on_reply = std::move(message.on_reply);
+  if (is_ask) {
+    arrived.on_reply = [on_reply = std::move(message.on_reply)](EncodedReply& reply) mutable {
+      reply.status = WithoutReceiverCauses(std::move(reply.status));
+      on_reply(reply);
+    };
+  }
   const InboundType inbound{wire_->kind, &type, static_cast<uint16_t>(&type - wire_->entries)};
   StatusOr<RemoteMessage> decoded = DecodeInbound(*core_, inbound, arrived);
   if (!decoded.ok()) return decoded.status();

@@ -8,6 +8,7 @@
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
 #include "messaging/route_load.h"
+#include "quern/runtime/internal/cause.h"
 #include "scheduler/runnable.h"
 
 namespace quern::internal {
@@ -63,6 +64,7 @@ bool ClaimUnless(Envelope* envelope, uint32_t taken, uint32_t bits) {
 
 // Answers with an error. The caller has claimed the reply.
 void AnswerError(Envelope* envelope, Status why) {
+  if (!envelope->ask().completion->ReadsCauses()) why = WithoutReceiverCauses(std::move(why));
   envelope->signature->construct_error(envelope->ask().slot, std::move(why));
   FinishReply(envelope);
 }

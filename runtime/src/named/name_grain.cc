@@ -7,6 +7,7 @@
 #include "cell/dead_letters.h"
 #include "messaging/call_chain.h"
 #include "network/hosted_options.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/logger.h"
 #include "scheduler/callback_wait.h"
 
@@ -111,7 +112,7 @@ void NameGrain::Forward(void* self, Envelope* envelope, Context& context) {
   StatusOr<CellPtr<Cell>> actor = grain.Actor();
   const Status forwarded =
       actor.ok() ? ForwardMessage(context.turn(), actor->get(), {nullptr, nullptr, /*all=*/true})
-                 : actor.status();
+                 : WithCause(actor.status(), ErrorCause::kNoNamedActor, grain.key());
   if (forwarded.ok()) {
     ExtraOf(*envelope).through_owner = true;
   } else if (!FailAsk(envelope, forwarded) && !envelope->is_ask()) {
@@ -125,7 +126,7 @@ StatusOr<CellPtr<Cell>> NameGrain::Actor() const {
   if (!start_failure_.ok()) return start_failure_;
   if (tenancy_ == nullptr) return absl::NotFoundError(Title() + " does not exist");
   if (CellPtr<Cell> actor = tenancy_->actor()) return actor;
-  return absl::UnavailableError(Title() + " has stopped");
+  return StopError(Title() + " has stopped");
 }
 
 // The end of the actor asks this activation to end, so it handles no further message.

@@ -11,6 +11,7 @@
 #include "messaging/envelope_extra.h"
 #include "network/remote_watch.h"
 #include "network/router_call.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/logger.h"
 
 namespace quern::internal {
@@ -50,8 +51,7 @@ ProxyCell::~ProxyCell() { services_.Release(); }
 
 TellResult ProxyCell::Post(Envelope* envelope) {
   if (services_.stopped()) {
-    DropEnvelope(envelope,
-                 services_.Refused(absl::UnavailableError(Path() + ": the system has stopped")));
+    DropEnvelope(envelope, services_.Refused(StopError(Path() + ": the system has stopped")));
     return TellResult::kStopped;
   }
   StampEnvelope(*envelope, wire_->Find(*envelope));

@@ -1,5 +1,6 @@
 #include "network/router_call.h"
 
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/limits.h"
 #include "scheduler/admission.h"
 
@@ -7,7 +8,8 @@ namespace quern::internal {
 
 Status CheckNetwork(NetworkServices& services, const std::string& what) {
   if (!services.stopped() && !services.router().empty()) return absl::OkStatus();
-  return services.Refused(absl::FailedPreconditionError(what + "no network is installed"));
+  return services.Refused(WithCause(absl::FailedPreconditionError(what + "no network is installed"),
+                                    ErrorCause::kNoNetwork));
 }
 
 Time RouterDeadline(const NetworkServices& services, Duration timeout) {

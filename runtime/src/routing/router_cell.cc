@@ -12,6 +12,7 @@
 #include "cell/mailbox_cell.h"
 #include "messaging/envelope_extra.h"
 #include "messaging/route_load.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/limits.h"
 #include "quern/runtime/logger.h"
 #include "routing/first_answer.h"
@@ -253,8 +254,7 @@ bool RouterCell::Takes(const Signature* const* signatures, size_t count) const {
 
 TellResult RouterCell::Post(Envelope* envelope) {
   if (services_.stopped()) {
-    DropEnvelope(envelope,
-                 services_.Refused(absl::UnavailableError(path_ + ": the system has stopped")));
+    DropEnvelope(envelope, services_.Refused(StopError(path_ + ": the system has stopped")));
     return TellResult::kStopped;
   }
   Reading reading(*this);
@@ -416,7 +416,7 @@ TellResult RouterCell::NoRoutees(Envelope* envelope) {
                                   : has_stopped        ? DeadLetterReason::kStopped
                                                        : DeadLetterReason::kNotFound;
   DeadLetterFor(*envelope, reason, has_stopped ? "" : "no routees");
-  DropEnvelope(envelope, absl::UnavailableError(why));
+  DropEnvelope(envelope, has_stopped ? StopError(why, path_) : absl::UnavailableError(why));
   return TellResult::kStopped;
 }
 

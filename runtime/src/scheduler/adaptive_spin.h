@@ -22,6 +22,7 @@
 #include <chrono>
 #include <utility>
 
+#include "quern/support/futex.h"
 #include "scheduler/scheduler.h"
 #include "threading/available_cpus.h"
 
@@ -50,7 +51,7 @@ class AdaptiveSpin {
         End(/*found=*/true);
         return true;
       }
-      CpuPause();
+      support::CpuPause();
       if (i == kLookAfter) scheduler_.waker().WakeForWaiting();
     }
     End(/*found=*/false);

@@ -5,10 +5,10 @@
 
 #include "quern/runtime/internal/wake_batch.h"
 #include "quern/runtime/limits.h"
+#include "quern/support/futex.h"
 #include "scheduler/admission.h"
 #include "scheduler/scheduler.h"
 #include "scheduler/worker.h"
-#include "threading/futex.h"
 
 namespace quern::internal {
 
@@ -93,11 +93,11 @@ std::optional<Duration> IdleLoop::TimeToSleep() const {
     Time due = std::min(worker_.timers().NextDue(), worker_.runners().trim_due());
     const bool may_steal_later = !steal_backoff_.MayStealAt(now) && FindVictim() != nullptr;
     if (may_steal_later) due = std::min(due, steal_backoff_.until());
-    if (due != kNever) timeout = std::min(kSleepMax, due - now);
+    if (due != kNever) timeout = std::min(support::kSleepMax, due - now);
   }
   const Admission& admission = worker_.admission();
   if (worker_.runners().crowded() && admission.holds()) {
-    timeout = std::min(timeout.value_or(kSleepMax), admission.look_again_after());
+    timeout = std::min(timeout.value_or(support::kSleepMax), admission.look_again_after());
   }
   return timeout;
 }
@@ -143,7 +143,7 @@ bool IdleLoop::Spin() {
   bool found = false;
   for (; spins < pauses && !found; ++spins) {
     if (spins == kLong) spin_began_ = worker_.ReadClock();
-    CpuPause();
+    support::CpuPause();
     found = HasOutsideWork();
   }
   Runnable* handed = has_runner ? worker_.handoff().Close() : nullptr;

@@ -5,6 +5,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "base/describe_exception.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/limits.h"
 #include "quern/runtime/offload.h"
 #include "quern/runtime/outside_work.h"
@@ -83,7 +84,7 @@ Status OffloadPool::Submit(Task* task) {
   Idle* idle = nullptr;
   {
     absl::MutexLock lock(&mutex_);
-    if (stopping_) return absl::UnavailableError("offload: the system has stopped");
+    if (stopping_) return StopError("offload: the system has stopped");
     if (!idle_.empty()) {
       idle = idle_.back();
       idle_.pop_back();

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "quern/runtime/outside_work.h"
+#include "quern/support/futex.h"
 #include "scheduler/step_driver.h"
 #include "scheduler/waiter.h"
-#include "threading/futex.h"
 
 namespace quern {
 
@@ -41,13 +41,14 @@ bool OutsideBoard::Settle(Time now) {
     }
     if (!any) waited_ = {};
     if (!any_new || enough) return any;
-    if (FutexWait(changes_, seen, kLookEvery) == FutexEnd::kTimedOut) waited += kLookEvery;
+    if (support::FutexWait(changes_, seen, kLookEvery) == support::FutexEnd::kTimedOut)
+      waited += kLookEvery;
   }
 }
 
 bool OutsideBoard::AwaitChange() {
   const uint32_t seen = changes_.load(std::memory_order_acquire);
-  if (FutexWait(changes_, seen, kLookEvery) != FutexEnd::kTimedOut) {
+  if (support::FutexWait(changes_, seen, kLookEvery) != support::FutexEnd::kTimedOut) {
     waited_ = {};
     return true;
   }
@@ -75,7 +76,7 @@ Time OutsideBoard::NextDue() const {
 
 void OutsideBoard::Changed() {
   changes_.fetch_add(1, std::memory_order_release);
-  FutexWakeAll(&changes_);
+  support::FutexWakeAll(&changes_);
 }
 
 OutsideTask::OutsideTask(std::shared_ptr<OutsideBoard> board) : board_(std::move(board)) {

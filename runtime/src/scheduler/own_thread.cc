@@ -14,10 +14,10 @@
 #include <thread>
 
 #include "quern/runtime/check.h"
+#include "quern/support/futex.h"
 #include "scheduler/environment.h"
 #include "scheduler/scheduler.h"
 #include "scheduler/worker.h"
-#include "threading/futex.h"
 
 namespace quern::internal {
 namespace {
@@ -98,7 +98,7 @@ void OwnThread::HoldWorkers(Environment& environment, const Worker* but) {
   for (int looks = 0; looks < kHoldLooksMax; ++looks) {
     const uint32_t held = held_workers.load(std::memory_order_acquire);
     if (held >= wanted) return;
-    FutexWait(held_workers, held, kHoldEvery);
+    support::FutexWait(held_workers, held, kHoldEvery);
   }
 }
 
@@ -106,7 +106,7 @@ void OwnThread::Hold(Worker& worker) {
   // Marked as idle, so that the watchdog does not report it.
   worker.idle_loop().SetIdle(true);
   held_workers.fetch_add(1, std::memory_order_release);
-  FutexWake(&held_workers);
+  support::FutexWake(&held_workers);
   WaitForTheEnd();
 }
 

@@ -18,7 +18,7 @@
 #include <chrono>
 #include <cstdint>
 
-#include "threading/futex.h"
+#include "quern/support/futex.h"
 
 namespace quern::internal {
 
@@ -27,7 +27,7 @@ class QuietSignal {
   // Called by a worker before it marks itself as parked, and after that.
   void NoteParking() { parkings_.fetch_add(1, std::memory_order_seq_cst); }
   void NoteParked() {
-    if (waiting_.load(std::memory_order_seq_cst) > 0) FutexWakeAll(&parkings_);
+    if (waiting_.load(std::memory_order_seq_cst) > 0) support::FutexWakeAll(&parkings_);
   }
 
   // Blocks the thread until `all_asleep()` has been true at one moment for all workers.
@@ -37,7 +37,7 @@ class QuietSignal {
     for (;;) {
       const uint32_t seen = parkings_.load(std::memory_order_seq_cst);
       if (all_asleep() && all_asleep() && parkings_.load(std::memory_order_seq_cst) == seen) break;
-      FutexWait(parkings_, seen, std::chrono::milliseconds(10));
+      support::FutexWait(parkings_, seen, std::chrono::milliseconds(10));
     }
     waiting_.fetch_sub(1, std::memory_order_seq_cst);
   }

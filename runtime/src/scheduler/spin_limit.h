@@ -17,19 +17,6 @@
 
 namespace quern::internal {
 
-// The processor's hint for a spinning loop: it saves power and leaves the core to its other
-// hardware thread. Spins are counted in these calls, so each must take time. On AArch64 `yield`
-// takes none on a core without hardware threads; `isb` waits for the pipeline to drain.
-[[gnu::always_inline]] inline void CpuPause() {
-#if defined(__x86_64__)
-  __builtin_ia32_pause();
-#elif defined(__aarch64__)
-  asm volatile("isb" ::: "memory");
-#else
-  asm volatile("" ::: "memory");
-#endif
-}
-
 class SpinLimit {
  public:
   explicit SpinLimit(int pauses_max) : max_(pauses_max), pauses_(pauses_max) {}

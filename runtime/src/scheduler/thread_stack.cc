@@ -19,10 +19,10 @@
 #include <absl/strings/str_cat.h>
 #include <absl/synchronization/mutex.h>
 
+#include "quern/support/futex.h"
 #include "scheduler/runnable.h"
 #include "scheduler/scheduler.h"
 #include "scheduler/worker.h"
-#include "threading/futex.h"
 
 namespace quern::internal {
 namespace {
@@ -119,7 +119,7 @@ void OnSignal(int, siginfo_t*, void* context) {
       request.depth = backtrace(request.frames, kFramesMax);
     }
     request.answered.store(1, std::memory_order_release);
-    FutexWake(&request.answered);
+    support::FutexWake(&request.answered);
   }
   errno = saved;
 }
@@ -157,13 +157,13 @@ bool Send(Worker& worker, pthread_t thread, const void* lock) {
   request.worker.store(&worker, std::memory_order_release);
   pthread_kill(thread, kSignal);
   for (int i = 0; i < 4 && request.answered.load(std::memory_order_acquire) == 0; ++i) {
-    FutexWait(request.answered, 0, kPatience / 4);
+    support::FutexWait(request.answered, 0, kPatience / 4);
   }
   Worker* expected = &worker;
   if (request.worker.compare_exchange_strong(expected, nullptr)) return false;
   // The signal handler has taken the request, so it will answer.
   while (request.answered.load(std::memory_order_acquire) == 0) {
-    FutexWait(request.answered, 0, kPatience);
+    support::FutexWait(request.answered, 0, kPatience);
   }
   return true;
 }

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "quern/support/futex.h"
 #include "scheduler/admission.h"
 #include "scheduler/environment.h"
 #include "scheduler/outside_board.h"
@@ -14,7 +15,6 @@
 #include "scheduler/turn_sample.h"
 #include "scheduler/waiter_inline.h"
 #include "scheduler/worker.h"
-#include "threading/futex.h"
 
 namespace quern::internal {
 
@@ -76,7 +76,7 @@ void Waiter::Wake() {
     // used afterwards. Release pairs with the acquire in WaitOnThread(): the waiter sees what was
     // written before Wake().
     std::atomic<uint32_t>* word = &word_;
-    if (word_.fetch_or(kWoken, std::memory_order_release) & kSleeps) FutexWake(word);
+    if (word_.fetch_or(kWoken, std::memory_order_release) & kSleeps) support::FutexWake(word);
   } else if (Worker::Current() == worker_) {
     woken_ = true;
     Resume(Outcome::kWoken);
@@ -127,7 +127,7 @@ Waiter::Outcome Waiter::WaitOnThread(Time deadline) {
   if (task != nullptr) task->WaitsFor(this, environment_ != nullptr ? deadline : kNever);
   const auto look_again = [this] {
     word_.fetch_or(kLook, std::memory_order_release);
-    FutexWake(&word_);
+    support::FutexWake(&word_);
   };
   const uint64_t listener = timed ? clock.AddListener(look_again) : 0;
   Outcome outcome = Outcome::kWoken;
@@ -147,7 +147,7 @@ Waiter::Outcome Waiter::WaitOnThread(Time deadline) {
     // the last look, the word is not kSleeps and FutexWait() returns at once.
     uint32_t none = 0;
     word_.compare_exchange_strong(none, kSleeps, std::memory_order_relaxed);
-    FutexWait(word_, kSleeps, timeout);
+    support::FutexWait(word_, kSleeps, timeout);
   }
   if (listener != 0) clock.RemoveListener(listener);
   if (task != nullptr) task->WaitsFor(nullptr, kNever);

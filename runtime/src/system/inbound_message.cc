@@ -14,6 +14,7 @@
 #include "messaging/envelope_extra.h"
 #include "messaging/prefetch.h"
 #include "network/codec_scope.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/reused_memory.h"
 #include "quern/runtime/logger.h"
 #include "system/system_core.h"
@@ -65,6 +66,9 @@ class InboundAsk final : public Completion, public RemoteAsker {
     if (reply.body.capacity() > kScratchBytesKept) std::string().swap(reply.body);
   }
 
+  // The asker's own node decides.
+  bool ReadsCauses() const override { return true; }
+
   void GiveUp() override {
     if (!GiveUpAsk(envelope_, services_)) return;
     given_up_ = true;
@@ -103,8 +107,8 @@ Status DecodeMessage(SystemCore& core, const WireEntry& entry, std::string_view 
     decoded = DescribeException(thrown, "the Codec of " + std::string(entry.type_name()));
   }
   if (!decoded.ok()) [[unlikely]] {
-    return Status(decoded.code(), std::string(decoded.message()) + "; the request " +
-                                      std::string(entry.type_name()) + " was not handled");
+    return Reworded(decoded, std::string(decoded.message()) + "; the request " +
+                                 std::string(entry.type_name()) + " was not handled");
   }
   return decoded;
 }
@@ -131,9 +135,10 @@ StatusOr<InboundType> FindInboundType(SystemCore& core, std::string_view kind,
   const WireTable* const travelled = core.travelled_apis().Find(kind, type_name, &has_kind);
   if (travelled != nullptr && has_type(travelled->kind, *travelled)) return type;
   if (!has_kind) return absl::NotFoundError("kind " + std::string(kind) + " is not hosted here");
-  return absl::NotFoundError("kind " + std::string(kind) + " has no handler for " +
-                             std::string(type_name) +
-                             "; this node may run an older program than the sender");
+  return WithCause(absl::NotFoundError("kind " + std::string(kind) + " has no handler for " +
+                                       std::string(type_name) +
+                                       "; this node may run an older program than the sender"),
+                   ErrorCause::kReceiverTooOld);
 }
 
 StatusOr<RemoteMessage> DecodeInbound(SystemCore& core, const InboundType& type,
@@ -149,7 +154,7 @@ StatusOr<RemoteMessage> DecodeInbound(SystemCore& core, const InboundType& type,
     // The caller reports the error to the peer. The envelope is dropped without an answer.
     if (ask) envelope->ask_state.store(Envelope::kClaimed | Envelope::kAskerGone);
     DropEnvelope(envelope, absl::OkStatus());
-    return absl::DataLossError(decoded.message());
+    return BlameReceiver(WithCausesOf(absl::DataLossError(decoded.message()), decoded));
   }
   EnvelopeExtra& extra = ExtraOf(*envelope);
   PrefetchNextBlock(envelope->size_class);

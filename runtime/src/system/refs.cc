@@ -13,6 +13,7 @@
 #include "named/name_proxy.h"
 #include "network/router_call.h"
 #include "quern/named_actors.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/spawn.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
@@ -47,8 +48,8 @@ StatusOr<CellPtr<Cell>> RefTarget(CellPtr<ActorNode> cell, const SignatureTable&
 Status WhyNotSpawned(const SystemCore& core, Status refused) {
   const Status failure = core.RootFailure();
   if (failure.ok() || !absl::IsUnavailable(refused)) return refused;
-  return absl::UnavailableError(absl::StrCat("spawn: a failure has reached the root (",
-                                             failure.ToString(), "), so the system is stopping"));
+  return StopError(absl::StrCat("spawn: a failure has reached the root (", failure.ToString(),
+                                "), so the system is stopping"));
 }
 
 bool IsAddress(std::string_view path) {
@@ -81,16 +82,16 @@ StatusOr<CellPtr<Cell>> FindNamedActor(SystemCore* core, std::string_view name,
 StatusOr<CellPtr<Cell>> SpawnActor(SystemCore* core, Cell* parent, const SpawnRequest& request) {
   if (core->foreign()) return core->ForeignError();
   if (core->stopped()) {
-    return core->Refused(absl::UnavailableError("spawn: the system has stopped"));
+    return core->Refused(StopError("spawn: the system has stopped"));
   }
   // Actors spawned by a grain are children of the root, because activations have no children.
   auto* actor = AsActor(parent);
   if (actor != nullptr && actor->stopping()) {
-    return WhyNotSpawned(*core, absl::UnavailableError("spawn: " + actor->Path() + " is stopping"));
+    return WhyNotSpawned(*core, StopError("spawn: " + actor->Path() + " is stopping"));
   }
   // Hold the root: another thread may be stopping the system.
   const CellPtr<ActorNode> root = actor != nullptr ? CellPtr<ActorNode>() : core->SharedRoot();
-  if (actor == nullptr && !root) return absl::UnavailableError("spawn: the system has stopped");
+  if (actor == nullptr && !root) return StopError("spawn: the system has stopped");
   auto cell = ActorCell::Spawn(actor != nullptr ? *actor : *root, request);
   if (!cell.ok()) return WhyNotSpawned(*core, cell.status());
   return CellPtr<Cell>::Adopt(cell->release());

@@ -17,8 +17,8 @@
 #include <absl/synchronization/mutex.h>
 
 #include "quern/runtime/internal/stop_signals.h"
+#include "quern/support/futex.h"
 #include "system/system_core.h"
-#include "threading/futex.h"
 
 namespace quern::internal {
 namespace {
@@ -58,7 +58,7 @@ void OnSignal(int number) {
   const uint32_t old = word->fetch_or(static_cast<uint32_t>(number), std::memory_order_acq_rel);
   const bool second = is_further && (old & SystemCore::kSignalMask) != 0;
   if (second && (!early || early_ends.load(std::memory_order_relaxed))) _exit(128 + number);
-  FutexWakeAll(word);
+  support::FutexWakeAll(word);
   handlers_running.fetch_sub(1, std::memory_order_seq_cst);
   errno = saved;
 }
@@ -68,7 +68,7 @@ void ForgetWord() {
   waiting_word.store(nullptr, std::memory_order_seq_cst);
   // A handler takes a moment, unless its thread has lost its core: then sleep and look again.
   while (const uint32_t running = handlers_running.load(std::memory_order_seq_cst)) {
-    FutexWait(handlers_running, running, std::chrono::milliseconds(1));
+    support::FutexWait(handlers_running, running, std::chrono::milliseconds(1));
   }
 }
 
@@ -192,7 +192,7 @@ Status RunUntilSignal(SystemCore& core) {
     while (word.load(std::memory_order_acquire) == 0) {
       // The kernel restarts a wait without a timeout after a signal. ThreadSanitizer, which runs
       // the handler only after the wait, would then never run it.
-      FutexWait(word, 0, kSleepMax);
+      support::FutexWait(word, 0, support::kSleepMax);
     }
     status = core.StopBy(TimeAfter(core.clock().Now(), core.options().stop_timeout));
   }

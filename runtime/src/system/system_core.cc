@@ -12,6 +12,7 @@
 #include "quern/runtime/log_levels.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/memory_state_store.h"
+#include "quern/support/futex.h"
 #include "scheduler/own_thread.h"
 #include "scheduler/scheduler.h"
 #include "scheduler/step_driver.h"
@@ -22,7 +23,6 @@
 #include "system/signals.h"
 #include "system/system_network_port.h"
 #include "threading/biased_lock.h"
-#include "threading/futex.h"
 #include "trace/tracer.h"
 
 namespace quern::internal {
@@ -158,7 +158,7 @@ void SystemCore::RequestStop() {
     ending_ = true;
   }
   signal_word_.fetch_or(kStopBegan, std::memory_order_acq_rel);
-  FutexWakeAll(&signal_word_);
+  support::FutexWakeAll(&signal_word_);
 }
 
 Status SystemCore::StopBy(Time deadline) {

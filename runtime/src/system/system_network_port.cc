@@ -8,6 +8,7 @@
 #include "grain/grain_host.h"
 #include "network/codec_scope.h"
 #include "network/hosted_options.h"
+#include "quern/runtime/internal/cause.h"
 #include "system/actor_refs.h"
 #include "system/inbound_message.h"
 #include "system/system_core.h"
@@ -69,14 +70,14 @@ std::vector<ActivationInfo> SystemNetworkPort::Activations() const {
 
 TellResult SystemNetworkPort::DeliverToActor(std::string_view path, RemoteMessage message) {
   if (core_.stopping()) {
-    std::move(message).Fail(absl::UnavailableError(std::string(path) + ": the system is stopping"));
+    std::move(message).Fail(StopError(std::string(path) + ": the system is stopping"));
     return TellResult::kStopped;
   }
   const std::optional<LocalActor> actor = LocalActor::Parse(path);
   const CellPtr<Cell> cell = !actor.has_value() ? CellPtr<Cell>() : FindLocal(core_, *actor);
   if (cell) return cell->Post(std::move(message).release());
   const bool has_stopped = actor.has_value() && actor->id != 0;
-  std::move(message).Fail(has_stopped ? absl::UnavailableError(actor->path + " has stopped")
+  std::move(message).Fail(has_stopped ? StopError(actor->path + " has stopped", actor->path)
                                       : absl::NotFoundError("no actor at " + std::string(path)));
   return TellResult::kStopped;
 }

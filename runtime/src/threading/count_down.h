@@ -15,7 +15,7 @@
 #include <cstdint>
 
 #include "quern/runtime/clock.h"
-#include "threading/futex.h"
+#include "quern/support/futex.h"
 
 namespace quern::internal {
 
@@ -24,7 +24,7 @@ class CountDown {
   explicit CountDown(size_t count) : left_(static_cast<uint32_t>(count)) {}
 
   void Done() {
-    if (left_.fetch_sub(1, std::memory_order_acq_rel) == 1) FutexWakeAll(&left_);
+    if (left_.fetch_sub(1, std::memory_order_acq_rel) == 1) support::FutexWakeAll(&left_);
   }
 
   // Blocks the thread until the count is zero. Returns false after `patience`.
@@ -32,7 +32,7 @@ class CountDown {
     for (;;) {
       const uint32_t left = left_.load(std::memory_order_acquire);
       if (left == 0) return true;
-      if (FutexWait(left_, left, patience) == FutexEnd::kTimedOut) return false;
+      if (support::FutexWait(left_, left, patience) == support::FutexEnd::kTimedOut) return false;
     }
   }
 

@@ -5,6 +5,7 @@
 
 #include "base/short_name.h"
 #include "messaging/envelope_extra.h"
+#include "quern/runtime/internal/span_attributes.h"
 #include "scheduler/own_thread.h"
 #include "trace/tracer.h"
 
@@ -17,8 +18,8 @@ std::string NameOf(std::string_view first, const Envelope& envelope) {
 }
 
 void SetAttributes(OpenSpan& span, const Cell& target, const Envelope& envelope) {
-  span.Set({"quern.target", target.Path()});
-  span.Set({"quern.message", envelope.signature->message_name});
+  span.Set({span_attribute::kTarget, target.Path()});
+  span.Set({span_attribute::kMessage, envelope.signature->message_name});
 }
 
 // The span of one handler. While it is the Completion of an ask, it sees the reply on its way to the
@@ -32,7 +33,7 @@ class HandlerSpan final : public OpenSpan, private Completion {
                  envelope.is_ask() ? SpanKind::kServer : SpanKind::kConsumer),
         envelope_(envelope) {
     SetAttributes(*this, *turn.runnable, envelope);
-    Set({"quern.kind", turn.runnable->ClassName()});
+    Set({span_attribute::kKind, turn.runnable->ClassName()});
     Completion* const self = this;
     if (envelope.is_ask()) asker_ = std::exchange(envelope.ask().completion, self);
   }
@@ -47,6 +48,8 @@ class HandlerSpan final : public OpenSpan, private Completion {
   }
 
  private:
+  bool ReadsCauses() const override { return asker_->ReadsCauses(); }
+
   void Done() override {
     SetStatus(StatusInSlot(envelope_.ask().slot));
     LeaveAsk();
@@ -99,7 +102,7 @@ void EndHandlerSpan(const ScheduledTurn& turn, std::string_view outcome) {
   const SpanTable::Entry span = tracer == nullptr ? nullptr : tracer->open_spans().Take(&turn);
   if (span == nullptr) return;
   AsHandlerSpan(span).LeaveAsk();
-  if (!outcome.empty()) span->Set({"quern.outcome", outcome});
+  if (!outcome.empty()) span->Set({span_attribute::kOutcome, outcome});
 }
 
 void DeferHandlerSpan(const ScheduledTurn& turn, Envelope& envelope) {

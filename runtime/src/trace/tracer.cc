@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "quern/runtime/internal/cause.h"
 #include "scheduler/environment.h"
 
 namespace quern::internal {
@@ -29,7 +30,7 @@ Status Tracer::Start(TracingOptions options) {
     return absl::AlreadyExistsError("start tracing: the system records spans already");
   }
   if (state == State::kStopped) {
-    return absl::UnavailableError("start tracing: the system has stopped");
+    return StopError("start tracing: the system has stopped");
   }
   options_ = std::move(options);
   // Counted first: otherwise the stop of another tracer could hide this one from the end of a span.

@@ -15,7 +15,7 @@
 #include <thread>
 
 #include "quern/quern.h"
-#include "threading/futex.h"
+#include "quern/support/futex.h"
 
 namespace quern {
 namespace {
@@ -68,8 +68,8 @@ TEST(LongSleepTest, WaitingThreadsCheckTheClockEveryMinute) {
   });
   while (asker == 0) std::this_thread::yield();
 
-  EXPECT_LE(TimeoutOf(asker), internal::kSleepMax);
-  EXPECT_LE(TimeoutOf(worker), internal::kSleepMax);
+  EXPECT_LE(TimeoutOf(asker), support::kSleepMax);
+  EXPECT_LE(TimeoutOf(worker), support::kSleepMax);
 
   sleeper.Stop();
   waits.join();

@@ -4,6 +4,8 @@
 
 #include <string_view>
 
+#include "quern/support/futex.h"
+
 // The linker defines these two around the section of PauseOnce().
 extern const char kPauseCodeBegin[] asm("__start_quern_pause");
 extern const char kPauseCodeEnd[] asm("__stop_quern_pause");
@@ -11,7 +13,7 @@ extern const char kPauseCodeEnd[] asm("__stop_quern_pause");
 namespace quern::internal {
 namespace {
 
-[[gnu::noinline, gnu::section("quern_pause")]] void PauseOnce() { CpuPause(); }
+[[gnu::noinline, gnu::section("quern_pause")]] void PauseOnce() { support::CpuPause(); }
 
 // Reads the machine code, because an emulator says nothing about time.
 TEST(CpuPauseTest, EmitsAnInstructionThatTakesTime) {

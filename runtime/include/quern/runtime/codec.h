@@ -165,8 +165,11 @@ struct Codec<M> {
       if (!m.AppendToString(out)) out->append(kTooLarge);
     }
   }
+  static bool IsTooLarge(std::string_view bytes) {
+    return bytes == kTooLarge || bytes.size() > size_t{std::numeric_limits<int>::max()};
+  }
   static Status Decode(std::string_view bytes, M* m) {
-    if (bytes == kTooLarge || bytes.size() > size_t{std::numeric_limits<int>::max()}) {
+    if (IsTooLarge(bytes)) {
       return absl::DataLossError(kName + " has 2 GiB or more, which protobuf cannot encode");
     }
     if (m->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return absl::OkStatus();

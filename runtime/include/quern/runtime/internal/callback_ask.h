@@ -59,6 +59,7 @@ class CallbackAsk : public std::enable_shared_from_this<CallbackAsk>, private Co
 
  private:
   void Done() override;
+  bool ReadsCauses() const override { return reads_causes_; }
   void Begin(CellPtr<Cell> cell, Envelope* envelope);
   void Post(void* slot, Time deadline);
   void Refuse(Status why);
@@ -71,6 +72,7 @@ class CallbackAsk : public std::enable_shared_from_this<CallbackAsk>, private Co
   CellPtr<Cell> cell_;
   Envelope* envelope_ = nullptr;
   const Signature* signature_ = nullptr;
+  bool reads_causes_ = false;
   bool owns_envelope_ = false;        // the asker's side must be released by the destructor
   std::atomic<bool> gave_up_{false};  // set by the first attempt to give up
   std::atomic<bool> ended_{false};

@@ -39,6 +39,8 @@ struct MailboxNode {
 class Completion {
  public:
   virtual void Done() = 0;
+  // Returns true if an error keeps its causes about the receiver (cause.h). Precedes Done().
+  virtual bool ReadsCauses() const = 0;
 
  protected:
   ~Completion() = default;

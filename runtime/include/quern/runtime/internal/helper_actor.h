@@ -24,6 +24,15 @@ inline SpawnOptions HelperOptions() {
   return {.dependencies = *marked};
 }
 
+// The mark of a helper whose asks fail with all their causes (cause.h).
+struct CauseReader {};
+
+inline SpawnOptions CauseReaderOptions() {
+  return {.dependencies = std::make_shared<Extensions>(Extensions()
+                                                           .With(std::make_shared<HelperActor>())
+                                                           .With(std::make_shared<CauseReader>()))};
+}
+
 }  // namespace quern::internal
 
 #endif  // QUERN_RUNTIME_INTERNAL_HELPER_ACTOR_H_

@@ -102,7 +102,7 @@ Status ReadBackParts(const Schema& schema, const void* value);
 // Return the errors of EncodeToStore() in codec.h. Unreadable() returns OK unless `decoded` blames
 // the bytes: a Ref in them, for example, cannot be decoded on every thread.
 Status NestedTooDeeply();
-Status Unreadable(const Status& decoded, bool is_protobuf);
+Status Unreadable(const Status& decoded, bool lacks_cause);
 
 // Returns the error for a container whose comparator or hash is null.
 Status NoFunctionForKeys();

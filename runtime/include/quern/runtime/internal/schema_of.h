@@ -111,7 +111,9 @@ concept NeedsReadBack = !requires { Codec<T>::kIsDerived; } && !requires {
 template <typename T>
 Status ReadBack(std::string_view bytes) {
   const auto scratch = std::make_unique<T>();  // it may be too large for the stack of a fiber
-  return Unreadable(Codec<T>::Decode(bytes, scratch.get()), requires { Codec<T>::kIsProtobuf; });
+  bool lacks_cause = false;                    // protobuf's parser does not say why it fails
+  if constexpr (requires { Codec<T>::kIsProtobuf; }) lacks_cause = !Codec<T>::IsTooLarge(bytes);
+  return Unreadable(Codec<T>::Decode(bytes, scratch.get()), lacks_cause);
 }
 
 template <typename T>

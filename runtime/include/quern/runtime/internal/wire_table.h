@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "quern/runtime/codec.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/codec_mistake.h"
 #include "quern/runtime/internal/envelope.h"
 #include "quern/runtime/internal/signature.h"
@@ -129,7 +130,7 @@ constexpr WireEntry MakeWireEntry() {
       if (status.ok()) {
         ::new (slot) StatusOr<R>(std::move(value));
       } else {
-        ::new (slot) StatusOr<R>(absl::DataLossError(status.message()));
+        ::new (slot) StatusOr<R>(WithCausesOf(absl::DataLossError(status.message()), status));
       }
     }
   };

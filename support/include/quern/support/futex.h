@@ -1,7 +1,8 @@
-// The futex system call on a 32-bit atomic word, private to this process.
+// The two ways in which a thread waits for a 32-bit atomic word of its process: asleep in the futex
+// system call, or spinning. Thread-safe.
 
-#ifndef QUERN_RUNTIME_SRC_THREADING_FUTEX_H_
-#define QUERN_RUNTIME_SRC_THREADING_FUTEX_H_
+#ifndef QUERN_SUPPORT_FUTEX_H_
+#define QUERN_SUPPORT_FUTEX_H_
 
 #include <errno.h>
 #include <linux/futex.h>
@@ -17,7 +18,7 @@
 
 #include "quern/runtime/clock.h"
 
-namespace quern::internal {
+namespace quern::support {
 
 enum class FutexEnd : uint8_t { kTimedOut, kOther };
 
@@ -53,6 +54,19 @@ inline void FutexWakeAll(std::atomic<uint32_t>* word) {
           nullptr, 0);
 }
 
-}  // namespace quern::internal
+// The processor's hint for a spinning loop: it saves power and leaves the core to its other
+// hardware thread. Spins are counted in these calls, so each must take time. On AArch64 `yield`
+// takes none on a core without hardware threads; `isb` waits for the pipeline to drain.
+[[gnu::always_inline]] inline void CpuPause() {
+#if defined(__x86_64__)
+  __builtin_ia32_pause();
+#elif defined(__aarch64__)
+  asm volatile("isb" ::: "memory");
+#else
+  asm volatile("" ::: "memory");
+#endif
+}
 
-#endif  // QUERN_RUNTIME_SRC_THREADING_FUTEX_H_
+}  // namespace quern::support
+
+#endif  // QUERN_SUPPORT_FUTEX_H_

@@ -1,0 +1,76 @@
+#include "base/traceparent.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+
+#include "quern/runtime/headers.h"
+#include "quern/runtime/random.h"
+
+namespace quern {
+namespace {
+
+// The parts of a traceparent: VERSION-TRACEID-SPANID-FLAGS.
+constexpr size_t kTraceIdAt = 3;
+constexpr size_t kTraceIdDigits = 32;
+constexpr size_t kSpanIdAt = 36;
+constexpr size_t kSpanIdDigits = 16;
+constexpr size_t kFlagsAt = 53;
+constexpr size_t kTraceparentBytes = 55;  // later versions may append "-" and more
+
+bool IsHex(std::string_view text) {
+  return std::ranges::all_of(
+      text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
+}
+
+bool IsId(std::string_view text) {
+  return IsHex(text) && text.find_first_not_of('0') != std::string_view::npos;
+}
+
+void AppendHex(uint64_t number, std::string* out) {
+  for (int shift = 60; shift >= 0; shift -= 4) {
+    out->push_back("0123456789abcdef"[(number >> shift) & 0xf]);
+  }
+}
+
+uint64_t NotZero(Random& random) {
+  uint64_t number = 0;
+  while (number == 0) number = random.Next();
+  return number;
+}
+
+}  // namespace
+
+bool internal::IsTraceparent(std::string_view text) {
+  if (text.size() < kTraceparentBytes) return false;
+  const std::string_view version = text.substr(0, 2);
+  const bool longer = text.size() > kTraceparentBytes;
+  if (longer && (version == "00" || text[kTraceparentBytes] != '-')) return false;
+  return IsHex(version) && version != "ff" && text[kTraceIdAt - 1] == '-' &&
+         IsId(text.substr(kTraceIdAt, kTraceIdDigits)) && text[kSpanIdAt - 1] == '-' &&
+         IsId(text.substr(kSpanIdAt, kSpanIdDigits)) && text[kFlagsAt - 1] == '-' &&
+         IsHex(text.substr(kFlagsAt, 2));
+}
+
+std::string_view internal::TraceIdIn(std::string_view traceparent) {
+  return traceparent.empty() ? traceparent : traceparent.substr(kTraceIdAt, kTraceIdDigits);
+}
+
+std::string NewSpan(std::string_view parent, Random& random) {
+  const bool continues = internal::IsTraceparent(parent);
+  std::string span = "00-";
+  if (continues) {
+    span.append(internal::TraceIdIn(parent));
+  } else {
+    AppendHex(NotZero(random), &span);
+    AppendHex(NotZero(random), &span);
+  }
+  span.push_back('-');
+  AppendHex(NotZero(random), &span);
+  // Only the lowest bit of the flags, `sampled`, is defined in version 00.
+  const bool sampled = !continues || std::string_view("02468ace").find(parent[kFlagsAt + 1]) ==
+                                         std::string_view::npos;
+  return span.append(sampled ? "-01" : "-00");
+}
+
+}  // namespace quern
