@@ -65,7 +65,7 @@ quern_cc_library(
     verifier.cc
     whole_number.cc
     zstd_file.cc
-  DEPS quern::runtime_base quern::flights_proto absl::synchronization
+  DEPS quern::runtime_base quern::flights_proto quern::support quern::support_process absl::synchronization
   PRIVATE_DEPS absl::strings PkgConfig::ZSTD ZLIB::ZLIB
   COLD)
 # CLI11 is large, and runs once.

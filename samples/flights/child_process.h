@@ -18,12 +18,13 @@
 #include <sys/types.h>
 
 #include <memory>
-#include <optional>
 #include <string>
-#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "quern/runtime/status.h"
+#include "quern/support/fd.h"
+#include "quern/support/subprocess.h"
 
 namespace google::protobuf {
 class MessageLite;
@@ -32,22 +33,6 @@ class MessageLite;
 namespace flights {
 
 inline constexpr int kControlFd = 3;
-
-// Owns a file descriptor and closes it.
-class OwnedFd {
- public:
-  OwnedFd() = default;
-  explicit OwnedFd(int fd) : fd_(fd) {}
-  OwnedFd(OwnedFd&& other) noexcept : fd_(other.release()) {}
-  OwnedFd& operator=(OwnedFd&& other) noexcept;
-  ~OwnedFd();
-
-  int get() const { return fd_; }
-  int release();
-
- private:
-  int fd_ = -1;
-};
 
 class ChildProcess {
  public:
@@ -62,11 +47,6 @@ class ChildProcess {
   //   INTERNAL            any other failure
   static quern::StatusOr<std::unique_ptr<ChildProcess>> Start(const Options& options);
 
-  // Kills the process if it is still running, and waits for its end.
-  ~ChildProcess();
-  ChildProcess(const ChildProcess&) = delete;
-  ChildProcess& operator=(const ChildProcess&) = delete;
-
   // Sends a signal to the process.
   //   NOT_FOUND  the process has ended
   quern::Status Signal(int signal);
@@ -75,17 +55,17 @@ class ChildProcess {
   // fault)". Blocks the thread.
   std::string WaitForExit();
 
-  pid_t pid() const { return pid_; }
-  int exit_fd() const { return pidfd_.get(); }
+  pid_t pid() const { return process_->pid(); }
+  int exit_fd() const { return process_->fd(); }
   int control_fd() const { return control_.get(); }
 
  private:
-  ChildProcess(pid_t pid, OwnedFd pidfd, OwnedFd control);
+  ChildProcess(quern::support::Fd control, std::unique_ptr<quern::support::Subprocess> process)
+      : control_(std::move(control)), process_(std::move(process)) {}
 
-  const pid_t pid_;
-  const OwnedFd pidfd_;
-  const OwnedFd control_;
-  std::optional<std::string> ended_;
+  const quern::support::Fd control_;
+  const std::unique_ptr<quern::support::Subprocess> process_;
+  bool waited_for_ = false;
 };
 
 // Sends a message over a control channel.

@@ -1,9 +1,9 @@
 #include "flights/courier.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "flights/limits.h"
+#include "quern/support/backoff.h"
 
 namespace flights {
 namespace {
@@ -19,7 +19,7 @@ void Courier::On(const v1::Batch& batch, quern::Context& context) {
   delivered.set_airport(route_.airport);
   delivered.set_events(static_cast<uint32_t>(batch.rows_size()));
   delivered.set_first_sent_at_ns(Nanoseconds(context.clock().Now()));
-  for (quern::Duration pause = kResendPauseMin;;) {
+  for (quern::support::Backoff backoff(kResendPauseMin, kResendPauseMax);;) {
     const quern::StatusOr<v1::Applied> applied = route_.grain.Ask(batch, route_.ask_timeout);
     if (applied.ok()) {
       delivered.set_node(applied->node());
@@ -29,8 +29,7 @@ void Courier::On(const v1::Batch& batch, quern::Context& context) {
       delivered.set_failure(applied.status().ToString());
       break;
     }
-    if (!context.Sleep(pause).ok()) return;  // this actor is being stopped
-    pause = std::min<quern::Duration>(2 * pause, kResendPauseMax);
+    if (!context.Sleep(backoff.Next()).ok()) return;  // this actor is being stopped
     delivered.set_resent(delivered.resent() + 1);
     v1::SentAgain again;
     again.set_airport(route_.airport);

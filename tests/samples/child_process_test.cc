@@ -54,12 +54,13 @@ TEST(ChildProcessTest, AKilledChildNamesItsSignal) {
   EXPECT_EQ(child->WaitForExit(), "signal 9 (Killed)");
 }
 
-TEST(ChildProcessTest, AMissingProgramEndsWith127) {
+TEST(ChildProcessTest, AMissingProgramFailsTheStart) {
   TempFile log("log", "");
   auto child = ChildProcess::Start(
       {.executable = "/no/such/program", .arguments = {}, .output_path = log.path()});
 
-  EXPECT_EQ((*child)->WaitForExit(), "exit 127");
+  EXPECT_EQ(child.status(),
+            absl::InternalError("cannot start another process: No such file or directory"));
 }
 
 TEST(ChildProcessTest, TheDestructorKillsAndReapsTheChild) {

@@ -11,7 +11,6 @@ quern_cc_library(
     console.h
     control.h
     dev.h
-    fd.h
     janitor.h
     launcher.h
     limits.h
@@ -41,6 +40,6 @@ quern_cc_library(
     setting.cc
     sites.cc
     steering.cc
-  DEPS quern::tools quern::remoting quern::control_plane_nats
+  DEPS quern::tools quern::remoting quern::control_plane_nats quern::support quern::support_process
   PRIVATE_DEPS quern::node absl::strings
   COLD INTERNAL)

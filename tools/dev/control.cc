@@ -22,7 +22,7 @@ std::string NamePrefix() { return "quern-dev/" + std::to_string(::geteuid()) + "
 
 // Calls bind or connect with the address of the cluster.
 template <typename Call>
-bool WithAddress(Call call, const Fd& socket, const std::string& cluster) {
+bool WithAddress(Call call, const support::Fd& socket, const std::string& cluster) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   const size_t bytes =
@@ -32,7 +32,7 @@ bool WithAddress(Call call, const Fd& socket, const std::string& cluster) {
 }
 
 // An abstract socket has no permissions, so any user could connect to it or take its name.
-bool IsOwnUser(const Fd& socket) {
+bool IsOwnUser(const support::Fd& socket) {
   ucred peer{};
   socklen_t bytes = sizeof peer;
   return ::getsockopt(socket.get(), SOL_SOCKET, SO_PEERCRED, &peer, &bytes) == 0 &&
@@ -40,7 +40,7 @@ bool IsOwnUser(const Fd& socket) {
 }
 
 // Returns the next packet; an empty one at the end; nothing if none has arrived in time.
-std::optional<std::string> Receive(const Fd& socket) {
+std::optional<std::string> Receive(const support::Fd& socket) {
   std::string packet(kControlBytesMax, '\0');
   ssize_t count = 0;
   while ((count = ::recv(socket.get(), packet.data(), packet.size(), 0)) < 0 && errno == EINTR) {
@@ -65,8 +65,8 @@ Answer NoSuchCluster(const std::string& cluster) {
 
 }  // namespace
 
-StatusOr<Fd> ListenForCommands(const std::string& cluster) {
-  Fd listener(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+StatusOr<support::Fd> ListenForCommands(const std::string& cluster) {
+  support::Fd listener(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (listener.valid() && WithAddress(::bind, listener, cluster) &&
       ::listen(listener.get(), SOMAXCONN) == 0) {
     return listener;
@@ -77,18 +77,18 @@ StatusOr<Fd> ListenForCommands(const std::string& cluster) {
                                   "one another name with --cluster NAME");
 }
 
-Fd AcceptCommand(const Fd& listener) {
-  Fd client(::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
-  return client.valid() && IsOwnUser(client) ? std::move(client) : Fd();
+support::Fd AcceptCommand(const support::Fd& listener) {
+  support::Fd client(::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
+  return client.valid() && IsOwnUser(client) ? std::move(client) : support::Fd();
 }
 
-std::optional<std::vector<std::string>> ReadRequest(const Fd& client) {
+std::optional<std::vector<std::string>> ReadRequest(const support::Fd& client) {
   const std::optional<std::string> packet = Receive(client);
   if (!packet) return std::nullopt;
   return UnpackWords(*packet);
 }
 
-void SendAnswer(const Fd& client, const Answer& answer) {
+void SendAnswer(const support::Fd& client, const Answer& answer) {
   const std::string packet = static_cast<char>(answer.code) + answer.text;
   ::send(client.get(), packet.data(), packet.size(), MSG_NOSIGNAL);
 }
@@ -97,7 +97,7 @@ Answer Request(const std::string& cluster, const std::vector<std::string>& words
                Duration timeout) {
   const std::string request = PackWords(words);
   if (request.size() > kControlBytesMax) return {kExitUsage, "the arguments are too long"};
-  const Fd socket(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0));
+  const support::Fd socket(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0));
   const timeval patience{.tv_sec = std::chrono::ceil<std::chrono::seconds>(timeout).count(),
                          .tv_usec = 0};
   for (const int option : {SO_SNDTIMEO, SO_RCVTIMEO}) {

@@ -14,7 +14,7 @@
 
 #include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
-#include "tools/dev/fd.h"
+#include "quern/support/fd.h"
 
 namespace quern::tools::dev {
 
@@ -25,16 +25,16 @@ struct Answer {
 
 // Returns a listening socket that never blocks.
 //   ALREADY_EXISTS  A cluster of that name runs.
-StatusOr<Fd> ListenForCommands(const std::string& cluster);
+StatusOr<support::Fd> ListenForCommands(const std::string& cluster);
 
 // Returns the next connection, or an invalid descriptor if none waits or it is another user's.
-Fd AcceptCommand(const Fd& listener);
+support::Fd AcceptCommand(const support::Fd& listener);
 
 // Returns the words of the request, or nothing if it has not arrived yet. There are no words if the
 // connection has ended.
-std::optional<std::vector<std::string>> ReadRequest(const Fd& client);
+std::optional<std::vector<std::string>> ReadRequest(const support::Fd& client);
 
-void SendAnswer(const Fd& client, const Answer& answer);
+void SendAnswer(const support::Fd& client, const Answer& answer);
 
 // Sends a request to the launcher of `cluster`, and returns its answer or the reason why there is
 // none. Blocks the thread.

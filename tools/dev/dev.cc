@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "quern/support/subprocess.h"
 #include "tools/command_line.h"
 #include "tools/dev/control.h"
 #include "tools/dev/launcher.h"
@@ -169,8 +170,8 @@ int Exec(Arguments arguments) {
   for (size_t i = 1; i + 1 < words.size(); i += 2) setting.variables[words[i]] = words[i + 1];
 
   const Arguments environment = setting.Environment();
-  const std::vector<char*> argv = ExecArray(program);
-  const std::vector<char*> envp = ExecArray(environment);
+  const std::vector<char*> argv = support::ExecArray(program);
+  const std::vector<char*> envp = support::ExecArray(environment);
   if (OpenSocketsFolder(setting.sockets_folder)) ::execvpe(argv[0], argv.data(), envp.data());
   return Fail(CannotRun(program.front(), errno));
 }

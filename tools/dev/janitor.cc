@@ -62,8 +62,8 @@ StatusOr<std::unique_ptr<Janitor>> Janitor::Start() {
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
     return absl::ErrnoToStatus(errno, "cannot create a socket");
   }
-  janitor->channel_ = Fd(ends[0]);
-  const Fd theirs(ends[1]);
+  janitor->channel_ = support::Fd(ends[0]);
+  const support::Fd theirs(ends[1]);
   janitor->pid_ = ::fork();
   if (janitor->pid_ < 0) return absl::ErrnoToStatus(errno, "cannot start a process");
   if (janitor->pid_ == 0) RunJanitor(theirs.get(), folder);

@@ -16,7 +16,7 @@
 #include <string>
 
 #include "quern/runtime/status.h"
-#include "tools/dev/fd.h"
+#include "quern/support/fd.h"
 
 namespace quern::tools::dev {
 
@@ -43,7 +43,7 @@ class Janitor {
   void Send(pid_t message);
 
   const std::string folder_;
-  Fd channel_;
+  support::Fd channel_;
   pid_t pid_ = 0;
 };
 

@@ -45,7 +45,7 @@ void PrepareDescriptors() {
 }
 
 // Blocks the signals that end the cluster and SIGCHLD, and returns a descriptor that delivers them.
-Fd TakeSignals() {
+support::Fd TakeSignals() {
   ::signal(SIGPIPE, SIG_IGN);
   ::signal(SIGCHLD, SIG_DFL);
   sigset_t signals;
@@ -55,7 +55,7 @@ Fd TakeSignals() {
   ::sigaction(SIGHUP, nullptr, &hangup);
   if (hangup.sa_handler != SIG_IGN) ::sigaddset(&signals, SIGHUP);  // nohup ignores it
   ::sigprocmask(SIG_BLOCK, &signals, nullptr);
-  return Fd(::signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK));
+  return support::Fd(::signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK));
 }
 
 std::vector<std::string> CommandOf(const Plan& plan) {
@@ -77,7 +77,7 @@ class Launcher {
 
  private:
   struct Client {
-    Fd socket;
+    support::Fd socket;
     Outcome outcome = nullptr;  // null until the request has arrived
   };
 
@@ -98,10 +98,10 @@ class Launcher {
   const Plan& plan_;
   Console log_;
   Console json_{STDOUT_FILENO};
-  Fd signals_;
+  support::Fd signals_;
   internal::StopSignals stop_signals_;
   int interrupts_ = 0;  // requests to stop
-  Fd listener_;
+  support::Fd listener_;
   std::unique_ptr<Janitor> janitor_;
   std::unique_ptr<Sites> sites_;
   Nodes nodes_;
@@ -128,7 +128,7 @@ Status Launcher::Start() {
   PrepareDescriptors();
   signals_ = TakeSignals();
   if (!signals_.valid()) return absl::ErrnoToStatus(errno, "cannot wait for signals");
-  StatusOr<Fd> listener = ListenForCommands(plan_.cluster);
+  StatusOr<support::Fd> listener = ListenForCommands(plan_.cluster);
   if (!listener.ok()) return listener.status();
   listener_ = *std::move(listener);
   auto janitor = Janitor::Start();
@@ -222,7 +222,7 @@ void Launcher::Turn(bool hurry) {
 
 void Launcher::ServeClients() {
   if (clients_.size() < kSteeringClientsMax) {
-    if (Fd socket = AcceptCommand(listener_); socket.valid())
+    if (support::Fd socket = AcceptCommand(listener_); socket.valid())
       clients_.push_back({std::move(socket)});
   }
   clients_.remove_if([this](Client& client) { return Serve(client); });

@@ -19,12 +19,14 @@ sockaddr_in Loopback(uint16_t port) {
   return address;
 }
 
-Fd NewSocket() { return Fd(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)); }
+support::Fd NewSocket() {
+  return support::Fd(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+}
 
 }  // namespace
 
 StatusOr<Port> Port::Reserve() {
-  Fd holder = NewSocket();
+  support::Fd holder = NewSocket();
   sockaddr_in address = Loopback(0);
   socklen_t bytes = sizeof address;
   const int on = 1;
@@ -50,13 +52,13 @@ std::optional<int> Port::PollGet(std::string_view path) {
         "GET " + path_ + " HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
     asked_ = ::send(probe_.get(), request.data(), request.size(), MSG_NOSIGNAL) > 0;
     if (asked_ || errno == EAGAIN) return std::nullopt;
-    probe_ = Fd();
+    probe_ = support::Fd();
     return 0;
   }
   char answer[1024] = {};
   if (::recv(probe_.get(), answer, sizeof answer - 1, 0) < 0 && errno == EAGAIN)
     return std::nullopt;
-  probe_ = Fd();
+  probe_ = support::Fd();
   return std::string_view(answer).starts_with(kVersion) ? std::atoi(answer + kVersion.size()) : 0;
 }
 

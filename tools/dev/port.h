@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "quern/runtime/status.h"
-#include "tools/dev/fd.h"
+#include "quern/support/fd.h"
 
 namespace quern::tools::dev {
 
@@ -28,11 +28,11 @@ class Port {
   std::string address() const { return "127.0.0.1:" + std::to_string(number_); }
 
  private:
-  Port(Fd holder, uint16_t number) : holder_(std::move(holder)), number_(number) {}
+  Port(support::Fd holder, uint16_t number) : holder_(std::move(holder)), number_(number) {}
 
-  Fd holder_;
+  support::Fd holder_;
   uint16_t number_;
-  Fd probe_;
+  support::Fd probe_;
   std::string path_;  // of the request on probe_
   bool asked_ = false;
 };

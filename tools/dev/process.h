@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "quern/runtime/status.h"
-#include "tools/dev/fd.h"
+#include "quern/support/subprocess.h"
 #include "tools/dev/janitor.h"
 #include "tools/dev/setting.h"
 
@@ -36,7 +36,7 @@ class Process {
 
   // Returns some of the lines that have arrived. Never blocks. After Ending() has returned a value,
   // it returns all that are left, even an incomplete one.
-  std::vector<std::string> ReadLines();
+  std::vector<std::string> ReadLines() { return child_->ReadLines(); }
 
   // Returns "exit code 1" or "signal 9 (Killed)" if the process has ended. Never blocks.
   std::optional<std::string> Ending();
@@ -44,17 +44,14 @@ class Process {
   // Returns true if a signal has stopped the process.
   bool is_paused() const;
 
-  pid_t pid() const { return pid_; }
-  int output_fd() const { return output_.get(); }  // -1 after the end of the output
+  pid_t pid() const { return child_->pid(); }
+  int output_fd() const { return child_->output_fd(); }  // -1 after the end of the output
 
  private:
-  Process(pid_t pid, Fd output, Janitor& janitor);
+  Process(std::unique_ptr<support::Subprocess> child, Janitor& janitor);
 
-  const pid_t pid_;
-  Fd output_;
+  const std::unique_ptr<support::Subprocess> child_;
   Janitor& janitor_;
-  std::string line_;
-  bool ended_ = false;
 };
 
 // Returns the error for a program that exec has refused with `error`.

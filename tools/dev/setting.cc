@@ -41,13 +41,6 @@ bool OpenSocketsFolder(const std::string& folder) {
   return fd == kSocketsFd || (::dup2(fd, kSocketsFd) >= 0 && ::close(fd) == 0);
 }
 
-std::vector<char*> ExecArray(const std::vector<std::string>& words) {
-  std::vector<char*> pointers;
-  for (const std::string& word : words) pointers.push_back(const_cast<char*>(word.c_str()));
-  pointers.push_back(nullptr);
-  return pointers;
-}
-
 std::string OwnProgram() {
   std::error_code error;
   const std::string path = std::filesystem::read_symlink("/proc/self/exe", error);

@@ -23,11 +23,8 @@ struct Setting {
 };
 
 // Opens `folder` as kSocketsFd, which stays open across exec. Does nothing if it is empty. Returns
-// false and sets errno if it fails. Async-signal-safe.
+// false and sets errno if it fails.
 bool OpenSocketsFolder(const std::string& folder);
-
-// Returns pointers to `words` and a null behind them, as exec takes them.
-std::vector<char*> ExecArray(const std::vector<std::string>& words);
 
 // Returns the path of this program.
 std::string OwnProgram();

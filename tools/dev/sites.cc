@@ -58,7 +58,7 @@ Status Sites::StartServers() {
 
 Status Sites::MakeFolders() {
   if (!has_links()) return absl::OkStatus();
-  folder_fd_ = Fd(::open(folder_.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  folder_fd_ = support::Fd(::open(folder_.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
   if (!folder_fd_.valid()) return absl::ErrnoToStatus(errno, "cannot open " + folder_);
   const std::filesystem::path root = folder_;
   for (const NodeName& name : plan_.NodeNames()) {

@@ -26,7 +26,7 @@
 #include "quern/cluster/nats_server.h"
 #include "quern/remoting/asio_io.h"
 #include "quern/runtime/status.h"
-#include "tools/dev/fd.h"
+#include "quern/support/fd.h"
 #include "tools/dev/plan.h"
 #include "tools/dev/relay.h"
 #include "tools/dev/setting.h"
@@ -67,7 +67,7 @@ class Sites {
 
   const Plan& plan_;
   const std::string folder_;
-  Fd folder_fd_;
+  support::Fd folder_fd_;
   std::map<std::string, std::unique_ptr<cluster::NatsServer>> servers_;
   std::map<std::string, std::string> global_urls_;  // by datacenter, through the relay
   std::set<Link> cuts_;

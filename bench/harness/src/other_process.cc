@@ -1,8 +1,6 @@
 #include "quern/bench/other_process.h"
 
-#include <spawn.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -11,6 +9,8 @@
 #include <cstring>
 #include <filesystem>
 #include <string_view>
+
+#include "quern/support/subprocess.h"
 
 namespace quern::bench {
 namespace {
@@ -23,21 +23,15 @@ OtherProcess::OtherProcess(std::vector<std::string> arguments) {
   // The link is resolved, because under valgrind it would start the tool.
   arguments.insert(arguments.begin(),
                    {std::filesystem::read_symlink("/proc/self/exe").string(), std::string(kServe)});
-  std::vector<char*> argv(arguments.size() + 1);
-  for (size_t i = 0; i < arguments.size(); ++i) argv[i] = arguments[i].data();
-
   int ends[2];
   MustCall("socketpair", ::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends));
   socket_ = ends[0];
-  posix_spawn_file_actions_t actions;
-  ::posix_spawn_file_actions_init(&actions);
-  ::posix_spawn_file_actions_adddup2(&actions, ends[1], STDIN_FILENO);
-  ::posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-  const int error =
-      ::posix_spawn(&pid_, arguments[0].c_str(), &actions, nullptr, argv.data(), environ);
-  ::posix_spawn_file_actions_destroy(&actions);
+  process_ = support::Subprocess::Start(
+      {.command = arguments,
+       .descriptors = {{ends[1], STDIN_FILENO}, {ends[1], STDOUT_FILENO}},
+       .group = support::Subprocess::Group::kOfParent});
+  if (process_ == nullptr) Die("cannot start " + arguments[0] + ": " + std::strerror(errno));
   ::close(ends[1]);
-  if (error != 0) Die("cannot start " + arguments[0] + ": " + std::strerror(error));
 
   for (char next = 0; ::read(socket_, &next, 1) == 1 && next != '\n';) address_ += next;
   if (address_.empty()) Die("the other process has ended before it listened");
@@ -45,7 +39,7 @@ OtherProcess::OtherProcess(std::vector<std::string> arguments) {
 
 OtherProcess::~OtherProcess() {
   ::close(socket_);
-  ::waitpid(pid_, nullptr, 0);
+  process_->Reap();
 }
 
 std::optional<std::vector<std::string>> ArgumentsOfOtherProcess(int argc, char** argv) {

@@ -11,30 +11,12 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <utility>
+#include "quern/runtime/internal/fd.h"
 
 namespace quern::support {
 
-class Fd {
- public:
-  Fd() = default;
-  explicit Fd(int fd) : fd_(fd) {}
-  Fd(Fd&& other) noexcept : fd_(other.release()) {}
-  Fd& operator=(Fd&& other) noexcept {
-    const Fd former(std::exchange(fd_, other.release()));
-    return *this;
-  }
-  ~Fd() {
-    if (valid()) ::close(fd_);
-  }
-
-  int get() const { return fd_; }
-  bool valid() const { return fd_ >= 0; }
-  int release() { return std::exchange(fd_, -1); }
-
- private:
-  int fd_ = -1;
-};
+// Installed headers need the class, too.
+using Fd = ::quern::internal::Fd;
 
 // Returns the same file under a descriptor above 2. In a process that has closed its standard
 // streams, newly opened files get their numbers, and would be mistaken for input or output.

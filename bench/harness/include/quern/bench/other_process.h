@@ -13,9 +13,14 @@
 
 #include <sys/types.h>
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
+
+namespace quern::support {
+class Subprocess;
+}
 
 namespace quern::bench {
 
@@ -30,7 +35,7 @@ class OtherProcess {
   const std::string& address() const { return address_; }
 
  private:
-  pid_t pid_ = -1;
+  std::unique_ptr<support::Subprocess> process_;
   int socket_ = -1;  // its standard input and output
   std::string address_;
 };
