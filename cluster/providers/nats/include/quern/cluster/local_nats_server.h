@@ -12,7 +12,7 @@
 // $(cat FOLDER/nats-server.pid)` ends it by hand. Its log is FOLDER/nats-server.log.
 //
 // It listens on loopback without a password, so every user of the machine can reach it. With
-// nats-server 2.10 or later, acknowledged writes survive a power failure.
+// nats-server 2.15.2 or later, acknowledged writes survive a power failure.
 //
 // Runs options.program, or else the program named by QUERN_NATS_SERVER, or else nats-server from
 // PATH.

@@ -18,7 +18,8 @@
 // of the server, but not necessarily a power failure of its machine, because a server syncs its
 // files only every two minutes by default. From 2.10 on, `sync_interval` in the server's
 // `jetstream` block changes that; "always" syncs each write, and is what NatsServer configures for
-// its own child. Replicas on several machines also help. A bucket that has lost its newest records
+// its own child. Even then, a server before 2.15.2 can lose records (docs/operate/nats.md).
+// Replicas on several machines also help. A bucket that has lost its newest records
 // is detected at the next reconnect, or by the revision of a write: see store_recreated().
 //
 // Each object has one connection and two threads, and calls back on one of them. A node uses a
