@@ -15,4 +15,4 @@ quern_cc_library(
     src/jetstream_store.cc
     src/jetstream_sweeper.cc
   DEPS quern::channel quern::control_plane_nats
-  PRIVATE_DEPS absl::strings absl::time Boost::headers PkgConfig::XXHASH)
+  PRIVATE_DEPS quern::support absl::strings absl::time Boost::headers PkgConfig::XXHASH)

@@ -2,7 +2,7 @@ set(tls_srcs src/without_openssl.cc)
 set(tls_deps)
 if(QUERN_BUILD_TLS)
   set(tls_srcs src/certificate_files.cc src/members/derived_certificates.cc)
-  set(tls_deps OpenSSL::Crypto OpenSSL::SSL)
+  set(tls_deps quern::support_tls OpenSSL::Crypto OpenSSL::SSL)
 endif()
 quern_cc_library(
   NAME control_plane_nats
@@ -15,11 +15,8 @@ quern_cc_library(
     include/quern/cluster/nats_server.h
   SRCS
     src/bucket_settings.cc
-    src/child_process.cc
-    src/cluster_configuration.cc
     src/data_folder.cc
     src/disk_waits.cc
-    src/detached_process.cc
     src/free_port.cc
     src/jetstream_wire.cc
     src/local_nats_server.cc
@@ -43,18 +40,17 @@ quern_cc_library(
     src/nats_server_info.cc
     src/nats_server_supervisor.cc
     src/nats_session.cc
-    src/nats_url.cc
     src/nats_watch.cc
     src/nats_writer.cc
     src/option_file.cc
     src/security_files.cc
+    src/server_configuration.cc
     src/server_probe.cc
     src/stream_settings.cc
-    src/unique_fd.cc
-    src/watched_process.cc
     ${tls_srcs}
   DEPS quern::cluster_control_plane
-  PRIVATE_DEPS quern::remoting absl::strings absl::synchronization absl::time Boost::headers ${tls_deps} PkgConfig::NATS)
+  PRIVATE_DEPS quern::remoting quern::support quern::support_nats quern::support_process
+               absl::strings absl::synchronization absl::time Boost::headers ${tls_deps} PkgConfig::NATS)
 quern_unit(quern_control_plane_nats records src/jetstream_wire src/nats_bucket src/nats_client src/nats_con src/nats_listing src/nats_loop
            src/nats_requests src/nats_session src/nats_watch src/nats_writer)
 quern_unit(quern_control_plane_nats setup COLD src)

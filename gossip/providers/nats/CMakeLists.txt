@@ -6,6 +6,6 @@ endif()
 quern_cc_library(
   NAME gossip_nats
   HDRS include/quern/gossip/nats_discovery.h
-  SRCS src/nats_discovery.cc src/server_urls.cc
+  SRCS src/nats_discovery.cc
   DEPS quern::gossip
-  PRIVATE_DEPS absl::strings absl::synchronization Threads::Threads PkgConfig::NATS)
+  PRIVATE_DEPS quern::support quern::support_nats absl::strings absl::synchronization Threads::Threads PkgConfig::NATS)

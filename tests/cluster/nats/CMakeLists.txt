@@ -19,7 +19,8 @@ quern_cc_test(
     nats_tls_test.cc
     nats_url_test.cc
     ${tls_srcs}
-  DEPS quern::control_plane_nats quern::control_plane_testing quern::cluster_proto quern::remoting ${tls_deps} PkgConfig::NATS
+  DEPS quern::control_plane_nats quern::control_plane_testing quern::cluster_proto quern::remoting
+       quern::support_nats quern::support_process ${tls_deps} PkgConfig::NATS
   LABELS integration
   TIMEOUT 300)
 target_include_directories(quern_nats_fault_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/providers/nats/src)
@@ -29,6 +30,7 @@ if(QUERN_BUILD_TLS)
   quern_cc_binary(
     NAME quern_three_servers_test
     SRCS three_servers_test.cc
-    DEPS quern::control_plane_nats quern::control_plane_testing quern::remoting GTest::gmock GTest::gtest_main UNOPTIMISED)
+    DEPS quern::control_plane_nats quern::control_plane_testing quern::remoting
+       quern::support_nats quern::support_process GTest::gmock GTest::gtest_main UNOPTIMISED)
   target_include_directories(quern_three_servers_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/providers/nats/src)
 endif()

@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include "quern/runtime/internal/cause.h"
+
 namespace quern::cluster {
 namespace {
 
@@ -57,6 +59,20 @@ TEST(NatsDialErrorTest, AnUntrustedServerIsExplained) {
   contains("20:unable to get local issuer certificate:depth=0:cert=/CN=a", "(20:unable to get");
   contains("wrong version number", "the TLS handshake failed (wrong version number)");
   contains("(null)", "the server does not continue the TLS handshake");
+}
+
+TEST(NatsDialErrorTest, AFailureCarriesItsCause) {
+  const auto failure = [](natsStatus status, const char* words) {
+    return ExplainFailedDial({.server = "a:1", .status = status, .words = words});
+  };
+  const Status untrusted = failure(NATS_SSL_ERROR, "20:no issuer:cert=/CN=for another host");
+  const Status misnamed = failure(NATS_SSL_ERROR, "62:mismatch:cert=/CN=unknown authority");
+
+  EXPECT_TRUE(HasUnknownAuthority(untrusted));
+  EXPECT_FALSE(IsForAnotherHost(untrusted));
+  EXPECT_TRUE(IsForAnotherHost(misnamed));
+  EXPECT_FALSE(HasUnknownAuthority(misnamed));
+  EXPECT_TRUE(HasCause(failure(NATS_NO_SERVER, ""), quern::internal::ErrorCause::kNoServer, "a:1"));
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <gmock/gmock.h>
 
 #include "members/key_certificates.h"
+#include "quern/support/subprocess.h"
 #include "three_servers.h"
 
 namespace quern::cluster {
@@ -136,11 +137,13 @@ TEST_F(NatsMembersTest, AServerAcceptsOnlyCertificatesFromItsKeys) {
   const auto own = KeyCertificates::Open(Write("own", first + second), list).value();
   const NatsSecurity files = own->security();
   const std::string port = std::to_string(list.servers[0].address.port);
-  const auto server = ChildProcess::Spawn(
-      {NatsServer::Program().value(), "-a", "127.0.0.1", "-p", port, "-js", "-sd", options_.data,
-       "--tlsverify", "--tlscacert", files.ca_file, "--tlscert", files.certificate_file, "--tlskey",
-       files.private_key_file, "-l", folder_.path() + "/log"},
-      own->descriptors());
+  support::Subprocess::Options launch{
+      .command = {NatsServer::Program().value(), "-a", "127.0.0.1", "-p", port, "-js", "-sd",
+                  options_.data, "--tlsverify", "--tlscacert", files.ca_file, "--tlscert",
+                  files.certificate_file, "--tlskey", files.private_key_file, "-l",
+                  folder_.path() + "/log"}};
+  for (const int fd : own->descriptors()) launch.descriptors.push_back({fd, fd});
+  const auto server = support::Subprocess::Start(launch);
   const auto connect = [&](const std::string& keys) {
     const auto theirs = KeyCertificates::Open(Write("theirs", keys), list).value();
     return NatsControlPlane::Connect({.url = "nats://127.0.0.1:" + port,

@@ -51,16 +51,16 @@ class StreamTool {
     set(config);
     EXPECT_EQ(js_AddStream(nullptr, context_.get(), &config, nullptr, nullptr), NATS_OK);
   }
-  NatsPtr<jsStreamInfo> Info(const std::string& bucket) {
+  support::NatsPtr<jsStreamInfo> Info(const std::string& bucket) {
     jsStreamInfo* info = nullptr;
     const std::string stream = "KV_" + bucket;
     EXPECT_EQ(js_GetStreamInfo(&info, context_.get(), stream.c_str(), nullptr, nullptr), NATS_OK);
-    return NatsPtr<jsStreamInfo>(info);
+    return support::NatsPtr<jsStreamInfo>(info);
   }
 
  private:
   NatsLink link_;
-  NatsPtr<jsCtx> context_;
+  support::NatsPtr<jsCtx> context_;
 };
 
 TEST(NatsSetupTest, AnExistingBucketKeepsTheSettingsOfAnOperator) {

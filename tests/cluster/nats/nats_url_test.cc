@@ -1,9 +1,9 @@
-#include "nats_url.h"
+#include "quern/support/nats_url.h"
 
 #include <absl/strings/str_replace.h>
 #include <gtest/gtest.h>
 
-namespace quern::cluster {
+namespace quern::support {
 namespace {
 
 std::string TextOf(const std::string& urls) {
@@ -71,6 +71,11 @@ TEST(NatsUrlTest, CredentialsMayBePercentEncoded) {
     EXPECT_EQ(first(raw).url, absl::StrReplaceAll(raw, {{"%", "\\u0025"}}));
     EXPECT_EQ(first(raw).as_typed, "");
   }
+}
+
+TEST(NatsUrlTest, AnEncodedColonDoesNotEndTheUser) {
+  EXPECT_EQ(NatsUrls::Parse("to%3Aken@a:1")->configured()[0].url, R"(nats://to\u003aken@a:1)");
+  EXPECT_EQ(NatsUrls::Parse("u%3Av:p%3Aq@a:1")->configured()[0].url, R"(nats://u\u003av:p:q@a:1)");
 }
 
 TEST(NatsUrlTest, APortAbove65535IsRefused) {
@@ -145,4 +150,4 @@ TEST(NatsUrlTest, DiscoveredServersTakeTheCredentialsOfTheUrl) {
 }
 
 }  // namespace
-}  // namespace quern::cluster
+}  // namespace quern::support

@@ -16,12 +16,12 @@
 #include <gtest/gtest.h>
 
 #include "../../runtime/temp_folder.h"
-#include "child_process.h"
 #include "free_port.h"
 #include "members/member_checks.h"
 #include "quern/cluster/nats_members.h"
 #include "quern/cluster/nats_server.h"
 #include "quern/remoting/security.h"
+#include "quern/support/fd.h"
 
 namespace quern::cluster {
 
@@ -30,7 +30,7 @@ inline std::string ListOfFreePorts() {
   std::set<uint16_t> ports;
   while (ports.size() < NatsMembers::kCount) {
     const uint16_t odd = FindFreePort(EphemeralRange(), SystemRandom()).value();
-    const UniqueFd attempt(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    const support::Fd attempt(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
     sockaddr_in even{};
     even.sin_family = AF_INET;
     even.sin_addr.s_addr = htonl(INADDR_LOOPBACK);

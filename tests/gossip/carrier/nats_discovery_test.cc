@@ -124,6 +124,23 @@ TEST_F(NatsDiscoveryTest, APasswordMayBeEncodedOrHaveAnyCharacter) {
               StatusIs(kPermissionDenied, HasSubstr("refuses the login")));
 }
 
+TEST_F(NatsDiscoveryTest, ATokenOrUserMayHaveAnEncodedColon) {
+  const ConfiguredNatsServer by_token("authorization { token: 'to:ken' }");
+  const ConfiguredNatsServer by_user("authorization { user: 'us:er', password: p }");
+
+  EXPECT_THAT(FirstError({.url = Url("nats://to%3Aken@", by_token.port())}), IsOk());
+  EXPECT_THAT(FirstError({.url = Url("nats://us%3Aer:p@", by_user.port())}), IsOk());
+}
+
+TEST_F(NatsDiscoveryTest, BlanksSeparateServersThatNeedNoScheme) {
+  const ConfiguredNatsServer guarded("authorization { token: right }");
+
+  EXPECT_THAT(FirstError({.url = Url("right@", guarded.port()) + Url(" wrong@", guarded.port())}),
+              IsOk());
+  EXPECT_THAT(FirstError({.url = Url("nats://user:pass word@", guarded.port())}),
+              StatusIs(kInvalidArgument, HasSubstr("%20")));
+}
+
 TEST_F(NatsDiscoveryTest, AServerThatRefusesIsSkippedForAnother) {
   const ConfiguredNatsServer guarded("authorization { token: secret }");
   const std::string both = Url("nats://", guarded.port()) + "," + server->url();

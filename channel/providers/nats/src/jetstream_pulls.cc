@@ -7,6 +7,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "jetstream_limits.h"
+#include "quern/support/backoff.h"
 
 namespace quern::jetstream {
 namespace {
@@ -102,7 +103,7 @@ void Pulls::OnMessage(const PullerPtr& puller, const cluster::NatsClient::Messag
   }
   puller->record_bytes =
       std::max(puller->records.empty() ? 0 : puller->record_bytes, message.payload.size());
-  puller->pause = {};
+  puller->early_ends = 0;
   const Time now = clock_.Now();
   congestion_.OnRecord(message.payload.size(), now);
   const bool is_large =
@@ -137,11 +138,11 @@ void Pulls::OnStatus(const PullerPtr& puller, std::string_view status) {
 // processNextMsgRequest). That lasts while a consumer is paused or at its max_ack_pending, so a
 // series of such answers is slowed down.
 void Pulls::EndEmpty(const PullerPtr& puller) {
-  const Duration pause = std::min(puller->pause, puller->expires - clock_.Now());
-  const bool is_early = puller->expires - clock_.Now() > kPullWaitMin;
-  puller->pause = is_early ? std::clamp(2 * puller->pause, kEmptyPullPauseMin, kEmptyPullPauseMax)
-                           : Duration::zero();
-  if (!is_early || pause == Duration::zero()) return End(puller, absl::OkStatus());
+  constexpr support::Backoff kBackoff(kEmptyPullPauseMin, kEmptyPullPauseMax);
+  const Duration left = puller->expires - clock_.Now();
+  puller->early_ends = left > kPullWaitMin ? puller->early_ends + 1 : 0;
+  if (puller->early_ends < 2) return End(puller, absl::OkStatus());
+  const Duration pause = std::min(kBackoff.At(puller->early_ends - 2), left);
   client_.Cancel(puller->timer);
   puller->timer = client_.After(pause, [this, puller] { End(puller, absl::OkStatus()); });
 }

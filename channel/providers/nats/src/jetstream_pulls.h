@@ -34,7 +34,7 @@ struct Puller {
   // The last pull had a limit of bytes and has got all its records. Newer servers then send the status
   // 409 (server/consumer.go, JsPullRequestRemainingBytesT), which must not end the next pull.
   bool status_may_follow = false;
-  Duration pause{};  // after the next pull, if the server ends it early and without records
+  int64_t early_ends = 0;  // pulls in a row that the server has ended early and without records
 
   // The pull in progress.
   CallPtr call;

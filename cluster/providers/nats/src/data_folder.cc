@@ -13,7 +13,7 @@
 #include <filesystem>
 
 #include "quern/runtime/clock.h"
-#include "watched_process.h"
+#include "quern/support/watched_process.h"
 
 namespace quern::cluster {
 namespace {
@@ -81,7 +81,7 @@ Status LockFile(int fd, const std::string& path, Logger& logger) {
     }
     const Duration waited = SystemClock().Now() - began;
     const pid_t holder = ReadHolder(fd);
-    if (waited >= kHolderPatience && !WatchedProcess(holder).HasEnded()) {
+    if (waited >= kHolderPatience && !support::WatchedProcess(holder).HasEnded()) {
       return absl::AlreadyExistsError(
           "nats-server: " + path + " is already in use by a nats-server of process " +
           std::to_string(holder) + ": stop that process or choose another folder");
@@ -104,8 +104,8 @@ StatusOr<DataFolder> DataFolder::Lock(const std::string& path, Logger& logger) {
   std::error_code error;
   std::filesystem::create_directories(path, error);
   if (error) return CannotUse(path, error.value());
-  UniqueFd file = AboveStandardStreams(
-      UniqueFd(open((path + kLockFile).c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644)));
+  support::Fd file = support::AboveStandardStreams(
+      support::Fd(open((path + kLockFile).c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644)));
   if (file.get() < 0) return CannotUse(path, errno);
   if (Status locked = LockFile(file.get(), path, logger); !locked.ok()) return locked;
   DataFolder folder(path, std::move(file));
@@ -114,7 +114,7 @@ StatusOr<DataFolder> DataFolder::Lock(const std::string& path, Logger& logger) {
 }
 
 bool DataFolder::IsInUse(const std::string& path) {
-  const UniqueFd file(open((path + kLockFile).c_str(), O_RDONLY | O_CLOEXEC));
+  const support::Fd file(open((path + kLockFile).c_str(), O_RDONLY | O_CLOEXEC));
   return file.get() >= 0 && flock(file.get(), LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
 }
 
@@ -122,13 +122,13 @@ void DataFolder::Unlock() {
   // A process that was forked meanwhile has inherited the descriptor, so closing ours would not
   // release the lock.
   if (lock_.get() >= 0) flock(lock_.get(), LOCK_UN);
-  lock_ = UniqueFd();
+  lock_ = support::Fd();
 }
 
 bool DataFolder::HasRoom() const { return CanGrow(lock_.get()); }
 
 bool DataFolder::HasRoomIn(const std::string& path) {
-  return CanGrow(UniqueFd(open((path + kLockFile).c_str(), O_RDWR | O_CLOEXEC)).get());
+  return CanGrow(support::Fd(open((path + kLockFile).c_str(), O_RDWR | O_CLOEXEC)).get());
 }
 
 // The server's own folder may be on another disk, and the root of a volume has a lost+found that only

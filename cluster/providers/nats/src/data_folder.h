@@ -16,7 +16,7 @@
 
 #include "quern/runtime/logger.h"
 #include "quern/runtime/status.h"
-#include "unique_fd.h"
+#include "quern/support/fd.h"
 
 namespace quern::cluster {
 
@@ -50,10 +50,10 @@ class DataFolder {
   uint64_t Capacity() const;
 
  private:
-  DataFolder(std::string path, UniqueFd lock) : path_(std::move(path)), lock_(std::move(lock)) {}
+  DataFolder(std::string path, support::Fd lock) : path_(std::move(path)), lock_(std::move(lock)) {}
 
   std::string path_;
-  UniqueFd lock_;
+  support::Fd lock_;
 };
 
 }  // namespace quern::cluster

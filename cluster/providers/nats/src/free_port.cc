@@ -8,7 +8,7 @@
 #include <string>
 
 #include "quern/runtime/internal/classic_stream.h"
-#include "unique_fd.h"
+#include "quern/support/fd.h"
 
 namespace quern::cluster {
 namespace {
@@ -18,7 +18,7 @@ constexpr uint32_t kHighestPort = 65'535;
 constexpr int kTriesMax = 1000;
 
 bool IsFree(uint16_t port) {
-  const UniqueFd fd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const support::Fd fd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);

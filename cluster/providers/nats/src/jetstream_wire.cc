@@ -235,11 +235,6 @@ StatusOr<ServerInfo> ParseServerInfo(std::string_view text) {
   return info;
 }
 
-std::string EscapeJson(std::string_view text) {
-  const std::string quoted = json::serialize(json::string_view(text.data(), text.size()));
-  return quoted.substr(1, quoted.size() - 2);
-}
-
 StatusOr<int64_t> ParseTokenExpiry(std::string_view token) {
   const size_t begin = token.find('.') + 1;  // 0 if there is none
   const size_t end = token.find('.', begin);

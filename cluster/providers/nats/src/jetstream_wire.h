@@ -91,9 +91,6 @@ struct ServerInfo {
 // `json` is the text after INFO. DATA_LOSS if it is not a greeting.
 StatusOr<ServerInfo> ParseServerInfo(std::string_view json);
 
-// Returns `text` as it stands between the quotes of a JSON string.
-std::string EscapeJson(std::string_view text);
-
 // Returns when a JSON Web Token expires, in seconds since 1970; 0: never.
 //   DATA_LOSS  `token` is not a JSON Web Token.
 StatusOr<int64_t> ParseTokenExpiry(std::string_view token);

@@ -20,16 +20,17 @@
 #include <vector>
 
 #include "data_folder.h"
-#include "detached_process.h"
 #include "free_port.h"
 #include "nats_server_diagnosis.h"
 #include "quern/cluster/nats_server.h"
 #include "quern/cluster/option_timeout.h"
 #include "quern/runtime/internal/start_thread.h"
 #include "quern/runtime/random.h"
+#include "quern/support/fd.h"
+#include "quern/support/subprocess.h"
+#include "quern/support/watched_process.h"
+#include "server_configuration.h"
 #include "server_probe.h"
-#include "unique_fd.h"
-#include "watched_process.h"
 
 namespace quern::cluster {
 namespace {
@@ -41,8 +42,7 @@ constexpr int kPidTries = 100;
 constexpr int kLocalPortTries = 5;
 constexpr int kRetryMs = 1000;
 constexpr Duration kShortLife = 10s;  // after a shorter life a server is restarted with a pause
-constexpr Duration kStopPatience = 5s;
-constexpr Duration kLookEvery = 2s;
+constexpr Duration kLocalPollMax = 2s;
 
 std::string ReadFile(const std::string& path) {
   std::ifstream file(path);
@@ -143,10 +143,10 @@ class LocalNatsServer::Share {
 
   const LocalNatsServerOptions options_;
   std::string folder_;  // canonical path, without symbolic links
-  const UniqueFd stop_;
-  UniqueFd gate_;
-  UniqueFd users_;
-  WatchedProcess server_;
+  const support::Fd stop_;
+  support::Fd gate_;
+  support::Fd users_;
+  support::WatchedProcess server_;
   std::streamoff log_read_ = 0;
   bool is_folder_deleted_ = false;
   std::atomic<uint16_t> port_{0};
@@ -160,8 +160,8 @@ Status LocalNatsServer::Share::Start() {
   if (!error) folder_ = std::filesystem::canonical(folder_, error).string();
   constexpr int kFlags = O_RDWR | O_CREAT | O_CLOEXEC;
   if (!error) {
-    gate_ = AboveStandardStreams(UniqueFd(open(File("gate").c_str(), kFlags, 0644)));
-    users_ = AboveStandardStreams(UniqueFd(open(File("users").c_str(), kFlags, 0644)));
+    gate_ = support::AboveStandardStreams(support::Fd(open(File("gate").c_str(), kFlags, 0644)));
+    users_ = support::AboveStandardStreams(support::Fd(open(File("users").c_str(), kFlags, 0644)));
   }
   if (gate_.get() < 0 || users_.get() < 0) {
     const std::string why = error ? error.message() : std::strerror(errno);
@@ -249,36 +249,39 @@ Status LocalNatsServer::Share::StartServer(uint16_t port) {
 
 Status LocalNatsServer::Share::StartConfigured(const std::string& program, const DataFolder& folder,
                                                uint16_t port, bool sync_always) {
-  std::ofstream(File("conf")) << "jetstream {\n  max_file_store: "
-                              << std::to_string(std::max(folder.Capacity(), uint64_t{1}))
-                              << (sync_always ? "\n  sync_interval: always" : "") << "\n}\n";
+  std::ofstream(File("conf")) << JetStreamConfiguration(folder.Capacity(), sync_always);
   const std::string at = std::to_string(port);  // a stream would group the digits by the locale
   std::ofstream(File("port")) << at << "\n";
   unlink(File("pid").c_str());
   std::error_code ignored;
   const std::string path = std::filesystem::absolute(program, ignored);  // the server runs in "/"
-  const std::vector<std::string> arguments = {path, "-js",       "-a",    "127.0.0.1", "-p",
-                                              at,   "-sd",       folder_, "-n",        "quern",
-                                              "-P", File("pid"), "-c",    File("conf")};
-  const StatusOr<pid_t> started = StartDetached(arguments, File("log"), folder.lock_fd());
-  if (!started.ok()) return started.status();
+  std::vector<std::string> command = ServerCommand(path, "127.0.0.1", port, folder_, /*name=*/"");
+  command.insert(command.end(), {"-P", File("pid"), "-c", File("conf")});
+  const support::Fd log = support::AboveStandardStreams(support::Fd(
+      open(File("log").c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0644)));
+  if (!log.valid()) return absl::ErrnoToStatus(errno, "write " + File("log"));
+  const auto started =
+      support::Subprocess::Start({.command = std::move(command),
+                                  .descriptors = {{log.get(), STDOUT_FILENO},
+                                                  {log.get(), STDERR_FILENO},
+                                                  {folder.lock_fd(), STDERR_FILENO + 1}},
+                                  .group = support::Subprocess::Group::kDetached});
+  if (started == nullptr) return absl::ErrnoToStatus(errno, "run " + path);
   port_ = port;
-  Watch(*started);
-  return AwaitReady(*started, port);
+  Watch(started->pid());
+  return AwaitReady(started->pid(), port);
 }
 
 Status LocalNatsServer::Share::AwaitReady(pid_t pid, uint16_t port) {
   const Time deadline = TimeAfter(SystemClock().Now(), options_.start_timeout);
-  while (ReadFile(File("log")).find("Server is ready") == std::string::npos) {
+  while (!SaysReady(ReadFile(File("log")), ServerRole::kSingle)) {
     // The server logs this before it writes its pid (server/server.go, Start), so the log was emptied.
     if (ReadPid() == pid && ReadFile(File("log")).find("Starting nats-server") == std::string::npos)
       break;
     if (server_.AwaitEnd(std::chrono::milliseconds(kPauseMs))) {
-      int status = 0;
-      const bool child = waitpid(pid, &status, WNOHANG) == pid;
-      const std::string how = !child                ? "unseen"
-                              : WIFSIGNALED(status) ? "signal " + std::to_string(WTERMSIG(status))
-                                                    : "exit " + std::to_string(WEXITSTATUS(status));
+      const auto end = server_.Ending();
+      waitpid(pid, nullptr, WNOHANG);
+      const std::string how = end ? end->ToString() : "unseen";
       return DiagnoseNatsServer(Lines(ReadFile(File("log"))), how, port, folder_);
     }
     if (SystemClock().Now() >= deadline) {
@@ -291,7 +294,7 @@ Status LocalNatsServer::Share::AwaitReady(pid_t pid, uint16_t port) {
 }
 
 void LocalNatsServer::Share::Watch(int pid) {
-  server_ = WatchedProcess(pid);
+  server_ = support::WatchedProcess(pid);
   pid_ = pid;
   log_read_ = 0;
 }
@@ -315,7 +318,7 @@ bool LocalNatsServer::Share::WriteFailed() {
   bool failed = false;
   for (std::string line; std::getline(log, line) && !log.eof();) {  // the last may be incomplete
     log_read_ = log.tellg();
-    failed |= line.find(kWriteFailed) != std::string::npos;
+    failed |= SaysWriteFailed(line, ServerRole::kSingle);
   }
   return failed;
 }
@@ -337,23 +340,22 @@ void LocalNatsServer::Share::Signal(int number, const char* why) {
 }
 
 bool LocalNatsServer::Share::AwaitEnd() {
-  const bool asks = options_.hang_timeout > 0ns && options_.hang_timeout != Duration::max();
-  const Duration pause = asks ? options_.hang_timeout / kUnansweredMax : kLookEvery;
-  ServerProbe probe("127.0.0.1", port_, ServerProbe::Sign::kJetStream);
+  ServerProbe probe("127.0.0.1", port_, ServerRole::kSingle, options_.hang_timeout);
+  const Duration pause = probe.interval();
   bool write_failed = false;
   while (true) {
-    if (asks) probe.Ask();
+    probe.Ask();
     const Time until = TimeAfter(SystemClock().Now(), pause);
     for (Duration left = pause; left > 0ns; left = until - SystemClock().Now()) {
       pollfd fds[] = {{stop_.get(), POLLIN, 0}, {server_.fd(), POLLIN, 0}, {probe.fd(), POLLIN, 0}};
-      const auto ms = std::chrono::ceil<std::chrono::milliseconds>(std::min(left, kLookEvery));
+      const auto ms = std::chrono::ceil<std::chrono::milliseconds>(std::min(left, kLocalPollMax));
       if (poll(fds, 3, server_.PollTimeout(static_cast<int>(ms.count()))) > 0) probe.Read();
       if ((fds[0].revents & POLLIN) != 0) return false;
       if (server_.HasEnded()) return true;
     }
     write_failed |= WriteFailed();
     ReportDeletedFolder();
-    if (probe.unanswered() >= kUnansweredMax) {
+    if (probe.hangs()) {
       Signal(SIGKILL, "the local nats-server has stopped answering: it is killed");
     } else if (write_failed && DataFolder::HasRoomIn(folder_)) {
       Signal(SIGTERM, "the local nats-server refuses writes since its disk was full: it is ended");
@@ -372,13 +374,13 @@ void LocalNatsServer::Share::Run() {
       const bool short_life = SystemClock().Now() - started < kShortLife;
       if (Stopped(short_life ? kRetryMs : 0)) return;
     }
-    server_ = WatchedProcess();
+    server_ = support::WatchedProcess();
     const Gate gate(gate_.get(), options_.start_timeout);
     const Status before = std::exchange(status, gate.open() ? Ensure(port_) : GateIsShut());
     started = SystemClock().Now();
     if (status.ok()) continue;
     if (status != before) options_.logger->Log(LogLevel::kError, std::string(status.message()));
-    server_ = WatchedProcess();
+    server_ = support::WatchedProcess();
   }
 }
 
@@ -397,11 +399,8 @@ void LocalNatsServer::Share::EndServer() {
   const int pid = ReadPid();
   if (pid == 0) return;
   Watch(pid);
-  server_.Signal(SIGTERM);
-  if (!server_.AwaitEnd(kStopPatience)) {
-    server_.Signal(SIGKILL);
-    server_.AwaitEnd(kStopPatience);
-  }
+  server_.Terminate(kServerStopTimeout);
+  server_.AwaitEnd(kServerStopTimeout);
   waitpid(pid, nullptr, WNOHANG);
 }
 

@@ -2,6 +2,7 @@
 
 #include <string_view>
 
+#include <absl/strings/cord.h>
 #include <absl/strings/str_cat.h>
 
 #include "bucket_settings.h"
@@ -86,9 +87,13 @@ Status Failed(const std::string& what, const std::string& why, int code = 0) {
   return IsFinal(code) ? absl::FailedPreconditionError(text) : absl::UnavailableError(text);
 }
 
+constexpr char kUnansweredPayload[] = "quern.nats.unanswered";
+
 // Names the subject, because a server is also silent if the user may not publish to it.
 Status Unanswered(const std::string& what, const std::string& subject) {
-  return Failed(what, "timeout, no answer to " + subject);
+  Status failure = Failed(what, "timeout, no answer to " + subject);
+  failure.SetPayload(kUnansweredPayload, absl::Cord(subject));
+  return failure;
 }
 
 // Sends a request about a stream, and returns the configuration in the answer, or NOT_FOUND if there
@@ -99,12 +104,12 @@ StatusOr<std::string> RequestConfig(const SetupLink& link, const std::string& su
   natsMsg* raw = nullptr;
   const natsStatus s = natsConnection_RequestString(&raw, link.connection, subject.c_str(),
                                                     payload.c_str(), link.timeout_ms);
-  const NatsPtr<natsMsg> reply(raw);
+  const support::NatsPtr<natsMsg> reply(raw);
   if (s == NATS_TIMEOUT) return Unanswered(what, subject);
   // The first request starts the thread that delivers replies.
   if (s == NATS_SYS_ERROR) return quern::internal::NoThreadFor("the client library of NATS");
   if (s != NATS_OK)
-    return Failed(what, NatsWords(s), s == NATS_NO_RESPONDERS ? JSNotEnabledErr : 0);
+    return Failed(what, support::NatsWords(s), s == NATS_NO_RESPONDERS ? JSNotEnabledErr : 0);
   const StreamConfigAnswer answer =
       ParseStreamConfig({natsMsg_GetData(raw), static_cast<size_t>(natsMsg_GetDataLength(raw))});
   if (answer.error_code == JSStreamNotFoundErr)
@@ -152,16 +157,16 @@ Status Create(const SetupLink& link, const NatsBucket& bucket, int replicas) {
   jsCtx* raw = nullptr;
   if (const natsStatus s = natsConnection_JetStream(&raw, link.connection, &options);
       s != NATS_OK) {
-    return Failed("reach JetStream", NatsWords(s));
+    return Failed("reach JetStream", support::NatsWords(s));
   }
-  const NatsPtr<jsCtx> context(raw);
+  const support::NatsPtr<jsCtx> context(raw);
   StreamSetup setup(bucket, replicas);
   jsErrCode code{};
   const natsStatus s = js_AddStream(nullptr, raw, &setup.config, nullptr, &code);
   if (s == NATS_OK) return absl::OkStatus();
   const std::string what = "create stream " + bucket.stream;
   if (s == NATS_TIMEOUT) return Unanswered(what, "$JS.API.STREAM.CREATE." + bucket.stream);
-  const Status refused = Failed(what, NatsWords(s), code);
+  const Status refused = Failed(what, support::NatsWords(s), code);
   // Another node may have created the stream since it was missing. The refusal can then be any: a
   // limit that this very stream has reached, or on nats-server 2.9.10 subjects that overlap.
   if (Status adopted = Adopt(link, bucket); !absl::IsNotFound(adopted)) return adopted;
@@ -186,6 +191,10 @@ std::string_view NatsBucket::KeyOf(std::string_view subject) const {
 Status EnsureBucket(const SetupLink& link, const NatsBucket& bucket, int replicas) {
   const Status adopted = Adopt(link, bucket);
   return absl::IsNotFound(adopted) ? Create(link, bucket, replicas) : adopted;
+}
+
+bool IsUnanswered(const Status& failure, const std::string& subject) {
+  return failure.GetPayload(kUnansweredPayload) == absl::Cord(subject);
 }
 
 }  // namespace quern::cluster

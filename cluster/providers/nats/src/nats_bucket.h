@@ -55,6 +55,9 @@ struct SetupLink {
 //   FAILED_PRECONDITION  The stream exists with a configuration that would lose records.
 Status EnsureBucket(const SetupLink& link, const NatsBucket& bucket, int replicas);
 
+// Returns true if EnsureBucket() has failed because a request to `subject` got no answer.
+bool IsUnanswered(const Status& failure, const std::string& subject);
+
 }  // namespace quern::cluster
 
 #endif  // QUERN_CLUSTER_SRC_NATS_BUCKET_H_

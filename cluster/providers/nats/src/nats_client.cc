@@ -44,7 +44,7 @@ bool IsSetUp(std::string_view subject) {
 
 class Client final : public NatsClient {
  public:
-  Client(Options options, NatsUrls urls, std::function<void()> changed)
+  Client(Options options, support::NatsUrls urls, std::function<void()> changed)
       : options_(std::move(options)),
         urls_(std::move(urls)),
         changed_(std::move(changed)),
@@ -162,14 +162,14 @@ class Client final : public NatsClient {
   }
 
   void OnConnected() {
-    if (!logged_.empty()) Log(LogLevel::kInfo, " is connected", "");
-    logged_.clear();
+    if (!logged_.ok()) Log(LogLevel::kInfo, " is connected", "");
+    logged_ = absl::OkStatus();
     changed_();
   }
 
   void OnDisconnected(const std::string& why) {
     refusal_ = absl::UnavailableError(why);
-    logged_ = why;
+    logged_ = refusal_;
     Log(LogLevel::kWarn, " is disconnected", why);
     requests_.FailAll(NatsAnswer::Kind::kDisconnected);
     changed_();
@@ -177,9 +177,9 @@ class Client final : public NatsClient {
 
   void OnRefused(const Status& why) {
     refusal_ = why;
-    if (logged_ != why.message()) {
-      logged_ = std::string(why.message());
-      Log(LogLevel::kWarn, " cannot be reached: trying again", logged_);
+    if (logged_ != why) {
+      logged_ = why;
+      Log(LogLevel::kWarn, " cannot be reached: trying again", std::string(why.message()));
     }
     if (absl::IsPermissionDenied(why)) changed_();
   }
@@ -190,7 +190,7 @@ class Client final : public NatsClient {
   }
 
   const Options options_;
-  const NatsUrls urls_;
+  const support::NatsUrls urls_;
   const std::function<void()> changed_;
   const std::string inbox_prefix_ = "_INBOX." + std::to_string(SystemRandom().Next()) +
                                     std::to_string(SystemRandom().Next()) + ".";
@@ -204,14 +204,14 @@ class Client final : public NatsClient {
   std::map<uint64_t, Inbox> inboxes_;
   uint64_t last_inbox_ = 0;
   Status refusal_ = absl::UnavailableError("no server answers");
-  std::string logged_;  // the reason of the outage that was logged last
+  Status logged_;  // the reason of the outage that was logged last
 };
 
 }  // namespace
 
 StatusOr<std::unique_ptr<NatsClient>> NatsClient::Create(Options options,
                                                          std::function<void()> changed) {
-  StatusOr<NatsUrls> urls = NatsUrls::Parse(options.url);
+  StatusOr<support::NatsUrls> urls = support::NatsUrls::Parse(options.url);
   if (!urls.ok()) return urls.status();
   if (urls->has_credentials() && !options.security.credentials_file.empty()) {
     return absl::InvalidArgumentError(

@@ -6,6 +6,7 @@
 #include <absl/synchronization/mutex.h>
 
 #include "nats_limits.h"
+#include "quern/runtime/check.h"
 #include "quern/runtime/internal/start_thread.h"
 
 namespace quern::cluster {
@@ -69,7 +70,7 @@ NatsConnection::NatsConnection(NatsLoop& loop, Events events)
 NatsConnection::~NatsConnection() { Close(); }
 
 // Closures that capture `this` run only on the loop, which ends before the connection is destroyed.
-Status NatsConnection::Start(NatsUrls urls, NatsSecurity security) {
+Status NatsConnection::Start(support::NatsUrls urls, NatsSecurity security) {
   const auto posted = [this, shared = shared_](auto handler) {
     return [this, shared, handler](auto... what) {
       shared->Post([this, handler, what...] { (this->*handler)(what...); });
@@ -135,6 +136,7 @@ void NatsConnection::NoteUnserved() {
 NatsConnection::Sent NatsConnection::Publish(const std::string& subject, const std::string& reply,
                                              const Headers& headers, std::string_view payload,
                                              std::string* why) {
+  QUERN_DCHECK(loop_.IsCallerSerialized());
   if (link_ == nullptr) {
     *why = "no connection to the server";
     return Sent::kNo;
@@ -142,7 +144,7 @@ NatsConnection::Sent NatsConnection::Publish(const std::string& subject, const s
   natsMsg* raw = nullptr;
   natsStatus s = natsMsg_Create(&raw, subject.c_str(), reply.empty() ? nullptr : reply.c_str(),
                                 payload.data(), static_cast<int>(payload.size()));
-  const NatsPtr<natsMsg> message(raw);
+  const support::NatsPtr<natsMsg> message(raw);
   for (const auto& [name, value] : headers) {
     if (s == NATS_OK) s = natsMsgHeader_Set(raw, name, value.c_str());
   }
@@ -164,6 +166,7 @@ NatsConnection::Sent NatsConnection::Publish(const std::string& subject, const s
 std::unique_ptr<NatsConnection::Subscription> NatsConnection::Subscribe(std::string subject,
                                                                         uint64_t receiver,
                                                                         bool bounded) {
+  QUERN_DCHECK(loop_.IsCallerSerialized());
   const uint64_t id = ++last_subscription_;
   Subscribed& entry = subscribed_[id];
   entry.subject = std::move(subject);

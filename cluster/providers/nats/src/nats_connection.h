@@ -21,19 +21,9 @@
 #include "nats_dialer.h"
 #include "nats_loop.h"
 #include "quern/runtime/status.h"
+#include "quern/support/nats_connect.h"
 
 namespace quern::cluster {
-
-// Destroys objects of libnats.
-struct NatsDeleter {
-  void operator()(natsOptions* p) const { natsOptions_Destroy(p); }
-  void operator()(natsSubscription* p) const { natsSubscription_Destroy(p); }
-  void operator()(natsMsg* p) const { natsMsg_Destroy(p); }
-  void operator()(jsCtx* p) const { jsCtx_Destroy(p); }
-  void operator()(jsStreamInfo* p) const { jsStreamInfo_Destroy(p); }
-};
-template <typename T>
-using NatsPtr = std::unique_ptr<T, NatsDeleter>;
 
 class NatsConnection {
  public:
@@ -80,7 +70,7 @@ class NatsConnection {
 
   // Starts to connect. Call it on any thread, and not again after it has succeeded.
   //   RESOURCE_EXHAUSTED  The process may not start a thread.
-  Status Start(NatsUrls urls, NatsSecurity security);
+  Status Start(support::NatsUrls urls, NatsSecurity security);
 
   // Ends the connection; nothing is posted afterwards. Blocks the thread. May be called on any
   // thread once the loop has stopped.
@@ -114,7 +104,7 @@ class NatsConnection {
     std::string subject;
     uint64_t receiver = 0;
     bool bounded = false;
-    NatsPtr<natsSubscription> subscription = nullptr;  // null while there is no connection
+    support::NatsPtr<natsSubscription> subscription = nullptr;  // null while there is no connection
   };
 
   void Connected(NatsLink link);

@@ -7,8 +7,8 @@
 
 #include "default_logger.h"
 #include "nats_session.h"
-#include "nats_url.h"
 #include "quern/cluster/option_timeout.h"
+#include "quern/support/nats_url.h"
 
 namespace quern::cluster {
 namespace {
@@ -64,7 +64,7 @@ StatusOr<std::unique_ptr<NatsControlPlane>> NatsControlPlane::Connect(
 }
 
 StatusOr<std::string> NatsControlPlane::Servers(const std::string& url) {
-  const StatusOr<NatsUrls> urls = NatsUrls::Parse(url);
+  const StatusOr<support::NatsUrls> urls = support::NatsUrls::Parse(url);
   if (!urls.ok()) return urls.status();
   return urls->text();
 }

@@ -5,11 +5,18 @@
 #include <iterator>
 #include <string_view>
 
+#include <absl/strings/cord.h>
+
+#include "quern/runtime/internal/cause.h"
+
 namespace quern::cluster {
 namespace {
 
 constexpr std::string_view kHandshakeError = "SSL handshake error: ";
 constexpr std::string_view kServerFull = "maximum connections exceeded";
+
+constexpr char kOtherHostPayload[] = "quern.nats.other_host";
+constexpr char kUnknownAuthorityPayload[] = "quern.nats.unknown_authority";
 
 struct Alert {
   int code;
@@ -54,36 +61,47 @@ Status ExplainAlert(const FailedDial& dial) {
 }
 
 // `words` is "20:unable to get local issuer certificate:depth=0:..", with the code first.
-std::string ExplainCertificate(std::string_view words) {
+Status ExplainCertificate(const std::string& server, std::string_view words) {
+  const auto fault = [&](const char* text, const char* payload = nullptr) {
+    Status failure = absl::UnavailableError(server + ": " + text + " (" + std::string(words) + ")");
+    if (payload != nullptr) failure.SetPayload(payload, absl::Cord());
+    return failure;
+  };
   int code = 0;
   std::from_chars(words.data(), words.data() + words.size(), code);
   switch (code) {
     case kExpired:
-      return "its certificate has expired: renew it at the server";
+      return fault("its certificate has expired: renew it at the server");
     case kNotYetValid:
-      return "its certificate is not valid yet: compare the clocks of both machines";
+      return fault("its certificate is not valid yet: compare the clocks of both machines");
     case kOtherHost:
     case kOtherAddress:
-      return "its certificate is for another host: write a name in the url that the certificate "
-             "contains";
+      return fault(
+          "its certificate is for another host: write a name in the url that the certificate "
+          "contains",
+          kOtherHostPayload);
     case kSelfSigned:
     case kSelfSignedAuthority:
     case kNoIssuer:
     case kNoLocalIssuer:
     case kUnverifiable:
-      return "its certificate comes from an unknown authority: name the certificate of that "
-             "authority in the control plane's ca_file, or in the variable SSL_CERT_FILE; an "
-             "intermediate authority needs its root there, too";
+      return fault(
+          "its certificate comes from an unknown authority: name the certificate of that "
+          "authority in the control plane's ca_file, or in the variable SSL_CERT_FILE; an "
+          "intermediate authority needs its root there, too",
+          kUnknownAuthorityPayload);
     default:
-      return "the TLS handshake failed";
+      return fault("the TLS handshake failed");
   }
 }
 
-std::string ExplainHandshake(std::string_view words) {
+Status ExplainHandshake(const std::string& server, std::string_view words) {
   if (words.starts_with(kHandshakeError)) words.remove_prefix(kHandshakeError.size());
   // The library found no error of OpenSSL, because the socket failed or the time was over.
-  if (words == "(null)") return "the server does not continue the TLS handshake";
-  return ExplainCertificate(words) + " (" + std::string(words) + ")";
+  if (words == "(null)") {
+    return absl::UnavailableError(server + ": the server does not continue the TLS handshake");
+  }
+  return ExplainCertificate(server, words);
 }
 
 Status ExplainRefusal(const std::string& server, const std::string& refusal) {
@@ -119,7 +137,9 @@ Status ExplainFailedDial(const FailedDial& dial) {
                  "them in the control plane's credentials_file"
                : " refuses " + dial.credentials));
     case NATS_NO_SERVER:
-      return absl::UnavailableError(dial.server + ": no server answers there");
+      return quern::internal::WithCause(
+          absl::UnavailableError(dial.server + ": no server answers there"),
+          quern::internal::ErrorCause::kNoServer, dial.server);
     case NATS_CONNECTION_CLOSED:
       return absl::UnavailableError(dial.server + " accepts connections and closes them at once");
     case NATS_TIMEOUT:
@@ -133,7 +153,7 @@ Status ExplainFailedDial(const FailedDial& dial) {
           " offers no TLS, and tls:// in the url or the control plane's ca_file demands it: "
           "configure a certificate at the server, without allow_non_tls, or leave them out");
     case NATS_SSL_ERROR:
-      return absl::UnavailableError(dial.server + ": " + ExplainHandshake(dial.words));
+      return ExplainHandshake(dial.server, dial.words);
     case NATS_PROTOCOL_ERROR:
     case NATS_IO_ERROR:
       return absl::UnavailableError(dial.server + ": the login failed (" + dial.words +
@@ -141,6 +161,14 @@ Status ExplainFailedDial(const FailedDial& dial) {
     default:
       return absl::UnavailableError(dial.server + ": " + dial.words);
   }
+}
+
+bool HasUnknownAuthority(const Status& failure) {
+  return failure.GetPayload(kUnknownAuthorityPayload).has_value();
+}
+
+bool IsForAnotherHost(const Status& failure) {
+  return failure.GetPayload(kOtherHostPayload).has_value();
 }
 
 }  // namespace quern::cluster

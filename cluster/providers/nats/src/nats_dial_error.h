@@ -34,6 +34,10 @@ bool MayHideRefusal(const FailedDial& dial);
 //   UNAVAILABLE        All other cases.
 Status ExplainFailedDial(const FailedDial& dial);
 
+// Return true if a result of ExplainFailedDial() has this fault of the server's certificate.
+bool HasUnknownAuthority(const Status& failure);
+bool IsForAnotherHost(const Status& failure);
+
 }  // namespace quern::cluster
 
 #endif  // QUERN_CLUSTER_SRC_NATS_DIAL_ERROR_H_

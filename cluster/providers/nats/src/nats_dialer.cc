@@ -8,7 +8,6 @@
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -16,17 +15,15 @@
 #include <absl/synchronization/mutex.h>
 
 #include "forbidden_subject.h"
-#include "nats_connection.h"
 #include "nats_dial_error.h"
 #include "nats_limits.h"
 #include "nats_server_info.h"
 #include "quern/cluster/wake_event.h"
-#include "quern/remoting/internal/close_on_exec.h"
-#include "quern/remoting/internal/login_watch.h"
-#include "quern/remoting/internal/tls_watch.h"
 #include "quern/runtime/internal/start_thread.h"
+#include "quern/support/backoff.h"
+#include "quern/support/fd.h"
+#include "quern/support/nats_connect.h"
 #include "security_files.h"
-#include "unique_fd.h"
 
 namespace quern::cluster {
 
@@ -96,13 +93,8 @@ void OnError(natsConnection* connection, natsSubscription*, natsStatus status, v
   shared->callbacks.forbidden(words);
 }
 
-// Sets the options for a server. Its certificate, if it uses TLS, has to name `tls_name`: the
-// client library looks at the name only if it was built to do so, or if the name is set.
-natsStatus Configure(natsOptions* options, const std::string& url, const std::string& tls_name) {
-  natsStatus s = natsOptions_SetURL(options, url.c_str());
-  if (s == NATS_OK) s = natsOptions_SetExpectedHostname(options, tls_name.c_str());
-  if (s == NATS_OK) s = natsOptions_SetAllowReconnect(options, false);
-  if (s == NATS_OK) s = natsOptions_SetTimeout(options, kNatsDialTimeoutMs);
+natsStatus Configure(natsOptions* options) {
+  natsStatus s = natsOptions_SetTimeout(options, kNatsDialTimeoutMs);
   if (s == NATS_OK) s = natsOptions_SetWriteDeadline(options, kNatsWriteDeadlineMs);
   if (s == NATS_OK) s = natsOptions_SetPingInterval(options, kNatsPingIntervalMs);
   if (s == NATS_OK) s = natsOptions_SetMaxPingsOut(options, kNatsPingsOutMax);
@@ -119,13 +111,6 @@ Status CheckNotForked() {
   return absl::FailedPreconditionError(
       "this process was forked from one that had used NATS, and the client library does not work "
       "after that: fork before the first connection, or call exec in the child");
-}
-
-// Returns true if the last call of libnats on this thread has failed to start a thread.
-bool LacksThread() {
-  const char* const words = nats_GetLastError(nullptr);
-  return words != nullptr &&
-         std::string_view(words).find("pthread_create") != std::string_view::npos;
 }
 
 // Blocks all signals except those of a crash in this thread, and so in the threads that the library
@@ -152,23 +137,7 @@ bool AnswersPing(natsConnection* connection) {
 
 }  // namespace
 
-std::string NatsWords(natsStatus status) {
-  // Quern uses no other feature that a server can turn off.
-  if (status == NATS_NO_SERVER_SUPPORT) {
-    return "the server accepts no headers: remove no_header_support from its configuration";
-  }
-  natsStatus last = NATS_OK;
-  const char* const kept = nats_GetLastError(&last);
-  const bool is_specific = status != NATS_ERR && status != NATS_SSL_ERROR &&
-                           status != NATS_PROTOCOL_ERROR && status != NATS_IO_ERROR;
-  if (is_specific || last != status || kept == nullptr) return natsStatus_GetText(status);
-  // The text has the form "(conn.c:1937): words".
-  const std::string words(kept);
-  const size_t place = words.starts_with('(') ? words.find("): ") : std::string::npos;
-  return place == std::string::npos ? words : words.substr(place + 3);
-}
-
-NatsDialer::NatsDialer(const Clock& clock, NatsUrls urls, NatsSecurity security,
+NatsDialer::NatsDialer(const Clock& clock, support::NatsUrls urls, NatsSecurity security,
                        Callbacks callbacks)
     : clock_(clock),
       shared_(std::make_shared<Shared>(std::move(callbacks))),
@@ -196,7 +165,7 @@ void NatsDialer::ChangeServer() {
 void NatsDialer::Run() {
   BlockSignals();
   const Callbacks& callbacks = shared_->callbacks;
-  Duration pause = kNatsRedialPauseMin;
+  support::Backoff backoff(kNatsRedialPauseMin, kNatsRedialPauseMax);
   while (true) {
     StatusOr<NatsLink> link = DialAll();
     if (link.ok()) {
@@ -210,16 +179,14 @@ void NatsDialer::Run() {
         why += "; raise max_subscriptions in the configuration of the server or account";
       }
       callbacks.lost(why);
-      if (clock_.Now() - since >= kNatsLinkLasting) pause = kNatsRedialPauseMin;
+      if (clock_.Now() - since >= kNatsLinkLasting) backoff.Reset();
     } else {
       callbacks.failed(link.status());
       // Attempts to reach a dead server are cheap, but a server that refuses writes a log line each
       // time.
-      if (!refused_) pause = kNatsRedialPauseMin;
+      if (!refused_) backoff.Reset();
     }
-    const uint64_t jitter = SystemRandom().Below(static_cast<uint64_t>(pause.count()));
-    if (!Pause(pause + Duration(static_cast<int64_t>(jitter)))) return;
-    pause = std::min(pause * 2, kNatsRedialPauseMax);
+    if (!Pause(support::Jittered(backoff.Next(), SystemRandom()))) return;
   }
 }
 
@@ -227,7 +194,7 @@ StatusOr<NatsLink> NatsDialer::DialAll() {
   refused_ = false;
   Status refused;
   Status failed = absl::UnavailableError("no server is named");
-  for (const NatsUrl& url : urls_.InOrder(SystemRandom())) {
+  for (const support::NatsUrl& url : urls_.InOrder(SystemRandom())) {
     StatusOr<NatsLink> link = Dial(url);
     if (link.ok()) {
       urls_.Connected(url);
@@ -242,7 +209,7 @@ StatusOr<NatsLink> NatsDialer::DialAll() {
   return refused.ok() ? failed : refused;
 }
 
-StatusOr<NatsLink> NatsDialer::Dial(const NatsUrl& url) {
+StatusOr<NatsLink> NatsDialer::Dial(const support::NatsUrl& url) {
   if (Status checked = CheckNotForked(); !checked.ok()) return checked;
   const StatusOr<std::vector<std::string>> addresses = lookup_.Find(url.host_port);
   if (!addresses.ok()) {
@@ -250,7 +217,7 @@ StatusOr<NatsLink> NatsDialer::Dial(const NatsUrl& url) {
                   url.host_port + ": " + std::string(addresses.status().message()));
   }
   // The library would report the server as absent.
-  if (const UniqueFd spare(eventfd(0, EFD_CLOEXEC)); spare.get() < 0 && errno == EMFILE) {
+  if (const support::Fd spare(eventfd(0, EFD_CLOEXEC)); spare.get() < 0 && errno == EMFILE) {
     return absl::UnavailableError(url.host_port +
                                   ": this process has no file descriptor left (ulimit -n)");
   }
@@ -258,58 +225,42 @@ StatusOr<NatsLink> NatsDialer::Dial(const NatsUrl& url) {
       ExplainFailedDial({.server = url.host_port, .status = NATS_NO_SERVER, .words = {}});
   Status failure = absent;
   for (const std::string& address : *addresses) {
-    StatusOr<NatsLink> link = DialAs(url, url.url, address);
-    // The password may itself contain what looks like an escape.
-    if (absl::IsPermissionDenied(link.status()) && !url.as_typed.empty()) {
-      link = DialAs(url, url.as_typed, address);
-    }
+    StatusOr<NatsLink> link = DialAt(url, address);
     if (link.ok() || IsClosing()) return link;
     if (failure == absent) failure = link.status();
   }
   return failure;
 }
 
-StatusOr<NatsLink> NatsDialer::DialAs(const NatsUrl& url, const std::string& with_credentials,
-                                      const std::string& address) {
+StatusOr<NatsLink> NatsDialer::DialAt(const support::NatsUrl& url, const std::string& address) {
   StatusOr<SecurityFiles> files = SecurityFiles::Read(security_, clock_.WallNow());
   if (!files.ok()) return files.status();
-  natsOptions* raw = nullptr;
-  natsStatus s = natsOptions_Create(&raw);
-  const NatsPtr<natsOptions> options(raw);
-  const std::string login = with_credentials.substr(0, with_credentials.rfind(url.host_port));
-  if (s == NATS_OK) s = Configure(raw, login + address, url.tls_name);
-  if (s == NATS_OK) s = files->SetOn(raw);
   auto closure = std::make_unique<Closure<Shared>>(Closure<Shared>{shared_, ++last_id_});
-  if (s == NATS_OK) s = natsOptions_SetErrorHandler(raw, &OnError<Shared>, closure.get());
-  if (s == NATS_OK) s = natsOptions_SetClosedCB(raw, &OnClosed<Shared>, closure.get());
-  natsConnection* connection = nullptr;
+  const auto configure = [&](natsOptions* options) {
+    natsStatus s = Configure(options);
+    if (s == NATS_OK) s = files->SetOn(options);
+    if (s == NATS_OK) s = natsOptions_SetErrorHandler(options, &OnError<Shared>, closure.get());
+    return s == NATS_OK ? natsOptions_SetClosedCB(options, &OnClosed<Shared>, closure.get()) : s;
+  };
   const Time began = clock_.Now();
-  const remoting::TlsWatch watch(clock_, kNatsLoginTimeout, url.tls_name);
-  const remoting::LoginWatch login_watch(address, kNatsLoginTimeout);
-  if (s == NATS_OK) s = natsConnection_Connect(&connection, raw);
-  if (s != NATS_OK) {  // OnClosed is only called for established connections
-    refused_ |= s != NATS_NO_SERVER;
-    // The first options start the library's global threads. It keeps no text if that fails.
-    if (s == NATS_SYS_ERROR && (raw == nullptr || LacksThread())) {
-      return quern::internal::NoThreadFor("the client library of NATS");
-    }
-    FailedDial dial{.server = url.host_port,
-                    .status = s,
-                    .words = NatsWords(s),
-                    .alert = watch.alert(),
-                    .has_certificate = !security_.certificate_file.empty(),
-                    .credentials = Credentials()};
-    // A refusal comes at once. A server that hangs is not waited for a second time.
-    const bool prompt = clock_.Now() - began < std::chrono::milliseconds(kNatsDialTimeoutMs / 2);
-    if (prompt && MayHideRefusal(dial)) {
-      dial.refusal = ReadRefusal(address, kNatsGreetingTimeout);
-    }
-    return ExplainFailedDial(dial);
+  support::NatsAttempt attempt =
+      support::ConnectToNats(url, address, clock_, kNatsLoginTimeout, configure);
+  if (attempt.status == NATS_OK) {
+    closure.release();  // OnClosed is only called for established connections
+    return NatsLink(std::move(attempt.connection));
   }
-  closure.release();
-  // A child that outlives this process would keep its subscriptions alive, and get their jobs.
-  remoting::CloseOnExec(connection, natsConnection_GetLocalIPAndPort);
-  return NatsLink(connection, [](natsConnection* p) { natsConnection_Destroy(p); });
+  refused_ |= attempt.status != NATS_NO_SERVER;
+  if (attempt.lacks_thread) return quern::internal::NoThreadFor("the client library of NATS");
+  FailedDial dial{.server = url.host_port,
+                  .status = attempt.status,
+                  .words = attempt.words,
+                  .alert = attempt.alert,
+                  .has_certificate = !security_.certificate_file.empty(),
+                  .credentials = Credentials()};
+  // A refusal comes at once. A server that hangs is not waited for a second time.
+  const bool prompt = clock_.Now() - began < std::chrono::milliseconds(kNatsDialTimeoutMs / 2);
+  if (prompt && MayHideRefusal(dial)) dial.refusal = ReadRefusal(address, kNatsGreetingTimeout);
+  return ExplainFailedDial(dial);
 }
 
 bool NatsDialer::IsClosing() const {

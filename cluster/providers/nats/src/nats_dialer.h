@@ -18,20 +18,16 @@
 
 #include <nats/nats.h>
 
-#include "nats_url.h"
 #include "quern/cluster/nats_control_plane.h"
 #include "quern/remoting/internal/host_lookup.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
+#include "quern/support/nats_url.h"
 
 namespace quern::cluster {
 
 // A connection, destroyed with its last owner.
 using NatsLink = std::shared_ptr<natsConnection>;
-
-// Returns what went wrong in the library's last call on this thread: the server's text if it
-// reported an error, else the library's text for `status`.
-std::string NatsWords(natsStatus status);
 
 class NatsDialer {
  public:
@@ -48,7 +44,8 @@ class NatsDialer {
     std::function<void(const std::string& words)> forbidden;  // the account may not use a subject
   };
 
-  NatsDialer(const Clock& clock, NatsUrls urls, NatsSecurity security, Callbacks callbacks);
+  NatsDialer(const Clock& clock, support::NatsUrls urls, NatsSecurity security,
+             Callbacks callbacks);
 
   // Ends the connection and the thread. Blocks until a connection attempt in progress has ended,
   // which takes at most the dial and login timeouts, and a second for the lookup of a name.
@@ -66,9 +63,8 @@ class NatsDialer {
 
   void Run();
   StatusOr<NatsLink> DialAll();
-  StatusOr<NatsLink> Dial(const NatsUrl& url);
-  StatusOr<NatsLink> DialAs(const NatsUrl& url, const std::string& with_credentials,
-                            const std::string& address);
+  StatusOr<NatsLink> Dial(const support::NatsUrl& url);
+  StatusOr<NatsLink> DialAt(const support::NatsUrl& url, const std::string& address);
   bool IsClosing() const;
   // Says in words which credentials are shown to the servers; empty: none.
   std::string Credentials() const;
@@ -79,7 +75,7 @@ class NatsDialer {
   const Clock& clock_;
   const std::shared_ptr<Shared> shared_;
   const NatsSecurity security_;
-  NatsUrls urls_;                // thread only
+  support::NatsUrls urls_;       // thread only
   std::string server_;           // thread only: host and port of the present connection
   remoting::HostLookup lookup_;  // thread only
   uint64_t last_id_ = 0;         // thread only

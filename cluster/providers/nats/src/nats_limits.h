@@ -43,7 +43,7 @@ inline constexpr Duration kNatsDoubtPause = std::chrono::seconds(1);
 // Queued requests; further ones are refused unsent.
 inline constexpr size_t kNatsBacklogMax = 65'536;
 
-// The pause between attempts to reach a server. Up to as much again is added at random. It grows
+// The pause between attempts to reach a server. Up to a quarter is taken off at random. It grows
 // while a server answers and refuses, or while connections end sooner than kNatsLinkLasting.
 inline constexpr Duration kNatsRedialPauseMin = std::chrono::milliseconds(50);
 inline constexpr Duration kNatsRedialPauseMax = std::chrono::seconds(1);
@@ -83,7 +83,7 @@ inline constexpr Duration kNatsSetupPause = std::chrono::milliseconds(100);
 inline constexpr size_t kNatsListingInFlightMax = 64;
 
 // Time limit of one read for a watch, and the pause before it is repeated. The pause doubles, and
-// up to as much again is added at random.
+// up to a quarter is taken off at random.
 inline constexpr Duration kNatsReadTryTime = std::chrono::seconds(2);
 inline constexpr Duration kNatsReadPauseMin = std::chrono::milliseconds(50);
 inline constexpr Duration kNatsReadPauseMax = std::chrono::seconds(2);

@@ -7,6 +7,7 @@
 #include "nats_limits.h"
 #include "quern/cluster/internal/read_window.h"
 #include "quern/runtime/random.h"
+#include "quern/support/backoff.h"
 
 namespace quern::cluster {
 namespace {
@@ -88,7 +89,7 @@ class Lister : public std::enable_shared_from_this<Lister> {
     --reading_;
     if (!done_) return;
     if (message.ok()) {
-      pause_ = kNatsReadPauseMin;
+      backoff_.Reset();
       window_.NoteRead(message->value.size());
       message->subject = key;
       listing_.messages.push_back(*std::move(message));
@@ -107,9 +108,7 @@ class Lister : public std::enable_shared_from_this<Lister> {
     }
     if (!Wanted()) return Fail(absl::CancelledError("not wanted any more"));
     pausing_ = true;
-    const auto jitter = SystemRandom().Below(static_cast<uint64_t>(pause_.count()));
-    const Duration pause = pause_ + Duration(static_cast<int64_t>(jitter));
-    pause_ = std::min(pause_ * 2, kNatsReadPauseMax);
+    const Duration pause = support::Jittered(backoff_.Next(), SystemRandom());
     requests_.Wait(
         pause, [self = shared_from_this(), step = std::move(step), why](const NatsAnswer& waited) {
           self->pausing_ = false;
@@ -146,7 +145,7 @@ class Lister : public std::enable_shared_from_this<Lister> {
   size_t reading_ = 0;
   ReadWindow window_{kNatsListingInFlightMax};
   bool pausing_ = false;
-  Duration pause_ = kNatsReadPauseMin;
+  support::Backoff backoff_{kNatsReadPauseMin, kNatsReadPauseMax};
   NatsListing listing_;
 };
 

@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "jetstream_wire.h"
+#include "quern/support/nats_url.h"
 
 namespace quern::cluster {
 namespace {
@@ -81,15 +82,15 @@ StatusOr<NatsLogin> NatsLogin::ParseCreds(std::string_view text, int64_t now) {
   return login;
 }
 
-// The library writes user, password and token into JSON without escaping them (nats.c 3.4.1,
-// conn.c, _connectProto).
 natsStatus NatsLogin::SetOn(natsOptions* options) {
   if (!jwt_.empty()) {
     return natsOptions_SetUserCredentialsCallbacks(options, GiveJwt, this, SignNonce, this);
   }
-  if (!token_.empty()) return natsOptions_SetToken(options, EscapeJson(token_).c_str());
+  if (!token_.empty())
+    return natsOptions_SetToken(options, support::NatsCredential(token_).c_str());
   if (user_.empty() && password_.empty()) return NATS_OK;
-  return natsOptions_SetUserInfo(options, EscapeJson(user_).c_str(), EscapeJson(password_).c_str());
+  return natsOptions_SetUserInfo(options, support::NatsCredential(user_).c_str(),
+                                 support::NatsCredential(password_).c_str());
 }
 
 natsStatus NatsLogin::GiveJwt(char** jwt, char**, void* login) {

@@ -7,6 +7,7 @@
 #include <nats/nats.h>
 
 #include "nats_limits.h"
+#include "quern/runtime/check.h"
 #include "quern/runtime/internal/start_thread.h"
 
 namespace quern::cluster {
@@ -51,6 +52,7 @@ void NatsLoop::PostMessage(uint64_t receiver, natsMsg* message) {
 }
 
 uint64_t NatsLoop::After(Duration delay, Closure closure) {
+  QUERN_DCHECK(IsCallerSerialized());
   const uint64_t id = ++last_timer_;
   const Time due = TimeAfter(clock_.Now(), delay);
   timers_.emplace(std::pair(due, id), std::move(closure));
@@ -59,6 +61,7 @@ uint64_t NatsLoop::After(Duration delay, Closure closure) {
 }
 
 void NatsLoop::Cancel(uint64_t timer) {
+  QUERN_DCHECK(IsCallerSerialized());
   const auto found = due_.find(timer);
   if (found == due_.end()) return;
   timers_.erase({found->second, timer});
@@ -103,6 +106,7 @@ void NatsLoop::RunTimers() {
 }
 
 void NatsLoop::Run() {
+  running_ = std::this_thread::get_id();
   std::vector<Inbound> messages;
   std::vector<Closure> closures;
   while (Take(&messages, &closures)) {
@@ -116,6 +120,7 @@ void NatsLoop::Run() {
     RunTimers();
   }
   timers_.clear();
+  running_ = std::thread::id();
 }
 
 }  // namespace quern::cluster

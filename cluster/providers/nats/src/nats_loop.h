@@ -1,11 +1,16 @@
 // The event loop of a NatsControlPlane: one thread that runs closures and handles messages posted
 // by any thread, and timers set on the thread itself.
 //
+// Remoting's event loop cannot take its place. This one reads the Clock of the options, runs what was
+// posted before Stop(), and holds its timers back after a pause of the process, until the threads of
+// libnats have delivered the answers that were waiting.
+//
 // Post and PostMessage are thread-safe. All other methods are for the loop's own thread.
 
 #ifndef QUERN_CLUSTER_SRC_NATS_LOOP_H_
 #define QUERN_CLUSTER_SRC_NATS_LOOP_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -53,6 +58,12 @@ class NatsLoop {
   uint64_t After(Duration delay, Closure closure);
   void Cancel(uint64_t timer);
 
+  // Returns true on the loop's thread, and while that does not run. Thread-safe.
+  bool IsCallerSerialized() const {
+    const std::thread::id running = running_.load();
+    return running == std::thread::id() || running == std::this_thread::get_id();
+  }
+
   const Clock& clock() const { return clock_; }
 
  private:
@@ -69,6 +80,7 @@ class NatsLoop {
   const Clock& clock_;
   const OnMessage on_message_;
   std::thread thread_;
+  std::atomic<std::thread::id> running_{};
 
   // Loop's thread only.
   std::map<std::pair<Time, uint64_t>, Closure> timers_;

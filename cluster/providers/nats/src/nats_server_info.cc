@@ -11,7 +11,7 @@
 #include <memory>
 
 #include "nats_limits.h"
-#include "unique_fd.h"
+#include "quern/support/fd.h"
 
 namespace quern::cluster {
 namespace {
@@ -34,8 +34,8 @@ bool Await(int fd, short events, Time deadline) {
 
 // Returns the first `count` lines without their line ends, or as many as have arrived.
 std::vector<std::string> FirstLines(const addrinfo& address, size_t count, Time deadline) {
-  const UniqueFd fd(socket(address.ai_family, address.ai_socktype | SOCK_CLOEXEC | SOCK_NONBLOCK,
-                           address.ai_protocol));
+  const support::Fd fd(socket(address.ai_family, address.ai_socktype | SOCK_CLOEXEC | SOCK_NONBLOCK,
+                              address.ai_protocol));
   connect(fd.get(), address.ai_addr, address.ai_addrlen);  // in progress; recv reports errors
   std::vector<std::string> lines;
   std::string text;

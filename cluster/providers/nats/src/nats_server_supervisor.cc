@@ -10,10 +10,10 @@
 #include <cerrno>
 #include <utility>
 
-#include "cluster_configuration.h"
 #include "disk_waits.h"
 #include "nats_server_diagnosis.h"
 #include "quern/runtime/internal/guarded_call.h"
+#include "server_configuration.h"
 
 namespace quern::cluster {
 namespace {
@@ -21,7 +21,6 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr size_t kLinesKept = 20;
-constexpr Duration kServerStopTimeout = 5s;
 constexpr Duration kRoomPause = 1s;
 constexpr std::chrono::milliseconds kPollMax = 1h;
 
@@ -92,29 +91,25 @@ void NatsServer::Supervisor::Serve() {
 }
 
 bool NatsServer::Supervisor::AwaitDeath(std::string* how) {
-  const bool asks = options_.hang_timeout > 0ns && options_.hang_timeout != Duration::max();
-  const Duration pause = asks ? options_.hang_timeout / kUnansweredMax : kRoomPause;
-  probe_ = std::make_unique<ServerProbe>(
-      host_, port_,
-      options_.cluster ? ServerProbe::Sign::kGreeting : ServerProbe::Sign::kJetStream);
+  probe_ = std::make_unique<ServerProbe>(host_, port_, role_, options_.hang_timeout);
   DiskWaits disk_waits(pid_);
   while (true) {
-    if (asks) probe_->Ask();
-    const Wait wait = WaitFor(TimeAfter(SystemClock().Now(), pause), false);
+    probe_->Ask();
+    const Wait wait = WaitFor(TimeAfter(SystemClock().Now(), probe_->interval()), false);
     if (wait == Wait::kStop) return false;
     if (wait == Wait::kDied) {
       *how = Reap();
       return true;
     }
-    if (reload_.exchange(false)) child_->process().Signal(SIGHUP);
-    if (probe_->unanswered() >= kUnansweredMax) {
-      child_->process().Signal(SIGKILL);
+    if (reload_.exchange(false)) child_->Signal(SIGHUP);
+    if (probe_->hangs()) {
+      child_->Signal(SIGKILL);
       *how = Reap() + " after it had stopped answering";
       return true;
     }
     // Such a server still greets, and keeps the other two from serving in its place.
-    if (asks && options_.cluster && disk_waits.Look() >= kUnansweredMax) {
-      child_->process().Signal(SIGKILL);
+    if (probe_->enabled() && options_.cluster && disk_waits.Look() >= kUnansweredMax) {
+      child_->Signal(SIGKILL);
       pid_ = 0;  // the process ends only when the disk continues
       options_.logger->Log(LogLevel::kError,
                            "nats-server is killed, because its disk has stalled; it is started "
@@ -182,27 +177,26 @@ Status NatsServer::Supervisor::StartConfigured() {
   lines_.clear();
   write_failed_ = false;
   probe_.reset();
-  std::vector<std::string> arguments = {program_, "-js",
-                                        "-a",     host_,
-                                        "-p",     std::to_string(port_),
-                                        "-sd",    options_.data_folder,
-                                        "-n",     options_.name.empty() ? "quern" : options_.name};
+  std::vector<std::string> arguments =
+      ServerCommand(program_, host_, port_, options_.data_folder, options_.name);
   std::vector<int> inherited = {folder_.lock_fd()};
   if (options_.cluster) {
     const std::vector<int>& files = options_.cluster->descriptors;
     inherited.insert(inherited.end(), files.begin(), files.end());
   }
-  UniqueFd configuration;
+  support::Fd configuration;
   if (configuration_ != Configuration::kNone) {
-    StatusOr<UniqueFd> written = WriteConfiguration();
+    StatusOr<support::Fd> written = WriteConfiguration();
     if (!written.ok()) return written.status();
     configuration = *std::move(written);
     inherited.push_back(configuration.get());
     arguments.insert(arguments.end(), {"-c", kDescriptors + std::to_string(configuration.get())});
   }
-  auto spawned = ChildProcess::Spawn(arguments, inherited);
-  if (!spawned.ok()) return spawned.status();
-  child_ = *std::move(spawned);
+  support::Subprocess::Options launch{.command = std::move(arguments),
+                                      .capture = support::Subprocess::Capture::kPipe};
+  for (const int fd : inherited) launch.descriptors.push_back({fd, fd});
+  child_ = support::Subprocess::Start(launch);
+  if (child_ == nullptr) return absl::ErrnoToStatus(errno, "run " + program_);
   pid_ = child_->pid();
   switch (WaitFor(TimeAfter(SystemClock().Now(), options_.start_timeout), true)) {
     case Wait::kReady:
@@ -223,17 +217,15 @@ Status NatsServer::Supervisor::StartConfigured() {
                                      options_.data_folder);
 }
 
-StatusOr<UniqueFd> NatsServer::Supervisor::WriteConfiguration() {
-  // Without this limit, older servers use three quarters of the free space, ignoring their own
-  // data. On a disk that is half full of that data, they would refuse every write after a restart.
+StatusOr<support::Fd> NatsServer::Supervisor::WriteConfiguration() {
   // The limit never decreases, because a restart may happen just when other files have filled the
   // disk.
-  capacity_ = std::max({capacity_, folder_.Capacity(), uint64_t{1}});
-  std::string text = "jetstream {\n  max_file_store: " + std::to_string(capacity_);
-  if (configuration_ == Configuration::kCapacityAndSync) text += "\n  sync_interval: always";
-  text += "\n}\n";
+  capacity_ = std::max(capacity_, folder_.Capacity());
+  std::string text =
+      JetStreamConfiguration(capacity_, configuration_ == Configuration::kCapacityAndSync);
   if (options_.cluster) text += ClusterConfiguration(*options_.cluster, options_.name, port_);
-  UniqueFd file = AboveStandardStreams(UniqueFd(memfd_create("nats-server.conf", MFD_CLOEXEC)));
+  support::Fd file =
+      support::AboveStandardStreams(support::Fd(memfd_create("nats-server.conf", MFD_CLOEXEC)));
   if (file.get() < 0 ||
       write(file.get(), text.data(), text.size()) != static_cast<ssize_t>(text.size())) {
     return absl::ErrnoToStatus(errno, "write the configuration of nats-server");
@@ -246,15 +238,15 @@ NatsServer::Supervisor::Wait NatsServer::Supervisor::WaitFor(Time deadline, bool
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - SystemClock().Now());
     pollfd fds[] = {{stop_.get(), POLLIN, 0},
                     {child_ ? child_->output_fd() : -1, POLLIN, 0},
-                    {child_ ? child_->process().fd() : -1, POLLIN, 0},
+                    {child_ ? child_->fd() : -1, POLLIN, 0},
                     {probe_ ? probe_->fd() : -1, POLLIN, 0}};
     const auto ms = static_cast<int>(std::clamp(left, 0ms, kPollMax).count());
-    if (poll(fds, 4, child_ ? child_->process().PollTimeout(ms) : ms) < 0) continue;
+    if (poll(fds, 4, child_ ? child_->PollTimeout(ms) : ms) < 0) continue;
     const bool ready = TakeLines();
     if (probe_) probe_->Read();
     if ((fds[0].revents & POLLIN) != 0) return Wait::kStop;
     if (until_ready && ready) return Wait::kReady;
-    if (child_ && child_->process().HasEnded()) return Wait::kDied;
+    if (child_ && child_->HasEnded()) return Wait::kDied;
     // Check the time last: after a pause of this process, events that arrived meanwhile count.
     if (left <= 0ms) return Wait::kTimeout;
   }
@@ -264,11 +256,8 @@ bool NatsServer::Supervisor::TakeLines() {
   bool ready = false;
   if (!child_) return ready;
   for (std::string& line : child_->ReadLines()) {
-    // A server of a cluster says that it is ready before it has bound the port for routes.
-    ready |=
-        LineHas(line, options_.cluster ? "Listening for route connections" : "Server is ready");
-    write_failed_ |= LineHas(line, kWriteFailed);
-    write_failed_ |= options_.cluster && LineHas(line, kJetStreamDisabled);
+    ready |= SaysReady(line, role_);
+    write_failed_ |= SaysWriteFailed(line, role_);
     const bool alarms = LineHas(line, "Failed to reload");
     options_.logger->Log(alarms ? LogLevel::kError : LogLevel::kDebug, line, {{"port", port_}});
     lines_.push_back(std::move(line));
@@ -278,7 +267,7 @@ bool NatsServer::Supervisor::TakeLines() {
 }
 
 std::string NatsServer::Supervisor::Reap() {
-  std::string ended = child_->Reap();
+  std::string ended = child_->Reap().ToString();
   TakeLines();
   pid_ = 0;
   child_.reset();
@@ -287,8 +276,7 @@ std::string NatsServer::Supervisor::Reap() {
 
 std::string NatsServer::Supervisor::EndChild() {
   if (!child_) return {};
-  child_->process().Signal(SIGTERM);
-  if (!child_->process().AwaitEnd(kServerStopTimeout)) child_->process().Signal(SIGKILL);
+  child_->Terminate(kServerStopTimeout);
   return Reap();
 }
 

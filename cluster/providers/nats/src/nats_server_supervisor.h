@@ -12,9 +12,9 @@
 
 #include <absl/synchronization/notification.h>
 
-#include "child_process.h"
 #include "data_folder.h"
 #include "quern/cluster/nats_server.h"
+#include "quern/support/subprocess.h"
 #include "server_probe.h"
 
 namespace quern::cluster {
@@ -59,7 +59,7 @@ class NatsServer::Supervisor {
   Status StartOne();
   Status StartConfigured();
   // Writes the configuration to memory, so that a full disk cannot prevent a restart.
-  StatusOr<UniqueFd> WriteConfiguration();
+  StatusOr<support::Fd> WriteConfiguration();
 
   // Waits until `deadline`, a signal to stop, or the child's end, and reads the child's log and the
   // probe's answers meanwhile. If `until_ready`, also returns when the server reports that it is
@@ -73,10 +73,11 @@ class NatsServer::Supervisor {
   void Tell(NatsServerEvent::Kind kind, const std::string& detail);
 
   const NatsServerOptions options_;
+  const ServerRole role_ = options_.cluster ? ServerRole::kClustered : ServerRole::kSingle;
   const std::string program_;
   const std::string host_;
   const uint16_t port_;
-  const UniqueFd stop_;
+  const support::Fd stop_;
   std::atomic<int> pid_{0};
   std::atomic<int> restarts_{0};
   std::atomic<bool> reload_{false};
@@ -87,7 +88,7 @@ class NatsServer::Supervisor {
   DataFolder folder_;
   Configuration configuration_;
   uint64_t capacity_ = 0;  // in bytes
-  std::unique_ptr<ChildProcess> child_;
+  std::unique_ptr<support::Subprocess> child_;
   std::unique_ptr<ServerProbe> probe_;
   std::deque<std::string> lines_;
   bool write_failed_ = false;  // the server refuses writes until it is restarted

@@ -29,9 +29,8 @@ bool IsAtStorageLimit(const std::string& words) {
 // if `words` say that this request is forbidden. Returns OK otherwise.
 Status ForbiddenSetUp(const Status& failure, const std::string& words) {
   const std::string subject = ForbiddenSubject(words);
-  const std::string text(failure.message());
-  if (subject.empty() || !text.ends_with(subject)) return absl::OkStatus();
-  return absl::PermissionDeniedError(text +
+  if (!IsUnanswered(failure, subject)) return absl::OkStatus();
+  return absl::PermissionDeniedError(std::string(failure.message()) +
                                      ": the user may not publish to this subject: allow it, or "
                                      "start one node with a user that may");
 }
@@ -115,7 +114,7 @@ NatsControlPlane::Session::~Session() {
 }
 
 Status NatsControlPlane::Session::Open() {
-  StatusOr<NatsUrls> urls = NatsUrls::Parse(options_.url);
+  StatusOr<support::NatsUrls> urls = support::NatsUrls::Parse(options_.url);
   if (!urls.ok()) return urls.status();
   NatsSecurity security = options_.security;
   if (urls->has_credentials() && !security.credentials_file.empty()) {
@@ -142,8 +141,9 @@ void NatsControlPlane::Session::AnswerOpen(Status status) {
   if (opened_.HasBeenNotified()) return;
   open_status_ = std::move(status);
   if (!open_status_.ok()) {
-    open_status_ = Status(open_status_.code(),
-                          "control plane " + servers_ + ": " + std::string(open_status_.message()));
+    const std::string text =
+        "control plane " + servers_ + ": " + std::string(open_status_.message());
+    open_status_ = quern::internal::WithCausesOf(Status(open_status_.code(), text), open_status_);
   }
   opened_.Notify();
 }
@@ -157,7 +157,7 @@ void NatsControlPlane::Session::OnMessage(uint64_t receiver, natsMsg* message) {
 }
 
 void NatsControlPlane::Session::OnConnected() {
-  refusal_.clear();
+  refusal_ = absl::OkStatus();
   const size_t payload_max = connection_.payload_bytes_max();
   value_bytes_max_ = payload_max - std::min(payload_max, kNatsHeaderBytesMax);
   if (!set_up_) {
@@ -188,11 +188,11 @@ void NatsControlPlane::Session::OnRefused(const Status& why) {
     }
     return;
   }
-  if (refusal_ == why.message()) return;
-  refusal_ = std::string(why.message());
+  if (refusal_ == why) return;
+  refusal_ = why;
   options_.logger->Log(absl::IsPermissionDenied(why) ? LogLevel::kError : LogLevel::kWarn,
                        "control plane cannot be reached: trying again",
-                       {{"servers", servers_}, {"why", refusal_}});
+                       {{"servers", servers_}, {"why", std::string(why.message())}});
 }
 
 // Runs until it has succeeded once, or Open() has given up.

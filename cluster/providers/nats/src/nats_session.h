@@ -23,6 +23,7 @@
 #include "nats_watch.h"
 #include "nats_writer.h"
 #include "quern/cluster/nats_control_plane.h"
+#include "quern/runtime/internal/cause.h"
 
 namespace quern::cluster {
 
@@ -95,8 +96,9 @@ class NatsControlPlane::Session {
   bool set_up_ = false;
   uint64_t set_up_timer_ = 0;
   int64_t set_up_try_ms_ = kNatsSetupTryMs;
-  Status set_up_error_ = absl::UnavailableError("no server answers");
-  std::string refusal_;  // reason of the last refusal that was logged
+  Status set_up_error_ = quern::internal::WithCause(absl::UnavailableError("no server answers"),
+                                                    quern::internal::ErrorCause::kNoServer);
+  Status refusal_;       // reason of the last refusal that was logged
   std::string trouble_;  // why writes are refused, as logged last; empty while they succeed
 
   absl::Notification opened_;

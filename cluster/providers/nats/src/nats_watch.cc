@@ -105,12 +105,7 @@ void NatsWatch::LookLater(Duration pause) {
   });
 }
 
-// Adds a random pause, so that clients that failed together do not return together.
-void NatsWatch::LookAgain() {
-  const auto jitter = SystemRandom().Below(static_cast<uint64_t>(pause_.count()));
-  LookLater(pause_ + Duration(static_cast<int64_t>(jitter)));
-  pause_ = std::min(pause_ * 2, kNatsReadPauseMax);
-}
+void NatsWatch::LookAgain() { LookLater(support::Jittered(backoff_.Next(), SystemRandom())); }
 
 void NatsWatch::ReadAll() {
   const auto wanted = [weak = weak_from_this(), round = round_] {
@@ -231,7 +226,7 @@ void NatsWatch::Forget() {
 }
 
 void NatsWatch::Looked(uint64_t last_sequence) {
-  pause_ = kNatsReadPauseMin;
+  backoff_.Reset();
   for (Filter& filter : filters_) filter.read_to = std::max(filter.read_to, last_sequence);
   for (auto& [key, known] : known_) known.heard = false;
   if (!initial_done_) {

@@ -26,6 +26,7 @@
 #include "nats_requests.h"
 #include "quern/cluster/callback_gate.h"
 #include "quern/cluster/control_plane.h"
+#include "quern/support/backoff.h"
 
 namespace quern::cluster {
 
@@ -103,7 +104,7 @@ class NatsWatch : public std::enable_shared_from_this<NatsWatch> {
   int losses_ = 0;                         // `losses` of the bucket that `known_` describes
   uint64_t round_ = 0;  // number of the current scan; answers of earlier ones are ignored
   uint64_t timer_ = 0;
-  Duration pause_ = kNatsReadPauseMin;
+  support::Backoff backoff_{kNatsReadPauseMin, kNatsReadPauseMax};
   bool complete_ = false;      // every record has been read once
   bool initial_done_ = false;  // false from a gap until the end of the next scan
   bool stopped_ = false;

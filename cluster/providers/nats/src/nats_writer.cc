@@ -7,6 +7,7 @@
 #include "nats_limits.h"
 #include "nats_listing.h"
 #include "quern/cluster/internal/full_store.h"
+#include "quern/support/backoff.h"
 
 namespace quern::cluster {
 namespace {
@@ -45,23 +46,23 @@ Duration NatsWriter::LeftUntil(Time deadline) const {
 }
 
 void NatsWriter::Write(const NatsBucket& bucket, NatsMutation mutation, Time deadline, Done done) {
-  Publish(bucket, std::move(mutation), deadline, kNatsBusyPauseMin, std::move(done));
+  Publish(bucket, std::move(mutation), deadline, /*retries=*/0, std::move(done));
 }
 
 void NatsWriter::Publish(const NatsBucket& bucket, NatsMutation mutation, Time deadline,
-                         Duration pause, Done done) {
+                         int retries, Done done) {
   NatsRequest request = PublishRequest(bucket, mutation.key, mutation.expected);
   request.payload = mutation.value.value_or(std::string());
   if (!mutation.value) request.headers.emplace_back("KV-Operation", "DEL");
   requests_.Send(std::move(request), LeftUntil(deadline),
-                 [this, &bucket, mutation = std::move(mutation), deadline, pause,
+                 [this, &bucket, mutation = std::move(mutation), deadline, retries,
                   done = std::move(done)](const NatsAnswer& answer) mutable {
-                   Took(bucket, std::move(mutation), deadline, pause, std::move(done), answer);
+                   Took(bucket, std::move(mutation), deadline, retries, std::move(done), answer);
                  });
 }
 
-void NatsWriter::Took(const NatsBucket& bucket, NatsMutation mutation, Time deadline,
-                      Duration pause, Done done, const NatsAnswer& answer) {
+void NatsWriter::Took(const NatsBucket& bucket, NatsMutation mutation, Time deadline, int retries,
+                      Done done, const NatsAnswer& answer) {
   if (answer.kind != NatsAnswer::Kind::kAnswered) return done(NoCasAnswer(answer));
   PublishAnswer parsed = ParsePublishAnswer(answer.text);
   CasResult& result = parsed.result;
@@ -97,12 +98,13 @@ void NatsWriter::Took(const NatsBucket& bucket, NatsMutation mutation, Time dead
       if (second.outcome == CasOutcome::kApplied) done(std::move(second));
     });
   }
+  const Duration pause = support::Backoff(kNatsBusyPauseMin, Duration::max()).At(retries);
   if (LeftUntil(deadline) <= pause) return done(std::move(result));
-  requests_.Wait(pause, [this, &bucket, mutation = std::move(mutation), deadline, pause,
+  requests_.Wait(pause, [this, &bucket, mutation = std::move(mutation), deadline, retries,
                          result = std::move(result),
                          done = std::move(done)](const NatsAnswer& waited) mutable {
     if (waited.kind != NatsAnswer::Kind::kTimedOut) return done(std::move(result));
-    Publish(bucket, std::move(mutation), deadline, pause * 2, std::move(done));
+    Publish(bucket, std::move(mutation), deadline, retries + 1, std::move(done));
   });
 }
 

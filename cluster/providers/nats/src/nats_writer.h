@@ -42,9 +42,9 @@ class NatsWriter {
   void Create(const NatsBucket& bucket, NatsMutation mutation, Time deadline, Done done);
 
  private:
-  void Took(const NatsBucket& bucket, NatsMutation mutation, Time deadline, Duration pause,
-            Done done, const NatsAnswer& answer);
-  void Publish(const NatsBucket& bucket, NatsMutation mutation, Time deadline, Duration pause,
+  void Took(const NatsBucket& bucket, NatsMutation mutation, Time deadline, int retries, Done done,
+            const NatsAnswer& answer);
+  void Publish(const NatsBucket& bucket, NatsMutation mutation, Time deadline, int retries,
                Done done);
   // Calls `done` with the acknowledgement of another server if one follows, or else with `refusal`.
   void AwaitPresentLeader(const NatsBucket& bucket, const NatsAnswer& answer, Time deadline,

@@ -9,7 +9,7 @@
 #include <cstring>
 
 #include "nats_limits.h"
-#include "unique_fd.h"
+#include "quern/support/fd.h"
 
 namespace quern::cluster {
 
@@ -18,18 +18,18 @@ Status OptionError(std::string_view option, const std::string& problem) {
 }
 
 // Opens without blocking, because the file may be a pipe.
-StatusOr<std::string> ReadOptionFile(std::string_view option, const std::string& path) {
+StatusOr<std::string> ReadNamedFile(std::string_view option, const std::string& path) {
   // A secret in the place of its path must not be shown.
   const std::string shown =
       path.find('/') == path.npos && option == "credentials_file"
           ? "a file of the name that is set (is it a secret instead of a path?)"
           : path;
-  const UniqueFd fd(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  const support::Fd fd(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
   struct stat about{};
   if (fd.get() < 0 || fstat(fd.get(), &about) != 0) {
-    return OptionError(option, ": cannot read " + shown + ": " + std::strerror(errno));
+    return absl::InvalidArgumentError("cannot read " + shown + ": " + std::strerror(errno));
   }
-  if (!S_ISREG(about.st_mode)) return OptionError(option, ": " + path + " is not a file");
+  if (!S_ISREG(about.st_mode)) return absl::InvalidArgumentError(path + " is not a file");
   std::string text;
   std::array<char, 4096> buffer;
   ssize_t count = 0;
@@ -37,12 +37,19 @@ StatusOr<std::string> ReadOptionFile(std::string_view option, const std::string&
          (count = read(fd.get(), buffer.data(), buffer.size())) > 0) {
     text.append(buffer.data(), static_cast<size_t>(count));
   }
-  if (count < 0) return OptionError(option, ": cannot read " + path + ": " + std::strerror(errno));
+  if (count < 0)
+    return absl::InvalidArgumentError("cannot read " + path + ": " + std::strerror(errno));
   if (text.size() > kNatsFileBytesMax) {
-    return OptionError(option, ": " + path + " is too large: more than " +
-                                   std::to_string(kNatsFileBytesMax) + " bytes");
+    return absl::InvalidArgumentError(path + " is too large: more than " +
+                                      std::to_string(kNatsFileBytesMax) + " bytes");
   }
   return text;
+}
+
+StatusOr<std::string> ReadOptionFile(std::string_view option, const std::string& path) {
+  StatusOr<std::string> text = ReadNamedFile(option, path);
+  if (text.ok()) return text;
+  return OptionError(option, ": " + std::string(text.status().message()));
 }
 
 }  // namespace quern::cluster

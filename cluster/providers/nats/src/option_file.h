@@ -20,6 +20,9 @@ Status OptionError(std::string_view option, const std::string& problem);
 //   INVALID_ARGUMENT  It cannot be read, is no file, or has more than kNatsFileBytesMax bytes.
 StatusOr<std::string> ReadOptionFile(std::string_view option, const std::string& path);
 
+// Does the same, but its errors do not begin with the name of the option.
+StatusOr<std::string> ReadNamedFile(std::string_view option, const std::string& path);
+
 }  // namespace quern::cluster
 
 #endif  // QUERN_CLUSTER_SRC_OPTION_FILE_H_

@@ -19,8 +19,23 @@ constexpr std::string_view kQuestion = "PUB $JS.API.INFO _INBOX.quern.supervisor
 
 }  // namespace
 
+// A clustered server says that it is ready before it has bound the port for routes.
+bool SaysReady(std::string_view log, ServerRole role) {
+  return log.find(role == ServerRole::kClustered ? "Listening for route connections"
+                                                 : "Server is ready") != log.npos;
+}
+
+// From 2.14 on, a server refuses all writes after one has failed. One whose disk is full may also
+// disable JetStream, which its greeting does not show.
+bool SaysWriteFailed(std::string_view log, ServerRole role) {
+  return log.find("ritical write error") != log.npos ||
+         (role == ServerRole::kClustered && log.find("will be DISABLED") != log.npos);
+}
+
 // Like Go's net.Listen, it prefers the first IPv4 address of a name.
-ServerProbe::ServerProbe(const std::string& host, uint16_t port, Sign sign) : sign_(sign) {
+ServerProbe::ServerProbe(const std::string& host, uint16_t port, ServerRole role,
+                         Duration hang_timeout)
+    : role_(role), hang_timeout_(hang_timeout) {
   for (const int family : {AF_INET, AF_INET6}) {
     addrinfo hints{};
     hints.ai_family = family;
@@ -35,7 +50,7 @@ ServerProbe::ServerProbe(const std::string& host, uint16_t port, Sign sign) : si
 }
 
 void ServerProbe::Ask() {
-  if (address_bytes_ == 0) return;
+  if (!enabled() || address_bytes_ == 0) return;
   ++unanswered_;
   if (connection_.get() < 0) return Connect();
   if (greeted_) Send(kQuestion);
@@ -59,14 +74,15 @@ void ServerProbe::Read() {
 }
 
 void ServerProbe::Connect() {
-  connection_ = UniqueFd(socket(address_.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  connection_ =
+      support::Fd(socket(address_.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   const int connected =
       connect(connection_.get(), reinterpret_cast<const sockaddr*>(&address_), address_bytes_);
   if (connected != 0 && errno != EINPROGRESS) Disconnect();
 }
 
 void ServerProbe::Disconnect() {
-  connection_ = UniqueFd();
+  connection_ = support::Fd();
   received_.clear();
   greeted_ = false;
   in_reply_ = false;
@@ -84,7 +100,7 @@ void ServerProbe::Take(std::string_view line) {
     // A server that has disabled JetStream, as some do when the disk is full, answers with an
     // error. That does not count as an answer.
     if (line.find("\"error\":") == std::string_view::npos) unanswered_ = 0;
-  } else if (line.starts_with("INFO ") && sign_ == Sign::kGreeting) {
+  } else if (line.starts_with("INFO ") && role_ == ServerRole::kClustered) {
     unanswered_ = 0;
     Disconnect();
   } else if (line.starts_with("INFO ") && !greeted_) {

@@ -1,7 +1,8 @@
-// Checks over one connection whether the JetStream of a nats-server on this machine still answers.
+// The health rules for a nats-server on this machine, which NatsServer and LocalNatsServer share. A
+// ServerProbe finds out over one connection whether the server still answers.
 //
 // A hanging server keeps its connections and may even answer pings, so the probe sends a request to
-// JetStream. The supervisor polls fd() and calls Ask() at regular intervals.
+// JetStream. The supervisor polls fd() and calls Ask() once per interval().
 //
 // For a single thread. Only the constructor blocks, to look up the host.
 
@@ -14,7 +15,8 @@
 #include <string>
 #include <string_view>
 
-#include "unique_fd.h"
+#include "quern/runtime/clock.h"
+#include "quern/support/fd.h"
 
 namespace quern::cluster {
 
@@ -22,19 +24,30 @@ namespace quern::cluster {
 // time, because a paused process sends none, so its pause does not count against the server.
 inline constexpr int kUnansweredMax = 5;
 
-// Part of the log line in which a server from 2.14 on reports that it refuses all writes because
-// one has failed.
-inline constexpr const char* kWriteFailed = "ritical write error";
+// A server that has not ended this long after SIGTERM is killed.
+inline constexpr Duration kServerStopTimeout = std::chrono::seconds(5);
 
-// Part of the log line of a server that has switched JetStream off, because its disk is full.
-inline constexpr const char* kJetStreamDisabled = "will be DISABLED";
+// The role of a server. The JetStream of a clustered one depends on the others, so its sign of life is
+// its greeting, which also needs no login.
+enum class ServerRole : uint8_t { kSingle, kClustered };
+
+// Returns true if this part of a server's log says that it serves.
+bool SaysReady(std::string_view log, ServerRole role);
+
+// Returns true if it says that the server refuses writes until it is restarted.
+bool SaysWriteFailed(std::string_view log, ServerRole role);
 
 class ServerProbe {
  public:
-  // The sign of life. A greeting needs no login, and does not depend on other servers.
-  enum class Sign : uint8_t { kJetStream, kGreeting };
+  // With a `hang_timeout` of zero or Duration::max(), the probe is disabled and sends nothing.
+  ServerProbe(const std::string& host, uint16_t port, ServerRole role, Duration hang_timeout);
 
-  ServerProbe(const std::string& host, uint16_t port, Sign sign);
+  bool enabled() const {
+    return hang_timeout_ > Duration::zero() && hang_timeout_ != Duration::max();
+  }
+  Duration interval() const {
+    return enabled() ? hang_timeout_ / kUnansweredMax : Duration(std::chrono::seconds(1));
+  }
 
   // Sends a request. Connects first if necessary.
   void Ask();
@@ -44,8 +57,7 @@ class ServerProbe {
 
   int fd() const { return connection_.get(); }  // readable: call Read(); -1 if disconnected
 
-  // Returns the number of requests since the last answer.
-  int unanswered() const { return unanswered_; }
+  bool hangs() const { return unanswered_ >= kUnansweredMax; }
 
  private:
   void Connect();
@@ -53,10 +65,11 @@ class ServerProbe {
   void Send(std::string_view text);
   void Take(std::string_view line);
 
-  const Sign sign_;
+  const ServerRole role_;
+  const Duration hang_timeout_;
   sockaddr_storage address_{};
   socklen_t address_bytes_ = 0;  // 0: the host is unknown
-  UniqueFd connection_;
+  support::Fd connection_;
   std::string received_;  // the beginning of an incomplete line
   bool greeted_ = false;
   bool in_reply_ = false;  // the next line is the payload of a reply

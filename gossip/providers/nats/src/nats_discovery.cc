@@ -11,14 +11,15 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_cat.h>
+#include <absl/strings/str_replace.h>
 #include <absl/synchronization/mutex.h>
 
-#include "quern/remoting/internal/close_on_exec.h"
 #include "quern/remoting/internal/host_lookup.h"
-#include "quern/remoting/internal/login_watch.h"
-#include "quern/remoting/internal/tls_watch.h"
+#include "quern/runtime/check.h"
 #include "quern/runtime/random.h"
-#include "server_urls.h"
+#include "quern/support/nats_connect.h"
+#include "quern/support/nats_url.h"
+#include "quern/support/url.h"
 
 namespace quern::gossip {
 namespace {
@@ -33,28 +34,30 @@ constexpr int64_t kNextAnswerWaitMs = 50;
 constexpr int kAddressBytesMax = 255;
 constexpr int kPendingMessagesMax = 1024;
 
-template <typename T, void (*Destroy)(T*)>
-struct Destroyer {
-  void operator()(T* object) const { Destroy(object); }
-};
-template <typename T, void (*Destroy)(T*)>
-using Owned = std::unique_ptr<T, Destroyer<T, Destroy>>;
-
-// Returns the cause of the last failure on this thread. For some statuses the library's text says
-// only "Error", and the cause is in its last error, as "(conn.c:1937): words".
-std::string CauseOf(natsStatus status) {
-  natsStatus last = NATS_OK;
-  const char* const kept = nats_GetLastError(&last);
-  const bool is_vague = status == NATS_ERR || status == NATS_SSL_ERROR ||
-                        status == NATS_PROTOCOL_ERROR || status == NATS_IO_ERROR;
-  if (!is_vague || last != status || kept == nullptr) return natsStatus_GetText(status);
-  const std::string words(kept);
-  const size_t place = words.starts_with('(') ? words.find("): ") : std::string::npos;
-  return place == std::string::npos ? words : words.substr(place + 3);
+// Parses the URL of a control plane, with three differences: blanks separate servers too, servers
+// before the first scheme may have credentials of their own, and an unknown scheme is refused.
+StatusOr<support::NatsUrls> ParseServers(const std::string& url) {
+  std::string list;
+  bool follows_scheme = false;
+  int number = 0;
+  for (const std::string& entry : support::SplitUrlList(absl::StrReplaceAll(url, {{" ", ","}}))) {
+    ++number;
+    const std::string scheme = support::Url::Split(entry).scheme;
+    if (!scheme.empty() && scheme != "nats" && scheme != "tls") {
+      return absl::InvalidArgumentError(
+          absl::StrCat("url: entry ", number, " begins with neither nats:// nor tls://"));
+    }
+    follows_scheme |= !scheme.empty();
+    absl::StrAppend(&list, follows_scheme ? "" : "nats://", entry, ",");
+  }
+  StatusOr<support::NatsUrls> servers = support::NatsUrls::Parse(list);
+  if (servers.ok() || list.empty() || url.find(' ') == std::string::npos) return servers;
+  return absl::InvalidArgumentError(
+      absl::StrCat(servers.status().message(), "; a blank counts as a comma, so write it as %20"));
 }
 
 // Explains a failed connection. `server` is not a host, because that may be a part of a password.
-Status DialError(const std::string& server, natsStatus status) {
+Status DialError(const std::string& server, natsStatus status, const std::string& cause) {
   const std::string failed = "cannot connect to " + server + ": ";
   switch (status) {
     case NATS_CONNECTION_AUTH_FAILED:
@@ -66,16 +69,15 @@ Status DialError(const std::string& server, natsStatus status) {
                                     "with allow_non_tls counts as such");
     case NATS_SSL_ERROR:
       // The library found no error of OpenSSL, because the socket failed or the time was over.
-      if (CauseOf(status).ends_with("(null)")) {
+      if (cause.ends_with("(null)")) {
         return absl::UnavailableError(failed + "it does not continue the TLS handshake");
       }
       return absl::UnavailableError(
-          failed + CauseOf(status) +
+          failed + cause +
           "; its certificate has to name the host of url, and come from an authority in ca_file");
     default:
       break;
   }
-  const std::string cause = CauseOf(status);
   if (cause.starts_with("base32")) {
     return absl::UnavailableError(
         failed +
@@ -107,19 +109,11 @@ std::chrono::milliseconds TimeoutOf(const NatsDiscoveryOptions& options) {
       std::min<Duration>(options.connect_timeout, std::chrono::minutes(1)));
 }
 
-using Settings = Owned<natsOptions, natsOptions_Destroy>;
-
-// Each connection needs settings of its own, because a change of used ones drops their authorities
-// (nats.c 3.4.1, opts.c, _getSSLCtx).
-natsStatus Configure(const NatsDiscoveryOptions& options, bool tls, Settings& result) {
-  natsOptions* settings = nullptr;
-  natsStatus status = natsOptions_Create(&settings);
-  result.reset(settings);
-  if (status != NATS_OK) return status;
+natsStatus Configure(const NatsDiscoveryOptions& options, bool tls, natsOptions* settings) {
+  natsStatus status = NATS_OK;
   const auto then = [&](natsStatus next) { status = status == NATS_OK ? next : status; };
   then(natsOptions_SetTimeout(settings, TimeoutOf(options).count()));
   then(natsOptions_SetNoEcho(settings, true));
-  then(natsOptions_SetAllowReconnect(settings, false));  // the next round connects again
   then(natsOptions_SetMaxPendingMsgs(settings, kPendingMessagesMax));
   // The client's own handler would print to standard error.
   then(natsOptions_SetErrorHandler(
@@ -142,23 +136,24 @@ class NatsRendezvous {
       : subject_(std::move(subject)), address_(std::move(address)) {}
 
   Status SetOptions(const NatsDiscoveryOptions& options) {
-    StatusOr<std::vector<ServerUrl>> servers = ParseServerUrls(options.url);
+    const StatusOr<support::NatsUrls> servers = ParseServers(options.url);
     if (!servers.ok()) return servers.status();
-    servers_ = *std::move(servers);
+    servers_ = servers->configured();
     // The library opens this file only when it logs in.
     if (const std::string& file = options.credentials_file;
         !file.empty() && access(file.c_str(), R_OK) != 0) {
       const std::string why = std::generic_category().message(errno);
       return absl::InvalidArgumentError("cannot read the credentials_file " + file + ": " + why);
     }
-    // All servers get the same credentials, so one "tls://" counts for all.
-    tls_ = std::ranges::any_of(servers_, &ServerUrl::tls) || !options.ca_file.empty();
+    tls_ = servers->tls() || !options.ca_file.empty();
     options_ = options;
-    Settings settings;
-    const natsStatus status = Configure(options_, tls_, settings);
+    natsOptions* trial = nullptr;
+    natsStatus status = natsOptions_Create(&trial);
+    const support::NatsPtr<natsOptions> owned(trial);
+    if (status == NATS_OK) status = Configure(options_, tls_, trial);
     if (status == NATS_OK) return absl::OkStatus();
     return absl::InvalidArgumentError("check url, ca_file and credentials_file: " +
-                                      CauseOf(status));
+                                      support::NatsWords(status));
   }
 
   StatusOr<Seeds> Ask() {
@@ -173,13 +168,14 @@ class NatsRendezvous {
     natsSubscription* subscription = nullptr;
     natsStatus status =
         natsConnection_SubscribeSync(&subscription, connection_.get(), inbox.c_str());
-    const Owned<natsSubscription, natsSubscription_Destroy> answers(subscription);
+    const support::NatsPtr<natsSubscription> answers(subscription);
     if (status == NATS_OK) {
       status = natsConnection_PublishRequestString(connection_.get(), subject_.c_str(),
                                                    inbox.c_str(), "");
     }
     if (status != NATS_OK) {
-      return absl::UnavailableError("cannot ask on " + subject_ + ": " + CauseOf(status));
+      return absl::UnavailableError("cannot ask on " + subject_ + ": " +
+                                    support::NatsWords(status));
     }
     Seeds seeds;
     for (uint64_t i = 0; i < kQueueGroups; ++i) {
@@ -226,7 +222,7 @@ class NatsRendezvous {
     const size_t first = SystemRandom().Below(servers_.size());
     for (size_t i = 0; i < servers_.size(); ++i) {
       const size_t index = (first + i) % servers_.size();
-      const ServerUrl& server = servers_[index];
+      const support::NatsUrl& server = servers_[index];
       const std::string shown =
           servers_.size() == 1 ? "the server" : absl::StrCat("server ", index + 1, " of url");
       const StatusOr<std::vector<std::string>> addresses = lookup_.Find(server.host_port);
@@ -236,42 +232,30 @@ class NatsRendezvous {
         continue;
       }
       for (const std::string& address : *addresses) {
-        const natsStatus status = ConnectTo(server, address);
-        if (status == NATS_OK) return absl::OkStatus();
-        if (failure.ok() || status != NATS_NO_SERVER) failure = DialError(shown, status);
+        const support::NatsAttempt attempt = ConnectTo(server, address);
+        if (attempt.status == NATS_OK) return absl::OkStatus();
+        if (failure.ok() || attempt.status != NATS_NO_SERVER) {
+          failure = DialError(shown, attempt.status, attempt.words);
+        }
       }
     }
     return failure;
   }
 
-  natsStatus ConnectTo(const ServerUrl& server, const std::string& address) {
-    const std::string name = remoting::CertificateNameOf(server.host_port);
-    natsStatus status = Dial(server.decoded + address, name);
-    if (status == NATS_CONNECTION_AUTH_FAILED && server.as_typed != server.decoded) {
-      status = Dial(server.as_typed + address, name);
-    }
-    return status == NATS_OK ? Listen() : status;
-  }
-
-  natsStatus Dial(const std::string& url, const std::string& tls_name) {
-    Settings settings;
-    natsStatus status = Configure(options_, tls_, settings);
-    if (status == NATS_OK) status = natsOptions_SetURL(settings.get(), url.c_str());
-    if (status == NATS_OK)
-      status = natsOptions_SetExpectedHostname(settings.get(), tls_name.c_str());
-    natsConnection* connection = nullptr;
-    const remoting::TlsWatch watch(SystemClock(), TimeoutOf(options_), tls_name);
-    const remoting::LoginWatch login_watch(url, TimeoutOf(options_));
-    if (status == NATS_OK) status = natsConnection_Connect(&connection, settings.get());
-    connection_.reset(connection);
-    return status;
+  support::NatsAttempt ConnectTo(const support::NatsUrl& server, const std::string& address) {
+    support::NatsAttempt attempt = support::ConnectToNats(
+        server, address, SystemClock(), TimeoutOf(options_),
+        [this](natsOptions* settings) { return Configure(options_, tls_, settings); });
+    connection_ = std::move(attempt.connection);
+    if (attempt.status != NATS_OK) return attempt;
+    attempt.status = Listen();
+    attempt.words = support::NatsWords(attempt.status);
+    return attempt;
   }
 
   // Subscribes to the questions of others.
   natsStatus Listen() {
     natsConnection* const connection = connection_.get();
-    // A child that outlives this process would stay in the queue group, and swallow questions.
-    remoting::CloseOnExec(connection, natsConnection_GetLocalIPAndPort);
     // The handler may run after this object is destroyed, so the subscription owns its argument.
     auto* const address = new std::string(address_);
     const auto release = [](void* text) { delete static_cast<std::string*>(text); };
@@ -296,12 +280,12 @@ class NatsRendezvous {
 
   const std::string subject_;
   const std::string address_;
-  std::vector<ServerUrl> servers_;
+  std::vector<support::NatsUrl> servers_;
   NatsDiscoveryOptions options_;
   bool tls_ = false;
   remoting::HostLookup lookup_;
-  Owned<natsConnection, natsConnection_Destroy> connection_;
-  Owned<natsSubscription, natsSubscription_Destroy> questions_;
+  support::NatsPtr<natsConnection> connection_;
+  support::NatsPtr<natsSubscription> questions_;
 };
 
 class NatsProvider final : public Discovery {
@@ -334,6 +318,7 @@ class NatsProvider final : public Discovery {
   }
 
   void Find(Found found) override {
+    QUERN_DCHECK(executor_ == nullptr || executor_->IsCallerSerialized());
     found_ = std::make_shared<Found>(std::move(found));
     absl::MutexLock lock(&mutex_);
     asker_ = found_;

@@ -15,11 +15,13 @@ namespace {
 
 constexpr Duration kReadEvery = std::chrono::seconds(1);
 
-std::string PathOf(const UniqueFd& file) { return "/proc/self/fd/" + std::to_string(file.get()); }
+std::string PathOf(const support::Fd& file) {
+  return "/proc/self/fd/" + std::to_string(file.get());
+}
 
 // Writes in place, because the server has inherited this very file. A connection that reads the files
 // meanwhile fails and is tried again.
-bool Rewrite(const UniqueFd& file, const std::string& text) {
+bool Rewrite(const support::Fd& file, const std::string& text) {
   const auto size = static_cast<ssize_t>(text.size());
   return pwrite(file.get(), text.data(), text.size(), 0) == size &&
          ftruncate(file.get(), size) == 0;
@@ -37,16 +39,16 @@ StatusOr<std::unique_ptr<KeyCertificates>> KeyCertificates::Open(std::string key
 
 KeyCertificates::KeyCertificates(std::string key_file, ServerList list)
     : key_file_(std::move(key_file)), list_(std::move(list)) {
-  for (UniqueFd& file : files_) {
-    file = AboveStandardStreams(UniqueFd(memfd_create("quern-members.pem", MFD_CLOEXEC)));
+  for (support::Fd& file : files_) {
+    file =
+        support::AboveStandardStreams(support::Fd(memfd_create("quern-members.pem", MFD_CLOEXEC)));
   }
 }
 
 StatusOr<bool> KeyCertificates::Refresh() {
-  StatusOr<std::string> keys = ReadOptionFile("key_file", key_file_);
+  StatusOr<std::string> keys = ReadNamedFile("key_file", key_file_);
   if (!keys.ok()) {
-    const std::string text(keys.status().message());
-    return absl::InvalidArgumentError(text.substr(text.find("key_file")));
+    return absl::InvalidArgumentError("key_file: " + std::string(keys.status().message()));
   }
   const StatusOr<DerivedCertificates> derived = DeriveCertificates(*keys, list_);
   explicit_bzero(keys->data(), keys->size());

@@ -14,10 +14,10 @@
 #include <thread>
 #include <vector>
 
-#include "../child_process.h"
 #include "derived_certificates.h"
 #include "quern/cluster/nats_control_plane.h"
 #include "quern/cluster/wake_event.h"
+#include "quern/support/fd.h"
 #include "server_list.h"
 
 namespace quern::cluster {
@@ -48,8 +48,8 @@ class KeyCertificates {
 
   const std::string key_file_;
   const ServerList list_;
-  std::array<UniqueFd, 3> files_;  // the authorities, the certificate, its private key
-  std::string written_;            // the authorities, which determine the other two
+  std::array<support::Fd, 3> files_;  // the authorities, the certificate, its private key
+  std::string written_;               // the authorities, which determine the other two
   std::atomic<bool> stopping_{false};
   WakeEvent wake_;
   std::thread thread_;

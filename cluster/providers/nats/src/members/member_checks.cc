@@ -11,10 +11,11 @@
 
 #include <absl/synchronization/notification.h>
 
-#include "../child_process.h"
+#include "../nats_dial_error.h"
 #include "../nats_dialer.h"
 #include "../nats_limits.h"
 #include "../nats_server_info.h"
+#include "quern/support/subprocess.h"
 
 namespace quern::cluster {
 namespace {
@@ -34,7 +35,8 @@ Status TryToLogIn(const ListedServer& server, const NatsSecurity& security) {
     Status status;
     absl::Notification known;
   };
-  StatusOr<NatsUrls> urls = NatsUrls::Parse("nats://" + server.address.HostAndPort());
+  StatusOr<support::NatsUrls> urls =
+      support::NatsUrls::Parse("nats://" + server.address.HostAndPort());
   if (!urls.ok()) return urls.status();
   const auto attempt = std::make_shared<Attempt>();  // the library's threads outlive the dialer
   const NatsDialer dialer(SystemClock(), *std::move(urls), security,
@@ -56,13 +58,10 @@ Status CheckKeys(const ListedServer& server, const ServerInfo& info, const NatsS
   }
   if (!security.tls) return absl::OkStatus();
   Status login = TryToLogIn(server, security);
-  const auto mentions = [&](const char* words) {
-    return login.message().find(words) != absl::string_view::npos;
-  };
-  if (absl::IsPermissionDenied(login) || mentions("unknown authority")) {
+  if (absl::IsPermissionDenied(login) || HasUnknownAuthority(login)) {
     return absl::PermissionDeniedError(what + " has other keys: give all nodes the same file");
   }
-  if (mentions("for another host")) {
+  if (IsForAnotherHost(login)) {
     return absl::FailedPreconditionError("members: the server of " + server.ToString() +
                                          " lists its host in another way: give all nodes the same "
                                          "list");
@@ -75,11 +74,12 @@ Status CheckKeys(const ListedServer& server, const ServerInfo& info, const NatsS
 // Before 2.12 a server that has lost its disk votes for any other one, also for one that lacks
 // acknowledged writes (nats-server, pull request 7038, "Empty log protection").
 Status CheckProgram(const std::string& program) {
-  const auto child = ChildProcess::Spawn({program, "--version"});
-  if (!child.ok()) return Status(child.status().code(), "members: " + child.status().ToString());
-  (*child)->process().AwaitEnd(kVersionPatience);
+  const auto child = support::Subprocess::Start(
+      {.command = {program, "--version"}, .capture = support::Subprocess::Capture::kPipe});
+  if (child == nullptr) return absl::ErrnoToStatus(errno, "members: run " + program);
+  child->AwaitEnd(kVersionPatience);
   std::string version = "unknown";
-  for (const std::string& line : (*child)->ReadLines()) {
+  for (const std::string& line : child->ReadLines()) {
     constexpr std::string_view kBegin = "nats-server: v";
     if (line.starts_with(kBegin)) version = line.substr(kBegin.size());
   }
@@ -142,7 +142,7 @@ Status MarkFolder(const std::string& folder, const std::string& owner) {
   std::error_code ignored;  // open() fails as well
   std::filesystem::create_directories(folder, ignored);
   const std::string line = owner + "\n";
-  const UniqueFd file(open((folder + kOwnerFile).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
+  const support::Fd file(open((folder + kOwnerFile).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
   if (file.get() >= 0 &&
       write(file.get(), line.data(), line.size()) == static_cast<ssize_t>(line.size()) &&
       fsync(file.get()) == 0) {

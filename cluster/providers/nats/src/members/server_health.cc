@@ -7,6 +7,7 @@
 
 #include "../jetstream_wire.h"
 #include "../json_fields.h"
+#include "quern/runtime/internal/json_text.h"
 
 namespace quern::cluster {
 namespace {
@@ -27,9 +28,12 @@ class HealthPoll {
  public:
   HealthPoll(const Clock& clock, const std::string& name, Duration timeout)
       : clock_(clock),
-        question_(R"({"exact_match":true,"server_name":")" + EscapeJson(name) + "\"}"),
+        question_(R"({"exact_match":true,"server_name":)"),
         deadline_(TimeAfter(clock.Now(), timeout)),
-        answered_(clock.Now()) {}
+        answered_(clock.Now()) {
+    quern::internal::AppendQuoted(name, &question_);
+    question_ += '}';
+  }
 
   Status Run(NatsClient::Options login) {
     auto client = NatsClient::Create(std::move(login), [] {});
@@ -60,7 +64,7 @@ class HealthPoll {
   }
 
   const Clock& clock_;
-  const std::string question_;
+  std::string question_;
   const Time deadline_;
   Time answered_;
   NatsClient* client_ = nullptr;

@@ -1,34 +1,6 @@
-// A LoginWatch ends a connection of the client library of NATS whose server greets and then falls
-// silent. The library repeats that read after its time limit, in a loop that uses a core and fills
-// memory (nats.c 3.4.1, conn.c, _readProto). TlsWatch does the same after a handshake.
-//
-// Keep it during natsConnection_Connect(). It has a thread, and does nothing if it gets none.
-// Owner only.
+// This header is empty, and keeps its include path valid. Users never include this header.
 
 #ifndef QUERN_REMOTING_INTERNAL_LOGIN_WATCH_H_
 #define QUERN_REMOTING_INTERNAL_LOGIN_WATCH_H_
-
-#include <future>
-#include <string_view>
-#include <thread>
-
-#include "quern/runtime/clock.h"
-
-namespace quern::remoting {
-
-class LoginWatch {
- public:
-  // `address` ends with the server's port. `patience` is how long the server may take.
-  LoginWatch(std::string_view address, Duration patience);
-  ~LoginWatch();
-  LoginWatch(const LoginWatch&) = delete;
-  LoginWatch& operator=(const LoginWatch&) = delete;
-
- private:
-  std::promise<void> ended_;
-  std::thread thread_;
-};
-
-}  // namespace quern::remoting
 
 #endif  // QUERN_REMOTING_INTERNAL_LOGIN_WATCH_H_

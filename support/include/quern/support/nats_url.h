@@ -1,4 +1,4 @@
-// The servers that a control plane may connect to: those in its URL, and those that a server has
+// The servers that a client of NATS may connect to: those in its URL, and those that a server has
 // announced since. Only host and port are ever shown, never user, password or token.
 //
 //   StatusOr<NatsUrls> urls = NatsUrls::Parse("nats://user:pw@a:4222,nats://b:4222");
@@ -7,16 +7,22 @@
 //
 // For a single thread.
 
-#ifndef QUERN_CLUSTER_SRC_NATS_URL_H_
-#define QUERN_CLUSTER_SRC_NATS_URL_H_
+#ifndef QUERN_SUPPORT_NATS_URL_H_
+#define QUERN_SUPPORT_NATS_URL_H_
 
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "quern/runtime/random.h"
 #include "quern/runtime/status.h"
 
-namespace quern::cluster {
+namespace quern::support {
+
+// Returns a user, password or token for the client library, which writes them into JSON without
+// escaping them (nats.c 3.4.1, conn.c, _connectProto).
+std::string NatsCredential(std::string_view text);
 
 struct NatsUrl {
   std::string url;        // with decoded credentials, for the client library only
@@ -39,7 +45,9 @@ class NatsUrls {
   // scheme and the discovered ones too, because all get the same credentials and records.
   bool tls() const { return tls_; }
 
-  bool has_credentials() const { return !credentials_.empty(); }
+  bool has_credentials() const { return credentials_.has_value(); }
+
+  const std::vector<NatsUrl>& configured() const { return configured_; }
 
   // Returns "host:port" of each server in the URL.
   std::vector<std::string> Addresses() const;
@@ -69,13 +77,13 @@ class NatsUrls {
   std::vector<NatsUrl> configured_;
   std::vector<NatsUrl> discovered_;
   std::vector<NatsUrl> withdrawn_;
-  std::string credentials_;  // "user:password@" or "token@", as typed
+  std::optional<std::string> credentials_;  // "user:password" or "token", as typed
   bool tls_ = false;
   std::string text_;
   NatsUrl last_;
   bool avoids_last_ = false;
 };
 
-}  // namespace quern::cluster
+}  // namespace quern::support
 
-#endif  // QUERN_CLUSTER_SRC_NATS_URL_H_
+#endif  // QUERN_SUPPORT_NATS_URL_H_

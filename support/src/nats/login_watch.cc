@@ -1,4 +1,4 @@
-#include "quern/remoting/internal/login_watch.h"
+#include "nats/login_watch.h"
 
 #include <fcntl.h>
 #include <linux/tcp.h>
@@ -8,10 +8,10 @@
 #include <chrono>
 #include <string>
 
-#include "asio/open_descriptors.h"
+#include "nats/open_descriptors.h"
 #include "quern/runtime/internal/start_thread.h"
 
-namespace quern::remoting {
+namespace quern::support {
 namespace {
 
 std::string PeerPortOf(int fd) {
@@ -53,4 +53,4 @@ LoginWatch::~LoginWatch() {
   if (thread_.joinable()) thread_.join();
 }
 
-}  // namespace quern::remoting
+}  // namespace quern::support

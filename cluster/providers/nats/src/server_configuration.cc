@@ -1,11 +1,17 @@
-#include "cluster_configuration.h"
+#include "server_configuration.h"
 
-#include "jetstream_wire.h"
+#include <algorithm>
+
+#include "quern/runtime/internal/json_text.h"
 
 namespace quern::cluster {
 namespace {
 
-std::string Quoted(const std::string& text) { return "\"" + EscapeJson(text) + "\""; }
+std::string Quoted(const std::string& text) {
+  std::string quoted;
+  quern::internal::AppendQuoted(text, &quoted);
+  return quoted;
+}
 
 // `verify` demands a certificate from the other side. The default of 2 s for a handshake is too short
 // on a loaded machine.
@@ -24,6 +30,23 @@ std::string SystemAccount(const std::string& password) {
 }
 
 }  // namespace
+
+std::vector<std::string> ServerCommand(const std::string& program, const std::string& host,
+                                       uint16_t port, const std::string& folder,
+                                       const std::string& name) {
+  return {program, "-js",
+          "-a",    host,
+          "-p",    std::to_string(port),
+          "-sd",   folder,
+          "-n",    name.empty() ? "quern" : name};
+}
+
+// Without a limit, older servers use three quarters of the free space, ignoring their own data. On a
+// disk that is half full of that data, they would refuse every write after a restart.
+std::string JetStreamConfiguration(uint64_t capacity_bytes, bool sync_always) {
+  return "jetstream {\n  max_file_store: " + std::to_string(std::max<uint64_t>(capacity_bytes, 1)) +
+         (sync_always ? "\n  sync_interval: always" : "") + "\n}\n";
+}
 
 // The routes include the server's own, because their number is the size of the cluster that it expects
 // at its first start (nats-server 2.15.2, server/raft.go, bootstrapRaftNode). The pings end a route to

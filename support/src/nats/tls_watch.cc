@@ -1,4 +1,4 @@
-#include "quern/remoting/internal/tls_watch.h"
+#include "nats/tls_watch.h"
 
 #include <openssl/bio.h>
 #include <openssl/crypto.h>
@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 #include <sys/time.h>
 
-namespace quern::remoting {
+namespace quern::support {
 namespace {
 
 // libnats detaches its threads, so one may end while the process exits. If it has used OpenSSL, its
@@ -67,4 +67,4 @@ void TlsWatch::BeforeRead() {
   if (clock_.Now() >= until_) shutdown(socket_, SHUT_RDWR);
 }
 
-}  // namespace quern::remoting
+}  // namespace quern::support
