@@ -29,6 +29,7 @@
 #include "asio/own_addresses.h"
 #include "quern/remoting/internal/host_lookup.h"
 #include "quern/remoting/limits.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/testing/fake_clock.h"
 
 namespace quern::remoting::asio_address_test {
@@ -37,6 +38,16 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using namespace std::chrono_literals;
+
+Status OfListen(const Status& error) {
+  return WithCause(error, quern::internal::ErrorCause::kOption, "listen");
+}
+
+Status WithoutKey(const std::string& failed) {
+  return WithCause(
+      absl::FailedPreconditionError(failed + ": nodes beyond this machine need the cluster's key"),
+      quern::internal::ErrorCause::kNeedsKey);
+}
 
 SocketAddress At(const std::string& address) { return *ToSocketAddress(*Address::Parse(address)); }
 
@@ -157,7 +168,8 @@ TEST(AsioNameTest, AnUnknownNameIsReported) {
   EXPECT_EQ(line.Connect("web:7000"),
             absl::DeadlineExceededError("cannot reach web:7000: name or service not known"));
   EXPECT_EQ(line.Listen("web:7000").status(),
-            absl::DeadlineExceededError("cannot listen on web:7000: name or service not known"));
+            OfListen(absl::DeadlineExceededError(
+                "cannot listen on web:7000: name or service not known")));
 }
 
 TEST(AsioNameTest, ANodeListensAtTheAddressOfItsName) {
@@ -172,13 +184,10 @@ TEST(AsioNameTest, ANodeListensAtTheAddressOfItsName) {
 
 TEST(AsioNameTest, ANameThatLeadsToAnotherMachineNeedsAKey) {
   Line line(LookUpIn({{"web", {"127.0.0.1", "10.1.2.3"}}}));
-  const std::string why = ": nodes beyond this machine need the cluster's key";
 
-  EXPECT_EQ(line.Connect("web:7000"), absl::FailedPreconditionError("cannot reach web:7000" + why));
-  EXPECT_EQ(line.Connect("10.1.2.3:7000"),
-            absl::FailedPreconditionError("cannot reach 10.1.2.3:7000" + why));
-  EXPECT_EQ(line.Listen("web:7000").status(),
-            absl::FailedPreconditionError("cannot listen on web:7000" + why));
+  EXPECT_EQ(line.Connect("web:7000"), WithoutKey("cannot reach web:7000"));
+  EXPECT_EQ(line.Connect("10.1.2.3:7000"), WithoutKey("cannot reach 10.1.2.3:7000"));
+  EXPECT_EQ(line.Listen("web:7000").status(), OfListen(WithoutKey("cannot listen on web:7000")));
 }
 
 // Lookups that wait until the test lets them end.
@@ -283,8 +292,8 @@ TEST(NameLookupsTest, NothingWaitsLongForASilentNameServer) {
   {
     Line line(LookUpBehind(gate), /*listen_lookup_max=*/10ms);
     EXPECT_EQ(line.Listen("web:7000").status(),
-              absl::DeadlineExceededError(
-                  "cannot listen on web:7000: the lookup of its name took too long"));
+              OfListen(absl::DeadlineExceededError(
+                  "cannot listen on web:7000: the lookup of its name took too long")));
     EXPECT_EQ(
         line.Connect("web:7000", 10ms),
         absl::DeadlineExceededError("cannot reach web:7000: the lookup of its name took too long"));
@@ -360,8 +369,8 @@ TEST_F(UnixSocketTest, AMissingSocketIsNoProofThatAProcessHasExited) {
 TEST_F(UnixSocketTest, ASocketOnWhichAProcessListensIsKept) {
   Line other;
   ASSERT_TRUE(other.Listen(address_).ok());
-  const auto taken = absl::UnavailableError("cannot listen on " + address_ +
-                                            ": another process listens there; choose another path");
+  const auto taken = OfListen(absl::UnavailableError(
+      "cannot listen on " + address_ + ": another process listens there; choose another path"));
 
   EXPECT_EQ(line_.Listen(address_).status(), taken);
   other.StopListening();
@@ -452,8 +461,6 @@ TEST(HostLookupTest, AddressesTakeThePlaceOfTheName) {
   EXPECT_THAT(lookup.Find("nats").value(), ElementsAre("10.0.0.5", "[fd00::5]"));
   EXPECT_THAT(lookup.Find("[::1]").value(), ElementsAre("[::1]"));
   EXPECT_THAT(lookup.Find("typo:4222").status().ToString(), HasSubstr("cannot look up the name"));
-  EXPECT_EQ(CertificateNameOf("[::1]:4222"), "::1");
-  EXPECT_EQ(CertificateNameOf("nats.example.:4222"), "nats.example");
 }
 
 TEST(HostLookupTest, ASlowLookupGoesOnAndServesALaterCall) {

@@ -10,6 +10,7 @@
 
 #include "connection/status_limits.h"
 #include "quern/remoting/status_payloads.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/wire/v1/wire.pb.h"
 #include "recording_actions.h"
 
@@ -258,6 +259,20 @@ TEST(ConnectionTest, AStatusKeepsThePayloadsOfTheProgramThatFit) {
   sent.SetPayload("c", absl::Cord());
 
   EXPECT_THAT(Replied(sent), ElementsAre("reply 9 " + kept.ToString()));
+}
+
+TEST(ConnectionTest, AStatusKeepsItsCause) {
+  const Status sent =
+      WithCause(absl::NotFoundError("no"), quern::internal::ErrorCause::kReceiverTooOld);
+
+  EXPECT_THAT(Replied(sent), ElementsAre("reply 9 " + sent.ToString()));
+}
+
+TEST(ConnectionTest, AStatusThatQuotesAnotherGainsNoCause) {
+  const Status sent = absl::NotFoundError("it may run an older program than the sender");
+
+  EXPECT_THAT(Replied(sent), ElementsAre("reply 9 " + sent.ToString()));
+  EXPECT_NE(WithPayloads(sent, {}), sent) << "from an older peer, only the text tells the cause";
 }
 
 TEST(ConnectionTest, TheNumberOfPayloadsIsLimited) {

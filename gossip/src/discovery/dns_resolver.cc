@@ -13,6 +13,7 @@
 
 #include "discovery/discovery_limits.h"
 #include "discovery/dns_query.h"
+#include "quern/support/fd.h"
 #include "quern/support/lifetime.h"
 
 namespace quern::gossip {
@@ -36,15 +37,14 @@ class QueryThread {
       RequestStop();
       thread_.join();
     }
-    if (wake_up_ >= 0) ::close(wake_up_);
   }
 
   // Starts the thread unless it runs. Returns false if no descriptor or thread is available. Owner
   // only.
   bool Start() {
-    if (wake_up_ < 0) wake_up_ = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (!wake_up_.valid()) wake_up_ = support::Fd(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
     try {
-      if (wake_up_ >= 0 && !thread_.joinable()) thread_ = std::thread([this] { Loop(); });
+      if (wake_up_.valid() && !thread_.joinable()) thread_ = std::thread([this] { Loop(); });
     } catch (const std::system_error&) {
       return false;
     }
@@ -54,19 +54,19 @@ class QueryThread {
   void Ask(uint64_t id, const Question& question) {
     absl::MutexLock lock(&mutex_);
     wanted_.emplace(id, question);
-    ::eventfd_write(wake_up_, 1);
+    ::eventfd_write(wake_up_.get(), 1);
   }
 
   void Cancel(uint64_t id) {
     absl::MutexLock lock(&mutex_);
-    if (wanted_.erase(id) > 0) ::eventfd_write(wake_up_, 1);
+    if (wanted_.erase(id) > 0) ::eventfd_write(wake_up_.get(), 1);
   }
 
  private:
   void RequestStop() {
     absl::MutexLock lock(&mutex_);
     stopped_ = true;
-    ::eventfd_write(wake_up_, 1);
+    ::eventfd_write(wake_up_.get(), 1);
   }
 
   void Loop() {
@@ -97,7 +97,7 @@ class QueryThread {
   }
 
   void WaitAndProcess() {
-    std::vector<pollfd> sockets = {{wake_up_, POLLIN, 0}};
+    std::vector<pollfd> sockets = {{wake_up_.get(), POLLIN, 0}};
     std::vector<size_t> ends = {1};  // of each query's part of `sockets`
     int wait_ms = -1;
     for (const auto& [id, query] : running_) {
@@ -107,7 +107,7 @@ class QueryThread {
     }
     ::poll(sockets.data(), sockets.size(), wait_ms);
     eventfd_t ignored = 0;
-    ::eventfd_read(wake_up_, &ignored);
+    ::eventfd_read(wake_up_.get(), &ignored);
     size_t part = 0;
     for (auto& [id, query] : running_) {
       query.Process(std::span(sockets).subspan(ends[part], ends[part + 1] - ends[part]));
@@ -129,7 +129,7 @@ class QueryThread {
   std::map<uint64_t, Question> wanted_ ABSL_GUARDED_BY(mutex_);
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
   std::map<uint64_t, DnsQuery> running_;  // the thread only
-  int wake_up_ = -1;
+  support::Fd wake_up_;
   std::thread thread_;
 };
 

@@ -10,17 +10,17 @@
 
 #include "discovery/discovery_limits.h"
 #include "quern/gossip/discovery.h"
+#include "quern/support/fd.h"
 
 namespace quern::gossip {
 namespace {
 
 // O_NONBLOCK keeps a named pipe from blocking the I/O thread.
 StatusOr<std::string> ReadSeedFile(const std::string& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  std::string text(fd < 0 ? 0 : limits::kSeedFileBytesMax + 1, '\0');
-  const ssize_t got = fd < 0 ? -1 : ::read(fd, text.data(), text.size());
+  const support::Fd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  std::string text(fd.valid() ? limits::kSeedFileBytesMax + 1 : 0, '\0');
+  const ssize_t got = fd.valid() ? ::read(fd.get(), text.data(), text.size()) : -1;
   const int error = errno;
-  if (fd >= 0) ::close(fd);
   if (got < 0)
     return absl::NotFoundError("cannot read it: " + std::generic_category().message(error));
   text.resize(static_cast<size_t>(got));

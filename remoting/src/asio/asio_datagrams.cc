@@ -143,8 +143,7 @@ class UdpSocket final : public DatagramSocket {
     const StatusOr<SocketAddress> place = PlaceOf(to);
     if (!place.ok()) return place.status();
     if (!beyond_loopback_ && !place->IsLocal()) {
-      return absl::FailedPreconditionError("cannot send a datagram to " + to + ": " +
-                                           std::string(kNeedsKey));
+      return NeedsKeyError("cannot send a datagram to " + to + ": ");
     }
     // A call also fails once for each ICMP error that an earlier datagram to any address has caused.
     for (int attempt = 1;; ++attempt) {
@@ -167,9 +166,7 @@ StatusOr<std::unique_ptr<DatagramSocket>> AsioDatagrams::Bind(const Options& opt
   const StatusOr<SocketAddress> place = PlaceOf(options.address);
   if (!place.ok()) return place.status();
   const std::string failed = "cannot bind UDP to " + options.address + ": ";
-  if (!beyond_loopback_ && !place->IsLocal()) {
-    return absl::FailedPreconditionError(failed + std::string(kNeedsKey));
-  }
+  if (!beyond_loopback_ && !place->IsLocal()) return NeedsKeyError(failed);
   Fd fd(::socket(place->storage.ss_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!fd.valid()) return absl::ResourceExhaustedError(failed + ErrorText(errno));
   SetOption(fd.get(), SOL_SOCKET, SO_REUSEADDR, options.shared ? 1 : 0);

@@ -12,6 +12,8 @@
 #include "asio/own_addresses.h"
 #include "asio/threaded_stream.h"
 #include "quern/remoting/internal/socket_file.h"
+#include "quern/runtime/check.h"
+#include "quern/runtime/internal/cause.h"
 
 namespace quern::remoting {
 namespace {
@@ -123,17 +125,20 @@ StatusOr<std::vector<SocketAddress>> AsioTransport::PlacesOf(const Address& addr
 
 StatusOr<std::unique_ptr<Listener>> AsioTransport::Listen(const std::string& address,
                                                           AcceptCallback on_accept) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   const StatusOr<Address> parsed = Address::Parse(address);
   if (!parsed.ok()) return parsed.status();
   const auto failed = [&](const Status& why) {
-    return Status(why.code(), "cannot listen on " + address + ": " + std::string(why.message()));
+    const std::string text = "cannot listen on " + address + ": " + std::string(why.message());
+    return WithCause(quern::internal::Reworded(why, text), quern::internal::ErrorCause::kOption,
+                     "listen");
   };
   StatusOr<std::vector<SocketAddress>> places = PlacesOf(*parsed);
   if (!places.ok()) return failed(places.status());
   for (SocketAddress& place : *places) {
     place.SetPort(parsed->port);
     if (options_.beyond_loopback || place.IsLocal()) continue;
-    return failed(absl::FailedPreconditionError(std::string(kNeedsKey)));
+    return failed(NeedsKeyError());
   }
   std::unique_ptr<SocketFile> file;
   if (parsed->kind == Address::Kind::kUnix) {
@@ -153,6 +158,7 @@ StatusOr<std::unique_ptr<Listener>> AsioTransport::Listen(const std::string& add
 
 void AsioTransport::Connect(const std::string& address, Duration timeout, StreamEvents* events,
                             std::function<void(StatusOr<std::unique_ptr<Stream>>)> done) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   auto on_dialled = [this, events, done = std::move(done)](StatusOr<Fd> fd) {
     if (!fd.ok()) return done(fd.status());
     std::unique_ptr<AsioStream> stream = NewStream(*std::move(fd));
@@ -178,6 +184,7 @@ void AsioTransport::Accept(Fd fd, const AcceptCallback& on_accept) {
 }
 
 std::unique_ptr<AsioStream> AsioTransport::NewStream(Fd fd) {
+  QUERN_DCHECK(executor_.IsCallerSerialized());
   ApplySocketOptions(fd.get(), options_.sockets, SocketRole::kConnection).IgnoreError();
   const auto& loops = options_.socket_loops;
   if (loops.empty()) return std::make_unique<DirectStream>(executor_, std::move(fd));

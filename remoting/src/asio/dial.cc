@@ -6,6 +6,8 @@
 #include <cerrno>
 #include <utility>
 
+#include "quern/runtime/internal/cause.h"
+
 namespace quern::remoting {
 namespace {
 
@@ -56,7 +58,7 @@ void Dial::OnFound(const NameLookups::Found& found) {
   for (SocketAddress& target : targets_) {
     target.SetPort(address_.port);
     if (options_.beyond_loopback || target.IsLocal()) continue;
-    return Fail(absl::FailedPreconditionError(std::string(kNeedsKey)));
+    return Fail(NeedsKeyError());
   }
   TryNext();
 }
@@ -114,8 +116,8 @@ void Dial::Finish(const Status& status) {
 }
 
 void Dial::Fail(const Status& reason) {
-  Finish(Status(reason.code(),
-                "cannot reach " + options_.address + ": " + std::string(reason.message())));
+  Finish(quern::internal::Reworded(
+      reason, "cannot reach " + options_.address + ": " + std::string(reason.message())));
 }
 
 // UNAVAILABLE means that no process listens, so each address must have refused.

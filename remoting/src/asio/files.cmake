@@ -6,8 +6,6 @@ list(APPEND srcs
     src/asio/asio_io.cc
     src/asio/asio_socket.cc
     src/asio/asio_transport.cc
-    src/asio/close_on_exec.cc
-    src/asio/login_watch.cc
     src/asio/byte_queue.cc
     src/asio/dial.cc
     src/asio/event_loop.cc
@@ -19,5 +17,3 @@ list(APPEND srcs
     src/asio/stream_pump.cc
     src/asio/stream_queues.cc
     src/asio/threaded_stream.cc)
-# Its <linux/tcp.h> cannot stand beside the <netinet/tcp.h> of the others.
-set_source_files_properties(src/asio/login_watch.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -7,31 +7,15 @@
 
 #include "asio/name_lookups.h"
 #include "quern/runtime/internal/start_thread.h"
+#include "quern/support/ip_address.h"
+#include "quern/support/url.h"
 
 namespace quern::remoting {
 namespace {
 
 constexpr Duration kPatience = std::chrono::seconds(1);
 
-// Returns the length of the host in "HOST[:PORT]".
-size_t HostLength(const std::string& server) {
-  const size_t colon = server.rfind(':');
-  return colon == std::string::npos || server.ends_with(']') ? server.size() : colon;
-}
-
 }  // namespace
-
-bool IsIpAddress(const std::string& host) {
-  return host.find(':') != std::string::npos ||
-         host.find_first_not_of("0123456789.") == std::string::npos;
-}
-
-std::string CertificateNameOf(const std::string& server) {
-  std::string host = server.substr(0, HostLength(server));
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  if (host.ends_with('.')) host.pop_back();
-  return host;
-}
 
 struct HostLookup::Host {
   std::future<NameLookups::Found> running;  // not valid between lookups
@@ -44,8 +28,8 @@ HostLookup::HostLookup(Function look_up, Duration patience)
     : look_up_(std::move(look_up)), patience_(patience) {}
 
 StatusOr<std::vector<std::string>> HostLookup::Find(const std::string& server) {
-  const std::string name = server.substr(0, HostLength(server));
-  if (IsIpAddress(name)) return std::vector{server};
+  const std::string name = support::Url::Split(server).WrittenHost();
+  if (support::LooksLikeIpAddress(name)) return std::vector{server};
   std::shared_ptr<Host>& host = hosts_[name];
   if (host == nullptr) host = std::make_shared<Host>();
   if (!host->running.valid()) {
@@ -69,7 +53,7 @@ StatusOr<std::vector<std::string>> HostLookup::Find(const std::string& server) {
   std::vector<std::string> servers;
   for (const SocketAddress& address : *host->last) {
     const std::string text = address.ToString();
-    servers.push_back(text.substr(0, HostLength(text)) + server.substr(name.size()));
+    servers.push_back(support::Url::Split(text).WrittenHost() + server.substr(name.size()));
   }
   return servers;
 }

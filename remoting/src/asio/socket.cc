@@ -20,6 +20,7 @@
 #include <absl/strings/ascii.h>
 
 #include "quern/remoting/limits.h"
+#include "quern/runtime/internal/cause.h"
 
 namespace quern::remoting {
 namespace {
@@ -103,10 +104,6 @@ StatusOr<Fd> NewListener(const SocketAddress& address, const SocketOptions& opti
 }
 
 }  // namespace
-
-Fd::~Fd() {
-  if (fd_ >= 0) ::close(fd_);
-}
 
 bool SocketAddress::IsLocal() const {
   if (storage.ss_family == AF_INET)
@@ -265,6 +262,11 @@ std::string ErrorText(int error) {
   std::string text = std::generic_category().message(error);
   text[0] = absl::ascii_tolower(static_cast<unsigned char>(text[0]));
   return text;
+}
+
+Status NeedsKeyError(std::string prefix) {
+  return WithCause(absl::FailedPreconditionError(prefix.append(kNeedsKey)),
+                   quern::internal::ErrorCause::kNeedsKey);
 }
 
 Status ConnectError(int error) {

@@ -5,6 +5,7 @@
 #include "connection/status_limits.h"
 #include "connection/wire_convert.h"
 #include "frame/fields.h"
+#include "quern/support/cause.h"
 
 namespace quern::remoting {
 namespace {
@@ -37,7 +38,8 @@ size_t UpperBound(const UserReply& reply) {
   const size_t bytes = kSingleFieldsMax * kFieldBytesMax + BytesOf(reply.sender.grain);
   if (reply.status.ok()) return bytes;
   return bytes + limits::kStatusMessageBytesMax + ReasonName(ReasonOf(reply.status)).size() +
-         limits::kStatusPayloadsMax * 3 * kFieldBytesMax + limits::kStatusPayloadBytesMax;
+         (limits::kStatusPayloadsMax + 1) * 3 * kFieldBytesMax + limits::kStatusPayloadBytesMax +
+         sizeof(quern::internal::kCausePayload) + support::kWireCausesBytesMax;
 }
 
 void Put(FieldWriter& out, uint32_t field, const GrainId& id) {

@@ -4,10 +4,12 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include <absl/strings/cord.h>
 
 #include "connection/status_limits.h"
+#include "quern/support/cause.h"
 
 namespace quern::remoting {
 namespace {
@@ -43,15 +45,20 @@ Payloads PayloadsOf(const Status& status) {
   for (const auto& [name, value] : sorted) {
     if (budget.Admit(name, value.size())) payloads.emplace_back(name, std::string(value));
   }
+  if (std::string causes = support::CausesToWire(status); !causes.empty()) {
+    payloads.emplace_back(quern::internal::kCausePayload, std::move(causes));
+  }
   return payloads;
 }
 
 Status WithPayloads(Status status, const Payloads& payloads) {
   PayloadBudget budget;
+  std::string_view causes;
   for (const auto& [name, value] : payloads) {
+    if (name == quern::internal::kCausePayload) causes = value;
     if (budget.Admit(name, value.size())) status.SetPayload(name, absl::Cord(value));
   }
-  return status;
+  return support::WithWireCauses(std::move(status), causes);
 }
 
 }  // namespace quern::remoting

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "quern/runtime/internal/cause.h"
+
 namespace quern::remoting {
 namespace {
 
@@ -96,7 +98,7 @@ void StreamBacklog::WakeIfAcceptable() {
 
 Status ListenerTable::Add(const std::string& name, std::shared_ptr<StreamBacklog> backlog) {
   const ShortLock::Holder lock(lock_);
-  if (closed_) return absl::UnavailableError(Listening(name, "this node has stopped"));
+  if (closed_) return quern::internal::StopError(Listening(name, "this node has stopped"));
   std::erase_if(backlogs_, [](const auto& entry) { return entry.second->closed(); });
   if (backlogs_.try_emplace(name, std::move(backlog)).second) return absl::OkStatus();
   return absl::AlreadyExistsError(Listening(name, "another listener has this name"));

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "quern/remoting/internal/address.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/support/lifetime.h"
 #include "quern/support/scoped_executor.h"
 #include "transport/memory_pipe.h"
@@ -95,8 +96,10 @@ class MemoryTransport final : public Transport {
     auto callback = std::make_shared<const AcceptCallback>(std::move(on_accept));
     const auto bound = ports_->Bind(*parsed, {.executor = for_peers_, .on_accept = callback});
     if (bound) return std::make_unique<MemoryListener>(*ports_, *bound, std::move(callback));
-    return absl::UnavailableError("cannot listen on " + address +
-                                  ": the port is taken; choose another, or :0 for a free one");
+    return WithCause(
+        absl::UnavailableError("cannot listen on " + address +
+                               ": the port is taken; choose another, or :0 for a free one"),
+        quern::internal::ErrorCause::kOption, "listen");
   }
 
   void Connect(const std::string& address, Duration timeout, StreamEvents* events,

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "quern/runtime/internal/cause.h"
 #include "sim_pipe.h"
 
 namespace quern::testing {
@@ -58,7 +59,8 @@ StatusOr<std::unique_ptr<Listener>> SimTransport::Listen(const std::string& addr
     bound = address.substr(0, address.size() - 1) + std::to_string(++network.last_port_);
   }
   if (network.listeners_.contains(bound)) {
-    return absl::UnavailableError("cannot listen on " + bound + ": the port is taken");
+    return WithCause(absl::UnavailableError("cannot listen on " + bound + ": the port is taken"),
+                     quern::internal::ErrorCause::kOption, "listen");
   }
   return std::make_unique<SimListener>(node_, bound, std::move(on_accept));
 }

@@ -22,12 +22,6 @@
 
 namespace quern::remoting {
 
-// Returns true for "10.0.0.5", "fd00::5" and "".
-bool IsIpAddress(const std::string& host);
-
-// Returns the host of "HOST[:PORT]" as a certificate names it: without brackets or a final dot.
-std::string CertificateNameOf(const std::string& server);
-
 class HostLookup {
  public:
   // Returns the addresses of a host. May block, and may be called after the HostLookup has ended.

@@ -10,11 +10,11 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "quern/remoting/internal/address.h"
 #include "quern/remoting/socket_options.h"
+#include "quern/runtime/internal/fd.h"
 #include "quern/runtime/status.h"
 
 namespace quern::remoting {
@@ -22,24 +22,10 @@ namespace quern::remoting {
 // Why an address that is not local is refused without AsioIo::Options::beyond_loopback.
 inline constexpr std::string_view kNeedsKey = "nodes beyond this machine need the cluster's key";
 
-// Owns a file descriptor.
-class Fd {
- public:
-  explicit Fd(int fd) : fd_(fd) {}
-  Fd(Fd&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  Fd& operator=(Fd&& other) noexcept {
-    std::swap(fd_, other.fd_);
-    return *this;
-  }
-  ~Fd();
+// Returns that refusal as FAILED_PRECONDITION with its cause. Its text begins with `prefix`.
+Status NeedsKeyError(std::string prefix = {});
 
-  int get() const { return fd_; }
-  int release() { return std::exchange(fd_, -1); }
-  bool valid() const { return fd_ >= 0; }
-
- private:
-  int fd_;
-};
+using Fd = ::quern::internal::Fd;
 
 struct SocketAddress {
   sockaddr_storage storage{};
