@@ -15,6 +15,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "quern/support/scoped_executor.h"
+
 namespace quern::remoting {
 namespace {
 
@@ -121,6 +123,17 @@ TEST(AsioIoTest, AClosureDestroyedAfterStopMayPost) {
   io->Post([farewell = std::shared_ptr<Farewell>(new Farewell{*io, said})] {});
 
   EXPECT_TRUE(said);
+}
+
+TEST(AsioIoTest, ACallerIsSerializedOnItsThreadAndAfterStop) {
+  auto io = *AsioIo::Start({.name = "test"});
+  const support::ScopedExecutor scoped(*io);
+
+  EXPECT_FALSE(io->IsCallerSerialized());
+  EXPECT_FALSE(scoped.IsCallerSerialized());
+  io->Run([&] { EXPECT_TRUE(scoped.IsCallerSerialized()); });
+  io->Stop();
+  EXPECT_TRUE(io->IsCallerSerialized());
 }
 
 }  // namespace

@@ -453,5 +453,19 @@ TEST(AsioTest, ManyThreadsTellWithoutLoss) {
   EXPECT_EQ(b.received.load(), kThreads * kEach + 1);
 }
 
+#ifdef QUERN_DCHECKS
+TEST(ExecutorOnlyDeathTest, ACallFromAnotherThreadEndsTheProgram) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  Node node("a");
+
+  node.io->Run([&] { node.network->SetViewVersion(1); });
+
+  EXPECT_DEATH(node.network->SetViewVersion(2), "bug: .*IsCallerSerialized");
+  EXPECT_DEATH(node.network->Stop(), "bug: .*IsCallerSerialized");
+  EXPECT_DEATH(node.io->transport().Listen("127.0.0.1:0", nullptr).IgnoreError(),
+               "bug: .*IsCallerSerialized");
+}
+#endif
+
 }  // namespace
 }  // namespace quern::remoting

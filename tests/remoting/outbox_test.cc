@@ -69,5 +69,16 @@ TEST_F(OutboxTest, AClosedOutboxRefusesMessagesAndPostsNothing) {
   EXPECT_FALSE(time_.Step());
 }
 
+#ifdef QUERN_DCHECKS
+TEST(AdmissionDeathTest, ReleasingMoreThanWasAdmittedEndsTheProgram) {
+  const WireOptions options;
+  uint64_t node_bytes = 0;
+  Admission admission(options, node_bytes);
+  ASSERT_TRUE(admission.Admit(/*flow=*/1, /*cost=*/100));
+
+  EXPECT_DEATH(admission.Release({.flow = 1, .messages = 1, .bytes = 101}), "bug: amount");
+}
+#endif
+
 }  // namespace
 }  // namespace quern::remoting

@@ -8,6 +8,7 @@
 #include <functional>
 #include <utility>
 
+#include "quern/runtime/check.h"
 #include "quern/runtime/executor.h"
 
 namespace quern::gossip {
@@ -23,6 +24,7 @@ class Alarm {
   // Runs the action after `delay`, and not at a time that was set before. The action may destroy
   // the alarm.
   void Set(Duration delay) {
+    QUERN_DCHECK(executor_.IsCallerSerialized());
     Cancel();
     id_ = executor_.PostAfter(delay, [this] {
       id_ = 0;

@@ -10,6 +10,7 @@
 #include "carrier/link_pool.h"
 #include "carrier/link_switch.h"
 #include "carrier/own_network.h"
+#include "quern/runtime/check.h"
 
 namespace quern::gossip {
 namespace {
@@ -174,6 +175,7 @@ Status NetworkCarrierImpl::Use(Network& network) {
 }
 
 void NetworkCarrierImpl::Send(const Peer& to, Channel channel, std::string_view bytes) {
+  QUERN_DCHECK(parts_.executor.IsCallerSerialized());
   if (stopped_) return;
   const StatusOr<MemberAddress> address = MemberAddress::Parse(to.address, 0);
   if (!datagrams_ || bytes.size() > datagram_bytes_max() || !address.ok() ||
@@ -210,6 +212,7 @@ TransportStats NetworkCarrierImpl::stats() const {
 }
 
 void NetworkCarrierImpl::Deliver(uint8_t channel, const Packet& packet, Respond respond) {
+  QUERN_DCHECK(parts_.executor.IsCallerSerialized());
   const auto found = receivers_.find(channel);
   if (found == receivers_.end() || found->second == nullptr) {
     problems_.Report(kUnknownChannel, packet.from.address);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "quern/runtime/check.h"
+
 namespace quern::gossip {
 namespace {
 
@@ -104,6 +106,7 @@ void Engine::Rediscover() {
 }
 
 Status Engine::Change(const std::function<Status(Membership&)>& change) {
+  QUERN_DCHECK(parts_.executor.IsCallerSerialized());
   Status changed = change(*membership_);
   membership_->Settle();
   front_.roster.SetSelf(membership_->self());

@@ -55,6 +55,7 @@ class AsioIoImpl final : public AsioIo {
     return executor_.PostAfter(delay, std::move(closure));
   }
   bool Cancel(TimerId id) override { return executor_.Cancel(id); }
+  bool IsCallerSerialized() const override { return executor_.IsCallerSerialized(); }
   bool Run(const std::function<void()>& closure) override { return executor_.Run(closure); }
   bool OnIoThread() const override { return executor_.OnIoThread(); }
   Transport& transport() override { return *with_websockets_; }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "quern/remoting/limits.h"
+#include "quern/runtime/check.h"
 
 namespace quern::remoting {
 namespace {
@@ -84,6 +85,7 @@ void AsioSocket::OnReadable() {
 }
 
 void AsioSocket::Write(std::span<const std::string_view> parts) {
+  QUERN_DCHECK(loop_.IsCallerSerialized());
   if (closing_) return;
   const bool was_empty = queue_.empty();
   size_t sent = was_empty ? SendInTurn(parts) : 0;

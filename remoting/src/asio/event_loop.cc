@@ -122,6 +122,7 @@ void EventLoop::Loop() {
     }
   }
   thread_id_.store({});  // a later thread may get the same id
+  ended_.store(true);
 }
 
 void EventLoop::RunPosted() {

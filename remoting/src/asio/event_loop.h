@@ -46,6 +46,7 @@ class EventLoop final : public Executor {
   void Post(Closure closure) override { PostFor(nullptr, std::move(closure)); }
   TimerId PostAfter(Duration delay, Closure closure) override;
   bool Cancel(TimerId id) override;
+  bool IsCallerSerialized() const override { return OnIoThread() || ended_.load(); }
 
   // Posts `closure`, and keeps `owner` until it has run. A closure that captured the shared_ptr
   // would be allocated.
@@ -92,7 +93,9 @@ class EventLoop final : public Executor {
   std::atomic<bool> has_posted_ = false;
   std::atomic<bool> asleep_ = false;
   std::atomic<bool> stopped_ = false;
-  std::atomic<int> wakers_ = 0;  // threads that are about to write to `wake_up_`
+
+  std::atomic<bool> ended_ = false;  // the thread has run its last closure
+  std::atomic<int> wakers_ = 0;      // threads that are about to write to `wake_up_`
   std::atomic<std::thread::id> thread_id_{};
   TrimmedPool pool_{*this};
 

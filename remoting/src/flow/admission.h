@@ -18,6 +18,7 @@
 
 #include "flow/credits.h"
 #include "quern/remoting/wire_options.h"
+#include "quern/runtime/check.h"
 
 namespace quern::remoting {
 
@@ -44,11 +45,14 @@ class Admission {
   // Ends admitted messages: they were handled, dropped or lost.
   void Release(const FlowAmount& amount) {
     const auto found = flows_.find(amount.flow);
+    QUERN_DCHECK(found != flows_.end());
+    QUERN_DCHECK(amount.messages <= found->second.messages && amount.bytes <= found->second.bytes);
     found->second.messages -= amount.messages;
     found->second.bytes -= amount.bytes;
     if (found->second.messages == 0) flows_.erase(found);
     bytes_ -= amount.bytes;
     node_bytes_ -= amount.bytes;
+    QUERN_DCHECK(bytes_ <= node_bytes_ && (bytes_ == 0 || !flows_.empty()));
   }
 
   // Lowers the lane's budget to the peer's window.

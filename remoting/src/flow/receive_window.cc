@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/short_lock.h"
+#include "quern/runtime/check.h"
 
 namespace quern::remoting {
 
@@ -24,6 +25,7 @@ class ReceiveWindow::Account final : public CreditAccount {
     {
       const ShortLock::Holder lock(lock_);
       if (!closed_) return Add(flow, cost);
+      QUERN_DCHECK(cost <= owed_ && cost <= budget_->used);
       budget_->used -= cost;
       owed_ -= cost;
       if (owed_ > 0) return;
@@ -44,6 +46,7 @@ class ReceiveWindow::Account final : public CreditAccount {
   void Close(uint64_t unhandled) {
     {
       const ShortLock::Holder lock(lock_);
+      QUERN_DCHECK(bytes_ <= unhandled && unhandled <= budget_->used);
       closed_ = true;
       budget_->used -= bytes_;
       owed_ = unhandled - bytes_;
@@ -120,6 +123,7 @@ bool ReceiveWindow::overdrawn() const {
 
 bool ReceiveWindow::Collect(Credits* out) {
   const uint64_t returned = account_->Take(&out->handled);
+  QUERN_DCHECK(returned <= unhandled_);
   budget_->used += std::exchange(fresh_, 0) - returned;
   unhandled_ -= returned;
   out->received = received_;

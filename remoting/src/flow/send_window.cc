@@ -2,9 +2,12 @@
 
 #include <algorithm>
 
+#include "quern/runtime/check.h"
+
 namespace quern::remoting {
 
 void SendWindow::Charge(MessageSource& source, uint64_t flow, uint32_t cost) {
+  QUERN_DCHECK(has_room());
   Flow& charged = flows_[flow];
   charged.source = &source;
   ++charged.messages;
@@ -23,6 +26,7 @@ void SendWindow::Refund(FlowAmount amount) {
   used_ -= amount.bytes;
   flow.source->Release(amount);
   if (flow.messages == 0) flows_.erase(found);
+  QUERN_DCHECK(used_ == 0 || !flows_.empty());
 }
 
 void SendWindow::OnWritten(MessageSource& source, uint64_t number) {
@@ -53,6 +57,7 @@ bool SendWindow::OnCredits(const Credits& credits) {
     run.count -= confirmed;
     if (run.count == 0) unconfirmed_.Pop();
   }
+  QUERN_DCHECK(unconfirmed_.empty() == (received_ == written_));
   window_ = credits.window_bytes;
   for (const FlowAmount& amount : credits.handled) Refund(amount);
   return true;

@@ -8,6 +8,7 @@
 #include "network/options.h"
 #include "network/peers.h"
 #include "quern/remoting/limits.h"
+#include "quern/runtime/check.h"
 #include "quern/runtime/internal/wake_batch.h"
 
 namespace quern::remoting {
@@ -71,6 +72,7 @@ std::string Channel::peer_address() const {
 }
 
 void Channel::OnBytes(std::string_view bytes) {
+  QUERN_DCHECK(env_.executor.IsCallerSerialized());
   const quern::internal::WakeBatch wake_ups(quern::internal::WakeBatch::Lasts::kBriefly);
   env_.counters.bytes_received.Add(bytes.size());
   const uint64_t frames = connection_.frames_received();
@@ -90,6 +92,7 @@ void Channel::OnEnd(StreamEnd end) {
 
 void Channel::Send(std::span<const std::string_view> parts, bool to_compress) {
   if (stream_ == nullptr || ended) return;
+  QUERN_DCHECK(env_.executor.IsCallerSerialized());
   for (const std::string_view part : parts) {
     env_.counters.bytes_sent.Add(part.size());
     unsent_at_most_ += part.size();
@@ -202,6 +205,7 @@ bool Channel::OnSystemReply(uint64_t request_id, StatusOr<SystemBody> reply) {
 }
 
 void Channel::AddReply(OutboundSystemReply& out) {
+  QUERN_DCHECK(calls_open_ > 0);
   --calls_open_;
   Status status = out.reply.ok() ? CheckSystemBody(*out.reply) : absl::OkStatus();
   if (status.ok()) status = connection_.encoder().AddSystemReply(out.request_id, &out.reply);

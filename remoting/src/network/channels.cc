@@ -6,6 +6,7 @@
 #include <absl/container/inlined_vector.h>
 
 #include "quern/remoting/limits.h"
+#include "quern/runtime/check.h"
 #include "quern/support/backoff.h"
 
 namespace quern::remoting {
@@ -49,6 +50,7 @@ Channels::Channels(NetworkContext& env, Peers& peers) : env_(env), peers_(peers)
 
 // The id is also the generation, because both rise with each new connection.
 Channel& Channels::New(bool dialler, uint16_t lane, const PeerAddress& peer) {
+  QUERN_DCHECK(env_.executor.IsCallerSerialized());
   const uint64_t id = ++last_id_;
   ConnectionOptions options{
       .local = &env_.local, .dialler = dialler, .hello = env_.NewHello(lane, id, peer.process_id)};
@@ -196,6 +198,7 @@ void Channels::KeepSession(PeerQueue& queue) {
 }
 
 void Channels::RelaxSession(const ProcessId& process) {
+  QUERN_DCHECK(env_.executor.IsCallerSerialized());
   if (peers_.IsRefused(process)) return;
   relaxed_.insert(process);
   for (PeerQueue* queue : peers_.QueuesOf(process)) queue->keep_session = false;

@@ -3,6 +3,7 @@
 #include <optional>
 #include <utility>
 
+#include "quern/runtime/check.h"
 #include "quern/runtime/internal/foreign_epoch.h"
 #include "quern/runtime/internal/wake_batch.h"
 
@@ -103,6 +104,7 @@ void LaneReceiver::OnChunk(const Chunk& chunk) {
 }
 
 void LaneReceiver::OnAnswered(uint64_t request_id) {
+  QUERN_DCHECK(asks_open_ > 0);
   --asks_open_;
   askers_.erase(request_id);
 }

@@ -11,6 +11,7 @@
 #include "quern/remoting/internal/address.h"
 #include "quern/remoting/internal/end_requests.h"
 #include "quern/remoting/limits.h"
+#include "quern/runtime/check.h"
 #include "security/secure_transport.h"
 
 namespace quern::remoting {
@@ -74,6 +75,7 @@ Status NetworkImpl::Secure(const Options& options) {
 }
 
 Status NetworkImpl::Listen(const std::string& address) {
+  QUERN_DCHECK(env_.executor.IsCallerSerialized());
   if (address.empty()) return absl::OkStatus();
   auto listener = env_.transport->Listen(
       address, [this](auto stream) { return channels_.Accept(std::move(stream)); });
@@ -152,6 +154,7 @@ void NetworkImpl::CallSystem(const PeerAddress& peer, SystemBody body, Duration 
 // No callback runs in here, so it is never entered twice.
 void NetworkImpl::Drain() {
   if (channels_.stopped()) return;
+  QUERN_DCHECK(env_.executor.IsCallerSerialized());
   env_.outbox->Take(&taken_);
   pacer_.OnTaken(taken_);
   for (const uint64_t channel : taken_.reporting) channels_.reports().SendNow(channel);
@@ -178,6 +181,7 @@ NetworkStats NetworkImpl::stats() const {
 }
 
 void NetworkImpl::KeepSession(const PeerAddress& peer) {
+  QUERN_DCHECK(env_.executor.IsCallerSerialized());
   Outbox::Entry* entry = channels_.stopped() ? nullptr : env_.outbox->Find(peer);
   if (entry != nullptr) channels_.KeepSession(peers_.QueueOf(entry));
 }

@@ -39,6 +39,7 @@
 #include "network/probes.h"
 #include "network/send_pacer.h"
 #include "quern/remoting/network.h"
+#include "quern/runtime/check.h"
 
 namespace quern::remoting {
 
@@ -76,8 +77,12 @@ class NetworkImpl final : public Network {
              std::function<void(ProbeResult)> done) override {
     probes_.Start(peer, timeout, std::move(done));
   }
-  void SetViewVersion(uint64_t version) override { env_.local.view_version = version; }
+  void SetViewVersion(uint64_t version) override {
+    QUERN_DCHECK(env_.executor.IsCallerSerialized());
+    env_.local.view_version = version;
+  }
   void SetIncarnation(uint64_t incarnation) override {
+    QUERN_DCHECK(env_.executor.IsCallerSerialized());
     env_.local.identity.incarnation = incarnation;
   }
   void SetSendingUntil(Time until) override { env_.fence.SetEnd(until); }

@@ -4,6 +4,8 @@
 #include <string_view>
 #include <utility>
 
+#include "quern/runtime/check.h"
+
 namespace quern::remoting {
 
 // One dial. `done` is called once, never from the constructor. It must not destroy the probe.
@@ -77,6 +79,7 @@ Probes::~Probes() = default;
 
 void Probes::Start(const PeerAddress& peer, Duration timeout,
                    std::function<void(ProbeResult)> done) {
+  QUERN_DCHECK(env_.executor.IsCallerSerialized());
   const uint64_t id = ++last_id_;
   // The probe is on the call stack when it finishes, so a posted closure destroys it.
   auto finish = [this, id, done = std::move(done)](ProbeResult result) {

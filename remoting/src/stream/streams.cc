@@ -60,6 +60,7 @@ class Attached {
         acceptor_(listeners, options.client_rules, to.executor),
         dialler_(std::bind_front(&Attached::Dial, this), to.executor, *options.clock),
         sockets_(to.transport, to.executor) {
+    QUERN_DCHECK(to_.executor.IsCallerSerialized());
     to_.links.SetAcceptor([this](std::unique_ptr<Link> link) { acceptor_.Add(std::move(link)); });
   }
   ~Attached() { to_.links.SetAcceptor(nullptr); }
