@@ -73,8 +73,7 @@ class HostedGossipImpl final : public HostedGossip, private Host {
 StatusOr<GossipParts> HostedGossipImpl::Open(const GossipOptions& options) {
   remoting::AsioIo& io = parts_.io;
   resolver_ = NewDnsResolver({}, io);
-  // The timers of the I/O thread run in real time, whatever the clock of the node is.
-  NetworkCarrier::Parts parts{io,         SystemClock(), SystemRandom(), *options.logger,
+  NetworkCarrier::Parts parts{io,         *parts_.clock, *parts_.random, *options.logger,
                               *resolver_, io.datagrams()};
   auto carrier = NetworkCarrier::Attach(options.transport, parts_.network, parts);
   if (!carrier.ok()) {
@@ -91,12 +90,13 @@ StatusOr<GossipParts> HostedGossipImpl::Open(const GossipOptions& options) {
   return GossipParts{.executor = io,
                      .carrier = *carrier_,
                      .resolver = *resolver_,
-                     .clock = SystemClock(),
-                     .random = SystemRandom(),
+                     .clock = *parts_.clock,
+                     .random = *parts_.random,
                      .streams = parts_.streams.get(),
                      .bound_address = carrier_->bound_address(),
                      .secure = options.transport.security.on(),
                      .transport_stats = [this] { return carrier_->stats(); },
+                     .simulated_wait = parts_.simulated_wait,
                      .host = this};
 }
 

@@ -14,6 +14,8 @@
 #include "quern/gossip/member.h"
 #include "quern/remoting/asio_io.h"
 #include "quern/remoting/streams.h"
+#include "quern/runtime/clock.h"
+#include "quern/runtime/random.h"
 
 namespace quern::gossip {
 
@@ -28,6 +30,10 @@ class HostedGossip {
     // Attached while the member runs. The Gossip shares them, because it may outlive the node.
     std::shared_ptr<remoting::Streams> streams;
     std::function<void(MemberChange, const Member&)> on_change;
+    // A simulation replaces these. Its wait runs the executors, and handlers then run on `io`.
+    Clock* clock = &SystemClock();  // the one that the timers of `io` follow
+    Random* random = &SystemRandom();
+    remoting::Streams::Wait simulated_wait{};
   };
 
   // Starts a cluster of one. It uses no UDP if that port is taken, and logs it. `options.logger`
