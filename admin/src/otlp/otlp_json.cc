@@ -74,9 +74,17 @@ void AppendSpan(const SpanData& span, std::string* out) {
   out->append("}}");
 }
 
+// Uses reflection, because under ThreadSanitizer the inline Struct::fields() expects another layout
+// than the system's libprotobuf has (MapFieldBase in map_field.h).
 const Value& Member(const Struct& object, const char* name) {
-  const auto found = object.fields().find(name);
-  return found == object.fields().end() ? Value::default_instance() : found->second;
+  const auto* fields = Struct::descriptor()->field(0);
+  for (int i = 0; i < Struct::GetReflection()->FieldSize(object, fields); ++i) {
+    const auto& entry = Struct::GetReflection()->GetRepeatedMessage(object, fields, i);
+    const auto* type = fields->message_type();
+    if (entry.GetReflection()->GetString(entry, type->map_key()) != name) continue;
+    return static_cast<const Value&>(entry.GetReflection()->GetMessage(entry, type->map_value()));
+  }
+  return Value::default_instance();
 }
 
 // A number of 64 bits may be written as a string or as a number.
