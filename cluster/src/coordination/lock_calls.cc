@@ -9,6 +9,7 @@
 #include "coordination/lock_service.h"
 #include "coordination/system_end.h"
 #include "quern/cluster/lock_limits.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/system.h"
 
 namespace quern::cluster {
@@ -98,8 +99,7 @@ StatusOr<LockState> Read(const LockName& name, bool follows, const Patience& pat
 Status About(std::string_view call, const LockName& name, const Status& status) {
   if (status.ok()) return status;
   const std::string prefix = std::string(call) + (call.empty() ? "" : " ") + name.ToString();
-  return WithReason(Status(status.code(), absl::StrCat(prefix, ": ", status.message())),
-                    ReasonOf(status));
+  return quern::internal::Reworded(status, absl::StrCat(prefix, ": ", status.message()));
 }
 
 Patience PatienceOf(System& system, Duration timeout) {

@@ -9,6 +9,7 @@
 #include <functional>
 #include <stop_token>
 
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/system.h"
 #include "quern/runtime/system_service.h"
 
@@ -26,7 +27,7 @@ class SystemEnd final : public SystemService {
   }
 
   // Returns the result of the calls that the end interrupts or refuses.
-  static Status Why() { return absl::UnavailableError("the System has stopped"); }
+  static Status Why() { return quern::internal::StopError("the System has stopped"); }
 
   void Stop() override { source_.request_stop(); }
 

@@ -6,6 +6,7 @@
 
 #include "fault_injection.h"
 #include "quern/remoting/internal/address.h"
+#include "quern/runtime/internal/cause.h"
 #include "view/view_record.h"
 #include "view/voters.h"
 
@@ -68,54 +69,72 @@ std::string Obstacle(const Member& self, const Member& member) {
   return "cannot reach this node at " + self.address + ": let this node" + advice;
 }
 
-// Returns the end of the sentence that begins with the member.
-std::string WhyUnreachable(const Member& self, const Member& member, remoting::ProbeResult result,
-                           bool timed_out) {
+Status WhyUnreachable(const Member& self, const Member& member, remoting::ProbeResult result,
+                      bool timed_out) {
+  using quern::internal::ErrorCause;
+  const auto refusal = [&](const std::string& why) {
+    return absl::FailedPreconditionError("join as " + self.node_id + ": member " + member.node_id +
+                                         " at " + member.address + " " + why);
+  };
   if (!ShareALevel(self, member)) {
-    return "speaks the protocol levels " + LevelsOf(member) + ", and this node " + LevelsOf(self) +
-           ": upgrade by way of a version that speaks both, or stop all nodes first";
+    return refusal("speaks the protocol levels " + LevelsOf(member) + ", and this node " +
+                   LevelsOf(self) +
+                   ": upgrade by way of a version that speaks both, or stop all nodes first");
   }
   if (member.secured && !self.secured) {
-    return "accepts only nodes with the cluster's key: set key_file (or certificate_file, "
-           "private_key_file and ca_file) as it does";
+    return WithCause(
+        refusal("accepts only nodes with the cluster's key: set key_file (or certificate_file, "
+                "private_key_file and ca_file) as it does"),
+        ErrorCause::kOption, "key_file");
   }
   if (self.secured && !member.secured) {
-    return "uses neither key nor certificate, as this node does: configure both alike";
+    return refusal("uses neither key nor certificate, as this node does: configure both alike");
   }
   if (MayMiss(self, member) || MayMiss(member, self)) {
-    return "is on another machine or in another container, and " + Obstacle(self, member);
+    return WithCause(
+        refusal("is on another machine or in another container, and " + Obstacle(self, member)),
+        ErrorCause::kOption, "listen");
   }
   if (member.address == self.address) {
-    return "advertises the same address as this node: give each one of its own (advertise)";
+    return refusal(
+        "advertises the same address as this node: give each one of its own (advertise)");
   }
   if (member.address.starts_with("[fe80:")) {
-    return "cannot be reached at this link-local address, whose interface may have another name "
-           "here: let it listen on a routable address";
+    return WithCause(
+        refusal(
+            "cannot be reached at this link-local address, whose interface may have another name "
+            "here: let it listen on a routable address"),
+        ErrorCause::kOption, "listen");
   }
   if (result == remoting::ProbeResult::kOtherProcess) {
-    return "lives, but another node answers at this address: correct its advertised address "
-           "(advertise)";
+    return refusal(
+        "lives, but another node answers at this address: correct its advertised address "
+        "(advertise)");
   }
   if (result == remoting::ProbeResult::kRefused) {
-    return "lives, but nothing listens at this address: correct its advertised address (advertise)";
+    return refusal(
+        "lives, but nothing listens at this address: correct its advertised address (advertise)");
   }
   if (timed_out) {
-    return "lives, but does not answer at this address: check the firewall, and its advertised "
-           "address (advertise)";
+    return refusal(
+        "lives, but does not answer at this address: check the firewall, and its advertised "
+        "address (advertise)");
   }
   if (HasUrl(member)) {
-    return "does not accept this node's WebSocket: check that the URL leads there, that a proxy "
-           "passes the upgrade on, and compare "
-           "wire.websocket (token_file, ca_file) and the keys of both";
+    return refusal(
+        "does not accept this node's WebSocket: check that the URL leads there, that a proxy "
+        "passes the upgrade on, and compare "
+        "wire.websocket (token_file, ca_file) and the keys of both");
   }
   if (self.secured) {
-    return "refuses this node's key or certificate, or this node that of the member. With "
-           "wrong_identity in the log, one of them is a client's, or for another name. If the log "
-           "has no reason, there is no route to the address, or it leads to this node or to "
-           "another program: correct the member's advertised address (advertise), or restart the "
-           "member if its Unix socket was deleted";
+    return refusal(
+        "refuses this node's key or certificate, or this node that of the member. With "
+        "wrong_identity in the log, one of them is a client's, or for another name. If the log "
+        "has no reason, there is no route to the address, or it leads to this node or to "
+        "another program: correct the member's advertised address (advertise), or restart the "
+        "member if its Unix socket was deleted");
   }
-  return "can be reached only with the cluster's key";
+  return WithCause(refusal("can be reached only with the cluster's key"), ErrorCause::kNeedsKey);
 }
 
 }  // namespace
@@ -335,10 +354,7 @@ Status Joiner::CheckReach(const Member& member) {
       Probe(member, std::min(kSecondProbeTimeout, TimeLeft() / 2));
       return absl::OkStatus();
     }
-    const Member& self = context_.options.self;
-    return absl::FailedPreconditionError(
-        "join as " + self.node_id + ": member " + member.node_id + " at " + member.address + " " +
-        WhyUnreachable(self, member, *look.result, look.timed_out));
+    return WhyUnreachable(context_.options.self, member, *look.result, look.timed_out);
   }
   const Duration watched = context_.clock.Now() - look.since;
   look.cleared = watched >= context_.LeaseLengthOf(member) / kLifeSigns;

@@ -15,6 +15,7 @@
 #include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/dead_letter_hold.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/returned_messages.h"
 
 namespace quern::cluster {
@@ -46,7 +47,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     absl::MutexLock lock(&shard.mutex);
     if (shard.stopped) {
       std::move(message).Fail(
-          absl::UnavailableError("call " + id.ToString() + ": this node has stopped"));
+          quern::internal::StopError("call " + id.ToString() + ": this node has stopped"));
       return TellResult::kStopped;
     }
     const Epoch returned_by = quern::internal::ReturnedMessages::From(id);
@@ -125,7 +126,6 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
   }
 
   void Stop() {
-    QUERN_DCHECK(executor_.IsCallerSerialized());
     for (Shard& shard : shards_) {
       std::unordered_map<GrainId, Line, GrainIdHash> waiting;
       {
@@ -296,7 +296,9 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
           absl::IsUnavailable(location.status()) && until < clock_.Now() + kLateWithin;
       if (lacks_store || is_late) KeepTells(shard, &calls, lacks_store ? Time::min() : until);
     }
-    FailAll(calls, WithoutOutcomeMark(location.status()));
+    FailAll(calls,
+            quern::internal::WithCause(WithoutOutcomeMark(location.status()),
+                                       quern::internal::ErrorCause::kNotStarted, id.ToString()));
   }
 
   // The store is away or busy, or the search has ended with the time of earlier calls. Asks fail, but

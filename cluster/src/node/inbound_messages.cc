@@ -8,6 +8,7 @@
 #include "batch/batch_receiver.h"
 #include "node/member_router.h"
 #include "quern/cluster/actor_address.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/reused_memory.h"
 
@@ -66,8 +67,7 @@ struct WayBack {
 
 // Adds the name of this node, which the caller does not know.
 Status Named(const std::string& node, const Status& status) {
-  return WithReason(Status(status.code(), node + ": " + std::string(status.message())),
-                    ReasonOf(status));
+  return quern::internal::Reworded(status, node + ": " + std::string(status.message()));
 }
 
 }  // namespace

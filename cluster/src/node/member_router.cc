@@ -6,6 +6,7 @@
 
 #include "node/outgoing_message.h"
 #include "quern/cluster/node_extension.h"
+#include "quern/runtime/internal/cause.h"
 
 namespace quern::cluster {
 namespace {
@@ -33,7 +34,7 @@ MemberRouter::MemberRouter(NodeContext& context, GrainCaller& caller, RemoteActo
 void MemberRouter::InspectInCluster(const GrainId& id, Time deadline,
                                     GrainDirectory::LocateDone done) {
   if (directory_ != nullptr) return directory_->Inspect(id, deadline, std::move(done));
-  done(absl::UnavailableError("look for " + id.ToString() + ": this node has stopped"));
+  done(quern::internal::StopError("look for " + id.ToString() + ": this node has stopped"));
 }
 
 TellResult MemberRouter::RouteIfActive(const GrainId& target, RemoteMessage message) {

@@ -8,6 +8,7 @@
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/name.pb.h"
 #include "quern/cluster/wire_convert.h"
+#include "quern/runtime/internal/cause.h"
 
 namespace quern::cluster {
 namespace {
@@ -27,7 +28,9 @@ void RouteLookUp(const GrainId& target, RemoteMessage message, Executor& executo
   const Time now = clock.Now();
   const Duration left = std::clamp(message.deadline(), now, now + kCheckTimeoutMax) - now;
   const auto held = std::make_shared<RemoteMessage>(std::move(message));
-  const auto checked = [held, route = std::move(route)](Status status) {
+  const auto checked = [held, name = target.key, route = std::move(route)](Status status) {
+    if (absl::IsNotFound(status))
+      status = quern::internal::WithCause(status, quern::internal::ErrorCause::kNoNamedActor, name);
     status.ok() ? route(std::move(*held)) : std::move(*held).Fail(std::move(status));
   };
   executor.Post([target, deadline = TimeAfter(now, left - left / 10), check = std::move(check),

@@ -9,6 +9,7 @@
 #include "quern/gossip/limits.h"
 #include "quern/gossip/options.h"
 #include "quern/remoting/internal/address.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/support/backoff.h"
 
 namespace quern::cluster {
@@ -82,7 +83,8 @@ Status NodeGossip::Start() {
                                              std::bind_front(&NodeGossip::OnChange, this)},
                                             std::move(options));
   if (!hosted.ok()) {
-    return Status(hosted.status().code(), "gossip: " + std::string(hosted.status().message()));
+    return quern::internal::Reworded(hosted.status(),
+                                     "gossip: " + std::string(hosted.status().message()));
   }
   context_.io->Run([&] {
     hosted_ = *std::move(hosted);

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "base/global_plane_error.h"
 #include "quern/cluster/option_text.h"
 #include "quern/datacenter/home_limits.h"
 #include "registry/labels.h"
@@ -33,8 +34,8 @@ Status Validate(const NodeOptions& options) {
     return absl::InvalidArgumentError("datacenter node: NodeOptions::cluster.datacenter is empty");
   }
   if (options.global == nullptr) {
-    return absl::InvalidArgumentError(
-        "datacenter node: NodeOptions::global, the global control plane, is missing");
+    return BlameGlobalPlane(absl::InvalidArgumentError(
+        "datacenter node: NodeOptions::global, the global control plane, is missing"));
   }
   Status valid = cluster::CheckText("datacenter node: NodeOptions::region", options.region);
   if (valid.ok()) valid = cluster::CheckText("datacenter node: NodeOptions::zone", options.zone);

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "base/global_plane_error.h"
 #include "quern/cluster/internal/typed_records.h"
 #include "quern/cluster/keys.h"
 #include "quern/cluster/v1/cluster.pb.h"
@@ -58,7 +59,7 @@ StatusOr<Sight> Look(const NodeOptions& options) {
   cluster::v1::StoreIncarnation store;
   v1::Datacenter record;
   read = ReadOwnRecord(options, timeout, store, record);
-  if (!read.ok()) return silence("the global control plane", read.status());
+  if (!read.ok()) return BlameGlobalPlane(silence("the global control plane", read.status()));
   sight.mine.set_store_id(store.id());
   sight.mine.set_lease_counter(record.lease_counter());
   return sight;
@@ -131,7 +132,8 @@ Status CheckGlobalMark(const NodeOptions& options) {
     }
     if (!fits && !is_free) {
       if (clock.Now() < refuses_at) continue;
-      if (sight->revision != first->revision) return MarkRefusal(node.datacenter, *sight);
+      if (sight->revision != first->revision)
+        return BlameGlobalPlane(MarkRefusal(node.datacenter, *sight));
       if (clock.Now() < TimeAfter(refuses_at, node.lease.length)) continue;  // they may be paused
     }
     if (Claim(node, *sight) || (fits && !is_free)) return absl::OkStatus();

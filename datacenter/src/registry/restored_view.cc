@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "base/global_plane_error.h"
 #include "quern/cluster/wake_event.h"
 #include "quern/runtime/random.h"
 #include "registry/blocking_calls.h"
@@ -60,11 +61,11 @@ Status CheckRestoredView(const NodeOptions& options) {
   });
   if (result.outcome != cluster::CasOutcome::kApplied) return absl::OkStatus();
   if (is_copy) {
-    return absl::AlreadyExistsError("join " + node.datacenter +
-                                    ": the running nodes of this datacenter, such as " +
-                                    record.author_node_id() +
-                                    ", use a newer control plane than this node; to try a backup, "
-                                    "also give it a global control plane of its own");
+    return BlameGlobalPlane(absl::AlreadyExistsError(
+        "join " + node.datacenter + ": the running nodes of this datacenter, such as " +
+        record.author_node_id() +
+        ", use a newer control plane than this node; to try a backup, "
+        "also give it a global control plane of its own"));
   }
   node.logger->Log(
       LogLevel::kWarn,

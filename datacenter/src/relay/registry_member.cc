@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/global_plane_error.h"
 #include "quern/datacenter/registry_limits.h"
 #include "quern/datacenter/v1/relay.pb.h"
 #include "quern/runtime/check.h"
@@ -135,9 +136,9 @@ void RegistryMember::PollRecord() {
   CheckRecord();
   if (!awaits_record_) return;
   if (parts_.context.clock.Now() >= awaits_until_) {
-    return std::exchange(awaits_record_, nullptr)(absl::DeadlineExceededError(
+    return std::exchange(awaits_record_, nullptr)(BlameGlobalPlane(absl::DeadlineExceededError(
         "join " + options_.cluster.datacenter +
-        ": its record has not appeared in the global control plane; check that this is running"));
+        ": its record has not appeared in the global control plane; check that this is running")));
   }
   parts_.context.executor->PostAfter(parts_.context.options.renew_every / 8,
                                      [this] { PollRecord(); });

@@ -7,6 +7,7 @@
 
 #include "quern/cluster/actor_address.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/spawn_options.h"
 #include "registry/registry_parts.h"
 #include "router/datacenter_ranking.h"
@@ -30,10 +31,6 @@ constexpr Duration kSpawnHalfLife = 5s;
 constexpr size_t kFailuresBytesMax = 1000;
 
 constexpr char kNamed[] = "its spawn named this datacenter";
-
-Status WithMessage(const Status& status, const std::string& message) {
-  return WithReason(Status(status.code(), message), ReasonOf(status));
-}
 
 }  // namespace
 
@@ -97,7 +94,7 @@ void DatacenterSpawner::Choose(const JobPtr& job) {
     // The datacenters are not known yet if the own one is refused without a reason.
     const Status own = registry_.Check(own_);
     if (absl::IsUnavailable(own) && ReasonOf(own) == Reason::kNone) ranked = own;
-    return job->done(WithMessage(
+    return job->done(quern::internal::Reworded(
         ranked.status(), "spawn " + spawn.name + ": " + std::string(ranked.status().message())));
   }
   // All were pinged at the same time, so the first one that has a round trip is the nearest.
@@ -114,7 +111,7 @@ void DatacenterSpawner::TryNext(const JobPtr& job) {
   QUERN_DCHECK(executor_.IsCallerSerialized());
   if (stopped_) {
     return job->done(
-        absl::UnavailableError("spawn " + job->spawn.name + ": this node has stopped"));
+        quern::internal::StopError("spawn " + job->spawn.name + ": this node has stopped"));
   }
   const std::string& datacenter = job->candidates[job->tried++].id;
   if (job->spawn.choice.has_value()) RecentSpawns(datacenter) += 1;
@@ -149,7 +146,7 @@ void DatacenterSpawner::OnResult(const JobPtr& job, StatusOr<std::string> addres
     job->failures += "; in " + place.id + ": " + std::string(status.message());
   }
   if (job->tried < job->candidates.size() && clock_.Now() < job->deadline) return TryNext(job);
-  job->done(WithMessage(
+  job->done(quern::internal::Reworded(
       job->failure,
       "spawn " + job->spawn.name + ": no datacenter that fits has taken it" + job->failures));
 }

@@ -6,6 +6,7 @@
 
 #include "quern/cluster/locate_request.h"
 #include "quern/cluster/v1/cluster.pb.h"
+#include "quern/runtime/internal/cause.h"
 #include "registry/gateway_ping.h"
 
 namespace quern::datacenter {
@@ -69,7 +70,7 @@ void Gateways::CallOnce(const std::string& datacenter, const remoting::SystemBod
 void Gateways::Begin(Attempt attempt) {
   if (stopped_) {
     return attempt.done(
-        absl::UnavailableError("datacenter " + attempt.datacenter + ": this node has stopped"));
+        quern::internal::StopError("datacenter " + attempt.datacenter + ": this node has stopped"));
   }
   attempt.number = ++last_number_;
   const auto shared = std::make_shared<Attempt>(std::move(attempt));
@@ -131,8 +132,8 @@ void Gateways::OnAnswer(const AttemptPtr& attempt, StatusOr<remoting::SystemBody
   // The network ends its calls when it is stopped, and may be destroyed next. So do not try again.
   if (stopped_) {
     if (!attempt->pings) return Finish(attempt, std::move(answer));
-    return Finish(attempt, absl::UnavailableError("datacenter " + attempt->datacenter +
-                                                  ": this node has stopped"));
+    return Finish(attempt, quern::internal::StopError("datacenter " + attempt->datacenter +
+                                                      ": this node has stopped"));
   }
   const bool silent = absl::IsDeadlineExceeded(answer.status());
   // A gateway that is stopping may drop a request, which is reported as ABORTED. It is safe to ask

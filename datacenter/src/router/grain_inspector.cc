@@ -8,6 +8,7 @@
 #include "quern/cluster/v1/name.pb.h"
 #include "quern/cluster/wire_convert.h"
 #include "quern/datacenter/v1/inspect.pb.h"
+#include "quern/runtime/internal/cause.h"
 
 namespace quern::datacenter {
 namespace {
@@ -49,8 +50,7 @@ Status WhyNotAnswered(const GrainId& id, const std::string& datacenter, const St
     return absl::FailedPreconditionError(
         what + "its gateway runs an older version of Quern; upgrade all nodes first");
   }
-  return WithReason(Status(failure.code(), what + std::string(failure.message())),
-                    ReasonOf(failure));
+  return quern::internal::Reworded(failure, what + std::string(failure.message()));
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// What the cluster knows about each PlacementStrategy and GrainScope. Views store their numbers, so a new
+// The traits of each PlacementStrategy and GrainScope. Views store their numbers, so a new
 // one goes at the end of its enum. The compiler then asks for its case here. Pure functions.
 
 #ifndef QUERN_CLUSTER_INTERNAL_PLACEMENT_TRAITS_H_
