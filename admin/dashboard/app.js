@@ -18,21 +18,22 @@ import { href, parseRoute } from './route.js';
 import { startTheme } from './theme.js';
 import { timeline } from './timeline.js';
 import { waits } from './waits.js';
-import { empty, icon, iconButton, muted, name } from './widgets.js';
+import { empty, icon, iconButton, muted, name, pathIcon } from './widgets.js';
 
 const UNANSWERED_UNFOLDED = 3;
 
-// Each page needs an icon with its id in widgets.js.
-const PAGES = new Map([
-  ['overview', { title: 'Overview', draw: overview }],
-  ['map', { title: 'Map', draw: map }],
-  ['actors', { title: 'Actors', draw: actors }],
-  ['hot-spots', { title: 'Hot spots', draw: hotSpots }],
-  ['grains', { title: 'Grains', draw: grains }],
-  ['timeline', { title: 'Timeline', draw: timeline }],
-  ['waits', { title: 'Waits', draw: waits }],
-  ['dead-letters', { title: 'Dead letters', draw: deadLetters }],
-]);
+// The id is the route of a page, and the outline is the path of its icon.
+const PAGES = [
+  { id: 'overview', title: 'Overview', draw: overview, outline: 'M1.5 8.5h3l2-5.5 3 10 2-4.5h3' },
+  { id: 'map', title: 'Map', draw: map, outline: 'M1.5 2.5h5v4h-5zM9.5 9.5h5v4h-5zM6.5 4.5H12v5M4 6.5v5h5.5' },
+  { id: 'actors', title: 'Actors', draw: actors, outline: 'M2 3h8M4 3v10h3M4 8h3M9.5 8H14M9.5 13H14' },
+  { id: 'hot-spots', title: 'Hot spots', draw: hotSpots,
+    outline: 'M8 1.5c.5 3 4.5 4.5 4.5 8.5a4.5 4.5 0 0 1-9 0c0-1.5.7-2.7 1.7-3.5C5.5 8 6.5 8.5 7 8.5 6.5 6 6.5 3.5 8 1.5z' },
+  { id: 'grains', title: 'Grains', draw: grains, outline: 'M2.5 2.5h4v4h-4zM9.5 2.5h4v4h-4zM2.5 9.5h4v4h-4zM9.5 9.5h4v4h-4z' },
+  { id: 'timeline', title: 'Timeline', draw: timeline, outline: 'M8 1.5a6.5 6.5 0 1 0 0 13 6.5 6.5 0 0 0 0-13zM8 4.5V8l2.5 1.5' },
+  { id: 'waits', title: 'Waits', draw: waits, outline: 'M3.5 1.5h9M3.5 14.5h9M4.5 1.5c0 5 7 8 7 13M11.5 1.5c0 5-7 8-7 13' },
+  { id: 'dead-letters', title: 'Dead letters', draw: deadLetters, outline: 'M1.5 3.5h13v9h-13zM1.5 4 8 9l6.5-5' },
+];
 const NO_PAGE = { title: 'No such page', draw: () => empty('Choose a page in the navigation.') };
 
 let identity = null; // the latest answer of Overview, for the names of the cluster and the asked node
@@ -47,7 +48,7 @@ const switchTheme = startTheme(() => charts.forEach((chart) => chart.repaint()))
 
 function redraw() {
   const { page: id, fields } = parseRoute(location.hash);
-  const { title, draw } = PAGES.get(id) ?? NO_PAGE;
+  const { title, draw } = PAGES.find((page) => page.id === id) ?? NO_PAGE;
   const hrefWith = (changes) => href(id, { ...fields, ...changes });
   poller.setActive(false);
   const content = poller.track((query) => {
@@ -77,8 +78,8 @@ function sidebar(current) {
   return h('div.sidebar', null,
     h('div.brand', null, h('img', { src: 'icon.svg', alt: '', width: 30, height: 30 }),
       h('div', null, h('b', null, identity?.cluster || 'Quern'), identity && muted(`via ${identity.asked_node}`))),
-    h('nav', { 'aria-label': 'Pages' }, [...PAGES].map(([id, { title }]) =>
-      h('a', { 'href': href(id), 'aria-current': id === current ? 'page' : null }, icon(id), title))));
+    h('nav', { 'aria-label': 'Pages' }, PAGES.map(({ id, title, outline }) =>
+      h('a', { 'href': href(id), 'aria-current': id === current ? 'page' : null }, pathIcon(outline), title))));
 }
 
 function controls(stale, unauthorized) {

@@ -5,26 +5,20 @@ import { href, targetHref } from './route.js';
 
 // Paths on a grid of 16 by 16.
 const ICONS = {
-  'overview': 'M1.5 8.5h3l2-5.5 3 10 2-4.5h3',
-  'map': 'M1.5 2.5h5v4h-5zM9.5 9.5h5v4h-5zM6.5 4.5H12v5M4 6.5v5h5.5',
-  'actors': 'M2 3h8M4 3v10h3M4 8h3M9.5 8H14M9.5 13H14',
-  'hot-spots': 'M8 1.5c.5 3 4.5 4.5 4.5 8.5a4.5 4.5 0 0 1-9 0c0-1.5.7-2.7 1.7-3.5C5.5 8 6.5 8.5 7 8.5 6.5 6 6.5 3.5 8 1.5z',
-  'grains': 'M2.5 2.5h4v4h-4zM9.5 2.5h4v4h-4zM2.5 9.5h4v4h-4zM9.5 9.5h4v4h-4z',
-  'timeline': 'M8 1.5a6.5 6.5 0 1 0 0 13 6.5 6.5 0 0 0 0-13zM8 4.5V8l2.5 1.5',
-  'waits': 'M3.5 1.5h9M3.5 14.5h9M4.5 1.5c0 5 7 8 7 13M11.5 1.5c0 5-7 8-7 13',
-  'dead-letters': 'M1.5 3.5h13v9h-13zM1.5 4 8 9l6.5-5',
-  'good': 'M8 1.5a6.5 6.5 0 1 0 0 13 6.5 6.5 0 0 0 0-13zM5 8.2l2 2 4-4.2',
-  'warn': 'M8 2l6.5 11.5h-13zM8 6.5v3M8 11.5v.1',
-  'bad': 'M5.3 1.5h5.4l3.8 3.8v5.4l-3.8 3.8H5.3l-3.8-3.8V5.3zM8 4.5v4M8 11v.1',
-  'theme': 'M13.5 9.5a6 6 0 1 1-7-7 5 5 0 0 0 7 7z',
-  'pause': 'M5.5 3v10M10.5 3v10',
-  'resume': 'M4.5 2.5l8 5.5-8 5.5z',
-  'refresh': 'M13.5 2v3.5H10M13.2 5.5A5.8 5.8 0 1 0 13.8 9',
-  'close': 'M3.5 3.5l9 9M12.5 3.5l-9 9',
-  'open': 'M6 3.5 10.5 8 6 12.5',
+  good: 'M8 1.5a6.5 6.5 0 1 0 0 13 6.5 6.5 0 0 0 0-13zM5 8.2l2 2 4-4.2',
+  warn: 'M8 2l6.5 11.5h-13zM8 6.5v3M8 11.5v.1',
+  bad: 'M5.3 1.5h5.4l3.8 3.8v5.4l-3.8 3.8H5.3l-3.8-3.8V5.3zM8 4.5v4M8 11v.1',
+  theme: 'M13.5 9.5a6 6 0 1 1-7-7 5 5 0 0 0 7 7z',
+  pause: 'M5.5 3v10M10.5 3v10',
+  resume: 'M4.5 2.5l8 5.5-8 5.5z',
+  refresh: 'M13.5 2v3.5H10M13.2 5.5A5.8 5.8 0 1 0 13.8 9',
+  close: 'M3.5 3.5l9 9M12.5 3.5l-9 9',
+  open: 'M6 3.5 10.5 8 6 12.5',
 };
 
-export const icon = (name) => h('svg.icon', { 'viewBox': '0 0 16 16', 'aria-hidden': 'true' }, h('path', { d: ICONS[name] }));
+export const pathIcon = (d) => h('svg.icon', { 'viewBox': '0 0 16 16', 'aria-hidden': 'true' }, h('path', { d }));
+
+export const icon = (name) => pathIcon(ICONS[name]);
 
 export const iconButton = (name, label, onclick) => h('button.plain', { 'aria-label': label, 'title': label, onclick }, icon(name));
 
