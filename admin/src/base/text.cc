@@ -1,7 +1,6 @@
 #include "base/text.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 
 #include <absl/strings/ascii.h>
@@ -11,27 +10,15 @@
 
 #include "quern/runtime/internal/edit_distance.h"
 #include "quern/runtime/internal/utf8.h"
+#include "quern/support/url.h"
 
 namespace quern::admin {
 namespace {
 
-StatusOr<std::string> Unescape(std::string_view text) {
-  std::string plain;
-  for (size_t at = 0; at < text.size(); ++at) {
-    if (text[at] != '%') {
-      plain += text[at] == '+' ? ' ' : text[at];
-      continue;
-    }
-    const std::string_view digits = text.substr(at + 1, 2);
-    unsigned char byte = 0;
-    if (std::from_chars(digits.begin(), digits.end(), byte, 16).ptr - digits.begin() != 2) {
-      return absl::InvalidArgumentError(
-          "the query has a % without two hexadecimal digits: write %25");
-    }
-    plain += static_cast<char>(byte);
-    at += 2;
-  }
-  return plain;
+std::string QueryDecoded(std::string_view text) {
+  std::string spaced(text);
+  std::ranges::replace(spaced, '+', ' ');
+  return support::PercentDecoded(spaced);
 }
 
 }  // namespace
@@ -86,15 +73,17 @@ double Milliseconds(Duration duration) {
 }
 
 StatusOr<std::vector<std::pair<std::string, std::string>>> ParseQuery(std::string_view query) {
+  if (!support::HasValidEscapes(query)) {
+    return absl::InvalidArgumentError(
+        "the query has a % without two hexadecimal digits: write %25");
+  }
   std::vector<std::pair<std::string, std::string>> parameters;
   for (const absl::string_view part :
        absl::StrSplit(absl::string_view(query.data(), query.size()), '&', absl::SkipEmpty())) {
     const std::string_view pair(part.data(), part.size());
     const size_t equals = std::min(pair.find('='), pair.size());
-    StatusOr<std::string> name = Unescape(pair.substr(0, equals));
-    StatusOr<std::string> value = Unescape(pair.substr(std::min(equals + 1, pair.size())));
-    if (!name.ok() || !value.ok()) return name.ok() ? value.status() : name.status();
-    parameters.emplace_back(*std::move(name), *std::move(value));
+    parameters.emplace_back(QueryDecoded(pair.substr(0, equals)),
+                            QueryDecoded(pair.substr(std::min(equals + 1, pair.size()))));
   }
   return parameters;
 }
