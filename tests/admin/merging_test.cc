@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "front/json_api.h"
 #include "methods/member_servers.h"
+#include "methods/method.h"
 #include "methods/wait_graph.h"
 #include "quern/runtime/random.h"
 #include "request_fuzz.h"
@@ -130,6 +131,12 @@ TEST(MemberServersTest, NamesTheListedNodesThatAreNotUp) {
   EXPECT_EQ(missing("members://a=127.0.0.1:7100,b=127.0.0.1:7102,c=[::1]:7104"), "a c");
   EXPECT_EQ(missing("Members://web-1:7100, b, [fd00::3]/"), "web-1 fd00::3");
   EXPECT_EQ(missing("nats://a,b,c"), "");
+}
+
+TEST(MethodTest, TheDefaultTimeoutComesFromTheOptionOfItsRpc) {
+  EXPECT_EQ(Milliseconds(kAsk.default_timeout()), 5000);
+  EXPECT_EQ(Milliseconds(kStack.default_timeout()), 2000);
+  EXPECT_EQ(kOverview.default_timeout(), kAnswerTimeDefault);
 }
 
 }  // namespace

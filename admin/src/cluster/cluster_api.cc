@@ -59,7 +59,7 @@ StatusOr<ClusterApi::Job> ClusterApi::NewJob(const Method& method, const Message
   if (wanted > kAnswerTimeMax)
     return absl::InvalidArgumentError(
         absl::StrCat("timeout_ms may be at most ", Milliseconds(kAnswerTimeMax)));
-  const Duration timeout = wanted == Duration::zero() ? method.timeout : wanted;
+  const Duration timeout = wanted == Duration::zero() ? method.default_timeout() : wanted;
   const Duration running =
       std::min<Duration>(milliseconds(NumberField(request, "duration_ms")), kBenchTimeMax);
   const Duration time = method.reach == kAllNodes ? timeout - std::min(kTimeToReply, timeout / 4)

@@ -121,7 +121,6 @@ Status Label(const Call& call, const v1::LabelDatacenterRequest& request,
 }
 
 using enum Method::Reach;
-using std::chrono::seconds;
 
 }  // namespace
 
@@ -161,8 +160,8 @@ constinit const Method kDatacenters = {.name = "Datacenters",
                                        .rows = "datacenters",
                                        .cursor = kTyped<DatacenterCursor>};
 constinit const Method kDrainDatacenter = {
-    .name = "DrainDatacenter", .reach = kOneNode, .timeout = seconds(1), .answer = kTyped<Drain>};
+    .name = "DrainDatacenter", .reach = kOneNode, .answer = kTyped<Drain>};
 constinit const Method kLabelDatacenter = {
-    .name = "LabelDatacenter", .reach = kOneNode, .timeout = seconds(10), .answer = kTyped<Label>};
+    .name = "LabelDatacenter", .reach = kOneNode, .answer = kTyped<Label>};
 
 }  // namespace quern::admin

@@ -148,7 +148,6 @@ constinit const Method kTop = {.name = "Top",
                                .reduce = kTyped<ReduceHotSpots>,
                                .rows = "spots"};
 constinit const Method kStack = {.name = "Stack",
-                                 .timeout = std::chrono::seconds(2),
                                  .answer = kTyped<ListStacks>,
                                  .reduce = kTyped<ReduceStacks>,
                                  .rows = "stacks"};

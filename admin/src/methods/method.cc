@@ -43,6 +43,11 @@ bool Method::changes_something() const {
   return descriptor().options().idempotency_level() != pb::MethodOptions::NO_SIDE_EFFECTS;
 }
 
+Duration Method::default_timeout() const {
+  const uint32_t own = descriptor().options().GetExtension(v1::default_timeout_ms);
+  return own == 0 ? kAnswerTimeDefault : std::chrono::milliseconds(own);
+}
+
 std::string Method::route() const {
   std::string route;
   for (const char letter : name) {

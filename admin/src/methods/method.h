@@ -48,7 +48,6 @@ struct Method {
 
   std::string_view name;
   Reach reach = Reach::kAllNodes;
-  Duration timeout = kAnswerTimeDefault;
   // Fills in the part of one node. A list has one row more than the limit, if there is one.
   Status (*answer)(const Call& call, const Message& request, Message& response) = nullptr;
   // Puts merged rows in order, and drops those that no page can need.
@@ -61,6 +60,7 @@ struct Method {
 
   const google::protobuf::MethodDescriptor& descriptor() const;
   bool changes_something() const;
+  Duration default_timeout() const;
   std::string route() const;  // "dead-letters"
   std::unique_ptr<Message> NewRequest() const;
   std::unique_ptr<Message> NewResponse() const;

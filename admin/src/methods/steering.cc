@@ -80,7 +80,6 @@ Status DrainNode(const Call& call, const v1::DrainRequest& request, v1::DrainRes
 }
 
 using enum Method::Reach;
-using std::chrono::seconds;
 
 }  // namespace
 
@@ -92,12 +91,10 @@ constinit const Method kLogLevels = {.name = "LogLevels",
                                      .rows = "levels",
                                      .cursor = kTyped<LevelCursor>};
 constinit const Method kSetLogLevel = {.name = "SetLogLevel",
-                                       .timeout = seconds(2),
                                        .answer = kTyped<SetLevel>,
                                        .reduce = ReduceLevels,
                                        .rows = "levels",
                                        .cursor = kTyped<LevelCursor>};
-constinit const Method kDrain = {
-    .name = "Drain", .reach = kOneNode, .timeout = seconds(1), .answer = kTyped<DrainNode>};
+constinit const Method kDrain = {.name = "Drain", .reach = kOneNode, .answer = kTyped<DrainNode>};
 
 }  // namespace quern::admin

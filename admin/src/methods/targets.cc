@@ -209,17 +209,11 @@ constexpr auto kReachTarget = Method::Reach::kTarget;
 }  // namespace
 
 constinit const Method kExplain = {
-    .name = "Explain", .reach = kReachTarget, .timeout = seconds(2), .answer = kTyped<Explain>};
-constinit const Method kDescribe = {.name = "Describe",
-                                    .reach = kReachTarget,
-                                    .timeout = seconds(2),
-                                    .answer = kTyped<Describe>,
-                                    .rows = "messages"};
-constinit const Method kAsk = {
-    .name = "Ask", .reach = kReachTarget, .timeout = seconds(5), .answer = kTyped<Ask>};
-constinit const Method kTell = {
-    .name = "Tell", .reach = kReachTarget, .timeout = seconds(5), .answer = kTyped<Tell>};
-constinit const Method kBench = {
-    .name = "Bench", .reach = kReachTarget, .timeout = seconds(5), .answer = kTyped<Bench>};
+    .name = "Explain", .reach = kReachTarget, .answer = kTyped<Explain>};
+constinit const Method kDescribe = {
+    .name = "Describe", .reach = kReachTarget, .answer = kTyped<Describe>, .rows = "messages"};
+constinit const Method kAsk = {.name = "Ask", .reach = kReachTarget, .answer = kTyped<Ask>};
+constinit const Method kTell = {.name = "Tell", .reach = kReachTarget, .answer = kTyped<Tell>};
+constinit const Method kBench = {.name = "Bench", .reach = kReachTarget, .answer = kTyped<Bench>};
 
 }  // namespace quern::admin
