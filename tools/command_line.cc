@@ -9,6 +9,7 @@
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_replace.h>
+#include <absl/strings/str_split.h>
 #include <absl/time/time.h>
 
 #include "quern/runtime/internal/duration_text.h"
@@ -17,6 +18,17 @@
 
 namespace quern::tools {
 namespace {
+
+// Commands declare their options while they run, so Describe() reaches their Parse() through this.
+thread_local CommandLine::Description* wanted_description = nullptr;
+
+CommandLine::Option Described(const CLI::Option& option) {
+  const std::string value = option.get_default_str();
+  return {absl::StrSplit(option.get_name(/*positional=*/false, /*all_options=*/true), ','),
+          option.get_type_name(),
+          option.get_description() + (value.empty() ? "" : " (default " + value + ")"),
+          option.get_group()};
+}
 
 // Formats the help: the text of the command, then the options from CLI11 in our wording.
 class HelpFormatter : public CLI::Formatter {
@@ -33,8 +45,7 @@ class HelpFormatter : public CLI::Formatter {
   }
 
   std::string make_option_desc(const CLI::Option* option) const override {
-    const std::string value = option->get_default_str();
-    return option->get_description() + (value.empty() ? "" : " (default " + value + ")");
+    return Described(*option).text;
   }
 
  private:
@@ -94,12 +105,14 @@ void ProtectBrackets(CLI::App& app, std::vector<std::string>& arguments) {
 class CommandLine::Impl {
  public:
   CLI::App app;
+  std::string help;
   bool refuses_empty_values = false;
 };
 
 CommandLine::CommandLine(std::string command, std::string help)
     : command_(std::move(command)), impl_(std::make_unique<Impl>()) {
   CLI::App& app = impl_->app;
+  impl_->help = help;
   app.formatter(std::make_shared<HelpFormatter>(std::move(help)));
   app.get_formatter()->column_width(28);
   app.set_help_flag("--help,-h", "this text");
@@ -107,6 +120,14 @@ CommandLine::CommandLine(std::string command, std::string help)
 }
 
 CommandLine::~CommandLine() = default;
+
+CommandLine::Description CommandLine::Describe(const std::function<void()>& command) {
+  Description description;
+  wanted_description = &description;
+  command();
+  wanted_description = nullptr;
+  return description;
+}
 
 void CommandLine::Add(const std::string& type, std::string* value) {
   const auto check = [](const std::string& text) { return text.empty() ? "it is empty" : ""; };
@@ -193,6 +214,13 @@ void CommandLine::RefuseEmptyValues() { impl_->refuses_empty_values = true; }
 
 std::optional<int> CommandLine::Parse(std::vector<std::string> arguments) {
   CLI::App& app = impl_->app;
+  if (wanted_description != nullptr) {
+    wanted_description->help = impl_->help;
+    for (const CLI::Option* option : app.get_options()) {
+      if (option->nonpositional()) wanted_description->options.push_back(Described(*option));
+    }
+    return kExitOk;
+  }
   if (const Status separated = SeparateValues(app, arguments); !separated.ok()) {
     return Refuse(std::string(separated.message()));
   }

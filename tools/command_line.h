@@ -13,6 +13,7 @@
 #define QUERN_TOOLS_COMMAND_LINE_H_
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -32,6 +33,20 @@ inline constexpr int kExitUnhealthy = 5;
 
 class CommandLine {
  public:
+  struct Option {
+    std::vector<std::string> names;  // "-o", "--output"
+    std::string type;                // "NODE" or "table|json"; empty for a flag
+    std::string text;
+    std::string group;
+  };
+  struct Description {
+    std::string help;  // of the constructor
+    std::vector<Option> options;
+  };
+
+  // Runs `command` up to its Parse(), which then describes its command line and ends the command.
+  static Description Describe(const std::function<void()>& command);
+
   // `help` precedes the list of options in the output of --help: one sentence, the usage, examples.
   CommandLine(std::string command, std::string help);
   ~CommandLine();

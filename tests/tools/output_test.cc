@@ -1,7 +1,11 @@
 #include <gtest/gtest.h>
 
+#include <optional>
 #include <string>
+#include <vector>
 
+#include "tools/help/help_page.h"
+#include "tools/operate/output_option.h"
 #include "tools/operate/verdict.h"
 #include "tools/output/text.h"
 #include "tools/output/text_table.h"
@@ -68,6 +72,39 @@ TEST(VerdictTest, NamesANodeWhoseNameIsPartOfAWord) {
   EXPECT_EQ(verdict.ToNagios(),
             "QUERN CRITICAL - a: cannot reach it\nCRITICAL: a: cannot reach it\n"
             "CRITICAL: the datacenter eu is down\n");
+}
+
+TEST(OutputOptionTest, TheJsonFlagChoosesJsonUnlessLinesAreAskedFor) {
+  using Result = OutputOption::Result;
+  const auto format = [](Result result, const std::vector<std::string>& arguments) {
+    OutputOption output;
+    CommandLine line("list", "");
+    output.AddTo(line, result);
+    return line.Parse(arguments) ? std::nullopt : std::optional(output.format());
+  };
+
+  EXPECT_EQ(format(Result::kRows, {}), OutputFormat::kText);
+  EXPECT_EQ(format(Result::kRows, {"--json"}), OutputFormat::kJson);
+  EXPECT_EQ(format(Result::kRows, {"--json", "-o", "jsonl"}), OutputFormat::kJsonLines);
+  EXPECT_EQ(format(Result::kRows, {"-o", "nagios"}), std::nullopt);
+  EXPECT_EQ(format(Result::kVerdict, {"--format", "Nagios"}), OutputFormat::kNagios);
+  EXPECT_EQ(format(Result::kVerdict, {"--json", "-o", "nagios"}), OutputFormat::kJson);
+}
+
+TEST(HelpPageTest, OptionsDoNotDependOnTheLayoutOfTheHelp) {
+  const auto run = [](std::vector<std::string> arguments) {
+    std::string range;
+    CommandLine line("list", "Lists.\n\nUsage: quern list\n");
+    line.Add("--range,-r", "FROM TO", "the rows", &range);
+    return line.Parse(std::move(arguments)).value_or(kExitFailure);
+  };
+
+  const HelpPage page = HelpPage::Of({"list", "", run});
+
+  EXPECT_EQ(page.usages, std::vector<std::string>{"quern list"});
+  ASSERT_NE(page.Find("-r"), nullptr);
+  EXPECT_EQ(page.Find("-r")->type, "FROM TO");
+  EXPECT_EQ(page.Find("-r")->text, "the rows");
 }
 
 }  // namespace

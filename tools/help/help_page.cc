@@ -1,7 +1,6 @@
 #include "tools/help/help_page.h"
 
 #include <algorithm>
-#include <iostream>
 #include <sstream>
 #include <utility>
 
@@ -19,17 +18,10 @@ std::string Trimmed(const std::string& text) {
   return std::string(absl::StripAsciiWhitespace(text));
 }
 
-// Parses "  -o,--output TYPE    text".
-HelpPage::Option ParseOption(const std::string& line, const std::string& group) {
-  const std::pair<std::string, std::string> sides =
-      absl::StrSplit(Trimmed(line), absl::MaxSplits("  ", 1));
-  Words words = absl::StrSplit(sides.first, absl::MaxSplits(' ', 2));
-  words.resize(3);  // a name that fills its column is followed by only one space
-  return {absl::StrSplit(words[0], ','), words[1], Trimmed(words[2] + sides.second), group};
-}
-
-HelpPage Parse(std::istream& text) {
+HelpPage PageOf(CommandLine::Description description) {
   HelpPage page;
+  page.options = std::move(description.options);
+  std::istringstream text(description.help);
   std::string line;
   while (std::getline(text, line) && !line.starts_with("Usage: ")) {
     page.summary = Trimmed(page.summary + " " + line);
@@ -38,17 +30,7 @@ HelpPage Parse(std::istream& text) {
     page.usages.push_back(Trimmed(absl::StrReplaceAll(line, {{"Usage: ", ""}})));
     std::getline(text, line);
   }
-  while (std::getline(text, line) && line != "Options:") page.body.push_back(line);
-  std::string group = line;
-  while (std::getline(text, line)) {
-    if (line.starts_with("  -")) {
-      page.options.push_back(ParseOption(line, group.substr(0, group.size() - 1)));
-    } else if (line.starts_with(' ') && !page.options.empty()) {
-      page.options.back().text = Trimmed(page.options.back().text + " " + Trimmed(line));
-    } else if (!line.empty()) {
-      group = line;
-    }
-  }
+  while (std::getline(text, line)) page.body.push_back(line);
   return page;
 }
 
@@ -75,11 +57,8 @@ Words NextOfUsage(const std::string& usage, const Words& before) {
 }  // namespace
 
 HelpPage HelpPage::Of(const Command& command, const std::string& subcommand) {
-  std::stringstream text;
-  std::streambuf* const output = std::cout.rdbuf(text.rdbuf());
-  command.run(subcommand.empty() ? Words{"--help"} : Words{subcommand, "--help"});
-  std::cout.rdbuf(output);
-  return Parse(text);
+  return PageOf(CommandLine::Describe(
+      [&] { command.run(subcommand.empty() ? Words{"--help"} : Words{subcommand, "--help"}); }));
 }
 
 Words HelpPage::NextArguments(const Words& before) const {

@@ -1,4 +1,4 @@
-// The output of `quern COMMAND --help`, taken apart. The man page and the completion are made of it, so
+// The parts of `quern COMMAND --help`. The man page and the completion are made of it, so
 // they know each command, argument and option that the help knows. A plain value.
 
 #ifndef QUERN_TOOLS_HELP_HELP_PAGE_H_
@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "tools/command_line.h"
 #include "tools/commands.h"
 
 namespace quern::tools {
@@ -16,16 +17,9 @@ inline constexpr std::string_view kProgramSummary =
     "Prepares, inspects and steers clusters of Quern.";
 
 struct HelpPage {
-  struct Option {
-    std::vector<std::string> names;  // "-o", "--output"
-    std::string type;                // "NODE" or "table|json"; empty for a flag
-    std::string text;
-    std::string group;
+  using Option = CommandLine::Option;
 
-    bool operator==(const Option&) const = default;
-  };
-
-  // Runs the command, or a subcommand of it, with --help. Not thread-safe, since it redirects std::cout.
+  // Returns the page of the command, or of a subcommand of it.
   static HelpPage Of(const Command& command, const std::string& subcommand = "");
 
   // Returns what the usages allow as the argument without a name that follows `before`: words in lower

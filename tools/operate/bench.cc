@@ -13,6 +13,7 @@
 #include "tools/commands.h"
 #include "tools/operate/local_bench.h"
 #include "tools/operate/message_body.h"
+#include "tools/operate/output_option.h"
 #include "tools/operate/session.h"
 #include "tools/output/text.h"
 #include "tools/output/text_table.h"
@@ -82,17 +83,18 @@ std::string LocalJson(const LocalFigures& figures) {
 int RunLocal(std::vector<std::string> arguments) {
   int workers = 0;
   milliseconds duration = std::chrono::seconds(1);
-  std::string format;
+  OutputOption output;
   CommandLine line("bench local", kLocalHelp);
   line.AddDuration("--duration", "of the tells, and of the asks", kDurationMax, &duration);
   line.AddNumber("--workers", "threads; by default one per CPU", 1, 256, &workers);
-  line.AddChoice("--output,-o", {"table", "json", "jsonl"}, "text, or one line of JSON", &format);
+  output.AddTo(line, OutputOption::Result::kRows);
   if (const std::optional<int> code = line.Parse(std::move(arguments))) return *code;
 
   const StatusOr<LocalFigures> figures = MeasureLocally(workers, duration);
   if (!figures.ok()) return Fail(figures.status());
-  std::cout << (format == "table" ? LocalText(*figures, Terminal::Of(STDOUT_FILENO))
-                                  : LocalJson(*figures));
+  std::cout << (output.format() == OutputFormat::kText
+                    ? LocalText(*figures, Terminal::Of(STDOUT_FILENO))
+                    : LocalJson(*figures));
   return kExitOk;
 }
 

@@ -31,7 +31,6 @@ Nagios expects. With prometheus it is 0, because the result is in quern_check_st
 )";
 
 struct Options {
-  std::string format;
   bool ready = false;
   bool alive = false;
   bool strict = false;
@@ -118,18 +117,19 @@ Verdict VerdictOf(const Status& failure) {
 }
 
 int Report(Session& session, const Options& options, const StatusOr<Verdict>& result) {
-  if (!result.ok() && options.format == "text") return session.Fail(result.status());
+  if (!result.ok() && session.format() == OutputFormat::kText) return session.Fail(result.status());
   const Verdict verdict = result.ok() ? *result : VerdictOf(result.status());
-  if (options.format == "nagios") {
+  if (session.format() == OutputFormat::kNagios) {
     std::cout << verdict.ToNagios();
     return static_cast<int>(verdict.level());
   }
-  if (options.format == "prometheus") {
+  if (session.format() == OutputFormat::kPrometheus) {
     std::cout << verdict.ToPrometheus();
     if (!result.ok()) session.Fail(result.status());
     return kExitOk;
   }
-  std::cout << (options.format == "json" ? verdict.ToJson() : verdict.ToText(session.terminal()));
+  std::cout << (session.format() == OutputFormat::kJson ? verdict.ToJson()
+                                                        : verdict.ToText(session.terminal()));
   if (!result.ok()) return ExitCodeOf(result.status());
   const Level least = options.strict ? Level::kWarning : Level::kCritical;
   return verdict.level() >= least ? kExitUnhealthy : kExitOk;
@@ -139,19 +139,14 @@ int Report(Session& session, const Options& options, const StatusOr<Verdict>& re
 
 int RunCheck(std::vector<std::string> arguments) {
   Options options;
-  Session session("check", kHealthHelp, Session::kScoped | Session::kNoFormat);
+  Session session("check", kHealthHelp, Session::kScoped | Session::kVerdict);
   CommandLine& line = session.line();
-  line.AddChoice("--output,-o,--format", {"text", "nagios", "json", "prometheus"},
-                 "the format of the result", &options.format);
-  bool json = false;
-  line.Add("--json", "the same as --output json", &json);
   line.Add("--ready", "asks only whether the local node serves", &options.ready);
   line.Add("--alive", "asks only whether the local node makes progress", &options.alive);
   line.AddNumber("--min-nodes", "it is critical if fewer nodes answer", 1, 100'000,
                  &options.min_nodes);
   line.Add("--strict", "exit code 5 for a warning, too", &options.strict);
   if (const std::optional<int> code = session.Parse(std::move(arguments))) return *code;
-  if (json) options.format = "json";
 
   if (!options.ready && !options.alive)
     return Report(session, options, CheckCluster(session, options));

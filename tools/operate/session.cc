@@ -19,13 +19,15 @@ using Field = google::protobuf::FieldDescriptor;
 using std::chrono::milliseconds;
 
 constexpr std::chrono::minutes kRequestTimeoutMax{1};  // a limit of the API
+constexpr milliseconds kDefaultTimeoutMin = std::chrono::seconds(2);
 constexpr int kPagedRowsDefault = 200;
 constexpr int kLimitedRowsDefault = 20;
 
 // Returns at least the timeout that a node applies if the request has none.
 milliseconds DefaultTimeoutOf(const std::string& method) {
-  if (method == "Ask" || method == "Tell" || method == "Bench") return std::chrono::seconds(5);
-  return std::chrono::seconds(2);
+  const auto& options =
+      v1::Error::descriptor()->file()->service(0)->FindMethodByName(method)->options();
+  return std::max(milliseconds(options.GetExtension(v1::default_timeout_ms)), kDefaultTimeoutMin);
 }
 
 const Field* FieldOf(const Message& message, const std::string& name) {
@@ -176,19 +178,14 @@ std::optional<int> Session::Parse(std::vector<std::string> arguments) {
   } else if ((features_ & kLimited) != 0) {
     line_.AddNumber("--limit", "at most so many rows", 1, kPageRowsMax, &limit_);
   }
-  if ((features_ & kNoFormat) == 0) {
-    line_.AddChoice("--output,-o", {"table", "json", "jsonl"},
-                    "text, one JSON document, or one per row", &format_);
-    line_.Add("--json", "the same as --output json", &json_);
-  }
+  output_.AddTo(line_, (features_ & kVerdict) != 0 ? OutputOption::Result::kVerdict
+                                                   : OutputOption::Result::kRows);
   line_.AddDuration("--timeout", "how long to wait for the nodes, such as 2s",
                     (features_ & kLongTimeout) != 0 ? std::chrono::hours(24) : kRequestTimeoutMax,
                     &timeout_);
   choice_.AddOptions(line_);
   line_.RefuseEmptyValues();
-  const std::optional<int> code = line_.Parse(std::move(arguments));
-  if (json_ && prints_table()) format_ = "json";
-  return code;
+  return line_.Parse(std::move(arguments));
 }
 
 Status Session::Call(const std::string& method, const Message& request, Message* response,
@@ -231,7 +228,7 @@ Status Session::List(const std::string& method, const Message& request, Message*
                      const std::string& rows) {
   rows_field_ = rows;
   const Field* const field = RowsOf(*response, rows);
-  const bool streams = format_ == "jsonl";
+  const bool streams = format() == OutputFormat::kJsonLines;
   const int64_t wanted = (features_ & kPaged) != 0 && limit_ > 0 ? limit_
                          : streams                               ? INT64_MAX
                                                                  : kListRowsMax;
@@ -261,13 +258,13 @@ Status Session::List(const std::string& method, const Message& request, Message*
 }
 
 int Session::Show(const Message& response, std::string_view text) {
-  if (format_ == "jsonl") {
+  if (format() == OutputFormat::kJsonLines) {
     PrintRows(response, RowsOf(response, rows_field_));
     NameUnanswered(response);
   } else {
     ShowResult(response, text);
   }
-  if (!TextOf(response, "next").empty() && format_ != "json" && std::cout.flush()) {
+  if (!TextOf(response, "next").empty() && format() != OutputFormat::kJson && std::cout.flush()) {
     std::cerr << "There are more than these " << rows_listed_ << " rows. "
               << (limit_ == 0 ? "--output jsonl" : "--limit 0") << " shows all.\n";
   }
@@ -278,7 +275,7 @@ int Session::ShowResult(const Message& response, std::string_view text) {
   if (prints_table()) {
     std::cout << text;
   } else {
-    std::cout << ToJson(response, /*indented=*/format_ == "json") << '\n';
+    std::cout << ToJson(response, /*indented=*/format() == OutputFormat::kJson) << '\n';
   }
   NameUnanswered(response);
   return kExitOk;

@@ -28,6 +28,7 @@
 #include "tools/client/admin_client.h"
 #include "tools/client/node_choice.h"
 #include "tools/command_line.h"
+#include "tools/operate/output_option.h"
 #include "tools/output/terminal.h"
 
 namespace quern::tools {
@@ -40,7 +41,7 @@ class Session {
     kScoped = 1,        // --node and --datacenter
     kLimited = 2,       // --limit, for a list of one page
     kPaged = 4,         // --limit and --after
-    kNoFormat = 8,      // the command has an --output of its own
+    kVerdict = 8,       // --output has the formats of a verdict, which the command prints itself
     kLongTimeout = 16,  // --timeout is for the whole command, which sets that of each request
   };
 
@@ -86,7 +87,8 @@ class Session {
   void ForgetNode() { client_.reset(); }
 
   Terminal terminal() const;  // of standard output
-  bool prints_table() const { return format_ == "table"; }
+  OutputFormat format() const { return output_.format(); }
+  bool prints_table() const { return format() == OutputFormat::kText; }
   bool listed_nothing() const { return rows_listed_ == 0 && after_.empty(); }
   NodeChoice& choice() { return choice_; }
   const std::string& node() const { return node_; }
@@ -99,8 +101,7 @@ class Session {
   CommandLine line_;
   const int features_;
   NodeChoice choice_;
-  std::string format_ = "table";
-  bool json_ = false;
+  OutputOption output_;
   std::string node_;
   std::string datacenter_;
   std::string after_;
