@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "quern/channel/internal/topic_pattern.h"
 #include "quern/channel/topic_limits.h"
 #include "quern/channel/topic_name.h"
 
@@ -11,9 +12,7 @@ namespace quern::topic {
 namespace {
 
 Interest Widen(const Interest& interest) {
-  const size_t dot = interest.pattern.find('.');
-  if (dot == std::string::npos) return {.pattern = interest.pattern};
-  return {.pattern = interest.pattern.substr(0, dot) + ".>"};
+  return {.pattern = TopicPattern(interest.pattern).Widened()};
 }
 
 size_t BytesOf(const Interest& interest) { return interest.pattern.size() + interest.type.size(); }
@@ -73,7 +72,7 @@ std::vector<Interest> InterestSum::Announced() const {
     }
     if (bytes <= topic_limits::kInterestBytesMax) return interests;
   }
-  return {{.pattern = ">", .processes = most}};
+  return {{.pattern = TopicPattern::kEverything, .processes = most}};
 }
 
 bool OwnInterests::Counted::Add(const Interest& interest) {
@@ -109,7 +108,7 @@ std::vector<Interest> OwnInterests::Announced() const {
     for (const auto& [interest, count] : choice->counts) interests.push_back(interest);
     return interests;
   }
-  return {{.pattern = ">"}};
+  return {{.pattern = TopicPattern::kEverything}};
 }
 
 }  // namespace quern::topic

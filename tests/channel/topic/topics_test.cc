@@ -23,8 +23,8 @@ TEST(TopicNameTest, TheIndexAgreesWithTopicMatches) {
                             "a.>", "*.*.c", "a.b.>", "a*",  "b.>"};
   PatternIndex<Text> index;
   for (const Text& pattern : patterns) index.Add(pattern, pattern);
-  index.Add("a.b.c", "removed");
-  index.Remove("a.b.c", "removed");
+  index.Add("a.b.c"s, "removed");
+  index.Remove("a.b.c"s, "removed");
 
   for (const auto& [topic, expected] :
        std::map<Text, Strings>{{"a", {"a", "*", ">"}},
@@ -42,6 +42,15 @@ TEST(TopicNameTest, TheIndexAgreesWithTopicMatches) {
     EXPECT_THAT(indexed, ::testing::UnorderedElementsAreArray(expected)) << topic;
   }
   EXPECT_EQ(TopicLevel("v1.0 *>%") + TopicLevel(""), "v1%2e0 %2a%3e%25%");
+}
+
+TEST(TopicPatternTest, WideningKeepsOnlyTheFirstLevel) {
+  Strings widened;
+  for (const Text& pattern : Strings{"a", "*", ">", "a.b", "*.b.c", "a*.>"}) {
+    widened.push_back(TopicPattern(pattern).Widened());
+  }
+
+  EXPECT_THAT(widened, ElementsAre("a", "*", ">", "a.>", "*.>", "a*.>"));
 }
 
 class TopicsTest : public SimTopics {};

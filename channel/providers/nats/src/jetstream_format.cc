@@ -14,6 +14,7 @@
 #include <boost/json/serialize.hpp>
 
 #include "jetstream_limits.h"
+#include "quern/channel/internal/topic_pattern.h"
 #include "quern/runtime/codec.h"
 
 namespace quern::jetstream {
@@ -185,10 +186,20 @@ std::string Token(std::string_view text) {
 
 std::string Tokens(std::string_view levels, bool wildcards) {
   std::string tokens;
-  const std::vector<std::string> split = absl::StrSplit(std::string(levels), '.');
-  for (const std::string& level : split) {
+  for (topic::TopicPattern rest = levels; !rest.empty();) {
     if (!tokens.empty()) tokens += '.';
-    tokens += wildcards && (level == "*" || level == ">") ? level : Token(level);
+    const topic::TopicPattern::Level level = rest.TakeLevel();
+    switch (wildcards ? level.kind : topic::TopicPattern::Kind::kLiteral) {
+      case topic::TopicPattern::Kind::kLiteral:
+        tokens += Token(level.text);
+        break;
+      case topic::TopicPattern::Kind::kOneLevel:
+        tokens += '*';
+        break;
+      case topic::TopicPattern::Kind::kAllLevels:
+        tokens += '>';
+        break;
+    }
   }
   return tokens;
 }
