@@ -127,7 +127,10 @@ Status Host(System& system, Site site) {
 Status HostSchedules(System& system) { return schedule::Host(system, schedule::Site::kOneProcess); }
 
 std::function<Status(System&)> SchedulesKind() {
-  return [](System& system) { return schedule::Host(system, schedule::Site::kCluster); };
+  return [](System& system) {
+    if (internal::IsSteppedAlone(system)) return HostSchedules(system);  // it never joins
+    return schedule::Host(system, schedule::Site::kCluster);
+  };
 }
 
 }  // namespace quern

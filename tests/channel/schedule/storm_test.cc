@@ -9,6 +9,7 @@
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/metrics.h"
+#include "quern/runtime/network_port.h"
 #include "quern/runtime/random.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/step_system.h"
@@ -158,7 +159,9 @@ TEST_F(ScheduleStormTest, HostSchedulesOnANodeEndsUpWithOneActivationPerShard) {
 
 TEST(ScheduleJoinTest, ANodeThatHasNotJoinedRunsNoShard) {
   testing::StepSystem system({.system = {.logger = &NullLogger()}});
+  system.network_port().SetServingUntil(kNever - Duration(1));  // marks it as that of a node
   ASSERT_THAT(SchedulesKind()(system), IsOk());
+  system.network_port().SetServingUntil(kNever);  // as in a node that is assembled by hand
 
   const Status set = SetSchedule(system.Grain<DiaryApi>("d"), "job", When::Every(10s));
   system.RunFor(1min);
