@@ -16,7 +16,7 @@ quern_cc_library(
   HDRS ${hdrs}
   SRCS ${srcs}
   DEPS quern::gossip quern::runtime_base
-  PRIVATE_DEPS absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization PkgConfig::XXHASH ${private_deps})
+  PRIVATE_DEPS quern::support absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization PkgConfig::XXHASH ${private_deps})
 quern_unit(quern_channel wire src/wire src/stream src/hub)
 quern_unit(quern_channel topic src/topic)
 
@@ -26,7 +26,7 @@ quern_cc_library(
   HDRS ${actor_hdrs}
   SRCS ${actor_srcs}
   DEPS quern::channel quern::runtime
-  PRIVATE_DEPS absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization ${actor_private_deps})
+  PRIVATE_DEPS quern::support absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization ${actor_private_deps})
 quern_unit(quern_channel_actors schedule src/schedule src/outbox)
 
 add_subdirectory(providers/nats)

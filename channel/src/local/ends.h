@@ -34,8 +34,8 @@ struct ReceiveEnd {
   const uint64_t id;  // 0 on a channel without a name
   Inbox inbox;
   const ReceiveOptions options;
-  size_t handles = 1;              // that are open
-  std::optional<Status> reason{};  // of Close() on one of them
+  size_t handles = 1;                   // that are open
+  std::optional<CloseReason> reason{};  // of Close() on one of them
   size_t remote_senders = 0;
   std::optional<CloseReason> senders_reason{};  // given since the last sender has opened
   size_t copies_waiting = 0;                    // of broadcasts, in the SendQueue
@@ -118,7 +118,7 @@ struct SendEnd : std::enable_shared_from_this<SendEnd> {
   uint64_t sequence = 0;
   std::atomic<size_t> remote_receivers{0};
   size_t handles = 1;                             // that are open
-  std::optional<Status> reason{};                 // of Close() on one of them
+  std::optional<CloseReason> reason{};            // of Close() on one of them
   std::optional<CloseReason> receivers_reason{};  // given since the last receiver has opened
 
   size_t held = 0;                 // parcels that have not left the process

@@ -37,7 +37,9 @@ size_t GiveUpReference(ReceiveEnd& end, HandleState& handle, const Status* reaso
   ChannelCore& core = *end.core;
   Locked locked(core);
   if (std::exchange(handle.closed, true)) return 0;
-  if (reason != nullptr || end.id == 0) KeepReason(end.reason, reason ? *reason : Status());
+  if (reason != nullptr || end.id == 0) {
+    KeepReason(end.reason, {CloseCause::kReceivers, reason ? *reason : Status()});
+  }
   if (reason != nullptr) {
     end.inbox.Confirm(handle, *reason, locked);
     end.inbox.Dismiss(&handle, locked);

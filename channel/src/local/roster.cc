@@ -19,10 +19,6 @@ bool HasRoom(const std::shared_ptr<ReceiveEnd>& end) { return end->inbox.room() 
 
 }  // namespace
 
-void KeepReason(std::optional<Status>& kept, const Status& reason) {
-  if (!kept.has_value() || kept->ok()) kept = reason;
-}
-
 void KeepReason(std::optional<CloseReason>& kept, const CloseReason& reason) {
   if (!kept.has_value() || kept->status.ok()) kept = reason;
 }
@@ -51,7 +47,7 @@ void Roster::Remove(SendEnd& end, Aftermath& after) {
   after.Wake(end.wake);
   for (const auto& receiver : receivers_) {
     if (end.reason.has_value()) {
-      KeepReason(receiver->senders_reason, {CloseCause::kSenders, *end.reason});
+      KeepReason(receiver->senders_reason, *end.reason);
     }
     if (Ending(*receiver) != nullptr) receiver->inbox.Dismiss(nullptr, after);
   }
@@ -63,7 +59,7 @@ void Roster::Remove(ReceiveEnd& end, Aftermath& after) {
   end.inbox.Close(after);
   if (!end.reason.has_value()) return;
   for (const auto& sender : senders_) {
-    KeepReason(sender->receivers_reason, {CloseCause::kReceivers, *end.reason});
+    KeepReason(sender->receivers_reason, *end.reason);
   }
 }
 

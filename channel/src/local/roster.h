@@ -62,7 +62,6 @@ class Roster {
 };
 
 // Keeps `reason` in `kept`, unless that has an error already: the first error is the one to report.
-void KeepReason(std::optional<Status>& kept, const Status& reason);
 void KeepReason(std::optional<CloseReason>& kept, const CloseReason& reason);
 
 }  // namespace quern::channel

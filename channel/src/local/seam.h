@@ -61,7 +61,7 @@ struct EndState {
   bool closed = false;  // for good
   // Set if Close() was called, which the other side must learn. It is not set if the handle was just
   // destroyed or the hub has stopped: the other side then waits for a successor.
-  std::optional<Status> reason{};
+  std::optional<CloseReason> reason{};
 };
 
 // The common part of outlets and inlets.

@@ -184,7 +184,9 @@ void SendHandle::Release(const Status* reason) const {
   ChannelCore& core = *end.core;
   Locked locked(core);
   if (std::exchange(state_.closed, true)) return;
-  if (reason != nullptr || end.id == 0) KeepReason(end.reason, reason ? *reason : Status());
+  if (reason != nullptr || end.id == 0) {
+    KeepReason(end.reason, {CloseCause::kSenders, reason ? *reason : Status()});
+  }
   --end.handles;
   if (end.finished()) core.roster().Remove(end, locked);
   if (reason != nullptr) core.queue().Review(locked);  // other threads may wait on this handle

@@ -71,14 +71,10 @@ bool Collector::OnOpen(const gossip::Member& from, const v1::Frame& frame, Time 
 }
 
 void Collector::OnClose(const gossip::Member& from, const v1::Frame& frame) {
-  std::optional<CloseReason> reason;
-  if (frame.close().has_reason()) {
-    reason = {CloseCause::kSenders, Read(frame.close().reason()), *NameOf(from)};
-  }
   const auto found = senders_.find({from.id, frame.sender()});
   if (found == senders_.end() || found->second.flow->number() != frame.flow()) return;
   SetPresent(from.id, found->second, true);  // so that the inlet learns the reason
-  SetPresent(from.id, found->second, false, std::move(reason));
+  SetPresent(from.id, found->second, false, CloseReasonIn(frame, *NameOf(from)));
   senders_.erase(found);
 }
 
@@ -99,7 +95,7 @@ void Collector::SetPresent(const MemberId& member, Source& source, bool present,
   inlet_->SetSenders(remote_senders_, remote_senders_ == 0 ? std::move(reason) : std::nullopt);
 }
 
-void Collector::End(const std::optional<Status>& reason) {
+void Collector::End(const std::optional<CloseReason>& reason) {
   if (ended_) return;
   const std::vector<uint64_t> unread = inlet_->TakeBack();
   TakeHandled();

@@ -46,7 +46,7 @@ class Collector {
   bool OnFrame(const gossip::Member& from, const v1::Frame& frame, Time now);
   void OnMemberLost(const MemberId& member);
   // Ends all flows, as a close of the inlet does.
-  void End(const std::optional<Status>& reason);
+  void End(const std::optional<CloseReason>& reason);
 
   // Does all that is due, and returns the time of the next call.
   Time Run(Time now);
@@ -86,7 +86,7 @@ class Collector {
   Tickets tickets_;
   std::vector<Handled> handled_;
   bool ended_ = false;
-  std::optional<Status> reason_;
+  std::optional<CloseReason> reason_;
   bool contended_ = false;
   Time answer_at_ = kNever;
   Time sweep_at_ = kNever;

@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "quern/channel/wire_limits.h"
+#include "quern/runtime/check.h"
 
 namespace quern::channel {
 namespace {
@@ -13,6 +14,14 @@ size_t Lack(size_t wanted, size_t present) { return wanted - std::min(wanted, pr
 Credit ShareOf(const Credit& room, size_t accounts) {
   return {std::clamp<size_t>(room.slots / accounts, 1, limits::kCreditSlotsMax),
           std::min(room.bytes / accounts, limits::kCreditBytesMax)};
+}
+
+Credit TotalCredit(const std::vector<CreditAccount*>& accounts) {
+  Credit total;
+  for (const CreditAccount* account : accounts) {
+    total = {total.slots + account->credit.slots, total.bytes + account->credit.bytes};
+  }
+  return total;
 }
 
 }  // namespace
@@ -30,20 +39,23 @@ void CreditPool::Remove(CreditAccount* account) {
 void CreditPool::Share(const Credit& room, Time now) {
   if (turns_.empty()) return;
   room_ = room;
-  assigned_ = {};
   idle_.clear();
   for (CreditAccount* account : turns_) {
     if (account->CanSend() && now - account->used_at >= limits::kCreditLease) account->demand = {};
     if (!account->CanSend()) account->credit = {};
     if (account->demand.values == 0) idle_.push_back(account);
-    assigned_.slots += account->credit.slots;
-    assigned_.bytes += account->credit.bytes;
     if (room.bytes > 0) room_.bytes = std::max(room_.bytes, account->demand.first_bytes);
   }
+  assigned_ = TotalCredit(turns_);
   std::ranges::sort(idle_, std::greater<>(), &CreditAccount::used_at);
 
   RevokeExcess();
-  if (!ServeDemand(room, now)) return;
+  if (ServeDemand(room, now)) ServeIdle(room);
+  QUERN_DCHECK(assigned_ == TotalCredit(turns_));
+  QUERN_DCHECK(assigned_.slots <= room_.slots && assigned_.bytes <= room_.bytes);
+}
+
+void CreditPool::ServeIdle(const Credit& room) {
   const Credit share = ShareOf(room, turns_.size());
   for (CreditAccount* account : idle_) Grant(*account, share);
 

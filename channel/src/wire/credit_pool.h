@@ -61,6 +61,7 @@ class CreditPool {
   void Reclaim(const Credit& needed, Time used_before);
   // Returns false if an account is left that cannot send.
   bool ServeDemand(const Credit& room, Time now);
+  void ServeIdle(const Credit& room);
   void Grant(CreditAccount& account, const Credit& target);
   Credit Unassigned() const;
 

@@ -157,12 +157,7 @@ void Distributor::CollectEnded(Time now) {
   for (auto& flow : flows_) {
     if (flow->phase() != Phase::kEnded) continue;
     Recover(*flow);
-    if (IsRemote(flow->receiver())) {
-      departure_.reset();
-      if (flow->reason()) {
-        departure_ = {CloseCause::kReceivers, *flow->reason(), *flow->receiver().node};
-      }
-    }
+    if (IsRemote(flow->receiver())) departure_ = flow->reason();
     if (flow->listed()) resting_.push_back(std::move(flow));
     flow = nullptr;
   }

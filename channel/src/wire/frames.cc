@@ -15,6 +15,20 @@ std::string Escaped(std::string_view text) {
   return absl::Utf8SafeCHexEscape({text.data(), text.size()});
 }
 
+bool IsCauseOfPeer(uint32_t number) {
+  switch (static_cast<CloseCause>(std::min<uint32_t>(number, UINT8_MAX))) {
+    case CloseCause::kSenders:
+    case CloseCause::kReceivers:
+    case CloseCause::kOtherType:
+    case CloseCause::kStopped:
+    case CloseCause::kTooSlow:
+      return true;
+    case CloseCause::kThisEnd:
+      break;
+  }
+  return false;
+}
+
 }  // namespace
 
 NodeName NameOf(const gossip::Member& member) {
@@ -37,6 +51,20 @@ Status Read(const v1::Error& error) {
       error.code() >= 0 && error.code() <= static_cast<int>(absl::StatusCode::kUnauthenticated);
   return {known ? static_cast<absl::StatusCode>(error.code()) : absl::StatusCode::kUnknown,
           error.text().substr(0, kCloseReasonBytesMax)};
+}
+
+void Write(const CloseReason& reason, v1::Error* error) {
+  Write(reason.status, error);
+  error->set_close_cause(static_cast<uint32_t>(reason.cause));
+}
+
+// An older member sends no cause, and a newer one may send an unknown one. Its side then stands in.
+std::optional<CloseReason> CloseReasonIn(const v1::Frame& frame, const std::string& node) {
+  if (!frame.close().has_reason() && !frame.state().has_reason()) return std::nullopt;
+  const v1::Error& error = frame.has_close() ? frame.close().reason() : frame.state().reason();
+  CloseCause cause = frame.has_close() ? CloseCause::kSenders : CloseCause::kReceivers;
+  if (IsCauseOfPeer(error.close_cause())) cause = static_cast<CloseCause>(error.close_cause());
+  return CloseReason{cause, Read(error), node};
 }
 
 void Write(const Demand& demand, v1::Demand* field) {

@@ -7,9 +7,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "quern/channel/close_reason.h"
 #include "quern/channel/v1/channel.pb.h"
 #include "quern/gossip/member.h"
 #include "quern/runtime/random.h"
@@ -39,6 +41,9 @@ Status OtherType(const NetworkEnd& end, std::string_view node, std::string_view 
 
 void Write(const Status& status, v1::Error* error);
 Status Read(const v1::Error& error);
+void Write(const CloseReason& reason, v1::Error* error);
+// Returns the reason in a Close or a State of `node`, if there is one.
+std::optional<CloseReason> CloseReasonIn(const v1::Frame& frame, const std::string& node);
 void Write(const Demand& demand, v1::Demand* field);
 Demand Read(const v1::Demand& demand);
 

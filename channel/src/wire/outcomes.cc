@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "quern/runtime/check.h"
 #include "wait/parker.h"
 
 namespace quern::channel {
@@ -32,6 +33,7 @@ void Outcomes::Begin(const Outgoing& value) {
 }
 
 void Outcomes::End(const Outgoing& value) {
+  QUERN_DCHECK(unfinished_ > 0);
   --unfinished_;
   if (keeps_sequences_) sequences_.erase(value.sequence);
 }

@@ -4,6 +4,7 @@
 #include <numeric>
 
 #include "quern/channel/wire_limits.h"
+#include "quern/runtime/check.h"
 
 namespace quern::channel {
 
@@ -122,6 +123,7 @@ bool ReceivingFlow::Offer() {
 }
 
 void ReceivingFlow::NoteAccepted(size_t bytes, uint64_t ticket) {
+  QUERN_DCHECK(!ended_);
   ++accepted_;
   if (acknowledged_) tickets_.push_back(ticket);
   account_.credit.Spend(1, bytes);
@@ -151,7 +153,7 @@ void ReceivingFlow::Advance() {
   }
 }
 
-void ReceivingFlow::End(const std::optional<Status>& reason) {
+void ReceivingFlow::End(const std::optional<CloseReason>& reason) {
   if (std::exchange(ended_, true)) return;
   reason_ = reason;
   chunks_ = std::string();
@@ -164,6 +166,8 @@ Credit ReceivingFlow::Granted() const {
 }
 
 bool ReceivingFlow::Answer(bool late, Time now) {
+  QUERN_DCHECK(tickets_.size() <= accepted_ && tickets_.size() <= limits::kUnhandledValuesMax);
+  QUERN_DCHECK(chunks_.size() <= chunked_bytes_ && batch_.empty());
   // A sender that has stalled within a value loses its credit, and with it the memory.
   if (!chunks_.empty() && account_.credit.bytes < chunked_bytes_) Rewind(chunked_bytes_);
   const Credit credit = Granted();

@@ -57,7 +57,7 @@ class ReceivingFlow {
   // Counts the values that were handled as done.
   void Advance();
   // Accepts nothing more.
-  void End(const std::optional<Status>& reason);
+  void End(const std::optional<CloseReason>& reason);
 
   // Sends the State if the sender needs it, or if it has changed and `late` is set. Returns true if a
   // change is left.
@@ -81,7 +81,7 @@ class ReceivingFlow {
   const bool deduplicated_;
   CreditAccount account_;
   bool ended_ = false;
-  std::optional<Status> reason_;
+  std::optional<CloseReason> reason_;
 
   uint32_t round_ = 0;
   Status rejection_;  // that began this round

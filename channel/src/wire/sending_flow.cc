@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "quern/channel/wire_limits.h"
+#include "quern/runtime/check.h"
+#include "quern/support/backoff.h"
 
 namespace quern::channel {
 namespace {
@@ -12,6 +14,7 @@ namespace {
 constexpr size_t kValueHeadBytes = 24;           // at most, in the lists of a frame
 constexpr int64_t kClockDriftDivisor = 1000;     // two clocks drift apart by less than 1 in this
 constexpr int64_t kStampMax = int64_t{1} << 60;  // so that sums of stamps cannot overflow
+constexpr support::Backoff kProbeBackoff(limits::kProbePauseMin, limits::kProbePauseMax);
 
 uint64_t SequenceOf(const Shipment& shipment) { return shipment.value.sequence; }
 
@@ -30,8 +33,7 @@ SendingFlow::SendingFlow(const Parts& parts, Listing receiver, uint64_t number, 
       number_(number),
       highest_(parts.outcomes.departed()),
       heard_at_(now),
-      probe_at_(now),
-      pause_(limits::kProbePauseMin) {}
+      probe_at_(now) {}
 
 // ---- Choosing a receiver
 
@@ -135,13 +137,13 @@ void SendingFlow::OnState(const v1::Frame& frame, Time now) {
   Settle(state);
   if (state.round() > round_ || state.phase() == v1::State::PHASE_ENDED) Rewind(state);
   if (progress) {
-    pause_ = limits::kProbePauseMin;
+    probes_ = 0;
     probe_at_ = now + limits::kProbePauseMax;  // Transmit() shortens it if an answer is owed
   }
   if (progress && !state.failures().empty()) probe_at_ = now;  // confirms them
   if (state.phase() != v1::State::PHASE_ENDED) return;
 
-  if (state.has_reason()) reason_ = Read(state.reason());
+  reason_ = CloseReasonIn(frame, *receiver_.node);
   v1::Frame close = Head();
   close.mutable_close();
   parts_.context.send(receiver_.member, close);
@@ -192,7 +194,7 @@ void SendingFlow::Rewind(const v1::State& state) {
 
 void SendingFlow::Doubt(Time now) {
   if (std::exchange(doubted_, true)) return;
-  pause_ = limits::kProbePauseMin;
+  probes_ = 0;
   probe_at_ = now;
 }
 
@@ -201,15 +203,15 @@ void SendingFlow::SetListing(const Listing* listing, Time now) {
   if (std::exchange(listed_, listing != nullptr) == listed_ || !active()) return;
   // The State that ends the flow is probably on its way. It does not come if the hub is gone.
   give_up_at_ = listed_ ? kNever : now + limits::kProbePauseMax;
-  pause_ = limits::kProbePauseMin;
+  probes_ = 0;
   probe_at_ = now;
 }
 
-void SendingFlow::Close(const std::optional<Status>& reason, Time now) {
+void SendingFlow::Close(const std::optional<CloseReason>& reason, Time now) {
   if (!active()) return;
   phase_ = Phase::kClosing;
   reason_ = reason;
-  pause_ = limits::kProbePauseMin;
+  probes_ = 0;
   probe_at_ = now;
   give_up_at_ = std::min(give_up_at_, now + limits::kSenderSilenceMax);
 }
@@ -261,6 +263,10 @@ Demand SendingFlow::DemandWith(const Demand& shared) const {
 }
 
 void SendingFlow::Transmit(const Demand& shared, Time now) {
+  QUERN_DCHECK(done_ <= accepted_ && accepted_ <= complete());
+  QUERN_DCHECK(offset_ == 0 || (!sent_.empty() && offset_ < sent_.back().bytes().size()));
+  QUERN_DCHECK(unaccepted_bytes_ == 0 || accepted_ < done_ + sent_.size());
+  QUERN_DCHECK(queue_bytes_ == 0 || !queue_.empty());
   if (now >= give_up_at_) Abandon(now);
   if (phase_ == Phase::kEnded) return;
   if (phase_ == Phase::kOpen && !doubted_) SendData(shared, now);
@@ -272,12 +278,12 @@ void SendingFlow::Transmit(const Demand& shared, Time now) {
   if (now >= probe_at_ || (has_news && phase_ == Phase::kOpen && !doubted_)) Probe(shared, now);
   const bool expects_answer =
       phase_ != Phase::kOpen || doubted_ || !listed_ || !sent_.empty() || demand.values > 0;
-  if (expects_answer) probe_at_ = std::min(probe_at_, TimeAfter(now, pause_));
+  if (expects_answer) probe_at_ = std::min(probe_at_, TimeAfter(now, kProbeBackoff.At(probes_)));
 }
 
 void SendingFlow::Probe(const Demand& shared, Time now) {
   if (now >= probe_at_) {
-    pause_ = std::min(2 * pause_, limits::kProbePauseMax);
+    ++probes_;
     probe_at_ = now + limits::kProbePauseMax;
   }
   if (phase_ == Phase::kOpen) {
@@ -349,6 +355,7 @@ void SendingFlow::FinishData(const Demand& shared) {
 }
 
 Shipment& SendingFlow::Depart() {
+  QUERN_DCHECK(offset_ == 0 && Fits(queue_.front().bytes().size()));
   Shipment& shipment = sent_.emplace_back(TakeFirst());
   unaccepted_bytes_ += shipment.bytes().size();
   parts_.outcomes.Depart(shipment);

@@ -62,7 +62,7 @@ class SendingFlow {
   // Notes that frames may have been lost. No values are sent until the receiver has answered.
   void Doubt(Time now);
   void SetListing(const Listing* listing, Time now);  // null: it is no longer listed
-  void Close(const std::optional<Status>& reason, Time now);
+  void Close(const std::optional<CloseReason>& reason, Time now);
   // Ends the flow without an answer. The values that have left are uncertain.
   void Abandon(Time now);
 
@@ -77,7 +77,7 @@ class SendingFlow {
 
   // Removes all values without an outcome, and appends them to `out`.
   void TakeAll(Shipments& out);
-  const std::optional<Status>& reason() const { return reason_; }  // of an explicit close
+  const std::optional<CloseReason>& reason() const { return reason_; }  // of an explicit close
   Time ended_at() const { return heard_at_; }
 
   bool listed() const { return listed_; }
@@ -108,7 +108,7 @@ class SendingFlow {
   Listing receiver_;
   const uint64_t number_;
   Phase phase_ = Phase::kOpening;
-  std::optional<Status> reason_;
+  std::optional<CloseReason> reason_;
   bool listed_ = true;
   bool doubted_ = false;
 
@@ -133,7 +133,7 @@ class SendingFlow {
   Time heard_at_;
   Time probe_at_;
   Time give_up_at_ = kNever;
-  Duration pause_;
+  int64_t probes_ = 0;  // since the last progress
 };
 
 // Finishes a value that has waited for credit until its deadline.

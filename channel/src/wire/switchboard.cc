@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "quern/channel/wire_limits.h"
+#include "quern/runtime/check.h"
 
 namespace quern::channel {
 namespace {
@@ -53,6 +54,7 @@ void Switchboard::Send(const MemberId& to, const v1::Frame& frame) {
 }
 
 void Switchboard::OnPacket(const MemberId& from, std::string_view bytes) {
+  QUERN_DCHECK(port_.executor().IsCallerSerialized());
   // A member that is not live cannot be answered. It repeats its frames if it returns.
   const gossip::Member* const member = port_.Find(from);
   if (member == nullptr || !member->live()) return;
@@ -131,6 +133,7 @@ void Switchboard::List(End& end) {
 // ---- Running the ends
 
 void Switchboard::Mark(uint64_t id, End& end) {
+  QUERN_DCHECK(port_.executor().IsCallerSerialized());
   if (std::exchange(end.marked, true)) return;
   if (marked_.empty()) port_.executor().Post([this] { RunMarked(); });
   marked_.push_back(id);
@@ -142,6 +145,7 @@ void Switchboard::RunMarked() {
 }
 
 void Switchboard::Run(uint64_t id) {
+  QUERN_DCHECK(port_.executor().IsCallerSerialized());
   const auto found = ends_.find(id);
   if (found == ends_.end()) return;
   End& end = found->second;

@@ -7,6 +7,7 @@
 #include "quern/channel/wire_limits.h"
 #include "quern/gossip/internal/extension.h"
 #include "sim_nodes.h"
+#include "wire/frames.h"
 #include "wire_fuzz.h"
 
 namespace quern::channel {
@@ -127,6 +128,35 @@ TEST_F(FramesTest, ASilentSenderIsGoneAndLaterForgotten) {
 
   EXPECT_EQ(state_.phase(), v1::State::PHASE_UNKNOWN);
   EXPECT_THAT(Received(), IsEmpty());
+}
+
+TEST_F(FramesTest, AReceiverSendsTheCauseOfItsClose) {
+  receiver_.Close(absl::AbortedError("sold out"));
+  nodes_.Run(10ms);
+
+  EXPECT_EQ(state_.reason().text(), "sold out");
+  EXPECT_EQ(state_.reason().close_cause(), 2);
+}
+
+TEST_F(FramesTest, AReceiverReportsTheCauseThatItsSenderNames) {
+  v1::Frame frame = head_;
+  frame.mutable_close()->mutable_reason()->set_close_cause(4);
+
+  Send(frame.SerializeAsString());
+
+  EXPECT_EQ(receiver_.close_reason().value_or(CloseReason()).cause, CloseCause::kStopped);
+}
+
+TEST(CloseFrameTest, AMissingOrUnknownCauseFollowsFromTheSideOfThePeer) {
+  for (const uint32_t number : {0u, 99u, 256u + 4}) {
+    v1::Frame close;
+    v1::Frame state;
+    close.mutable_close()->mutable_reason()->set_close_cause(number);
+    state.mutable_state()->mutable_reason()->set_close_cause(number);
+
+    EXPECT_EQ(CloseReasonIn(close, "a"), (CloseReason{CloseCause::kSenders, {}, "a"}));
+    EXPECT_EQ(CloseReasonIn(state, "b"), (CloseReason{CloseCause::kReceivers, {}, "b"}));
+  }
 }
 
 TEST_F(FramesTest, BytesThatAreNoFrameAreCounted) {

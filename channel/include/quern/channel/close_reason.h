@@ -12,6 +12,7 @@
 
 namespace quern {
 
+// The numbers travel between nodes: add causes only at the end.
 enum class CloseCause : uint8_t {
   kThisEnd,    // Close() was called on this handle
   kSenders,    // the last sender has closed, or Channel::Close() was called
