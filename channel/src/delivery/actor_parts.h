@@ -9,13 +9,12 @@
 #include <utility>
 #include <vector>
 
-#include <absl/base/thread_annotations.h>
 #include <absl/functional/function_ref.h>
 #include <absl/strings/str_cat.h>
 
 #include "quern/channel/delivery/limits.h"
 #include "quern/runtime/deferred.h"
-#include "quern/runtime/fiber_sync.h"
+#include "quern/runtime/gate.h"
 #include "quern/runtime/internal/guarded_call.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/status.h"
@@ -62,29 +61,16 @@ class Waiters {
   std::vector<Waiter> waiting_;
 };
 
-// A CallbackGate keeps callbacks of the program from running after their handle is destroyed.
-// Thread-safe.
-class CallbackGate {
- public:
-  // Calls `callback` unless the gate is closed, and logs an exception.
-  void Run(Logger& logger, const std::string& label, absl::FunctionRef<void()> callback) {
-    const FiberMutexLock lock(mutex_);
-    if (closed_) return;
-    if (const auto thrown = internal::ThrownBy(callback)) {
-      logger.Log(LogLevel::kError, "a callback has thrown", {{"of", label}, {"what", *thrown}});
-    }
+// Calls a callback of the program, and logs an exception. The handle closes `gate` when it is
+// destroyed, so no callback runs after that.
+inline void RunCallback(Gate& gate, Logger& logger, const std::string& label,
+                        absl::FunctionRef<void()> callback) {
+  const StatusOr<Gate::Pass> pass = gate.Enter();
+  if (!pass.ok()) return;
+  if (const auto thrown = internal::ThrownBy(callback)) {
+    logger.Log(LogLevel::kError, "a callback has thrown", {{"of", label}, {"what", *thrown}});
   }
-
-  // Waits for a callback that runs.
-  void Close() {
-    const FiberMutexLock lock(mutex_);
-    closed_ = true;
-  }
-
- private:
-  FiberMutex mutex_;
-  bool closed_ ABSL_GUARDED_BY(mutex_) = false;
-};
+}
 
 }  // namespace quern::delivery
 

@@ -2,22 +2,17 @@
 
 #include <algorithm>
 
-#include <absl/strings/match.h>
-
 #include "delivery/retry.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/internal/cause.h"
 
 namespace quern::delivery {
 namespace {
 
-// The refusal of another node begins with its name. The bare error of the codec is about the result
-// of a job that has run.
-bool WorkerIsTooOld(const Status& answer) {
-  return channel::NeedsNewerProgram(answer) && !absl::StartsWith(answer.message(), "malformed ");
-}
-
+// The cause kUnknownValue alone is about the result of a job that has run.
 bool HasNotRun(const Status& answer) {
-  return absl::IsUnavailable(answer) || absl::IsResourceExhausted(answer) || WorkerIsTooOld(answer);
+  return absl::IsUnavailable(answer) || absl::IsResourceExhausted(answer) ||
+         internal::HasCause(answer, internal::ErrorCause::kReceiverTooOld);
 }
 
 // The runtime gives this error to a handler whose actor or grain is asked to stop.

@@ -5,6 +5,8 @@
 
 #include <absl/cleanup/cleanup.h>
 
+#include "quern/support/cause.h"
+
 namespace quern {
 namespace delivery {
 
@@ -37,6 +39,8 @@ void Refuse(const Status& why, Confirmation* confirmation) {
   while (size > 0 && size < text.size() && (text[size] & 0xC0) == 0x80) --size;
   confirmation->refusal_code = static_cast<int32_t>(why.code());
   confirmation->refusal = text.substr(0, size);
+  const std::string causes = support::CausesToWire(why);
+  if (!causes.empty()) confirmation->refusal_causes = causes;
 }
 
 }  // namespace

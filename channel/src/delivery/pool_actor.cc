@@ -5,7 +5,6 @@
 #include <map>
 #include <utility>
 
-#include <absl/strings/match.h>
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
 
@@ -13,8 +12,10 @@
 #include "delivery/job_board.h"
 #include "delivery/retry.h"
 #include "quern/runtime/header_scope.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/system.h"
+#include "quern/support/backoff.h"
 
 namespace quern::delivery {
 namespace {
@@ -51,7 +52,7 @@ struct Deserted {};
 // Returns true if a watch was refused because this node is in no cluster, as after an eviction.
 bool IsOutOfCluster(const Status& watched) {
   return absl::IsUnavailable(watched) ||
-         absl::EndsWith(watched.message(), "no network is installed");
+         internal::HasCause(watched, internal::ErrorCause::kNoNetwork);
 }
 
 // Returns true if the worker is a named actor that does not exist now. Its name may be spawned again.
@@ -59,7 +60,7 @@ bool IsAbsent(const AnyWorker& worker, const Status& answer) {
   if (!absl::IsNotFound(answer)) return false;
   const std::string path(worker.path());
   const std::string name = path.substr(path.find('/') + 1);
-  return absl::EndsWith(answer.message(), absl::StrCat(" named \"", name, "\" does not exist"));
+  return internal::HasCause(answer, internal::ErrorCause::kNoNamedActor, name);
 }
 
 // Watches one worker. A watch of another node waits for that node, and the pool must not.
@@ -97,7 +98,7 @@ class WorkerSearch : public Actor<Protocol<>, void(Retry), void(WatchLasted)> {
 
   void OnStart(Context& context) {
     context.PausePassivation();
-    After(pause_, Retry{});
+    After(backoff_.Next(), Retry{});
   }
 
   void On(const Retry&, Context& context) {
@@ -124,15 +125,14 @@ class WorkerSearch : public Actor<Protocol<>, void(Retry), void(WatchLasted)> {
  private:
   void OnMiss() {
     if (++misses_ >= kSearchesMax) return Report(/*found=*/false);
-    pause_ = std::min(2 * pause_, kSearchPauseMax);
-    After(pause_, Retry{});
+    After(backoff_.Next(), Retry{});
   }
 
   void Report(bool found) { pool_.Tell(SearchEnded{worker_, found}); }
 
   const AnyWorker worker_;
   const Ref<Protocol<void(SearchEnded)>> pool_;
-  Duration pause_ = kSearchPauseMin;
+  support::Backoff backoff_{kSearchPauseMin, kSearchPauseMax};
   int misses_ = 0;
   bool watching_ = false;
 };
@@ -265,6 +265,7 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
         holder != workers_.end() && IsAbsent(holder->second.ref, replied.answer)) {
       replied.answer = absl::UnavailableError(replied.answer.message());
     }
+    replied.answer = internal::WithoutReceiverCauses(std::move(replied.answer));
     job.holder = 0;
     if (const auto outcome = board_.OnAnswer(replied.job, replied.answer, context.clock().Now())) {
       if (!outcome->ok()) NoteGivenUp(*outcome, context);
@@ -420,7 +421,7 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
   }
 
   void Finish(AnyJob& job, const Status& outcome, Context& context) {
-    tally_->gate().Run(context.logger(), tally_->label(), [&] { job.Finish(outcome); });
+    RunCallback(tally_->gate(), context.logger(), tally_->label(), [&] { job.Finish(outcome); });
   }
 
   const std::shared_ptr<PoolTally> tally_;
@@ -445,10 +446,11 @@ StatusOr<Ref<PoolOwnerApi>> SpawnPool(System& system, const std::shared_ptr<Pool
   auto& census = system.Service<Census>();
   census.Add(tally);
   const std::string& name = tally->options().name;
-  const auto actor =
-      name.empty()
-          ? system.SpawnUnnamed<PoolActor>(quern::internal::HelperOptions(), tally, std::move(type))
-          : system.Spawn<PoolActor>(quern::internal::HelperOptions(), name, tally, std::move(type));
+  const auto actor = name.empty()
+                         ? system.SpawnUnnamed<PoolActor>(quern::internal::CauseReaderOptions(),
+                                                          tally, std::move(type))
+                         : system.Spawn<PoolActor>(quern::internal::CauseReaderOptions(), name,
+                                                   tally, std::move(type));
   if (actor.ok()) return Ref<PoolOwnerApi>::FromCell(actor->cell());
   census.Remove(tally);
   return actor.status();

@@ -34,6 +34,7 @@ class PoolTally final : public Counted {
   explicit PoolTally(WorkPoolOptions options)
       : options_(std::move(options)),
         label_(options_.name.empty() ? "work pool" : "work pool \"" + options_.name + "\"") {}
+  ~PoolTally() override { gate_.Close(); }  // Open() may have failed without a handle
 
   // Takes `job` if there is room. After kAdmittedFirst the caller has to wake the actor.
   Admission Admit(NewJob& job) {
@@ -92,7 +93,7 @@ class PoolTally final : public Counted {
 
   const WorkPoolOptions& options() const { return options_; }
   const std::string& label() const { return label_; }
-  CallbackGate& gate() { return gate_; }
+  Gate& gate() { return gate_; }
 
   void AddTo(Totals& totals) const override { totals.Add(stats()); }
   std::string Describe() const override {
@@ -109,7 +110,7 @@ class PoolTally final : public Counted {
 
   const WorkPoolOptions options_;
   const std::string label_;
-  CallbackGate gate_;
+  Gate gate_;
   mutable absl::Mutex mutex_;
   uint64_t admitted_ ABSL_GUARDED_BY(mutex_) = 0;
   std::vector<NewJob> arrivals_ ABSL_GUARDED_BY(mutex_);

@@ -200,7 +200,7 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
   }
 
   void Call(Context& context, absl::FunctionRef<void()> callback) {
-    queue_->gate().Run(context.logger(), consumer_.path, callback);
+    RunCallback(queue_->gate(), context.logger(), consumer_.path, callback);
   }
 
   void AnswerWaiters() {

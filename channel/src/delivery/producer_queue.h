@@ -44,6 +44,7 @@ class ProducerQueue final : public Counted {
   };
 
   ProducerQueue(ProducerOptions options, std::string consumer);
+  ~ProducerQueue() override { gate_.Close(); }  // Open() may have failed without a handle
 
   // Begins with `record`, which was read under `claim` if the producer is durable. Call it before
   // Push().
@@ -77,7 +78,7 @@ class ProducerQueue final : public Counted {
   std::string label() const;
   uint64_t last() const;
   ProducerStats stats() const;
-  CallbackGate& gate() { return gate_; }
+  Gate& gate() { return gate_; }
 
   void AddTo(Totals& totals) const override { totals.Add(stats()); }
   std::string Describe() const override;
@@ -88,7 +89,7 @@ class ProducerQueue final : public Counted {
   Status Ended() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const ProducerOptions options_;
-  CallbackGate gate_;
+  Gate gate_;
   mutable absl::Mutex mutex_;
   std::string consumer_ ABSL_GUARDED_BY(mutex_);
   std::optional<SendWindow> window_ ABSL_GUARDED_BY(mutex_);

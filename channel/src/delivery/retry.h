@@ -1,16 +1,17 @@
-// Rules for trying again that producers and work pools share. Thread-safe.
+// Rules for trying again that producers, work pools and schedules share. Thread-safe.
 
 #ifndef QUERN_CHANNEL_SRC_DELIVERY_RETRY_H_
 #define QUERN_CHANNEL_SRC_DELIVERY_RETRY_H_
 
-#include <algorithm>
 #include <cstdint>
 #include <string>
 
 #include "local/passing_errors.h"
 #include "quern/channel/delivery/limits.h"
 #include "quern/runtime/clock.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/status.h"
+#include "quern/support/backoff.h"
 
 namespace quern::delivery {
 
@@ -18,17 +19,16 @@ using channel::MayPass;
 
 // Returns the pause after `failures` failures in a row: an exponential backoff. `jitter` takes up to
 // a quarter off, so that the senders of one receiver do not return together.
-inline Duration PauseAfter(uint64_t failures, uint64_t jitter) {
+inline Duration PauseAfter(uint64_t failures, uint64_t jitter,
+                           support::Backoff backoff = {kResendPauseMin, kResendPauseMax}) {
   if (failures == 0) return Duration::zero();
-  const int64_t factor = int64_t{1} << std::min<uint64_t>(failures - 1, 30);
-  const Duration pause = std::min(SaturatingMultiply(kResendPauseMin, factor), kResendPauseMax);
+  const Duration pause = backoff.At(static_cast<int64_t>(failures - 1));
   return pause - pause * static_cast<int64_t>(jitter % 256) / 1024;
 }
 
 // Returns `error` with `what` in front of its message.
 inline Status Prefixed(const std::string& what, const Status& error) {
-  const Status longer(error.code(), what + ": " + std::string(error.message()));
-  return ReasonOf(error) == Reason::kNone ? longer : WithReason(longer, ReasonOf(error));
+  return internal::Reworded(error, what + ": " + std::string(error.message()));
 }
 
 inline Status GivenUpAfter(int tries, const Status& last_error) {

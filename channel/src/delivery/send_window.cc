@@ -5,6 +5,7 @@
 
 #include "delivery/retry.h"
 #include "quern/runtime/check.h"
+#include "quern/support/cause.h"
 
 namespace quern::delivery {
 namespace {
@@ -14,9 +15,10 @@ Status RefusalOf(const Confirmation& confirmation) {
   const bool known =
       confirmation.refusal_code > 0 &&
       confirmation.refusal_code <= static_cast<int>(absl::StatusCode::kUnauthenticated);
-  return {
-      known ? static_cast<absl::StatusCode>(confirmation.refusal_code) : absl::StatusCode::kUnknown,
-      confirmation.refusal};
+  const auto code =
+      known ? static_cast<absl::StatusCode>(confirmation.refusal_code) : absl::StatusCode::kUnknown;
+  return internal::WithoutReceiverCauses(support::WithWireCauses(
+      {code, confirmation.refusal}, confirmation.refusal_causes.value_or("")));
 }
 
 }  // namespace
@@ -30,6 +32,7 @@ SendWindow::SendWindow(const WindowOptions& options, Parcel record)
 }
 
 uint64_t SendWindow::Push(std::string bytes) {
+  QUERN_DCHECK(abandoned_ == 0);
   bytes_ += bytes.size() + kWindowEntryBytes;
   messages_.push_back(std::move(bytes));
   ++stats_.accepted;
@@ -41,6 +44,8 @@ void SendWindow::Release(uint64_t sequence) {
 }
 
 std::optional<Parcel> SendWindow::Next(Time now) {
+  QUERN_DCHECK(sent_ <= released_ && released_ + 1 - first_ <= messages_.size() + abandoned_);
+  QUERN_DCHECK(messages_.empty() == (bytes_ == 0));
   if (now < due()) return std::nullopt;
   asked_ = true;
   asked_at_ = now;
@@ -68,6 +73,7 @@ Parcel SendWindow::Slice(size_t count) const {
 }
 
 std::string SendWindow::PopFront() {
+  QUERN_DCHECK(!messages_.empty() && first_ <= released_);
   std::string bytes = std::move(messages_.front());
   messages_.pop_front();
   bytes_ -= bytes.size() + kWindowEntryBytes;

@@ -50,6 +50,7 @@ class Contents : public std::enable_shared_from_this<Contents> {
 
   // Polls the waits, oldest first, and sets the timer for the next moment at which one may end.
   void Serve() {
+    QUERN_DCHECK(executor_.IsCallerSerialized());
     if (closed_) return;
     const Time now = clock_.Now();
     std::erase_if(waits_, [now](auto& wait) { return wait.second.poll(wait.second.end <= now); });

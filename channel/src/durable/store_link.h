@@ -14,6 +14,7 @@
 #include <absl/synchronization/mutex.h>
 
 #include "quern/channel/durable_store.h"
+#include "quern/runtime/internal/cause.h"
 #include "wait/event_count.h"
 
 namespace quern::durable {
@@ -71,7 +72,7 @@ Result AwaitStore(const channel::WaitContext& context, Start start) {
   const auto slot = std::make_shared<Slot>();
   {
     const std::shared_ptr<Slot> filler(slot.get(), [slot](Slot*) {
-      slot->Fill(absl::UnavailableError("the hub of the durable store has stopped"));
+      slot->Fill(internal::StopError("the hub of the durable store has stopped"));
     });
     start([filler](Result result) { filler->Fill(std::move(result)); });
   }

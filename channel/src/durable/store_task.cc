@@ -1,5 +1,7 @@
 #include "durable/store_task.h"
 
+#include "quern/runtime/internal/cause.h"
+
 namespace quern::durable {
 
 std::function<void()> StoreTask::Waker() {
@@ -19,7 +21,7 @@ void StoreTask::Run() {
 Status StoreTasks::Add(const std::shared_ptr<StoreTask>& task) {
   {
     const absl::MutexLock lock(&mutex_);
-    if (stopped_) return absl::UnavailableError("the hub has stopped");
+    if (stopped_) return internal::StopError("the hub has stopped");
     std::erase_if(tasks_, [](const auto& old) { return old->finished(); });
     tasks_.push_back(task);
     const absl::MutexLock task_lock(&task->mutex_);

@@ -10,6 +10,7 @@
 #include <xxhash.h>
 
 #include "quern/channel/limits.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/guarded_call.h"
 
 namespace quern::channel {
@@ -58,8 +59,9 @@ Status Identity::Decode(std::string_view bytes, void* slot) const {
   const auto thrown = internal::ThrownBy([&] { decode_scope ? decode_scope(decode) : decode(); });
   if (thrown.has_value()) status = absl::UnknownError("the codec has thrown: " + *thrown);
   if (status.ok()) return status;
-  return Error(absl::StatusCode::kDataLoss,
-               absl::StrCat("cannot decode a ", type.wire_name(), ": ", status.message()));
+  const std::string text =
+      absl::StrCat("cannot decode a ", type.wire_name(), ": ", status.message());
+  return internal::WithCausesOf(Error(absl::StatusCode::kDataLoss, text), status);
 }
 
 std::string CppName(const ValueType& type) {

@@ -11,6 +11,7 @@
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/placement.h"
+#include "quern/support/lifetime.h"
 #include "schedule/counters.h"
 
 namespace quern::outbox {
@@ -52,7 +53,7 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(Alarm)> {
         stalled_(system->Service<schedule::Counters>().outboxes_stalled) {}
 
   ~RelayActor() {
-    alive_.reset();
+    lifetime_.End();
     for (const auto& [lane, ask] : asks_) ask.Cancel();
   }
 
@@ -115,10 +116,11 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(Alarm)> {
   }
 
   void Ask(Lanes::Send send) {
-    const auto done = [self = Self(), to = send.to, lane = send.lane,
-                       alive = std::weak_ptr(alive_)](StatusOr<Confirmation> answer) {
-      if (!alive.expired()) self.Tell(Replied{to, lane, std::move(answer)});
-    };
+    // It may run on any thread, since it uses no member. The guard only avoids dead letters.
+    const auto done = lifetime_.Guard(
+        [self = Self(), to = send.to, lane = send.lane](StatusOr<Confirmation> answer) {
+          self.Tell(Replied{to, lane, std::move(answer)});
+        });
     asks_[send.lane] = std::ranges::find(types_, send.to.type, &MessageType::name)
                            ->ask(system_, send.to.receiver(), std::move(send.parcel), done);
   }
@@ -143,7 +145,7 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(Alarm)> {
   schedule::GaugeShare stalled_;
   Deferred<void> waiter_;                // the grain has one write at a time
   std::map<uint64_t, PendingAsk> asks_;  // by lane; they would delay the leave of the node
-  std::shared_ptr<const int> alive_ = std::make_shared<const int>(0);
+  support::Lifetime lifetime_;
   TimerId alarm_ = 0;
   Time alarm_at_ = kNever;
 };

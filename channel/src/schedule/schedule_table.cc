@@ -5,16 +5,15 @@
 
 #include <absl/strings/str_cat.h>
 
+#include "delivery/retry.h"
+
 namespace quern::schedule {
 namespace {
 
 uint64_t ReceiverNumber(const ScheduleId& id) { return StableHash(id.receiver(), 0); }
 
-// An exponential backoff. The jitter takes up to a quarter off, so that a burst spreads out.
 Duration RetryPause(uint32_t failures, uint64_t jitter) {
-  const int64_t factor = int64_t{1} << std::min<uint32_t>(failures - 1, 30);
-  const Duration pause = std::min(SaturatingMultiply(kTickRetryMin, factor), kTickRetryMax);
-  return pause - pause * static_cast<int64_t>(jitter % 256) / 1024;
+  return delivery::PauseAfter(failures, jitter, {kTickRetryMin, kTickRetryMax});
 }
 
 // Returns true for the forms in which absl::LoadTimeZone() takes something other than a zone's name.

@@ -8,6 +8,7 @@
 #include <absl/strings/escaping.h>
 
 #include "delivery/retry.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/cron_days.h"
 #include "quern/runtime/internal/cron_steps.h"
 #include "quern/runtime/internal/grain_access.h"
@@ -54,7 +55,7 @@ StatusOr<Target> TargetOf(const Ref<ScheduledApi>& receiver) {
   }
   if (Status valid = grain->Validate(); !valid.ok()) return valid;
   System* const system = internal::SystemOf(*receiver.cell());
-  if (system == nullptr) return absl::UnavailableError("the system has stopped");
+  if (system == nullptr) return internal::StopError("the system has stopped");
   return Target{ShardAt(*system, ShardNumberOf(*grain)), {grain->kind, grain->key}};
 }
 

@@ -7,7 +7,6 @@
 #include <atomic>
 #include <chrono>
 
-#include <absl/strings/match.h>
 #include <absl/strings/str_cat.h>
 
 #include "local/channel_core.h"
@@ -15,10 +14,12 @@
 #include "local/passing_errors.h"
 #include "quern/channel/limits.h"
 #include "quern/runtime/death_watch.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/system.h"
+#include "quern/support/backoff.h"
 #include "system/feed_gate.h"
 #include "system/feed_phase.h"
 #include "wait/event_count.h"
@@ -140,7 +141,8 @@ class FeedLoop {
     if (!status.has_value()) return false;
     if (!status->ok()) {
       core().CountLost(1);
-      losses_.Add(1, absl::StrCat(state_->target, " has not handled it: ", status->ToString()));
+      losses_.Add(1, absl::StrCat(state_->target, " has not handled it: ",
+                                  internal::WithoutReceiverCauses(*status).ToString()));
     }
     return MayGoOn(*status);
   }
@@ -150,32 +152,32 @@ class FeedLoop {
   // there is no result. It keeps its count of tries, or it could stop one successor after the other.
   std::optional<Status> Repeat(Status status) {
     const ReceiveOptions& options = courier_->handle().end()->options;
-    const Duration pause_max = std::max(options.retry_delay, kFeedPause);
-    Duration pause = kFeedPause;
+    support::Backoff backoff(kFeedPause, std::max(options.retry_delay, kFeedPause));
     for (int64_t tries = core().TriesOf(courier_->origin()) + 1; !status.ok(); ++tries) {
       if (tries >= options.tries_max && !MayPass(status)) break;
       if (tries == kTriesQuiet) WarnOfRepeats(status);
-      const bool ending = !Pause(pause) || state_->phase.stopped();
+      const bool ending = !Pause(backoff.Next()) || state_->phase.stopped();
       if (!ending) status = Deliver();
       if (ending || HasStopped(status)) {
         core().NoteTries(courier_->origin(), tries);
         PutBack();
         return std::nullopt;
       }
-      pause = std::min(SaturatingMultiply(pause, 2), pause_max);
     }
     return status;
   }
 
   void WarnOfRepeats(const Status& why) const {
     logger_->Log(LogLevel::kWarn, "a feed repeats a value that keeps failing",
-                 {{"channel", state_->channel}, {"actor", state_->target}, {"why", why}});
+                 {{"channel", state_->channel},
+                  {"actor", state_->target},
+                  {"why", internal::WithoutReceiverCauses(why)}});
   }
 
   // Returns true if the target has stopped for good before its handler saw the value.
   bool HasStopped(const Status& delivered) const {
     return absl::IsUnavailable(delivered) &&
-           absl::StartsWith(delivered.message(), state_->target + " has stopped");
+           internal::HasCause(delivered, internal::ErrorCause::kStopped, state_->target);
   }
 
   // Makes the value unread again. Returns false if the delivery has consumed it.
@@ -200,7 +202,7 @@ class FeedLoop {
       const bool settled = status.ok() || (!ending && !pause.has_value());
       if (gated) {
         gate_.Leave([&] {
-          if (settled) handle.Confirm(status);
+          if (settled) handle.Confirm(internal::WithoutReceiverCauses(status));
         });
       }
       if (ending || (gated && gate_.closed())) break;
@@ -217,7 +219,7 @@ class FeedLoop {
     if (gate_.Enter()) {
       status = Deliver();
       const bool unread = HasStopped(status) && PutBack();  // then there is nothing to confirm
-      gate_.Leave([&] { handle.Confirm(status); });
+      gate_.Leave([&] { handle.Confirm(internal::WithoutReceiverCauses(status)); });
       if (unread) return false;
     }
     if (!gate_.closed()) return MayGoOn(status);
@@ -318,7 +320,7 @@ class FeedWatch : public Actor<WatchApi> {
         return;
       }
     }
-    After(patience_, CheckProgress{});
+    After(support::Backoff(kPatienceMin, kPatienceMax).At(warnings_), CheckProgress{});
   }
 
  private:
@@ -330,7 +332,7 @@ class FeedWatch : public Actor<WatchApi> {
                  "If the handler is only slow, nothing is wrong. A value that is stashed or "
                  "deferred holds back all later ones: send what it waits for outside the channel. "
                  "Keeping it in a member and returning works too, but acknowledges it."}});
-    patience_ = std::min(2 * patience_, kPatienceMax);
+    ++warnings_;
   }
 
   // Returns false if the feed has moved meanwhile and relies on this timer.
@@ -343,7 +345,7 @@ class FeedWatch : public Actor<WatchApi> {
   const std::shared_ptr<FeedLoop> loop_;
   const Ref<FeedApi> feed_;
   uint64_t seen_ = 0;  // FeedState::step at the previous check
-  Duration patience_ = kPatienceMin;
+  int64_t warnings_ = 0;
 };
 
 class ChannelFeed : public Actor<FeedApi> {
@@ -376,7 +378,7 @@ StatusOr<Feed> Feed::Start(std::unique_ptr<channel::Courier> courier,
   if (!target) return absl::NotFoundError("receive into an actor: the Ref is empty");
   System* const system = internal::SystemOf(*target);
   if (system == nullptr) {
-    return absl::UnavailableError("receive into " + target->Path() + ": its system has stopped");
+    return internal::StopError("receive into " + target->Path() + ": its system has stopped");
   }
   auto& gate = system->Service<channel::FeedGate>();
   gate.CloseWithTheSystem();
@@ -384,7 +386,7 @@ StatusOr<Feed> Feed::Start(std::unique_ptr<channel::Courier> courier,
   state->channel = courier->handle().name();
   state->target = target->Path();
   const auto actor = system->SpawnUnnamed<channel::ChannelFeed>(
-      quern::internal::HelperOptions(),
+      quern::internal::CauseReaderOptions(),
       std::make_shared<channel::FeedLoop>(std::move(courier), target, state, gate,
                                           std::move(redelivery)));
   if (!actor.ok()) return actor.status();

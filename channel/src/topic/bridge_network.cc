@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "quern/runtime/check.h"
+
 namespace quern::topic {
 
 BridgeNetwork::BridgeNetwork(std::shared_ptr<Broker> broker, internal::BridgeHost host)
@@ -37,12 +39,11 @@ void BridgeNetwork::OnPacket(const std::string& datacenter, const std::string& a
 }
 
 Executor::Closure BridgeNetwork::ServeLater(bool tick) {
-  return [this, tick, alive = std::weak_ptr(alive_)] {
-    if (!alive.expired()) Serve(tick);
-  };
+  return lifetime_.Guard([this, tick] { Serve(tick); });
 }
 
 void BridgeNetwork::Serve(bool tick) {
+  QUERN_DCHECK(host_.executor.IsCallerSerialized());
   if (tick) ticking_ = false;
   Broker::BridgeWork work = broker_->ServeBridge(tick);
   Send(std::move(work.packets));

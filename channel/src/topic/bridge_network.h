@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "quern/runtime/internal/topic_bridge.h"
+#include "quern/support/lifetime.h"
 #include "topic/broker.h"
 
 namespace quern::topic {
@@ -30,8 +31,8 @@ class BridgeNetwork final : public internal::TopicBridge {
 
   const std::shared_ptr<Broker> broker_;  // the node may end after the hub
   const internal::BridgeHost host_;
-  const std::shared_ptr<const int> alive_ = std::make_shared<const int>(0);
   bool ticking_ = false;
+  support::Lifetime lifetime_;
 };
 
 }  // namespace quern::topic

@@ -8,6 +8,7 @@
 
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/topic_name.h"
+#include "quern/runtime/internal/cause.h"
 
 namespace quern::topic {
 namespace {
@@ -20,7 +21,7 @@ Status Error(absl::StatusCode code, std::string_view topic, const std::string& t
 }
 
 Status Stopped(std::string_view topic) {
-  return Error(absl::StatusCode::kUnavailable, topic, "the hub has stopped");
+  return internal::StopError("topic " + Quote(topic) + ": the hub has stopped");
 }
 
 template <typename Listener>

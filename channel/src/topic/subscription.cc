@@ -9,13 +9,13 @@
 #include "local/network_ends.h"
 #include "local/passing_errors.h"
 #include "quern/channel/topic_limits.h"
+#include "quern/support/backoff.h"
 
 namespace quern::topic {
 
 Duration RedeliveryPause(uint64_t tries) {
-  const int64_t factor = int64_t{1} << std::min<uint64_t>(tries - 1, 30);
-  return std::min(SaturatingMultiply(topic_limits::kRedeliveryPauseMin, factor),
-                  topic_limits::kRedeliveryPauseMax);
+  return support::Backoff(topic_limits::kRedeliveryPauseMin, topic_limits::kRedeliveryPauseMax)
+      .At(static_cast<int64_t>(tries - 1));
 }
 
 Subscription::Subscription(Setup setup, channel::ReceiveHandle* handle)

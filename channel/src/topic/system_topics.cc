@@ -6,11 +6,11 @@
 #include <tuple>
 
 #include <absl/base/thread_annotations.h>
-#include <absl/strings/match.h>
 #include <absl/synchronization/mutex.h>
 
 #include "local/passing_errors.h"
 #include "quern/channel/internal/durable_checks.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/metrics.h"
@@ -60,12 +60,9 @@ struct DurableRedelivery {
   // Returns true if the grain has no host or no activation, or the name no actor. The code may be any.
   bool HasNotStarted(const Status& error) const {
     const std::string key = target.substr(target.find('/') + 1);
-    if (internal::IsNamedKind(target) &&
-        absl::StrContains(error.message(), " named \"" + key + "\"")) {
-      return true;
-    }
-    return absl::StrContains(error.message(), "activate " + target + ": ") ||
-           absl::StrContains(error.message(), "place " + target + ": ");
+    return internal::HasCause(error, internal::ErrorCause::kNotStarted, target) ||
+           (internal::IsNamedKind(target) &&
+            internal::HasCause(error, internal::ErrorCause::kNoNamedActor, key));
   }
 
   void Log(LogLevel level, std::string_view text, const channel::FailedDelivery& failed) const {
@@ -73,7 +70,7 @@ struct DurableRedelivery {
                 {{"pattern", pattern},
                  {"subscriber", target},
                  {"sequence", failed.sequence},
-                 {"why", failed.error}});
+                 {"why", internal::WithoutReceiverCauses(failed.error)}});
   }
 
   Logger* logger;

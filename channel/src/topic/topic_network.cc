@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "quern/channel/internal/topic_pattern.h"
+#include "quern/runtime/check.h"
+
 namespace quern::topic {
 
 void TopicNetwork::OnStart(gossip::ExtensionPort& port) {
@@ -13,6 +16,7 @@ void TopicNetwork::OnStart(gossip::ExtensionPort& port) {
 }
 
 void TopicNetwork::OnPacket(const gossip::MemberId& from, std::string_view bytes) {
+  QUERN_DCHECK(port_->executor().IsCallerSerialized());
   channel::v1::TopicPacket packet;
   if (!packet.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) ||
       (!packet.has_ack() && !InStreams::IsValid(packet))) {
@@ -32,6 +36,7 @@ void TopicNetwork::OnMemberChange(gossip::MemberChange change, const gossip::Mem
 }
 
 bool TopicNetwork::Serve(bool tick) {
+  QUERN_DCHECK(port_->executor().IsCallerSerialized());
   const Broker::Work work = broker_->Serve({.attachment = attachment_,
                                             .node = port_->self().name,
                                             .packet_bytes = port_->packet_bytes_max(),
@@ -43,10 +48,10 @@ bool TopicNetwork::Serve(bool tick) {
       port_->Report("no room for topics in the metadata",
                     "the member now asks for all messages; make its own metadata smaller",
                     std::string(announced.message()));
-      std::vector<Interest> widest{{.pattern = ">"}};
+      std::vector<Interest> widest{{.pattern = TopicPattern::kEverything}};
       if (std::ranges::any_of(*work.interests,
                               [](const Interest& one) { return one.processes > 0; })) {
-        widest.push_back({.pattern = ">", .processes = 1});
+        widest.push_back({.pattern = TopicPattern::kEverything, .processes = 1});
       }
       Announce(widest).IgnoreError();
     }

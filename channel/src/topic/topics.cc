@@ -7,6 +7,7 @@
 
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/gossip/gossip.h"
+#include "quern/runtime/internal/cause.h"
 #include "topic/bridge_network.h"
 #include "topic/broker.h"
 #include "topic/topic_log.h"
@@ -103,7 +104,7 @@ Status Topics::SetDurableStore(std::shared_ptr<DurableStore> store, LogSpec log)
   auto next = std::make_unique<topic::TopicLog>(std::move(store), std::move(log),
                                                 state_->broker->context());
   const absl::MutexLock lock(&state_->mutex);
-  if (state_->stopped) return absl::UnavailableError("topics: the hub has stopped");
+  if (state_->stopped) return internal::StopError("topics: the hub has stopped");
   if (state_->log_used) {
     return absl::FailedPreconditionError("topics: another durable store has been used already");
   }

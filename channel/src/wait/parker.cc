@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "quern/gossip/internal/wait.h"
-#include "wait/futex.h"
+#include "quern/support/futex.h"
 
 // This library does not link the runtime, so it refers to this function weakly: it is null in a
 // program without actors.
@@ -70,7 +70,8 @@ void Parker::Unpark() {
   // The Parker may be destroyed as soon as its thread reads kUnparked, so only the address of the
   // word is used afterwards. Release makes the waker's writes visible to that thread.
   std::atomic<uint32_t>* const word = &word_;
-  if ((word->fetch_or(kUnparked, std::memory_order_release) & kSleeps) != 0) WakeSleeper(word);
+  if ((word->fetch_or(kUnparked, std::memory_order_release) & kSleeps) != 0)
+    support::FutexWake(word);
   if (end_simulated_wait) end_simulated_wait();
 }
 
@@ -79,7 +80,7 @@ WaitEnd Parker::ParkThread(Time deadline) {
   constexpr int kSpins = 128;
   for (int i = 0; i < kSpins; ++i) {
     if ((word_.load(std::memory_order_acquire) & kUnparked) != 0) return WaitEnd::kWoken;
-    PauseProcessor();
+    support::CpuPause();
   }
   // The sleep runs within this call so that a handler of a Gossip gives up its turn meanwhile.
   WaitEnd end = WaitEnd::kWoken;
@@ -94,7 +95,7 @@ WaitEnd Parker::Sleep(Time deadline) {
   Clock& clock = context_.clock != nullptr ? *context_.clock : SystemClock();
   const auto moved = [this] {
     word_.fetch_or(kClockMoved, std::memory_order_release);
-    WakeSleeper(&word_);
+    support::FutexWake(&word_);
   };
   const uint64_t listener = deadline == kNever ? 0 : clock.AddListener(moved);
   WaitEnd end = WaitEnd::kWoken;
@@ -111,7 +112,8 @@ WaitEnd Parker::Sleep(Time deadline) {
     // If a bit was set since the last look, the word is not kSleeps, and the sleep ends at once.
     uint32_t none = 0;
     word_.compare_exchange_strong(none, kSleeps, std::memory_order_relaxed);
-    SleepOn(word_, kSleeps, timeout);
+    support::FutexWait(word_, kSleeps,
+                       timeout == Duration::max() ? std::nullopt : std::optional(timeout));
   }
   if (listener != 0) clock.RemoveListener(listener);
   return end;

@@ -1,6 +1,6 @@
 #include "wait/spin_lock.h"
 
-#include "wait/futex.h"
+#include "quern/support/futex.h"
 
 namespace quern::channel {
 
@@ -9,14 +9,14 @@ void SpinLock::LockContended() {
   constexpr int kPausesMin = 16;
   constexpr int kPausesMax = 256;
   for (int pauses = kPausesMin; pauses <= kPausesMax; pauses *= 2) {
-    for (int i = 0; i < pauses; ++i) PauseProcessor();
+    for (int i = 0; i < pauses; ++i) support::CpuPause();
     if (state_.load(std::memory_order_relaxed) == kFree && TryLock()) return;
   }
   while (state_.exchange(kHasSleepers, std::memory_order_acquire) != kFree) {
-    SleepOn(state_, kHasSleepers, Duration::max());
+    support::FutexWait(state_, kHasSleepers, std::nullopt);
   }
 }
 
-void SpinLock::WakeOne() { WakeSleeper(&state_); }
+void SpinLock::WakeOne() { support::FutexWake(&state_); }
 
 }  // namespace quern::channel

@@ -18,6 +18,7 @@
 #include "delivery/stored_window.h"
 #include "quern/channel/delivery/marks.h"
 #include "quern/runtime/random.h"
+#include "quern/support/cause.h"
 #include "quern/testing/status_matchers.h"
 
 namespace quern::delivery {
@@ -292,6 +293,48 @@ TEST_F(SendWindowTest, AMessageThatOnlyANewerConsumerCanReadWaitsForIt) {
   EXPECT_EQ(window_.stats().confirmed, 2);
 }
 
+// Returns the answer of a consumer that refuses each message, as it arrives from another node.
+Confirmation RefusedWith(const Status& why, const Parcel& parcel) {
+  std::string bytes;
+  Codec<Confirmation>::Encode(Marks().ApplyEncoded(parcel, [&](std::string_view) { return why; }),
+                              &bytes);
+  Confirmation arrived;
+  EXPECT_TRUE(Codec<Confirmation>::Decode(bytes, &arrived).ok());
+  return arrived;
+}
+
+constexpr char kOlderRefusal[] = "malformed message: the number is too large for its type";
+
+TEST_F(SendWindowTest, ARefusalIsRepeatedForItsCauseUnderAnyWording) {
+  Fill(1);
+  const Status plain = absl::DataLossError("another wording");
+  const Status newer = internal::WithCause(plain, internal::ErrorCause::kUnknownValue);
+
+  for (int i = 0; i < 10; ++i) {
+    Round([&](const Parcel& parcel) { return RefusedWith(newer, parcel); });
+    ASSERT_FALSE(outcome_.given_up.has_value());
+  }
+  for (int i = 0; i < 2; ++i)
+    Round([&](const Parcel& parcel) { return RefusedWith(plain, parcel); });
+
+  EXPECT_TRUE(outcome_.given_up.has_value());
+}
+
+TEST_F(SendWindowTest, TheTextOfARefusalDecidesOnlyForAnOlderConsumer) {
+  Fill(1);
+  const Confirmation older{0, 0, static_cast<int32_t>(Code::kDataLoss), kOlderRefusal};
+  const Status quoted = absl::DataLossError(kOlderRefusal);
+
+  for (int i = 0; i < 10; ++i) {
+    Round([&](const Parcel&) { return older; });
+    ASSERT_FALSE(outcome_.given_up.has_value());
+  }
+  for (int i = 0; i < 2; ++i)
+    Round([&](const Parcel& parcel) { return RefusedWith(quoted, parcel); });
+
+  EXPECT_TRUE(outcome_.given_up.has_value());
+}
+
 TEST_F(SendWindowTest, AnEmptyConfirmationIsAFailureThatNamesTheFix) {
   Fill(1);
 
@@ -354,12 +397,29 @@ TEST(JobBoardTest, AJobThatOnlyANewerWorkerCanReadUsesNoTry) {
   board.AddJob();
   EXPECT_EQ(Assign(board), "1>1");
 
-  EXPECT_FALSE(board.OnAnswer(1, Prefixed("node-1", unreadable), kStart));
+  const Status of_older_node(unreadable.code(), Prefixed("node-1", unreadable).message());
+  EXPECT_FALSE(board.OnAnswer(1, support::WithWireCauses(of_older_node, ""), kStart));
 
   EXPECT_EQ(Assign(board), "");  // the worker pauses
   board.SetWorker(2, 1);
   EXPECT_EQ(Assign(board), "1>2");
   EXPECT_TRUE(board.OnAnswer(1, unreadable, kStart));  // the pool cannot read the result
+}
+
+TEST(JobBoardTest, TheCauseAndNotTheWordingSaysThatAWorkerIsTooOld) {
+  const auto ends_the_job = [](const Status& answer) {
+    JobBoard board(1);
+    board.SetWorker(1, 1);
+    board.AddJob();
+    Assign(board);
+    return board.OnAnswer(1, answer, kStart).has_value();
+  };
+  const Status text = absl::NotFoundError("node-1 may run an older program than the sender");
+
+  EXPECT_FALSE(ends_the_job(internal::WithCause(absl::NotFoundError("another wording"),
+                                                internal::ErrorCause::kReceiverTooOld)));
+  EXPECT_FALSE(ends_the_job(support::WithWireCauses(text, "")));
+  EXPECT_TRUE(ends_the_job(text));
 }
 
 TEST(JobBoardTest, AJobThatNeverRunsUsesNoTryAndHoldsUpNoOther) {

@@ -66,7 +66,8 @@ struct Scripted : Grain<ScriptedApi> {
   Status On(const Note& note) const {
     const Code code = results_.TryReceive().value_or(Code::kOk);
     out_.Send(note.text);
-    if (code == Code::kUnknown) (void)StatusOr<int>(absl::CancelledError("g is stopping")).value();
+    const Status stopping = WithReason(absl::CancelledError("g is stopping"), Reason::kCancelled);
+    if (code == Code::kUnknown) (void)StatusOr<int>(stopping).value();
     return {code, "scripted"};
   }
   Sender<std::string> out_;

@@ -12,6 +12,7 @@
 #define QUERN_CHANNEL_DELIVERY_BATCH_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -66,6 +67,7 @@ struct [[nodiscard]] Confirmation {
   // If not 0, the consumer has refused the message after `mark` with this absl::StatusCode.
   int32_t refusal_code = 0;
   std::string refusal = {};
+  std::optional<std::string> refusal_causes = {};  // for the producer; absent from older nodes
 };
 
 template <typename T>
