@@ -35,6 +35,7 @@ quern_cc_library(
     include/quern/config.h
     include/quern/datacenters.h
   SRCS
+    src/assembly/assembly.cc
     src/cluster_client.cc
     src/cluster_node.cc
     src/config.cc
@@ -57,6 +58,7 @@ quern_cc_library(
     src/options/help.cc
     src/options/layers.cc
     src/options/listing.cc
+    src/options/option_errors.cc
     src/options/origins.cc
     src/options/setting.cc
     src/options/setting_table.cc
@@ -73,11 +75,10 @@ quern_cc_library(
     src/stop/stop_phases.cc
     src/telemetry/node_log.cc
     src/telemetry/node_tracing.cc
-    src/wire/node_channels.cc
     src/wire/node_wire.cc
     ${sources}
   DEPS quern::runtime quern::remoting quern::gossip quern::cluster quern::channel_actors quern::admin
-  PRIVATE_DEPS quern::datacenter quern::otlp ${parts} absl::strings absl::synchronization absl::time
+  PRIVATE_DEPS quern::support quern::datacenter quern::otlp ${parts} absl::strings absl::synchronization absl::time
   COLD)
 quern_unit(quern_node options src/options)
 

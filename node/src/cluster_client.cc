@@ -2,9 +2,12 @@
 
 #include <unistd.h>
 
+#include <algorithm>
+
 #include "options/default_name.h"
 #include "quern/cluster/client.h"
 #include "quern/cluster/delete_in_process.h"
+#include "quern/remoting/internal/address.h"
 #include "wire/node_wire.h"
 
 namespace quern {
@@ -22,12 +25,18 @@ cluster::Balance BalanceOf(ClientBalance balance) {
 }
 
 // Adds the way to a key if that is missing.
-Status ExplainConnect(const Status& connected) {
-  const std::string text(connected.message());
-  if (text.find("need the cluster's key") == std::string::npos) return connected;
-  return Status(connected.code(), text +
-                                      "; make one for clients with \"quern keys\" and --role, and "
-                                      "set key_file");
+Status ExplainConnect(const ClusterClientOptions& options, const Status& connected) {
+  const auto may_be_remote = [](const std::string& node) {
+    const auto address = remoting::Address::Parse(node);
+    return address.ok() && address->kind != remoting::Address::Kind::kUnix &&
+           !address->IsLoopback();
+  };
+  const bool lacks_key = options.key_file.empty() && options.certificate_file.empty() &&
+                         !options.insecure && std::ranges::any_of(options.nodes, may_be_remote);
+  if (!lacks_key || absl::IsInvalidArgument(connected)) return connected;
+  return Status(connected.code(), std::string(connected.message()) +
+                                      "; to reach other machines, make a key for clients with "
+                                      "\"quern keys\" and --role, and set key_file");
 }
 
 }  // namespace
@@ -62,7 +71,7 @@ class ClusterClient::Impl {
     client.node_timeout = options_.node_timeout;
     client.wire = options_.wire;
     auto connected = cluster::Client::Connect(*system_, std::move(client));
-    if (!connected.ok()) return ExplainConnect(connected.status());
+    if (!connected.ok()) return ExplainConnect(options_, connected.status());
     client_ = *std::move(connected);
     wire_.Attach(client_->network(), client_->executor());
     // A stop does not cancel an offloaded function that waits for a stream.

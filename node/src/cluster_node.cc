@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "assembly/assembly.h"
 #include "control_plane/control_plane_source.h"
 #include "control_plane/home_states.h"
 #include "control_plane/missing_replicas.h"
@@ -15,6 +16,7 @@
 #include "options/environment.h"
 #include "options/layers.h"
 #include "options/listing.h"
+#include "options/option_errors.h"
 #include "options/origins.h"
 #include "options/settings.h"
 #include "process/exit_deadline.h"
@@ -23,12 +25,11 @@
 #include "quern/cluster/delete_in_process.h"
 #include "quern/gossip/gossip.h"
 #include "quern/runtime/inspection.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/log_health.h"
-#include "quern/runtime/network_port.h"
 #include "stop/orderly_stop.h"
 #include "telemetry/node_log.h"
 #include "telemetry/node_tracing.h"
-#include "wire/node_channels.h"
 #include "wire/node_wire.h"
 
 namespace quern {
@@ -36,7 +37,6 @@ namespace {
 
 using internal::ControlPlaneSource;
 using internal::ControlPlaneUrl;
-using internal::LeaseOf;
 using internal::MembershipKeeper;
 using internal::OptionName;
 using internal::Settings;
@@ -46,20 +46,19 @@ constexpr Duration kGossipPatience = std::chrono::seconds(1);
 
 // Adds the option that caused the failure of a join, and the way to a key if that is missing.
 Status Explain(const ClusterNodeOptions& options, const Status& joined) {
-  const std::string text(joined.message());
+  using internal::ErrorCause;
   for (const std::string_view file :
        {"key_file", "certificate_file", "private_key_file", "ca_file"}) {
-    if (!text.starts_with(file)) continue;
-    return Status(joined.code(), OptionName(file) + text.substr(file.size()));
+    if (internal::LeadingOption(joined) != file) continue;
+    return internal::WithLeadingOption(joined, OptionName(file));
   }
-  if (text.starts_with("OpenSSL cannot")) return joined;  // no option is at fault
-  const auto mentions = [&](std::string_view words) { return text.find(words) != text.npos; };
-  const bool needs_key = absl::IsFailedPrecondition(joined) && text.ends_with("the cluster's key");
-  const char* const option = absl::IsAlreadyExists(joined)           ? "node"
-                             : mentions("global control plane")      ? "global_control_plane"
-                             : mentions("listen on ")                ? "listen"
-                             : needs_key || mentions("set key_file") ? "key_file"
-                                                                     : "cluster";
+  const bool needs_key = HasCause(joined, ErrorCause::kNeedsKey);
+  const std::string option =
+      absl::IsAlreadyExists(joined)
+          ? "node"
+          : CauseDetail(joined, ErrorCause::kOption).value_or(needs_key ? "key_file" : "cluster");
+  const std::string text(joined.message());
+  if (option.empty()) return Status(joined.code(), text);
   const std::string advice = "; make one with \"quern keys " + options.cluster +
                              ".keys\" and set " + OptionName("key_file");
   return Status(joined.code(), OptionName(option) + ": " + text + (needs_key ? advice : ""));
@@ -114,7 +113,6 @@ class ClusterNode::Impl {
   StatusOr<StateStore*> OpenStates();
   Status StartSystem();
   Status StartAdminPort();
-  Status HostKinds();
   Status Join();
   ControlPlaneSource::Options SourceOptions(const char* option) const;
   datacenter::NodeOptions NodeOptions() const;
@@ -157,9 +155,11 @@ Status ClusterNode::Impl::Start() {
   Status status = Connect();
   if (status.ok()) status = StartSystem();
   if (status.ok()) status = StartAdminPort();
-  if (status.ok()) status = HostKinds();
+  if (status.ok()) status = internal::HostKinds(*system_, options_);
   if (status.ok()) status = Join();
   if (status.ok()) {
+    // This reports the end of the start, and not the conditions of /ready: systemd cannot take READY=1
+    // back, and would kill a node that waits for min_members or belongs to a drained datacenter.
     systemd_.Ready([this] { return Health(); });
   } else {
     systemd_.SetStatus("cannot start: " + std::string(status.message()));
@@ -226,10 +226,7 @@ StatusOr<StateStore*> ClusterNode::Impl::OpenStates() {
   internal::WarnOfUnusedState(url_, options_.data, *logger_);
   if (global_source_ == nullptr) return source_->States();
   return home_states_.Open(*source_, *global_source_,
-                           {.cluster = options_.cluster,
-                            .writer = options_.node,
-                            .mirror_every = options_.mirror_every,
-                            .logger = logger_});
+                           internal::HomeStateOptionsFrom(options_, *logger_));
 }
 
 Status ClusterNode::Impl::StartSystem() {
@@ -244,10 +241,8 @@ Status ClusterNode::Impl::StartSystem() {
   auto system = System::Start(std::move(options));
   if (!system.ok()) return system.status();
   system_ = *std::move(system);
-  // With a lease that can end, the System activates no grain on its own while the node joins.
-  system_->network_port().SetServingUntil(kNever - Duration(1));
   if (Status traces = internal::StartNodeTracing(*system_, options_); !traces.ok()) return traces;
-  internal::UseDurableStore(*system_, source_->Queues());
+  internal::PrepareSystem(*system_, options_, source_->Queues());
   auto& replicas = system_->Service<internal::MissingReplicas>();
   replicas.Check(*source_, "QUERN_REPLICAS");
   if (global_source_ != nullptr)
@@ -255,49 +250,14 @@ Status ClusterNode::Impl::StartSystem() {
   return home_states_.Attach(*system_, options_.lease);
 }
 
-Status ClusterNode::Impl::HostKinds() {
-  for (const HostedKind& kind : options_.kinds) {
-    if (Status hosted = kind(*system_); !hosted.ok()) return hosted;
-  }
-  return absl::OkStatus();
-}
-
 datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
-  datacenter::NodeOptions options;
-  options.cluster.cluster_id = options_.cluster;
-  options.cluster.datacenter = options_.datacenter;
-  options.cluster.node_id = options_.node;
-  options.cluster.roles = options_.roles;
-  options.cluster.labels = options_.labels;
-  options.cluster.min_members = options_.min_members;
-  options.cluster.expected_members = options_.expected_members;
-  options.cluster.min_members_timeout = options_.min_members_timeout;
-  options.cluster.moves_per_second = options_.moves_per_second;
-  options.cluster.disable_relocation = options_.disable_relocation;
+  datacenter::NodeOptions options = internal::NodeOptionsFrom(
+      *system_, options_, {records_.get(), leases_.get(), global_.get(), home_states_.mirror()});
   options.cluster.listen_address = options_.listen;
   options.cluster.advertised_address = options_.advertise;
   options.cluster.security = security_;
-  options.cluster.records = records_.get();
-  options.cluster.leases = leases_.get();
   options.cluster.states = source_->StatesPlane();
-  options.cluster.lease = LeaseOf(options_.lease, options_.outage_max);
-  options.cluster.silent_members_are_gone = options_.silent_members_are_gone;
-  options.cluster.proof_of_exit = options_.proof_of_exit;
-  options.cluster.join_timeout = options_.join_timeout;
   options.cluster.logger = logger_;
-  options.cluster.wire = options_.wire;
-  options.cluster.gossip = internal::WithChannels(*system_, options_.gossip);
-  options.global = global_.get();
-  options.topics = internal::TopicBridgeOf(*system_);
-  options.home = options_.home;
-  options.homes.mirror = home_states_.mirror();
-  options.region = options_.region;
-  options.zone = options_.zone;
-  options.labels = options_.datacenter_labels;
-  options.cluster.gateway_weight = options_.gateway_weight;
-  options.homes.claims = true;
-  options.homes.successors = options_.successors;
-  options.homes.failover_after = options_.failover_after;
   return options;
 }
 

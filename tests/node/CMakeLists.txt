@@ -22,7 +22,7 @@ if(TARGET quern_node)
       node_wire_test.cc
       plain_struct_test.cc
       ${nats_sources}
-    DEPS quern::node quern::cluster quern::cluster_proto quern::control_plane_testing
+    DEPS quern::node quern::support quern::cluster quern::cluster_proto quern::control_plane_testing
          quern::control_plane_embedded quern::datacenter quern::runtime_testing ${nats_deps}
     LABELS integration
     TIMEOUT 120)
@@ -32,7 +32,7 @@ if(TARGET quern_node)
   quern_cc_test(
     NAME quern_datacenters_test
     SRCS datacenter_client_test.cc datacenters_test.cc
-    DEPS quern::node quern::control_plane_embedded absl::synchronization
+    DEPS quern::node quern::support quern::control_plane_embedded absl::synchronization
     LABELS integration
     TIMEOUT 240)
   target_include_directories(quern_datacenters_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
@@ -45,7 +45,7 @@ if(TARGET quern_node AND QUERN_BUILD_TOML)
     NAME quern_config_test
     SRCS config/config_test.cc config/environment_test.cc config/values_test.cc ../examples/config_test.cc
          ${PROJECT_SOURCE_DIR}/node/fuzz/config_fuzz.cc
-    DEPS quern::node)
+    DEPS quern::node quern::support)
   target_compile_definitions(quern_config_test PRIVATE QUERN_CONFIGURATION_PAGE="${PROJECT_SOURCE_DIR}/docs/reference/configuration.md")
   if(TARGET quern_control_plane_nats)
     target_compile_definitions(quern_config_test PRIVATE QUERN_TEST_WITH_NATS)
@@ -55,7 +55,7 @@ endif()
 if(TARGET quern_node_testing)
   quern_cc_test(
     NAME quern_test_cluster_test
-    SRCS testing/activation_end_test.cc testing/home_move_test.cc testing/stateless_test.cc
+    SRCS testing/activation_end_test.cc testing/assembly_test.cc testing/home_move_test.cc testing/stateless_test.cc
          testing/named_storm_test.cc testing/node_storm_test.cc testing/outage_test.cc testing/router_test.cc testing/test_cluster_test.cc
          coordination/election_test.cc coordination/lock_faults_test.cc coordination/lock_rules_test.cc
          coordination/lock_storm_test.cc coordination/locks_test.cc

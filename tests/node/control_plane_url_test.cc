@@ -1,8 +1,12 @@
 #include "options/control_plane_url.h"
 
+#include <algorithm>
 #include <string>
 
+#include <absl/strings/str_cat.h>
 #include <gtest/gtest.h>
+
+#include "quern/support/url.h"
 
 namespace quern::internal {
 namespace {
@@ -23,6 +27,17 @@ std::string Parsed(const std::string& text) {
       break;
   }
   return "nats [" + url->address + "]";
+}
+
+TEST(ControlPlaneUrlTest, EachSchemeHasAFormInTheHelpAndHidesItsSecrets) {
+  for (const auto& [name, kind, names_servers] : kControlPlaneSchemes) {
+    const auto first = *std::ranges::find(kControlPlaneSchemes, kind, &ControlPlaneScheme::kind);
+    EXPECT_NE(kControlPlaneForms.find(first.name), std::string_view::npos) << name;
+    if (!names_servers) continue;
+    const std::string scheme = std::string(name) + "://";
+    EXPECT_EQ(support::HideSecrets(absl::StrCat(scheme, "u:p@a,", scheme, "token@b")),
+              absl::StrCat(scheme, "***@a,", scheme, "***@b"));
+  }
 }
 
 TEST(ControlPlaneUrlTest, EachAcceptedFormOfAUrlIsParsed) {

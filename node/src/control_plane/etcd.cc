@@ -5,6 +5,7 @@
 #include "control_plane/control_plane_source.h"
 #include "control_plane/server_source.h"
 #include "options/environment.h"
+#include "options/option_errors.h"
 #include "quern/cluster/etcd_control_plane.h"
 
 namespace quern::internal {

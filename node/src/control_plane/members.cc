@@ -9,6 +9,7 @@
 #include "control_plane/control_plane_source.h"
 #include "control_plane/server_source.h"
 #include "options/environment.h"
+#include "options/option_errors.h"
 #include "quern/channel/jetstream_store.h"
 #include "quern/cluster/nats_members.h"
 #include "quern/remoting/internal/address.h"
@@ -25,11 +26,8 @@ constexpr Duration kTry = std::chrono::seconds(10);
 
 // Replaces the option with which an error of NatsMembers begins by that of ClusterNodeOptions.
 Status WithOptionName(const Status& error, const std::string& members_option) {
-  const std::string text(error.message());
-  const size_t colon = std::min(text.find(':'), text.size());
-  const std::string option = text.substr(0, colon);
-  return Status(error.code(),
-                OptionName(option == "members" ? members_option : option) + text.substr(colon));
+  const std::string option = LeadingOption(error);
+  return WithLeadingOption(error, OptionName(option == "members" ? members_option : option));
 }
 
 class MembersSource : public ControlPlaneSource {

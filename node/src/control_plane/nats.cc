@@ -3,23 +3,20 @@
 #include <string>
 #include <utility>
 
-#include <absl/strings/match.h>
-
 #include "control_plane/control_plane_source.h"
 #include "control_plane/server_source.h"
 #include "options/environment.h"
+#include "options/option_errors.h"
 #include "quern/channel/jetstream_store.h"
 #include "quern/cluster/local_nats_server.h"
 #include "quern/cluster/nats_control_plane.h"
+#include "quern/runtime/internal/cause.h"
 
 namespace quern::internal {
 namespace {
 
 using cluster::LocalNatsServer;
 using cluster::NatsControlPlane;
-
-// The provider's error ends with this until an attempt to connect has ended.
-constexpr char kNoAnswer[] = "no server answers";
 
 // After this time a warning says what is missing, and the program continues to wait.
 constexpr Duration kFirstTry = std::chrono::seconds(1);
@@ -42,7 +39,7 @@ class NatsSource : public ControlPlaneSource {
     auto plane = TryToConnect(std::min(first_try, options_.timeout));
     if (absl::IsUnavailable(plane.status()) && options_.timeout > first_try) {
       // On a busy machine, the first attempt to connect may not have ended yet.
-      const bool slow = server_ == nullptr && absl::EndsWith(plane.status().message(), kNoAnswer);
+      const bool slow = server_ == nullptr && HasCause(plane.status(), ErrorCause::kNoServer, "");
       const std::string warning =
           slow ? OptionName(options_.option) + ": still connecting to " + shown_
                : std::string(Explain(plane.status()).message());
@@ -84,7 +81,7 @@ class NatsSource : public ControlPlaneSource {
   }
 
   Status Explain(const Status& why) const {
-    if (absl::IsUnavailable(why) && absl::StrContains(why.message(), kNoAnswer)) {
+    if (absl::IsUnavailable(why) && HasCause(why, ErrorCause::kNoServer)) {
       return absl::UnavailableError(OptionName(options_.option) + ": no server answers at " +
                                     shown_ + ": " + AdviceOnSilence());
     }

@@ -1,10 +1,8 @@
 #include "control_plane/server_source.h"
 
-#include <algorithm>
 #include <string_view>
 #include <utility>
 
-#include "options/environment.h"
 #include "quern/cluster/control_plane_state_store.h"
 
 namespace quern::internal {
@@ -22,21 +20,6 @@ StatusOr<StateStore*> ServerStates::Open(ControlPlaneSource& source,
       *plane_, *io_,
       cluster::ControlPlaneStateStoreOptions{.cluster = options.cluster, .writer = options.node});
   return states_.get();
-}
-
-Status WithOptionNames(const Status& error, const std::string& option) {
-  constexpr std::string_view kProvidersOption = "the control plane's ";
-  std::string text(error.message());
-  if (!text.starts_with(kProvidersOption)) text = OptionName(option) + ": " + text;
-  for (size_t at = 0; (at = text.find(kProvidersOption, at)) != std::string::npos;) {
-    const size_t name = at + kProvidersOption.size();
-    const size_t end =
-        std::min(text.find_first_not_of("abcdefghijklmnopqrstuvwxyz_", name), text.size());
-    const std::string here = OptionName(option + "_" + text.substr(name, end - name));
-    text.replace(at, end - at, here);
-    at += here.size();
-  }
-  return Status(error.code(), text);
 }
 
 }  // namespace quern::internal

@@ -5,7 +5,6 @@
 #define QUERN_NODE_SRC_CONTROL_PLANE_SERVER_SOURCE_H_
 
 #include <memory>
-#include <string>
 
 #include "control_plane/control_plane_source.h"
 #include "quern/remoting/asio_io.h"
@@ -26,10 +25,6 @@ class ServerStates {
   std::unique_ptr<remoting::AsioIo> io_;  // for the pauses of the state store
   std::unique_ptr<StateStore> states_;
 };
-
-// Returns a provider's error so that it begins with the option at fault. A provider calls its files
-// "the control plane's ca_file"; here that is "control_plane_ca_file (QUERN_CONTROL_PLANE_CA_FILE)".
-Status WithOptionNames(const Status& error, const std::string& option);
 
 }  // namespace quern::internal
 

@@ -5,14 +5,15 @@
 #include <utility>
 
 #include "quern/cluster/run_and_wait.h"
+#include "quern/runtime/check.h"
+#include "quern/support/backoff.h"
 
 namespace quern::internal {
 namespace {
 
 using std::chrono::seconds;
 
-constexpr Duration kPauseMin = seconds(1);
-constexpr Duration kPauseMax = seconds(30);
+constexpr support::Backoff kRejoinBackoff(seconds(1), seconds(30));
 // After this time as a member, the next eviction counts as the first.
 constexpr Duration kSettled = std::chrono::minutes(1);
 // Time limit for joining again. A stop has to wait for it.
@@ -57,6 +58,7 @@ Status MembershipKeeper::Join() {
 }
 
 void MembershipKeeper::Recover(std::function<void()> done, std::function<void()> on_closed) {
+  QUERN_DCHECK(thread_->IsCallerSerialized());
   const cluster::NodeOptions& node = options_.node.cluster;
   recovery_ = std::make_unique<cluster::StoreRecovery>(
       *node.records, *thread_,
@@ -74,6 +76,7 @@ void MembershipKeeper::Recover(std::function<void()> done, std::function<void()>
 }
 
 Status MembershipKeeper::Start(Duration timeout) {
+  QUERN_DCHECK(thread_->IsCallerSerialized());
   datacenter::NodeOptions options = options_.node;
   options.cluster.join_timeout = timeout;
   options.cluster.store = recovered_store_;
@@ -150,14 +153,16 @@ void MembershipKeeper::OnEvicted(const Status& why) {
     thread_->PostAfter(options_.node.cluster.lease.length, exit);
     return;
   }
-  if (former_store_.lost_writes) pause_ = Duration::zero();
-  if (options_.node.cluster.clock->Now() - joined_at_ > kSettled) pause_ = Duration::zero();
+  if (former_store_.lost_writes) rejoins_ = 0;
+  if (options_.node.cluster.clock->Now() - joined_at_ > kSettled) rejoins_ = 0;
+  const Duration pause = rejoins_ == 0 ? Duration::zero() : kRejoinBackoff.At(rejoins_ - 1);
   logger_.Log(LogLevel::kWarn, "evicted from the cluster: joining again as a new member",
-              {{"in_s", pause_ / seconds(1)}, {"why", why.ToString()}});
-  thread_->PostAfter(pause_, [this] { Rejoin(); });
+              {{"in_s", pause / seconds(1)}, {"why", why.ToString()}});
+  thread_->PostAfter(pause, [this] { Rejoin(); });
 }
 
 void MembershipKeeper::DestroyNode() {
+  QUERN_DCHECK(thread_->IsCallerSerialized());
   {
     absl::MutexLock lock(&mutex_);
     datacenter_ = nullptr;
@@ -174,15 +179,15 @@ void MembershipKeeper::Rejoin() {
 void MembershipKeeper::JoinAgain() {
   if (leaving_) return;
   const Status joined = Start(kRejoinTimeout);
-  pause_ = std::clamp(pause_ * 2, kPauseMin, kPauseMax);
+  const Duration pause = kRejoinBackoff.At(rejoins_++);
   if (joined.ok()) {
     logger_.Log(LogLevel::kInfo, "joined the cluster again",
                 {{"node", options_.node.cluster.node_id}, {"members", Members().size()}});
     return;
   }
   logger_.Log(LogLevel::kError, "could not join the cluster again; the next attempt follows",
-              {{"in_s", pause_ / seconds(1)}, {"why", joined.ToString()}});
-  thread_->PostAfter(pause_, [this] { Rejoin(); });
+              {{"in_s", pause / seconds(1)}, {"why", joined.ToString()}});
+  thread_->PostAfter(pause, [this] { Rejoin(); });
 }
 
 void MembershipKeeper::Exit(const Status& why) {

@@ -5,6 +5,7 @@
 
 #include "options/address_option.h"
 #include "options/environment.h"
+#include "options/option_errors.h"
 
 namespace quern::internal {
 
@@ -26,10 +27,9 @@ StatusOr<std::unique_ptr<admin::Server>> AdminHost::StartServer(
        .expected_members = static_cast<size_t>(std::max(options_.expected_members, 0)),
        .settings = std::move(settings)},
       options);
-  const std::string text(server.status().message());
-  if (!text.starts_with("admin.")) return server;
-  const size_t end = text.find_first_of(" :");
-  return Status(server.status().code(), OptionName(text.substr(0, end)) + text.substr(end));
+  const std::string option = LeadingOption(server.status());
+  if (!option.starts_with("admin.")) return server;
+  return WithLeadingOption(server.status(), OptionName(option));
 }
 
 }  // namespace quern::internal

@@ -5,20 +5,19 @@
 #include <absl/strings/ascii.h>
 
 #include "quern/remoting/internal/address.h"
+#include "quern/support/url.h"
 
 namespace quern::internal {
 namespace {
-
-constexpr std::string_view kScheme = "tcp://";
 
 // Removes surrounding blanks, the scheme and the slash that a copied URL may end with.
 std::string_view TrimAscii(std::string_view text) {
   while (!text.empty() && absl::ascii_isspace(text.front())) text.remove_prefix(1);
   while (!text.empty() && absl::ascii_isspace(text.back())) text.remove_suffix(1);
-  if (absl::AsciiStrToLower(std::string(text.substr(0, kScheme.size()))) != kScheme) return text;
-  text.remove_prefix(kScheme.size());
-  if (text.ends_with('/')) text.remove_suffix(1);
-  return text;
+  std::string_view rest = text;
+  if (support::ConsumeScheme(rest) != "tcp") return text;
+  if (rest.ends_with('/')) rest.remove_suffix(1);
+  return rest;
 }
 
 // Returns true for "7000" and ":7000".
@@ -29,7 +28,7 @@ bool IsPort(std::string_view text) {
 
 std::string WithHostAndPort(std::string_view text) {
   const std::string whole(text);
-  if (text.starts_with("unix:") || text.find("://") != std::string_view::npos) return whole;
+  if (text.starts_with("unix:") || !support::Url::Split(text).scheme.empty()) return whole;
   if (IsPort(text)) return (text.starts_with(':') ? "127.0.0.1" : "127.0.0.1:") + whole;
   if (text.starts_with('[')) return text.ends_with(']') ? whole + ":0" : whole;
   const auto colons = std::ranges::count(text, ':');

@@ -7,8 +7,13 @@ namespace {
 
 using Kind = ControlPlaneUrl::Kind;
 
-constexpr std::string_view kForms =
-    "embedded, local, members://HOST,HOST,HOST, nats://HOST:PORT or etcd://HOST:PORT";
+// Returns true if `rest` may follow the scheme of a kind that names no servers.
+bool MayFollow(Kind kind, std::string_view rest) {
+  if (rest.empty()) return kind != Kind::kMembers;
+  // "local:4222" is more likely meant as a host than as a folder.
+  if (kind == Kind::kLocal) return rest.find_first_not_of("0123456789") != rest.npos;
+  return kind != Kind::kEmbedded;
+}
 
 // Returns true for a host without a scheme: "127.0.0.1:4222", "user:secret@nats".
 bool LooksLikeAHost(std::string_view text) {
@@ -29,15 +34,10 @@ StatusOr<ControlPlaneUrl> ParseControlPlaneUrl(const std::string& option, std::s
   const std::string scheme = absl::AsciiStrToLower(std::string(text.substr(0, colon)));
   const std::string_view rest =
       colon == std::string_view::npos ? "" : text.substr(colon + (has_slashes ? 3 : 1));
-  if (scheme == "embedded" && rest.empty()) return ControlPlaneUrl{Kind::kEmbedded, {}};
-  if ((scheme == "nats" || scheme == "tls") && has_slashes) {
-    return ControlPlaneUrl{Kind::kNats, scheme + "://" + std::string(rest)};
+  for (const auto& [name, kind, names_servers] : kControlPlaneSchemes) {
+    if (name != scheme || !(names_servers ? has_slashes : MayFollow(kind, rest))) continue;
+    return ControlPlaneUrl{kind, (names_servers ? scheme + "://" : "") + std::string(rest)};
   }
-  if ((scheme == "etcd" || scheme == "etcds") && has_slashes) {
-    return ControlPlaneUrl{Kind::kEtcd, scheme + "://" + std::string(rest)};
-  }
-  if (scheme == "members" && !rest.empty())
-    return ControlPlaneUrl{Kind::kMembers, std::string(rest)};
   if (scheme == "members") {
     return absl::InvalidArgumentError(
         option + " needs the three nodes that run a server: write members://web-1,web-2,web-3");
@@ -48,16 +48,14 @@ StatusOr<ControlPlaneUrl> ParseControlPlaneUrl(const std::string& option, std::s
                                       (scheme == "http" ? "etcd" : "etcds") + ":// instead");
   }
   if (text.empty()) {
-    return absl::InvalidArgumentError(option + " is empty: write " + std::string(kForms));
+    return absl::InvalidArgumentError(option + " is empty: write " +
+                                      std::string(kControlPlaneForms));
   }
   if (has_slashes && scheme != "local") {
     return absl::InvalidArgumentError(option + " begins with " + scheme +
                                       "://, which is not a control plane: write " +
-                                      std::string(kForms));
+                                      std::string(kControlPlaneForms));
   }
-  // "local:4222" is more likely meant as a host than as a folder.
-  const bool is_port = !rest.empty() && rest.find_first_not_of("0123456789") == rest.npos;
-  if (scheme == "local" && !is_port) return ControlPlaneUrl{Kind::kLocal, std::string(rest)};
   if (LooksLikeAHost(text)) {
     const std::string host(text.substr(text.rfind('@') + 1));
     const std::string likely = host.find(":2379") == std::string::npos ? "nats" : "etcd";
@@ -65,7 +63,7 @@ StatusOr<ControlPlaneUrl> ParseControlPlaneUrl(const std::string& option, std::s
                                       host);
   }
   return absl::InvalidArgumentError(option + " is \"" + std::string(text) + "\": write " +
-                                    std::string(kForms));
+                                    std::string(kControlPlaneForms));
 }
 
 }  // namespace quern::internal

@@ -7,6 +7,7 @@
 #include "options/config_limits.h"
 #include "options/shown_text.h"
 #include "options/values.h"
+#include "quern/support/url.h"
 
 namespace quern::internal {
 namespace {
@@ -105,7 +106,7 @@ std::string ExcerptOfValue(std::string_view text, const TomlEntry& entry) {
   const bool ends_here = entry.value_end.line == entry.value_begin.line;
   const size_t end = ends_here ? OffsetOf(line, entry.value_end.column) : begin + 1;
   return Draw(entry.value_begin.line, LineBefore(text, entry, entry.value_begin.column),
-              HideSecrets(line.substr(begin, end - begin)) + (ends_here ? "" : ".."));
+              support::HideSecrets(line.substr(begin, end - begin)) + (ends_here ? "" : ".."));
 }
 
 std::string_view ValueAsWritten(std::string_view text, const TomlEntry& entry) {

@@ -11,6 +11,7 @@
 #include "options/listing.h"
 #include "options/shown_text.h"
 #include "options/values.h"
+#include "quern/support/url.h"
 
 namespace quern::internal {
 namespace {
@@ -35,7 +36,8 @@ struct Describe {
   Result operator()(double* value) const { return {"NUMBER", FormatNumber(*value)}; }
   Result operator()(Duration* value) const { return {"TIME", FormatDuration(*value)}; }
   Result operator()(std::string* value) const {
-    return {"TEXT", Printable(absl::StrContains(*value, "://") ? HideSecrets(*value) : *value)};
+    return {"TEXT",
+            Printable(absl::StrContains(*value, "://") ? support::HideSecrets(*value) : *value)};
   }
   Result operator()(std::vector<std::string>* value) const {
     std::string joined = absl::StrJoin(*value, ",");

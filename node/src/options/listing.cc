@@ -9,6 +9,7 @@
 #include "options/origins.h"
 #include "options/shown_text.h"
 #include "quern/cluster/option_text.h"
+#include "quern/support/url.h"
 
 namespace quern::internal {
 namespace {
@@ -49,8 +50,8 @@ bool CanBeLoaded(const Setting& setting, const SettingValue& value) {
 std::string TomlLine(const Setting& setting, const ClusterNodeOptions& options) {
   SettingValue value = setting.access.get(options);
   std::string comment = OriginOf(setting, options);
-  if (MayHaveSecrets(setting, value.text) && RemoveSecrets(value.text) != value.text) {
-    value.text = RemoveSecrets(value.text);
+  if (MayHaveSecrets(setting, value.text) && support::RemoveSecrets(value.text) != value.text) {
+    value.text = support::RemoveSecrets(value.text);
     comment += ", without its secrets";
   }
   std::string line = std::string(CanBeLoaded(setting, value) ? "" : "# ") +
@@ -73,7 +74,7 @@ std::vector<admin::Setting> SettingRows(const Settings& settings) {
 
 std::string ShownValue(const Setting& setting, const ClusterNodeOptions& options) {
   const std::string text = Joined(setting.access.get(options));
-  return Printable(MayHaveSecrets(setting, text) ? HideSecrets(text) : text);
+  return Printable(MayHaveSecrets(setting, text) ? support::HideSecrets(text) : text);
 }
 
 std::string ToToml(const ClusterNodeOptions& options) {

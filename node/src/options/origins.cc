@@ -10,6 +10,7 @@
 #include "options/shown_text.h"
 #include "options/values.h"
 #include "quern/cluster_node.h"
+#include "quern/support/url.h"
 
 namespace quern::internal {
 namespace {
@@ -52,7 +53,7 @@ Status WithOrigin(const Status& error, const ClusterNodeOptions& options) {
   const Setting* setting = SubjectOf(message);
   if (setting == nullptr) return error;
   const std::string value(TrimSpace(setting->access.get(options).text));
-  const std::string hidden = HideSecrets(value);
+  const std::string hidden = support::HideSecrets(value);
   if (hidden != value) message = absl::StrReplaceAll(message, {{value, hidden}});
   message = Printable(message);
   if (const SettingOrigin* origin = NotedOrigin(*setting, options)) {

@@ -1,6 +1,7 @@
 // The one table from which the keys of the file, the variables, the flags, --help and --print-config
 // follow. A new row also needs one in docs/reference/configuration.md, which a test compares with it.
 
+#include "options/control_plane_url.h"
 #include "options/setting.h"
 #include "options/setting_types.h"
 
@@ -49,8 +50,7 @@ constexpr SettingAccess kAs = {Type::kType, Set<Type, kPath...>, Get<Type, kPath
 constexpr Setting kSettings[] = {
     {kConfigKey, kAs<Path, &Node::config_file>, "A TOML file with settings", "Cluster"},
     {"cluster", kAs<Text, &Node::cluster>, "Nodes with the same name form a cluster"},
-    {"control_plane", kAs<Url, &Node::control_plane>,
-     "embedded, local, members://A,B,C, nats://HOST:PORT or etcd://HOST:PORT"},
+    {"control_plane", kAs<Url, &Node::control_plane>, kControlPlaneForms},
     {"data", kAs<Path, &Node::data>, "Folder for persistent data"},
     {"node", kAs<Text, &Node::node>,
      "Unique name of this node; empty: the host's, with a random end"},

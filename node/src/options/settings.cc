@@ -5,14 +5,15 @@
 #include <algorithm>
 #include <utility>
 
-#include <absl/strings/ascii.h>
-
 #include "options/address_option.h"
 #include "options/default_name.h"
 #include "options/layers.h"
+#include "options/option_errors.h"
 #include "options/origins.h"
+#include "options/values.h"
 #include "quern/cluster/option_text.h"
 #include "quern/cluster/option_timeout.h"
+#include "quern/support/url.h"
 
 namespace quern::internal {
 namespace {
@@ -23,10 +24,8 @@ Status Missing(const char* option, const char* advice) {
 
 // The exporter checks the rest of the URL when it starts.
 Status CheckOtlpScheme(const std::string& endpoint) {
-  const size_t end = endpoint.find("://");
-  const std::string scheme =
-      absl::AsciiStrToLower(absl::StripAsciiWhitespace(endpoint.substr(0, end)));
-  if (end == std::string::npos || scheme == "http" || scheme == "https") return absl::OkStatus();
+  const std::string scheme = support::Url::Split(TrimSpace(endpoint)).scheme;
+  if (scheme.empty() || scheme == "http" || scheme == "https") return absl::OkStatus();
   return absl::InvalidArgumentError(
       OptionName("otlp_endpoint") +
       ": spans are sent by OTLP/HTTP, so the scheme must be http or https; write a URL such as "
@@ -82,11 +81,10 @@ Status CheckNames(const ClusterNodeOptions& options) {
 Status CheckWire(const remoting::WireOptions& wire) {
   constexpr std::string_view kWirePrefix = "wire.";
   Status valid = wire.Validate();
-  const std::string text(valid.message());
-  if (!text.starts_with(kWirePrefix) || text.starts_with("wire.compressors")) return valid;
-  const size_t end = std::min(text.find_first_of(" :"), text.size());
-  const std::string option = text.substr(kWirePrefix.size(), end - kWirePrefix.size());
-  return Status(valid.code(), std::string(kWirePrefix) + OptionName(option) + text.substr(end));
+  const std::string option = LeadingOption(valid);
+  if (!option.starts_with(kWirePrefix) || option.starts_with("wire.compressors")) return valid;
+  return WithLeadingOption(
+      valid, std::string(kWirePrefix) + OptionName(option.substr(kWirePrefix.size())));
 }
 
 StatusOr<std::vector<remoting::ClientRule>> ClientRulesOf(const ClusterNodeOptions& options) {

@@ -31,7 +31,6 @@ std::string StatusLine(std::string_view status) {
 
 SystemdNotifier::~SystemdNotifier() {
   EndWatch();
-  if (socket_ >= 0) close(socket_);
   if (health_ != nullptr) return;
   for (const auto& [name, value] : taken_) setenv(name, value.c_str(), /*replace=*/0);
 }
@@ -57,14 +56,14 @@ void SystemdNotifier::Open(Logger& logger) {
                {{"value", address}});
     return;
   }
-  socket_ = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  if (socket_ < 0) {
+  socket_ = support::Fd(socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  if (!socket_.valid()) {
     logger.Log(LogLevel::kWarn, "systemd is not notified",
                {{"why", std::generic_category().message(errno)}});
     return;
   }
   const timeval patience{.tv_sec = 1, .tv_usec = 0};
-  setsockopt(socket_, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
+  setsockopt(socket_.get(), SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
   address_ = address;
 }
 
@@ -75,7 +74,7 @@ bool SystemdNotifier::Send(const std::string& message) {
   std::ranges::copy(address_, to.sun_path);
   if (address_[0] == '@') to.sun_path[0] = '\0';  // an abstract name, whose length must be exact
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + address_.size());
-  while (sendto(socket_, message.data(), message.size(), MSG_NOSIGNAL,
+  while (sendto(socket_.get(), message.data(), message.size(), MSG_NOSIGNAL,
                 reinterpret_cast<const sockaddr*>(&to), size) < 0) {
     const int error = errno;
     if (error == EINTR) continue;

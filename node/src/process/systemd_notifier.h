@@ -16,6 +16,7 @@
 
 #include "process/alarm.h"
 #include "quern/runtime/logger.h"
+#include "quern/support/fd.h"
 
 namespace quern::internal {
 
@@ -54,7 +55,7 @@ class SystemdNotifier {
   Logger* logger_ = nullptr;
   std::vector<std::pair<const char*, std::string>> taken_;  // variables with their values
   std::string address_;                                     // empty: no systemd
-  int socket_ = -1;
+  support::Fd socket_;
   Duration watchdog_ = Duration::zero();  // zero: systemd expects no sign of life
   std::function<Health()> health_;
   std::atomic<bool> stopping_{false};

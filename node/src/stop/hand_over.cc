@@ -2,14 +2,11 @@
 
 #include <algorithm>
 
+#include "assembly/assembly.h"
 #include "quern/channel/limits.h"
-#include "quern/channel/schedule/metric_names.h"
-#include "quern/channel/system_channels.h"
 #include "quern/cluster/wake_event.h"
 #include "quern/runtime/internal/system_access.h"
-#include "quern/runtime/metrics.h"
 #include "stop/stop_limits.h"
-#include "wire/node_channels.h"
 
 namespace quern::internal {
 namespace {
@@ -34,11 +31,7 @@ void CancelHandlers(System& system) {
 
 HandOver::HandOver(System& system, MembershipKeeper& membership, StopPhases& phases,
                    Options options)
-    : system_(system), membership_(membership), phases_(phases), options_(options) {
-  if (options.handler_timeout > kFeedFinishTimeout) {
-    system.Service<SystemChannels>().SetFeedFinishTimeout(options.handler_timeout);
-  }
-}
+    : system_(system), membership_(membership), phases_(phases), options_(options) {}
 
 void HandOver::Run(StopPhase next) {
   absl::MutexLock lock(&mutex_);
@@ -75,8 +68,7 @@ void HandOver::Flush() {
   FinishChannelWork(system_);
   const Time ends = std::min(phase_ends, SystemClock().Now() + kStopOutboxWaitMax);
   cluster::WakeEvent never;
-  while (const auto unconfirmed =
-             static_cast<int64_t>(system_.Metrics().Value(metric_names::kOutboxUnconfirmed))) {
+  while (const int64_t unconfirmed = CountUnconfirmed(system_)) {
     if (SystemClock().Now() >= ends) {
       return system_.logger().Log(LogLevel::kInfo,
                                   "outboxes keep messages for the next activation of their grains",

@@ -13,10 +13,12 @@
 #include <absl/strings/strip.h>
 
 #include "options/environment.h"
+#include "options/option_errors.h"
 #include "options/origins.h"
 #include "quern/admin/otlp_exporter.h"
-#include "quern/runtime/internal/hex.h"
+#include "quern/runtime/internal/span_attributes.h"
 #include "quern/runtime/tracing.h"
+#include "quern/support/url.h"
 
 namespace quern::internal {
 namespace {
@@ -55,28 +57,15 @@ class OtelVariables {
   const char* const* const environment_;
 };
 
-std::string PercentDecoded(absl::string_view text) {
-  const auto is_digit = [&](size_t i) {
-    return i < text.size() && absl::ascii_isxdigit(static_cast<unsigned char>(text[i]));
-  };
-  std::string decoded;
-  while (!text.empty()) {
-    const bool escaped = text.front() == '%' && is_digit(1) && is_digit(2);
-    decoded +=
-        escaped ? quern::internal::BytesOfHex({text.data() + 1, 2}) : std::string(1, text.front());
-    text.remove_prefix(escaped ? 3 : 1);
-  }
-  return decoded;
-}
-
 // Reads "key1=value1,key2=value2".
 Pairs ParsePairs(const std::string& text) {
   Pairs pairs;
   for (const absl::string_view entry : absl::StrSplit(text, ',', absl::SkipWhitespace())) {
     const std::pair<absl::string_view, absl::string_view> parts =
         absl::StrSplit(entry, absl::MaxSplits('=', 1));
-    pairs.emplace_back(absl::StripAsciiWhitespace(parts.first),
-                       PercentDecoded(absl::StripAsciiWhitespace(parts.second)));
+    pairs.emplace_back(
+        absl::StripAsciiWhitespace(parts.first),
+        support::PercentDecoded(std::string(absl::StripAsciiWhitespace(parts.second))));
   }
   return pairs;
 }
@@ -84,16 +73,16 @@ Pairs ParsePairs(const std::string& text) {
 // Returns the options that say who sends the spans.
 admin::OtlpOptions Describe(const ClusterNodeOptions& options, const OtelVariables& otel) {
   admin::OtlpOptions otlp{.service = options.cluster};
-  otlp.resource.emplace_back("service.instance.id", options.node);
-  otlp.resource.emplace_back("quern.node", options.node);
-  otlp.resource.emplace_back("quern.cluster", options.cluster);
+  otlp.resource.emplace_back(span_attribute::kServiceInstanceId, options.node);
+  otlp.resource.emplace_back(span_attribute::kNode, options.node);
+  otlp.resource.emplace_back(span_attribute::kCluster, options.cluster);
   if (!options.datacenter.empty())
-    otlp.resource.emplace_back("quern.datacenter", options.datacenter);
+    otlp.resource.emplace_back(span_attribute::kDatacenter, options.datacenter);
   for (const auto& [name, value] : ParsePairs(otel.Get("RESOURCE_ATTRIBUTES"))) {
     if (!name.empty()) otlp.resource.emplace_back(name, value);
   }
   if (const std::string service = otel.Get("SERVICE_NAME"); !service.empty()) {
-    otlp.resource.emplace_back("service.name", service);
+    otlp.resource.emplace_back(span_attribute::kServiceName, service);
   }
   return otlp;
 }
@@ -122,12 +111,9 @@ Status Start(System& system, const ClusterNodeOptions& options, const OtelVariab
 
 // Replaces the exporter's name of an option by that of the node.
 Status Renamed(const Status& status) {
-  for (const std::string option : {"endpoint", "headers_file"}) {
-    if (absl::string_view rest = status.message(); absl::ConsumePrefix(&rest, option + ":")) {
-      return Status(status.code(), absl::StrCat(OptionName("otlp_" + option), ":", rest));
-    }
-  }
-  return status;
+  const std::string option = LeadingOption(status);
+  if (option != "endpoint" && option != "headers_file") return status;
+  return WithLeadingOption(status, OptionName("otlp_" + option));
 }
 
 // The headers of these variables go only to their own endpoint, because they hold credentials.

@@ -65,8 +65,9 @@ TestProcess* TestCluster::Parts::Boot(int node) {
   const internal::TestStores stores = {.own = &links.store(datacenter),
                                        .global = datacenter.empty() ? nullptr : &links.global()};
   Clock& clock = clocks[static_cast<size_t>(node)];
-  return processes.emplace_back(std::make_unique<TestProcess>(world, stores, clock, std::move(own)))
-      .get();
+  processes.push_back(std::make_unique<TestProcess>(world, stores, clock, std::move(own)));
+  processes.back()->SetIsolated(links.IsIsolated(node));
+  return processes.back().get();
 }
 
 Processes TestCluster::Parts::Members(const std::vector<int>& among) const {
@@ -128,6 +129,9 @@ Status TestCluster::Start(const TestClusterOptions& options) {
 
 int TestCluster::size() const { return parts_->size(); }
 System& TestCluster::system(int node) { return parts_->process(node).system(); }
+std::shared_ptr<gossip::Gossip> TestCluster::gossip(int node) const {
+  return parts_->process(node).gossip();
+}
 bool TestCluster::IsRunning(int node) const { return parts_->process(node).running(); }
 cluster::EmbeddedStore& TestCluster::store() { return store(DatacenterOf(0)); }
 cluster::EmbeddedStore& TestCluster::store(std::string_view datacenter) {
@@ -190,9 +194,13 @@ void TestCluster::Partition(const std::vector<int>& nodes) {
 void TestCluster::Isolate(int node) {
   Partition({node});
   parts_->links.Isolate(node);
+  parts_->process(node).SetIsolated(true);
 }
 
-void TestCluster::Heal() { parts_->links.Heal(); }
+void TestCluster::Heal() {
+  parts_->links.Heal();
+  for (TestProcess* process : parts_->nodes) process->SetIsolated(false);
+}
 
 void TestCluster::ShiftWallClock(int node, Duration ahead) {
   QUERN_CHECK(node >= 0 && node < size());

@@ -2,12 +2,40 @@
 
 #include <utility>
 
+#include "quern/runtime/internal/await_call.h"
+
 namespace quern::testing::internal {
 
 TestIo::TestIo(TestWorld& world, const std::string& node)
     : world_(world),
-      executor_(world.time().NewExecutor()),
+      executor_(world.time().NewNodeExecutor()),
       transport_(world.network().NewTransport(node, *this)) {}
+
+void TestIo::EndExclusive() {
+  exclusive_ = false;
+  for (Closure& closure : std::exchange(*held_, {})) executor_->Post(std::move(closure));
+}
+
+void TestIo::Post(Closure closure) {
+  if (executor_ == nullptr) return;
+  Closure inside = [this, closure = std::move(closure)] { Run(closure); };
+  exclusive_ ? held_->push_back(std::move(inside)) : executor_->Post(std::move(inside));
+}
+
+remoting::Streams::Wait TestIo::NewWait() {
+  return [&world = world_, held = held_](Duration timeout, const auto& arm) {
+    if (quern::internal::OnFiber()) return quern::internal::AwaitCall(timeout, arm);
+    const auto woken = std::make_shared<bool>(false);  // it may be set after the wait
+    arm([woken] { *woken = true; });
+    while (!*woken && !held->empty()) {
+      const Closure next = std::move(held->front());
+      held->pop_front();
+      next();
+    }
+    // The driver gives up a wait without a limit in the end, which then counts as cancelled.
+    return world.RunUntil([&woken] { return *woken; }, timeout) || timeout != Duration::max();
+  };
+}
 
 Executor::TimerId TestIo::PostAfter(Duration delay, Closure closure) {
   if (executor_ == nullptr) return ~TimerId{0};

@@ -4,6 +4,7 @@
 #ifndef QUERN_NODE_TESTING_SRC_TEST_IO_H_
 #define QUERN_NODE_TESTING_SRC_TEST_IO_H_
 
+#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
@@ -20,22 +21,37 @@ class TestIo final : public cluster::SimulatedIo {
 
   void SetPaused(bool paused) { paused ? executor_->Freeze() : executor_->Thaw(); }
 
-  void Post(Closure closure) override { PostAfter(Duration::zero(), std::move(closure)); }
+  // The start and the destruction of a node wait for closures that they post. Between these two calls,
+  // such a wait runs those closures itself, even if the node is paused, so nothing else moves.
+  void BeginExclusive() { exclusive_ = true; }
+  void EndExclusive();
+
+  void Post(Closure closure) override;
   TimerId PostAfter(Duration delay, Closure closure) override;
   bool Cancel(TimerId id) override { return executor_ != nullptr && executor_->Cancel(id); }
   // Runs the closure at once, because no other closure can be running.
   bool Run(const std::function<void()>& closure) override;
   bool OnIoThread() const override { return inside_; }
-  void Stop() override { executor_.reset(); }
+  bool IsCallerSerialized() const override {
+    return inside_ || executor_ == nullptr || executor_->IsCallerSerialized();
+  }
+  void Stop() override {
+    executor_.reset();
+    held_->clear();
+  }
   remoting::Transport& transport() override { return *transport_; }
   bool RunUntil(const std::function<bool()>& done, Duration limit) override {
     return world_.RunUntil(done, limit);
   }
+  remoting::Streams::Wait NewWait() override;
 
  private:
   TestWorld& world_;
   std::unique_ptr<VirtualExecutor> executor_;  // null once stopped
   const std::unique_ptr<SimTransport> transport_;
+  // The closures since BeginExclusive(). Shared with the waits, which may outlive this object.
+  const std::shared_ptr<std::deque<Closure>> held_ = std::make_shared<std::deque<Closure>>();
+  bool exclusive_ = false;
   bool inside_ = false;
 };
 

@@ -2,9 +2,13 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 
+#include "assembly/assembly.h"
 #include "quern/datacenter/simulated_node.h"
 #include "quern/runtime/internal/system_access.h"
+#include "quern/runtime/shutdown.h"
+#include "stop/stop_limits.h"
 #include "system/system_core.h"
 
 namespace quern::testing::internal {
@@ -12,6 +16,7 @@ namespace {
 
 constexpr int kWorkersDefault = 2;
 constexpr Duration kRejoinPause = std::chrono::seconds(1);
+constexpr Duration kOutboxLookEvery = std::chrono::milliseconds(20);
 
 }  // namespace
 
@@ -26,6 +31,7 @@ TestProcess::TestProcess(TestWorld& world, const TestStores& stores, Clock& cloc
       executor_(world.time().NewExecutor()),
       records_(stores.own->Connect(options_.node, *executor_)),
       leases_(stores.own->Connect(options_.node, *executor_)),
+      queues_(std::make_shared<QueueConnection>(world.QueuesOf(*stores.own), *executor_)),
       states_(*records_, *executor_,
               {.cluster = options_.cluster,
                .writer = options_.node,
@@ -35,24 +41,22 @@ TestProcess::TestProcess(TestWorld& world, const TestStores& stores, Clock& cloc
                                        : stores.global->Connect(options_.node, *executor_)),
       home_states_(NewHomeStates()),
       system_(std::make_unique<System>(OptionsOfSystem())) {
+  quern::internal::PrepareSystem(*system_, options_, queues_);
   if (home_states_ != nullptr) home_states_->Attach(*system_);
   failure_ = options_.wire.Validate();
-  for (const HostedKind& host : options_.kinds) failure_.Update(host(*system_));
+  failure_.Update(quern::internal::HostKinds(*system_, options_));
   if (failure_.ok()) Join();
 }
 
 std::unique_ptr<datacenter::HomeStateStore> TestProcess::NewHomeStates() {
   if (global_ == nullptr || options_.system.state_store != nullptr) return nullptr;
-  return std::make_unique<datacenter::HomeStateStore>(
-      *executor_, datacenter::HomeStateStoreOptions{.cluster = options_.cluster,
-                                                    .writer = options_.node,
-                                                    .own = &states_,
-                                                    .own_plane = records_.get(),
-                                                    .global = global_.get(),
-                                                    .mirror_every = options_.mirror_every,
-                                                    .clock = &clock_,
-                                                    .random = random_.get(),
-                                                    .logger = &logger_});
+  auto homes = quern::internal::HomeStateOptionsFrom(options_, logger_);
+  homes.own = &states_;
+  homes.own_plane = records_.get();
+  homes.global = global_.get();
+  homes.clock = &clock_;
+  homes.random = random_.get();
+  return std::make_unique<datacenter::HomeStateStore>(*executor_, std::move(homes));
 }
 
 SystemOptions TestProcess::OptionsOfSystem() {
@@ -68,69 +72,36 @@ SystemOptions TestProcess::OptionsOfSystem() {
   return system;
 }
 
-cluster::NodeOptions TestProcess::OptionsOfNode() {
-  cluster::NodeOptions node;
-  node.cluster_id = options_.cluster;
-  node.node_id = options_.node;
-  node.roles = options_.roles;
-  node.labels = options_.labels;
-  node.min_members = options_.min_members;
-  node.expected_members = options_.expected_members;
-  node.min_members_timeout = options_.min_members_timeout;
-  node.moves_per_second = options_.moves_per_second;
-  node.disable_relocation = options_.disable_relocation;
-  node.records = records_.get();
-  node.leases = leases_.get();
-  node.lease = {.length = options_.lease,
-                .renew_every = options_.lease / 10,
-                .renew_timeout = options_.lease / 20,
-                .fence_at = options_.lease / 5 * 4,
-                .outage_max = options_.outage_max};
-  node.silent_members_are_gone = options_.silent_members_are_gone;
-  node.proof_of_exit = options_.proof_of_exit;
-  node.join_timeout = options_.join_timeout;
-  node.wire = options_.wire;
-  node.clock = &clock_;
-  node.random = random_.get();
-  node.on_evicted = [this](const Status&) { JoinAgain(Duration::zero()); };
-  return node;
-}
-
-datacenter::NodeOptions TestProcess::OptionsOfDatacenterNode() {
-  datacenter::NodeOptions node;
-  node.cluster = OptionsOfNode();
-  node.cluster.datacenter = options_.datacenter;
-  node.cluster.gateway_weight = options_.gateway_weight;
-  node.global = global_.get();
-  node.home = options_.home;
-  node.region = options_.region;
-  node.zone = options_.zone;
-  node.labels = options_.datacenter_labels;
-  node.homes.claims = true;
-  node.homes.mirror = home_states_.get();
-  node.homes.successors = options_.successors;
-  node.homes.failover_after = options_.failover_after;
+datacenter::NodeOptions TestProcess::OptionsOfNode() {
+  datacenter::NodeOptions node = quern::internal::NodeOptionsFrom(
+      *system_, options_, {records_.get(), leases_.get(), global_.get(), home_states_.get()});
+  node.cluster.clock = &clock_;
+  node.cluster.random = random_.get();
+  node.cluster.on_evicted = [this](const Status&) { JoinAgain(Duration::zero()); };
   return node;
 }
 
 void TestProcess::Join() {
   auto io = std::make_unique<TestIo>(world_, options_.node);
   TestIo* const kept = io.get();
+  kept->BeginExclusive();
   failure_ = StartNode(std::move(io));
-  if (failure_.ok()) io_ = kept;
+  if (!failure_.ok()) return;
+  io_ = kept;
+  io_->EndExclusive();
 }
 
 Status TestProcess::StartNode(std::unique_ptr<TestIo> io) {
   const auto joined = [this](const Status& status) { OnJoined(status); };
   if (global_ == nullptr) {
-    auto node = cluster::StartSimulatedNode(*system_, OptionsOfNode(), std::move(io), joined);
+    auto node =
+        cluster::StartSimulatedNode(*system_, OptionsOfNode().cluster, std::move(io), joined);
     if (!node.ok()) return node.status();
     cluster_node_ = *std::move(node);
     node_ = cluster_node_.get();
     return absl::OkStatus();
   }
-  auto node =
-      datacenter::StartSimulatedNode(*system_, OptionsOfDatacenterNode(), std::move(io), joined);
+  auto node = datacenter::StartSimulatedNode(*system_, OptionsOfNode(), std::move(io), joined);
   if (!node.ok()) return node.status();
   datacenter_node_ = *std::move(node);
   node_ = &datacenter_node_->cluster();
@@ -151,7 +122,7 @@ void TestProcess::JoinAgain(Duration pause) {
   joined_ = false;
   executor_->Post([this, pause] {
     if (!running_ || node_ == nullptr) return;
-    if (in_call_) {
+    if (in_call_ || io_->OnIoThread()) {  // the test, or a handler of gossip, waits in the node
       executor_->PostAfter(kRejoinPause, [this, pause] { JoinAgain(pause); });
       return;
     }
@@ -164,7 +135,7 @@ void TestProcess::JoinAgain(Duration pause) {
 
 void TestProcess::DestroyNode() {
   joined_ = false;
-  io_ = nullptr;
+  if (io_ != nullptr) std::exchange(io_, nullptr)->BeginExclusive();
   node_ = nullptr;
   cluster_node_.reset();
   datacenter_node_.reset();
@@ -185,6 +156,7 @@ void TestProcess::SetPaused(bool paused) {
 void TestProcess::Crash() {
   if (!std::exchange(running_, false)) return;
   world_.network().Kill(options_.node);
+  queues_->SetCutOff(true);
   Freeze(true);
 }
 
@@ -201,21 +173,36 @@ Status TestProcess::WithNode(const std::function<Status(cluster::Node&)>& call) 
 Status TestProcess::Stop() {
   if (!running_) return absl::OkStatus();
   SetPaused(false);
-  Status left;
-  if (joined_) {
-    const auto cancel =
-        executor_->PostAfter(std::min(options_.stop_handler_timeout, options_.lease / 2),
-                             [this] { quern::internal::CancelGrains(*system_); });
-    left = WithNode([this](cluster::Node& node) {
-      return datacenter_node_ != nullptr ? datacenter_node_->LeaveWithin(options_.lease)
-                                         : node.LeaveWithin(options_.lease);
-    });
-    executor_->Cancel(cancel);
-  }
-  running_ = false;
+  std::optional<Status> left;
+  const auto leave = [&] {
+    left = Leave();
+    running_ = false;
+    return absl::OkStatus();
+  };
+  // The hooks of the program come first, and still reach the cluster.
+  system_->shutdown().On(ShutdownPhase::kBeforeStop, "leave the cluster", leave).IgnoreError();
   system_->Stop();
+  if (!left) leave().IgnoreError();  // a hook has failed, or the System had stopped before
   if (home_states_ != nullptr) FlushMirror();
   DestroyNode();
+  return *left;
+}
+
+Status TestProcess::Leave() {
+  quern::internal::FinishChannelWork(*system_);
+  const Time flush_ends = clock_.Now() + quern::internal::kStopOutboxWaitMax;
+  while (quern::internal::CountUnconfirmed(*system_) > 0 && clock_.Now() < flush_ends) {
+    world_.RunUntil([] { return false; }, kOutboxLookEvery);
+  }
+  if (!joined_) return absl::OkStatus();
+  const auto cancel =
+      executor_->PostAfter(std::min(options_.stop_handler_timeout, options_.lease / 2),
+                           [this] { quern::internal::CancelGrains(*system_); });
+  Status left = WithNode([this](cluster::Node& node) {
+    return datacenter_node_ != nullptr ? datacenter_node_->LeaveWithin(options_.lease)
+                                       : node.LeaveWithin(options_.lease);
+  });
+  executor_->Cancel(cancel);
   return left;
 }
 

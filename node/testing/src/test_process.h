@@ -16,6 +16,7 @@
 #include "quern/cluster_node.h"
 #include "quern/datacenter/home_state_store.h"
 #include "quern/datacenter/node.h"
+#include "queue_connection.h"
 #include "test_io.h"
 #include "test_world.h"
 
@@ -35,6 +36,7 @@ class TestProcess {
   TestProcess& operator=(const TestProcess&) = delete;
 
   void SetPaused(bool paused);
+  void SetIsolated(bool isolated) { queues_->SetCutOff(isolated || !running_); }
   void Crash();
   Status Stop();
 
@@ -50,6 +52,9 @@ class TestProcess {
   // Returns null without datacenters, and while the process is no member.
   datacenter::Node* datacenter_node() const {
     return running_ && joined_ ? datacenter_node_.get() : nullptr;
+  }
+  std::shared_ptr<gossip::Gossip> gossip() const {
+    return running_ && joined_ ? node_->gossip() : nullptr;
   }
   bool running() const { return running_; }
   bool paused() const { return paused_; }
@@ -77,13 +82,13 @@ class TestProcess {
 
   std::unique_ptr<datacenter::HomeStateStore> NewHomeStates();
   SystemOptions OptionsOfSystem();
-  cluster::NodeOptions OptionsOfNode();
-  datacenter::NodeOptions OptionsOfDatacenterNode();
+  datacenter::NodeOptions OptionsOfNode();
   void Join();
   Status StartNode(std::unique_ptr<TestIo> io);
   void OnJoined(const Status& status);
   void JoinAgain(Duration pause);
   void DestroyNode();
+  Status Leave();
   void FlushMirror();
   void Freeze(bool frozen);
 
@@ -96,6 +101,7 @@ class TestProcess {
   const std::unique_ptr<VirtualExecutor> executor_;
   const std::unique_ptr<cluster::EmbeddedControlPlane> records_;
   const std::unique_ptr<cluster::EmbeddedControlPlane> leases_;
+  const std::shared_ptr<QueueConnection> queues_;  // shared with the channels and the topics
   cluster::ControlPlaneStateStore states_;
   const std::unique_ptr<cluster::ControlPlane> global_;  // null without datacenters
   // Null without datacenters, and if the options have a store.

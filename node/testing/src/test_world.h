@@ -7,9 +7,11 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <vector>
 
+#include "quern/channel/memory_durable_store.h"
 #include "quern/cluster/embedded_store.h"
 #include "quern/testing/fake_clock.h"
 #include "quern/testing/sim_transport.h"
@@ -46,6 +48,13 @@ class TestWorld final : private quern::internal::StepWorld {
         std::make_unique<cluster::EmbeddedStore>(*store_executor_, NewRandom(), options));
   }
 
+  // Returns the durable channels and topics of a control plane.
+  DurableStore& QueuesOf(const cluster::EmbeddedStore& store) {
+    std::shared_ptr<DurableStore>& queues = queues_[&store];
+    if (!queues) queues = MemoryDurableStore({.clock = &clock_, .executor = store_executor_.get()});
+    return *queues;
+  }
+
   VirtualTime& time() { return time_; }
   Clock& clock() { return clock_; }
   SimNetwork& network() { return network_; }
@@ -68,6 +77,7 @@ class TestWorld final : private quern::internal::StepWorld {
   SimNetwork network_;
   cluster::EmbeddedStore store_;
   std::vector<std::unique_ptr<cluster::EmbeddedStore>> further_stores_;
+  std::map<const cluster::EmbeddedStore*, std::shared_ptr<DurableStore>> queues_;
   quern::internal::StepDriver driver_;
 };
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include <absl/strings/str_split.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -164,6 +165,27 @@ TEST_F(EnvironmentTest, TheDocumentationShowsAValidValueForEachVariable) {
   for (const Setting& setting : AllSettings()) all.push_back(setting.variable());
   EXPECT_EQ(applied->set, all);
   EXPECT_THAT(applied->unknown, IsEmpty());
+}
+
+TEST_F(EnvironmentTest, TheDocumentationShowsTheDefaultOfEachVariable) {
+  std::ifstream page(QUERN_CONFIGURATION_PAGE);
+  size_t rows = 0;
+  for (std::string line; std::getline(page, line);) {
+    if (!line.starts_with("| `QUERN_")) continue;
+    ++rows;
+    const std::vector<std::string> cells = absl::StrSplit(line, '|');
+    const auto code = [&](size_t cell) { return cells[cell].substr(2, cells[cell].size() - 4); };
+    const Setting* setting = SettingOfVariable(code(1));
+    ASSERT_NE(setting, nullptr) << line;
+    const SettingValue initial = setting->access.get(ClusterNodeOptions());
+    if (cells[3].starts_with(" `") && !cells[3].starts_with(" `QUERN_")) {
+      EXPECT_TRUE(Apply({code(1) + "=" + code(3)}).ok()) << line;
+      EXPECT_TRUE(setting->access.get(options_) == initial) << line;
+    } else {  // the cell says in words what an unset option means
+      EXPECT_THAT(initial.text, ::testing::AnyOf("", "0")) << line;
+    }
+  }
+  EXPECT_EQ(rows, AllSettings().size());
 }
 
 TEST_F(EnvironmentTest, EachOptionOfTheWireHasAVariable) {

@@ -8,6 +8,7 @@
 #include "config_fuzz.h"
 #include "options/setting.h"
 #include "options/shown_text.h"
+#include "quern/support/url.h"
 
 namespace quern::internal {
 namespace {
@@ -58,8 +59,8 @@ TEST(ShownTextTest, SecretsInUrlsAreHidden) {
       {"u:secret@a", "***@a"},
       {"https://collector/v1?key=secret,more", "https://collector/v1?***"},
       {"https://collector/v1?user=a@b&key=secret", "https://***@"}};
-  for (const auto& [url, shown] : cases) EXPECT_EQ(HideSecrets(url), shown);
-  EXPECT_EQ(RemoveSecrets("nats://u:secret@a,u:secret@b"), "nats://a,b");
+  for (const auto& [url, shown] : cases) EXPECT_EQ(support::HideSecrets(url), shown);
+  EXPECT_EQ(support::RemoveSecrets("nats://u:secret@a,u:secret@b"), "nats://a,b");
 }
 
 TEST(ShownTextTest, ControlCharactersAndInvalidBytesAreEscaped) {

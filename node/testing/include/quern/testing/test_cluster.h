@@ -10,10 +10,10 @@
 //   EXPECT_TRUE(cluster.Settle().ok());
 //   EXPECT_EQ(cluster.system((host + 1) % 3).Grain<CounterApi>("visits").Ask(Add{1}).value(), 2);
 //
-// Each node has a System and a cluster::Node of its own. Scheduling, encoding, connections,
-// membership, placement and fencing are production code. The network and the control plane, which
-// also stores the grains' state, are simulated. A node that was evicted joins again, as a ClusterNode
-// does. The nodes have no gossip and no channels between them.
+// Each node is assembled as a ClusterNode is. Scheduling, encoding, connections, membership, placement,
+// fencing, gossip, channels and topics are production code. The network and the control plane, which
+// also stores the grains' state and durable channels and topics, are simulated. A node that was evicted
+// joins again.
 //
 // With the option `datacenters` there are several such clusters, each with a control plane of its
 // own, and a global control plane in a further place (docs/guide/testing.md).
@@ -51,13 +51,11 @@ struct TestClusterOptions {
   uint64_t seed = 1;
   int nodes = 3;                       // at least 1; per datacenter
   std::vector<HostedKind> kinds = {};  // of every node
-  // Changes the options of a node, each time that it starts. These count: `kinds`, `roles`, `labels`,
-  // `lease`, `outage_max`, `silent_members_are_gone`, `proof_of_exit`,
-  // `join_timeout`, `expected_members`,
-  // `min_members`, `min_members_timeout`, `moves_per_second`, `disable_relocation`, `wire`, `log`
-  // (here kError by default), `log_format`, and `system` except for its name, clock and random numbers.
-  // With datacenters, these count too: `home`, `region`, `zone`, `datacenter_labels`,
-  // `gateway_weight`, `successors`, `failover_after` and `mirror_every`. `datacenter` is already set.
+  // Changes the options of a node, each time that it starts; it may call the function that does so in
+  // production. `datacenter` is already set, and `log` is kError. The cluster ignores the options about
+  // a node's surroundings: names, addresses, keys, control planes, files, the environment, the admin
+  // port, the export of traces, `log_levels`, `stop_pause` and `after_eviction`. It also replaces the
+  // clock and the random numbers of `system`.
   std::function<void(int node, ClusterNodeOptions& options)> configure = nullptr;
   // Different names; empty: one cluster that is no datacenter. The first has the nodes from 0.
   std::vector<std::string> datacenters = {};
@@ -94,6 +92,10 @@ class TestCluster {
   // Returns the System of the node's latest process. It and its Refs stay valid as long as the
   // cluster, but reach nothing once that process has crashed or stopped.
   System& system(int node);
+
+  // Returns the node's member of the gossip, which must not outlive the cluster; null while the node is
+  // no member. Its handlers run on the test's thread.
+  std::shared_ptr<gossip::Gossip> gossip(int node) const;
 
   // Returns false if the node has crashed or stopped, and true otherwise, also while it is paused.
   bool IsRunning(int node) const;
