@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "quern/cluster/run_and_wait.h"
+#include "quern/cluster/simulated_node.h"
 #include "quern/gossip/internal/wait.h"
 #include "quern/gossip/limits.h"
 #include "quern/gossip/options.h"
@@ -72,16 +73,23 @@ bool IsLive(gossip::MemberState state) { return state <= gossip::MemberState::kS
 
 Status NodeGossip::Start() {
   const NodeOptions& node = context_.options;
-  std::shared_ptr<remoting::Streams> streams = node.streams;
-  if (streams == nullptr) {
-    streams = std::make_shared<remoting::Streams>(remoting::Streams::Options{
-        .client_rules = node.security.client_rules, .wait = gossip::SuspendOrBlock});
+  gossip::HostedGossip::Parts parts{*context_.io, *context_.network, node.streams,
+                                    std::bind_front(&NodeGossip::OnChange, this)};
+  // The timers of a real I/O thread run in real time, whatever the clock of the node is.
+  if (auto* simulated = dynamic_cast<SimulatedIo*>(context_.io.get())) {
+    parts.clock = node.clock;
+    parts.random = node.random;
+    parts.simulated_wait = simulated->NewWait();
+    if (!parts.simulated_wait) return absl::OkStatus();
+  }
+  if (parts.streams == nullptr) {
+    parts.streams = std::make_shared<remoting::Streams>(remoting::Streams::Options{
+        .client_rules = node.security.client_rules,
+        .wait = parts.simulated_wait ? parts.simulated_wait : gossip::SuspendOrBlock});
   }
   gossip::GossipOptions options;
   context_.io->Run([&] { options = OptionsOf(node, *context_.network); });
-  auto hosted = gossip::HostedGossip::Start({*context_.io, *context_.network, std::move(streams),
-                                             std::bind_front(&NodeGossip::OnChange, this)},
-                                            std::move(options));
+  auto hosted = gossip::HostedGossip::Start(std::move(parts), std::move(options));
   if (!hosted.ok()) {
     return quern::internal::Reworded(hosted.status(),
                                      "gossip: " + std::string(hosted.status().message()));
@@ -186,7 +194,7 @@ void NodeGossip::Seek() {
     return;
   }
   joining_ = true;
-  hosted_->Join(missing[SystemRandom().Below(missing.size())]->address,
+  hosted_->Join(missing[context_.options.random->Below(missing.size())]->address,
                 [this](const Status& status) { OnJoined(status); });
 }
 

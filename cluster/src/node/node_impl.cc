@@ -76,6 +76,7 @@ Status NodeImpl::TakeSeat() {
 Status NodeImpl::StartSimulated(std::function<void(const Status&)> joined) {
   if (Status status = TakeSeat(); !status.ok()) return status;
   if (Status status = StartNetwork(); !status.ok()) return status;
+  if (Status status = gossip_.Start(); !status.ok()) return status;
   executor().Post([this, joined = std::move(joined)] {
     BeginJoin([this, joined](const Status& status) {
       if (status.ok()) context_.port.SetRouter(router_.get());
@@ -193,6 +194,7 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
   membership.cluster_id = options_.cluster_id;
   membership.store = store;
   membership.self = DescribeSelf(context_, system_);
+  membership.self.gossips = gossip_.gossip() != nullptr;
   for (const KindPlacement& rule : membership.self.placements) {
     quern::internal::SetFitsNode(system_, rule.kind,
                                  std::ranges::count(membership.self.kinds, rule.kind) > 0);

@@ -52,7 +52,6 @@ Member DescribeSelf(const NodeContext& context, const System& system) {
   // Each simulated node has a machine of its own.
   self.host_name = context.simulated ? options.node_id : context.process.host_name;
   self.secured = options.security.on();
-  self.gossips = !context.simulated;
   self.knows_homes = options.extension != nullptr;
   self.gateway_weight = options.gateway_weight;
   self.protocol_min = kProtocolLevelMin;

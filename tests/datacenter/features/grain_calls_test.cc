@@ -35,6 +35,7 @@ class GrainCallsTest : public FeaturesTest {
     const GrainOptions carts{.idle_timeout = 1h, .placement = {.role = "shop", .scope = scope}};
     Start({KindOf<Cart>(carts)}, [](ClusterNodeOptions& node) {
       node.roles = {"shop"};
+      node.gossip.timing.probe_interval = 10s;  // FramesOf() would count the probes
       node.home = [](const GrainId& id) {
         const size_t colon = id.key.find(':');
         return colon == std::string::npos ? "" : id.key.substr(0, colon);

@@ -1,8 +1,7 @@
 // Starts a Node without a thread, sockets or real time, for quern::testing::TestCluster. Users never
 // include this header.
 //
-// Such a node has no gossip, which needs threads. It keeps a session with every member instead. It
-// knows nothing about the process or the machine, so that a run does not depend on them.
+// Such a node knows nothing about the process or the machine, so that a run does not depend on them.
 //
 // Single-threaded.
 
@@ -14,6 +13,7 @@
 
 #include "quern/cluster/node.h"
 #include "quern/remoting/asio_io.h"
+#include "quern/remoting/streams.h"
 
 namespace quern::cluster {
 
@@ -22,6 +22,10 @@ class SimulatedIo : public remoting::AsioIo {
  public:
   // Runs the simulation until `done()`, in place of a blocked thread. Returns false after `limit`.
   virtual bool RunUntil(const std::function<bool()>& done, Duration limit) = 0;
+
+  // Returns the wait of the node's gossip and streams, whose handles may outlive this object.
+  // Without one the node has no gossip, and keeps a session with every member instead.
+  virtual remoting::Streams::Wait NewWait() { return nullptr; }
 };
 
 // Listens and begins to join. Calls `joined` on the executor, unless the node is destroyed before.
