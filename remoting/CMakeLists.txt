@@ -84,7 +84,7 @@ quern_cc_library(
     src/network/probes.cc
     src/network/send_pacer.cc
   DEPS quern::runtime_base quern::grain_wire
-  PRIVATE_DEPS quern::support quern::wire_proto absl::flat_hash_map absl::synchronization Boost::headers ${tls_deps}
+  PRIVATE_DEPS quern::support quern::wire_proto absl::flat_hash_map absl::strings absl::synchronization Boost::headers ${tls_deps}
                Threads::Threads PkgConfig::XXHASH ${private_deps})
 quern_unit(quern_remoting websocket src/asio/websocket)
 quern_unit(quern_remoting asio src/asio)

@@ -2,24 +2,16 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_split.h>
+
+#include "quern/support/whole_number.h"
 
 namespace quern::support {
 namespace {
 
 constexpr size_t kNone = std::string_view::npos;
-
-template <typename Number>
-std::optional<Number> WholeNumber(std::string_view text, int base) {
-  Number number = 0;
-  const char* const last = text.data() + text.size();
-  const auto [end, error] = std::from_chars(text.data(), last, number, base);
-  if (error != std::errc() || end != last) return std::nullopt;
-  return number;
-}
 
 // Returns the byte of the %XX at `at`.
 std::optional<uint8_t> EscapeAt(std::string_view text, size_t at) {

@@ -12,11 +12,11 @@
 
 #include <absl/strings/str_cat.h>
 
-#include "base/alarm.h"
 #include "broadcast/origin_log.h"
 #include "broadcast/origin_tree.h"
 #include "quern/gossip/limits.h"
 #include "quern/gossip/v1/swim.pb.h"
+#include "quern/support/alarm.h"
 
 namespace quern::gossip {
 namespace {
@@ -477,8 +477,8 @@ class Plumtree final : public Broadcaster, Receiver, Membership::Observer {
   size_t window_bytes_ = 0;
   bool has_window_ = true;
   BroadcastStats stats_;
-  Alarm tick_{parts_.executor, [this] { Tick(); }};
-  Alarm sweep_{parts_.executor, [this] { Sweep(); }};
+  support::Alarm tick_{parts_.executor, [this] { Tick(); }};
+  support::Alarm sweep_{parts_.executor, [this] { Sweep(); }};
 };
 
 }  // namespace

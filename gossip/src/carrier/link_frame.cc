@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "seal/wire_bytes.h"
+#include "quern/support/little_endian.h"
 
 namespace quern::gossip {
 namespace {
@@ -18,7 +18,7 @@ constexpr size_t kHeadBytes = 8;
 std::array<char, kHeadBytes> LinkMessage::Head(bool more) const {
   std::array<char, kHeadBytes> head = {kLinkFrameMark, static_cast<char>(kind),
                                        static_cast<char>(label), static_cast<char>(more)};
-  StoreLittle(call, &head[kCallAt]);
+  support::StoreLittle(call, &head[kCallAt]);
   return head;
 }
 
@@ -36,7 +36,7 @@ LinkFrameReader::Result LinkFrameReader::Read(std::string_view frame, LinkMessag
   }
   *message = {.kind = static_cast<LinkMessage::Kind>(frame[kKindAt]),
               .label = static_cast<uint8_t>(frame[kLabelAt]),
-              .call = LoadLittle<uint32_t>(&frame[kCallAt]),
+              .call = support::LoadLittle<uint32_t>(&frame[kCallAt]),
               .bytes = bytes};
   return Result::kMessage;
 }

@@ -13,11 +13,11 @@
 #include <memory>
 #include <string>
 
-#include "base/alarm.h"
 #include "carrier/dialler.h"
 #include "carrier/packet_sink.h"
 #include "carrier/peer_link.h"
 #include "carrier/problem_log.h"
+#include "quern/support/alarm.h"
 #include "quern/support/lifetime.h"
 
 namespace quern::gossip {
@@ -65,7 +65,7 @@ class LinkPool final : private PeerLink::Owner {
   std::map<Peer, std::shared_ptr<PeerLink>> dialled_;
   std::multimap<remoting::ProcessId, std::shared_ptr<PeerLink>>
       accepted_;  // the Network bounds them
-  Alarm idle_alarm_;
+  support::Alarm idle_alarm_;
   support::Lifetime lifetime_;
 };
 

@@ -10,9 +10,9 @@
 #include <memory>
 #include <string>
 
-#include "base/alarm.h"
 #include "carrier/network_carrier.h"
 #include "carrier/problem_log.h"
+#include "quern/support/alarm.h"
 
 namespace quern::gossip {
 
@@ -45,7 +45,7 @@ class OwnNetwork final : private remoting::NetworkHandler, private Logger {
   const NetworkCarrier::Parts parts_;
   ProblemLog& problems_;
   std::map<remoting::CloseReason, uint64_t> reported_;
-  Alarm alarm_;
+  support::Alarm alarm_;
   std::unique_ptr<remoting::Network> network_;
 };
 

@@ -4,11 +4,11 @@
 #include <set>
 #include <utility>
 
-#include "base/alarm.h"
 #include "carrier/member_address.h"
 #include "discovery/discovery_limits.h"
 #include "quern/gossip/discovery.h"
 #include "quern/remoting/datagram_transport.h"
+#include "quern/support/alarm.h"
 
 namespace quern::gossip {
 namespace {
@@ -122,8 +122,8 @@ class LanBroadcast final : public Discovery, private remoting::DatagramEvents {
   std::set<std::string> heard_;
   Found found_;
   int answers_ = 0;  // in this second
-  std::optional<Alarm> answer_wait_;
-  std::optional<Alarm> next_second_;
+  std::optional<support::Alarm> answer_wait_;
+  std::optional<support::Alarm> next_second_;
 };
 
 }  // namespace

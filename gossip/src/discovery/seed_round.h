@@ -12,11 +12,11 @@
 #include <string>
 #include <vector>
 
-#include "base/alarm.h"
 #include "carrier/expansion.h"
 #include "carrier/problem_log.h"
 #include "discovery/discovery_limits.h"
 #include "discovery/seeker.h"
+#include "quern/support/alarm.h"
 #include "quern/support/lifetime.h"
 
 namespace quern::gossip {
@@ -69,7 +69,7 @@ class SeedRound {
   size_t attempts_ = 0;
   size_t successes_ = 0;
   std::vector<Status> failures_;  // the first few
-  Alarm end_;
+  support::Alarm end_;
   const support::Lifetime lifetime_;
 };
 

@@ -73,8 +73,8 @@ class SeekerImpl final : public Seeker {
   Duration retry_pause_;
   std::map<uint64_t, std::unique_ptr<SeedRound>> joins_;  // one per call that waits
   uint64_t last_join_ = 0;
-  Alarm next_round_;
-  Alarm patience_;
+  support::Alarm next_round_;
+  support::Alarm patience_;
   const support::Lifetime lifetime_;
 };
 

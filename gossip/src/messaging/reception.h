@@ -17,11 +17,11 @@
 #include <absl/container/flat_hash_map.h>
 #include <absl/container/flat_hash_set.h>
 
-#include "base/alarm.h"
 #include "carrier/carrier.h"
 #include "messaging/dispatcher.h"
 #include "messaging/reply_slot.h"
 #include "messaging/roster.h"
+#include "quern/support/alarm.h"
 
 namespace quern::gossip {
 
@@ -71,7 +71,7 @@ class Reception final : public Receiver, public std::enable_shared_from_this<Rec
   absl::flat_hash_set<std::pair<MemberId, uint64_t>> recent_;
   std::deque<std::pair<MemberId, uint64_t>> recent_order_;
   uint64_t received_ = 0;
-  Alarm retry_;
+  support::Alarm retry_;
 };
 
 }  // namespace quern::gossip

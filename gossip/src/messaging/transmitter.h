@@ -13,10 +13,10 @@
 #include <string>
 #include <utility>
 
-#include "base/alarm.h"
 #include "broadcast/broadcaster.h"
 #include "carrier/carrier.h"
 #include "messaging/sender.h"
+#include "quern/support/alarm.h"
 
 namespace quern::gossip {
 
@@ -63,7 +63,7 @@ class Transmitter : public std::enable_shared_from_this<Transmitter> {
   std::map<MemberId, Time> unconfirmed_;  // the time of the last message, per live member
   size_t confirming_ = 0;
   uint64_t sent_ = 0;
-  Alarm retry_;
+  support::Alarm retry_;
 };
 
 }  // namespace quern::gossip

@@ -11,7 +11,6 @@
 #include <string>
 #include <vector>
 
-#include "base/alarm.h"
 #include "base/hybrid_clock.h"
 #include "broadcast/broadcaster.h"
 #include "discovery/seeker.h"
@@ -20,6 +19,7 @@
 #include "node/extensions.h"
 #include "node/gossip_parts.h"
 #include "quern/gossip/options.h"
+#include "quern/support/alarm.h"
 #include "swim/membership.h"
 
 namespace quern::gossip {
@@ -79,7 +79,7 @@ class Engine final : private Membership::Observer, private Seeker::Owner {
   size_t explicit_joins_ = 0;       // under way; only they end a Disconnect()
   Membership::Done left_;
   Time flush_ends_ = kNever;
-  Alarm flush_;
+  support::Alarm flush_;
 };
 
 }  // namespace quern::gossip

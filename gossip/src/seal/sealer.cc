@@ -6,7 +6,7 @@
 #include <chrono>
 #include <cstring>
 
-#include "seal/wire_bytes.h"
+#include "quern/support/little_endian.h"
 
 namespace quern::gossip {
 namespace {
@@ -44,8 +44,8 @@ int32_t SecondsBetween(uint32_t from, uint32_t to) { return static_cast<int32_t>
 std::array<char, Aead::kTagBytes> ChecksumOf(std::string_view bytes) {
   const XXH128_hash_t hash = XXH3_128bits(bytes.data(), bytes.size());
   std::array<char, Aead::kTagBytes> checksum;
-  StoreLittle<uint64_t>(hash.low64, checksum.data());
-  StoreLittle<uint64_t>(hash.high64, checksum.data() + 8);
+  support::StoreLittle<uint64_t>(hash.low64, checksum.data());
+  support::StoreLittle<uint64_t>(hash.high64, checksum.data() + 8);
   return checksum;
 }
 
@@ -55,7 +55,7 @@ Secret SessionKey(const Secret& cluster_key, uint8_t suite, const remoting::Proc
   std::array<char, 1 + sizeof sender + sizeof session> purpose;
   purpose[0] = static_cast<char>(suite);
   std::memcpy(&purpose[1], sender.data(), sizeof sender);
-  StoreLittle(session, &purpose[1 + sizeof sender]);
+  support::StoreLittle(session, &purpose[1 + sizeof sender]);
   return DeriveKey(cluster_key, {purpose.data(), purpose.size()});
 }
 
@@ -64,12 +64,12 @@ Secret SessionKey(const Secret& cluster_key, uint8_t suite, const remoting::Proc
 struct Sealer::Header {
   static Header Read(const char* in) {
     Header header{.suite = static_cast<uint8_t>(in[kSuiteAt]),
-                  .cluster = LoadLittle<uint32_t>(in + kClusterAt),
-                  .key_id = LoadLittle<uint32_t>(in + kKeyAt),
-                  .recipient = LoadLittle<uint32_t>(in + kRecipientAt),
-                  .session = LoadLittle<uint64_t>(in + kSessionAt),
-                  .number = LoadLittle<uint32_t>(in + kNumberAt),
-                  .second = LoadLittle<uint32_t>(in + kSecondAt)};
+                  .cluster = support::LoadLittle<uint32_t>(in + kClusterAt),
+                  .key_id = support::LoadLittle<uint32_t>(in + kKeyAt),
+                  .recipient = support::LoadLittle<uint32_t>(in + kRecipientAt),
+                  .session = support::LoadLittle<uint64_t>(in + kSessionAt),
+                  .number = support::LoadLittle<uint32_t>(in + kNumberAt),
+                  .second = support::LoadLittle<uint32_t>(in + kSecondAt)};
     std::memcpy(header.sender.data(), in + kSenderAt, header.sender.size());
     return header;
   }
@@ -77,13 +77,13 @@ struct Sealer::Header {
   void Write(char* out) const {
     out[0] = kFormat;
     out[kSuiteAt] = static_cast<char>(suite);
-    StoreLittle(cluster, out + kClusterAt);
-    StoreLittle(key_id, out + kKeyAt);
-    StoreLittle(recipient, out + kRecipientAt);
+    support::StoreLittle(cluster, out + kClusterAt);
+    support::StoreLittle(key_id, out + kKeyAt);
+    support::StoreLittle(recipient, out + kRecipientAt);
     std::memcpy(out + kSenderAt, sender.data(), sender.size());
-    StoreLittle(session, out + kSessionAt);
-    StoreLittle(number, out + kNumberAt);
-    StoreLittle(second, out + kSecondAt);
+    support::StoreLittle(session, out + kSessionAt);
+    support::StoreLittle(number, out + kNumberAt);
+    support::StoreLittle(second, out + kSecondAt);
   }
 
   uint8_t suite = kUnsealed;
@@ -109,7 +109,7 @@ void Sealer::SetKeys(std::span<const Secret> keys) {
     const Secret secret = DeriveKey(key, "quern gossip datagrams " + options_.cluster);
     const Secret name = DeriveKey(secret, "id");
     keys_.push_back(
-        {LoadLittle<uint32_t>(reinterpret_cast<const char*>(name.bytes.data())), secret});
+        {support::LoadLittle<uint32_t>(reinterpret_cast<const char*>(name.bytes.data())), secret});
   }
   DeriveOwnKey();
 }

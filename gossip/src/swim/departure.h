@@ -9,7 +9,7 @@
 #include <set>
 #include <vector>
 
-#include "base/alarm.h"
+#include "quern/support/alarm.h"
 #include "swim/view.h"
 
 namespace quern::gossip {
@@ -34,7 +34,7 @@ class Departure {
   bool acknowledged_ = false;
   Time deadline_{};
   std::vector<Membership::Done> callers_;
-  Alarm alarm_;
+  support::Alarm alarm_;
 };
 
 }  // namespace quern::gossip

@@ -13,7 +13,7 @@
 
 #include <absl/container/flat_hash_map.h>
 
-#include "base/alarm.h"
+#include "quern/support/alarm.h"
 #include "swim/view.h"
 
 namespace quern::gossip {
@@ -57,7 +57,7 @@ class Disseminator {
   int64_t arrivals_ = 0;
   size_t cursor_ = 0;  // the next target among the peers
   Time last_round_ = Time::min();
-  Alarm alarm_;
+  support::Alarm alarm_;
 };
 
 }  // namespace quern::gossip

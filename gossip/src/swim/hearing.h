@@ -9,7 +9,7 @@
 
 #include <utility>
 
-#include "base/alarm.h"
+#include "quern/support/alarm.h"
 #include "swim/member_events.h"
 #include "swim/swim_context.h"
 #include "swim/view.h"
@@ -63,7 +63,7 @@ class Hearing {
   bool was_alone_ = true;  // at the last check
   bool isolated_ = false;
   int64_t fallbacks_ = 0;
-  Alarm alarm_{context_.executor, [this] { Check(); }};
+  support::Alarm alarm_{context_.executor, [this] { Check(); }};
 };
 
 }  // namespace quern::gossip

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/alarm.h"
+#include "quern/support/alarm.h"
 #include "swim/membership.h"
 
 namespace quern::gossip {
@@ -73,7 +73,7 @@ class MemberEvents {
   std::optional<Status> expulsion_;
   std::optional<bool> isolated_;
   bool flushing_ = false;
-  Alarm alarm_;
+  support::Alarm alarm_;
 };
 
 }  // namespace quern::gossip

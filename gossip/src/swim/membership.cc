@@ -312,7 +312,7 @@ class Swim final : public Membership, Receiver, View::Listener {
   v1::SwimPacket incoming_;  // kept for its allocations
   uint64_t announced_version_ = 0;
   bool expelled_ = false;
-  Alarm flush_{context_.executor, [this] { FlushMetadata(); }};
+  support::Alarm flush_{context_.executor, [this] { FlushMetadata(); }};
 };
 
 }  // namespace

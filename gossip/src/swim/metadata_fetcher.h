@@ -10,7 +10,7 @@
 #include <set>
 #include <string>
 
-#include "base/alarm.h"
+#include "quern/support/alarm.h"
 #include "swim/view.h"
 
 namespace quern::gossip {
@@ -40,7 +40,7 @@ class MetadataFetcher {
   View& view_;
   std::map<MemberId, Wish> wishes_;  // at most one per member
   std::set<MemberId> fetching_;
-  Alarm alarm_;
+  support::Alarm alarm_;
 };
 
 }  // namespace quern::gossip

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/alarm.h"
+#include "quern/support/alarm.h"
 #include "swim/disseminator.h"
 #include "swim/view.h"
 
@@ -63,7 +63,7 @@ class Prober {
     Peer client;  // of kRelay
     uint32_t client_sequence = 0;
     Time due{};
-    Alarm alarm;
+    support::Alarm alarm;
   };
 
   void Tick();
@@ -85,8 +85,8 @@ class Prober {
   uint32_t sequence_ = 0;
   size_t cursor_ = 0;  // the next target among the peers
   Time tick_due_{};
-  Alarm tick_;
-  Alarm knock_;
+  support::Alarm tick_;
+  support::Alarm knock_;
 };
 
 }  // namespace quern::gossip

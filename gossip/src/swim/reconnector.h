@@ -6,7 +6,7 @@
 #ifndef QUERN_GOSSIP_SRC_SWIM_RECONNECTOR_H_
 #define QUERN_GOSSIP_SRC_SWIM_RECONNECTOR_H_
 
-#include "base/alarm.h"
+#include "quern/support/alarm.h"
 #include "swim/admission.h"
 #include "swim/view.h"
 
@@ -32,7 +32,7 @@ class Reconnector {
   View& view_;
   Admission& admission_;
   Time due_ = kNever;
-  Alarm alarm_;
+  support::Alarm alarm_;
 };
 
 }  // namespace quern::gossip

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/alarm.h"
+#include "quern/support/alarm.h"
 #include "swim/member_table.h"
 #include "swim/swim_context.h"
 
@@ -56,7 +56,7 @@ class Suspicions {
     bool reminding = false;  // the alarm is set for that
     int postponements = 0;
     std::vector<uint64_t> accusers;
-    Alarm alarm;
+    support::Alarm alarm;
   };
 
   void Arm(Suspect& suspect);

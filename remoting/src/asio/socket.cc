@@ -11,7 +11,6 @@
 
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstddef>
 #include <cstring>
 #include <string_view>
@@ -21,6 +20,7 @@
 
 #include "quern/remoting/limits.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/support/whole_number.h"
 
 namespace quern::remoting {
 namespace {
@@ -56,9 +56,7 @@ std::string PathOf(const SocketAddress& address) {
 
 // Returns the number of the network interface, or 0 if there is none of that name or number.
 uint32_t InterfaceOf(std::string_view zone) {
-  uint32_t index = 0;
-  const auto [end, error] = std::from_chars(zone.data(), zone.data() + zone.size(), index);
-  if (error == std::errc() && end == zone.data() + zone.size()) return index;
+  if (const auto index = support::WholeNumber<uint32_t>(zone)) return *index;
   return ::if_nametoindex(std::string(zone).c_str());
 }
 

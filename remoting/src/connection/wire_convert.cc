@@ -23,10 +23,7 @@ Status NotAName(const std::string& what, size_t bytes_max) {
 // Shortens a status message from a user's handler and replaces invalid UTF-8, so that the peer can
 // parse it.
 std::string Presentable(std::string_view text) {
-  size_t size = std::min(text.size(), limits::kStatusMessageBytesMax);
-  // A character has up to three continuation bytes, and the cut must not split it.
-  for (int i = 0; i < 3 && size < text.size() && (text[size] & 0xC0) == 0x80; ++i) --size;
-  std::string cut(text.substr(0, size));
+  std::string cut(quern::internal::Utf8Prefix(text, limits::kStatusMessageBytesMax));
   if (quern::internal::IsUtf8(cut)) return cut;
   for (char& c : cut) {
     if (static_cast<unsigned char>(c) >= 0x80) c = '?';

@@ -2,18 +2,10 @@
 
 #include <algorithm>
 
+#include "quern/support/little_endian.h"
+
 namespace quern::remoting {
 namespace {
-
-void PutLittleEndian(uint64_t value, size_t width, char* out) {
-  for (size_t i = 0; i < width; ++i) out[i] = static_cast<char>(value >> (8 * i));
-}
-
-uint64_t GetLittleEndian(const char* in, size_t width) {
-  uint64_t value = 0;
-  for (size_t i = width; i-- > 0;) value = (value << 8) | static_cast<unsigned char>(in[i]);
-  return value;
-}
 
 bool IsIgnorable(const FrameHeader& header) {
   return !IsKnownFrameType(header.type) && (header.flags & kFlagIgnorable) != 0;
@@ -34,18 +26,18 @@ void EndFrame(size_t begin, FrameType type, uint16_t lane, std::string* out) {
 }
 
 void WriteFrameHeader(const FrameHeader& header, char* out) {
-  PutLittleEndian(header.bytes, 4, out);
+  support::StoreLittle<uint32_t>(header.bytes, out);
   out[4] = static_cast<char>(header.type);
   out[5] = static_cast<char>(header.flags);
-  PutLittleEndian(header.lane, 2, out + 6);
+  support::StoreLittle<uint16_t>(header.lane, out + 6);
 }
 
 FrameHeader ReadFrameHeader(std::string_view bytes) {
   FrameHeader header;
-  header.bytes = static_cast<uint32_t>(GetLittleEndian(bytes.data(), 4));
+  header.bytes = support::LoadLittle<uint32_t>(bytes.data());
   header.type = static_cast<FrameType>(bytes[4]);
   header.flags = static_cast<uint8_t>(bytes[5]);
-  header.lane = static_cast<uint16_t>(GetLittleEndian(bytes.data() + 6, 2));
+  header.lane = support::LoadLittle<uint16_t>(bytes.data() + 6);
   return header;
 }
 

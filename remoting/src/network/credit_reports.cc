@@ -6,14 +6,10 @@
 
 namespace quern::remoting {
 
-CreditReports::~CreditReports() {
-  if (timer_ != 0) env_.executor.Cancel(timer_);
-}
-
 void CreditReports::Schedule(Channel& channel) {
   if (std::exchange(channel.report_queued, true)) return;
   due_.push_back(channel.id);
-  if (timer_ == 0) timer_ = env_.executor.PostAfter(limits::kReportPeriod, [this] { OnTimer(); });
+  alarm_.SetIfIdle(limits::kReportPeriod);
 }
 
 void CreditReports::SendNow(uint64_t id) {
@@ -22,7 +18,6 @@ void CreditReports::SendNow(uint64_t id) {
 }
 
 void CreditReports::OnTimer() {
-  timer_ = 0;
   reporting_.swap(due_);
   for (const uint64_t id : reporting_) {
     if (Channel* const channel = channels_.Find(id)) channel->report_queued = false;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "network/network_context.h"
+#include "quern/support/alarm.h"
 
 namespace quern::remoting {
 
@@ -17,7 +18,6 @@ class Channels;
 class CreditReports {
  public:
   CreditReports(NetworkContext& env, Channels& channels) : env_(env), channels_(channels) {}
-  ~CreditReports();
 
   // Has a channel of a user lane report within limits::kReportPeriod.
   void Schedule(Channel& channel);
@@ -33,7 +33,7 @@ class CreditReports {
   std::vector<uint64_t> due_;
   std::vector<uint64_t> reporting_;  // this and credits_ are kept for their memory
   Credits credits_;
-  Executor::TimerId timer_ = 0;
+  support::Alarm alarm_{env_.executor, [this] { OnTimer(); }};
 };
 
 }  // namespace quern::remoting

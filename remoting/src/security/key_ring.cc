@@ -10,6 +10,9 @@
 #include <ostream>
 #include <utility>
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
+
 #include "quern/remoting/limits.h"
 #include "quern/remoting/security.h"
 
@@ -22,10 +25,6 @@ constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 constexpr std::string_view kPrefix = "quern-key:";
 constexpr std::string_view kIdPrefix = "quern-key-id";
 constexpr size_t kTextBytes = 43;  // of 32 bytes in base64 without its padding
-
-bool IsLetterOrDigit(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-}
 
 std::string_view Trim(std::string_view line) {
   if (line.starts_with(kByteOrderMark)) line.remove_prefix(kByteOrderMark.size());
@@ -40,7 +39,7 @@ std::optional<SecretKey> DecodeSecret(std::string_view text) {
   std::array<uint8_t, kTextBytes + 1> base64;  // in the alphabet of OpenSSL, padded
   for (size_t i = 0; i < text.size(); ++i) {
     const char c = text[i];
-    if (!IsLetterOrDigit(c) && c != '-' && c != '_') return std::nullopt;
+    if (!absl::ascii_isalnum(c) && c != '-' && c != '_') return std::nullopt;
     base64[i] = static_cast<uint8_t>(c == '-' ? '+' : c == '_' ? '/' : c);
   }
   base64.back() = '=';
@@ -67,12 +66,7 @@ std::string IdOf(const SecretKey& secret) {
   OPENSSL_cleanse(input.data(), input.size());
   if (!hashed) return {};
 
-  std::string id;
-  for (const uint8_t byte : std::span(digest).first<8>()) {
-    id += "0123456789abcdef"[byte >> 4];
-    id += "0123456789abcdef"[byte & 15];
-  }
-  return id;
+  return absl::BytesToHexString({reinterpret_cast<const char*>(digest.data()), 8});
 }
 
 Status LineError(size_t line, std::string_view problem) {
@@ -122,8 +116,9 @@ StatusOr<RingKey> ParseKey(std::string_view text, size_t line) {
 
 bool IsRoleName(std::string_view text) {
   return !text.empty() && text.size() <= limits::kRoleBytesMax &&
-         std::all_of(text.begin(), text.end(),
-                     [](char c) { return IsLetterOrDigit(c) || c == '-' || c == '_' || c == '.'; });
+         std::all_of(text.begin(), text.end(), [](char c) {
+           return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.';
+         });
 }
 
 SecretKey::SecretKey(std::span<const uint8_t, kBytes> bytes) {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "stream/little_endian.h"
+#include "quern/support/little_endian.h"
 
 namespace quern::remoting {
 namespace {
@@ -17,7 +17,7 @@ constexpr size_t kTypeAt = 6;
 
 std::string MessageHead(std::string_view type, size_t body_bytes) {
   std::string head = {kMark, static_cast<char>(type.size())};
-  AppendLength(body_bytes, &head);
+  support::AppendLittle(static_cast<uint32_t>(body_bytes), head);
   head.append(type);
   return head;
 }
@@ -50,7 +50,7 @@ StatusOr<std::optional<std::string>> MessageReader::Receive(std::string_view typ
     return pipe_.Labelled(
         absl::InvalidArgumentError("the next message is " + *next + ", not " + std::string(type)));
   }
-  const size_t body_bytes = LengthAt(head_, kBodyLengthAt);
+  const size_t body_bytes = support::LoadLittle<uint32_t>(&head_[kBodyLengthAt]);
   if (Status fits = CheckMessageSize(pipe_, type, body_bytes); !fits.ok()) return fits;
   if (Status read = Fill(body_, body_bytes); !read.ok()) return read;
   head_.clear();

@@ -7,7 +7,7 @@
 #include <absl/strings/str_split.h>
 
 #include "quern/remoting/stream_options.h"
-#include "stream/little_endian.h"
+#include "quern/support/little_endian.h"
 
 namespace quern::remoting {
 namespace {
@@ -47,8 +47,8 @@ void SocketLink::Send(std::span<const std::string_view> parts, Compress compress
   }
   const std::string_view body = packed > 0 ? std::string_view(packed_.data(), packed) : sending_;
   std::string head;
-  AppendLength(body.size(), &head);
-  AppendLength(sending_.size(), &head);
+  support::AppendLittle(static_cast<uint32_t>(body.size()), head);
+  support::AppendLittle(static_cast<uint32_t>(sending_.size()), head);
   head.push_back(packed > 0 ? shared_position_ : '\0');
   socket_->WriteGathered(std::array<std::string_view, 2>{head, body});
 }
@@ -94,8 +94,8 @@ Status SocketLink::ReadGreeting(std::string_view& rest) {
 
 StatusOr<std::string_view> SocketLink::ReadFrame(std::string_view& rest) {
   if (rest.size() < kHeadBytes) return std::string_view();
-  const size_t length = LengthAt(rest, 0);
-  const size_t plain = LengthAt(rest, kPlainLengthAt);
+  const size_t length = support::LoadLittle<uint32_t>(rest.data());
+  const size_t plain = support::LoadLittle<uint32_t>(&rest[kPlainLengthAt]);
   const size_t position = static_cast<unsigned char>(rest[kCompressorAt]);
   if (length == 0 || length > plain || plain > kBodyBytesMax || position > compressors_.size())
     return Malformed();

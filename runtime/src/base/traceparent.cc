@@ -10,12 +10,6 @@
 namespace quern {
 namespace {
 
-// The parts of a traceparent: VERSION-TRACEID-SPANID-FLAGS.
-constexpr size_t kTraceIdAt = 3;
-constexpr size_t kTraceIdDigits = 32;
-constexpr size_t kSpanIdAt = 36;
-constexpr size_t kSpanIdDigits = 16;
-constexpr size_t kFlagsAt = 53;
 constexpr size_t kTraceparentBytes = 55;  // later versions may append "-" and more
 
 bool IsHex(std::string_view text) {
@@ -68,8 +62,9 @@ std::string NewSpan(std::string_view parent, Random& random) {
   span.push_back('-');
   AppendHex(NotZero(random), &span);
   // Only the lowest bit of the flags, `sampled`, is defined in version 00.
-  const bool sampled = !continues || std::string_view("02468ace").find(parent[kFlagsAt + 1]) ==
-                                         std::string_view::npos;
+  const bool sampled =
+      !continues ||
+      std::string_view("02468ace").find(parent[internal::kFlagsAt + 1]) == std::string_view::npos;
   return span.append(sampled ? "-01" : "-00");
 }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include <absl/strings/ascii.h>
 #include <absl/strings/str_cat.h>
 
 namespace quern {
@@ -38,8 +39,7 @@ Status ValidSupervisor(const Supervisor& supervisor) {
 
 bool IsPrintable(const std::string& name) {
   return !name.empty() && name.size() <= kNameBytesMax &&
-         std::none_of(name.begin(), name.end(),
-                      [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7f; });
+         std::none_of(name.begin(), name.end(), absl::ascii_iscntrl);
 }
 
 Status ValidDispatchers(const std::vector<Dispatcher>& dispatchers) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <charconv>
 #include <chrono>
 #include <optional>
 #include <utility>
@@ -16,6 +15,7 @@
 
 #include "quern/runtime/internal/cron_days.h"
 #include "quern/runtime/internal/cron_steps.h"
+#include "quern/support/whole_number.h"
 
 namespace quern {
 namespace {
@@ -43,19 +43,16 @@ constexpr int kLastYear = 2260;  // 63 bits of nanoseconds reach no further
 
 absl::string_view View(std::string_view text) { return {text.data(), text.size()}; }
 
-char Upper(char c) { return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c; }
-
 std::optional<int> ParseNumber(std::string_view text) {
-  int value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size() || value < 0) return std::nullopt;
-  return value;
+  const std::optional<int> value = support::WholeNumber<int>(text);
+  return value >= 0 ? value : std::nullopt;
 }
 
 // Parses a number or a name within the field's bounds.
 std::optional<int> ParseValue(const FieldRule& rule, std::string_view text) {
   if (text.size() == 3) {
-    const char upper[3] = {Upper(text[0]), Upper(text[1]), Upper(text[2])};
+    const char upper[3] = {absl::ascii_toupper(text[0]), absl::ascii_toupper(text[1]),
+                           absl::ascii_toupper(text[2])};
     for (size_t at = 0; at < rule.names.size(); at += 3) {
       if (rule.names.substr(at, 3) == std::string_view(upper, 3)) {
         return rule.min + static_cast<int>(at / 3);

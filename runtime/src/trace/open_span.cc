@@ -5,7 +5,9 @@
 #include <utility>
 #include <variant>
 
+#include "base/traceparent.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/internal/utf8.h"
 #include "quern/runtime/telemetry_limits.h"
 #include "scheduler/environment.h"
 
@@ -14,19 +16,10 @@ namespace {
 
 // Headers keeps only valid ones: VERSION-TRACEID-SPANID-FLAGS.
 constexpr std::string_view kTraceparent = "traceparent";
-constexpr size_t kTraceIdAt = 3;
-constexpr size_t kTraceIdDigits = 32;
-constexpr size_t kSpanIdAt = 36;
-constexpr size_t kSpanIdDigits = 16;
-constexpr size_t kLowFlagsAt = 54;
+constexpr size_t kLowFlagsAt = kFlagsAt + 1;
 
 // Returns the beginning of a text that is too long, without half a character of UTF-8.
-std::string Cut(std::string_view text) {
-  if (text.size() <= kSpanTextBytesMax) return std::string(text);
-  size_t size = kSpanTextBytesMax;
-  for (int i = 0; i < 3 && (static_cast<unsigned char>(text[size]) & 0xC0) == 0x80; ++i) --size;
-  return std::string(text.substr(0, size));
-}
+std::string Cut(std::string_view text) { return std::string(Utf8Prefix(text, kSpanTextBytesMax)); }
 
 // Headers that are at their bounds stay as they are: the trace then ends here.
 void SetTraceparent(Headers& headers, std::string_view value) {

@@ -5,11 +5,11 @@
 #include <limits>
 #include <string>
 
-#include "base/alarm.h"
 #include "base/hybrid_clock.h"
 #include "quern/gossip/limits.h"
 #include "quern/gossip/member.h"
 #include "quern/gossip/timing.h"
+#include "quern/support/alarm.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/virtual_time.h"
 #include "swim/suspicions.h"
@@ -166,7 +166,7 @@ TEST(AlarmTest, EndsWithItsOwnerAlsoIfItBecameDueDuringAPause) {
   const auto executor = time.NewExecutor();
   bool rang = false;
   {
-    Alarm alarm(*executor, [&] { rang = true; });
+    support::Alarm alarm(*executor, [&] { rang = true; });
     alarm.Set(Duration(1));
     executor->Freeze();
     time.RunFor(Duration(2));

@@ -15,6 +15,9 @@ size_t Utf8Length(std::string_view bytes);
 // Returns true if `text` consists of such sequences.
 bool IsUtf8(std::string_view text);
 
+// Returns at most `bytes_max` bytes from the front of `text`, without splitting a character.
+std::string_view Utf8Prefix(std::string_view text, size_t bytes_max);
+
 }  // namespace quern::internal
 
 #endif  // QUERN_RUNTIME_INTERNAL_UTF8_H_

@@ -2,8 +2,8 @@
 //
 // Executor only.
 
-#ifndef QUERN_GOSSIP_SRC_BASE_ALARM_H_
-#define QUERN_GOSSIP_SRC_BASE_ALARM_H_
+#ifndef QUERN_SUPPORT_ALARM_H_
+#define QUERN_SUPPORT_ALARM_H_
 
 #include <functional>
 #include <utility>
@@ -11,7 +11,7 @@
 #include "quern/runtime/check.h"
 #include "quern/runtime/executor.h"
 
-namespace quern::gossip {
+namespace quern::support {
 
 class Alarm {
  public:
@@ -47,6 +47,6 @@ class Alarm {
   Executor::TimerId id_ = 0;
 };
 
-}  // namespace quern::gossip
+}  // namespace quern::support
 
-#endif  // QUERN_GOSSIP_SRC_BASE_ALARM_H_
+#endif  // QUERN_SUPPORT_ALARM_H_
