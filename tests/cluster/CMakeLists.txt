@@ -6,6 +6,7 @@ quern_cc_test(
     eviction_test.cc
     failed_activation_test.cc
     grain_directory_test.cc
+    lease_renewal_test.cc
     location_cache_test.cc
     membership_test.cc
     partition_map_test.cc
@@ -48,7 +49,7 @@ quern_cc_test(
     nats_load_test.cc
     nats_server_fault_test.cc
     nats_server_test.cc
-  DEPS quern::control_plane_nats quern::control_plane_testing quern::cluster_proto quern::runtime_testing
+  DEPS quern::control_plane_nats quern::control_plane_testing quern::cluster_proto quern::runtime_testing quern::support_process
   LABELS integration
   TIMEOUT 120)
 target_include_directories(quern_nats_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/providers/nats/src)

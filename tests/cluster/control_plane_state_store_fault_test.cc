@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/cluster/embedded_control_plane.h"
 #include "quern/testing/virtual_time.h"
@@ -110,6 +111,35 @@ TEST(ControlPlaneStateStoreFaultTest, AClaimEndsAlthoughStaleReadsHideTheRecordF
 
   ASSERT_TRUE(claimed.has_value());
   EXPECT_FALSE(claimed->ok());
+}
+
+TEST(StateStoreBackoffTest, SavesThatFailTogetherDoNotRetryTogether) {
+  testing::VirtualTime time;
+  const auto executor = time.NewExecutor();
+  const auto random = SeededRandom(1);
+  EmbeddedStore server(*executor, SeededRandom(2));
+  const auto plane = server.Connect("a", *executor);
+  ControlPlaneStateStore store(
+      *plane, *executor, {.cluster = "c", .writer = "a", .clock = &time, .random = random.get()});
+  std::vector<StateClaim> claims;
+  for (const char* key : {"1", "2", "3"}) {
+    store.Claim({"cart", key}, {0, 1, 1, 1}, 1s,
+                [&](StatusOr<ClaimedState> state) { claims.push_back(state.value().claim); });
+  }
+  time.RunFor(1s);
+
+  server.NextMutations("a", EmbeddedFate::kUnsent, 3);
+  std::set<Duration> delays;
+  for (const StateClaim& claim : claims) {
+    store.Save(claim, {}, 1s, [&, began = time.Now()](StatusOr<StateClaim> saved) {
+      if (saved.ok()) delays.insert(time.Now() - began);
+    });
+  }
+  time.RunFor(1s);
+
+  ASSERT_EQ(delays.size(), 3u);
+  EXPECT_GE(*delays.begin(), kStoreBackoffMin / 4 * 3);
+  EXPECT_LE(*delays.rbegin(), kStoreBackoffMin);
 }
 
 }  // namespace

@@ -1,9 +1,14 @@
 #include "node/member_list.h"
 
+#include <algorithm>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include <gtest/gtest.h>
+
+#include "quern/cluster/protocol_message.h"
+#include "view/view_record.h"
 
 namespace quern::cluster {
 namespace {
@@ -73,6 +78,53 @@ TEST(MemberListTest, TheErrorForNodesOfAnOlderVersionSaysSo) {
   const Status refused = absl::PermissionDeniedError("MembersRequest is for members");
 
   EXPECT_TRUE(absl::IsUnimplemented(ReadMembers(refused).status()));
+}
+
+// Returns a stored view whose member has a value in each field, also in those that are added later.
+v1::View ViewWithEveryField() {
+  using Field = google::protobuf::FieldDescriptor;
+  v1::View view;
+  v1::Member* const member = view.add_members();
+  const auto& set = *v1::Member::GetReflection();
+  for (int i = 0; i < v1::Member::descriptor()->field_count(); ++i) {
+    const Field* const field = v1::Member::descriptor()->field(i);
+    const Field::CppType type = field->cpp_type();
+    if (type == Field::CPPTYPE_BOOL) set.SetBool(member, field, true);
+    if (type == Field::CPPTYPE_ENUM) set.SetEnumValue(member, field, v1::MEMBER_STATE_LEAVING);
+    if (type == Field::CPPTYPE_UINT32) set.SetUInt32(member, field, 7);
+    if (type == Field::CPPTYPE_UINT64) set.SetUInt64(member, field, 7);
+    if (type == Field::CPPTYPE_MESSAGE) set.AddMessage(member, field);
+    if (type != Field::CPPTYPE_STRING) continue;
+    const std::string text(sizeof(remoting::ProcessId), 'x');
+    field->is_repeated() ? set.AddString(member, field, text) : set.SetString(member, field, text);
+  }
+  return view;
+}
+
+std::string FieldsMissingIn(const v1::Member& member) {
+  std::vector<const google::protobuf::FieldDescriptor*> present;
+  v1::Member::GetReflection()->ListFields(member, &present);
+  std::string names;
+  for (int i = 0; i < v1::Member::descriptor()->field_count(); ++i) {
+    const auto* const field = v1::Member::descriptor()->field(i);
+    if (std::ranges::count(present, field) == 0) names += std::string(field->name()) + " ";
+  }
+  return names;
+}
+
+TEST(MemberListTest, EveryFieldOfAMemberIsStoredAndEitherShownOrWithheld) {
+  const View view = internal::ToView(ViewWithEveryField());
+
+  v1::Member stored;
+  internal::FillMember(view.members.at(0), &stored);
+  const auto reply = Unpack<v1::MembersReply>(AnswerMembersRequest(MembersRequestFor({}), view));
+
+  EXPECT_EQ(FieldsMissingIn(stored), "");
+  EXPECT_EQ(FieldsMissingIn(reply.value().view().members(0)),
+            "bound_address protocol_min protocol_max exit_provable pid pid_start_time boot_id "
+            "lease_length_us lease_id network_id secured gossips labels drained placements "
+            "outage_max_us stored_lease_length_us host_name knows_homes gateway_weight ")
+      << "decide in member_projections.h whether clients and programs see a new field";
 }
 
 }  // namespace

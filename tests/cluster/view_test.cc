@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "quern/cluster/grain_directory.h"
+#include "quern/cluster/internal/placement_traits.h"
 
 namespace quern::cluster {
 namespace {
@@ -82,6 +83,24 @@ TEST(ViewTest, PartitionsAndOwnersAreTheSameInEveryVersion) {
     owners += OwnerOf(partition, view)->node_id;
   }
   EXPECT_EQ(owners, "bcbbacbbabaacbba");
+}
+
+TEST(PlacementTraitsTest, StoredNumbersKeepTheirMeaningAndUnknownOnesAreTheDefault) {
+  using enum PlacementStrategy;
+  using enum GrainScope;
+  std::vector<PlacementStrategy> strategies;
+  std::vector<GrainScope> scopes;
+
+  for (const uint32_t number : {0, 1, 2, 3, 4, 5, 257}) {
+    strategies.push_back(internal::FromStored<PlacementStrategy>(number));
+  }
+  for (const uint32_t number : {0, 1, 2, 3, 257}) {
+    scopes.push_back(internal::FromStored<GrainScope>(number));
+  }
+
+  EXPECT_EQ(strategies,
+            (std::vector{kHash, kLocal, kRandom, kRoundRobin, kLeastLoaded, kHash, kHash}));
+  EXPECT_EQ(scopes, (std::vector{kAutomatic, kDatacenter, kGlobal, kAutomatic, kAutomatic}));
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "fault_injection.h"
+#include "outage_world.h"
 #include "quern/testing/sim_cluster.h"
 #include "quern/testing/sim_lease_age.h"
 
@@ -104,6 +105,24 @@ TEST(LostLeaseScenarioTest, AnEvictionEndsWhenTheMemberHasReplacedTheLease) {
 TEST(LostLeaseScenarioTest, EvictingAnyLeaseThatTheViewNamesIsDetected) {
   EXPECT_THAT(With(ProtocolFault::kEvictAnyLease, TakenAndForgotten),
               ::testing::HasSubstr("which may still serve"));
+}
+
+// "a" reads only an older view, so it cannot replace its lease. It serves on its peer lease until then.
+TEST(PeerLeaseMarginTest, AMemberThatCannotReplaceItsLeaseWaitsBeforeItEnds) {
+  OutageWorld sim({"a", "b"});
+  sim.store().ServeStaleReads("a", true);
+  ASSERT_TRUE(sim.Start({"c"}));
+  const Duration lease = sim.options().lease.length;
+  sim.RunFor(lease);
+
+  sim.CutOff({"b", "c"});
+  sim.store().LoseUnflushed(cluster::Table::kLease);
+  ASSERT_FALSE(sim.ServeFor({"a"}, 2 * lease));
+
+  EXPECT_EQ(sim.node("a").membership().serving_until(), Time::min());
+  const Duration margin = sim.TimeUntil([&] { return sim.node("a").evictions() > 0; });
+  EXPECT_GE(margin, lease / 8);
+  EXPECT_LT(margin, lease);
 }
 
 }  // namespace

@@ -374,5 +374,21 @@ TEST(ScenarioTest, TheCopyOfAnOrderThatAFencedHostHasRefusedStartsNothing) {
   EXPECT_EQ(sim.oracles().violations(), "");
 }
 
+// ---- The checks within the protocols
+
+TEST(ProtocolCheckDeathTest, ANodeMayNotCallTheDirectoryOfAnother) {
+  SimCluster sim(kSeed, {});
+  ASSERT_TRUE(sim.Start({"a", "b"}));
+  const auto call_b_from = [&](const std::string& caller) {
+    sim.node(caller).executor().Post(
+        [&] { sim.node("b").directory().OnServingUntil(Time::min()); });
+    sim.RunFor(milliseconds(1));
+  };
+
+  call_b_from("b");
+
+  EXPECT_DEATH(call_b_from("a"), "bug: .*IsCallerSerialized");
+}
+
 }  // namespace
 }  // namespace quern::testing

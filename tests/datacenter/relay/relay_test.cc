@@ -388,6 +388,30 @@ TEST(AuthorshipTest, TheHeaviestActiveMembersAreTheGateways) {
   EXPECT_THAT(gateways({0, 0, 99}), ElementsAre("0", "1"));
 }
 
+// The digest is that of ffa97f91, over all views of four members that differ in what counts.
+TEST(AuthorshipTest, EveryVersionChoosesTheSameGatewaysAndBridge) {
+  uint64_t digest = 0;
+  for (uint32_t number = 0; number < 12 * 12 * 12 * 12; ++number) {
+    cluster::ViewInfo view;
+    uint32_t digits = number;
+    for (const char* name : {"a", "b", "c", "d"}) {
+      cluster::MemberInfo& member = view.members.emplace_back();
+      member.node_id = name;
+      member.active = digits % 2 == 1;
+      member.knows_homes = digits / 2 % 2 == 1;
+      member.gateway_weight = digits / 4 % 3;
+      digits /= 12;
+    }
+    const cluster::MemberInfo* const bridge = BridgeIn(view);
+    std::string chosen = bridge == nullptr ? " -" : " " + bridge->node_id;
+    const Authorship author = AuthorshipOf({}, view);
+    for (const std::string& gateway : author.gateway_node_ids) chosen += gateway;
+    for (const char c : chosen) digest = (digest * 131 + c) % 1'000'000'007;
+  }
+
+  EXPECT_EQ(digest, 545'274'234u);
+}
+
 // ---- Scale
 
 // Measures the first of 50 datacenters, which has 100 nodes. The load of every datacenter changes all
