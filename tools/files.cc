@@ -19,6 +19,8 @@
 #include <iostream>
 #include <vector>
 
+#include "quern/support/fd.h"
+
 namespace quern::tools {
 namespace {
 
@@ -28,12 +30,10 @@ Status SystemError(const std::string& what) { return absl::ErrnoToStatus(errno, 
 // opened, or that does not support this, is no error.
 Status SyncFolderOf(const std::string& target, const std::string& shown) {
   const std::filesystem::path folder = std::filesystem::path(target).parent_path() / ".";
-  const int fd = open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return absl::OkStatus();
-  const bool synced = fsync(fd) == 0 || errno == EINVAL;
-  Status status = synced ? absl::OkStatus() : SystemError("sync the folder of " + shown);
-  close(fd);
-  return status;
+  const support::Fd fd(open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!fd.valid()) return absl::OkStatus();
+  const bool synced = fsync(fd.get()) == 0 || errno == EINVAL;
+  return synced ? absl::OkStatus() : SystemError("sync the folder of " + shown);
 }
 
 // The access control list of a file (acl(5)), as the kernel stores it in an extended attribute.
@@ -117,33 +117,24 @@ FolderLock::FolderLock(const std::string& path) {
   std::filesystem::path target = TargetOf(path);
   if (!target.has_filename()) target = target.parent_path();
   const std::filesystem::path folder = target.has_parent_path() ? target.parent_path() : ".";
-  fd_ = open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd_ < 0 || flock(fd_, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return;
+  fd_ = support::Fd(open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!fd_.valid() || flock(fd_.get(), LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return;
   std::cerr << "quern: waiting for the program that has locked " << folder.string() << "\n";
-  while (flock(fd_, LOCK_EX) != 0 && errno == EINTR) {
+  while (flock(fd_.get(), LOCK_EX) != 0 && errno == EINTR) {
   }
 }
 
-FolderLock::~FolderLock() {
-  if (fd_ >= 0) close(fd_);
-}
-
 StatusOr<std::string> ReadFile(const std::string& path) {
-  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return SystemError(path);
+  const support::Fd fd(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!fd.valid()) return SystemError(path);
   std::string text(kFileBytesMax + 1, '\0');
   size_t size = 0;
   ssize_t bytes = 1;
   while (size < text.size() && bytes != 0) {
-    bytes = read(fd, text.data() + size, text.size() - size);
+    bytes = read(fd.get(), text.data() + size, text.size() - size);
     if (bytes > 0) size += static_cast<size_t>(bytes);
-    if (bytes < 0 && errno != EINTR) {
-      const Status status = SystemError(path);
-      close(fd);
-      return status;
-    }
+    if (bytes < 0 && errno != EINTR) return SystemError(path);
   }
-  close(fd);
   if (size > kFileBytesMax) {
     return absl::InvalidArgumentError(path + ": is larger than 1 MiB, so it is another file");
   }

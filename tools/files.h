@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "quern/runtime/internal/fd.h"
 #include "quern/runtime/status.h"
 
 namespace quern::tools {
@@ -36,12 +37,9 @@ Status WriteFile(const std::string& path, std::string_view text, mode_t mode);
 class FolderLock {
  public:
   explicit FolderLock(const std::string& path);
-  ~FolderLock();
-  FolderLock(const FolderLock&) = delete;
-  FolderLock& operator=(const FolderLock&) = delete;
 
  private:
-  int fd_ = -1;
+  quern::internal::Fd fd_;
 };
 
 // Returns the error `status` with the file that it is about.

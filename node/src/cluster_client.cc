@@ -8,6 +8,7 @@
 #include "quern/cluster/client.h"
 #include "quern/cluster/delete_in_process.h"
 #include "quern/remoting/internal/address.h"
+#include "quern/support/cause.h"
 #include "wire/node_wire.h"
 
 namespace quern {
@@ -98,7 +99,7 @@ StatusOr<std::unique_ptr<ClusterClient>> ClusterClient::Connect(ClusterClientOpt
   if (options.name.empty()) options.name = internal::DefaultName(options.certificate_file);
   if (options.system.name == SystemOptions().name) options.system.name = options.name;
   auto impl = std::make_unique<Impl>(std::move(options));
-  if (Status connected = impl->Connect(); !connected.ok()) return connected;
+  if (Status connected = impl->Connect(); !connected.ok()) return support::WithoutCauses(connected);
   return std::unique_ptr<ClusterClient>(new ClusterClient(std::move(impl)));
 }
 

@@ -27,6 +27,7 @@
 #include "quern/runtime/inspection.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/log_health.h"
+#include "quern/support/cause.h"
 #include "stop/orderly_stop.h"
 #include "telemetry/node_log.h"
 #include "telemetry/node_tracing.h"
@@ -313,10 +314,10 @@ Status ClusterNode::Impl::RunUntilSignal() {
 
 StatusOr<std::unique_ptr<ClusterNode>> ClusterNode::Start(ClusterNodeOptions options) {
   StatusOr<Settings> settings = internal::CompleteOptions(std::move(options));
-  if (!settings.ok()) return settings.status();
+  if (!settings.ok()) return support::WithoutCauses(settings.status());
   internal::StartSignals signals;
   auto impl = std::make_unique<Impl>(*std::move(settings));
-  if (Status started = impl->Start(); !started.ok()) return started;
+  if (Status started = impl->Start(); !started.ok()) return support::WithoutCauses(started);
   signals.Started();
   return std::unique_ptr<ClusterNode>(new ClusterNode(std::move(impl)));
 }

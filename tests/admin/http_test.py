@@ -180,6 +180,7 @@ class AccessTest(NodeTest):
 
         self.assertEqual([status(OVERVIEW, token) for token in ("", "Bearer s3cre", "Bearer s3crets3cret", "Basic s3cret", "Bearer ", "bearer s3cret")], [401] * 5 + [200])
         self.assertEqual([status(path, "") for path in ("/metrics", "/ready", "/")], [401, 200, 200])
+        self.assertEqual(json.loads(node.fetch(OVERVIEW)[1])["needs"], "token")
         tokens.write_text("another\n")
         self.assertEqual([status("/metrics", token) for token in ("Bearer s3cret", "Bearer another")], [401, 200])
         tokens.write_text("")

@@ -9,8 +9,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "local/timeline.h"
 #include "quern/quern.h"
 #include "quern/runtime/inspection.h"
+#include "quern/runtime/internal/cause.h"
+#include "quern/runtime/lifecycle_events.h"
 #include "quern/testing/fake_clock.h"
 
 namespace quern {
@@ -151,6 +154,16 @@ TEST_F(InspectorTest, ASystemIsDeadAfterItsWorkersWereHeldForAMinute) {
   released.Notify();
   system.WaitUntilQuiet();
   EXPECT_TRUE(CheckLiveness(system).ok());
+}
+
+TEST_F(InspectorTest, TheTimelineShowsAnErrorWithoutItsCauses) {
+  admin::Timeline timeline(system, {});
+
+  system.events().Publish(ActorFailed{"/a", "A", quern::internal::StopError("it stops"), {}});
+
+  const std::vector<admin::Timeline::Event> events = timeline.Events();
+  ASSERT_EQ(events.size(), 1u);
+  EXPECT_EQ(events[0].text, "UNAVAILABLE: it stops");
 }
 
 }  // namespace

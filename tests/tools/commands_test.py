@@ -314,7 +314,7 @@ class AccessTest(CommandTest):
         trust = ("--ca-file", "ca.pem", "--server-name", "node.test")
         self.assertIn("--ca-file", members(code=1))
         self.assertIn("--server-name", members("--ca-file", "ca.pem", code=1))
-        self.assertIn("--certificate-file", members(*trust, code=1))
+        self.assertIn("Name it with --certificate-file", members(*trust, code=1))
         members(*trust, "--certificate-file", "stranger.pem", "--private-key-file", "stranger.key", code=1)
         members(*trust, "--certificate-file", "client.pem", "--private-key-file", "client.key", code=0)
         self.assertIn("https://", run("members", "--admin", address).stderr)

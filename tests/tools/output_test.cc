@@ -66,8 +66,9 @@ TEST(TextTableTest, BecomesBlocksIfNothingElseFits) {
 
 TEST(VerdictTest, NamesANodeWhoseNameIsPartOfAWord) {
   Verdict verdict;
-  verdict.problems = {{.node = "a", .text = "cannot reach it"},
-                      {.node = "eu/", .text = "the datacenter eu is down"}};
+  verdict.problems = {
+      {.node = "a", .text = "cannot reach it"},
+      {.node = "eu/", .text = "the datacenter eu is down", .text_names_node = true}};
 
   EXPECT_EQ(verdict.ToNagios(),
             "QUERN CRITICAL - a: cannot reach it\nCRITICAL: a: cannot reach it\n"

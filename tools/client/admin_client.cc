@@ -3,13 +3,13 @@
 #include <vector>
 
 #include <absl/strings/ascii.h>
-#include <absl/strings/match.h>
 #include <google/protobuf/descriptor.pb.h>
 #include <google/protobuf/util/json_util.h>
 
 #include "admin/src/base/protobuf_versions.h"
 #include "quern/admin/v1/admin.pb.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/internal/utf8.h"
 #include "tools/client/http.h"
 #include "tools/output/text.h"
 
@@ -41,7 +41,7 @@ Status CheckTexts(const Message& message) {
   reflection.ListFields(message, &fields);
   for (const protobuf::FieldDescriptor* field : fields) {
     if (field->is_repeated() || field->type() != protobuf::FieldDescriptor::TYPE_STRING) continue;
-    if (!IsUtf8(reflection.GetString(message, field))) {
+    if (!quern::internal::IsUtf8(reflection.GetString(message, field))) {
       return absl::InvalidArgumentError("the " + std::string(field->name()) + " is not UTF-8");
     }
   }
@@ -57,12 +57,13 @@ absl::StatusCode CodeNamed(const std::string& name) {
 }
 
 // Returns the refusal in terms of this program's options; the node speaks of HTTP headers.
-Status Unauthenticated(const Endpoint& endpoint, const std::string& refusal) {
-  const char* const what = absl::StrContains(refusal, "certificate")
-                               ? " needs a client's certificate. Name it with --certificate-file"
-                           : endpoint.token.empty()
-                               ? " needs a token. Name its file with --token-file"
-                               : " refuses the token. Check --token-file";
+Status Unauthenticated(const Endpoint& endpoint, const std::string& needs) {
+  const char* const what =
+      needs == "certificate" ? " needs a client's certificate. Name it with --certificate-file"
+      : needs.empty() && endpoint.tls  // an older node, or a proxy
+          ? " refuses this client. Check --token-file and --certificate-file"
+          : endpoint.token.empty() ? " needs a token. Name its file with --token-file"
+                                   : " refuses the token. Check --token-file";
   return absl::UnauthenticatedError(endpoint.ToString() + what);
 }
 
@@ -71,7 +72,7 @@ Status ErrorOf(const Endpoint& endpoint, const HttpResponse& response) {
   const bool from_node = FromJson(response.body, &error) && !error.code().empty();
   const std::string answered =
       endpoint.ToString() + " has answered with HTTP status " + std::to_string(response.status);
-  if (response.status == 401) return Unauthenticated(endpoint, error.message());
+  if (response.status == 401) return Unauthenticated(endpoint, error.needs());
   if (response.status == 413) {
     return absl::InvalidArgumentError("the request is too large for " + endpoint.ToString() +
                                       (from_node ? ": " + error.message() : ""));

@@ -55,8 +55,13 @@ StatusOr<Verdict> CheckCluster(Session& session, const Options& options) {
   }
   for (const v1::Problem& problem : response.problems()) {
     const bool critical = problem.severity() == v1::Problem::CRITICAL;
+    const bool is_lost_datacenter =
+        problem.id() == "unanswered" &&
+        std::ranges::any_of(response.datacenters(),
+                            [&](const auto& row) { return row.name() + "/" == problem.node(); });
     verdict.problems.push_back({critical ? Level::kCritical : Level::kWarning, problem.id(),
-                                problem.node(), problem.text(), problem.advice()});
+                                problem.node(), problem.text(), problem.advice(),
+                                is_lost_datacenter});
   }
   for (const v1::Unanswered& missing : response.unanswered()) {
     if (std::ranges::count(verdict.problems, missing.node(), &Verdict::Problem::node) > 0) continue;

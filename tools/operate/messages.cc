@@ -7,6 +7,7 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_join.h>
 
+#include "quern/runtime/internal/utf8.h"
 #include "tools/commands.h"
 #include "tools/operate/message_body.h"
 #include "tools/operate/session.h"
@@ -112,7 +113,7 @@ std::string Definitions(const v1::DescribeResponse& response, std::string target
 Status AddHeaders(const std::vector<std::string>& headers, v1::MessageRequest* request) {
   for (const std::string& header : headers) {
     const size_t equals = header.find('=');
-    if (equals == 0 || equals == std::string::npos || !IsUtf8(header)) {
+    if (equals == 0 || equals == std::string::npos || !quern::internal::IsUtf8(header)) {
       return absl::InvalidArgumentError("--header takes NAME=VALUE in UTF-8, not \"" + header +
                                         "\"");
     }

@@ -25,13 +25,10 @@ Tone ToneOf(Level level) {
   return level == Level::kOk ? Tone::kGood : level == Level::kWarning ? Tone::kWarning : Tone::kBad;
 }
 
-// A text may contain the name of a node by chance, as "cannot reach" contains "a" and "c".
 std::string Sentence(const Verdict::Problem& problem) {
   const std::string& name = problem.node;
-  const bool names_datacenter =
-      name.ends_with('/') &&
-      problem.text.starts_with("the datacenter " + name.substr(0, name.size() - 1));
-  return Printable(name.empty() || names_datacenter ? problem.text : name + ": " + problem.text);
+  return Printable(name.empty() || problem.text_names_node ? problem.text
+                                                           : name + ": " + problem.text);
 }
 
 // Nagios takes the text behind a '|' for figures.

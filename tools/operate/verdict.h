@@ -20,6 +20,7 @@ struct Verdict {
     std::string node = {};
     std::string text = {};
     std::string advice = {};
+    bool text_names_node = false;
   };
 
   struct Figure {

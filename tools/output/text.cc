@@ -4,13 +4,14 @@
 #include <wchar.h>
 
 #include <algorithm>
-#include <bit>
 #include <cmath>
 #include <cstdint>
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_format.h>
 #include <absl/strings/str_replace.h>
+
+#include "quern/runtime/internal/utf8.h"
 
 namespace quern::tools {
 namespace {
@@ -25,16 +26,10 @@ struct Character {
 Character FirstOf(std::string_view text) {
   const auto lead = static_cast<uint8_t>(text.front());
   if (lead < 0x80) return {lead};
-  const Character invalid = {lead, 1, false};
-  const auto bytes = static_cast<size_t>(std::countl_one(lead));
-  if (bytes < 2 || bytes > 4 || bytes > text.size()) return invalid;
+  const size_t bytes = quern::internal::Utf8Length(text);
+  if (bytes == 0) return {lead, 1, false};
   uint32_t code = lead & (0x7fu >> bytes);
-  for (const char byte : text.substr(1, bytes - 1)) {
-    if ((byte & 0xc0) != 0x80) return invalid;
-    code = (code << 6) | (byte & 0x3f);
-  }
-  constexpr uint32_t kLeast[] = {0, 0, 0x80, 0x800, 0x10000};
-  if (code < kLeast[bytes] || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff)) return invalid;
+  for (const char byte : text.substr(1, bytes - 1)) code = (code << 6) | (byte & 0x3f);
   return {code, bytes};
 }
 
@@ -103,11 +98,6 @@ std::string PrintableJson(std::string_view json) {
     if (c.code == '\r' || c.code == '\t') return " ";
     return absl::StrFormat("\\u%04x", c.valid ? c.code : 0xfffd);
   });
-}
-
-bool IsUtf8(std::string_view text) {
-  while (!text.empty() && FirstOf(text).valid) text.remove_prefix(FirstOf(text).bytes);
-  return text.empty();
 }
 
 size_t ColumnsOf(std::string_view text) {

@@ -21,8 +21,6 @@ std::string PrintableLines(std::string_view text);
 // The same for valid JSON, whose meaning stays.
 std::string PrintableJson(std::string_view json);
 
-bool IsUtf8(std::string_view text);
-
 // Returns the number of columns that printable text takes on a terminal.
 size_t ColumnsOf(std::string_view text);
 

@@ -12,7 +12,6 @@ namespace {
 
 using remoting::KeyRing;
 using remoting::RingKey;
-using remoting::SecretKey;
 
 constexpr std::string_view kMade = "# key ";  // begins the comment above a key that Add() writes
 constexpr std::string_view kBanner =

@@ -26,11 +26,7 @@ std::string QueryDecoded(std::string_view text) {
 std::string CleanText(std::string_view text, size_t bytes_max) {
   constexpr std::string_view kCut = "...";
   const bool cut = text.size() > bytes_max;
-  if (cut) {
-    size_t end = bytes_max - kCut.size();
-    while (end > 0 && (text[end] & 0xc0) == 0x80) --end;  // not within a character
-    text = text.substr(0, end);
-  }
+  if (cut) text = internal::Utf8Prefix(text, bytes_max - kCut.size());
   std::string clean;
   while (!text.empty()) {
     const size_t length = internal::Utf8Length(text);

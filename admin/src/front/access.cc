@@ -38,6 +38,7 @@ Access::Access(const Options& options)
               [file = options.token_file] {
                 return remoting::BearerTokens::Load("admin.token_file", file);
               }),
+      takes_tokens_(!options.token_file.empty()),
       takes_certificates_(!options.ca_file.empty()) {}
 
 StatusOr<std::unique_ptr<Access>> Access::Load(const Options& options) {

@@ -23,10 +23,14 @@ class Access {
   //   PERMISSION_DENIED  No credentials would help.
   Status Check(const HttpRequest& request);
 
+  // Returns what a request lacks that is UNAUTHENTICATED.
+  const char* needs() const { return takes_tokens_ ? "token" : "certificate"; }
+
  private:
   explicit Access(const Options& options);
 
   remoting::Reloaded<remoting::BearerTokens> tokens_;
+  const bool takes_tokens_;
   const bool takes_certificates_;
 };
 

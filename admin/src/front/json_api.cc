@@ -143,10 +143,11 @@ HttpResponse JsonResponse(unsigned status, const Message& message) {
   return response;
 }
 
-HttpResponse ErrorResponse(const Status& error) {
+HttpResponse ErrorResponse(const Status& error, const char* needs) {
   v1::Error body;
   body.set_code(absl::StatusCodeToString(error.code()));
   body.set_message(CleanText(std::string(error.message()), kTextBytesMax));
+  if (needs != nullptr && absl::IsUnauthenticated(error)) body.set_needs(needs);
   HttpResponse response = JsonResponse(HttpStatusOf(error.code()), body);
   if (response.status == 401) response.headers.emplace_back("WWW-Authenticate", "Bearer");
   return response;

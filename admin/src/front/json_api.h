@@ -18,7 +18,7 @@ StatusOr<std::unique_ptr<Message>> ParseRequest(const Method& method, const Http
 HttpResponse PageResponse(const Method& method, const Message& request, Message& response);
 
 HttpResponse JsonResponse(unsigned status, const Message& message);
-HttpResponse ErrorResponse(const Status& error);
+HttpResponse ErrorResponse(const Status& error, const char* needs = nullptr);
 
 }  // namespace quern::admin
 

@@ -106,7 +106,8 @@ std::variant<HttpResponse, Routes::Work> Routes::Choose(const HttpRequest& reque
   if (path == "/ready") return ReadyResponse(node_.health.Ready(), request.query);
   if (path == "/alive") return HealthResponse(node_.health.Alive());
   if (!is_api && path != "/metrics") return FileResponse(path);
-  if (Status allowed = access_->Check(request); !allowed.ok()) return ErrorResponse(allowed);
+  if (Status allowed = access_->Check(request); !allowed.ok())
+    return ErrorResponse(allowed, access_->needs());
   if (is_api) return ChooseMethod(request);
   return [this](const HttpRequest& http) { return Metrics(http); };
 }

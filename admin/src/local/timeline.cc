@@ -12,6 +12,7 @@
 #include "quern/runtime/internal/actor_given_up.h"
 #include "quern/runtime/lifecycle_events.h"
 #include "quern/runtime/system.h"
+#include "quern/support/cause.h"
 
 namespace quern::admin {
 namespace {
@@ -70,13 +71,15 @@ void Timeline::SubscribeToMembers() {
 
 void Timeline::SubscribeToFailures() {
   On<cluster::GrainMoveFailed>([this](const auto& e) {
-    AddFrequent({"move_failed", e.grain.ToString(), e.why.ToString(), e.grain.kind});
+    AddFrequent({"move_failed", e.grain.ToString(), support::WithoutCauses(e.why).ToString(),
+                 e.grain.kind});
   });
   On<GrainActivationFailed>([this](const auto& e) {
-    AddFrequent({"activation_failed", e.id.ToString(), e.why.ToString(), e.id.kind});
+    AddFrequent({"activation_failed", e.id.ToString(), support::WithoutCauses(e.why).ToString(),
+                 e.id.kind});
   });
   On<ActorFailed>([this](const auto& e) {
-    AddFrequent({"actor_failed", e.path, e.why.ToString(), e.actor_class});
+    AddFrequent({"actor_failed", e.path, support::WithoutCauses(e.why).ToString(), e.actor_class});
   });
   On<quern::internal::ActorGivenUp>(
       [this](const auto& e) { AddFrequent({"actor_given_up", e.path, e.because, e.actor_class}); });

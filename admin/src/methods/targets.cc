@@ -11,6 +11,7 @@
 #include "methods/method.h"
 #include "methods/prepared_message.h"
 #include "quern/runtime/histogram.h"
+#include "quern/support/cause.h"
 
 namespace quern::admin {
 namespace {
@@ -147,7 +148,8 @@ class BenchResults {
 
   void Add(const OpenAsks::Answer& answer) {
     if (!answer.reply.ok()) {
-      if (response_.failed() == 0) response_.set_first_failure(answer.reply.status().ToString());
+      if (response_.failed() == 0)
+        response_.set_first_failure(support::WithoutCauses(answer.reply.status()).ToString());
       return response_.set_failed(response_.failed() + 1);
     }
     nanos_.Record(static_cast<uint64_t>(answer.took.count()));

@@ -5,6 +5,7 @@
 
 #include <absl/cleanup/cleanup.h>
 
+#include "quern/runtime/internal/utf8.h"
 #include "quern/support/cause.h"
 
 namespace quern {
@@ -34,11 +35,8 @@ constexpr uint32_t kMarksVersion = 1;
 
 void Refuse(const Status& why, Confirmation* confirmation) {
   const std::string_view text(why.message().data(), why.message().size());
-  size_t size = std::min(text.size(), kRefusalBytesMax);
-  // The text is not cut inside a character of UTF-8.
-  while (size > 0 && size < text.size() && (text[size] & 0xC0) == 0x80) --size;
   confirmation->refusal_code = static_cast<int32_t>(why.code());
-  confirmation->refusal = text.substr(0, size);
+  confirmation->refusal = quern::internal::Utf8Prefix(text, kRefusalBytesMax);
   const std::string causes = support::CausesToWire(why);
   if (!causes.empty()) confirmation->refusal_causes = causes;
 }

@@ -1,31 +1,14 @@
 #include "hub/channel_table.h"
 
-#include <bit>
 #include <iterator>
 #include <string_view>
 
 #include <absl/strings/str_cat.h>
 
+#include "quern/runtime/internal/utf8.h"
+
 namespace quern::channel {
 namespace {
-
-// Follows RFC 3629: overlong forms, surrogates and values beyond U+10FFFF are refused.
-bool IsUtf8(std::string_view text) {
-  static constexpr uint32_t kSmallest[] = {0, 0, 0x80, 0x800, 0x10000};
-  while (!text.empty()) {
-    const auto first = static_cast<uint8_t>(text.front());
-    const auto size = static_cast<size_t>(std::countl_one(first));
-    if (size == 1 || size > 4 || size > text.size()) return false;
-    uint32_t point = first & (0x7fu >> size);
-    for (size_t i = 1; i < size; ++i) {
-      if ((text[i] & 0xc0) != 0x80) return false;
-      point = point << 6 | (static_cast<uint8_t>(text[i]) & 0x3fu);
-    }
-    if (point < kSmallest[size] || point > 0x10ffff || point >> 11 == 0x1b) return false;
-    text.remove_prefix(size == 0 ? 1 : size);
-  }
-  return true;
-}
 
 Status Invalid(const Identity& identity, const std::string& text) {
   return identity.Error(absl::StatusCode::kInvalidArgument, text);
@@ -38,7 +21,7 @@ Status CheckEnd(const Identity& identity, size_t buffer, DeliveryMode delivery) 
                                                    kChannelNameBytesMax,
                                                    " bytes, and this one has ", name.size()));
   }
-  if (!IsUtf8(name)) {
+  if (!quern::internal::IsUtf8(name)) {
     return absl::InvalidArgumentError("the name of a channel is UTF-8, and this one is not");
   }
   if (buffer > kChannelBufferMax) {

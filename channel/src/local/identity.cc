@@ -12,6 +12,7 @@
 #include "quern/channel/limits.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/guarded_call.h"
+#include "quern/runtime/internal/utf8.h"
 
 namespace quern::channel {
 
@@ -78,9 +79,9 @@ std::string Quoted(std::string_view text) {
 
 Status BoundedReason(const Status& reason) {
   if (reason.message().size() <= kCloseReasonBytesMax) return reason;
-  size_t size = kCloseReasonBytesMax;
-  while (size > 0 && (reason.message()[size] & 0xc0) == 0x80) --size;  // within a UTF-8 character
-  return WithReason({reason.code(), reason.message().substr(0, size)}, ReasonOf(reason));
+  const std::string cut(
+      quern::internal::Utf8Prefix(std::string(reason.message()), kCloseReasonBytesMax));
+  return WithReason({reason.code(), cut}, ReasonOf(reason));
 }
 
 uint64_t HashOfKey(std::string_view key) { return XXH3_64bits(key.data(), key.size()); }

@@ -1,7 +1,6 @@
 #include "wire/registry.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <utility>
 
@@ -9,6 +8,7 @@
 #include <xxhash.h>
 
 #include "quern/gossip/internal/extension.h"
+#include "quern/support/whole_number.h"
 #include "wire/frames.h"
 
 namespace quern::channel {
@@ -16,13 +16,6 @@ namespace {
 
 constexpr size_t kDigits = 16;
 constexpr std::string_view kPrefix = gossip::MetadataPrefixOf(gossip::ExtensionId::kChannels);
-
-std::optional<uint64_t> ParseHex(std::string_view digits) {
-  uint64_t number = 0;
-  const char* const end = digits.data() + digits.size();
-  const auto [stop, error] = std::from_chars(digits.data(), end, number, 16);
-  return error == std::errc() && stop == end ? std::optional(number) : std::nullopt;
-}
 
 void SortAndDeduplicate(std::vector<uint64_t>& numbers) {
   std::ranges::sort(numbers);
@@ -55,8 +48,8 @@ std::vector<uint64_t> Registry::Update(const gossip::Member& member) {
   for (const gossip::Metadata::Entry& entry : member.metadata.entries()) {
     const std::string_view key = entry.key;
     if (!key.starts_with(kPrefix) || key.size() != kPrefix.size() + 2 * kDigits) continue;
-    const std::optional<uint64_t> channel = ParseHex(key.substr(kPrefix.size(), kDigits));
-    const std::optional<uint64_t> receiver = ParseHex(key.substr(kPrefix.size() + kDigits));
+    const auto channel = support::WholeNumber<uint64_t>(key.substr(kPrefix.size(), kDigits), 16);
+    const auto receiver = support::WholeNumber<uint64_t>(key.substr(kPrefix.size() + kDigits), 16);
     if (!channel || !receiver) continue;
     channels_[*channel].push_back({member.id, *receiver, entry.value.AsText(), node,
                                    member.state == gossip::MemberState::kSuspect});

@@ -7,6 +7,7 @@
 #include "quern/cluster/run_and_wait.h"
 #include "quern/runtime/check.h"
 #include "quern/support/backoff.h"
+#include "quern/support/cause.h"
 
 namespace quern::internal {
 namespace {
@@ -157,7 +158,7 @@ void MembershipKeeper::OnEvicted(const Status& why) {
   if (options_.node.cluster.clock->Now() - joined_at_ > kSettled) rejoins_ = 0;
   const Duration pause = rejoins_ == 0 ? Duration::zero() : kRejoinBackoff.At(rejoins_ - 1);
   logger_.Log(LogLevel::kWarn, "evicted from the cluster: joining again as a new member",
-              {{"in_s", pause / seconds(1)}, {"why", why.ToString()}});
+              {{"in_s", pause / seconds(1)}, {"why", support::WithoutCauses(why).ToString()}});
   thread_->PostAfter(pause, [this] { Rejoin(); });
 }
 
@@ -186,14 +187,14 @@ void MembershipKeeper::JoinAgain() {
     return;
   }
   logger_.Log(LogLevel::kError, "could not join the cluster again; the next attempt follows",
-              {{"in_s", pause / seconds(1)}, {"why", joined.ToString()}});
+              {{"in_s", pause / seconds(1)}, {"why", support::WithoutCauses(joined).ToString()}});
   thread_->PostAfter(pause, [this] { Rejoin(); });
 }
 
 void MembershipKeeper::Exit(const Status& why) {
   logger_.Log(LogLevel::kError,
               "evicted from the cluster: the process ends, as AfterEviction::kExit demands",
-              {{"why", why.ToString()}});
+              {{"why", support::WithoutCauses(why).ToString()}});
   {
     absl::MutexLock lock(&mutex_);
     eviction_ = why;

@@ -4,13 +4,13 @@
 #include <absl/strings/str_cat.h>
 
 #include "options/config_limits.h"
-#include "quern/cluster/option_text.h"
+#include "quern/runtime/internal/utf8.h"
 #include "quern/support/url.h"
 
 namespace quern::internal {
 
 std::string Printable(std::string_view text) {
-  const bool is_utf8 = cluster::CheckText("", text).ok();
+  const bool is_utf8 = IsUtf8(text);
   std::string shown;
   for (size_t i = 0; i < text.size(); ++i) {
     auto code = static_cast<unsigned char>(text[i]);

@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "quern/support/cause.h"
+
 namespace quern::internal {
 namespace {
 
@@ -67,7 +69,9 @@ void StopPhases::End(const Status& outcome) {
   } else {
     logger_.Log(LogLevel::kWarn, "the stop was not clean", {{"took_ms", took}, {"why", outcome}});
   }
-  systemd_.SetStatus(outcome.ok() ? "stopped" : "not stopped cleanly: " + outcome.ToString());
+  systemd_.SetStatus(outcome.ok()
+                         ? "stopped"
+                         : "not stopped cleanly: " + support::WithoutCauses(outcome).ToString());
 }
 
 StopPhase StopPhases::present() const {

@@ -27,6 +27,12 @@ std::string CausesToWire(const Status& status);
 // has sent nothing. Unknown causes of a newer peer have no effect, and are passed on.
 Status WithWireCauses(Status status, std::string_view wire);
 
+// Returns `status` as it is shown to a user. ToString() would print the causes.
+inline Status WithoutCauses(Status status) {
+  status.ErasePayload(quern::internal::kCausePayload);
+  return status;
+}
+
 }  // namespace quern::support
 
 #endif  // QUERN_SUPPORT_CAUSE_H_
