@@ -41,8 +41,8 @@ FENCES = (
     Fence("zstd", r"^zstd(_errors)?\.h$", ("samples/", "remoting/src/compression/")),
     Fence("brotli", r"^brotli/", ("remoting/src/compression/",)),
     Fence("OpenSSL", r"^openssl/",
-          ("remoting/src/security/", "remoting/src/asio/websocket/", "tools/", "cluster/providers/nats/src/", "tests/remoting/security/",
-           "admin/src/http/tls_stream.cc", "gossip/src/seal/", "gossip/providers/nats/src/",
+          ("remoting/src/security/", "remoting/src/asio/websocket/", "tools/secrets/", "cluster/providers/nats/src/", "tests/remoting/security/",
+           "admin/src/http/tls_stream.cc", "gossip/src/seal/",
            "cluster/providers/etcd/src/tls_client.cc", "tests/cluster/nats/openssl_exit_test.cc", "support/src/nats/tls_watch.cc",
            "support/include/quern/support/openssl.h", "support/src/openssl.cc", "support/src/tls.cc", "support/src/x509.cc")),
     Fence("nghttp2", r"^nghttp2/", ("cluster/providers/etcd/src/grpc_connection.cc",)),
@@ -55,7 +55,7 @@ FENCES = (
 )
 
 # A program that links only quern::runtime needs neither OpenSSL nor protobuf, so the runtime uses only the target quern::support.
-RUNTIME_FENCE = r"^openssl/|^google/protobuf/|\.pb\.h$|^quern/support/(?!(?:backoff|cause|fd|futex|lifetime|scoped_executor|url)\.h$)"
+RUNTIME_FENCE = r"^openssl/|^google/protobuf/|\.pb\.h$|^quern/support/(?!(?:backoff|cause|fd|futex|lifetime|scoped_executor|url|whole_number)\.h$)"
 
 # Types that no public header shows.
 PUBLIC_FENCE = r"^boost/|^zstd|^nats/|^nats\.h$|^sqlite3\.h$|^openssl/|^google/protobuf/|\.pb\.h$"
@@ -273,8 +273,8 @@ EXCEPTIONS = (
     Exception_("dead header", "remoting/include/quern/remoting/internal/login_watch.h", "it keeps an include path valid"),
     Exception_("dead header", "remoting/include/quern/remoting/internal/openssl_failure.h", "the same"),
     Exception_("dead header", "remoting/include/quern/remoting/internal/tls_watch.h", "the same"),
+    Exception_("dead header", "remoting/include/quern/remoting/internal/close_on_exec.h", "the same"),
     Exception_("launcher", "tools/dev/janitor.cc", "the child starts no program, and must outlive its parent"),
-    Exception_("percent coding", "channel/src/durable/topic_name.cc", "stored names, with escapes in lower case"),
     Exception_("URL splitting", "node/src/options/excerpt.cc", "it masks what may be a piece of a URL in a malformed line"),
     Exception_("HTTP client", "remoting/src/asio/websocket/websocket_layer.cc", "the upgrade to a WebSocket, on a stream of the transport"),
     Exception_("HTTP client", "tools/dev/port.cc", "a probe that must not block its loop, and reads only the status"),
