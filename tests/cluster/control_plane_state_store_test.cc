@@ -10,6 +10,7 @@
 
 #include "control_plane_state_store_fixture.h"
 #include "quern/cluster/embedded_control_plane.h"
+#include "quern/cluster/internal/full_store.h"
 #include "quern/cluster/keys.h"
 #include "quern/cluster/scoped_control_plane.h"
 #include "quern/cluster/v1/cluster.pb.h"
@@ -278,7 +279,7 @@ class PoorPlane : public ScopedControlPlane {
 
   void Create(Table table, std::string_view key, std::string value, Duration timeout,
               CasCallback done) override {
-    if (full) return done({CasOutcome::kUnsent, 0, "no space"});
+    if (full) return done(refusal);
     ScopedControlPlane::Create(table, key, std::move(value), timeout, std::move(done));
   }
   void Update(Table table, std::string_view key, std::string value, uint64_t expected,
@@ -290,6 +291,7 @@ class PoorPlane : public ScopedControlPlane {
   bool store_recreated() const override { return lost_writes; }
 
   bool full = false;
+  CasResult refusal{CasOutcome::kUnsent, 0, "no space"};
   bool lost_writes = false;
   size_t bytes_max = 10'000;
 };
@@ -353,6 +355,21 @@ TEST_F(LossyStoreTest, ASaveIsDataLossIfItsDroppedRecordWasClaimedAgain) {
 
   EXPECT_TRUE(absl::IsDataLoss(saved.status())) << saved.status();
   EXPECT_EQ(Stored().data(), "");
+}
+
+TEST_F(LossyStoreTest, AClaimIsRetriedUntilTheStoreIsMarkedAsFull) {
+  poor_.full = true;
+  poor_.refusal.detail = "the store is full: only the text says so";
+  std::optional<Status> claimed;
+  poor_store_.Claim(id_, Epoch{0, 1, 1, 1}, 60s,
+                    [&](const StatusOr<ClaimedState>& state) { claimed = state.status(); });
+  time_.RunFor(200ms);
+  ASSERT_FALSE(claimed.has_value()) << *claimed;
+
+  MarkStoreFull(poor_.refusal);
+
+  ASSERT_TRUE(time_.RunUntil([&] { return claimed.has_value(); }, 5s));
+  EXPECT_EQ(ReasonOf(*claimed), Reason::kStorageUnavailable);
 }
 
 TEST_F(LossyStoreTest, AStateAboveTheSizeLimitIsRefusedAtOnce) {

@@ -49,6 +49,7 @@ struct CasResult {
   // Only with kUnsent: retrying is pointless, because the store never takes this value (`detail`
   // names its size and the limit).
   bool permanent = false;
+  bool store_full = false;  // the store lacks space, which usually lasts until an operator acts
 };
 
 // Records are kept in one table per lifetime.

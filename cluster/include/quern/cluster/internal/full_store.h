@@ -13,8 +13,11 @@ namespace quern::cluster {
 
 inline constexpr std::string_view kStoreIsFull = "the store is full: ";
 
-inline void MarkStoreFull(CasResult& result) { result.detail.insert(0, kStoreIsFull); }
-inline bool IsStoreFull(const CasResult& result) { return result.detail.starts_with(kStoreIsFull); }
+inline void MarkStoreFull(CasResult& result) {
+  result.store_full = true;
+  result.detail.insert(0, kStoreIsFull);
+}
+inline bool IsStoreFull(const CasResult& result) { return result.store_full; }
 
 }  // namespace quern::cluster
 
