@@ -1,20 +1,15 @@
 #include "quern/fence_gate.h"
 
-#include <charconv>
 #include <ostream>
 
 #include <absl/strings/str_format.h>
+
+#include "quern/support/whole_number.h"
 
 namespace quern {
 namespace {
 
 constexpr size_t kSortableDigits = 16;  // per field
-
-bool ParseWhole(std::string_view text, int base, uint64_t* out) {
-  const char* const end = text.data() + text.size();
-  const std::from_chars_result parsed = std::from_chars(text.data(), end, *out, base);
-  return parsed.ec == std::errc() && parsed.ptr == end;
-}
 
 }  // namespace
 
@@ -27,15 +22,14 @@ std::string FencingToken::ToSortable() const {
 }
 
 StatusOr<FencingToken> FencingToken::Parse(std::string_view text) {
-  FencingToken token;
-  const auto parse = [&](size_t first_end, size_t second_begin, int base) {
-    return ParseWhole(text.substr(0, first_end), base, &token.incarnation) &&
-           ParseWhole(text.substr(second_begin), base, &token.revision);
-  };
-  if (const size_t dot = text.find('.'); dot != std::string_view::npos) {
-    if (parse(dot, dot + 1, 10)) return token;
-  } else if (text.size() == 2 * kSortableDigits && parse(kSortableDigits, kSortableDigits, 16)) {
-    return token;
+  const size_t dot = text.find('.');
+  const bool sortable = dot == std::string_view::npos;
+  if (!sortable || text.size() == 2 * kSortableDigits) {
+    const size_t end = sortable ? kSortableDigits : dot;
+    const int base = sortable ? 16 : 10;
+    const auto first = support::WholeNumber<uint64_t>(text.substr(0, end), base);
+    const auto second = support::WholeNumber<uint64_t>(text.substr(sortable ? end : end + 1), base);
+    if (first && second) return FencingToken{.incarnation = *first, .revision = *second};
   }
   return absl::InvalidArgumentError(
       "a fencing token is two numbers with a dot between them, or 32 hexadecimal digits");

@@ -1,7 +1,6 @@
 #include "coordination/monitor.h"
 
 #include <optional>
-#include <utility>
 
 #include "quern/runtime/internal/await_call.h"
 #include "quern/runtime/system.h"

@@ -1,7 +1,5 @@
 #include "membership/peer_lease_switch.h"
 
-#include <utility>
-
 #include "view/view_record.h"
 #include "view/voters.h"
 

@@ -1,7 +1,5 @@
 #include "node/actor_watches.h"
 
-#include <algorithm>
-
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/limits.h"
 #include "quern/runtime/check.h"

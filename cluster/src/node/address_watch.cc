@@ -2,7 +2,6 @@
 
 #include <chrono>
 #include <functional>
-#include <utility>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
@@ -50,11 +49,9 @@ AddressWatch::AddressWatch(const NodeContext& context, System& system, Membershi
   Probe();
   if (!is_chosen_) return;
   former_hosts_ = system.Service<ChosenHosts>().Add(HostOf(advertised_));
-  if (!former_hosts_.empty() || HostOf(advertised_) == kNoNetwork) AwaitBetterAddress();
-}
-
-AddressWatch::~AddressWatch() {
-  if (timer_ != 0) context_.io->Cancel(timer_);
+  if (!former_hosts_.empty() || HostOf(advertised_) == kNoNetwork) {
+    next_look_.Set(remoting::AddressLoss::kBesideNew);
+  }
 }
 
 // Otherwise a wrong address would only show when other nodes fail to call this one. It is no error,
@@ -73,15 +70,13 @@ void AddressWatch::Probe() const {
 }
 
 // An address that the node has never had does not replace one that works, for it may be that of a VPN.
-void AddressWatch::AwaitBetterAddress() {
-  timer_ = context_.io->PostAfter(remoting::AddressLoss::kBesideNew, [this] {
-    const std::string best = remoting::AddressChosenFor(context_.network->bound_address());
-    const bool is_better = best != advertised_ && (former_hosts_.contains(HostOf(best)) ||
-                                                   HostOf(advertised_) == kNoNetwork);
-    if (is_better && End(absl::AbortedError("this machine has a better address now, " + best)))
-      return;
-    AwaitBetterAddress();
-  });
+void AddressWatch::LookForBetterAddress() {
+  const std::string best = remoting::AddressChosenFor(context_.network->bound_address());
+  const bool is_better = best != advertised_ && (former_hosts_.contains(HostOf(best)) ||
+                                                 HostOf(advertised_) == kNoNetwork);
+  if (is_better && End(absl::AbortedError("this machine has a better address now, " + best)))
+    return;
+  next_look_.Set(remoting::AddressLoss::kBesideNew);
 }
 
 bool AddressWatch::End(const Status& why) {

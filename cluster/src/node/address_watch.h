@@ -18,6 +18,7 @@
 #include "quern/cluster/membership.h"
 #include "quern/remoting/internal/address_loss.h"
 #include "quern/runtime/system.h"
+#include "quern/support/alarm.h"
 
 namespace quern::cluster {
 
@@ -27,13 +28,10 @@ class AddressWatch {
   // references must outlive this object.
   AddressWatch(const NodeContext& context, System& system, Membership& membership,
                MembershipObserver& observer);
-  ~AddressWatch();
-  AddressWatch(const AddressWatch&) = delete;
-  AddressWatch& operator=(const AddressWatch&) = delete;
 
  private:
   void Probe() const;
-  void AwaitBetterAddress();
+  void LookForBetterAddress();
   // Ends the membership. Returns false if the node has no use for a new address at present.
   bool End(const Status& why);
 
@@ -44,7 +42,7 @@ class AddressWatch {
   const bool is_chosen_;  // for 0.0.0.0 or [::], so the next membership may get another
   std::set<std::string> former_hosts_;
   remoting::AddressLoss loss_;
-  Executor::TimerId timer_ = 0;
+  support::Alarm next_look_{*context_.io, [this] { LookForBetterAddress(); }};
   bool has_ended_ = false;
 };
 

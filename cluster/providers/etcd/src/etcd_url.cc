@@ -1,11 +1,11 @@
 #include "etcd_url.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include <absl/strings/ascii.h>
 
 #include "quern/support/url.h"
+#include "quern/support/whole_number.h"
 
 namespace quern::cluster {
 namespace {
@@ -23,14 +23,6 @@ std::string_view Trimmed(std::string_view text) {
   while (text.starts_with(' ')) text.remove_prefix(1);
   while (text.ends_with(' ')) text.remove_suffix(1);
   return text;
-}
-
-std::optional<size_t> Number(std::string_view text) {
-  size_t number = 0;
-  const char* const last = text.data() + text.size();
-  const auto [end, error] = std::from_chars(text.data(), last, number);
-  if (error != std::errc() || end != last) return std::nullopt;
-  return number;
 }
 
 // Removes known schemes from the front of `text`. Returns false if there is none.
@@ -64,8 +56,9 @@ Status TakeQuery(std::string_view& text, EtcdUrl& url) {
   const size_t mark = text.find('?');
   if (mark == kNone) return absl::OkStatus();
   const std::string_view query = text.substr(mark + 1);
-  const size_t bytes =
-      query.starts_with(kName) ? Number(query.substr(kName.size())).value_or(0) : 0;
+  const size_t bytes = query.starts_with(kName)
+                           ? support::WholeNumber<size_t>(query.substr(kName.size())).value_or(0)
+                           : 0;
   if (bytes < kEtcdRequestBytesMin || bytes > kEtcdRequestBytesMax) {
     return absl::InvalidArgumentError(
         "the url may only end with ?max_request_bytes=N, where N is from " +

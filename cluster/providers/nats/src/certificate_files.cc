@@ -1,53 +1,29 @@
 #include "certificate_files.h"
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509.h>
 
 #include <algorithm>
 #include <array>
-#include <memory>
 #include <string_view>
 #include <vector>
 
 #include "option_file.h"
-#include "quern/runtime/check.h"
+#include "quern/support/x509.h"
 
 namespace quern::cluster {
 namespace {
 
-struct OpenSslDeleter {
-  void operator()(BIO* p) const { BIO_free(p); }
-  void operator()(X509* p) const { X509_free(p); }
-  void operator()(EVP_PKEY* p) const { EVP_PKEY_free(p); }
-};
-template <typename T>
-using OpenSslPtr = std::unique_ptr<T, OpenSslDeleter>;
-
-OpenSslPtr<BIO> Reader(const std::string& pem) {
-  OpenSslPtr<BIO> reader(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
-  QUERN_CHECK(reader != nullptr);
-  return reader;
-}
-
 // Returns at least one certificate.
-StatusOr<std::vector<OpenSslPtr<X509>>> Certificates(std::string_view option,
-                                                     const std::string& path,
-                                                     const std::string& pem) {
-  const OpenSslPtr<BIO> reader = Reader(pem);
-  std::vector<OpenSslPtr<X509>> certificates;
-  while (X509* const one = PEM_read_bio_X509(reader.get(), nullptr, nullptr, nullptr)) {
-    certificates.emplace_back(one);
-  }
-  const bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
-  ERR_clear_error();
-  if (!at_end) {
-    return OptionError(option, ": " + path + ": certificate " +
-                                   std::to_string(certificates.size() + 1) + " is damaged");
-  }
-  if (certificates.empty())
+StatusOr<std::vector<support::Certificate>> Certificates(std::string_view option,
+                                                         const std::string& path,
+                                                         const std::string& pem) {
+  if (pem.find("CERTIFICATE-----") == std::string::npos) {
     return OptionError(option, ": " + path + " has no certificate in PEM form");
-  return certificates;
+  }
+  auto certificates = support::ParseCertificates(pem);
+  if (certificates.ok()) return certificates;
+  return OptionError(option, ": " + path + ": " + std::string(certificates.status().message()));
 }
 
 bool HasExpired(const X509* certificate, std::time_t now) {
@@ -62,8 +38,6 @@ std::string Expired(const std::string& path, const X509* certificate) {
   std::strftime(text.data(), text.size(), "%Y-%m-%d", &date);
   return ": the certificate in " + path + " expired on " + text.data() + ": renew it";
 }
-
-int GiveNoPassphrase(char*, int, int, void*) { return -1; }
 
 }  // namespace
 
@@ -93,11 +67,10 @@ Status CheckClientCertificate(const NatsSecurity& security, std::time_t now) {
   if (!key_pem.ok()) return key_pem.status();
   const auto chain = Certificates("certificate_file", path, *pem);
   if (!chain.ok()) return chain.status();
-  const OpenSslPtr<EVP_PKEY> key(
-      PEM_read_bio_PrivateKey(Reader(*key_pem).get(), nullptr, GiveNoPassphrase, nullptr));
-  const bool fits = key != nullptr && X509_check_private_key(chain->front().get(), key.get()) == 1;
+  const StatusOr<support::PrivateKey> key = support::ParsePrivateKey(*key_pem);
+  const bool fits = key.ok() && X509_check_private_key(chain->front().get(), key->get()) == 1;
   ERR_clear_error();
-  if (key == nullptr) {
+  if (!key.ok()) {
     const bool encrypted = key_pem->find("ENCRYPTED") != std::string::npos;
     return OptionError("private_key_file",
                        ": " + key_path +

@@ -5,6 +5,8 @@
 #include <charconv>
 #include <optional>
 
+#include <absl/algorithm/container.h>
+#include <absl/strings/escaping.h>
 #include <absl/time/time.h>
 #include <boost/json/src.hpp>  // this file compiles the library for all others
 
@@ -65,17 +67,12 @@ constexpr int kInsufficientResources = 10023;
 // The account or the server has reached its limit on storage.
 constexpr std::array kNoSpace{10002, kInsufficientResources, 10047};
 
-template <typename Codes>
-bool Contains(const Codes& codes, int code) {
-  return std::ranges::find(codes, code) != codes.end();
-}
-
 // Returns what an operator can do if the error says that space is lacking, and else nothing. Only the
 // description tells the limits of a stream from other failures to store (server/store.go).
 std::string_view RemedyIfFull(int code, std::string_view description) {
   if (description == "maximum bytes exceeded") return "raise its max_bytes (nats stream edit)";
   if (description == "maximum messages exceeded") return "raise its max_msgs (nats stream edit)";
-  if (Contains(kNoSpace, code)) return "raise the limits of JetStream and the account";
+  if (absl::c_linear_search(kNoSpace, code)) return "raise the limits of JetStream and the account";
   return {};
 }
 
@@ -89,14 +86,6 @@ Status ErrorOf(const json::object& answer, int not_found_code) {
 }
 
 Status NotAnAnswer() { return absl::DataLossError("not an answer of JetStream"); }
-
-int Base64Value(char c) {
-  if (c >= 'A' && c <= 'Z') return c - 'A';
-  if (c >= 'a' && c <= 'z') return c - 'a' + 26;
-  if (c >= '0' && c <= '9') return c - '0' + 52;
-  if (c == '+') return 62;
-  return c == '/' ? 63 : -1;
-}
 
 }  // namespace
 
@@ -117,19 +106,19 @@ PublishAnswer ParsePublishAnswer(std::string_view text) {
   const auto code = static_cast<int>(NumberOf(*error, "err_code"));
   const std::string words = TextOf(*error, "description");
   result.detail = words + " (" + std::to_string(code) + ")";
-  result.permanent = Contains(kNeverStored, code);
+  result.permanent = absl::c_linear_search(kNeverStored, code);
   parsed.remedy_if_full = RemedyIfFull(code, words);
   if (code == kWrongLastSequence) {
     result.outcome = CasOutcome::kRefused;
     // The description ends with the subject's sequence: "wrong last sequence: 42".
     const size_t digits = words.find_last_not_of("0123456789") + 1;
     std::from_chars(words.data() + digits, words.data() + words.size(), parsed.last_sequence);
-  } else if (Contains(kNotStored, code) || result.permanent) {
+  } else if (absl::c_linear_search(kNotStored, code) || result.permanent) {
     result.outcome = CasOutcome::kUnsent;
-  } else if (Contains(kSubjectBusy, code)) {
+  } else if (absl::c_linear_search(kSubjectBusy, code)) {
     result.outcome = CasOutcome::kUnsent;
     parsed.next = PublishAnswer::Next::kRepeat;
-  } else if (Contains(kMayHaveDeleted, code) || code == kInsufficientResources) {
+  } else if (absl::c_linear_search(kMayHaveDeleted, code) || code == kInsufficientResources) {
     parsed.next = PublishAnswer::Next::kProbe;
   }
   return parsed;
@@ -254,20 +243,9 @@ StatusOr<int64_t> ParseTokenExpiry(std::string_view token) {
 
 StatusOr<std::string> DecodeBase64(std::string_view text) {
   if (text.size() % 4 != 0) return absl::InvalidArgumentError("base64: length");
-  while (text.ends_with('=')) text.remove_suffix(1);
   std::string bytes;
-  bytes.reserve(text.size() * 3 / 4);
-  uint32_t group = 0;
-  int bits = 0;
-  for (const char c : text) {
-    const int value = Base64Value(c);
-    if (value < 0) return absl::InvalidArgumentError("base64: character");
-    group = (group << 6) | static_cast<uint32_t>(value);
-    bits += 6;
-    if (bits >= 8) {
-      bits -= 8;
-      bytes.push_back(static_cast<char>(group >> bits));
-    }
+  if (!absl::Base64Unescape({text.data(), text.size()}, &bytes)) {
+    return absl::InvalidArgumentError("base64: character");
   }
   return bytes;
 }

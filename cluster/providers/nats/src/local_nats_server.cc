@@ -19,6 +19,8 @@
 #include <utility>
 #include <vector>
 
+#include <absl/strings/str_split.h>
+
 #include "data_folder.h"
 #include "free_port.h"
 #include "nats_server_diagnosis.h"
@@ -50,16 +52,6 @@ std::string ReadFile(const std::string& path) {
 }
 
 int ReadNumber(const std::string& path) { return std::atoi(ReadFile(path).c_str()); }
-
-std::vector<std::string> Lines(const std::string& text) {
-  std::vector<std::string> lines;
-  for (size_t begin = 0; begin < text.size();) {
-    const size_t end = std::min(text.find('\n', begin), text.size());
-    lines.push_back(text.substr(begin, end - begin));
-    begin = end + 1;
-  }
-  return lines;
-}
 
 // Locks the gate file while this process starts or ends the server.
 class Gate {
@@ -282,7 +274,7 @@ Status LocalNatsServer::Share::AwaitReady(pid_t pid, uint16_t port) {
       const auto end = server_.Ending();
       waitpid(pid, nullptr, WNOHANG);
       const std::string how = end ? end->ToString() : "unseen";
-      return DiagnoseNatsServer(Lines(ReadFile(File("log"))), how, port, folder_);
+      return DiagnoseNatsServer(absl::StrSplit(ReadFile(File("log")), '\n'), how, port, folder_);
     }
     if (SystemClock().Now() >= deadline) {
       server_.Signal(SIGKILL);

@@ -21,10 +21,6 @@ constexpr size_t kRefusalBytesMax = 256;
 constexpr std::string_view kInfo = "INFO ";
 constexpr std::string_view kError = "-ERR '";
 
-struct FreeAddresses {
-  void operator()(addrinfo* list) const { freeaddrinfo(list); }
-};
-
 bool Await(int fd, short events, Time deadline) {
   const Duration left = deadline - SystemClock().Now();
   const auto ms = std::chrono::ceil<std::chrono::milliseconds>(left).count();
@@ -66,7 +62,7 @@ StatusOr<std::vector<std::string>> Greeting(const std::string& address, size_t c
   if (getaddrinfo(host.c_str(), address.substr(colon + 1).c_str(), &hints, &found) != 0) {
     return absl::UnavailableError(address + " is not a known host");
   }
-  const std::unique_ptr<addrinfo, FreeAddresses> list(found);
+  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> list(found, freeaddrinfo);
   const Time deadline = TimeAfter(SystemClock().Now(), timeout);
   for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
     std::vector<std::string> lines = FirstLines(*one, count, deadline);

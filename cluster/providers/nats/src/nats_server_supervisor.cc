@@ -10,6 +10,8 @@
 #include <cerrno>
 #include <utility>
 
+#include <absl/strings/match.h>
+
 #include "disk_waits.h"
 #include "nats_server_diagnosis.h"
 #include "quern/runtime/internal/guarded_call.h"
@@ -27,14 +29,11 @@ constexpr std::chrono::milliseconds kPollMax = 1h;
 // The configuration file is an inherited descriptor.
 constexpr const char* kDescriptors = "/proc/self/fd/";
 
-bool LineHas(const std::string& line, const char* words) {
-  return line.find(words) != std::string::npos;
-}
-
 // Matches "nats-server: /proc/self/fd/7:3:3: unknown field .." and "open /proc/self/fd/7: no such
 // file ..".
 bool RejectsConfiguration(const std::string& line) {
-  return LineHas(line, kDescriptors) && !LineHas(line, "Using configuration file");
+  return absl::StrContains(line, kDescriptors) &&
+         !absl::StrContains(line, "Using configuration file");
 }
 
 }  // namespace
@@ -258,7 +257,7 @@ bool NatsServer::Supervisor::TakeLines() {
   for (std::string& line : child_->ReadLines()) {
     ready |= SaysReady(line, role_);
     write_failed_ |= SaysWriteFailed(line, role_);
-    const bool alarms = LineHas(line, "Failed to reload");
+    const bool alarms = absl::StrContains(line, "Failed to reload");
     options_.logger->Log(alarms ? LogLevel::kError : LogLevel::kDebug, line, {{"port", port_}});
     lines_.push_back(std::move(line));
     if (lines_.size() > kLinesKept) lines_.pop_front();
