@@ -82,7 +82,7 @@ def use(name: str, *options: str) -> None:
 def check_installed(prefix: Path) -> None:
     """Checks that every public header is installed, and that no symbol of Boost is visible."""
     headers = {str(path.relative_to(prefix / "include")) for path in (prefix / "include").rglob("*.h")}
-    public = [path for path in run("git", "ls-files", "*/include/*.h").split() if not re.match("bench|(cluster|gossip|channel)/testing", path)]
+    public = [path for path in run("git", "ls-files", "*/include/*.h").split() if not re.match("bench|support|(cluster|gossip|channel)/testing", path)]
     run(prefix / "bin/quern", "--version")
     missing = {path.split("/include/")[1] for path in public} - headers
     if missing:
