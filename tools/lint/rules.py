@@ -55,7 +55,7 @@ FENCES = (
 )
 
 # A program that links only quern::runtime needs neither OpenSSL nor protobuf, so the runtime uses only the target quern::support.
-RUNTIME_FENCE = r"^openssl/|^google/protobuf/|\.pb\.h$|^quern/support/(?!(?:backoff|cause|fd|futex|lifetime|scoped_executor|url|whole_number)\.h$)"
+RUNTIME_FENCE = r"^openssl/|^google/protobuf/|\.pb\.h$|^quern/support/(?!(?:alarm|backoff|cause|fd|futex|lifetime|little_endian|scoped_executor|url|whole_number)\.h$)"
 
 # Types that no public header shows.
 PUBLIC_FENCE = r"^boost/|^zstd|^nats/|^nats\.h$|^sqlite3\.h$|^openssl/|^google/protobuf/|\.pb\.h$"
@@ -274,6 +274,7 @@ EXCEPTIONS = (
     Exception_("dead header", "remoting/include/quern/remoting/internal/openssl_failure.h", "the same"),
     Exception_("dead header", "remoting/include/quern/remoting/internal/tls_watch.h", "the same"),
     Exception_("dead header", "remoting/include/quern/remoting/internal/close_on_exec.h", "the same"),
+    Exception_("dead header", "cmake/asan/absl/base/config.h", "the headers of Abseil include it"),
     Exception_("launcher", "tools/dev/janitor.cc", "the child starts no program, and must outlive its parent"),
     Exception_("URL splitting", "node/src/options/excerpt.cc", "it masks what may be a piece of a URL in a malformed line"),
     Exception_("HTTP client", "remoting/src/asio/websocket/websocket_layer.cc", "the upgrade to a WebSocket, on a stream of the transport"),
