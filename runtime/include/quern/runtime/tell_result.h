@@ -15,7 +15,7 @@ enum class TellResult : uint8_t {
   kAccepted,     // in the mailbox, or on its way to another node
   kFull,         // the bounded mailbox or the queue of messages to that node is full
   kStopped,      // the target has stopped, or the Ref is empty
-  kUnreachable,  // its node cannot be reached, it is over 4 MiB, a GrainFilter refused it, or a
+  kUnreachable,  // its node cannot be reached, it is too large, a GrainFilter refused it, or a
                  // mailbox, a Codec or a key function threw
 };
 
