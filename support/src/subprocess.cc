@@ -96,7 +96,7 @@ class Launch {
   // posix_spawn cannot ask for the death with the parent, and fork copies the page tables of a large
   // node. Not inlined, because vfork returns twice and may clobber the variables of its caller.
   [[gnu::noinline]] pid_t Fork() const {
-    const pid_t pid = ::vfork();
+    const pid_t pid = ::vfork();  // NOLINT(bugprone-unsafe-functions)
     if (pid == 0) RunChild();
     return pid;
   }
