@@ -214,7 +214,7 @@ int RunLabel(std::vector<std::string> arguments) {
   std::vector<std::string> remove;
   Session session("label", kLabelHelp, 0);
   session.line().Add("DATACENTER", request.mutable_name());
-  session.line().Add("KEY=VALUE", &set);
+  session.line().Add("LABEL", &set);
   session.line().AddRepeated("--remove", "KEY", "removes the label with this key", &remove);
   if (const std::optional<int> code = session.Parse(std::move(arguments))) return *code;
   if (set.empty() && remove.empty()) return ShowLabels(session, request.name());
