@@ -69,9 +69,9 @@ class UninterruptibleAskTest : public ::testing::TestWithParam<bool> {
   }
 
   FakeClock clock_;
+  Status released_ = absl::UnknownError("not asked");
   System system_{SystemOptions{.name = "test", .workers = 1, .clock = &clock_}};
   Ref<LockApi> lock_ = system_.Spawn<Lock>("lock").value();
-  Status released_ = absl::UnknownError("not asked");
   Ref<WorkApi> worker_ = system_.Spawn<Worker>("worker", lock_, &released_).value();
 };
 
@@ -138,8 +138,8 @@ TEST_P(UninterruptibleAskTest, AnUninterruptibleAskEndsAtItsOwnTimeout) {
 class OffloadedAskTest : public ::testing::Test {
  protected:
   FakeClock clock_;
-  System system_{SystemOptions{.name = "test", .workers = 1, .clock = &clock_}};
   Status released_;
+  System system_{SystemOptions{.name = "test", .workers = 1, .clock = &clock_}};
   Ref<WorkApi> worker_ = system_.Spawn<Worker>("worker", Ref<LockApi>(), &released_).value();
 };
 

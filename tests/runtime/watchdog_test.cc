@@ -337,6 +337,7 @@ TEST_F(WatchdogTest, AReportOfAWaitForAFutureGivesAdvice) {
 
   const WorkerHeld report = NextReport();
   promise.set_value();
+  ASSERT_TRUE(fetcher.Ask(GetThreadId{}).ok());  // the handler has let go of `page`
 
   EXPECT_EQ(report.path, "/fetcher");
   EXPECT_EQ(logger_.Count("it waits for a std::future"), 1u);
