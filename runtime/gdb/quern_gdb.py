@@ -11,6 +11,7 @@ program carries from runtime/src/system/debugger_types.cc; `strip` takes them aw
 """
 
 import gdb
+from gdb.types import has_field
 import gdb.unwinder
 
 NAMESPACE = "quern::internal::"
@@ -77,10 +78,34 @@ def short(name):
 
 def members(flat_hash_set):
     """The full slots of an abseil hash set: those whose control byte is not negative."""
-    control = flat_hash_set["ctrl_"]
-    for i in range(int(flat_hash_set["capacity_"])):
+    table = flat_hash_set
+    if has_field(table.type, "ctrl_"):  # abseil 20220623
+        control, slots = table["ctrl_"], table["slots_"]
+    else:
+        table = common_fields(table["settings_"])
+        if not has_field(table.type, "heap_or_soo_") or not has_field(table.type, "capacity_"):
+            raise gdb.GdbError("quern: the hash tables of this abseil are unknown; those of 20220623 and 20240722 can be read")
+        slot, storage = slot_type(flat_hash_set.type.strip_typedefs()), table["heap_or_soo_"]
+        if int(table["capacity_"]) == 1 and slot.sizeof <= storage.type.sizeof:  # a small element lies in the table itself
+            if int(table["size_"]) >> 1:
+                yield storage.address.reinterpret_cast(slot.pointer())[0]
+            return
+        control, slots = storage["heap"]["control"], storage["heap"]["slot_array"]["p"].cast(slot.pointer())
+    for i in range(int(table["capacity_"])):
         if int(control[i].cast(gdb.lookup_type("signed char"))) >= 0:
-            yield flat_hash_set["slots_"][i]
+            yield slots[i]
+
+
+def common_fields(settings):
+    """The first element of the CompressedTuple in a newer table."""
+    return settings.address.reinterpret_cast(gdb.lookup_type(str(settings.type).partition("CompressedTuple")[0] + "CommonFields").pointer())[0]
+
+
+def slot_type(table_type):
+    """The type of the slots of a flat_hash_set or flat_hash_map."""
+    while "raw_hash_set<" not in table_type.name:
+        table_type = table_type.fields()[0].type
+    return gdb.lookup_type(table_type.name + "::slot_type")
 
 
 # --- Workers, cells, handlers ----------------------------------------------------------------------------------------
