@@ -347,6 +347,10 @@ quern_cc_library(
     src/trace/tracer.cc
   DEPS quern::runtime_base
   PRIVATE_DEPS quern::fibers quern::support absl::flat_hash_set absl::strings absl::symbolize absl::synchronization absl::time Threads::Threads PkgConfig::XXHASH)
+# Boost enters a fiber's first function while it creates the fiber (fiber_fcontext.hpp, create_fiber2). AddressSanitizer would put that
+# frame among those of the creating fiber, which may end first. Without the sanitizer these options have no effect.
+target_compile_options(quern_runtime PRIVATE $<$<CXX_COMPILER_ID:GNU>:--param=asan-use-after-return=0>
+                       "$<$<CXX_COMPILER_ID:Clang>:-fsanitize-address-use-after-return=never;-Wno-unused-command-line-argument>")
 quern_unit(quern_runtime scheduler src/scheduler src/memory src/metrics src/threading src/timer src/sync)
 quern_unit(quern_runtime cell src/cell src/ask src/mailbox src/messaging src/trace)
 quern_unit(quern_runtime actor src/actor src/event src/routing src/resilience)

@@ -45,3 +45,9 @@ quern_runtime_test(
 if(TARGET quern_runtime_worker_test)
   target_include_directories(quern_runtime_worker_test PRIVATE ${PROJECT_SOURCE_DIR}/tests/runtime)
 endif()
+
+# The preset switches this check off for its speed, but newer compilers have it on.
+if(TARGET quern_runtime_worker_test AND QUERN_SANITIZE MATCHES "address")
+  add_test(NAME asan.frames_outside_the_stack COMMAND quern_runtime_worker_test --gtest_filter=RunnerPool*)
+  set_tests_properties(asan.frames_outside_the_stack PROPERTIES LABELS unit ENVIRONMENT ASAN_OPTIONS=detect_stack_use_after_return=1)
+endif()
