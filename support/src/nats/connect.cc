@@ -51,6 +51,13 @@ bool LacksThread() {
          std::string_view(words).find("pthread_create") != std::string_view::npos;
 }
 
+// Returns true if the last call of libnats on this thread has failed after the server's greeting.
+bool FailedInLogin() {
+  std::string calls(4096, '\0');
+  return nats_GetLastErrorStack(calls.data(), calls.size()) == NATS_OK &&
+         calls.find("_sendConnect") != std::string::npos;
+}
+
 // Each try needs options of its own, because a change of used ones drops their authorities (nats.c
 // 3.4.1, opts.c, _getSSLCtx).
 NatsAttempt TryOnce(const std::string& url, const std::string& tls_name, const Clock& clock,
@@ -69,7 +76,8 @@ NatsAttempt TryOnce(const std::string& url, const std::string& tls_name, const C
   const LoginWatch login_watch(url, login_timeout);
   if (s == NATS_OK) s = natsConnection_Connect(&connection, raw);
   if (s == NATS_OK) CloseOnExec(connection);
-  return {.status = s,
+  // Newer libraries end a silent login themselves, before the LoginWatch (nats.c 3.10.1, _sendConnect).
+  return {.status = s == NATS_TIMEOUT && FailedInLogin() ? NATS_IO_ERROR : s,
           .connection = NatsPtr<natsConnection>(connection),
           .words = NatsWords(s),
           .alert = tls_watch.alert(),
