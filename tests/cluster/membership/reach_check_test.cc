@@ -1,6 +1,7 @@
 // Members of several machines that share a control plane.
 
 #include "membership_world.h"
+#include "quern/support/cause.h"
 
 namespace quern::cluster {
 namespace {
@@ -44,7 +45,8 @@ TEST_F(ReachCheckTest, AJoinFailsIfAMemberElsewhereCannotReachTheNewNode) {
   b.probe = remoting::ProbeResult::kSameProcess;
   ASSERT_TRUE(Until([&] { return b.joined.has_value(); }, seconds(9)));
 
-  EXPECT_EQ(*b.joined,
+  EXPECT_TRUE(HasCause(*b.joined, quern::internal::ErrorCause::kOption, "listen"));
+  EXPECT_EQ(support::WithoutCauses(*b.joined),
             absl::FailedPreconditionError(
                 "join as b: member a at 10.0.0.1:1 is on another machine or in another container, "
                 "and cannot reach this node at 127.0.0.1:2: let this node listen on 0.0.0.0:PORT "
@@ -88,8 +90,10 @@ TEST_F(ReachCheckTest, AJoinWithoutTheKeyFailsIfAMemberListensBeyondLoopback) {
   Process& b = world_.Join("b");
   ASSERT_TRUE(Until([&] { return b.joined.has_value(); }, seconds(9)));
 
-  EXPECT_EQ(*b.joined, absl::FailedPreconditionError("join as b: member a at 10.0.0.1:1 can be "
-                                                     "reached only with the cluster's key"));
+  EXPECT_TRUE(HasCause(*b.joined, quern::internal::ErrorCause::kNeedsKey));
+  EXPECT_EQ(support::WithoutCauses(*b.joined),
+            absl::FailedPreconditionError("join as b: member a at 10.0.0.1:1 can be "
+                                          "reached only with the cluster's key"));
 }
 
 // Members in two containers, which may or may not share their network.
