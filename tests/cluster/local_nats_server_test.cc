@@ -15,6 +15,7 @@
 
 #include "../runtime/french_numbers.h"
 #include "../runtime/without_system_call.h"
+#include "full_disk.h"
 #include "nats/collected_log.h"
 #include "nats_test_server.h"
 #include "plane_calls.h"
@@ -178,6 +179,7 @@ TEST(LocalNatsServerTest, WritesSucceedAgainAfterAFullDisk) {
   ASSERT_TRUE(plane.ok()) << plane.status();
   Calls calls(**plane, std::chrono::milliseconds(500));
   ASSERT_STREQ(Name(calls.Create("c.before", "kept").outcome), "applied");
+  const bool restarts = NeedsRestartAfterAFullDisk(server->port());
 
   disk.Fill();
   int written = 0;
@@ -187,7 +189,9 @@ TEST(LocalNatsServerTest, WritesSucceedAgainAfterAFullDisk) {
   }
   disk.Free();
 
-  ASSERT_TRUE(AwaitEnd(pid));
+  if (restarts) {
+    ASSERT_TRUE(AwaitEnd(pid));
+  }
   plane = NatsControlPlane::Connect({.url = server->url(), .cluster = "c"});
   ASSERT_TRUE(plane.ok()) << plane.status();
   EXPECT_EQ(Calls(**plane).Get("c.before")->value, "kept");

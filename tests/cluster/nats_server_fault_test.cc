@@ -14,6 +14,7 @@
 #include <fstream>
 #include <future>
 
+#include "full_disk.h"
 #include "nats_test_server.h"
 #include "plane_calls.h"
 #include "server_holder.h"
@@ -210,6 +211,7 @@ TEST(NatsServerTest, ADiskThatWasFullDoesNotStopWritesForGood) {
   ASSERT_TRUE(plane.ok()) << plane.status();
   Calls calls(**plane, 500ms);
   ASSERT_STREQ(Name(calls.Create("c.before", "kept").outcome), "applied");
+  const bool restarts = NeedsRestartAfterAFullDisk((*server)->port());
 
   disk.Fill();
   int written = 0;
@@ -219,7 +221,9 @@ TEST(NatsServerTest, ADiskThatWasFullDoesNotStopWritesForGood) {
   }
   disk.Free();
 
-  ASSERT_NE(events.Await(Kind::kRestarted), "");
+  if (restarts) {
+    ASSERT_NE(events.Await(Kind::kRestarted), "");
+  }
   const auto again = NatsControlPlane::Connect({.url = (*server)->url(), .cluster = "c"});
   ASSERT_TRUE(again.ok()) << again.status();
   EXPECT_EQ(Calls(**again).Get("c.before")->value, "kept");
