@@ -39,6 +39,20 @@ using Type = TomlEntry::Type;
 // No key has so many parts. Deeper tables are reported as one entry.
 constexpr int kDepthMax = 8;
 
+// toml++ recurses once per part of a dotted key, without a limit (parser.inl, update_region_ends).
+constexpr size_t kDotsMax = 8192;
+
+// Returns the line of the first dot beyond kDotsMax, or 0.
+size_t LineOfExcessDot(std::string_view text) {
+  size_t line = 1;
+  size_t dots = 0;
+  for (const char c : text) {
+    if (c == '\n') ++line;
+    if (c == '.' && ++dots > kDotsMax) return line;
+  }
+  return 0;
+}
+
 TextPlace PlaceOf(toml::source_position position) {
   return {std::max<size_t>(position.line, 1), std::max<size_t>(position.column, 1)};
 }
@@ -88,6 +102,10 @@ void AddEntries(const toml::table& table, const std::string& path, int depth,
 
 StatusOr<TomlDocument> ReadToml(std::string_view text) {
   TomlDocument document;
+  if (const size_t line = LineOfExcessDot(text); line != 0) {
+    document.error = {"the file has more than " + std::to_string(kDotsMax) + " dots", {line, 1}};
+    return document;
+  }
   const toml::parse_result parsed = toml::parse(text);
   if (parsed.failed()) {
     document.error = {std::string(parsed.error().description()),
