@@ -35,9 +35,18 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION
   # Clang 18 gave constrained function templates other names (its release notes); Debian's abseil has the ones of GCC.
   target_compile_options(quern_options INTERFACE -fclang-abi-compat=17)
 endif()
+set(QUERN_SANITIZER_LIMITS)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # GCC misreads libraries where a sanitizer has changed what is inlined.
+  set(QUERN_SANITIZER_LIMITS -Wno-maybe-uninitialized -Wno-array-bounds -Wno-stringop-overflow)
+  if(NOT absl_VERSION OR absl_VERSION VERSION_GREATER_EQUAL 20240722)
+    # With these checks a function's address is no constant, which abseil's hash_policy_traits.h needs.
+    list(APPEND QUERN_SANITIZER_LIMITS -fno-sanitize=null,nonnull-attribute,returns-nonnull-attribute)
+  endif()
+endif()
 if(QUERN_SANITIZE)
   target_compile_options(quern_options INTERFACE -fsanitize=${QUERN_SANITIZE} -fno-sanitize-recover=all
-                         -fno-omit-frame-pointer)
+                         -fno-omit-frame-pointer ${QUERN_SANITIZER_LIMITS})
   target_link_options(quern_options INTERFACE -fsanitize=${QUERN_SANITIZE})
 endif()
 # An abseil that is a part of the same build gets that project's sanitizer options.
@@ -195,10 +204,6 @@ function(quern_cc_test)
   elseif(NOT A_OWN_OPTIONS)
     target_compile_options(${A_NAME} PRIVATE -O0)
     quern_share_headers(${A_NAME} test)
-  endif()
-  if(QUERN_SANITIZE)
-    # g++ 12 misreads the standard library where a sanitizer has changed what is inlined.
-    target_compile_options(${A_NAME} PRIVATE -Wno-maybe-uninitialized -Wno-array-bounds -Wno-stringop-overflow)
   endif()
   if(A_SERIAL)
     set(serial RUN_SERIAL TRUE)

@@ -105,7 +105,7 @@ function(quern_sanitize_if_chosen unit)
     quern_path_in_checkout(path ${source})
     if(path IN_LIST QUERN_SANITIZE_SOURCES)
       set_property(SOURCE ${unit} APPEND PROPERTY COMPILE_OPTIONS -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all
-                                                  --param=asan-stack=0 -U__SANITIZE_ADDRESS__ -Wno-error)
+                                                  --param=asan-stack=0 -U__SANITIZE_ADDRESS__ -Wno-error ${QUERN_SANITIZER_LIMITS})
       set_property(SOURCE ${unit} PROPERTY SKIP_PRECOMPILE_HEADERS ON)
       return()
     endif()
