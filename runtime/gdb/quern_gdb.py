@@ -11,8 +11,8 @@ program carries from runtime/src/system/debugger_types.cc; `strip` takes them aw
 """
 
 import gdb
-from gdb.types import has_field
 import gdb.unwinder
+from gdb.types import has_field
 
 NAMESPACE = "quern::internal::"
 DEPTH_MAX = 10000  # limit for counting messages, as kMailboxCountMax
