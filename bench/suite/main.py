@@ -10,6 +10,7 @@
     ./dev bench --compare old.json       the change since then, with its significance; exit code 1 on a regression
     ./dev bench --from new.json          measures nothing: report or comparison from a file
 
+./dev help names the other benchmarks, such as `cluster`, `datacenters` and `admin`.
 Results go to build/bench/results.json and build/bench/report.html; those of `remote` to remote.json and remote.html.
 """
 
@@ -80,8 +81,8 @@ def read_arguments(words):
     parser.add_argument("--seconds", type=float, help="instead of 40 or 3 minutes")
     parser.add_argument("--patience", type=float, default=schedule.QUIET_WAIT_SECONDS,
                         help="seconds to wait for a quiet machine before a run")
-    parser.add_argument("--out", type=pathlib.Path, default=ROOT / "build" / "bench")
-    parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build" / "release")
+    parser.add_argument("--out", type=pathlib.Path, default=ROOT / "build" / "bench", help="the folder for the results")
+    parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build" / "release", help="the folder of the build to measure")
     return parser.parse_args(words)
 
 
