@@ -62,18 +62,24 @@ set(protocol_srcs
     src/directory/owned_partitions.cc
     src/directory/partition_owner.cc
     src/directory/partition_map.cc
+    src/membership/dial_back.cc
     src/membership/evictor.cc
+    src/membership/exit_declaration.cc
     src/membership/exit_witness.cc
     src/membership/joiner.cc
     src/membership/lease_keeper.cc
     src/membership/lease_observer.cc
     src/membership/lease_times.cc
     src/membership/membership.cc
+    src/membership/partition_resolver.cc
     src/membership/peer_lease.cc
     src/membership/peer_lease_switch.cc
     src/membership/peer_voter.cc
     src/membership/promise_collector.cc
+    src/membership/reach_monitor.cc
     src/membership/removal_rule.cc
+    src/membership/reset_witness.cc
+    src/membership/revocation.cc
     src/membership/serving_time.cc
     src/membership/session_plan.cc
     src/membership/view_tracker.cc
@@ -84,6 +90,7 @@ set(protocol_srcs
     src/recovery/store_recovery.cc
     src/view/process_id.cc
     src/view/protocol_message.cc
+    src/view/vertex_cover.cc
     src/view/view.cc
     src/view/view_record.cc
     src/view/voters.cc)
@@ -155,6 +162,7 @@ quern_cc_library(
     src/node/actor_watches.cc
     src/node/actor_wire.cc
     src/node/datacenter_lookup.cc
+    src/node/exit_lock.cc
     src/node/foreign_peers.cc
     src/node/graceful_leave.cc
     src/node/grain_caller.cc

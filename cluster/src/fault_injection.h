@@ -35,6 +35,7 @@ enum class ProtocolFault : uint8_t {
   kForgetDepartedVoters,  // ignores the last acknowledgements of members that have left
   kAcknowledgeAnyView,    // acknowledges a member whose view has other members
   kRecoverDespitePeers,   // opens a store that lost writes while peer leases may last
+  kEqualHostIsExit,       // takes a host name that is used again as proof of exit
 };
 
 #ifdef QUERN_FAULT_INJECTION

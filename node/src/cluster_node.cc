@@ -259,6 +259,9 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
   options.cluster.security = security_;
   options.cluster.states = source_->StatesPlane();
   options.cluster.logger = logger_;
+  if (!options_.data.empty() && url_.kind != ControlPlaneUrl::Kind::kEmbedded) {
+    options.cluster.exit_lock_folder = options_.data + "/processes";
+  }
   return options;
 }
 

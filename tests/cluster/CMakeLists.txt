@@ -12,6 +12,7 @@ quern_cc_test(
     partition_map_test.cc
     past_activations_test.cc
     placement_test.cc
+    vertex_cover_test.cc
     view_test.cc
   DEPS quern::cluster_protocol quern::control_plane_embedded quern::cluster_proto quern::runtime_testing)
 target_include_directories(quern_cluster_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src)
@@ -73,6 +74,7 @@ if(TARGET quern_cluster)
       client_test.cc
       contacts_test.cc
       eager_grains_test.cc
+      exit_lock_test.cc
       grain_caller_test.cc
       kinds_of_others_test.cc
       member_list_test.cc

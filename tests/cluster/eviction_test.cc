@@ -98,7 +98,67 @@ TEST_F(EvictionTest, AnotherMemberFinishesAnInterruptedEviction) {
 
 // ---- Proof of exit
 
+TEST_F(EvictionTest, ResetsAndRefusalsProveNothing) {
+  Process& a = world_.Joined("a");
+  Process& b = world_.Joined("b");
+  Process& c = world_.Joined("c");
+  a.probe = b.probe = remoting::ProbeResult::kRefused;
+
+  EndSession(a, c.Identity(), remoting::StreamEnd::kReset);
+  EndSession(b, c.Identity(), remoting::StreamEnd::kReset);
+  time().RunFor(seconds(10));
+
+  EXPECT_EQ(Names(a.membership->view()), "a(active) b(active) c(active) ");
+}
+
+TEST_F(EvictionTest, TheKernelIsAskedAgainAfterTheSessionHasEnded) {
+  world_.exit_provable = false;  // as on 0.0.0.0
+  Process& a = world_.Joined("a");
+  const remoting::NodeIdentity gone = world_.Joined("b").Identity();
+  world_.Kill(*world_.FindNode("b"));
+
+  EndSession(a, gone, remoting::StreamEnd::kFin);
+  time().RunFor(milliseconds(5));
+  a.gone = {"b"};
+
+  EXPECT_TRUE(Until([&] { return a.membership->view()->members.size() == 1; }, milliseconds(50)));
+}
+
+TEST_F(EvictionTest, AMemberThatCannotLeaveTheViewSaysGoodbye) {
+  Process& a = world_.Joined("a");
+  Process& b = world_.Joined("b");
+  world_.store.CutOff("b", true);
+  std::optional<Status> closed;
+
+  b.membership->Close([&](const Status& status) { closed = status; });
+  world_.store.CutOff("b.lease", true);
+  ASSERT_TRUE(Until([&] { return closed.has_value(); }, seconds(30)));
+
+  EXPECT_FALSE(closed->ok());
+  EXPECT_TRUE(Until([&] { return a.membership->view()->members.size() == 1; }, seconds(1)));
+  EXPECT_EQ(world_.LeaseOf(b).evidence(), "it has said goodbye");
+}
+
+// ---- Trust in connection resets
+
+TEST_F(EvictionTest, ASessionThatComesUpWithdrawsTheResets) {
+  world_.trust_connection_resets = true;
+  Process& a = world_.Joined("a");
+  Process& b = world_.Joined("b");
+  world_.CutAllOff(true);
+  a.probe = remoting::ProbeResult::kRefused;
+  EndSession(a, b.Identity(), remoting::StreamEnd::kReset);
+  time().RunFor(seconds(3));
+
+  a.membership->OnSessionUp(b.Identity());
+  world_.CutAllOff(false);
+  time().RunFor(seconds(30));
+
+  EXPECT_EQ(Names(a.membership->view()), "a(active) b(active) ");
+}
+
 TEST_F(EvictionTest, AnExitAmongTwoMembersNeedsOneWitness) {
+  world_.trust_connection_resets = true;
   Process& a = world_.Joined("a");
   Process& b = world_.Joined("b");
   const remoting::NodeIdentity gone = b.Identity();
@@ -111,6 +171,7 @@ TEST_F(EvictionTest, AnExitAmongTwoMembersNeedsOneWitness) {
 }
 
 TEST_F(EvictionTest, AnExitAmongThreeMembersNeedsTwoWitnesses) {
+  world_.trust_connection_resets = true;
   Process& a = world_.Joined("a");
   Process& b = world_.Joined("b");
   Process& c = world_.Joined("c");
@@ -127,6 +188,7 @@ TEST_F(EvictionTest, AnExitAmongThreeMembersNeedsTwoWitnesses) {
 }
 
 TEST_F(EvictionTest, ASessionEndWithoutProofEvictsNoMember) {
+  world_.trust_connection_resets = true;
   Process& a = world_.Joined("a");
   Process& b = world_.Joined("b");
 
@@ -163,12 +225,13 @@ TEST_F(EvictionTest, ProofOfExitNeedsTheOptionAndAProvableMember) {
     World world;
     world.exit_provable = provable;
     world.proof_of_exit = !provable;
+    world.trust_connection_resets = true;
     Process& a = world.Joined("a");
     Process& b = world.Joined("b");
     const remoting::NodeIdentity gone = b.Identity();
     world.Kill(b);
     a.probe = remoting::ProbeResult::kRefused;
-    a.gone = {"b"};
+    if (!world.proof_of_exit) a.gone = {"b"};
 
     a.membership->OnSessionDown({gone, remoting::StreamEnd::kFin, remoting::CloseReason::kNone});
     world.time.RunFor(seconds(10));

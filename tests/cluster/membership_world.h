@@ -257,6 +257,7 @@ class World {
   uint64_t requests = 0;
   bool exit_provable = true;
   bool proof_of_exit = true;
+  bool trust_connection_resets = false;
   bool gossips = true;
   uint32_t protocol_min = 0;
   uint32_t protocol_max = 0;
@@ -294,6 +295,7 @@ inline Process::Process(World& world_in, const std::string& name, uint8_t number
   options.self = self;
   options.lease = world.lease;
   options.proof_of_exit = world.proof_of_exit;
+  options.trust_connection_resets = world.trust_connection_resets;
   options.beyond_loopback = world.beyond_loopback;
   options.partition_count = world.partition_count;
   membership = std::make_unique<Membership>(options, *records, *leases, *executor, world.time,

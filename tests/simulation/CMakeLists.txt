@@ -1,7 +1,8 @@
 # Simulations in virtual time and one thread. `quern_simulation_run` runs any number of seeds.
 quern_cc_test(
   NAME quern_simulation_test OPTIMISED
-  SRCS chaos_test.cc lost_lease_test.cc peer_lease_bugs_test.cc peer_lease_test.cc planted_bugs_test.cc scenarios_test.cc
+  SRCS chaos_test.cc evidence_test.cc lost_lease_test.cc partition_test.cc peer_lease_bugs_test.cc peer_lease_test.cc
+       planted_bugs_test.cc scenarios_test.cc
   DEPS quern::cluster_testing
   # A larger cache of glibc's malloc saves a quarter of the time.
   ENVIRONMENT GLIBC_TUNABLES=glibc.malloc.tcache_count=8192

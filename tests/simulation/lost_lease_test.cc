@@ -104,7 +104,7 @@ TEST(LostLeaseScenarioTest, AnEvictionEndsWhenTheMemberHasReplacedTheLease) {
 
 TEST(LostLeaseScenarioTest, EvictingAnyLeaseThatTheViewNamesIsDetected) {
   EXPECT_THAT(With(ProtocolFault::kEvictAnyLease, TakenAndForgotten),
-              ::testing::HasSubstr("which may still serve"));
+              ::testing::HasSubstr("b was evicted"));
 }
 
 // "a" reads only an older view, so it cannot replace its lease. It serves on its peer lease until then.

@@ -64,6 +64,20 @@ class OutageWorld : public SimCluster {
   }
 };
 
+// An OutageWorld whose peer leases last six minutes, unless the options have a length of their own.
+class LongOutageWorld : public OutageWorld {
+ public:
+  explicit LongOutageWorld(const Names& names, const SimOptions& options = {.exit_provable = false})
+      : OutageWorld(names, WithLongPeerLeases(options)) {}
+
+ private:
+  static SimOptions WithLongPeerLeases(SimOptions options) {
+    Duration& outage_max = options.lease.outage_max;
+    if (outage_max == SimOptions().lease.outage_max) outage_max = std::chrono::minutes(6);
+    return options;
+  }
+};
+
 }  // namespace quern::testing
 
 #endif  // QUERN_TESTS_SIMULATION_OUTAGE_WORLD_H_

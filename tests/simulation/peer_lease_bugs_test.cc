@@ -23,7 +23,7 @@ void ExpectOnlyTheBugToBreak(ProtocolFault bug, std::string (*scenario)()) {
 
 // "a" and "b" have only each other, and "c" has only the store.
 std::string MajorityBehindACut() {
-  OutageWorld world({"a", "b", "c"});
+  LongOutageWorld world({"a", "b", "c"});
   world.CutOff({"a", "b"});
   world.Split({"a", "b"}, {"c"});
   world.RunFor(10s);
@@ -37,7 +37,7 @@ TEST(PeerLeaseBugTest, AnEvictionNeedsPromises) {
 // "b" acknowledges "a" until "c" asks for its promise. Then "c" loses the store as well, so that the
 // view is written much later.
 std::string PromiseWithoutAWrite() {
-  OutageWorld world({"a", "b", "c"});
+  LongOutageWorld world({"a", "b", "c"});
   world.CutOff({"a"});
   world.Split({"a"}, {"c"});
   world.RunFor(1s);
@@ -60,7 +60,7 @@ TEST(PeerLeaseBugTest, APromiseOutlastsAnOutageAndStopsOnlyItsVictim) {
 
 // "a" and "b" are a majority of the view that they know, but not of the newest.
 std::string JoinsBehindACut() {
-  OutageWorld world({"a", "b", "c"});
+  LongOutageWorld world({"a", "b", "c"});
   world.CutOff({"a", "b"});
   world.Split({"a", "b"}, {"c", "d", "e", "f"});
   for (const char* const name : {"d", "e", "f"}) world.Boot(name);
@@ -75,7 +75,7 @@ TEST(PeerLeaseBugTest, PromisesMustCoverTheOlderViews) {
 
 // "y" is evicted with the promise of "p". "x", "y" and "p" never learn of that, and stay in touch.
 std::string EvictedVoter() {
-  OutageWorld world({"x", "y", "p", "q", "r"});
+  LongOutageWorld world({"x", "y", "p", "q", "r"});
   world.CutOff({"y"});
   world.Split({"y"}, {"q", "r"});
   world.RunFor(1500ms);
@@ -94,7 +94,7 @@ TEST(PeerLeaseBugTest, AMemberThatMayHaveBeenEvictedDoesNotCount) {
 
 // "b" exits right after it has acknowledged "a".
 std::string ExitOfAVoter() {
-  OutageWorld world({"a", "b", "c"}, {.one_machine = true});
+  LongOutageWorld world({"a", "b", "c"}, {.one_machine = true});
   world.CutOff({"a", "b"});
   world.Split({"a", "b"}, {"c"});
   world.RunFor(5s);
@@ -109,7 +109,7 @@ TEST(PeerLeaseBugTest, AnAcknowledgementOutlivesItsSender) {
 
 // "y" knows of three more members than "x", and is evicted with their promises.
 std::string VoterWithANewerView() {
-  OutageWorld world({"x", "y", "c"});
+  LongOutageWorld world({"x", "y", "c"});
   world.CutOff({"x"});
   world.Split({"x"}, {"c", "d", "e", "f"});
   for (const char* const name : {"d", "e", "f"}) world.Boot(name);
@@ -127,7 +127,7 @@ TEST(PeerLeaseBugTest, OnlyMembersOfTheSameViewAcknowledgeEachOther) {
 
 // Only "c" learns that the store has lost its writes. The oracles do not cover such a loss.
 std::string LossBehindACut() {
-  OutageWorld world({"a", "b", "c"}, {.opens_store = true, .recovers = true});
+  LongOutageWorld world({"a", "b", "c"}, {.opens_store = true, .recovers = true});
   world.Split({"a", "b"}, {"c"});
   world.CutOff({"a", "b"});
   world.store().LoseUnflushed(cluster::Table::kControl);

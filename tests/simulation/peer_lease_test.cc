@@ -29,7 +29,7 @@ class LongOutageTest : public ::testing::TestWithParam<int> {};
 TEST_P(LongOutageTest, NoMemberStopsAlthoughTheStoreForgetsAllLeases) {
   Names names;
   for (int i = 0; i < GetParam(); ++i) names.push_back("n" + std::to_string(i));
-  OutageWorld world(names);
+  LongOutageWorld world(names);
   SimLeaseAge age(world.time(), world.store(), 20s);
 
   world.CutOff(names);
@@ -48,7 +48,7 @@ INSTANTIATE_TEST_SUITE_P(Members, LongOutageTest, ::testing::Values(2, 3, 4, 30)
                          ::testing::PrintToStringParamName());
 
 TEST(PeerLeaseTest, AMajorityServesAndTheOthersAreEvictedAfterTheOutage) {
-  OutageWorld world(kFive);
+  LongOutageWorld world(kFive);
   SimLeaseAge age(world.time(), world.store(), 20s);
 
   world.CutOff(kFive);
@@ -63,7 +63,7 @@ TEST(PeerLeaseTest, AMajorityServesAndTheOthersAreEvictedAfterTheOutage) {
 }
 
 TEST(PeerLeaseTest, MembersServeAgainWhenAMajorityIsBackInTouch) {
-  OutageWorld world(kThree);
+  LongOutageWorld world(kThree);
   world.CutOff(kThree);
   world.Split(kThree, kThree);
   EXPECT_FALSE(world.ServeFor({"a"}, 1600ms));
@@ -77,11 +77,11 @@ TEST(PeerLeaseTest, MembersServeAgainWhenAMajorityIsBackInTouch) {
 }
 
 TEST(PeerLeaseTest, AViewThatMostMembersHaveMissedSpreadsWithoutTheStore) {
-  OutageWorld world(kThree);
+  LongOutageWorld world(kThree);
   world.CutOff({"a", "b"});
   world.Split({"a", "b"}, {"d"});
   world.Boot("d");
-  ASSERT_TRUE(world.RunUntil([&] { return world.node("d").IsServing(); }, 200ms));
+  ASSERT_TRUE(world.RunUntil([&] { return world.node("d").IsServing(); }, 700ms));
 
   world.CutOff({"c", "d"});
 
@@ -91,7 +91,7 @@ TEST(PeerLeaseTest, AViewThatMostMembersHaveMissedSpreadsWithoutTheStore) {
 }
 
 TEST(PeerLeaseTest, ItEndsAfterOutageMax) {
-  OutageWorld world(kThree, WithOutageMax(30s));
+  LongOutageWorld world(kThree, WithOutageMax(30s));
 
   world.CutOff(kThree);
 
@@ -102,7 +102,7 @@ TEST(PeerLeaseTest, ItEndsAfterOutageMax) {
 }
 
 TEST(PeerLeaseTest, AnOutageMaxOfZeroSwitchesItOff) {
-  OutageWorld world(kThree, WithOutageMax(0s));
+  LongOutageWorld world(kThree, WithOutageMax(0s));
 
   world.CutOff(kThree);
 
@@ -112,7 +112,7 @@ TEST(PeerLeaseTest, AnOutageMaxOfZeroSwitchesItOff) {
 }
 
 TEST(PeerLeaseTest, ASingleMemberHasNoneAndIsReplacedAfterItsLease) {
-  OutageWorld world({"a"});
+  LongOutageWorld world({"a"});
   world.CutOff({"a"});
   EXPECT_FALSE(world.ServeFor({"a"}, 1600ms));
   world.CutOff({"a"}, false);
@@ -127,7 +127,7 @@ TEST(PeerLeaseTest, ASingleMemberHasNoneAndIsReplacedAfterItsLease) {
 // ---- Healthy times, and the loss of a minority
 
 TEST(PeerLeaseTest, AHealthyClusterSendsNothingForIt) {
-  OutageWorld world(kFive);
+  LongOutageWorld world(kFive);
 
   world.Boot("f");
   world.node("a").Leave();
@@ -138,7 +138,7 @@ TEST(PeerLeaseTest, AHealthyClusterSendsNothingForIt) {
 
 // Returns how long the view keeps members that lose the store, or die without proof.
 Duration TimeToEvict(const Names& names, const Names& lost, bool dies, Duration outage_max) {
-  OutageWorld world(names, WithOutageMax(outage_max));
+  LongOutageWorld world(names, WithOutageMax(outage_max));
   for (const std::string& name : lost) dies ? world.Kill(name) : world.CutOff({name});
   const Duration time = world.TimeUntil(
       [&] { return world.ViewOf("a").members.size() == names.size() - lost.size(); });
@@ -159,7 +159,7 @@ TEST(PeerLeaseTest, AMinorityIsEvictedAsFastAsWithoutIt) {
 }
 
 TEST(PeerLeaseTest, TheFormerMajorityIsEvictedRightAfterTheClusterHasGrown) {
-  OutageWorld world({"a", "b"});
+  LongOutageWorld world({"a", "b"});
   ASSERT_TRUE(world.Start({"c", "d", "e"}));
 
   world.Kill("a");
@@ -179,7 +179,7 @@ TEST(PeerLeaseTest, AMajorityWithoutTheStoreYieldsToAMemberThatHasIt) {
 }
 
 TEST(PeerLeaseTest, AMajorityThatWasCutOffReturnsAtOnceWhenTheCutHeals) {
-  OutageWorld world(kThree);
+  LongOutageWorld world(kThree);
   world.CutOff({"a", "b"});
   world.Split({"a", "b"}, {"c"});
   EXPECT_TRUE(world.ServeFor(kThree, 30s));
@@ -191,13 +191,13 @@ TEST(PeerLeaseTest, AMajorityThatWasCutOffReturnsAtOnceWhenTheCutHeals) {
   EXPECT_EQ(world.Finish(), "");
 }
 
-TEST(PeerLeaseTest, OneWitnessSufficesForAMajorityThatHasCrashed) {
-  OutageWorld world(kThree, {.exit_provable = true});
+TEST(PeerLeaseTest, AWitnessOnTheirMachineSufficesForAMajorityThatHasCrashed) {
+  LongOutageWorld world(kThree, {.exit_provable = false, .one_machine = true});
 
   world.Kill("b");
   world.Kill("c");
 
-  EXPECT_LT(world.TimeUntilQuiet(), 3s);
+  EXPECT_LT(world.TimeUntilQuiet(), 200ms);
 }
 
 TEST(PeerLeaseTest, AMajorityThatVanishesIsEvictedAfterOutageMax) {
@@ -208,7 +208,7 @@ TEST(PeerLeaseTest, AMajorityThatVanishesIsEvictedAfterOutageMax) {
 }
 
 TEST(PeerLeaseTest, TheOperatorCanDeclareAVanishedMajorityGone) {
-  OutageWorld world(kFive);
+  LongOutageWorld world(kFive);
   for (const char* const name : {"a", "c", "e"}) world.Kill(name);
   world.RunFor(10s);
 
@@ -220,7 +220,7 @@ TEST(PeerLeaseTest, TheOperatorCanDeclareAVanishedMajorityGone) {
 }
 
 TEST(PeerLeaseTest, TheDeclarationDoesNotCoverMembersThatWereAliveAfterIt) {
-  OutageWorld world({"a", "b"});
+  LongOutageWorld world({"a", "b"});
   world.options().silent_members_are_gone = true;
   ASSERT_TRUE(world.Start({"c"}));
   world.RunFor(1s);
@@ -232,21 +232,21 @@ TEST(PeerLeaseTest, TheDeclarationDoesNotCoverMembersThatWereAliveAfterIt) {
   EXPECT_EQ(world.Finish(), "");
 }
 
-// ---- Restarts of the whole cluster, without proof of exit
+// ---- Restarts of the whole cluster
 
-TEST(PeerLeaseTest, AClusterThatRestartsOnItsHostsWaitsForOneLease) {
+TEST(PeerLeaseTest, AClusterThatRestartsOnItsKernelsWaitsForNoLease) {
   for (const Names& names : {Names{"a", "b"}, kFive}) {
-    OutageWorld world(names);
+    LongOutageWorld world(names);
 
     for (const std::string& name : names) world.Boot(name);
 
-    EXPECT_LT(world.TimeUntilQuiet(), 3s);
+    EXPECT_LT(world.TimeUntilQuiet(), 1s);
     EXPECT_EQ(world.Finish(), "");
   }
 }
 
 TEST(PeerLeaseTest, AClusterThatRestartsElsewhereWaitsForOutageMaxAcrossItsOwnRestarts) {
-  OutageWorld world(kThree, WithOutageMax(100s));
+  LongOutageWorld world(kThree, WithOutageMax(100s));
   SimLeaseAge age(world.time(), world.store(), 20s);
   world.options().new_hosts = true;
 
@@ -263,7 +263,7 @@ TEST(PeerLeaseTest, AClusterThatRestartsElsewhereWaitsForOutageMaxAcrossItsOwnRe
 }
 
 TEST(PeerLeaseTest, TheOperatorCanDeclareAClusterGoneThatRestartsElsewhere) {
-  OutageWorld world(kThree);
+  LongOutageWorld world(kThree);
   for (const std::string& name : kThree) world.Kill(name);
   world.options().new_hosts = true;
 
@@ -279,7 +279,7 @@ TEST(PeerLeaseTest, TheOperatorCanDeclareAClusterGoneThatRestartsElsewhere) {
 // ---- Members of an older version
 
 TEST(PeerLeaseTest, ItBeginsWhenTheLastOlderMemberHasGone) {
-  OutageWorld world(kThree, {.exit_provable = false, .older_version = true});
+  LongOutageWorld world(kThree, {.exit_provable = false, .older_version = true});
   world.options().older_version = false;
 
   for (const std::string& name : kThree) {
@@ -299,7 +299,7 @@ TEST(PeerLeaseTest, ItBeginsWhenTheLastOlderMemberHasGone) {
 }
 
 TEST(PeerLeaseTest, AnOlderMemberThatJoinsEvictsNoHolder) {
-  OutageWorld world(kThree);
+  LongOutageWorld world(kThree);
   world.CutOff({"a", "b"});
   world.Split({"a", "b"}, {"c", "old"});
 
@@ -312,7 +312,7 @@ TEST(PeerLeaseTest, AnOlderMemberThatJoinsEvictsNoHolder) {
 }
 
 TEST(PeerLeaseTest, AfterAStepBackOlderMembersEvictANewOneAfterItsLease) {
-  OutageWorld world({"a", "b"});
+  LongOutageWorld world({"a", "b"});
   world.options().older_version = true;
   ASSERT_TRUE(world.Start({"old"}));
   world.RunFor(1s);
@@ -326,7 +326,7 @@ TEST(PeerLeaseTest, AfterAStepBackOlderMembersEvictANewOneAfterItsLease) {
 // ---- A store that has lost writes
 
 TEST(PeerLeaseTest, ARecoveryTakesOneLeaseIfHalfOfTheMembersTakePart) {
-  OutageWorld world(kFive, {.exit_provable = false, .opens_store = true, .recovers = true});
+  LongOutageWorld world(kFive, {.exit_provable = false, .opens_store = true, .recovers = true});
   world.Kill("a");
   world.Kill("b");
 
@@ -338,11 +338,12 @@ TEST(PeerLeaseTest, ARecoveryTakesOneLeaseIfHalfOfTheMembersTakePart) {
 }
 
 TEST(PeerLeaseTest, ARecoveryDoesNotWaitForMembersWhoseExitWasSeen) {
-  OutageWorld world(kThree, {.exit_provable = true, .opens_store = true, .recovers = true});
+  LongOutageWorld world(kThree, {.one_machine = true, .opens_store = true, .recovers = true});
+  world.CutOff({"c"});
   world.Kill("a");
   world.Kill("b");
   world.RunFor(100ms);
-  ASSERT_EQ(world.ViewOf("c").members.size(), 3u);  // an eviction would need a second witness
+  ASSERT_EQ(world.ViewOf("c").members.size(), 3u);
 
   world.RestoreStore();
   world.RunFor(1s);
@@ -355,7 +356,7 @@ TEST(PeerLeaseTest, ARecoveryWithoutThemEndsAfterOutageMaxOrOnTheOperatorsWord) 
   for (const bool declared : {false, true}) {
     SimOptions options = WithOutageMax(60s);
     options.opens_store = options.recovers = true;
-    OutageWorld world(kThree, options);
+    LongOutageWorld world(kThree, options);
     SimLeaseAge age(world.time(), world.store(), 20s);
     world.Kill("a");
     world.Kill("b");

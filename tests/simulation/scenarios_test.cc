@@ -88,8 +88,10 @@ std::string SkippedView() {
   sim.store().Deafen("a", true);
   sim.store().ServeStaleReads("a", true);
   sim.net().Cut("h", "a");
+  cluster::Membership& joiner = sim.Boot("b").membership();
+  EXPECT_TRUE(
+      sim.RunUntil([&] { return joiner.view() && joiner.view()->FindNode("b"); }, seconds(2)));
   sim.net().Cut("b", "a");
-  sim.Boot("b");
   EXPECT_TRUE(sim.RunUntil([&] { return sim.node("b").IsServing(); }, seconds(2)));
   EXPECT_EQ(sim.OwnerOf(id), "b");
   sim.node("h").host().Deactivate(id);
@@ -257,6 +259,7 @@ TEST(ScenarioTest, StartingAnEndedActivationAgainIsDetected) {
 std::string RefusingAddress(remoting::StreamEnd how, bool provable, bool seen_by_all) {
   SimOptions options;
   options.exit_provable = provable;
+  options.lease.outage_max = {};  // the promises of peer leases would hide the bug
   SimCluster sim(kSeed, options);
   EXPECT_TRUE(sim.Start({"a", "b", "c"}));
   const remoting::ProcessId victim = sim.node("c").process();

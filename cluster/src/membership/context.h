@@ -57,6 +57,11 @@ struct MembershipContext {
     return member.lease_length > Duration::zero() ? member.lease_length : options.lease.length;
   }
 
+  // Returns the member in the latest known view, or nullptr.
+  const Member* FindMember(const remoting::ProcessId& process) const {
+    return view == nullptr ? nullptr : view->Find(process);
+  }
+
   const remoting::ProcessId& self() const { return options.self.process_id; }
   std::string LeaseKey(const remoting::ProcessId& process) const {
     return keys.Key("lease", ToHex(process));

@@ -14,31 +14,52 @@ Evictor::Evictor(MembershipContext& context, ViewWriter& views, PeerVoter& voter
     : context_(context),
       views_(views),
       leases_(context, [this](const remoting::ProcessId& process) { OnLeaseEnded(process); }),
-      witness_(context, [this](const Member& member,
-                               const std::string& evidence) { Evict({member, evidence, true}); }),
+      witness_(context,
+               [this](const Member& member, const std::string& evidence) {
+                 Evict({member, evidence, Ground::kExit});
+               }),
+      resets_(context,
+              [this](const Member& member, const std::string& evidence) {
+                Evict({member, evidence, Ground::kResets});
+              }),
       rule_(context, leases_, witness_, voter) {}
 
 void Evictor::OnView(const ViewPtr& view) {
   leases_.Track(*view);
   witness_.OnView(*view);
+  resets_.OnView(*view);
   rule_.OnView(view);
   std::erase_if(proved_evictions_,
                 [&](const auto& entry) { return view->Find(entry.first) == nullptr; });
 }
 
+// The process lives, so all evidence of its exit is void. A lease that has been taken stays so.
 void Evictor::OnSessionUp(const remoting::ProcessId& peer) {
   witness_.OnSessionUp(peer);
+  resets_.OnSessionUp(peer);
   leases_.OnSession(peer, true);
+  const auto found = running_.find(peer);
+  if (found == running_.end() || found->second.ground == Ground::kSilence) return;
+  if (!found->second.taken) return Drop(peer);
+  found->second.ground = Ground::kSilence;
 }
 
 void Evictor::OnSessionDown(const remoting::SessionEnd& end) {
-  witness_.OnSessionDown(end);
+  witness_.Watch(end.peer.process_id);
+  resets_.OnSessionDown(end);
   leases_.OnSession(end.peer.process_id, false);
+}
+
+void Evictor::OnWitness(const remoting::NodeIdentity& from, const v1::ExitWitnessed& message) {
+  if (message.process_id() != ToBytes(from.process_id)) return resets_.OnWitness(from, message);
+  if (context_.options.proof_of_exit) witness_.Declare(from.process_id, "it has said goodbye");
 }
 
 void Evictor::OnSuspicion(const remoting::ProcessId& process, bool suspected) {
   leases_.OnSuspicion(process, suspected);
-  if (suspected && context_.phase == Phase::kMember) witness_.OnSuspicion(process);
+  if (!suspected || context_.phase != Phase::kMember) return;
+  witness_.Watch(process);
+  resets_.OnSuspicion(process);
 }
 
 void Evictor::OnPromise(const remoting::NodeIdentity& from, const v1::PromiseReply& reply) {
@@ -50,37 +71,35 @@ void Evictor::OnPromise(const remoting::NodeIdentity& from, const v1::PromiseRep
 
 void Evictor::EvictIfSilent(const Member& member) {
   if (leases_.HasEnded(member)) {
-    Evict({member, "its lease has ended", false});
+    Evict({member, "its lease has ended"});
   } else if (leases_.IsSilent(member)) {
-    Evict({member, "its lease did not move", false});
+    Evict({member, "its lease did not move"});
   }
 }
 
 void Evictor::EvictIfGone(const Member& member) {
-  if (!witness_.IsGone(member)) return;
-  Evict({member, "its process is gone from this machine", true});
+  if (const auto proof = witness_.ProofFor(member)) Evict({member, *proof, Ground::kExit});
 }
 
 void Evictor::OnLeaseEnded(const remoting::ProcessId& process) {
   if (process == context_.self()) return;  // our next renewal will find out
   const Member* member = context_.view == nullptr ? nullptr : context_.view->Find(process);
   if (member == nullptr || context_.phase != Phase::kMember || !leases_.HasEnded(*member)) return;
-  Evict({*member, "its lease has ended", false});
+  Evict({*member, "its lease has ended"});
 }
 
 ViewPtr Evictor::WithoutPeerLeasesOfExited(const ViewPtr& view) const {
   if (view == nullptr) return nullptr;
   auto result = std::make_shared<View>(*view);
   for (Member& member : result->members) {
-    if (witness_.HasWitnessed(member.process_id) || witness_.IsGone(member)) {
-      member.outage_max = Duration::zero();
-    }
+    if (IsGone(member)) member.outage_max = Duration::zero();
   }
   return result;
 }
 
 void Evictor::Reset() {
   witness_.Reset();
+  resets_.Reset();
   rule_.Reset();
   Stop();
   proved_evictions_.clear();
@@ -90,11 +109,12 @@ void Evictor::Reset() {
 
 // Starts an eviction, unless one for that process is in progress. The next live member begins at
 // once, and the others wait a little, so usually one member does the work.
-void Evictor::Evict(Case eviction) {
+void Evictor::Evict(const Case& eviction) {
   const remoting::ProcessId victim = eviction.victim.process_id;
-  const bool proved = eviction.proved;
-  if (const auto [found, is_new] = running_.try_emplace(victim, std::move(eviction)); !is_new) {
-    found->second.proved |= proved && found->second.taken;
+  if (const auto [found, is_new] = running_.try_emplace(victim, eviction); !is_new) {
+    if (eviction.ground <= found->second.ground) return;
+    found->second.ground = eviction.ground;
+    found->second.evidence = eviction.evidence;
     return;
   }
   context_.After(Patience(victim), [this, victim] { Begin(victim); });
@@ -122,7 +142,8 @@ void Evictor::Begin(const remoting::ProcessId& victim) {
   if (eviction.taken || leases_.HasEnded(eviction.victim)) return Remove(victim);
   // After a proved exit there can be no more renewals, so the newest revision may be taken. Silence
   // was observed only at one revision, and a renewal that we have not seen must win.
-  const bool newest = eviction.proved || Injected(ProtocolFault::kEvictAtFreshRevision);
+  const bool newest =
+      eviction.ground != Ground::kSilence || Injected(ProtocolFault::kEvictAtFreshRevision);
   if (newest) return Read(victim, true);
   if (!leases_.IsSilent(eviction.victim)) return Drop(victim);  // renewed while we waited
   Take(victim, *seen);
@@ -148,7 +169,9 @@ void Evictor::OnFailed(const Case& ended) {
   context_.logger.Log(LogLevel::kInfo, "eviction given up: the member has written its lease",
                       {{"node", ended.victim.node_id}, {"evidence", ended.evidence}});
   int& tries = proved_evictions_[ended.victim.process_id];
-  if (ended.proved && ++tries < kProvedEvictionsMax) witness_.Recheck(ended.victim.process_id);
+  if (ended.ground == Ground::kSilence || ++tries >= kProvedEvictionsMax) return;
+  witness_.Watch(ended.victim.process_id);
+  resets_.Recheck(ended.victim.process_id);
 }
 
 void Evictor::Take(const remoting::ProcessId& victim, const SeenLease& seen) {
@@ -161,10 +184,12 @@ void Evictor::Take(const remoting::ProcessId& victim, const SeenLease& seen) {
   lease.set_lease_id(eviction.victim.lease_id);
   lease.set_counter(lease.counter() + 1);
   lease.set_nonce(context_.Nonce());
-  const bool has_stopped = eviction.proved || eviction.victim.outage_max == Duration::zero();
+  const bool has_stopped =
+      eviction.ground == Ground::kExit || eviction.victim.outage_max == Duration::zero();
   lease.set_state(has_stopped ? v1::Lease::STATE_EVICTED : v1::Lease::STATE_TAKEN);
   lease.set_view_version(seen.view_version);
   lease.clear_taken_for_us();
+  lease.clear_unreachable();
   lease.set_evicted_by(context_.options.self.node_id);
   lease.set_evidence(eviction.evidence);
   PushWriteMark(lease.mutable_recent_writes(), lease.counter(), self, lease.nonce(),
@@ -194,7 +219,7 @@ void Evictor::Again(const remoting::ProcessId& victim) {
 // Judges by the present view, which is the one that a change of the view has just read.
 bool Evictor::MayRemove(const Case& eviction) const {
   const Member* const member = context_.view->Find(eviction.victim.process_id);
-  return eviction.proved || (member != nullptr && rule_.Allows(*member));
+  return eviction.ground == Ground::kExit || (member != nullptr && rule_.Allows(*member));
 }
 
 // Returns true for a member whose lease, as named by the view, is known to have ended.

@@ -1,160 +1,52 @@
 #include "membership/exit_witness.h"
 
-#include <algorithm>
-#include <utility>
+#include <chrono>
 
-#include "fault_injection.h"
-#include "quern/cluster/protocol_message.h"
-#include "view/view_record.h"
+#include "quern/support/backoff.h"
 
 namespace quern::cluster::internal {
-namespace {
 
-// Returns true if the end of the session suggests that the process has exited. A connection closed
-// for any reason other than shutdown says nothing about the process.
-bool EndsAProcess(const remoting::SessionEnd& end) {
-  if (Injected(ProtocolFault::kRefusalIsExit)) return true;
-  const bool by_peer =
-      end.how == remoting::StreamEnd::kFin || end.how == remoting::StreamEnd::kReset;
-  return by_peer && (end.reason == remoting::CloseReason::kNone ||
-                     end.reason == remoting::CloseReason::kShutdown);
-}
-
-}  // namespace
-
-// Returns the member if its exit can be proved at all, else nullptr.
-const Member* ExitWitness::Subject(const remoting::ProcessId& process) const {
-  if (!context_.options.proof_of_exit || context_.view == nullptr) return nullptr;
-  if (process == context_.options.self.process_id) return nullptr;
-  const Member* member = context_.view->Find(process);
-  const bool provable =
-      member != nullptr && (member->exit_provable || Injected(ProtocolFault::kRefusalIsExit));
-  return provable ? member : nullptr;
-}
-
-bool ExitWitness::IsGone(const Member& member) const {
-  return context_.options.proof_of_exit && member.exit_provable &&
-         context_.port->ProcessIsGone(member);
-}
-
-void ExitWitness::OnSessionDown(const remoting::SessionEnd& end) {
-  const remoting::ProcessId process = end.peer.process_id;
-  const Member* member = Subject(process);
-  if (member == nullptr) return;
-  if (IsGone(*member)) return proved_(*member, "its process is gone from this machine");
-  if (!EndsAProcess(end)) return;
-  Case& exit = cases_[process];
-  exit.session_ended = true;
-  exit.probes = 0;
-  Probe(process);
-}
-
-void ExitWitness::OnSuspicion(const remoting::ProcessId& process) {
-  const Member* member = Subject(process);
-  if (member == nullptr) return;
-  if (IsGone(*member)) return proved_(*member, "its process is gone from this machine");
-  const auto found = cases_.find(process);
-  const bool gave_up = found != cases_.end() && found->second.probes > kExitProbesMax;
-  if (!gave_up) return;
-  found->second.probes = 0;
-  Probe(process);
-}
-
-void ExitWitness::Recheck(const remoting::ProcessId& process) {
-  const auto found = cases_.find(process);
-  const Member* member = Subject(process);
-  if (member == nullptr) return;
-  if (IsGone(*member)) return proved_(*member, "its process is gone from this machine");
-  if (found == cases_.end() || !found->second.session_ended) return;
-  found->second.witnessed = false;
-  Probe(process);
-}
-
-void ExitWitness::Probe(const remoting::ProcessId& process) {
-  const Member* member = Subject(process);
-  const auto found = cases_.find(process);
-  if (member == nullptr || found == cases_.end() || !found->second.session_ended) return;
-  if (++found->second.probes > kExitProbesMax) return;
-  context_.port->ProbeMember(member->peer(), context_.options.lease.renew_timeout,
-                             context_.Posted([this, process](remoting::ProbeResult result) {
-                               OnProbed(process, result);
-                             }));
-}
-
-void ExitWitness::OnProbed(const remoting::ProcessId& process, remoting::ProbeResult result) {
-  const auto found = cases_.find(process);
-  const Member* member = Subject(process);
-  if (member == nullptr || found == cases_.end() || !found->second.session_ended) return;
-  if (IsGone(*member)) return proved_(*member, "its process is gone from this machine");
-  switch (result) {
-    case remoting::ProbeResult::kSameProcess:
-      found->second = Case{.others = std::move(found->second.others)};
-      return;
-    case remoting::ProbeResult::kInconclusive:
-      context_.After(pause(), [this, process] { Probe(process); });
-      return;
-    case remoting::ProbeResult::kRefused:
-    case remoting::ProbeResult::kOtherProcess:
-      found->second.witnessed = true;
-      Tell(process);
-      Judge(process);
+std::optional<std::string> ExitWitness::ProofFor(const Member& member) const {
+  if (const auto found = declared_.find(member.process_id); found != declared_.end()) {
+    return found->second;
   }
+  if (!context_.options.proof_of_exit || !context_.port->ProcessIsGone(member)) return std::nullopt;
+  return "its process is gone from this machine";
 }
 
-// Repeats the message while it remains true, because messages may get lost and a witness counts
-// only for a short time.
-void ExitWitness::Tell(const remoting::ProcessId& process) {
-  const auto found = cases_.find(process);
-  const Member* subject = Subject(process);
-  if (subject == nullptr || found == cases_.end() || !found->second.witnessed) return;
-  v1::ExitWitnessed message;
-  message.set_view_version(context_.view->version);
-  message.set_node_id(subject->node_id);
-  message.set_process_id(ToBytes(process));
-  message.set_incarnation(subject->incarnation);
-  const remoting::SystemBody body = Pack(message);
-  for (const Member& member : context_.view->members) {
-    const bool other =
-        member.process_id != process && member.process_id != context_.options.self.process_id;
-    if (other) context_.port->SendToMember(member.peer(), body);
+void ExitWitness::Watch(const remoting::ProcessId& process) {
+  if (process == context_.self()) return;
+  Watching& watching = watches_[process];
+  context_.executor.Cancel(watching.timer);
+  watching = {.until = TimeAfter(context_.clock.Now(), context_.options.lease.length)};
+  Look(process);
+}
+
+void ExitWitness::Declare(const remoting::ProcessId& process, std::string evidence) {
+  if (context_.FindMember(process) == nullptr) return;
+  declared_[process] = std::move(evidence);
+  Watch(process);
+}
+
+void ExitWitness::Look(const remoting::ProcessId& process) {
+  const auto found = watches_.find(process);
+  if (found == watches_.end()) return;
+  Watching& watching = found->second;
+  const Member* const member = context_.FindMember(process);
+  const std::optional<std::string> proof = member == nullptr ? std::nullopt : ProofFor(*member);
+  if (member != nullptr && !proof && context_.clock.Now() < watching.until) {
+    const support::Backoff backoff(std::chrono::milliseconds(1),
+                                   context_.options.lease.renew_every / 2);
+    watching.timer =
+        context_.After(backoff.At(watching.looks++), [this, process] { Look(process); });
+    return;
   }
-  context_.After(context_.options.lease.renew_every / 2, [this, process] { Tell(process); });
-}
-
-void ExitWitness::OnWitness(const remoting::NodeIdentity& from, const v1::ExitWitnessed& message) {
-  const StatusOr<remoting::ProcessId> process = ParseProcessId(message.process_id());
-  if (!process.ok() || context_.view == nullptr) return;
-  const Member* subject = Subject(*process);
-  const bool of_this_incarnation =
-      subject != nullptr && subject->incarnation == message.incarnation();
-  const bool by_a_member = context_.view->Find(from.process_id) != nullptr &&
-                           from.process_id != context_.options.self.process_id &&
-                           from.process_id != *process;
-  if (!of_this_incarnation || !by_a_member) return;
-  cases_[*process].others[from.process_id] = context_.clock.Now();
-  Judge(*process);
-}
-
-void ExitWitness::Judge(const remoting::ProcessId& process) {
-  const auto found = cases_.find(process);
-  const Member* subject = Subject(process);
-  if (subject == nullptr || found == cases_.end() || !found->second.witnessed) return;
-  const Time now = context_.clock.Now();
-  const auto others = std::ranges::count_if(found->second.others, [&](const auto& witness) {
-    // A witness repeats its message at the pace of its own lease.
-    const Member* teller = context_.view->Find(witness.first);
-    const Duration pace = teller == nullptr ? Duration::zero() : context_.LeaseLengthOf(*teller);
-    return witness.second >= now - std::max(2 * context_.options.lease.renew_every, pace / 5);
-  });
-  const bool two_needed =
-      context_.view->members.size() >= 3 && !Injected(ProtocolFault::kRefusalIsExit);
-  if (two_needed && others == 0) return;
-  proved_(*subject, others > 0 ? "session ended and address refuses, seen by two members"
-                               : "session ended and address refuses");
+  watches_.erase(found);
+  if (proof) proved_(*member, *proof);
 }
 
 void ExitWitness::OnView(const View& view) {
-  std::erase_if(cases_, [&](const auto& entry) { return view.Find(entry.first) == nullptr; });
+  std::erase_if(declared_, [&](const auto& entry) { return view.Find(entry.first) == nullptr; });
 }
 
 }  // namespace quern::cluster::internal

@@ -146,9 +146,22 @@ void Joiner::Start(Duration timeout, Done done) {
   attempted_.clear();
   activating_ = false;
   done_ = std::move(done);
-  deadline_ = TimeAfter(context_.clock.Now(), timeout);
-  timer_ = context_.After(timeout, [this] {
-    End(absl::DeadlineExceededError("join as " + context_.options.self.node_id + ": " + WhyLate()));
+  enter_timer_ = 0;
+  dial_back_.Start(timeout / 5 * 3);
+  extension_ = JoinExtension(timeout, context_.options.lease.length);
+  EndAt(TimeAfter(context_.clock.Now(), timeout));
+}
+
+void Joiner::EndAt(Time deadline) {
+  deadline_ = deadline;
+  context_.executor.Cancel(timer_);
+  timer_ = context_.After(TimeLeft(), [this] {
+    const std::string what = "join as " + context_.options.self.node_id + ": ";
+    const bool checks_reach = context_.phase == Phase::kEntering && context_.view && !blocker_;
+    const auto obstacle = checks_reach ? dial_back_.Obstacle(*context_.view) : std::nullopt;
+    if (!obstacle) return End(absl::DeadlineExceededError(what + WhyLate()));
+    End(WithCause(absl::FailedPreconditionError(what + *obstacle),
+                  quern::internal::ErrorCause::kOption, "advertise"));
   });
 }
 
@@ -173,7 +186,7 @@ void Joiner::End(const Status& status) {
 
 void Joiner::OnRenewed(uint64_t incarnation) {
   if (context_.phase == Phase::kLeasing) return Enter();
-  if (context_.phase == Phase::kEntering) return EvictSilentBlocker();
+  if (context_.phase == Phase::kEntering) return EvictSilentMembers();
   const bool in_view = context_.phase == Phase::kEntered;
   if (!in_view || incarnation != context_.options.self.incarnation) return;
   if (!std::exchange(activating_, true)) BecomeActive();
@@ -190,9 +203,14 @@ void Joiner::Enter() {
 }
 
 void Joiner::EnterLater() {
-  context_.After(context_.options.lease.renew_every / 4, [this] {
-    if (context_.phase == Phase::kEntering) Enter();
-  });
+  enter_timer_ = context_.After(context_.options.lease.renew_every / 4, [this] { EnterNow(); });
+}
+
+// Has no effect while an attempt is under way.
+void Joiner::EnterNow() {
+  if (enter_timer_ == 0) return;
+  context_.executor.Cancel(std::exchange(enter_timer_, 0));
+  if (context_.phase == Phase::kEntering) Enter();
 }
 
 StatusOr<bool> Joiner::AddSelf(v1::View* record, bool written_before) {
@@ -221,7 +239,8 @@ StatusOr<bool> Joiner::AddSelf(v1::View* record, bool written_before) {
   }
   blocker_.reset();
   doubtful_ = Doubtful(view);
-  if (!doubtful_.empty()) {
+  unconfirmed_ = dial_back_.Missing(view);
+  if (!doubtful_.empty() || !unconfirmed_.empty()) {
     return absl::UnavailableError(what + "it is not known yet whether all members can be reached");
   }
   if (view.members.size() >= kMembersMax) {
@@ -257,6 +276,10 @@ void Joiner::OnEntered(const Status& status) {
   for (const Member& member : doubtful_) {
     if (Status reached = CheckReach(member); !reached.ok()) return End(reached);
   }
+  for (const Member& member : unconfirmed_) {
+    const auto doubt = reached_.find(member.process_id);
+    dial_back_.Pursue(member, doubt == reached_.end() || doubt->second.cleared);
+  }
   EnterLater();
 }
 
@@ -272,14 +295,20 @@ void Joiner::OnBlocked() {
                                         " has that name"));
   }
   evictor_.EvictIfGone(*blocker_);
+  if (leases.HasEnded(*blocker_) && blocker_->outage_max <= kOutageMaxDefault &&
+      extension_ > Duration::zero()) {
+    EndAt(TimeAfter(deadline_, std::exchange(extension_, {})));
+  }
   EnterLater();
 }
 
-// After a restart of the whole cluster no other member may be left to evict it.
-void Joiner::EvictSilentBlocker() {
+// After a restart of the whole cluster no member may be left to evict the blocker. The others are
+// observed from now on as well, so that their waits run at the same time.
+void Joiner::EvictSilentMembers() {
   if (!blocker_ || context_.view == nullptr) return;
-  const Member* member = context_.view->Find(blocker_->process_id);
-  if (member != nullptr) evictor_.EvictIfSilent(*member);
+  const ViewPtr view = context_.view;
+  for (const Member& member : view->members) evictor_.EvictIfSilent(member);
+  evictor_.leases().ReadDue();
 }
 
 // ---- Members that cannot be reached
@@ -300,6 +329,7 @@ std::vector<Member> Joiner::Doubtful(const View& view) const {
   bool tries_key = context_.options.self.secured;
   bool tries_token = true;
   for (const Member& member : view.members) {
+    if (evictor_.IsGone(member)) continue;
     const auto found = reached_.find(member.process_id);
     const bool cleared = found != reached_.end() && found->second.cleared;
     const bool tries_it =
@@ -330,6 +360,7 @@ void Joiner::Probe(const Member& member, Duration timeout) {
         probed.timed_out =
             result == remoting::ProbeResult::kInconclusive && context_.clock.Now() >= deadline;
         probed.cleared = result == remoting::ProbeResult::kSameProcess && ProbeSettles(member);
+        if (probed.cleared) EnterNow();
       }));
 }
 

@@ -8,7 +8,8 @@
 // container. With members elsewhere it would form one view in which neither side can reach all
 // grains of the other. A joiner therefore checks before it enters. Addresses show which members are
 // doubtful. Such a member is unreachable if a probe does not settle the doubt although its lease is
-// being renewed. The lease of a member that is left over from before a reboot is not renewed.
+// being renewed. The lease of a member that is left over from before a reboot is not renewed. Members
+// also have to dial the joiner back (DialBack).
 
 #ifndef QUERN_CLUSTER_SRC_MEMBERSHIP_JOINER_H_
 #define QUERN_CLUSTER_SRC_MEMBERSHIP_JOINER_H_
@@ -22,6 +23,7 @@
 #include <vector>
 
 #include "membership/context.h"
+#include "membership/dial_back.h"
 #include "membership/evictor.h"
 #include "membership/view_writer.h"
 
@@ -46,14 +48,18 @@ class Joiner {
   void End(const Status& status);
   bool in_progress() const { return done_ != nullptr; }
 
+  DialBack& dial_back() { return dial_back_; }
+
  private:
+  void EndAt(Time deadline);
   void Enter();
   void EnterLater();
+  void EnterNow();
   StatusOr<bool> AddSelf(v1::View* record, bool written_before);
   bool WasAdmitted(const v1::View& record) const;
   void OnEntered(const Status& status);
   void OnBlocked();
-  void EvictSilentBlocker();
+  void EvictSilentMembers();
   void BecomeActive();
   std::string WhyLate() const;
 
@@ -90,12 +96,16 @@ class Joiner {
   ViewWriter& views_;
   Evictor& evictor_;
   const std::function<void()> entered_;
+  DialBack dial_back_{context_, evictor_, [this] { EnterNow(); }};
   Done done_;
   Time deadline_;
+  Duration extension_{};  // of the deadline, as long as it is unused
   Executor::TimerId timer_ = 0;
-  std::optional<Member> blocker_;  // the member that has our node id
-  int blocker_moves_ = 0;          // 1 + changes of its lease when we first saw it
-  std::vector<Member> doubtful_;   // members that may be unreachable from here
+  Executor::TimerId enter_timer_ = 0;
+  std::optional<Member> blocker_;    // the member that has our node id
+  int blocker_moves_ = 0;            // 1 + changes of its lease when we first saw it
+  std::vector<Member> doubtful_;     // members that may be unreachable from here
+  std::vector<Member> unconfirmed_;  // members that have not dialled back
   std::map<remoting::ProcessId, Reach> reached_;
   std::set<uint64_t> attempted_;  // versions of the view in which it has tried to enter
   bool activating_ = false;

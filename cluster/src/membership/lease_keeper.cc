@@ -74,6 +74,8 @@ void LeaseKeeper::Renew() {
   next.set_incarnation(incarnation_);
   next.set_lease_id(lease_id_);
   next.set_view_version(sent_version_);
+  next.clear_unreachable();
+  for (const remoting::ProcessId& process : unreachable_) next.add_unreachable(ToBytes(process));
   PushWriteMark(next.mutable_recent_writes(), next.counter(),
                 ToHex(context_.options.self.process_id), renewal.nonce, kRecentWritesMax);
   std::string bytes = next.SerializeAsString();

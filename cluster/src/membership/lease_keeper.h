@@ -13,6 +13,8 @@
 #include <deque>
 #include <functional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "membership/context.h"
 #include "quern/cluster/v1/cluster.pb.h"
@@ -50,6 +52,11 @@ class LeaseKeeper {
   // Renews at once if the view has grown by an eighth since the last renewal, which names its version.
   // Until then evictors must assume a peer lease in the smaller view, where fewer are a majority.
   void OnView(const View& view);
+
+  // Sets the members that later renewals name as unreachable.
+  void SetUnreachable(std::vector<remoting::ProcessId> processes) {
+    unreachable_ = std::move(processes);
+  }
 
   // Reports that the view now names this lease.
   void Replaced(uint64_t lease_id);
@@ -99,6 +106,7 @@ class LeaseKeeper {
   // Time::min(): one has.
   Time unwritten_since_ = Time::min();
   std::string trouble_;
+  std::vector<remoting::ProcessId> unreachable_;
   Executor::TimerId timer_ = 0;
 };
 

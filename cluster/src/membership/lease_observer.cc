@@ -145,7 +145,8 @@ void LeaseObserver::Took(const remoting::ProcessId& process, SeenLease& seen,
   const bool is_its_lease = read.ok() && seen.record.ParseFromString(read->value) &&
                             seen.record.process_id() == ToBytes(process);
   if (!is_its_lease) seen.record.Clear();
-  if (moved && !IsOver(seen.record)) ++seen.moves;
+  if (moved && !IsOver(seen.record) && seen.record.state() != v1::Lease::STATE_REVOKED)
+    ++seen.moves;
   seen.view_version = std::max(seen.view_version, seen.record.view_version());
   seen.silent_when_read = Silence(seen);
 }

@@ -6,9 +6,13 @@
 #include "fault_injection.h"
 #include "membership/context.h"
 #include "membership/evictor.h"
+#include "membership/exit_declaration.h"
 #include "membership/joiner.h"
 #include "membership/lease_keeper.h"
+#include "membership/partition_resolver.h"
 #include "membership/peer_lease.h"
+#include "membership/reach_monitor.h"
+#include "membership/revocation.h"
 #include "membership/serving_time.h"
 #include "membership/session_plan.h"
 #include "membership/view_writer.h"
@@ -116,10 +120,23 @@ class Membership::Impl {
     serving_.Stop();
     views_.RemoveSelf([this, done = std::move(done)](const Status& status) {
       context_.phase = Phase::kOut;
+      if (!status.ok()) SayGoodbye();
       // Once we have left the view, the lease has no meaning, so a failure to close it does not
       // matter.
       lease_->Close([status, done](const Status&) { done(status); });
     });
+  }
+
+  void Down(std::string_view node_id, bool exited, Done done) {
+    const std::string what = "down " + std::string(node_id) + ": ";
+    if (context_.phase != Phase::kMember) {
+      return done(
+          absl::FailedPreconditionError(what + self().node_id + " is no member at present"));
+    }
+    const Member* const member = view()->FindNode(node_id);
+    if (member == nullptr) return done(absl::NotFoundError(what + "no member has that name"));
+    if (exited) return internal::DeclareExit(context_, evictor_, *member, std::move(done));
+    internal::RevokeLease(context_, *member, "an operator has taken it down", std::move(done));
   }
 
   void Rejoin(Member self, Duration timeout, Done done) {
@@ -130,6 +147,8 @@ class Membership::Impl {
     views_.Reset(absl::CancelledError("a new incarnation begins"));
     evictor_.Reset();
     sessions_.Reset();
+    reach_.Reset();
+    resolver_.Reset();
     peer_switch_.Reset();
     voter_.Reset();
     lost_ = absl::OkStatus();
@@ -159,21 +178,27 @@ class Membership::Impl {
     if (v1::PeerLeaseReply reply; Parse(body, reply)) return peer_lease_.OnReply(from, reply);
     if (v1::PromiseRequest request; Parse(body, request)) return Promise(from, request);
     if (v1::PromiseReply reply; Parse(body, reply)) return evictor_.OnPromise(from, reply);
+    internal::DialBack& dial_back = joiner_.dial_back();
+    if (v1::DialBackRequest request; Parse(body, request)) return dial_back.OnRequest(from);
+    if (v1::DialBackReply reply; Parse(body, reply)) return dial_back.OnReply(from, reply);
     context_.logger.Log(LogLevel::kWarn, "malformed message ignored",
                         {{"type", body.type}, {"from", from.node_id}});
   }
   void OnHigherVersion(uint64_t version) { tracker_.OnHigherVersion(version); }
   void OnSessionUp(const remoting::NodeIdentity& peer) {
     sessions_.OnSession(peer.process_id, true);
+    reach_.OnSession(peer.process_id, true);
     evictor_.OnSessionUp(peer.process_id);
   }
   void OnSessionDown(const remoting::SessionEnd& end) {
     QUERN_DCHECK(context_.executor.IsCallerSerialized());
     sessions_.OnSession(end.peer.process_id, false);
+    reach_.OnSession(end.peer.process_id, false);
     evictor_.OnSessionDown(end);
   }
   void OnSuspicion(const remoting::ProcessId& process, bool suspected) {
     QUERN_DCHECK(context_.executor.IsCallerSerialized());
+    reach_.OnSuspicion(process, suspected);
     evictor_.OnSuspicion(process, suspected);
   }
 
@@ -231,6 +256,15 @@ class Membership::Impl {
     }
   }
 
+  void SayGoodbye() {
+    v1::ExitWitnessed goodbye;
+    goodbye.set_process_id(ToBytes(context_.self()));
+    for (const Member& member : view()->members) {
+      if (member.process_id != context_.self())
+        context_.port->SendToMember(member.peer(), Pack(goodbye));
+    }
+  }
+
   void AskProviders() {
     const MembershipOptions& options = context_.options;
     if (!options.ends_with_store || !options.store_lost_writes) return;
@@ -270,6 +304,7 @@ class Membership::Impl {
     voter_.OnView(*view);
     evictor_.OnView(view);
     sessions_.OnView(*view);
+    reach_.OnView(*view);
     const Member* self_now = view->Find(context_.self());
     if (self_now != nullptr) context_.options.self.state = self_now->state;
     const bool removed = self_now == nullptr &&
@@ -302,10 +337,23 @@ class Membership::Impl {
         if (member.process_id != context_.self()) evictor_.EvictIfSilent(member);
       }
       evictor_.leases().ReadDue();
+      CheckReach(revision);
     }
     if (++renewals_ % kRenewalsPerRefresh != 0) return;
     tracker_.Fetch();
     if (context_.options.ends_with_store) CheckIdentity();
+  }
+
+  void CheckReach(uint64_t revision) {
+    reach_.OnOwnRenewal(revision);
+    resolver_.OnOwnRenewal(revision);
+    lease_->SetUnreachable(reach_.Unreachable());
+    MembershipHealth health{.waiting_evictions = evictor_.Waiting(),
+                            .is_isolated = reach_.IsIsolated()};
+    for (const remoting::ProcessId& process : reach_.Unreachable()) {
+      health.unreachable.push_back(view()->Find(process)->node_id);
+    }
+    observer_->OnHealth(health);
   }
 
   // A store that went back uses its revisions again, so a late write of a recovery may replace the
@@ -390,6 +438,8 @@ class Membership::Impl {
   internal::PeerVoter voter_{context_, peer_switch_, tracker_};
   internal::PeerLease peer_lease_;
   internal::Evictor evictor_;
+  internal::ReachMonitor reach_{context_, evictor_.leases()};
+  internal::PartitionResolver resolver_{context_, reach_};
   internal::Joiner joiner_;
   std::unique_ptr<internal::LeaseKeeper> lease_;  // one per incarnation
   uint64_t renewals_ = 0;
@@ -410,6 +460,9 @@ void Membership::SetDrained(bool drained, Done done) {
   impl_->SetDrained(drained, std::move(done));
 }
 void Membership::Close(Done done) { impl_->Close(std::move(done)); }
+void Membership::Down(std::string_view node_id, bool exited, Done done) {
+  impl_->Down(node_id, exited, std::move(done));
+}
 void Membership::Rejoin(Member self, Duration timeout, Done done) {
   impl_->Rejoin(std::move(self), timeout, std::move(done));
 }
@@ -421,7 +474,8 @@ FormerStore Membership::former_store() const { return impl_->former_store(); }
 void Membership::OnHigherVersion(uint64_t version) { impl_->OnHigherVersion(version); }
 bool Membership::Handles(std::string_view type) {
   return IsOneOf<v1::ViewPushed, v1::ExitWitnessed, v1::PeerLeaseRequest, v1::PeerLeaseReply,
-                 v1::PromiseRequest, v1::PromiseReply>(type);
+                 v1::PromiseRequest, v1::PromiseReply, v1::DialBackRequest, v1::DialBackReply>(
+      type);
 }
 void Membership::OnMessage(const remoting::NodeIdentity& from, const remoting::SystemBody& body) {
   impl_->OnMessage(from, body);

@@ -1,7 +1,7 @@
 #include "membership/removal_rule.h"
 
 #include <algorithm>
-#include <string_view>
+#include <string>
 #include <utility>
 
 #include "fault_injection.h"
@@ -9,30 +9,6 @@
 #include "view/voters.h"
 
 namespace quern::cluster::internal {
-namespace {
-
-std::string_view Before(char separator, std::string_view text) {
-  return text.substr(0, text.rfind(separator));
-}
-
-// Returns true if `self` was started in place of `former`: on a host of the same name, and under its
-// node id, at its address, or after a reboot.
-bool Replaces(const Member& self, const Member& former, MembershipPort& port) {
-  if (self.host_name.empty() || self.host_name != former.host_name) return false;
-  const bool system_knows = !self.boot_id.empty() && self.boot_id == former.boot_id;
-  if (system_knows && self.pid != former.pid) {
-    // The machine may have another address by now, so the system is asked about the present one.
-    Member here = former;
-    here.address = self.address;
-    if (!port.ProcessIsGone(here)) return false;
-  }
-  if (self.node_id == former.node_id || self.address == former.address) return true;
-  const bool other_boot = !self.boot_id.empty() && !former.boot_id.empty() &&
-                          Before('/', self.boot_id) != Before('/', former.boot_id);
-  return other_boot && Before(':', self.address) == Before(':', former.address);
-}
-
-}  // namespace
 
 void RemovalRule::OnView(const ViewPtr& view) {
   if (first_version_ == 0) first_version_ = view->version;
@@ -55,15 +31,25 @@ bool RemovalRule::Allows(const Member& victim) const {
   return promises_.Suffice(victim, seen == nullptr ? 0 : seen->view_version) || HasExited(victim);
 }
 
-// The lease has been silent for its whole length, so one witness is enough.
 bool RemovalRule::HasExited(const Member& victim) const {
-  if (context_.port->ProcessIsGone(victim) || witness_.HasWitnessed(victim.process_id)) return true;
+  if (context_.port->ProcessIsGone(victim) || witness_.ProofFor(victim)) return true;
   const SeenLease* const seen = leases_.Find(victim.process_id);
   const bool never_seen_alive =
       victim.incarnation <= first_version_ && seen != nullptr && seen->moves == 0;
-  if (never_seen_alive && context_.options.silent_members_are_gone) return true;
-  return never_seen_alive && context_.options.proof_of_exit &&
-         Replaces(context_.options.self, victim, *context_.port);
+  const bool trusts_names = Injected(ProtocolFault::kEqualHostIsExit) &&
+                            victim.host_name == context_.options.self.host_name;
+  return never_seen_alive && (context_.options.silent_members_are_gone || trusts_names);
+}
+
+std::vector<MembershipHealth::WaitingEviction> RemovalRule::Waiting() const {
+  std::vector<MembershipHealth::WaitingEviction> waiting;
+  for (const auto& [process, wait] : waits_) {
+    const Member* const victim = context_.FindMember(process);
+    if (!wait.warned || victim == nullptr) continue;
+    const Duration left = wait.taken_before + PeerLeaseLengthOf(*victim) - context_.clock.Now();
+    waiting.push_back({victim->node_id, std::max(left, Duration::zero())});
+  }
+  return waiting;
 }
 
 void RemovalRule::Pursue(const Member& victim) {
@@ -84,13 +70,18 @@ void RemovalRule::Pursue(const Member& victim) {
 
 void RemovalRule::Note(const Member& victim, Wait& wait) {
   const Duration taken_for = context_.clock.Now() - wait.taken_before;
-  if (taken_for > context_.LeaseLengthOf(victim) && !std::exchange(wait.warned, true)) {
+  if (!std::exchange(wait.warned, true)) {
+    // Only a member can carry out the command.
+    const std::string advice =
+        context_.phase == Phase::kMember
+            ? "if its process has ended: quern down " + victim.node_id + " --exited"
+            : std::string(kSilentMembersAdvice);
     context_.logger.Log(
         LogLevel::kWarn,
         "an eviction waits: so many members are silent that they may serve on each other's word",
         {{"node", victim.node_id},
          {"at_most_s", (PeerLeaseLengthOf(victim) - taken_for) / std::chrono::seconds(1)},
-         {"advice", kSilentMembersAdvice}});
+         {"advice", advice}});
   }
   // If the write is refused, another evictor has noted the time, or the record was forgotten.
   const auto read_again = [this, process = victim.process_id](const CasResult&) {

@@ -1,4 +1,4 @@
-// Decides when a member whose lease has been taken for its silence may be removed from the view. Such a
+// Decides when a member whose lease has been taken without proof of exit may be removed from the view. Such a
 // member may still serve on a peer lease. One of these rules that out:
 //
 //   - The view gives it no peer lease, or it is still joining.
@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <map>
+#include <vector>
 
 #include "membership/context.h"
 #include "membership/exit_witness.h"
@@ -36,6 +37,9 @@ class RemovalRule {
 
   // Takes the steps that are due so that it may. Call it repeatedly while the lease is taken.
   void Pursue(const Member& victim);
+
+  // Returns the removals that have been pursued for a quarter of a lease or longer.
+  std::vector<MembershipHealth::WaitingEviction> Waiting() const;
 
   // Starts over in a new incarnation.
   void Reset();

@@ -1,5 +1,5 @@
 // Chooses the members with which this one keeps a session: its neighbors in the order of process ids,
-// so that each crash has witnesses at once (ExitWitness), and members that do not gossip. Gossip
+// so that each crash has witnesses at once (ExitWitness, ReachMonitor), and members that do not gossip. Gossip
 // watches all others. A session with one of those that has ended is restored once, because its end
 // counts against the member until then.
 

@@ -104,17 +104,30 @@ void ClusterReport::OnPeerLease(Time latest_end) {
   peer_lease_end_ = latest_end;
 }
 
+void ClusterReport::SetHealth(const MembershipHealth& health) {
+  const absl::MutexLock lock(&mutex_);
+  health_ = health;
+}
+
+MembershipHealth ClusterReport::health() const {
+  const absl::MutexLock lock(&mutex_);
+  return health_;
+}
+
 void ClusterReport::Attach(const void* node, std::vector<const ControlPlane*> planes) {
   std::erase(planes, nullptr);
   const absl::MutexLock lock(&mutex_);
   node_ = node;
   planes_ = std::move(planes);
+  health_ = {};
   frozen_ = false;
 }
 
 void ClusterReport::Detach(const void* node) {
   const absl::MutexLock lock(&mutex_);
-  if (node_ == node) planes_.clear();
+  if (node_ != node) return;
+  planes_.clear();
+  health_ = {};
 }
 
 void ClusterReport::OnFrozen() {
@@ -132,6 +145,10 @@ void ClusterReport::AddMetrics(MetricsSnapshot& snapshot) const {
       "Active nodes of the cluster, as this node sees it.");
   add(metric_names::kClusterLevel, MetricKind::kGauge, level_,
       "The protocol level that all nodes speak.");
+  add(metric_names::kEvictionsWaiting, MetricKind::kGauge, health_.waiting_evictions.size(),
+      "Silent nodes whose grains wait, because those nodes may serve on a peer lease.");
+  add(metric_names::kMembersUnreachable, MetricKind::kGauge, health_.unreachable.size(),
+      "Nodes of the cluster that this node has failed to dial for a fifth of a lease.");
   const Time now = system_.clock().Now();
   const std::chrono::duration<double> left = std::max(peer_lease_end_, now) - now;
   add(metric_names::kPeerLeaseSecondsLeft, MetricKind::kGauge, left.count(),

@@ -19,6 +19,7 @@
 
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/events.h"
+#include "quern/cluster/membership.h"
 #include "quern/cluster/view.h"
 #include "quern/runtime/system.h"
 #include "quern/runtime/system_service.h"
@@ -34,6 +35,9 @@ class ClusterReport final : public SystemService {
   void OnMove(const GrainId& id, MoveCause cause, const Status& result);
   // As MembershipObserver::OnPeerLease().
   void OnPeerLease(Time latest_end);
+  // The health counts until the node detaches.
+  void SetHealth(const MembershipHealth& health);
+  MembershipHealth health() const;
 
   // Claims count as frozen after OnFrozen(), and while a plane has lost writes. A node attaches
   // its planes, which replace those of the node before it, and detaches them before it ends.
@@ -60,6 +64,7 @@ class ClusterReport final : public SystemService {
   Time peer_lease_end_ ABSL_GUARDED_BY(mutex_) = Time::min();
   const void* node_ ABSL_GUARDED_BY(mutex_) = nullptr;
   std::vector<const ControlPlane*> planes_ ABSL_GUARDED_BY(mutex_);
+  MembershipHealth health_ ABSL_GUARDED_BY(mutex_);
   bool frozen_ ABSL_GUARDED_BY(mutex_) = false;
   uint64_t peer_leases_ ABSL_GUARDED_BY(mutex_) = 0;
 };

@@ -9,6 +9,7 @@
 #include <memory>
 #include <set>
 
+#include "node/exit_lock.h"
 #include "node/node_fence.h"
 #include "node/process_identity.h"
 #include "quern/cluster/node.h"
@@ -27,6 +28,7 @@ struct NodeContext {
       simulated ? ProcessIdentity{.pid = OwnProcessIdentity().pid} : OwnProcessIdentity();
   const remoting::ProcessId process_id = NewProcessId(*options.random);
   const LivingNode living{process_id};
+  const ExitLock exit_lock{options.exit_lock_folder, process_id, process};
   std::unique_ptr<remoting::AsioIo> io{};
   std::shared_ptr<support::ScopedExecutor> scoped_io{};  // for callbacks that may outlive `io`
   std::unique_ptr<remoting::Network> network{};

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "coordination/node_locks.h"
-#include "node/cluster_report.h"
 #include "node/datacenter_lookup.h"
 #include "node/loss_signals.h"
 #include "node/member_list.h"
@@ -18,6 +17,7 @@
 #include "quern/runtime/internal/guarded_call.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
+#include "view/voters.h"
 
 namespace quern::cluster {
 namespace {
@@ -45,7 +45,7 @@ NodeImpl::NodeImpl(System& system, NodeOptions options, std::unique_ptr<Simulate
 NodeImpl::~NodeImpl() {
   if (seat_.has_value()) seat_->Leave();
   if (context_.scoped_io == nullptr) return;
-  system_.Service<ClusterReport>().Detach(this);
+  report_.Detach(this);
   gossip_.Destroy();
   context_.scoped_io->Stop();
   context_.io->Run([this] {
@@ -98,21 +98,19 @@ Status NodeImpl::Start() {
     }).IgnoreError();
     return met;
   }
-  executor().Post([this] { address_watch_.emplace(context_, system_, *membership_, observer()); });
+  if (const Status& locked = context_.exit_lock.status(); !locked.ok()) {
+    options_.logger->Log(LogLevel::kWarn, "a successor will have to wait for this node's lease",
+                         {{"why", std::string(locked.message())}});
+  }
+  executor().Post([this] {
+    address_watch_.emplace(context_, system_, *membership_, observer());
+    context_.exit_lock.DeleteFilesOutside(*context_.view);
+  });
   return absl::OkStatus();
 }
 
 Status NodeImpl::StartNetwork() {
-  remoting::Network::Options network;
-  network.identity.cluster_id = options_.cluster_id;
-  network.identity.datacenter = options_.datacenter;
-  network.identity.node_id = options_.node_id;
-  network.identity.process_id = context_.process_id;
-  network.identity.advertised_address = options_.advertised_address;
-  network.listen_address = options_.listen_address;
-  network.security = options_.security;
-  network.logger = options_.logger;
-  network.wire = options_.wire;
+  remoting::Network::Options network = NetworkOptionsFrom(options_, context_.process_id);
   if (!context_.simulated) {
     auto io = StartIoFor(network);
     if (!io.ok()) return io.status();
@@ -150,7 +148,8 @@ void NodeImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
 }
 
 Status NodeImpl::Join() {
-  const Duration patience = SaturatingMultiply(options_.join_timeout / 2, 3);
+  const Duration extension = internal::JoinExtension(options_.join_timeout, options_.lease.length);
+  const Duration patience = SaturatingMultiply(options_.join_timeout / 4 + extension / 4, 6);
   return RunOnExecutor(patience, [this](const Membership::Done& done) { BeginJoin(done); });
 }
 
@@ -190,8 +189,7 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
                                        *options_.logger, protocol_port_.get());
   relocator_ = std::make_unique<Relocator>(context_, system_, *directory_, records_, store.id);
   protocol_port_->SetRelocator(relocator_.get());
-  MembershipOptions membership;
-  membership.cluster_id = options_.cluster_id;
+  MembershipOptions membership = MembershipOptionsFrom(options_);
   membership.store = store;
   membership.self = DescribeSelf(context_, system_);
   membership.self.gossips = gossip_.gossip() != nullptr;
@@ -199,15 +197,11 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
     quern::internal::SetFitsNode(system_, rule.kind,
                                  std::ranges::count(membership.self.kinds, rule.kind) > 0);
   }
-  membership.lease = options_.lease;
-  membership.proof_of_exit = options_.proof_of_exit;
-  membership.silent_members_are_gone = options_.silent_members_are_gone;
-  membership.beyond_loopback = options_.security.beyond_loopback();
   if (options_.on_store_left) {
     membership.ends_with_store = true;
     membership.store_lost_writes = LossSignals({&records_, &leases_, options_.states});
   }
-  system_.Service<ClusterReport>().Attach(this, {&records_, &leases_, options_.states});
+  report_.Attach(this, {&records_, &leases_, options_.states});
   StartLocks(store);
   membership_ = std::make_unique<Membership>(membership, records_, leases_, executor(),
                                              *options_.clock, *options_.random, *options_.logger,
@@ -287,6 +281,16 @@ Status NodeImpl::SetDrained(bool drained, Duration timeout) {
       status.ok() && drained ? relocator_->AwaitDrained(deadline, done) : done(status);
     });
   });
+}
+
+Status NodeImpl::Down(std::string_view node_id, bool exited) {
+  if (context_.io->OnIoThread()) {
+    return absl::FailedPreconditionError("down: a callback of the node cannot wait for it");
+  }
+  return RunOnExecutor(options_.lease.length,
+                       [this, node = std::string(node_id), exited](const Membership::Done& done) {
+                         membership_->Down(node, exited, done);
+                       });
 }
 
 // ---- Views
@@ -381,7 +385,7 @@ void NodeImpl::OnEvicted(const Status& why) {
 }
 
 void NodeImpl::OnFrozen(const Status& why) {
-  system_.Service<ClusterReport>().OnFrozen();
+  report_.OnFrozen();
   options_.logger->Log(LogLevel::kError,
                        "the control plane has lost writes; nothing new is claimed here",
                        {{"node", options_.node_id}, {"why", why.ToString()}});

@@ -11,6 +11,7 @@
 #include "coordination/system_end.h"
 #include "node/address_watch.h"
 #include "node/client_rules.h"
+#include "node/cluster_report.h"
 #include "node/graceful_leave.h"
 #include "node/inbound_messages.h"
 #include "node/kinds_of_others.h"
@@ -52,6 +53,8 @@ class NodeImpl : public Node,
   Status LeaveWithin(Duration timeout) override;
   Status Drain(Duration timeout) override { return SetDrained(true, timeout); }
   Status Undrain() override { return SetDrained(false, options_.lease.length); }
+  Status Down(std::string_view node_id, bool exited) override;
+  MembershipHealth health() const override { return report_.health(); }
   MessageRouter& router() override { return *router_; }
   void ObserveViews(std::function<void(const ViewInfo&)> on_view) override;
   ViewInfo view() const override { return views_.latest(); }
@@ -99,6 +102,7 @@ class NodeImpl : public Node,
   void OnView(const ViewPtr& view, bool continuous) override;
   void OnServingUntil(Time until) override;
   void OnPeerLease(Time latest_end) override;
+  void OnHealth(const MembershipHealth& health) override { report_.SetHealth(health); }
   void OnEvicted(const Status& why) override;
   void OnFrozen(const Status& why) override;
 
@@ -124,6 +128,7 @@ class NodeImpl : public Node,
   Status RunOnExecutor(Duration limit, std::function<void(Membership::Done)> work);
 
   System& system_;
+  ClusterReport& report_ = system_.Service<ClusterReport>();
   std::optional<NetworkSeat> seat_;
   NodeContext context_;
   const NodeOptions& options_ = context_.options;

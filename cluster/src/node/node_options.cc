@@ -87,4 +87,30 @@ Status Validate(const NodeOptions& options) {
   return options.lease.Validate();
 }
 
+remoting::Network::Options NetworkOptionsFrom(const NodeOptions& options,
+                                              const remoting::ProcessId& process) {
+  remoting::Network::Options network;
+  network.identity.cluster_id = options.cluster_id;
+  network.identity.datacenter = options.datacenter;
+  network.identity.node_id = options.node_id;
+  network.identity.process_id = process;
+  network.identity.advertised_address = options.advertised_address;
+  network.listen_address = options.listen_address;
+  network.security = options.security;
+  network.logger = options.logger;
+  network.wire = options.wire;
+  return network;
+}
+
+MembershipOptions MembershipOptionsFrom(const NodeOptions& options) {
+  MembershipOptions membership;
+  membership.cluster_id = options.cluster_id;
+  membership.lease = options.lease;
+  membership.proof_of_exit = options.proof_of_exit;
+  membership.trust_connection_resets = options.trust_connection_resets;
+  membership.silent_members_are_gone = options.silent_members_are_gone;
+  membership.beyond_loopback = options.security.beyond_loopback();
+  return membership;
+}
+
 }  // namespace quern::cluster

@@ -5,6 +5,7 @@
 #define QUERN_CLUSTER_SRC_NODE_PROTOCOL_PORT_H_
 
 #include <functional>
+#include <string>
 #include <utility>
 
 #include "node/node_context.h"
@@ -13,6 +14,7 @@
 #include "quern/cluster/grain_directory.h"
 #include "quern/cluster/internal/load_meter.h"
 #include "quern/cluster/node_extension.h"
+#include "quern/cluster/simulated_node.h"
 #include "quern/runtime/internal/system_access.h"
 
 namespace quern::cluster {
@@ -39,8 +41,11 @@ class ProtocolPort : public MembershipPort, public DirectoryPort {
          : context_.network->RelaxSession(member.process_id);
   }
   bool ProcessIsGone(const Member& member) override {
-    return HasExitedOnThisMachine(member, context_.process,
-                                  context_.network->identity().advertised_address);
+    if (context_.simulated) return static_cast<SimulatedIo&>(*context_.io).HasExited(member);
+    const std::string& address = context_.network->identity().advertised_address;
+    if (HasExitedOnThisMachine(member, context_.process, address)) return true;
+    return context_.exit_lock.ShowsExitOf(member.process_id) &&
+           SeemsToBeOnThisMachine(member, context_.process, address);
   }
 
   // DirectoryPort

@@ -48,11 +48,15 @@ bool LeadsToThisMachine(const std::string& text) {
 
 }  // namespace
 
-bool HasExitedOnThisMachine(const Member& member, const ProcessIdentity& own,
+bool SeemsToBeOnThisMachine(const Member& member, const ProcessIdentity& own,
                             std::string_view own_address) {
   if (!member.host_name.empty() && member.host_name != own.host_name) return false;
-  if (!ProcessIsGone(member, own)) return false;
   return member.address == own_address || LeadsToThisMachine(member.address);
+}
+
+bool HasExitedOnThisMachine(const Member& member, const ProcessIdentity& own,
+                            std::string_view own_address) {
+  return ProcessIsGone(member, own) && SeemsToBeOnThisMachine(member, own, own_address);
 }
 
 }  // namespace quern::cluster

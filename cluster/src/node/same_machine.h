@@ -11,10 +11,14 @@
 
 namespace quern::cluster {
 
-// Returns true if ProcessIsGone() does, the member has this host name, and its address leads to this
-// machine: it is `own_address`, that of a network interface, a loopback address or a Unix socket.
-// Members must be able to dial each other, so a member on a clone has none of these. False when in
-// doubt, as for a name that would have to be looked up. Thread-safe.
+// Returns true if the member has this host name, and its address leads to this machine: it is
+// `own_address`, that of a network interface, a loopback address or a Unix socket. Members must be able to
+// dial each other, so a member on a clone has none of these. False when in doubt, as for a name that would
+// have to be looked up. Thread-safe.
+bool SeemsToBeOnThisMachine(const Member& member, const ProcessIdentity& own,
+                            std::string_view own_address);
+
+// Returns true if both that and ProcessIsGone() do. Thread-safe.
 bool HasExitedOnThisMachine(const Member& member, const ProcessIdentity& own,
                             std::string_view own_address);
 

@@ -44,7 +44,8 @@ Member DescribeSelf(const NodeContext& context, const System& system) {
   // The port or path is exclusive, and this node listens before it joins. At another address, a
   // proxy or another machine may refuse connections while this node lives. A port with several
   // acceptors is not exclusive: another process may answer there.
-  self.exit_provable = self.address == self.bound_address && options.wire.sockets.acceptors == 1;
+  self.exit_provable = options.trust_connection_resets && self.address == self.bound_address &&
+                       options.wire.sockets.acceptors == 1;
   self.pid = context.simulated ? 0 : context.process.pid;
   self.pid_start_time = context.process.start_time;
   self.boot_id = context.process.boot_id;

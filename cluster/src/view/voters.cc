@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "quern/cluster/limits.h"
+
 namespace quern::cluster::internal {
 
 bool MayFormMajority(std::span<const Voter> voters, uint64_t from_version, size_t departed) {
@@ -28,6 +30,10 @@ uint64_t DigestOfMembers(const View& view) {
 // Clocks may differ by 1 % each way.
 Duration PeerLeaseLengthOf(const Member& member) {
   return member.outage_max + member.outage_max / 40 + member.lease_length;
+}
+
+Duration JoinExtension(Duration timeout, Duration lease) {
+  return timeout < lease ? Duration::zero() : kOutageMaxDefault + 2 * lease;
 }
 
 }  // namespace quern::cluster::internal

@@ -42,6 +42,10 @@ uint64_t DigestOfMembers(const View& view);
 // Returns the silence after which the member's peer lease has run out, whatever others acknowledge.
 Duration PeerLeaseLengthOf(const Member& member);
 
+// Returns the time that a join with this timeout and lease may take in addition, to outwait the peer lease of
+// a member with its name. Without it, a cluster that restarts on other machines would fail to start.
+Duration JoinExtension(Duration timeout, Duration lease);
+
 }  // namespace quern::cluster::internal
 
 #endif  // QUERN_CLUSTER_SRC_VIEW_VOTERS_H_

@@ -28,7 +28,7 @@ SimOptions OptionsFor(Random& random, const ChaosOptions& chaos, Loss loss, uint
   options.placement =
       static_cast<PlacementStrategy>(random.Below(cluster::internal::CountOf<PlacementStrategy>()));
   options.partitions = static_cast<uint32_t>(1 + random.Below(16));
-  options.exit_provable = random.Below(3) != 0;
+  options.exit_provable = random.Below(3) == 0;
   options.one_machine = random.Below(3) == 0;
   options.ended_epochs_max = 1 + random.Below(64);
   options.net.delay_max = milliseconds(1 + random.Below(random.Below(4) == 0 ? 60 : 5));
@@ -51,6 +51,7 @@ class Storm {
         gossip_(SeededRandom(~seed)),
         drains_(SeededRandom(seed ^ 0xd7a1)),
         splits_(SeededRandom(seed ^ 0x5b117)),
+        fakes_(SeededRandom(seed ^ 0xfa4e)),
         sim_(seed, OptionsFor(*random_, options, loss_, seed)),
         executor_(sim_.time().NewExecutor()) {
     if (forgets_) age_.emplace(sim_.time(), sim_.store(), lease_age_);
@@ -65,12 +66,15 @@ class Storm {
     FaultLater();
     SuspectLater();
     DrainLater();
+    FakeExitsLater();
+    DownLater();
     if (forgets_) OutageLater();
     if (options_.outages) SplitLater();
     if (loss_ != Loss::kNone) LoseLater();
     sim_.RunFor(options_.storm);
     stormy_ = false;
     sim_.options().older_version = false;
+    for (const std::string& name : names_) sim_.Kill(TwinOf(name));
     if (loss_ != Loss::kNone && !sim_.options().recovers) RestartAll();
     sim_.HealAll();
     for (int round = 0; round < 2; ++round) {
@@ -99,6 +103,9 @@ class Storm {
     result_.happened = {{"crashes", crashes_},
                         {"pauses", pauses_},
                         {"messages lost in cuts", sim_.net().lost_in_cuts()},
+                        {"resets from live nodes", sim_.net().sessions_rejected()},
+                        {"reused host names", twins_},
+                        {"nodes taken down", downs_},
                         {"evictions", sim_.counts().evictions},
                         {"peer leases", sim_.counts().peer_leases},
                         {"joins after a recovery", sim_.counts().joins_after_recovery},
@@ -115,6 +122,8 @@ class Storm {
 
   static constexpr const char* kLinks[] = {"", ".lease", ".state"};
   static constexpr size_t kNodesWithJoinersMax = 8;
+
+  static std::string TwinOf(const std::string& name) { return name + "-twin"; }
 
   const std::string& Anyone() { return names_[faults_->Below(names_.size())]; }
   Duration Some(int64_t min_ms, int64_t max_ms) {
@@ -189,6 +198,56 @@ class Storm {
   void SetDrained(const std::string& name, bool drained) {
     if (!sim_.Has(name) || sim_.node(name).frozen()) return;
     sim_.node(name).membership().SetDrained(drained, [](const Status&) {});
+  }
+
+  // Returns a pause of at most a share of the storm.
+  Duration PauseOfFakes(int64_t shares) {
+    return Duration(1 + fakes_->Below(static_cast<uint64_t>(options_.storm.count() / shares)));
+  }
+
+  // Cuts some live nodes off from everything else, in a way that looks like their exit: their connections
+  // are reset, or other machines start under their names. Resets are for nodes that do not trust them.
+  void FakeExitsLater() {
+    executor_->PostAfter(PauseOfFakes(1), [this] {
+      if (!stormy_) return;
+      FakeExitsLater();
+      const bool resets = !sim_.options().exit_provable && fakes_->Below(2) == 0;
+      const Duration length = PauseOfFakes(3);
+      std::vector<std::string> group;
+      std::vector<std::string> others;
+      const uint64_t fifths = options_.outages ? 3 : 1;
+      for (const std::string& name : names_) {
+        (fakes_->Below(5) < fifths && sim_.Has(name) ? group : others).push_back(name);
+      }
+      for (const std::string& name : resets ? std::vector<std::string>() : group) {
+        sim_.BootTwin(others.emplace_back(TwinOf(name)), name);
+        ++twins_;
+        Undo(length, [this, name] { sim_.Kill(TwinOf(name)); });
+      }
+      for (const std::string& name : group) {
+        CutOff(name, true);
+        Undo(length, [this, name] { CutOff(name, false); });
+        for (const std::string& other : others) {
+          resets ? sim_.net().Reject(name, other) : sim_.CutBoth(name, other);
+        }
+      }
+      Undo(length, [this] { sim_.net().HealAll(); });
+    });
+  }
+
+  // Stands for an operator, who declares an exit only if that is true.
+  void DownLater() {
+    executor_->PostAfter(PauseOfFakes(2), [this] {
+      if (!stormy_) return;
+      DownLater();
+      const std::string& asked = names_[fakes_->Below(names_.size())];
+      const std::string& victim = names_[fakes_->Below(names_.size())];
+      if (!sim_.Has(asked) || sim_.node(asked).frozen()) return;
+      const bool exited = !sim_.Has(victim) && !sim_.Has(TwinOf(victim));
+      sim_.node(asked).membership().Down(victim, exited, [this](const Status& status) {
+        if (status.ok()) ++downs_;
+      });
+    });
   }
 
   // Disconnects all nodes from the store, for longer than it keeps leases.
@@ -360,6 +419,7 @@ class Storm {
   const std::unique_ptr<Random> gossip_;
   const std::unique_ptr<Random> drains_;
   const std::unique_ptr<Random> splits_;
+  const std::unique_ptr<Random> fakes_;
   SimCluster sim_;
   const std::unique_ptr<VirtualExecutor> executor_;
   // Shorter than in production, where it is ten lease lengths. Only a recovery depends on it,
@@ -371,6 +431,8 @@ class Storm {
   bool stormy_ = false;
   uint64_t crashes_ = 0;
   uint64_t pauses_ = 0;
+  uint64_t twins_ = 0;
+  uint64_t downs_ = 0;
   uint64_t lost_writes_ = 0;
   ChaosResult result_;
 };

@@ -45,12 +45,18 @@ SimNode* SimCluster::FindProcess(const remoting::ProcessId& process) const {
   return nullptr;
 }
 
-SimNode& SimCluster::Boot(const std::string& name) {
+SimNode& SimCluster::Boot(const std::string& name) { return BootLike(name, nullptr); }
+
+SimNode& SimCluster::BootTwin(const std::string& name, const std::string& twin_of) {
+  return BootLike(name, &node(twin_of));
+}
+
+SimNode& SimCluster::BootLike(const std::string& name, const SimNode* twin_of) {
   Kill(name);
   const auto lives = [this](const remoting::ProcessId& p) { return FindProcess(p) != nullptr; };
   const SimWorld world{time_, net_, store_, store_log_, oracles_, counts_, options_, lives};
   auto& node = nodes_[name];
-  node = std::make_unique<SimNode>(world, name, random_->Next() ^ seed_);
+  node = std::make_unique<SimNode>(world, name, random_->Next() ^ seed_, twin_of);
   node->Join();
   return *node;
 }

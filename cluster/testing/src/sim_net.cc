@@ -30,6 +30,10 @@ bool SimNet::IsCut(const remoting::ProcessId& from, const remoting::ProcessId& t
   return cuts_.contains({a->second.node_id, b->second.node_id});
 }
 
+bool SimNet::IsRejected(const remoting::ProcessId& from, const remoting::ProcessId& to) const {
+  return IsCut(from, to) && rejects_.contains({known_.at(from).node_id, known_.at(to).node_id});
+}
+
 bool SimNet::Loses(const remoting::ProcessId& from, const remoting::ProcessId& to) {
   if (!IsCut(from, to)) return Chance(options_.loss);
   ++lost_in_cuts_;
@@ -117,6 +121,9 @@ void SimNet::CheckSessions() {
           TellUp(*a->second, b->second->identity);
           TellUp(*b->second, a->second->identity);
         }
+      } else if (!down_.contains(pair) && IsRejected(pair.first, pair.second)) {
+        ++sessions_rejected_;
+        EndSession(pair.first, pair.second, remoting::StreamEnd::kReset);
       } else if (!down_.contains(pair)) {
         const Time since = cut_since_.try_emplace(pair, time_.Now()).first->second;
         if (time_.Now() - since >= options_.idle_timeout) {
@@ -220,6 +227,7 @@ void SimNet::Probe(const remoting::ProcessId& from, const remoting::PeerAddress&
   }
   if (refusing_.contains(to.address)) result = remoting::ProbeResult::kRefused;
   if (silent) result = remoting::ProbeResult::kInconclusive;
+  if (IsRejected(from, to.process_id)) result = remoting::ProbeResult::kRefused;
   const bool waits = result == remoting::ProbeResult::kInconclusive;
   executor_->PostAfter(waits ? timeout : 2 * Delay(), [this, from, result, done = std::move(done)] {
     if (SimEndpoint* caller = Find(from)) caller->executor->Post([result, done] { done(result); });
@@ -227,8 +235,17 @@ void SimNet::Probe(const remoting::ProcessId& from, const remoting::PeerAddress&
 }
 
 void SimNet::Cut(const std::string& from, const std::string& to) { cuts_.insert({from, to}); }
-void SimNet::Heal(const std::string& from, const std::string& to) { cuts_.erase({from, to}); }
-void SimNet::HealAll() { cuts_.clear(); }
+void SimNet::Heal(const std::string& from, const std::string& to) {
+  cuts_.erase({from, to});
+  rejects_.erase({from, to});
+}
+void SimNet::HealAll() {
+  cuts_.clear();
+  rejects_.clear();
+}
+void SimNet::Reject(const std::string& a, const std::string& b) {
+  for (auto* links : {&cuts_, &rejects_}) links->insert({{a, b}, {b, a}});
+}
 void SimNet::Hold(const std::string& to, const std::string& type) { holds_.insert({to, type}); }
 void SimNet::Release() {
   holds_.clear();

@@ -31,10 +31,12 @@ std::unique_ptr<SimPlane> Connect(const SimWorld& world, std::string link, Execu
 
 }  // namespace
 
-SimNode::SimNode(SimWorld world, std::string name, uint64_t seed)
+SimNode::SimNode(SimWorld world, std::string name, uint64_t seed, const SimNode* twin_of)
     : world_(world),
       name_(std::move(name)),
-      host_name_(world.options.new_hosts ? std::to_string(seed) : name_),
+      member_name_(twin_of != nullptr ? twin_of->member_name_ : name_),
+      machine_(world.options.new_hosts ? std::to_string(seed) : name_),
+      host_name_(twin_of != nullptr ? twin_of->host_name_ : machine_),
       random_(SeededRandom(seed ^ NameHash(name_))),
       executor_(world_.time.NewNodeExecutor()),
       records_(Connect(world_, name_, *executor_)),
@@ -85,6 +87,7 @@ void SimNode::CreateProtocols(const cluster::StoreIdentity& store) {
   }
   membership.record_timeout = std::chrono::milliseconds(200);
   membership.silent_members_are_gone = silent_are_gone_;
+  membership.trust_connection_resets = world_.options.exit_provable;
   cluster::ControlPlane* const records = is_older_ ? older_.get() : records_.get();
   membership_ = std::make_unique<cluster::Membership>(
       membership, *records, *leases_, *executor_, world_.time, *random_, NullLogger(), this, this);
@@ -125,13 +128,14 @@ const remoting::PeerAddress SimNode::peer() const {
 
 cluster::Member SimNode::Self() const {
   cluster::Member self;
-  self.node_id = name_;
+  self.node_id = member_name_;
   self.process_id = process();
   self.address = self.bound_address = endpoint_->identity.advertised_address;
   self.kinds = {"sim"};
   self.gossips = true;
   self.protocol_max = is_older_ ? cluster::kPeerLeaseLevel - 1 : cluster::kProtocolLevelMax;
   self.host_name = host_name_;
+  self.boot_id = machine_;
   self.exit_provable = world_.options.exit_provable;
   return self;
 }
@@ -265,7 +269,8 @@ void SimNode::ProbeMember(const remoting::PeerAddress& member, Duration timeout,
 }
 
 bool SimNode::ProcessIsGone(const cluster::Member& member) {
-  return world_.options.one_machine && !world_.lives(member.process_id);
+  return (world_.options.one_machine || member.boot_id == machine_) &&
+         !world_.lives(member.process_id);
 }
 
 void SimNode::Send(const remoting::PeerAddress& to, remoting::SystemBody body) {
@@ -300,7 +305,9 @@ void SimNode::OnView(const cluster::ViewPtr& view, bool continuous) {
 void SimNode::OnServingUntil(Time until) {
   host_->SetServingUntil(until);
   directory_->OnServingUntil(until);
-  if (on_peer_lease_) world_.oracles.ServesOnPeers(process(), until, world_.options.lease.length);
+  // A stop also ends what is left of an earlier peer lease, as after the revocation of a renewed lease.
+  if (!on_peer_lease_ && until != Time::min()) return;
+  world_.oracles.ServesOnPeers(process(), until, world_.options.lease.length);
 }
 
 void SimNode::OnPeerLease(Time latest_end) {

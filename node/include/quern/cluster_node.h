@@ -111,8 +111,8 @@ struct ClusterNodeOptions {
   std::string control_plane = "embedded";
   // A folder for persistent data, created if missing. `embedded` keeps grain state there, in
   // SQLite; without a folder it keeps it in memory. `local` and members:// store the data of their
-  // nats-server there. With nats:// and etcd:// the folder is not used, because grain state is in those
-  // servers, where every node finds it.
+  // nats-server there. With nats:// and etcd://, grain state is in those servers. In a cluster the folder
+  // also has a lock file, by which a node in a restarted container proves that its predecessor has ended.
   std::string data = {};
   std::vector<HostedKind> kinds = {};  // hosted before the node joins; no variable
 
@@ -211,9 +211,8 @@ struct ClusterNodeOptions {
   // of most nodes at once may stop the cluster for `outage_max`. If they do run, grains are active
   // twice. Set it for one start only.
   bool silent_members_are_gone = false;
-  // Replaces a node at once when its connections have ended and its address refuses new ones. Set it to
-  // false on all nodes if a firewall may reset the connections of a node that runs, or if another machine
-  // may get its address; the others then wait for its lease. QUERN_PROOF_OF_EXIT=no
+  // Replaces a node at once when its exit is proved: by its goodbye, or by a node on the same kernel, such
+  // as its successor. False: the others wait for its lease. QUERN_PROOF_OF_EXIT=no
   bool proof_of_exit = true;
 
   // Metrics, health checks, the dashboard and the API for the program `quern`. The variables have the
@@ -255,6 +254,11 @@ struct ClusterNodeOptions {
   Duration failover_after = Duration::zero();
   // The longest time for which a save of a kind with HomeState::kMirrored waits for its copy to begin.
   Duration mirror_every = std::chrono::milliseconds(100);
+
+  // Also replaces a node at once when its connections are reset and its address refuses new ones. Set it on
+  // all nodes or none. If a firewall or a sidecar fakes that, grains and locks have two owners for the rest
+  // of the lease. QUERN_TRUST_CONNECTION_RESETS=yes
+  bool trust_connection_resets = false;
 };
 
 class ClusterNode {

@@ -79,6 +79,7 @@ datacenter::NodeOptions NodeOptionsFrom(System& system, const ClusterNodeOptions
   node.cluster.lease = LeaseOf(options.lease, options.outage_max);
   node.cluster.silent_members_are_gone = options.silent_members_are_gone;
   node.cluster.proof_of_exit = options.proof_of_exit;
+  node.cluster.trust_connection_resets = options.trust_connection_resets;
   node.cluster.join_timeout = options.join_timeout;
   node.cluster.wire = options.wire;
   node.cluster.gossip = WithChannels(system, options.gossip);

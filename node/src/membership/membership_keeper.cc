@@ -17,7 +17,8 @@ using std::chrono::seconds;
 constexpr support::Backoff kRejoinBackoff(seconds(1), seconds(30));
 // After this time as a member, the next eviction counts as the first.
 constexpr Duration kSettled = std::chrono::minutes(1);
-// Time limit for joining again. A stop has to wait for it.
+// Time limit for joining again, or a third of the lease if that is more: a join watches a member that does
+// not answer for a fifth. A stop has to wait for it.
 constexpr Duration kRejoinTimeout = seconds(5);
 // A start may meet a sealed view, then a closed store, and then succeed.
 constexpr int kJoinAttemptsMax = 3;
@@ -47,7 +48,11 @@ MembershipKeeper::~MembershipKeeper() {
 
 Status MembershipKeeper::Join() {
   const cluster::NodeOptions& node = options_.node.cluster;
-  const Duration patience = SaturatingMultiply(std::max(node.join_timeout, node.lease.length), 2);
+  // A recovery may have to outwait the peer leases of members that have vanished.
+  const Duration patience =
+      SaturatingMultiply(std::max({node.join_timeout, node.lease.length,
+                                   std::min(node.lease.outage_max, cluster::kOutageMaxDefault)}),
+                         2);
   for (int attempt = 1;; ++attempt) {
     Status status;
     thread_->Run([&] { status = Start(node.join_timeout); });
@@ -179,7 +184,7 @@ void MembershipKeeper::Rejoin() {
 
 void MembershipKeeper::JoinAgain() {
   if (leaving_) return;
-  const Status joined = Start(kRejoinTimeout);
+  const Status joined = Start(std::max(kRejoinTimeout, options_.node.cluster.lease.length / 3));
   const Duration pause = kRejoinBackoff.At(rejoins_++);
   if (joined.ok()) {
     logger_.Log(LogLevel::kInfo, "joined the cluster again",

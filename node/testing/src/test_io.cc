@@ -8,6 +8,7 @@ namespace quern::testing::internal {
 
 TestIo::TestIo(TestWorld& world, const std::string& node)
     : world_(world),
+      node_(node),
       executor_(world.time().NewNodeExecutor()),
       transport_(world.network().NewTransport(node, *this)) {}
 

@@ -44,9 +44,13 @@ class TestIo final : public cluster::SimulatedIo {
     return world_.RunUntil(done, limit);
   }
   remoting::Streams::Wait NewWait() override;
+  bool HasExited(const cluster::Member& member) const override {
+    return world_.CanProveExit(node_, member);
+  }
 
  private:
   TestWorld& world_;
+  const std::string node_;
   std::unique_ptr<VirtualExecutor> executor_;  // null once stopped
   const std::unique_ptr<SimTransport> transport_;
   // The closures since BeginExclusive(). Shared with the waits, which may outlive this object.

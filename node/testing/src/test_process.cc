@@ -133,7 +133,12 @@ void TestProcess::JoinAgain(Duration pause) {
   });
 }
 
+void TestProcess::AddExit() {
+  if (node_ != nullptr) world_.AddExit(node_->network().identity().process_id, isolated_);
+}
+
 void TestProcess::DestroyNode() {
+  AddExit();
   joined_ = false;
   if (io_ != nullptr) std::exchange(io_, nullptr)->BeginExclusive();
   node_ = nullptr;
@@ -155,6 +160,7 @@ void TestProcess::SetPaused(bool paused) {
 
 void TestProcess::Crash() {
   if (!std::exchange(running_, false)) return;
+  AddExit();
   world_.network().Kill(options_.node);
   queues_->SetCutOff(true);
   Freeze(true);

@@ -36,7 +36,10 @@ class TestProcess {
   TestProcess& operator=(const TestProcess&) = delete;
 
   void SetPaused(bool paused);
-  void SetIsolated(bool isolated) { queues_->SetCutOff(isolated || !running_); }
+  void SetIsolated(bool isolated) {
+    isolated_ = isolated;
+    queues_->SetCutOff(isolated || !running_);
+  }
   void Crash();
   Status Stop();
 
@@ -88,6 +91,7 @@ class TestProcess {
   void OnJoined(const Status& status);
   void JoinAgain(Duration pause);
   void DestroyNode();
+  void AddExit();
   Status Leave();
   void FlushMirror();
   void Freeze(bool frozen);
@@ -116,6 +120,7 @@ class TestProcess {
   bool joined_ = false;
   bool running_ = true;
   bool paused_ = false;
+  bool isolated_ = false;
   bool in_call_ = false;  // the test waits inside a method of node_
   Status failure_;
   Status last_join_;

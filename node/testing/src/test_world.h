@@ -9,10 +9,12 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "quern/channel/memory_durable_store.h"
 #include "quern/cluster/embedded_store.h"
+#include "quern/cluster/view.h"
 #include "quern/testing/fake_clock.h"
 #include "quern/testing/sim_transport.h"
 #include "quern/testing/virtual_time.h"
@@ -55,6 +57,16 @@ class TestWorld final : private quern::internal::StepWorld {
     return *queues;
   }
 
+  // Records that a process has ended. All nodes can prove that, as on one machine, unless it was isolated;
+  // then only its successor can.
+  void AddExit(const remoting::ProcessId& process, bool was_isolated) {
+    exits_.try_emplace(process, was_isolated);
+  }
+  bool CanProveExit(const std::string& witness, const cluster::Member& member) const {
+    const auto found = exits_.find(member.process_id);
+    return found != exits_.end() && (!found->second || witness == member.node_id);
+  }
+
   VirtualTime& time() { return time_; }
   Clock& clock() { return clock_; }
   SimNetwork& network() { return network_; }
@@ -78,6 +90,7 @@ class TestWorld final : private quern::internal::StepWorld {
   cluster::EmbeddedStore store_;
   std::vector<std::unique_ptr<cluster::EmbeddedStore>> further_stores_;
   std::map<const cluster::EmbeddedStore*, std::shared_ptr<DurableStore>> queues_;
+  std::map<remoting::ProcessId, bool> exits_;  // true: it was isolated
   quern::internal::StepDriver driver_;
 };
 

@@ -10,6 +10,9 @@ from typing import Any
 
 from world import DATA, PATIENCE, SHOP, TOOL, World, lines_of
 
+# Defaults that were made safe. Each has an upgrade step in the changelog, and its former value still works.
+SAFER_DEFAULTS = {"outage_max": "1min"}
+
 TEA = {"target": "cart/alice", "message": "Add", "body": '{"item": "tea", "cents": 3}'}
 
 # The route, the body of a POST, and a part of the answer.
@@ -111,7 +114,9 @@ class OperationTest(unittest.TestCase):
         variables = {"QUERN_" + key.upper().replace(".", "_"): as_text(value) for key, value in settings.items()}
         flags = [f"--{re.sub('[._]', '-', key)}={as_text(value)}" for key, value in settings.items()]
 
-        self.check_settings(flat(tomllib.loads((DATA / "defaults.toml").read_text())))
+        defaults = flat(tomllib.loads((DATA / "defaults.toml").read_text()))
+        self.check_settings(defaults | SAFER_DEFAULTS)
+        self.check_settings(defaults, "--config", str(DATA / "defaults.toml"))
         self.check_settings(settings, "--config", str(file))
         self.check_settings(settings, **variables)
         self.check_settings(settings, *flags)

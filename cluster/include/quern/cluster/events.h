@@ -69,6 +69,8 @@ namespace quern::metric_names {
 
 // Gauges: the active nodes, and the protocol level that all nodes speak.
 inline constexpr std::string_view kClusterMembers = "quern_cluster_members";
+inline constexpr std::string_view kEvictionsWaiting = "quern_cluster_evictions_waiting";
+inline constexpr std::string_view kMembersUnreachable = "quern_cluster_members_unreachable";
 inline constexpr std::string_view kClusterLevel = "quern_cluster_protocol_level";
 // A counter with the label "event": joined, drained, left, evicted, coordinator.
 inline constexpr std::string_view kClusterChanges = "quern_cluster_changes_total";

@@ -21,8 +21,9 @@
 //     in between makes the eviction fail.
 //   - The evidence is silence or proof of exit. Silence: the lease record has not changed for the
 //     lease's full length, counting only time in which the observer's own renewals succeed. Proof:
-//     OnSessionDown and Probe, by two witnesses if the view has three or more members; or the
-//     operating system's answer on the same machine.
+//     the word of the process itself, of its kernel (ProcessIsGone) or of an operator (Down).
+//   - Members that renew their leases but cannot reach each other are separated: as few leases as
+//     possible are revoked. A process joins only after each live member has dialled it back.
 //   - Each member reads the leases of the next few live members after it, and of those whose
 //     sessions with it have ended or that it suspects. Each lease is judged by the length that its
 //     holder wrote into the view.
@@ -42,6 +43,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/former_store.h"
@@ -69,12 +71,26 @@ class MembershipPort {
   virtual void ProbeMember(const remoting::PeerAddress& member, Duration timeout,
                            std::function<void(remoting::ProbeResult)> done) = 0;
 
-  // Returns true only if the member ran on this machine, in this boot and pid namespace (equal
-  // boot_id), and no process has its pid and start time any more. False when in doubt.
+  // Returns true only if the member ran on this kernel, and the kernel knows that it has ended. False
+  // when in doubt.
   virtual bool ProcessIsGone(const Member& member) = 0;
 
   // As Network::KeepSession() if `keep` is true, else as Network::RelaxSession().
   virtual void SetSession(const remoting::PeerAddress& /*member*/, bool /*keep*/) {}
+};
+
+// The troubles that a member sees in its cluster. A member that is isolated, or has an eviction that
+// waits, cannot serve most calls.
+struct MembershipHealth {
+  // A member whose lease has run out, but which may serve on a peer lease. Its grains wait.
+  struct WaitingEviction {
+    std::string node;
+    Duration at_most{};  // until it is removed in any case
+  };
+
+  std::vector<WaitingEviction> waiting_evictions{};
+  std::vector<std::string> unreachable{};  // members that this one has failed to dial for a while
+  bool is_isolated = false;                // those are all other members, and one of them lives
 };
 
 // Notified of changes by a Membership. Executor only; must outlive the Membership.
@@ -95,6 +111,9 @@ class MembershipObserver {
   // and with Time::min() when it no longer does. It is only a report, and permits nothing.
   virtual void OnPeerLease(Time /*latest_end*/) {}
 
+  // Called after each renewal of a member's lease in the control plane.
+  virtual void OnHealth(const MembershipHealth& /*health*/) {}
+
   // Called when this incarnation has been removed from the view or has lost its lease. That is
   // final; OnServingUntil(min) was called before. To continue, call Rejoin() as a new process.
   virtual void OnEvicted(const Status& why) = 0;
@@ -112,7 +131,7 @@ struct MembershipOptions {
   LeaseTimes lease;
   uint32_t partition_count = kPartitionCount;         // only if this process creates the view
   Duration record_timeout = std::chrono::seconds(2);  // limit of one operation on the view record
-  bool proof_of_exit = true;  // false where a firewall may refuse on a member's behalf
+  bool proof_of_exit = true;  // false: only an operator's word shortens a lease
   // False if this process may only dial loopback addresses and Unix sockets.
   bool beyond_loopback = true;
   // If true, the incarnation ends as soon as the store is known to have lost writes, so that a
@@ -123,6 +142,9 @@ struct MembershipOptions {
   // The operator's word that no member has a peer lease which is silent from before this process's
   // start. Such members are evicted after their lease length, without promises.
   bool silent_members_are_gone = false;
+  // With proof_of_exit: a member with `exit_provable` also loses its lease when its sessions are reset
+  // and its address refuses connections. A firewall can fake both. Peer leases are still waited for.
+  bool trust_connection_resets = false;
 };
 
 class Membership {
@@ -138,7 +160,8 @@ class Membership {
   Membership& operator=(const Membership&) = delete;
 
   // Joins the cluster: takes the lease, enters the view as joining, and becomes active after the
-  // first renewal in its incarnation. Retries until `timeout`.
+  // first renewal in its incarnation. Retries until `timeout`. A timeout of at least the lease is extended
+  // while the eviction of a member of the same name waits for an outage_max up to the default.
   //   ALREADY_EXISTS       A live member has this node id.
   //   DEADLINE_EXCEEDED    `timeout` has passed.
   //   ABORTED              This process was admitted, but evicted before it became active.
@@ -166,6 +189,14 @@ class Membership {
   //   UNAVAILABLE  The control plane did not answer. Others evict this process once its lease has
   //                run out.
   void Close(Done done);
+
+  // Begins to evict a member. If `exited`, the caller knows that its process has ended, and it is removed
+  // at once. Otherwise its lease is revoked, and it is removed when it has stopped or its leases have run
+  // out. OK does not wait for the removal; the view shows it.
+  //   NOT_FOUND            The view has no member of that name.
+  //   FAILED_PRECONDITION  This process is no member; or `exited`, but that one answers or renews its lease.
+  //   UNAVAILABLE          The control plane did not answer. The call may be repeated.
+  void Down(std::string_view node_id, bool exited, Done done);
 
   // Joins as a new process, after OnEvicted() or a failed Join(). `self` has a new process id, and
   // therefore a new address.

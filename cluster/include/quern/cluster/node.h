@@ -61,9 +61,7 @@ struct NodeOptions {
   // address of this machine, and the log says which one.
   std::string listen_address = "127.0.0.1:0";
   // The HOST:PORT that other members dial, if it differs from listen_address: behind NAT, or in a
-  // container. Port 0 stands for the port that listen_address got. Empty: the same address. If the
-  // two differ, refused connections do not prove that this node has exited, and it is evicted only
-  // after its lease has run out.
+  // container. Port 0 stands for the port that listen_address got. Empty: the same address.
   std::string advertised_address{};
   // Required to listen beyond this machine.
   remoting::SecurityOptions security{};
@@ -72,9 +70,8 @@ struct NodeOptions {
   ControlPlane* records = nullptr;
   ControlPlane* leases = nullptr;
   LeaseTimes lease;
-  // If true, a crashed member is evicted as soon as its exit is proved. Set it to false where a
-  // firewall may refuse connections on a member's behalf: then a member is evicted only after its
-  // lease has run out.
+  // If true, a member is evicted at once when it says goodbye, or when this node shares its kernel and
+  // learns from that that it has ended. Otherwise its lease has to run out.
   bool proof_of_exit = true;
   Duration join_timeout = std::chrono::seconds(30);
   // Called once, on the executor, when this node was evicted and serves nothing any more. To
@@ -117,6 +114,13 @@ struct NodeOptions {
   // For quern/datacenter/node.h, which sets the extension (node_extension.h).
   uint32_t gateway_weight = 1;
   std::shared_ptr<NodeExtension> extension{};
+  // With proof_of_exit: a member is also evicted at once when its connections are reset and its address
+  // refuses new ones, if it has this option and listens on the address that it advertises. A firewall or
+  // a sidecar can fake that, and its grains and locks then have two owners for the rest of its lease.
+  bool trust_connection_resets = false;
+  // The node holds the lock of a file in this folder, which is created if missing. A node in another pid
+  // namespace, such as its successor in a restarted container, learns from it that this one has ended.
+  std::string exit_lock_folder{};
 };
 
 // A member as other nodes see it.
@@ -186,6 +190,15 @@ class Node {
 
   // Ends a drain, so that the node gets its share of the grains again. Fails as Drain().
   virtual Status Undrain() { return absl::UnimplementedError("undrain"); }
+
+  // Begins to evict a member, as Membership::Down(). Blocks the thread, for a few seconds at most.
+  virtual Status Down(std::string_view /*node_id*/, bool /*exited*/) {
+    return absl::UnimplementedError("down");
+  }
+
+  // Returns the troubles that this node saw at the last renewal of its lease. Never waits. The gauges
+  // quern_cluster_evictions_waiting and quern_cluster_members_unreachable count them.
+  virtual MembershipHealth health() const { return {}; }
 
   // Returns the cluster's router, which Start() has installed in the System.
   virtual MessageRouter& router() = 0;

@@ -26,6 +26,9 @@ class SimulatedIo : public remoting::AsioIo {
   // Returns the wait of the node's gossip and streams, whose handles may outlive this object.
   // Without one the node has no gossip, and keeps a session with every member instead.
   virtual remoting::Streams::Wait NewWait() { return nullptr; }
+
+  // Stands for the kernel in MembershipPort::ProcessIsGone().
+  virtual bool HasExited(const Member& /*member*/) const { return false; }
 };
 
 // Listens and begins to join. Calls `joined` on the executor, unless the node is destroyed before.

@@ -51,9 +51,8 @@ struct Member {
   MemberState state = MemberState::kJoining;
   std::vector<std::string> roles;
   std::vector<std::string> kinds;  // grains and actors that it hosts
-  // True if the end of its sessions and a refused connection to its address prove that the process
-  // has exited: the advertised address is the bound one, the port or path is bound exclusively, the
-  // listener is open from before the join until exit, and the member is not draining.
+  // True if members that trust connection resets may do so for this one: it trusts them itself, its
+  // advertised address is the bound one, and it binds that exclusively from before the join until exit.
   bool exit_provable = false;
   uint64_t pid = 0;
   uint64_t pid_start_time = 0;

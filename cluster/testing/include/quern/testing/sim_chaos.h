@@ -1,5 +1,6 @@
 // A randomized test of a simulated cluster, determined by one seed. It injects crashes, pauses,
-// partitions, false suspicions, message loss, late and repeated messages, a control plane that stalls,
+// partitions, resets from live nodes, host names that are used twice, operators that take nodes down,
+// false suspicions, message loss, late and repeated messages, a control plane that stalls,
 // returns stale reads, drops events, loses answers, loses its last writes or is recreated, nodes that
 // leave or drain, and grains that passivate, while every node keeps asking grains. Then all faults
 // end, and the cluster must converge to a correct state.

@@ -35,6 +35,10 @@ class SimCluster {
   // Starts one node, which joins as time advances.
   SimNode& Boot(const std::string& name);
 
+  // Starts a node on another machine that has the node name and the host name of a running one, as
+  // after the forced deletion of a pod. `name` stands for it in the methods of this class.
+  SimNode& BootTwin(const std::string& name, const std::string& twin_of);
+
   // Ends the process without a shutdown. Boot() with the same name starts a new one.
   void Kill(const std::string& name) { nodes_.erase(name); }
 
@@ -87,6 +91,7 @@ class SimCluster {
   SimOptions& options() { return options_; }
 
  private:
+  SimNode& BootLike(const std::string& name, const SimNode* twin_of);
   SimNode* FindProcess(const remoting::ProcessId& process) const;
   bool AwaitQuiet(Duration limit);
   void AskAllFrom(SimNode& node);

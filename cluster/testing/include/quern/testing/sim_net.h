@@ -75,6 +75,10 @@ class SimNet {
   void Heal(const std::string& from, const std::string& to);
   void HealAll();
 
+  // Cuts both directions like a firewall that answers with TCP resets: sessions end at once, and dials are
+  // refused. Heal() ends that.
+  void Reject(const std::string& a, const std::string& b);
+
   // Holds messages of this type to that node until Release(), like a queue on the way.
   void Hold(const std::string& to, const std::string& type);
   void Release();
@@ -91,6 +95,7 @@ class SimNet {
   const Options& options() const { return options_; }
   uint64_t delivered() const { return delivered_; }
   uint64_t lost_in_cuts() const { return lost_in_cuts_; }
+  uint64_t sessions_rejected() const { return sessions_rejected_; }
 
  private:
   using Pair = std::pair<remoting::ProcessId, remoting::ProcessId>;
@@ -103,6 +108,7 @@ class SimNet {
 
   SimEndpoint* Find(const remoting::ProcessId& process) const;
   bool IsCut(const remoting::ProcessId& from, const remoting::ProcessId& to) const;
+  bool IsRejected(const remoting::ProcessId& from, const remoting::ProcessId& to) const;
   // Returns true, and counts the message, if a cut or chance loses it.
   bool Loses(const remoting::ProcessId& from, const remoting::ProcessId& to);
   Duration Delay();
@@ -123,6 +129,7 @@ class SimNet {
   std::map<remoting::ProcessId, SimEndpoint*> open_;
   std::map<remoting::ProcessId, remoting::NodeIdentity> known_;  // dead ones as well
   std::set<std::pair<std::string, std::string>> cuts_;
+  std::set<std::pair<std::string, std::string>> rejects_;  // a part of the cuts
   std::set<std::string> refusing_;
   std::set<std::pair<std::string, std::string>> holds_;  // node id, type
   std::vector<std::function<void()>> held_;
@@ -133,6 +140,7 @@ class SimNet {
   uint64_t last_call_ = 0;
   uint64_t delivered_ = 0;
   uint64_t lost_in_cuts_ = 0;
+  uint64_t sessions_rejected_ = 0;
 };
 
 }  // namespace quern::testing

@@ -23,8 +23,8 @@ struct SimOptions {
   cluster::LeaseTimes lease = cluster::LeaseTimes().DividedBy(10);
   uint32_t partitions = 16;
   cluster::PlacementStrategy placement = cluster::PlacementStrategy::kHash;
-  bool exit_provable = true;
-  bool one_machine = false;  // the operating system can say that a process is gone
+  bool exit_provable = true;  // the nodes trust connection resets
+  bool one_machine = false;   // each node can ask the kernel about each other, not only a successor
   Duration call_timeout = std::chrono::milliseconds(500);
   size_t ended_epochs_max = 64;
   SimNet::Options net{};
@@ -71,7 +71,8 @@ class SimNode : public cluster::MembershipPort,
                 public cluster::DirectoryPort,
                 public cluster::MembershipObserver {
  public:
-  SimNode(SimWorld world, std::string name, uint64_t seed);
+  // With `twin_of`, it has the node name and the host name of that node, but runs on another machine.
+  SimNode(SimWorld world, std::string name, uint64_t seed, const SimNode* twin_of = nullptr);
   // Simulates a crash: the sessions end, and the state in memory is lost.
   ~SimNode() override;
   SimNode(const SimNode&) = delete;
@@ -107,6 +108,7 @@ class SimNode : public cluster::MembershipPort,
   SimHost& host() { return *host_; }
   VirtualExecutor& executor() { return *executor_; }
   int evictions() const { return evictions_; }
+  const cluster::MembershipHealth& health() const { return health_; }
   const Status& last_join() const { return last_join_; }
 
   // MembershipPort
@@ -128,6 +130,7 @@ class SimNode : public cluster::MembershipPort,
   void OnView(const cluster::ViewPtr& view, bool continuous) override;
   void OnServingUntil(Time until) override;
   void OnPeerLease(Time latest_end) override;
+  void OnHealth(const cluster::MembershipHealth& health) override { health_ = health; }
   void OnEvicted(const Status& why) override;
   void OnFrozen(const Status& why) override;
 
@@ -143,6 +146,8 @@ class SimNode : public cluster::MembershipPort,
 
   SimWorld world_;
   const std::string name_;
+  const std::string member_name_;
+  const std::string machine_;
   const std::string host_name_;
   const bool is_older_ = world_.options.older_version;
   const bool silent_are_gone_ = world_.options.silent_members_are_gone;
@@ -167,6 +172,7 @@ class SimNode : public cluster::MembershipPort,
   bool on_peer_lease_ = false;
   int evictions_ = 0;
   Status last_join_;
+  cluster::MembershipHealth health_;
 };
 
 }  // namespace quern::testing

@@ -121,7 +121,8 @@ class TestCluster {
 
   // ---- Faults
 
-  // Ends the node's process like SIGKILL: none of its code runs, and its connections break.
+  // Ends the node's process like SIGKILL: none of its code runs, and its connections break. The others
+  // prove its exit at once, as on one machine; after Isolate() only its successor can.
   void Crash(int node);
 
   // Stop and continue the node's process, like SIGSTOP and SIGCONT.
@@ -129,7 +130,7 @@ class TestCluster {
   void Resume(int node);
 
   // Silently cuts the network between these nodes and all others that exist, until Heal(). All nodes
-  // still reach the control plane, so none is evicted for it.
+  // still reach the control plane. After one to two leases the smaller side is evicted, and stays out.
   void Partition(const std::vector<int>& nodes);
 
   // Cuts the node off from all others and from the control planes, until Heal(). It is evicted when its
