@@ -10,6 +10,8 @@
 #include "etcd_limits.h"
 #include "etcd_test_cluster.h"
 #include "etcd_url.h"
+#include "quern/support/http_client.h"
+#include "quern/support/url.h"
 
 namespace quern::cluster {
 namespace {
@@ -335,6 +337,20 @@ class EtcdAbsenceTest : public ::testing::Test {
     for (int i = 0; i < count; ++i) Calls(*other).Create("o." + std::to_string(i), "1");
   }
 
+  // Returns what etcd has allocated since its start.
+  double AllocatedMegabytes() {
+    constexpr std::string_view kMetric = "\ngo_memstats_alloc_bytes_total ";
+    const auto client =
+        support::HttpClient::Make({.host = "127.0.0.1",
+                                   .port = support::Url::Split(etcd_.address()).PortOr(0).value(),
+                                   .headers = {{"Host", etcd_.address()}},
+                                   .body_bytes_max = 8 << 20});
+    const std::string page = client.value()->Send("/metrics", {}, SystemClock().Now() + 30s).body;
+    const size_t at = page.find(kMetric);
+    EXPECT_NE(at, std::string::npos) << page;
+    return std::stod(page.substr(at + kMetric.size())) / 1e6;
+  }
+
   void ExpectLoss(const std::string& why) {
     ASSERT_TRUE(events_.Await("done", 2)) << events_.Text();
     EXPECT_TRUE(plane_->store_recreated());
@@ -362,6 +378,27 @@ TEST_F(EtcdAbsenceTest, AWatchResumesWithTheEventsThatItMissed) {
 
   ASSERT_TRUE(events_.Await("deleted c.a"));
   EXPECT_EQ(events_.Text(), "put c.a=1; done; put c.b=1; deleted c.a");
+}
+
+TEST_F(EtcdAbsenceTest, AReconnectOfAQuietWatchDoesNotMakeEtcdReadItsHistory) {
+  constexpr int kMegabytes = 40;
+  const auto busy = etcd_.Connect({.url = {}, .cluster = "other"});
+  for (int i = 0; i < kMegabytes; ++i) {
+    Calls(*busy).Create("o." + std::to_string(i), std::string(1'000'000, 'x'));
+  }
+  double before = 0;
+
+  WhileAbsent([&] {
+    Restart();
+    Calls(*etcd_.Connect()).Create("c.b", "1");
+    before = AllocatedMegabytes();
+  });
+
+  ASSERT_TRUE(events_.Await("put c.b=1"));
+  calls_.Create("c.c", "1");
+  ASSERT_TRUE(events_.Await("put c.c=1"));
+  EXPECT_LT(AllocatedMegabytes() - before, kMegabytes / 2);
+  EXPECT_EQ(events_.Text(), "put c.a=1; done; gap; put c.a=1; put c.b=1; done; put c.c=1");
 }
 
 // The deletion is the very revision at which etcd compacts.

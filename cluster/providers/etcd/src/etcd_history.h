@@ -24,6 +24,8 @@ class EtcdHistory {
     revision_ = std::max(revision_, header.revision());
   }
 
+  int64_t revision() const { return revision_; }  // the highest that etcd has shown
+
   void SawRecord(std::string_view key, int64_t revision) {
     if (revision <= witness_revision_) return;
     witness_ = key;

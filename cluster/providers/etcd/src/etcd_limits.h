@@ -46,6 +46,9 @@ inline constexpr size_t kEtcdPageBytes = 2 << 20;
 // How often a list starts over because its revision was compacted between two pages.
 inline constexpr int kEtcdListRestartsMax = 3;
 
+// A watch resumes only if etcd is at most this many revisions beyond its last event, and else lists again.
+inline constexpr int64_t kEtcdResumeRevisionsMax = 16;
+
 // Time limit of the lists that watches and the sweeper make.
 inline constexpr Duration kEtcdOwnListTimeout = std::chrono::seconds(60);
 

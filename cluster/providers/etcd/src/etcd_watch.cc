@@ -28,6 +28,7 @@ void EtcdWatch::Advance() {
     revision_ = 0;
   }
   if (stream_ != 0) return;
+  if (std::exchange(interrupted_, false) && IsFarBehind()) revision_ = 0;
   if (revision_ != 0) return OpenStream();
   listing_ = true;
   ListEtcdRange(
@@ -43,6 +44,13 @@ void EtcdWatch::OnListed(const StatusOr<EtcdListing>& listing) {
   Report(Kind::kInitialDone);
   revision_ = listing->revision;
   Advance();
+}
+
+// For a stream that starts in the past, etcd decodes every later revision of all keys, and its writes
+// wait meanwhile (mvcc/watchable_store.go, syncWatchers). A list reads only the keys of this watch.
+// Progress notices would not do: Debian's etcd may send one ahead of its events (etcd issue 15220).
+bool EtcdWatch::IsFarBehind() const {
+  return link_.history().revision() - revision_ > kEtcdResumeRevisionsMax;
 }
 
 // The stream starts at the last known revision and not after it. A compaction at the first missing
@@ -63,6 +71,7 @@ void EtcdWatch::OpenStream() {
                           .on_end =
                               [self](const GrpcEnd& end) {
                                 self->stream_ = 0;
+                                self->interrupted_ = true;
                                 if (end.oversized) self->revision_ = 0;
                                 self->AdvanceLater();
                               }});

@@ -1,7 +1,7 @@
 // One watch: a list, then a stream of the changes after its revision. A stream that ends is resumed
 // at the revision of the last event, and repeated events are dropped. The watch lists again and
-// reports a gap if etcd has lost writes or cancels the stream, as after a compaction, or if a
-// response is too large or malformed.
+// reports a gap if etcd is far beyond that revision, has lost writes or cancels the stream, as after
+// a compaction, or if a response is too large or malformed.
 //
 // I/O thread only, except for Silence().
 
@@ -34,6 +34,7 @@ class EtcdWatch : public std::enable_shared_from_this<EtcdWatch> {
 
  private:
   void OnListed(const StatusOr<EtcdListing>& listing);
+  bool IsFarBehind() const;
   void OpenStream();
   void OnResponse(const std::string& bytes);
   void EndStream();
@@ -52,6 +53,7 @@ class EtcdWatch : public std::enable_shared_from_this<EtcdWatch> {
   int32_t stream_ = 0;
   Executor::TimerId timer_ = 0;
   int failures_ = 0;
+  bool interrupted_ = false;  // its stream has ended
   bool listing_ = false;
   bool listed_before_ = false;
   bool stopped_ = false;

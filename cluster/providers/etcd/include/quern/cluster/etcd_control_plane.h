@@ -11,8 +11,8 @@
 // The plane talks to one endpoint at a time. It moves to the next one when that refuses
 // connections, has no leader or is silent for endpoint_timeout. Meanwhile calls wait, each within
 // its timeout. A write whose timeout ends before it was sent returns kUnsent and is never applied
-// later. Watches resume where they were interrupted, and report kGap if etcd has compacted that
-// revision or has gone back.
+// later. Watches resume where they were interrupted. They list again and report kGap if etcd is far
+// beyond that revision, has compacted it or has gone back.
 //
 // Each object has one connection and one thread, on which it calls back. Thread-safe. Must not be
 // destroyed from inside one of its callbacks.
