@@ -35,6 +35,7 @@ int RunLabel(std::vector<std::string> arguments);
 int RunLogLevel(std::vector<std::string> arguments);
 int RunMembers(std::vector<std::string> arguments);
 int RunNew(std::vector<std::string> arguments);
+int RunReplicas(std::vector<std::string> arguments);
 int RunStack(std::vector<std::string> arguments);
 int RunTell(std::vector<std::string> arguments);
 int RunTimeline(std::vector<std::string> arguments);

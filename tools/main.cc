@@ -53,6 +53,7 @@ constexpr Command kCommands[] = {
     {"keys", "makes, replaces and checks the keys of a cluster", RunKeys},
     {"certificates", "makes, renews and checks the certificates of nodes and clients",
      RunCertificates},
+    {"replicas", "raises the replicas of a cluster's streams in NATS", RunReplicas},
     {"completion", "prints the completion for bash, zsh or fish", Completion},
     {"manual", "prints the man page", Manual},
 };

@@ -9,7 +9,7 @@
 #include "assembly/assembly.h"
 #include "control_plane/control_plane_source.h"
 #include "control_plane/home_states.h"
-#include "control_plane/missing_replicas.h"
+#include "control_plane/store_risks.h"
 #include "membership/membership_keeper.h"
 #include "operation/admin_host.h"
 #include "options/control_plane_url.h"
@@ -244,10 +244,8 @@ Status ClusterNode::Impl::StartSystem() {
   system_ = *std::move(system);
   if (Status traces = internal::StartNodeTracing(*system_, options_); !traces.ok()) return traces;
   internal::PrepareSystem(*system_, options_, source_->Queues());
-  auto& replicas = system_->Service<internal::MissingReplicas>();
-  replicas.Check(*source_, "QUERN_REPLICAS");
-  if (global_source_ != nullptr)
-    replicas.Check(*global_source_, "QUERN_GLOBAL_CONTROL_PLANE_REPLICAS");
+  system_->Service<internal::StoreRisks>().Check({source_.get(), global_source_.get()},
+                                                 options_.allow_old_nats_server);
   return home_states_.Attach(*system_, options_.lease);
 }
 

@@ -124,6 +124,7 @@ class NodeTest(unittest.TestCase):
     def cluster(self, *names, **variables):
         """Returns nodes that see each other."""
         variables.setdefault("control_plane", self.broker(variables.get("datacenter", "nats")).url())
+        variables.setdefault("allow_old_nats_server", "yes")
         nodes = [self.start(name, **variables).serving() for name in names]
         for node in nodes:
             until(lambda node=node: node.get("overview", datacenter=variables.get("datacenter", ""))["nodes_answered"] == len(names), "all members")

@@ -166,7 +166,7 @@ TEST(NatsControlPlaneTest, InvalidOptionsAreRefused) {
   EXPECT_TRUE(absl::IsInvalidArgument(connect({.url = ",", .cluster = "c"})));
   EXPECT_TRUE(absl::IsInvalidArgument(connect({.url = url})));
   EXPECT_TRUE(absl::IsInvalidArgument(connect({.url = url, .bucket = "a.b"})));
-  EXPECT_TRUE(absl::IsInvalidArgument(connect({.url = url, .cluster = "c", .replicas = 0})));
+  EXPECT_TRUE(absl::IsInvalidArgument(connect({.url = url, .cluster = "c", .replicas = -1})));
   EXPECT_TRUE(absl::IsInvalidArgument(connect({.url = url, .cluster = "c", .lease_ttl = 0s})));
 }
 

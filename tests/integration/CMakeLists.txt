@@ -14,6 +14,7 @@ if(TARGET quern_control_plane_etcd)
   target_compile_definitions(quern_faults PRIVATE QUERN_FAULTS_WITH_ETCD)
 endif()
 
+quern_cc_binary(NAME quern_store_tool SRCS store_tool.cc DEPS quern::node quern::channel_nats UNOPTIMISED)
 quern_cc_binary(NAME quern_whole_node SRCS whole_node.cc DEPS quern::node UNOPTIMISED)
 quern_cc_binary(NAME quern_datacenter_node SRCS datacenter_node.cc DEPS quern::node UNOPTIMISED)
 quern_cc_binary(NAME quern_lock_node SRCS lock_node.cc DEPS quern::node UNOPTIMISED)
@@ -43,7 +44,7 @@ foreach(case StopTest SystemdTest DeadNodeTest SettingsTest)
 endforeach()
 
 # The cases that are not listed here take long.
-foreach(case broker_restarts handshake_refused wrong_password broker_hangs member_killed watches text_that_is_not_utf8
+foreach(case broker_restarts handshake_refused wrong_password broker_hangs old_server_is_reported member_killed watches text_that_is_not_utf8
              state_too_large memory_store_on_a_cluster own_stores_on_a_cluster
              member_crashes_again_and_again two_clusters_in_one_bucket
              locks_and_leaders lock_holder_paused datacenter_drained_under_load)

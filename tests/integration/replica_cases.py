@@ -19,36 +19,34 @@ from whole_cluster import PATIENCE, WholeCluster, free_port_pairs, need_current_
 TABLES = ("control", "lease", "state")
 
 
-def start_replicas(stage: Stage) -> dict[str, Broker]:
-    """Starts the three servers of a JetStream cluster."""
-    need_current_server(stage)
-    ports = free_port_pairs(3)
-    routes = ", ".join(f'"nats://127.0.0.1:{port + 1}"' for port in ports)
-    brokers = {}
-    for number, port in enumerate(ports):
-        name = f"s{number}"
-        (stage.folder / name).mkdir(exist_ok=True)
-        configuration = f'server_name: {name}\ncluster {{ name: faults, listen: "127.0.0.1:{port + 1}", routes: [{routes}] }}'
-        brokers[name] = stage.broker(port, configuration, folder=stage.folder / name)
-        brokers[name].start()
-    return brokers
+class Servers:
+    """The servers of a JetStream cluster, which do not run yet."""
 
-
-class Replicas:
-    """Three servers, and a cluster of nodes on them."""
-
-    def __init__(self, stage: Stage) -> None:
+    def __init__(self, stage: Stage, count: int = 3) -> None:
+        need_current_server(stage)
         self.stage = stage
-        self.brokers = start_replicas(stage)
-        self.cluster = WholeCluster(stage, ",".join(broker.url() for broker in self.brokers.values()), "QUERN_REPLICAS=3")
-        self.cluster.start_all()
+        self.brokers: dict[str, Broker] = {}
+        ports = free_port_pairs(count)
+        routes = ", ".join(f'"nats://127.0.0.1:{port + 1}"' for port in ports)
+        for number, port in enumerate(ports):
+            name = f"s{number}"
+            (stage.folder / name).mkdir(exist_ok=True)
+            configuration = f'server_name: {name}\ncluster {{ name: faults, listen: "127.0.0.1:{port + 1}", routes: [{routes}] }}'
+            self.brokers[name] = stage.broker(port, configuration, folder=stage.folder / name)
+        self.url = ",".join(broker.url() for broker in self.brokers.values())
 
-    def request(self, server: str, subject: str) -> dict[str, typing.Any]:
+    def start(self, *names: str) -> None:
+        """Starts these servers, or all."""
+        for name in names or self.brokers:
+            self.brokers[name].start()
+
+    def request(self, server: str, subject: str, body: dict[str, typing.Any] | None = None) -> dict[str, typing.Any]:
         """Asks JetStream until it answers without an error, as the program `nats` would."""
+        text = json.dumps(body) if body else ""
         end = time.monotonic() + PATIENCE
         while time.monotonic() < end:
             with socket.create_connection(("127.0.0.1", self.brokers[server].port), timeout=3) as connection:
-                connection.sendall(f'CONNECT {{"verbose":false}}\r\nSUB reply 1\r\nPUB $JS.API.{subject} reply 0\r\n\r\n'.encode())
+                connection.sendall(f'CONNECT {{"verbose":false}}\r\nSUB reply 1\r\nPUB $JS.API.{subject} reply {len(text)}\r\n{text}\r\n'.encode())
                 try:
                     answer: dict[str, typing.Any] = json.loads(next(line for line in connection.makefile() if line.startswith("{")))
                 except TimeoutError:
@@ -59,6 +57,11 @@ class Replicas:
 
     def leader(self, table: str) -> str:
         return str(self.request("s0", f"STREAM.INFO.KV_faults-{table}")["cluster"]["leader"])
+
+    def replicas(self) -> dict[str, int]:
+        """Returns the number of replicas of each stream."""
+        names = self.request("s0", "STREAM.NAMES")["streams"] or []
+        return {name: self.request("s0", f"STREAM.INFO.{name}")["config"]["num_replicas"] for name in names}
 
     def signal(self, server: str, number: signal.Signals) -> None:
         process = self.brokers[server].process
@@ -79,6 +82,23 @@ class Replicas:
             shutil.copytree(self.stage.folder / name / source, self.stage.folder / name / target)
         for broker in self.brokers.values():
             broker.start()
+
+
+def start_replicas(stage: Stage) -> dict[str, Broker]:
+    """Starts the three servers of a JetStream cluster."""
+    servers = Servers(stage)
+    servers.start()
+    return servers.brokers
+
+
+class Replicas(Servers):
+    """Three servers, and a cluster of nodes on them."""
+
+    def __init__(self, stage: Stage, *variables: str) -> None:
+        super().__init__(stage)
+        self.start()
+        self.cluster = WholeCluster(stage, self.url, *variables)
+        self.cluster.start_all()
 
     def judge_without_loss(self) -> None:
         lines = self.cluster.said("lost writes") + self.cluster.said("control plane bucket") + self.cluster.said("lost a bucket")
@@ -112,15 +132,15 @@ class Replicas:
 
 @case(quick=False)
 def replicas_are_missing(stage: Stage) -> None:
-    """Three servers, of which a global control plane or a cluster uses only one"""
+    """Three servers, of which a global control plane is told to use only one"""
     servers = ",".join(broker.url() for broker in start_replicas(stage).values())
-    warning = "on only one server of the NATS cluster"
+    warning = "fewer than three replicas"
     cluster = WholeCluster(stage, "embedded", "QUERN_DATACENTER=eu", f"QUERN_GLOBAL_CONTROL_PLANE={servers}")
-    cluster.launch("a").wait_for(warning, PATIENCE, "a node warns of a global control plane without replicas")
-    WholeCluster(stage, servers).launch("b", "QUERN_CLUSTER=one").wait_for(warning, PATIENCE, "so does that of a plain cluster")
+    single = cluster.launch("a", "QUERN_GLOBAL_CONTROL_PLANE_REPLICAS=1")
+    single.wait_for(warning, PATIENCE, "a node warns of a global control plane without replicas")
 
-    replicated = cluster.launch("c", "QUERN_CLUSTER=three", "QUERN_GLOBAL_CONTROL_PLANE_REPLICAS=3")
-    replicated.wait_for("joined the cluster", PATIENCE, "the global control plane has a number of replicas of its own")
+    replicated = cluster.launch("c", "QUERN_CLUSTER=three")
+    replicated.wait_for("joined the cluster", PATIENCE, "the global control plane gets replicas by default")
     expect("a node does not warn of replicated records", not replicated.said(warning), replicated.said(warning))
 
 

@@ -17,11 +17,15 @@ PATIENCE = 120.0  # seconds for a start or a recovery: several elections and a l
 NAMES = ("n1", "n2", "n3")
 
 
+def server_version(stage: Stage) -> list[int]:
+    said = subprocess.run([stage.nats_server, "--version"], capture_output=True, text=True, check=True).stdout
+    return [int(part) for part in re.findall(r"\d+", said)[:3]]
+
+
 def need_current_server(stage: Stage) -> None:
     """Skips the case if the nats-server is too old for replicas. `./dev faults` also has a current one."""
-    said = subprocess.run([stage.nats_server, "--version"], capture_output=True, text=True, check=True).stdout
-    if [int(part) for part in re.findall(r"\d+", said)[:2]] < [2, 12]:
-        raise Skipped(f"it needs version 2.12, and this is {said.strip()}")
+    if (version := server_version(stage)) < [2, 12]:
+        raise Skipped(f"it needs nats-server 2.12, and this is {'.'.join(map(str, version))}")
 
 
 def free_port_pairs(count: int) -> list[int]:

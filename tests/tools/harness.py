@@ -38,7 +38,7 @@ COMMANDS = {
     "check": [], "datacenters": [],
 }
 NEED_DATACENTERS = ("label",)  # datacenters_test.py has these
-WITHOUT_NODE = ("new", "keys", "certificates", "completion", "manual", "dev")
+WITHOUT_NODE = ("new", "keys", "certificates", "replicas", "completion", "manual", "dev")
 
 
 def unique_name():
@@ -105,7 +105,7 @@ class Cluster:
 
     def start(self, node, **variables):
         env = {"CLUSTER": self.name, "NODE": node, "CONTROL_PLANE": f"local:{self.folder}/plane", "WORKERS": "2", "ADMIN_WRITABLE": "yes",
-               "LEASE": "120s"} | variables
+               "LEASE": "120s", "ALLOW_OLD_NATS_SERVER": "yes"} | variables
         with open(self.folder / f"{node}.log", "w", encoding="utf-8") as log:
             process = subprocess.Popen([NODE_PROGRAM], env=ENVIRONMENT | {f"QUERN_{name}": str(value) for name, value in env.items()},
                                        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, text=True)

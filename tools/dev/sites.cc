@@ -102,6 +102,7 @@ Setting Sites::SettingOf(const std::string& datacenter) const {
   Setting setting;
   auto& variables = setting.variables;
   variables["QUERN_CLUSTER"] = plan_.cluster;
+  variables["QUERN_ALLOW_OLD_NATS_SERVER"] = "yes";  // these servers never sync their data
   if (servers_.contains(datacenter)) variables["QUERN_CONTROL_PLANE"] = ControlPlaneOf(datacenter);
   if (!datacenter.empty()) variables["QUERN_DATACENTER"] = datacenter;
   if (!plan_.datacenters.empty()) {

@@ -16,6 +16,7 @@
 #include "base/process_usage.h"
 #include "base/text.h"
 #include "methods/member_servers.h"
+#include "methods/store_risks.h"
 #include "methods/wait_graph.h"
 #include "quern/cluster/events.h"
 #include "quern/datacenter/global_plane_health.h"
@@ -43,7 +44,6 @@ constexpr std::string_view kSchedulesFailing = "quern_schedules_failing";
 constexpr std::string_view kOutboxesStalled = "quern_outboxes_stalled";
 constexpr std::string_view kSchedulesKind = "quern.schedules";
 constexpr std::string_view kClaimsFrozen = "quern_cluster_claims_frozen";
-constexpr std::string_view kWithoutReplicas = "quern_cluster_planes_without_replicas";
 constexpr std::string_view kKindUnhosted = "quern_cluster_kind_unhosted";
 
 std::string Seconds(Duration duration) { return StrCat(duration / std::chrono::seconds(1), " s"); }
@@ -78,13 +78,8 @@ void CheckMembership(LocalNode& node, const MetricsSnapshot& metrics, const Prob
                  "Bring the control plane back; if it runs, the log of the node says why it "
                  "refuses. Until then no state is saved there, and no node joins.");
   }
-  if (metrics.Value(kWithoutReplicas) > 0) {
-    problems.Add(kWarning, "no_replicas",
-                 "when it started, a control plane kept its records on one of several servers",
-                 "They are lost with that server. The log of the node names the control plane. "
-                 "Raise the replicas of its streams with `nats stream edit`, also of those for "
-                 "durable queues and topics; the next restart of the "
-                 "node ends this warning.");
+  for (const StoreRisk& risk : kStoreRisks) {
+    if (metrics.Value(risk.gauge) > 0) problems.Add(kWarning, risk.id, risk.text, risk.advice);
   }
   if (metrics.Value(kClaimsFrozen) > 0) {
     problems.Add(kCritical, "claims_frozen",

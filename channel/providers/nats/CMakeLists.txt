@@ -6,7 +6,7 @@ endif()
 # part of Boost.JSON.
 quern_cc_library(
   NAME channel_nats
-  HDRS include/quern/channel/jetstream_store.h
+  HDRS include/quern/channel/internal/jetstream_names.h include/quern/channel/jetstream_store.h
   SRCS
     src/jetstream_calls.cc
     src/jetstream_format.cc

@@ -8,6 +8,8 @@ quern_cc_library(
   NAME control_plane_nats
   HDRS
     include/quern/cluster/internal/nats_client.h
+    include/quern/cluster/internal/nats_servers.h
+    include/quern/cluster/internal/replica_choice.h
     include/quern/cluster/internal/stream_settings.h
     include/quern/cluster/local_nats_server.h
     include/quern/cluster/nats_control_plane.h
@@ -39,10 +41,12 @@ quern_cc_library(
     src/nats_server_diagnosis.cc
     src/nats_server_info.cc
     src/nats_server_supervisor.cc
+    src/nats_servers.cc
     src/nats_session.cc
     src/nats_watch.cc
     src/nats_writer.cc
     src/option_file.cc
+    src/replica_choice.cc
     src/security_files.cc
     src/server_configuration.cc
     src/server_probe.cc

@@ -167,7 +167,8 @@ struct ClusterNodeOptions {
   Duration lease = std::chrono::seconds(20);  // QUERN_LEASE=20s
   // How long Start() waits for the control plane, and then for admission to the cluster.
   Duration join_timeout = std::chrono::seconds(30);
-  int replicas = 1;  // of the records in JetStream, if this node creates them
+  // Replicas of the streams that this node creates in JetStream. 0: three, if there are so many servers.
+  int replicas = 0;
 
   // Log lines go to standard error, unless `system.logger` is set. QUERN_LOG=debug,
   // QUERN_LOG_FORMAT=json
@@ -259,6 +260,9 @@ struct ClusterNodeOptions {
   // all nodes or none. If a firewall or a sidecar fakes that, grains and locks have two owners for the rest
   // of the lease. QUERN_TRUST_CONNECTION_RESETS=yes
   bool trust_connection_resets = false;
+
+  // Ends the warning of a nats-server that can lose acknowledged writes in a power failure.
+  bool allow_old_nats_server = false;
 };
 
 class ClusterNode {

@@ -42,7 +42,7 @@ class ControlPlaneSource {
     std::string data;
     Duration lease;
     Duration timeout;  // of the first connection
-    int replicas = 1;
+    int replicas = 0;
     Logger* logger = nullptr;
     ControlPlaneFiles files = {};
     // As in ClusterNodeOptions, for the servers of `members`.
@@ -77,8 +77,16 @@ class ControlPlaneSource {
   // Returns the store of durable channels and topics, or null if it has none. Never waits.
   virtual StatusOr<std::shared_ptr<DurableStore>> Queues() = 0;
 
-  // Returns true if it has several servers, but keeps its records on one. Call Connect() first.
+  // Returns true while it has several servers, but keeps its records on too few. Call Connect() first.
+  // Thread-safe.
   virtual bool LacksReplicas() const { return false; }
+
+  // Returns the arguments of `quern replicas` that name this control plane, without credentials.
+  virtual std::string ReplicasArguments() const { return {}; }
+
+  // Returns "nats-server VERSION at ADDRESS" for a server that is known to lose acknowledged writes, or
+  // "". Blocks the thread.
+  virtual std::string FindOldServer() const { return {}; }
 
   // Returns true if other nodes depend on a server that ends with this object.
   virtual bool ServesOthers() const { return false; }

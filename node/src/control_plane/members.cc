@@ -11,6 +11,8 @@
 #include "options/environment.h"
 #include "options/option_errors.h"
 #include "quern/channel/jetstream_store.h"
+#include "quern/cluster/internal/nats_servers.h"
+#include "quern/cluster/keys.h"
 #include "quern/cluster/nats_members.h"
 #include "quern/remoting/internal/address.h"
 
@@ -68,6 +70,17 @@ class MembersSource : public ControlPlaneSource {
                            .replicas = NatsMembers::kCount,
                            .logger = options_.logger,
                            .security = members_->security()});
+  }
+
+  // Each node reports its own server, so that the last warning ends with a rolling upgrade.
+  std::string FindOldServer() const override {
+    if (!members_->has_server()) return {};
+    for (const auto& server : cluster::NatsServers::Survey(members_->url()).running) {
+      if (server.name == cluster::EscapeKeyToken(options_.node) && server.MayLoseWrites()) {
+        return "nats-server " + server.version + " at " + server.address;
+      }
+    }
+    return {};
   }
 
   bool ServesOthers() const override { return members_->has_server(); }

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <atomic>
 #include <cstdlib>
 #include <string>
 #include <utility>
@@ -8,6 +9,8 @@
 #include "options/environment.h"
 #include "options/option_errors.h"
 #include "quern/channel/jetstream_store.h"
+#include "quern/cluster/internal/nats_servers.h"
+#include "quern/cluster/internal/replica_choice.h"
 #include "quern/cluster/local_nats_server.h"
 #include "quern/cluster/nats_control_plane.h"
 #include "quern/runtime/internal/cause.h"
@@ -17,6 +20,7 @@ namespace {
 
 using cluster::LocalNatsServer;
 using cluster::NatsControlPlane;
+using cluster::ReplicaChoice;
 
 // After this time a warning says what is missing, and the program continues to wait.
 constexpr Duration kFirstTry = std::chrono::seconds(1);
@@ -49,19 +53,32 @@ class NatsSource : public ControlPlaneSource {
       plane = TryToConnect(options_.timeout - first_try);
     }
     if (!plane.ok()) return Explain(plane.status());
-    lacks_replicas_ = (*plane)->lacks_replicas();
     return *std::move(plane);
   }
 
   bool LacksReplicas() const override { return lacks_replicas_; }
 
+  std::string ReplicasArguments() const override {
+    return "--control-plane " + shown_ + " --cluster " + options_.cluster +
+           (options_.datacenter.empty() ? "" : " --datacenter " + options_.datacenter);
+  }
+
+  std::string FindOldServer() const override {
+    for (const auto& server : cluster::NatsServers::Survey(url_).running) {
+      if (server.MayLoseWrites()) return "nats-server " + server.version + " at " + server.address;
+    }
+    return {};
+  }
+
   StatusOr<StateStore*> States() override { return states_.Open(*this, options_); }
   cluster::ControlPlane* StatesPlane() const override { return states_.plane(); }
 
   StatusOr<std::shared_ptr<DurableStore>> Queues() override {
+    // Buckets with three replicas prove a third server, even if that is down and the URL lacks it.
+    const bool has_three = options_.replicas == 0 && replicas_ >= ReplicaChoice::kUsual;
     return JetStreamStore({.url = url_,
                            .cluster = options_.Place(),
-                           .replicas = options_.replicas,
+                           .replicas = has_three ? ReplicaChoice::kUsual : options_.replicas,
                            .logger = options_.logger,
                            .security = Security()});
   }
@@ -69,7 +86,11 @@ class NatsSource : public ControlPlaneSource {
   std::string ToString() const override { return shown_; }
 
  private:
-  StatusOr<std::unique_ptr<NatsControlPlane>> TryToConnect(Duration timeout) const {
+  StatusOr<std::unique_ptr<NatsControlPlane>> TryToConnect(Duration timeout) {
+    const auto on_replicas = [this](int replicas, bool too_few) {
+      replicas_ = replicas;
+      lacks_replicas_ = too_few;
+    };
     return NatsControlPlane::Connect({.url = url_,
                                       .cluster = options_.Place(),
                                       .replicas = options_.replicas,
@@ -77,7 +98,8 @@ class NatsSource : public ControlPlaneSource {
                                       .connect_timeout = timeout,
                                       .logger = options_.logger,
                                       .security = Security(),
-                                      .recreates_buckets = options_.recovers});
+                                      .recreates_buckets = options_.recovers,
+                                      .on_replicas = on_replicas});
   }
 
   Status Explain(const Status& why) const {
@@ -106,7 +128,8 @@ class NatsSource : public ControlPlaneSource {
   const std::string url_;
   const std::string shown_;
   const std::unique_ptr<LocalNatsServer> server_;
-  bool lacks_replicas_ = false;
+  std::atomic<int> replicas_{0};  // as a connection has last read them
+  std::atomic<bool> lacks_replicas_{false};
   // It is destroyed before the server.
   ServerStates states_;
 };

@@ -60,7 +60,7 @@ TEST_F(JetStreamStoreTest, RefusesBadOptionsWithoutShowingCredentials) {
   EXPECT_THAT(JetStreamStore({.url = "nats://me:secret@127.0.0.1:port"}),
               StatusIs(Code::kInvalidArgument, ::testing::Not(HasSubstr("secret"))));
   cluster::NatsTestServer server;
-  EXPECT_THAT(JetStreamStore({.url = server.url(), .replicas = 0}),
+  EXPECT_THAT(JetStreamStore({.url = server.url(), .replicas = -1}),
               StatusIs(Code::kInvalidArgument, HasSubstr("replicas")));
   EXPECT_THAT(
       JetStreamStore({.url = server.url(), .security = {.ca_file = server.folder() + "/no"}}),

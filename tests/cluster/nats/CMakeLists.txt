@@ -18,9 +18,10 @@ quern_cc_test(
     nats_setup_test.cc
     nats_tls_test.cc
     nats_url_test.cc
+    replica_choice_test.cc
     ${tls_srcs}
   DEPS quern::control_plane_nats quern::control_plane_testing quern::cluster_proto quern::remoting
-       quern::support_nats quern::support_process ${tls_deps} PkgConfig::NATS
+       quern::runtime_testing quern::support_nats quern::support_process ${tls_deps} PkgConfig::NATS
   LABELS integration
   TIMEOUT 300)
 target_include_directories(quern_nats_fault_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/providers/nats/src)

@@ -101,19 +101,18 @@ TEST(NatsLossTest, AStateAbove32MiBIsRefusedWhateverTheMaxPayload) {
   EXPECT_GT((*plane)->value_bytes_max(), size_t{31} << 20);
 }
 
-TEST(NatsLossTest, SeparateServersInOneUrlAreReported) {
+TEST(NatsLossTest, SeparateServersInOneUrlAreRefused) {
   const NatsTestServer first;
   const NatsTestServer second;
-  const auto log_of = [](const std::string& url) {
-    CollectedLog log;
-    EXPECT_TRUE(NatsControlPlane::Connect({.url = url, .cluster = "c", .logger = &log}).ok());
-    return log.Text();
+  const auto connect = [](const std::string& url) {
+    return NatsControlPlane::Connect({.url = url, .cluster = "c"}).status();
   };
 
-  EXPECT_NE(log_of(first.url() + "," + second.url()).find("not one NATS cluster"),
-            std::string::npos);
-  EXPECT_EQ(log_of(first.url() + "," + first.url()).find("not one NATS cluster"),
-            std::string::npos);
+  const Status refused = connect(first.url() + "," + second.url());
+
+  EXPECT_TRUE(absl::IsFailedPrecondition(refused)) << refused;
+  EXPECT_NE(refused.message().find("not one NATS cluster"), std::string::npos) << refused;
+  EXPECT_EQ(connect(first.url() + "," + first.url()), absl::OkStatus());
 }
 
 TEST(NatsLossTest, TheLargestStateIsSavedAndALargerOneIsRefused) {

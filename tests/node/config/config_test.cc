@@ -347,7 +347,7 @@ TEST_F(ConfigTest, AWrongFlagIsRefusedWithAdvice) {
   EXPECT_THAT(Refusal({"--print-confg"}), HasSubstr("did you mean --print-config?"));
   EXPECT_EQ(Refusal({"--node", "--insecure"}), "--node needs a value: write --node=VALUE");
   EXPECT_EQ(Refusal({"--no-insecure=yes"}), "--no-insecure takes no value");
-  EXPECT_EQ(Refusal({"--replicas", "-1"}), "--replicas is \"-1\": write a whole number from 1");
+  EXPECT_EQ(Refusal({"--replicas", "-1"}), "--replicas is \"-1\": write a whole number from 0");
   EXPECT_THAT(Refusal({"--otlp-endpoint", "grpc://a:4317"}), HasSubstr("must be http or https"));
   EXPECT_THAT(Refusal({"web-1"}), HasSubstr("this program takes no arguments"));
 }

@@ -42,7 +42,7 @@ bool FindsNothing(const Answer& found) {
 }
 
 // Returns what counts after the creation of a resource was refused and its description requested.
-Answer AfterRefusal(const Resource& resource, Answer refusal, Answer found) {
+Answer AfterRefusal(const std::string& request, Answer refusal, Answer found) {
   const std::string why(refusal.error.message());
   if (!found.unfit_setting.empty()) {
     found.error = absl::FailedPreconditionError(
@@ -56,7 +56,7 @@ Answer AfterRefusal(const Resource& resource, Answer refusal, Answer found) {
     refusal.error = absl::FailedPreconditionError(
         why +
         ": create the stream with a max_bytes of your choice (nats stream add --config) and " +
-        resource.request);
+        request);
   }
   return refusal;
 }
@@ -100,18 +100,25 @@ void Calls::Attempt(const CallPtr& call) {
 // the user's permissions and the account's limits before it looks for the name (server/jetstream_api.go,
 // jsStreamCreateRequest). A consumer is created first, because that also corrects one that exists.
 void Calls::Prepare(const Resource& resource) {
-  if (!resource.use.has_value()) return Create(resource);
+  if (!resource.use.has_value()) return Create(resource, std::nullopt);
   Send({resource.info}, kRequestTimeout, [=, this](const Answer& found) {
-    FindsNothing(found) ? Create(resource) : Created(resource, found);
+    FindsNothing(found) ? Create(resource, replicas_.First()) : Created(resource, found);
   });
 }
 
 // After a refusal the resource may exist all the same, also because another process was faster.
-void Calls::Create(const Resource& resource) {
-  Send({resource.subject, resource.request}, kRequestTimeout, [=, this](const Answer& created) {
+void Calls::Create(const Resource& resource, std::optional<int> replicas) {
+  const std::string request =
+      replicas ? WithReplicas(resource.request, *replicas) : resource.request;
+  Send({resource.subject, request}, kRequestTimeout, [=, this](const Answer& created) {
+    if (replicas && (created.error.ok() || created.error_code != 0)) {
+      const std::optional<int> fewer =
+          replicas_.After(resource.name, *replicas, created.error_code);
+      if (fewer) return Create(resource, fewer);
+    }
     if (!IsRefusal(created)) return Created(resource, created);
     Send({resource.info}, kRequestTimeout, [=, this](const Answer& found) {
-      Created(resource, AfterRefusal(resource, created, found));
+      Created(resource, AfterRefusal(request, created, found));
     });
   });
 }
@@ -124,7 +131,7 @@ void Calls::Created(const Resource& resource, const Answer& answer) {
   if (result.ok() && answer.clustered && answer.replicas == 1) {
     logger_.Log(LogLevel::kWarn,
                 "a durable channel is on only one server of the NATS cluster, and is lost with it: "
-                "run `nats stream edit --replicas 3`",
+                "run `quern replicas`",
                 {{"stream", resource.name}});
   }
   if (NeedsOperator(result)) LogRefusal(resource.name, result);

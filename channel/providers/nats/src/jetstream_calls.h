@@ -14,10 +14,12 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "jetstream_format.h"
 #include "quern/cluster/internal/nats_client.h"
+#include "quern/cluster/internal/replica_choice.h"
 
 namespace quern::jetstream {
 
@@ -60,8 +62,12 @@ class Calls {
  public:
   using OnAnswer = std::function<void(const Answer&)>;
 
-  Calls(cluster::NatsClient& client, const Clock& clock, Logger& logger)
-      : client_(client), clock_(clock), logger_(logger) {}
+  Calls(cluster::NatsClient& client, const Clock& clock, Logger& logger,
+        cluster::ReplicaChoice::Options replicas)
+      : client_(client),
+        clock_(clock),
+        logger_(logger),
+        replicas_(std::move(replicas), clock, logger) {}
 
   void Start(const CallPtr& call);
 
@@ -93,7 +99,7 @@ class Calls {
  private:
   void Attempt(const CallPtr& call);
   void Prepare(const Resource& resource);
-  void Create(const Resource& resource);
+  void Create(const Resource& resource, std::optional<int> replicas);  // a consumer has none
   void Created(const Resource& resource, const Answer& answer);
   void LogRefusal(const std::string& stream, const Status& why);
   Status FailureOf(const Call& call, const Answer& answer) const;
@@ -103,6 +109,7 @@ class Calls {
   cluster::NatsClient& client_;
   const Clock& clock_;
   Logger& logger_;
+  cluster::ReplicaChoice replicas_;
   std::map<uint64_t, CallPtr> calls_;
   // These two are keyed by Resource::request, so other options prepare a resource anew.
   std::map<std::string, uint64_t> prepared_;  // with the number of replicas

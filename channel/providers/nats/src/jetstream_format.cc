@@ -1,6 +1,7 @@
 #include "jetstream_format.h"
 
 #include <algorithm>
+#include <array>
 #include <vector>
 
 #include <absl/strings/ascii.h>
@@ -14,7 +15,9 @@
 #include <boost/json/serialize.hpp>
 
 #include "jetstream_limits.h"
+#include "quern/channel/internal/jetstream_names.h"
 #include "quern/channel/internal/topic_pattern.h"
+#include "quern/cluster/internal/replica_choice.h"
 #include "quern/runtime/codec.h"
 
 namespace quern::jetstream {
@@ -37,6 +40,12 @@ constexpr char kFormatVersion = 1;
 constexpr std::string_view kQueueDescription = "quern queue 1 ";  // and the type, in base64
 
 bool IsPlain(char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_'; }
+
+std::string Readable(std::string_view name) {
+  std::string part(name.substr(0, kReadableNameBytesMax));
+  std::ranges::replace_if(part, [](char c) { return !IsPlain(c); }, '_');
+  return part;
+}
 
 int64_t Count(size_t count) { return static_cast<int64_t>(std::min<size_t>(count, INT64_MAX)); }
 
@@ -102,6 +111,9 @@ Status ErrorOf(int code, const std::string& description) {
     case 10118:  // stream offline
     case 10167:  // too many requests
       return absl::UnavailableError(text);
+    case cluster::ReplicaChoice::kNoPeers:
+      return absl::UnavailableError(text + ": " +
+                                    std::string(cluster::ReplicaChoice::kNoPeersAdvice));
     case 10039:  // not enabled for the account
       return absl::UnavailableError(
           text +
@@ -207,16 +219,19 @@ std::string Tokens(std::string_view levels, bool wildcards) {
 // A stream's name is also that of a folder, so it is short. The hash tells names apart; the rest is
 // for people.
 std::string Layout::Name(std::string_view kind, std::string_view name) const {
-  const auto readable = [](std::string_view text) {
-    std::string part(text.substr(0, kReadableNameBytesMax));
-    std::ranges::replace_if(part, [](char c) { return !IsPlain(c); }, '_');
-    return part;
-  };
   const std::string both = Token(cluster_) + "." + Token(name);
   const XXH128_hash_t hash = XXH3_128bits(both.data(), both.size());
-  return absl::StrCat(readable(cluster_), "-", std::string(kind), "-", readable(name), "-",
+  return absl::StrCat(Readable(cluster_), "-", std::string(kind), "-", Readable(name), "-",
                       absl::Hex(hash.high64, absl::kZeroPad16),
                       absl::Hex(hash.low64, absl::kZeroPad16));
+}
+
+bool IsStreamOf(std::string_view cluster, std::string_view stream) {
+  constexpr size_t kHashDigits = 32;
+  if (stream.size() - (stream.rfind('-') + 1) != kHashDigits) return false;
+  return std::ranges::any_of(std::array{"jobs", "dead", "log", "positions"}, [&](const char* kind) {
+    return stream.starts_with(absl::StrCat(Readable(cluster), "-", kind, "-"));
+  });
 }
 
 Resource Layout::Jobs(const QueueSpec& queue) const {
@@ -263,6 +278,12 @@ Resource Layout::Records(const LogSpec& log) const {
 Resource Layout::Positions(const LogSpec& log) const {
   return Stream(Name("positions", log.name), replicas_, {.keyed = true},
                 {{"max_msgs_per_subject", 1}});
+}
+
+std::string WithReplicas(const std::string& request, int replicas) {
+  json::value config = json::parse(request);
+  config.as_object()["num_replicas"] = replicas;
+  return json::serialize(config);
 }
 
 std::optional<std::string> TypeOfQueue(std::string_view description) {

@@ -48,6 +48,9 @@ class Layout {
   const int replicas_;
 };
 
+// Returns the request that creates a stream, with another number of replicas.
+std::string WithReplicas(const std::string& request, int replicas);
+
 // Returns the type that the description of a queue's stream names.
 std::optional<std::string> TypeOfQueue(std::string_view description);
 

@@ -14,6 +14,10 @@ namespace quern::jetstream {
 inline constexpr Duration kRequestTimeout = std::chrono::seconds(2);
 inline constexpr Duration kRetryPause = std::chrono::milliseconds(100);
 
+// How long a cluster that refuses three replicas gets for a third server that nothing names. A call
+// waits meanwhile.
+inline constexpr Duration kThirdServerGrace = std::chrono::seconds(1);
+
 // The wait of one pull. Without one, a pull could stay at the server for ever. The upper bound is
 // the time after which a pull is repeated that a server has lost.
 inline constexpr Duration kPullWaitMin = std::chrono::milliseconds(20);

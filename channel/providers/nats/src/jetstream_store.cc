@@ -46,7 +46,11 @@ class Store final : public DurableStore {
     client_ = owned_client_.get();
     Logger& logger = options.logger != nullptr ? *options.logger : *default_logger_;
     logger_ = &logger;
-    calls_.emplace(*client_, clock(), logger);
+    calls_.emplace(
+        *client_, clock(), logger,
+        cluster::ReplicaChoice::Options{options.replicas, kThirdServerGrace, [url = options.url] {
+                                          return cluster::NatsServers::Survey(url);
+                                        }});
     pulls_.emplace(*client_, *calls_, clock());
     reads_.emplace(*client_, *calls_, *pulls_, clock(), logger);
     sweeper_.emplace(*client_, *calls_, clock());
@@ -413,8 +417,8 @@ class Store final : public DurableStore {
 
 StatusOr<std::shared_ptr<DurableStore>> JetStreamStore(JetStreamStoreOptions options) {
   Status valid = durable::CheckName("name of the cluster", options.cluster);
-  if (options.replicas < 1 || options.replicas > jetstream::kReplicasMax) {
-    valid = absl::InvalidArgumentError("replicas is not between 1 and 5");
+  if (options.replicas < 0 || options.replicas > jetstream::kReplicasMax) {
+    valid = absl::InvalidArgumentError("replicas is not between 0 and 5");
   }
   auto store = std::make_shared<jetstream::Store>(options);
   if (valid.ok()) valid = store->Open(options);

@@ -1,5 +1,7 @@
 #include "nats_bucket.h"
 
+#include <algorithm>
+#include <optional>
 #include <string_view>
 
 #include <absl/strings/cord.h>
@@ -77,8 +79,11 @@ Status Failed(const std::string& what, const std::string& why, int code = 0) {
   if (code == JSStreamReplicasNotSupportedErr) {
     return absl::FailedPreconditionError(
         text +
-        ": a single server needs QUERN_REPLICAS=1; a global control plane can have another number, "
-        "QUERN_GLOBAL_CONTROL_PLANE_REPLICAS");
+        ": leave QUERN_REPLICAS unset for a single server; a global control plane can have another "
+        "number, QUERN_GLOBAL_CONTROL_PLANE_REPLICAS");
+  }
+  if (code == ReplicaChoice::kNoPeers) {
+    return absl::UnavailableError(text + ": " + std::string(ReplicaChoice::kNoPeersAdvice));
   }
   if (code == JSNoLimitsErr) {
     return absl::FailedPreconditionError(
@@ -150,7 +155,7 @@ std::string HowToCreate(const NatsBucket& bucket, int replicas) {
       kRepublishedSubjects, R"("}})");
 }
 
-Status Create(const SetupLink& link, const NatsBucket& bucket, int replicas) {
+Status Create(const SetupLink& link, const NatsBucket& bucket, ReplicaChoice& choice) {
   jsOptions options;
   jsOptions_Init(&options);
   options.Wait = link.timeout_ms;
@@ -160,9 +165,18 @@ Status Create(const SetupLink& link, const NatsBucket& bucket, int replicas) {
     return Failed("reach JetStream", support::NatsWords(s));
   }
   const support::NatsPtr<jsCtx> context(raw);
-  StreamSetup setup(bucket, replicas);
+  int replicas = std::max(choice.First(), bucket.replicas);
   jsErrCode code{};
-  const natsStatus s = js_AddStream(nullptr, raw, &setup.config, nullptr, &code);
+  natsStatus s = NATS_OK;
+  while (true) {
+    StreamSetup setup(bucket, replicas);
+    code = {};
+    s = js_AddStream(nullptr, raw, &setup.config, nullptr, &code);
+    if (s != NATS_OK && code == 0) break;  // there is no answer
+    const std::optional<int> fewer = choice.After(bucket.stream, replicas, code);
+    if (!fewer.has_value() || *fewer < bucket.replicas) break;
+    replicas = *fewer;
+  }
   if (s == NATS_OK) return absl::OkStatus();
   const std::string what = "create stream " + bucket.stream;
   if (s == NATS_TIMEOUT) return Unanswered(what, "$JS.API.STREAM.CREATE." + bucket.stream);
@@ -188,9 +202,9 @@ std::string_view NatsBucket::KeyOf(std::string_view subject) const {
 
 // It looks before it creates, because a server checks the user's permissions and the account's limits
 // before it looks for the name (nats-server, server/jetstream_api.go, jsStreamCreateRequest).
-Status EnsureBucket(const SetupLink& link, const NatsBucket& bucket, int replicas) {
+Status EnsureBucket(const SetupLink& link, const NatsBucket& bucket, ReplicaChoice& choice) {
   const Status adopted = Adopt(link, bucket);
-  return absl::IsNotFound(adopted) ? Create(link, bucket, replicas) : adopted;
+  return absl::IsNotFound(adopted) ? Create(link, bucket, choice) : adopted;
 }
 
 bool IsUnanswered(const Status& failure, const std::string& subject) {

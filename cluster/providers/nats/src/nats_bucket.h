@@ -10,6 +10,7 @@
 
 #include <nats/nats.h>
 
+#include "quern/cluster/internal/replica_choice.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
 
@@ -48,12 +49,12 @@ struct SetupLink {
   int64_t timeout_ms;  // of each request
 };
 
-// Creates the bucket's stream, or adopts an existing one. Blocks the thread for a few attempts at
-// most.
+// Creates the bucket's stream, or adopts an existing one. A stream that had several replicas gets no
+// fewer. Blocks the thread for a few attempts at most.
 //   UNAVAILABLE          Try again.
 //   RESOURCE_EXHAUSTED   The server's disk or the account has no space.
 //   FAILED_PRECONDITION  The stream exists with a configuration that would lose records.
-Status EnsureBucket(const SetupLink& link, const NatsBucket& bucket, int replicas);
+Status EnsureBucket(const SetupLink& link, const NatsBucket& bucket, ReplicaChoice& choice);
 
 // Returns true if EnsureBucket() has failed because a request to `subject` got no answer.
 bool IsUnanswered(const Status& failure, const std::string& subject);

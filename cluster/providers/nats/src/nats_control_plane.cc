@@ -7,6 +7,7 @@
 
 #include "default_logger.h"
 #include "nats_session.h"
+#include "quern/cluster/internal/nats_servers.h"
 #include "quern/cluster/option_timeout.h"
 #include "quern/support/nats_url.h"
 
@@ -16,21 +17,6 @@ namespace {
 bool IsBucketByte(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
          c == '-';
-}
-
-// Returns a bucket name for a cluster. The escape character '=' is not allowed there, so '_'
-// replaces it.
-std::string BucketOf(const std::string& cluster) {
-  std::string name;
-  for (const char c : cluster) {
-    if (c == '_') {
-      name += "__";
-    } else {
-      for (const char e : EscapeKeyToken(std::string_view(&c, 1)))
-        name.push_back(e == '=' ? '_' : e);
-    }
-  }
-  return name;
 }
 
 Status Check(const NatsControlPlaneOptions& options) {
@@ -45,8 +31,8 @@ Status Check(const NatsControlPlaneOptions& options) {
   if (options.lease_ttl <= Duration::zero()) {
     return absl::InvalidArgumentError("NatsControlPlane: lease_ttl is not positive");
   }
-  if (options.replicas < 1) {
-    return absl::InvalidArgumentError("NatsControlPlane: replicas is less than 1");
+  if (options.replicas < 0) {
+    return absl::InvalidArgumentError("NatsControlPlane: replicas is negative");
   }
   return CheckTimeout("NatsControlPlane: connect_timeout", options.connect_timeout);
 }

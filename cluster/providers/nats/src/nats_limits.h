@@ -77,6 +77,12 @@ inline constexpr int64_t kNatsSetupTryMs = 1000;
 inline constexpr int64_t kNatsSetupTryMaxMs = 3000;
 inline constexpr Duration kNatsSetupPause = std::chrono::milliseconds(100);
 
+// How long a cluster that refuses three replicas gets for a third server that nothing names.
+inline constexpr Duration kNatsThirdServerGrace = std::chrono::seconds(5);
+
+// Buckets with too few replicas are read again at this interval.
+inline constexpr Duration kNatsReplicaAuditPause = std::chrono::seconds(5);
+
 // Reads in progress for one listing. The number is small because a server drops the requests of all
 // clients when 10,000 are queued (nats-server, server/jetstream_api.go,
 // JSDefaultRequestQueueLimit).

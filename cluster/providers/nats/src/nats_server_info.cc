@@ -99,6 +99,8 @@ bool IsVersionFrom(std::string_view version, int major, int minor, int patch) {
   return parts >= std::array{major, minor, patch};
 }
 
+bool HasAtomicReplicas(std::string_view version) { return IsVersionFrom(version, 2, 9, 21); }
+
 Status CheckReplicatedWrites(std::vector<std::string> addresses, Logger& logger) {
   for (size_t i = 0; i < addresses.size(); ++i) {
     const std::string address = addresses[i];
@@ -111,7 +113,7 @@ Status CheckReplicatedWrites(std::vector<std::string> addresses, Logger& logger)
           {{"server", address}, {"why", info.status().ToString()}});
       continue;
     }
-    if (!IsVersionFrom(info->version, 2, 9, 21)) {
+    if (!HasAtomicReplicas(info->version)) {
       return absl::FailedPreconditionError(
           "nats-server " + info->version + " at " + address +
           " may apply two writes that expect the same revision when a bucket has replicas: upgrade "
@@ -124,24 +126,26 @@ Status CheckReplicatedWrites(std::vector<std::string> addresses, Logger& logger)
   return absl::OkStatus();
 }
 
-void ReportSeparateServers(const std::vector<std::string>& addresses, Logger& logger) {
-  if (addresses.size() < 2) return;
+// Different names of clusters prove nothing: gateways and leaf links share one JetStream.
+Status CheckOneStore(const std::vector<std::string>& addresses) {
+  if (addresses.size() < 2) return absl::OkStatus();
   std::string first_id;
   std::string first_address;
   for (const std::string& address : addresses) {
     const StatusOr<ServerInfo> info = ReadServerInfo(address, kNatsGreetingTimeout);
     if (!info.ok()) continue;
-    if (!info->cluster.empty()) return;
+    if (!info->cluster.empty()) break;
     if (first_id.empty()) {
       first_id = info->id;
       first_address = address;
     } else if (info->id != first_id) {
-      return logger.Log(LogLevel::kError,
-                        "the servers in the url are not one NATS cluster, so nodes will split "
-                        "between them and lose state: name one server, or make them a cluster",
-                        {{"server", first_address}, {"other", address}});
+      return absl::FailedPreconditionError(
+          first_address + " and " + address +
+          " are not one NATS cluster, so nodes would split between them and lose state: name only "
+          "the server that has the data, or make them a cluster");
     }
   }
+  return absl::OkStatus();
 }
 
 }  // namespace quern::cluster

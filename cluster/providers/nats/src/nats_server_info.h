@@ -31,15 +31,18 @@ std::string ReadRefusal(const std::string& address, Duration timeout);
 // malformed.
 bool IsVersionFrom(std::string_view version, int major, int minor, int patch);
 
+// Returns true if servers of this version compare and set replicated records atomically.
+bool HasAtomicReplicas(std::string_view version);
+
 // Checks that the servers at `addresses`, and the servers that those name, compare and set
 // replicated writes atomically. FAILED_PRECONDITION names a server that does not. Servers without
 // an answer are skipped, because a cluster also works without one of them; `logger` gets a warning.
 // Blocks the thread.
 Status CheckReplicatedWrites(std::vector<std::string> addresses, Logger& logger);
 
-// Logs an error if two of `addresses` lead to single servers, each of which has its own data. Blocks
-// the thread.
-void ReportSeparateServers(const std::vector<std::string>& addresses, Logger& logger);
+// Returns FAILED_PRECONDITION if two of `addresses` lead to single servers, each of which has its own
+// data. Blocks the thread.
+Status CheckOneStore(const std::vector<std::string>& addresses);
 
 }  // namespace quern::cluster
 

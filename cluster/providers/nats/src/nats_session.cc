@@ -205,7 +205,7 @@ void NatsControlPlane::Session::SetUp() {
   }
   for (const NatsBucket& bucket : buckets_) {
     const Status ensured =
-        EnsureBucket({connection_.get(), set_up_try_ms_}, bucket, options_.replicas);
+        EnsureBucket({connection_.get(), set_up_try_ms_}, bucket, replica_choice_);
     if (absl::IsFailedPrecondition(ensured) || absl::IsResourceExhausted(ensured)) {
       return AnswerOpen(ensured);
     }
@@ -237,6 +237,7 @@ void NatsControlPlane::Session::TookBucket(NatsBucket& bucket,
                                            int tries) {
   if (summary.ok()) {
     bucket.replicas = summary->replicas;
+    replica_audit_.Saw(bucket.stream, *summary);
     if (summary->message_bytes_max > 0) {
       const auto limit = static_cast<size_t>(summary->message_bytes_max);
       value_bytes_max_ =
@@ -245,7 +246,6 @@ void NatsControlPlane::Session::TookBucket(NatsBucket& bucket,
   }
   if (!set_up_) {
     if (!summary.ok()) return SetUpLater(absl::UnavailableError(summary.status().message()));
-    if (summary->clustered && summary->replicas == 1) lacks_replicas_ = true;
     bucket.created = summary->created;
     bucket.Saw(summary->last_sequence);
     set_up_ = std::ranges::none_of(buckets_, [](const auto& b) { return b.created.empty(); });
@@ -253,9 +253,8 @@ void NatsControlPlane::Session::TookBucket(NatsBucket& bucket,
     // Existing buckets may have replicas that this call did not request.
     const bool replicated =
         std::ranges::any_of(buckets_, [](const auto& b) { return b.replicas > 1; });
-    if (!replicated) ReportSeparateServers(addresses_, *options_.logger);
     return AnswerOpen(replicated ? CheckReplicatedWrites(addresses_, *options_.logger)
-                                 : absl::OkStatus());
+                                 : CheckOneStore(addresses_));
   }
   if (absl::IsNotFound(summary.status())) return TookMissingBucket(bucket);
   if (absl::IsCancelled(summary.status())) return;
@@ -289,8 +288,8 @@ void NatsControlPlane::Session::TookMissingBucket(NatsBucket& bucket) {
 
 void NatsControlPlane::Session::Recreate(NatsBucket& bucket) {
   if (!options_.recreates_buckets || connection_.get() == nullptr) return;
-  const Status created = EnsureBucket({connection_.get(), kNatsSetupTryMs}, bucket,
-                                      std::max(options_.replicas, bucket.replicas));
+  const Status created =
+      EnsureBucket({connection_.get(), kNatsSetupTryMs}, bucket, replica_choice_);
   if (!created.ok()) OnTrouble(std::string(created.message()));
   Doubt(bucket);
 }

@@ -24,6 +24,7 @@
 #include "nats_writer.h"
 #include "quern/cluster/nats_control_plane.h"
 #include "quern/runtime/internal/cause.h"
+#include "replica_audit.h"
 
 namespace quern::cluster {
 
@@ -46,7 +47,7 @@ class NatsControlPlane::Session {
   bool store_recreated() const { return store_recreated_ && forgets_ == 0; }
   void ForgetLostWrites();
   size_t value_bytes_max() const { return value_bytes_max_; }
-  bool lacks_replicas() const { return lacks_replicas_; }
+  bool lacks_replicas() const { return replica_audit_.too_few(); }
 
  private:
   class Handle;
@@ -88,11 +89,17 @@ class NatsControlPlane::Session {
   std::atomic<bool> store_recreated_{false};
   std::atomic<int> forgets_{0};  // calls of ForgetLostWrites() that the loop has yet to run
   std::atomic<size_t> value_bytes_max_{SIZE_MAX};
-  std::atomic<bool> lacks_replicas_{false};
   std::atomic<uint64_t> last_receiver_{0};
 
   // The loop's thread only.
   std::map<uint64_t, std::shared_ptr<NatsWatch>> watches_;
+  ReplicaChoice replica_choice_{{options_.replicas, kNatsThirdServerGrace,
+                                 [this] { return NatsServers::Survey(options_.url); }},
+                                *options_.clock,
+                                *options_.logger};
+  ReplicaAudit replica_audit_{loop_, options_, [this] {
+                                for (NatsBucket& bucket : buckets_) Doubt(bucket);
+                              }};
   bool set_up_ = false;
   uint64_t set_up_timer_ = 0;
   int64_t set_up_try_ms_ = kNatsSetupTryMs;

@@ -23,7 +23,7 @@ namespace quern {
 struct JetStreamStoreOptions {
   std::string url;                // as cluster::NatsControlPlaneOptions::url
   std::string cluster = "quern";  // stores with the same name share their queues and logs
-  int replicas = 1;               // of the streams that this store creates
+  int replicas = 0;               // of new streams; 0: as in NatsControlPlaneOptions
   Logger* logger = nullptr;       // null: warnings and errors to standard error
   cluster::NatsSecurity security = {};
 };

@@ -29,6 +29,7 @@
 #ifndef QUERN_CLUSTER_NATS_CONTROL_PLANE_H_
 #define QUERN_CLUSTER_NATS_CONTROL_PLANE_H_
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -67,9 +68,10 @@ struct NatsControlPlaneOptions {
   std::string url;
   std::string cluster = {};  // part of the buckets' names
   std::string bucket = {};   // their common prefix [A-Za-z0-9_-]+; empty: from `cluster`
-  // Replicas of the buckets that this call creates. More than one requires nats-server 2.9.21 or
-  // later on every server of the cluster; older servers are refused.
-  int replicas = 1;
+  // Replicas of the buckets that this call creates. 0: three on a NATS cluster, two on one of two
+  // servers, and one on a single server. More than one requires nats-server 2.9.21 or later on every
+  // server of the cluster; older servers get one by default, and are refused for more.
+  int replicas = 0;
   Duration lease_ttl = std::chrono::seconds(20);  // records expire after ten times this
   Duration connect_timeout = std::chrono::seconds(10);
   // How often watches compare their state with the bucket. This finds events that were lost with a
@@ -80,6 +82,9 @@ struct NatsControlPlaneOptions {
   NatsSecurity security = {};
   // Creates a bucket again when it is found to be gone. Otherwise its calls fail until it is back.
   bool recreates_buckets = false;
+  // Called on the plane's thread each time it has read the replicas of a bucket, with the lowest
+  // number of all buckets and with lacks_replicas().
+  std::function<void(int replicas, bool too_few)> on_replicas = nullptr;
 };
 
 class NatsControlPlane : public ControlPlane {
@@ -90,7 +95,8 @@ class NatsControlPlane : public ControlPlane {
   //   PERMISSION_DENIED    A server refuses the credentials or the client's certificate, or asks
   //                        for them in vain. Returned at once.
   //   UNAVAILABLE          No server with JetStream answered within connect_timeout.
-  //   FAILED_PRECONDITION  A bucket exists with a configuration that would lose records.
+  //   FAILED_PRECONDITION  A bucket exists with a configuration that would lose records, or the url
+  //                        names single servers that have different data.
   //   RESOURCE_EXHAUSTED   The server's disk or the account has no space for the buckets.
   static StatusOr<std::unique_ptr<NatsControlPlane>> Connect(NatsControlPlaneOptions options);
 
@@ -123,7 +129,7 @@ class NatsControlPlane : public ControlPlane {
   bool store_recreated() const override;
   void ForgetLostWrites() override;
 
-  // Returns true if, at Connect(), a bucket was on one server although that is part of a cluster.
+  // Returns true while a bucket on a NATS cluster has one replica, or two although `replicas` is not 2.
   bool lacks_replicas() const;
 
   class Session;
