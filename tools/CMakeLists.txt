@@ -17,6 +17,7 @@ quern_cc_library(
     output/text.h
     output/text_table.h
     secrets/certificate_folder.h
+    secrets/deployment_secrets.h
     secrets/key_file.h
   SRCS
     client/endpoint.cc
@@ -30,6 +31,7 @@ quern_cc_library(
     output/text_table.cc
     secrets/certificate_folder.cc
     secrets/certificates.cc
+    secrets/deployment_secrets.cc
     secrets/key_file.cc
     secrets/keys.cc
   DEPS quern::cluster quern::remoting quern::support_tls OpenSSL::Crypto
@@ -61,6 +63,9 @@ quern_cc_library(
     operate/output_option.h
     operate/session.h
     operate/verdict.h
+    project/deploy_folder.h
+    project/deployment.h
+    project/host_list.h
     project/project_files.h
   SRCS
     client/admin_client.cc
@@ -83,11 +88,16 @@ quern_cc_library(
     operate/steering.cc
     operate/top.cc
     operate/verdict.cc
+    project/deploy.cc
+    project/deploy_folder.cc
+    project/deployment.cc
+    project/host_list.cc
     project/new.cc
     project/project_files.cc
   DEPS quern::tools quern::admin_proto
-  PRIVATE_DEPS quern::node absl::str_format absl::strings absl::time Boost::headers
+  PRIVATE_DEPS quern::node absl::str_format absl::strings absl::time Boost::headers quern::support
   COLD INTERNAL)
+quern_unit(quern_tools_commands project project/)
 
 add_subdirectory(dev)
 add_subdirectory(replicas)

@@ -25,6 +25,7 @@ int RunCheck(std::vector<std::string> arguments);
 int RunConfig(std::vector<std::string> arguments);
 int RunDatacenters(std::vector<std::string> arguments);
 int RunDeadLetters(std::vector<std::string> arguments);
+int RunDeploy(std::vector<std::string> arguments);
 int RunDescribe(std::vector<std::string> arguments);
 int RunDrain(std::vector<std::string> arguments);
 int RunExplain(std::vector<std::string> arguments);

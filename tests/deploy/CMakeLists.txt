@@ -15,6 +15,9 @@ if(NOT QUERN_PYTHON_WITH_YAML)
   set(QUERN_PYTHON_WITH_YAML python3)  # the tests then fail, and name the missing module
 endif()
 
+add_test(NAME deploy.datacenters COMMAND ${QUERN_PYTHON_WITH_YAML} -B ${CMAKE_CURRENT_SOURCE_DIR}/datacenters_test.py $<TARGET_FILE:quern_tool>)
+set_tests_properties(deploy.datacenters PROPERTIES LABELS integration TIMEOUT 240)
+
 foreach(part Systemd Container Kubernetes Monitoring)
   string(TOLOWER ${part} name)
   add_test(NAME deploy.${name} COMMAND ${QUERN_PYTHON_WITH_YAML} -B ${CMAKE_CURRENT_SOURCE_DIR}/deploy_test.py ${PROJECT_BINARY_DIR}

@@ -38,7 +38,7 @@ COMMANDS = {
     "check": [], "datacenters": [],
 }
 NEED_DATACENTERS = ("label",)  # datacenters_test.py has these
-WITHOUT_NODE = ("new", "keys", "certificates", "replicas", "completion", "manual", "dev")
+WITHOUT_NODE = ("new", "deploy", "keys", "certificates", "replicas", "completion", "manual", "dev")
 
 
 def unique_name():

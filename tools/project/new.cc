@@ -10,12 +10,11 @@
 #include <utility>
 #include <vector>
 
-#include <absl/strings/ascii.h>
-
 #include "tools/command_line.h"
 #include "tools/commands.h"
 #include "tools/files.h"
 #include "tools/output/text.h"
+#include "tools/project/host_list.h"
 #include "tools/project/project_files.h"
 
 namespace quern::tools {
@@ -33,20 +32,12 @@ Examples
   quern new . --name shop    in this folder
 )";
 
-constexpr size_t kNameBytesMax = 60;
-
 // CMake and its generators have targets or files with these names.
 constexpr std::string_view kReservedNames[] = {
     "all",      "clean",   "depend",     "edit_cache",     "help",
     "install",  "package", "test",       "preinstall",     "rebuild_cache",
     "Makefile", "Testing", "CMakeFiles", "package_source", "ALL_BUILD",
     "INSTALL",  "PACKAGE", "RUN_TESTS",  "ZERO_CHECK"};
-
-bool IsProjectName(const std::string& name) {
-  const auto is_allowed = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_'; };
-  return !name.empty() && name.size() <= kNameBytesMax && absl::ascii_isalpha(name.front()) &&
-         std::ranges::all_of(name, is_allowed);
-}
 
 std::string ProjectNameOf(const fs::path& folder) {
   std::error_code error;
@@ -103,9 +94,10 @@ int RunNew(std::vector<std::string> arguments) {
   if (const std::optional<int> code = line.Parse(std::move(arguments))) return *code;
 
   if (name.empty()) name = ProjectNameOf(folder);
-  if (!IsProjectName(name)) {
+  if (!IsPlainName(name)) {
     return line.Refuse("\"" + name + "\" cannot name a project. Give --name a letter and up to " +
-                       std::to_string(kNameBytesMax - 1) + " further letters, digits, '-' or '_'");
+                       std::to_string(kPlainNameBytesMax - 1) +
+                       " further letters, digits, '-' or '_'");
   }
   if (std::ranges::count(kReservedNames, name) > 0) {
     return line.Refuse("CMake reserves the name \"" + name + "\". Choose another one with --name");
