@@ -14,17 +14,24 @@ quern_cc_library(
     include/quern/datacenter/simulated_node.h
   SRCS
     src/client/client.cc
+    src/home/attendance.cc
     src/home/claims.cc
     src/home/evacuation.cc
     src/home/global_plane_check.cc
     src/home/global_plane_health.cc
+    src/home/global_recovery.cc
     src/home/hand_overs.cc
     src/home/home_keeper.cc
     src/home/home_member.cc
+    src/home/home_memory.cc
     src/home/home_table.cc
     src/home/lease_records.cc
+    src/home/lease_seal.cc
+    src/home/loss_watch.cc
     src/home/own_lease.cc
+    src/home/self_drain.cc
     src/home/succession.cc
+    src/node/foreign_plane.cc
     src/node/node.cc
     src/node/node_options.cc
     src/node/topic_port.cc

@@ -210,7 +210,6 @@ Status ClusterNode::Impl::Connect() {
   if (options_.datacenter.empty()) return absl::OkStatus();
   ControlPlaneSource::Options global = SourceOptions("global_control_plane");
   global.datacenter.clear();
-  global.recovers = false;
   if (options_.global_control_plane_replicas != 0)
     global.replicas = options_.global_control_plane_replicas;
   UseGlobalFiles(options_, global.files);
@@ -260,6 +259,8 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
   if (!options_.data.empty() && url_.kind != ControlPlaneUrl::Kind::kEmbedded) {
     options.cluster.exit_lock_folder = options_.data + "/processes";
   }
+  options.global_states = home_states_.plane();
+  if (global_source_ != nullptr && !global_source_->IsDurable()) options.homes.recovers = false;
   return options;
 }
 

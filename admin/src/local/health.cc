@@ -56,12 +56,19 @@ std::vector<HealthCheck> Health::Ready() {
         {kDatacenterNotDrained, own == nullptr || !own->drained, "its datacenter is drained"});
     // An outage for all nodes must not take them all out of the load balancer.
     using datacenter::GlobalPlaneHealth;
-    const bool is_cut_off =
-        GlobalPlaneHealth::Of(system_)->state() == GlobalPlaneHealth::State::kCutOff;
+    const auto global = GlobalPlaneHealth::Of(system_);
+    const bool is_cut_off = global->state() == GlobalPlaneHealth::State::kCutOff;
     checks.push_back({"global_control_plane", !is_cut_off || !is_member,
                       "the node cannot reach the global control plane, although its datacenter "
                       "can; its global grains fail",
-                      "Mend its connection, or move its grains with: quern drain NODE"});
+                      "Mend its connection. Until then it drains itself, if other nodes host all "
+                      "its kinds."});
+    checks.push_back({"homes", global->homes() == GlobalPlaneHealth::Homes::kLeased || !is_member,
+                      global->homes() == GlobalPlaneHealth::Homes::kUnknown
+                          ? "the node has not learnt the datacenters and their homes"
+                          : "the node gets no lease for global grains from its datacenter",
+                      "Check the two oldest members of its datacenter, and whether most members "
+                      "are silent. It ends when those answer or are evicted."});
   }
   return Complete(std::move(checks));
 }

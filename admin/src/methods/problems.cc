@@ -66,8 +66,8 @@ struct Problems {
 
 void CheckMembership(LocalNode& node, const MetricsSnapshot& metrics, const Problems& problems) {
   for (const HealthCheck& check : node.health.Ready()) {
-    const bool is_severe =
-        check.name == "member" || check.name == "lease" || check.name == "global_control_plane";
+    const bool is_severe = check.name == "member" || check.name == "lease" ||
+                           check.name == "global_control_plane" || check.name == "homes";
     if (!check.ok && check.name != kDatacenterNotDrained)  // CheckHomes() reports that one once
       problems.Add(is_severe ? kCritical : kWarning, "not_ready", check.detail, check.advice);
   }
@@ -178,8 +178,9 @@ void CheckGlobalPlane(LocalNode& node, const Problems& problems) {
     Problems{problems.overview}.Add(
         kCritical, std::string(kGlobalWritesLost),
         "the global control plane has lost writes, so global grains have stopped",
-        "Stop all nodes of all datacenters, and only then start them. For mirrored grains, first "
-        "see docs/operate/backup.md.");
+        "They continue by themselves after one lease. With QUERN_RECOVER_CONTROL_PLANE=no, stop "
+        "all "
+        "nodes of all datacenters, and only then start them.");
   }
 }
 

@@ -41,6 +41,13 @@ struct LockNode {
   std::function<void(Executor::Closure)> post;  // for any thread, also after the node has ended
 };
 
+// Returns the number after which those of claims and sessions begin. A restored global control plane may
+// hold older claims of this process, which must not be taken for new ones.
+inline uint64_t NumbersUsedBefore(const LockNode& node) {
+  constexpr int kBitsPerIncarnation = 44;
+  return node.datacenter.empty() ? 0 : (node.store.number - 1) << kBitsPerIncarnation;
+}
+
 struct LockContext {
   // Acts as LockPeers::IsGone(), also for the own claims.
   bool IsGone(const v1::LockClaim& claim) const {
@@ -64,7 +71,7 @@ struct LockContext {
   // Why no lock may be taken now, or OK.
   std::function<Status()> impediment{};
   // Orders claims, readings and calls to the control plane within this process.
-  uint64_t last_number = 0;
+  uint64_t last_number = NumbersUsedBefore(node);
   int watches = 0;
   CallWindow window{};
   // Grows with the locks in use, so that their polls and retries together stay at a bounded rate.

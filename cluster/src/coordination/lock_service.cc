@@ -76,8 +76,9 @@ StatusOr<std::shared_ptr<LockPort>> LockService::AwaitPort(const Patience& patie
       return stopped_ || (port_ == nullptr && !absence_.may_rejoin);
     }
     const auto& port = scope == LockScope::kGlobal && in_datacenter_ ? global_port_ : port_;
-    if (port == nullptr) {  // the node attaches and detaches its two ports one after the other
-      result = absl::UnavailableError("this node is joining or leaving its cluster");
+    if (port == nullptr) {
+      result = absl::UnavailableError(
+          "this node is joining or leaving its cluster, or waits for the global control plane");
       return false;
     }
     result = port;

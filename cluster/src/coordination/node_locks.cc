@@ -10,8 +10,8 @@
 namespace quern::cluster {
 namespace {
 
-// The global control plane is never recovered, so it has one identity for ever.
-constexpr StoreIdentity kGlobalStore{.id = 0, .number = 1};
+// Global locks keep their keys through a recovery, because older versions know no others.
+constexpr uint64_t kGlobalStoreId = 0;
 // So many of the oldest members end the session of a member that was removed.
 constexpr int kWitnesses = 2;
 
@@ -47,12 +47,14 @@ NodeLocks::NodeLocks(LockService& service, const LockNode& node,
 
 NodeLocks::~NodeLocks() = default;
 
-void NodeLocks::ShareWithOtherDatacenters(const std::string& datacenter, ControlPlane& plane) {
+void NodeLocks::ShareWithOtherDatacenters(const std::string& datacenter, ControlPlane& plane,
+                                          uint64_t incarnation) {
+  if (ends_) return;
   global_ = std::make_unique<Global>(service_, LockNode{.cluster = node_.cluster,
                                                         .datacenter = datacenter,
                                                         .name = node_.name,
                                                         .process = node_.process,
-                                                        .store = kGlobalStore,
+                                                        .store = {kGlobalStoreId, incarnation},
                                                         .lease = node_.lease,
                                                         .plane = plane,
                                                         .executor = node_.executor,
@@ -61,8 +63,13 @@ void NodeLocks::ShareWithOtherDatacenters(const std::string& datacenter, Control
                                                         .random = node_.random,
                                                         .logger = node_.logger,
                                                         .post = node_.post});
+  if (frozen_) global_->table.OnFrozen();
+  global_->serving_until = serving_until_;
   global_->Update();
+  if (view_ != nullptr) global_->table.OnView(view_);
 }
+
+void NodeLocks::EndSharing() { global_.reset(); }
 
 void NodeLocks::OnView(const ViewPtr& view) {
   members_.OnView(view);
@@ -88,6 +95,7 @@ void NodeLocks::EndSessionsOfRemoved(const View& before, const View& now) {
 }
 
 void NodeLocks::OnServingUntil(Time until) {
+  serving_until_ = until;
   table_.OnServingUntil(until);
   if (global_ == nullptr) return;
   global_->serving_until = until;
@@ -95,6 +103,7 @@ void NodeLocks::OnServingUntil(Time until) {
 }
 
 void NodeLocks::OnEvicted(const Status& why) {
+  ends_ = true;
   table_.OnEvicted(why);
   if (global_ != nullptr) global_->table.OnEvicted(why);
 }
@@ -107,6 +116,7 @@ void NodeLocks::OnFrozen() {
 
 // The last member of a datacenter has no witness, so each node ends its own session.
 bool NodeLocks::GiveUp() {
+  ends_ = true;
   const bool released = table_.GiveUp();
   if (global_ == nullptr) return released;
   return global_->table.GiveUp() && global_->session.Close() && released;

@@ -25,8 +25,12 @@ class NodeLocks {
             std::function<void(uint64_t at_least)> fetch_view);
   ~NodeLocks();
 
-  // Lets `plane` decide the global locks. Called before the first view. `plane` must outlive this object.
-  void ShareWithOtherDatacenters(const std::string& datacenter, ControlPlane& plane);
+  // Lets `plane` decide the global locks. `incarnation` is the first part of their tokens, and starts at 1.
+  // `plane` must outlive this object.
+  void ShareWithOtherDatacenters(const std::string& datacenter, ControlPlane& plane,
+                                 uint64_t incarnation);
+  // Ends the grants of all global locks. Calls wait until they are shared again.
+  void EndSharing();
 
   // As those of LockTable.
   void OnView(const ViewPtr& view);
@@ -51,7 +55,9 @@ class NodeLocks {
   LockTable table_;
   std::unique_ptr<Global> global_;
   ViewPtr view_;
+  Time serving_until_ = Time::min();
   bool frozen_ = false;
+  bool ends_ = false;  // the node was evicted, or leaves
 };
 
 }  // namespace quern::cluster

@@ -43,7 +43,7 @@ class OwnSession {
   const std::string process_;
   const std::function<bool()> in_use_;
   const std::function<void()> changed_;
-  uint64_t number_ = 1;
+  uint64_t number_ = NumbersUsedBefore(node_) + 1;
   uint64_t revision_ = 0;
   internal::LeaseRenewal renewal_{records_.executor(), node_.clock, node_.lease,
                                   [this] { Renew(); }};

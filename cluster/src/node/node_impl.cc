@@ -231,9 +231,12 @@ void NodeImpl::StartLocks(const StoreIdentity& store) {
           .logger = *options_.logger,
           .post = std::bind_front(&support::ScopedExecutor::PostUnguarded, context_.scoped_io)},
       [this](uint64_t at_least) { protocol_port_->FetchView(at_least); });
-  if (options_.extension == nullptr) return;
-  locks_->ShareWithOtherDatacenters(options_.datacenter,
-                                    global_.emplace(options_.extension->global_plane()));
+  if (options_.extension != nullptr) global_.emplace(options_.extension->global_plane());
+}
+
+void NodeImpl::RestartGlobalLocks(std::optional<uint64_t> incarnation) {
+  locks_->EndSharing();
+  if (incarnation) locks_->ShareWithOtherDatacenters(options_.datacenter, *global_, *incarnation);
 }
 
 Status NodeImpl::RunOnExecutor(Duration limit, std::function<void(Membership::Done)> work) {
@@ -277,6 +280,7 @@ Status NodeImpl::SetDrained(bool drained, Duration timeout) {
   const Time deadline = TimeAfter(options_.clock->Now(), timeout);
   const Duration patience = std::max(timeout, options_.lease.length);
   return RunOnExecutor(SaturatingMultiply(patience, 2), [=, this](const Membership::Done& done) {
+    drained_on_request_ = drained;
     membership_->SetDrained(drained, [=, this](const Status& status) {
       status.ok() && drained ? relocator_->AwaitDrained(deadline, done) : done(status);
     });

@@ -83,6 +83,11 @@ class NodeImpl : public Node,
   void ForgetLocations(const remoting::ProcessId& process) override {
     caller_->ForgetProcess(process);
   }
+  bool HasLease() const override { return !context_.fence.IsUp(); }
+  void SetUnfit(bool unfit) override {
+    if (!drained_on_request_) membership_->SetDrained(unfit, [](const Status&) {});
+  }
+  void RestartGlobalLocks(std::optional<uint64_t> incarnation) override;
 
   // NetworkHandler
   // Never called, because OnBorrowedMessage() replaces it.
@@ -141,6 +146,7 @@ class NodeImpl : public Node,
   // Executor only. The protocols and the network are destroyed there, before the other parts.
   NodeGossip gossip_;
   KindsOfOthers kinds_of_others_;
+  bool drained_on_request_ = false;
   std::unique_ptr<GrainCaller> caller_;
   std::unique_ptr<InboundMessages> receiver_;
   std::unique_ptr<RemoteActors> actors_;

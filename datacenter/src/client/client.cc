@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "home/era.h"
 #include "quern/cluster/delete_in_process.h"
 #include "quern/cluster/network_host.h"
 #include "quern/cluster/option_text.h"
@@ -88,6 +89,7 @@ class ClientImpl : public Client {
   Status AwaitDatacenters() {
     const auto start = [this](const std::function<void()>& done) {
       registry_.Start();
+      FollowEra();
       prober_.emplace(registry_.parts().context, *network_, "").SetScope(Prober::Scope::kUsed);
       registry_.Observe([this, done] {
         router_.scopes().OnDatacenters(registry_.All());
@@ -107,6 +109,19 @@ class ClientImpl : public Client {
   Registry* registry() override { return &registry_; }
 
  private:
+  // A client has no keeper that announces a recovery of the global control plane. Executor only.
+  void FollowEra() {
+    const auto executor = registry_.parts().context.executor;
+    const auto on_read = [this, executor](const StatusOr<cluster::Record>& read) {
+      if (read.ok() && std::exchange(era_, read->value) != read->value) {
+        registry_.parts().store.Reopen();
+      }
+      executor->PostAfter(options_.lease.length / 4, [this] { FollowEra(); });
+    };
+    global_.Get(cluster::Table::kControl, EraKey(options_.cluster_id), options_.lease.renew_every,
+                executor->Wrap<StatusOr<cluster::Record>>(on_read));
+  }
+
   std::string Missing() const {
     std::string missing;
     for (const std::string& id : options_.wait_for) {
@@ -126,6 +141,7 @@ class ClientImpl : public Client {
   Registry registry_;
   DatacenterRouter router_;
   std::optional<Prober> prober_;  // created on the executor
+  std::string era_;               // as it is stored; executor only
 };
 
 }  // namespace

@@ -25,10 +25,19 @@ struct Claims::Search {
   Time deadline;
   Done done;
   support::Backoff backoff{kPauseMin, kPauseMax};
+  Era era{};  // in which its last read began
 };
 
 std::string ClaimPrefix(std::string_view cluster, std::string_view kind) {
   return cluster::EscapeKeyToken(cluster) + ".claim." + cluster::EscapeKeyToken(kind);
+}
+
+Claims::Claims(HomeContext& context) : context_(context) {
+  context_.era.Observe([this](const Era& before) {
+    if (before == context_.era.get()) return;
+    recent_.clear();
+    older_.clear();
+  });
 }
 
 void Claims::Find(const GrainId& id, std::string proposal, Time deadline, Done done) {
@@ -69,6 +78,7 @@ Duration Claims::TimeoutOf(const Search& search) const {
 }
 
 void Claims::Read(const SearchPtr& search) {
+  search->era = context_.era.get();
   context_.global.Get(Table::kState, search->key, TimeoutOf(*search),
                       context_.executor->Wrap<StatusOr<cluster::Record>>(
                           [this, search](const auto& read) { OnRead(search, read); }));
@@ -82,7 +92,7 @@ void Claims::OnRead(const SearchPtr& search, const StatusOr<cluster::Record>& re
   if (!read.ok()) return ReadAgain(search, std::string(read.status().message()));
   v1::Claim claim;
   if (claim.ParseFromString(read->value) && !claim.home().empty())
-    return Finish(*search, claim.home());
+    return Found(search, claim.home());
   Finish(*search,
          absl::DataLossError("find the home of " + search->id.ToString() + ": the record " +
                              search->key + " of the global control plane is damaged"));
@@ -96,10 +106,16 @@ void Claims::Create(const SearchPtr& search) {
   context_.global.Create(
       Table::kState, search->key, claim.SerializeAsString(), TimeoutOf(*search),
       context_.executor->Wrap<cluster::CasResult>([this, search](const cluster::CasResult& result) {
-        if (result.outcome == cluster::CasOutcome::kApplied)
-          return Finish(*search, search->proposal);
+        if (result.outcome == cluster::CasOutcome::kApplied) return Found(search, search->proposal);
         ReadAgain(search, result.detail);
       }));
+}
+
+// A claim from before a loss may be gone, and one from just after it may be the grain's second.
+void Claims::Found(const SearchPtr& search, const std::string& home) {
+  if (search->era != context_.era.get()) return Read(search);
+  if (context_.global.store_recreated()) return ReadAgain(search, "it has lost writes");
+  Finish(*search, home);
 }
 
 void Claims::ReadAgain(const SearchPtr& search, std::string_view why) {

@@ -1,6 +1,6 @@
 // The homes of the grains that have no rule. The first call of such a grain creates a record in the
-// global control plane, which names a home and never changes, so it can be cached for good. Executor
-// only.
+// global control plane, which names a home and never changes, so it can be cached until the control
+// plane loses writes. Executor only.
 
 #ifndef QUERN_DATACENTER_SRC_HOME_CLAIMS_H_
 #define QUERN_DATACENTER_SRC_HOME_CLAIMS_H_
@@ -26,7 +26,7 @@ class Claims {
  public:
   using Done = std::function<void(const StatusOr<std::string>& home)>;
 
-  explicit Claims(HomeContext& context) : context_(context) {}
+  explicit Claims(HomeContext& context);
 
   // Calls `done` with the home of a grain, perhaps within this call. A grain that has none gets
   // `proposal`, unless that is empty.
@@ -46,6 +46,7 @@ class Claims {
   void Read(const SearchPtr& search);
   void OnRead(const SearchPtr& search, const StatusOr<cluster::Record>& read);
   void Create(const SearchPtr& search);
+  void Found(const SearchPtr& search, const std::string& home);
   void ReadAgain(const SearchPtr& search, std::string_view why);
   Duration TimeoutOf(const Search& search) const;
   void Finish(const Search& search, const StatusOr<std::string>& home);

@@ -1,5 +1,6 @@
 #include "home/global_plane_check.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "home/lease_records.h"
@@ -17,44 +18,74 @@ Duration PatienceOf(const cluster::LeaseTimes& lease) {
 
 }  // namespace
 
-GlobalPlaneCheck::GlobalPlaneCheck(HomeContext& context, std::shared_ptr<GlobalPlaneHealth> health)
-    : context_(context), health_(std::move(health)) {
-  health_->Set(Judge());  // replaces the result from before an eviction
-  ReadAfter(context_.lease.length / 2);
+GlobalPlaneCheck::GlobalPlaneCheck(HomeContext& context, const HomeMember& member,
+                                   std::shared_ptr<GlobalPlaneHealth> health,
+                                   std::function<void(bool)> set_unfit)
+    : context_(context),
+      member_(member),
+      health_(std::move(health)),
+      drain_(context, std::move(set_unfit)) {
+  context_.era.Observe([this](const Era&) { Publish(); });
+  Tick();  // replaces the result from before an eviction
 }
 
-void GlobalPlaneCheck::ReadAfter(Duration pause) {
-  context_.executor->PostAfter(pause, [this] {
-    context_.global.Get(cluster::Table::kControl, LeaseKey(context_.cluster, context_.datacenter),
-                        PatienceOf(context_.lease),
-                        context_.executor->Wrap<StatusOr<cluster::Record>>(
-                            [this](const auto& read) { OnRead(read.status()); }));
-  });
+void GlobalPlaneCheck::Tick() {
+  const bool hurries = read_at_ != kNever && member_.lease_ended();
+  if (hurries || context_.clock.Now() >= read_at_) Read();
+  Publish();
+  drain_.Update(health_->state());
+  context_.executor->PostAfter(context_.lease.renew_every / 2, [this] { Tick(); });
+}
+
+void GlobalPlaneCheck::Read() {
+  read_at_ = kNever;
+  context_.global.Get(cluster::Table::kControl, LeaseKey(context_.cluster, context_.datacenter),
+                      PatienceOf(context_.lease),
+                      context_.executor->Wrap<StatusOr<cluster::Record>>(
+                          [this](const auto& read) { OnRead(read.status()); }));
 }
 
 void GlobalPlaneCheck::OnRead(const Status& read) {
+  const Time now = context_.clock.Now();
   const bool answered = read.ok() || absl::IsNotFound(read);
-  if (answered) {
-    failing_since_.reset();
-  } else if (!failing_since_.has_value()) {
-    failing_since_ = context_.clock.Now();
-  }
+  failing_since_ = answered ? std::nullopt : std::optional(failing_since_.value_or(now));
+  unleased_since_ = answered && member_.lease_ended() ? std::optional(unleased_since_.value_or(now))
+                                                      : std::nullopt;
+  last_read_ = read;
+  last_read_at_ = now;
+  read_at_ = answered ? TimeAfter(now, context_.lease.length / 2) : now;
+  Publish();
+}
+
+void GlobalPlaneCheck::Publish() {
   const State state = Judge();
   if (state == State::kCutOff && health_->state() != state) {
     context_.logger.Log(LogLevel::kWarn,
                         "this node cannot reach the global control plane, but its datacenter can",
-                        {{"why", read.ToString()}});
+                        {{"why", last_read_.ToString()}});
   }
   health_->Set(state);
-  ReadAfter(answered ? context_.lease.length / 2 : context_.lease.renew_every / 2);
+  health_->Set(JudgeHomes(state));
+}
+
+// After an outage or a recovery the keepers need a moment to renew, which must not make all nodes unready.
+GlobalPlaneCheck::Homes GlobalPlaneCheck::JudgeHomes(State state) {
+  has_learnt_ = has_learnt_ || (member_.knows_all_homes() &&
+                                std::ranges::count(context_.port.Datacenters(), context_.datacenter,
+                                                   &DatacenterInfo::id) > 0);
+  if (!has_learnt_) return Homes::kUnknown;
+  if (state != State::kUsable || !member_.lease_ended()) unleased_since_.reset();
+  const bool lasts = unleased_since_.has_value() &&
+                     context_.clock.Now() - *unleased_since_ >= PatienceOf(context_.lease);
+  return lasts ? Homes::kUnleased : Homes::kLeased;
 }
 
 // A lease ends `fence_at` after the renewal behind it began. So its end shows whether a keeper has
 // reached the global control plane while this node could not.
 GlobalPlaneCheck::State GlobalPlaneCheck::Judge() const {
-  if (context_.global.store_recreated()) return State::kLostWrites;
+  if (context_.global.store_recreated() || !context_.era.get().open) return State::kLostWrites;
   const Time now = context_.clock.Now();
-  if (!failing_since_.has_value() || now - *failing_since_ < PatienceOf(context_.lease)) {
+  if (!failing_since_.has_value() || last_read_at_ - *failing_since_ < PatienceOf(context_.lease)) {
     return State::kUsable;
   }
   const bool renewed = context_.leased_until > TimeAfter(*failing_since_, context_.lease.fence_at);

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/message_table.h"
+#include "home/era.h"
 #include "home/home_table.h"
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/node.h"
@@ -41,6 +42,9 @@ class HomePort {
   virtual size_t EndGrains(uint64_t term, const Status& why) = 0;
   // Cancels the asks and sleeps of their handlers.
   virtual void CancelGrains(uint64_t /*term*/) {}
+
+  // Returns true while the node's lease in its own cluster is valid. No grain runs without it.
+  virtual bool HasNodeLease() const { return true; }
 
   // Acts as Registry::All().
   virtual std::vector<DatacenterInfo> Datacenters() const = 0;
@@ -72,6 +76,15 @@ struct HomeContext {
            std::ranges::all_of(view.members, &cluster::MemberInfo::departs);
   }
 
+  // Returns the tenures that this datacenter may serve in the present era.
+  std::vector<HomeInfo> ServableHomes() const {
+    std::vector<HomeInfo> homes = table.HeldBy(datacenter);
+    std::erase_if(homes, [this](const HomeInfo& home) {
+      return home.moving || !era.usable() || home.generation < era.get().first_generation();
+    });
+    return homes;
+  }
+
   // Makes `next` the present view, and notes the members that it no longer has.
   void SetView(const cluster::ViewInfo& next) {
     const Time now = clock.Now();
@@ -97,6 +110,8 @@ struct HomeContext {
   HomePort& port;
   Clock& clock;
   Logger& logger;
+  cluster::ControlPlane* const own = nullptr;  // keeps the HomeMemory; null: it is not stored
+  KnownEra era{};
   cluster::ViewInfo view{};  // the latest
   // The members that were removed lately, and when. A node that joins again has a new process id.
   std::map<remoting::ProcessId, Time> departed{};

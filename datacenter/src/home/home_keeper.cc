@@ -27,13 +27,23 @@ HomeKeeper::HomeKeeper(HomeContext& context, const Evacuation& evacuation)
                  const bool moved = context_.table.digest() != notified_digest_;
                  if (moved || std::ranges::any_of(records_.all(), is_closed)) CheckSoon();
                }),
+      recovery_(context, records_, [this] { lease_.Renew(); }),
       hand_overs_(context, evacuation, [this] { CheckSoon(); }),
-      lease_(
-          context, records_,
-          [this](Tenures* tenures) {
-            for (const HomeInfo& tenure : TenuresToWrite()) SetTenure(tenure, tenures);
-          },
-          [this] { CheckSoon(); }) {
+      lease_(context, records_,
+             {.may_renew = [this] { return MayRenew(); },
+              .amend =
+                  [this](Tenures* tenures) {
+                    for (const HomeInfo& tenure : TenuresToWrite()) SetTenure(tenure, tenures);
+                  },
+              .renewed =
+                  [this] {
+                    recovery_.Remember();
+                    CheckSoon();
+                  }}) {
+  context_.era.Observe([this](const Era&) {
+    was_loaded_ = records_.loaded();
+    HintMembers();
+  });
   context_.messages.Handle<v1::HomeLeaseRequest>(
       Senders::kMembers, [this](const auto& from, const auto& request, const auto& reply) {
         OnRequest(from.process_id, request, reply);
@@ -63,7 +73,43 @@ void HomeKeeper::CheckSuccessors() {
   }
 }
 
+// Returns why the homes are better served by a successor, or "". A datacenter that still serves some grains
+// keeps its homes unless another one would take them without an added wait.
+std::string_view HomeKeeper::WhyUnfit() const {
+  if (!context_.port.HasNodeLease()) return "this node has no lease in its own control plane";
+  const bool has_better_holder = attendance_.MostAreSilent() &&
+                                 context_.options.failover_after == Duration::zero() &&
+                                 !Policy().HeirOf(context_.datacenter).empty();
+  return has_better_holder ? "most members are silent" : "";
+}
+
+// The homes move by the verdict of the heir, so this decision cannot make two holders. If only this keeper
+// is unfit, the other one renews.
+bool HomeKeeper::MayRenew() {
+  if (!recovery_.checked()) return false;
+  const std::string_view why = WhyUnfit();
+  if (unfit_ != why.empty()) return !unfit_;
+  unfit_ = !why.empty();
+  if (!unfit_) {
+    context_.logger.Log(LogLevel::kInfo, "this node may renew the lease of its homes again", {});
+    return true;
+  }
+  context_.logger.Log(LogLevel::kWarn,
+                      "this node stops renewing the lease of its homes; unless another member "
+                      "renews it, they fail over",
+                      {{"why", std::string(why)}});
+  HomeMirror* const mirror = context_.options.mirror;
+  if (mirror != nullptr && context_.port.HasNodeLease()) {
+    // Silent members may have left saves behind. The successor continues without those that fail.
+    for (const HomeInfo& home : context_.table.HeldBy(context_.datacenter)) {
+      mirror->Reconcile(home.term, [](const Status&) {});
+    }
+  }
+  return false;
+}
+
 void HomeKeeper::OnView() {
+  attendance_.OnView();
   const std::vector<remoting::PeerAddress> keepers = context_.Keepers();
   const auto self = std::ranges::find(keepers, context_.self, &remoting::PeerAddress::process_id);
   lease_.SetRank(self == keepers.end() ? std::nullopt
@@ -78,14 +124,17 @@ void HomeKeeper::OnRequest(const remoting::ProcessId& member, const v1::HomeLeas
   const bool is_member = std::ranges::any_of(
       context_.view.members, [&](const auto& known) { return known.address.process_id == member; });
   if (!is_member) return reply(absl::UnavailableError("the asker is not in this keeper's view"));
+  attendance_.OnRequest(member);
+  context_.era.Merge(Era::Of(request.era()));
   if (hand_overs_.OnReport(member, request)) CheckSoon();
   v1::HomeLeaseReply answer;
-  if (const Time now = context_.clock.Now(); now < lease_.valid_until()) {
+  if (context_.era.get() != Era()) *answer.mutable_era() = context_.era.get().ToProto();
+  answer.set_era_unconfirmed(!context_.era.confirmed());
+  const Time now = context_.clock.Now();
+  if (now < lease_.valid_until() && !context_.global.store_recreated()) {
     QUERN_DCHECK(lease_.valid_until() - now <= context_.lease.fence_at);
     answer.set_valid_for_us(ToMicroseconds(lease_.valid_until() - now));
-    for (const HomeInfo& home : context_.table.HeldBy(context_.datacenter)) {
-      if (!home.moving) answer.add_terms(home.term);
-    }
+    for (const HomeInfo& home : context_.ServableHomes()) answer.add_terms(home.term);
   }
   if (request.tenures_digest() != context_.table.digest()) {
     for (const HomeInfo& home : context_.table.All()) SetTenure(home, answer.mutable_tenures());
@@ -111,8 +160,8 @@ void HomeKeeper::CheckSoon() {
 }
 
 void HomeKeeper::Check() {
-  if (!lease_.renews()) return;
-  NotifyMembers();
+  if (unfit_ || lease_.renews()) NotifyMembers();
+  if (unfit_ || !lease_.renews()) return;
   if (!TenuresToWrite().empty()) lease_.Renew();
   const Succession policy = Policy();
   for (const auto& [name, seen] : records_.all()) {
@@ -163,7 +212,10 @@ void HomeKeeper::NotifyMembers() {
       std::exchange(notified_digest_, context_.table.digest()) != context_.table.digest();
   const bool regained =
       std::exchange(notified_steady_since_, lease_.steady_since()) != lease_.steady_since();
-  if (!moved && !regained) return;
+  if (moved || regained) HintMembers();
+}
+
+void HomeKeeper::HintMembers() {
   for (const cluster::MemberInfo& member : context_.view.members) {
     if (member.knows_homes) context_.port.Send(member.address, cluster::Pack(v1::HomesChanged()));
   }

@@ -1,6 +1,6 @@
 // The role of the coordinator and its deputy in the home protocol (docs/internals/homes.md). A keeper
 // renews the datacenter's lease, passes it on to the members that ask, hands homes over, and takes those
-// of lost datacenters. Executor only.
+// of lost datacenters. It does not renew while its datacenter cannot serve. Executor only.
 
 #ifndef QUERN_DATACENTER_SRC_HOME_HOME_KEEPER_H_
 #define QUERN_DATACENTER_SRC_HOME_HOME_KEEPER_H_
@@ -8,7 +8,10 @@
 #include <functional>
 #include <set>
 #include <string>
+#include <string_view>
 
+#include "home/attendance.h"
+#include "home/global_recovery.h"
 #include "home/hand_overs.h"
 #include "home/home_context.h"
 #include "home/lease_records.h"
@@ -35,15 +38,20 @@ class HomeKeeper {
   Succession Policy() const;
   void OnRequest(const remoting::ProcessId& member, const v1::HomeLeaseRequest& request,
                  const MessageTable::Reply& reply);
+  std::string_view WhyUnfit() const;
+  bool MayRenew();
   void Tick();
   void Check();
   std::vector<HomeInfo> TenuresToWrite();
   void TakeOver(const SeenLease& lost);
   void NotifyMembers();
+  void HintMembers();
   void CheckSuccessors();
 
   HomeContext& context_;
   LeaseRecords records_;
+  GlobalRecovery recovery_;
+  Attendance attendance_{context_};
   HandOvers hand_overs_;
   OwnLease lease_;
   std::set<std::string> taking_over_;  // datacenters for whose records a write is under way
@@ -52,6 +60,7 @@ class HomeKeeper {
   uint64_t notified_digest_ = 0;
   bool checks_soon_ = false;
   bool was_loaded_ = false;
+  bool unfit_ = false;  // at the last attempt to renew
 };
 
 }  // namespace quern::datacenter

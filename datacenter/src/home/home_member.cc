@@ -21,6 +21,7 @@ constexpr int kHurry = 8;
 HomeMember::HomeMember(HomeContext& context) : context_(context) {
   context_.table.Observe(
       [this](const HomeInfo* before, const HomeInfo& now) { OnTenure(before, now); });
+  context_.era.Observe([this](const Era& before) { OnEra(before); });
   context_.messages.Handle<v1::HomesChanged>(
       Senders::kMembers, [this](const auto&, const auto&, const auto&) { AskSoon(); });
   Tick();
@@ -42,9 +43,22 @@ void HomeMember::EndLeases() {
 
 void HomeMember::Tick() {
   Ask();
+  WatchWhileAlone();
   const bool is_new = context_.table.Find(context_.datacenter) == nullptr && !lease_ended();
   context_.executor->PostAfter(context_.lease.renew_every / (is_new ? kHurry : 1),
                                [this] { Tick(); });
+}
+
+// Without keepers the homes fail over. The node gets no lease, but its calls can follow them.
+void HomeMember::WatchWhileAlone() {
+  if (context_.clock.Now() - answered_at_ <= context_.lease.length / 2) return watch_.reset();
+  if (watch_ != nullptr) return;
+  watch_ = context_.global.Watch(
+      cluster::Table::kControl, LeasePrefix(context_.cluster),
+      context_.executor->Wrap<cluster::WatchEvent>([this](const cluster::WatchEvent& event) {
+        v1::HomeLease lease;
+        if (lease.ParseFromString(event.record.value)) context_.table.Merge(lease.tenures());
+      }));
 }
 
 void HomeMember::AskSoon() {
@@ -59,6 +73,7 @@ void HomeMember::Ask() {
   v1::HomeLeaseRequest request;
   request.set_view_version(context_.view.version);
   request.set_tenures_digest(context_.table.digest());
+  if (context_.era.get() != Era()) *request.mutable_era() = context_.era.get().ToProto();
   request.mutable_released_terms()->Assign(released_.begin(), released_.end());
   for (const remoting::PeerAddress& keeper : keepers_) {
     context_.port.Call(keeper, cluster::Pack(request), context_.lease.renew_every,
@@ -72,17 +87,37 @@ void HomeMember::Ask() {
 // The own table has the last word: a reply that was sent before a home began to move must not revive a
 // lease that this node has released.
 void HomeMember::OnReply(Time asked, const v1::HomeLeaseReply& reply) {
+  answered_at_ = context_.clock.Now();
+  const Era era = Era::Of(reply.era());
+  reply.era_unconfirmed() ? context_.era.Merge(era) : context_.era.Confirm(era);
   context_.table.Merge(reply.tenures());
   if (reply.valid_for_us() == 0) return;
   was_leased_ = true;
   const Time until = asked + FromMicroseconds(reply.valid_for_us());
   context_.leased_until = std::max(context_.leased_until, until);
-  for (const HomeInfo& home : context_.table.HeldBy(context_.datacenter)) {
-    if (home.moving || std::ranges::count(reply.terms(), home.term) == 0) continue;
+  for (const HomeInfo& home : context_.ServableHomes()) {
+    if (std::ranges::count(reply.terms(), home.term) == 0) continue;
     QUERN_DCHECK(!ending_.contains(home.term) && !released_.contains(home.term));
     Time& lease = leases_.try_emplace(home.term, until).first->second;
     lease = std::max(lease, until);
     context_.port.SetServingUntil(home.term, lease);
+  }
+}
+
+// The grains end when the first tenures of the new era arrive.
+void HomeMember::OnEra(const Era& before) {
+  const Era& era = context_.era.get();
+  if (era == before) return;
+  EndLeases();
+  AskSoon();
+  if (!era.open) {
+    context_.logger.Log(LogLevel::kError,
+                        "the global control plane has lost writes: global grains and locks "
+                        "continue once all old leases have run out",
+                        {{"era", era.number}});
+  } else if (!before.open) {
+    context_.logger.Log(LogLevel::kInfo, "the global control plane has recovered",
+                        {{"era", era.number}});
   }
 }
 

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <set>
 #include <vector>
 
@@ -35,9 +36,11 @@ class HomeMember {
 
  private:
   void Tick();
+  void WatchWhileAlone();
   void AskSoon();
   void Ask();
   void OnReply(Time asked, const v1::HomeLeaseReply& reply);
+  void OnEra(const Era& before);
   void OnTenure(const HomeInfo* before, const HomeInfo& now);
   void Fence(uint64_t term);
   void EndGrains(const HomeInfo& home, int looks = 0);
@@ -45,9 +48,11 @@ class HomeMember {
 
   HomeContext& context_;
   std::vector<remoting::PeerAddress> keepers_;
-  std::map<uint64_t, Time> leases_;  // by term; of homes that are held here and not moving
-  std::set<uint64_t> ending_;        // terms whose grains have not all ended
-  std::set<uint64_t> released_;      // terms of moving homes
+  std::map<uint64_t, Time> leases_;          // by term; of homes that are held here and not moving
+  std::set<uint64_t> ending_;                // terms whose grains have not all ended
+  std::set<uint64_t> released_;              // terms of moving homes
+  Time answered_at_ = context_.clock.Now();  // by a keeper
+  std::unique_ptr<cluster::WatchHandle> watch_;  // of all leases, while no keeper answers
   bool was_leased_ = false;
   bool asks_soon_ = false;
 };

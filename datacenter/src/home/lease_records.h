@@ -1,5 +1,6 @@
 // The leases of all datacenters, as a keeper watches them in the global control plane. It notes by its
-// own clock when each has changed, and merges their tenures into the table. Executor only.
+// own clock when each has changed, and merges their tenures into the table. It ignores records of
+// other eras than the present one. Executor only.
 
 #ifndef QUERN_DATACENTER_SRC_HOME_LEASE_RECORDS_H_
 #define QUERN_DATACENTER_SRC_HOME_LEASE_RECORDS_H_
@@ -37,8 +38,9 @@ struct SeenLease {
 uint64_t ToMicroseconds(Duration duration);
 Duration FromMicroseconds(uint64_t microseconds);
 
-// Returns the key of a datacenter's lease in the global control plane.
+// Return the key of a datacenter's lease in the global control plane, and what all such keys begin with.
 std::string LeaseKey(std::string_view cluster, std::string_view datacenter);
+std::string LeasePrefix(std::string_view cluster);
 
 class LeaseRecords {
  public:
@@ -56,7 +58,7 @@ class LeaseRecords {
 
   // Writes the record by compare-and-set at `revision`; 0 creates it. Unless that was applied for
   // certain, it reads the record again before it calls `done`.
-  void Write(const v1::HomeLease& record, uint64_t revision, Done done);
+  void Write(v1::HomeLease record, uint64_t revision, Done done);
 
  private:
   using Records = cluster::internal::TypedRecords<v1::HomeLease>;
@@ -64,6 +66,7 @@ class LeaseRecords {
   std::string KeyOf(std::string_view datacenter) const {
     return LeaseKey(context_.cluster, datacenter);
   }
+  void Watch();
   void OnEvent(const cluster::WatchEvent& event);
   void Adopt(const std::string& key, Records::State stored);
 
@@ -72,6 +75,7 @@ class LeaseRecords {
   Records records_{context_.global, context_.executor, context_.lease.renew_every};
   ByDatacenter leases_;
   bool loaded_ = false;
+  uint64_t watch_number_ = 0;  // events of earlier watches may still be queued
   std::unique_ptr<cluster::WatchHandle> watch_;
 };
 

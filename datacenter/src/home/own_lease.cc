@@ -13,12 +13,12 @@ constexpr int kMissedRenewals = 2;
 
 }  // namespace
 
-OwnLease::OwnLease(HomeContext& context, LeaseRecords& records, std::function<void(Tenures*)> amend,
-                   std::function<void()> renewed)
-    : context_(context),
-      records_(records),
-      amend_(std::move(amend)),
-      renewed_(std::move(renewed)) {}
+OwnLease::OwnLease(HomeContext& context, LeaseRecords& records, Hooks hooks)
+    : context_(context), records_(records), hooks_(std::move(hooks)) {
+  context_.era.Observe([this](const Era& before) {
+    if (before != context_.era.get()) renewal_.Expire();
+  });
+}
 
 void OwnLease::SetRank(std::optional<size_t> rank) {
   if (std::exchange(rank_, rank) != rank) Renew();
@@ -35,11 +35,13 @@ bool OwnLease::renews() const {
 }
 
 bool OwnLease::ShouldWrite(const SeenLease* own) {
-  if (!records_.loaded()) return false;
+  if (!records_.loaded() || !hooks_.may_renew()) return false;
   const bool is_other_cluster = own != nullptr && own->open() &&
                                 own->record.store_id() != context_.view.store_id &&
                                 context_.clock.Now() - own->changed < own->length();
-  if (is_other_cluster || context_.global.store_recreated()) {
+  const bool has_lost_writes = context_.global.store_recreated();
+  if (has_lost_writes && context_.options.recovers) return false;
+  if (is_other_cluster || has_lost_writes) {
     if (std::exchange(warned_, true)) return false;
     context_.logger.Log(
         LogLevel::kWarn,
@@ -63,14 +65,16 @@ v1::HomeLease OwnLease::NextRecord(const SeenLease* own) {
   const std::string& name = context_.datacenter;
   v1::HomeLease record = own != nullptr ? own->record : v1::HomeLease();
   if (own == nullptr) {
-    SetTenure({.name = name, .holder = name, .generation = 1}, record.mutable_tenures());
+    record.set_era(context_.era.get().number);
+    SetTenure({.name = name, .holder = name, .generation = context_.era.get().first_generation()},
+              record.mutable_tenures());
   } else if (record.store_id() != context_.view.store_id) {
     // The epochs of a new cluster begin anew, so only a higher term puts them above the former ones.
     for (const HomeInfo& home : context_.table.HeldBy(name)) {
       SetTenure(NextTenure(home, name), record.mutable_tenures());
     }
   } else {
-    amend_(record.mutable_tenures());
+    hooks_.amend(record.mutable_tenures());
   }
   const Time now = context_.clock.Now();
   if (own != nullptr && own->open() && !WroteLast(*own))
@@ -97,7 +101,9 @@ void OwnLease::Renew() {
   if (!ShouldWrite(own)) return renewal_.RenewAfter(context_.lease.renew_every / 2);
   renewal_.BeginWrite();
   records_.Write(NextRecord(own), own == nullptr ? 0 : own->revision,
-                 [this](bool applied) { OnWritten(applied); });
+                 [this, era = context_.era.get()](bool applied) {
+                   OnWritten(applied && era == context_.era.get());
+                 });
 }
 
 void OwnLease::OnWritten(bool applied) {
@@ -105,7 +111,7 @@ void OwnLease::OnWritten(bool applied) {
   renewal_.EndWrite(applied, /*again_at_once=*/applied && write_again_);
   if (!applied || renewal_.closed()) return;
   if (had_gap) steady_since_ = context_.clock.Now();
-  renewed_();
+  hooks_.renewed();
 }
 
 // When several members stop at once, the one that leaves last need not be the one that renewed last.
@@ -128,7 +134,8 @@ void OwnLease::Close(const std::function<void()>& done) {
   v1::HomeLease record = own->record;
   record.set_state(v1::HomeLease::STATE_CLOSED);
   records_.Write(record, own->revision, [this, done, revision = own->revision](bool applied) {
-    const bool was_outdated = !applied && records_.Find(context_.datacenter)->revision != revision;
+    const SeenLease* now = records_.Find(context_.datacenter);
+    const bool was_outdated = !applied && now != nullptr && now->revision != revision;
     was_outdated ? Close(done) : done();
   });
 }

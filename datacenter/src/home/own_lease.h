@@ -16,9 +16,13 @@ namespace quern::datacenter {
 
 class OwnLease {
  public:
-  // `amend` may add tenures to each write. `renewed` is called after each that was applied.
-  OwnLease(HomeContext& context, LeaseRecords& records, std::function<void(Tenures*)> amend,
-           std::function<void()> renewed);
+  struct Hooks {
+    std::function<bool()> may_renew;
+    std::function<void(Tenures*)> amend;  // may add tenures to each write
+    std::function<void()> renewed;        // is called after each write that was applied
+  };
+
+  OwnLease(HomeContext& context, LeaseRecords& records, Hooks hooks);
 
   // Sets the place of this node among the keepers: 0 for the coordinator, nothing if it is none.
   void SetRank(std::optional<size_t> rank);
@@ -45,8 +49,7 @@ class OwnLease {
 
   HomeContext& context_;
   LeaseRecords& records_;
-  const std::function<void(Tenures*)> amend_;
-  const std::function<void()> renewed_;
+  const Hooks hooks_;
   std::optional<size_t> rank_;
   cluster::internal::LeaseRenewal renewal_{*context_.executor, context_.clock, context_.lease,
                                            [this] { Renew(); }};

@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "home/global_plane_check.h"
+#include "home/loss_watch.h"
 #include "node/extension.h"
+#include "node/foreign_plane.h"
 #include "node/node_options.h"
 #include "node/node_port.h"
 #include "node/topic_port.h"
@@ -24,6 +26,10 @@
 
 namespace quern::datacenter {
 namespace {
+
+// A start waits so long for the first lease of the homes, so that the node is usually ready when it returns.
+constexpr Duration kHomesPatienceMax = std::chrono::seconds(1);
+constexpr Duration kHomesLookEvery = std::chrono::milliseconds(2);
 
 class NodeImpl : public Node {
  public:
@@ -81,14 +87,20 @@ class NodeImpl : public Node {
                                .messages = extension_->messages(),
                                .port = port_,
                                .clock = *node.clock,
-                               .logger = *node.logger});
+                               .logger = *node.logger,
+                               .own = &own_});
     repair_.emplace(homes_->context());
-    check_.emplace(homes_->context(), GlobalPlaneHealth::Of(system_));
+    const std::shared_ptr<GlobalPlaneHealth> health = GlobalPlaneHealth::Of(system_);
+    losses_.emplace(homes_->context(),
+                    std::vector<cluster::ControlPlane*>{&global_, options_.global_states}, health);
+    check_.emplace(homes_->context(), homes_->member(), health,
+                   [this](bool unfit) { extension_->node().SetUnfit(unfit); });
+    homes_->context().era.Observe([this](const Era& before) { OnEra(before); });
     finder_.emplace(options_.home, router_.scopes(), registry_, *homes_);
     locator_.emplace(*finder_, *homes_, registry_, router_.gateways(), extension_->node());
     inspector_.emplace(*finder_, *homes_, registry_, router_.gateways(), extension_->node());
     extension_->Connect(*inspector_, router_.gateways(), registry_);
-    port_.ReportHomes(homes_->context(), extension_->node().home_observer());
+    port_.ReportHomes(homes_->context(), extension_->node());
     if (options_.topics)
       topics_.emplace(options_.topics, cluster_->network(), extension_->messages(), *executor_,
                       *node.random);
@@ -112,7 +124,10 @@ class NodeImpl : public Node {
       InstallRouter();  // that of the cluster would take spawns for other datacenters itself
       records_->AwaitRecord(timeout, [this, result, done](const Status& status) {
         *result = status;
-        executor_->Post(done);  // after the observers of the registry
+        const Duration patience = std::min(options_.cluster.lease.renew_every, kHomesPatienceMax);
+        const Time until = TimeAfter(options_.cluster.clock->Now(), patience);
+        // This runs after the observers of the registry.
+        executor_->Post([=, this] { status.ok() ? AwaitHomes(until, done) : done(); });
       });
     };
     // Only an executor that is blocked reaches this limit.
@@ -144,6 +159,23 @@ class NodeImpl : public Node {
   cluster::Node& cluster() override { return *cluster_; }
 
  private:
+  // Executor only.
+  void AwaitHomes(Time until, const std::function<void()>& done) {
+    if (homes_->member().knows_all_homes() || options_.cluster.clock->Now() >= until) {
+      check_->Publish();
+      return done();
+    }
+    executor_->PostAfter(kHomesLookEvery, [=, this] { AwaitHomes(until, done); });
+  }
+
+  // Executor only.
+  void OnEra(const Era& before) {
+    const KnownEra& era = homes_->context().era;
+    extension_->node().RestartGlobalLocks(era.usable() ? std::optional(era.get().number + 1)
+                                                       : std::nullopt);
+    if (era.get() != before) registry_.parts().store.Reopen();
+  }
+
   void RetireRecord() {
     const cluster::ViewInfo view = cluster_->view();
     const bool is_last = view.members.size() <= 1;
@@ -238,6 +270,7 @@ class NodeImpl : public Node {
   std::optional<GlobalMarkWriter> mark_;
   std::optional<HomeProtocol> homes_;
   std::optional<MirrorRepair> repair_;
+  std::optional<LossWatch> losses_;
   std::optional<GlobalPlaneCheck> check_;
   std::optional<HomeFinder> finder_;
   std::optional<HomeLocator> locator_;
@@ -260,6 +293,7 @@ StatusOr<std::shared_ptr<Extension>> Prepare(System& system, NodeOptions& option
 StatusOr<std::unique_ptr<Node>> Node::Start(System& system, NodeOptions options) {
   StatusOr<std::shared_ptr<Extension>> extension = Prepare(system, options);
   if (!extension.ok()) return extension.status();
+  if (Status own = CheckForeignPlane(options); !own.ok()) return own;
   if (Status same = CheckGlobalMark(options); !same.ok()) return same;
   if (Status current = CheckRestoredView(options); !current.ok()) return current;
   const Duration timeout = options.cluster.join_timeout;

@@ -27,8 +27,9 @@ class NodePort final : public HomePort {
         executor_(executor) {}
 
   // Lets the cluster's node follow the homes of this datacenter. Call it before any is known.
-  void ReportHomes(HomeContext& context, cluster::HomeObserver& observer) {
-    observer_ = &observer;
+  void ReportHomes(HomeContext& context, cluster::NodeInterior& node) {
+    node_ = &node;
+    cluster::HomeObserver& observer = node.home_observer();
     context.table.Observe([&context, &observer](const HomeInfo* before, const HomeInfo& now) {
       const bool is_new = before == nullptr || before->term != now.term;
       if (is_new && before != nullptr) observer.OnHomeGone(before->term);
@@ -52,7 +53,7 @@ class NodePort final : public HomePort {
 
   void SetServingUntil(uint64_t term, Time until) override {
     quern::internal::SetHomeServingUntil(system_, term, until);
-    if (observer_ != nullptr) observer_->OnHomeServingUntil(term, until);
+    if (node_ != nullptr) node_->home_observer().OnHomeServingUntil(term, until);
   }
 
   size_t EndGrains(uint64_t term, const Status& why) override {
@@ -78,6 +79,8 @@ class NodePort final : public HomePort {
     }
   }
 
+  bool HasNodeLease() const override { return node_->HasLease(); }
+
   std::vector<DatacenterInfo> Datacenters() const override { return registry_.All(); }
 
  private:
@@ -97,7 +100,7 @@ class NodePort final : public HomePort {
   const Registry& registry_;
   const MessageTable& messages_;
   support::ScopedExecutor& executor_;
-  cluster::HomeObserver* observer_ = nullptr;
+  cluster::NodeInterior* node_ = nullptr;
 };
 
 }  // namespace quern::datacenter

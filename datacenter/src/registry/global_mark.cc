@@ -173,7 +173,7 @@ void GlobalMarkWriter::Write(bool ended, std::function<void()> done) {
   v1::GlobalMark mark;
   mark.set_store_id(context_.table.origin());
   mark.set_lease_counter(entry == nullptr ? 0 : entry->counter);
-  mark.set_lost_writes(options_.global->store_recreated());
+  mark.set_lost_writes(options_.global->store_recreated() && !options_.homes.recovers);
   mark.set_ended(ended);
   const auto on_read = [this, mark, done = std::move(done)](const StatusOr<Record>& read) {
     WriteMark(own_, options_.cluster, mark, read.ok() ? read->revision : 0,

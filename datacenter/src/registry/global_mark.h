@@ -19,7 +19,7 @@ namespace quern::datacenter {
 
 // Returns OK if the node may join. Blocks the thread, if the mark differs for up to a lease and three renewals.
 //   FAILED_PRECONDITION  The running members use another global control plane, or have seen it lose
-//                        writes. They would pass on records that hide the newer ones.
+//                        writes and do not recover. They would pass on records that hide the newer ones.
 //   DEADLINE_EXCEEDED    A control plane has not answered within the timeout for joining.
 Status CheckGlobalMark(const NodeOptions& options);
 

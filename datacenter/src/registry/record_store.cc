@@ -29,6 +29,12 @@ void RecordStore::Open() {
                                     [this](const auto& identity) { OnIdentity(identity); }));
 }
 
+void RecordStore::Reopen() {
+  context_.table.ForgetRevisions();
+  opening_ = false;
+  Open();
+}
+
 void RecordStore::OnIdentity(const StatusOr<cluster::StoreIdentity>& identity) {
   if (!identity.ok()) {
     context_.logger.Log(LogLevel::kWarn, "the global control plane does not answer; trying again",
@@ -39,6 +45,8 @@ void RecordStore::OnIdentity(const StatusOr<cluster::StoreIdentity>& identity) {
     });
     return;
   }
+  if (is_open()) context_.table.ForgetRevisions();
+  ++watch_number_;
   keys_.emplace(context_.options.cluster_id, identity->id);
   context_.table.SetOrigin(identity->id);
   if (watching_) Watch();
@@ -127,7 +135,10 @@ void RecordStore::Write(v1::Datacenter record, uint64_t expected, WriteDone done
   const std::string value = record.SerializeAsString();
   auto on_written = context_.executor->Wrap<cluster::CasResult>(
       [this, key, value, done = std::move(done)](const cluster::CasResult& result) {
-        if (result.outcome == cluster::CasOutcome::kApplied) Adopt({key, value, result.revision});
+        const bool is_of_this_store = keys_->IdOf(kKeyType, key).ok();
+        if (result.outcome == cluster::CasOutcome::kApplied && is_of_this_store) {
+          Adopt({key, value, result.revision});
+        }
         context_.table.Notify();
         done(result);
       });

@@ -34,6 +34,8 @@ class RecordStore {
 
   // Begins to read the identity of the store, and retries until it has it.
   void Open();
+  // Reads the identity and the records again, after the store has lost writes.
+  void Reopen();
   bool is_open() const { return keys_.has_value(); }
 
   // Adds a function that is called when the store has become open.

@@ -107,7 +107,10 @@ RecordTable::Entry* RecordTable::Mutable(std::string_view id) {
 }
 
 void RecordTable::SetOrigin(uint64_t id) {
-  if (std::exchange(origin_, id) == id) return;
+  if (std::exchange(origin_, id) != id) ForgetRevisions();
+}
+
+void RecordTable::ForgetRevisions() {
   for (auto& [name, entry] : entries_) entry.revision = entry.figures_revision = 0;
   ForgetCounters();
 }

@@ -95,6 +95,8 @@ class RecordTable {
   uint64_t origin() const { return origin_; }
   // Sets that id. After a change of it, any revision replaces the known one.
   void SetOrigin(uint64_t id);
+  // Lets any revision replace the known one, because the store has gone back.
+  void ForgetRevisions();
 
   // Takes over a record, unless a later one is known. That is no renewal.
   void Adopt(const v1::Datacenter& record, uint64_t revision);

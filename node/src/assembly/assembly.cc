@@ -96,6 +96,7 @@ datacenter::NodeOptions NodeOptionsFrom(System& system, const ClusterNodeOptions
   node.homes.claims = true;
   node.homes.successors = options.successors;
   node.homes.failover_after = options.failover_after;
+  node.homes.recovers = options.recover_control_plane;
   return node;
 }
 

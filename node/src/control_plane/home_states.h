@@ -29,6 +29,7 @@ class HomeStates {
   Status Attach(System& system, Duration patience);
 
   datacenter::HomeMirror* mirror() const { return store_.get(); }  // null before Open()
+  cluster::ControlPlane* plane() const { return plane_.get(); }    // the global one, or null
 
  private:
   Status Flush(Duration timeout);

@@ -9,24 +9,26 @@ namespace {
 
 using cluster::Table;
 
-// A control plane that counts its writes by key.
+// A control plane that counts its writes by key, and notices a loss with the first answer after it, as the
+// providers for servers do.
 class CountingPlane final : public cluster::ControlPlane {
  public:
-  CountingPlane(std::unique_ptr<ControlPlane> plane, std::map<std::string, uint64_t>& writes)
-      : plane_(std::move(plane)), writes_(writes) {}
+  CountingPlane(std::unique_ptr<ControlPlane> plane, std::map<std::string, uint64_t>& writes,
+                const uint64_t& losses)
+      : plane_(std::move(plane)), writes_(writes), losses_(losses) {}
 
   void Get(Table table, std::string_view key, Duration timeout, GetCallback done) override {
-    plane_->Get(table, key, timeout, std::move(done));
+    plane_->Get(table, key, timeout, Noticing(std::move(done)));
   }
   void Create(Table table, std::string_view key, std::string value, Duration timeout,
               CasCallback done) override {
     ++writes_[std::string(key)];
-    plane_->Create(table, key, std::move(value), timeout, std::move(done));
+    plane_->Create(table, key, std::move(value), timeout, Noticing(std::move(done)));
   }
   void Update(Table table, std::string_view key, std::string value, uint64_t expected,
               Duration timeout, CasCallback done) override {
     ++writes_[std::string(key)];
-    plane_->Update(table, key, std::move(value), expected, timeout, std::move(done));
+    plane_->Update(table, key, std::move(value), expected, timeout, Noticing(std::move(done)));
   }
   void Delete(Table table, std::string_view key, uint64_t expected, Duration timeout,
               CasCallback done) override {
@@ -40,10 +42,32 @@ class CountingPlane final : public cluster::ControlPlane {
                                               WatchCallback on_event) override {
     return plane_->Watch(table, prefix, std::move(on_event));
   }
+  bool store_recreated() const override { return *noticed_ > forgotten_; }
+  void ForgetLostWrites() override { forgotten_ = losses_; }
 
  private:
+  static bool IsAnswer(const StatusOr<cluster::Record>& read) {
+    return read.ok() || absl::IsNotFound(read.status());
+  }
+  static bool IsAnswer(const cluster::CasResult& result) {
+    return result.outcome == cluster::CasOutcome::kApplied ||
+           result.outcome == cluster::CasOutcome::kRefused;
+  }
+
+  template <typename Result>
+  std::function<void(Result)> Noticing(std::function<void(Result)> done) {
+    return [noticed = noticed_, &losses = losses_, done = std::move(done)](Result result) {
+      if (IsAnswer(result)) *noticed = losses;
+      done(std::move(result));
+    };
+  }
+
   const std::unique_ptr<ControlPlane> plane_;
   std::map<std::string, uint64_t>& writes_;
+  const uint64_t& losses_;
+  uint64_t forgotten_ = losses_;
+  // Shared with the callbacks, which the destructor of `plane_` may run.
+  const std::shared_ptr<uint64_t> noticed_ = std::make_shared<uint64_t>(losses_);
 };
 
 }  // namespace
@@ -56,7 +80,18 @@ GlobalStore::GlobalStore(TestWorld& world, Duration round_trip)
 
 std::unique_ptr<cluster::ControlPlane> GlobalStore::Connect(const std::string& node,
                                                             Executor& executor) {
-  return std::make_unique<CountingPlane>(store_.Connect(node, executor), writes_);
+  return std::make_unique<CountingPlane>(store_.Connect(node, executor), writes_, losses_);
+}
+
+void GlobalStore::BackUp() {
+  for (const Table table : {Table::kControl, Table::kLease, Table::kState}) store_.Flush(table);
+}
+
+void GlobalStore::Restore() {
+  for (const Table table : {Table::kControl, Table::kLease, Table::kState}) {
+    store_.LoseUnflushed(table);
+  }
+  ++losses_;
 }
 
 uint64_t GlobalStore::Writes(std::string_view prefix) const {

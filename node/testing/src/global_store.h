@@ -24,6 +24,10 @@ class GlobalStore {
   // Returns the number of writes through those planes to keys that begin with `prefix`.
   uint64_t Writes(std::string_view prefix) const;
 
+  // Act as TestCluster::BackUpGlobalStore() and RestoreGlobalStore().
+  void BackUp();
+  void Restore();
+
   cluster::EmbeddedStore& store() { return store_; }
   cluster::ControlPlane& own_plane() { return *own_plane_; }
 
@@ -32,6 +36,7 @@ class GlobalStore {
   const std::unique_ptr<VirtualExecutor> executor_;
   const std::unique_ptr<cluster::ControlPlane> own_plane_;
   std::map<std::string, uint64_t> writes_;  // by key
+  uint64_t losses_ = 0;
 };
 
 }  // namespace quern::testing::internal

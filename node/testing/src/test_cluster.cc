@@ -289,6 +289,8 @@ void TestCluster::RebuildDatacenter(std::string_view datacenter) {
 }
 
 void TestCluster::StallGlobalStore() { parts_->links.StallGlobalStore(); }
+void TestCluster::BackUpGlobalStore() { parts_->links.global().BackUp(); }
+void TestCluster::RestoreGlobalStore() { parts_->links.global().Restore(); }
 cluster::EmbeddedStore& TestCluster::global_store() { return parts_->links.global().store(); }
 cluster::ControlPlane& TestCluster::global_plane() { return parts_->links.global().own_plane(); }
 

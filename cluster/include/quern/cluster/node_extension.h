@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -51,6 +52,16 @@ class NodeInterior {
 
   // Makes the next calls locate the grains again that are known to be in this process.
   virtual void ForgetLocations(const remoting::ProcessId& process) = 0;
+
+  // Returns true while the lease of the node is valid.
+  virtual bool HasLease() const = 0;
+
+  // Drains the node or ends that, without waiting. Does nothing while Node::Drain() is in effect.
+  virtual void SetUnfit(bool unfit) = 0;
+
+  // Ends all global locks of this node. With a value, it then grants them again, with that number as
+  // the first part of their tokens. The node grants none before the first call.
+  virtual void RestartGlobalLocks(std::optional<uint64_t> incarnation) = 0;
 
  protected:
   ~NodeInterior() = default;

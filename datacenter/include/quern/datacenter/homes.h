@@ -49,6 +49,9 @@ struct HomeOptions {
   // lease (Succession::IsLost). Duration::max(): until it is drained.
   Duration failover_after = Duration::zero();
   HomeMirror* mirror = nullptr;  // outlives the node; null: no kind is mirrored
+  // Recovers a global control plane that has lost writes. If false, global grains and locks stop until
+  // all nodes have restarted, and a loss between two runs is not noticed.
+  bool recovers = true;
 };
 
 // A home as one node knows it.

@@ -50,13 +50,17 @@ struct NodeOptions {
   std::vector<std::string> labels{};  // "key=value", for DatacenterChoice::labels
   HomeOptions homes{};
   internal::TopicBridge::Factory topics{};  // empty: topics stay in this datacenter
+  // The connection of a HomeStateStore to the global control plane, if it is not `global`. It outlives
+  // the node. Its losses count as well, and it is usable again after a recovery.
+  cluster::ControlPlane* global_states = nullptr;
 };
 
 class Node {
  public:
   // Starts the node like cluster::Node::Start(). Also waits until this datacenter's record is in
   // the global control plane. ALREADY_EXISTS: another cluster runs with the name of this datacenter.
-  // FAILED_PRECONDITION: its running nodes use another global control plane.
+  // FAILED_PRECONDITION: its running nodes use another global control plane, or this one belongs to
+  // another system.
   static StatusOr<std::unique_ptr<Node>> Start(System& system, NodeOptions options);
 
   virtual ~Node() = default;

@@ -198,6 +198,11 @@ class TestCluster {
   // Holds all requests to the global control plane. Heal() applies them, however late that is.
   void StallGlobalStore();
 
+  // Copies the global control plane, and puts it back to the last copy; without one it becomes empty.
+  // Running nodes notice the loss, and recover (docs/operate/backup.md).
+  void BackUpGlobalStore();
+  void RestoreGlobalStore();
+
   // Returns the global control plane, for faults of single nodes.
   cluster::EmbeddedStore& global_store();
 
