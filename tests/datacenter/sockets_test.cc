@@ -120,6 +120,7 @@ class GlobalMarkTest : public DatacenterSocketsTest {
     options.cluster.records = options.cluster.leases = own != nullptr ? own : &own_;
     options.cluster.logger = &NullLogger();
     options.global = &global;
+    options.homes.recovers = recovers_;
     return Node::Start(system, options);
   }
 
@@ -137,6 +138,7 @@ class GlobalMarkTest : public DatacenterSocketsTest {
 
   cluster::EmbeddedControlPlane own_{*io_};
   cluster::EmbeddedControlPlane other_{*io_};
+  bool recovers_ = true;
   System first_{"first"};
   System second_{"second"};
 };
@@ -152,6 +154,16 @@ TEST_F(GlobalMarkTest, ANodeWithAnotherGlobalPlaneJoinsOnlyAfterTheOthersHaveSto
 
   ASSERT_TRUE(first->Leave().ok());
   first.reset();
+  EXPECT_EQ(Join(second_, other_).status(), absl::OkStatus());
+}
+
+TEST_F(GlobalMarkTest, AWholeDatacenterIsRefusedOnTheGlobalPlaneOfAnotherSystem) {
+  const auto ohio = Start("ohio", "us");
+  ASSERT_TRUE(Join(first_, other_).value()->Leave().ok());
+
+  EXPECT_THAT(Join(second_, global_).status().ToString(),
+              HasSubstr("FAILED_PRECONDITION: join dublin: the global control plane belongs to "
+                        "another system, which renews shop.homes.ohio"));
   EXPECT_EQ(Join(second_, other_).status(), absl::OkStatus());
 }
 
@@ -213,7 +225,8 @@ TEST_F(GlobalMarkTest, ANodeWithACopyOfTheGlobalPlaneIsRefused) {
   EXPECT_EQ(Join(second_, global_).status(), absl::OkStatus());
 }
 
-TEST_F(GlobalMarkTest, NoNodeJoinsThoseThatHaveSeenWritesLost) {
+TEST_F(GlobalMarkTest, NoNodeJoinsThoseThatHaveSeenWritesLostAndDoNotRecover) {
+  recovers_ = false;
   struct Restored : cluster::ScopedControlPlane {
     using ScopedControlPlane::ScopedControlPlane;
     bool store_recreated() const override { return lost; }

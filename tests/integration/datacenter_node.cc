@@ -1,6 +1,6 @@
 // A ClusterNode of the datacenter "eu" or "us" that hosts global counters. The environment sets its options.
 //
-//   quern_datacenter_node [state=mirrored] [history=FILE first_id=MILLIONS timeout_ms=N]
+//   quern_datacenter_node [state=mirrored] [history=FILE first_id=MILLIONS timeout_ms=N asks_per_add=N members=N]
 //
 // A third of the counters is at home in each datacenter by rule, and the rest is claimed. With a history the
 // node asks them all the time. It follows these commands, and prints the word on the right at the end:
@@ -8,20 +8,32 @@
 //   check HOME|all   each such counter has saved again            all answered
 //   work N           so many more asks were answered              worked
 //   holder HOME DC   that datacenter holds the home               held GENERATION
+//   generation HOME N   the home's generation is above N          reached
+//   compete          holds a global lock whenever it can          competes
+//   lock             the same, and waits until it holds it        locked
+//   singleton [spawn]   the singleton has answered                answered
 //   own              asks a grain that each datacenter has        own STATUS
 //   spawn DC         spawns an actor there                        spawned MS REASON STATUS
 //   drain DC         undrain DC                                   changed STATUS
 //   end              adds the stored state to the history         written
+//
+// FILE.locks gets the moments at which the node holds the lock, in the format of lock_node.cc.
 
+#include <atomic>
+#include <fstream>
 #include <iostream>
 #include <sstream>
 #include <string>
+#include <thread>
+#include <utility>
 
 #include "asker.h"
 #include "counter.h"
 #include "options.h"
 #include "quern/cluster_node.h"
 #include "quern/datacenters.h"
+#include "quern/locks.h"
+#include "quern/named_actors.h"
 
 namespace quern::faults {
 namespace {
@@ -45,6 +57,68 @@ struct Job : Actor<JobApi> {
   void On(const int64_t&) {}
 };
 
+struct ClerkApi : Protocol<int64_t(int64_t)> {
+  static constexpr std::string_view kKind = "clerk";
+  using Arguments = int64_t;
+};
+struct Clerk : Actor<ClerkApi> {
+  explicit Clerk(int64_t /*number*/) {}
+  int64_t On(const int64_t& n) { return n; }
+};
+
+// Takes the global lock on a thread of its own, and keeps it until it is lost.
+class LockHolderThread {
+ public:
+  LockHolderThread(System& system, std::string history)
+      : system_(system), history_(std::move(history)) {}
+
+  void Compete() {
+    if (thread_.joinable()) return;
+    thread_ = std::jthread([this](const std::stop_token& stop) { Hold(stop); });
+  }
+
+  void AwaitHeld() {
+    for (const int64_t before = moments_; moments_ < before + 2;) Pause();
+  }
+
+ private:
+  // The time is read before the guard, so the lock was held at that time.
+  void Hold(const std::stop_token& stop) {
+    std::ofstream lines(history_);
+    ClusterLock lock(system_, "one", LockScope::kGlobal);
+    for (; !stop.stop_requested(); Pause()) {
+      const StatusOr<LockGuard> guard = lock.Acquire({.stop = stop});
+      for (; guard.ok(); guard->HoldFor(100ms).IgnoreError()) {
+        const int64_t now = SystemClock().Now().time_since_epoch() / 1us;
+        if (!guard->held()) break;
+        lines << "held one " << guard->token().ToSortable() << " " << now << std::endl;
+        ++moments_;
+      }
+    }
+  }
+
+  System& system_;
+  const std::string history_;
+  std::atomic<int64_t> moments_{0};
+  std::jthread thread_;
+};
+
+void AwaitSingleton(System& system, bool spawns) {
+  while (spawns && !SpawnSingleton<ClerkApi>(system, "one", int64_t{1}).ok()) Pause();
+  for (;; Pause()) {
+    const auto clerk = FindNamed<ClerkApi>(system, "one");
+    if (clerk.ok() && clerk->Ask(int64_t{1}, 1s).ok()) return;
+  }
+}
+
+void AwaitGeneration(const Datacenters& datacenters, const std::string& name, uint64_t above) {
+  for (;; Pause()) {
+    for (const datacenter::HomeInfo& home : datacenters.Homes()) {
+      if (home.name == name && home.generation > above) return;
+    }
+  }
+}
+
 std::string RuleFor(int grain) { return grain % 3 == 0 ? "eu" : grain % 3 == 1 ? "us" : ""; }
 
 uint64_t AwaitHolder(const Datacenters& datacenters, const std::string& name,
@@ -65,7 +139,8 @@ std::string SpawnIn(ClusterNode& node, const std::string& datacenter) {
          std::string(ReasonName(ReasonOf(status))) + ") " + OneLine(status);
 }
 
-std::string Follow(const std::string& line, ClusterNode& node, Asker& asker) {
+std::string Follow(const std::string& line, ClusterNode& node, Asker& asker,
+                   LockHolderThread& lock) {
   std::istringstream words(line);
   std::string verb;
   std::string first;
@@ -81,6 +156,20 @@ std::string Follow(const std::string& line, ClusterNode& node, Asker& asker) {
     return "worked";
   }
   if (verb == "holder") return "held " + std::to_string(AwaitHolder(datacenters, first, second));
+  if (verb == "generation") {
+    AwaitGeneration(datacenters, first, std::stoull(second));
+    return "reached";
+  }
+  if (verb == "compete" || verb == "lock") {
+    lock.Compete();
+    if (verb == "compete") return "competes";
+    lock.AwaitHeld();
+    return "locked";
+  }
+  if (verb == "singleton") {
+    AwaitSingleton(node.system(), first == "spawn");
+    return "answered";
+  }
   if (verb == "own")
     return "own " + OneLine(node.Grain<OwnApi>("one").Ask(int64_t{1}, 20s).status());
   if (verb == "spawn") return "spawned " + SpawnIn(node, first);
@@ -96,7 +185,8 @@ int Run(const Options& arguments) {
   if (arguments.Text("state") == "mirrored") global.placement.home_state = HomeState::kMirrored;
   GrainOptions own;
   own.placement.scope = GrainScope::kDatacenter;
-  options.kinds = {KindOf<Counter>(global, options.node), KindOf<Own>(own), KindOf<Job>()};
+  options.kinds = {KindOf<Counter>(global, options.node), KindOf<Own>(own), KindOf<Job>(),
+                   NamedKindOf<Clerk>()};
   options.home = [](const GrainId& id) {
     return id.kind == CounterApi::kKind ? RuleFor(std::stoi(id.key.substr(1))) : "";
   };
@@ -107,12 +197,16 @@ int Run(const Options& arguments) {
   }
   if (arguments.Text("history").empty()) return (*node)->RunUntilSignal().ok() ? 0 : 1;
 
+  // The grains are then spread over all nodes from their first call.
+  if (!(*node)->WaitForMembers(static_cast<size_t>(arguments.Number("members", 1)), 10min).ok())
+    return 1;
   Asker asker(**node, {.history = arguments.Text("history"),
                        .first_id = arguments.Number("first_id", 0) * uint64_t{1'000'000},
-                       .asks_per_add = 4,
+                       .asks_per_add = static_cast<int>(arguments.Number("asks_per_add", 4)),
                        .timeout = std::chrono::milliseconds(arguments.Number("timeout_ms", 2000))});
+  LockHolderThread lock((*node)->system(), arguments.Text("history") + ".locks");
   for (std::string line; std::getline(std::cin, line) && line != "end";) {
-    std::cout << "> " + Follow(line, **node, asker) + "\n" << std::flush;
+    std::cout << "> " + Follow(line, **node, asker, lock) + "\n" << std::flush;
   }
   asker.End();
   std::cout << "> written" << std::endl;

@@ -1,11 +1,15 @@
-"""The datacenters eu and us with two nodes and a nats-server each, and a global control plane: seven machines."""
+"""The datacenters eu and us with a nats-server each, and a global control plane. Each node and server has a machine."""
 
 from __future__ import annotations
 
 import os
 import pathlib
+import subprocess
+import sys
+import time
 
 from history import History
+from lock_history import LockHistory
 from machines import Link, both_ways
 from processes import Broker, Failure, Process
 from stage import ANSWERS, Stage, expect
@@ -13,10 +17,12 @@ from stage import ANSWERS, Stage, expect
 GLOBAL = "global"
 DATACENTERS = ("eu", "us")
 PATIENCE = 120.0  # seconds: TCP backs off during a cut, and a loaded machine is slow
+MACHINES_PER_DATACENTER = 6  # for nodes; most cases use two of them
+ADMIN = "127.0.0.1:7100"
 
 
-def nodes_of(datacenter: str) -> list[str]:
-    return [f"{datacenter}-1", f"{datacenter}-2"]
+def nodes_of(datacenter: str, count: int = MACHINES_PER_DATACENTER) -> list[str]:
+    return [f"{datacenter}-{number + 1}" for number in range(count)]
 
 
 def machines_of(site: str) -> list[str]:
@@ -29,11 +35,19 @@ def links_between(site: str, *others: str) -> list[Link]:
 
 
 class TwoDatacenters:
-    """The first node of each datacenter asks all counters all the time, and takes the commands of datacenter_node.cc."""
+    """The oldest node of each datacenter asks all counters all the time, and takes the commands of datacenter_node.cc.
 
-    def __init__(self, stage: Stage, lease: float = 5, mirrored: bool = False, timeout_ms: int = 500) -> None:
+    Without a lease the nodes have the default settings. The asker of the datacenter `reader` saves only in check().
+    """
+
+    def __init__(self, stage: Stage, lease: float | None = 5, mirrored: bool = False, timeout_ms: int = 500, size: int = 2,
+                 reader: str = "") -> None:
         self.stage = stage
-        self.lease = lease
+        self.lease = lease or 20
+        self._settings = {"LEASE": f"{lease}s", "JOIN_TIMEOUT": f"{PATIENCE}s"} if lease else {}
+        self._size = size
+        self._reader = reader
+        self._askers: dict[str, str] = {}
         self.machines = stage.machines([machine for site in (GLOBAL, *DATACENTERS) for machine in machines_of(site)])
         self.brokers = {site: self._start_broker(site) for site in (GLOBAL, *DATACENTERS)}
         self.nodes: dict[str, Process] = {}
@@ -50,31 +64,58 @@ class TwoDatacenters:
 
     def start(self, *datacenters: str) -> None:
         """Starts the nodes of these datacenters, or starts them again."""
+        self.start_nodes(*(nodes_of(datacenter)[0] for datacenter in datacenters), ask=True)
+        self.start_nodes(*(name for datacenter in datacenters for name in nodes_of(datacenter, self._size)[1:]))
+
+    def start_nodes(self, *names: str, ask: bool = False) -> None:
+        """Starts nodes. With `ask`, each becomes the asker of its datacenter."""
         program = os.fspath(pathlib.Path(self.stage.program).with_name("quern_datacenter_node"))
-        names = [(datacenter, name) for datacenter in datacenters for name in nodes_of(datacenter)]
-        for datacenter, name in names:
+        for name in names:
+            datacenter = name.partition("-")[0]
             variables = {"DATACENTER": datacenter, "NODE": name, "CONTROL_PLANE": self.brokers[datacenter].url(),
                          "GLOBAL_CONTROL_PLANE": self.brokers[GLOBAL].url(), "LISTEN": f"{self.machines.address(name)}:7000",
-                         "INSECURE": "yes", "LEASE": f"{self.lease}s", "JOIN_TIMEOUT": f"{PATIENCE}s", "WORKERS": "1"}
+                         "ADMIN_LISTEN": ADMIN, "INSECURE": "yes", "WORKERS": "1", **self._settings}
             arguments = list(self._arguments)
-            if name.endswith("-1"):
+            if ask:
+                self._askers[datacenter] = name
                 self._histories.append(self.stage.folder / f"history-{len(self._histories)}")
-                arguments += [f"history={self._histories[-1]}", f"first_id={10 * len(self._histories)}"]
+                arguments += [f"history={self._histories[-1]}", f"first_id={10 * len(self._histories)}", f"members={self._size}"]
+                arguments += ["asks_per_add=1000000000"] if datacenter == self._reader else []
             before = [*self.machines.enter(name), "env", *(f"QUERN_{key}={value}" for key, value in variables.items())]
             self.nodes[name] = self.stage.role("node", name, *arguments, before=before, program=program)
-        for _, name in names:
+        for name in names:
             self.nodes[name].wait_for("joined the cluster", PATIENCE, "a node starts")
 
     def kill(self, datacenter: str) -> None:
-        for name in nodes_of(datacenter):
+        for name in nodes_of(datacenter, self._size):
             self.nodes[name].kill()
+
+    def vanish(self, *names: str) -> None:
+        """Ends nodes as a loss of power does: no packet tells the others."""
+        self.machines.cut([link for name in names for link in both_ways(name, self.machines.names)])
+        for name in names:
+            self.nodes[name].kill()
+
+    def await_grains_on(self, *names: str) -> None:
+        """Waits until each of these nodes has answered an ask, so that a fault there hits a grain."""
+        deadline = time.monotonic() + PATIENCE
+        while not all(any(f"\t{name}\n" in path.read_text(errors="replace") for path in self._histories) for name in names):
+            expect("grains are spread over the nodes", time.monotonic() < deadline, names)
+            self.serves()
+
+    def is_ready(self, name: str) -> bool:
+        fetch = f"import http.client as h; c = h.HTTPConnection({ADMIN!r}); c.request('GET', '/ready'); print(c.getresponse().status)"
+        answer = subprocess.run([*self.machines.enter(name), sys.executable, "-c", fetch], check=True, capture_output=True, text=True,
+                                timeout=PATIENCE)
+        return answer.stdout.strip() == "200"
 
     def command(self, datacenter: str, line: str, answer: str, promise: str) -> str:
         """Returns what follows `answer` in the line that the asker of the datacenter prints."""
+        asker = self._askers[datacenter]
         try:
-            return self.nodes[f"{datacenter}-1"].command(line, f"> {answer}", PATIENCE, promise).partition(f"> {answer}")[2].strip()
+            return self.nodes[asker].command(line, f"> {answer}", PATIENCE, promise).partition(f"> {answer}")[2].strip()
         except Failure as failure:
-            failure.shown += [line for name, node in self.nodes.items() if name != f"{datacenter}-1" for line in node.tail()]
+            failure.shown += [line for name, node in self.nodes.items() if name != asker for line in node.tail()]
             raise
 
     def await_holder(self, asker: str, home: str, holder: str, promise: str) -> int:
@@ -96,13 +137,24 @@ class TwoDatacenters:
             status = self.command(datacenter, "own", "own", "an ask ends")
             expect("a kind with one grain per datacenter needs nothing outside", status == "OK", status)
 
+    def judge_locks(self) -> None:
+        # A kill may have cut the last line of a file.
+        files = self.stage.folder.glob("history-*.locks")
+        locks = LockHistory(line for path in files for line in path.read_text().split("\n")[:-1])
+        expect("a global lock has one holder, and its tokens rise", not locks.overlaps(), locks.overlaps()[:3])
+        self.stage.say(f"{locks.grants()} grants of the global lock, none at the same time")
+
     def judge(self) -> History:
-        """Ends the askers, and checks their merged histories. The state that the last one has read counts."""
+        """Ends the askers, and checks their merged histories."""
+        history = self.end()
+        self.stage.judge_history(history)
+        return history
+
+    def end(self) -> History:
+        """Ends the askers, and merges their histories. The state that the last one has read counts."""
         self.serves()
         for datacenter in DATACENTERS:
             self.command(datacenter, "end", "written", "an asker can end")
         paths = sorted(self._histories, key=lambda path: path.stat().st_mtime_ns)
         # A kill may have cut the last line of a file.
-        history = History.parse("".join(path.read_text(errors="replace").rpartition("\n")[0] + "\n" for path in paths))
-        self.stage.judge_history(history)
-        return history
+        return History.parse("".join(path.read_text(errors="replace").rpartition("\n")[0] + "\n" for path in paths))

@@ -218,6 +218,12 @@ void Faults::Inject(std::string_view name) {
   Set(active_.emplace_back(Active{&*kind, Choose(*kind)}), true);
 }
 
+void Faults::LoseGlobalWrites() {
+  history_ += std::to_string(cluster_.clock().Now().time_since_epoch() / 1ms) +
+              " ms: the global control plane loses writes\n";
+  cluster_.RestoreGlobalStore();
+}
+
 void Faults::MendOne() {
   if (active_.empty()) return;
   std::swap(active_[random_.Below(active_.size())], active_.back());

@@ -25,6 +25,8 @@ class Faults {
   static std::vector<std::string_view> All();
 
   void Inject(std::string_view name);
+  // Puts the global control plane back to its last copy. This fault is not mended.
+  void LoseGlobalWrites();
   void MendOne();
   void MendAll();
 

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
+#include "home/era.h"
 #include "home/home_table.h"
 #include "quern/datacenter/v1/home.pb.h"
 
@@ -48,6 +50,8 @@ int64_t Journal::count(const std::string& event) const {
 void Journal::OnLease(const cluster::Record& stored) {
   HomeLease lease;
   if (!lease.ParseFromString(stored.value)) return;
+  // The former era may still serve when a recovery writes the first record of the next one.
+  if (lease.era() > 0 && lease.sequence() == 0) return Count("lease sealed");
   const bool was_closed = closed_.contains(lease.datacenter());
   if (lease.state() == HomeLease::STATE_CLOSED) closed_.insert(lease.datacenter());
   if (lease.state() == HomeLease::STATE_ALIVE) closed_.erase(lease.datacenter());
@@ -60,7 +64,7 @@ void Journal::OnLease(const cluster::Record& stored) {
     if (known->second != tenure.holder()) {
       Fail(Promise::kOneHolder, what + " is held by " + known->second + " and " + tenure.holder());
     }
-    if (!is_new || tenure.generation() == 1) continue;
+    if (!is_new || tenure.generation() % datacenter::Era::kGenerations == 1) continue;
     if (term != home.holders.rbegin()->first) Fail(Promise::kOneHolder, what + " goes back");
     const bool is_verdict = lease.state() == HomeLease::STATE_LOST && !was_closed;
     if (is_verdict) cut_short_.insert(term - kTermsPerGeneration);
@@ -89,6 +93,11 @@ void Journal::OnActivated(const Author& author, const Balance& loaded) {
     Fail(Promise::kOneActivation, Describe(author) + " starts twice");
   }
   if (IsSuperseded(author)) return;  // it must not run a handler, which OnHandler() checks
+  const uint64_t era = author.epoch.home_term / kTermsPerGeneration / datacenter::Era::kGenerations;
+  if (std::exchange(book.era, era) != era) {  // the state is as old as the copy of the store
+    book.saved.clear();
+    book.dropped.clear();
+  }
   if (book.dropped.contains(loaded.call)) {
     Fail(Promise::kOldWrite, Describe(author) + " loads a save that an earlier one has lacked");
   }

@@ -86,6 +86,7 @@ class Journal {
   };
   struct Book {
     std::set<Epoch> activated;
+    uint64_t era = 0;                      // of the newest activation
     Epoch handled;                         // the highest under which a handler has started
     std::map<int64_t, Saved> saved;        // acknowledged, by total
     std::set<int64_t> dropped;             // calls whose loss was allowed, and has been seen

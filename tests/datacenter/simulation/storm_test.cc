@@ -129,6 +129,26 @@ class Storm {
     if (journal_.count("verdict") > 0) journal_.Fail(Promise::kNoFailover, "there was a verdict");
   }
 
+  // Empties the global control plane or restores an older copy, between other faults. A loss may follow
+  // before the recovery from the last one has ended.
+  void Amnesia() {
+    for (int i = 0; i < 12; ++i) {
+      if (random_->Below(6) == 0) cluster_.BackUpGlobalStore();
+      if (i == 6 || random_->Below(6) == 0) faults_.LoseGlobalWrites();
+      Wait(random_->Below(2) == 0 ? kLease / 4 : kLease * 2);
+      const std::string_view fault =
+          Pick({"crash node", "crash keepers", "crash datacenter", "stop datacenter",
+                "pause coordinator", "pause datacenter", "cut datacenter from global",
+                "outage of global", "stall datacenter at global", "lost answers", "deaf watches",
+                "isolate datacenter", "drain datacenter", "shift wall clocks"});
+      random_->Below(3) < faults_.active() ? faults_.MendOne() : faults_.Inject(fault);
+      Wait(kLease);
+    }
+    faults_.MendAll();
+    cluster_.RunFor(2 * kLease);
+    Recover();
+  }
+
   const std::string& history() const { return faults_.history(); }
 
  private:
@@ -262,6 +282,12 @@ TEST(DatacenterStormTest, FaultsThatLoseNoDatacenterCauseNoFailoverAndLoseNoSave
   std::map<std::string, int64_t> counts = RunStorms(&Storm::Drizzle, 4);
 
   EXPECT_TRUE(counts["hand-over"] > 0 || !RunsDefaultSeeds());
+}
+
+TEST(DatacenterStormTest, LostWritesOfTheGlobalControlPlaneNeverGiveAGrainTwoHomes) {
+  std::map<std::string, int64_t> counts = RunStorms(&Storm::Amnesia, 4);
+
+  EXPECT_GT(counts["lease sealed"], 0);
 }
 
 TEST(DatacenterSeedTest, TheSameSeedGivesTheSameRun) {
