@@ -15,18 +15,22 @@ quern_cc_library(
     include/quern/cluster/option_timeout.h
     include/quern/cluster/scoped_control_plane.h
     include/quern/cluster/settle.h
+    include/quern/cluster/store_guard.h
     include/quern/cluster/store_incarnation.h
     include/quern/cluster/tethered_control_plane.h
     include/quern/cluster/unknown_write.h
     include/quern/cluster/wake_event.h
     include/quern/cluster/wire_convert.h
   SRCS
+    src/control_plane/census.cc
+    src/control_plane/census_audit.cc
     src/control_plane/control_plane_state_catalog.cc
     src/control_plane/control_plane_state_store.cc
     src/control_plane/grain_state_record.cc
     src/control_plane/keys.cc
     src/control_plane/scoped_control_plane.cc
     src/control_plane/state_operation.cc
+    src/control_plane/store_guard.cc
     src/control_plane/store_incarnation.cc
     src/control_plane/wake_event.cc
   DEPS quern::runtime_base quern::grain_wire absl::synchronization
@@ -117,6 +121,7 @@ quern_cc_library(
     include/quern/cluster/events.h
     include/quern/cluster/grain_caller.h
     include/quern/cluster/internal/load_meter.h
+    include/quern/cluster/internal/store_guards.h
     include/quern/cluster/locate_request.h
     include/quern/cluster/lock_limits.h
     include/quern/cluster/name_check.h

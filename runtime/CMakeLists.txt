@@ -30,6 +30,7 @@ quern_cc_library(
     include/quern/runtime/internal/guarded_call.h
     include/quern/runtime/internal/guarded_logger.h
     include/quern/runtime/internal/hex.h
+    include/quern/runtime/internal/restore_target.h
     include/quern/runtime/internal/json_text.h
     include/quern/runtime/internal/log_health.h
     include/quern/runtime/internal/runtime_waits.h

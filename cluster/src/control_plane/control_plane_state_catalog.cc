@@ -8,6 +8,7 @@
 
 #include "grain_state_record.h"
 #include "quern/cluster/keys.h"
+#include "quern/cluster/store_guard.h"
 
 namespace quern::cluster {
 namespace {
@@ -67,23 +68,43 @@ void ListStoredStates(ControlPlane& plane, std::string_view cluster, std::string
 
 void ControlPlaneStateCatalog::Find(const GrainId& id, Duration timeout,
                                     std::function<void(StatusOr<StoredState>)> done) {
-  FindStoredState(plane_, cluster_, id, timeout, std::move(done));
+  FindStoredState(plane_, options_.cluster, id, timeout, std::move(done));
 }
 
 Status ControlPlaneStateCatalog::ForEach(std::string_view kind, Duration timeout,
                                          const Visitor& visit) {
   StatusOr<std::vector<StoredState>> states;
   absl::Notification listed;
-  ListStoredStates(plane_, cluster_, kind, timeout, [&](StatusOr<std::vector<StoredState>> found) {
-    states = std::move(found);
-    listed.Notify();
-  });
+  ListStoredStates(plane_, options_.cluster, kind, timeout,
+                   [&](StatusOr<std::vector<StoredState>> found) {
+                     states = std::move(found);
+                     listed.Notify();
+                   });
   listed.WaitForNotification();
   if (!states.ok()) return states.status();
   for (const StoredState& state : *states) {
     if (Status visited = visit(state); !visited.ok()) return visited;
   }
   return absl::OkStatus();
+}
+
+Status ControlPlaneStateCatalog::OnRestored(Duration timeout) {
+  Status accepted;
+  absl::Notification ended;
+  executor_.Post([&] {
+    const std::shared_ptr<StoreGuard> guard = StoreGuard::Start(
+        plane_, executor_,
+        {.cluster = options_.cluster, .clock = options_.clock, .random = options_.random});
+    guard->AcceptRestore(timeout, [&, guard](Status status) {
+      guard->Stop();  // another audit would take the restore for seen by a node
+      accepted = std::move(status);
+      executor_.Post([&ended, guard] { ended.Notify(); });
+    });
+  });
+  ended.WaitForNotification();
+  if (accepted.ok()) return accepted;
+  return {accepted.code(),
+          "all states are imported, but run the import again: " + std::string(accepted.message())};
 }
 
 }  // namespace quern::cluster

@@ -7,6 +7,7 @@
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/internal/full_store.h"
 #include "quern/runtime/codec.h"
+#include "quern/runtime/internal/cause.h"
 #include "state_operation.h"
 
 namespace quern::cluster {
@@ -78,6 +79,22 @@ class ClaimOperation : public StateOperation {
     if (refused_ && record.revision() == tried_at_) {  // the read is older than the refusal
       return Later([this] { Read(); });
     }
+    if (record.exists()) return OfferClaim(record);
+    // A store that loses a grain's first save may show the empty record of the claim before it.
+    AskGuard(Left(), [this, record](const Status& verdict) { OnVerdict(record, verdict); });
+  }
+
+  void OnVerdict(const GrainStateRecord& record, const Status& verdict) {
+    const bool replaces = absl::IsDataLoss(verdict) && core_->options.replaces_lost_records;
+    if (!verdict.ok() && !replaces) {
+      return Fail(quern::internal::Reworded(
+          verdict, Tried() + ": the grain has no state: " + std::string(verdict.message())));
+    }
+    if (Status may_write = MayBegin(); !may_write.ok()) return Fail(std::move(may_write));
+    OfferClaim(record);
+  }
+
+  void OfferClaim(const GrainStateRecord& record) {
     tried_at_ = record.revision();
     refused_ = false;
     offered_ = record.Claimed();
@@ -207,13 +224,19 @@ class WriteOperation : public StateOperation {
 
   // The store has lost the record, but the state is still in memory: write it again. Do not write
   // into a store that was rebuilt: epochs start again there, and a record with an old, higher epoch
-  // would block all new claims.
+  // would block all new claims. The guard counts first, because the new record would hide the loss.
   void PutBack() {
     if (core_->plane.store_recreated()) {
       return Fail(absl::DataLossError(Tried() + ": the store has lost the record"));
     }
     lost_ = true;
-    WriteAt(0, has_offer_ ? offered_ : GrainStateRecord());
+    AskGuard(Left() / 2, [this](const Status& /*verdict*/) {
+      WriteAt(0, has_offer_ ? offered_ : GrainStateRecord());
+    });
+  }
+
+  void ReportVanished() const {
+    if (core_->options.guard != nullptr) core_->options.guard->NoteVanished(claimed_);
   }
 
   // Returns true if the store has lost its newest writes, including the one that this claim is
@@ -237,12 +260,15 @@ class WriteOperation : public StateOperation {
   // write.
   Status BegunWithoutIt(const Epoch& stored) {
     core_->Forget(id_);
+    ReportVanished();
     return absl::DataLossError(Tried() +
                                ": the store had lost the record, and the activation of epoch " +
                                stored.ToString() + " has begun without it");
   }
 
   void OnOffered(const CasResult& result) override {
+    // A read without the record may be stale, so only its creation proves that it had vanished.
+    if (result.outcome == CasOutcome::kApplied && expected_ == 0) ReportVanished();
     if (result.outcome == CasOutcome::kApplied) return Applied(result.revision);
     if (result.outcome != CasOutcome::kUnsent) return Read();
     Later([this] { Offer(offered_, expected_); });

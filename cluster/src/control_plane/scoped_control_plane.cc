@@ -49,6 +49,10 @@ void ScopedControlPlane::List(Table table, std::string_view prefix, Duration tim
   if (!gate_->closed()) plane_.List(table, prefix, timeout, Gated(gate_, std::move(done)));
 }
 
+void ScopedControlPlane::CountRecords(Table table, Duration timeout, CountCallback done) {
+  if (!gate_->closed()) plane_.CountRecords(table, timeout, Gated(gate_, std::move(done)));
+}
+
 std::unique_ptr<WatchHandle> ScopedControlPlane::Watch(Table table, std::string_view prefix,
                                                        WatchCallback on_event) {
   if (gate_->closed()) return std::make_unique<WatchHandle>();

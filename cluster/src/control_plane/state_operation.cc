@@ -79,6 +79,15 @@ void StateOperation::Later(std::function<void()> step) {
   });
 }
 
+void StateOperation::AskGuard(Duration timeout, std::function<void(const Status&)> then) {
+  if (core_->options.guard == nullptr) return then(absl::OkStatus());
+  core_->options.guard->Verify(
+      timeout, [self = shared_from_this(), then = std::move(then)](const Status& verdict) {
+        if (self->core_->closed || absl::IsCancelled(verdict)) return self->Fail(self->Closed());
+        then(verdict);
+      });
+}
+
 // A read that times out may be one of a large record on a slow link, so later ones get more time.
 Duration StateOperation::ReadTimeout() const { return std::max(kStoreAttemptMax, unanswered_for_); }
 
@@ -112,8 +121,10 @@ void StateOperation::Offer(GrainStateRecord& next, uint64_t expected) {
   const size_t writing = core_->writing_bytes += value.size();
   const auto attempts = static_cast<int64_t>(1 + writing / kStoreBytesPerAttempt);
   const Duration timeout = std::min(Left(), attempts * kStoreAttemptMax);
-  auto took = [self = shared_from_this(), bytes = value.size()](const CasResult& result) {
+  auto took = [self = shared_from_this(), bytes = value.size(), expected](const CasResult& result) {
     self->core_->writing_bytes -= bytes;
+    const std::shared_ptr<StoreGuard>& guard = self->core_->options.guard;
+    if (guard != nullptr && !result.permanent) guard->NoteWrite(result.outcome, expected == 0);
     self->TookCas(result);
   };
   internal::WriteRecord(core_->plane, Table::kState, key_, std::move(value), expected, timeout,

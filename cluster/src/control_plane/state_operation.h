@@ -23,6 +23,7 @@
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/cluster/internal/read_window.h"
+#include "quern/cluster/store_guard.h"
 #include "quern/support/backoff.h"
 
 namespace quern::cluster {
@@ -124,6 +125,9 @@ class StateOperation : public std::enable_shared_from_this<StateOperation> {
   // Stamps `next` and writes it at revision `expected` (0: creates the record).
   void Offer(GrainStateRecord& next, uint64_t expected);
   virtual void OnOffered(const CasResult& result) = 0;
+
+  // Runs `then` with the verdict of the guard on a record that is missing; OK if there is no guard.
+  void AskGuard(Duration timeout, std::function<void(const Status&)> then);
 
   // Runs `step` after an exponential backoff with jitter.
   void Later(std::function<void()> step);

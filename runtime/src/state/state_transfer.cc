@@ -6,6 +6,7 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "quern/runtime/internal/restore_target.h"
 #include "quern/runtime/logger.h"
 #include "state/export_format.h"
 
@@ -57,6 +58,16 @@ class StateWriter {
     if (!status_.ok()) return status_;
     if (pages_left_out_ != 0) WarnOfSchedules(pages_left_out_);
     return counts_;
+  }
+
+  // As Finish(), for an import. One of all kinds that has states restores the target.
+  StatusOr<ImportedStates> FinishImport(const Status& source) {
+    StatusOr<ImportedStates> imported = Finish(source);
+    auto* const target = dynamic_cast<internal::RestoreTarget*>(&to_);
+    if (!imported.ok() || target == nullptr || !options_.kind.empty()) return imported;
+    if (imported->written + imported->kept == 0) return imported;
+    const Status restored = target->OnRestored(options_.timeout);
+    return restored.ok() ? imported : restored;
   }
 
  private:
@@ -157,7 +168,7 @@ StatusOr<size_t> ExportStates(StateCatalog& from, std::ostream& out,
 StatusOr<ImportedStates> ImportStates(std::istream& in, StateCatalog& to,
                                       const StateTransferOptions& options) {
   StateWriter writer(to, options);
-  return writer.Finish(internal::ReadExport(in, [&](const StoredState& state) {
+  return writer.FinishImport(internal::ReadExport(in, [&](const StoredState& state) {
     const bool wanted = options.kind.empty() || state.id.kind == options.kind;
     return wanted ? writer.Add(state) : absl::OkStatus();
   }));
@@ -166,8 +177,8 @@ StatusOr<ImportedStates> ImportStates(std::istream& in, StateCatalog& to,
 StatusOr<ImportedStates> CopyStates(StateCatalog& from, StateCatalog& to,
                                     const StateTransferOptions& options) {
   StateWriter writer(to, options);
-  return writer.Finish(from.ForEach(options.kind, options.timeout,
-                                    [&](const StoredState& state) { return writer.Add(state); }));
+  return writer.FinishImport(from.ForEach(
+      options.kind, options.timeout, [&](const StoredState& state) { return writer.Add(state); }));
 }
 
 }  // namespace quern

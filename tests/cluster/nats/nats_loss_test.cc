@@ -101,6 +101,24 @@ TEST(NatsLossTest, AStateAbove32MiBIsRefusedWhateverTheMaxPayload) {
   EXPECT_GT((*plane)->value_bytes_max(), size_t{31} << 20);
 }
 
+TEST(NatsLossTest, TheCountHasEachKeyOnceEvenAfterItsDeletion) {
+  NatsTestServer server;
+  const auto plane = server.Connect({.url = {}, .cluster = "c"});
+  Calls calls(*plane);
+  const auto count = [&] {
+    return AwaitResult<StatusOr<RecordCount>>(
+               [&](auto done) { plane->CountRecords(Table::kControl, 60s, done); })
+        .value();
+  };
+  EXPECT_EQ(count().records, 0u);
+
+  calls.Update("c.a", "2", calls.Create("c.a", "1").revision);
+  const CasResult last = calls.Delete("c.b", calls.Create("c.b", "1").revision);
+
+  EXPECT_EQ(count().records, 2u);
+  EXPECT_EQ(count().revision, last.revision);
+}
+
 TEST(NatsLossTest, SeparateServersInOneUrlAreRefused) {
   const NatsTestServer first;
   const NatsTestServer second;

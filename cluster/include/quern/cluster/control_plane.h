@@ -60,6 +60,14 @@ enum class Table : uint8_t {
   kState,    // grain state: never expires
 };
 
+// The size of a table at one moment.
+struct RecordCount {
+  uint64_t records = 0;   // a provider may include the deleted ones
+  uint64_t revision = 0;  // of the last write that the count includes
+  // Counting is so expensive that the caller should not ask again within this time.
+  Duration reuse_for = Duration::zero();
+};
+
 // A change of a record, or a marker in the stream of a watch.
 struct WatchEvent {
   enum class Kind : uint8_t { kPut, kDeleted, kInitialDone, kGap };
@@ -79,6 +87,7 @@ class ControlPlane {
   using CasCallback = std::function<void(CasResult)>;
   using GetCallback = std::function<void(StatusOr<Record>)>;
   using ListCallback = std::function<void(StatusOr<std::vector<Record>>)>;
+  using CountCallback = std::function<void(StatusOr<RecordCount>)>;
   using WatchCallback = std::function<void(const WatchEvent&)>;
 
   virtual ~ControlPlane() = default;
@@ -120,6 +129,13 @@ class ControlPlane {
   // Accepts the store as it is now: store_recreated() is false until further writes are lost. A node
   // calls it when it joins after a recovery (store_recovery.h).
   virtual void ForgetLostWrites() {}
+
+  // Counts the records of a table, by which a StoreGuard notices that some have vanished. The count may
+  // be stale, but never too high. Fails as Get().
+  //   UNIMPLEMENTED  The provider cannot count.
+  virtual void CountRecords(Table /*table*/, Duration /*timeout*/, CountCallback done) {
+    done(absl::UnimplementedError("this control plane cannot count its records"));
+  }
 };
 
 // Turns any bytes into one key token that every provider accepts: [A-Za-z0-9_-] stay, other bytes

@@ -48,6 +48,15 @@ inline constexpr Duration kStoreSettleGrace = std::chrono::seconds(1);
 // store that is flooded with both answers none of them in time.
 inline constexpr size_t kStateClaimsMax = 64;
 
+// The census counts a new record after about this time, and other nodes read it as late again.
+inline constexpr Duration kCensusLag = std::chrono::milliseconds(250);
+
+// The ids of other stores whose place a store has taken, and that its census keeps.
+inline constexpr int kCensusFormerIdsMax = 16;
+
+// A store counts as failing when no call has succeeded for this long. An election of NATS is shorter.
+inline constexpr Duration kStoreFailingAfter = std::chrono::seconds(10);
+
 // Grains whose last written record is remembered, which saves a read before the next save.
 inline constexpr size_t kStateBasesMax = 100'000;
 

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "quern/cluster/control_plane_state_store.h"
+#include "quern/runtime/internal/restore_target.h"
 #include "quern/runtime/state_catalog.h"
 
 namespace quern::cluster {
@@ -25,21 +26,25 @@ void ListStoredStates(ControlPlane& plane, std::string_view cluster, std::string
                       Duration timeout,
                       std::function<void(StatusOr<std::vector<StoredState>>)> done);
 
-class ControlPlaneStateCatalog : public StateCatalog {
+class ControlPlaneStateCatalog : public StateCatalog, public quern::internal::RestoreTarget {
  public:
   // The arguments are those of a ControlPlaneStateStore.
   ControlPlaneStateCatalog(ControlPlane& plane, Executor& executor,
                            const ControlPlaneStateStoreOptions& options)
-      : plane_(plane), cluster_(options.cluster), store_(plane, executor, options) {}
+      : plane_(plane), executor_(executor), options_(options), store_(plane, executor, options) {}
 
   StateStore& store() override { return store_; }
   void Find(const GrainId& id, Duration timeout,
             std::function<void(StatusOr<StoredState>)> done) override;
   Status ForEach(std::string_view kind, Duration timeout, const Visitor& visit) override;
 
+  // Accepts a loss of the store, so that grains without stored state start again. An import calls it.
+  Status OnRestored(Duration timeout) override;
+
  private:
   ControlPlane& plane_;
-  const std::string cluster_;
+  Executor& executor_;
+  const ControlPlaneStateStoreOptions options_;
   ControlPlaneStateStore store_;
 };
 

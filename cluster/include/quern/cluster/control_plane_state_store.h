@@ -13,7 +13,8 @@
 //
 // A store may lose records: some servers delete a record when they refuse its next value for lack
 // of space. A write that finds its record gone creates it again with the new state. If that fails,
-// or if another activation has started without the state, the write returns DATA_LOSS. Once the
+// or if another activation has started without the state, the write returns DATA_LOSS. With a `guard`,
+// a claim that finds no state fails while a loss is not accepted; without one, a lost grain starts empty. Once the
 // plane knows that the store has lost acknowledged writes (ControlPlane::store_recreated), claims
 // fail with FAILED_PRECONDITION, while running activations continue.
 //
@@ -39,6 +40,8 @@
 
 namespace quern::cluster {
 
+class StoreGuard;
+
 struct ControlPlaneStateStoreOptions {
   std::string cluster;
   std::string writer = {};  // names the process to people who read the records
@@ -46,6 +49,11 @@ struct ControlPlaneStateStoreOptions {
   Random* random = &SystemRandom();  // for nonces and jitter; its Next() must be thread-safe
   // The claims that run at once; at least 1. Each takes two round trips, so a distant plane needs more.
   size_t claims_max = kStateClaimsMax;
+  // Watches the same plane for lost records (store_guard.h). A claim that finds no state then takes one
+  // more round trip; saves take none.
+  std::shared_ptr<StoreGuard> guard = nullptr;
+  // True if each claim is followed by a save of the whole state, which may then replace a lost record.
+  bool replaces_lost_records = false;
 };
 
 class ControlPlaneStateStore : public StateStore {
@@ -58,7 +66,8 @@ class ControlPlaneStateStore : public StateStore {
   ControlPlaneStateStore& operator=(const ControlPlaneStateStore&) = delete;
 
   // As StateStore::Claim.
-  //   DATA_LOSS            The stored bytes are not a GrainState.
+  //   DATA_LOSS            The stored bytes are not a GrainState, or the grain has no state and the
+  //                        guard reports a loss.
   //   FAILED_PRECONDITION  The store has lost acknowledged writes, see above.
   void Claim(const GrainId& id, const Epoch& epoch, Duration timeout,
              std::function<void(StatusOr<ClaimedState>)> done) override;

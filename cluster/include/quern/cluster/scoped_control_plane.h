@@ -45,6 +45,7 @@ class ScopedControlPlane : public ControlPlane {
   void List(Table table, std::string_view prefix, Duration timeout, ListCallback done) override;
   std::unique_ptr<WatchHandle> Watch(Table table, std::string_view prefix,
                                      WatchCallback on_event) override;
+  void CountRecords(Table table, Duration timeout, CountCallback done) override;
   size_t value_bytes_max() const override { return plane_.value_bytes_max(); }
   bool store_recreated() const override { return plane_.store_recreated(); }
   void ForgetLostWrites() override { plane_.ForgetLostWrites(); }

@@ -109,6 +109,8 @@ void EmbeddedPlaneState::Close() {
       entry.done(CasResult{CasOutcome::kUnknown, 0, std::string(closed.message())});
     } else if (std::holds_alternative<StatusOr<Record>>(entry.at_timeout)) {
       entry.done(StatusOr<Record>(closed));
+    } else if (std::holds_alternative<StatusOr<RecordCount>>(entry.at_timeout)) {
+      entry.done(StatusOr<RecordCount>(closed));
     } else {
       entry.done(StatusOr<std::vector<Record>>(closed));
     }
@@ -193,6 +195,15 @@ void EmbeddedControlPlane::List(Table table, std::string_view prefix, Duration t
                  StatusOr<std::vector<Record>>(late), timeout,
                  [done = std::move(done)](EmbeddedReply reply) {
                    done(std::get<StatusOr<std::vector<Record>>>(std::move(reply)));
+                 });
+}
+
+void EmbeddedControlPlane::CountRecords(Table table, Duration timeout, CountCallback done) {
+  const Status late = absl::DeadlineExceededError("no answer in time");
+  state_->Submit(EmbeddedRead{.table = table, .key = {}, .count = true},
+                 StatusOr<RecordCount>(late), timeout,
+                 [done = std::move(done)](EmbeddedReply reply) {
+                   done(std::get<StatusOr<RecordCount>>(std::move(reply)));
                  });
 }
 

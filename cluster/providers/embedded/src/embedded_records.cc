@@ -1,5 +1,6 @@
 #include "embedded_records.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "quern/cluster/keys.h"
@@ -26,6 +27,12 @@ std::optional<Record> EmbeddedRecords::Get(Table table, std::string_view key) co
   const auto found = rows(table).by_key.find(key);
   if (found == rows(table).by_key.end() || found->second.deleted) return std::nullopt;
   return Record{found->first, found->second.value, found->second.revision};
+}
+
+RecordCount EmbeddedRecords::Count(Table table) const {
+  const auto is_there = [](const auto& entry) { return !entry.second.deleted; };
+  return {static_cast<uint64_t>(std::ranges::count_if(rows(table).by_key, is_there)),
+          rows(table).last_revision};
 }
 
 std::vector<Record> EmbeddedRecords::List(Table table, std::string_view prefix) const {

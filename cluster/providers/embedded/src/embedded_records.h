@@ -33,6 +33,7 @@ class EmbeddedRecords {
     tables_[static_cast<size_t>(table)] = from.rows(table);
   }
   std::vector<Record> List(Table table, std::string_view prefix) const;
+  RecordCount Count(Table table) const;  // without tombstones
 
  private:
   struct Row {

@@ -29,10 +29,12 @@ struct EmbeddedRead {
   Table table = Table::kControl;
   std::string key;  // or the prefix of a list
   bool list = false;
+  bool count = false;
 };
 
 using EmbeddedRequest = std::variant<EmbeddedMutation, EmbeddedRead>;
-using EmbeddedReply = std::variant<CasResult, StatusOr<Record>, StatusOr<std::vector<Record>>>;
+using EmbeddedReply =
+    std::variant<CasResult, StatusOr<Record>, StatusOr<std::vector<Record>>, StatusOr<RecordCount>>;
 
 // A watch: a queue of events that the store fills and the node's executor empties.
 class EmbeddedWatch : public std::enable_shared_from_this<EmbeddedWatch> {

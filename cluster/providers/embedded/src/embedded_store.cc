@@ -13,6 +13,9 @@ EmbeddedReply Unreachable(const EmbeddedRequest& request) {
   if (std::holds_alternative<EmbeddedMutation>(request)) {
     return CasResult{CasOutcome::kUnsent, 0, why};
   }
+  if (std::get<EmbeddedRead>(request).count) {
+    return StatusOr<RecordCount>(absl::UnavailableError(why));
+  }
   if (std::get<EmbeddedRead>(request).list) {
     return StatusOr<std::vector<Record>>(absl::UnavailableError(why));
   }
@@ -137,6 +140,7 @@ CasResult EmbeddedStoreState::Apply(EmbeddedMutation mutation) {
 
 EmbeddedReply EmbeddedStoreState::Read(const EmbeddedRead& read, const Link& link) const {
   const EmbeddedRecords& records = link.stale ? *link.stale : records_;
+  if (read.count) return StatusOr<RecordCount>(records.Count(read.table));
   if (read.list) return StatusOr<std::vector<Record>>(records.List(read.table, read.key));
   std::optional<Record> record = records.Get(read.table, read.key);
   if (!record) return StatusOr<Record>(absl::NotFoundError("no record " + read.key));

@@ -142,6 +142,12 @@ class EtcdControlPlane::Session {
         });
   }
 
+  void Count(Table table, Time deadline, CountCallback done) {
+    io_->Post([this, table, deadline, done = std::move(done)]() mutable {
+      records_.Count(table, deadline, std::move(done));
+    });
+  }
+
   std::unique_ptr<WatchHandle> Watch(Table table, std::string_view prefix, WatchCallback on_event) {
     auto watch = std::make_shared<EtcdWatch>(*io_, link_, calls_, records_.Range(table, prefix),
                                              std::move(on_event));
@@ -256,6 +262,10 @@ void EtcdControlPlane::List(Table table, std::string_view prefix, Duration timeo
 std::unique_ptr<WatchHandle> EtcdControlPlane::Watch(Table table, std::string_view prefix,
                                                      WatchCallback on_event) {
   return session_->Watch(table, prefix, std::move(on_event));
+}
+
+void EtcdControlPlane::CountRecords(Table table, Duration timeout, CountCallback done) {
+  session_->Count(table, DeadlineAfter(timeout), std::move(done));
 }
 
 size_t EtcdControlPlane::value_bytes_max() const { return session_->value_bytes_max(); }

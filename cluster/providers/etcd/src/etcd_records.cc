@@ -12,6 +12,8 @@ namespace quern::cluster {
 namespace {
 
 constexpr char kMalformed[] = "etcd's answer is malformed";
+// A count visits each key of etcd's index in memory, so a larger store is counted less often.
+constexpr Duration kCountReusePerRecord = std::chrono::microseconds(10);
 
 CasResult TooLarge(size_t bytes, const std::string& limit) {
   return {.outcome = CasOutcome::kUnsent,
@@ -87,6 +89,24 @@ void EtcdRecords::List(Table table, const std::string& prefix, Time deadline,
                   if (!listing.ok()) return done(listing.status());
                   done(std::move(listing->records));
                 });
+}
+
+void EtcdRecords::Count(Table table, Time deadline, ControlPlane::CountCallback done) {
+  const EtcdRange range = Range(table, "");
+  etcd::v1::RangeRequest request;
+  request.set_key(range.begin());
+  request.set_range_end(range.end());
+  request.set_count_only(true);
+  calls_.Read(request, deadline, [done = std::move(done)](const EtcdAnswer& answer) {
+    if (!answer.status.ok()) return done(answer.status);
+    etcd::v1::RangeResponse found;
+    if (!found.ParseFromString(answer.response) || !found.has_header() || found.count() < 0) {
+      return done(absl::UnavailableError(kMalformed));
+    }
+    done(RecordCount{static_cast<uint64_t>(found.count()),
+                     static_cast<uint64_t>(found.header().revision()),
+                     SaturatingMultiply(kCountReusePerRecord, found.count())});
+  });
 }
 
 void EtcdRecords::Write(EtcdMutation mutation, Time deadline, ControlPlane::CasCallback done) {

@@ -34,6 +34,7 @@ class EtcdRecords {
   void Get(Table table, const std::string& key, Time deadline, ControlPlane::GetCallback done);
   void Write(EtcdMutation mutation, Time deadline, ControlPlane::CasCallback done);
   void List(Table table, const std::string& prefix, Time deadline, ControlPlane::ListCallback done);
+  void Count(Table table, Time deadline, ControlPlane::CountCallback done);
 
   EtcdRange Range(Table table, std::string_view prefix) const { return {KeyOf(table, ""), prefix}; }
   size_t value_bytes_max() const { return value_bytes_max_; }

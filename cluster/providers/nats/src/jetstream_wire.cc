@@ -174,6 +174,9 @@ StatusOr<StreamSummary> ParseStreamSummary(std::string_view text) {
       absl::ParseTime(absl::RFC3339_full, TextOf(*state, "first_ts"), &first, nullptr) &&
       first < created;
   summary.last_sequence = NumberOf(*state, "last_seq");
+  // While a message replaces another one, both may be counted, because the server releases its lock in
+  // between (2.15.2, server/filestore.go, storeRawMsg).
+  summary.keys = std::min(NumberOf(*state, "messages"), NumberOf(*state, "num_subjects"));
   if (const json::object* config = ObjectOf(*answer, "config")) {
     summary.replicas = std::max(static_cast<int>(NumberOf(*config, "num_replicas")), 1);
     const auto limit = static_cast<int64_t>(NumberOf(*config, "max_msg_size"));

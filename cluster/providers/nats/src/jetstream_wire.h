@@ -57,6 +57,7 @@ struct StreamSummary {
   std::string created;  // as the server writes it; with the name, it identifies the stream
   bool has_older_record = false;  // than `created`, which the server has then changed
   uint64_t last_sequence = 0;
+  uint64_t keys = 0;  // subjects that have a message, which may be a tombstone
   int replicas = 1;
   bool clustered = false;          // its server is one of several
   int64_t message_bytes_max = -1;  // -1: the stream has no limit

@@ -91,6 +91,10 @@ std::unique_ptr<WatchHandle> NatsControlPlane::Watch(Table table, std::string_vi
   return session_->Watch(table, std::string(prefix), std::move(on_event));
 }
 
+void NatsControlPlane::CountRecords(Table table, Duration timeout, CountCallback done) {
+  session_->Count(table, timeout, std::move(done));
+}
+
 bool NatsControlPlane::store_recreated() const { return session_->store_recreated(); }
 void NatsControlPlane::ForgetLostWrites() { session_->ForgetLostWrites(); }
 

@@ -179,8 +179,8 @@ void ListBucket(NatsLoop& loop, NatsRequests& requests, const NatsBucket& bucket
 }
 
 void ReadSummary(NatsRequests& requests, const NatsBucket& bucket,
-                 std::function<void(const StatusOr<StreamSummary>&)> done) {
-  requests.Send({.subject = "$JS.API.STREAM.INFO." + bucket.stream}, kNatsReadTryTime,
+                 std::function<void(const StatusOr<StreamSummary>&)> done, Duration timeout) {
+  requests.Send({.subject = "$JS.API.STREAM.INFO." + bucket.stream}, timeout,
                 [done = std::move(done)](const NatsAnswer& answer) {
                   if (answer.kind != NatsAnswer::Kind::kAnswered) return done(NoAnswer(answer));
                   done(ParseStreamSummary(answer.text));

@@ -12,6 +12,7 @@
 
 #include "jetstream_wire.h"
 #include "nats_bucket.h"
+#include "nats_limits.h"
 #include "nats_loop.h"
 #include "nats_requests.h"
 
@@ -44,7 +45,8 @@ void ListBucket(NatsLoop& loop, NatsRequests& requests, const NatsBucket& bucket
 
 // Reads the stream's summary, without subjects. NOT_FOUND: there is no such stream.
 void ReadSummary(NatsRequests& requests, const NatsBucket& bucket,
-                 std::function<void(const StatusOr<StreamSummary>&)> done);
+                 std::function<void(const StatusOr<StreamSummary>&)> done,
+                 Duration timeout = kNatsReadTryTime);
 
 // Reads the last message of `key`. NOT_FOUND: there is none, or it has expired.
 void ReadLastMessage(NatsRequests& requests, const NatsBucket& bucket, const std::string& key,

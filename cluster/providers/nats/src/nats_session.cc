@@ -422,6 +422,18 @@ void NatsControlPlane::Session::List(Table table, std::string prefix, Duration t
   });
 }
 
+void NatsControlPlane::Session::Count(Table table, Duration timeout, CountCallback done) {
+  loop_.Post([this, table, timeout, done = std::move(done)]() mutable {
+    auto took = [this, table, done = std::move(done)](const StatusOr<StreamSummary>& summary) {
+      if (summary.ok()) return done(RecordCount{summary->keys, summary->last_sequence});
+      if (!absl::IsNotFound(summary.status())) return done(summary.status());
+      Doubt(bucket(table));
+      done(absl::UnavailableError(summary.status().message()));
+    };
+    ReadSummary(requests_, bucket(table), std::move(took), timeout);
+  });
+}
+
 std::unique_ptr<WatchHandle> NatsControlPlane::Session::Watch(Table table, std::string prefix,
                                                               WatchCallback on_event) {
   auto watch =

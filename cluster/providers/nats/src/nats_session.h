@@ -43,6 +43,7 @@ class NatsControlPlane::Session {
   void Create(Table table, std::string key, std::string value, Duration timeout, CasCallback done);
   void Get(Table table, std::string key, Duration timeout, GetCallback done);
   void List(Table table, std::string prefix, Duration timeout, ListCallback done);
+  void Count(Table table, Duration timeout, CountCallback done);
   std::unique_ptr<WatchHandle> Watch(Table table, std::string prefix, WatchCallback on_event);
   bool store_recreated() const { return store_recreated_ && forgets_ == 0; }
   void ForgetLostWrites();

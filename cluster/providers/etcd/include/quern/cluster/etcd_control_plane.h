@@ -87,6 +87,7 @@ class EtcdControlPlane : public ControlPlane {
   void List(Table table, std::string_view prefix, Duration timeout, ListCallback done) override;
   std::unique_ptr<WatchHandle> Watch(Table table, std::string_view prefix,
                                      WatchCallback on_event) override;
+  void CountRecords(Table table, Duration timeout, CountCallback done) override;
 
   // Returns max_request_bytes minus room for the key, or less once etcd has refused a smaller
   // value for its size.

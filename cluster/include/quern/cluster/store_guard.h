@@ -1,0 +1,104 @@
+// A missing record means that a grain is new, or that the store has lost it. A StoreGuard tells the two
+// apart for one control plane that holds grain state (docs/internals/stored-records.md).
+//
+// It keeps the census: a record with the id of the store and the number of its states, which never
+// falls. If the store contradicts the census, or what this process knows of it, the guard writes the loss
+// into the census. All guards of that store then report it until one of them accepts it. A
+// ControlPlaneStateStore asks its guard before it grants a claim without a state.
+//
+// Thread-safe, except for Stop(). Callbacks run on the executor.
+
+#ifndef QUERN_CLUSTER_STORE_GUARD_H_
+#define QUERN_CLUSTER_STORE_GUARD_H_
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "quern/cluster/control_plane.h"
+#include "quern/runtime/clock.h"
+#include "quern/runtime/executor.h"
+#include "quern/runtime/logger.h"
+#include "quern/runtime/random.h"
+
+namespace quern::cluster {
+
+// The part of a census that a process keeps across its restarts.
+struct KnownCensus {
+  uint64_t id = 0;  // 0: the process knows no store
+  uint64_t round = 0;
+  uint64_t records = 0;
+
+  bool operator==(const KnownCensus&) const = default;
+};
+
+// Returns the id of a store as operators read and write it: 16 hexadecimal digits.
+std::string CensusIdText(uint64_t id);
+
+struct StoreGuardOptions {
+  std::string cluster;
+  std::string name = "control_plane";  // of the plane, for logs and metrics
+  uint64_t pinned_id = 0;              // the id that the store must have; 0: any
+  KnownCensus known = {};              // from an earlier run
+  // Receives each new state of the census that reports no loss. It must not block.
+  std::function<void(const KnownCensus&)> on_census = nullptr;
+  bool accepts_losses = false;  // each one, as soon as it is noticed
+  // The pause between two audits while no record is created. It must be below the lease.
+  Duration audit_every = std::chrono::seconds(5);
+  Clock* clock = &SystemClock();
+  Random* random = &SystemRandom();
+  Logger* logger = &NullLogger();
+};
+
+struct StoreHealth {
+  std::string loss = {};     // how the loss has shown; empty if there is none, or it is accepted
+  std::string failure = {};  // the last error, once all calls have failed for kStoreFailingAfter
+};
+
+class StoreGuard {
+ public:
+  using Done = std::function<void(Status)>;
+  using Accepted = std::function<void(StatusOr<std::string>)>;
+
+  // Starts a guard. `plane` and `executor` must live until Stop(). The operations of a state store
+  // share the guard, and may end after that.
+  static std::shared_ptr<StoreGuard> Start(ControlPlane& plane, Executor& executor,
+                                           StoreGuardOptions options);
+
+  virtual ~StoreGuard() = default;
+
+  // Answers waiting and later calls with CANCELLED. Executor only.
+  virtual void Stop() = 0;
+
+  // Audits the store. OK means that a record which was missing before this call has never existed, or
+  // that its loss is accepted. Calls that wait together share one audit.
+  //   DATA_LOSS    The store has lost records. The message names the ways out.
+  //   UNAVAILABLE  The store did not answer in time.
+  virtual void Verify(Duration timeout, Done done) = 0;
+
+  // Accepts the loss, and returns how it had shown; "" if there is none.
+  //   DEADLINE_EXCEEDED  The store did not answer in time. The loss may have been accepted.
+  virtual void AcceptLoss(Duration timeout, Accepted done) = 0;
+
+  // Accepts the store as it is after a restore, also in place of the store that the next node expects.
+  // Fails as AcceptLoss().
+  virtual void AcceptRestore(Duration timeout, Done done) = 0;
+
+  // Makes the census count the records that this process has created. Fails as AcceptLoss().
+  virtual void Flush(Duration timeout, Done done) = 0;
+
+  // A state store reports the outcome of each write. `creates` is true if it expected no record.
+  virtual void NoteWrite(CasOutcome outcome, bool creates) = 0;
+
+  // A state store reports proof that a record which was written at `revision` has vanished.
+  virtual void NoteVanished(uint64_t revision) = 0;
+
+  virtual const std::string& name() const = 0;
+  virtual StoreHealth health() const = 0;
+};
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_STORE_GUARD_H_

@@ -1,0 +1,300 @@
+#include "quern/cluster/store_guard.h"
+
+#include <algorithm>
+#include <atomic>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include <absl/base/thread_annotations.h>
+#include <absl/strings/str_cat.h>
+#include <absl/synchronization/mutex.h>
+
+#include "census_audit.h"
+#include "quern/cluster/control_plane_limits.h"
+#include "quern/support/backoff.h"
+
+namespace quern::cluster {
+namespace {
+
+using internal::CensusAudit;
+
+constexpr char kWaysOutOfALoss[] =
+    "import a backup, or let the lost grains start empty with \"quern accept-loss\" "
+    "(docs/operate/backup.md)";
+
+// Decides when to audit, and answers the calls that wait for an audit.
+class AuditingGuard final : public StoreGuard {
+ public:
+  AuditingGuard(ControlPlane& plane, Executor& executor, StoreGuardOptions options)
+      : options_(std::move(options)),
+        executor_(std::make_shared<support::ScopedExecutor>(executor)),
+        audit_(plane, executor_, options_) {
+    executor_->Post([this] { AuditWithin(Duration::zero()); });
+  }
+  ~AuditingGuard() override { executor_->Stop(); }
+
+  void Stop() override {
+    std::map<uint64_t, Waiter> waiters;
+    {
+      const absl::MutexLock lock(&mutex_);
+      executor_->Stop();
+      waiters.swap(waiters_);
+    }
+    for (const auto& [id, waiter] : waiters) waiter.done(Stopped());
+  }
+
+  void Verify(Duration timeout, Done done) override {
+    Wait(Wish::kVerify, timeout, StatusOnly(std::move(done)));
+  }
+  void AcceptLoss(Duration timeout, Accepted done) override {
+    Wait(Wish::kAcceptLoss, timeout, std::move(done));
+  }
+  void AcceptRestore(Duration timeout, Done done) override {
+    Wait(Wish::kAcceptRestore, timeout, StatusOnly(std::move(done)));
+  }
+  void Flush(Duration timeout, Done done) override {
+    executor_->Post([this, timeout, done = std::move(done)] {
+      if (!has_created_ && !is_behind_) return done(absl::OkStatus());
+      Wait(Wish::kFlush, timeout, StatusOnly(done));
+    });
+  }
+
+  void NoteWrite(CasOutcome outcome, bool creates) override {
+    if (outcome == CasOutcome::kRefused) return;
+    const bool applied = outcome == CasOutcome::kApplied;
+    has_failed_write_.store(!applied, std::memory_order_relaxed);
+    if (applied) has_written_.store(true, std::memory_order_relaxed);
+    if (!creates || outcome == CasOutcome::kUnsent || has_created_.exchange(true)) return;
+    executor_->Post([this] { AuditWithin(kCensusLag); });
+  }
+
+  void NoteVanished(uint64_t revision) override {
+    executor_->Post([this, revision] {
+      if (revision <= audit_.known().accepted_revision()) return;
+      audit_.NoteLoss("the record of an active grain has vanished");
+      AuditWithin(Duration::zero());
+    });
+  }
+
+  const std::string& name() const override { return options_.name; }
+  StoreHealth health() const override {
+    const absl::MutexLock lock(&mutex_);
+    return health_;
+  }
+
+ private:
+  enum class Wish : uint8_t { kVerify, kFlush, kAcceptLoss, kAcceptRestore };
+
+  struct Waiter {
+    Wish wish = Wish::kVerify;
+    Accepted done;
+    Executor::TimerId timer = 0;
+  };
+
+  static Accepted StatusOnly(Done done) {
+    return [done = std::move(done)](const StatusOr<std::string>& end) { done(end.status()); };
+  }
+  static Status Stopped() { return absl::CancelledError("the store was closed"); }
+  static Status Refusal(const std::string& loss) {
+    return absl::DataLossError("the store has lost state (" + loss + "): " + kWaysOutOfALoss);
+  }
+
+  void Wait(Wish wish, Duration timeout, Accepted done) {
+    {
+      const absl::MutexLock lock(&mutex_);
+      if (!executor_->stopped()) {
+        const uint64_t id = ++last_waiter_;
+        waiters_[id] = {wish, std::move(done),
+                        executor_->PostAfter(timeout, [this, id] { GiveUp(id); })};
+        return executor_->Post([this] { Advance(); });
+      }
+    }
+    done(Stopped());
+  }
+
+  void GiveUp(uint64_t id) {
+    absl::ReleasableMutexLock lock(&mutex_);
+    const auto waiter = waiters_.extract(id);
+    lock.Release();
+    if (!waiter.empty()) Fail(waiter.mapped());
+  }
+
+  void Fail(const Waiter& waiter) {
+    const std::string why = "cannot check whether the store has lost state: " + last_error_;
+    if (waiter.wish != Wish::kVerify) return waiter.done(absl::DeadlineExceededError(why));
+    if (!audit_.known().loss().empty()) return waiter.done(Refusal(audit_.known().loss()));
+    waiter.done(WithReason(absl::UnavailableError(why), Reason::kStorageUnavailable));
+  }
+
+  void AuditWithin(Duration delay) {
+    const Time due = TimeAfter(options_.clock->Now(), delay);
+    if (due >= timer_due_) return;
+    if (timer_due_ != kNever) executor_->Cancel(timer_);
+    timer_due_ = due;
+    timer_ = executor_->PostAfter(delay, [this] {
+      timer_due_ = kNever;
+      is_due_ = true;
+      is_pausing_ = false;
+      Advance();
+    });
+  }
+
+  // Begins an audit if one is wanted. It serves the calls that wait now, and no later ones.
+  void Advance() {
+    if (is_auditing_ || is_pausing_) return;
+    std::optional<Wish> wish;
+    uint64_t last = 0;
+    {
+      const absl::MutexLock lock(&mutex_);
+      for (const auto& [id, waiter] : waiters_) wish = std::max(wish, std::optional(waiter.wish));
+      last = last_waiter_;
+    }
+    if (!wish && !is_due_) return;
+    const CensusAudit::Request request = RequestFor(wish.value_or(Wish::kVerify));
+    is_due_ = false;
+    is_auditing_ = true;
+    if (request.stores_count) is_behind_ |= has_created_.exchange(false);
+    audit_.Run(request, [this, last, request, began = options_.clock->Now()](const auto& result) {
+      is_auditing_ = false;
+      if (result.status.ok() && request.reads_census) read_at_ = began;
+      result.status.ok() ? OnAudited(result, last) : OnFailed(result.status, last);
+    });
+  }
+
+  CensusAudit::Request RequestFor(Wish wish) {
+    using enum CensusAudit::Accepts;
+    const bool stores_count = is_due_ || wish != Wish::kVerify;
+    // While a loss lasts, each audit looks for its acceptance.
+    const bool is_recent =
+        read_at_ && options_.clock->Now() - *read_at_ < kCensusLag && audit_.known().loss().empty();
+    const bool accepts = wish == Wish::kAcceptLoss || options_.accepts_losses;
+    return {.reads_census = stores_count || !is_recent,
+            .counts_anew = wish != Wish::kVerify,
+            .stores_count = stores_count,
+            .tests_writes = is_due_ && has_failed_write_.load(std::memory_order_relaxed),
+            .accepts = wish == Wish::kAcceptRestore ? kRestore
+                       : accepts                    ? kLoss
+                                                    : kNothing};
+  }
+
+  void OnAudited(const CensusAudit::Result& result, uint64_t last_served) {
+    backoff_.Reset();
+    failing_since_.reset();
+    last_error_ = kNoAnswer;
+    if (result.has_written) has_failed_write_.store(false, std::memory_order_relaxed);
+    if (result.has_stored_count) is_behind_ = false;
+    Publish(result.accepted);
+    AuditWithin(is_behind_ ? kCensusLag : options_.audit_every);
+    const std::string loss = audit_.known().loss();
+    for (const Waiter& waiter : TakeWaiters(last_served)) {
+      const bool refuses = waiter.wish == Wish::kVerify && !loss.empty();
+      refuses ? waiter.done(Refusal(loss)) : waiter.done(result.accepted);
+    }
+    executor_->Post([this] { Advance(); });
+  }
+
+  std::vector<Waiter> TakeWaiters(uint64_t last) {
+    std::vector<Waiter> taken;
+    const absl::MutexLock lock(&mutex_);
+    while (!waiters_.empty() && waiters_.begin()->first <= last) {
+      taken.push_back(std::move(waiters_.extract(waiters_.begin()).mapped()));
+      executor_->Cancel(taken.back().timer);
+    }
+    return taken;
+  }
+
+  void OnFailed(const Status& why, uint64_t last_served) {
+    last_error_ = std::string(why.message());
+    read_at_.reset();
+    const Time now = options_.clock->Now();
+    const bool has_served = has_written_.exchange(false) || absl::IsAborted(why);
+    if (has_served || !failing_since_) failing_since_ = now;
+    Publish("");
+    is_pausing_ = true;
+    AuditWithin(support::Jittered(backoff_.Next(), *options_.random));
+    // Retries would outlast the callers of the grains, which would then never learn the cause.
+    if (!absl::IsResourceExhausted(why)) return;
+    for (const Waiter& waiter : TakeWaiters(last_served)) Fail(waiter);
+  }
+
+  // Shows the result of an audit in the log, in health() and to `on_census`.
+  void Publish(const std::string& accepted) {
+    const v1::StateCensus& census = audit_.known();
+    const bool fails =
+        failing_since_ && options_.clock->Now() - *failing_since_ >= kStoreFailingAfter;
+    const StoreHealth now{census.loss(), fails ? last_error_ : ""};
+    StoreHealth before;
+    {
+      const absl::MutexLock lock(&mutex_);
+      before = std::exchange(health_, now);
+    }
+    LogChanges(before, now, accepted);
+    const KnownCensus known{census.id(), census.round(), census.records()};
+    if (failing_since_ || !now.loss.empty() || known == published_) return;
+    if (std::exchange(published_, known).id != known.id) {
+      options_.logger->Log(LogLevel::kInfo, "the store of grain state is verified",
+                           {{options_.name + "_id", CensusIdText(known.id)}});
+    }
+    if (options_.on_census) options_.on_census(known);
+  }
+
+  void LogChanges(const StoreHealth& before, const StoreHealth& now, const std::string& accepted) {
+    Logger& logger = *options_.logger;
+    if (before.loss.empty() && !now.loss.empty()) {
+      logger.Log(LogLevel::kError,
+                 "the store has lost state: grains without stored state answer DATA_LOSS",
+                 {{"store", options_.name}, {"why", now.loss}, {"advice", kWaysOutOfALoss}});
+    } else if (now.loss.empty() && (!before.loss.empty() || !accepted.empty())) {
+      logger.Log(LogLevel::kWarn, "a loss of state is accepted: lost grains start empty",
+                 {{"store", options_.name}, {"loss", accepted.empty() ? before.loss : accepted}});
+    }
+    if (before.failure.empty() && !now.failure.empty()) {
+      logger.Log(LogLevel::kError, "the store fails all calls",
+                 {{"store", options_.name}, {"why", now.failure}});
+    } else if (!before.failure.empty() && now.failure.empty()) {
+      logger.Log(LogLevel::kInfo, "the store serves again", {{"store", options_.name}});
+    }
+  }
+
+  static constexpr char kNoAnswer[] = "it has not answered";
+
+  const StoreGuardOptions options_;
+  const std::shared_ptr<support::ScopedExecutor> executor_;  // shared with the plane's callbacks
+
+  // Hints from the state store, which only decide when and how to audit.
+  std::atomic<bool> has_created_{false};
+  std::atomic<bool> has_written_{false};
+  std::atomic<bool> has_failed_write_{false};  // the last one
+
+  mutable absl::Mutex mutex_;
+  std::map<uint64_t, Waiter> waiters_ ABSL_GUARDED_BY(mutex_);  // in the order of arrival
+  uint64_t last_waiter_ ABSL_GUARDED_BY(mutex_) = 0;
+  StoreHealth health_ ABSL_GUARDED_BY(mutex_);
+
+  // Executor only.
+  CensusAudit audit_;
+  bool is_auditing_ = false;
+  bool is_pausing_ = false;  // after a failure
+  bool is_due_ = false;
+  bool is_behind_ = false;  // the census may lack records that this process has created
+  Executor::TimerId timer_ = 0;
+  Time timer_due_ = kNever;
+  std::optional<Time> read_at_;
+  std::optional<Time> failing_since_;
+  std::string last_error_ = kNoAnswer;
+  KnownCensus published_;
+  support::Backoff backoff_{kStoreBackoffMin, kCensusLag};
+};
+
+}  // namespace
+
+std::string CensusIdText(uint64_t id) { return absl::StrCat(absl::Hex(id, absl::kZeroPad16)); }
+
+std::shared_ptr<StoreGuard> StoreGuard::Start(ControlPlane& plane, Executor& executor,
+                                              StoreGuardOptions options) {
+  return std::make_shared<AuditingGuard>(plane, executor, std::move(options));
+}
+
+}  // namespace quern::cluster

@@ -1,0 +1,497 @@
+// Guards of one embedded control plane that loses records, in virtual time.
+
+#include "quern/cluster/store_guard.h"
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "quern/cluster/control_plane_limits.h"
+#include "quern/cluster/control_plane_state_store.h"
+#include "quern/cluster/embedded_control_plane.h"
+#include "quern/cluster/keys.h"
+#include "quern/cluster/scoped_control_plane.h"
+#include "quern/cluster/v1/cluster.pb.h"
+#include "quern/testing/virtual_time.h"
+
+namespace quern::cluster::store_guard_test {
+namespace {
+
+using namespace std::chrono_literals;
+using ::testing::HasSubstr;
+
+// Counts its calls, and can behave like a replica that lags or like a provider that cannot count.
+class WatchedPlane : public ScopedControlPlane {
+ public:
+  using ScopedControlPlane::ScopedControlPlane;
+
+  void Get(Table table, std::string_view key, Duration timeout, GetCallback done) override {
+    ++calls;
+    ScopedControlPlane::Get(table, key, timeout, std::move(done));
+  }
+  void Update(Table table, std::string_view key, std::string value, uint64_t expected,
+              Duration timeout, CasCallback done) override {
+    ++calls;
+    ScopedControlPlane::Update(table, key, std::move(value), expected, timeout, std::move(done));
+  }
+  void CountRecords(Table table, Duration timeout, CountCallback done) override {
+    ++calls;
+    ++counts;
+    if (forced_count) return done(*forced_count);
+    ScopedControlPlane::CountRecords(table, timeout, std::move(done));
+  }
+  bool store_recreated() const override { return lost_writes; }
+
+  int calls = 0;
+  int counts = 0;
+  std::optional<StatusOr<RecordCount>> forced_count;
+  bool lost_writes = false;
+};
+
+class StoreGuardTest : public ::testing::Test {
+ protected:
+  struct Process {
+    Process(StoreGuardTest& test, const std::string& node, StoreGuardOptions options)
+        : executor(test.time_.NewExecutor()),
+          connection(test.store_.Connect(node, *executor)),
+          plane(*connection) {
+      options.cluster = "c";
+      options.on_census = [this](const KnownCensus& census) { known = census; };
+      options.clock = &test.time_;
+      options.random = test.random_.get();
+      guard = StoreGuard::Start(plane, *executor, std::move(options));
+      store.emplace(
+          plane, *executor,
+          ControlPlaneStateStoreOptions{
+              .cluster = "c", .clock = &test.time_, .random = test.random_.get(), .guard = guard});
+    }
+    ~Process() { guard->Stop(); }
+
+    std::unique_ptr<testing::VirtualExecutor> executor;
+    std::unique_ptr<EmbeddedControlPlane> connection;
+    WatchedPlane plane;
+    KnownCensus known;
+    std::shared_ptr<StoreGuard> guard;
+    std::optional<ControlPlaneStateStore> store;
+  };
+
+  std::unique_ptr<Process> Start(const std::string& node, StoreGuardOptions options = {}) {
+    return std::make_unique<Process>(*this, node, std::move(options));
+  }
+
+  template <typename Result, typename Begin>
+  Result Await(Begin begin) {
+    std::optional<Result> result;
+    begin([&](Result given) { result = std::move(given); });
+    EXPECT_TRUE(time_.RunUntil([&] { return result.has_value(); }, 60s));
+    return result.value();
+  }
+
+  StatusOr<ClaimedState> Claim(Process& process, const std::string& key) {
+    return Await<StatusOr<ClaimedState>>([&](auto done) {
+      process.store->Claim(GrainId("k", key), Epoch{0, 1, 1, ++epochs_}, 5s, done);
+    });
+  }
+  absl::StatusCode CodeOfClaim(Process& process, const std::string& key) {
+    return Claim(process, key).status().code();
+  }
+  StatusOr<StateClaim> Save(Process& process, const StateClaim& claim) {
+    return Await<StatusOr<StateClaim>>(
+        [&](auto done) { process.store->Save(claim, {.data = "x", .marks = {}}, 5s, done); });
+  }
+  std::string Accept(Process& process) {
+    return Await<StatusOr<std::string>>([&](auto done) { process.guard->AcceptLoss(5s, done); })
+        .value();
+  }
+
+  // Saves the grains "0" to "4", and lets the census count them.
+  void Fill(Process& process) {
+    for (int key = 0; key < 5; ++key) {
+      claims_.push_back(Save(process, Claim(process, std::to_string(key))->claim).value());
+    }
+    time_.RunFor(2 * kCensusLag);
+  }
+  void Overwrite(Table table, const std::string& key, const std::optional<std::string>& value) {
+    const auto record =
+        Await<StatusOr<Record>>([&](auto done) { operator_->Get(table, key, 1s, done); }).value();
+    Await<CasResult>([&](auto done) {
+      value ? operator_->Update(table, key, *value, record.revision, 1s, done)
+            : operator_->Delete(table, key, record.revision, 1s, done);
+    });
+  }
+  void Vanish(const std::string& key) {
+    Overwrite(Table::kState, StateKey("c", GrainId("k", key)), std::nullopt);
+  }
+  void LoseUnflushed() {
+    store_.LoseUnflushed(Table::kControl);
+    store_.LoseUnflushed(Table::kState);
+  }
+  // Fills the store, and returns what a data folder would keep.
+  KnownCensus FillAndStop() {
+    const auto first = Start("first");
+    Fill(*first);
+    return first->known;
+  }
+
+  static constexpr auto kOk = absl::StatusCode::kOk;
+  static constexpr auto kLost = absl::StatusCode::kDataLoss;
+
+  testing::VirtualTime time_;
+  std::unique_ptr<testing::VirtualExecutor> server_ = time_.NewExecutor();
+  std::unique_ptr<Random> random_ = SeededRandom(11);
+  EmbeddedStore store_{*server_, SeededRandom(5), {.latency_min = 1ms, .latency_max = 3ms}};
+  std::unique_ptr<EmbeddedControlPlane> operator_ = store_.Connect("operator", *server_);
+  uint64_t epochs_ = 0;
+  std::vector<StateClaim> claims_;
+};
+
+TEST_F(StoreGuardTest, NodesThatStartTogetherOnANewStoreAgreeOnItsId) {
+  const auto a = Start("a");
+  const auto b = Start("b");
+
+  EXPECT_EQ(CodeOfClaim(*a, "x"), kOk);
+  EXPECT_EQ(CodeOfClaim(*b, "y"), kOk);
+
+  EXPECT_NE(a->known.id, 0u);
+  EXPECT_EQ(a->known.id, b->known.id);
+}
+
+TEST_F(StoreGuardTest, AfterARecordHasVanishedOnlyGrainsWithARecordStart) {
+  const auto a = Start("a");
+  Fill(*a);
+
+  Vanish("1");
+
+  const Status refused = Claim(*a, "1").status();
+  EXPECT_EQ(refused.code(), kLost);
+  EXPECT_THAT(refused.ToString(), HasSubstr("at least 1 of its 6 records have vanished"));
+  EXPECT_THAT(refused.ToString(), HasSubstr("quern accept-loss"));
+  EXPECT_EQ(CodeOfClaim(*a, "new"), kLost);
+  EXPECT_EQ(Claim(*a, "2")->snapshot.data, "x");
+}
+
+TEST_F(StoreGuardTest, AfterALossARecordWithoutStateIsRefusedToo) {
+  const auto a = Start("a");
+  Fill(*a);
+  ASSERT_EQ(CodeOfClaim(*a, "its save may be lost"), kOk);
+  time_.RunFor(2 * kCensusLag);
+
+  Vanish("1");
+
+  EXPECT_EQ(CodeOfClaim(*a, "its save may be lost"), kLost);
+}
+
+TEST_F(StoreGuardTest, AStoreThatWritesCopiesReplacesALostRecordAndReportsTheLoss) {
+  const auto a = Start("a");
+  Fill(*a);
+  Vanish("1");
+  a->store.emplace(
+      a->plane, *a->executor,
+      ControlPlaneStateStoreOptions{
+          .cluster = "c", .clock = &time_, .guard = a->guard, .replaces_lost_records = true});
+
+  EXPECT_EQ(CodeOfClaim(*a, "1"), kOk);
+
+  EXPECT_THAT(a->guard->health().loss, HasSubstr("vanished"));
+}
+
+TEST_F(StoreGuardTest, TheRefusalHoldsOnAllNodesUntilOneAcceptsTheLoss) {
+  FillAndStop();
+  Vanish("1");
+  EXPECT_EQ(CodeOfClaim(*Start("a"), "1"), kLost);
+  const auto b = Start("b");
+  const auto c = Start("c");
+  EXPECT_EQ(CodeOfClaim(*b, "1"), kLost);
+
+  EXPECT_THAT(Accept(*c), HasSubstr("vanished"));
+
+  EXPECT_EQ(CodeOfClaim(*b, "1"), kOk);
+  EXPECT_EQ(b->guard->health().loss, "");
+  EXPECT_EQ(Accept(*c), "");
+}
+
+TEST_F(StoreGuardTest, AnAcceptanceDoesNotCoverTheNextLoss) {
+  const auto a = Start("a");
+  Fill(*a);
+  Vanish("1");
+  Accept(*a);
+
+  Vanish("2");
+
+  EXPECT_EQ(CodeOfClaim(*a, "2"), kLost);
+}
+
+TEST_F(StoreGuardTest, AnIdleNodeNoticesALoss) {
+  const auto a = Start("a");
+  Fill(*a);
+
+  Vanish("1");
+  time_.RunFor(6s);
+
+  EXPECT_THAT(a->guard->health().loss, HasSubstr("vanished"));
+}
+
+TEST_F(StoreGuardTest, ASaveThatRecreatesItsRecordReportsTheLossEvenWithoutACount) {
+  const auto a = Start("a");
+  a->plane.forced_count = absl::UnimplementedError("no count");
+  Fill(*a);
+  Vanish("1");
+
+  EXPECT_TRUE(Save(*a, claims_[1]).ok());
+  time_.RunFor(100ms);
+
+  EXPECT_EQ(CodeOfClaim(*Start("b"), "new"), kLost);
+  EXPECT_EQ(Claim(*a, "1")->snapshot.data, "x");
+}
+
+TEST_F(StoreGuardTest, ASaveThatRecreatesARecordOfAnAcceptedLossRaisesNoAlarm) {
+  const auto a = Start("a");
+  Fill(*a);
+  Vanish("1");
+  Accept(*a);
+
+  EXPECT_TRUE(Save(*a, claims_[1]).ok());
+  time_.RunFor(1s);
+
+  EXPECT_EQ(CodeOfClaim(*a, "new"), kOk);
+}
+
+TEST_F(StoreGuardTest, SavesTakeOneCallEachAndNewGrainsShareTheirCounts) {
+  const auto a = Start("a");
+  Fill(*a);
+  a->plane.calls = 0;
+
+  for (const StateClaim& claim : claims_) ASSERT_TRUE(Save(*a, claim).ok());
+  EXPECT_EQ(a->plane.calls, 5);
+
+  a->plane.counts = 0;
+  int granted = 0;
+  for (int key = 100; key < 150; ++key) {
+    a->store->Claim(GrainId("k", std::to_string(key)), Epoch{0, 1, 1, 1}, 5s,
+                    [&](const StatusOr<ClaimedState>& state) { granted += state.ok() ? 1 : 0; });
+  }
+  ASSERT_TRUE(time_.RunUntil([&] { return granted == 50; }, 5s));
+  EXPECT_LE(a->plane.counts, 12);
+}
+
+TEST_F(StoreGuardTest, AnExpensiveCountIsReused) {
+  const auto a = Start("a");
+  a->plane.forced_count = RecordCount{.records = 1, .revision = 1, .reuse_for = 1min};
+  ASSERT_EQ(CodeOfClaim(*a, "first"), kOk);
+  a->plane.counts = 0;
+
+  Fill(*a);
+
+  EXPECT_EQ(a->plane.counts, 0);
+}
+
+TEST_F(StoreGuardTest, ARunningNodeNoticesAnEmptiedStoreAndKeepsItsId) {
+  const auto a = Start("a");
+  Fill(*a);
+  const uint64_t id = a->known.id;
+
+  LoseUnflushed();
+
+  EXPECT_EQ(CodeOfClaim(*a, "1"), kLost);
+  EXPECT_EQ(CodeOfClaim(*Start("b"), "1"), kLost);
+  Accept(*a);
+  EXPECT_EQ(CodeOfClaim(*Start("c", {.cluster = {}, .pinned_id = id}), "1"), kOk);
+}
+
+TEST_F(StoreGuardTest, ADataFolderOrAPinnedIdShowsAnEmptiedStore) {
+  const KnownCensus known = FillAndStop();
+
+  LoseUnflushed();
+  EXPECT_EQ(CodeOfClaim(*Start("a", {.cluster = {}, .known = known}), "1"), kLost);
+  LoseUnflushed();
+  EXPECT_EQ(CodeOfClaim(*Start("b", {.cluster = {}, .pinned_id = known.id}), "1"), kLost);
+}
+
+TEST_F(StoreGuardTest, ADataFolderShowsAnOlderCopyOfItsStore) {
+  ASSERT_EQ(CodeOfClaim(*Start("early"), "early"), kOk);
+  store_.Flush(Table::kControl);
+  store_.Flush(Table::kState);
+  const KnownCensus known = FillAndStop();
+
+  LoseUnflushed();
+
+  EXPECT_EQ(CodeOfClaim(*Start("a", {.cluster = {}, .known = known}), "1"), kLost);
+}
+
+TEST_F(StoreGuardTest, AForeignStoreHasToBeAcceptedOnce) {
+  FillAndStop();
+  const StoreGuardOptions moved{.cluster = {}, .pinned_id = 7, .known = {7, 3, 2}};
+  const auto a = Start("a", moved);
+
+  EXPECT_THAT(Claim(*a, "new").status().ToString(), HasSubstr("not 0000000000000007"));
+  EXPECT_EQ(a->known.id, 0u);  // the folder keeps the right store
+  Accept(*a);
+
+  EXPECT_EQ(CodeOfClaim(*Start("b", moved), "new"), kOk);
+}
+
+TEST_F(StoreGuardTest, ARestoreTakesThePlaceOfTheStoreThatTheNextNodesExpect) {
+  const auto tool = Start("tool");
+  ASSERT_TRUE(Await<Status>([&](auto done) { tool->guard->AcceptRestore(5s, done); }).ok());
+  tool->guard->Stop();
+  const StoreGuardOptions former{.cluster = {}, .pinned_id = 7, .known = {7, 3, 500}};
+
+  EXPECT_EQ(CodeOfClaim(*Start("a", former), "x"), kOk);
+  EXPECT_EQ(CodeOfClaim(*Start("b", former), "y"), kOk);
+  EXPECT_EQ(CodeOfClaim(*Start("c", {.cluster = {}, .pinned_id = 8}), "z"), kLost);
+}
+
+TEST_F(StoreGuardTest, ARecoveryIsALossEvenIfAnOlderNodeHasRunIt) {
+  FillAndStop();
+  v1::StoreIncarnation recovered;
+  recovered.set_id(5);
+  recovered.set_number(2);
+  Await<CasResult>([&](auto done) {
+    operator_->Create(Table::kControl, StoreIncarnationKey("c"), recovered.SerializeAsString(), 1s,
+                      done);
+  });
+  const auto a = Start("a");
+
+  EXPECT_EQ(CodeOfClaim(*a, "new"), kLost);
+  Accept(*a);
+  EXPECT_EQ(CodeOfClaim(*a, "new"), kOk);
+}
+
+TEST_F(StoreGuardTest, LostWritesThatTheProviderReportsOutlastTheNode) {
+  const auto a = Start("a");
+  Fill(*a);
+
+  a->plane.lost_writes = true;
+  time_.RunFor(6s);
+
+  EXPECT_EQ(CodeOfClaim(*Start("b"), "new"), kLost);
+}
+
+TEST_F(StoreGuardTest, ACorruptCensusIsALoss) {
+  FillAndStop();
+
+  Overwrite(Table::kControl, "c.census", "\xFF\xFF");
+
+  EXPECT_THAT(Claim(*Start("a"), "new").status().ToString(), HasSubstr("census is corrupt"));
+}
+
+TEST_F(StoreGuardTest, AnEmptiedTableOfStatesShowsAlthoughOlderNodesHaveFilledItAgain) {
+  FillAndStop();
+  store_.LoseUnflushed(Table::kState);
+  for (int key = 0; key < 20; ++key) {
+    Await<CasResult>([&](auto done) {
+      operator_->Create(Table::kState, "c.state.old." + std::to_string(key), "", 1s, done);
+    });
+  }
+
+  EXPECT_EQ(CodeOfClaim(*Start("a"), "1"), kLost);
+}
+
+TEST_F(StoreGuardTest, AGuardThatAcceptsLossesRefusesNothing) {
+  const auto a = Start("a", {.cluster = {}, .accepts_losses = true});
+  Fill(*a);
+
+  Vanish("1");
+
+  EXPECT_EQ(CodeOfClaim(*a, "1"), kOk);
+  EXPECT_EQ(a->known.round, 2u);
+}
+
+TEST_F(StoreGuardTest, TheCountOfAFormerLeaderDelaysNewGrainsButIsNoLoss) {
+  const auto a = Start("a");
+  Fill(*a);
+
+  a->plane.forced_count = RecordCount{.records = 2, .revision = 3};
+  EXPECT_EQ(CodeOfClaim(*a, "new"), absl::StatusCode::kUnavailable);
+  time_.RunFor(1min);
+  EXPECT_EQ(a->guard->health().failure, "");
+  a->plane.forced_count.reset();
+
+  EXPECT_EQ(CodeOfClaim(*a, "new"), kOk);
+}
+
+TEST_F(StoreGuardTest, StaleReadsAndLostAnswersRaiseNoAlarm) {
+  std::vector<std::unique_ptr<Process>> nodes;
+  const auto name = [](uint64_t number) { return std::string(1, "abc"[number % 3]); };
+  for (uint64_t number = 0; number < 3; ++number) {
+    store_.SetFaultShares(
+        name(number),
+        {.unsent = 0.05, .applied_unanswered = 0.05, .lost = 0.05, .applied_late = 0.05});
+    nodes.push_back(Start(name(number)));
+  }
+  int granted = 0;
+
+  for (int step = 0; step < 600; ++step) {
+    const uint64_t number = random_->Next() % 3;
+    if (step % 10 == 0) store_.ServeStaleReads(name(number), random_->Next() % 3 == 0);
+    if (step % 100 == 99)
+      nodes[number] = Start(name(number), {.cluster = {}, .known = nodes[number]->known});
+    const absl::StatusCode code = CodeOfClaim(*nodes[number], std::to_string(step));
+    ASSERT_NE(code, kLost) << "step " << step;
+    granted += code == kOk ? 1 : 0;
+  }
+
+  EXPECT_GT(granted, 200);
+  for (const auto& node : nodes) EXPECT_EQ(node->guard->health().loss, "");
+}
+
+TEST_F(StoreGuardTest, AStoreThatFailsAllCallsIsReportedUntilItServesAgain) {
+  const auto a = Start("a");
+  Fill(*a);
+
+  store_.CutOff("a", true);
+  time_.RunFor(kStoreFailingAfter - 1s);
+  EXPECT_EQ(a->guard->health().failure, "");
+  time_.RunFor(7s);
+  EXPECT_EQ(a->guard->health().failure, "no connection to the store");
+  store_.CutOff("a", false);
+  time_.RunFor(1s);
+
+  EXPECT_EQ(a->guard->health().failure, "");
+}
+
+TEST_F(StoreGuardTest, AStoreThatOnlyAnswersReadsIsFailing) {
+  const auto a = Start("a");
+  Fill(*a);
+
+  store_.SetFaultShares("a", {.unsent = 1});
+  EXPECT_FALSE(Save(*a, claims_[0]).ok());
+  time_.RunFor(kStoreFailingAfter + 1s);
+  EXPECT_NE(a->guard->health().failure, "");
+  store_.SetFaultShares("a", {});
+  time_.RunFor(1s);
+
+  EXPECT_EQ(a->guard->health().failure, "");
+}
+
+TEST_F(StoreGuardTest, AFlushMakesTheCensusCountTheLastRecord) {
+  auto a = Start("a");
+  ASSERT_EQ(CodeOfClaim(*a, "last"), kOk);
+
+  ASSERT_TRUE(Await<Status>([&](auto done) { a->guard->Flush(1s, done); }).ok());
+  a.reset();
+  Vanish("last");
+
+  EXPECT_EQ(CodeOfClaim(*Start("b"), "last"), kLost);
+}
+
+TEST_F(StoreGuardTest, AStopAnswersWaitingAndLaterCalls) {
+  const auto a = Start("a");
+  std::vector<absl::StatusCode> codes;
+  const auto note = [&](const Status& status) { codes.push_back(status.code()); };
+
+  a->guard->Verify(5s, note);
+  a->guard->Stop();
+  a->guard->Verify(5s, note);
+  time_.RunFor(10s);
+
+  EXPECT_EQ(codes, std::vector(2, absl::StatusCode::kCancelled));
+}
+
+}  // namespace
+}  // namespace quern::cluster::store_guard_test
