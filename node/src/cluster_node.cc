@@ -9,6 +9,7 @@
 #include "assembly/assembly.h"
 #include "control_plane/control_plane_source.h"
 #include "control_plane/home_states.h"
+#include "control_plane/node_guards.h"
 #include "control_plane/store_risks.h"
 #include "membership/membership_keeper.h"
 #include "operation/admin_host.h"
@@ -115,7 +116,7 @@ class ClusterNode::Impl {
   Status StartSystem();
   Status StartAdminPort();
   Status Join();
-  ControlPlaneSource::Options SourceOptions(const char* option) const;
+  ControlPlaneSource::Options SourceOptions(const char* option);
   datacenter::NodeOptions NodeOptions() const;
   internal::SystemdNotifier::Health Health() const;
 
@@ -135,6 +136,7 @@ class ClusterNode::Impl {
   std::unique_ptr<cluster::ControlPlane> leases_;  // separate, so that nothing delays a renewal
   std::unique_ptr<cluster::ControlPlane> global_;
   internal::HomeStates home_states_;
+  internal::NodeGuards guards_{options_, *logger_};
   internal::NodeWire wire_{security_.client_rules};
   std::unique_ptr<System> system_;
   std::unique_ptr<MembershipKeeper> membership_;
@@ -178,7 +180,7 @@ internal::SystemdNotifier::Health ClusterNode::Impl::Health() const {
                     "; members: " + std::to_string(members)};
 }
 
-ControlPlaneSource::Options ClusterNode::Impl::SourceOptions(const char* option) const {
+ControlPlaneSource::Options ClusterNode::Impl::SourceOptions(const char* option) {
   return {.option = option,
           .cluster = options_.cluster,
           .datacenter = options_.datacenter,
@@ -195,7 +197,8 @@ ControlPlaneSource::Options ClusterNode::Impl::SourceOptions(const char* option)
           .key_file = options_.key_file,
           .insecure = options_.insecure,
           .listen = options_.listen,
-          .recovers = options_.recover_control_plane};
+          .recovers = options_.recover_control_plane,
+          .guards = &guards_};
 }
 
 Status ClusterNode::Impl::Connect() {
@@ -225,7 +228,7 @@ Status ClusterNode::Impl::Connect() {
 StatusOr<StateStore*> ClusterNode::Impl::OpenStates() {
   internal::WarnOfUnusedState(url_, options_.data, *logger_);
   if (global_source_ == nullptr) return source_->States();
-  return home_states_.Open(*source_, *global_source_,
+  return home_states_.Open(*source_, *global_source_, guards_,
                            internal::HomeStateOptionsFrom(options_, *logger_));
 }
 
@@ -242,6 +245,7 @@ Status ClusterNode::Impl::StartSystem() {
   if (!system.ok()) return system.status();
   system_ = *std::move(system);
   if (Status traces = internal::StartNodeTracing(*system_, options_); !traces.ok()) return traces;
+  if (Status guarded = guards_.Attach(*system_); !guarded.ok()) return guarded;
   internal::PrepareSystem(*system_, options_, source_->Queues());
   system_->Service<internal::StoreRisks>().Check({source_.get(), global_source_.get()},
                                                  options_.allow_old_nats_server);

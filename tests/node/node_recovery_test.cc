@@ -1,6 +1,9 @@
 // Nodes on one real nats-server that loses its data.
 
+#include <fstream>
+#include <functional>
 #include <memory>
+#include <sstream>
 #include <string>
 
 #include <gmock/gmock.h>
@@ -8,9 +11,13 @@
 
 #include "../cluster/nats/collected_log.h"
 #include "../runtime/temp_folder.h"
+#include "quern/cluster/control_plane_state_catalog.h"
+#include "quern/cluster/nats_control_plane.h"
 #include "quern/cluster/nats_server.h"
 #include "quern/cluster_node.h"
 #include "quern/quern.h"
+#include "quern/remoting/asio_io.h"
+#include "quern/runtime/state_transfer.h"
 
 namespace quern {
 namespace {
@@ -43,34 +50,97 @@ class NodeRecoveryTest : public ::testing::Test {
   void ReplaceTheServerByAnEmptyOne() {
     const uint16_t port = server_->port();
     server_.reset();
-    server_ = cluster::NatsServer::Start({.data_folder = folder_.path() + "/empty", .port = port})
-                  .value();
+    const std::string empty = folder_.path() + "/empty" + std::to_string(++replacements_);
+    server_ = cluster::NatsServer::Start({.data_folder = empty, .port = port}).value();
+  }
+
+  void WithCatalog(const std::function<void(StateCatalog&)>& use) {
+    const auto plane =
+        cluster::NatsControlPlane::Connect({.url = server_->url(), .cluster = "shop"}).value();
+    const auto io = remoting::AsioIo::Start({}).value();
+    cluster::ControlPlaneStateCatalog catalog(*plane, *io, {.cluster = "shop"});
+    use(catalog);
   }
 
   // Asks again while the ask is guaranteed not to have run, because a loaded machine may fence the node.
-  static std::string Add(ClusterNode& node) {
+  static std::string Add(ClusterNode& node, const char* key = "a") {
     StatusOr<std::string> answer = absl::UnavailableError("not asked");
     for (const Time end = SystemClock().Now() + 60s;
          absl::IsUnavailable(answer.status()) && SystemClock().Now() < end;) {
-      answer = node.Grain<TallyApi>("a").Ask(int64_t{1}, 30s);
+      answer = node.Grain<TallyApi>(key).Ask(int64_t{1}, 30s);
     }
     return answer.ok() ? *answer : answer.status().ToString();
   }
 
+  int replacements_ = 0;
   const TempFolder folder_;
   cluster::CollectedLog log_;
   std::unique_ptr<cluster::NatsServer> server_ =
       cluster::NatsServer::Start({.data_folder = folder_.path() + "/first"}).value();
 };
 
-TEST_F(NodeRecoveryTest, AClusterContinuesOnAServerThatLostItsData) {
+TEST_F(NodeRecoveryTest, AClusterRefusesLostGrainsUntilABackupIsImported) {
   const auto node = ClusterNode::Start(Options()).value();
   ASSERT_EQ(Add(*node), "1 in incarnation 1");
+  std::stringstream backup;
+  WithCatalog([&](StateCatalog& catalog) { ASSERT_TRUE(ExportStates(catalog, backup).ok()); });
 
   ReplaceTheServerByAnEmptyOne();
 
   ASSERT_TRUE(log_.Await("joined the cluster again")) << log_.Text();
-  EXPECT_EQ(Add(*node), "1 in incarnation 2");
+  EXPECT_THAT(Add(*node), ::testing::StartsWith("DATA_LOSS"));
+  EXPECT_EQ(node->system().Metrics().Value("quern_store_lost_state", "control_plane"), 1);
+  WithCatalog([&](StateCatalog& catalog) { ASSERT_TRUE(ImportStates(backup, catalog).ok()); });
+  EXPECT_EQ(Add(*node, "new"), "1 in incarnation 2");
+  EXPECT_EQ(Add(*node), "2 in incarnation 2");
+}
+
+TEST_F(NodeRecoveryTest, OnlyAnImportOfAllKindsIntoAnEmptyServerSatisfiesTheDataFolder) {
+  ClusterNodeOptions options = Options();
+  options.data = folder_.path() + "/node";
+  ASSERT_EQ(Add(*ClusterNode::Start(options).value()), "1 in incarnation 1");
+  std::stringstream backup;
+  WithCatalog([&](StateCatalog& catalog) { ASSERT_TRUE(ExportStates(catalog, backup).ok()); });
+  const auto add_after_import = [&](const std::string& kind) {
+    ReplaceTheServerByAnEmptyOne();
+    std::stringstream in(backup.str());
+    WithCatalog([&](StateCatalog& to) { ASSERT_TRUE(ImportStates(in, to, {.kind = kind}).ok()); });
+    return Add(*ClusterNode::Start(options).value(), "new");
+  };
+
+  EXPECT_THAT(add_after_import("tally"), ::testing::StartsWith("DATA_LOSS"));
+  EXPECT_EQ(add_after_import(""), "1 in incarnation 1");
+}
+
+TEST_F(NodeRecoveryTest, AGlobalGrainIsRefusedOnAGlobalPlaneThatLacksThePinnedId) {
+  ClusterNodeOptions options = Options();
+  options.datacenter = "west";
+  options.global_control_plane = server_->url();
+  options.global_control_plane_id = "00000000000000A7";
+  const auto node = ClusterNode::Start(options).value();
+
+  EXPECT_THAT(Add(*node), ::testing::StartsWith("DATA_LOSS"));
+
+  const MetricsSnapshot metrics = node->system().Metrics();
+  EXPECT_EQ(metrics.Value("quern_store_lost_state", "global_control_plane"), 1);
+  EXPECT_EQ(metrics.Value("quern_store_lost_state", "control_plane"), 0);
+}
+
+TEST_F(NodeRecoveryTest, AWrongPinnedIdOrACorruptFileIsRefused) {
+  const auto refusal = [](const ClusterNodeOptions& options) {
+    return ClusterNode::Start(options).status().ToString();
+  };
+  ClusterNodeOptions malformed = Options();
+  malformed.control_plane_id = "12345";
+  ClusterNodeOptions embedded{.control_plane_id = "00000000000000a7"};
+  embedded.system.logger = &log_;
+  ClusterNodeOptions corrupt = Options();
+  corrupt.data = folder_.path();
+  std::ofstream(folder_.path() + "/control_plane.shop.census") << "id=";
+
+  EXPECT_THAT(refusal(malformed), ::testing::HasSubstr("(QUERN_CONTROL_PLANE_ID): write the 16"));
+  EXPECT_THAT(refusal(embedded), ::testing::HasSubstr("only NATS and etcd have an id"));
+  EXPECT_THAT(refusal(corrupt), ::testing::HasSubstr("census is corrupt"));
 }
 
 TEST_F(NodeRecoveryTest, ANodeThatExitsLeavesTheRecoveryToTheNextOne) {
@@ -85,7 +155,7 @@ TEST_F(NodeRecoveryTest, ANodeThatExitsLeavesTheRecoveryToTheNextOne) {
   node = ClusterNode::Start(Options()).value();
 
   EXPECT_EQ(ended.code(), absl::StatusCode::kAborted) << ended;
-  EXPECT_EQ(Add(*node), "1 in incarnation 2") << log_.Text();
+  EXPECT_THAT(Add(*node), ::testing::ContainsRegex("^DATA_LOSS.* at epoch 0.2")) << log_.Text();
 }
 
 }  // namespace

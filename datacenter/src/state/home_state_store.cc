@@ -70,6 +70,7 @@ class HomeStateStore::Impl {
   bool IsMirrored(std::string_view kind) const;
   void ClaimOwn(const GrainId& id, const Epoch& epoch, Duration timeout, Claimed done);
   void ComeBack(const ClaimedState& state, Time deadline, const Claimed& done);
+  void GrantUnlessLost(const ClaimedState& state, Time deadline, const Claimed& done) const;
 
   const HomeStateStoreOptions options_;
   std::atomic<const System*> system_{nullptr};
@@ -111,7 +112,7 @@ void HomeStateStore::Impl::ClaimOwn(const GrainId& id, const Epoch& epoch, Durat
 
 // The grain continues here only if the global record has no state that it would miss.
 void HomeStateStore::Impl::ComeBack(const ClaimedState& state, Time deadline, const Claimed& done) {
-  const auto read = [state, done](const StatusOr<StoredState>& stored) {
+  const auto read = [this, state, deadline, done](const StatusOr<StoredState>& stored) {
     if (!stored.ok()) {
       return done(WithReason(
           absl::UnavailableError("claim " + state.claim.id.ToString() +
@@ -125,12 +126,23 @@ void HomeStateStore::Impl::ComeBack(const ClaimedState& state, Time deadline, co
       case HomeRecord::Content::kCleared:
         return done(HomeRecord().Granted(state.claim));
       case HomeRecord::Content::kNeverSaved:
-        return done(HomeRecord::Decode(state.exists, state.snapshot).Granted(state.claim));
+        return GrantUnlessLost(state, deadline, done);
     }
   };
   cluster::FindStoredState(*options_.global, options_.cluster, state.claim.id,
                            deadline - context_->Now(),
                            context_->executor->Wrap<StatusOr<StoredState>>(read));
+}
+
+// The state in the own store is outdated if the global control plane has lost a later one.
+void HomeStateStore::Impl::GrantUnlessLost(const ClaimedState& state, Time deadline,
+                                           const Claimed& done) const {
+  const auto grant = [state, done](const Status& verdict) {
+    if (!verdict.ok()) return done(verdict);
+    done(HomeRecord::Decode(state.exists, state.snapshot).Granted(state.claim));
+  };
+  if (options_.global_guard == nullptr) return grant(absl::OkStatus());
+  options_.global_guard->Verify(deadline - context_->Now(), grant);
 }
 
 void HomeStateStore::Impl::Write(const StateClaim& claim, HomeRecord record, Duration timeout,

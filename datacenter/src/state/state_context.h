@@ -17,15 +17,17 @@ struct StateContext {
   StateContext(Executor& inner, const HomeStateStoreOptions& given)
       : options(given),
         executor(std::make_shared<support::ScopedExecutor>(inner)),
-        global(*options.global, inner, GlobalOptions()),
-        copies(*options.global, inner, GlobalOptions()) {}
+        global(*options.global, inner, GlobalOptions(/*for_copies=*/false)),
+        copies(*options.global, inner, GlobalOptions(/*for_copies=*/true)) {}
 
-  cluster::ControlPlaneStateStoreOptions GlobalOptions() const {
+  cluster::ControlPlaneStateStoreOptions GlobalOptions(bool for_copies) const {
     return {.cluster = options.cluster,
             .writer = options.writer,
             .clock = options.clock,
             .random = options.random,
-            .claims_max = kGlobalStateClaimsMax};
+            .claims_max = kGlobalStateClaimsMax,
+            .guard = options.global_guard,
+            .replaces_lost_records = for_copies};
   }
 
   Time Now() const { return options.clock->Now(); }

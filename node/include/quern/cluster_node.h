@@ -112,7 +112,8 @@ struct ClusterNodeOptions {
   // A folder for persistent data, created if missing. `embedded` keeps grain state there, in
   // SQLite; without a folder it keeps it in memory. `local` and members:// store the data of their
   // nats-server there. With nats:// and etcd://, grain state is in those servers. In a cluster the folder
-  // also has a lock file, by which a node in a restarted container proves that its predecessor has ended.
+  // also has small files, by which a node notices an emptied or foreign store, and proves that its
+  // predecessor in another container has ended.
   std::string data = {};
   std::vector<HostedKind> kinds = {};  // hosted before the node joins; no variable
 
@@ -201,7 +202,8 @@ struct ClusterNodeOptions {
   bool disable_relocation = false;
   // After the control plane has lost acknowledged writes, such as by the restore of a backup, all
   // activations end, and one lease later the cluster continues with the state that is left. False: nodes
-  // claim nothing new until all of them are restarted.
+  // claim nothing new until all of them are restarted. Grains without stored state answer DATA_LOSS until the
+  // loss is accepted. A node accepts each loss if a file, a variable or a flag sets this to true.
   bool recover_control_plane = true;
   // The usual size of the cluster, of which a majority is a quorum (quern/quorum.h). 0: any size is.
   int expected_members = 0;
@@ -263,6 +265,11 @@ struct ClusterNodeOptions {
 
   // Ends the warning of a nats-server that can lose acknowledged writes in a power failure.
   bool allow_old_nats_server = false;
+
+  // The ids that the stores must have, as a node logs them; empty: any. An empty or foreign store then
+  // counts as a loss of state, also without a data folder (docs/operate/backup.md).
+  std::string control_plane_id = {};
+  std::string global_control_plane_id = {};
 };
 
 class ClusterNode {

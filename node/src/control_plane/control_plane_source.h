@@ -22,6 +22,8 @@
 
 namespace quern::internal {
 
+class NodeGuards;
+
 // The files that secure the connections to a control plane (ClusterNodeOptions).
 struct ControlPlaneFiles {
   std::string ca;
@@ -49,7 +51,8 @@ class ControlPlaneSource {
     std::string key_file = {};
     bool insecure = false;
     std::string listen = {};
-    bool recovers = false;  // what the store has lost is created again
+    bool recovers = false;         // what the store has lost is created again
+    NodeGuards* guards = nullptr;  // required for States()
 
     // Returns the namespace of its records.
     std::string Place() const { return datacenter.empty() ? cluster : cluster + "." + datacenter; }

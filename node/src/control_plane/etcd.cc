@@ -4,7 +4,6 @@
 
 #include "control_plane/control_plane_source.h"
 #include "control_plane/server_source.h"
-#include "options/environment.h"
 #include "options/option_errors.h"
 #include "quern/cluster/etcd_control_plane.h"
 
@@ -65,11 +64,6 @@ StatusOr<std::unique_ptr<ControlPlaneSource>> OpenEtcd(const std::string& url,
                                                        ControlPlaneSource::Options options) {
   StatusOr<std::string> shown = EtcdControlPlane::Endpoints(url);
   if (!shown.ok()) return WithOptionNames(shown.status(), options.option);
-  if (!options.data.empty() && options.option == "control_plane") {
-    options.logger->Log(LogLevel::kInfo,
-                        "the data folder is not used, because grain state is stored in etcd",
-                        {{"option", OptionName("data")}});
-  }
   return std::make_unique<EtcdSource>(std::move(options), url, *std::move(shown));
 }
 

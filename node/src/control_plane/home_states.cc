@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "control_plane/node_guards.h"
 #include "options/environment.h"
 #include "quern/cluster/run_and_wait.h"
 #include "quern/runtime/internal/system_access.h"
@@ -39,6 +40,7 @@ HomeStates::~HomeStates() {
 }
 
 StatusOr<StateStore*> HomeStates::Open(ControlPlaneSource& own, ControlPlaneSource& global,
+                                       NodeGuards& guards,
                                        datacenter::HomeStateStoreOptions options) {
   const StatusOr<StateStore*> states = own.States();
   if (!states.ok()) return states.status();
@@ -68,6 +70,11 @@ StatusOr<StateStore*> HomeStates::Open(ControlPlaneSource& own, ControlPlaneSour
   auto io = remoting::AsioIo::Start({.name = "quern-mirror"});
   if (!io.ok()) return io.status();
   io_ = *std::move(io);
+  if (global.IsDurable()) {
+    auto guard = guards.GuardGlobal(*plane_, *io_);
+    if (!guard.ok()) return guard.status();
+    options.global_guard = *std::move(guard);
+  }
   store_ = std::make_unique<datacenter::HomeStateStore>(*io_, std::move(options));
   return store_.get();
 }

@@ -22,7 +22,7 @@ class HomeStates {
 
   // Creates the store from the two sources and the rest of `options`. Blocks the thread.
   StatusOr<StateStore*> Open(ControlPlaneSource& own, ControlPlaneSource& global,
-                             datacenter::HomeStateStoreOptions options);
+                             NodeGuards& guards, datacenter::HomeStateStoreOptions options);
 
   // Attaches the store, and makes the stop of `system` wait for the pending copies, for at most
   // `patience`. Does nothing before Open().

@@ -182,11 +182,6 @@ StatusOr<std::unique_ptr<ControlPlaneSource>> OpenNats(const std::string& url,
     return absl::InvalidArgumentError(OptionName(options.option) + ": " +
                                       std::string(shown.status().message()));
   }
-  if (!options.data.empty()) {
-    options.logger->Log(LogLevel::kInfo,
-                        "the data folder is not used, because grain state is stored in JetStream",
-                        {{"option", OptionName("data")}});
-  }
   const std::string scheme = url.find("tls://") == std::string::npos ? "nats://" : "tls://";
   return std::make_unique<NatsSource>(std::move(options), url, scheme + *shown, nullptr);
 }

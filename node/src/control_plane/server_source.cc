@@ -3,6 +3,7 @@
 #include <string_view>
 #include <utility>
 
+#include "control_plane/node_guards.h"
 #include "quern/cluster/control_plane_state_store.h"
 
 namespace quern::internal {
@@ -16,9 +17,12 @@ StatusOr<StateStore*> ServerStates::Open(ControlPlaneSource& source,
   if (!io.ok()) return io.status();
   plane_ = *std::move(plane);
   io_ = *std::move(io);
+  auto guard = options.guards->GuardOwn(*plane_, *io_);
+  if (!guard.ok()) return guard.status();
   states_ = std::make_unique<cluster::ControlPlaneStateStore>(
       *plane_, *io_,
-      cluster::ControlPlaneStateStoreOptions{.cluster = options.cluster, .writer = options.node});
+      cluster::ControlPlaneStateStoreOptions{
+          .cluster = options.cluster, .writer = options.node, .guard = *std::move(guard)});
   return states_.get();
 }
 

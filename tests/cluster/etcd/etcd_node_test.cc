@@ -116,7 +116,22 @@ TEST_F(EtcdNodeTest, AfterARestoreTheClusterContinuesWithTheStateOfTheBackup) {
   ASSERT_TRUE(etcd_.log().Await("joined the cluster again"));
 
   EXPECT_EQ(Append(*node, "a", 1).value(), 3);
+  EXPECT_EQ(Append(*node, "not in the backup", 1).status().code(), absl::StatusCode::kDataLoss);
   EXPECT_EQ(node->system().Metrics().Value("quern_cluster_claims_frozen"), 0);
+}
+
+TEST_F(EtcdNodeTest, AGrainWhoseKeyHasVanishedIsRefused) {
+  auto node = ClusterNode::Start(Options()).value();
+  ASSERT_TRUE(Append(*node, "a", 2).ok());
+  ASSERT_TRUE(Append(*node, "b", 2).ok());
+  node.reset();
+
+  etcd_.Ctl({"del", "/quern/shop/state/shop.state.text.a"});
+  node = ClusterNode::Start(Options()).value();
+
+  EXPECT_THAT(Append(*node, "a", 1).status().ToString(),
+              ::testing::ContainsRegex("^DATA_LOSS.*at least 1 of its 4 records have vanished"));
+  EXPECT_EQ(Append(*node, "b", 1).value(), 3);
 }
 
 #ifdef QUERN_CLUSTER_HELLO

@@ -26,7 +26,7 @@
 
 namespace quern::datacenter {
 
-class GlobalStateCatalog : public StateCatalog {
+class GlobalStateCatalog : public StateCatalog, public quern::internal::RestoreTarget {
  public:
   // `datacenters` has the catalogs of their own stores.
   GlobalStateCatalog(cluster::ControlPlane& global, Executor& executor,
@@ -41,6 +41,7 @@ class GlobalStateCatalog : public StateCatalog {
   void Find(const GrainId& id, Duration timeout,
             std::function<void(StatusOr<StoredState>)> done) override;
   Status ForEach(std::string_view kind, Duration timeout, const Visitor& visit) override;
+  Status OnRestored(Duration timeout) override { return records_.OnRestored(timeout); }
 
  private:
   class Store;

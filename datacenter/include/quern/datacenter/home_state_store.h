@@ -30,6 +30,7 @@
 #include <vector>
 
 #include "quern/cluster/control_plane.h"
+#include "quern/cluster/store_guard.h"
 #include "quern/datacenter/home_state_limits.h"
 #include "quern/datacenter/homes.h"
 #include "quern/runtime/executor.h"
@@ -67,6 +68,8 @@ struct HomeStateStoreOptions {
   Clock* clock = &SystemClock();
   Random* random = &SystemRandom();  // its Next() must be thread-safe
   Logger* logger = &NullLogger();
+  // Refuses global grains without stored state after `global` has lost state (quern/cluster/store_guard.h).
+  std::shared_ptr<cluster::StoreGuard> global_guard = nullptr;
 };
 
 // The counters of one node's mirror.

@@ -1,0 +1,102 @@
+#include "control_plane/node_guards.h"
+
+#include <algorithm>
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "options/environment.h"
+#include "options/origins.h"
+#include "quern/cluster/control_plane_limits.h"
+#include "quern/cluster/internal/store_guards.h"
+#include "quern/cluster/run_and_wait.h"
+
+namespace quern::internal {
+namespace {
+
+using cluster::internal::kGlobalStore;
+using cluster::internal::kOwnStore;
+
+// A program that leaves the default, or repeats it, has made no decision about lost state.
+bool AcceptsLosses(const ClusterNodeOptions& options) {
+  return options.recover_control_plane &&
+         OriginOf(*FindSetting("recover_control_plane"), options) != "default";
+}
+
+}  // namespace
+
+NodeGuards::~NodeGuards() {
+  for (const Guarded& guarded : guarded_) {
+    const auto flush = [guard = guarded.guard](const std::function<void()>& done) {
+      guard->Flush(cluster::kStoreAttemptMax, [done](const Status&) { done(); });
+    };
+    cluster::RunAndWait(*guarded.thread, cluster::kStoreAttemptMax, flush);
+    guarded.thread->Run([&] { guarded.guard->Stop(); });
+  }
+}
+
+StatusOr<std::shared_ptr<cluster::StoreGuard>> NodeGuards::GuardOwn(cluster::ControlPlane& plane,
+                                                                    remoting::AsioIo& thread) {
+  std::string place = cluster::EscapeKeyToken(options_.cluster);
+  if (!options_.datacenter.empty()) place += "." + cluster::EscapeKeyToken(options_.datacenter);
+  return Start(plane, thread, kOwnStore, place);
+}
+
+StatusOr<std::shared_ptr<cluster::StoreGuard>> NodeGuards::GuardGlobal(cluster::ControlPlane& plane,
+                                                                       remoting::AsioIo& thread) {
+  return Start(plane, thread, kGlobalStore, cluster::EscapeKeyToken(options_.cluster));
+}
+
+StatusOr<std::shared_ptr<cluster::StoreGuard>> NodeGuards::Start(cluster::ControlPlane& plane,
+                                                                 remoting::AsioIo& thread,
+                                                                 const std::string& name,
+                                                                 const std::string& place) {
+  cluster::StoreGuardOptions options{.cluster = options_.cluster,
+                                     .name = name,
+                                     .accepts_losses = AcceptsLosses(options_),
+                                     .logger = &logger_};
+  options.audit_every =
+      std::clamp<Duration>(options_.lease / 4, cluster::kCensusLag, options.audit_every);
+  if (const std::string& pinned = PinnedId(name); !pinned.empty()) {
+    const std::optional<uint64_t> id = ParseCensusId(pinned);
+    if (!id) {
+      return absl::InvalidArgumentError(
+          OptionName(name + "_id") +
+          ": write the 16 hexadecimal digits that a node logs when it has verified the store");
+    }
+    options.pinned_id = *id;
+  }
+  Guarded guarded{&thread, nullptr, nullptr};
+  if (!options_.data.empty()) {
+    auto file = CensusFile::Open(options_.data + "/" + name + "." + place + ".census", logger_);
+    if (!file.ok()) {
+      return Status(file.status().code(),
+                    OptionName("data") + ": " + std::string(file.status().message()));
+    }
+    guarded.file = *std::move(file);
+    options.known = guarded.file->found();
+    options.on_census = std::bind_front(&CensusFile::Keep, guarded.file.get());
+  }
+  guarded.guard = cluster::StoreGuard::Start(plane, thread, std::move(options));
+  return guarded_.emplace_back(std::move(guarded)).guard;
+}
+
+const std::string& NodeGuards::PinnedId(const std::string& name) const {
+  return name == kOwnStore ? options_.control_plane_id : options_.global_control_plane_id;
+}
+
+Status NodeGuards::Attach(System& system) {
+  for (const std::string name : {kOwnStore, kGlobalStore}) {
+    const auto is_it = [&](const Guarded& guarded) { return guarded.guard->name() == name; };
+    if (const auto found = std::ranges::find_if(guarded_, is_it); found != guarded_.end()) {
+      system.Service<cluster::internal::StoreGuards>().Add(found->guard);
+    } else if (!PinnedId(name).empty()) {
+      return absl::InvalidArgumentError(OptionName(name + "_id") +
+                                        ": only NATS and etcd have an id, and only if they keep "
+                                        "the state of this node's grains: remove the setting");
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace quern::internal

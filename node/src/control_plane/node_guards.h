@@ -1,0 +1,62 @@
+// The guards of the control planes in which a node keeps grain state (quern/cluster/store_guard.h). It
+// gives them the node's settings and the files of its data folder.
+//
+// For a single thread. The planes and their threads must outlive it.
+
+#ifndef QUERN_NODE_SRC_CONTROL_PLANE_NODE_GUARDS_H_
+#define QUERN_NODE_SRC_CONTROL_PLANE_NODE_GUARDS_H_
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "control_plane/census_file.h"
+#include "quern/cluster/store_guard.h"
+#include "quern/cluster_node.h"
+#include "quern/remoting/asio_io.h"
+
+namespace quern::internal {
+
+class NodeGuards {
+ public:
+  // The references must outlive it.
+  NodeGuards(const ClusterNodeOptions& options, Logger& logger)
+      : options_(options), logger_(logger) {}
+  // Stops the guards. Blocks the thread.
+  ~NodeGuards();
+  NodeGuards(const NodeGuards&) = delete;
+  NodeGuards& operator=(const NodeGuards&) = delete;
+
+  // Start the guard of the cluster's own plane, or of the global one. They fail as CensusFile::Open().
+  //   INVALID_ARGUMENT  The pinned id is malformed.
+  StatusOr<std::shared_ptr<cluster::StoreGuard>> GuardOwn(cluster::ControlPlane& plane,
+                                                          remoting::AsioIo& thread);
+  StatusOr<std::shared_ptr<cluster::StoreGuard>> GuardGlobal(cluster::ControlPlane& plane,
+                                                             remoting::AsioIo& thread);
+
+  // Shows the guards in the metrics and the admin port of `system`. Call it after they have started.
+  //   INVALID_ARGUMENT  An id is pinned for a plane that has no guard.
+  Status Attach(System& system);
+
+ private:
+  struct Guarded {
+    remoting::AsioIo* thread = nullptr;
+    std::unique_ptr<CensusFile> file;            // null without a data folder
+    std::shared_ptr<cluster::StoreGuard> guard;  // shared with the state store
+  };
+
+  // `place` tells the stores apart whose nodes may share a data folder.
+  StatusOr<std::shared_ptr<cluster::StoreGuard>> Start(cluster::ControlPlane& plane,
+                                                       remoting::AsioIo& thread,
+                                                       const std::string& name,
+                                                       const std::string& place);
+  const std::string& PinnedId(const std::string& name) const;
+
+  const ClusterNodeOptions& options_;
+  Logger& logger_;
+  std::vector<Guarded> guarded_;
+};
+
+}  // namespace quern::internal
+
+#endif  // QUERN_NODE_SRC_CONTROL_PLANE_NODE_GUARDS_H_
