@@ -54,6 +54,7 @@ quern_cc_library(
     src/methods/member_servers.cc
     src/methods/problems.cc
     src/methods/steering.cc
+    src/methods/store_loss.cc
     src/methods/targets.cc
     src/methods/wait_graph.cc
     src/server.cc

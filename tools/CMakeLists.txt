@@ -74,6 +74,7 @@ quern_cc_library(
     help/help_page.cc
     help/live_names.cc
     help/manual.cc
+    operate/accept_loss.cc
     operate/bench.cc
     operate/check.cc
     operate/config.cc

@@ -17,6 +17,7 @@ struct Command {
   int (*run)(std::vector<std::string> arguments);
 };
 
+int RunAcceptLoss(std::vector<std::string> arguments);
 int RunActors(std::vector<std::string> arguments);
 int RunAsk(std::vector<std::string> arguments);
 int RunBench(std::vector<std::string> arguments);

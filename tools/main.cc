@@ -47,6 +47,7 @@ constexpr Command kCommands[] = {
     {"log-level", "shows or changes log levels", RunLogLevel},
     {"label", "shows or changes the labels of a datacenter", RunLabel},
     {"drain", "moves the grains off a node or a datacenter", RunDrain},
+    {"accept-loss", "lets grains start empty after their store has lost state", RunAcceptLoss},
     {"bench", "measures a message on a cluster, or this machine", RunBench},
     {"dev", "runs a cluster on this machine, with faults on demand", RunDev},
     {"new", "makes a project with a grain and a test", RunNew},

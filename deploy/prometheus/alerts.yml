@@ -38,6 +38,21 @@ groups:
           summary: "{{ $labels.job }} has lost its control plane, and serves for at most {{ $value | humanizeDuration }} more"
           advice: "Bring NATS or etcd back. Until then no state is saved there, and no node joins"
 
+      - alert: QuernStateLost
+        expr: max by (job, store) (quern_store_lost_state) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The {{ $labels.store }} of {{ $labels.job }} has lost state, so grains without stored state are refused"
+          advice: "Import a backup, or let them start empty: quern accept-loss"
+
+      - alert: QuernStoreFailing
+        expr: max by (job, store) (quern_store_failing) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The {{ $labels.store }} of {{ $labels.job }} fails all calls for grain state"
+          advice: "See the error, and repair its servers: quern check"
+
       - alert: QuernMembersDisagree
         expr: max by (job) (quern_cluster_members) != min by (job) (quern_cluster_members)
         for: 5m

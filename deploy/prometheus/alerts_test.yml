@@ -37,6 +37,30 @@ tests:
               summary: "No node of quern-shop is ready"
               advice: "Read the log of a node, and check the control plane"
 
+  # A loss counts at once, and ends with its acceptance. A short failure does not count.
+  - interval: 1m
+    input_series:
+      - {series: 'quern_store_lost_state{job="quern-shop", instance="a", store="control_plane"}', values: 0 0 1x4 0x4}
+      - {series: 'quern_store_failing{job="quern-shop", instance="a", store="control_plane"}', values: 0 1 0 0 1x6}
+    alert_rule_test:
+      - {alertname: QuernStateLost, eval_time: 1m}
+      - alertname: QuernStateLost
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quern-shop, store: control_plane}
+            exp_annotations:
+              summary: "The control_plane of quern-shop has lost state, so grains without stored state are refused"
+              advice: "Import a backup, or let them start empty: quern accept-loss"
+      - {alertname: QuernStateLost, eval_time: 8m}
+      - {alertname: QuernStoreFailing, eval_time: 1m}
+      - alertname: QuernStoreFailing
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quern-shop, store: control_plane}
+            exp_annotations:
+              summary: "The control_plane of quern-shop fails all calls for grain state"
+              advice: "See the error, and repair its servers: quern check"
+
   # A start of two minutes does not count.
   - interval: 1m
     input_series:

@@ -35,7 +35,7 @@ COMMANDS = {
     "members": [], "kinds": [], "grains": [], "actors": [], "explain": ["account/a"], "top": ["--once"], "waits": [], "stack": [],
     "dead-letters": [], "timeline": [], "config": [], "describe": ["account"], "ask": ["account/a", "Balance"],
     "tell": ["account/a", "Note"], "log-level": ["info"], "drain": ["a", "--undo"], "bench": ["account/a", "Balance", "--duration", "10ms"],
-    "check": [], "datacenters": [],
+    "check": [], "datacenters": [], "accept-loss": [],
 }
 NEED_DATACENTERS = ("label",)  # datacenters_test.py has these
 WITHOUT_NODE = ("new", "deploy", "keys", "certificates", "replicas", "completion", "manual", "dev")

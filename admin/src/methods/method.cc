@@ -66,10 +66,10 @@ std::unique_ptr<Message> Method::NewResponse() const {
 
 std::span<const Method* const> Methods() {
   static constexpr std::array kMethods = {
-      &kOverview,  &kActorList,       &kKindList,       &kGrainList,   &kExplain,  &kDescribe,
-      &kTop,       &kStack,           &kWaits,          &kDeadLetters, &kTimeline, &kConfig,
-      &kLogLevels, &kDatacenters,     &kSetLogLevel,    &kAsk,         &kTell,     &kBench,
-      &kDrain,     &kDrainDatacenter, &kLabelDatacenter};
+      &kOverview,  &kActorList,       &kKindList,        &kGrainList,   &kExplain,  &kDescribe,
+      &kTop,       &kStack,           &kWaits,           &kDeadLetters, &kTimeline, &kConfig,
+      &kLogLevels, &kDatacenters,     &kSetLogLevel,     &kAsk,         &kTell,     &kBench,
+      &kDrain,     &kDrainDatacenter, &kLabelDatacenter, &kAcceptLoss};
   return kMethods;
 }
 

@@ -119,6 +119,7 @@ extern const Method kTop, kStack, kWaits, kDeadLetters, kTimeline;
 extern const Method kExplain, kDescribe, kAsk, kTell, kBench;
 extern const Method kConfig, kLogLevels, kSetLogLevel, kDrain;
 extern const Method kDatacenters, kDrainDatacenter, kLabelDatacenter;
+extern const Method kAcceptLoss;
 
 }  // namespace quern::admin
 

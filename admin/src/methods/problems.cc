@@ -16,6 +16,7 @@
 #include "base/process_usage.h"
 #include "base/text.h"
 #include "methods/member_servers.h"
+#include "methods/store_loss.h"
 #include "methods/store_risks.h"
 #include "methods/wait_graph.h"
 #include "quern/cluster/events.h"
@@ -67,7 +68,8 @@ struct Problems {
 void CheckMembership(LocalNode& node, const MetricsSnapshot& metrics, const Problems& problems) {
   for (const HealthCheck& check : node.health.Ready()) {
     const bool is_severe = check.name == "member" || check.name == "lease" ||
-                           check.name == "global_control_plane" || check.name == "homes";
+                           check.name == "store" || check.name == "global_control_plane" ||
+                           check.name == "homes";
     if (!check.ok && check.name != kDatacenterNotDrained)  // CheckHomes() reports that one once
       problems.Add(is_severe ? kCritical : kWarning, "not_ready", check.detail, check.advice);
   }
@@ -401,6 +403,7 @@ void AddProblemsOfNode(LocalNode& node, const MetricsSnapshot& metrics,
   const Problems problems{overview, node.name};
   CheckMembership(node, metrics, problems);
   CheckGlobalPlane(node, problems);
+  AddLostStateProblems(node, overview);
   CheckSchedules(node, metrics, problems);
   CheckSchedulesLeft(node, metrics, problems);
   CheckDeliveries(metrics, problems);

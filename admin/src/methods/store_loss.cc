@@ -1,0 +1,73 @@
+#include "methods/store_loss.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include <absl/synchronization/notification.h>
+
+#include "base/text.h"
+#include "quern/cluster/internal/store_guards.h"
+
+namespace quern::admin {
+namespace {
+
+using cluster::internal::StoreGuards;
+
+constexpr size_t kLossTextBytesMax = 300;
+
+// All nodes that use a store describe it alike, so that their reports become one problem.
+std::string DescribeStore(const LocalNode& node, const cluster::StoreGuard& guard) {
+  if (guard.name() == cluster::internal::kGlobalStore) return "the global control plane";
+  const std::string& datacenter = node.facts.datacenter;
+  return datacenter.empty() ? "the control plane" : "the control plane of " + datacenter;
+}
+
+Status AcceptLosses(const Call& call, const v1::AcceptLossRequest& /*request*/,
+                    v1::AcceptLossResponse& response) {
+  response.set_node(call.node.name);
+  const Time deadline = TimeAfter(SystemClock().Now(), call.timeout);
+  for (const auto& guard : call.node.system.Service<StoreGuards>().All()) {
+    StatusOr<std::string> loss;
+    absl::Notification answered;
+    guard->AcceptLoss(deadline - SystemClock().Now(), [&](StatusOr<std::string> accepted) {
+      loss = std::move(accepted);
+      answered.Notify();
+    });
+    answered.WaitForNotification();
+    const std::string store = DescribeStore(call.node, *guard);
+    if (!loss.ok()) {
+      return {loss.status().code(), store + ": " + std::string(loss.status().message())};
+    }
+    if (loss->empty()) continue;
+    call.NoteChange(call.node.name, "acceptance of the loss in " + store);
+    v1::AcceptedLoss& row = *response.add_accepted();
+    row.set_store(store);
+    row.set_loss(CleanText(*loss, kLossTextBytesMax));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+void AddLostStateProblems(LocalNode& node, v1::OverviewResponse& overview) {
+  for (const auto& guard : node.system.Service<StoreGuards>().All()) {
+    const std::string loss = guard->health().loss;
+    if (loss.empty()) continue;
+    v1::Problem& problem = *overview.add_problems();
+    problem.set_severity(v1::Problem::CRITICAL);
+    problem.set_id("state_lost");
+    problem.set_text(DescribeStore(node, *guard) + " has lost state (" +
+                     CleanText(loss, kLossTextBytesMax) +
+                     "), so grains without stored state answer DATA_LOSS");
+    problem.set_advice(
+        "Import a backup (docs/operate/backup.md), or let the lost grains start empty with: "
+        "quern accept-loss" +
+        std::string(node.facts.datacenter.empty() ? "" : " --node DATACENTER/NODE"));
+  }
+}
+
+constinit const Method kAcceptLoss = {
+    .name = "AcceptLoss", .reach = Method::Reach::kOneNode, .answer = kTyped<AcceptLosses>};
+
+}  // namespace quern::admin
