@@ -16,6 +16,7 @@ endif()
 
 quern_cc_binary(NAME quern_store_tool SRCS store_tool.cc DEPS quern::node quern::channel_nats UNOPTIMISED)
 quern_cc_binary(NAME quern_whole_node SRCS whole_node.cc DEPS quern::node UNOPTIMISED)
+quern_cc_binary(NAME quern_loss_node SRCS loss_node.cc DEPS quern::node UNOPTIMISED)
 quern_cc_binary(NAME quern_datacenter_node SRCS datacenter_node.cc DEPS quern::node UNOPTIMISED)
 quern_cc_binary(NAME quern_lock_node SRCS lock_node.cc DEPS quern::node UNOPTIMISED)
 

@@ -102,6 +102,7 @@ class Replicas(Servers):
 
     def judge_without_loss(self) -> None:
         lines = self.cluster.said("lost writes") + self.cluster.said("control plane bucket") + self.cluster.said("lost a bucket")
+        lines += self.cluster.said("the store has lost state")
         expect("no loss is reported", not lines, lines)
         self.stage.judge(self.cluster.client)
 
@@ -221,8 +222,8 @@ def replicas_survivor_lags(stage: Stage) -> None:
 
 @case(quick=False)
 def replicas_buckets_deleted(stage: Stage) -> None:
-    """Three servers: the bucket of the views is deleted, and later all three buckets"""
-    replicas = Replicas(stage)
+    """Three servers: the bucket of the views is deleted, and later all three buckets. The nodes accept each loss"""
+    replicas = Replicas(stage, "QUERN_RECOVER_CONTROL_PLANE=yes")
     for tables in (TABLES[:1], TABLES):
         for table in tables:
             replicas.request("s0", f"STREAM.DELETE.KV_faults-{table}")
