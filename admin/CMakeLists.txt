@@ -45,6 +45,7 @@ quern_cc_library(
     src/local/node_metrics.cc
     src/local/timeline.cc
     src/methods/datacenters.cc
+    src/methods/down.cc
     src/methods/handlers.cc
     src/methods/history.cc
     src/methods/listings.cc

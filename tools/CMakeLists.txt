@@ -80,6 +80,7 @@ quern_cc_library(
     operate/config.cc
     operate/datacenters.cc
     operate/diagnosis.cc
+    operate/down.cc
     operate/lists.cc
     operate/local_bench.cc
     operate/message_body.cc

@@ -28,6 +28,7 @@ int RunDatacenters(std::vector<std::string> arguments);
 int RunDeadLetters(std::vector<std::string> arguments);
 int RunDeploy(std::vector<std::string> arguments);
 int RunDescribe(std::vector<std::string> arguments);
+int RunDown(std::vector<std::string> arguments);
 int RunDrain(std::vector<std::string> arguments);
 int RunExplain(std::vector<std::string> arguments);
 int RunGrains(std::vector<std::string> arguments);

@@ -42,6 +42,10 @@ Status Host::LabelDatacenter(const std::string&, const std::vector<std::string>&
   return NotOffered();
 }
 
+Status Host::Down(const std::string&, bool) {
+  return absl::UnimplementedError("the program of this node does not offer to remove nodes");
+}
+
 class Server::Impl {
  public:
   Impl(System& system, remoting::Streams& streams, Host& host, NodeFacts facts,

@@ -83,11 +83,14 @@ def kill_between_machines(programs: Programs) -> list[Row]:
         caller = cluster.client(*CALLER)
         for turn in range(KILLS_BETWEEN_MACHINES):
             name = f"n{1 + turn % 2}"
-            times.append(1000 * kill(caller, cluster.nodes[name]))
+            follow(caller, name)
+            begin = time.monotonic()
+            cluster.nodes[name].kill()
             cluster.start_nodes([name])
+            times.append(1000 * seconds_until_moved(caller, begin))
     p50, p99 = percentile(times, 50), percentile(times, 99)
-    return [Row("`kill -9` between namespaces", f"p50 {p50:,.0f} ms, p99 {p99:,.0f} ms (worst {max(times):,.0f}, {len(times)} runs)",
-                "p50 1 s, p99 2 s", p50 <= 1000 and p99 <= 2000)]
+    return [Row("`kill -9` between namespaces, with a restart in place",
+                f"p50 {p50:,.0f} ms, p99 {p99:,.0f} ms (worst {max(times):,.0f}, {len(times)} runs)", "p50 1 s, p99 2 s", p50 <= 1000 and p99 <= 2000)]
 
 
 def silent_partition(programs: Programs) -> list[Row]:

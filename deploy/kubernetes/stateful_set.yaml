@@ -1,5 +1,5 @@
-# Three nodes of the cluster "shop". They need no volumes. It is a StatefulSet because a node that returns with its name
-# gets about the same grains, and because the others can then tell that its predecessor has exited.
+# Three nodes of the cluster "shop". They need no persistent volumes. It is a StatefulSet because a node that returns with its
+# name gets about the same grains.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -29,10 +29,11 @@ spec:
         runAsGroup: 10001
         fsGroup: 10001
         seccompProfile: {type: RuntimeDefault}
+      # The loss of one machine must not take most of the nodes.
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
+          whenUnsatisfiable: DoNotSchedule
           labelSelector:
             matchLabels: {app.kubernetes.io/name: shop}
       containers:
@@ -48,8 +49,10 @@ spec:
             - {name: QUERN_CLUSTER, value: shop}
             - {name: QUERN_CONTROL_PLANE, value: "tls://nats.example:4222"}
             - {name: QUERN_CONTROL_PLANE_CREDENTIALS_FILE, value: /etc/shop/nats.credentials}
-            # A node that listens on one address, not on 0.0.0.0, is replaced sooner after a crash. IPv6: "[$(POD_IP)]:7000".
+            # IPv6: "[$(POD_IP)]:7000".
             - {name: QUERN_LISTEN, value: "$(POD_IP):7000"}
+            # A node holds a file lock there. With it, a restarted container proves that its predecessor has exited.
+            - {name: QUERN_DATA, value: /var/lib/shop}
             - {name: QUERN_KEY_FILE, value: /etc/shop/cluster.keys}
             # The probes come to the address of the pod. IPv6: "[::]:7070".
             - {name: QUERN_ADMIN_LISTEN, value: "0.0.0.0:7070"}
@@ -89,7 +92,10 @@ spec:
           # Without subPath the files follow the Secret, and the node reads a new key without a restart.
           volumeMounts:
             - {name: secrets, mountPath: /etc/shop, readOnly: true}
+            - {name: data, mountPath: /var/lib/shop}
       volumes:
+        - name: data
+          emptyDir: {}
         - name: secrets
           secret:
             secretName: shop

@@ -53,6 +53,22 @@ groups:
           summary: "The {{ $labels.store }} of {{ $labels.job }} fails all calls for grain state"
           advice: "See the error, and repair its servers: quern check"
 
+      # With the default QUERN_OUTAGE_MAX the wait ends by itself after about a minute, so this fires at once.
+      - alert: QuernEvictionWaits
+        expr: max by (job) (quern_cluster_evictions_waiting) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The grains and locks of {{ $value }} silent nodes of {{ $labels.job }} are unavailable"
+          advice: "If their processes have ended, say so with quern down NODE --exited. See which ones: quern check"
+
+      - alert: QuernMembersUnreachable
+        expr: quern_cluster_members_unreachable > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach {{ $value }} members of its cluster"
+          advice: "See which ones: quern check"
+
       - alert: QuernMembersDisagree
         expr: max by (job) (quern_cluster_members) != min by (job) (quern_cluster_members)
         for: 5m

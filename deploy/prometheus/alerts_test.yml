@@ -91,6 +91,36 @@ tests:
               summary: "quern-shop has lost its control plane, and serves for at most 58m 0s more"
               advice: "Bring NATS or etcd back. Until then no state is saved there, and no node joins"
 
+  # Every node counts the same evictions.
+  - interval: 1m
+    input_series:
+      - {series: 'quern_cluster_evictions_waiting{job="quern-shop", instance="a"}', values: 0 0 2 0}
+      - {series: 'quern_cluster_evictions_waiting{job="quern-shop", instance="b"}', values: 0 0 2 0}
+    alert_rule_test:
+      - {alertname: QuernEvictionWaits, eval_time: 1m}
+      - alertname: QuernEvictionWaits
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quern-shop}
+            exp_annotations:
+              summary: "The grains and locks of 2 silent nodes of quern-shop are unavailable"
+              advice: "If their processes have ended, say so with quern down NODE --exited. See which ones: quern check"
+
+  # A crashed peer is evicted soon, and does not count.
+  - interval: 1m
+    input_series:
+      - {series: 'quern_cluster_members_unreachable{job="quern-shop", instance="a"}', values: 0 2x10}
+      - {series: 'quern_cluster_members_unreachable{job="quern-shop", instance="b"}', values: 0 0 0 1 0x7}
+    alert_rule_test:
+      - {alertname: QuernMembersUnreachable, eval_time: 2m}
+      - alertname: QuernMembersUnreachable
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quern-shop, instance: a}
+            exp_annotations:
+              summary: "a cannot reach 2 members of its cluster"
+              advice: "See which ones: quern check"
+
   # Clusters of different sizes are not compared.
   - interval: 1m
     input_series:

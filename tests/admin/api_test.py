@@ -5,6 +5,7 @@ import re
 import shutil
 import signal
 import subprocess
+import time
 import unittest
 
 from nodes import PATIENCE, NodeTest, until
@@ -319,6 +320,19 @@ class HealthTest(NodeTest):
         until(lambda: a.fetch("/ready")[0] == 503, "the end of the lease")
 
         self.assertEqual((a.fetch("/alive")[0], a.problems("not_ready")[0]["severity"]), (200, "CRITICAL"))
+
+    def test_the_first_probe_tells_since_when_the_lease_is_gone(self):
+        broker = self.broker()
+        a = self.start("a", control_plane=broker.url(), lease="2s").serving()
+        broker.stop()
+        a.wait_for("fenced: ", PATIENCE, "the lease ends")
+        fenced = time.monotonic()
+        until(lambda: time.monotonic() > fenced + 0.5, "some time without a probe")
+
+        [failing] = [check for check in json.loads(a.fetch("/ready")[1])["checks"] if not check["ok"]]
+
+        self.assertEqual(failing["name"], "lease")
+        self.assertGreaterEqual(failing["failing_for_ms"], 500)
 
     def test_a_stopping_node_is_not_ready_and_ends_with_open_requests(self):
         a = self.start("a").serving()

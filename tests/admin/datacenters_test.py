@@ -1,10 +1,11 @@
 """Calls the API on real nodes of two datacenters."""
 
+import contextlib
 import shutil
 import signal
 import unittest
 
-from nodes import NodeTest, until
+from nodes import PATIENCE, NodeTest, Refused, until
 
 
 class DatacentersTest(NodeTest):
@@ -35,6 +36,20 @@ class DatacentersTest(NodeTest):
         self.assertRefused(404, "choose from us, eu", us.get, "actors", node="asia/n1")
         self.assertRefused(400, "name it", us.post, "drain", datacenter="eu")
         self.assertIn(b'quern_datacenter_up{name="eu"} 1\n', us.fetch("/metrics")[1])
+
+    def test_a_node_of_another_datacenter_is_taken_down(self):
+        def is_removed():
+            with contextlib.suppress(Refused):  # the gateway may be the node that is removed
+                return self.us[0].post("down", node="eu/n2", incarnation=begun["incarnation"])["done"]
+
+        self.assertRefused(409, "it has not exited", self.us[0].post, "down", node="eu/n2", exited=True)
+        self.assertRefused(400, "the node is missing", self.us[0].post, "down", datacenter="eu")
+        self.assertRefused(404, 'no node "eu/n3"', self.us[0].post, "down", node="eu/n3")
+        begun = self.eu[0].post("down", node="eu/n2")
+
+        until(is_removed, "the removal")
+        self.eu[1].wait_for("an operator has taken it down", PATIENCE, "the node learns why")
+        self.assertEqual(self.us[1].said("evicted from"), [])
 
     def test_a_silent_gateway_is_replaced_and_a_lost_datacenter_is_named(self):
         def silent():

@@ -272,13 +272,15 @@ class KubernetesTest(DeployTest):
 
     def test_nodes_with_its_variables_and_secrets_pass_the_probes(self):
         self.start_nats()
-        [mount], [volume] = self.CONTAINER["volumeMounts"], self.POD["volumes"]
-        self.assertEqual(mount["name"], volume["name"])
-        for item in volume["secret"]["items"]:
-            self.mount(item["key"], Path(f"{self.folder}{mount['mountPath']}") / item["path"])
+        mounts = {mount["name"]: mount["mountPath"] for mount in self.CONTAINER["volumeMounts"]}
+        volumes = {volume["name"]: volume for volume in self.POD["volumes"]}
+        self.assertEqual(mounts.keys(), volumes.keys())
+        self.assertEqual(self.variables()["QUERN_DATA"], mounts["data"])  # the root file system is read-only
+        for item in volumes["secrets"]["secret"]["items"]:
+            self.mount(item["key"], Path(f"{self.folder}{mounts['secrets']}") / item["path"])
 
         nodes = [Node(self, {name: f"{self.folder}{value}" if value.startswith("/") else value
-                             for name, value in self.variables(f"shop-{index}").items()})
+                             for name, value in self.variables(f"shop-{index}").items()} | {"QUERN_DATA": f"{self.folder}/data-{index}"})
                  for index in range(self.SET["spec"]["replicas"])]
 
         for node in nodes:

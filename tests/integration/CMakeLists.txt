@@ -19,6 +19,7 @@ quern_cc_binary(NAME quern_whole_node SRCS whole_node.cc DEPS quern::node UNOPTI
 quern_cc_binary(NAME quern_loss_node SRCS loss_node.cc DEPS quern::node UNOPTIMISED)
 quern_cc_binary(NAME quern_datacenter_node SRCS datacenter_node.cc DEPS quern::node UNOPTIMISED)
 quern_cc_binary(NAME quern_lock_node SRCS lock_node.cc DEPS quern::node UNOPTIMISED)
+quern_cc_binary(NAME quern_owner_node SRCS owner_node.cc DEPS quern::node UNOPTIMISED)
 
 add_test(NAME faults.history COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/history_test.py)
 set_tests_properties(faults.history PROPERTIES LABELS unit TIMEOUT 60)

@@ -6,8 +6,8 @@
 //   work COUNT     waits until COUNT further asks were answered; "worked"
 //   tell KEY WORDS sends a Command to the blob KEY; "told MILLISECONDS ok SIZE" or "told .. STATUS"
 //   now            "now MICROSECONDS", on the clock of the history
-//   follow NODE    finds a grain on NODE, "following"; asks it until another node answers, "moved
-//                  NANOSECONDS" on the monotonic clock of the machine
+//   follow NODE    finds a grain on NODE, "following"; asks it until another activation answers,
+//                  "moved NANOSECONDS" on the monotonic clock of the machine
 //   end            stops asking, writes the history; "written"
 
 #include <algorithm>
@@ -111,7 +111,8 @@ class Load {
       if (!answer.ok() || answer->node != node) continue;
       std::cout << "following" << std::endl;
       const Time deadline = SystemClock().Now() + kFollowMax;
-      while (!answer.ok() || answer->node == node) {
+      const std::string epoch = answer->epoch;
+      while (!answer.ok() || answer->epoch == epoch) {
         if (SystemClock().Now() > deadline || !Pause(1ms)) return;
         answer = grain.Ask(Read{}, timeout_);
       }

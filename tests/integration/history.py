@@ -3,8 +3,12 @@
 The lines come from client.cc. Tabs separate the fields:
 
     add|read  GRAIN ID SENT ANSWERED CODE COUNT EPOCH NODE    (times in microseconds; the last field is the error unless CODE is OK)
+    sent      GRAIN ID SENT                                   (optional, before an add: its process may die before the answer)
     kept      GRAIN "ID ID .."                                (the ids that the grain has stored, in order)
     unread    GRAIN WHY
+
+A grain with a line `kept` that breaks no promise has a linearizable history. That needs no search, because the stored ids give the order of
+the writes, and the count of each read gives its place among them.
 """
 
 from __future__ import annotations
@@ -54,6 +58,7 @@ class History:
         asks: dict[int, list[Ask]] = collections.defaultdict(list)
         kept: dict[int, list[int]] = {}
         unread: dict[int, str] = {}
+        pending: dict[tuple[int, int], Ask] = {}
         for line in filter(None, text.split("\n")):
             fields = line.split("\t")
             grain = int(fields[1])
@@ -61,10 +66,16 @@ class History:
                 kept[grain] = [int(word) for word in fields[2].split()]
             elif fields[0] == "unread":
                 unread[grain] = fields[2]
+            elif fields[0] == "sent":
+                sent = int(fields[3])
+                pending[grain, int(fields[2])] = Ask("add", grain, int(fields[2]), sent, sent, "PENDING", 0, (), "its process has ended")
             else:
+                pending.pop((grain, int(fields[2])), None)
                 epoch = tuple(int(part) for part in fields[7].split(".") if part)
                 asks[grain].append(Ask(fields[0], grain, int(fields[2]), int(fields[3]), int(fields[4]), fields[5],
                                        int(fields[6]), epoch, fields[8]))
+        for ask in pending.values():
+            asks[ask.grain].append(ask)
         for of_grain in asks.values():
             of_grain.sort(key=lambda ask: ask.answered)
         return History(dict(asks), kept, unread)
@@ -80,9 +91,11 @@ class History:
         """Returns every broken promise, ordered by grain."""
         found: list[Broken] = []
         for grain, asks in sorted(self.asks.items()):
-            if grain in self.kept:
-                found += _compare_with_kept(asks, self.kept[grain])
-            found += _look_for_old_answers(asks)
+            of_grain = _compare_with_kept(asks, self.kept[grain]) if grain in self.kept else []
+            of_grain += _look_for_old_answers(asks)
+            if grain in self.kept and not of_grain:  # those checks name the promise more exactly
+                of_grain = _linearize(asks, self.kept[grain])
+            found += of_grain
         return found
 
     def around(self, ask: Ask) -> list[str]:
@@ -129,4 +142,25 @@ def _look_for_old_answers(asks: list[Ask]) -> list[Broken]:
             found.append(Broken("a replaced activation no longer answers", ask, f"after {newest}"))
         elif ask.count < newest.count + (ask.verb == "add"):
             found.append(Broken("a reply includes every write acknowledged before the ask", ask, f"after {newest}"))
+    return found
+
+
+def _linearize(asks: list[Ask], kept: list[int]) -> list[Broken]:
+    """Puts the asks into the only order that explains their replies, and gives each the earliest instant that it can have.
+
+    A write without a reply may take effect at any time after it was sent. Reads of one count may have any order, and that of their
+    beginnings is the best.
+    """
+    places = {identity: place for place, identity in enumerate(kept, 1)}
+    order = [(places[ask.id], 0, ask) for ask in asks if ask.verb == "add" and ask.id in places]
+    order += [(ask.count, ask.sent + 1, ask) for ask in asks if ask.verb == "read" and ask.code == "OK"]
+    found = []
+    latest: Ask | None = None  # of the asks so far, the one that was sent last
+    for place, _, ask in sorted(order, key=lambda entry: entry[:2]):
+        if place > len(kept):
+            found.append(Broken("a read shows only writes that are kept", ask, f"{len(kept)} writes are stored"))
+        elif latest is not None and ask.code == "OK" and ask.answered < latest.sent:
+            found.append(Broken("the history is linearizable", ask, f"it must follow {latest}"))
+        if latest is None or ask.sent > latest.sent:
+            latest = ask
     return found

@@ -1,8 +1,11 @@
 """Tests history.py and lock_history.py: each check finds a history that breaks its promise, and a correct history breaks none."""
 
+import collections
+import itertools
+import random
 import unittest
 
-from history import History
+from history import Ask, History
 from lock_history import LockHistory
 
 SOUND = """\
@@ -42,6 +45,51 @@ class HistoryTest(unittest.TestCase):
     def test_a_reply_of_a_replaced_activation_is_found(self) -> None:
         self.assertEqual(self.promises("OK\t3\t0.0.2.1", "OK\t3\t0.0.0.9"),
                          ["a replaced activation no longer answers"])
+
+    def test_a_read_of_a_write_that_is_not_kept_is_found(self) -> None:
+        self.assertEqual(self.promises("1 2 3", "1 2"), ["a read shows only writes that are kept"])
+
+    def test_a_read_of_a_write_that_was_sent_later_is_found(self) -> None:
+        self.assertEqual(self.promises("3\t21\t30", "3\t51\t60"), ["the history is linearizable"])
+
+    def test_a_write_without_a_reply_may_take_effect_late(self) -> None:
+        self.assertEqual(self.promises("OK\t3\t0.0.2.1", "OK\t2\t0.0.2.1"), [])
+
+    def test_a_write_whose_process_has_died_has_a_beginning(self) -> None:
+        unanswered = "add\t1\t3\t21\t30\tDEADLINE_EXCEEDED\t0\t\tno answer"
+        self.assertEqual(self.promises(unanswered, "sent\t1\t3\t21"), [])
+        self.assertEqual(self.promises(unanswered, "sent\t1\t3\t51"), ["the history is linearizable"])
+
+    def test_the_verdict_is_that_of_a_search_through_all_orders(self) -> None:
+        chance = random.Random(1)
+        verdicts = collections.Counter[bool]()
+        for _ in range(3000):
+            kept = chance.sample([1, 2, 3], chance.randint(1, 3))
+            asks = [random_ask(identity, kept, chance) for identity in range(1, 6)]
+            expected = has_valid_order(asks, kept)
+            self.assertEqual(not History({1: sorted(asks, key=lambda ask: ask.answered)}, {1: kept}, {}).broken(), expected, (asks, kept))
+            verdicts[expected] += 1
+        self.assertGreater(min(verdicts[True], verdicts[False]), 100)
+
+
+def random_ask(identity: int, kept: list[int], chance: random.Random) -> Ask:
+    """Returns a write for the ids 1 to 3, and else a read."""
+    sent = chance.randrange(10)
+    answered = sent + chance.randrange(8)
+    if identity > 3:
+        return Ask("read", 1, identity, sent, answered, "OK", chance.randrange(4), (), "n1")
+    code = chance.choice(["OK", "DEADLINE_EXCEEDED"])
+    return Ask("add", 1, identity, sent, answered, code, kept.index(identity) + 1 if identity in kept else 1, (), "n1")
+
+
+def has_valid_order(asks: list[Ask], kept: list[int]) -> bool:
+    """The definition of linearizability, by brute force."""
+    def is_valid(order: tuple[Ask, ...]) -> bool:
+        counts = itertools.accumulate(int(ask.verb == "add") for ask in order)
+        return ([ask.id for ask in order if ask.verb == "add"] == kept
+                and all(ask.code != "OK" or ask.count == count for ask, count in zip(order, counts, strict=True))
+                and not any(later.code == "OK" and later.answered < earlier.sent for earlier, later in itertools.combinations(order, 2)))
+    return any(map(is_valid, itertools.permutations([ask for ask in asks if ask.code == "OK" or ask.id in kept])))
 
 
 class LockHistoryTest(unittest.TestCase):

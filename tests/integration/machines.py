@@ -9,7 +9,7 @@ import os
 import shutil
 import subprocess
 
-from processes import Skipped
+from processes import Failure, Skipped
 
 NOWHERE = "02:00:00:00:ff:ff"  # no machine has this Ethernet address
 NEEDS = "this needs the right to create network namespaces: run it as root, in a container also with CAP_SYS_ADMIN and CAP_NET_ADMIN"
@@ -88,6 +88,17 @@ class Machines:
     def heal(self, links: list[Link]) -> None:
         self._cuts.subtract(links)
         self._apply(links)
+
+    def set_firewall(self, name: str, chains: str) -> None:
+        """Replaces the rules of a machine by these chains of nftables, or raises Skipped."""
+        if shutil.which("nft") is None:
+            raise Skipped("this needs the program nft: apt-get install nftables")
+        done = subprocess.run(["ip", "netns", "exec", self._namespace(name), "nft", "-f", "-"], capture_output=True, text=True, check=False,
+                              input=f"flush ruleset\ntable ip faults {{\n{chains}\n}}\n")
+        if done.returncode != 0 and "Could not process rule" in done.stderr:
+            raise Skipped(f"this needs a kernel with nftables, its reject and its NAT ({done.stderr.splitlines()[0]})")
+        if done.returncode != 0:
+            raise Failure("nft accepts the rules", done.stderr.splitlines())
 
     def _apply(self, links: collections.abc.Iterable[Link]) -> None:
         commands = collections.defaultdict(list)

@@ -1,6 +1,6 @@
 """Kills, pauses and starves the processes of a real cluster, and checks that it keeps its promises.
 
-    main.py --program quern_faults --nats-server PATH [--quick] [--list] [CASE..]
+    main.py --program quern_faults --nats-server PATH [--quick] [--jobs N] [--logs FOLDER] [--list] [CASE..]
 
 The cases are in *_cases.py. A case that fails names the promise that broke and shows the history around it.
 """
@@ -8,6 +8,7 @@ The cases are in *_cases.py. A case that fails names the promise that broke and 
 from __future__ import annotations
 
 import argparse
+import collections.abc
 import pathlib
 import signal
 import sys
@@ -15,7 +16,7 @@ import tempfile
 import time
 
 import cases
-from processes import Failure, Skipped, find_nats_server
+from processes import Failure, Process, Skipped, find_nats_server
 from stage import Stage
 
 
@@ -24,6 +25,8 @@ def main() -> int:
     parser.add_argument("--program", type=pathlib.Path, help="quern_faults, as it was built")
     parser.add_argument("--nats-server", default=find_nats_server(), help="the broker to use")
     parser.add_argument("--quick", action="store_true", help="only the cases that take a few seconds")
+    parser.add_argument("--jobs", type=int, default=1, metavar="N", help="run up to N of the cases that mostly wait side by side")
+    parser.add_argument("--logs", type=pathlib.Path, metavar="FOLDER", help="keep the output of all processes in FOLDER/CASE")
     parser.add_argument("--list", action="store_true", help="name the cases and run none")
     parser.add_argument("cases", nargs="*", metavar="CASE")
     options = parser.parse_args()
@@ -45,14 +48,40 @@ def main() -> int:
 
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the namespaces of a case are removed
     names: dict[str, list[str]] = {"passed": [], "skipped": [], "failed": []}
+    waiting = [case for case in chosen if case.waits and min(options.jobs, len(chosen)) > 1]
+    for case, outcome in run_side_by_side(waiting, options):
+        names[outcome].append(case.name)
     for case in chosen:
-        names[run(case, options.program, options.nats_server)].append(case.name)
+        if case not in waiting:
+            names[run(case, options.program, options.nats_server, options.logs)].append(case.name)
     others = "".join(f"; {outcome}: {' '.join(names[outcome])}" for outcome in ("skipped", "failed") if names[outcome])
     print(f"{len(names['passed'])} of {len(chosen)} cases passed{others}")
     return 1 if names["failed"] else 0
 
 
-def run(case: cases.Case, program: pathlib.Path, nats_server: str) -> str:
+def run_side_by_side(waiting: list[cases.Case], options: argparse.Namespace) -> collections.abc.Iterator[tuple[cases.Case, str]]:
+    """Runs each case in a process of its own, and prints its output when it has ended. Yields the outcomes, as run() names them."""
+    command = [sys.executable, "-B", __file__, f"--program={options.program}", f"--nats-server={options.nats_server}",
+               *([f"--logs={options.logs}"] if options.logs else [])]
+    left = list(waiting)
+    running: dict[cases.Case, Process] = {}
+    try:
+        while left or running:
+            if left and len(running) < options.jobs:
+                case = left.pop(0)
+                running[case] = Process(case.name, [*command, case.name], group=True)
+            time.sleep(1)  # also keeps the clusters from starting at the same moment
+            for case in [case for case, process in running.items() if not process.running()]:
+                process = running.pop(case)
+                status = process.wait(0)
+                print(*(line for line in process.lines if " of 1 cases passed" not in line), sep="\n", flush=True)
+                yield case, "failed" if status != 0 else "skipped" if process.said("SKIPPED: ") else "passed"
+    finally:
+        for process in running.values():
+            process.end()
+
+
+def run(case: cases.Case, program: pathlib.Path, nats_server: str, logs: pathlib.Path | None = None) -> str:
     """Returns "passed", "skipped" or "failed"."""
     begin = time.monotonic()
 
@@ -74,6 +103,8 @@ def run(case: cases.Case, program: pathlib.Path, nats_server: str) -> str:
             return "skipped"
         finally:
             stage.clear()
+            if logs:
+                stage.save_logs(logs / case.name)
     say("passed")
     return "passed"
 

@@ -36,6 +36,7 @@ StatusOr<std::unique_ptr<Member>> Member::Connect(const Options& options) {
   member->id_ = options.Text("id");
   member->role_ = options.Text("roles");
   member->listen_ = options.Text("listen");
+  member->exit_locks_ = options.Text("exit_locks");
   member->lease_ = cluster::LeaseTimes().DividedBy(options.Number("divide", 1));
   member->logger_ = StderrLogger(member->id_, LogLevel::kWarn, LogFormat::kText, SystemClock());
   for (auto* plane : {&member->records_, &member->leases_, &member->states_}) {
@@ -71,6 +72,9 @@ Status Member::Join(std::function<void(const Status& why)> on_evicted) {
     options.listen_address = listen_;
     options.security.insecure = true;  // the namespaces reach nothing but each other
   }
+#endif
+#ifndef QUERN_FAULTS_OLD_NODE
+  options.exit_lock_folder = exit_locks_;
 #endif
   options.records = records_.get();
   options.leases = leases_.get();

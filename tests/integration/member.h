@@ -21,7 +21,7 @@ class Member {
  public:
   // url=.. id=.. [divide=N: the lease times, divided] [roles=TEXT] [store=memory: the System's
   // default, or own: one that is given to it] [listen=HOST:PORT, in a network namespace]
-  // [cluster=NAME] [bucket=NAME]
+  // [cluster=NAME] [bucket=NAME] [exit_locks=FOLDER]
   static StatusOr<std::unique_ptr<Member>> Connect(const Options& options);
 
   Member(const Member&) = delete;
@@ -41,6 +41,7 @@ class Member {
   std::string id_;
   std::string role_;
   std::string listen_;
+  std::string exit_locks_;
   cluster::LeaseTimes lease_;
   std::unique_ptr<Logger> logger_;
   std::unique_ptr<cluster::ControlPlane> records_;

@@ -5,13 +5,13 @@ from __future__ import annotations
 from cases import case
 from machines import Link, both_ways
 from spread_cluster import CLIENT, STORE, SpreadCluster
-from stage import AGAIN, DIVIDE, START, Stage, expect, let_pass
+from stage import AGAIN, DIVIDE, START, Stage, expect
 
 OTHERS = [STORE, CLIENT, "n2", "n3"]
 
 
 def lose_a_member(stage: Stage, links: list[Link]) -> None:
-    """Cuts links without which n1 cannot renew its lease."""
+    """Cuts links without which n1 cannot stay a member."""
     cluster = SpreadCluster(stage, 3, DIVIDE)
     client = cluster.client()
     client.command("follow n1", "following", START, "each member gets grains")
@@ -59,13 +59,4 @@ def member_cut_from_the_broker(stage: Stage) -> None:
 @case(quick=False)
 def members_cut_from_each_other(stage: Stage) -> None:
     """A member reaches the broker, but no other member, for longer than its lease."""
-    cluster = SpreadCluster(stage, 3, DIVIDE)
-    client = cluster.client()
-    links = both_ways("n1", [CLIENT, "n2", "n3"])
-    cluster.machines.cut(links)
-    let_pass(stage, 12, "the connections time out after 10 s")
-    cluster.machines.heal(links)
-    stage.check(client)
-    for node in cluster.nodes.values():
-        expect("a member that renews its lease is not evicted", not node.said("evicted"), node.tail())
-    stage.judge(client)
+    lose_a_member(stage, both_ways("n1", [CLIENT, "n2", "n3"]))

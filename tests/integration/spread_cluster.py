@@ -45,7 +45,7 @@ class SpreadCluster:
         """Starts these nodes at the same time, or starts them again."""
         for name in names:
             self.nodes[name] = self._stage.role("node", name, f"url={self._url}", f"divide={self._divide}", self._listen(name),
-                                                before=self.machines.enter(name))
+                                                f"exit_locks={self._stage.folder / name}", before=self.machines.enter(name))
         for name in names:
             self.nodes[name].wait_for("joined", START, STARTS)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import collections.abc
 import os
 import pathlib
+import shutil
 import time
 
 from history import History
@@ -96,6 +97,14 @@ class Stage:
                 shown += [f"g{one.ask.grain}: {one.promise}: {one.against}", *history.around(one.ask)]
             raise Failure(f"{broken[0].promise} ({len(broken)} broken promises)", shown)
         self.say(f"{history.answered()} replies agree with the stored state")
+
+    def save_logs(self, folder: pathlib.Path) -> None:
+        """Copies the output of each process, and the histories."""
+        folder.mkdir(parents=True, exist_ok=True)
+        for number, process in enumerate(self._processes + [broker.process for broker in self._brokers if broker.process]):
+            (folder / f"{number:02}-{process.name}.log").write_text("".join(f"{line}\n" for line in process.said("")))
+        for history in filter(pathlib.Path.is_file, (self.folder / "history", self.folder / "locks")):
+            shutil.copy(history, folder)
 
     def clear(self) -> None:
         for process in self._processes + [broker.process for broker in self._brokers if broker.process]:

@@ -74,7 +74,8 @@ class TwoDatacenters:
             datacenter = name.partition("-")[0]
             variables = {"DATACENTER": datacenter, "NODE": name, "CONTROL_PLANE": self.brokers[datacenter].url(),
                          "GLOBAL_CONTROL_PLANE": self.brokers[GLOBAL].url(), "LISTEN": f"{self.machines.address(name)}:7000",
-                         "ADMIN_LISTEN": ADMIN, "INSECURE": "yes", "WORKERS": "1", **self._settings}
+                         "ADMIN_LISTEN": ADMIN, "INSECURE": "yes", "WORKERS": "1", "DATA": f"{self.stage.folder / name}",
+                         **self._settings}
             arguments = list(self._arguments)
             if ask:
                 self._askers[datacenter] = name

@@ -22,6 +22,7 @@ from harness import (
     ENVIRONMENT,
     NEED_DATACENTERS,
     PROGRAM,
+    REMOVE_NODES,
     WITHOUT_NODE,
     CommandTest,
     FakeNode,
@@ -56,7 +57,7 @@ class NoNodeTest(CommandTest):
 class ArgumentsTest(NoNodeTest):
     def test_these_tests_know_every_command(self):
         listed = set(re.findall(r"^  (\S+) ", self.quern("--help").stdout, re.MULTILINE))
-        self.assertEqual(listed - set(WITHOUT_NODE + NEED_DATACENTERS), set(COMMANDS))
+        self.assertEqual(listed - set(WITHOUT_NODE + NEED_DATACENTERS + REMOVE_NODES), set(COMMANDS))
 
     def test_a_misspelled_option_gets_a_suggestion(self):
         self.each_command("--clutser", "x", code=2, says='Did you mean "--cluster"')
@@ -181,6 +182,14 @@ class BrokenNodeTest(NoNodeTest):
         with FakeNode(lambda path, _: {"node": "a", "grains": next(left, 50)} if path.endswith("/drain") else {}) as node:
             done = self.quern("drain", "a", "--timeout", "3s", "--admin", node.address, code=4)
         self.assertRegex(done.stderr, "^100 grains left\n50 grains left\nquern: a still has 50 grains")
+
+    def test_down_shows_progress_and_times_out(self):
+        waits = iter([0, 19_000, 12_000])
+        answer = {"node": "eu/a", "incarnation": 7}
+        with FakeNode(lambda path, _: answer | {"peer_lease_ms": next(waits, 9000)} if path.endswith("/down") else {}) as node:
+            done = self.quern("down", "a", "--timeout", "3s", "--admin", node.address, code=4)
+        self.assertRegex(done.stderr, "^The lease of eu/a is revoked.*\n.*at most 20.*\n.*at most 10.*\nquern: eu/a is still a member.*\n$")
+        self.assertIn("NODE", self.quern("down", code=2).stderr)
 
     def test_a_failing_health_check_is_named(self):
         health = {"checks": [{"name": "joined", "ok": True}, {"name": "lease", "detail": "it has run out", "failing_for_ms": 1500}]}

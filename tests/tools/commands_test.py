@@ -266,6 +266,36 @@ class SteeringTest(ClusterTest):
         self.wait_for_nodes()
 
 
+class DownTest(CommandTest):
+    def setUp(self):
+        self.cluster = Cluster()
+        self.addCleanup(self.cluster.close)
+        for node in "abc":
+            self.cluster.start(node, LEASE="10s", ADMIN_LISTEN="0", PROOF_OF_EXIT="no", ADMIN_WRITABLE="no" if node == "c" else "yes")
+        self.variables = {"QUERN_ADMIN_LISTEN": self.cluster.addresses["a"]}
+        until("all nodes", lambda: run("check", "--min-nodes", "3", env=self.variables).returncode == 0)
+
+    def test_a_node_that_runs_is_removed_and_joins_again(self):
+        for node in "ba":  # a is the node that is asked
+            self.assertEqual(self.quern("down", node).stdout, f"{node} is removed.\n")
+            until("its return", lambda node=node: "joined the cluster again" in self.cluster.log(node))
+            self.assertIn("an operator has taken it down", self.cluster.log(node))
+        self.assertRegex(self.cluster.log("a"), "accepted a change.* change=down subject=b")
+
+    def test_exited_is_refused_while_the_node_runs_and_may_be_repeated_afterwards(self):
+        self.assertIn("has not exited, because it answers", self.quern("down", "b", "--exited", code=1).stderr)
+        self.assertIn("it is the node that was asked", self.quern("down", "a", "--exited", code=1).stderr)
+        self.assertIn('no node "bb" is a member', self.quern("down", "bb", code=3).stderr)
+        self.assertIn("QUERN_ADMIN_WRITABLE", self.quern("down", "b", "--admin", self.cluster.addresses["c"], code=1).stderr)
+        self.cluster.nodes["b"].kill()
+        self.cluster.nodes["b"].wait()
+
+        self.assertEqual(self.quern("down", "b", "--exited").stdout, "b is removed.\n")
+
+        self.assertIn("an operator has declared its exit", self.cluster.log("a") + self.cluster.log("c"))
+        self.assertEqual(self.quern("down", "b", "--exited").stdout, "b was removed before.\n")
+
+
 class AccessTest(CommandTest):
     def start(self, **variables):
         self.cluster = Cluster()

@@ -38,6 +38,7 @@ COMMANDS = {
     "check": [], "datacenters": [], "accept-loss": [],
 }
 NEED_DATACENTERS = ("label",)  # datacenters_test.py has these
+REMOVE_NODES = ("down",)  # DownTest in commands_test.py has it
 WITHOUT_NODE = ("new", "deploy", "keys", "certificates", "replicas", "completion", "manual", "dev")
 
 

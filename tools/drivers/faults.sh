@@ -9,7 +9,7 @@ cmd_faults() {
     python3 -B tests/integration/main.py --list
     return
   fi
-  install_packages test
+  install_packages test faults
   build_targets
   if ((!$#)) || [[ " $* " == *" rolling_upgrade "* ]]; then build_old_node c981ca5 QUERN_OLD_NODE; fi
   if ((!$#)) || [[ " $* " == *" rolling_upgrade_from_ffa97f91 "* ]]; then build_old_node ffa97f91 QUERN_OLD_NODE_FFA97F91; fi
@@ -23,7 +23,7 @@ cmd_faults() {
   for server in "${servers[@]}"; do
     say "==> faults with $("$server" --version)"
     export QUERN_NATS_SERVER=$server
-    python3 -B tests/integration/main.py --program "build/$preset/tests/integration/quern_faults" "$@" 9>&- ||
+    python3 -B tests/integration/main.py --program "build/$preset/tests/integration/quern_faults" --jobs $((3 * $(nproc))) "$@" 9>&- ||
       broken+=" $server"
     if ((!$#)); then (run_ctest -L integration -E '^faults\.') || broken+=" $server"; fi
     if ((!$#)); then "build/$preset/tests/cluster/nats/quern_three_servers_test" --gtest_brief=1 9>&- || broken+=" $server"; fi

@@ -99,7 +99,8 @@ StatusOr<Verdict> CheckLocalNodes(Session& session, const std::string& state) {
     const size_t before = verdict.problems.size();
     for (const v1::Health::Check& check : health.checks()) {
       if (check.ok()) continue;
-      const std::string text = check.detail() + " (for " + MillisText(check.failing_for_ms()) + ")";
+      std::string text = check.detail();
+      if (check.failing_for_ms() > 0) text += " (for " + MillisText(check.failing_for_ms()) + ")";
       verdict.problems.push_back({.id = check.name(), .node = name, .text = text});
     }
     if (verdict.problems.size() == before) {

@@ -59,6 +59,14 @@ std::string Choices(std::string_view word, std::span<const std::string> names) {
                       names.size() > kListedMax ? " and more" : "");
 }
 
+std::string PastableName(std::string_view name, std::string_view placeholder) {
+  const auto is_plain = [](char c) {
+    return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.' || c == '/';
+  };
+  return std::string(std::ranges::all_of(name, is_plain) && !name.starts_with('-') ? name
+                                                                                   : placeholder);
+}
+
 std::string Counted(size_t count, std::string_view noun) {
   return absl::StrCat(count, " ", std::string(noun), count == 1 ? "" : "s");
 }

@@ -27,6 +27,9 @@ std::string Choices(std::string_view word, std::span<const std::string> names);
 // Returns "1 node" or "3 nodes".
 std::string Counted(size_t count, std::string_view noun);
 
+// Returns `name` if it is safe to paste into a shell as an argument, or else `placeholder`.
+std::string PastableName(std::string_view name, std::string_view placeholder);
+
 double Milliseconds(Duration duration);
 
 // Splits and decodes the query of a URL, as HTML forms write it.

@@ -153,6 +153,10 @@ Response ClusterApi::Gather(Job& job) {
 // Narrows `selection` down if it has to look for the target.
 StatusOr<Audience> ClusterApi::Choose(const Job& job, const Surroundings& around,
                                       Selection& selection) {
+  if (job.method.reach == kItsCluster) {
+    if (selection.node.empty()) return absl::InvalidArgumentError("the node is missing");
+    if (selection.datacenter == around.self.datacenter) return Audience{.this_node = true};
+  }
   if (job.method.reach == kAllNodes || !selection.node.empty()) return around.All(selection);
   if (job.method.reach == kOneNode) {
     if (selection.datacenter.empty()) return Audience{.this_node = true};

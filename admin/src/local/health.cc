@@ -1,15 +1,26 @@
 #include "local/health.h"
 
 #include <algorithm>
+#include <chrono>
 
 #include "local/home_state.h"
 #include "quern/cluster/internal/store_guards.h"
 #include "quern/datacenter/global_plane_health.h"
 #include "quern/runtime/inspection.h"
 #include "quern/runtime/internal/log_health.h"
+#include "quern/runtime/metrics.h"
 #include "quern/runtime/system.h"
 
 namespace quern::admin {
+namespace {
+
+Duration FencedFor(System& system) {
+  const std::chrono::duration<double> seconds(
+      system.Metrics().Value("quern_cluster_fenced_seconds"));
+  return std::chrono::duration_cast<Duration>(seconds);
+}
+
+}  // namespace
 
 bool AllPass(const std::vector<HealthCheck>& checks) {
   return std::ranges::all_of(checks, &HealthCheck::ok);
@@ -27,8 +38,8 @@ std::string_view Health::StateIn(const Membership& membership) const {
 }
 
 std::vector<HealthCheck> Health::Startup() {
-  return Complete(
-      {{"joined", host_.membership().has_joined, "the node has not joined its cluster yet"}});
+  return Complete({{"joined", host_.membership().has_joined,
+                    "the node has not joined its cluster yet", "", system_.uptime()}});
 }
 
 std::vector<HealthCheck> Health::Ready() {
@@ -37,16 +48,25 @@ std::vector<HealthCheck> Health::Ready() {
   const bool is_member = state == "active" || state == "drained";
   const bool serves = system_.Service<Inspector>().ServesGrains();
   const datacenter::DatacenterInfo* own = FindDatacenter(membership, datacenter_);
+  const size_t waiting = membership.health.waiting_evictions.size();
+  const Duration fenced_for = serves ? Duration::zero() : FencedFor(system_);
   std::vector<HealthCheck> checks = {
       {"member", is_member || state == "stopping",
        membership.has_joined ? "the node was evicted, and has not joined again"
                              : "the node is joining",
-       "Its log says why. Check that it reaches the control plane and the other nodes."},
+       "Its log says why. Check that it reaches the control plane and the other nodes.",
+       membership.has_joined ? fenced_for : system_.uptime()},
       {"lease", serves || !is_member, "its lease has run out, so its grains handle no messages",
-       "Check the control plane, and whether the node reaches it."},
+       "Check the control plane, and whether the node reaches it.", fenced_for},
+      {kReachesPeers, !membership.health.is_isolated,
+       "the node reaches the control plane, but no other node",
+       "Check its network, its firewall, its key and QUERN_ADVERTISE."},
+      // One of three or more leaves most grains in service, and must not make all nodes unready.
+      {kFewEvictionsWait, waiting == 0 || (waiting == 1 && membership.view.members.size() > 2),
+       "many nodes are silent, and their grains wait for their eviction"},
       {"min_members", membership.has_enough_members || !is_member,
        "the cluster waits for min_members nodes before it places grains",
-       "Start the missing nodes."},
+       "Start the missing nodes.", system_.uptime()},
       {"not_drained", state != "drained", "the node is drained",
        "Stop it, or let it take grains again with: quern drain --undo NODE"},
       {"not_stopping", state != "stopping", "the node is stopping",
@@ -96,7 +116,7 @@ std::vector<HealthCheck> Health::Complete(std::vector<HealthCheck> checks) {
     if (check.ok) {
       failing_since_.erase(check.name);
       check = {check.name};
-    } else {
+    } else if (check.failing_for == Duration::zero()) {
       check.failing_for = now - failing_since_.emplace(check.name, now).first->second;
     }
   }

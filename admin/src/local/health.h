@@ -18,13 +18,15 @@
 namespace quern::admin {
 
 inline constexpr std::string_view kDatacenterNotDrained = "datacenter_not_drained";
+inline constexpr std::string_view kFewEvictionsWait = "few_evictions_wait";
+inline constexpr std::string_view kReachesPeers = "reaches_peers";
 
 struct HealthCheck {
   std::string_view name;
   bool ok = true;
   std::string detail{};       // why it fails
   std::string_view advice{};  // for the operator, if it fails
-  Duration failing_for{};     // since it was first seen to fail
+  Duration failing_for{};     // if the beginning is unknown, since it was first seen to fail
 };
 
 bool AllPass(const std::vector<HealthCheck>& checks);

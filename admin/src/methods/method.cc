@@ -69,7 +69,7 @@ std::span<const Method* const> Methods() {
       &kOverview,  &kActorList,       &kKindList,        &kGrainList,   &kExplain,  &kDescribe,
       &kTop,       &kStack,           &kWaits,           &kDeadLetters, &kTimeline, &kConfig,
       &kLogLevels, &kDatacenters,     &kSetLogLevel,     &kAsk,         &kTell,     &kBench,
-      &kDrain,     &kDrainDatacenter, &kLabelDatacenter, &kAcceptLoss};
+      &kDrain,     &kDrainDatacenter, &kLabelDatacenter, &kAcceptLoss,  &kDown};
   return kMethods;
 }
 

@@ -41,9 +41,10 @@ struct Call {
 
 struct Method {
   enum class Reach : uint8_t {
-    kAllNodes,  // that the request selects
-    kOneNode,   // the one that the request names, or the one that is asked
-    kTarget,    // one that has the actor, or hosts the kind of the grain
+    kAllNodes,    // that the request selects
+    kOneNode,     // the one that the request names, or the one that is asked
+    kTarget,      // one that has the actor, or hosts the kind of the grain
+    kItsCluster,  // any node in the cluster of the one that the request names, which may be dead
   };
 
   std::string_view name;
@@ -117,7 +118,7 @@ extern const Method kOverview;
 extern const Method kActorList, kKindList, kGrainList;
 extern const Method kTop, kStack, kWaits, kDeadLetters, kTimeline;
 extern const Method kExplain, kDescribe, kAsk, kTell, kBench;
-extern const Method kConfig, kLogLevels, kSetLogLevel, kDrain;
+extern const Method kConfig, kLogLevels, kSetLogLevel, kDrain, kDown;
 extern const Method kDatacenters, kDrainDatacenter, kLabelDatacenter;
 extern const Method kAcceptLoss;
 

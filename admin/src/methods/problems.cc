@@ -7,7 +7,6 @@
 #include <tuple>
 #include <utility>
 
-#include <absl/strings/ascii.h>
 #include <absl/strings/match.h>
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
@@ -38,6 +37,7 @@ constexpr Duration kLongAsk = std::chrono::seconds(10);
 constexpr size_t kLongMailbox = 1'000;
 constexpr size_t kSpareDescriptorsMin = 32;
 constexpr std::string_view kGlobalWritesLost = "global_writes_lost";
+constexpr std::string_view kEvictionWaits = "eviction_waits";
 // The admin port does not link the module of schedules, which has these metrics and this kind.
 constexpr std::string_view kSchedules = "quern_schedules";
 constexpr std::string_view kSchedulesStalled = "quern_schedules_stalled";
@@ -69,8 +69,9 @@ void CheckMembership(LocalNode& node, const MetricsSnapshot& metrics, const Prob
   for (const HealthCheck& check : node.health.Ready()) {
     const bool is_severe = check.name == "member" || check.name == "lease" ||
                            check.name == "store" || check.name == "global_control_plane" ||
-                           check.name == "homes";
-    if (!check.ok && check.name != kDatacenterNotDrained)  // CheckHomes() reports that one once
+                           check.name == "homes" || check.name == kReachesPeers;
+    // CheckHomes() and CheckSilentMembers() report these two once for all nodes.
+    if (!check.ok && check.name != kDatacenterNotDrained && check.name != kFewEvictionsWait)
       problems.Add(is_severe ? kCritical : kWarning, "not_ready", check.detail, check.advice);
   }
   if (const double left = metrics.Value(metric_names::kPeerLeaseSecondsLeft); left > 0) {
@@ -101,6 +102,26 @@ void CheckMembership(LocalNode& node, const MetricsSnapshot& metrics, const Prob
                         node.facts.expected_members),
                  "Start the missing nodes.");
   }
+}
+
+void CheckSilentMembers(const LocalNode& node, const Problems& problems) {
+  const cluster::MembershipHealth health = node.host.membership().health;
+  for (const auto& waiting : health.waiting_evictions) {
+    const std::string name = FullName(node.facts.datacenter, waiting.node);
+    Problems{problems.overview, name}.Add(
+        kCritical, std::string(kEvictionWaits),
+        StrCat("it is silent, but may serve behind a network partition, so its grains and locks "
+               "wait for at most ",
+               Seconds(waiting.at_most), " more"),
+        StrCat("Only if its process has ended, end the wait",
+               node.writable ? "" : " through a node with QUERN_ADMIN_WRITABLE=yes",
+               ": quern down ", PastableName(name, "NODE"), " --exited"));
+  }
+  if (health.unreachable.empty()) return;
+  problems.Add(kCritical, "members_unreachable",
+               "it cannot reach " + absl::StrJoin(health.unreachable, ", "),
+               "Unless they have ended, check the network and the firewalls between them. The "
+               "cluster removes as few nodes as it can, and they return when the links work.");
 }
 
 void CheckSchedules(LocalNode& node, const MetricsSnapshot& metrics, const Problems& problems) {
@@ -342,13 +363,8 @@ void CheckMemberServers(const LocalNode& asker, v1::OverviewResponse& overview) 
   }
 }
 
-// Returns a command with a name that is safe to paste into a shell, or else with a placeholder.
 std::string DrainCommand(const std::string& name) {
-  const auto is_plain = [](char c) {
-    return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.';
-  };
-  const bool is_safe = std::ranges::all_of(name, is_plain) && !name.starts_with('-');
-  return "quern drain dc " + (is_safe ? name : "DATACENTER");
+  return "quern drain dc " + PastableName(name, "DATACENTER");
 }
 
 void CheckHomes(const LocalNode& asker, v1::OverviewResponse& overview) {
@@ -402,6 +418,7 @@ void AddProblemsOfNode(LocalNode& node, const MetricsSnapshot& metrics,
                        const std::vector<WaitingHandler>& waits, v1::OverviewResponse& overview) {
   const Problems problems{overview, node.name};
   CheckMembership(node, metrics, problems);
+  CheckSilentMembers(node, problems);
   CheckGlobalPlane(node, problems);
   AddLostStateProblems(node, overview);
   CheckSchedules(node, metrics, problems);
@@ -439,7 +456,11 @@ void ReduceProblems(v1::OverviewResponse& overview) {
   auto& problems = *overview.mutable_problems();
   KeepFirst(static_cast<size_t>(problems.size()), problems, key);
   for (int i = problems.size() - 1; i > 0; --i) {
-    if (key(problems[i]) == key(problems[i - 1])) problems.DeleteSubrange(i, 1);
+    // Each node that waits for an eviction has its own estimate of the time.
+    const bool is_same_wait = problems[i].id() == kEvictionWaits &&
+                              problems[i - 1].id() == kEvictionWaits &&
+                              problems[i].node() == problems[i - 1].node();
+    if (is_same_wait || key(problems[i]) == key(problems[i - 1])) problems.DeleteSubrange(i, 1);
   }
   KeepFirst(kProblemsMax, problems, key);
 }

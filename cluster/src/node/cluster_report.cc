@@ -14,6 +14,7 @@ namespace {
 using metric_names::kClusterChanges;
 
 constexpr std::string_view kClaimsFrozen = "quern_cluster_claims_frozen";
+constexpr std::string_view kFencedSeconds = "quern_cluster_fenced_seconds";
 constexpr std::string_view kKindUnhosted = "quern_cluster_kind_unhosted";
 
 std::string_view HelpOfCount(std::string_view metric) {
@@ -98,6 +99,12 @@ void ClusterReport::OnMove(const GrainId& id, MoveCause cause, const Status& res
               : Publish(metric_names::kGrainMovesFailed, label, GrainMoveFailed{id, cause, result});
 }
 
+void ClusterReport::OnServingUntil(Time until) {
+  const Time now = system_.clock().Now();
+  const absl::MutexLock lock(&mutex_);
+  serving_until_ = until > now ? until : std::min(serving_until_, now);
+}
+
 void ClusterReport::OnPeerLease(Time latest_end) {
   const absl::MutexLock lock(&mutex_);
   if (peer_lease_end_ == Time::min() && latest_end != Time::min()) ++peer_leases_;
@@ -153,6 +160,9 @@ void ClusterReport::AddMetrics(MetricsSnapshot& snapshot) const {
   const std::chrono::duration<double> left = std::max(peer_lease_end_, now) - now;
   add(metric_names::kPeerLeaseSecondsLeft, MetricKind::kGauge, left.count(),
       "Time until the peer lease of this node ends at the latest; 0 while it needs none.");
+  add(kFencedSeconds, MetricKind::kGauge,
+      std::chrono::duration<double>(now - std::min(serving_until_, now)).count(),
+      "For how long this node has had no lease; 0 while it has one.");
   add(metric_names::kPeerLeases, MetricKind::kCounter, peer_leases_,
       "How often this node has begun to serve on a peer lease.");
   const bool is_frozen = frozen_ || std::ranges::any_of(planes_, &ControlPlane::store_recreated);

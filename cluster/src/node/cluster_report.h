@@ -33,7 +33,8 @@ class ClusterReport final : public SystemService {
   // Reports the differences between two views of the process `self`. `before` may be null.
   void OnView(const View* before, const View& view, const remoting::ProcessId& self);
   void OnMove(const GrainId& id, MoveCause cause, const Status& result);
-  // As MembershipObserver::OnPeerLease().
+  // These are as in MembershipObserver.
+  void OnServingUntil(Time until);
   void OnPeerLease(Time latest_end);
   // The health counts until the node detaches.
   void SetHealth(const MembershipHealth& health);
@@ -61,6 +62,7 @@ class ClusterReport final : public SystemService {
   std::map<std::string, bool> hosted_ ABSL_GUARDED_BY(mutex_);
   size_t members_ ABSL_GUARDED_BY(mutex_) = 0;
   uint32_t level_ ABSL_GUARDED_BY(mutex_) = 0;
+  Time serving_until_ ABSL_GUARDED_BY(mutex_) = kNever;  // or when it has stopped serving
   Time peer_lease_end_ ABSL_GUARDED_BY(mutex_) = Time::min();
   const void* node_ ABSL_GUARDED_BY(mutex_) = nullptr;
   std::vector<const ControlPlane*> planes_ ABSL_GUARDED_BY(mutex_);

@@ -354,6 +354,7 @@ void NodeImpl::Remove(const Member& member) {
 
 void NodeImpl::OnServingUntil(Time until) {
   context_.port.SetServingUntil(until);
+  report_.OnServingUntil(until);
   // A drained node has no activation left that would need fencing, and must still send its last
   // replies.
   context_.network->SetSendingUntil(receiver_->drained() ? kNever : until);

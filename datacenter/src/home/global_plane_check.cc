@@ -51,19 +51,19 @@ void GlobalPlaneCheck::OnRead(const Status& read) {
   failing_since_ = answered ? std::nullopt : std::optional(failing_since_.value_or(now));
   unleased_since_ = answered && member_.lease_ended() ? std::optional(unleased_since_.value_or(now))
                                                       : std::nullopt;
-  last_read_ = read;
-  last_read_at_ = now;
   read_at_ = answered ? TimeAfter(now, context_.lease.length / 2) : now;
+  const State before = std::exchange(reach_, Judge());
+  if (reach_ == State::kCutOff && before != reach_) {
+    context_.logger.Log(LogLevel::kWarn,
+                        "this node cannot reach the global control plane, but its datacenter can",
+                        {{"why", read.ToString()}});
+  }
   Publish();
 }
 
 void GlobalPlaneCheck::Publish() {
-  const State state = Judge();
-  if (state == State::kCutOff && health_->state() != state) {
-    context_.logger.Log(LogLevel::kWarn,
-                        "this node cannot reach the global control plane, but its datacenter can",
-                        {{"why", last_read_.ToString()}});
-  }
+  const bool has_lost_writes = context_.global.store_recreated() || !context_.era.get().open;
+  const State state = has_lost_writes ? State::kLostWrites : reach_;
   health_->Set(state);
   health_->Set(JudgeHomes(state));
 }
@@ -83,9 +83,8 @@ GlobalPlaneCheck::Homes GlobalPlaneCheck::JudgeHomes(State state) {
 // A lease ends `fence_at` after the renewal behind it began. So its end shows whether a keeper has
 // reached the global control plane while this node could not.
 GlobalPlaneCheck::State GlobalPlaneCheck::Judge() const {
-  if (context_.global.store_recreated() || !context_.era.get().open) return State::kLostWrites;
   const Time now = context_.clock.Now();
-  if (!failing_since_.has_value() || last_read_at_ - *failing_since_ < PatienceOf(context_.lease)) {
+  if (!failing_since_.has_value() || now - *failing_since_ < PatienceOf(context_.lease)) {
     return State::kUsable;
   }
   const bool renewed = context_.leased_until > TimeAfter(*failing_since_, context_.lease.fence_at);

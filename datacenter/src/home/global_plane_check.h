@@ -41,8 +41,7 @@ class GlobalPlaneCheck {
   SelfDrain drain_;
   Time read_at_ =
       TimeAfter(context_.clock.Now(), context_.lease.length / 2);  // kNever while it reads
-  Status last_read_;
-  Time last_read_at_{};
+  State reach_ = State::kUsable;                                   // by the last read
   std::optional<Time> failing_since_;  // the end of the first failed read since the last answer
   std::optional<Time>
       unleased_since_;  // the first of the answers in a row that came without a lease

@@ -112,6 +112,7 @@ Status MembershipKeeper::Start(Duration timeout) {
     absl::MutexLock lock(&mutex_);
     gossip_ = node.gossip();
     datacenter_ = joined_.datacenter.get();
+    cluster_ = &node;
   }
   OnView(node.view());
   node.ObserveViews([this](const cluster::ViewInfo& view) { OnView(view); });
@@ -147,6 +148,7 @@ void MembershipKeeper::OnEvicted(const Status& why) {
     members_.clear();
     view_ = {};
     others_leave_ = false;
+    for (cluster::WakeEvent* waiting : waiting_) waiting->Signal();
   }
   if (leaving_) return;
   if (options_.after_eviction == AfterEviction::kExit) {
@@ -172,6 +174,7 @@ void MembershipKeeper::DestroyNode() {
   {
     absl::MutexLock lock(&mutex_);
     datacenter_ = nullptr;
+    cluster_ = nullptr;
   }
   wire_.Detach();
   joined_ = {};
@@ -246,8 +249,9 @@ bool MembershipKeeper::Departs() const {
   return departs_;
 }
 
-Status MembershipKeeper::WithNode(const std::function<Status(cluster::Node&)>& call) {
-  Status status = absl::FailedPreconditionError("drain " + options_.node.cluster.node_id +
+Status MembershipKeeper::WithNode(const std::string& what,
+                                  const std::function<Status(cluster::Node&)>& call) {
+  Status status = absl::FailedPreconditionError(what + " " + options_.node.cluster.node_id +
                                                 ": it is no member of its cluster at present");
   thread_->Run([&] {
     if (joined_.datacenter != nullptr) status = call(joined_.datacenter->cluster());
@@ -266,7 +270,7 @@ Status MembershipKeeper::Drain(Duration timeout) {
                                            ": it leaves its cluster, or has left");
     }
     const Duration slice = std::min(deadline - SystemClock().Now(), kDrainSlice);
-    Status status = WithNode([&](cluster::Node& node) {
+    Status status = WithNode("drain", [&](cluster::Node& node) {
       if (drains_ended_ == ended) return node.Drain(slice);
       return absl::FailedPreconditionError("drain " + options_.node.cluster.node_id +
                                            ": Undrain() or an eviction has ended it");
@@ -277,7 +281,19 @@ Status MembershipKeeper::Drain(Duration timeout) {
 
 Status MembershipKeeper::Undrain() {
   ++drains_ended_;
-  return WithNode([](cluster::Node& node) { return node.Undrain(); });
+  return WithNode("drain", [](cluster::Node& node) { return node.Undrain(); });
+}
+
+Status MembershipKeeper::Down(const std::string& node_id, bool exited) {
+  return WithNode("down " + node_id + " through",
+                  [&](cluster::Node& node) { return node.Down(node_id, exited); });
+}
+
+void MembershipKeeper::WaitForView(const std::function<bool(const cluster::ViewInfo&)>& is_awaited,
+                                   Duration timeout) const {
+  absl::MutexLock lock(&mutex_);
+  AwaitView([&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return is_awaited(view_) || leaving_; },
+            timeout);
 }
 
 Status MembershipKeeper::eviction() const {
@@ -310,6 +326,7 @@ admin::Membership MembershipKeeper::Describe() const {
   membership.has_enough_members =
       std::cmp_greater_equal(most_members_, node.min_members) ||
       SystemClock().Now() >= TimeAfter(first_joined_at_, node.min_members_timeout);
+  if (cluster_ != nullptr) membership.health = cluster_->health();
   if (datacenter_ == nullptr) return membership;
   membership.datacenters = datacenter_->Datacenters();
   membership.homes = datacenter_->Homes();

@@ -71,6 +71,11 @@ class MembershipKeeper {
   Status Drain(Duration timeout);
   Status Undrain();
 
+  // These are as Down() and AwaitView() of admin::Host.
+  Status Down(const std::string& node_id, bool exited);
+  void WaitForView(const std::function<bool(const cluster::ViewInfo&)>& is_awaited,
+                   Duration timeout) const;
+
   std::shared_ptr<gossip::Gossip> gossip() const;  // of the last node that has joined
   std::vector<ClusterMember> Members() const;
   std::vector<cluster::MemberInfo> ActiveMembers() const;
@@ -101,8 +106,8 @@ class MembershipKeeper {
   void JoinAgain();
   void Exit(const Status& why);
 
-  // Calls `call` with the present node, on the thread.
-  Status WithNode(const std::function<Status(cluster::Node&)>& call);
+  // Calls `call` with the present node, on the thread. `what` begins the error if there is none.
+  Status WithNode(const std::string& what, const std::function<Status(cluster::Node&)>& call);
   void OnView(const cluster::ViewInfo& view);
   // Blocks until `done` is true, which is asked after each view, or until the timeout.
   void AwaitView(const std::function<bool()>& done, Duration timeout) const
@@ -124,6 +129,7 @@ class MembershipKeeper {
   std::shared_ptr<gossip::Gossip> gossip_ ABSL_GUARDED_BY(mutex_);
   cluster::ViewInfo view_ ABSL_GUARDED_BY(mutex_);
   datacenter::Node* datacenter_ ABSL_GUARDED_BY(mutex_) = nullptr;  // of `joined_`
+  const cluster::Node* cluster_ ABSL_GUARDED_BY(mutex_) = nullptr;  // likewise
   Time first_joined_at_ ABSL_GUARDED_BY(mutex_) = kNever;
   size_t most_members_ ABSL_GUARDED_BY(mutex_) = 0;  // that have been active at a time
 

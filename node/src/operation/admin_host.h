@@ -3,6 +3,7 @@
 #ifndef QUERN_NODE_SRC_OPERATION_ADMIN_HOST_H_
 #define QUERN_NODE_SRC_OPERATION_ADMIN_HOST_H_
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -32,6 +33,11 @@ class AdminHost final : public admin::Host {
   remoting::NetworkStats network_stats() override { return wire_.stats(); }
   Status Drain(Duration timeout) override { return keeper_.Drain(timeout); }
   Status Undrain() override { return keeper_.Undrain(); }
+  Status Down(const std::string& node, bool exited) override { return keeper_.Down(node, exited); }
+  void AwaitView(const std::function<bool(const cluster::ViewInfo&)>& is_awaited,
+                 Duration timeout) override {
+    keeper_.WaitForView(is_awaited, timeout);
+  }
   Status BeginDatacenterDrain(const std::string& name, const std::string& to) override {
     return datacenters_.BeginDrain(name, {.to = to, .timeout = Duration::zero()});
   }

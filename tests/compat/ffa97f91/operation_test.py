@@ -11,7 +11,7 @@ from typing import Any
 from world import DATA, PATIENCE, SHOP, TOOL, World, lines_of
 
 # Defaults that were made safe. Each has an upgrade step in the changelog, and its former value still works.
-SAFER_DEFAULTS = {"outage_max": "1min"}
+SAFER_DEFAULTS = {"outage_max": "1min", "replicas": 0}
 
 TEA = {"target": "cart/alice", "message": "Add", "body": '{"item": "tea", "cents": 3}'}
 

@@ -253,7 +253,9 @@ TEST(ControlPlaneFaultTest, AnOutageOfTheGlobalControlPlaneMakesNoNodeUnready) {
   Scenario world;
   const int node = world.cluster.NodesIn("eu").back();
   world.cluster.RunFor(2s);
-  const auto is_unready = [&] { return HomesOf(world, node) != Homes::kLeased; };
+  const auto is_unready = [&] {
+    return HomesOf(world, node) != Homes::kLeased || StateOf(world, node) == State::kCutOff;
+  };
 
   world.cluster.StallGlobalStore();
   EXPECT_FALSE(world.cluster.RunUntil(is_unready, 2 * kLease));

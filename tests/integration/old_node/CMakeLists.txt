@@ -23,5 +23,5 @@ endif()
 add_subdirectory(${OLD_QUERN} quern EXCLUDE_FROM_ALL)
 
 add_executable(quern_old_node main.cc ../client.cc ../member.cc ../node.cc)
-target_compile_definitions(quern_old_node PRIVATE ${node_definitions})
+target_compile_definitions(quern_old_node PRIVATE QUERN_FAULTS_OLD_NODE ${node_definitions})
 target_link_libraries(quern_old_node PRIVATE quern::cluster quern::control_plane_nats)

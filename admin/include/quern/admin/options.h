@@ -16,7 +16,7 @@ struct Options {
   // Also listens on an abstract Unix socket, which only this user and root may use. The program `quern`
   // finds the nodes of a machine by it.
   bool local_socket = true;
-  // Allows requests that change something: ask, tell, drain and log levels.
+  // Allows requests that change something: ask, tell, drain, down and log levels.
   bool writable = false;
   // Each line of this file is a token. Requests to `listen` must show one of them.
   std::string token_file = {};

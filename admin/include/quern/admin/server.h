@@ -8,6 +8,7 @@
 #define QUERN_ADMIN_SERVER_H_
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -46,6 +47,7 @@ struct Membership {
   cluster::ViewInfo view{};         // without members while the node is none itself
   std::vector<datacenter::DatacenterInfo> datacenters{};
   std::vector<datacenter::HomeInfo> homes{};
+  cluster::MembershipHealth health{};
 };
 
 // The node, as its admin port sees it. Thread-safe.
@@ -70,6 +72,14 @@ class Host {
   virtual Status AwaitDatacenterDrain(const std::string& name, Duration timeout);
   virtual Status UndrainDatacenter(const std::string& name);
   virtual Status LabelDatacenter(const std::string& name, const std::vector<std::string>& labels);
+
+  // As cluster::Node::Down(). By default it fails with UNIMPLEMENTED.
+  virtual Status Down(const std::string& node, bool exited);
+
+  // Blocks until `is_awaited` accepts the view, the node stops, or `timeout` has passed. A host that offers
+  // Down() overrides it. `is_awaited` must not block.
+  virtual void AwaitView(const std::function<bool(const cluster::ViewInfo&)>& /*is_awaited*/,
+                         Duration /*timeout*/) {}
 };
 
 class Server {
