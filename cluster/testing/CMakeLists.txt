@@ -36,6 +36,7 @@ quern_cc_library(
     src/sim_older_version.cc
     src/sim_oracles.cc
     src/sim_plane.cc
+    src/sim_vanishing.cc
   DEPS quern::runtime_testing quern::cluster_protocol_with_faults quern::control_plane_embedded
   PRIVATE_DEPS quern::cluster_proto
   INTERNAL)

@@ -7,6 +7,7 @@
 
 #include "quern/cluster/internal/placement_traits.h"
 #include "quern/testing/sim_lease_age.h"
+#include "sim_vanishing.h"
 
 namespace quern::testing {
 namespace {
@@ -37,6 +38,7 @@ SimOptions OptionsFor(Random& random, const ChaosOptions& chaos, Loss loss, uint
   options.store_delay_max = milliseconds(1 + random.Below(random.Below(4) == 0 ? 40 : 4));
   options.moves_per_second = 40;
   options.blind_saves = chaos.blind_saves;
+  options.guards_store = chaos.store_loses && !chaos.blind_saves && seed % 5 == 2;
   options.lease.outage_max = seconds(4 + seed % 7 * 2);  // so that storms reach it, and converge
   return options;
 }
@@ -61,6 +63,7 @@ class Storm {
     const uint64_t count = options_.nodes != 0 ? options_.nodes : 2 + random_->Below(4);
     for (uint64_t i = 0; i < count; ++i) names_.push_back("n" + std::to_string(i));
     if (!sim_.Start(names_)) sim_.oracles().Fail("the cluster did not start");
+    if (sim_.options().guards_store) VanishLater();
     stormy_ = true;
     AskLater();
     FaultLater();
@@ -86,6 +89,7 @@ class Storm {
       SetDrained(name, false);
     }
     sim_.HealAll();
+    if (vanishing_) vanishing_->Accept();
     sim_.RunUntilQuiet();
     return Result();
   }
@@ -114,6 +118,7 @@ class Storm {
                         {"stalled requests", sim_.store_log().stalled_requests},
                         {"unknown outcomes", sim_.store_log().unknown_outcomes},
                         {"stale reads", sim_.store_log().stale_reads},
+                        {"vanished records", vanishing_ ? vanishing_->vanished() : 0},
                         {"forgotten leases", age_ ? age_->forgotten() : 0},
                         {"writes lost as a suffix", loss_ == Loss::kSuffix ? lost_writes_ : 0},
                         {"writes lost with the store", loss_ == Loss::kAll ? lost_writes_ : 0}};
@@ -315,6 +320,15 @@ class Storm {
     });
   }
 
+  void VanishLater() {
+    vanishing_.emplace(sim_, options_.grains);
+    Undo(PauseOfFakes(1), [this] {
+      for (uint64_t i = fakes_->Below(6); i < 6; ++i) {
+        vanishing_->Vanish(GrainId("sim", std::to_string(fakes_->Below(options_.grains))));
+      }
+    });
+  }
+
   void CompleteLeaves() {
     for (const std::string& name : names_) {
       if (!sim_.Has(name) || sim_.node(name).left()) sim_.Boot(name);
@@ -427,6 +441,7 @@ class Storm {
   const bool forgets_ = faults_->Below(2) == 0 && !sim_.options().recovers;
   const Duration lease_age_ = Some(1500, 5000);
   std::optional<SimLeaseAge> age_;
+  std::optional<SimVanishing> vanishing_;
   std::vector<std::string> names_;
   bool stormy_ = false;
   uint64_t crashes_ = 0;

@@ -46,10 +46,20 @@ SimNode::SimNode(SimWorld world, std::string name, uint64_t seed, const SimNode*
       older_(is_older_ ? OlderVersionOf(*records_) : nullptr) {
   cluster::ControlPlane& plane =
       blind_ ? *blind_ : static_cast<cluster::ControlPlane&>(*state_records_);
+  if (world_.options.guards_store) {
+    guard_ = cluster::StoreGuard::Start(plane, *executor_,
+                                        {.cluster = "sim",
+                                         .audit_every = world_.options.lease.length / 4,
+                                         .clock = &world_.time,
+                                         .random = random_.get()});
+  }
   state_ = std::make_unique<cluster::ControlPlaneStateStore>(
       plane, *executor_,
-      cluster::ControlPlaneStateStoreOptions{
-          .cluster = "sim", .writer = name_, .clock = &world_.time, .random = random_.get()});
+      cluster::ControlPlaneStateStoreOptions{.cluster = "sim",
+                                             .writer = name_,
+                                             .clock = &world_.time,
+                                             .random = random_.get(),
+                                             .guard = guard_});
   host_ = std::make_unique<SimHost>(name_, world_.time, *executor_, random_->Fork("host"), *state_,
                                     world_.oracles);
   host_->on_deactivated = [this](const GrainId& id, const Epoch& epoch) {

@@ -1,7 +1,7 @@
 // A randomized test of a simulated cluster, determined by one seed. It injects crashes, pauses,
 // partitions, resets from live nodes, host names that are used twice, operators that take nodes down,
 // false suspicions, message loss, late and repeated messages, a control plane that stalls,
-// returns stale reads, drops events, loses answers, loses its last writes or is recreated, nodes that
+// returns stale reads, drops events, loses answers, loses records or its last writes, or is recreated, nodes that
 // leave or drain, and grains that passivate, while every node keeps asking grains. Then all faults
 // end, and the cluster must converge to a correct state.
 //
@@ -26,7 +26,7 @@ struct ChaosOptions {
   uint64_t grains = 24;
   bool blind_saves = false;
   uint64_t nodes = 0;       // 0: two to five, by the seed
-  bool store_loses = true;  // in two seeds of five, once
+  bool store_loses = true;  // in two seeds of five, once; in a third, some records vanish
   // Adds long outages of the control plane for all nodes or a group, splits of the network, new nodes,
   // restarts on other hosts and in an older version.
   bool outages = false;

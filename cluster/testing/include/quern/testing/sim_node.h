@@ -12,6 +12,7 @@
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/cluster/grain_directory.h"
 #include "quern/cluster/membership.h"
+#include "quern/cluster/store_guard.h"
 #include "quern/cluster/store_recovery.h"
 #include "quern/testing/sim_host.h"
 #include "quern/testing/sim_net.h"
@@ -41,6 +42,8 @@ struct SimOptions {
   bool new_hosts = false;      // a node runs on another host than its predecessor
   bool older_version = false;  // it knows nothing of peer leases
   bool silent_members_are_gone = false;
+
+  bool guards_store = false;  // each node has a cluster::StoreGuard, as a ClusterNode does
 };
 
 // Events on all nodes of a simulation.
@@ -161,6 +164,7 @@ class SimNode : public cluster::MembershipPort,
   const std::unique_ptr<SimPlane> state_records_;
   const std::unique_ptr<cluster::ControlPlane> blind_;  // over state_records_; may be null
   const std::unique_ptr<cluster::ControlPlane> older_;  // over records_; may be null
+  std::shared_ptr<cluster::StoreGuard> guard_;          // may be null; shared with state_
   std::unique_ptr<cluster::ControlPlaneStateStore> state_;
   std::unique_ptr<SimCaller> caller_;
   std::unique_ptr<cluster::GrainDirectory> directory_;

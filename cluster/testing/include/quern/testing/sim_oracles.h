@@ -57,6 +57,12 @@ class SimOracles {
   // Duplicate effects of that time are only counted.
   void StoreLostWrites(Duration lease);
 
+  // Reports that the loss of a grain's record has been accepted, so that it may begin again.
+  void LossAccepted(const GrainId& id) {
+    acknowledged_.erase(id);
+    grains_[id].acknowledged.clear();
+  }
+
   // Checks that a grain's record has all acknowledged events: `stored` is the number in it.
   void CheckStored(const GrainId& id, uint64_t acknowledged, uint64_t stored);
 

@@ -54,6 +54,9 @@ class SimPlane final : public cluster::ControlPlane {
             ListCallback done) override {
     inner_->List(table, prefix, timeout, std::move(done));
   }
+  void CountRecords(cluster::Table table, Duration timeout, CountCallback done) override {
+    inner_->CountRecords(table, timeout, std::move(done));
+  }
   std::unique_ptr<cluster::WatchHandle> Watch(cluster::Table table, std::string_view prefix,
                                               WatchCallback on_event) override {
     return inner_->Watch(table, prefix, std::move(on_event));
