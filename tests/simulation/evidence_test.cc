@@ -62,10 +62,13 @@ TEST(EvidenceTest, TrustInResetsDoesNotOverrideAPeerLease) {
 
 TEST(EvidenceTest, TrustInResetsReplacesACrashedMinorityAtOnce) {
   OutageWorld world({"a", "b", "c"}, {.exit_provable = true});
+  world.options().new_hosts = true;
 
-  world.Kill("c");
-
-  EXPECT_LT(TimeUntilRemoved(world, "a", "c"), 100ms);
+  for (int round = 0; round < 3; ++round) {
+    world.Kill("c");
+    EXPECT_LT(TimeUntilRemoved(world, "a", "c"), 100ms) << round;
+    ASSERT_TRUE(world.Start({"c"}));
+  }
 }
 
 std::string MajorityReplacedByForce() {

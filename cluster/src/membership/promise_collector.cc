@@ -32,7 +32,7 @@ void PromiseCollector::OnView(const ViewPtr& view) {
   const ViewPtr before = std::exchange(view_, view);
   const Time now = context_.clock.Now();
   const size_t departed = before == nullptr ? kMembersMax : DepartedBetween(*before, *view);
-  if (departed > 0) departures_.push_back({now, departed});
+  if (departed > 0) departures_.push_back({now, departed, view->version});
   // So many departures rule out an eviction by themselves, for as long as an older one would count.
   if (departures_.size() > kMembersMax) departures_.pop_front();
   std::erase_if(collections_, [&](const auto& entry) {
@@ -41,11 +41,12 @@ void PromiseCollector::OnView(const ViewPtr& view) {
   });
 }
 
-size_t PromiseCollector::DepartedWithin(Duration time) const {
+size_t PromiseCollector::DepartedWithin(Duration time, uint64_t after_version) const {
   if (Injected(ProtocolFault::kForgetDepartedVoters)) return 0;
   size_t count = 0;
   for (const Departure& departure : departures_) {
-    if (context_.clock.Now() < departure.seen + time) count += departure.members;
+    const bool is_recent = context_.clock.Now() < departure.seen + time;
+    if (is_recent && departure.version > after_version) count += departure.members;
   }
   return count;
 }
@@ -99,7 +100,8 @@ bool PromiseCollector::Suffice(const Member& victim, uint64_t known_version) con
   const uint64_t from_version = Injected(ProtocolFault::kPromisesOfNewestView)
                                     ? context_.view->version
                                     : std::max(known_version, victim.incarnation);
-  return !MayFormMajority(voters, from_version, DepartedWithin(context_.LeaseLengthOf(victim)));
+  return !MayFormMajority(voters, from_version,
+                          DepartedWithin(context_.LeaseLengthOf(victim), from_version));
 }
 
 }  // namespace quern::cluster::internal

@@ -46,10 +46,11 @@ class PromiseCollector {
   struct Departure {
     Time seen;
     size_t members = 0;
+    uint64_t version = 0;  // of a view without them
   };
 
-  // Returns how many members may have left within that time, at most.
-  size_t DepartedWithin(Duration time) const;
+  // Returns how many members may have left within that time and after that view, at most.
+  size_t DepartedWithin(Duration time, uint64_t after_version) const;
 
   MembershipContext& context_;
   PeerVoter& own_voter_;
