@@ -115,7 +115,7 @@ class GlobalControlPlaneTest(NodeTest):
         until(lambda: b"cannot reach the global control plane" in n2.fetch("/ready")[1], "the failure of /ready")
         until(lambda: [(p["node"], p["severity"]) for p in n1.problems("not_ready")] == [("us/n2", "CRITICAL")], "the problem")
 
-    def test_an_outage_leaves_nodes_ready_and_lost_writes_ask_for_a_restart(self):
+    def test_an_outage_leaves_nodes_ready_and_lost_writes_are_a_problem_until_the_recovery(self):
         shared = self.broker("global")
         [node] = self.cluster("n1", datacenter="us", global_control_plane=shared.url(), lease="6s")
 
@@ -126,8 +126,10 @@ class GlobalControlPlaneTest(NodeTest):
         shutil.rmtree(self.folder / "global/jetstream")
         shared.start()
         [problem] = until(lambda: node.problems("global_writes_lost"), "the loss")
-        self.assertIn("Stop all nodes", problem["advice"])
+        self.assertIn("continue by themselves", problem["advice"])
         self.assertEqual(node.problems("home_unserved"), [])
+        until(lambda: not node.problems("global_writes_lost"), "the recovery")
+        until(lambda: node.fetch("/ready")[0] == 200, "a ready node")
 
 
 if __name__ == "__main__":

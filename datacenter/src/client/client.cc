@@ -113,8 +113,10 @@ class ClientImpl : public Client {
   void FollowEra() {
     const auto executor = registry_.parts().context.executor;
     const auto on_read = [this, executor](const StatusOr<cluster::Record>& read) {
-      if (read.ok() && std::exchange(era_, read->value) != read->value) {
-        registry_.parts().store.Reopen();
+      v1::GlobalEra stored;
+      if (read.ok() && stored.ParseFromString(read->value) && Era::Of(stored) != era_) {
+        era_ = Era::Of(stored);
+        registry_.parts().store.Reopen(era_.number);
       }
       executor->PostAfter(options_.lease.length / 4, [this] { FollowEra(); });
     };
@@ -141,7 +143,7 @@ class ClientImpl : public Client {
   Registry registry_;
   DatacenterRouter router_;
   std::optional<Prober> prober_;  // created on the executor
-  std::string era_;               // as it is stored; executor only
+  Era era_;                       // executor only
 };
 
 }  // namespace

@@ -82,7 +82,10 @@ uint64_t GlobalRecovery::LongestLease() const {
 void GlobalRecovery::Recover(const Eras::State& read) {
   const Era era = Era::Of(read.value);
   if (LongestLease() > read.value.lease_us()) return Close(era, read);
-  if (sealed_.has_value() && sealed_->revision != read.revision) sealed_.reset();
+  if (sealed_.has_value() &&
+      (sealed_->number != era.number || sealed_->revision != read.revision)) {
+    sealed_.reset();
+  }
   if (sealed_.has_value() &&
       context_.clock.Now() - sealed_->since < FromMicroseconds(read.value.lease_us())) {
     return RoundLater();
@@ -93,7 +96,7 @@ void GlobalRecovery::Recover(const Eras::State& read) {
     } else if (sealed_.has_value()) {
       return Write(Era{era.number, true}.ToProto(), revision);
     } else {
-      sealed_ = Sealed{revision, context_.clock.Now()};
+      sealed_ = Sealed{era.number, revision, context_.clock.Now()};
       memory_.Save();
     }
     RoundLater();

@@ -39,7 +39,9 @@ class GlobalRecovery {
 
   // The sealing of a closed era, which has been complete since a time.
   struct Sealed {
-    uint64_t revision;  // of the era's record
+    // Both are of the era's record. A store that has gone back uses its revisions again.
+    uint64_t number;
+    uint64_t revision;
     Time since;
   };
 

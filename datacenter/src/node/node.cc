@@ -173,7 +173,7 @@ class NodeImpl : public Node {
     const KnownEra& era = homes_->context().era;
     extension_->node().RestartGlobalLocks(era.usable() ? std::optional(era.get().number + 1)
                                                        : std::nullopt);
-    if (era.get() != before) registry_.parts().store.Reopen();
+    if (era.get() != before) registry_.parts().store.Reopen(era.get().number);
   }
 
   void RetireRecord() {

@@ -29,8 +29,10 @@ void RecordStore::Open() {
                                     [this](const auto& identity) { OnIdentity(identity); }));
 }
 
-void RecordStore::Reopen() {
+void RecordStore::Reopen(uint64_t era) {
+  context_.table.SetEra(era);
   context_.table.ForgetRevisions();
+  ++watch_number_;
   opening_ = false;
   Open();
 }

@@ -35,7 +35,7 @@ class RecordStore {
   // Begins to read the identity of the store, and retries until it has it.
   void Open();
   // Reads the identity and the records again, after the store has lost writes.
-  void Reopen();
+  void Reopen(uint64_t era);
   bool is_open() const { return keys_.has_value(); }
 
   // Adds a function that is called when the store has become open.

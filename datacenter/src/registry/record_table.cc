@@ -111,6 +111,7 @@ void RecordTable::SetOrigin(uint64_t id) {
 }
 
 void RecordTable::ForgetRevisions() {
+  ++resets_;
   for (auto& [name, entry] : entries_) entry.revision = entry.figures_revision = 0;
   ForgetCounters();
 }
@@ -130,7 +131,8 @@ void RecordTable::Adopt(const v1::Datacenter& record, uint64_t revision) {
     info.load = entry.info.load;
     info.round_trip = entry.info.round_trip;
     info.unreachable = entry.info.unreachable;
-    if (known == nullptr || info != entry.info || record.store_id() != entry.store_id) {
+    // Followers ignore a record that a relay has sent without a revision, so it is sent again.
+    if (entry.revision == 0 || info != entry.info || record.store_id() != entry.store_id) {
       entry.info = std::move(info);
       entry.store_id = record.store_id();
       entry.record_changed = ++version_;

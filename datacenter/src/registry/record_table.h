@@ -97,6 +97,12 @@ class RecordTable {
   void SetOrigin(uint64_t id);
   // Lets any revision replace the known one, because the store has gone back.
   void ForgetRevisions();
+  // Returns how often that has happened.
+  uint64_t resets() const { return resets_; }
+
+  // The number of the era (home/era.h) to which the revisions belong.
+  uint64_t era() const { return era_; }
+  void SetEra(uint64_t era) { era_ = era; }
 
   // Takes over a record, unless a later one is known. That is no renewal.
   void Adopt(const v1::Datacenter& record, uint64_t revision);
@@ -123,6 +129,8 @@ class RecordTable {
   const Duration lease_;
   Clock& clock_;
   uint64_t origin_ = 0;
+  uint64_t era_ = 0;
+  uint64_t resets_ = 0;
   uint64_t version_ = 0;
   uint64_t removed_at_ = 0;
   uint32_t last_number_ = 0;

@@ -51,6 +51,7 @@ v1::RelayReply Relay::ChangesSince(uint64_t version) const {
   const Time now = context_.clock.Now();
   v1::RelayReply reply;
   reply.set_origin(table.origin());
+  reply.set_era(table.era());
   reply.set_version(table.version());
   reply.set_complete(version == 0 || version < table.removed_at());
   reply.set_others_age_max_ms(Milliseconds(overdue_after));

@@ -59,6 +59,8 @@ bool RelayFollower::lost() const { return std::ranges::all_of(sources_, &Source:
 
 void RelayFollower::Ask(Source& source) {
   if (std::exchange(source.asking, true)) return;
+  const uint64_t resets = context_.table.resets();
+  if (std::exchange(source.resets, resets) != resets) source.version = 0;
   v1::RelayRequest request;
   request.set_since(source.version);
   request.set_load(load_);
@@ -77,13 +79,14 @@ void RelayFollower::AskOthers(const Source& source) {
   }
 }
 
-// A relay that knows another incarnation of the global store counts as failed, because revisions cannot
+// A relay that knows another global store, or an earlier era, counts as failed, because revisions cannot
 // be compared. If no relay is left, this node reads the store itself and learns which one is right.
 void RelayFollower::OnReply(Source& source, Time asked, const StatusOr<v1::RelayReply>& reply) {
   RecordTable& table = context_.table;
   source.asking = false;
   if (reply.ok() && table.origin() == 0) table.SetOrigin(reply->origin());
-  source.failed = !reply.ok() || (reply->origin() != 0 && reply->origin() != table.origin());
+  source.failed = !reply.ok() || reply->era() < table.era() ||
+                  (reply->origin() != 0 && reply->origin() != table.origin());
   if (source.failed) {
     AskOthers(source);
   } else {

@@ -53,6 +53,7 @@ class RelayFollower {
     remoting::PeerAddress relay;
     uint64_t serial = 0;  // tells it from a former source with the same relay
     uint64_t version = 0;
+    uint64_t resets = 0;                // of the table, at the last request
     std::map<uint32_t, Known> known{};  // by the relay's numbers
     bool asking = false;
     bool asks_again = false;

@@ -151,6 +151,11 @@ void HomeLocator::TryAgain(const SearchPtr& search, const Status& why) {
 Status HomeLocator::CheckServed(const GrainId& id, const HomeInfo& home) const {
   if (homes_.member().Serves(home.term)) return absl::OkStatus();
   const std::string what = "locate " + id.ToString() + ": ";
+  if (!context_.era.get().open) {
+    return WithReason(absl::UnavailableError(what + "the global control plane has lost writes; its "
+                                                    "recovery takes one lease"),
+                      Reason::kDcStale);
+  }
   if (homes_.member().lease_ended()) {
     return WithReason(
         absl::UnavailableError(what + context_.datacenter + " has no lease for the home " +

@@ -221,6 +221,7 @@ void Faults::Inject(std::string_view name) {
 void Faults::LoseGlobalWrites() {
   history_ += std::to_string(cluster_.clock().Now().time_since_epoch() / 1ms) +
               " ms: the global control plane loses writes\n";
+  journal_.OnGlobalWritesLost();
   cluster_.RestoreGlobalStore();
 }
 

@@ -82,6 +82,10 @@ void Journal::OnStoreLost(const std::string& datacenter) {
   }
 }
 
+void Journal::OnGlobalWritesLost() {
+  for (auto& [grain, book] : books_) book.claim_is_lost = grain.find('@') == std::string::npos;
+}
+
 bool Journal::MayBeLost(const Author& author, uint64_t term) const {
   return author.mirrored && cut_short_.contains(term);
 }
@@ -95,6 +99,7 @@ void Journal::OnActivated(const Author& author, const Balance& loaded) {
   if (IsSuperseded(author)) return;  // it must not run a handler, which OnHandler() checks
   const uint64_t era = author.epoch.home_term / kTermsPerGeneration / datacenter::Era::kGenerations;
   if (std::exchange(book.era, era) != era) {  // the state is as old as the copy of the store
+    book.claim_is_lost = false;
     book.saved.clear();
     book.dropped.clear();
   }
@@ -172,6 +177,7 @@ void Journal::OnSaved(const Author& author, const Balance& saved, bool was_super
   Count("save");
   Book& book = books_[author.grain];
   const uint64_t term = author.epoch.home_term;
+  if (was_superseded && book.claim_is_lost) return Count("old write into a store that went back");
   if (was_superseded) Fail(Promise::kOldWrite, Describe(author) + " has saved after a newer one");
   if (!book.saved.emplace(saved.total, Saved{saved.call, term}).second) {
     Fail(Promise::kNoLoss, Describe(author) + " saves " + std::to_string(saved.total) + " again");

@@ -67,6 +67,8 @@ class Journal {
   void OnReply(int64_t process, const std::string& grain, const Epoch& epoch);
   // Allows the loss of what only this datacenter's own control plane had.
   void OnStoreLost(const std::string& datacenter);
+  // Notes that the global control plane has forgotten claims, and cannot refuse old writes until the next.
+  void OnGlobalWritesLost();
   void Fail(std::string_view promise, const std::string& what);
   void Count(const std::string& event) { ++counts_[event]; }
   void Trace(uint64_t value) { trace_ = (trace_ ^ value) * 0x100000001b3; }
@@ -86,6 +88,7 @@ class Journal {
   };
   struct Book {
     std::set<Epoch> activated;
+    bool claim_is_lost = false;
     uint64_t era = 0;                      // of the newest activation
     Epoch handled;                         // the highest under which a handler has started
     std::map<int64_t, Saved> saved;        // acknowledged, by total

@@ -47,6 +47,7 @@ TEST(GlobalRecoveryTest, AnEmptiedStoreIsRebuiltUnderRunningNodesWithinALease) {
   world.cluster.RestoreGlobalStore();
   world.cluster.RunFor(5s);
   EXPECT_EQ(GlobalPlaneHealth::Of(world.In("ap"))->state(), GlobalPlaneHealth::State::kLostWrites);
+  EXPECT_THAT(world.Add("eu", {kRuled, "eu-2"}), ::testing::HasSubstr("has lost writes"));
   EXPECT_EQ(world.Add("eu", {kLocal, "1"}), "1 in eu");
   world.cluster.RunFor(kRecovery - 5s);
 
@@ -57,6 +58,24 @@ TEST(GlobalRecoveryTest, AnEmptiedStoreIsRebuiltUnderRunningNodesWithinALease) {
   world.cluster.RunFor(3 * kLease);
   EXPECT_TRUE(world.cluster.Settle(0s).ok());
   EXPECT_EQ(world.cluster.FindHome("eu")->generation, Era{.number = 1}.first_generation());
+}
+
+// The store then gives the era's record the same revision each time.
+TEST(GlobalRecoveryTest, EachLossOfTheSameWritesIsWaitedOut) {
+  Scenario world;
+  const auto has_recovered = [&] {
+    return GlobalPlaneHealth::Of(world.In("us"))->state() == GlobalPlaneHealth::State::kUsable;
+  };
+
+  for (uint64_t era = 1; era <= 4; ++era) {
+    world.cluster.RestoreGlobalStore();
+    world.cluster.RunFor(5s);
+
+    EXPECT_FALSE(world.cluster.RunUntil(has_recovered, kLease - 5s));
+    ASSERT_TRUE(world.cluster.RunUntil(has_recovered, kLease));
+    world.cluster.RunFor(3s);
+    EXPECT_EQ(EraOf(world, "us"), era);
+  }
 }
 
 TEST(GlobalRecoveryTest, AnOlderCopyIsNoticedWithoutTheHelpOfTheProvider) {
