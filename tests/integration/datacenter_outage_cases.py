@@ -211,6 +211,12 @@ def global_control_plane_emptied(stage: Stage) -> None:
     replace_the_store(both, with_backup=False)
 
     await_recovery(both)
+    let_pass(stage, 2 * both.lease, "the askers call the lost grains")
+    asks = both.asks_so_far()
+    empty = [ask for ask in asks if ask.code == "OK" and ask.epoch[0] >= TERMS_PER_ERA]
+    expect("lost grains are refused", not empty and any(ask.code == "DATA_LOSS" for ask in asks), empty[:3] or asks[-3:])
+    both.accept_loss("us-1")
+    both.serves()
     spawned = both.command("us", "spawn eu", "spawned", "a spawn ends")
     expect("the datacenters find each other again", spawned.endswith(" OK"), spawned)
     both.nodes["eu-2"].kill()

@@ -8,7 +8,7 @@ import subprocess
 import sys
 import time
 
-from history import History
+from history import Ask, History
 from lock_history import LockHistory
 from machines import Link, both_ways
 from processes import Broker, Failure, Process
@@ -74,7 +74,8 @@ class TwoDatacenters:
             datacenter = name.partition("-")[0]
             variables = {"DATACENTER": datacenter, "NODE": name, "CONTROL_PLANE": self.brokers[datacenter].url(),
                          "GLOBAL_CONTROL_PLANE": self.brokers[GLOBAL].url(), "LISTEN": f"{self.machines.address(name)}:7000",
-                         "ADMIN_LISTEN": ADMIN, "INSECURE": "yes", "WORKERS": "1", "DATA": f"{self.stage.folder / name}",
+                         "ADMIN_LISTEN": ADMIN, "ADMIN_WRITABLE": "yes",
+                         "INSECURE": "yes", "WORKERS": "1", "DATA": f"{self.stage.folder / name}",
                          **self._settings}
             arguments = list(self._arguments)
             if ask:
@@ -105,10 +106,20 @@ class TwoDatacenters:
             self.serves()
 
     def is_ready(self, name: str) -> bool:
-        fetch = f"import http.client as h; c = h.HTTPConnection({ADMIN!r}); c.request('GET', '/ready'); print(c.getresponse().status)"
+        return self._admin_status(name, "'GET', '/ready'") == 200
+
+    def accept_loss(self, name: str) -> None:
+        status = self._admin_status(name, "'POST', '/api/v1/accept-loss', '{}', {'Content-Type': 'application/json'}")
+        expect("a loss can be accepted", status == 200, status)
+
+    def _admin_status(self, name: str, request: str) -> int:
+        fetch = f"import http.client as h; c = h.HTTPConnection({ADMIN!r}); c.request({request}); print(c.getresponse().status)"
         answer = subprocess.run([*self.machines.enter(name), sys.executable, "-c", fetch], check=True, capture_output=True, text=True,
                                 timeout=PATIENCE)
-        return answer.stdout.strip() == "200"
+        return int(answer.stdout)
+
+    def asks_so_far(self) -> list[Ask]:
+        return [ask for asks in self._merge(self._histories).asks.values() for ask in asks]
 
     def command(self, datacenter: str, line: str, answer: str, promise: str) -> str:
         """Returns what follows `answer` in the line that the asker of the datacenter prints."""
@@ -156,6 +167,9 @@ class TwoDatacenters:
         self.serves()
         for datacenter in DATACENTERS:
             self.command(datacenter, "end", "written", "an asker can end")
-        paths = sorted(self._histories, key=lambda path: path.stat().st_mtime_ns)
+        return self._merge(sorted(self._histories, key=lambda path: path.stat().st_mtime_ns))
+
+    @staticmethod
+    def _merge(paths: list[pathlib.Path]) -> History:
         # A kill may have cut the last line of a file.
         return History.parse("".join(path.read_text(errors="replace").rpartition("\n")[0] + "\n" for path in paths))
