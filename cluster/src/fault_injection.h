@@ -36,6 +36,7 @@ enum class ProtocolFault : uint8_t {
   kAcknowledgeAnyView,    // acknowledges a member whose view has other members
   kRecoverDespitePeers,   // opens a store that lost writes while peer leases may last
   kEqualHostIsExit,       // takes a host name that is used again as proof of exit
+  kOverwriteOtherLease,   // renews over the eviction of a lease that a restored view names again
 };
 
 #ifdef QUERN_FAULT_INJECTION

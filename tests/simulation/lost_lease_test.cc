@@ -107,6 +107,42 @@ TEST(LostLeaseScenarioTest, EvictingAnyLeaseThatTheViewNamesIsDetected) {
               ::testing::HasSubstr("b was evicted"));
 }
 
+// ---- A store that goes back to a view from before the replacement of a lease
+
+std::string ReplacedThenRestored() {
+  OutageWorld world({"a", "b"}, {.exit_provable = false, .opens_store = true});
+  world.BackUpStore();
+  world.CutOff({"a", "b"});
+  {
+    const SimLeaseAge age(world.time(), world.store(), seconds(1));
+    world.RunFor(seconds(2));
+  }
+  world.CutOff({"a", "b"}, false);
+  world.RunFor(seconds(1));
+  EXPECT_NE(world.ViewOf("b").FindNode("b")->lease_id, 0u);
+
+  // "c" takes the leases that the restored view names. "b" returns while the eviction waits.
+  world.RestoreStore();
+  world.CutOff({"a", "b"});
+  world.Split({"a", "b"}, {"a", "b", "c"});
+  world.Boot("c");
+  world.RunFor(seconds(4));
+  world.CutOff({"b"}, false);
+  const remoting::ProcessId evicted = world.node("b").process();
+  EXPECT_LT(world.TimeUntil([&] { return world.ViewOf("c").Find(evicted) == nullptr; }),
+            seconds(10));
+  return world.oracles().violations();
+}
+
+TEST(LostLeaseScenarioTest, AMemberDoesNotRenewOverTheEvictionOfARestoredLease) {
+  EXPECT_EQ(ReplacedThenRestored(), "");
+}
+
+TEST(LostLeaseScenarioTest, RenewingOverThatEvictionIsDetected) {
+  EXPECT_THAT(With(ProtocolFault::kOverwriteOtherLease, ReplacedThenRestored),
+              ::testing::HasSubstr("without b, which may still serve"));
+}
+
 // "a" reads only an older view, so it cannot replace its lease. It serves on its peer lease until then.
 TEST(PeerLeaseMarginTest, AMemberThatCannotReplaceItsLeaseWaitsBeforeItEnds) {
   OutageWorld sim({"a", "b"});

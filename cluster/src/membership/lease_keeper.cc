@@ -126,6 +126,11 @@ void LeaseKeeper::OnRead(const StatusOr<Record>& read) {
     return Lost("the record is not a lease of this process");
   }
   if (record.lease_id() != lease_id_) {  // the lease that we replaced, or its eviction
+    // If it returns after ours was written, the store may have lost the view that names ours. Its eviction
+    // would then count, so the view has to decide again.
+    if (unwritten_since_ == Time::min() && !Injected(ProtocolFault::kOverwriteOtherLease)) {
+      return Missing("the store has an earlier lease of this process");
+    }
     if (std::exchange(revision_, read->revision) == read->revision) return Retry();  // stale
     return Schedule(Duration::zero());
   }
