@@ -102,7 +102,7 @@ Status NodeGossip::Start() {
   return absl::OkStatus();
 }
 
-// The join of the cluster checks only that this node can dial the members. That of gossip dials back.
+// Members below kReachLevel do not dial a joiner back, but their gossip does.
 Status NodeGossip::AwaitPeers() {
   const bool has_keys = !context_.options.security.key_file.empty();
   RunAndWait(*context_.io, has_keys ? kFirstJoinPatienceWithKeys : kFirstJoinPatience,
@@ -110,12 +110,17 @@ Status NodeGossip::AwaitPeers() {
                if (!joining_) return done();
                met_ = done;
              });
-  bool lacks_key = false;
+  Status keys;
   context_.io->Run([&] {
-    lacks_key = is_refused_ && !has_met_peers_ &&
-                context_.network->stats().closed.contains(remoting::CloseReason::kUnknownKey);
+    if (is_refused_ && !has_met_peers_) keys = CheckOwnKeys();
   });
-  if (!lacks_key) return absl::OkStatus();
+  return keys;
+}
+
+Status NodeGossip::CheckOwnKeys() const {
+  if (!context_.network->stats().closed.contains(remoting::CloseReason::kUnknownKey)) {
+    return absl::OkStatus();
+  }
   return absl::FailedPreconditionError(
       "join as " + context_.options.node_id +
       ": the members dial with a key that this node does not have: give it their current key_file");

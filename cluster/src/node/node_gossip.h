@@ -31,6 +31,10 @@ class NodeGossip {
   //   FAILED_PRECONDITION  The members dial with a key that this node lacks, so they cannot call it.
   Status AwaitPeers();
 
+  // Returns FAILED_PRECONDITION if a peer has dialled with a key that this node lacks. Call it once a
+  // member has failed to dial this node.
+  Status CheckOwnKeys() const;
+
   // Stops the member and waits for its handlers, before the network ends. Blocks the thread.
   void Destroy();
 

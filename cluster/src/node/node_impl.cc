@@ -11,6 +11,7 @@
 #include "node/self_description.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/network_host.h"
+#include "quern/cluster/protocol_message.h"
 #include "quern/cluster/run_and_wait.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/runtime/check.h"
@@ -150,7 +151,7 @@ void NodeImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
 Status NodeImpl::Join() {
   const Duration extension = internal::JoinExtension(options_.join_timeout, options_.lease.length);
   const Duration patience = SaturatingMultiply(options_.join_timeout / 4 + extension / 4, 6);
-  return RunOnExecutor(patience, [this](const Membership::Done& done) { BeginJoin(done); });
+  return RunOnExecutor(patience, [this](const auto& done) { BeginJoin(end_join_ = done); });
 }
 
 void NodeImpl::BeginJoin(const Membership::Done& done) {
@@ -454,6 +455,11 @@ void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::Sys
   if (from.role == remoting::NodeRole::kNode && NodeLocks::Handles(body.type))
     return locks_->OnMessage(body, reply);
   if (!IsMember(from)) return OnOutsiderMessage(from, body, reply);
+  // A join retries a failed dial until its timeout, but a missing key does not come by itself.
+  if (end_join_ && body.type == v1::DialBackReply::descriptor()->full_name() &&
+      !Unpack<v1::DialBackReply>(body).value_or(v1::DialBackReply()).reached()) {
+    if (Status keys = gossip_.CheckOwnKeys(); !keys.ok()) end_join_(keys);
+  }
   if (Membership::Handles(body.type)) return membership_->OnMessage(from, body);
   if (GrainDirectory::Handles(body.type))
     return directory_->OnMessage(from, std::move(body), std::move(reply));

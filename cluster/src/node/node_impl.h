@@ -157,6 +157,7 @@ class NodeImpl : public Node,
   std::unique_ptr<NodeLocks> locks_;
   std::unique_ptr<Membership> membership_;
   std::unique_ptr<GracefulLeave> leave_;
+  Membership::Done end_join_;  // only its first call counts
   std::optional<AddressWatch> address_watch_;
   std::optional<SystemEnd::Callback> on_system_end_;
 };
