@@ -15,6 +15,7 @@ class NodeAddressTest : public NodeTest {
     NodeOptions options = OptionsFor(peer);
     options.listen_address = listen;
     options.advertised_address = advertise;
+    options.trust_connection_resets = true;
     return Start(peer, options);
   }
 

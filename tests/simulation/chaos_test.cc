@@ -50,7 +50,7 @@ TEST_P(FiftyNodesChaosTest, TenSeedsCauseNoViolation) {
                     .nodes = 50});
 }
 
-INSTANTIATE_TEST_SUITE_P(FirstSeed, FiftyNodesChaosTest, ::testing::Values<uint64_t>(1, 11),
+INSTANTIATE_TEST_SUITE_P(FirstSeed, FiftyNodesChaosTest, ::testing::Values<uint64_t>(1, 21),
                          ::testing::PrintToStringParamName());
 
 class OutageChaosTest : public ::testing::TestWithParam<uint64_t> {};

@@ -113,6 +113,7 @@ TEST(GlobalRecoveryTest, ALossBetweenTwoRunsNeedsNoPurgeOfWorkingCopies) {
   for (const char* name : {"eu", "us", "ap"}) world.cluster.RestartDatacenter(name);
   ASSERT_TRUE(world.cluster.Settle().ok());
   world.cluster.RunFor(kRecovery);
+  ASSERT_LT(world.AwaitHolder("eu", "eu"), 2 * kLease);  // its return may not have been remembered
 
   EXPECT_EQ(world.Add("us", id), "2 in eu");
   EXPECT_EQ(EraOf(world, "eu"), 1u);

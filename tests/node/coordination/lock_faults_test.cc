@@ -235,6 +235,7 @@ TEST_F(LockFaultTest, ALeaveThatTimesOutNamesTheGrainThatHasNotEnded) {
 }
 
 TEST_F(LockFaultTest, AHolderKeepsItsLockThroughTenMinutesWithoutTheControlPlane) {
+  outage_max_ = 1h;
   Start();
   LockGuard guard = Lock(0).Acquire().value();
   const Attempt waiter = Queue(1);
@@ -412,7 +413,7 @@ TEST_F(LockFaultTest, AReleaseThatArrivesLateLeavesANewGrantAlone) {
   }
 }
 
-TEST_F(LockFaultTest, TwoLaterNodesThatSeeOnlyEachOtherDoNotGetIt) {
+TEST_F(LockFaultTest, TwoLaterNodesThatSeeOnlyEachOtherGetItOnlyAfterTheHolder) {
   expected_members_ = 3;
   Start(1);
   const LockGuard guard = Lock(0).Acquire().value();
@@ -422,11 +423,14 @@ TEST_F(LockFaultTest, TwoLaterNodesThatSeeOnlyEachOtherDoNotGetIt) {
   cluster().Partition({1, 2});
 
   for (const int node : {1, 2}) {
-    EXPECT_THAT(Lock(node).Acquire({.timeout = 1min, .require_quorum = true}),
+    EXPECT_THAT(Lock(node).Acquire({.timeout = 7s, .require_quorum = true}),
                 StatusIs(Code::kDeadlineExceeded, HasSubstr("held by node-0")));
   }
-
   EXPECT_TRUE(guard.held());
+
+  // The partition lasts, so the holder is evicted.
+  EXPECT_THAT(Lock(1).Acquire({.timeout = 1min, .require_quorum = true}), IsOk());
+  EXPECT_FALSE(guard.held());
 }
 
 TEST_F(LockFaultTest, TheEndOfItsSystemEndsGrantsAndRefusesCallsOfANodeThatStaysAMember) {

@@ -48,6 +48,7 @@ class LockWorld : public ::testing::Test {
       node.log = LogLevel::kOff;
       node.expected_members = expected_members_;
       node.lease = lease_;
+      node.outage_max = outage_max_;
     };
     cluster_.emplace(
         TestClusterOptions{.seed = seed, .nodes = nodes, .kinds = kinds_, .configure = configure},
@@ -96,6 +97,7 @@ class LockWorld : public ::testing::Test {
   std::vector<HostedKind> kinds_;
   int expected_members_ = 0;
   Duration lease_ = ClusterNodeOptions().lease;
+  Duration outage_max_ = ClusterNodeOptions().outage_max;
   std::optional<TestCluster> cluster_;
 
  private:

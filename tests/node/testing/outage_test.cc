@@ -54,7 +54,7 @@ class OutageTest : public ::testing::Test {
  protected:
   static constexpr int kGrains = 20;
 
-  void Start(int nodes, Duration outage_max = ClusterNodeOptions().outage_max) {
+  void Start(int nodes, Duration outage_max = 1h) {
     cluster_.emplace(
         TestClusterOptions{.nodes = nodes,
                            .kinds = {KindOf<Stock>({.idle_timeout = kNeverIdle}, &ended_)},
@@ -209,7 +209,10 @@ TEST_F(OutageTest, AClusterThatCrashesAsAWholeReturnsAfterOneLease) {
 
 TEST_F(OutageTest, NewNodesReplaceACrashedClusterOnTheOperatorsWord) {
   Start(3);
-  for (int node = 0; node < 3; ++node) cluster_->Crash(node);
+  for (int node = 0; node < 3; ++node) {
+    cluster_->Isolate(node);  // so that its exit has no witness
+    cluster_->Crash(node);
+  }
   const int first = cluster_->Add();
   EXPECT_FALSE(cluster_->Settle(2min).ok());
 

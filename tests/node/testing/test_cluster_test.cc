@@ -114,19 +114,20 @@ TEST_F(TestClusterTest, ANodeThatWasPausedBeyondItsLeaseJoinsAgain) {
   EXPECT_EQ(ended_, 1);
 }
 
-TEST_F(TestClusterTest, APartitionStopsCallsButEvictsNoNode) {
+TEST_F(TestClusterTest, APartitionEvictsTheSmallerSideUntilItHasHealed) {
   TestCluster cluster(Options());
   ASSERT_THAT(Add(cluster, 1), IsOkAndHolds(1));
 
   cluster.Partition({0});
-  cluster.RunFor(1min);
   EXPECT_FALSE(Add(cluster, 0).ok());
   EXPECT_EQ(cluster.Settle(0s), absl::OkStatus());
+  cluster.RunFor(40s);
+  EXPECT_FALSE(cluster.Settle(1min).ok());
+  EXPECT_THAT(Add(cluster, 1), IsOkAndHolds(2));
   cluster.Heal();
-  cluster.RunFor(10s);
 
-  EXPECT_THAT(Add(cluster, 0), IsOkAndHolds(2));
-  EXPECT_EQ(cluster.NodeOf(x_), 1);
+  EXPECT_EQ(cluster.Settle(), absl::OkStatus());
+  EXPECT_THAT(Add(cluster, 0), IsOkAndHolds(3));
 }
 
 TEST_F(TestClusterTest, AnIsolatedNodeIsEvictedAndJoinsAgainAfterTheHealing) {
