@@ -177,7 +177,7 @@ quern_cc_library(
     src/node/name_check.cc
     src/node/network_host.cc
     src/node/outgoing_message.cc
-    src/node/outsider_locate.cc
+    src/node/outsider_requests.cc
     src/node/node.cc
     src/node/node_gossip.cc
     src/node/node_impl.cc

@@ -3,11 +3,9 @@
 #include <utility>
 
 #include "coordination/node_locks.h"
-#include "node/datacenter_lookup.h"
 #include "node/loss_signals.h"
-#include "node/member_list.h"
 #include "node/node_options.h"
-#include "node/outsider_locate.h"
+#include "node/outsider_requests.h"
 #include "node/self_description.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/network_host.h"
@@ -16,7 +14,6 @@
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/guarded_call.h"
-#include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
 #include "view/voters.h"
 
@@ -194,10 +191,6 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
   membership.store = store;
   membership.self = DescribeSelf(context_, system_);
   membership.self.gossips = gossip_.gossip() != nullptr;
-  for (const KindPlacement& rule : membership.self.placements) {
-    quern::internal::SetFitsNode(system_, rule.kind,
-                                 std::ranges::count(membership.self.kinds, rule.kind) > 0);
-  }
   if (options_.on_store_left) {
     membership.ends_with_store = true;
     membership.store_lost_writes = LossSignals({&records_, &leases_, options_.states});
@@ -474,20 +467,9 @@ void NodeImpl::OnOutsiderMessage(const remoting::NodeIdentity& from,
   if (body.type == v1::GrainsGone::descriptor()->full_name()) {
     return caller_->ForgetProcess(from.process_id);
   }
-  if (body.type == v1::LocateRequest::descriptor()->full_name()) {
-    const bool is_client = from.role == remoting::NodeRole::kClient;
-    return LocateForOutsider(
-        std::bind_front(is_client ? &NodeImpl::Locate : &NodeImpl::LocateInCluster, this),
-        *options_.clock, body, reply);
-  }
-  const bool is_lookup = options_.extension != nullptr && IsLookupRequest(body.type);
-  if ((is_lookup || IsMembersRequest(body.type)) && reply) {
-    if (context_.view != nullptr && is_lookup) return AnswerLookupRequest(context_, body, reply);
-    if (context_.view != nullptr) return reply(AnswerMembersRequest(body, *context_.view));
-    return reply(absl::UnavailableError("node " + options_.node_id + " has not joined yet"));
-  }
-  if (options_.extension != nullptr && options_.extension->OnMessage(from, body, reply)) return;
-  if (reply) reply(absl::PermissionDeniedError(body.type + " is for members of the cluster"));
+  const bool is_client = from.role == remoting::NodeRole::kClient;
+  const auto locate = is_client ? &NodeImpl::Locate : &NodeImpl::LocateInCluster;
+  AnswerOutsider(context_, std::bind_front(locate, this), from, body, reply);
 }
 
 void NodeImpl::OnSessionUp(const remoting::NodeIdentity& peer) {

@@ -29,7 +29,7 @@ void AddKind(const std::string& kind, const GrainPlacement* placement, Member* s
 
 }  // namespace
 
-Member DescribeSelf(const NodeContext& context, const System& system) {
+Member DescribeSelf(const NodeContext& context, System& system) {
   const NodeOptions& options = context.options;
   Member self;
   self.node_id = options.node_id;
@@ -40,6 +40,9 @@ Member DescribeSelf(const NodeContext& context, const System& system) {
   self.labels = options.labels;
   for (const std::string& kind : context.port.HostedKinds()) {
     AddKind(kind, quern::internal::PlacementOf(system, kind), &self);
+  }
+  for (const KindPlacement& rule : self.placements) {
+    quern::internal::SetFitsNode(system, rule.kind, self.Hosts(rule.kind));
   }
   // The port or path is exclusive, and this node listens before it joins. At another address, a
   // proxy or another machine may refuse connections while this node lives. A port with several

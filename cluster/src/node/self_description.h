@@ -9,7 +9,8 @@
 namespace quern::cluster {
 
 // The network of `context` must have started.
-Member DescribeSelf(const NodeContext& context, const System& system);
+// Also notes in the system which of its kinds fit this node.
+Member DescribeSelf(const NodeContext& context, System& system);
 
 }  // namespace quern::cluster
 

@@ -1,5 +1,8 @@
-#include "node/outsider_locate.h"
+#include "node/outsider_requests.h"
 
+#include "node/datacenter_lookup.h"
+#include "node/member_list.h"
+#include "quern/cluster/node_extension.h"
 #include "quern/cluster/process_id.h"
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/cluster.pb.h"
@@ -12,8 +15,6 @@ namespace {
 // Requests from outside the cluster carry no deadline. Their callers give up earlier and ask
 // another gateway.
 constexpr Duration kOutsiderPatience = std::chrono::seconds(5);
-
-}  // namespace
 
 void LocateForOutsider(const LocateFunction& locate, Clock& clock, const remoting::SystemBody& body,
                        const remoting::NetworkHandler::ReplySystem& reply) {
@@ -41,6 +42,25 @@ void LocateForOutsider(const LocateFunction& locate, Clock& clock, const remotin
            activation->set_state(v1::ACTIVATION_STATE_ACTIVE);
            reply(Pack(answer));
          });
+}
+
+}  // namespace
+
+void AnswerOutsider(NodeContext& node, const LocateFunction& locate,
+                    const remoting::NodeIdentity& from, const remoting::SystemBody& body,
+                    const remoting::NetworkHandler::ReplySystem& reply) {
+  const NodeOptions& options = node.options;
+  if (body.type == v1::LocateRequest::descriptor()->full_name()) {
+    return LocateForOutsider(locate, *options.clock, body, reply);
+  }
+  const bool is_lookup = options.extension != nullptr && IsLookupRequest(body.type);
+  if ((is_lookup || IsMembersRequest(body.type)) && reply) {
+    if (node.view != nullptr && is_lookup) return AnswerLookupRequest(node, body, reply);
+    if (node.view != nullptr) return reply(AnswerMembersRequest(body, *node.view));
+    return reply(absl::UnavailableError("node " + options.node_id + " has not joined yet"));
+  }
+  if (options.extension != nullptr && options.extension->OnMessage(from, body, reply)) return;
+  if (reply) reply(absl::PermissionDeniedError(body.type + " is for members of the cluster"));
 }
 
 }  // namespace quern::cluster
