@@ -125,6 +125,7 @@ std::string ReplacedThenRestored() {
   world.RestoreStore();
   world.CutOff({"a", "b"});
   world.Split({"a", "b"}, {"a", "b", "c"});
+  world.RunFor(seconds(3));  // the oracles pause for a lease
   world.Boot("c");
   world.RunFor(seconds(4));
   world.CutOff({"b"}, false);
