@@ -57,6 +57,8 @@ class DeployCommandTest(unittest.TestCase):
                 ("eu=", "", '"eu-1" has no site'), ("us=", "EU=", "choose one spelling"), ("us=", "u/s=", "cannot name a site"),
                 ("us-3", "us-3:7000", "write only us-3"), ("us-3", "tls://me:secret@us-3", "write only us-3"),
                 ("us-3", "10.0.0.256", "neither the name of a host"), ("us-3", "../x", "neither the name of a host"),
+                ("us-3", "10.0.0.1-3", "neither the name of a host"), ("us-1,us-2,us-3", "us-1 us-2 and us-3", '"and" is neither'),
+                ("us-1,us-2,us-3", "us-1 10.0.0.1, us-2 10.0.0.2", "both commas and spaces"),
                 ("us-3", "127.0.0.2", "quern dev"), (SITES, "", "name the hosts"), ("eu=", "--hosts x eu=", "name the hosts")):
             with self.subTest(new):
                 said = self.deploy(SITES.replace(old, new), code=2)
@@ -94,6 +96,7 @@ class DeployCommandTest(unittest.TestCase):
         self.assertEqual({name: text for name, text in self.files().items() if "eu-4" not in name}, before)
         self.assertEqual(self.files()["hosts/eu-4/cluster.keys"], before["secrets/cluster.keys"])
         self.assertIn("members://eu-1,eu-2,eu-3\n", self.files()["hosts/eu-4/shop.env"])
+        self.assertIn("eu-4 belongs to eu", self.deploy(SITES + " us=eu-4", code=1))
 
     def test_other_servers_and_lost_secrets_are_refused(self):
         self.deploy()

@@ -31,6 +31,7 @@ class DeployFolder {
 
   StatusOr<WrittenDeployment> Write() {
     Status status = CheckEarlierRun();
+    if (status.ok()) status = CheckNoHostHasMoved();
     if (status.ok()) status = EnsureSecrets();
     if (status.ok()) status = Put("servers.txt", deployment_.Servers(), kPublicMode);
     if (status.ok()) status = Put("hosts/.gitignore", kSecretsOfHosts, kPublicMode);
@@ -72,6 +73,25 @@ class DeployFolder {
                                            " is missing, and a new one would not fit the hosts "
                                            "that have the old one. Restore it, or "
                                            "choose another folder for a new cluster");
+    }
+    return absl::OkStatus();
+  }
+
+  // The settings of a host are kept, so it would stay in its former datacenter.
+  Status CheckNoHostHasMoved() const {
+    for (const Site& site : deployment_.sites) {
+      for (const Host& host : site.hosts) {
+        const std::string folder = "hosts/" + host.Name();
+        const std::string kept =
+            ReadFile(PathOf(folder + "/" + deployment_.cluster + ".env")).value_or("");
+        for (const Site& other : deployment_.sites) {
+          if (&other == &site || kept.find("\nQUERN_DATACENTER=" + other.name + "\n") == kept.npos)
+            continue;
+          return absl::FailedPreconditionError(host.address + " belongs to " + other.name +
+                                               ". To move it to " + site.name + ", delete " +
+                                               PathOf(folder));
+        }
+      }
     }
     return absl::OkStatus();
   }

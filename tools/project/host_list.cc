@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdint>
 #include <optional>
 #include <set>
 #include <utility>
@@ -29,19 +30,32 @@ Status Mistake(const std::string& word, const std::string& what) {
   return absl::InvalidArgumentError("\"" + word + "\" " + what);
 }
 
+// The separator in front of a word.
+enum class Gap : uint8_t { kLine, kComma, kSpace };
+
+struct ListWord {
+  std::string text;
+  Gap gap = Gap::kLine;
+};
+
 // Returns the words without comments and the dashes of a list. "eu = a" gives "eu=" and "a".
-std::vector<std::string> WordsOfList(std::string_view text) {
+std::vector<ListWord> WordsOfList(std::string_view text) {
   if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
   const std::vector<std::string> lines = absl::StrSplit(std::string(text), '\n');
-  std::vector<std::string> words;
+  std::vector<ListWord> words;
   for (const std::string& line : lines) {
-    const std::vector<std::string> parts = absl::StrSplit(
-        line.substr(0, line.find('#')), absl::ByAnyChar(" \t\r,;"), absl::SkipEmpty());
+    const std::string spaced =
+        absl::StrReplaceAll(line.substr(0, line.find('#')), {{",", " , "}, {";", " , "}});
+    const std::vector<std::string> parts =
+        absl::StrSplit(spaced, absl::ByAnyChar(" \t\r"), absl::SkipEmpty());
+    Gap gap = Gap::kLine;
     for (const std::string& part : parts) {
-      if (!words.empty() && (part.starts_with('=') || part == ":")) {
-        words.back() += part;
+      if (part == ",") {
+        gap = Gap::kComma;
+      } else if (!words.empty() && (part.starts_with('=') || part == ":")) {
+        words.back().text += part;
       } else if (part != "-") {
-        words.push_back(part);
+        words.push_back({part, std::exchange(gap, Gap::kSpace)});
       }
     }
   }
@@ -77,7 +91,7 @@ std::optional<Host> AsAddress(const std::string& text) {
   return std::nullopt;
 }
 
-// A last label of digits is a mistyped address (RFC 1123, section 2.1).
+// A last label without a letter is a mistyped address or a range (RFC 1123, section 2.1).
 bool IsHostName(const std::string& name) {
   const std::vector<std::string> labels = absl::StrSplit(name, '.');
   const auto is_label = [](const std::string& label) {
@@ -86,7 +100,7 @@ bool IsHostName(const std::string& name) {
            std::ranges::all_of(label, [](char c) { return absl::ascii_isalnum(c) || c == '-'; });
   };
   return name.size() <= kHostBytesMax && std::ranges::all_of(labels, is_label) &&
-         !std::ranges::all_of(labels.back(), absl::ascii_isdigit);
+         std::ranges::any_of(labels.back(), absl::ascii_isalpha) && name != "and";
 }
 
 StatusOr<Host> ParseHost(const std::string& word) {
@@ -164,12 +178,23 @@ StatusOr<std::vector<Site>> ParseHostList(std::string_view text) {
   std::vector<Site> sites;
   std::set<std::string> seen;
   Site* site = nullptr;
-  for (std::string& word : WordsOfList(text)) {
+  std::set<Gap> gaps;  // between the hosts since the last name of a site
+  bool is_first = false;
+  for (auto& [word, gap] : WordsOfList(text)) {
     if (std::optional<std::string> name = TakeSiteName(word)) {
       const StatusOr<Site*> named = SiteNamed(*std::move(name), sites);
       if (!named.ok()) return named.status();
       site = *named;
+      gaps.clear();
+      is_first = true;
       if (word.empty()) continue;
+    }
+    // In "a 10.0.0.1, b 10.0.0.2" each host would count twice.
+    if (!std::exchange(is_first, false)) gaps.insert(gap);
+    if (gaps.contains(Gap::kComma) && gaps.contains(Gap::kSpace)) {
+      return Mistake(support::HideSecrets(word),
+                     "is in a list with both commas and spaces between hosts: write one name or "
+                     "address per host");
     }
     StatusOr<Host> host = ParseHost(word);
     if (!host.ok()) return host.status();
