@@ -58,7 +58,7 @@ void Timeline::SubscribeToMembers() {
   On<cluster::MemberLeft>(
       [this](const auto& e) { OnMember("left", e.node, "has left on purpose"); });
   On<cluster::MemberEvicted>([this](const auto& e) {
-    OnMember("evicted", e.node, "has exited without leaving, or was silent for its whole lease");
+    OnMember("evicted", e.node, "has exited, was silent or partitioned, or was taken down");
   });
   On<cluster::CoordinatorChanged>([this](const auto& e) {
     if (e.is_this_node) OnMember("coordinator", e.node, "is the coordinator");

@@ -8,6 +8,7 @@ namespace quern::cluster::internal {
 
 void DialBack::Start(Duration patience) {
   patience_ = patience;
+  has_warned_ = false;
   asked_.clear();
   probing_.clear();
 }
@@ -49,6 +50,15 @@ void DialBack::OnLeaseRead(const Member& member) {
   }
   const Duration wait = asked.lives ? seen->length / 2 : std::min(seen->length / 5, patience_);
   asked.cleared |= !asked.has_failed && now - asked.since >= wait;
+  WarnOnce();
+}
+
+void DialBack::WarnOnce() {
+  if (has_warned_ || context_.phase != Phase::kEntering) return;
+  const std::optional<std::string> obstacle = Obstacle(*context_.view);
+  if (!obstacle) return;
+  has_warned_ = true;
+  context_.logger.Log(LogLevel::kWarn, "the join waits", {{"why", *obstacle}});
 }
 
 std::optional<std::string> DialBack::Obstacle(const View& view) const {

@@ -51,11 +51,13 @@ class DialBack {
   };
 
   void OnLeaseRead(const Member& member);
+  void WarnOnce();
 
   MembershipContext& context_;
   Evictor& evictor_;
   const std::function<void()> confirmed_;
   Duration patience_{};
+  bool has_warned_ = false;
   std::map<remoting::ProcessId, Asked> asked_;
   std::set<remoting::ProcessId> probing_;  // joiners that this process dials at present
 };

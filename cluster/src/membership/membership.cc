@@ -310,6 +310,7 @@ class Membership::Impl {
     const bool removed = self_now == nullptr &&
                          (context_.phase == Phase::kMember || context_.phase == Phase::kEntered);
     if (removed) serving_.Stop();
+    if (context_.phase == Phase::kMember) ReportHealth();
     observer_->OnView(view, continuous);
     if (removed && !lost_.ok()) return Out(lost_);
     if (removed) {
@@ -348,6 +349,10 @@ class Membership::Impl {
     reach_.OnOwnRenewal(revision);
     resolver_.OnOwnRenewal(revision);
     lease_->SetUnreachable(reach_.Unreachable());
+    ReportHealth();
+  }
+
+  void ReportHealth() {
     MembershipHealth health{.waiting_evictions = evictor_.Waiting(),
                             .is_isolated = reach_.IsIsolated()};
     for (const remoting::ProcessId& process : reach_.Unreachable()) {
