@@ -32,7 +32,7 @@ std::string Follow(ClusterNode& node, const std::string& line) {
   for (int number = 0; number < count; ++number) {
     const StatusOr<int64_t> size = AskBlob(node, number, verb == "grow" ? "grow " + bytes : "size");
     if (verb == "grow" && !size.ok()) return "failed " + OneLine(size.status());
-    sizes += " ";
+    sizes += ' ';
     sizes += size.ok() ? std::to_string(*size) : absl::StatusCodeToString(size.status().code());
   }
   return verb == "grow" ? "grown" : sizes;

@@ -149,7 +149,6 @@ def trusted_resets_shorten_the_lease(stage: Stage) -> None:
     """With trust in resets, the grains of a killed node move at once, although no successor proves its exit."""
     cluster = DefaultCluster(stage, TRUST)
     cluster.start()
-    let_pass(stage, cluster.lease, "a member that has just joined cannot rule out a peer lease")
     cluster.nodes["n1"].kill()
     cluster.await_back(["n2", "n3"], time.monotonic(), SLACK)
     cluster.judge()

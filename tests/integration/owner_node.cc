@@ -75,7 +75,7 @@ class SharedFile {
   ~SharedFile() { close(descriptor_); }
 
   void Append(std::string line) const {
-    line += "\n";
+    line += '\n';
     if (write(descriptor_, line.data(), line.size()) != std::ssize(line)) std::abort();
   }
 
