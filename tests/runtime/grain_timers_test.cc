@@ -158,6 +158,19 @@ TEST(FencedTimersTest, TicksWaitForTheLeaseAndDoNotPileUp) {
   system.RunFor(seconds(10));  // the grain ends with a postponed tick
 }
 
+TEST(FencedTimersTest, AMessageBeforeTheFirstLeaseActivatesNoGrainOnceTheLeaseIsThere) {
+  StepSystem system;
+  ASSERT_TRUE(system.Host<Alarm>().ok());
+  system.network_port().SetServingUntil(Time::min());
+
+  system.Grain<AlarmApi>("a").Tell(int64_t{7});
+  system.network_port().SetServingUntil(kNever - Duration(1));
+  system.RunFor(seconds(1));
+
+  system.network_port().SetServingUntil(kNever);
+  EXPECT_EQ(system.Grain<AlarmApi>("a").Ask(Get{}).value(), 0);
+}
+
 TEST_F(GrainTimersTest, AnInvalidCronExpressionIsRefused) {
   auto grain = Hosted();
 

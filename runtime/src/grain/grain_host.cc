@@ -32,10 +32,12 @@ Status StaleOrder(const GrainId& id, const Epoch& epoch, const Epoch& last) {
       Reason::kStaleEpoch);
 }
 
-// Returns an error if a System without a router has a lease that can end. Its node is then joining a
-// cluster, where the grain may be active already: the lease comes a moment before the router.
+// Returns an error if a System without a router has a lease that has ended or can end. Its node is
+// then joining a cluster, where the grain may be active already: the lease comes a moment before the
+// router, and an activation that began without one would find it by the time that it runs.
 Status CheckNotJoining(const NodeLease& lease, const GrainId& id) {
-  if (lease.ValidAt(kNever - Duration(1)) || !lease.valid()) return absl::OkStatus();
+  if (lease.ValidAt(kNever - Duration(1))) return absl::OkStatus();
+  if (!lease.valid()) return NodeLease::ExpiredError("activate " + id.ToString());
   return absl::UnavailableError("activate " + id.ToString() + ": this node is joining its cluster");
 }
 
