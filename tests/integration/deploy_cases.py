@@ -14,7 +14,7 @@ from machines import both_ways
 from own_servers_cases import tool
 from processes import Process
 from stage import Stage, expect
-from two_datacenters import DATACENTERS, PATIENCE, TwoDatacenters
+from two_datacenters import DATACENTERS, PATIENCE, TwoDatacenters, nodes_of
 from whole_cluster import need_current_server
 
 HOSTS = pathlib.Path(__file__).resolve().parents[2] / "deploy/datacenters/hosts.txt"
@@ -31,6 +31,7 @@ class Deployed(TwoDatacenters):
         self.stage = stage
         self.nodes = {}
         self.servers: dict[str, Process] = {}
+        self._askers = {datacenter: nodes_of(datacenter)[0] for datacenter in DATACENTERS}
         self._histories = []
         self._variables: dict[tuple[str, str], list[str]] = {}
         self._restarts_left = 12  # a loaded machine may need longer than join_timeout for nine servers
