@@ -47,6 +47,7 @@ TEST_F(SuspicionTest, EachMemberKeepsSixSessionsAtMost) {
 }
 
 TEST_F(SuspicionTest, TheNeighborsOfACrashedMemberEvictItAndCloseTheRing) {
+  world_.trust_connection_resets = true;
   ASSERT_TRUE(world_.Start(20));
   ASSERT_THAT(Kept(process(2)), ElementsAre(1, 3, 4, 5, 19, 20));
   const remoting::NodeIdentity crashed = process(2).Identity();
@@ -85,6 +86,7 @@ TEST_F(SuspicionTest, ALostSessionIsRestoredOnce) {
 }
 
 TEST_F(SuspicionTest, SuspicionsAndRefusalsDoNotEvictAMemberThatRenewsItsLease) {
+  world_.trust_connection_resets = true;
   ASSERT_TRUE(world_.Start(12));
   for (const auto& each : world_.processes) each->probe = remoting::ProbeResult::kRefused;
 
@@ -107,6 +109,7 @@ TEST_F(SuspicionTest, ASuspicionFindsThatAProcessIsGoneFromThisMachine) {
 }
 
 TEST_F(SuspicionTest, ASuspicionResumesAProofWhoseProbesHadNoAnswer) {
+  world_.trust_connection_resets = true;
   ASSERT_TRUE(world_.Start(2));
   const remoting::NodeIdentity crashed = process(2).Identity();
   world_.Kill(process(2));
