@@ -1,6 +1,10 @@
 // Runs the conformance suites of all providers, and the linearizability checker, on real servers.
 
+#include <algorithm>
+#include <cstdint>
 #include <iostream>
+#include <string>
+#include <vector>
 
 #include "../../runtime/state_store_conformance.h"
 #include "../thread_executor.h"
@@ -46,6 +50,29 @@ class EtcdStateHarness {
   ControlPlaneStateStore first_{*plane_1_, executor_, {.cluster = "test", .writer = "p1"}};
   ControlPlaneStateStore second_{*plane_2_, executor_, {.cluster = "test", .writer = "p2"}};
 };
+
+// Returns where a watch has reported the value of a write, or npos.
+size_t FindPut(const std::string& seen, const testing::CasOperation& op) {
+  const bool puts = op.kind == testing::CasOperation::Kind::kCreate ||
+                    op.kind == testing::CasOperation::Kind::kUpdate;
+  return puts ? seen.find("put " + op.key + "=" + op.value + ";") : std::string::npos;
+}
+
+// Returns whether a gap covers `revision`: all writes reported before it are older, and all that are
+// reported after its listing are newer.
+bool IsInAGap(const std::string& seen, const std::vector<testing::CasOperation>& history,
+              uint64_t revision) {
+  for (size_t gap = seen.find("gap;"); gap != std::string::npos; gap = seen.find("gap;", gap + 1)) {
+    const size_t listed = seen.find("done;", gap);
+    const auto fits = [&](const testing::CasOperation& op) {
+      const size_t place = op.revision == 0 ? std::string::npos : FindPut(seen, op);
+      if (place == std::string::npos) return true;
+      return place < gap ? op.revision < revision : place < listed || op.revision > revision;
+    };
+    if (std::ranges::all_of(history, fits)) return true;
+  }
+  return false;
+}
 
 // Three members, and a plane that begins at each of them. One of the planes is watched.
 class EtcdLinearizabilityTest : public ::testing::Test {
@@ -93,8 +120,10 @@ class EtcdLinearizabilityTest : public ::testing::Test {
       const bool puts = op.kind == testing::CasOperation::Kind::kCreate ||
                         op.kind == testing::CasOperation::Kind::kUpdate;
       if (!puts || op.outcome == CasOutcome::kUnknown) continue;
-      const bool reported = seen.find("put " + op.key + "=" + op.value + ";") != std::string::npos;
-      ASSERT_EQ(reported, op.outcome == CasOutcome::kApplied) << op.ToString();
+      const bool reported = FindPut(seen, op) != std::string::npos;
+      const bool applied = op.outcome == CasOutcome::kApplied;
+      if (applied && !reported && IsInAGap(seen, history, op.revision)) continue;
+      ASSERT_EQ(reported, applied) << op.ToString();
     }
   }
 
