@@ -35,7 +35,7 @@ class DriversTest(Machine):
                 ("channels 9 latency", "quern_channels_bench", "quern_channels_bench 9 latency"),
                 ("channels storm 3", "quern_channel_storm", "quern_channel_storm 3"),
                 ("sim 010 7", "quern_simulation_run", "quern_simulation_run 7 10"),
-                ("faults pause", "build/release", "main.py --program .*/quern_faults pause"),
+                ("faults pause", "build/release", "main.py --program .*/quern_faults --jobs [0-9]+ pause"),
                 ("dashboard --picture", "quern_shop_node", "browser_test.js build/release --picture"),
                 ("sanitize a_test", "a_test", "a_test --gtest_brief=1"),
                 ("fuzz 5", "a_fuzz", "a_fuzz -max_total_time=5"),
