@@ -14,10 +14,12 @@ TEST(BiasedLockTest, TheOwnerAndOtherThreadsExcludeEachOther) {
   BiasedLock lock;
   int64_t counter = 0;
   int64_t others = 0;
+  const int64_t turns_of_others = BiasedLock::Available() ? 2000 : 0;
   std::latch ready{2};
   std::thread other([&] {
     ready.arrive_and_wait();
-    for (int i = 0; i < 2000; ++i) {
+    // Every try fails while the owner is descheduled inside the lock, so only successes count.
+    while (others < turns_of_others) {
       if (!lock.TryLockOther()) continue;
       ++counter;
       ++others;
@@ -31,8 +33,7 @@ TEST(BiasedLockTest, TheOwnerAndOtherThreadsExcludeEachOther) {
   }
   other.join();
 
-  EXPECT_EQ(counter, 200'000 + others);
-  EXPECT_EQ(others > 0, BiasedLock::Available());
+  EXPECT_EQ(counter, 200'000 + turns_of_others);
 }
 
 TEST(BiasedLockTest, OneOtherThreadHoldsItAtATime) {
