@@ -6,6 +6,7 @@ quern_cc_test(
     eviction_test.cc
     failed_activation_test.cc
     grain_directory_test.cc
+    grain_state_record_test.cc
     lease_renewal_test.cc
     location_cache_test.cc
     membership_test.cc

@@ -1,5 +1,7 @@
 #include "grain_state_record.h"
 
+#include <utility>
+
 #include <google/protobuf/unknown_field_set.h>
 
 #include "quern/cluster/control_plane_limits.h"
@@ -88,11 +90,12 @@ GrainStateRecord GrainStateRecord::Cleared() const {
 }
 
 GrainStateRecord GrainStateRecord::WithoutData() const {
-  GrainStateRecord next = *this;
-  next.state_.clear_data();
-  next.state_.clear_marks();
-  next.state_.clear_schema_version();
-  return next;
+  GrainStateRecord emptied = *this;
+  emptied.state_.clear_data();
+  emptied.state_.clear_marks();
+  emptied.state_.clear_schema_version();
+  // Protobuf keeps the memory of a cleared field, but does not copy it.
+  return GrainStateRecord(std::as_const(emptied));
 }
 
 }  // namespace quern::cluster
