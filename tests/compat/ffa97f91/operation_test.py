@@ -159,7 +159,12 @@ class OperationTest(unittest.TestCase):
                 query = "" if body else ("&" if "?" in route else "?") + "timeout_ms=30000"
                 self.check_json(self.request(address, f"/api/v1/{route}{query}", body and body | {"timeout_ms": 30000}), part)
         self.check_json(self.request(address, "/api/v1/describe?target=unknown&timeout_ms=30000", status=404), {"code": "NOT_FOUND"})
-        metrics = re.findall(r"# TYPE (.*)", self.request(address, "/metrics?name=quern_"))
+        # The metrics per class begin with the first sample, and a worker samples one turn in 64.
+        for _ in range(1000):
+            metrics = re.findall(r"# TYPE (.*)", self.request(address, "/metrics?name=quern_"))
+            if "quern_handler_seconds summary" in metrics:
+                break
+            self.request(address, "/api/v1/ask", {"target": "cart/alice", "message": "Look", "timeout_ms": 30000})
         self.assertEqual(set(lines_of("metrics.txt")) - set(metrics), set())
 
     def test_tool_on_a_cluster(self) -> None:
