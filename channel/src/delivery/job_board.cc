@@ -122,7 +122,8 @@ void JobBoard::Free(WorkerId id, const Status& answer, Time now) {
   if (found == workers_.end()) return;
   Worker& worker = found->second;
   if (worker.held-- == worker.slots) free_.push_back(id);
-  if (!ShowsTrouble(answer)) {
+  // Without a limit of tries, a verdict would be repeated without a pause.
+  if (tries_ == kTriesAutomatic ? answer.ok() : !ShowsTrouble(answer)) {
     worker.failures = 0;
     worker.paused_until = Time::min();
   } else if (worker.paused_until <= now) {  // jobs that fail together count once

@@ -31,7 +31,8 @@ class StoreBackend final : public channel::DurableBackend {
     const QueueSpec queue{.name = inlet->name(),
                           .type = inlet->type_name(),
                           .visibility = options.visibility,
-                          .tries_max = options.tries_max};
+                          .tries_max = options.tries_max == kTriesAutomatic ? kDurableTriesDefault
+                                                                            : options.tries_max};
     if (options.prefetch == 0 || options.prefetch > durable_limits::kPrefetchMax) {
       return Refuse(queue, "prefetch is not between 1 and 1024");
     }

@@ -4,6 +4,7 @@
 #include <map>
 #include <optional>
 #include <tuple>
+#include <utility>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
@@ -43,10 +44,12 @@ void AddPerPattern(MetricsSnapshot& snapshot, const TopicStats& stats, std::stri
   }
 }
 
-// The Redelivery of a durable subscription: it repeats a message unless its handler has refused it.
+// The Redelivery of a durable subscription: it repeats a message until its tries are spent.
 struct DurableRedelivery {
   std::optional<Duration> operator()(const channel::FailedDelivery& failed) const {
-    if (!failed.can_repeat || !(channel::MayPass(failed.error) || HasNotStarted(failed.error))) {
+    const bool is_spent = tries > 0 && std::cmp_greater_equal(failed.tries, tries) &&
+                          !channel::MayPass(failed.error) && !HasNotStarted(failed.error);
+    if (!failed.can_repeat || is_spent) {
       count_loss();
       Log(LogLevel::kError, "a durable subscription loses a message", failed);
       return std::nullopt;
@@ -77,6 +80,7 @@ struct DurableRedelivery {
   std::string pattern;
   std::string target;
   std::function<void()> count_loss;
+  int tries;
 };
 
 }  // namespace
@@ -143,7 +147,8 @@ Status SystemTopics::Listen(std::string_view pattern, const topic::TopicType& ty
   auto handle = Open(pattern, type, options, target->Path(), &count_loss);
   channel::Redelivery redelivery;
   if (topic::IsDurable(options)) {
-    redelivery = DurableRedelivery{&logger_, std::string(pattern), target->Path(), count_loss};
+    redelivery = DurableRedelivery{&logger_, std::string(pattern), target->Path(), count_loss,
+                                   options.tries};
   }
   StatusOr<Feed> feed =
       handle.ok() ? Feed::Start(make_courier(*std::move(handle)), target, std::move(redelivery))

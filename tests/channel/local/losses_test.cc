@@ -30,6 +30,7 @@ struct Script {
   int failures = 0;
   Status error{};
   std::vector<int> handled{};
+  int tries_max = kTriesAutomatic;
 };
 
 class Consumer : public Actor<OrderApi> {
@@ -37,7 +38,8 @@ class Consumer : public Actor<OrderApi> {
   explicit Consumer(Script* script) : script_(script) {}
 
   void OnStart(Context& context) {
-    feed_ = context.system().Receive<Order>("orders")->ReceiveInto(Self()).value();
+    const ReceiveOptions options{.tries_max = script_->tries_max};
+    feed_ = context.system().Receive<Order>("orders", options)->ReceiveInto(Self()).value();
   }
   Status On(const Order& order) {
     if (order.number == 2 && script_->failures-- > 0) {
@@ -212,10 +214,10 @@ TEST_F(AcceptedValuesTest, AtLeastOnceAValueIsRepeatedUntilItsErrorPasses) {
 }
 
 TEST_F(AcceptedValuesTest, AtLeastOnceARefusedValueIsLoggedAfterItsTries) {
-  script_ = {.failures = 9, .error = absl::InvalidArgumentError("no such item")};
+  script_ = {.failures = 9, .error = absl::InvalidArgumentError("no such item"), .tries_max = 3};
 
   EXPECT_THAT(Consume(kAtLeastOnce), ElementsAre(1, 3, 4, 5));
-  EXPECT_EQ(9 - script_.failures, ReceiveOptions{}.tries_max);
+  EXPECT_EQ(9 - script_.failures, 3);
   EXPECT_THAT(Losses(), ElementsAre(HasSubstr("no such item")));
 }
 
@@ -263,7 +265,7 @@ TEST_F(AcceptedValuesTest, AValueThatStopsItsConsumersHasAllItsTriesAndNoMore) {
   const Sender<Order> sender =
       system_.Send<Order>("orders", {.buffer = 9, .delivery = DeliveryMode::kAtLeastOnce}).value();
   for (int i = 1; i <= 3; ++i) sender.Send(Order{i});
-  script_ = {.failures = 9};
+  script_ = {.failures = 9, .tries_max = 3};
 
   for (int i = 0; i < 5; ++i) {
     consumer_ = system_.SpawnUnnamed<Consumer>({.supervisor = Directive::kStop}, &script_).value();
@@ -271,7 +273,7 @@ TEST_F(AcceptedValuesTest, AValueThatStopsItsConsumersHasAllItsTriesAndNoMore) {
   }
 
   EXPECT_THAT(script_.handled, ElementsAre(1, 3));
-  EXPECT_EQ(9 - script_.failures, ReceiveOptions{}.tries_max);
+  EXPECT_EQ(9 - script_.failures, 3);
   EXPECT_THAT(Losses(), ElementsAre(HasSubstr("bad order")));
 }
 

@@ -250,7 +250,7 @@ class DurableListenerTest : public ::testing::TestWithParam<const char*> {
   System system_{SystemOptions{.logger = &log_}};
   SystemTopics& topics_ = system_.topics();
   const Ref<ScriptedApi> grain_ = system_.Grain<ScriptedApi>("g");
-  const SubscriptionOptions options_{.replay = Replay::FromStart(), .name = GetParam()};
+  SubscriptionOptions options_{.replay = Replay::FromStart(), .name = GetParam()};
 };
 INSTANTIATE_TEST_SUITE_P(WithAndWithoutAName, DurableListenerTest, ::testing::Values("audit", ""));
 
@@ -292,6 +292,7 @@ TEST_P(DurableListenerTest, MessagesWaitWhileANameHasNoActor) {
 }
 
 TEST_P(DurableListenerTest, AMessageThatTheHandlerRefusesIsCountedAndLogged) {
+  options_.tries = 1;
   Start({Code::kOk, Code::kInvalidArgument});
 
   EXPECT_EQ(SeenUntil("b"), " activate a b");

@@ -10,6 +10,12 @@
 
 namespace quern {
 
+// The default of the options that limit the tries of a message. A message that keeps failing is given
+// up only if something takes it: a callback, or the dead letters of a store. Else it is tried again.
+inline constexpr int kTriesAutomatic = 2'147'483'647;  // the largest int
+// The tries of a durable job by default.
+inline constexpr int kDurableTriesDefault = 3;
+
 inline constexpr size_t kChannelNameBytesMax = 255;
 inline constexpr size_t kChannelsMax = 4096;     // names that are open in one hub
 inline constexpr size_t kChannelEndsMax = 4096;  // results of Receive(), or of Send(), for one name

@@ -55,10 +55,11 @@ struct ReceiveOptions {
   // With kDurable, the values come from the DurableStore. Among the other modes the sender decides.
   DeliveryMode delivery = DeliveryMode::kAtMostOnce;
   // For kDurable: a value that is not acknowledged within `visibility` is delivered again, and
-  // becomes a dead letter after `tries_max` deliveries. `tries_max` and `retry_delay` also bound
-  // a Feed that repeats a value of this process.
+  // becomes a dead letter after `tries_max` deliveries, by default kDurableTriesDefault. A Feed
+  // repeats a value of this process with pauses of up to `retry_delay`, and discards it only after
+  // a `tries_max` that is set.
   Duration visibility = std::chrono::seconds(30);
-  int tries_max = 3;
+  int tries_max = kTriesAutomatic;
   // For kDurable: the values that this receiver holds unacknowledged, the pause after a failed try,
   // and for how long the visibility of a value is extended while this process runs.
   size_t prefetch = 1;

@@ -45,6 +45,9 @@ struct SubscriptionOptions {
   // one position in the log, whatever the pattern: give another pattern another name.
   std::optional<Replay> replay{};
   std::string name{};
+  // For an actor or grain with a durable subscription: a message on which its handler fails is
+  // discarded after this many tries. 0: never; it holds up all later messages, and the log says so.
+  int tries = 0;
 };
 
 struct PublishOptions {

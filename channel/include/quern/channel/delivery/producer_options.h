@@ -8,6 +8,7 @@
 #include <string>
 
 #include "quern/channel/delivery/limits.h"
+#include "quern/channel/limits.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/epoch.h"
 #include "quern/runtime/status.h"
@@ -37,9 +38,10 @@ struct ProducerOptions {
   // asks that the consumer makes while it handles the batch.
   Duration confirm_timeout = kConfirmTimeoutDefault;
   // A message that the consumer refuses, or on which it throws, is given up after this many tries.
-  // 0: never; it holds up all later messages. Errors that may pass use no try: UNAVAILABLE,
+  // 0: never; it holds up all later messages. The default is kMessageTriesDefault for a producer with
+  // the callback on_given_up, and never for others. Errors that may pass use no try: UNAVAILABLE,
   // DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, ABORTED and CANCELLED.
-  int tries = kMessageTriesDefault;
+  int tries = kTriesAutomatic;
   // The producer ends if its tries have brought no progress for this long. Its unconfirmed messages
   // are given up, or stay in the durable queue.
   Duration give_up_after = Duration::max();

@@ -68,6 +68,7 @@ class ReliableProducer {
                                          ProducerOptions options = {}, Callbacks callbacks = {}) {
     delivery::EncodedCallbacks encoded{std::move(callbacks.on_confirmed), nullptr};
     if (callbacks.on_given_up != nullptr) {
+      if (options.tries == kTriesAutomatic) options.tries = kMessageTriesDefault;
       encoded.on_given_up = [call = std::move(callbacks.on_given_up)](
                                 uint64_t sequence, std::string_view bytes, const Status& why) {
         T message{};
@@ -94,7 +95,7 @@ class ReliableProducer {
   StatusOr<uint64_t> Send(const T& message, Duration timeout = kAskTimeoutDefault) const {
     std::string bytes;
     if (const Status encoded = internal::EncodeToStore(message, &bytes); !encoded.ok()) {
-      return internal::CannotStore("send: the message", encoded);
+      return CannotSend(encoded);
     }
     return core_->Send(std::move(bytes), timeout);
   }
@@ -103,7 +104,7 @@ class ReliableProducer {
   StatusOr<uint64_t> TrySend(const T& message) const {
     std::string bytes;
     if (const Status encoded = internal::EncodeToStore(message, &bytes); !encoded.ok()) {
-      return internal::CannotStore("send: the message", encoded);
+      return CannotSend(encoded);
     }
     return core_->TrySend(std::move(bytes));
   }
@@ -129,6 +130,11 @@ class ReliableProducer {
  private:
   explicit ReliableProducer(std::unique_ptr<delivery::ProducerCore> core)
       : core_(std::move(core)) {}
+
+  // Inlined into a caller, this gets a false -Warray-bounds from g++ 12.
+  [[gnu::cold, gnu::noinline]] static Status CannotSend(const Status& encoded) {
+    return internal::CannotStore("send: the message", encoded);
+  }
 
   static delivery::ConsumerLink LinkTo(Consumer consumer) {
     delivery::ConsumerLink link;

@@ -63,6 +63,7 @@ class WorkPool {
   //   UNAVAILABLE       The system is stopping.
   static StatusOr<WorkPool> Open(System& system, WorkPoolOptions options = {},
                                  OnDone on_done = nullptr) {
+    if (options.tries == kTriesAutomatic && on_done != nullptr) options.tries = kJobTriesDefault;
     delivery::JobType type;
     if constexpr (internal::kCanBeRemote<TakesJobs>) {
       type.name = Codec<Job>::kName;

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "quern/channel/delivery/limits.h"
+#include "quern/channel/limits.h"
 #include "quern/runtime/clock.h"
 
 namespace quern {
@@ -21,7 +22,8 @@ struct WorkPoolOptions {
   // A job is given up after it has failed this often: its handler returned an error or threw, its
   // worker died, or its time was over. UNAVAILABLE and RESOURCE_EXHAUSTED mean that it has not run,
   // and use no try. Neither does the CANCELLED of a worker that is being stopped, up to 32 times.
-  int tries = kJobTriesDefault;
+  // The default is kJobTriesDefault for a pool with the callback OnDone. Others never give a job up.
+  int tries = kTriesAutomatic;
   // Bounds each try. It is how long a worker that hangs keeps its job.
   Duration job_timeout = kJobTimeoutDefault;
 };
