@@ -17,6 +17,7 @@ namespace quern::internal {
 struct NameRecord {
   std::string arguments;  // encoded
   std::string profile;
+  bool is_singleton = false;
 
   bool operator==(const NameRecord&) const = default;
 };

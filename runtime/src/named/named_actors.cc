@@ -95,11 +95,11 @@ Status SpawnUnderName(Cell& proxy, std::string arguments, const NamedSpawnOption
                       IfTaken if_taken) {
   const auto& named = static_cast<const NameProxyCell&>(proxy);
   if (Status valid = CheckActorName(named.grain_id().key); !valid.ok()) return valid;
-  const Status spawned =
-      named.name().Ask(SpawnName{.record = {std::move(arguments), options.profile},
-                                 .pinned = options.disable_relocation,
-                                 .shares = if_taken == IfTaken::kShare},
-                       options.timeout);
+  const Status spawned = named.name().Ask(
+      SpawnName{.record = {std::move(arguments), options.profile, if_taken == IfTaken::kShare},
+                .pinned = options.disable_relocation,
+                .shares = if_taken == IfTaken::kShare},
+      options.timeout);
   if (!absl::IsNotFound(spawned)) return spawned;
   return absl::NotFoundError(
       "spawn \"" + named.grain_id().key + "\": no node hosts named actors of kind " +

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <limits>
 #include <string>
 #include <utility>
 
@@ -9,12 +10,29 @@
 #include "network/hosted_options.h"
 
 namespace quern::internal {
+namespace {
+
+// Lifts the limits of starts and restarts that the program has left at their defaults.
+void KeepRunning(const SystemOptions& system, SpawnOptions* options) {
+  constexpr int kNoLimit = std::numeric_limits<int>::max();
+  if (!options->supervisor.is_default() || !system.supervisor.is_default()) return;
+  options->supervisor = Supervisor().Restarts(kNoLimit, kRestartWindow);
+  const bool limits_start = options->start_tries > 0 || options->start_timeout > Duration::zero() ||
+                            system.start_tries != kStartTriesDefault ||
+                            system.start_timeout != kStartTimeoutDefault;
+  if (limits_start) return;
+  options->start_tries = kNoLimit;
+  options->start_timeout = Duration::max();
+}
+
+}  // namespace
 
 StatusOr<std::shared_ptr<Tenancy>> Tenancy::Begin(Activation& activation,
                                                   const HostedActorKind& kind,
                                                   const NameRecord& record, bool restored) {
   StatusOr<SpawnOptions> options = OptionsOfSpawn(*kind.options, {.profile = record.profile});
   if (!options.ok()) return options.status();
+  if (record.is_singleton) KeepRunning(activation.services().options(), &*options);
   auto tenancy = std::make_shared<Tenancy>(activation);
   tenancy->restored_ = restored;
   Extensions dependencies = options->dependencies ? *options->dependencies : Extensions();
