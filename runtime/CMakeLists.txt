@@ -35,6 +35,7 @@ quern_cc_library(
     include/quern/runtime/internal/log_health.h
     include/quern/runtime/internal/runtime_waits.h
     include/quern/runtime/internal/schema.h
+    include/quern/runtime/internal/unknown_fields.h
     include/quern/runtime/internal/utf8.h
     include/quern/runtime/internal/schema_compounds.h
     include/quern/runtime/internal/schema_of.h
@@ -75,7 +76,12 @@ quern_cc_library(
     src/base/utf8.cc
     src/base/version.cc
     src/base/wake_batch.cc
+    src/codec/element_match.cc
+    src/codec/layout.cc
+    src/codec/own_layout.cc
     src/codec/schema_names.cc
+    src/codec/translation.cc
+    src/codec/unknown_fields.cc
     src/codec/value_reader.cc
     src/codec/value_writer.cc
     src/codec/wire_name.cc
@@ -257,6 +263,7 @@ quern_cc_library(
     src/memory/thread_blocks.cc
     src/messaging/call_chain.cc
     src/messaging/envelope.cc
+    src/messaging/handler_error.cc
     src/messaging/route_load.cc
     src/metrics/histogram.cc
     src/metrics/hot_cells.cc
@@ -273,6 +280,7 @@ quern_cc_library(
     src/network/remote_watch.cc
     src/network/router_call.cc
     src/network/router_slot.cc
+    src/network/wire_layouts.cc
     src/resilience/circuit_breaker.cc
     src/resilience/rate_limiter.cc
     src/routing/first_answer.cc
@@ -310,6 +318,7 @@ quern_cc_library(
     src/sync/runtime_waits.cc
     src/system/actor_listing.cc
     src/system/actor_refs.cc
+    src/system/add_layouts.cc
     src/system/backlog.cc
     src/system/crash_reporter.cc
     src/system/debugger_types.cc

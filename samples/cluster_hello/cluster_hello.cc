@@ -15,7 +15,9 @@ struct CounterApi : quern::Protocol<int64_t(int64_t)> {  // adds a number, answe
 
 // A grain lives on one node of the cluster at a time. Its state is kept when that node dies.
 struct Counter : quern::Grain<CounterApi> {
-  quern::StatusOr<int64_t> On(const int64_t& n) { return sum.SaveThen(*sum += n); }
+  quern::StatusOr<int64_t> On(const int64_t& n) {
+    return sum.Update([&](int64_t& value) { return value += n; });  // saved, or rolled back
+  }
   quern::State<int64_t> sum{this};
 };
 

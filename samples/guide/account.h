@@ -27,9 +27,11 @@ class Account : public quern::Grain<AccountApi> {
  public:
   quern::StatusOr<int64_t> On(const Charge& m) {
     if (m.receipt <= book_.mark(m.till)) return book_->cents;  // a repeated request
-    book_->cents += m.cents;
-    book_.set_mark(m.till, m.receipt);
-    return book_.SaveThen(book_->cents);  // answers after the state is saved
+    // The answer follows the save.
+    return book_.Update([&](Book& book) {
+      book_.set_mark(m.till, m.receipt);
+      return book.cents += m.cents;
+    });
   }
 
  private:

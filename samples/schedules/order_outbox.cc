@@ -52,9 +52,10 @@ struct OrderData {
 
 struct Order : quern::Grain<OrderApi> {
   quern::Status On(const Place& place, quern::Context& context) {
-    order->item = place.item;
-    order.Send(context.Grain<WarehouseApi>("main"), Placed{key(), place.item});
-    return order.Save();  // the item and the message, or neither
+    return order.Update([&](OrderData& data) {  // the item and the message, or neither
+      data.item = place.item;
+      order.Send(context.Grain<WarehouseApi>("main"), Placed{key(), place.item});
+    });
   }
   quern::StateWithOutbox<OrderData, Placed> order{this};
 };

@@ -9,12 +9,12 @@ set(lines_max 0)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
   set(lines_max 12)  # what g++ 12 needs; others are held to the first line alone
 endif()
-# An assertion in a Protocol is reported where it stands, which costs three more lines, and a Ref in a State four others.
+# An assertion in a Protocol is reported where it stands, which costs three more lines, and a Ref in a State five others.
 set(lines_of_protocols 0)
 set(lines_of_refs 0)
 if(lines_max)
   set(lines_of_protocols 15)
-  set(lines_of_refs 19)
+  set(lines_of_refs 20)
 endif()
 set(malformed malformed_protocol message_twice reference_message)
 set(includes $<TARGET_PROPERTY:quern_runtime,INTERFACE_INCLUDE_DIRECTORIES>)

@@ -142,9 +142,10 @@ struct Counter : quern::Grain<CounterApi> {
   quern::State<Tally> tally{this};
   quern::StatusOr<int64_t> On(const Add& m) {
     if (m.sequence <= tally.mark(m.source)) return tally->total;  // a repeated message
-    tally->total += m.amount;
-    tally.set_mark(m.source, m.sequence);  // saved with the value or not at all
-    return tally.SaveThen(tally->total);   // answered once it is saved
+    return tally.Update([&](Tally& changed) {
+      tally.set_mark(m.source, m.sequence);  // saved with the value or not at all
+      return changed.total += m.amount;
+    });
   }
 };
 

@@ -180,19 +180,6 @@ TEST(NodeLifeTest, AnAskOfAClientEndsWithItsSystem) {
   EXPECT_THAT(ask.get(), StatusIs(Code::kDeadlineExceeded, ::testing::HasSubstr("stopped")));
 }
 
-// Counts the tells that a node has dropped because it knew a newer activation of their sender.
-struct SupersededTells : Logger {
-  bool IsOn(LogLevel level) const override { return level >= LogLevel::kWarn; }
-  void Log(LogLevel, std::string_view message, std::initializer_list<LogField> fields) override {
-    if (message != "a tell from a peer was dropped") return;
-    EXPECT_THAT(std::get<std::string>(fields.begin()->value),
-                ::testing::HasSubstr("superseded by epoch"));
-    ++count;
-  }
-
-  std::atomic<int> count{0};
-};
-
 // The grains "a" and "b" are on the nodes of those names, and call each other in OnDeactivate.
 class MutualEndTest : public ::testing::Test {
  protected:
@@ -200,7 +187,6 @@ class MutualEndTest : public ::testing::Test {
 
   // Ends both grains. Each makes its call once both are in OnDeactivate. Returns the two results.
   std::vector<Status> EndBoth(Call call) {
-    cluster_.options.system.logger = &superseded_;
     cluster_.placement.strategy = PlacementStrategy::kLocal;
     cluster_.on_end = [this, call = std::move(call)](const std::string& key) {
       if (++ends_ > 2) return;
@@ -218,12 +204,23 @@ class MutualEndTest : public ::testing::Test {
     return {results_.Receive(kPatience).value().status, results_.Receive(kPatience).value().status};
   }
 
+  // Counts the tells that a node has dropped because it knew a newer activation of their sender.
+  int64_t SupersededTells() const {
+    int64_t count = 0;
+    for (const auto& node : nodes_) {
+      for (const DeadLetter& letter : node->system().RecentDeadLetters()) {
+        EXPECT_THAT(letter.why, ::testing::HasSubstr("superseded by epoch"));
+        ++count;
+      }
+    }
+    return count;
+  }
+
   struct Result {
     Status status;
   };
 
   std::atomic<int> ends_{0};
-  SupersededTells superseded_;
   const std::array<Channel<int>, 2> arrived_{Channel<int>(1), Channel<int>(1)};
   const Channel<Result> results_{2};
   LedgerCluster cluster_;
@@ -250,10 +247,10 @@ TEST_F(MutualEndTest, ATellBetweenTwoEndingGrainsArrivesUnlessItsSenderIsSuperse
   // An ask may overtake a tell that is forwarded.
   const Time deadline = SystemClock().Now() + kPatience;
   int64_t applied = 0;
-  while (applied + superseded_.count < 2 && SystemClock().Now() < deadline) {
+  while (applied + SupersededTells() < 2 && SystemClock().Now() < deadline) {
     applied = (Add(*nodes_[0], "a", 0).value() + Add(*nodes_[0], "b", 0).value()) / 10;
   }
-  EXPECT_EQ(applied + superseded_.count, 2);
+  EXPECT_EQ(applied + SupersededTells(), 2);
 }
 
 TEST(NodeLifeTest, ANodeActivatesNoGrainBeforeItHasJoined) {

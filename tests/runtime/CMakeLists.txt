@@ -45,6 +45,7 @@ quern_runtime_test(
   NAME quern_runtime_codec_test
   SRCS
     derived_codec_test.cc
+    layout_test.cc
     library_types_codec_test.cc
     plain_state_test.cc
     ${PROJECT_SOURCE_DIR}/runtime/fuzz/codec_fuzz.cc)
@@ -70,12 +71,14 @@ quern_runtime_test(
     grain_id_test.cc
     grain_kinds_test.cc
     grain_test.cc
+    handler_error_test.cc
     idleness_test.cc
     line_writer_test.cc
     logger_test.cc
     memory_state_store_test.cc
     node_lease_test.cc
-    state_test.cc)
+    state_test.cc
+    state_update_test.cc)
 if(TARGET quern_sqlite_state_store)
   target_sources(quern_runtime_grain_test PRIVATE sqlite_state_store_test.cc)
   target_link_libraries(quern_runtime_grain_test PRIVATE quern::sqlite_state_store PkgConfig::SQLITE3)

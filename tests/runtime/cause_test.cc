@@ -71,14 +71,17 @@ class CauseTest : public ::testing::Test {
   void ExpectOnlyReadersSee(const Ref<DeskApi>& desk, internal::ErrorCause cause,
                             std::string_view detail) {
     Status called_back;
-    const Job ask{[&](Context&) {
+    const Job ask{[&](Context&) { return desk.Ask(Older{}); }};
+    const Job ask_then{[&](Context&) {
       AskThen(desk, Older{}, 1s, [&](Status answer) { called_back = std::move(answer); });
       return desk.Ask(Older{});
     }};
     const Status read = InHandler(ask, internal::CauseReaderOptions());
     ExpectCause(read, cause, detail);
+    InHandler(ask_then, internal::CauseReaderOptions()).IgnoreError();
     EXPECT_EQ(called_back, read);
     EXPECT_EQ(InHandler(ask), Bare(read));
+    InHandler(ask_then).IgnoreError();
     EXPECT_EQ(called_back, Bare(read));
     EXPECT_EQ(desk.Ask(Older{}), Bare(read));
   }

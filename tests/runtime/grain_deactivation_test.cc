@@ -327,6 +327,11 @@ TEST_F(InterleavedWriteTest, AChangeDuringAClearIsKept) {
   EXPECT_EQ(Stored(), "made, total 20 mark 1");
 }
 
+Status NoDiskAfterAnAsk() {
+  return absl::DeadlineExceededError(
+      "no disk; the handler had saved or sent something before, which a retry would repeat");
+}
+
 TEST_F(InterleavedWriteTest, AClearThatFailsLeavesTheSavesBeforeIt) {
   Pending<int64_t> first = AddAfter(10ms, 1);
   Pending<int64_t> second = AddAfter(30ms, 20);
@@ -337,7 +342,7 @@ TEST_F(InterleavedWriteTest, AClearThatFailsLeavesTheSavesBeforeIt) {
   writes_.FailNext(absl::UnavailableError("no disk"));
   ReleaseWrite();
 
-  EXPECT_EQ(cleared.Await().status().message(), "no disk");
+  EXPECT_EQ(cleared.Await().status(), NoDiskAfterAnAsk());
   EXPECT_EQ(Stored(), "made, total 21 mark 2");
 }
 
@@ -379,7 +384,7 @@ TEST_F(GrainDeactivationTest, AFailedSaveFailsAllSuspendedHandlers) {
   Pass(60ms);
 
   EXPECT_EQ(saves.Await().status().message(), "no disk");
-  EXPECT_EQ(waits.Await().status().message(), "no disk");
+  EXPECT_EQ(waits.Await().status(), NoDiskAfterAnAsk());
   EXPECT_EQ(Journal(), "made, not saved, deactivated UNAVAILABLE, destroyed, made, after");
   EXPECT_EQ(grain.Ask(Do{[](Doer& self, Context&) { return *self.total; }}).value(), 0);
 }

@@ -352,7 +352,9 @@ void ComeToRest(StepSystem& system, Grains& world) {
   world.budget = 0;
   for (size_t index = 0; index < world.places.size(); ++index) {
     Errand last{Token(&world, true), kTest, world.NextNumber(kTest, index)};
-    if (absl::IsDeadlineExceeded(world.places[index].ref.Ask(std::move(last)).status())) {
+    const Status answer = world.places[index].ref.Ask(std::move(last)).status();
+    // A save that fails after an effect of its handler has the same code, but is an answer.
+    if (absl::IsDeadlineExceeded(answer) && !std::string(answer.message()).starts_with("no disk")) {
       world.Violate("a grain does not answer, and nothing moves");
     }
   }

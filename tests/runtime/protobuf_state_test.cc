@@ -84,7 +84,7 @@ TEST(ProtobufStateTest, MessagesWithinPlainStructsAreCheckedAndPlainStringsAreNo
   std::string plain;
   ASSERT_EQ(quern::internal::EncodeToStore(shelves, &stored), absl::OkStatus());
   quern::Codec<Shelves>::Encode(shelves, &plain);
-  EXPECT_EQ(stored, plain);
+  EXPECT_THAT(stored, testing::EndsWith(plain));  // behind the layout
 
   shelves.lines[1][1]->set_item(kCutInALetter);
 

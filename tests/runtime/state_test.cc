@@ -113,9 +113,9 @@ TEST_F(StateTest, TheErrorOfATooLargeStateNamesTheShareOfItsMarks) {
 }
 
 // A state whose own work is a save, as that of an outbox.
-struct SavesOnWake : internal::WakeableState {
+struct SavesOnWake : quern::internal::WakeableState {
   explicit SavesOnWake(GrainBase* grain) : WakeableState(grain, 1) {}
-  StatusOr<bool> OnWake(const internal::WakeState&) override {
+  StatusOr<bool> OnWake(const quern::internal::WakeState&) override {
     if (Status saved = Save(); !saved.ok()) return saved;
     return true;
   }
@@ -130,11 +130,11 @@ TEST_F(StateTest, AWakeUpWhoseSaveFailsIsNoDeadLetter) {
     SavesOnWake state{this};
   };
   ASSERT_TRUE(system_.Host<Woken>().ok());
-  const auto woken = system_.Grain<internal::WakeStateApi>("a", "marked");
-  ASSERT_TRUE(woken.Ask(internal::WakeState{}).ok());
+  const auto woken = system_.Grain<quern::internal::WakeStateApi>("a", "marked");
+  ASSERT_TRUE(woken.Ask(quern::internal::WakeState{}).ok());
   store_.FailNext(absl::UnavailableError("the store is away"));
 
-  woken.Tell(internal::WakeState{});
+  woken.Tell(quern::internal::WakeState{});
   system_.WaitUntilQuiet();
 
   EXPECT_TRUE(system_.network_port().Activations().empty()) << "the save has failed";

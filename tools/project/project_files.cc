@@ -64,8 +64,10 @@ struct GreeterApi : quern::Protocol<std::string(Greet), int64_t(Count)> {
 class Greeter : public quern::Grain<GreeterApi> {
  public:
   quern::StatusOr<std::string> On(const Greet& m) {
-    ++*count_;
-    return count_.SaveThen(m.greeting + ", " + key() + "!");
+    return count_.Update([&](int64_t& count) {
+      ++count;
+      return m.greeting + ", " + key() + "!";
+    });
   }
   int64_t On(const Count&) { return *count_; }
 

@@ -4,9 +4,10 @@
 //
 //   struct Order : quern::Grain<OrderApi> {
 //     quern::Status On(const Place& place, quern::Context& context) {
-//       order->item = place.item;
-//       order.Send(context.Grain<WarehouseApi>("main"), Placed{key(), place.item});
-//       return order.Save();  // the item and the message, or neither
+//       return order.Update([&](OrderData& data) {  // the item and the message, or neither
+//         data.item = place.item;
+//         order.Send(context.Grain<WarehouseApi>("main"), Placed{key(), place.item});
+//       });
 //     }
 //     quern::StateWithOutbox<OrderData, Placed> order{this};
 //   };
@@ -82,6 +83,12 @@ class StateWithOutbox final : private outbox::OutboxState {
   // After these, nothing is saved or sent.
   Status Save() { return Write(/*has_value=*/true); }
 
+  // As for a State<T>. If `change` fails, the messages that it has added with Send() are dropped, too.
+  template <typename F>
+  auto Update(F&& change) {
+    return RunUpdate(value_, change, [this] { return Save(); });
+  }
+
   template <typename R>
   StatusOr<R> SaveThen(R reply) {
     if (Status saved = Save(); !saved.ok()) return saved;
@@ -104,15 +111,22 @@ class StateWithOutbox final : private outbox::OutboxState {
   OutboxStats stats() const { return Stats(); }
 
  private:
-  Status EncodeOwnValue(std::string* out) const override {
-    return internal::EncodeToStore(value_, out);
-  }
+  Status EncodeOwnValue(std::string* out) override { return unknown_.Encode(value_, out); }
   Status DecodeOwnValue(uint32_t from, std::string_view bytes) override {
-    if (migrate_ != nullptr && from < value_version()) return migrate_(from, bytes, &value_);
-    return Codec<T>::Decode(bytes, &value_);
+    if (Migrates(from)) return migrate_(from, bytes, &value_);
+    if (from < value_version()) return Codec<T>::Decode(bytes, &value_);
+    return unknown_.Decode(bytes, &value_);
   }
-  void ResetOwnValue() override { value_ = T{}; }
+  void ResetOwnValue() override {
+    value_ = T{};
+    unknown_.Forget();
+  }
+  const internal::Schema* SchemaOfStored(uint32_t from) const override {
+    return Migrates(from) ? nullptr : internal::LayoutSchema<T>();
+  }
+  bool Migrates(uint32_t from) const { return migrate_ != nullptr && from < value_version(); }
 
+  internal::UnknownFields unknown_;
   const Migration migrate_;
   T value_ = internal::EmptyState<T>();
 };

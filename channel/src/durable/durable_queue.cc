@@ -1,6 +1,7 @@
 #include "quern/channel/durable_queue.h"
 
 #include "durable/store_link.h"
+#include "wait/parker.h"
 
 namespace quern::durable {
 namespace {
@@ -15,6 +16,7 @@ Status NoStore(const QueueSpec& queue) {
 
 StatusOr<DurableWrite> QueueView::Add(DurableRecord record) const {
   if (store == nullptr) return NoStore(queue);
+  channel::NoteSend();
   return AwaitStore<StatusOr<DurableWrite>>(
       {}, [&](auto done) { store->Enqueue(queue, std::move(record), timeout, done); });
 }

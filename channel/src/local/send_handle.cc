@@ -158,6 +158,7 @@ Receipt SendHandle::Send(void* value, const SendCall& call, bool waits) const {
       (deadline != kNever && deadline <= core.identity().context.Now())) {
     return TooLate(core);
   }
+  NoteSend();
   const uint64_t key_hash = end.options.choice == ReceiverChoice::kByKey ? HashOfKey(call.key) : 0;
   if (!end.remote()) {
     Locked locked(core);

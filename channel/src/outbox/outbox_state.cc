@@ -25,6 +25,9 @@ struct OutboxState::Parts {
   // The messages for the next write, and the first mistake in them.
   std::vector<Outgoing> staged;
   Status mistake;
+  // Both as they were when the running Update() began.
+  size_t staged_before = 0;
+  Status mistake_before;
 
   // Is held from the check of the wake-up entry until the write has ended, and by OnWake(). So the
   // entry cannot end between the two.
@@ -67,7 +70,29 @@ void OutboxState::Stage(const internal::Cell* receiver, std::string type, std::s
   parts_->staged.push_back({{to->kind, to->key, std::move(type)}, std::move(bytes)});
 }
 
+void OutboxState::BeginUndo() {
+  parts_->staged_before = parts_->staged.size();
+  parts_->mistake_before = parts_->mistake;
+}
+
+void OutboxState::Undo() {
+  parts_->staged.resize(parts_->staged_before);
+  parts_->mistake = parts_->mistake_before;
+}
+
+StatusOr<bool> OutboxState::AddLayout() {
+  const FiberMutexLock lock(parts_->writing);
+  ValueRecord& value = parts_->record.value;
+  if (!value.exists || !PrependLayout(value.version, &value.bytes)) return false;
+  if (Status written = WriteRecord(); !written.ok()) return written;
+  return true;
+}
+
 Status OutboxState::Write(bool has_value) {
+  if (Status idle = CheckNoUpdate(); !idle.ok()) {
+    if (parts_->grain.has_value()) parts_->grain->LoseState(idle);
+    return idle;
+  }
   if (!has_value) ResetOwnValue();
   ValueRecord value{.exists = has_value, .version = has_value ? value_version_ : 0};
   if (!parts_->grain.has_value()) {
@@ -82,8 +107,10 @@ Status OutboxState::Write(bool has_value) {
   const FiberMutexLock lock(parts_->writing);
   Status admitted = grain.state_lost();
   if (admitted.ok() && !encoded.ok()) admitted = internal::CannotStore("its state", encoded);
-  if (admitted.ok())
+  if (admitted.ok()) {
+    const internal::HarmlessCalls harmless;
     admitted = parts_->Admit(std::move(messages), [this] { return WriteRecord(); });
+  }
   if (!admitted.ok()) {
     if (grain.state_lost().ok()) {
       admitted = delivery::Prefixed("save " + grain.id().ToString(), admitted);
@@ -132,7 +159,8 @@ Status OutboxState::WriteRecord() {
 }
 
 Status OutboxState::EncodeValue(std::string* out) const {
-  return internal::EncodeToStore(parts_->record, out);
+  DerivedCodec<Record>::Encode(parts_->record, out);
+  return absl::OkStatus();
 }
 
 Status OutboxState::DecodeValue(uint32_t from, std::string_view bytes) {

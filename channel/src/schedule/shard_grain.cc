@@ -180,6 +180,7 @@ class ShardGrain : public Grain<ShardApi> {
       return;
     }
     waiting_.push_back(std::move(reply));
+    const internal::HarmlessCalls harmless;
     if (waiting_.size() == 1) Self().Tell(Poll{});
   }
 

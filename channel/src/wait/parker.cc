@@ -38,6 +38,10 @@ Time WaitContext::Now() const {
   return runtime != nullptr ? runtime->now() : SystemClock().Now();
 }
 
+void NoteSend() {
+  if (const RuntimeWaits* runtime = RuntimeOfCaller(); runtime != nullptr) runtime->note_effect();
+}
+
 Status CancelledWait() {
   return WithReason(absl::CancelledError("the actor was asked to stop"), Reason::kCancelled);
 }

@@ -37,6 +37,9 @@ struct WaitContext {
   }
 };
 
+// Notes that the caller sends something. If it is a handler, a retry of its ask would repeat that.
+void NoteSend();
+
 enum class WaitEnd : uint8_t {
   kWoken,
   kTimedOut,

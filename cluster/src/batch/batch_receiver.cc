@@ -86,7 +86,8 @@ void BatchReceiver::Begin(const remoting::UserMessage& wire, v1::AskBatch reques
                             .deadline = wire.deadline,
                             .sender = wire.sender,
                             .call_chain = wire.call_chain,
-                            .headers = wire.headers};
+                            .headers = wire.headers,
+                            .peer_layouts = request.layouts()};
   for (int target = 0; target < request.targets_size(); ++target) {
     ask.grain.key = request.targets(target).key();
     ask.target_epoch = FromProto(request.targets(target).epoch());

@@ -21,6 +21,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
     v1::AskBatch request;
     request.set_type_name(std::exchange(batch_.ask.type_name, std::string(kAskBatchType)));
     request.set_body(std::move(batch_.ask.body));
+    if (batch_.ask.layouts != nullptr) request.set_layouts(*std::exchange(batch_.ask.layouts, {}));
     for (const BatchTarget& target : batch_.targets) {
       v1::AskBatch::Target& added = *request.add_targets();
       added.set_key(target.key);

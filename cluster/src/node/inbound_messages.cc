@@ -46,7 +46,8 @@ ArrivedMessage Arrived(const remoting::UserMessage& wire, std::string_view kind)
           .sender = wire.sender,
           .call_chain = wire.call_chain,
           .headers = wire.headers,
-          .asker = wire.asker};
+          .asker = wire.asker,
+          .layouts = wire.peer_layouts};
 }
 
 // The way back for the answer to one ask.
@@ -102,11 +103,9 @@ void InboundMessages::Receive(remoting::UserMessage& wire, Credit credit,
   }
   StatusOr<RemoteMessage> message = inbox_->Decode(arrived);
   if (!message.ok()) {
+    if (back == nullptr) return;
     remoting::UserReply refusal{.status = Named(context_.options.node_id, message.status())};
-    if (back != nullptr) return std::move(back->replier).Send(refusal);
-    context_.options.logger->Log(LogLevel::kWarn, "a tell from a peer was dropped",
-                                 {{"why", message.status().ToString()}});
-    return;
+    return std::move(back->replier).Send(refusal);
   }
   if (wire.grain.kind.empty()) {
     inbox_->DeliverToActor(actor.path, *std::move(message));

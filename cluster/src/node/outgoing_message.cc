@@ -22,6 +22,7 @@ OutgoingMessage::OutgoingMessage(remoting::Network& network, const RemoteMessage
   wire_.actor_path.clear();
   wire_.target_epoch = {};
   wire_.type_name = message.type_name();
+  wire_.layouts = message.layouts();
   wire_.body.clear();
   encoded_ = EncodeBody(message, &wire_.body);
   wire_.sender = message.sender();

@@ -94,8 +94,12 @@ CloseReason BatchDecoder::ReadDeclaration(std::string_view bytes) {
       declaration.id() != types_.size() + 1) {
     return CloseReason::kMalformedFrame;
   }
-  if (types_.size() >= limits::kTypesMax) return CloseReason::kLimit;
-  types_.push_back(std::move(*declaration.mutable_name()));
+  layout_bytes_ += declaration.layouts().size();
+  if (types_.size() >= limits::kTypesMax || layout_bytes_ > limits::kLayoutBytesMax) {
+    return CloseReason::kLimit;
+  }
+  types_.push_back(
+      {std::move(*declaration.mutable_name()), std::move(*declaration.mutable_layouts())});
   return CloseReason::kNone;
 }
 
@@ -114,7 +118,9 @@ CloseReason BatchDecoder::ReadUser(Batch* batch, std::string_view bytes) {
       arrival.type > types_.size()) {
     return CloseReason::kMalformedFrame;
   }
-  message.type_name = types_[arrival.type - 1];
+  const DeclaredType& type = types_[arrival.type - 1];
+  message.type_name = type.name;
+  message.peer_layouts = type.layouts;
   if (!CheckUserMessage(message, limits::kFrameBytesMax).ok()) return CloseReason::kMalformedFrame;
   Status refusal;
   if (!headers_.empty()) {

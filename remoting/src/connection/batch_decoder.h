@@ -52,7 +52,7 @@ class BatchDecoder {
   // Decodes one batch and passes its messages to `sink`.
   //   kMalformedFrame   The frame does not parse.
   //   kUnexpectedFrame  Its sequence number is not the next one.
-  //   kLimit            Too many message types were declared.
+  //   kLimit            Too many message types or layouts were declared.
   //   any other         The reason returned by the sink.
   CloseReason Read(FrameType type, std::string_view body, Time now, BatchSink& sink);
 
@@ -61,6 +61,10 @@ class BatchDecoder {
 
  private:
   struct Batch;
+  struct DeclaredType {
+    std::string name;
+    std::string layouts;
+  };
 
   CloseReason Begin(Batch* batch);
   CloseReason BeginForward(Batch* batch);
@@ -70,7 +74,8 @@ class BatchDecoder {
   CloseReason ReadReply(Batch* batch, std::string_view bytes);
   CloseReason ReadSystem(Batch* batch, std::string_view bytes);
 
-  std::vector<std::string> types_;  // index: type id - 1
+  std::vector<DeclaredType> types_;  // index: type id - 1
+  size_t layout_bytes_ = 0;
   std::array<uint64_t, 3> sequences_{};
   // These are reused to avoid allocations. Asks have a message of their own, because a tell would
   // free the strings of the call chain.

@@ -64,31 +64,55 @@ void BatchEncoder::Append(FrameType type, uint32_t field, std::string_view first
   writer_.AppendLast(message.body);
 }
 
-// Returns the id of a type, and declares it if it is new. Returns 0 if there are too many.
-uint32_t BatchEncoder::TypeOf(std::string_view name) {
-  if (last_type_ != nullptr && last_type_->first == name) return last_type_->second;
-  auto found = types_.find(name);
-  if (found == types_.end()) {
-    if (types_.size() >= limits::kTypesMax) return 0;
-    found = types_.emplace(name, static_cast<uint32_t>(types_.size() + 1)).first;
-    UserBatch batch;
-    wire::v1::TypeDeclaration* declaration = batch.add_types();
-    declaration->set_name(found->first);
-    declaration->set_id(found->second);
-    writer_.Append(batch.SerializeAsString());
+// Returns the id of a type, or 0 if it is new.
+uint32_t BatchEncoder::TypeOf(const EncodedMessage& message) {
+  if (last_type_ != nullptr && last_type_->second.first == message.layouts &&
+      last_type_->first == message.type_name) {
+    return last_type_->second.second;
   }
-  last_type_ = &*found;
-  return found->second;
+  for (auto [type, end] = types_.equal_range(message.type_name); type != end; ++type) {
+    if (type->second.first != message.layouts) continue;
+    last_type_ = &*type;
+    return type->second.second;
+  }
+  return 0;
+}
+
+// Returns the id of the new type, or 0 if a limit is reached.
+uint32_t BatchEncoder::Declare(const EncodedMessage& message) {
+  const size_t bytes = message.layouts == nullptr ? 0 : message.layouts->size();
+  if (types_.size() >= limits::kTypesMax || layout_bytes_ + bytes > limits::kLayoutBytesMax ||
+      !MakeRoom(FrameType::kUserBatch, bytes)) {
+    return 0;
+  }
+  layout_bytes_ += bytes;
+  const auto id = static_cast<uint32_t>(types_.size() + 1);
+  types_.emplace(message.type_name, std::pair(message.layouts, id));
+  UserBatch batch;
+  wire::v1::TypeDeclaration* declaration = batch.add_types();
+  declaration->set_name(std::string(message.type_name));
+  declaration->set_id(id);
+  if (bytes != 0) declaration->set_layouts(*message.layouts);
+  writer_.Append(batch.SerializeAsString());
+  return id;
 }
 
 Status BatchEncoder::AddUser(const EncodedMessage& message, Time now) {
   const size_t bytes = message.fields.size() + message.body.size();
   if (!MakeRoom(FrameType::kUserBatch, bytes)) return DoesNotFit(bytes);
-  const uint32_t type = TypeOf(message.type_name);
+  uint32_t type = TypeOf(message);
+  if (type == 0) [[unlikely]] {
+    type = Declare(message);
+    // The layouts may have taken the room of the message.
+    if (message.layouts != nullptr) MakeRoom(FrameType::kUserBatch, bytes);
+  }
   if (type == 0) {
-    return absl::ResourceExhaustedError("cannot send " + std::string(message.type_name) +
-                                        ": the connection has reached its limit of " +
-                                        std::to_string(limits::kTypesMax) + " message types");
+    return absl::ResourceExhaustedError(
+        "cannot send " + std::string(message.type_name) +
+        ": the connection has reached its limit " +
+        (types_.size() >= limits::kTypesMax
+             ? "of " + std::to_string(limits::kTypesMax) + " message types"
+             : "for the names of fields"));
   }
   Head memory;
   FieldWriter head(memory.data());

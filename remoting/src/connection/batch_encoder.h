@@ -16,6 +16,7 @@
 #include <functional>
 #include <map>
 #include <string>
+#include <utility>
 
 #include "connection/envelope.h"
 #include "connection/frame_writer.h"
@@ -36,7 +37,7 @@ class BatchEncoder {
 
   // Add a message. The last two move the strings out of it. On failure nothing is added.
   //   INVALID_ARGUMENT    The message is too large for the peer's frames.
-  //   RESOURCE_EXHAUSTED  No more message types can be declared.
+  //   RESOURCE_EXHAUSTED  No more message types or layouts can be declared.
   Status AddUser(const EncodedMessage& message, Time now);
   Status AddReply(const EncodedMessage& reply);
   Status AddSystem(uint64_t request_id, SystemBody* body, Time deadline, Time now);
@@ -49,12 +50,17 @@ class BatchEncoder {
   uint64_t user_messages() const { return sequences_[0]; }
 
  private:
+  // The name and the layouts of a type, and its id, from 1. A message has other layouts in a protocol
+  // where it has another reply.
+  using Types = std::multimap<std::string, std::pair<const std::string*, uint32_t>, std::less<>>;
+
   Status Add(const wire::v1::SystemMessage& message);
   bool MakeRoom(FrameType type, size_t bytes);
   Status DoesNotFit(size_t bytes) const;
   void Append(FrameType type, uint32_t field, std::string_view first, std::string_view last,
               const EncodedMessage& message);
-  uint32_t TypeOf(std::string_view name);
+  uint32_t TypeOf(const EncodedMessage& message);
+  uint32_t Declare(const EncodedMessage& message);
   uint64_t& NextSequence(FrameType type);
 
   FrameWriter& writer_;
@@ -62,8 +68,9 @@ class BatchEncoder {
   uint32_t frame_bytes_max_ = limits::kFrameBytesMax;
   bool compress_ = false;
   std::array<uint64_t, 3> sequences_{};
-  std::map<std::string, uint32_t, std::less<>> types_;  // name -> id, from 1
-  const std::pair<const std::string, uint32_t>* last_type_ = nullptr;
+  Types types_;
+  const Types::value_type* last_type_ = nullptr;
+  size_t layout_bytes_ = 0;
 };
 
 }  // namespace quern::remoting

@@ -7,6 +7,7 @@
 #define QUERN_REMOTING_SRC_CONNECTION_ENVELOPE_H_
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -42,6 +43,7 @@ struct EncodedMessage {
   Time deadline = kNever;
   uint64_t flow = 0;
   uint64_t transfer = 0;
+  const std::string* layouts = nullptr;
 };
 
 // The fields of a received message or reply that concern only its connection.

@@ -12,6 +12,7 @@ struct Record {
   uint64_t flow_or_request;  // of a message, and of a reply
   uint64_t pair_or_channel;
   Time::rep deadline;
+  const std::string* layouts;
   uint32_t cost;
   uint32_t fields_bytes;
   uint32_t body_bytes;
@@ -33,6 +34,7 @@ void MessageQueue::Push(const QueuedMessage& message, std::string& body) {
   const Record record{.flow_or_request = is_reply ? encoded.request_id : encoded.flow,
                       .pair_or_channel = is_reply ? message.channel : message.pair,
                       .deadline = encoded.deadline.time_since_epoch().count(),
+                      .layouts = encoded.layouts,
                       .cost = message.cost,
                       .fields_bytes = static_cast<uint32_t>(encoded.fields.size()),
                       .body_bytes = static_cast<uint32_t>(message.is_large ? 0 : body.size()),
@@ -76,7 +78,8 @@ QueuedMessage MessageQueue::Front() {
                                                                  record.body_bytes),
                       .request_id = is_reply ? record.flow_or_request : 0,
                       .deadline = Time(Duration(record.deadline)),
-                      .flow = is_reply ? 0 : record.flow_or_request},
+                      .flow = is_reply ? 0 : record.flow_or_request,
+                      .layouts = record.layouts},
           .pair = is_reply ? 0 : record.pair_or_channel,
           .channel = is_reply ? record.pair_or_channel : 0,
           .cost = record.cost,

@@ -70,7 +70,7 @@ StatusOr<Ref<Api>> SpawnNamed(System& system, std::string_view name,
                               const typename Api::Arguments& arguments,
                               const NamedSpawnOptions& options, IfTaken if_taken) {
   std::string encoded;
-  Codec<typename Api::Arguments>::Encode(arguments, &encoded);
+  EncodeBytes(arguments, &encoded);
   CellPtr<Cell> proxy = NamedProxy(system, kWireTable<Api>, name);
   const Status spawned = SpawnUnderName(*proxy, std::move(encoded), options, if_taken);
   if (!spawned.ok()) return spawned;

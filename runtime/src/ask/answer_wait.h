@@ -32,6 +32,13 @@ class Uninterrupted {
 // Ends an envelope that will not be sent, including the asker's side.
 void RefuseAsk(Envelope* envelope);
 
+// Notes the result of an ask that was not sent, or that was counted as an effect when it began. The
+// calling handler may pass that result on.
+inline void NoteFailedAsk(const Status& result) {
+  if (!absl::IsUnavailable(result)) return;
+  if (HandlerEffects* effects = EffectsOfCaller(); effects != nullptr) effects->NoteUnavailable();
+}
+
 // Gives up an ask like AbandonAsk(). If it went to another node before its deadline, its handler
 // there is notified.
 bool GiveUpAsk(Envelope* envelope, CellServices& services);

@@ -25,18 +25,21 @@ namespace {
 class WaiterCompletion final : public Completion {
  public:
   // The reply to `envelope` goes to `slot`. `asker` is null on a plain thread.
-  WaiterCompletion(CellServices& services, Envelope* envelope, void* slot, const MailboxCell* asker)
-      : waiter_(&services), asker_(asker) {
+  WaiterCompletion(CellServices& services, Envelope* envelope, void* slot, const MailboxCell* asker,
+                   const AnswerWait& wait)
+      : waiter_(&services), asker_(asker), wait_(wait) {
     envelope->ask().slot = slot;
     envelope->ask().completion = this;
   }
   void Done() override { waiter_.Wake(); }
   bool ReadsCauses() const override { return asker_ != nullptr && asker_->ReadsCauses(); }
+  bool MarksHandlerErrors() const override { return wait_.marks_handler_errors; }
   Waiter& waiter() { return waiter_; }
 
  private:
   Waiter waiter_;
   const MailboxCell* const asker_;
+  const AnswerWait& wait_;
 };
 
 // Returns the chain that the handlers of nested asks see: this turn's actor, and the askers that
@@ -102,7 +105,7 @@ QUERN_ALWAYS_INLINE bool AwaitAnswer(Turn* turn, Envelope* envelope, Waiter& wai
 QUERN_ALWAYS_INLINE bool SendFromHandler(Turn& turn, Envelope* envelope, void* slot,
                                          const AnswerWait& wait, Status* status) {
   Cell& cell = *wait.target;
-  WaiterCompletion completion(cell.services(), envelope, slot, turn.cell);
+  WaiterCompletion completion(cell.services(), envelope, slot, turn.cell, wait);
   cell.Post(envelope);
   // An asker further up the chain may have begun to await its own ask after Post() checked for
   // cycles. Check again, now that the message is visible to that asker.
@@ -131,7 +134,7 @@ QUERN_ALWAYS_INLINE bool SendFromHandler(Turn& turn, Envelope* envelope, void* s
 bool SendFromThread(Envelope* envelope, void* slot, const AnswerWait& wait, Status* status) {
   CellServices& services = wait.target->services();
   services.asks().Begun();
-  WaiterCompletion completion(services, envelope, slot, nullptr);
+  WaiterCompletion completion(services, envelope, slot, nullptr, wait);
   AdaptiveSpin spin(services.scheduler());
   CallChain* const chain = envelope->ask().chain;  // null unless the function was offloaded
   if (chain != nullptr) chain->AddRef();
@@ -194,6 +197,8 @@ bool SendFromThread(Envelope* envelope, void* slot, const AnswerWait& wait, Stat
   if (const Headers* headers = ThreadHeaders::Get(); headers != nullptr) {
     SetHeaders(*envelope, *headers);
   }
+  if (const Turn* offloader = OffloadingTurn(); offloader != nullptr)
+    offloader->effects.NoteAction();
   const TellResult result = Tracer::AnyRuns() ? PostTraced(cell, envelope) : cell->Post(envelope);
   ThreadBlocks::Refill(services.scheduler().depot());
   return result;
@@ -205,10 +210,11 @@ bool SendFromThread(Envelope* envelope, void* slot, const AnswerWait& wait, Stat
   return turn.worker->tells().Tell(cell, envelope);
 }
 
-[[gnu::cold]] bool AskUninterrupted(Cell* cell, Envelope* envelope, void* slot,
-                                    const AskOptions& options, Status* status) {
+[[gnu::cold]] bool AskUninterrupted(Cell* cell, Envelope* envelope, void* slot, AskOptions options,
+                                    Status* status) {
   const Uninterrupted guard;
-  return AskAndWait(cell, envelope, slot, {options.timeout, options.reentrancy}, status);
+  options.uninterruptible = false;
+  return AskAndWait(cell, envelope, slot, options, status);
 }
 
 }  // namespace
@@ -223,6 +229,7 @@ TellResult PostTell(Cell* cell, Envelope* envelope) {
     return PostRareTell(cell, envelope);
   }
   envelope->sender_id = turn->cell_id;
+  turn->effects.NoteAction();
   if (!turn->headers.empty()) [[unlikely]] {
     return TellWithHeaders(*turn, cell, envelope);
   }
@@ -242,7 +249,10 @@ bool AskAndWait(Cell* cell, Envelope* envelope, void* slot, const AskOptions& op
   };
   if (cell == nullptr) return refuse(absl::NotFoundError("ask: the Ref is empty"));
   Turn* turn = CurrentTurn();
-  AnswerWait wait{.target = cell, .signature = envelope->signature, .asked = envelope};
+  AnswerWait wait{.target = cell,
+                  .signature = envelope->signature,
+                  .asked = envelope,
+                  .marks_handler_errors = options.mark_handler_errors};
   Status ready = PrepareAsk(turn, *cell, envelope, options.timeout, &wait.since);
   if (ready.ok() && turn != nullptr && turn->worker->runners().crowded()) [[unlikely]] {
     Admission& admission = turn->worker->admission();
@@ -257,16 +267,22 @@ bool AskAndWait(Cell* cell, Envelope* envelope, void* slot, const AskOptions& op
   }
   if (!ready.ok()) {
     if (turn != nullptr && turn->cancelled && turn->cancellable) Waiter::NoteRefused(*turn);
+    NoteFailedAsk(ready);
     return refuse(std::move(ready));
   }
   if (turn == nullptr) {
-    return Tracer::AnyRuns() ? SendTraced(envelope, slot, wait, status)
-                             : SendFromThread(envelope, slot, wait, status);
+    const bool answered = Tracer::AnyRuns() ? SendTraced(envelope, slot, wait, status)
+                                            : SendFromThread(envelope, slot, wait, status);
+    if (const Turn* offloader = OffloadingTurn(); offloader != nullptr) {
+      offloader->effects.NoteResult(answered ? StatusInSlot(slot) : *status);
+    }
+    return answered;
   }
   WorkerCounts& counts = turn->worker->counts();
   counts.AskBegun();
   const bool answered = SendFromHandler(*turn, envelope, slot, wait, status);
   counts.AskEnded();
+  turn->effects.NoteResult(answered ? StatusInSlot(slot) : *status);
   if (!turn->piped) {
     if (ReentrancyState* counted = turn->cell->reentrancy(); counted != nullptr)
       counted->LeaveSlot();

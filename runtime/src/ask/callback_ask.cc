@@ -89,6 +89,11 @@ void CallbackAsk::Post(void* slot, Time deadline) {
   envelope->ask().slot = slot;
   envelope->ask().completion = this;
   reads_causes_ = turn != nullptr && turn->cell->ReadsCauses();
+  if (turn != nullptr && turn->envelope != nullptr && turn->envelope->is_ask()) {
+    // The callback may pass its result to a Deferred before the handler has ended.
+    if (turn->effects.acted()) NoteEffectsForDeferred(turn->envelope);
+    turn->effects.NoteStart();
+  }
   const std::shared_ptr<CallbackAsk> keep = self_;  // Post() may call Done()
   if (turn != nullptr && !turn->piped && turn->cell->open_work() != nullptr) {
     self_ = {std::make_shared<AskerAtWork>(keep, *turn->cell, deadline), this};
@@ -111,12 +116,17 @@ void CallbackAsk::Refuse(Status why) {
   const std::shared_ptr<CallbackAsk> keep = End();
   owns_envelope_ = false;
   RefuseAsk(envelope_);
+  NoteFailedAsk(why);
   Finish(&why);
 }
 
 void CallbackAsk::Done() {
   cell_->services().CountAskEnded();
   const std::shared_ptr<CallbackAsk> keep = End();
+  // A refusal may come on the asker's own turn.
+  const Turn* const turn = CurrentTurn();
+  if (turn != nullptr && turn->envelope != envelope_)
+    NoteFailedAsk(StatusInSlot(envelope_->ask().slot));
   Finish(nullptr);
 }
 

@@ -5,6 +5,7 @@
 #include "cell/mailbox_cell.h"
 #include "cell/open_work.h"
 #include "messaging/envelope_extra.h"
+#include "messaging/handler_error.h"
 #include "quern/runtime/context.h"
 #include "trace/message_spans.h"
 #include "trace/tracer.h"
@@ -53,7 +54,15 @@ void* DeferredReply::Claim() {
   return nullptr;
 }
 
-void DeferredReply::Finish() {
+void DeferredReply::Finish(bool is_error) {
+  if (is_error) {
+    const Turn* const turn = CurrentTurn();
+    const bool had_effects =
+        turn != nullptr && turn->envelope == envelope_
+            ? turn->effects.acted() && turn->effects.met_unavailable()
+            : (envelope_->ask_state.load(std::memory_order_relaxed) & Envelope::kEffects) != 0;
+    ReviseError(envelope_, had_effects);
+  }
   if (Tracer::AnyRuns()) {
     EndDeferredSpan(cell_->services(), *envelope_, StatusInSlot(envelope_->ask().slot));
   }

@@ -48,6 +48,7 @@ void PendingReply::Start(Envelope* envelope, const AskOptions& options) {
   std::optional<Uninterrupted> guard;
   if (options.uninterruptible) guard.emplace();
   uninterruptible_ = options.uninterruptible;
+  marks_handler_errors_ = options.mark_handler_errors;
   Turn* turn = CurrentTurn();
   if (Status ready = Prepare(turn, envelope, options); !ready.ok()) {
     RefuseAsk(envelope);
@@ -61,6 +62,7 @@ void PendingReply::Start(Envelope* envelope, const AskOptions& options) {
   if (work_ != nullptr) work_->Begin(deadline_);
   // The span ends at once, because the thread does not wait here.
   if (turn == nullptr && Tracer::AnyRuns()) BeginTrace(*services(), *target_, *envelope);
+  if (HandlerEffects* effects = EffectsOfCaller(); effects != nullptr) effects->NoteStart();
   services()->CountAskBegun();
   target_->Post(envelope);
 }
@@ -250,7 +252,11 @@ PendingReply* StartAsk(Cell* cell, Envelope* envelope, const AskOptions& options
 
 bool IsAnswered(PendingReply& ask) { return ask.answered(); }
 void LinkAwait(PendingReply& ask) { ask.Link(); }
-bool AwaitAsk(PendingReply& ask, Status* status) { return ask.Await(status); }
+bool AwaitAsk(PendingReply& ask, Status* status) {
+  const bool answered = ask.Await(status);
+  NoteFailedAsk(answered ? StatusInSlot(ask.slot()) : *status);
+  return answered;
+}
 void* SlotOfAsk(PendingReply& ask) { return ask.slot(); }
 void CancelAsk(PendingReply& ask) { ask.Cancel(); }
 void FreePending(PendingReply* ask) { ask->Free(); }

@@ -75,6 +75,7 @@ class alignas(kMessageAlignmentMax) PendingReply final : public Completion {
   // Called by the replier.
   void Done() override;
   bool ReadsCauses() const override;
+  bool MarksHandlerErrors() const override { return marks_handler_errors_; }
 
  private:
   ~PendingReply();
@@ -98,6 +99,7 @@ class alignas(kMessageAlignmentMax) PendingReply final : public Completion {
   ReentrancyState* in_flight_ = nullptr;
   bool open_ = false;
   bool uninterruptible_ = false;
+  bool marks_handler_errors_ = false;
   Status failure_;
   Time asked_at_{};
   Time deadline_ = kNever;

@@ -37,6 +37,7 @@ class ReplyNotice final : private Completion {
 
  private:
   bool ReadsCauses() const override { return asker_->ReadsCauses(); }
+  bool MarksHandlerErrors() const override { return asker_->MarksHandlerErrors(); }
 
   void Done() override {
     Withdraw();

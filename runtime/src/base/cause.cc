@@ -31,6 +31,8 @@ std::string_view CauseName(ErrorCause cause) {
       return "threw_at_a_stop";
     case ErrorCause::kNoNetwork:
       return "no_network";
+    case ErrorCause::kFromHandler:
+      return "from_handler";
     case ErrorCause::kOption:
       return "option";
     case ErrorCause::kNeedsKey:
@@ -92,6 +94,13 @@ bool HasCause(const Status& status, ErrorCause cause, std::string_view detail) {
   return !status.ok() && std::ranges::count(CauseLines(status), CauseLine(cause, detail)) != 0;
 }
 
+Status WithoutCause(Status status, ErrorCause cause) {
+  std::vector<std::string> lines = CauseLines(status);
+  const auto is_it = [cause](const std::string& line) { return IsLineOf(line, cause); };
+  if (std::erase_if(lines, is_it) != 0) SetCauseLines(status, lines);
+  return status;
+}
+
 Status WithoutReceiverCauses(Status status) {
   std::vector<std::string> lines = CauseLines(status);
   const size_t erased = std::erase_if(lines, [](const std::string& line) {
@@ -125,3 +134,7 @@ Status StopError(std::string_view text, std::string_view path) {
 }
 
 }  // namespace quern::internal
+
+bool quern::IsHandlerError(const Status& status) {
+  return internal::HasCause(status, internal::ErrorCause::kFromHandler);
+}

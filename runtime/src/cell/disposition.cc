@@ -80,6 +80,7 @@ void CarryOut(Turn& turn, Envelope* envelope) {
     const uint32_t old =
         envelope->ask_state.fetch_and(~Envelope::kAside, std::memory_order_acq_rel);
     if ((old & Envelope::kClaimed) != 0) return FinishEnvelope(envelope);  // the asker has given up
+    if (turn.effects.any()) envelope->flags |= Envelope::kActed;
   }
   if (disposition == Disposition::kStash || to.get() == &cell) {
     KeepTick(cell, envelope);

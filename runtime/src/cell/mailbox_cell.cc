@@ -9,6 +9,7 @@
 #include "cell/actor_timers.h"
 #include "cell/disposition.h"
 #include "cell/message_loop.h"
+#include "messaging/handler_error.h"
 #include "messaging/prefetch.h"
 #include "metrics/hot_cells.h"
 #include "quern/runtime/context.h"
@@ -183,6 +184,7 @@ bool MailboxCell::BeginAskOrExtra(Turn& turn, Envelope* envelope) {
     return false;
   }
   ask.Begin(now);
+  turn.effects.Reset((envelope->flags & Envelope::kActed) != 0);
   return true;
 }
 
@@ -195,10 +197,11 @@ MailboxCell::Failed MailboxCell::EndThrown(Turn& turn, Envelope* envelope,
   Undecide(turn, envelope);
   OnThrown(turn, *thrown);
   if (KeepsForRetry(turn, envelope, *status)) {
+    if (turn.effects.any()) envelope->flags |= Envelope::kActed;
     EndMessage(turn);
     return status;
   }
-  FailAsk(envelope, *status);
+  FailAsk(envelope, AsHandlerError(*status));
   EndMessage(turn);
   FinishEnvelope(envelope);
   return status;

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "cell/turn.h"
 #include "messaging/envelope_extra.h"
+#include "messaging/handler_error.h"
 #include "scheduler/waiter.h"
 #include "scheduler/worker.h"
 
@@ -41,7 +43,9 @@ const ScheduledTurn* ReentrancyState::FindParked(const Envelope* asked) const {
 
 void ReentrancyState::FailParkedAsks(const Status& why) const {
   for (const ScheduledTurn* turn : parked_) {
-    if (turn->envelope != nullptr) FailAsk(turn->envelope, why);
+    // A handler that waits for an answer has sent its ask.
+    const bool had_effects = turn->effects.any() || static_cast<const Turn*>(turn)->wait != nullptr;
+    if (turn->envelope != nullptr) FailAsk(turn->envelope, had_effects ? AfterEffects(why) : why);
   }
 }
 

@@ -22,6 +22,7 @@ struct AnswerWait {
   Envelope* asked = nullptr;             // held by the asker; null: it waits for one of several
   Time since{};
   bool open = false;  // other handlers of the asker run during the wait
+  bool marks_handler_errors = false;
 };
 
 // Says what the turn does with a message after its handler has returned.
@@ -49,6 +50,13 @@ struct Turn : ScheduledTurn {
 inline Turn* CurrentTurn() { return static_cast<Turn*>(CurrentScheduledTurn()); }
 // Returns the turn that waits for the offloaded function on this thread, or null.
 inline const Turn* OffloadingTurn() { return static_cast<const Turn*>(OffloadPool::Offloader()); }
+
+// Returns the effects of the handler that the calling code belongs to, or null.
+inline HandlerEffects* EffectsOfCaller() {
+  const Turn* turn = CurrentTurn();
+  if (turn == nullptr) turn = OffloadingTurn();
+  return turn == nullptr ? nullptr : &turn->effects;
+}
 
 // Returns the call chain of the message being handled, or null. A borrowed pointer.
 inline CallChain* AskersOf(const Turn& turn) {

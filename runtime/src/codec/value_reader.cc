@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "codec/own_layout.h"
 #include "codec/wire_format.h"
 #include "codec/wire_input.h"
 #include "codec/wire_time.h"
@@ -36,6 +37,7 @@ class ValueReader {
   }
 
   Status Why(const Schema& root) const;
+  bool has_skipped() const { return has_skipped_; }  // a field or an alternative that is unknown
 
  private:
   bool Fail(const char* why) {
@@ -78,6 +80,7 @@ class ValueReader {
 
   size_t memory_left_;
   int depth_ = 0;
+  bool has_skipped_ = false;
   // The source of the elements of the container that is being read.
   const Schema* element_ = nullptr;
   WireInput* input_ = nullptr;
@@ -126,6 +129,7 @@ bool ValueReader::Message(const Schema& schema, WireInput in, void* value) {
     const uint32_t index = tag.number - 1;
     if (index >= schema.count) {
       if (!in.Skip(tag.type)) return Malformed();
+      has_skipped_ = true;
       continue;
     }
     const SchemaField& field = schema.fields[index];
@@ -249,6 +253,7 @@ bool ValueReader::Variant(const Schema& schema, WireInput body, void* value) {
     if (!body.Tag(&tag)) return Malformed();
     if (tag.number > schema.count) {
       if (!body.Skip(tag.type)) return Malformed();
+      has_skipped_ = true;
       continue;
     }
     void* made = schema.renew(value, tag.number - 1);
@@ -374,9 +379,38 @@ Status NoFunctionForKeys() {
       "std::greater<>");
 }
 
-Status ReadValue(const Schema& schema, std::string_view bytes, void* value) {
+namespace {
+
+Status ReadByPosition(const Schema& schema, std::string_view bytes, void* value,
+                      bool* has_unknown) {
   ValueReader reader(bytes.size());
-  return reader.Message(schema, WireInput(bytes), value) ? absl::OkStatus() : reader.Why(schema);
+  if (!reader.Message(schema, WireInput(bytes), value)) return reader.Why(schema);
+  if (has_unknown != nullptr && reader.has_skipped()) *has_unknown = true;
+  return absl::OkStatus();
+}
+
+[[gnu::noinline]] Status ReadByName(const Schema& schema, std::string_view bytes, void* value,
+                                    bool* has_unknown) {
+  const DescribedValue described = SplitLayout(bytes);
+  const OwnLayout& own = OwnLayout::Of(schema);
+  if (described.layout.empty() || described.layout == own.bytes()) {
+    return ReadByPosition(schema, described.value, value, has_unknown);
+  }
+  const StatusOr<TranslationPtr> translation = own.From(described.layout);
+  if (!translation.ok()) return translation.status();
+  std::string translated;
+  bool dropped = false;
+  Status applied = (*translation)->Apply(described.value, &translated, &dropped);
+  if (!applied.ok()) return applied;
+  if (has_unknown != nullptr) *has_unknown = dropped;
+  return ReadByPosition(schema, translated, value, has_unknown);
+}
+
+}  // namespace
+
+Status ReadValue(const Schema& schema, std::string_view bytes, void* value, bool* has_unknown) {
+  if (bytes.starts_with(kLayoutTag)) return ReadByName(schema, bytes, value, has_unknown);
+  return ReadByPosition(schema, bytes, value, has_unknown);
 }
 
 }  // namespace quern::internal

@@ -6,6 +6,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <string>
+#include <string_view>
 
 #include "quern/runtime/internal/schema.h"
 
@@ -33,6 +35,25 @@ constexpr WireType WireTypeOf(SchemaKind kind) {
   if (IsInteger(kind)) return WireType::kVarint;
   if (kind == SchemaKind::kDouble) return WireType::kFixed64;
   return kind == SchemaKind::kFloat ? WireType::kFixed32 : WireType::kLength;
+}
+
+// These write from front to back, for the rare paths. ValueWriter has faster ones.
+inline void AppendVarint(uint64_t value, std::string* out) {
+  for (; value >= 0x80; value >>= 7) out->push_back(static_cast<char>(value | 0x80));
+  out->push_back(static_cast<char>(value));
+}
+inline void AppendTag(uint32_t number, WireType type, std::string* out) {
+  AppendVarint(uint64_t{number} << 3 | static_cast<uint64_t>(type), out);
+}
+inline void AppendBody(std::string_view body, std::string* out) {
+  AppendVarint(body.size(), out);
+  out->append(body);
+}
+// Puts their length in front of the bytes from `begin` on.
+inline void InsertLength(size_t begin, std::string* out) {
+  std::string length;
+  AppendVarint(out->size() - begin, &length);
+  out->insert(begin, length);
 }
 
 inline size_t OffsetOf(const Schema& schema, const SchemaField& field) {

@@ -19,6 +19,14 @@ struct WireTag {
   WireType type;
 };
 
+// A field of any type. The views point into the input.
+struct WireField {
+  uint32_t number = 0;
+  WireType type = WireType::kVarint;
+  std::string_view value = {};  // all bytes behind the tag
+  std::string_view body = {};   // with kLength: those behind the length
+};
+
 class WireInput {
  public:
   WireInput() = default;
@@ -74,6 +82,16 @@ class WireInput {
         return false;
       }
     }
+    return true;
+  }
+
+  bool Field(WireField* field) {
+    WireTag tag;
+    if (!Tag(&tag)) return false;
+    const char* const begin = at_;
+    WireInput body;
+    if (!(tag.type == WireType::kLength ? Body(&body) : Skip(tag.type))) return false;
+    *field = {tag.number, tag.type, {begin, static_cast<size_t>(at_ - begin)}, body.rest()};
     return true;
   }
 

@@ -8,6 +8,7 @@
 #include "cell/disposition.h"
 #include "grain/services.h"
 #include "messaging/envelope_extra.h"
+#include "messaging/handler_error.h"
 #include "quern/runtime/logger.h"
 #include "trace/message_spans.h"
 
@@ -74,7 +75,7 @@ Status FilteredCall::RunHandler() {
   Undecide(context_->turn(), envelope_);
   outcome_ = DescribeException(thrown, envelope_->signature->message_name);
   FailHandlerSpan(context_->turn(), outcome_);
-  FailAsk(envelope_, outcome_);
+  FailAsk(envelope_, AsHandlerError(outcome_));
   return outcome_;
 }
 

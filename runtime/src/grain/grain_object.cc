@@ -8,6 +8,7 @@
 
 #include "grain/activation.h"
 #include "grain/store_call.h"
+#include "messaging/handler_error.h"
 #include "quern/runtime/limits.h"
 #include "quern/runtime/state.h"
 #include "quern/support/backoff.h"
@@ -171,7 +172,10 @@ ActorTimers* GrainObject::Timers(bool make) {
 void GrainObject::LoseState(const Status& why) {
   if (state_lost_.ok()) state_lost_ = why;
   const Turn* turn = CurrentTurn();
-  if (turn != nullptr && turn->envelope != nullptr) FailAsk(turn->envelope, why);
+  if (turn != nullptr && turn->envelope != nullptr) {
+    turn->effects.NoteUnavailable();  // a Deferred may pass `why` on
+    FailAsk(turn->envelope, turn->effects.any() ? AfterEffects(why) : why);
+  }
   if (activation_.reentrant()) activation_.reentrancy()->FailParkedAsks(why);
 }
 

@@ -3,10 +3,12 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <absl/strings/cord.h>
 #include <absl/strings/str_cat.h>
 
+#include "codec/own_layout.h"
 #include "grain/activation.h"
 #include "grain/store_call.h"
 #include "quern/runtime/grain.h"
@@ -105,6 +107,16 @@ Status StateDoesNotParse(StateVersions versions, const Status& error) {
                                versions.program, ") does not parse: ", error.message()));
 }
 
+struct StateBase::Updates {
+  FiberMutex one_at_a_time;
+  bool runs = false;
+  const Turn* turn = nullptr;  // on which it runs
+  // The former value of each mark that it has set.
+  std::vector<std::pair<std::string, uint64_t>> marks;
+};
+
+StateBase::~StateBase() = default;
+
 StateBase::StateBase(GrainBase* grain, uint32_t schema_version)
     : schema_version_(schema_version), in_system_(grain->activation_ != nullptr) {
   if (grain->state_ != nullptr) {
@@ -120,6 +132,7 @@ uint64_t StateBase::mark(std::string_view source) const {
 }
 
 void StateBase::set_mark(std::string_view source, uint64_t sequence) {
+  if (updates_ != nullptr && updates_->runs) updates_->marks.emplace_back(source, mark(source));
   const auto found = marks_.find(source);
   if (found == marks_.end()) {
     if (sequence != 0) marks_.emplace(source, sequence);
@@ -148,6 +161,70 @@ Status StateBase::Load(Activation* activation, ClaimedState claimed) {
   return StateDoesNotParse(versions, decoded);
 }
 
+Status StateBase::BeginUpdate() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+  if (updates_ == nullptr) updates_ = std::make_unique<Updates>();
+  const Turn* const turn = CurrentTurn();
+  // A fiber of a group may belong to the running update, which would wait for it.
+  if (updates_->runs && (turn == updates_->turn || turn == nullptr ||
+                         (turn->in_group && turn->envelope == updates_->turn->envelope))) {
+    return CheckNoUpdate();
+  }
+  updates_->one_at_a_time.Lock();
+  updates_->runs = true;
+  updates_->turn = turn;
+  BeginUndo();
+  return absl::OkStatus();
+}
+
+void StateBase::EndUpdate(bool undo) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+  updates_->runs = false;
+  for (auto& marks = updates_->marks; !marks.empty(); marks.pop_back()) {
+    if (undo) set_mark(marks.back().first, marks.back().second);
+  }
+  if (undo) Undo();
+  updates_->one_at_a_time.Unlock();
+}
+
+Status StateBase::CheckNoUpdate() const {
+  if (updates_ == nullptr || !updates_->runs) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "the state cannot be written while the function of an Update() runs, which may still fail; "
+      "Update() saves when that function has returned");
+}
+
+bool StateBase::PrependLayout(uint32_t from, std::string* bytes) const {
+  const Schema* const schema = SchemaOfStored(from);
+  const DescribedValue stored = SplitLayout(*bytes);
+  if (schema == nullptr || schema->count == 0 || !stored.layout.empty()) return false;
+  *bytes = JoinLayout({.layout = OwnLayout::Of(*schema).bytes(), .value = stored.value});
+  return true;
+}
+
+// The value in memory may have unsaved changes, so the record is read again.
+StatusOr<bool> StateBase::AddLayout() {
+  const MailboxHold hold(*activation_);
+  const FiberMutexLock lock(writing_);
+  GrainObject& object = activation_->object();
+  if (!object.state_lost().ok()) return object.state_lost();
+  if (!exists_) return false;
+  const GrainKind& kind = activation_->kind();
+  const Duration timeout = kind.options.state_timeout;
+  StatusOr<ClaimedState> stored = AwaitStore<ClaimedState>(*activation_, timeout, [&](auto done) {
+    kind.state_store->Claim(claim_.id, claim_.epoch, timeout, std::move(done));
+  });
+  const bool adds = stored.ok() && stored->exists &&
+                    PrependLayout(stored->snapshot.schema_version, &stored->snapshot.data);
+  StatusOr<StateClaim> written = !stored.ok() ? StatusOr<StateClaim>(stored.status())
+                                 : adds ? WriteRecord(*activation_, stored->claim, stored->snapshot)
+                                        : stored->claim;
+  if (!written.ok()) {
+    object.LoseState(written.status());
+    return written.status();
+  }
+  claim_ = *std::move(written);
+  return adds;
+}
+
 Status StateBase::Save() { return Write(Operation::kSave); }
 
 Status StateBase::Clear() { return Write(Operation::kClear); }
@@ -156,6 +233,11 @@ Status StateBase::Write(Operation operation) {
   if (in_system_ && activation_ == nullptr) {
     return absl::FailedPreconditionError(
         "the state cannot be written before OnActivate, because it has not been claimed yet");
+  }
+  // An outbox checks this itself, because it also writes the stored value again on its own.
+  if (Status idle = CheckNoUpdate(); !idle.ok() && schema_version_ != kOutboxRecordVersion) {
+    if (in_system_) activation_->object().LoseState(idle);
+    return idle;
   }
   // The value is reset or encoded before the first wait. Changes that other handlers or fibers make
   // during a wait belong to their own writes, which follow in the order of their calls.
@@ -186,6 +268,7 @@ Status StateBase::Write(Operation operation) {
   if (!encoded.ok()) return fail(CannotStore("its state", encoded));
   StatusOr<StateClaim> written = WriteRecord(*activation_, claim_, std::move(snapshot));
   if (!written.ok()) return fail(written.status());
+  if (HandlerEffects* effects = EffectsOfCaller(); effects != nullptr) effects->NoteAction();
   claim_ = *std::move(written);
   Settle(operation);
   return absl::OkStatus();

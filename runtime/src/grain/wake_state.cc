@@ -21,11 +21,17 @@ void RunWake(void* state, Envelope* envelope, Context& context) {
                        {{"why", done.status().ToString()}});
 }
 
+void RunAddLayout(void* state, Envelope* envelope, Context&) {
+  AnswerWith<bool>(envelope, state == nullptr ? StatusOr<bool>(false)
+                                              : static_cast<StateBase*>(state)->AddLayout());
+}
+
 }  // namespace
 
 const WireTable& WakeStateWire() { return kWireTable<WakeStateApi>; }
 
 Thunk WakeStateHandler(const Envelope& envelope) {
+  if (envelope.signature == &kSignature<bool(AddLayout)>) return &RunAddLayout;
   return envelope.signature == &kSignature<bool(WakeState)> ? &RunWake : nullptr;
 }
 

@@ -1,5 +1,5 @@
-// The handler of WakeState (quern/runtime/internal/grain_access.h). The tables of a kind do not list
-// that message, so these functions are tried after them. Thread-safe.
+// The handlers of WakeStateApi (quern/runtime/internal/grain_access.h). The tables of a kind do not
+// list its messages, so these functions are tried after them. Thread-safe.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_WAKE_STATE_H_
 #define QUERN_RUNTIME_SRC_GRAIN_WAKE_STATE_H_
@@ -9,7 +9,7 @@
 
 namespace quern::internal {
 
-// Returns the table whose only entry is WakeState.
+// Returns the table of WakeStateApi.
 const WireTable& WakeStateWire();
 
 // Returns null for any other message. The first argument of the handler is the StateBase of the

@@ -54,7 +54,8 @@ Status EncodedTarget::Send(const WireEntry& type, InboundMessage message) const 
                          message.sender, message.call_chain, message.headers, message.asker};
   if (is_ask) {
     arrived.on_reply = [on_reply = std::move(message.on_reply)](EncodedReply& reply) mutable {
-      reply.status = WithoutReceiverCauses(std::move(reply.status));
+      reply.status =
+          WithoutCause(WithoutReceiverCauses(std::move(reply.status)), ErrorCause::kFromHandler);
       on_reply(reply);
     };
   }

@@ -7,7 +7,9 @@
 #include "memory/blocks.h"
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
+#include "messaging/handler_error.h"
 #include "messaging/route_load.h"
+#include "quern/runtime/check.h"
 #include "quern/runtime/internal/cause.h"
 #include "scheduler/runnable.h"
 
@@ -47,6 +49,11 @@ inline void EndEnvelope(Envelope* envelope) {
   if (!(envelope->flags & Envelope::kQueued)) ReleaseBlock(envelope);
 }
 
+bool StatusOrBeginsWithItsStatus() {
+  const StatusOr<long double> probe = 0;
+  return static_cast<const void*>(&probe.status()) == &probe;
+}
+
 constexpr char kNoAnswer[] = "the handler has ended without an answer";
 
 // Sets `bits` unless one of `taken` is set already.
@@ -65,13 +72,20 @@ bool ClaimUnless(Envelope* envelope, uint32_t taken, uint32_t bits) {
 // Answers with an error. The caller has claimed the reply.
 void AnswerError(Envelope* envelope, Status why) {
   if (!envelope->ask().completion->ReadsCauses()) why = WithoutReceiverCauses(std::move(why));
-  envelope->signature->construct_error(envelope->ask().slot, std::move(why));
+  // Only the owner of an envelope answers UNAVAILABLE, so it may read the flags.
+  if (absl::IsUnavailable(why) && (envelope->flags & Envelope::kActed) != 0)
+    why = AfterEffects(why);
+  envelope->signature->construct_error(envelope->ask().slot, ForAsker(*envelope, std::move(why)));
   FinishReply(envelope);
 }
 
 // Called when the handler has returned: its Deferred answers from now on. If the Deferred was
 // dropped just before kHandled was set, it has left the answer to this function.
 void LeaveToDeferred(Envelope* envelope) {
+  if (const ScheduledTurn* turn = CurrentScheduledTurn();
+      turn != nullptr && turn->effects.acted()) {
+    NoteEffectsForDeferred(envelope);
+  }
   const uint32_t old = envelope->ask_state.fetch_or(Envelope::kHandled, std::memory_order_acq_rel);
   if ((old & (Envelope::kDeferred | Envelope::kClaimed)) == 0 && ClaimDeferred(envelope)) {
     AnswerError(envelope, absl::AbortedError(kNoAnswer));
@@ -157,6 +171,13 @@ void CopyOrigin(const Envelope& original, Envelope& copy) {
   SetHeaders(copy, HeadersOf(original));
 }
 
+// A slot holds a Status or a StatusOr, whose first member is a Status. Abseil does not promise that
+// layout, so it is checked. A function in Signature would add code to each message type instead.
+const Status& StatusInSlot(const void* slot) {
+  QUERN_CHECK(StatusOrBeginsWithItsStatus());
+  return *static_cast<const Status*>(slot);
+}
+
 bool FailAsk(Envelope* envelope, Status why) {
   if (!envelope->is_ask() || !ClaimReply(envelope)) return false;
   AnswerError(envelope, std::move(why));
@@ -211,6 +232,15 @@ bool ClaimDeferred(Envelope* envelope) {
   return ClaimUnless(envelope, Envelope::kClaimed, Envelope::kClaimed);
 }
 
+void NoteEffectsForDeferred(Envelope* envelope) {
+  // Relaxed: what passes the Deferred or a result to another thread orders this before the answer.
+  uint32_t state = envelope->ask_state.load(std::memory_order_relaxed);
+  while ((state & Envelope::kDeferred) != 0 &&
+         !envelope->ask_state.compare_exchange_weak(state, state | Envelope::kEffects,
+                                                    std::memory_order_relaxed)) {
+  }
+}
+
 void EndDeferral(Envelope* envelope) {
   constexpr uint32_t kBothGone = Envelope::kReplierGone | Envelope::kAskerGone;
   constexpr uint32_t kLate = Envelope::kGivenUp | Envelope::kHandled;
@@ -221,10 +251,11 @@ void EndDeferral(Envelope* envelope) {
 }
 
 void DropDeferral(Envelope* envelope, const Cell& handler) {
+  constexpr uint32_t kOfDeferred = Envelope::kDeferred | Envelope::kEffects;
   uint32_t state = envelope->ask_state.load(std::memory_order_relaxed);
   // While the handler runs, leave the answer to its end.
   while ((state & (Envelope::kHandled | Envelope::kClaimed)) == 0) {
-    if (envelope->ask_state.compare_exchange_weak(state, state & ~Envelope::kDeferred,
+    if (envelope->ask_state.compare_exchange_weak(state, state & ~kOfDeferred,
                                                   std::memory_order_acq_rel)) {
       return;
     }

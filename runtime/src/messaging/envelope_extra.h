@@ -50,7 +50,10 @@ class EnvelopeExtra : public InBlock {
   const WireEntry* wire = nullptr;  // encodes the message and its reply
   CellPtr<Cell> target;  // set if the message was sent on this node; keeps the system alive
   std::vector<std::string> call_chain;  // paths; see RemoteMessage::call_chain()
-  std::shared_ptr<TickMark> tick;       // notifies a repeating timer when this tick has ended
+  // The bytes of a message from a peer, if they have fields that this program lacks. It is forwarded
+  // as those.
+  std::unique_ptr<const std::string> original;
+  std::shared_ptr<TickMark> tick;  // notifies a repeating timer when this tick has ended
   bool is_tick = false;
   bool tick_begun = false;     // the tick's handler has begun, and has not put it aside for later
   bool own_result = false;     // the result of a pipe, sent to the actor that started the pipe
@@ -93,11 +96,16 @@ void ReleaseAsker(Envelope* envelope);
 // then not touch the envelope again. False if the reply has been written or is being written.
 bool AbandonAsk(Envelope* envelope);
 
+// Returns the status of the reply in the slot of an ask, whatever the type of that reply is.
+const Status& StatusInSlot(const void* slot);
+
 // For a Deferred. Once it has set kDeferred, it may answer the ask, and the block stays until
 // EndDeferral() or DropDeferral().
 //
 // Returns true if the caller may construct the reply; it must then call FinishReply().
 bool ClaimDeferred(Envelope* envelope);
+// For the handler: notes that it has had effects, if it has a Deferred.
+void NoteEffectsForDeferred(Envelope* envelope);
 // Releases the block after the ask was answered, by this Deferred or otherwise.
 void EndDeferral(Envelope* envelope);
 // Releases the block without an answer. The ask is answered ABORTED with the path of `handler`,

@@ -10,6 +10,7 @@
 #include "network/codec_scope.h"
 #include "network/proxy_cell.h"
 #include "network/services.h"
+#include "network/wire_layouts.h"
 #include "quern/runtime/network_port.h"
 
 namespace quern {
@@ -93,8 +94,18 @@ bool RemoteMessage::given_up() const {
          (envelope_->ask_state.load(std::memory_order_relaxed) & Envelope::kGivenUp) != 0;
 }
 
+const std::string* RemoteMessage::layouts() const {
+  const std::string& layouts = internal::LayoutsOf(*Extra(envelope_).wire);
+  return layouts.empty() ? nullptr : &layouts;
+}
+
 void RemoteMessage::Encode(std::string* out) const {
-  Extra(envelope_).wire->encode(envelope_->message(), out);
+  const EnvelopeExtra& extra = Extra(envelope_);
+  if (extra.original != nullptr) [[unlikely]] {
+    out->append(*extra.original);
+    return;
+  }
+  extra.wire->encode(envelope_->message(), out);
 }
 
 void RemoteMessage::Complete(std::string_view encoded_reply, const SenderStamp& from) && {

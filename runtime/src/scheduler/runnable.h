@@ -20,6 +20,7 @@
 #include "quern/runtime/headers.h"
 #include "quern/runtime/internal/cell.h"
 #include "scheduler/cell_gate.h"
+#include "scheduler/handler_effects.h"
 #include "scheduler/mailbox.h"
 #include "scheduler/park_mark.h"
 
@@ -38,14 +39,15 @@ struct ScheduledTurn {
   Runnable* runnable = nullptr;
   uint64_t cell_id = 0;  // a copy: the cell's own memory may be in another core's cache
   Worker* worker = nullptr;
-  Envelope* envelope = nullptr;  // the message being handled; null in OnStart, OnStop and tasks
-  Waiter* parked_on = nullptr;   // the cancellable wait of this turn, if any
-  bool cancellable = true;       // false in OnStop, which may still ask
-  bool cancelled = false;        // the actor was asked to stop while this handler ran
-  bool in_group = false;         // part of another turn's FiberGroup, which cancels it
-  bool over = false;             // the cell may be freed: POSIX signal handlers must not read it
-  uint8_t ignored = 0;           // waits that were refused since it was cancelled (Waiter)
-  Headers headers;               // of what it sends: those of its message, as it has changed them
+  Envelope* envelope = nullptr;    // the message being handled; null in OnStart, OnStop and tasks
+  Waiter* parked_on = nullptr;     // the cancellable wait of this turn, if any
+  bool cancellable = true;         // false in OnStop, which may still ask
+  bool cancelled = false;          // the actor was asked to stop while this handler ran
+  bool in_group = false;           // part of another turn's FiberGroup, which cancels it
+  bool over = false;               // the cell may be freed: POSIX signal handlers must not read it
+  uint8_t ignored = 0;             // waits that were refused since it was cancelled (Waiter)
+  mutable HandlerEffects effects;  // valid while `envelope` is an ask
+  Headers headers;                 // of what it sends: those of its message, as it has changed them
 };
 
 // Returns the running turn, or null on a plain thread and on a worker outside of a turn.

@@ -31,6 +31,7 @@ struct FiberGroup::Shared {
 
   void Run(std::list<internal::Turn>::iterator turn, const std::function<void()>& fn) {
     if (!is_abandoned) failure.Update(internal::DescribeException(internal::Caught(fn), "a fiber"));
+    if (turn->effects.met_unavailable()) owner->effects.NoteUnavailable();
     if (turn->inner_chain != nullptr) internal::CallChain::Release(turn->inner_chain);
     turn->worker->tells().End();
     turn->worker->SetTurn(nullptr);
@@ -83,6 +84,9 @@ void FiberGroup::Go(std::function<void()> fn) {
   turn->in_group = true;
   turn->piped = owner.piped;
   turn->headers = owner.headers;
+  // No fiber knows what the others have done.
+  turn->effects.NoteAction();
+  owner.effects.NoteAction();
   const bool started = owner.worker->runners().StartSideFiber(
       &*turn, [shared = shared_.get(), turn, fn = std::move(fn)] { shared->Run(turn, fn); });
   if (started) return;

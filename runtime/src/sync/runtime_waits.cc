@@ -41,7 +41,12 @@ constexpr RuntimeWaits Table(bool on_fiber) {
                 return static_cast<End>(WaiterIn(memory).Wait(deadline, cancellable));
               },
           .wake = [](WaiterMemory& memory) { WaiterIn(memory).Wake(); },
-          .destroy = [](WaiterMemory& memory) { std::destroy_at(&WaiterIn(memory)); }};
+          .destroy = [](WaiterMemory& memory) { std::destroy_at(&WaiterIn(memory)); },
+          .note_effect =
+              [] {
+                const ScheduledTurn* const turn = CurrentScheduledTurn();
+                if (turn != nullptr) turn->effects.NoteAction();
+              }};
 }
 
 constexpr RuntimeWaits kOnFiber = Table(/*on_fiber=*/true);

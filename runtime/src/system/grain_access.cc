@@ -73,6 +73,18 @@ const GrainId& OwnActivation::id() const { return activation_->grain_id(); }
 
 const Epoch& OwnActivation::epoch() const { return activation_->epoch(); }
 
+HarmlessCalls::HarmlessCalls() {
+  if (const HandlerEffects* effects = EffectsOfCaller(); effects != nullptr) {
+    acted_ = effects->acted();
+    asked_ = effects->asked();
+  }
+}
+
+HarmlessCalls::~HarmlessCalls() {
+  if (HandlerEffects* effects = EffectsOfCaller(); effects != nullptr)
+    effects->Restore(acted_, asked_);
+}
+
 void OwnActivation::LoseState(const Status& why) const { activation_->object().LoseState(why); }
 
 const Status& OwnActivation::state_lost() const { return activation_->object().state_lost(); }

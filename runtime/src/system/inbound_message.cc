@@ -14,6 +14,7 @@
 #include "messaging/envelope_extra.h"
 #include "messaging/prefetch.h"
 #include "network/codec_scope.h"
+#include "network/wire_layouts.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/reused_memory.h"
 #include "quern/runtime/logger.h"
@@ -30,10 +31,11 @@ namespace {
 class InboundAsk final : public Completion, public RemoteAsker {
  public:
   InboundAsk(CellServices& services, Envelope* envelope, const WireEntry* wire,
-             absl::AnyInvocable<void(EncodedReply&)> on_reply)
+             TranslationPtr to_asker, absl::AnyInvocable<void(EncodedReply&)> on_reply)
       : services_(services),
         envelope_(envelope),
         wire_(wire),
+        to_asker_(std::move(to_asker)),
         on_reply_(std::move(on_reply)),
         slot_(AllocateSmall(wire->signature->reply_slot_bytes)) {}
   ~InboundAsk() override {
@@ -60,6 +62,7 @@ class InboundAsk final : public Completion, public RemoteAsker {
       reply.status = DescribeException(thrown, "the Codec of the reply");
       reply.body.clear();
     }
+    if (to_asker_ != nullptr && reply.status.ok()) Translate(reply);
     wire_->signature->destroy_slot(slot_);
     if (Turn* turn = CurrentTurn(); turn != nullptr) turn->cell->FillSender(&reply.sender);
     on_reply_(reply);
@@ -68,6 +71,7 @@ class InboundAsk final : public Completion, public RemoteAsker {
 
   // The asker's own node decides.
   bool ReadsCauses() const override { return true; }
+  bool MarksHandlerErrors() const override { return true; }
 
   void GiveUp() override {
     if (!GiveUpAsk(envelope_, services_)) return;
@@ -76,9 +80,20 @@ class InboundAsk final : public Completion, public RemoteAsker {
   }
 
  private:
+  void Translate(EncodedReply& reply) const {
+    const std::string own = std::exchange(reply.body, {});
+    bool dropped = false;
+    const Status applied = to_asker_->Apply(own, &reply.body, &dropped);
+    if (applied.ok()) return;
+    reply.body.clear();
+    reply.status = absl::DataLossError("the handler has run, but the asker's program " +
+                                       std::string(applied.message()));
+  }
+
   CellServices& services_;
   Envelope* const envelope_;
   const WireEntry* const wire_;
+  const TranslationPtr to_asker_;  // null if the asker has the same layout of the reply
   absl::AnyInvocable<void(EncodedReply&)> on_reply_;
   void* const slot_;
   bool given_up_ = false;
@@ -97,6 +112,12 @@ void WarnOfNamesakes(Logger& logger, const WireTable& wire, const WireEntry& fir
   }
 }
 
+Status NotHandled(const WireEntry& entry, const Status& why) {
+  const std::string text = std::string(why.message()) + "; the request " +
+                           std::string(entry.type_name()) + " was not handled";
+  return BlameReceiver(WithCausesOf(absl::DataLossError(text), why));
+}
+
 // Constructs the message at `memory`, even if it fails.
 Status DecodeMessage(SystemCore& core, const WireEntry& entry, std::string_view body,
                      void* memory) {
@@ -106,11 +127,68 @@ Status DecodeMessage(SystemCore& core, const WireEntry& entry, std::string_view 
   if (thrown != nullptr) [[unlikely]] {
     decoded = DescribeException(thrown, "the Codec of " + std::string(entry.type_name()));
   }
-  if (!decoded.ok()) [[unlikely]] {
-    return Reworded(decoded, std::string(decoded.message()) + "; the request " +
-                                 std::string(entry.type_name()) + " was not handled");
+  return decoded.ok() ? decoded : NotHandled(entry, decoded);
+}
+
+// Implements DecodeInbound() for a body that this program reads as it is.
+StatusOr<RemoteMessage> MakeInbound(SystemCore& core, const InboundType& type,
+                                    ArrivedMessage& message, std::string_view body,
+                                    TranslationPtr to_asker) {
+  const WireEntry* const entry = type.entry;
+  const bool ask = static_cast<bool>(message.on_reply);
+  Envelope* envelope =
+      AllocateEnvelope(*entry->signature, type.index, ShapeOf(*entry->signature, ask));
+  const Status decoded = DecodeMessage(core, *entry, body, envelope->message());
+  envelope->flags |= Envelope::kBuilt;
+  if (!decoded.ok()) {
+    // The caller reports the error to the peer. The envelope is dropped without an answer.
+    if (ask) envelope->ask_state.store(Envelope::kClaimed | Envelope::kAskerGone);
+    DropEnvelope(envelope, absl::OkStatus());
+    return decoded;
   }
-  return decoded;
+  EnvelopeExtra& extra = ExtraOf(*envelope);
+  PrefetchNextBlock(envelope->size_class);
+  PrefetchNextBlock(BlockClassFor(sizeof(EnvelopeExtra)));
+  if (!message.sender.grain.kind.empty()) extra.sender.grain = message.sender.grain;
+  extra.sender.epoch = message.sender.epoch;
+  extra.sender.actor_id = message.sender.actor_id;
+  extra.headers = message.headers;
+  extra.wire = entry;
+  extra.credit = std::move(message.credit);
+  extra.ComesTo(core, type.kind);
+  if (ask) {
+    envelope->ask().deadline = message.deadline;
+    envelope->ask().chain = CallChain::FromPaths(message.call_chain);
+    const auto asker = SharedInBlock<InboundAsk>(core, envelope, entry, std::move(to_asker),
+                                                 std::move(message.on_reply));
+    InboundAsk::Begin(asker);
+    if (message.asker != nullptr) *message.asker = asker;
+  }
+  return RemoteMessage(envelope);
+}
+
+// Implements DecodeInbound() for a message of a program whose structs differ from this one's.
+[[gnu::noinline]] StatusOr<RemoteMessage> MakeTranslated(SystemCore& core, const InboundType& type,
+                                                         ArrivedMessage& message) {
+  const StatusOr<PeerLayouts> peer = PeerLayouts::Read(*type.entry, message.layouts);
+  if (!peer.ok()) return NotHandled(*type.entry, peer.status());
+  std::string_view body = message.body;
+  std::string translated;
+  std::string original;
+  if (type.entry->message_form.has_layout && body.starts_with(kLayoutTag)) {
+    original = body;  // a node has forwarded it with the layout of its first sender
+  } else if (peer->message != nullptr) {
+    bool dropped = false;
+    const Status applied = peer->message->Apply(body, &translated, &dropped);
+    if (!applied.ok()) return NotHandled(*type.entry, applied);
+    if (dropped) original = JoinLayout({.layout = peer->message_layout, .value = body});
+    body = translated;
+  }
+  StatusOr<RemoteMessage> made = MakeInbound(core, type, message, body, peer->reply);
+  if (made.ok() && !original.empty()) {
+    made->get()->extra->original = std::make_unique<const std::string>(std::move(original));
+  }
+  return made;
 }
 
 }  // namespace
@@ -144,37 +222,11 @@ StatusOr<InboundType> FindInboundType(SystemCore& core, std::string_view kind,
 StatusOr<RemoteMessage> DecodeInbound(SystemCore& core, const InboundType& type,
                                       ArrivedMessage& message) {
   if (Status fresh = core.sender_epochs().Check(message.sender); !fresh.ok()) return fresh;
-  const WireEntry* const entry = type.entry;
-  const bool ask = static_cast<bool>(message.on_reply);
-  Envelope* envelope =
-      AllocateEnvelope(*entry->signature, type.index, ShapeOf(*entry->signature, ask));
-  const Status decoded = DecodeMessage(core, *entry, message.body, envelope->message());
-  envelope->flags |= Envelope::kBuilt;
-  if (!decoded.ok()) {
-    // The caller reports the error to the peer. The envelope is dropped without an answer.
-    if (ask) envelope->ask_state.store(Envelope::kClaimed | Envelope::kAskerGone);
-    DropEnvelope(envelope, absl::OkStatus());
-    return BlameReceiver(WithCausesOf(absl::DataLossError(decoded.message()), decoded));
+  const bool is_alike = message.layouts.empty() || message.layouts == LayoutsOf(*type.entry);
+  if (!is_alike || message.body.starts_with(kLayoutTag)) [[unlikely]] {
+    return MakeTranslated(core, type, message);
   }
-  EnvelopeExtra& extra = ExtraOf(*envelope);
-  PrefetchNextBlock(envelope->size_class);
-  PrefetchNextBlock(BlockClassFor(sizeof(EnvelopeExtra)));
-  if (!message.sender.grain.kind.empty()) extra.sender.grain = message.sender.grain;
-  extra.sender.epoch = message.sender.epoch;
-  extra.sender.actor_id = message.sender.actor_id;
-  extra.headers = message.headers;
-  extra.wire = entry;
-  extra.credit = std::move(message.credit);
-  extra.ComesTo(core, type.kind);
-  if (ask) {
-    envelope->ask().deadline = message.deadline;
-    envelope->ask().chain = CallChain::FromPaths(message.call_chain);
-    const auto asker =
-        SharedInBlock<InboundAsk>(core, envelope, entry, std::move(message.on_reply));
-    InboundAsk::Begin(asker);
-    if (message.asker != nullptr) *message.asker = asker;
-  }
-  return RemoteMessage(envelope);
+  return MakeInbound(core, type, message, message.body, nullptr);
 }
 
 }  // namespace quern::internal

@@ -42,6 +42,26 @@ class SystemInbox final : public NetworkInbox {
   }
 
   StatusOr<RemoteMessage> Decode(ArrivedMessage& message) override {
+    const bool is_tell = !message.on_reply;
+    StatusOr<RemoteMessage> decoded = TryToDecode(message);
+    if (!decoded.ok() && is_tell) [[unlikely]] {
+      const std::string why(decoded.status().message());
+      core_.dead_letters().Add({.reason = DeadLetterReasonOf(decoded.status()),
+                                .target = message.kind,
+                                .message = message.type_name,
+                                .why = why});
+    }
+    return decoded;
+  }
+
+  TellResult DeliverToActor(std::string_view path, RemoteMessage message) override {
+    Cell* const cell = core_.stopping() ? nullptr : Find(path);
+    if (cell == nullptr) return port_.DeliverToActor(path, std::move(message));
+    return cell->Post(std::move(message).release());
+  }
+
+ private:
+  StatusOr<RemoteMessage> TryToDecode(ArrivedMessage& message) {
     for (const InboundType& type : types_) {
       if (type.entry != nullptr && type.kind == message.kind &&
           type.entry->type_name() == message.type_name) {
@@ -54,13 +74,6 @@ class SystemInbox final : public NetworkInbox {
     return DecodeInbound(core_, *type, message);
   }
 
-  TellResult DeliverToActor(std::string_view path, RemoteMessage message) override {
-    Cell* const cell = core_.stopping() ? nullptr : Find(path);
-    if (cell == nullptr) return port_.DeliverToActor(path, std::move(message));
-    return cell->Post(std::move(message).release());
-  }
-
- private:
   struct KnownActor {
     uint64_t path_hash = 0;  // a string would cost another cache miss per message
     CellPtr<Cell> cell;

@@ -36,6 +36,7 @@ StatusOr<RemoteMessage> SystemNetworkPort::Decode(InboundMessage inbound) {
   if (!type.ok()) return type.status();
   ArrivedMessage arrived{inbound.kind,   inbound.type_name,  inbound.body,    inbound.deadline,
                          inbound.sender, inbound.call_chain, inbound.headers, inbound.asker};
+  arrived.layouts = inbound.layouts;
   if (inbound.on_reply) arrived.on_reply = std::move(inbound.on_reply);
   return DecodeInbound(core_, *type, arrived);
 }

@@ -49,6 +49,7 @@ class HandlerSpan final : public OpenSpan, private Completion {
 
  private:
   bool ReadsCauses() const override { return asker_->ReadsCauses(); }
+  bool MarksHandlerErrors() const override { return asker_->MarksHandlerErrors(); }
 
   void Done() override {
     SetStatus(StatusInSlot(envelope_.ask().slot));

@@ -29,11 +29,6 @@ void SetTraceparent(Headers& headers, std::string_view value) {
   }
 }
 
-bool StatusOrBeginsWithItsStatus() {
-  const StatusOr<long double> probe = 0;
-  return static_cast<const void*>(&probe.status()) == &probe;
-}
-
 }  // namespace
 
 OpenSpan::OpenSpan(const Environment& system, SpanExporter& exporter, Headers& headers,
@@ -87,13 +82,6 @@ void BeginUnsampledTrace(Headers& headers, Random& random) {
   std::string parent = NewSpan("", random);
   parent[kLowFlagsAt] = '0';
   SetTraceparent(headers, parent);
-}
-
-// A slot holds a Status or a StatusOr, whose first member is a Status. Abseil does not promise that
-// layout, so it is checked. A function in Signature would add code to each message type instead.
-const Status& StatusInSlot(const void* slot) {
-  QUERN_CHECK(StatusOrBeginsWithItsStatus());
-  return *static_cast<const Status*>(slot);
 }
 
 }  // namespace quern::internal

@@ -43,9 +43,6 @@ bool IsSampled(const Headers& headers);
 // Gives `headers`, which have no traceparent, that of a new trace without the flag "sampled".
 void BeginUnsampledTrace(Headers& headers, Random& random);
 
-// Returns the status of the reply in the slot of an ask, whatever the type of that reply is.
-const Status& StatusInSlot(const void* slot);
-
 }  // namespace quern::internal
 
 #endif  // QUERN_RUNTIME_SRC_TRACE_OPEN_SPAN_H_

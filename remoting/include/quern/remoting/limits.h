@@ -69,7 +69,8 @@ inline constexpr Duration kBatchDelayMax = std::chrono::milliseconds(1);
 
 // Envelope.
 inline constexpr size_t kTypeNameBytesMax = 255;
-inline constexpr uint32_t kTypesMax = 4096;        // declared per connection and direction
+inline constexpr uint32_t kTypesMax = 4096;  // declared per connection and direction
+inline constexpr size_t kLayoutBytesMax = 16 * 1024 * 1024;  // of all those types together
 inline constexpr size_t kActorPathBytesMax = 512;  // also applies to each asker in a call chain
 inline constexpr size_t kCallChainMax = 64;
 inline constexpr size_t kStatusMessageBytesMax = 4096;            // longer ones are cut

@@ -92,6 +92,11 @@ struct UserMessage {
   // Set in a received ask, until OnUserMessage() returns: an asker that is stored here gives up if
   // the peer cancels the ask.
   std::weak_ptr<RemoteAsker>* asker = nullptr;
+  // A sender sets it to RemoteMessage::layouts(), which a connection sends once. It must outlive the
+  // Network.
+  const std::string* layouts = nullptr;
+  // A received message has those of its sender here, until OnUserMessage() returns.
+  std::string_view peer_layouts{};
 };
 
 // The answer to a user message.

@@ -16,8 +16,9 @@
 //   };
 //   }  // namespace shop
 //
-// To keep older and newer programs compatible, add fields at the end, and never move, remove or
-// retype one. docs/use/codec.md lists every type and rule.
+// Quern stores and sends the names of the fields with the bytes, so a later program may insert,
+// remove and reorder them. An ambiguous change is refused. docs/use/codec.md lists every
+// type and rule.
 //
 // The name of a message on the wire is that of its type, here shop.Order. Types in an anonymous
 // namespace or a function, and template instances, have to define a name; so does a renamed type,
@@ -80,9 +81,10 @@ struct DerivedCodec {
   }
 
   // Decodes into `*m`, which is newly constructed. Numbers, strings and structs that are missing in
-  // `bytes` keep their value.
-  //   DATA_LOSS  The bytes are malformed, or beyond kCodecDepthMax or kDecodedBytesMax; the message
-  //              names the field.
+  // `bytes` keep their value. Bytes that Quern has stored begin with their layout, and are read by
+  // the names of the fields.
+  //   DATA_LOSS  The bytes are malformed, beyond kCodecDepthMax or kDecodedBytesMax, or their layout
+  //              does not fit M; the message names the field.
   static Status Decode(std::string_view bytes, M* m)
     requires(internal::HasSchema<M>())
   {
@@ -99,11 +101,35 @@ namespace internal {
 template <typename T>
 concept HasBytes = std::is_void_v<T> || CanEncodeAndDecode<T>;
 
-// Appends the encoded value. Returns false if Decode would refuse the bytes, as far as the codec
-// can tell.
+// True if DerivedCodec reads a T. A Codec that derives from it may have functions of its own.
+template <auto>
+struct FunctionTag {};
+template <typename T>
+concept IsReadBySchema = requires { Codec<T>::kIsDerived; } && requires {
+  requires std::is_same_v<FunctionTag<&Codec<T>::Decode>, FunctionTag<&DerivedCodec<T>::Decode>>;
+};
+
+// The schema whose layout goes with the bytes of a T, or null.
+template <typename T>
+constexpr const Schema* LayoutSchema() {
+  if constexpr (IsReadBySchema<T>) {
+    return &MessageSchema<T>();
+  } else {
+    return nullptr;
+  }
+}
+
+// Appends the encoded value, with its layout if it has fields. Returns false if Decode would refuse
+// the bytes, as far as the codec can tell.
 template <typename T>
 bool EncodeBytes(const T& value, std::string* out) {
-  if constexpr (requires { Codec<T>::kIsDerived; }) {
+  if constexpr (IsReadBySchema<T>) {
+    if (MessageSchema<T>().count == 0) return Codec<T>::Encode(value, out);
+    const LayoutPlace place = BeginLayout(MessageSchema<T>(), out);
+    const bool is_readable = Codec<T>::Encode(value, out);
+    EndLayout(place, out);
+    return is_readable;
+  } else if constexpr (requires { Codec<T>::kIsDerived; }) {
     return Codec<T>::Encode(value, out);
   } else {
     Codec<T>::Encode(value, out);

@@ -61,7 +61,7 @@ class Datacenter {
   StatusOr<Ref<Api>> Spawn(std::string_view name, const typename Api::Arguments& arguments,
                            const SpawnOptions& options = {}) const {
     std::string encoded;
-    Codec<typename Api::Arguments>::Encode(arguments, &encoded);
+    internal::EncodeBytes(arguments, &encoded);
     auto cell = internal::SpawnRemote(core_, where_, name, internal::kWireTable<Api>,
                                       std::move(encoded), options);
     if (!cell.ok()) return cell.status();

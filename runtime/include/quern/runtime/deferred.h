@@ -11,7 +11,8 @@
 // ABORTED. The deadline of the ask continues to run. An answer that comes after it, or after the
 // asker has given up, is dropped and counted as a dead letter. A Deferred may outlive its actor and
 // its System. For a tell it is empty. If a handler throws after it has moved its Deferred
-// elsewhere, the ask is still answered from there.
+// elsewhere, the ask is still answered from there. If the handler has saved, told or completed an
+// ask, an UNAVAILABLE that is answered outside of it becomes DEADLINE_EXCEEDED (status.h).
 //
 // Any thread may use it, but only one at a time.
 
@@ -55,7 +56,7 @@ class DeferredReply {
   // Returns memory for the reply; Finish() must follow. Returns null if the asker has given up, and
   // is empty from then on.
   void* Claim();
-  void Finish();
+  void Finish(bool is_error);
 
  private:
   void Drop();
@@ -78,8 +79,9 @@ class Deferred {
   bool Answer(internal::ReplySlot<R> reply) {
     void* slot = reply_.Claim();
     if (slot == nullptr) return false;
+    const bool is_error = !reply.ok();
     std::construct_at(static_cast<internal::ReplySlot<R>*>(slot), std::move(reply));
-    reply_.Finish();
+    reply_.Finish(is_error);
     return true;
   }
 

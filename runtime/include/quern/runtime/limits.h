@@ -104,6 +104,8 @@ inline constexpr Duration kOffloadIdleMax = std::chrono::seconds(10);  // then a
 // as silent.
 inline constexpr Duration kRouterGrace = std::chrono::seconds(1);
 inline constexpr int kCodecDepthMax = 100;  // structs within structs that a derived codec reads
+// The fields of a struct and of all types within it, as its layout names them, and those types.
+inline constexpr size_t kLayoutFieldsMax = 16384;
 // Memory for the elements of a value that a derived codec decodes; 64 times its encoded size if
 // that is more.
 inline constexpr size_t kDecodedBytesMax = 128 * 1024 * 1024;

@@ -32,6 +32,7 @@ struct ArrivedMessage {
   std::weak_ptr<RemoteAsker>* asker;
   Credit credit{};  // returned when the message has been handled or dropped
   absl::AnyInvocable<void(EncodedReply&)> on_reply{};
+  std::string_view layouts{};
 };
 
 class NetworkInbox {
@@ -41,7 +42,7 @@ class NetworkInbox {
 
   virtual ~NetworkInbox() = default;
 
-  // Takes `credit` and `on_reply` out of the message unless it fails.
+  // Takes `credit` and `on_reply` out of the message unless it fails. A tell is then a dead letter.
   virtual StatusOr<RemoteMessage> Decode(ArrivedMessage& message) = 0;
 
   virtual TellResult DeliverToActor(std::string_view path, RemoteMessage message) = 0;

@@ -94,6 +94,10 @@ class RemoteMessage {
   // Returns true for an ask whose asker no longer waits. It need not be sent.
   bool given_up() const;
 
+  // Returns the layouts of the message and its reply, for InboundMessage::layouts. The string lives as
+  // long as the process, and is the same for all messages of the type. Null if they have none.
+  const std::string* layouts() const;
+
   // Appends the encoded message.
   void Encode(std::string* out) const;
 
@@ -144,6 +148,8 @@ struct InboundMessage {
   // If set, Decode() stores the asker of an ask here. It expires when the ask is answered, and must
   // not be used after the System has ended.
   std::weak_ptr<RemoteAsker>* asker = nullptr;
+  // The sender's RemoteMessage::layouts(). Without them, fields are matched by position.
+  std::string_view layouts = {};
 };
 
 struct ActivationInfo {

@@ -45,6 +45,9 @@ struct AskOptions {
   // Only its own timeout bounds it: the stop waits for it, and so do other handlers of a reentrant
   // actor.
   bool uninterruptible = false;
+  // Lets IsHandlerError() tell an error of the handler from one of the runtime. The mark is a payload,
+  // so the error no longer equals the Status that the handler has returned.
+  bool mark_handler_errors = false;
 };
 
 }  // namespace quern

@@ -6,9 +6,10 @@
 //     quern::State<Tally> tally{this};
 //     quern::StatusOr<int64_t> On(const Add& m) {
 //       if (m.sequence <= tally.mark(m.source)) return tally->total;  // a repeated message
-//       tally->total += m.amount;
-//       tally.set_mark(m.source, m.sequence);  // saved with the value or not at all
-//       return tally.SaveThen(tally->total);   // answered once it is saved
+//       return tally.Update([&](Tally& changed) {
+//         tally.set_mark(m.source, m.sequence);  // saved with the value or not at all
+//         return changed.total += m.amount;
+//       });
 //     }
 //   };
 //
@@ -26,19 +27,21 @@
 // activation, and the handler's reply becomes the failure:
 //
 //   ABORTED            Another owner has claimed the record (reason stale_epoch).
-//   UNAVAILABLE        Guaranteed not to have been saved (reason storage_unavailable).
+//   UNAVAILABLE        Guaranteed not to have been saved (reason storage_unavailable). If the handler
+//                      has saved or sent something before, its caller gets DEADLINE_EXCEEDED.
 //   DEADLINE_EXCEEDED  The outcome is unknown.
 //   DATA_LOSS          The store has dropped the record, and did not accept it again.
 //   INVALID_ARGUMENT   The state is larger than the store allows, or could not be read again: it is
-//                      nested deeper than kCodecDepthMax, or a Codec refuses what it has written.
+//                      nested deeper than kCodecDepthMax, or a Codec refuses what it has written. Or
+//                      the save might lose a field that T lacks (docs/use/codec.md).
 //
 // The maximum size depends on the store. Through a nats-server with default settings it is
-// 1,047,040 bytes, encoded and with its marks (the server's max_payload, less 1.5 KiB). Save()
+// 1,047,040 bytes, encoded, with its layout and marks (the server's max_payload, less 1.5 KiB). Save()
 // refuses a larger state at once, and the message names both sizes.
 //
 // A record that an older program wrote is decoded or, if State has a migration, migrated before
-// OnActivate; the next Save writes it in the new form. A record that a newer program wrote fails
-// the activation, and is never overwritten.
+// OnActivate; the next Save writes it in the new form. Stored fields that T lacks are kept until the
+// schema version rises. A record of a higher version fails the activation, and is never overwritten.
 //
 //   static quern::Status FromCents(uint32_t from, std::string_view bytes, Price* out);
 //   quern::State<Price> price{this, 2, &FromCents};  // called for records of version 1
@@ -57,13 +60,17 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 
 #include "quern/runtime/codec.h"
 #include "quern/runtime/fiber_sync.h"
 #include "quern/runtime/internal/codec_mistake.h"
+#include "quern/runtime/internal/result_of.h"
+#include "quern/runtime/internal/unknown_fields.h"
 #include "quern/runtime/state_store.h"
 #include "quern/runtime/status.h"
 
@@ -107,20 +114,92 @@ class StateBase {
   // marks are gone at once, also if the write fails. Fails as Save() does. Suspends.
   Status Clear();
 
+  // For the runtime itself: adds the layout to the stored value if that has none, and returns whether
+  // it has written. Unsaved changes stay unsaved. Fails as Save() does. Suspends.
+  virtual StatusOr<bool> AddLayout();
+
  protected:
   StateBase(GrainBase* grain, uint32_t schema_version);
-  virtual ~StateBase() = default;
+  virtual ~StateBase();
 
   uint32_t schema_version() const { return schema_version_; }
 
-  // Fails as EncodeToStore() does.
+  // Fails as UnknownFields::Encode() does.
   virtual Status EncodeValue(std::string* out) const = 0;
   // `from` is the schema version of the bytes, at most the program's own.
   virtual Status DecodeValue(uint32_t from, std::string_view bytes) = 0;
   virtual void ResetValue() = 0;
+  // Returns the schema that reads a value of the version `from`; null if other code reads it.
+  virtual const Schema* SchemaOfStored(uint32_t /*from*/) const { return nullptr; }
+
+  // Puts the layout in front of a stored value of that version. Returns false if it needs none.
+  bool PrependLayout(uint32_t from, std::string* bytes) const;
+
+  // Implements Update() for `value`. `save` writes the state.
+  template <typename T, typename F, typename Write>
+  auto RunUpdate(T& value, F& change, const Write& save) {
+    static_assert(std::is_copy_constructible_v<T>, "Update() needs a value that can be copied");
+    const auto run = [&] { return change(value); };
+    using Result = ResultOf<decltype(run)>;
+    if (Status begun = BeginUpdate(); !begun.ok()) return Result(std::move(begun));
+    Result result = [&]() -> Result {
+      Rollback<T> rollback(*this);
+      rollback.Keep(value);
+      if constexpr (std::is_void_v<decltype(run())>) {
+        run();
+        rollback.Cancel();
+        return Status();
+      } else {
+        Result returned = run();
+        if (returned.ok()) rollback.Cancel();
+        return returned;
+      }
+    }();
+    if (!result.ok()) return result;
+    if (Status saved = save(); !saved.ok()) return Result(std::move(saved));
+    return result;
+  }
+
+  // Note and undo what a derived class has collected for the next write.
+  virtual void BeginUndo() {}
+  virtual void Undo() {}
+
+  // Returns FAILED_PRECONDITION while the function of an Update() runs, whose changes a write would
+  // store.
+  Status CheckNoUpdate() const;
 
  private:
   friend class GrainObject;
+
+  // Ends an update, and unless it is cancelled restores the state, even during an exception.
+  template <typename T>
+  class Rollback {
+   public:
+    explicit Rollback(StateBase& state) : state_(state) {}
+    ~Rollback() {
+      if (former_ != nullptr) *value_ = std::move(*former_);
+      state_.EndUpdate(/*undo=*/former_ != nullptr);
+    }
+    Rollback(const Rollback&) = delete;
+    Rollback& operator=(const Rollback&) = delete;
+
+    void Keep(T& value) {
+      former_ = std::make_unique<T>(value);  // it may be too large for the stack of a fiber
+      value_ = &value;
+    }
+    void Cancel() { former_.reset(); }
+
+   private:
+    StateBase& state_;
+    T* value_ = nullptr;
+    std::unique_ptr<T> former_;
+  };
+  struct Updates;
+
+  // Waits for an update of another fiber. Suspends.
+  //   FAILED_PRECONDITION  The caller is within an update.
+  Status BeginUpdate();
+  void EndUpdate(bool undo);
 
   // Takes over what the store holds, before OnActivate.
   Status Load(Activation* activation, ClaimedState claimed);
@@ -140,6 +219,7 @@ class StateBase {
   bool exists_ = false;
   uint32_t stored_schema_version_ = 0;
   std::map<std::string, uint64_t, std::less<>> marks_;
+  std::unique_ptr<Updates> updates_;  // null until the first Update()
 };
 
 }  // namespace internal
@@ -163,6 +243,19 @@ class State : public internal::StateBase {
   T* operator->() { return &value_; }
   const T* operator->() const { return &value_; }
 
+  // Calls `change(T&)` and saves the result. If `change` returns an error or throws, the value and the
+  // marks are restored, and nothing is saved. It returns void, a Status, a reply or a StatusOr of one;
+  // Update() returns that as a Status or StatusOr, or fails as Save() does. It copies the value once.
+  //
+  // `change` may wait, but what it has asked or told is not undone. While it runs, other updates
+  // wait, and Save() and Clear() fail with FAILED_PRECONDITION, as does an Update() within it. In a
+  // reentrant kind, other handlers see its changes during that wait, and must not make their own
+  // without Update(). Suspends.
+  template <typename F>
+  auto Update(F&& change) {
+    return RunUpdate(value_, change, [this] { return Save(); });
+  }
+
   // Saves the value, then returns `reply`, or the reason why it was not saved. Suspends.
   template <typename R>
   StatusOr<R> SaveThen(R reply) {
@@ -173,23 +266,30 @@ class State : public internal::StateBase {
  private:
   Status EncodeValue(std::string* out) const override {
     if constexpr (internal::HasBytes<T>) {
-      return internal::EncodeToStore(value_, out);
+      return unknown_.Encode(value_, out);
     } else {
       return Status();  // the constructor does not compile
     }
   }
   Status DecodeValue(uint32_t from, std::string_view bytes) override {
-    if (migrate_ != nullptr && from < schema_version()) return migrate_(from, bytes, &value_);
+    if (Migrates(from)) return migrate_(from, bytes, &value_);
     if constexpr (internal::HasBytes<T>) {
-      return Codec<T>::Decode(bytes, &value_);
+      if (from < schema_version()) return Codec<T>::Decode(bytes, &value_);
+      return unknown_.Decode(bytes, &value_);
     } else {
       return Status();
     }
   }
   void ResetValue() override {
     if constexpr (requires { T{}; }) value_ = T{};  // else the constructor does not compile
+    unknown_.Forget();
   }
+  const internal::Schema* SchemaOfStored(uint32_t from) const override {
+    return Migrates(from) ? nullptr : internal::LayoutSchema<T>();
+  }
+  bool Migrates(uint32_t from) const { return migrate_ != nullptr && from < schema_version(); }
 
+  mutable internal::UnknownFields unknown_;  // follows the bytes of each save
   const Migration migrate_;
   T value_ = internal::EmptyState<T>();
 };

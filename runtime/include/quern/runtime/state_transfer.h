@@ -26,6 +26,8 @@
 
 namespace quern {
 
+class System;
+
 struct StateTransferOptions {
   std::string kind = {};                        // empty: all kinds
   bool replace = false;                         // imports also replace states that exist
@@ -52,6 +54,14 @@ StatusOr<std::vector<StateSummary>> ListStates(StateCatalog& catalog,
 //   ABORTED    The grain was activated meanwhile; try again.
 Status DeleteState(StateCatalog& catalog, const GrainId& id,
                    const StateTransferOptions& options = {});
+
+// Lets each grain of `options.kind` record the names of its fields, if its state was saved without
+// them, and returns how many have. Call it before a release that inserts, removes or reorders fields
+// (docs/use/codec.md). It activates the grains, and disturbs none that runs. It can be repeated.
+//   INVALID_ARGUMENT  The options name no kind.
+//   NOT_FOUND         A grain is on a node with an older version of Quern.
+StatusOr<size_t> AddLayouts(System& system, StateCatalog& catalog,
+                            const StateTransferOptions& options);
 
 // Writes the states to `out`, flushes it, and returns their number.
 //   UNAVAILABLE  `out` has failed.

@@ -20,7 +20,8 @@
 //   UNKNOWN              A handler or callback threw an exception.
 //   INTERNAL             A bug in Quern.
 //
-// A handler that has run can return any code, such as the UNAVAILABLE of its own ask or save.
+// If a handler has saved or sent something, the UNAVAILABLE of a later ask or save reaches its caller
+// as DEADLINE_EXCEEDED. An error that a handler makes itself keeps its code (IsHandlerError()).
 
 #ifndef QUERN_RUNTIME_STATUS_H_
 #define QUERN_RUNTIME_STATUS_H_
@@ -64,6 +65,10 @@ Status WithReason(Status status, Reason reason);
 
 // Returns the reason that `status` carries, or kNone.
 Reason ReasonOf(const Status& status);
+
+// Returns true if a handler has returned or thrown this error, and false if it is the runtime's. Only
+// the result of an ask with AskOptions::mark_handler_errors says so.
+bool IsHandlerError(const Status& status);
 
 }  // namespace quern
 

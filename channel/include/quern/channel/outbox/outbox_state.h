@@ -62,7 +62,7 @@ class OutboxState : public internal::WakeableState {
   uint32_t stored_value_version() const;
 
   // Have the contracts of the like functions of StateBase, for the grain's value alone.
-  virtual Status EncodeOwnValue(std::string* out) const = 0;
+  virtual Status EncodeOwnValue(std::string* out) = 0;
   virtual Status DecodeOwnValue(uint32_t from, std::string_view bytes) = 0;
   virtual void ResetOwnValue() = 0;
 
@@ -73,6 +73,9 @@ class OutboxState : public internal::WakeableState {
   Status EncodeValue(std::string* out) const final;
   Status DecodeValue(uint32_t from, std::string_view bytes) final;
   void ResetValue() final {}
+  StatusOr<bool> AddLayout() final;
+  void BeginUndo() final;
+  void Undo() final;
 
   StatusOr<bool> OnWake(const internal::WakeState& wake) final;
 

@@ -29,6 +29,7 @@ enum class ErrorCause {
   kReceiverTooOld,  // The handler has not run: its program cannot read the request or the state.
   kThrewAtAStop,    // A handler took the value() of a call that a stop had cancelled.
   kNoNetwork,       // The System is in no cluster.
+  kFromHandler,     // The handler has returned or thrown it. Only some askers want this cause.
 
   // The causes that select the advice when a node cannot start.
   kOption,    // Detail: the option of the node that is at fault; empty if no option is.
@@ -45,6 +46,8 @@ std::optional<std::string> CauseDetail(const Status& status, ErrorCause cause);
 
 bool HasCause(const Status& status, ErrorCause cause);
 bool HasCause(const Status& status, ErrorCause cause, std::string_view detail);
+
+Status WithoutCause(Status status, ErrorCause cause);
 
 // Returns `status` as a program sees it: without the three causes about the receiver.
 Status WithoutReceiverCauses(Status status);

@@ -41,6 +41,8 @@ class Completion {
   virtual void Done() = 0;
   // Returns true if an error keeps its causes about the receiver (cause.h). Precedes Done().
   virtual bool ReadsCauses() const = 0;
+  // Returns true if an error keeps the cause kFromHandler. Precedes Done().
+  virtual bool MarksHandlerErrors() const { return false; }
 
  protected:
   ~Completion() = default;
@@ -88,6 +90,7 @@ class Envelope : public MailboxNode {
   static constexpr uint8_t kTaken = 16;  // its handler may move the message out
   static constexpr uint8_t kStamp =
       32;  // a wake-up marker with the arrival time of the message behind it
+  static constexpr uint8_t kActed = 64;  // a handler has had effects, and then put the ask aside
 
   // Bits of `ask_state`, on which asker, replier and a Deferred race. 0: not answered.
   static constexpr uint32_t kClaimed = 1;      // the right to answer is taken, or the asker gave up
@@ -97,6 +100,7 @@ class Envelope : public MailboxNode {
   static constexpr uint32_t kHandled = 16;     // with kDeferred: the handler has returned
   static constexpr uint32_t kAside = 32;       // put aside by its handler; ignore what that returns
   static constexpr uint32_t kGivenUp = 64;     // the asker gave up without an answer
+  static constexpr uint32_t kEffects = 128;    // with kDeferred: the handler has had effects
 
   // Creates a wake-up marker, which carries no message and only causes a turn.
   explicit Envelope(uint8_t block_class) : size_class(block_class) {}
@@ -148,6 +152,10 @@ inline bool ClaimReply(Envelope* e) {
                                               std::memory_order_relaxed);
 }
 inline void FinishReply(Envelope* e) { e->ask().completion->Done(); }
+
+// Adapts the error that the calling handler has put into the slot, before FinishReply(). Out of line,
+// so that each handler has only this call.
+void ReviseReturnedError(Envelope* ask);
 
 // Answers an ask with an error. Returns false for a tell, and if the ask was answered already.
 bool FailAsk(Envelope* envelope, Status why);

@@ -70,13 +70,31 @@ class OwnActivation {
   System* system_;
 };
 
+// While it lives, what the calling handler saves or sends does not count as one of its effects, after
+// which its caller would not get UNAVAILABLE. It is for calls of the runtime that may be repeated.
+class HarmlessCalls {
+ public:
+  HarmlessCalls();
+  ~HarmlessCalls();
+  HarmlessCalls(const HarmlessCalls&) = delete;
+  HarmlessCalls& operator=(const HarmlessCalls&) = delete;
+
+ private:
+  bool acted_ = false;
+  bool asked_ = false;
+};
+
 // A message that every grain takes, whatever its Api. The State of the grain handles it, and the
 // filters of its kind do not see it. This struct is the format on the wire.
 struct WakeState {
   static constexpr std::string_view kQuernName = "quern.WakeState";
   bool may_end = false;  // the sender stops waking the grain if the answer is true
 };
-struct WakeStateApi : Protocol<bool(WakeState)> {
+// Likewise, for StateBase::AddLayout().
+struct AddLayout {
+  static constexpr std::string_view kQuernName = "quern.AddLayout";
+};
+struct WakeStateApi : Protocol<bool(WakeState), bool(AddLayout)> {
   static constexpr std::string_view kKind = "quern.wake";  // never used: each grain has its own
 };
 

@@ -354,7 +354,11 @@ void AnswerWith(Envelope* e, Return reply) {
   if (e->is_ask()) {
     LookForWrappedError<R>(*e, reply);
     if (!ClaimReply(e)) return;
-    std::construct_at(static_cast<ReplySlot<R>*>(e->ask().slot), std::move(reply));
+    [[maybe_unused]] const auto* const slot =
+        std::construct_at(static_cast<ReplySlot<R>*>(e->ask().slot), std::move(reply));
+    if constexpr (!std::is_same_v<Return, R>) {
+      if (!slot->ok()) ReviseReturnedError(e);
+    }
     FinishReply(e);
   } else if constexpr (!std::is_same_v<Return, R>) {
     if constexpr (std::is_void_v<R>) {

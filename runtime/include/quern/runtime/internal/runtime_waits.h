@@ -27,6 +27,8 @@ struct RuntimeWaits {
   End (*wait)(WaiterMemory& waiter, Time deadline, bool cancellable);
   void (*wake)(WaiterMemory& waiter);
   void (*destroy)(WaiterMemory& waiter);
+  // Notes that the calling handler sends something, so its caller no longer gets UNAVAILABLE.
+  void (*note_effect)();
 };
 
 // Returns the table on a worker and on the thread that drives a StepSystem, and null elsewhere.

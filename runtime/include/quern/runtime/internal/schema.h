@@ -77,6 +77,7 @@ struct Schema {
   const void* object = nullptr;     // an object that is never constructed; `fields` point into it
   const Schema* element = nullptr;  // of a container or optional; the ticks of a duration
   const char* names = nullptr;      // of a struct and its fields, as the compiler prints them
+  const void** layout = nullptr;    // of a message: holds its OwnLayout from its first use on
 
   // Vector, optional: the values held. Variant: the value held, and its index.
   HeldValues (*view)(const void* value) = nullptr;
@@ -107,9 +108,20 @@ Status Unreadable(const Status& decoded, bool lacks_cause);
 // Returns the error for a container whose comparator or hash is null.
 Status NoFunctionForKeys();
 
-// Reads into a newly constructed value.
-//   DATA_LOSS  The bytes are malformed; the text names the field at fault.
-Status ReadValue(const Schema& schema, std::string_view bytes, void* value);
+// Reads into a newly constructed value: by name if a layout precedes the bytes, else by position.
+// Sets `*has_unknown` if they have a field that `schema` lacks.
+//   DATA_LOSS  The bytes are malformed, or their layout does not fit; the text names the field.
+Status ReadValue(const Schema& schema, std::string_view bytes, void* value,
+                 bool* has_unknown = nullptr);
+
+// Append the layout of `schema`, a kMessage, and bind it to the value that is appended between the
+// two calls.
+struct LayoutPlace {
+  size_t checksum;
+  size_t value;
+};
+LayoutPlace BeginLayout(const Schema& schema, std::string* out);
+void EndLayout(LayoutPlace place, std::string* out);
 
 // Return the name of a struct, as this compiler prints it, and those of its fields in order. Empty
 // for other types, and if the compiler does not print them. For logs and tools, not for the wire.

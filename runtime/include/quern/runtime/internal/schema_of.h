@@ -116,6 +116,10 @@ Status ReadBack(std::string_view bytes) {
   return Unreadable(Codec<T>::Decode(bytes, scratch.get()), lacks_cause);
 }
 
+// Room for the address of something that the library derives from T at its first use.
+template <typename T>
+inline const void* derived_from = nullptr;
+
 template <typename T>
 struct SchemaOf {
   static constexpr SchemaKind kKind = SchemaKindOf<T>();
@@ -147,6 +151,7 @@ struct SchemaOf {
       }
     } else if constexpr (kKind > SchemaKind::kString) {
       Compound<T>::Fill(schema);
+      if constexpr (kKind == SchemaKind::kMessage) schema.layout = &derived_from<T>;
     }
     return schema;
   }
@@ -194,6 +199,7 @@ struct MessageAround {
     Schema schema;
     schema.size = sizeof(T);
     FillMessage(schema, &kUnmade<T>, &kField, 1);
+    schema.layout = &derived_from<MessageAround>;
     return schema;
   }
   static constexpr Schema kSchema = Make();

@@ -32,6 +32,7 @@ struct WireForm {
   const Schema* schema = nullptr;                 // with kSchema
   std::string_view (*protobuf_name)() = nullptr;  // with kProtobuf
   bool is_unsigned = false;                       // with kInteger
+  bool has_layout = false;                        // with kSchema: it is read by that schema
 };
 
 template <typename T>
@@ -47,7 +48,7 @@ constexpr WireForm WireFormOf() {
     return {std::is_floating_point_v<T> ? Kind::kReal : Kind::kInteger, nullptr, nullptr,
             std::is_unsigned_v<T>};
   } else if constexpr (requires { Codec<T>::kIsDerived; }) {
-    return {Kind::kSchema, &MessageSchema<T>()};
+    return {Kind::kSchema, &MessageSchema<T>(), nullptr, false, IsReadBySchema<T>};
   } else if constexpr (requires { Codec<T>::kIsProtobuf; }) {
     return {Kind::kProtobuf, nullptr,
             []() -> std::string_view { return T::descriptor()->full_name(); }};
@@ -68,6 +69,7 @@ struct WireEntry {
   void (*decode_reply)(std::string_view bytes, void* slot);
   WireForm message_form;
   WireForm reply_form;
+  const void** layouts;  // holds the result of LayoutsOf() from its first call on
 };
 
 struct WireTable {
@@ -100,6 +102,7 @@ constexpr WireEntry MakeWireEntry() {
   entry.signature = &kSignature<S>;
   entry.message_form = WireFormOf<M>();
   entry.reply_form = WireFormOf<R>();
+  entry.layouts = &derived_from<S>;
   entry.type_name = []() -> std::string_view { return Codec<M>::kName; };
   entry.encode = [](const void* message, std::string* out) {
     Codec<M>::Encode(*static_cast<const M*>(message), out);

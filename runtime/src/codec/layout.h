@@ -1,0 +1,70 @@
+// A Layout names the fields of a struct, and of all structs within it, with their types. It travels
+// with the struct's bytes, so that another version of the program can read them by name
+// (docs/internals/layouts.md). A value type.
+
+#ifndef QUERN_RUNTIME_SRC_CODEC_LAYOUT_H_
+#define QUERN_RUNTIME_SRC_CODEC_LAYOUT_H_
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "quern/runtime/internal/schema.h"
+#include "quern/runtime/status.h"
+
+namespace quern::internal {
+
+struct Layout {
+  // The numbers of both enums are stored.
+  enum class Type : uint8_t {
+    kBool = 1,
+    kSigned = 2,
+    kUnsigned = 3,
+    kFloat = 4,
+    kDouble = 5,
+    kText = 6,  // a string or bytes
+    kDuration = 7,
+    kTimePoint = 8,
+    kOwn = 9,  // has a Codec of its own
+    kStruct = 10,
+    kVariant = 11,
+  };
+  enum class Count : uint8_t { kOne = 0, kOptional = 1, kMany = 2 };
+
+  // A field of a struct, or an alternative of a variant. Its number is its index plus 1.
+  struct Field {
+    bool has_node() const { return type >= Type::kStruct; }
+
+    std::string name = {};  // empty in a pair, a tuple or a variant
+    Type type = Type::kBool;
+    Count count = Count::kOne;
+    bool kept = false;  // the writer's struct lacks it: the writer has only carried its value along
+    uint32_t node = 0;
+  };
+  struct Node {
+    std::string name = {};  // of a struct, without its namespaces
+    bool is_variant = false;
+    std::vector<Field> fields = {};
+  };
+
+  // `schema` is a kMessage.
+  static Layout Of(const Schema& schema);
+
+  // `bytes` are not trusted.
+  //   DATA_LOSS  They are malformed, or a newer version of Quern has written them.
+  static StatusOr<Layout> Parse(std::string_view bytes);
+
+  // Returns the bytes of the first node and of those that it leads to. Equal layouts of structs have
+  // equal bytes.
+  std::string Encode() const;
+
+  std::vector<Node> nodes;  // the first is the struct itself
+};
+
+// Returns a text like "a list of integers".
+std::string TypeText(const Layout::Field& field);
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_SRC_CODEC_LAYOUT_H_

@@ -1,0 +1,75 @@
+// A Translation renumbers the fields of an encoded struct from one layout to another, so that the
+// reader of the second can read it by position. docs/internals/layouts.md has the rules by which it
+// matches fields. Immutable.
+
+#ifndef QUERN_RUNTIME_SRC_CODEC_TRANSLATION_H_
+#define QUERN_RUNTIME_SRC_CODEC_TRANSLATION_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "codec/layout.h"
+#include "codec/wire_input.h"
+#include "quern/runtime/status.h"
+
+namespace quern::internal {
+
+class Translation {
+ public:
+  // The fate of one field of the writer.
+  struct Route {
+    uint32_t number = 0;  // at the reader; 0 if the reader lacks it
+    // The Pair that translates its value. Without one the value is copied.
+    std::optional<uint32_t> pair = {};
+    // A field of the reader that it may be, but cannot be read as. 0 if there is none.
+    uint32_t conflict = 0;
+  };
+  // A node of the writer, and the node of the reader that reads its values.
+  struct Pair {
+    uint32_t from = 0;
+    uint32_t to = 0;
+    bool in_order = true;  // all fields that both have are at the same positions
+    std::vector<Route> routes = {};
+  };
+
+  // Matches the fields. A conflict is no error until Apply() meets a value of that field.
+  //   DATA_LOSS  The layouts combine to more than kLayoutFieldsMax fields.
+  static StatusOr<Translation> Between(Layout from, Layout to);
+
+  // Appends the translated struct, and sets `*dropped` if it has a field that the reader lacks.
+  //   DATA_LOSS  The bytes are malformed, or a field cannot be read; the message names it.
+  Status Apply(std::string_view bytes, std::string* out, bool* dropped) const {
+    return ApplyTo(pairs_.front(), bytes, 0, out, dropped);
+  }
+
+  // Returns the route of a field. One beyond the writer's layout keeps its position if it can.
+  Route RouteOf(const Pair& pair, uint32_t number) const;
+
+  // Returns a text like "the field cents of Book".
+  std::string NameOf(const Pair& pair, uint32_t number) const;
+
+  const Layout& from() const { return from_; }
+  const Layout& to() const { return to_; }
+  const std::vector<Pair>& pairs() const { return pairs_; }  // the first is that of the structs
+
+ private:
+  Translation(Layout from, Layout to) : from_(std::move(from)), to_(std::move(to)) {}
+
+  void Match(Pair& pair) const;
+  Status ApplyTo(const Pair& pair, std::string_view bytes, int depth, std::string* out,
+                 bool* dropped) const;
+  bool Fits(const Pair& pair, const Route& route, const WireField& field) const;
+  Status Conflict(const Pair& pair, uint32_t number) const;
+
+  Layout from_;
+  Layout to_;
+  std::vector<Pair> pairs_;
+};
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_SRC_CODEC_TRANSLATION_H_
