@@ -56,7 +56,7 @@ if(TARGET quern_node_testing)
   quern_cc_test(
     NAME quern_test_cluster_test
     SRCS testing/activation_end_test.cc testing/assembly_test.cc testing/changed_message_test.cc
-         testing/home_move_test.cc testing/stateless_test.cc
+         testing/failing_consumer_test.cc testing/home_move_test.cc testing/stateless_test.cc
          testing/named_storm_test.cc testing/node_storm_test.cc testing/outage_test.cc testing/router_test.cc testing/test_cluster_test.cc
          coordination/election_test.cc coordination/lock_faults_test.cc coordination/lock_rules_test.cc
          coordination/lock_storm_test.cc coordination/locks_test.cc
