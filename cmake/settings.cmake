@@ -11,7 +11,8 @@ endif()
 
 # The presets set these two; a folder of theirs may be older than the settings.
 set(preset_folder OFF)
-if(PROJECT_IS_TOP_LEVEL AND PROJECT_BINARY_DIR MATCHES "^${PROJECT_SOURCE_DIR}/build/(release|debug|asan|tsan|fuzz)$")
+file(RELATIVE_PATH relative_binary_dir "${PROJECT_SOURCE_DIR}" "${PROJECT_BINARY_DIR}")
+if(PROJECT_IS_TOP_LEVEL AND relative_binary_dir MATCHES "^build/(release|debug|asan|tsan|fuzz)$")
   set(preset_folder ON)
 endif()
 option(QUERN_DEVELOPER "For work on Quern itself: its warnings, the compiler cache, mold" ${preset_folder})

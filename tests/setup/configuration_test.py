@@ -14,9 +14,9 @@ class ConfigurationTest(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
 
-    def configure(self, *options: str, code: int) -> str:
+    def configure(self, *options: str, code: int, source: Path = ROOT) -> str:
         """Returns what CMake has said, on one line."""
-        command = [os.environ.get("CMAKE", "cmake"), "-S", str(ROOT), "-B", str(self.folder / "build"), *SMALL, *options]
+        command = [os.environ.get("CMAKE", "cmake"), "-S", str(source), "-B", str(self.folder / "build"), *SMALL, *options]
         ended = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
         self.assertEqual(ended.returncode, code, ended.stderr)
         return " ".join((ended.stdout + ended.stderr).split())
@@ -42,6 +42,12 @@ class ConfigurationTest(unittest.TestCase):
         self.assertFalse(remoting.exists())
         self.configure("-DCMAKE_DISABLE_FIND_PACKAGE_Protobuf=OFF", code=0)
         self.assertTrue(remoting.exists())
+
+    def test_the_path_of_the_checkout_may_contain_spaces_and_plus_signs(self) -> None:
+        source = self.folder / "my c++ projects"
+        source.symlink_to(ROOT)
+
+        self.configure("-DQUERN_BUILD_CLUSTER=OFF", code=0, source=source)
 
 
 if __name__ == "__main__":
