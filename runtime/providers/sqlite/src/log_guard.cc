@@ -58,6 +58,10 @@ std::string LogGuard::MovedFile() const {
   return HasMoved(index_, index_path_) ? index_path_ : "";
 }
 
-void LogGuard::AllowClose() { Lock(database_, F_UNLCK, kDatabaseInUse); }
+void LogGuard::AllowClose() {
+  Lock(database_, F_UNLCK, kDatabaseInUse);
+  // Recent versions of SQLite take this lock for that of another process, and then keep the log.
+  Lock(index_, F_UNLCK, kIndexInUse);
+}
 
 }  // namespace quern::internal
