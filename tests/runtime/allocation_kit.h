@@ -37,7 +37,7 @@ inline constexpr int64_t kCounted = 50'000;
 inline constexpr int64_t kAll = kWarmUp + kCounted;
 
 // Counts the calls of malloc from the end of the warm-up to the last message.
-class Span {
+class CountedSpan {
  public:
   void Note(int64_t done) {
     if (done == kWarmUp) AllocationCount::Begin();
@@ -54,7 +54,7 @@ class Span {
   PosixSemaphore done_{0};
 };
 
-inline void ExpectNone(const Span& span) {
+inline void ExpectNone(const CountedSpan& span) {
   EXPECT_EQ(span.calls(), 0) << "calls of malloc; the first of them came from:";
   if (span.calls() != 0) AllocationCount::PrintFirst();
 }
@@ -66,13 +66,13 @@ struct Meet {
 };
 // Answers each Probe with the next number, until both players have handled enough of them.
 struct Player : Actor<PlayerApi> {
-  explicit Player(Span* span) : span_(span) {}
+  explicit Player(CountedSpan* span) : span_(span) {}
   void On(const Meet& m) { peer_ = m.peer; }
   void On(const Probe& m) {
     if (span_ != nullptr) span_->Note(m.value);
     if (m.value < 2 * kAll) peer_.Tell(Probe{m.value + 1});
   }
-  Span* span_;
+  CountedSpan* span_;
   Ref<PlayerApi> peer_;
 };
 
@@ -86,7 +86,7 @@ struct EchoGrain : Grain<EchoApi> {
   int64_t On(const Probe& m) { return m.value; }
 };
 
-inline void AskOften(const Ref<EchoApi>& echo, Span* span) {
+inline void AskOften(const Ref<EchoApi>& echo, CountedSpan* span) {
   int64_t sum = 0;
   for (int64_t i = 1; i <= kAll; ++i) {
     sum += echo.Ask(Probe{1}).value_or(0);
@@ -98,10 +98,10 @@ inline void AskOften(const Ref<EchoApi>& echo, Span* span) {
 struct Begin {};
 struct AskerApi : Protocol<void(Begin)> {};
 struct Asker : Actor<AskerApi> {
-  Asker(Ref<EchoApi> echo, Span* span) : echo_(std::move(echo)), span_(span) {}
+  Asker(Ref<EchoApi> echo, CountedSpan* span) : echo_(std::move(echo)), span_(span) {}
   void On(const Begin&) { AskOften(echo_, span_); }
   Ref<EchoApi> echo_;
-  Span* span_;
+  CountedSpan* span_;
 };
 
 struct TellerApi : Protocol<void(Begin)> {};
@@ -117,7 +117,7 @@ struct Sinking {
     span->Note(++handled);
     if (handled % kRound == 0 && handled < kAll) teller->Tell(Begin{});
   }
-  Span* span;
+  CountedSpan* span;
   const Ref<TellerApi>* teller;
   int64_t handled = 0;
 };
@@ -180,7 +180,7 @@ class AllocationTest : public ::testing::Test {
     internal::ThreadBlocks::Refill(system_.core()->scheduler().depot());
   }
 
-  Span span_;  // outlives the system
+  CountedSpan span_;  // outlives the system
   Ref<TellerApi> teller_;
   Sinking sinking_{&span_, &teller_};
   // One worker: with two, one of them may run a class of actors for the first time during the
