@@ -32,6 +32,7 @@ void OnEvent(const SSL* connection, int event, int value) {
     if (std::string name = watching->server_name(); !name.empty()) {
       SSL_set_tlsext_host_name(const_cast<SSL*>(connection), name.data());
     }
+    SSL_set_options(const_cast<SSL*>(connection), SSL_OP_IGNORE_UNEXPECTED_EOF);
     BIO_set_callback_ex(SSL_get_rbio(connection), OnSocket);
   }
   // `value` contains the level and the description of the alert, one byte each.

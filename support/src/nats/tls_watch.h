@@ -12,6 +12,9 @@
 //     library loses its reason (_readProto). The watch keeps it.
 //   - The library does not tell the server its name (SNI, RFC 6066, section 3), by which a server or
 //     a proxy chooses among certificates. The watch sets it.
+//   - The library reads and writes one connection on two threads without a lock (until nats.c pull
+//     request 913). If the server vanishes, OpenSSL's read would write an alert into the buffer of a
+//     running write. The watch turns that alert off; NATS frames its messages, so none is cut unnoticed.
 //
 // For a single thread, which has one watch at a time.
 
