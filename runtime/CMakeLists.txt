@@ -123,6 +123,7 @@ quern_cc_library(
     include/quern/runtime/death_watch.h
     include/quern/runtime/deferred.h
     include/quern/runtime/dump.h
+    include/quern/runtime/end_by_force.h
     include/quern/runtime/event_stream.h
     include/quern/runtime/eviction.h
     include/quern/runtime/extensions.h
@@ -328,6 +329,7 @@ quern_cc_library(
     src/system/fork_watch.cc
     src/system/metrics.cc
     src/system/grain_access.cc
+    src/system/grain_ends.cc
     src/system/inbound_message.cc
     src/system/network_inbox.cc
     src/system/network_seat.cc

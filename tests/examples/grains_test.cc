@@ -1,5 +1,6 @@
 // The examples in the headers about grains and their state.
 
+#include <absl/synchronization/notification.h>
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -11,6 +12,7 @@
 #include <utility>
 
 #include "quern/quern.h"
+#include "quern/runtime/end_by_force.h"
 #include "quern/runtime/memory_state_store.h"
 #include "quern/runtime/state_store.h"
 #include "quern/testing/step_system.h"
@@ -225,6 +227,41 @@ TEST(MemoryStateStoreExample, WorksAtOnceOrOnAnExecutor) {
   EXPECT_EQ(called, 1);
   time.RunFor(1s);
   EXPECT_EQ(called, 2);
+}
+
+// ---- end_by_force.h
+
+struct StuckApi : quern::Protocol<bool(bool)> {
+  static constexpr std::string_view kKind = "cart";
+};
+// With true, its handler holds its worker until it is released.
+struct Stuck : quern::Grain<StuckApi> {
+  Stuck(absl::Notification* has_begun, absl::Notification* is_released)
+      : begun(has_begun), released(is_released) {}
+  bool On(const bool& holds) const {
+    if (!holds) return true;
+    begun->Notify();
+    released->WaitForNotification();
+    return false;
+  }
+  absl::Notification* const begun;
+  absl::Notification* const released;
+};
+
+TEST(EndByForceExample, ReplacesAGrainWhoseHandlerNeverYields) {
+  absl::Notification begun;
+  absl::Notification released;
+  quern::System system(quern::SystemOptions{.name = "shop", .workers = 2});
+  ASSERT_TRUE(system.Host<Stuck>({}, &begun, &released).ok());
+  system.Grain<StuckApi>("alice").Tell(true);
+  begun.WaitForNotification();
+
+  quern::StatusOr<quern::ForcedEnd> ended = quern::EndByForce(system, {"cart", "alice"});
+  if (ended.ok() && ended->abandoned) std::cerr << "a handler of cart/alice still runs\n";
+
+  EXPECT_TRUE(ended.ok() && ended->abandoned);
+  EXPECT_TRUE(system.Grain<StuckApi>("alice").Ask(false, 1min).value_or(false));
+  released.Notify();
 }
 
 }  // namespace grain_examples

@@ -88,6 +88,7 @@ void CallbackAsk::Post(void* slot, Time deadline) {
   envelope->ask().deadline = deadline;
   envelope->ask().slot = slot;
   envelope->ask().completion = this;
+  envelope->flags |= kAskerContinuesFlag;
   reads_causes_ = turn != nullptr && turn->cell->ReadsCauses();
   if (turn != nullptr && turn->envelope != nullptr && turn->envelope->is_ask()) {
     // The callback may pass its result to a Deferred before the handler has ended.

@@ -58,6 +58,7 @@ void PendingReply::Start(Envelope* envelope, const AskOptions& options) {
   envelope_ = envelope;
   envelope->ask().slot = slot();
   envelope->ask().completion = this;
+  envelope->flags |= kAskerContinuesFlag;
   if (turn != nullptr && link_ != nullptr) work_ = turn->cell->open_work();
   if (work_ != nullptr) work_->Begin(deadline_);
   // The span ends at once, because the thread does not wait here.

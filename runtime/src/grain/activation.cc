@@ -178,7 +178,16 @@ void Activation::RequestStop() {
   Signal(kStopSignal);  // cancels a suspended handler
 }
 
+ActivationEnd Activation::Abandon() {
+  abandoned_.store(true, std::memory_order_relaxed);
+  state_.store(ActivationState::kDeactivating, std::memory_order_release);
+  acceptance_.Close();
+  return {.why = FencedError(Path()),
+          .was_active = active_since_.load(std::memory_order_relaxed) != kNotYet};
+}
+
 Status Activation::FencedError(const std::string& operation) const {
+  if (abandoned()) return absl::UnavailableError(operation + ": its activation was ended by force");
   const bool by_home = home_lease_ != nullptr && services().lease().valid();
   return by_home ? HomeLeases::ExpiredError(operation) : NodeLease::ExpiredError(operation);
 }
@@ -239,6 +248,12 @@ TurnResult Activation::OnSignals(Turn& turn, uint32_t bits) {
     if (Status told = FireTimers(turn); !told.ok()) {
       LogFailure(*this, told);
       return EndAlone(turn, std::move(told));
+    }
+  }
+  if ((bits & kMoveSignal) != 0) {
+    wants_to_move_ = true;
+    if (!deactivation_.begun() && IsQuiet(turn.worker->now())) {
+      return End(turn, absl::UnavailableError(Path() + " moves to another node"));
     }
   }
   const bool idle = (bits & kIdleSignal) != 0 && idleness_.IsIdle(turn.worker->now());
@@ -316,6 +331,7 @@ MailboxCell::Failed Activation::RunFiltered(Turn& turn, Envelope* envelope, Thun
 
 void Activation::OnTurnEnd(Turn& turn) {
   if (deactivation_.drains() && !DeferUntilAlone(kEndSignal)) Signal(kEndSignal);
+  if (wants_to_move_ && !deactivation_.begun() && IsQuiet(turn.worker->now())) Signal(kMoveSignal);
   if (idleness_.ran_message()) idleness_.EndTurn(turn.worker->ReadClock());
 }
 
@@ -387,7 +403,8 @@ TurnResult Activation::EndAlone(Turn& turn, Status why) {
 // The order matters: first stop accepting messages, then end the grain, then hand back what is left
 // in the mailbox.
 TurnResult Activation::End(Turn& turn, Status why) {
-  ActivationEnd end{.why = std::move(why), .was_active = state() == ActivationState::kActive};
+  ActivationEnd end{.why = std::move(why),
+                    .was_active = active_since_.load(std::memory_order_relaxed) != kNotYet};
   state_.store(ActivationState::kDeactivating, std::memory_order_release);
   acceptance_.Close();
   services().grain_host().hazard_pointers().AwaitNone(this);
@@ -397,7 +414,11 @@ TurnResult Activation::End(Turn& turn, Status why) {
   if (end.was_active) {
     LeavingWaits& waits = services().grain_host().leaving_waits();
     const bool waited_for = waits.AddQueued(*this);
+    const bool had_state = object_.state_lost().ok() && !abandoned();
     const Status ended = object_.Deactivate(turn, end.why);
+    if (had_state && !object_.state_lost().ok()) {
+      services().grain_host().last_saves().NoteFailed(id_, object_.state_lost());
+    }
     if (waited_for) waits.Remove(*this);
     if (!ended.ok()) {
       services().logger().Log(LogLevel::kError, "OnDeactivate failed",

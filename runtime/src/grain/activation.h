@@ -89,8 +89,15 @@ class Activation final : public MailboxCell {
   // lets it handle the messages that have arrived since NoteSystemStops(), and cancels what the
   // handlers wait for, unless the activation began later. Thread-safe.
   void RequestEnd(Status why, Deactivation::Cause cause = Deactivation::Cause::kRequest);
+  bool has_reason_to_end() const { return !deactivation_.why().ok(); }
   // Implements GrainBase::DeactivateSoon(). Thread-safe.
   void EndSoon();
+  // Implements MoveGrainWhenQuiet(). Thread-safe.
+  void MoveWhenQuiet() { Signal(kMoveSignal); }
+  // Accepts no more messages, begins no more handlers and refuses saves, while one of its handlers may
+  // still run. Returns what the owner needs to replace it. Thread-safe.
+  ActivationEnd Abandon();
+  bool abandoned() const { return abandoned_.load(std::memory_order_relaxed); }
 
   const GrainId& grain_id() const { return id_; }
   const Epoch& epoch() const { return epoch_; }
@@ -99,10 +106,11 @@ class Activation final : public MailboxCell {
   GrainInfo Info() const;
   AcceptanceGate& acceptance() { return acceptance_; }
 
-  // Returns true while the lease of the node is valid, and that of the grain's home if it has one.
-  // Thread-safe.
+  // Returns true while the lease of the node is valid, and that of the grain's home if it has one,
+  // unless it is abandoned. Thread-safe.
   bool MayServe() const {
-    return services().lease().valid() && (home_lease_ == nullptr || home_lease_->valid());
+    return services().lease().valid() && (home_lease_ == nullptr || home_lease_->valid()) &&
+           !abandoned();
   }
   // Returns the error for `operation` after MayServe() was false. Thread-safe.
   Status FencedError(const std::string& operation) const;
@@ -148,12 +156,15 @@ class Activation final : public MailboxCell {
   // Sent when the activation seems to have been idle for its timeout. A message that arrives at
   // that moment is routed again, like every message for an ending activation.
   static constexpr uint32_t kIdleSignal = kOwnSignals << 2;
+  static constexpr uint32_t kMoveSignal = kOwnSignals << 3;
 
   ~Activation() override;
   void Dispose() noexcept override;
   MailboxExtras* mailbox_extras(bool make) override;
 
   TurnResult Activate(Turn& turn);
+  // Returns true if an end would neither make messages wait for a handler nor fail an ask.
+  bool IsQuiet(Time now) { return !HasAwayTurns() && !idleness_.open_work().IsOpen(now); }
   Failed RunFiltered(Turn& turn, Envelope* envelope, Thunk thunk);
 
   // Handles a message that is taken from the mailbox after an end was requested. Returns nullopt if
@@ -178,6 +189,8 @@ class Activation final : public MailboxCell {
   static constexpr int64_t kNotYet = INT64_MIN;
   std::atomic<int64_t> active_since_{kNotYet};
   std::atomic<ActivationState> state_{ActivationState::kActivating};
+  std::atomic<bool> abandoned_{false};
+  bool wants_to_move_ = false;
   Lazy<const std::string> path_;
   std::unique_ptr<MailboxExtras> mailbox_extras_;
 };

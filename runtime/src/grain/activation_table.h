@@ -66,6 +66,12 @@ class ActivationTable {
       const auto found = entries.find(key);
       return found == entries.end() ? nullptr : &found->second;
     }
+    // Returns null unless the entry is that of `activation`.
+    Entry* Of(const GrainKey& key, const Activation& activation)
+        ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
+      Entry* const entry = Find(key);
+      return entry != nullptr && entry->activation.get() == &activation ? entry : nullptr;
+    }
     // The key must point to the id inside the activation, which the entry keeps alive.
     Entry& Insert(CellPtr<Activation> activation, size_t hash)
         ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
@@ -89,6 +95,7 @@ class ActivationTable {
 
     mutable absl::Mutex mutex;
     std::unordered_map<GrainKey, Entry, Hash, Equal> entries ABSL_GUARDED_BY(mutex);
+    std::vector<CellPtr<Activation>> abandoned ABSL_GUARDED_BY(mutex);  // replaced, but not ended
   };
 
   Shard& ShardOf(const GrainKey& key) { return shards_[key.hash >> kShardShift]; }
@@ -108,6 +115,13 @@ class ActivationTable {
     for (const Shard& shard : shards_) {
       absl::MutexLock lock(&shard.mutex);
       for (const auto& [key, entry] : shard.entries) visit(entry.activation);
+    }
+  }
+  template <typename Visit>
+  void ForEachAbandoned(const Visit& visit) const {
+    for (const Shard& shard : shards_) {
+      absl::MutexLock lock(&shard.mutex);
+      for (const auto& activation : shard.abandoned) visit(activation);
     }
   }
 

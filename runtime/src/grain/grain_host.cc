@@ -7,6 +7,7 @@
 #include "cell/turn.h"
 #include "grain/direct_route.h"
 #include "grain/grain_proxy.h"
+#include "grain/lowest_grains.h"
 #include "grain/services.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/activation_outcome.h"
@@ -65,45 +66,6 @@ void DropEpochsOfTells(const std::vector<Envelope*>& envelopes) {
     if (!envelope->is_ask()) ExtraOf(*envelope).sender.epoch = {};
   }
 }
-
-// Keeps the first `limit` grains after `after`, in whatever order they are added. It is a max-heap
-// with one element more than the limit; the extra element shows that there is another page.
-class LowestGrains {
- public:
-  explicit LowestGrains(const GrainListOptions& options)
-      : options_(options), limit_(std::clamp<size_t>(options.limit, 1, kGrainPageMax)) {}
-
-  bool Wants(const GrainId& id) const {
-    if (!options_.kind.empty() && id.kind != options_.kind) return false;
-    if (options_.after.has_value() && id <= *options_.after) return false;
-    return heap_.size() <= limit_ || id < heap_.front().id;
-  }
-
-  void Add(GrainInfo info) {
-    if (!Wants(info.id)) return;
-    heap_.push_back(std::move(info));
-    std::ranges::push_heap(heap_, {}, &GrainInfo::id);
-    if (heap_.size() <= limit_ + 1) return;
-    std::ranges::pop_heap(heap_, {}, &GrainInfo::id);
-    heap_.pop_back();
-  }
-
-  GrainPage Page() && {
-    std::ranges::sort_heap(heap_, {}, &GrainInfo::id);
-    GrainPage page;
-    if (heap_.size() > limit_) {
-      heap_.pop_back();
-      page.next = heap_.back().id;
-    }
-    page.grains = std::move(heap_);
-    return page;
-  }
-
- private:
-  const GrainListOptions& options_;
-  const size_t limit_;
-  std::vector<GrainInfo> heap_;
-};
 
 }  // namespace
 
@@ -293,12 +255,29 @@ void GrainHost::OnActivated(Activation& activation) {
     const GrainKey key(activation.grain_id());
     Shard& shard = table_.ShardOf(key);
     absl::MutexLock lock(&shard.mutex);
-    waiting = std::exchange(shard.Find(key)->waiting, {});
+    if (Entry* entry = shard.Of(key, activation)) waiting = std::exchange(entry->waiting, {});
   }
   for (auto& done : waiting) done(InfoOf(activation));
 }
 
 void GrainHost::OnEnded(Activation& activation, ActivationEnd end) {
+  const auto kept = CellPtr<Activation>::Share(&activation);
+  if (!Replace(activation, end, /*abandons=*/false)) {
+    // Its successor has handled later messages.
+    FailAll(std::move(end.unhandled), activation.FencedError(activation.Path()));
+    Shard& shard = table_.ShardOf(GrainKey(activation.grain_id()));
+    absl::MutexLock lock(&shard.mutex);
+    std::erase_if(shard.abandoned, [&](const auto& other) { return other.get() == &activation; });
+  }
+  live_.Gone();
+}
+
+bool GrainHost::Abandon(Activation& activation) {
+  ActivationEnd end = activation.Abandon();
+  return Replace(activation, end, /*abandons=*/true);
+}
+
+bool GrainHost::Replace(Activation& activation, ActivationEnd& end, bool abandons) {
   const GrainId id = activation.grain_id();
   const GrainKey key(id);
   const RouterSlot::Use router = services_.router().Enter();
@@ -312,7 +291,9 @@ void GrainHost::OnEnded(Activation& activation, ActivationEnd end) {
   {
     Shard& shard = table_.ShardOf(key);
     absl::MutexLock lock(&shard.mutex);
+    if (shard.Of(key, activation) == nullptr) return false;
     ended = shard.Remove(key);
+    if (abandons) shard.abandoned.push_back(ended.activation);
     leaving_waits_.Remove(activation);
     if (end.was_active) ended_.Raise(id, activation.epoch());
     if (ended.next != nullptr) next = std::move(*ended.next);
@@ -352,7 +333,7 @@ void GrainHost::OnEnded(Activation& activation, ActivationEnd end) {
   }
   // This comes last, because it lets the next activation begin with the messages that wait.
   if (router && end.was_active) router->OnDeactivated(id, activation.epoch());
-  live_.Gone();
+  return true;
 }
 
 Status GrainHost::BeginNext(Shard& shard, const GrainKey& key, bool local, Next* next) {
@@ -393,13 +374,22 @@ Status GrainHost::Deactivate(const GrainId& id, Status why) {
 }
 
 void GrainHost::CancelAll() {
-  for (const CellPtr<Activation>& activation : Living()) activation->RequestStop();
+  end_pace_.cancels = true;
+  for (const CellPtr<Activation>& activation : Living()) {
+    if (!end_pace_.holds_back || activation->has_reason_to_end()) activation->RequestStop();
+  }
 }
 
 std::vector<ActivationInfo> GrainHost::Activations() const {
   std::vector<ActivationInfo> all;
   table_.ForEach([&](const auto& activation) { all.push_back(InfoOf(*activation)); });
   return all;
+}
+
+std::vector<CellPtr<Activation>> GrainHost::Current() const {
+  std::vector<CellPtr<Activation>> current;
+  table_.ForEach([&](const auto& activation) { current.push_back(activation); });
+  return current;
 }
 
 std::optional<GrainInfo> GrainHost::Peek(const GrainId& id) {
@@ -436,6 +426,7 @@ std::map<std::string, size_t> GrainHost::CountByKind() const {
 std::vector<CellPtr<Activation>> GrainHost::Living() const {
   std::vector<CellPtr<Activation>> living = pools_.All();
   table_.ForEach([&](const auto& activation) { living.push_back(activation); });
+  table_.ForEachAbandoned([&](const auto& activation) { living.push_back(activation); });
   return living;
 }
 

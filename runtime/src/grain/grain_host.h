@@ -16,8 +16,10 @@
 
 #include "grain/activation.h"
 #include "grain/activation_table.h"
+#include "grain/end_pacer.h"
 #include "grain/grain_stop.h"
 #include "grain/hazard_pointers.h"
+#include "grain/last_saves.h"
 #include "grain/leaving_waits.h"
 #include "grain/live_cells.h"
 #include "grain/worker_pools.h"
@@ -48,6 +50,8 @@ class GrainHost final : private ActivationOwner {
   HazardPointers& hazard_pointers() { return hazard_pointers_; }
   // The waits between activations that are ending.
   LeavingWaits& leaving_waits() { return leaving_waits_; }
+  EndPace& end_pace() { return end_pace_; }
+  LastSaves& last_saves() { return last_saves_; }
 
   void Activate(const GrainId& id, const Epoch& epoch,
                 std::function<void(StatusOr<ActivationInfo>)> done);
@@ -57,15 +61,19 @@ class GrainHost final : private ActivationOwner {
   // Ends the activation of a grain once its current handlers have returned.
   //   NOT_FOUND  the grain is not active here
   Status Deactivate(const GrainId& id, Status why);
-  // Ends all activations, and cancels the waits of their handlers.
+  // Ends all activations, and cancels the waits of their handlers. An EndPacer keeps its pace.
   void CancelAll();
+  // Fences an activation that does not end, and lets its successor begin. Returns false if it has ended
+  // or was abandoned meanwhile.
+  bool Abandon(Activation& activation);
   WorkerPools& pools() { return pools_; }
   std::vector<ActivationInfo> Activations() const;
 
   // Returns the current activation. Returns null if there is none or if the kind has stateless
   // workers.
   CellPtr<Activation> Find(const GrainId& id);
-  // Returns all current activations, including those of stateless workers.
+  std::vector<CellPtr<Activation>> Current() const;
+  // Returns all current activations, those of stateless workers, and abandoned ones that still run.
   std::vector<CellPtr<Activation>> Living() const;
 
   // Implement the functions of the same purpose in system.h.
@@ -100,6 +108,10 @@ class GrainHost final : private ActivationOwner {
   void OnActivated(Activation& activation) override;
   void OnEnded(Activation& activation, ActivationEnd end) override;
 
+  // Removes an activation from the table, and passes on what waits for its successor. Returns false if
+  // it is no longer there; the messages of `end` are then untouched.
+  bool Replace(Activation& activation, ActivationEnd& end, bool abandons);
+
   // Creates an activation whose mailbox begins with `first`. On failure `first` is untouched.
   //   NOT_FOUND         the kind is not hosted
   //   INVALID_ARGUMENT  the grain id is invalid
@@ -129,6 +141,8 @@ class GrainHost final : private ActivationOwner {
   std::atomic<Phase> phase_{Phase::kServing};
   GrainStop stop_;
   LeavingWaits leaving_waits_;
+  EndPace end_pace_;
+  LastSaves last_saves_;
 };
 
 }  // namespace quern::internal

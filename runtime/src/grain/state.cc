@@ -74,6 +74,7 @@ class MarksShare {
 // Saves the snapshot, or clears the record if there is none. Suspends.
 StatusOr<StateClaim> WriteRecord(Activation& activation, const StateClaim& claim,
                                  std::optional<StateSnapshot> snapshot) {
+  if (activation.abandoned()) return activation.FencedError("save " + claim.id.ToString());
   StateStore& store = *activation.kind().state_store;
   const Duration timeout = activation.kind().options.state_timeout;
   const MarksShare marks(snapshot);

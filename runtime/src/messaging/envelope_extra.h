@@ -23,6 +23,9 @@
 
 namespace quern::internal {
 
+// A further bit of Envelope::flags, which no template needs: the asker does not wait for the answer.
+inline constexpr uint8_t kAskerContinuesFlag = Envelope::kActed << 1;
+
 class EnvelopeExtra : public InBlock {
  public:
   EnvelopeExtra() = default;

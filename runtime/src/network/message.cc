@@ -11,6 +11,7 @@
 #include "network/proxy_cell.h"
 #include "network/services.h"
 #include "network/wire_layouts.h"
+#include "quern/runtime/internal/returned_messages.h"
 #include "quern/runtime/network_port.h"
 
 namespace quern {
@@ -137,6 +138,14 @@ void RemoteMessage::Fail(Status status) && {
     load->TimedOut(ServicesOf(envelope).clock().Now());
   }
   internal::DropEnvelope(envelope, std::move(status));
+}
+
+bool internal::AskerContinues(const RemoteMessage& message) {
+  return (message.get()->flags & kAskerContinuesFlag) != 0;
+}
+
+void internal::SetAskerContinues(RemoteMessage& message) {
+  message.get()->flags |= kAskerContinuesFlag;
 }
 
 }  // namespace quern

@@ -183,12 +183,6 @@ std::optional<GrainInfo> PeekGrain(SystemCore* core, const GrainId& id) {
   return core->grain_host().Peek(id);
 }
 
-void CancelGrains(System& system) { system.core()->grain_host().CancelAll(); }
-
-void CancelGrain(System& system, const GrainId& id) {
-  if (const auto activation = system.core()->grain_host().Find(id)) activation->RequestStop();
-}
-
 void SetFitsNode(System& system, std::string_view kind, bool fits) {
   if (const GrainKind* hosted = system.core()->grain_kinds().Find(kind)) hosted->fits_node = fits;
 }

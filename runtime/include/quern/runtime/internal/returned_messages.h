@@ -1,3 +1,5 @@
+// The facts by which a router keeps the order of messages when an activation ends.
+//
 // While a ReturnedMessages exists, its thread routes the messages that an activation has left
 // unhandled. They are older than those that have arrived since it began to end, so a router that
 // queues messages puts them first. Users never include this header.
@@ -12,7 +14,15 @@
 #include "quern/runtime/epoch.h"
 #include "quern/runtime/grain_id.h"
 
+namespace quern {
+class RemoteMessage;
+}
+
 namespace quern::internal {
+
+// Returns true for an ask whose asker does not wait, and may send more before the answer comes.
+bool AskerContinues(const RemoteMessage& message);
+void SetAskerContinues(RemoteMessage& message);
 
 class ReturnedMessages {
  public:

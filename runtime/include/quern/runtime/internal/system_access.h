@@ -5,7 +5,9 @@
 #define QUERN_RUNTIME_INTERNAL_SYSTEM_ACCESS_H_
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string_view>
 
@@ -13,6 +15,7 @@
 
 #include "quern/runtime/clock.h"
 #include "quern/runtime/random.h"
+#include "quern/runtime/status.h"
 
 namespace quern {
 struct GrainId;
@@ -53,6 +56,19 @@ void DecodeFor(const System& system, absl::FunctionRef<void()> decode);
 // messages are routed again.
 void CancelGrains(System& system);
 void CancelGrain(System& system, const GrainId& id);
+
+// Returns a function that asks the present activations to end, some at each call, so that their last
+// saves do not overload the store. It returns how many are still to be asked. One thread calls it.
+std::function<size_t()> DeactivateAtPace(System& system, Status why);
+
+// Ends an activation once no handler of it is suspended and it has no open work, such as a Deferred.
+// It serves as usual until then, which may be for ever.
+void MoveGrainWhenQuiet(const System& system, const GrainId& id);
+
+// Returns an error that counts the grains whose save in OnDeactivate has failed, since the start or
+// ForgetFailedLastSaves(). OK if there are none.
+Status FailedLastSaves(System& system);
+void ForgetFailedLastSaves(System& system);
 
 // Notes whether this node has the role and labels of a kind. Without them it runs no stateless workers.
 void SetFitsNode(System& system, std::string_view kind, bool fits);
