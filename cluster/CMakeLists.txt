@@ -162,6 +162,7 @@ quern_cc_library(
     src/node/actor_address.cc
     src/node/actor_requests.cc
     src/node/actor_spawner.cc
+    src/node/call_sender.cc
     src/node/client_rules.cc
     src/node/actor_watchers.cc
     src/node/actor_watches.cc
@@ -178,6 +179,8 @@ quern_cc_library(
     src/node/network_host.cc
     src/node/outgoing_message.cc
     src/node/outsider_requests.cc
+    src/node/route_flush.cc
+    src/node/waiting_line.cc
     src/node/node.cc
     src/node/node_gossip.cc
     src/node/node_impl.cc

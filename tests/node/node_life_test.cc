@@ -238,19 +238,19 @@ TEST_F(MutualEndTest, AsksBetweenTwoEndingGrainsEndByTheirTimeoutAndBothGrainsRe
 }
 
 // One tell activates the sender of the other one again, which may supersede that tell on its way.
-TEST_F(MutualEndTest, ATellBetweenTwoEndingGrainsArrivesUnlessItsSenderIsSuperseded) {
+TEST_F(MutualEndTest, TellsBetweenTwoEndingGrainsArrive) {
   EndBoth([](const Ref<LedgerApi>& other) {
     EXPECT_EQ(other.Tell(int64_t{10}), TellResult::kAccepted);
     return absl::OkStatus();
   });
 
-  // An ask may overtake a tell that is forwarded.
+  // The asks come from other senders than the tells, so they may arrive first.
   const Time deadline = SystemClock().Now() + kPatience;
   int64_t applied = 0;
   while (applied + SupersededTells() < 2 && SystemClock().Now() < deadline) {
     applied = (Add(*nodes_[0], "a", 0).value() + Add(*nodes_[0], "b", 0).value()) / 10;
   }
-  EXPECT_EQ(applied + SupersededTells(), 2);
+  EXPECT_EQ(applied, 2);
 }
 
 TEST(NodeLifeTest, ANodeActivatesNoGrainBeforeItHasJoined) {

@@ -72,6 +72,32 @@ TEST_P(StopMailboxTest, TheMessagesMoveToAnotherNode) {
   EXPECT_THAT(caller->Grain<BusyApi>("b").Ask(int64_t{0}, kPatience), IsOkAndHolds(3));
 }
 
+// Its last save fails, because the state is too large.
+struct Hoarder : Grain<BusyApi> {
+  int64_t On(const int64_t& n) {
+    text->assign(static_cast<size_t>(n), 'x');
+    return n;
+  }
+  void OnDeactivate(const Status& /*why*/) override { text.Save().IgnoreError(); }
+
+  State<std::string> text{this};
+};
+
+TEST(StopReportTest, StopCountsTheSavesInOnDeactivateThatHaveFailed) {
+  const auto node =
+      ClusterNode::Start(
+          {.cluster = "stop-report", .kinds = {KindOf<Hoarder>()}, .log = LogLevel::kError})
+          .value();
+  ASSERT_THAT(node->Grain<BusyApi>("small").Ask(int64_t{1}, kPatience), IsOk());
+  ASSERT_THAT(node->Grain<BusyApi>("large").Ask(int64_t{16} << 20, kPatience), IsOk());
+
+  const Status stopped = node->Stop();
+
+  EXPECT_THAT(
+      std::string(stopped.message()),
+      ::testing::StartsWith("1 of the saves in OnDeactivate failed, first that of busy/large"));
+}
+
 class DatacenterStopTest : public ::testing::TestWithParam<int> {};
 INSTANTIATE_TEST_SUITE_P(Nodes, DatacenterStopTest, ::testing::Values(1, 3));
 

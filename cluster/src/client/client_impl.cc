@@ -4,6 +4,7 @@
 
 #include "client/client_router.h"
 #include "client/not_activated.h"
+#include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/locate_request.h"
 #include "quern/cluster/network_host.h"
@@ -142,7 +143,7 @@ void ClientImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
   Locator& locator = *this;
   caller_ = std::make_unique<GrainCaller>(GrainCaller::Options{}, locator, *context_.network,
                                           /*local=*/nullptr, *context_.io, *client_options_.clock);
-  receiver_ = std::make_unique<InboundMessages>(context_, *caller_);
+  receiver_ = std::make_unique<InboundMessages>(context_, *caller_, static_cast<Locator&>(*this));
   actors_ = std::make_unique<RemoteActors>(context_);
   foreign_ = std::make_unique<ForeignSessions>(context_);
   router_ = std::make_unique<ClientRouter>(context_, *caller_, *actors_, contacts_, *foreign_);
@@ -217,7 +218,7 @@ void ClientImpl::OnMembers(const ViewPtr& view) {
 }
 
 void ClientImpl::Remove(const Member& member) {
-  caller_->ForgetProcess(member.process_id);
+  caller_->OnGrainsGone(member.process_id);
   actors_->ForgetProcess(member.process_id);
   context_.io->PostAfter(kGoodbye, [this, process = member.process_id] {
     if (context_.network != nullptr) {
@@ -252,9 +253,10 @@ void ClientImpl::Locate(const GrainId& id, const Epoch& stale, Time deadline,
                  });
 }
 
-void ClientImpl::OnBorrowedMessage(const remoting::NodeIdentity&, remoting::UserMessage& message,
-                                   Credit credit, remoting::Replier replier) {
-  receiver_->Receive(message, std::move(credit), std::move(replier));
+void ClientImpl::OnBorrowedMessage(const remoting::NodeIdentity& from,
+                                   remoting::UserMessage& message, Credit credit,
+                                   remoting::Replier replier) {
+  receiver_->Receive(from, message, std::move(credit), std::move(replier));
 }
 
 void ClientImpl::OnUnsure(const remoting::UnsureMessages& messages) {
@@ -263,9 +265,7 @@ void ClientImpl::OnUnsure(const remoting::UnsureMessages& messages) {
 
 void ClientImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::SystemBody body,
                                  ReplySystem reply) {
-  if (body.type == v1::GrainsGone::descriptor()->full_name()) {
-    return caller_->ForgetProcess(from.process_id);
-  }
+  if (TakeNotice(from, body, *caller_)) return;
   const ActorMessage message = ActorMessageOf(body.type);
   if (message != ActorMessage::kOther && message != ActorMessage::kSpawn) {
     return actors_->OnMessage(from, body, reply);

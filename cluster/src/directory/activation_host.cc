@@ -229,6 +229,17 @@ void ActivationHost::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   Unregister(id);
 }
 
+void ActivationHost::AnnounceForwarding(const GrainId& id) {
+  if (!Hosts(id)) return;
+  const Member* owner = core_.map.Owner(PartitionOf(id, *core_.view));
+  if (owner == nullptr) return;
+  v1::ForwardingAnnounced announced;
+  announced.set_view_version(core_.version());
+  ToProto(id, announced.mutable_grain());
+  ToProto(EpochOf(id), announced.mutable_epoch());
+  core_.Send(owner->peer(), Pack(announced));
+}
+
 void ActivationHost::Unregister(const GrainId& id) {
   const auto found = unregistering_.find(id);
   if (found == unregistering_.end() || core_.view == nullptr) return;
@@ -335,6 +346,11 @@ void ActivationHost::Reset() {
   unregistering_.clear();
   ended_ = EndedEpochs(core_.options.ended_epochs_max);
   failed_ = {};
+}
+
+Epoch ActivationHost::EpochOf(const GrainId& id) const {
+  const auto found = hosted_.find(id);
+  return found == hosted_.end() ? Epoch() : found->second.epoch;
 }
 
 std::vector<ActivationInfo> ActivationHost::hosted() const {

@@ -35,9 +35,11 @@ class ActivationHost {
   void OnSurplus(const remoting::NodeIdentity& from, const v1::ReportReply& surplus,
                  const Reply& reply);
   void OnDeactivated(const GrainId& id, const Epoch& epoch);
+  void AnnounceForwarding(const GrainId& id);
 
   std::vector<ActivationInfo> hosted() const;
   bool Hosts(const GrainId& id) const { return hosted_.contains(id); }
+  Epoch EpochOf(const GrainId& id) const;  // zero if it is not hosted here
   size_t size() const { return hosted_.size(); }
 
  private:

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "directory/located.h"
 #include "quern/cluster/process_id.h"
 #include "quern/runtime/activation_outcome.h"
 #include "view/view_record.h"
@@ -99,9 +100,7 @@ void DirectoryClient::OnReply(const GrainId& id, const StatusOr<v1::LocateReply>
     search.last = absl::UnavailableError("its partition's owner has an older view");
     return RetryLater(id, search);
   }
-  Finish(id, Location{{reply->activation().address(), *process},
-                      FromProto(reply->activation().epoch()),
-                      *process == core_.self});
+  Finish(id, LocationIn(*reply, core_.self));
 }
 
 void DirectoryClient::AskHostsAfter(const GrainId& id, Search& search, Duration delay) {

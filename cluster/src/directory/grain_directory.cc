@@ -56,7 +56,8 @@ class GrainDirectory::Impl {
   static bool Handles(std::string_view type) { return Handlers().contains(type); }
 
   internal::DirectoryCore core;
-  PartitionOwner owner{core};
+  internal::Forwarders forwarders{core};
+  PartitionOwner owner{core, forwarders};
   ActivationHost host{core};
   internal::DirectoryClient client{core};
   Inspector inspector{core};
@@ -93,6 +94,7 @@ class GrainDirectory::Impl {
         On(&Impl::owner, &PartitionOwner::OnUnregister),
         On(&Impl::owner, &PartitionOwner::OnInspect),
         On(&Impl::owner, &PartitionOwner::OnMoveAnnounced),
+        On(&Impl::forwarders, &internal::Forwarders::OnForwarding),
         On(&Impl::inspector, &Inspector::OnChoose),
         On(&Impl::inspector, &Inspector::OnLoad),
     };
@@ -187,6 +189,7 @@ void GrainDirectory::Reset(const remoting::ProcessId& new_self) {
   impl_->host.Reset();
   impl_->client.Reset();
   impl_->mover.Reset();
+  impl_->forwarders.Reset();
   impl_->held.clear();
   core.self = new_self;
   core.view = nullptr;
@@ -203,6 +206,8 @@ void GrainDirectory::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   QUERN_DCHECK(impl_->core.executor.IsCallerSerialized());
   impl_->host.OnDeactivated(id, epoch);
 }
+void GrainDirectory::AnnounceForwarding(const GrainId& id) { impl_->host.AnnounceForwarding(id); }
+Epoch GrainDirectory::HostedEpoch(const GrainId& id) const { return impl_->host.EpochOf(id); }
 void GrainDirectory::Locate(const GrainId& id, const Epoch& stale, Time deadline, LocateDone done) {
   QUERN_DCHECK(impl_->core.executor.IsCallerSerialized());
   impl_->client.Locate(id, stale, deadline, std::move(done));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <ostream>
+#include <utility>
 
 namespace quern::cluster {
 
@@ -13,9 +14,9 @@ std::ostream& operator<<(std::ostream& out, const Location& location) {
 LocationCache::LocationCache(size_t capacity)
     : shard_capacity_(std::max<size_t>(1, (capacity + kLocationShards - 1) / kLocationShards)) {}
 
-LocationCache::Shard& LocationCache::ShardOf(const GrainId& id) {
-  // Uses the high bits of the hash, because the table inside the shard uses the low ones.
-  return shards_[(GrainIdHash()(id) >> 48) % kLocationShards];
+// Uses the high bits of the hash, because the table inside the shard uses the low ones.
+size_t LocationCache::PlaceOf(const GrainId& id) {
+  return (GrainIdHash()(id) >> 48) % kLocationShards;
 }
 
 std::optional<Location> LocationCache::Find(const GrainId& id) {
@@ -24,22 +25,54 @@ std::optional<Location> LocationCache::Find(const GrainId& id) {
   return std::nullopt;
 }
 
-bool LocationCache::Find(const GrainId& id, Location* out) {
+bool LocationCache::Find(const GrainId& id, Location* out) { return Find(id, out, false); }
+
+bool LocationCache::Find(const GrainId& id, Location* out, bool tells) {
   Shard& shard = ShardOf(id);
   absl::MutexLock lock(&shard.mutex);
   const auto found = shard.by_id.find(id);
-  if (found == shard.by_id.end()) return false;
+  if (found == shard.by_id.end() || found->second->retired) return false;
   shard.order.splice(shard.order.begin(), shard.order, found->second);
+  if (tells) found->second->told = true;
   *out = found->second->location;
   return true;
 }
 
-void LocationCache::Put(const GrainId& id, const Location& location) {
+std::optional<Location> LocationCache::LastRoute(const GrainId& id) const {
+  const Shard& shard = shards_[PlaceOf(id)];
+  absl::MutexLock lock(&shard.mutex);
+  const auto found = shard.by_id.find(id);
+  if (found == shard.by_id.end()) return std::nullopt;
+  return found->second->location;
+}
+
+std::optional<Location> LocationCache::TakeTold(const GrainId& id) {
   Shard& shard = ShardOf(id);
   absl::MutexLock lock(&shard.mutex);
-  if (const auto found = shard.by_id.find(id); found != shard.by_id.end()) {
-    if (found->second->location.epoch > location.epoch) return;
-    found->second->location = location;
+  const auto node = shard.by_id.extract(id);
+  if (node.empty()) return std::nullopt;
+  std::optional<Location> told;
+  if (node.mapped()->Retire()) told = std::move(node.mapped()->location);
+  shard.order.erase(node.mapped());
+  return told;
+}
+
+void LocationCache::Put(const GrainId& id, const Location& location) { Put({id, location}); }
+
+void LocationCache::Put(const GrainId& id, const Location& location, bool told) {
+  Put({id, location, told});
+}
+
+void LocationCache::PutRetired(const GrainId& id, const Location& location) {
+  Put({.id = id, .location = location, .told = true, .retired = true});
+}
+
+void LocationCache::Put(Entry entry) {
+  Shard& shard = ShardOf(entry.id);
+  absl::MutexLock lock(&shard.mutex);
+  if (const auto found = shard.by_id.find(entry.id); found != shard.by_id.end()) {
+    if (found->second->location.epoch > entry.location.epoch) return;
+    *found->second = std::move(entry);
     shard.order.splice(shard.order.begin(), shard.order, found->second);
     return;
   }
@@ -47,8 +80,8 @@ void LocationCache::Put(const GrainId& id, const Location& location) {
     shard.by_id.erase(shard.order.back().id);
     shard.order.pop_back();
   }
-  shard.order.push_front({id, location});
-  shard.by_id.emplace(id, shard.order.begin());
+  shard.order.push_front(std::move(entry));
+  shard.by_id.emplace(shard.order.front().id, shard.order.begin());
 }
 
 void LocationCache::Erase(const GrainId& id, const Epoch& epoch) {
@@ -56,16 +89,29 @@ void LocationCache::Erase(const GrainId& id, const Epoch& epoch) {
   absl::MutexLock lock(&shard.mutex);
   const auto found = shard.by_id.find(id);
   if (found == shard.by_id.end() || found->second->location.epoch > epoch) return;
+  if (found->second->Retire()) return;
   shard.order.erase(found->second);
   shard.by_id.erase(found);
 }
 
 void LocationCache::EraseProcess(const remoting::ProcessId& process) {
+  Sift(process, [](Entry&) { return false; });
+}
+
+void LocationCache::RetireProcess(const remoting::ProcessId& process) {
+  Sift(process, [](Entry& entry) { return entry.Retire(); });
+}
+
+void LocationCache::EraseRetired(const remoting::ProcessId& process) {
+  Sift(process, [](Entry& entry) { return !entry.retired; });
+}
+
+void LocationCache::Sift(const remoting::ProcessId& process, bool (*stays)(Entry&)) {
   for (Shard& shard : shards_) {
     absl::MutexLock lock(&shard.mutex);
     for (auto it = shard.order.begin(); it != shard.order.end();) {
       const auto next = std::next(it);
-      if (it->location.peer.process_id == process) {
+      if (it->location.peer.process_id == process && !stays(*it)) {
         shard.by_id.erase(it->id);
         shard.order.erase(it);
       }

@@ -109,7 +109,8 @@ bool Mover::Consider(const GrainId& id) {
     core_.Send(core_.map.Owner(PartitionOf(id, *core_.view))->peer(), Pack(move));
   }
   core_.port->OnMoving(id);
-  core_.port->Deactivate(id, absl::UnavailableError(id.ToString() + " moves to another node"));
+  const Status why = absl::UnavailableError(id.ToString() + " moves to another node");
+  IsDrained() ? core_.port->Deactivate(id, why) : core_.port->Rebalance(id, why);
   return true;
 }
 

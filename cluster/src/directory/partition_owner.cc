@@ -440,6 +440,7 @@ v1::LocateReply PartitionOwner::LocationOf(const GrainId& id, const Entry& entry
   activation.set_state(v1::ACTIVATION_STATE_ACTIVE);
   activation.set_address(host->address);
   activation.set_process_id(ToBytes(host->process_id));
+  forwarders_.AddTo(id, &answer);
   return answer;
 }
 

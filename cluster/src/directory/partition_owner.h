@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "directory/directory_core.h"
+#include "directory/forwarders.h"
 #include "directory/host_selector.h"
 #include "directory/owned_partitions.h"
 #include "directory/start_barrier.h"
@@ -29,7 +30,8 @@ namespace quern::cluster::internal {
 
 class PartitionOwner {
  public:
-  explicit PartitionOwner(DirectoryCore& core) : core_(core), partitions_(core), hosts_(core) {}
+  PartitionOwner(DirectoryCore& core, const Forwarders& forwarders)
+      : core_(core), forwarders_(forwarders), partitions_(core), hosts_(core) {}
 
   // Follows a new view, which is already in core_.view. `continuous`: it directly follows the last
   // one.
@@ -115,6 +117,7 @@ class PartitionOwner {
   std::string WhyWaiting(const GrainId& id) const;
 
   DirectoryCore& core_;
+  const Forwarders& forwarders_;
   OwnedPartitions partitions_;
   HostSelector hosts_;
   StartBarrier barrier_{core_};

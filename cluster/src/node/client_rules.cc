@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/cluster/v1/name.pb.h"
@@ -33,11 +34,19 @@ Status ClientRules::Check(const remoting::NodeIdentity& from, std::string_view o
       rules_, {.role = from.client_role, .operation = operation, .kind = kind});
 }
 
+// Messages for a process go to whichever connection names its id.
+Status ClientRules::CheckId(const remoting::NodeIdentity& peer, const View* view) {
+  const bool is_client = peer.role == remoting::NodeRole::kClient;
+  if (!is_client || view == nullptr || view->Find(peer.process_id) == nullptr) return {};
+  return absl::PermissionDeniedError(peer.node_id + " is a client and has the id of a member");
+}
+
 Status ClientRules::CheckUser(const remoting::NodeIdentity& from,
                               const remoting::UserMessage& message, bool is_ask) const {
   if (!enforced_ || from.client_role.empty()) return absl::OkStatus();
   const std::string_view kind =
       message.grain.kind.empty() ? SplitActorPath(message.actor_path).kind : message.grain.kind;
+  if (message.type_name == kFlushType && Check(from, "tell", ActorKindOf(kind)).ok()) return {};
   return Check(from, OperationOf(message.type_name, is_ask), ActorKindOf(kind));
 }
 

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "quern/cluster/view.h"
 #include "quern/remoting/network.h"
 #include "quern/remoting/security.h"
 #include "quern/runtime/status.h"
@@ -33,6 +34,9 @@ class ClientRules {
   Status CheckUser(const remoting::NodeIdentity& from, const remoting::UserMessage& message,
                    bool is_ask) const;
   Status CheckSystem(const remoting::NodeIdentity& from, const remoting::SystemBody& body) const;
+
+  // Refuses a client that names the process id of a member. `view` may be null.
+  static Status CheckId(const remoting::NodeIdentity& peer, const View* view);
 
  private:
   const bool enforced_;

@@ -42,8 +42,9 @@ void GracefulLeave::Leave(Duration timeout, Done done) {
     if (!status.ok()) return End(status);
     since_ = context_.view->version;
     workers_ended_ = quern::internal::MoveStatelessWorkers(parts_.system);
-    DeactivateAll(context_.port.Activations());
-    CloseWhenDrained(TimeAfter(context_.options.clock->Now(), context_.options.lease.length));
+    close_by_ = TimeAfter(context_.options.clock->Now(), context_.options.lease.length);
+    DeactivateAll();
+    CloseWhenDrained();
   });
 }
 
@@ -61,7 +62,9 @@ Status GracefulLeave::Explain(const Status& result) const {
       const auto oldest = std::ranges::min_element(
           here, {}, [](const ActivationInfo& grain) { return grain.epoch.view_version; });
       return late(std::to_string(here.size()) + " grains have not ended, such as " +
-                  oldest->id.ToString() + "; a handler may still run");
+                  oldest->id.ToString() +
+                  (is_paced_ ? "; they end as fast as their store saves, so allow more time"
+                             : "; a handler may still run"));
     }
     case Awaits::kPeers:
       return late("other nodes have not answered its calls or taken its grains");
@@ -93,27 +96,67 @@ void GracefulLeave::LeaveUntilOut() {
   });
 }
 
-void GracefulLeave::DeactivateAll(const std::vector<ActivationInfo>& activations) {
-  for (const ActivationInfo& activation : activations) {
-    context_.port.Deactivate(
-        activation.id, absl::UnavailableError("node " + context_.options.node_id + " leaves"));
-  }
+void GracefulLeave::DeactivateAll() {
+  end_more_ = nullptr;
+  end_more_ = quern::internal::DeactivateAtPace(
+      parts_.system, absl::UnavailableError("node " + context_.options.node_id + " leaves"));
+  EndMore();
+}
+
+void GracefulLeave::EndMore() {
+  if (end_more_ && end_more_() == 0) end_more_ = nullptr;
+  is_paced_ = end_more_ != nullptr;
+}
+
+// Progress extends the leave: grains that were still here at its end could not save any more.
+void GracefulLeave::OnDeactivated() {
+  if (!end_more_) return;
+  close_by_ = TimeAfter(context_.options.clock->Now(), context_.options.lease.length);
+  EndMore();
 }
 
 // Grains may still call others while they deactivate. If no other member is left, those are
 // activated here, until all grains that were here at the start have ended. After that nothing new
 // is activated, and the rest are deactivated as well.
 bool GracefulLeave::HasDrained() {
-  if (workers_ended_ != nullptr && !*workers_ended_) return false;
+  EndMore();
+  if (end_more_ || (workers_ended_ != nullptr && !*workers_ended_)) return false;
   const std::vector<ActivationInfo> here = context_.port.Activations();
   const bool first_have_ended = std::ranges::none_of(
       here,
       [this](const ActivationInfo& activation) { return activation.epoch.view_version < since_; });
   if (first_have_ended && !std::exchange(retired_, true)) {
     parts_.directory.Retire();
-    DeactivateAll(here);
+    DeactivateAll();
   }
   return here.empty();
+}
+
+// Returns true once no more messages arrive that must be forwarded. Members of an older version ignore
+// the notice, so that is awaited only briefly.
+bool GracefulLeave::PeersSendElsewhere() {
+  if (peers_send_elsewhere_) return true;
+  const Time now = context_.options.clock->Now();
+  if (!quiet_by_.has_value()) {
+    quiet_by_ = TimeAfter(now, kLingerMax);
+    const remoting::SystemBody gone = Pack(v1::GrainsGone());
+    for (const auto& outsider : context_.outsiders) context_.network->SendSystem(outsider, gone);
+    for (const Member& member : context_.view->members) {
+      if (member.process_id != context_.process_id)
+        context_.network->SendSystem(member.peer(), gone);
+    }
+  }
+  if (now < *quiet_by_ && now < parts_.receiver.last_forwarded() + kLinger) return false;
+  parts_.receiver.StopForwardingAsks();
+  AwaitPresentCalls();
+  return peers_send_elsewhere_ = true;
+}
+
+// Each of these functions knows only the calls that began after the one before was made.
+void GracefulLeave::AwaitPresentCalls() {
+  sent_on_ = [earlier = std::move(sent_on_), later = parts_.caller.EarlierCallsHaveEnded()] {
+    return (!earlier || earlier()) && later();
+  };
 }
 
 // Messages that waited for a grain of this node must be sent on first, which requires a membership. They
@@ -122,15 +165,17 @@ bool GracefulLeave::HasDrained() {
 GracefulLeave::Awaits GracefulLeave::WhatKeepsItHere() {
   if (!parts_.receiver.drained() && HasDrained()) {
     parts_.receiver.SetDrained();
-    for (const remoting::PeerAddress& outsider : context_.outsiders) {
-      context_.network->SendSystem(outsider, Pack(v1::GrainsGone()));
-    }
-    sent_on_ = parts_.caller.EarlierCallsHaveEnded();
+    AwaitPresentCalls();
   }
   if (!parts_.receiver.drained()) return Awaits::kGrains;
-  const size_t moving = parts_.directory.stats().hosted + parts_.relocator.HandOversWithAHost();
+  // Until the end of an activation is reported, the directory sends callers here.
+  const size_t unreported = parts_.directory.stats().hosted;
+  const bool is_late = context_.options.clock->Now() >= *peers_until_;
+  const bool is_quiet = (unreported == 0 || is_late) && PeersSendElsewhere();
+  if (!is_quiet && !is_late) return Awaits::kPeers;
+  const size_t moving = unreported + parts_.relocator.HandOversWithAHost();
   if (!gave_up_peers_ && (!sent_on_() || moving != 0)) {
-    if (context_.options.clock->Now() < *peers_until_) return Awaits::kPeers;
+    if (!is_late) return Awaits::kPeers;
     gave_up_peers_ = true;
     context_.options.logger->Log(
         LogLevel::kWarn,
@@ -141,10 +186,12 @@ GracefulLeave::Awaits GracefulLeave::WhatKeepsItHere() {
   return parts_.relocator.FlushLists() ? Awaits::kLocks : Awaits::kControlPlane;
 }
 
-void GracefulLeave::CloseWhenDrained(Time deadline) {
+void GracefulLeave::CloseWhenDrained() {
   awaits_ = WhatKeepsItHere();
   const bool moved = awaits_ == Awaits::kLocks;
-  if ((moved || context_.options.clock->Now() >= deadline) && parts_.locks.GiveUp()) {
+  if ((moved || context_.options.clock->Now() >= close_by_) && parts_.locks.GiveUp()) {
+    parts_.receiver.StopForwardingAsks();
+    if (std::exchange(end_more_, nullptr)) quern::internal::CancelGrains(parts_.system);
     if (moved) awaits_ = Awaits::kControlPlane;  // otherwise the time was used up before
     parts_.gossip.Leave();
     return parts_.membership.Close([this](const Status& status) {
@@ -153,18 +200,15 @@ void GracefulLeave::CloseWhenDrained(Time deadline) {
       LingerUntilQuiet(TimeAfter(context_.options.clock->Now(), kLingerMax));
     });
   }
-  context_.io->PostAfter(kDrainCheckEvery, [this, deadline] {
-    if (!stopped_) CloseWhenDrained(deadline);
+  context_.io->PostAfter(kDrainCheckEvery, [this] {
+    if (!stopped_) CloseWhenDrained();
   });
 }
 
 // Other members send tells here until they see that this node has left. These tells are forwarded
 // to the next activations of the grains, which may still have to be located.
 void GracefulLeave::LingerUntilQuiet(Time deadline) {
-  // Each of these functions knows only the calls that began after the one before was made.
-  sent_on_ = [earlier = std::move(sent_on_), later = parts_.caller.EarlierCallsHaveEnded()] {
-    return (!earlier || earlier()) && later();
-  };
+  AwaitPresentCalls();
   context_.io->PostAfter(kLinger, [this, deadline, began = context_.options.clock->Now()] {
     const Time now = context_.options.clock->Now();
     const bool delivered = sent_on_() && parts_.gossip.stopped() &&

@@ -1,7 +1,8 @@
 // Takes a node out of its cluster without losing messages: its grains are deactivated first, and
 // messages that wait for them or arrive late are sent on. Executor only.
 //
-//   member is "leaving" --all activations have ended--> drained --earlier calls have ended-->
+//   member is "leaving" --all activations have ended, at the pace of the store--> drained
+//   --peers send elsewhere, and earlier calls have ended-->
 //   holders of locks are told to stop --they have released them--> out of the view --no more tells arrive--> left
 
 #ifndef QUERN_CLUSTER_SRC_NODE_GRACEFUL_LEAVE_H_
@@ -51,6 +52,9 @@ class GracefulLeave {
   // enough for the leave to end within `timeout`.
   void Leave(Duration timeout, Done done);
 
+  // Notes that an activation has ended, so that the next ones may.
+  void OnDeactivated();
+
   // Returns true if the node was evicted or is no longer in the view.
   bool IsOut() const;
 
@@ -66,6 +70,7 @@ class GracefulLeave {
   void Stop() {
     stopped_ = true;
     workers_ended_.reset();
+    end_more_ = nullptr;
   }
 
  private:
@@ -73,10 +78,13 @@ class GracefulLeave {
   enum class Awaits : uint8_t { kControlPlane, kGrains, kPeers, kLocks, kLastMessages };
 
   void LeaveUntilOut();
-  void DeactivateAll(const std::vector<ActivationInfo>& activations);
+  void DeactivateAll();
+  void EndMore();
+  bool PeersSendElsewhere();
+  void AwaitPresentCalls();
   bool HasDrained();
   Awaits WhatKeepsItHere();
-  void CloseWhenDrained(Time deadline);
+  void CloseWhenDrained();
   void LingerUntilQuiet(Time deadline);
   void End(const Status& status);
 
@@ -85,8 +93,13 @@ class GracefulLeave {
   std::vector<Done> waiting_;
   std::atomic<uint64_t> since_{0};  // the view in which this member started to leave
   std::atomic<Awaits> awaits_{Awaits::kControlPlane};
-  std::optional<Time> peers_until_;  // from the first call on: when peers are given up
+  std::atomic<bool> is_paced_{false};  // activations wait for their turn to end
+  std::optional<Time> peers_until_;    // from the first call on: when peers are given up
   std::shared_ptr<const std::atomic<bool>> workers_ended_;  // set while stateless workers move
+  std::function<size_t()> end_more_;  // set while activations wait for their turn to end
+  Time close_by_ = kNever;            // the member is removed then, even if grains are left
+  std::optional<Time> quiet_by_;      // set once peers know that the grains are gone
+  bool peers_send_elsewhere_ = false;
   bool gave_up_peers_ = false;
   bool retired_ = false;           // no new activations are started here
   std::function<bool()> sent_on_;  // set once drained: calls that waited have been sent on

@@ -3,6 +3,7 @@
 #ifndef QUERN_CLUSTER_SRC_NODE_GRAIN_CALL_H_
 #define QUERN_CLUSTER_SRC_NODE_GRAIN_CALL_H_
 
+#include <compare>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -14,12 +15,20 @@
 
 namespace quern::cluster {
 
-struct GrainCaller::Call {
-  Call(GrainId id_in, RemoteMessage message_in)
+struct GrainCall {
+  // How far a message has come. A WaitingLine sends higher ranks first.
+  struct Rank {
+    Epoch addressed{};      // the activation on this node that it was meant for; zero: none
+    bool returned = false;  // it has been in the mailbox of that activation
+
+    auto operator<=>(const Rank&) const = default;
+  };
+
+  GrainCall(GrainId id_in, RemoteMessage message_in)
       : id(std::move(id_in)), message(std::move(message_in)) {}
 
   // Returns the pause before the next attempt, or nothing if the call is given up before that.
-  std::optional<Duration> NextPause(const Options& options, Time now) {
+  std::optional<Duration> NextPause(const GrainCaller::Options& options, Time now) {
     const Duration backoff = support::Backoff(options.retry_first, options.retry_max).At(retries++);
     if (TimeAfter(now, backoff) >= given_up) return std::nullopt;
     return backoff;
@@ -34,16 +43,18 @@ struct GrainCaller::Call {
 
   GrainId id;
   RemoteMessage message;
-  Epoch stale;                 // the epoch of the location that proved wrong
-  Epoch asked;                 // the epoch of the location that it was last sent to
-  Epoch returned_by;           // the activation that has left it unhandled, if any
-  std::weak_ptr<Impl> caller;  // for the reply, whose callback has room for one pointer only
+  Epoch stale;  // the epoch of the location that proved wrong
+  Epoch asked;  // the epoch of the location that it was last sent to
+  Rank rank;
+  std::weak_ptr<void> caller;  // for the reply, whose callback has room for one pointer only
   int redirects = 0;
-  bool lacks_credit = false;  // a tell that was accepted, and waits until its grain has room
+  bool forwarded = false;  // it came from a peer, and has passed the check of its sender's epoch
   int64_t retries = 0;
   Time given_up = kNever;          // when to stop trying
   std::shared_ptr<const int> era;  // kept alive by all calls that began in the same era
 };
+
+using GrainCallPtr = std::shared_ptr<GrainCall>;
 
 }  // namespace quern::cluster
 

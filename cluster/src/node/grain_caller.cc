@@ -1,17 +1,17 @@
 #include "quern/cluster/grain_caller.h"
 
 #include <algorithm>
-#include <list>
 #include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "batch/batch_protocol.h"
-#include "batch/batch_sender.h"
+#include "node/call_sender.h"
 #include "node/grain_call.h"
-#include "node/outgoing_message.h"
-#include "quern/cluster/actor_address.h"
+#include "node/recent_tells.h"
+#include "node/route_flush.h"
+#include "node/waiting_line.h"
 #include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/dead_letter_hold.h"
@@ -23,95 +23,145 @@ namespace quern::cluster {
 constexpr Duration kLocateLeadMax = std::chrono::milliseconds(100);
 // A search that fails so close to its deadline has run out of time.
 constexpr Duration kLateWithin = std::chrono::milliseconds(400);
+constexpr size_t kCallerShards = 64;
 
 // Replies and timers hold weak pointers, because they may arrive after the caller was destroyed.
 class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl> {
  public:
-  using CallPtr = std::shared_ptr<Call>;
-  using Line = std::list<CallPtr>;  // mostly one call; an empty deque would allocate 600 bytes
-  using IfFull = OutgoingMessage::IfFull;
-
   Impl(Options options, Locator& locator, remoting::Network& network, NetworkPort* local,
        Executor& executor, Clock& clock)
       : options_(options),
         locator_(locator),
-        network_(network),
         local_(local),
         executor_(executor),
         clock_(clock),
-        locations_(options.locations_max) {}
+        sender_(std::make_shared<CallSender>(
+            options, CallSender::Parts{network, local, executor, clock,
+                                       [this](const GrainCallPtr& call) { GetInLine(call); }})),
+        flusher_(std::make_shared<RouteFlusher>(network, executor, clock)) {}
 
   TellResult Route(const GrainId& id, RemoteMessage message) {
     Shard& shard = ShardOf(id);
     DeadLetterHold hold;
     absl::MutexLock lock(&shard.mutex);
-    if (shard.stopped) {
-      std::move(message).Fail(
-          quern::internal::StopError("call " + id.ToString() + ": this node has stopped"));
-      return TellResult::kStopped;
+    if (shard.stopped) return FailStopped(id, std::move(message));
+    if (const Epoch returned_by = quern::internal::ReturnedMessages::From(id);
+        !returned_by.IsZero()) {
+      PassOn(shard, NewCall(shard, id, std::move(message)), {returned_by, /*returned=*/true});
+      return TellResult::kAccepted;
     }
-    const Epoch returned_by = quern::internal::ReturnedMessages::From(id);
-    if (!returned_by.IsZero()) locations_.Erase(id, returned_by);
-    const auto waiting = shard.waiting.find(id);
-    if (waiting == shard.waiting.end()) {
-      if (const quern::internal::Scratch<Location> location; locations_.Find(id, &*location)) {
-        // No message is waiting, so one that goes straight to the activation cannot overtake
-        // another.
-        if (location->is_local) {
-          if (auto told = DeliverHere(id, *location, message, DirectDelivery::kAllowed))
-            return *told;
-        } else {
-          if (!message.expects_reply()) return TellThere(id, message, *location);
-          AskThere(NewCall(shard, id, std::move(message)), *location);
-          return TellResult::kAccepted;
-        }
+    const bool can_be_overtaken = CanBeOvertaken(message);
+    Epoch ended;
+    if (const auto waiting = shard.waiting.find(id); waiting != shard.waiting.end()) {
+      if (Status room = CheckRoom(id, waiting->second); !room.ok()) {
+        std::move(message).Fail(std::move(room));
+        return TellResult::kFull;
       }
-    } else if (waiting->second.front()->lacks_credit && returned_by.IsZero()) {
-      std::move(message).Fail(absl::ResourceExhaustedError(
-          "call " + id.ToString() + ": too many earlier messages are not handled yet; slow down"));
-      return TellResult::kFull;
-    } else if (waiting->second.size() >= options_.waiting_per_grain_max) {
-      std::move(message).Fail(absl::ResourceExhaustedError(
-          "call " + id.ToString() + ": " + std::to_string(waiting->second.size()) +
-          " messages already wait until it is located; slow down"));
-      return TellResult::kFull;
+    } else if (const quern::internal::Scratch<Location> location;
+               locations_.Find(id, &*location, /*tells=*/can_be_overtaken)) {
+      // No message is waiting, so one that goes straight to the activation cannot overtake another.
+      if (!location->is_local) {
+        if (can_be_overtaken) NoteTell(shard, message.sender().grain, id);
+        if (!message.expects_reply()) return sender_->TellThere(id, message, *location);
+        sender_->AskThere(NewCall(shard, id, std::move(message)), *location);
+        return TellResult::kAccepted;
+      }
+      if (auto told = sender_->DeliverHere(id, *location, message, DirectDelivery::kAllowed)) {
+        return *told;
+      }
+      ended = location->epoch;
     }
-    if (Status fits = CheckSize(id, message); !fits.ok()) {
+    if (Status fits = sender_->CheckSize(id, message); !fits.ok()) {
       std::move(message).Fail(std::move(fits));
       return TellResult::kUnreachable;
     }
-    CallPtr call = NewCall(shard, id, std::move(message));
-    call->stale = call->returned_by = returned_by;
-    if (returned_by.IsZero() || waiting == shard.waiting.end()) {
-      Wait(shard, std::move(call));
-    } else {
-      WaitInFront(shard, waiting->second, std::move(call));
-    }
+    if (can_be_overtaken) NoteTell(shard, message.sender().grain, id);
+    GrainCallPtr call = NewCall(shard, id, std::move(message));
+    call->rank.addressed = ended;
+    Wait(shard, std::move(call));
     return TellResult::kAccepted;
   }
 
+  void Forward(const GrainId& id, const Epoch& addressed, RemoteMessage message) {
+    Shard& shard = ShardOf(id);
+    DeadLetterHold hold;
+    absl::MutexLock lock(&shard.mutex);
+    if (shard.stopped) return (void)FailStopped(id, std::move(message));
+    GrainCallPtr call = NewCall(shard, id, std::move(message));
+    call->forwarded = true;
+    PassOn(shard, std::move(call), {.addressed = addressed});
+  }
+
   void RouteBatch(std::vector<GrainAsk> asks) {
-    std::map<std::pair<remoting::ProcessId, std::string>, Group> groups;
+    std::map<std::pair<remoting::PeerAddress, std::string>, std::vector<GrainCallPtr>> groups;
     for (GrainAsk& ask : asks) {
       Location location;
-      CallPtr call = CallIfElsewhere(ask, &location);
+      GrainCallPtr call = CallIfElsewhere(ask, &location);
       if (call == nullptr) {
         Route(ask.target, std::move(ask.message));
         continue;
       }
-      Group& group = groups[{location.peer.process_id, ask.target.kind}];
-      group.peer = location.peer;
-      group.calls.push_back(std::move(call));
-      if (group.calls.size() == kBatchTargetsMax) AskTogether(std::exchange(group, {}));
+      std::vector<GrainCallPtr>& calls = groups[{location.peer, ask.target.kind}];
+      calls.push_back(std::move(call));
+      if (calls.size() < kBatchTargetsMax) continue;
+      sender_->AskTogether(location.peer, std::exchange(calls, {}));
     }
-    for (auto& [place, group] : groups) {
-      if (!group.calls.empty()) AskTogether(std::move(group));
+    for (auto& [place, calls] : groups) {
+      if (!calls.empty()) sender_->AskTogether(place.first, std::move(calls));
     }
   }
 
-  void Forget(const GrainId& id, const Epoch& epoch) { locations_.Erase(id, epoch); }
+  void Flush(const GrainId& id, const Epoch& addressed, Flushed done) {
+    QUERN_DCHECK(executor_.IsCallerSerialized());
+    Shard& shard = ShardOf(id);
+    absl::MutexLock lock(&shard.mutex);
+    WaitingLine::Marker marker{.addressed = addressed, .done = std::move(done)};
+    if (const auto waiting = shard.waiting.find(id); waiting != shard.waiting.end()) {
+      waiting->second.AddMarker(std::move(marker));
+      return ReleaseMarkers(id, waiting->second);
+    }
+    const std::optional<Location> route = locations_.LastRoute(id);
+    SendOn(id, std::move(marker), route ? &*route : nullptr);
+  }
 
-  void ForgetProcess(const remoting::ProcessId& process) { locations_.EraseProcess(process); }
+  void NoteTellToActor(const GrainId& sender, const GrainId& target) {
+    Shard& shard = ShardOf(target);
+    absl::MutexLock lock(&shard.mutex);
+    NoteTell(shard, sender, target);
+  }
+
+  void FlushTellsOf(const GrainId& sender, const Epoch& epoch, std::function<void()> done) {
+    const std::vector<GrainId> receivers = TakeReceivers(sender, epoch);
+    if (receivers.empty()) return done();
+    const auto left = std::make_shared<size_t>(receivers.size());
+    const Executor::TimerId timer =
+        executor_.PostAfter(kSenderFlushTimeout, [weak = weak_from_this(), left, done] {
+          if (!weak.expired() && std::exchange(*left, 0) != 0) done();
+        });
+    const Flushed count = [this, left, timer, done = std::move(done)](const Location&) {
+      if (*left == 0 || --*left != 0) return;
+      executor_.Cancel(timer);
+      done();
+    };
+    for (const GrainId& receiver : receivers) {
+      receiver.kind.starts_with(kActorTargetMark) ? flusher_->FlushActor(receiver, count)
+                                                  : Flush(receiver, Epoch(), count);
+    }
+  }
+
+  bool HasWaiting(const GrainId& id) {
+    Shard& shard = ShardOf(id);
+    absl::MutexLock lock(&shard.mutex);
+    return shard.waiting.contains(id);
+  }
+
+  LocationCache& locations() { return locations_; }
+
+  // Once the process has had time to pass on what it was sent, a flush would only find it gone.
+  void OnGrainsGone(const remoting::ProcessId& process) {
+    locations_.RetireProcess(process);
+    Later(options_.tell_patience, [process](Impl& self) { self.locations_.EraseRetired(process); });
+  }
 
   // Begins a new era. The old one is over when every call that holds its pointer has ended.
   std::function<bool()> EarlierCallsHaveEnded() {
@@ -127,14 +177,15 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
 
   void Stop() {
     for (Shard& shard : shards_) {
-      std::unordered_map<GrainId, Line, GrainIdHash> waiting;
+      std::unordered_map<GrainId, WaitingLine, GrainIdHash> waiting;
       {
         absl::MutexLock lock(&shard.mutex);
         shard.stopped = true;
         waiting.swap(shard.waiting);
       }
-      for (auto& [id, calls] : waiting) {
-        FailAll(calls, absl::UnavailableError("call " + id.ToString() + ": this node stops"));
+      for (auto& [id, line] : waiting) {
+        FailAll(line.TakeAll(),
+                absl::UnavailableError("call " + id.ToString() + ": this node stops"));
       }
     }
   }
@@ -145,339 +196,259 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
   // lock: a subscriber to dead letters may send to a grain of the same shard.
   struct Shard {
     absl::Mutex mutex;
-    std::unordered_map<GrainId, Line, GrainIdHash> waiting ABSL_GUARDED_BY(mutex);
-    // The last call of WaitInFront(), until its line is taken. It saves a search per call.
-    std::optional<Line::iterator> last_returned ABSL_GUARDED_BY(mutex);
+    std::unordered_map<GrainId, WaitingLine, GrainIdHash> waiting ABSL_GUARDED_BY(mutex);
+    RecentTells recent ABSL_GUARDED_BY(mutex){kRecentTellsMax / kCallerShards};
+    bool recent_ages ABSL_GUARDED_BY(mutex) = false;  // a timer is set
     bool stopped ABSL_GUARDED_BY(mutex) = false;
     std::shared_ptr<const int> era ABSL_GUARDED_BY(mutex) = std::make_shared<const int>(0);
   };
 
-  // Calls to grains of one kind on one node.
-  struct Group {
-    remoting::PeerAddress peer;
-    std::vector<CallPtr> calls;
-  };
-
-  // Takes the message if it can be sent to another node now. Otherwise returns null.
-  CallPtr CallIfElsewhere(GrainAsk& ask, Location* location) {
-    Shard& shard = ShardOf(ask.target);
-    absl::MutexLock lock(&shard.mutex);
-    if (shard.stopped || shard.waiting.contains(ask.target) ||
-        !locations_.Find(ask.target, location) || location->is_local) {
-      return nullptr;
-    }
-    CallPtr call = NewCall(shard, ask.target, std::move(ask.message));
-    call->asked = location->epoch;
-    return call;
-  }
-
-  void AskTogether(Group group) {
-    const auto calls = std::make_shared<const std::vector<CallPtr>>(std::move(group.calls));
-    OutgoingMessage last(network_, calls->back()->message);  // has the latest deadline
-    if (!last.encoded().ok()) {
-      for (const CallPtr& call : *calls) std::move(call->message).Fail(last.encoded());
-      return;
-    }
-    OutgoingBatch batch{
-        .peer = std::move(group.peer),
-        .ask = last.wire(),
-        .targets = {},
-        .on_reply =
-            [weak = weak_from_this(), calls](size_t target, const remoting::UserReply& reply) {
-              if (const auto self = weak.lock()) self->OnReply((*calls)[target], reply);
-            },
-        .on_unsent =
-            [weak = weak_from_this(), calls](size_t target) {
-              if (const auto self = weak.lock()) self->GetInLine((*calls)[target]);
-            }};
-    batch.ask.grain = calls->front()->id;
-    for (const CallPtr& call : *calls) batch.targets.push_back({call->id.key, call->asked});
-    SendBatch(network_, std::move(batch));
-  }
-
-  // Checks a tell whose grain is not located yet, but certain to be on another node, because its kind
-  // is not hosted here. The sender would otherwise not learn that it is too large.
-  Status CheckSize(const GrainId& id, const RemoteMessage& message) const {
-    if (message.expects_reply() || (local_ != nullptr && local_->Hosts(id.kind))) return {};
-    std::string body;
-    if (Status encoded = EncodeBody(message, &body); !encoded.ok()) return encoded;
-    if (body.size() <= network_.message_bytes_max()) return {};
-    const std::string what = "tell " + id.ToString() + " " + std::string(message.type_name());
-    return WhyNotSent(what, body.size(), TellResult::kUnreachable, {},
-                      network_.message_bytes_max());
-  }
-
   Shard& ShardOf(const GrainId& id) { return shards_[GrainIdHash()(id) % shards_.size()]; }
 
-  CallPtr NewCall(Shard& shard, const GrainId& id, RemoteMessage message)
+  // Runs `work` on the executor after `pause`, unless this object is gone.
+  void Later(Duration pause, std::function<void(Impl&)> work) {
+    auto guarded = [weak = weak_from_this(), work = std::move(work)] {
+      if (const auto self = weak.lock()) work(*self);
+    };
+    if (pause == Duration::zero()) return executor_.Post(std::move(guarded));
+    executor_.PostAfter(pause, std::move(guarded));
+  }
+
+  Status CheckRoom(const GrainId& id, const WaitingLine& line) const {
+    if (line.lacks_room()) {
+      return absl::ResourceExhaustedError(
+          "call " + id.ToString() + ": too many earlier messages are not handled yet; slow down");
+    }
+    if (line.size() < options_.waiting_per_grain_max) return absl::OkStatus();
+    return absl::ResourceExhaustedError("call " + id.ToString() + ": " +
+                                        std::to_string(line.size()) +
+                                        " messages already wait until it is located; slow down");
+  }
+
+  GrainCallPtr NewCall(Shard& shard, const GrainId& id, RemoteMessage message)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
-    auto call = quern::internal::SharedInBlock<Call>(id, std::move(message));
+    auto call = quern::internal::SharedInBlock<GrainCall>(id, std::move(message));
     call->era = shard.era;
     call->given_up =
         std::min(call->message.deadline(), TimeAfter(clock_.Now(), options_.tell_patience));
     return call;
   }
 
-  // Queues a call. The first call in the queue has the grain located, after `pause`. It also
-  // revokes direct delivery to the grain, so that later messages cannot overtake the queue.
-  void Wait(Shard& shard, CallPtr call, Duration pause = Duration::zero())
+  // Takes the message if it can be sent to another node now. Otherwise returns null.
+  GrainCallPtr CallIfElsewhere(GrainAsk& ask, Location* location) {
+    Shard& shard = ShardOf(ask.target);
+    absl::MutexLock lock(&shard.mutex);
+    if (shard.stopped || shard.waiting.contains(ask.target) ||
+        !locations_.Find(ask.target, location) || location->is_local) {
+      return nullptr;
+    }
+    GrainCallPtr call = NewCall(shard, ask.target, std::move(ask.message));
+    call->asked = location->epoch;
+    return call;
+  }
+
+  // Sends a message after the activation that it was meant for. It was accepted before, so no limit
+  // applies. Forgetting older locations as well prevents two nodes from sending it back and forth.
+  void PassOn(Shard& shard, GrainCallPtr call, const GrainCall::Rank& rank)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
+    call->rank = rank;
+    call->stale = rank.addressed;
+    locations_.Erase(call->id, rank.addressed);
+    Location location;
+    const bool is_known =
+        !shard.waiting.contains(call->id) && locations_.Find(call->id, &location, /*tells=*/true);
+    if (!is_known || !sender_->TryToForward(call, location)) Wait(shard, std::move(call));
+  }
+
+  void GetInLine(const GrainCallPtr& call) {
+    Shard& shard = ShardOf(call->id);
+    DeadLetterHold hold;
+    absl::MutexLock lock(&shard.mutex);
+    if (!shard.stopped) return Wait(shard, call);
+    std::move(call->message)
+        .Fail(absl::UnavailableError("call " + call->id.ToString() + ": stopped"));
+  }
+
+  // Queues a call. The first call in the line has the grain located. It also revokes direct delivery
+  // to the grain, so that later messages cannot overtake the line.
+  void Wait(Shard& shard, GrainCallPtr call) ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
     const GrainId id = call->id;
-    Line& line = shard.waiting[id];
-    line.push_back(std::move(call));
-    if (line.size() > 1) return;
-    if (local_ != nullptr) local_->RevokeDirect(id);
-    auto resolve = [weak = weak_from_this(), id] {
-      if (const auto self = weak.lock()) self->Resolve(id);
-    };
-    if (pause == Duration::zero()) {
-      executor_.Post(std::move(resolve));
-    } else {
-      executor_.PostAfter(pause, std::move(resolve));
+    const Epoch stale = call->stale;
+    auto waiting = shard.waiting.find(id);
+    const bool is_first = waiting == shard.waiting.end();
+    if (is_first) waiting = shard.waiting.emplace(id, locations_.TakeTold(id)).first;
+    WaitingLine& line = waiting->second;
+    const bool was_held = line.Next() == nullptr;
+    line.Add(std::move(call));
+    if (is_first && local_ != nullptr) local_->RevokeDirect(id);
+    if (is_first || (line.location() != nullptr && stale >= line.location()->epoch)) {
+      LocateAfter(Duration::zero(), id, line);
+    } else if (line.location() != nullptr && was_held && line.Next() != nullptr) {
+      Later(Duration::zero(), [id](Impl& self) { self.WithLine(id, [](WaitingLine&) {}); });
     }
   }
 
-  // Queues a call behind those that the same activation has returned, and in front of all others.
-  static void WaitInFront(Shard& shard, Line& line, CallPtr call)
-      ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
-    const auto is_older = [&](const CallPtr& other) {
-      return other->returned_by == call->returned_by && other->id == call->id;
-    };
-    const auto& last = shard.last_returned;
-    const auto from = last.has_value() && is_older(**last) ? *last : line.begin();
-    const auto place = std::find_if_not(from, line.end(), is_older);
-    shard.last_returned = line.insert(place, std::move(call));
+  void LocateAfter(Duration pause, const GrainId& id, WaitingLine& line) {
+    line.Dislocate();
+    Later(pause, [id](Impl& self) { self.Resolve(id); });
   }
 
-  // Executor only.
+  // ---- Executor only
+
   void Resolve(const GrainId& id) {
     QUERN_DCHECK(executor_.IsCallerSerialized());
-    Time deadline = Time::min();
+    Time until;
     Epoch stale;
     {
       Shard& shard = ShardOf(id);
       absl::MutexLock lock(&shard.mutex);
       const auto waiting = shard.waiting.find(id);
       if (waiting == shard.waiting.end()) return;
-      for (const CallPtr& call : waiting->second) {
-        deadline = std::max(deadline, call->given_up);
-        stale = std::max(stale, call->stale);
-      }
+      std::tie(until, stale) = waiting->second.Search();
     }
-    const Time until = deadline;
     // The search ends a little before the ask does, so that the asker learns why it has failed.
+    Time deadline = until;
     if (const Time now = clock_.Now(); deadline > now) {
       deadline -= std::min((deadline - now) / 10, kLocateLeadMax);
     }
     locator_.Locate(id, stale, deadline,
-                    [weak = weak_from_this(), id, until](StatusOr<Location> location) {
-                      if (const auto self = weak.lock()) self->OnLocated(id, location, until);
+                    [weak = weak_from_this(), id, until](const StatusOr<Location>& location) {
+                      const auto self = weak.lock();
+                      if (self == nullptr) return;
+                      if (!location.ok()) return self->OnNotLocated(id, location.status(), until);
+                      self->WithLine(id, [&](WaitingLine& line) { line.SetLocation(*location); });
                     });
   }
 
-  void OnLocated(const GrainId& id, const StatusOr<Location>& location, Time until) {
+  // Changes the line of a grain, if it has one, and then sends what need not wait.
+  void WithLine(const GrainId& id, absl::FunctionRef<void(WaitingLine&)> change) {
     Shard& shard = ShardOf(id);
-    Line calls;
+    DeadLetterHold hold;
+    absl::MutexLock lock(&shard.mutex);
+    const auto waiting = shard.waiting.find(id);
+    if (waiting == shard.waiting.end()) return;
+    WaitingLine& line = waiting->second;
+    change(line);
+    if (line.location() != nullptr) {
+      for (const Location& route : line.BeginFlushes()) {
+        flusher_->FlushGrain(id, route, [this, id, epoch = route.epoch](const Location& reached) {
+          WithLine(id, [&](WaitingLine& same) { same.OnFlushed(epoch, reached); });
+        });
+      }
+      if (const auto pause = sender_->SendLine(line)) LocateAfter(*pause, id, line);
+    }
+    ReleaseMarkers(id, line);
+    if (line.location() == nullptr || line.OldestRoute() != nullptr) return;
+    locations_.Put(id, *line.location(), line.told());
+    shard.waiting.erase(waiting);
+  }
+
+  // If the store is away or busy, or the search has ended with the time of earlier calls, asks fail.
+  // But the senders of tells cannot try again, so those that have time left stay in the line.
+  void OnNotLocated(const GrainId& id, const Status& why, Time until) {
+    const bool lacks_store = ReasonOf(why) == Reason::kStorageUnavailable;
+    const bool is_late = absl::IsUnavailable(why) && until < clock_.Now() + kLateWithin;
+    const Time kept_after = lacks_store ? Time::min() : is_late ? until : kNever;
+    WaitingLine::Calls failing;
     {
-      DeadLetterHold hold;
+      Shard& shard = ShardOf(id);
       absl::MutexLock lock(&shard.mutex);
       const auto waiting = shard.waiting.find(id);
       if (waiting == shard.waiting.end()) return;
-      calls.swap(waiting->second);
-      shard.last_returned.reset();
-      shard.waiting.erase(waiting);
-      if (location.ok()) {
-        locations_.Put(id, *location);
-        if (!location->is_local) return SendLineThere(shard, std::move(calls), *location);
-        return DeliverLineHere(shard, std::move(calls), *location);
+      WaitingLine& line = waiting->second;
+      for (GrainCallPtr& call : line.TakeAll()) {
+        const std::optional<Duration> pause = sender_->NextPause(*call);
+        if (!pause || call->message.expects_reply() || call->given_up <= kept_after) {
+          failing.push_back(std::move(call));
+          continue;
+        }
+        if (line.size() == 0) LocateAfter(*pause, id, line);
+        line.Add(std::move(call));
       }
-      const bool lacks_store = ReasonOf(location.status()) == Reason::kStorageUnavailable;
-      const bool is_late =
-          absl::IsUnavailable(location.status()) && until < clock_.Now() + kLateWithin;
-      if (lacks_store || is_late) KeepTells(shard, &calls, lacks_store ? Time::min() : until);
+      ReleaseMarkers(id, line);
+      if (line.size() == 0) {
+        const Location* const route = line.OldestRoute();
+        if (route != nullptr) locations_.PutRetired(id, *route);
+        for (auto& marker : line.TakeAllMarkers()) SendOn(id, std::move(marker), route);
+        shard.waiting.erase(waiting);
+      }
     }
-    FailAll(calls,
-            quern::internal::WithCause(WithoutOutcomeMark(location.status()),
+    FailAll(failing,
+            quern::internal::WithCause(WithoutOutcomeMark(why),
                                        quern::internal::ErrorCause::kNotStarted, id.ToString()));
   }
 
-  // The store is away or busy, or the search has ended with the time of earlier calls. Asks fail, but
-  // the senders of tells cannot try again, so those that outlast `after` wait in the queue, in order.
-  void KeepTells(Shard& shard, Line* calls, Time after) ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
-    Line failing;
-    for (CallPtr& call : *calls) {
-      const std::optional<Duration> pause = NextPause(*call);
-      if (!pause || call->message.expects_reply() || call->given_up <= after) {
-        failing.push_back(std::move(call));
-      } else {
-        Wait(shard, std::move(call), *pause);
-      }
+  void ReleaseMarkers(const GrainId& id, WaitingLine& line) {
+    if (!line.has_markers()) return;
+    for (WaitingLine::Marker& marker : line.TakeMarkers(locator_.HostedHere(id))) {
+      const Location* const route = marker.passes_on ? line.location() : nullptr;
+      SendOn(id, std::move(marker), route);
     }
-    calls->swap(failing);
   }
 
-  // More tells may have been accepted than the grain has credit for. Their senders cannot try again,
-  // so the rest stays in the queue for as long as the grain makes progress.
-  void SendLineThere(Shard& shard, Line calls, const Location& location)
+  // Sends a marker after the messages that have taken `route`, which may be null.
+  void SendOn(const GrainId& id, WaitingLine::Marker marker, const Location* route) {
+    const bool leads_on = route != nullptr && route->epoch > marker.addressed;
+    if (leads_on && !route->is_local) {
+      return flusher_->FlushGrain(id, *route, std::move(marker.done));
+    }
+    Later(Duration::zero(), [done = std::move(marker.done),
+                             reached = leads_on ? *route : Location()](Impl&) { done(reached); });
+  }
+
+  // ---- The recent tells of this node's grains
+
+  void NoteTell(Shard& shard, const GrainId& sender, const GrainId& receiver)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
-    for (bool progress = false; !calls.empty(); calls.pop_front()) {
-      Call& call = *calls.front();
-      if (call.message.expects_reply()) {
-        AskThere(calls.front(), location);
-        continue;
-      }
-      if (progress) call.given_up = TimeAfter(clock_.Now(), options_.tell_patience);
-      const std::optional<Duration> pause = NextPause(call);
-      const TellResult sent =
-          TellThere(call.id, call.message, location, pause ? IfFull::kKeep : IfFull::kFail);
-      progress = progress || sent == TellResult::kAccepted;
-      if (sent != TellResult::kFull || !pause) continue;
-      return WaitForRoom(shard, std::move(calls), *pause);
-    }
+    if (sender.kind.empty()) return;
+    shard.recent.Add(sender, receiver);
+    if (!std::exchange(shard.recent_ages, true)) AgeLater(shard);
   }
 
-  // Does the same for a mailbox on this node.
-  void DeliverLineHere(Shard& shard, Line calls, const Location& location)
-      ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
-    for (bool progress = false; !calls.empty(); calls.pop_front()) {
-      Call& call = *calls.front();
-      if (local_ == nullptr || !local_->IsFull(call.id)) {
-        progress = true;
-      } else if (!call.message.expects_reply()) {
-        if (progress) call.given_up = TimeAfter(clock_.Now(), options_.tell_patience);
-        if (auto pause = NextPause(call)) return WaitForRoom(shard, std::move(calls), *pause);
-      }
-      DeliverInLine(shard, std::move(calls.front()), location);
-    }
-  }
-
-  void WaitForRoom(Shard& shard, Line calls, Duration pause)
-      ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
-    calls.front()->lacks_credit = true;
-    Line& line = shard.waiting[calls.front()->id];
-    Wait(shard, std::move(calls.front()), pause);
-    calls.pop_front();
-    line.splice(line.end(), calls);
-  }
-
-  void DeliverInLine(Shard& shard, CallPtr call, const Location& location)
-      ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
-    if (DeliverHere(call->id, location, call->message, DirectDelivery::kNotAllowed)) return;
-    call->stale = location.epoch;
-    if (++call->redirects <= options_.redirects_max) return Wait(shard, std::move(call));
-    // The asker can try again, but the sender of a tell does not learn that it was lost. The tell
-    // therefore waits in the queue for the next activation, with growing pauses, because a grain
-    // that becomes idle at once may end each time before the tell arrives.
-    const std::optional<Duration> pause = NextPause(*call);
-    if (!pause || call->message.expects_reply()) {
-      return std::move(call->message).Fail(call->Lost());
-    }
-    Wait(shard, std::move(call), *pause);
-  }
-
-  std::optional<Duration> NextPause(Call& call) const {
-    return call.NextPause(options_, clock_.Now());
-  }
-
-  // Returns nothing if the activation is no longer here; the message is then untouched.
-  std::optional<TellResult> DeliverHere(const GrainId& id, const Location& location,
-                                        RemoteMessage& message, DirectDelivery direct) {
-    if (local_ == nullptr) return std::nullopt;
-    using enum GrainDelivery::Outcome;
-    const GrainDelivery delivery = local_->DeliverToGrain(id, location.epoch, message, direct);
-    if (delivery.outcome == kAccepted || delivery.outcome == kRefused) return delivery.told;
-    locations_.Erase(id, location.epoch);
-    return std::nullopt;
-  }
-
-  TellResult TellThere(const GrainId& id, RemoteMessage& message, const Location& location,
-                       IfFull if_full = IfFull::kFail) {
-    OutgoingMessage out(network_, message);
-    out.wire().grain = id;
-    out.wire().target_epoch = location.epoch;
-    const TellResult sent = out.Tell(location.peer, message, if_full);
-    if (sent == TellResult::kUnreachable &&
-        out.wire().body.size() <= network_.message_bytes_max()) {
-      locations_.Erase(id, location.epoch);
-    }
-    return sent;
-  }
-
-  void AskThere(CallPtr call, const Location& location) {
-    OutgoingMessage out(network_, call->message);
-    out.wire().grain = call->id;
-    out.wire().target_epoch = location.epoch;
-    // The message may have waited for its location in vain. An asker that gives up later cancels the
-    // ask by its number. If it does so at this very moment, the handler runs until the deadline.
-    if (call->message.given_up()) return;
-    if (!out.encoded().ok()) return std::move(call->message).Fail(out.encoded());
-    call->asked = location.epoch;
-    call->caller = weak_from_this();
-    network_.AskBorrowed(location.peer, out.wire(),
-                         [call = std::move(call)](remoting::UserReply& reply) {
-                           if (const auto self = call->caller.lock()) self->OnReply(call, reply);
-                         });
-  }
-
-  // Executor only.
-  void OnReply(const CallPtr& call, const remoting::UserReply& reply) {
-    const Epoch asked = call->asked;
-    if (reply.status.ok()) return std::move(call->message).Complete(reply.body, reply.sender);
-    // A reply that is signed by a grain comes from its handler. The message was run, whatever the
-    // reason in the status says.
-    const bool was_run = !reply.sender.grain.kind.empty();
-    if (reply.from_peer && !was_run && ReasonOf(reply.status) == Reason::kMoved) {
-      return Redirect(call, asked);
-    }
-    // The node cannot be reached, or has no lease. The next call locates the grain again.
-    const bool is_network = !reply.from_peer && ReasonOf(reply.status) != Reason::kMessageTooLarge;
-    if (is_network || absl::IsUnavailable(reply.status)) locations_.Erase(call->id, asked);
-    if (!reply.from_peer && absl::IsUnavailable(reply.status))
-      return RetryLater(call, reply.status);
-    std::move(call->message).Fail(reply.status);
-  }
-
-  void Redirect(const CallPtr& call, const Epoch& asked) {
-    locations_.Erase(call->id, asked);
-    call->stale = asked;
-    if (++call->redirects > options_.redirects_max)
-      return std::move(call->message).Fail(call->Lost());
-    GetInLine(call);
-  }
-
-  // The message is guaranteed not to have run, because the node is gone or cannot be reached. Wait
-  // until the view reflects that, then locate the grain again.
-  void RetryLater(const CallPtr& call, const Status& why) {
-    const std::optional<Duration> pause = NextPause(*call);
-    if (!pause) return std::move(call->message).Fail(why);
-    executor_.PostAfter(*pause, [weak = weak_from_this(), call] {
-      if (const auto self = weak.lock()) self->GetInLine(call);
+  void AgeLater(Shard& shard) {
+    Later(options_.tell_patience, [&shard](Impl& self) {
+      absl::MutexLock lock(&shard.mutex);
+      shard.recent.Age();
+      shard.recent_ages = !shard.recent.empty();
+      if (shard.recent_ages) self.AgeLater(shard);
     });
   }
 
-  void GetInLine(const CallPtr& call) {
-    Shard& shard = ShardOf(call->id);
-    DeadLetterHold hold;
-    absl::MutexLock lock(&shard.mutex);
-    if (shard.stopped) {
-      return std::move(call->message)
-          .Fail(absl::UnavailableError("call " + call->id.ToString() + ": stopped"));
+  // The result is sorted, so that a simulation repeats.
+  std::vector<GrainId> TakeReceivers(const GrainId& sender, const Epoch& epoch) {
+    std::vector<GrainId> receivers;
+    for (Shard& shard : shards_) {
+      absl::MutexLock lock(&shard.mutex);
+      size_t next = receivers.size();
+      for (shard.recent.Take(sender, &receivers); next < receivers.size(); ++next) {
+        const auto waiting = shard.waiting.find(receivers[next]);
+        if (waiting != shard.waiting.end()) waiting->second.NoteEnded(sender, epoch);
+      }
     }
-    Wait(shard, call);
+    std::ranges::sort(receivers);
+    return receivers;
   }
 
-  static void FailAll(Line& calls, const Status& status) {
-    for (const CallPtr& call : calls) std::move(call->message).Fail(status);
+  static TellResult FailStopped(const GrainId& id, RemoteMessage message) {
+    std::move(message).Fail(
+        quern::internal::StopError("call " + id.ToString() + ": this node has stopped"));
+    return TellResult::kStopped;
+  }
+
+  static void FailAll(const WaitingLine::Calls& calls, const Status& status) {
+    for (const GrainCallPtr& call : calls) std::move(call->message).Fail(status);
   }
 
   const Options options_;
   Locator& locator_;
-  remoting::Network& network_;
   NetworkPort* const local_;
   Executor& executor_;
   Clock& clock_;
-  LocationCache locations_;
-  std::array<Shard, 64> shards_;
+  // This object is their only lasting owner, so their callbacks cannot outlive it.
+  const std::shared_ptr<CallSender> sender_;
+  const std::shared_ptr<RouteFlusher> flusher_;
+  LocationCache& locations_ = sender_->locations();
+  std::array<Shard, kCallerShards> shards_;
 };
 
 GrainCaller::GrainCaller(Options options, Locator& locator, remoting::Network& network,
@@ -490,10 +461,27 @@ TellResult GrainCaller::Route(const GrainId& id, RemoteMessage message) {
   return impl_->Route(id, std::move(message));
 }
 void GrainCaller::RouteBatch(std::vector<GrainAsk> asks) { impl_->RouteBatch(std::move(asks)); }
-void GrainCaller::Forget(const GrainId& id, const Epoch& epoch) { impl_->Forget(id, epoch); }
-void GrainCaller::ForgetProcess(const remoting::ProcessId& process) {
-  impl_->ForgetProcess(process);
+void GrainCaller::Forward(const GrainId& id, const Epoch& addressed, RemoteMessage message) {
+  impl_->Forward(id, addressed, std::move(message));
 }
+void GrainCaller::Flush(const GrainId& id, const Epoch& addressed, Flushed done) {
+  impl_->Flush(id, addressed, std::move(done));
+}
+void GrainCaller::NoteTellToActor(const GrainId& sender, const GrainId& target) {
+  impl_->NoteTellToActor(sender, target);
+}
+void GrainCaller::FlushTellsOf(const GrainId& sender, const Epoch& epoch,
+                               std::function<void()> done) {
+  impl_->FlushTellsOf(sender, epoch, std::move(done));
+}
+bool GrainCaller::HasWaiting(const GrainId& id) { return impl_->HasWaiting(id); }
+void GrainCaller::Forget(const GrainId& id, const Epoch& epoch) {
+  impl_->locations().Erase(id, epoch);
+}
+void GrainCaller::ForgetProcess(const remoting::ProcessId& process) {
+  impl_->locations().EraseProcess(process);
+}
+void GrainCaller::OnGrainsGone(const remoting::ProcessId& process) { impl_->OnGrainsGone(process); }
 std::function<bool()> GrainCaller::EarlierCallsHaveEnded() {
   return impl_->EarlierCallsHaveEnded();
 }

@@ -6,10 +6,13 @@
 
 #include "batch/batch_protocol.h"
 #include "batch/batch_receiver.h"
+#include "node/call_sender.h"
 #include "node/member_router.h"
+#include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/named_kind.h"
+#include "quern/runtime/internal/returned_messages.h"
 #include "quern/runtime/internal/reused_memory.h"
 
 namespace quern::cluster {
@@ -18,6 +21,8 @@ namespace {
 // Marks errors that this file itself returns. The payload never leaves the process, so no handler
 // can produce it.
 constexpr char kNotRun[] = "quern.not_run";
+
+constexpr Duration kNoticeEvery = std::chrono::seconds(1);
 
 Status NotHere(const GrainId& id, const Epoch& last) {
   Status status =
@@ -73,9 +78,10 @@ Status Named(const std::string& node, const Status& status) {
 
 }  // namespace
 
-InboundMessages::InboundMessages(NodeContext& context, GrainCaller& caller)
+InboundMessages::InboundMessages(NodeContext& context, GrainCaller& caller, Locator& locator)
     : context_(context),
       caller_(caller),
+      locator_(locator),
       batches_(std::make_unique<BatchReceiver>(
           *context.io, *context.options.clock, *context.options.random,
           context.network->message_bytes_max(), [this](const auto& ask, auto on_answer) {
@@ -84,8 +90,11 @@ InboundMessages::InboundMessages(NodeContext& context, GrainCaller& caller)
 
 InboundMessages::~InboundMessages() = default;
 
-void InboundMessages::Receive(remoting::UserMessage& wire, Credit credit,
-                              remoting::Replier replier) {
+void InboundMessages::Receive(const remoting::NodeIdentity& from, remoting::UserMessage& wire,
+                              Credit credit, remoting::Replier replier) {
+  if (replier && wire.type_name == kFlushType) return OnFlush(wire, std::move(replier));
+  const bool continues = !wire.call_chain.empty() && wire.call_chain.back() == kAskerContinues;
+  if (continues) wire.call_chain.pop_back();
   if (!wire.call_chain.empty()) {
     wire.call_chain = AskersFromOthers(std::move(wire.call_chain), context_.process_id);
   }
@@ -107,11 +116,30 @@ void InboundMessages::Receive(remoting::UserMessage& wire, Credit credit,
     remoting::UserReply refusal{.status = Named(context_.options.node_id, message.status())};
     return std::move(back->replier).Send(refusal);
   }
+  if (continues) quern::internal::SetAskerContinues(*message);
   if (wire.grain.kind.empty()) {
     inbox_->DeliverToActor(actor.path, *std::move(message));
-  } else {
-    DeliverToGrain(wire, *std::move(message));
+  } else if (DeliverToGrain(wire, *std::move(message))) {
+    Notify(from, wire);
   }
+}
+
+// Actors do not move, so the earlier messages to one have arrived.
+void InboundMessages::OnFlush(const remoting::UserMessage& wire, remoting::Replier replier) {
+  if (wire.grain.kind.empty()) return AnswerFlush(std::move(replier), {});
+  const auto held = std::make_shared<remoting::Replier>(std::move(replier));
+  caller_.Flush(wire.grain, wire.target_epoch,
+                [held](const Location& reached) { AnswerFlush(std::move(*held), reached); });
+}
+
+// Until the end of the activation is reported, the sender could only be directed here again.
+void InboundMessages::Notify(const remoting::NodeIdentity& sender,
+                             const remoting::UserMessage& wire) {
+  if (locator_.HostedHere(wire.grain) == wire.target_epoch) return;
+  if (notified_.empty()) context_.io->PostAfter(kNoticeEvery, [this] { notified_.clear(); });
+  if (!notified_.emplace(sender.process_id, wire.grain, wire.target_epoch).second) return;
+  context_.network->SendSystem({sender.advertised_address, sender.process_id},
+                               MovedNotice(wire.grain, wire.target_epoch));
 }
 
 void InboundMessages::OnDeactivated(const GrainId& id, const Epoch& epoch) {
@@ -136,7 +164,7 @@ void InboundMessages::DeliverFromBatch(const remoting::UserMessage& ask,
                        : ask.grain.Validate();
   if (refused.ok()) {
     StatusOr<RemoteMessage> message = inbox_->Decode(arrived);
-    if (message.ok()) return DeliverToGrain(ask, *std::move(message));
+    if (message.ok()) return (void)DeliverToGrain(ask, *std::move(message));
     refused = message.status();
   }
   EncodedReply refusal{
@@ -144,9 +172,10 @@ void InboundMessages::DeliverFromBatch(const remoting::UserMessage& ask,
   arrived.on_reply(refusal);
 }
 
-void InboundMessages::DeliverToGrain(const remoting::UserMessage& wire, RemoteMessage message) {
+bool InboundMessages::DeliverToGrain(const remoting::UserMessage& wire, RemoteMessage message) {
   if (wire.target_epoch == kIfActive) {
-    return DeliverIfActive(context_.port, wire.grain, std::move(message));
+    DeliverIfActive(context_.port, wire.grain, std::move(message));
+    return false;
   }
   std::optional<Epoch> expected;
   if (!wire.target_epoch.IsZero()) expected = wire.target_epoch;
@@ -154,14 +183,15 @@ void InboundMessages::DeliverToGrain(const remoting::UserMessage& wire, RemoteMe
   if (!drained_) delivery = context_.port.DeliverToGrain(wire.grain, expected, message);
   if (delivery.outcome == GrainDelivery::Outcome::kAccepted ||
       delivery.outcome == GrainDelivery::Outcome::kRefused) {
-    return;
+    return false;
   }
-  if (message.expects_reply()) return std::move(message).Fail(NotHere(wire.grain, delivery.epoch));
-  if (drained_) last_forwarded_ = context_.options.clock->Now();
-  // The activation that the sender knew has ended. Forgetting older locations as well prevents two
-  // nodes from sending a tell back and forth.
-  if (expected.has_value()) caller_.Forget(wire.grain, *expected);
-  caller_.Route(wire.grain, std::move(message));
+  if (message.expects_reply() && !(forwards_asks_ && CanBeOvertaken(message))) {
+    std::move(message).Fail(NotHere(wire.grain, delivery.epoch));
+    return false;
+  }
+  last_forwarded_ = context_.options.clock->Now();
+  caller_.Forward(wire.grain, wire.target_epoch, std::move(message));
+  return true;
 }
 
 }  // namespace quern::cluster

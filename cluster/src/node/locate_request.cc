@@ -1,6 +1,6 @@
 #include "quern/cluster/locate_request.h"
 
-#include "quern/cluster/process_id.h"
+#include "directory/located.h"
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/cluster/wire_convert.h"
@@ -22,9 +22,7 @@ StatusOr<Location> LocatedAt(const GrainId& id, const StatusOr<remoting::SystemB
     return absl::DataLossError("locate " + id.ToString() + ": the node's reply cannot be parsed");
   }
   if (reply.has_failure()) return FromProto(reply.failure());
-  const v1::Activation& activation = reply.activation();
-  return Location{.peer = {activation.address(), ProcessIdFromBytes(activation.process_id())},
-                  .epoch = FromProto(activation.epoch())};
+  return internal::LocationIn(reply, /*self=*/{});
 }
 
 }  // namespace quern::cluster

@@ -6,6 +6,7 @@
 #include "node/loss_signals.h"
 #include "node/node_options.h"
 #include "node/outsider_requests.h"
+#include "node/route_flush.h"
 #include "node/self_description.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/network_host.h"
@@ -132,16 +133,10 @@ void NodeImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
   context_.port.SetProcessAddress(ActorAddress{{address, context_.process_id}, ""}.ToString());
   caller_ = std::make_unique<GrainCaller>(GrainCaller::Options{}, locator(), *context_.network,
                                           &context_.port, executor(), *options_.clock);
-  receiver_ = std::make_unique<InboundMessages>(context_, *caller_);
+  receiver_ = std::make_unique<InboundMessages>(context_, *caller_, locator());
   actors_ = std::make_unique<RemoteActors>(context_);
-  const auto on_deactivated = [this](const GrainId& id, const Epoch& epoch) {
-    if (directory_ == nullptr) return;
-    receiver_->OnDeactivated(id, epoch);
-    directory_->OnDeactivated(id, epoch);
-    relocator_->OnDeactivated(id, epoch);
-  };
-  router_ =
-      std::make_unique<MemberRouter>(context_, *caller_, *actors_, on_deactivated, directory_);
+  router_ = std::make_unique<MemberRouter>(
+      context_, *caller_, *actors_, std::bind_front(&NodeImpl::OnDeactivated, this), directory_);
   if (options_.extension != nullptr) options_.extension->Attach(*this);
 }
 
@@ -335,7 +330,8 @@ void NodeImpl::OnView(const ViewPtr& view, bool continuous) {
 void NodeImpl::Remove(const Member& member) {
   options_.logger->Log(LogLevel::kInfo, "member removed from the view",
                        {{"member", member.node_id}, {"incarnation", member.incarnation}});
-  caller_->ForgetProcess(member.process_id);
+  member.departs() ? caller_->OnGrainsGone(member.process_id)
+                   : caller_->ForgetProcess(member.process_id);
   actors_->ForgetProcess(member.process_id);
   const auto close = [this, member] {
     if (context_.network == nullptr) return;
@@ -406,6 +402,20 @@ void NodeImpl::LocateInCluster(const GrainId& id, const Epoch& stale, Time deadl
   done(absl::UnavailableError("locate " + id.ToString() + ": not joined"));
 }
 
+// The report lets the next activation begin, whose messages must not overtake those of this one.
+void NodeImpl::OnDeactivated(const GrainId& id, const Epoch& epoch) {
+  if (directory_ == nullptr) return;
+  receiver_->OnDeactivated(id, epoch);
+  leave_->OnDeactivated();
+  const auto report = [this, id, epoch] {
+    if (directory_ == nullptr) return;
+    if (caller_->HasWaiting(id)) directory_->AnnounceForwarding(id);
+    directory_->OnDeactivated(id, epoch);
+    relocator_->OnDeactivated(id, epoch);
+  };
+  context_.fence.IsUp() ? report() : caller_->FlushTellsOf(id, epoch, report);
+}
+
 void NodeImpl::OnBorrowedMessage(const remoting::NodeIdentity& from, remoting::UserMessage& message,
                                  Credit credit, remoting::Replier replier) {
   if (Status allowed = client_rules_.CheckUser(from, message, static_cast<bool>(replier));
@@ -416,7 +426,7 @@ void NodeImpl::OnBorrowedMessage(const remoting::NodeIdentity& from, remoting::U
   }
   // A client hosts no grains, so it cannot be the sender of their messages.
   if (from.role == remoting::NodeRole::kClient) message.sender.grain.kind.clear();
-  receiver_->Receive(message, std::move(credit), std::move(replier));
+  receiver_->Receive(from, message, std::move(credit), std::move(replier));
 }
 
 void NodeImpl::OnUnsure(const remoting::UnsureMessages& messages) {
@@ -444,6 +454,7 @@ void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::Sys
     if (reply) reply(allowed);
     return;
   }
+  if (TakeNotice(from, body, *caller_)) return;
   if (RemoteActors::Handles(body.type)) return actors_->OnMessage(from, body, reply);
   if (from.role == remoting::NodeRole::kNode && NodeLocks::Handles(body.type))
     return locks_->OnMessage(body, reply);
@@ -464,9 +475,6 @@ void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::Sys
 // request back and forth.
 void NodeImpl::OnOutsiderMessage(const remoting::NodeIdentity& from,
                                  const remoting::SystemBody& body, const ReplySystem& reply) {
-  if (body.type == v1::GrainsGone::descriptor()->full_name()) {
-    return caller_->ForgetProcess(from.process_id);
-  }
   const bool is_client = from.role == remoting::NodeRole::kClient;
   const auto locate = is_client ? &NodeImpl::Locate : &NodeImpl::LocateInCluster;
   AnswerOutsider(context_, std::bind_front(locate, this), from, body, reply);
@@ -483,15 +491,6 @@ void NodeImpl::OnSessionDown(const remoting::SessionEnd& end) {
   if (membership_ != nullptr && IsMember(end.peer)) membership_->OnSessionDown(end);
   context_.outsiders.erase({end.peer.advertised_address, end.peer.process_id});
   IsMember(end.peer) ? actors_->OnMemberDown(end.peer) : actors_->OnOutsiderDown(end.peer);
-}
-
-// Messages for a process go to whichever connection names its id, so a client may not name that of
-// a member.
-Status NodeImpl::AdmitPeer(const remoting::NodeIdentity& peer) {
-  const bool is_client = peer.role == remoting::NodeRole::kClient;
-  if (!is_client || context_.view == nullptr) return absl::OkStatus();
-  if (context_.view->Find(peer.process_id) == nullptr) return absl::OkStatus();
-  return absl::PermissionDeniedError(peer.node_id + " is a client and has the id of a member");
 }
 
 void NodeImpl::OnHigherViewVersion(const remoting::NodeIdentity& from, uint64_t version) {

@@ -68,6 +68,9 @@ class NodeImpl : public Node,
   // Locator
   void Locate(const GrainId& id, const Epoch& stale, Time deadline,
               std::function<void(StatusOr<Location>)> done) override;
+  Epoch HostedHere(const GrainId& id) override {
+    return directory_ == nullptr ? Epoch() : directory_->HostedEpoch(id);
+  }
 
   // NodeInterior
   void LocateInCluster(const GrainId& id, const Epoch& stale, Time deadline,
@@ -101,7 +104,9 @@ class NodeImpl : public Node,
   void OnSessionDown(const remoting::SessionEnd& end) override;
   void OnHigherViewVersion(const remoting::NodeIdentity& from, uint64_t version) override;
   // The network itself refuses processes that have left the view.
-  Status AdmitPeer(const remoting::NodeIdentity& peer) override;
+  Status AdmitPeer(const remoting::NodeIdentity& peer) override {
+    return ClientRules::CheckId(peer, context_.view.get());
+  }
 
   // MembershipObserver
   void OnView(const ViewPtr& view, bool continuous) override;
@@ -113,6 +118,7 @@ class NodeImpl : public Node,
 
   void OnOutsiderMessage(const remoting::NodeIdentity& from, const remoting::SystemBody& body,
                          const ReplySystem& reply);
+  void OnDeactivated(const GrainId& id, const Epoch& epoch);
   void LogRefusal(const remoting::NodeIdentity& client, const Status& why);
   bool IsMember(const remoting::NodeIdentity& peer) const;
   void Remove(const Member& member);

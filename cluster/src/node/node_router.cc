@@ -1,5 +1,6 @@
 #include "node/node_router.h"
 
+#include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/runtime/internal/reused_memory.h"
 
@@ -17,6 +18,7 @@ struct LastAddress {
 
   std::string text;
   ActorAddress parsed;
+  GrainId target;  // for GrainCaller::NoteTellToActor()
 };
 
 }  // namespace
@@ -45,6 +47,12 @@ TellResult NodeRouter::RouteActor(const std::string& text, RemoteMessage message
   }
   const ActorAddress* const address = &last->parsed;
   if (address->peer.process_id != context_.process_id) {
+    if (const GrainId& sender = message.sender().grain;
+        !sender.kind.empty() && !message.expects_reply()) {
+      last->target.kind.assign(1, kActorTargetMark).append(message.kind());
+      last->target.key = text;
+      caller_.NoteTellToActor(sender, last->target);
+    }
     if (!context_.fence.evicted())
       return SendToActor(*context_.network, *address, std::move(message));
     std::move(message).Fail(context_.fence.Why("call " + address->path));

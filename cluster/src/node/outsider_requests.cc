@@ -1,9 +1,9 @@
 #include "node/outsider_requests.h"
 
+#include "directory/located.h"
 #include "node/datacenter_lookup.h"
 #include "node/member_list.h"
 #include "quern/cluster/node_extension.h"
-#include "quern/cluster/process_id.h"
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/cluster/wire_convert.h"
@@ -36,9 +36,10 @@ void LocateForOutsider(const LocateFunction& locate, Clock& clock, const remotin
            }
            v1::Activation* activation = answer.mutable_activation();
            ToProto(id, activation->mutable_grain());
-           ToProto(location->epoch, activation->mutable_epoch());
-           activation->set_address(location->peer.address);
-           activation->set_process_id(ToBytes(location->peer.process_id));
+           internal::SetLocation(*location, activation);
+           if (location->previous != nullptr) {
+             internal::SetLocation(*location->previous, answer.mutable_previous());
+           }
            activation->set_state(v1::ACTIVATION_STATE_ACTIVE);
            reply(Pack(answer));
          });

@@ -67,6 +67,9 @@ class ProtocolPort : public MembershipPort, public DirectoryPort {
   void Deactivate(const GrainId& id, const Status& why) override {
     context_.port.Deactivate(id, why);
   }
+  void Rebalance(const GrainId& id, const Status&) override {
+    quern::internal::MoveGrainWhenQuiet(system_, id);
+  }
   void FetchView(uint64_t at_least) override { fetch_view_(at_least); }
   const GrainPlacement* PlacementOf(std::string_view kind) override {
     return quern::internal::PlacementOf(system_, kind);

@@ -305,6 +305,7 @@ class ClusterNode {
   // Leaves the cluster, so that the grains here move to other nodes in an orderly way, then stops
   // the System within its stop_timeout (docs/operate/stopping.md has the phases). While the kBeforeStop hooks
   // of system().shutdown() run, the node is still a member, unless they take two thirds of that time.
+  // The error counts grains that have not ended, or whose save in OnDeactivate has failed.
   // A hook that does not return blocks this call. Idempotent. Blocks the thread.
   Status Stop();
 

@@ -79,7 +79,8 @@ void HandOver::Flush() {
 }
 
 void HandOver::BeginLeave() {
-  const Duration budget = phases_.Enter(StopPhase::kLeave, options_.lease);
+  const Duration limit = LeaveLimit(options_.lease, system_.CountGrains());
+  const Duration budget = phases_.Enter(StopPhase::kLeave, limit);
   leave_ends_ = TimeAfter(SystemClock().Now(), budget);
   membership_.BeginLeave(*leave_ends_);
 }

@@ -5,7 +5,10 @@
 #include <algorithm>
 #include <string>
 
+#include <absl/strings/str_cat.h>
+
 #include "quern/cluster/wake_event.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/system_access.h"
 #include "stop/stop_limits.h"
 
@@ -91,6 +94,7 @@ void OrderlyStop::Begin() {
     parts_.exit.Set(limit, parts_.system.logger(),
                     [this] { return std::string(StopPhaseName(phases_.present())); });
   }
+  ForgetFailedLastSaves(parts_.system);
   phases_.Begin(TimeLeft(parts_.system));
   Pause(phases_.Enter(StopPhase::kUnready, parts_.options.stop_pause));
   const Duration budget = phases_.Enter(StopPhase::kHooks);
@@ -142,6 +146,11 @@ Status OrderlyStop::End(Status stopped) {
   // A hook that fails with HookFailure::kFail skips all later ones, including those that leave.
   overdue_.Close();
   stopped.Update(hand_over_->Finish(StopPhase::kClose));
+  if (const Status saved = FailedLastSaves(parts_.system); !saved.ok()) {
+    stopped = stopped.ok()
+                  ? saved
+                  : Reworded(stopped, absl::StrCat(stopped.message(), "; ", saved.message()));
+  }
   phases_.End(stopped);
   return stopped;
 }

@@ -3,7 +3,10 @@
 #ifndef QUERN_NODE_SRC_STOP_STOP_LIMITS_H_
 #define QUERN_NODE_SRC_STOP_STOP_LIMITS_H_
 
+#include <algorithm>
 #include <chrono>
+#include <cstddef>
+#include <cstdint>
 
 #include "quern/runtime/clock.h"
 
@@ -15,6 +18,13 @@ inline constexpr Duration kStopOutboxWaitMax = std::chrono::seconds(1);
 inline constexpr Duration kStopReserveMax = std::chrono::seconds(1);
 // A stop never ends the process sooner than this, however short stop_timeout is.
 inline constexpr Duration kStopExitAfterMin = std::chrono::seconds(1);
+// Grains end as fast as their store saves. A leave may take this long per hundred, or else one lease.
+inline constexpr Duration kLeavePerHundredGrains = std::chrono::seconds(1);
+
+// Returns the time that a leave may take if the stop has that much.
+inline Duration LeaveLimit(Duration lease, size_t grains) {
+  return std::max(lease, static_cast<int64_t>(grains / 100) * kLeavePerHundredGrains);
+}
 
 }  // namespace quern::internal
 

@@ -12,6 +12,7 @@ std::string NameOf(int node) { return TestCluster::NameOf(node); }
 TestLinks::TestLinks(TestWorld& world, const TestClusterOptions& options)
     : world_(world),
       round_trip_(options.round_trip),
+      node_round_trip_(options.node_round_trip),
       names_(options.datacenters.empty() ? std::vector<std::string>(1) : options.datacenters) {
   for (const std::string& name : names_) {
     const bool is_new_name = !sites_.contains(name) && name.empty() == options.datacenters.empty();
@@ -20,6 +21,7 @@ TestLinks::TestLinks(TestWorld& world, const TestClusterOptions& options)
     sites_[name].store = store;
   }
   QUERN_CHECK(options.round_trip >= Duration::zero());
+  QUERN_CHECK(options.node_round_trip >= Duration::zero());
   QUERN_CHECK(options.global_round_trip >= Duration::zero());
   if (!options.datacenters.empty()) global_.emplace(world, options.global_round_trip);
 }
@@ -72,9 +74,11 @@ void TestLinks::ReplaceStore(std::string_view datacenter) {
 
 void TestLinks::Link(int from, int to) {
   const Direction direction = {DatacenterOf(from), DatacenterOf(to)};
-  if (direction.first == direction.second) return;
+  const bool is_inside = direction.first == direction.second;
+  if (is_inside && node_round_trip_ == Duration::zero()) return;
   const auto own = round_trips_.find(direction);
-  const Duration round_trip = own != round_trips_.end() ? own->second : round_trip_;
+  const Duration usual = is_inside ? node_round_trip_ : round_trip_;
+  const Duration round_trip = own != round_trips_.end() ? own->second : usual;
   world_.network().SetLink(NameOf(from), NameOf(to),
                            {.delay = round_trip / 2, .jitter = TestWorld::kLocalLink.jitter});
   if (cuts_.contains(direction)) world_.network().Cut(NameOf(from), NameOf(to));

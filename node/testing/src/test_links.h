@@ -66,6 +66,7 @@ class TestLinks {
 
   TestWorld& world_;
   const Duration round_trip_;
+  const Duration node_round_trip_;
   const std::vector<std::string> names_;
   std::map<std::string, Site, std::less<>> sites_;
   std::deque<std::string> datacenter_of_;  // by node; references to its elements stay valid

@@ -204,9 +204,10 @@ Status TestProcess::Leave() {
   const auto cancel =
       executor_->PostAfter(std::min(options_.stop_handler_timeout, options_.lease / 2),
                            [this] { quern::internal::CancelGrains(*system_); });
-  Status left = WithNode([this](cluster::Node& node) {
-    return datacenter_node_ != nullptr ? datacenter_node_->LeaveWithin(options_.lease)
-                                       : node.LeaveWithin(options_.lease);
+  const Duration limit = quern::internal::LeaveLimit(options_.lease, system_->CountGrains());
+  Status left = WithNode([this, limit](cluster::Node& node) {
+    return datacenter_node_ != nullptr ? datacenter_node_->LeaveWithin(limit)
+                                       : node.LeaveWithin(limit);
   });
   executor_->Cancel(cancel);
   return left;

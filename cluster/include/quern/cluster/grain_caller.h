@@ -1,6 +1,6 @@
 // The caller's side of a grain call: finds the grain, sends the message there, and follows the
-// grain when it moves. Messages from one sender to one grain stay in order unless it moves: while
-// a grain is being located, its messages wait in a queue.
+// grain when it moves. Messages from one sender to one grain stay in order: they wait in a
+// queue while it is being located, and until those that took its former route have arrived.
 //
 //   GrainCaller caller(options, locator, network, &port, executor, clock);
 //   TellResult sent = caller.Route(GrainId("cart", "alice"), std::move(message));
@@ -47,6 +47,10 @@ class Locator {
   // `done` runs once, on the executor. Executor only.
   virtual void Locate(const GrainId& id, const Epoch& stale, Time deadline,
                       std::function<void(StatusOr<Location>)> done) = 0;
+
+  // Returns the epoch of the grain's activation in this process, until its end has been reported to
+  // the directory; otherwise zero. Executor only.
+  virtual Epoch HostedHere(const GrainId& /*id*/) { return {}; }
 };
 
 class GrainCaller {
@@ -78,12 +82,35 @@ class GrainCaller {
   // other node travel as one message. Thread-safe.
   void RouteBatch(std::vector<GrainAsk> asks);
 
+  // Sends on a message from a peer, because the activation `addressed` is not here. It waits for room
+  // instead of being refused. Thread-safe.
+  void Forward(const GrainId& id, const Epoch& addressed, RemoteMessage message);
+
+  // Calls `done` once the messages that were forwarded after the activation `addressed` have reached
+  // the grain's latest host; with a zero epoch, all messages. `reached` is the activation there, or
+  // empty if they have gone no further. Executor only.
+  using Flushed = std::function<void(const Location& reached)>;
+  void Flush(const GrainId& id, const Epoch& addressed, Flushed done);
+
+  // Calls `done` once the tells of an activation that has ended here have reached their receivers, or
+  // after kSenderFlushTimeout. It may do so at once. Executor only.
+  void FlushTellsOf(const GrainId& sender, const Epoch& epoch, std::function<void()> done);
+
+  // Includes a remote actor in that. `target` has "@" and the actor's kind, and its address. Thread-safe.
+  void NoteTellToActor(const GrainId& sender, const GrainId& target);
+
+  // Returns true if messages for the grain wait here. Thread-safe.
+  bool HasWaiting(const GrainId& id);
+
   // Forgets the location, because the activation with this epoch has ended: the next call locates
   // the grain again. Thread-safe.
   void Forget(const GrainId& id, const Epoch& epoch);
 
   // Forgets all locations in a process that has left the view. Thread-safe.
   void ForgetProcess(const remoting::ProcessId& process);
+
+  // Does the same for a process that leaves in order, and may still forward messages. Thread-safe.
+  void OnGrainsGone(const remoting::ProcessId& process);
 
   // Returns a function that tells whether every call in progress now has ended. Thread-safe.
   std::function<bool()> EarlierCallsHaveEnded();
@@ -92,7 +119,6 @@ class GrainCaller {
   void Stop();
 
  private:
-  struct Call;
   class Impl;
   std::shared_ptr<Impl> impl_;
 };

@@ -84,6 +84,8 @@ class DirectoryPort {
   // Reports that a grain has become active here, or is about to be deactivated so that it can move.
   virtual void OnHosted(const GrainId& /*id*/) {}
   virtual void OnMoving(const GrainId& /*id*/) {}
+  // Deactivates a grain only for the sake of balance, so that it may wait for a moment without work.
+  virtual void Rebalance(const GrainId& id, const Status& why) { Deactivate(id, why); }
 
   // Returns true if the grain has a home that can fail over. Before it is placed, FindTerm() then
   // yields the Epoch::home_term, or why this datacenter may not activate it. `done` runs on the
@@ -206,6 +208,13 @@ class GrainDirectory {
   Explanation Explain(const GrainId& id, const Location* where) const;
 
   // ---- As host
+
+  // Returns the epoch of the grain's activation here, until OnDeactivated(); otherwise zero.
+  Epoch HostedEpoch(const GrainId& id) const;
+
+  // Announces that messages for the grain wait here, so that callers which locate its next activation
+  // get this one as Location::previous. Call it before OnDeactivated().
+  void AnnounceForwarding(const GrainId& id);
 
   // Returns true if a grain here could move to another member, were this one drained.
   bool CanMove(const GrainId& id) const;

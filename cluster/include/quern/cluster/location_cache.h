@@ -9,6 +9,9 @@
 // located again. If a grain has two locations, the one with the higher epoch stays. The cache is
 // bounded: each shard evicts its least recently used entry. Thread-safe; a lookup holds one of 64
 // locks for one hash lookup.
+//
+// A remote location to which tells were sent is retired instead of erased. Find() no longer returns
+// it, but its node may still forward those tells, which later messages must not overtake.
 
 #ifndef QUERN_CLUSTER_LOCATION_CACHE_H_
 #define QUERN_CLUSTER_LOCATION_CACHE_H_
@@ -17,6 +20,7 @@
 #include <cstddef>
 #include <iosfwd>
 #include <list>
+#include <memory>
 #include <optional>
 #include <unordered_map>
 
@@ -35,6 +39,8 @@ struct Location {
   remoting::PeerAddress peer;
   Epoch epoch;
   bool is_local = false;
+  // In an answer of the directory: the activation before, if its host may still forward messages.
+  std::shared_ptr<const Location> previous{};
 
   bool operator==(const Location&) const = default;
 };
@@ -53,15 +59,28 @@ class LocationCache {
   std::optional<Location> Find(const GrainId& id);
   // The same into `out`, whose memory is reused. Returns false if there is none.
   bool Find(const GrainId& id, Location* out);
+  // The same; with `tells` it notes that a tell is sent there.
+  bool Find(const GrainId& id, Location* out, bool tells);
 
   // Adds or replaces the location, unless the cached one has a higher epoch. Thread-safe.
   void Put(const GrainId& id, const Location& location);
+  void Put(const GrainId& id, const Location& location, bool told);
+  void PutRetired(const GrainId& id, const Location& location);
 
-  // Removes the entry unless its epoch is higher than `epoch`. Thread-safe.
+  // Returns the location even if it is retired. Thread-safe.
+  std::optional<Location> LastRoute(const GrainId& id) const;
+
+  // Removes the entry. Returns its location if that is remote and tells were sent there. Thread-safe.
+  std::optional<Location> TakeTold(const GrainId& id);
+
+  // Removes or retires the entry unless its epoch is higher than `epoch`. Thread-safe.
   void Erase(const GrainId& id, const Epoch& epoch);
 
   // Removes all entries of a process that has left the view. Thread-safe.
   void EraseProcess(const remoting::ProcessId& process);
+  // Apply Erase() to all its entries, and remove those that are retired. Thread-safe.
+  void RetireProcess(const remoting::ProcessId& process);
+  void EraseRetired(const remoting::ProcessId& process);
 
   // Returns the number of entries. Thread-safe.
   size_t size() const;
@@ -70,6 +89,11 @@ class LocationCache {
   struct Entry {
     GrainId id;
     Location location;
+    bool told = false;
+    bool retired = false;
+
+    // Returns false if nothing needs the entry any more.
+    bool Retire() { return retired = told && !location.is_local; }
   };
   using Order = std::list<Entry>;  // most recently used first
 
@@ -79,7 +103,11 @@ class LocationCache {
     std::unordered_map<GrainId, Order::iterator, GrainIdHash> by_id ABSL_GUARDED_BY(mutex);
   };
 
-  Shard& ShardOf(const GrainId& id);
+  static size_t PlaceOf(const GrainId& id);
+  Shard& ShardOf(const GrainId& id) { return shards_[PlaceOf(id)]; }
+  void Put(Entry entry);
+  // Removes the entries of a process for which `stays` returns false.
+  void Sift(const remoting::ProcessId& process, bool (*stays)(Entry&));
 
   const size_t shard_capacity_;
   std::array<Shard, kLocationShards> shards_;

@@ -61,6 +61,8 @@ struct TestClusterOptions {
   std::vector<std::string> datacenters = {};
   Duration round_trip = std::chrono::milliseconds(80);         // between any two datacenters
   Duration global_round_trip = std::chrono::milliseconds(40);  // to the global control plane
+  Duration node_round_trip =
+      Duration::zero();  // between two nodes of one cluster; zero: about 1 ms
 };
 
 class TestCluster {

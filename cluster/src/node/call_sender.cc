@@ -1,0 +1,215 @@
+#include "node/call_sender.h"
+
+#include <algorithm>
+#include <string>
+
+#include "batch/batch_sender.h"
+#include "node/route_flush.h"
+#include "quern/cluster/actor_address.h"
+#include "quern/runtime/internal/returned_messages.h"
+#include "quern/runtime/limits.h"
+
+namespace quern::cluster {
+
+bool CanBeOvertaken(const RemoteMessage& message) {
+  return !message.expects_reply() || quern::internal::AskerContinues(message);
+}
+
+std::optional<TellResult> CallSender::DeliverHere(const GrainId& id, const Location& location,
+                                                  RemoteMessage& message, DirectDelivery direct) {
+  if (parts_.local == nullptr) return std::nullopt;
+  using enum GrainDelivery::Outcome;
+  const GrainDelivery delivery = parts_.local->DeliverToGrain(id, location.epoch, message, direct);
+  if (delivery.outcome == kAccepted || delivery.outcome == kRefused) return delivery.told;
+  locations_.Erase(id, location.epoch);
+  return std::nullopt;
+}
+
+TellResult CallSender::TellThere(const GrainId& id, RemoteMessage& message,
+                                 const Location& location, IfFull if_full, bool unfenced) {
+  OutgoingMessage out(parts_.network, message);
+  out.wire().grain = id;
+  out.wire().target_epoch = location.epoch;
+  if (unfenced) out.wire().sender.epoch = {};
+  const TellResult sent = out.Tell(location.peer, message, if_full);
+  if (sent == TellResult::kUnreachable &&
+      out.wire().body.size() <= parts_.network.message_bytes_max()) {
+    locations_.Erase(id, location.epoch);
+  }
+  return sent;
+}
+
+void CallSender::AskThere(GrainCallPtr call, const Location& location) {
+  OutgoingMessage out(parts_.network, call->message);
+  out.wire().grain = call->id;
+  out.wire().target_epoch = location.epoch;
+  // The message may have waited for its location in vain. An asker that gives up later cancels the
+  // ask by its number. If it does so at this very moment, the handler runs until the deadline.
+  if (call->message.given_up()) return;
+  if (!out.encoded().ok()) return std::move(call->message).Fail(out.encoded());
+  std::vector<std::string>& chain = out.wire().call_chain;
+  if (CanBeOvertaken(call->message) && std::cmp_less(chain.size(), kCallChainMax)) {
+    chain.emplace_back(kAskerContinues);
+  }
+  call->asked = location.epoch;
+  call->caller = weak_from_this();
+  parts_.network.AskBorrowed(location.peer, out.wire(),
+                             [call = std::move(call)](remoting::UserReply& reply) {
+                               const std::shared_ptr<void> self = call->caller.lock();
+                               if (self != nullptr)
+                                 static_cast<CallSender*>(self.get())->OnReply(call, reply);
+                             });
+}
+
+void CallSender::AskTogether(remoting::PeerAddress peer, std::vector<GrainCallPtr> together) {
+  const auto calls = std::make_shared<const std::vector<GrainCallPtr>>(std::move(together));
+  OutgoingMessage last(parts_.network, calls->back()->message);  // has the latest deadline
+  if (!last.encoded().ok()) {
+    for (const GrainCallPtr& call : *calls) std::move(call->message).Fail(last.encoded());
+    return;
+  }
+  OutgoingBatch batch{
+      .peer = std::move(peer),
+      .ask = last.wire(),
+      .targets = {},
+      .on_reply =
+          [weak = weak_from_this(), calls](size_t target, const remoting::UserReply& reply) {
+            if (const auto self = weak.lock()) self->OnReply((*calls)[target], reply);
+          },
+      .on_unsent =
+          [weak = weak_from_this(), calls](size_t target) {
+            if (const auto self = weak.lock()) self->parts_.again((*calls)[target]);
+          }};
+  batch.ask.grain = calls->front()->id;
+  for (const GrainCallPtr& call : *calls) batch.targets.push_back({call->id.key, call->asked});
+  SendBatch(parts_.network, std::move(batch));
+}
+
+bool CallSender::IsFullHere(const GrainId& id) const {
+  return parts_.local != nullptr && parts_.local->IsFull(id);
+}
+
+bool CallSender::TryToForward(const GrainCallPtr& call, const Location& location) {
+  RemoteMessage& message = call->message;
+  if (location.is_local) {
+    if (!message.expects_reply() && IsFullHere(call->id)) return false;
+    if (DeliverHere(call->id, location, message, DirectDelivery::kNotAllowed)) return true;
+    call->stale = call->rank.addressed = location.epoch;
+    return false;
+  }
+  if (message.expects_reply()) {
+    AskThere(call, location);
+    return true;
+  }
+  return TellThere(call->id, message, location, IfFull::kKeep, /*unfenced=*/true) !=
+         TellResult::kFull;
+}
+
+std::optional<Duration> CallSender::SendLine(WaitingLine& line) {
+  const Location& location = *line.location();
+  line.SetLacksRoom(false);
+  return location.is_local ? DeliverLineHere(line, location) : SendLineThere(line, location);
+}
+
+// More tells may have been accepted than the grain has room for. Their senders cannot try again, so
+// the rest stays in the line for as long as the grain makes progress.
+std::optional<Duration> CallSender::PauseForRoom(GrainCall& call, bool progress) const {
+  if (progress) call.given_up = TimeAfter(parts_.clock.Now(), options_.tell_patience);
+  return NextPause(call);
+}
+
+std::optional<Duration> CallSender::SendLineThere(WaitingLine& line, const Location& location) {
+  for (bool progress = false; const GrainCallPtr call = line.Next(); line.PopNext()) {
+    if (CanBeOvertaken(call->message)) line.NoteTold();
+    if (call->message.expects_reply()) {
+      AskThere(call, location);
+      continue;
+    }
+    const std::optional<Duration> pause = PauseForRoom(*call, progress);
+    const TellResult sent =
+        TellThere(call->id, call->message, location, pause ? IfFull::kKeep : IfFull::kFail,
+                  call->forwarded || line.HasEnded(call->message.sender()));
+    progress = progress || sent == TellResult::kAccepted;
+    if (sent != TellResult::kFull || !pause) continue;
+    line.SetLacksRoom(true);
+    return pause;
+  }
+  return std::nullopt;
+}
+
+std::optional<Duration> CallSender::DeliverLineHere(WaitingLine& line, const Location& location) {
+  WaitingLine::Calls again;
+  std::optional<Duration> pause;
+  for (bool progress = false; const GrainCallPtr call = line.Next(); line.PopNext()) {
+    if (!again.empty() || !IsFullHere(call->id)) {
+      progress = true;
+    } else if (!call->message.expects_reply()) {
+      pause = PauseForRoom(*call, progress);
+      line.SetLacksRoom(pause.has_value());
+      if (pause) return pause;
+    }
+    if (DeliverHere(call->id, location, call->message, DirectDelivery::kNotAllowed)) continue;
+    const std::optional<Duration> its_pause = FollowEnded(*call, location.epoch);
+    if (its_pause) again.push_back(call);
+    if (!pause) pause = its_pause;
+  }
+  for (GrainCallPtr& call : again) line.Add(std::move(call));
+  return pause;
+}
+
+// Returns when a call looks for the successor of an activation that has ended here, or fails the call.
+std::optional<Duration> CallSender::FollowEnded(GrainCall& call, const Epoch& ended) {
+  call.stale = ended;
+  call.rank = std::max(call.rank, {.addressed = ended});
+  if (++call.redirects <= options_.redirects_max) return Duration::zero();
+  // The asker can try again, but the sender of a tell does not learn that it was lost. The tell
+  // therefore waits in the line for the next activation, with growing pauses, because a grain that
+  // becomes idle at once may end each time before the tell arrives.
+  const std::optional<Duration> pause = NextPause(call);
+  if (pause && !call.message.expects_reply()) return pause;
+  std::move(call.message).Fail(call.Lost());
+  return std::nullopt;
+}
+
+Status CallSender::CheckSize(const GrainId& id, const RemoteMessage& message) const {
+  const bool may_be_here = parts_.local != nullptr && parts_.local->Hosts(id.kind);
+  if (message.expects_reply() || may_be_here) return {};
+  std::string body;
+  if (Status encoded = EncodeBody(message, &body); !encoded.ok()) return encoded;
+  const size_t bytes_max = parts_.network.message_bytes_max();
+  if (body.size() <= bytes_max) return {};
+  const std::string what = "tell " + id.ToString() + " " + std::string(message.type_name());
+  return WhyNotSent(what, body.size(), TellResult::kUnreachable, {}, bytes_max);
+}
+
+// Executor only.
+void CallSender::OnReply(const GrainCallPtr& call, const remoting::UserReply& reply) {
+  const Epoch asked = call->asked;
+  if (reply.status.ok()) return std::move(call->message).Complete(reply.body, reply.sender);
+  // A reply that is signed by a grain comes from its handler. The message was run, whatever the
+  // reason in the status says.
+  const bool was_run = !reply.sender.grain.kind.empty();
+  if (reply.from_peer && !was_run && ReasonOf(reply.status) == Reason::kMoved) {
+    locations_.Erase(call->id, asked);
+    call->stale = asked;
+    if (++call->redirects <= options_.redirects_max) return parts_.again(call);
+    return std::move(call->message).Fail(call->Lost());
+  }
+  // The node cannot be reached, or has no lease. The next call locates the grain again.
+  const bool is_network = !reply.from_peer && ReasonOf(reply.status) != Reason::kMessageTooLarge;
+  if (is_network || absl::IsUnavailable(reply.status)) locations_.Erase(call->id, asked);
+  if (!reply.from_peer && absl::IsUnavailable(reply.status)) return RetryLater(call, reply.status);
+  std::move(call->message).Fail(reply.status);
+}
+
+// The message is guaranteed not to have run, because the node is gone or cannot be reached. Wait
+// until the view reflects that, then locate the grain again.
+void CallSender::RetryLater(const GrainCallPtr& call, const Status& why) {
+  const std::optional<Duration> pause = NextPause(*call);
+  if (!pause) return std::move(call->message).Fail(why);
+  parts_.executor.PostAfter(*pause, [weak = weak_from_this(), call] {
+    if (const auto self = weak.lock()) self->parts_.again(call);
+  });
+}
+
+}  // namespace quern::cluster

@@ -1,0 +1,86 @@
+// Hands calls to a grain whose location is known: to its mailbox on this node, or to the network.
+// It forgets a location that proves wrong, and reports the asks that must be sent again. Thread-safe;
+// the caller keeps the messages of one grain in order.
+
+#ifndef QUERN_CLUSTER_SRC_NODE_CALL_SENDER_H_
+#define QUERN_CLUSTER_SRC_NODE_CALL_SENDER_H_
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "node/grain_call.h"
+#include "node/outgoing_message.h"
+#include "node/waiting_line.h"
+#include "quern/cluster/location_cache.h"
+
+namespace quern::cluster {
+
+// Replies and timers hold weak pointers, because they may arrive after its end.
+class CallSender : public std::enable_shared_from_this<CallSender> {
+ public:
+  using IfFull = OutgoingMessage::IfFull;
+
+  struct Parts {
+    remoting::Network& network;
+    NetworkPort* local;  // null in a program that hosts no grains
+    Executor& executor;
+    Clock& clock;
+    // Called on the executor for an ask that is guaranteed not to have run, and must be sent again.
+    std::function<void(const GrainCallPtr&)> again;
+  };
+
+  CallSender(const GrainCaller::Options& options, Parts parts)
+      : options_(options), parts_(std::move(parts)), locations_(options.locations_max) {}
+
+  LocationCache& locations() { return locations_; }
+
+  // Returns nothing if the activation is no longer here; the message is then untouched.
+  std::optional<TellResult> DeliverHere(const GrainId& id, const Location& location,
+                                        RemoteMessage& message, DirectDelivery direct);
+
+  // With `unfenced`, the receiver does not check the sender's epoch.
+  TellResult TellThere(const GrainId& id, RemoteMessage& message, const Location& location,
+                       IfFull if_full = IfFull::kFail, bool unfenced = false);
+  void AskThere(GrainCallPtr call, const Location& location);
+
+  // Sends copies of one ask to grains of one kind on one node, as one message.
+  void AskTogether(remoting::PeerAddress peer, std::vector<GrainCallPtr> together);
+
+  // Sends a call that cannot be refused for lack of room. Returns false if it must wait instead.
+  bool TryToForward(const GrainCallPtr& call, const Location& location);
+
+  // Sends the calls of a located line that need not wait for a flush. Returns a pause if some are left,
+  // after which the grain must be located again.
+  std::optional<Duration> SendLine(WaitingLine& line);
+
+  // Checks a tell whose grain is not located yet, but certain to be on another node, because its kind
+  // is not hosted here. The sender would otherwise not learn that it is too large.
+  Status CheckSize(const GrainId& id, const RemoteMessage& message) const;
+
+  std::optional<Duration> NextPause(GrainCall& call) const {
+    return call.NextPause(options_, parts_.clock.Now());
+  }
+
+ private:
+  std::optional<Duration> SendLineThere(WaitingLine& line, const Location& location);
+  std::optional<Duration> DeliverLineHere(WaitingLine& line, const Location& location);
+  std::optional<Duration> FollowEnded(GrainCall& call, const Epoch& ended);
+  std::optional<Duration> PauseForRoom(GrainCall& call, bool progress) const;
+  bool IsFullHere(const GrainId& id) const;
+  void OnReply(const GrainCallPtr& call, const remoting::UserReply& reply);
+  void RetryLater(const GrainCallPtr& call, const Status& why);
+
+  const GrainCaller::Options options_;
+  const Parts parts_;
+  LocationCache locations_;
+};
+
+// Returns true if the sender may send more before the message is answered.
+bool CanBeOvertaken(const RemoteMessage& message);
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_NODE_CALL_SENDER_H_

@@ -1,0 +1,112 @@
+#include "node/waiting_line.h"
+
+#include <algorithm>
+#include <iterator>
+
+namespace quern::cluster {
+
+WaitingLine::WaitingLine(std::optional<Location> told) {
+  if (told.has_value()) AddRoute(*told);
+}
+
+// Without a route to flush, nothing distinguishes a call from the last one. It then takes that rank,
+// so that a marker for the activation that has ended here covers it, too.
+void WaitingLine::Add(GrainCallPtr call) {
+  if (routes_.empty() && !calls_.empty()) {
+    call->rank = std::max(call->rank, {.addressed = calls_.rbegin()->first.addressed});
+  }
+  Calls& calls = calls_[call->rank];
+  calls.push_back(std::move(call));
+  ++size_;
+}
+
+GrainCallPtr WaitingLine::Next() const {
+  if (calls_.empty() || calls_.begin()->first.addressed < NewestRoute()) return nullptr;
+  return calls_.begin()->second.front();
+}
+
+void WaitingLine::PopNext() {
+  Calls& first = calls_.begin()->second;
+  first.pop_front();
+  --size_;
+  if (first.empty()) calls_.erase(calls_.begin());
+}
+
+WaitingLine::Calls WaitingLine::TakeAll() {
+  Calls all;
+  for (auto& [rank, calls] : calls_) all.splice(all.end(), calls);
+  calls_.clear();
+  size_ = 0;
+  return all;
+}
+
+std::pair<Time, Epoch> WaitingLine::Search() const {
+  Time deadline = Time::min();
+  Epoch stale;
+  for (const auto& [rank, calls] : calls_) {
+    for (const GrainCallPtr& call : calls) {
+      deadline = std::max(deadline, call->given_up);
+      stale = std::max(stale, call->stale);
+    }
+  }
+  return {deadline, stale};
+}
+
+void WaitingLine::AddRoute(const Location& location) {
+  if (!location.is_local) routes_.try_emplace(location.epoch, Route{location});
+}
+
+void WaitingLine::SetLocation(Location location) {
+  const std::shared_ptr<const Location> previous = std::exchange(location.previous, nullptr);
+  if (previous != nullptr && previous->epoch > flushed_) AddRoute(*previous);
+  if (reached_.has_value() && reached_->epoch > location.epoch) location = *reached_;
+  reached_.reset();
+  told_ = routes_.contains(location.epoch);
+  routes_.erase(routes_.lower_bound(location.epoch), routes_.end());
+  location_ = std::move(location);
+}
+
+void WaitingLine::Dislocate() {
+  if (std::exchange(told_, false) && location_.has_value()) AddRoute(*location_);
+  location_.reset();
+}
+
+std::vector<Location> WaitingLine::BeginFlushes() {
+  std::vector<Location> begun;
+  for (auto& [epoch, route] : routes_) {
+    if (!std::exchange(route.is_flushing, true)) begun.push_back(route.location);
+  }
+  return begun;
+}
+
+void WaitingLine::OnFlushed(const Epoch& route, const Location& reached) {
+  const auto found = routes_.find(route);
+  if (found == routes_.end() || !found->second.is_flushing) return;
+  routes_.erase(found);
+  flushed_ = std::max(flushed_, route);
+  if (!location_.has_value()) {
+    if (!reached_.has_value() || reached.epoch > reached_->epoch) reached_ = reached;
+  } else if (reached.epoch > location_->epoch) {
+    Dislocate();
+    SetLocation(reached);
+  }
+}
+
+const Location* WaitingLine::OldestRoute() const {
+  return routes_.empty() ? nullptr : &routes_.begin()->second.location;
+}
+
+std::vector<WaitingLine::Marker> WaitingLine::TakeMarkers(const Epoch& hosted) {
+  std::vector<Marker> due;
+  for (Marker& marker : std::exchange(markers_, {})) {
+    const auto behind = calls_.upper_bound({.addressed = marker.addressed});
+    marker.passes_on = behind == calls_.begin();
+    const bool is_parked =
+        !marker.passes_on && !hosted.IsZero() && std::prev(behind)->first.addressed >= hosted;
+    const bool is_due = (marker.passes_on || is_parked) && NewestRoute() <= marker.addressed;
+    (is_due ? due : markers_).push_back(std::move(marker));
+  }
+  return due;
+}
+
+}  // namespace quern::cluster

@@ -1,0 +1,113 @@
+// The calls that wait on this node for one grain: until it is located, until it has room, or until
+// the routes to its earlier activations are flushed (ARCHITECTURE.md, D16). It decides the order, and
+// sends nothing itself.
+//
+// A call waits only for the flush of routes whose epoch is above its own rank. So a flush never waits
+// for one of a lower epoch, and the lines of several nodes cannot wait for each other.
+//
+// One thread uses it at a time.
+
+#ifndef QUERN_CLUSTER_SRC_NODE_WAITING_LINE_H_
+#define QUERN_CLUSTER_SRC_NODE_WAITING_LINE_H_
+
+#include <cstddef>
+#include <functional>
+#include <list>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "node/grain_call.h"
+#include "quern/cluster/location_cache.h"
+
+namespace quern::cluster {
+
+class WaitingLine {
+ public:
+  using Calls = std::list<GrainCallPtr>;  // mostly one call; an empty deque allocates 600 bytes
+
+  // A flush that waits for the calls which were addressed to an activation, or for all.
+  struct Marker {
+    Epoch addressed;
+    GrainCaller::Flushed done;
+    bool passes_on = false;  // set by TakeMarkers(): it must follow the calls to location()
+  };
+
+  // `told` is the route on which earlier messages may still be under way.
+  explicit WaitingLine(std::optional<Location> told);
+
+  // ---- Calls
+
+  void Add(GrainCallPtr call);
+  size_t size() const { return size_; }
+  // Returns the first call if it need not wait for a flush, or else null.
+  GrainCallPtr Next() const;
+  void PopNext();
+  Calls TakeAll();
+  // Returns the latest time at which a call is given up, and the highest epoch that proved wrong.
+  std::pair<Time, Epoch> Search() const;
+
+  // Notes that a sender has ended in order, so that its epoch must not fence its waiting tells.
+  void NoteEnded(const GrainId& sender, const Epoch& epoch) { ended_.emplace(sender, epoch); }
+  bool HasEnded(const SenderStamp& sender) const {
+    return !ended_.empty() && ended_.contains({sender.grain, sender.epoch});
+  }
+
+  // ---- Routes
+
+  // Returns null while the grain is being located.
+  const Location* location() const { return location_ ? &*location_ : nullptr; }
+  void SetLocation(Location location);
+  // Forgets the location, because the grain must be located again.
+  void Dislocate();
+  // Notes that a message which later ones could overtake was sent to location().
+  void NoteTold() { told_ = true; }
+  bool told() const { return told_; }
+
+  // Returns the routes whose flush must begin now.
+  std::vector<Location> BeginFlushes();
+  // `reached` is where the messages of that route have arrived. It replaces an older location().
+  void OnFlushed(const Epoch& route, const Location& reached);
+  // Returns the route with the lowest epoch that is not flushed, or null.
+  const Location* OldestRoute() const;
+
+  // True while the first call is a tell that was accepted, and waits until its grain has room.
+  bool lacks_room() const { return lacks_room_; }
+  void SetLacksRoom(bool lacks) { lacks_room_ = lacks; }
+
+  // ---- Markers
+
+  void AddMarker(Marker marker) { markers_.push_back(std::move(marker)); }
+  bool has_markers() const { return !markers_.empty(); }
+  // Returns the markers that need not wait any longer. `hosted` is the activation on this node whose
+  // end has not been reported, or zero. Calls that wait for this report do not hold up a marker,
+  // because the report makes all other nodes flush this one.
+  std::vector<Marker> TakeMarkers(const Epoch& hosted);
+  std::vector<Marker> TakeAllMarkers() { return std::exchange(markers_, {}); }
+
+ private:
+  struct Route {
+    Location location;
+    bool is_flushing = false;
+  };
+
+  void AddRoute(const Location& location);
+  Epoch NewestRoute() const { return routes_.empty() ? Epoch() : routes_.rbegin()->first; }
+
+  std::map<GrainCall::Rank, Calls, std::greater<>> calls_;  // no list is empty
+  size_t size_ = 0;
+  std::set<std::pair<GrainId, Epoch>> ended_;
+  std::optional<Location> location_;
+  std::optional<Location> reached_;  // by a flush that ended while there was no location
+  std::map<Epoch, Route> routes_;    // that are not flushed
+  Epoch flushed_;                    // the highest epoch of a route that was flushed
+  std::vector<Marker> markers_;
+  bool told_ = false;
+  bool lacks_room_ = false;
+};
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_NODE_WAITING_LINE_H_
