@@ -265,7 +265,7 @@ void ClientImpl::OnUnsure(const remoting::UnsureMessages& messages) {
 
 void ClientImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::SystemBody body,
                                  ReplySystem reply) {
-  if (TakeNotice(from, body, *caller_)) return;
+  if (TakeNotice(from, body, reply, *caller_)) return;
   const ActorMessage message = ActorMessageOf(body.type);
   if (message != ActorMessage::kOther && message != ActorMessage::kSpawn) {
     return actors_->OnMessage(from, body, reply);

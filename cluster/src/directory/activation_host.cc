@@ -229,17 +229,6 @@ void ActivationHost::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   Unregister(id);
 }
 
-void ActivationHost::AnnounceForwarding(const GrainId& id) {
-  if (!Hosts(id)) return;
-  const Member* owner = core_.map.Owner(PartitionOf(id, *core_.view));
-  if (owner == nullptr) return;
-  v1::ForwardingAnnounced announced;
-  announced.set_view_version(core_.version());
-  ToProto(id, announced.mutable_grain());
-  ToProto(EpochOf(id), announced.mutable_epoch());
-  core_.Send(owner->peer(), Pack(announced));
-}
-
 void ActivationHost::Unregister(const GrainId& id) {
   const auto found = unregistering_.find(id);
   if (found == unregistering_.end() || core_.view == nullptr) return;

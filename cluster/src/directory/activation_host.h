@@ -35,7 +35,6 @@ class ActivationHost {
   void OnSurplus(const remoting::NodeIdentity& from, const v1::ReportReply& surplus,
                  const Reply& reply);
   void OnDeactivated(const GrainId& id, const Epoch& epoch);
-  void AnnounceForwarding(const GrainId& id);
 
   std::vector<ActivationInfo> hosted() const;
   bool Hosts(const GrainId& id) const { return hosted_.contains(id); }

@@ -1,5 +1,6 @@
-// The hosts that still forward messages of an activation that has ended, as the owner of a partition
-// knows them. A caller that locates the successor flushes that host first (ARCHITECTURE.md, D16).
+// The hosts that still forward messages of an activation that has ended: this one, and those that have
+// announced it to this member as the owner of a partition. A caller that locates the successor flushes
+// that host first (ARCHITECTURE.md, D16). Each is remembered for one to two times kTellPatience.
 
 #ifndef QUERN_CLUSTER_SRC_DIRECTORY_FORWARDERS_H_
 #define QUERN_CLUSTER_SRC_DIRECTORY_FORWARDERS_H_
@@ -17,28 +18,73 @@ class Forwarders {
  public:
   explicit Forwarders(DirectoryCore& core) : core_(core) {}
 
-  // Remembers the host for one to two times kTellPatience.
+  // Announces that this member forwards the messages of that activation.
+  void Announce(const GrainId& id, const Epoch& epoch) {
+    Remember(id, {core_.self, epoch});
+    SendToOwner(id, epoch);
+  }
+
+  // Repeats the announcements to new owners. It precedes the reports, without which they serve nothing.
+  // `before` is null if a view was skipped.
+  void OnView(const PartitionMap* before) {
+    for (const Hosts* hosts : {&older_, &newer_}) {
+      for (const auto& [id, host] : *hosts) {
+        if (host.process != core_.self) continue;
+        const uint32_t partition = PartitionOf(id, *core_.view);
+        const Member* const owner = core_.map.Owner(partition);
+        const Member* const former = before == nullptr ? nullptr : before->Owner(partition);
+        const bool stays = owner != nullptr && former != nullptr && owner->peer() == former->peer();
+        if (!stays) SendToOwner(id, host.epoch);
+      }
+    }
+  }
+
   void OnForwarding(const remoting::NodeIdentity& from, const v1::ForwardingAnnounced& announced,
                     const GrainDirectory::Reply&) {
     const StatusOr<GrainId> id = FromProto(announced.grain());
-    if (!id.ok() || newer_.size() >= kAnnouncedMovesMax) return;
-    if (newer_.empty() && older_.empty()) AgeLater();
-    newer_[*id] = {from.process_id, FromProto(announced.epoch())};
+    if (id.ok()) Remember(*id, {from.process_id, FromProto(announced.epoch())});
   }
 
   // Sets LocateReply::previous, if there is such a host.
   void AddTo(const GrainId& id, v1::LocateReply* reply) const {
-    const Hosts& hosts = newer_.contains(id) ? newer_ : older_;
-    const auto found = hosts.find(id);
-    const Member* host = found == hosts.end() ? nullptr : core_.view->Find(found->second.first);
-    if (host == nullptr) return;
-    SetLocation({.peer = host->peer(), .epoch = found->second.second}, reply->mutable_previous());
+    const Host* const host = Find(id);
+    const Member* const member = host == nullptr ? nullptr : core_.view->Find(host->process);
+    if (member == nullptr) return;
+    SetLocation({.peer = member->peer(), .epoch = host->epoch}, reply->mutable_previous());
   }
 
   void Reset() { newer_ = older_ = {}; }
 
  private:
-  using Hosts = std::unordered_map<GrainId, std::pair<remoting::ProcessId, Epoch>, GrainIdHash>;
+  struct Host {
+    remoting::ProcessId process;
+    Epoch epoch;
+  };
+  using Hosts = std::unordered_map<GrainId, Host, GrainIdHash>;
+
+  const Host* Find(const GrainId& id) const {
+    const Hosts& hosts = newer_.contains(id) ? newer_ : older_;
+    const auto found = hosts.find(id);
+    return found == hosts.end() ? nullptr : &found->second;
+  }
+
+  void Remember(const GrainId& id, const Host& host) {
+    const Host* const known = Find(id);
+    if ((known != nullptr && known->epoch >= host.epoch) || newer_.size() >= kAnnouncedMovesMax)
+      return;
+    if (newer_.empty() && older_.empty()) AgeLater();
+    newer_[id] = host;
+  }
+
+  void SendToOwner(const GrainId& id, const Epoch& epoch) {
+    const Member* const owner = core_.map.Owner(PartitionOf(id, *core_.view));
+    if (owner == nullptr) return;
+    v1::ForwardingAnnounced announced;
+    announced.set_view_version(core_.version());
+    ToProto(id, announced.mutable_grain());
+    ToProto(epoch, announced.mutable_epoch());
+    core_.Send(owner->peer(), Pack(announced));
+  }
 
   void AgeLater() {
     core_.After(kTellPatience, [this] {

@@ -151,6 +151,7 @@ void GrainDirectory::OnView(const ViewPtr& view, bool continuous) {
       internal::Injected(internal::ProtocolFault::kOwnAcrossSkippedView);
   const internal::PartitionMap before = std::exchange(core.map, internal::PartitionMap(view));
   const ViewPtr previous = std::exchange(core.view, view);
+  impl_->forwarders.OnView(continuous ? &before : nullptr);
   // The host must refuse orders of the old view before the owner places grains under the new one.
   impl_->host.OnView(continuous ? &before : nullptr);
   impl_->owner.OnView(continuous);
@@ -206,7 +207,9 @@ void GrainDirectory::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   QUERN_DCHECK(impl_->core.executor.IsCallerSerialized());
   impl_->host.OnDeactivated(id, epoch);
 }
-void GrainDirectory::AnnounceForwarding(const GrainId& id) { impl_->host.AnnounceForwarding(id); }
+void GrainDirectory::AnnounceForwarding(const GrainId& id) {
+  if (impl_->host.Hosts(id)) impl_->forwarders.Announce(id, HostedEpoch(id));
+}
 Epoch GrainDirectory::HostedEpoch(const GrainId& id) const { return impl_->host.EpochOf(id); }
 void GrainDirectory::Locate(const GrainId& id, const Epoch& stale, Time deadline, LocateDone done) {
   QUERN_DCHECK(impl_->core.executor.IsCallerSerialized());

@@ -139,14 +139,20 @@ bool GracefulLeave::PeersSendElsewhere() {
   const Time now = context_.options.clock->Now();
   if (!quiet_by_.has_value()) {
     quiet_by_ = TimeAfter(now, kLingerMax);
-    const remoting::SystemBody gone = Pack(v1::GrainsGone());
-    for (const auto& outsider : context_.outsiders) context_.network->SendSystem(outsider, gone);
+    const auto unanswered = std::make_shared<const int>(0);
+    unanswered_notices_ = unanswered;
+    const auto notify = [&](const remoting::PeerAddress& peer) {
+      context_.network->CallSystem(peer, Pack(v1::GrainsGone()), kLingerMax,
+                                   [unanswered](const auto&) {});
+    };
+    std::ranges::for_each(context_.outsiders, notify);
     for (const Member& member : context_.view->members) {
-      if (member.process_id != context_.process_id)
-        context_.network->SendSystem(member.peer(), gone);
+      if (member.process_id != context_.process_id) notify(member.peer());
     }
   }
-  if (now < *quiet_by_ && now < parts_.receiver.last_forwarded() + kLinger) return false;
+  const bool is_quiet =
+      unanswered_notices_.expired() && now >= parts_.receiver.last_forwarded() + kLinger;
+  if (!is_quiet && now < *quiet_by_) return false;
   parts_.receiver.StopForwardingAsks();
   AwaitPresentCalls();
   return peers_send_elsewhere_ = true;

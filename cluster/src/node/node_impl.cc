@@ -454,7 +454,7 @@ void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::Sys
     if (reply) reply(allowed);
     return;
   }
-  if (TakeNotice(from, body, *caller_)) return;
+  if (TakeNotice(from, body, reply, *caller_)) return;
   if (RemoteActors::Handles(body.type)) return actors_->OnMessage(from, body, reply);
   if (from.role == remoting::NodeRole::kNode && NodeLocks::Handles(body.type))
     return locks_->OnMessage(body, reply);

@@ -72,10 +72,11 @@ remoting::SystemBody MovedNotice(const GrainId& id, const Epoch& epoch) {
 }
 
 bool TakeNotice(const remoting::NodeIdentity& from, const remoting::SystemBody& body,
-                GrainCaller& caller) {
+                const remoting::NetworkHandler::ReplySystem& reply, GrainCaller& caller) {
   if (from.role != remoting::NodeRole::kNode) return false;
   if (body.type == v1::GrainsGone::descriptor()->full_name()) {
     caller.OnGrainsGone(from.process_id);
+    if (reply) reply(body);
     return true;
   }
   if (body.type != v1::GrainForwarded::descriptor()->full_name()) return false;

@@ -49,7 +49,7 @@ remoting::SystemBody MovedNotice(const GrainId& id, const Epoch& epoch);
 
 // Passes a MovedNotice() or GrainsGone to `caller`. Returns false for all other messages.
 bool TakeNotice(const remoting::NodeIdentity& from, const remoting::SystemBody& body,
-                GrainCaller& caller);
+                const remoting::NetworkHandler::ReplySystem& reply, GrainCaller& caller);
 
 }  // namespace quern::cluster
 

@@ -1,6 +1,7 @@
 // Joins, drains and rolling restarts keep each sender's order, and neither drop a tell nor fail an ask.
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <optional>
 #include <string>
@@ -12,6 +13,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "quern/named_actors.h"
 #include "quern/quern.h"
 #include "quern/runtime/future.h"
 #include "quern/testing/status_matchers.h"
@@ -24,6 +26,7 @@ using ::testing::IsEmpty;
 using testing::IsOk, testing::IsOkAndHolds, testing::TestCluster;
 
 constexpr int kPeers = 8;
+constexpr std::array kRelays = {100, 101, 102};
 constexpr int kProgram = -1;  // the sender that is no grain
 
 struct Numbered {
@@ -89,6 +92,26 @@ struct Peer : Grain<PeerApi> {
   State<int64_t> state{this};  // its claim makes an activation take time
 };
 
+struct RelayApi : Protocol<void(Numbered)> {
+  static constexpr std::string_view kKind = "relay";
+  using Arguments = int32_t;
+};
+
+// A named actor that passes each message on to a peer. Its arguments cannot carry the ledger.
+struct Relay : Actor<RelayApi> {
+  static inline Ledger* ledger = nullptr;
+
+  explicit Relay(int32_t its_number) : number(its_number) {}
+
+  void On(const Numbered& message, Context& context) const {
+    ledger->Receive(message, number);
+    context.Sleep(5ms).IgnoreError();
+    context.system().Grain<PeerApi>("0").Tell(ledger->Next(number, 0));
+  }
+
+  const int32_t number;
+};
+
 // It sends tells and asks to all peers from a node that stays.
 struct Program : Actor<Protocol<void(Tick)>> {
   explicit Program(Ledger* its_ledger) : ledger(its_ledger) {}
@@ -102,6 +125,9 @@ struct Program : Actor<Protocol<void(Tick)>> {
       });
       peer.Tell(ledger->Next(kProgram, to));
     }
+    for (const int to : kRelays) {
+      Named<RelayApi>(context.system(), std::to_string(to)).Tell(ledger->Next(kProgram, to));
+    }
     context.Sleep(30ms).IgnoreError();
     Self().Tell(Tick{});
   }
@@ -112,20 +138,27 @@ struct Program : Actor<Protocol<void(Tick)>> {
 // The parameters are the seed, and the round trip between two nodes in milliseconds.
 class MovesTest : public ::testing::TestWithParam<std::tuple<int, int>> {
  protected:
-  // Node 0 hosts nothing.
-  void Start(PlacementStrategy strategy, int end_every = 0) {
+  // Node 0 hosts nothing, and neither does the first of several datacenters.
+  void Start(PlacementStrategy strategy, int end_every = 0,
+             const std::vector<std::string>& datacenters = {}) {
+    Relay::ledger = &ledger_;
     const HostedKind peers =
         KindOf<Peer>({.placement = {.strategy = strategy}}, &ledger_, end_every);
     cluster_.emplace(
         testing::TestClusterOptions{.seed = static_cast<uint64_t>(std::get<0>(GetParam())),
-                                    .nodes = 4,
+                                    .nodes = datacenters.empty() ? 4 : 3,
                                     .configure =
                                         [peers](int node, ClusterNodeOptions& options) {
-                                          if (node != 0) options.kinds = {peers};
+                                          if (node == 0 || options.datacenter == "callers") return;
+                                          options.kinds = {peers, NamedKindOf<Relay>()};
                                         },
+                                    .datacenters = datacenters,
                                     .node_round_trip = std::get<1>(GetParam()) * 1ms});
     cluster_->store().SetLatency(2ms, 20ms);
     System& outside = cluster_->system(0);
+    for (const int relay : kRelays) {
+      ASSERT_THAT(SpawnNamed<RelayApi>(cluster_->system(3), std::to_string(relay), relay), IsOk());
+    }
     for (int peer = 0; peer < kPeers; ++peer)
       outside.Grain<PeerApi>(std::to_string(peer)).Tell(Tick{});
     outside.Spawn<Program>("program", &ledger_).value().Tell(Tick{});
@@ -145,7 +178,7 @@ class MovesTest : public ::testing::TestWithParam<std::tuple<int, int>> {
   std::optional<TestCluster> cluster_;
 };
 INSTANTIATE_TEST_SUITE_P(Seeds, MovesTest,
-                         ::testing::Combine(::testing::Range(1, 4), ::testing::Values(0, 40)));
+                         ::testing::Combine(::testing::Values(1, 2, 11, 19), ::testing::Values(0, 40)));
 
 TEST_P(MovesTest, JoinsKeepTheOrderOfEachSender) {
   Start(PlacementStrategy::kHash);
@@ -186,6 +219,18 @@ TEST_P(MovesTest, GrainsThatEndAndReturnElsewhereKeepTheOrderOfEachSender) {
   cluster_->RunFor(4s);
 
   ExpectAllInOrder(/*moves_min=*/4 * kPeers);
+}
+
+TEST_P(MovesTest, ARollingRestartKeepsTheOrderOfASenderInAnotherDatacenter) {
+  Start(PlacementStrategy::kHash, /*end_every=*/0, {"callers", "hosts"});
+
+  for (const int node : cluster_->NodesIn("hosts")) {
+    ASSERT_THAT(cluster_->Stop(node), IsOk());
+    cluster_->Restart(node);
+    ASSERT_THAT(cluster_->Settle(), IsOk());
+  }
+
+  ExpectAllInOrder(/*moves_min=*/kPeers);
 }
 
 // ---- Balancing and the pace of a leave
