@@ -34,8 +34,10 @@ quern_cc_library(
     src/node/foreign_plane.cc
     src/node/node.cc
     src/node/node_options.cc
+    src/node/schedule_port.cc
     src/node/topic_port.cc
     src/registry/authorship.cc
+    src/registry/final_level.cc
     src/registry/global_mark.cc
     src/registry/restored_view.cc
     src/registry/labels.cc

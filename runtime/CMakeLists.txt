@@ -34,6 +34,7 @@ quern_cc_library(
     include/quern/runtime/internal/json_text.h
     include/quern/runtime/internal/log_health.h
     include/quern/runtime/internal/runtime_waits.h
+    include/quern/runtime/internal/schedule_homes.h
     include/quern/runtime/internal/schema.h
     include/quern/runtime/internal/unknown_fields.h
     include/quern/runtime/internal/utf8.h

@@ -246,7 +246,7 @@ Status ClusterNode::Impl::StartSystem() {
   system_ = *std::move(system);
   if (Status traces = internal::StartNodeTracing(*system_, options_); !traces.ok()) return traces;
   if (Status guarded = guards_.Attach(*system_); !guarded.ok()) return guarded;
-  internal::PrepareSystem(*system_, options_, source_->Queues());
+  internal::PrepareSystem(*system_, options_, source_->Queues(), home_states_.plane() != nullptr);
   system_->Service<internal::StoreRisks>().Check({source_.get(), global_source_.get()},
                                                  options_.allow_old_nats_server);
   return home_states_.Attach(*system_, options_.lease);

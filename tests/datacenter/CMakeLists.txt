@@ -1,5 +1,5 @@
 if(TARGET quern_datacenter)
-  quern_cc_test(NAME quern_datacenter_test SRCS gateways_test.cc registry_test.cc
+  quern_cc_test(NAME quern_datacenter_test SRCS final_level_test.cc gateways_test.cc registry_test.cc
                 DEPS quern::datacenter quern::datacenter_proto quern::cluster_proto quern::control_plane_embedded
                      quern::runtime_testing quern::support)
   # The router is private; its tests see the module's own sources.

@@ -161,7 +161,7 @@ void CheckDeliveries(const MetricsSnapshot& metrics, const Problems& problems) {
   }
 }
 
-// A drain moves homes, but no schedules. Only the nodes that hold them can count them.
+// A drain moves only the schedules that belong to a home. Only their nodes can count the others.
 void CheckSchedulesLeft(LocalNode& node, const MetricsSnapshot& metrics, const Problems& problems) {
   const auto count = static_cast<size_t>(metrics.Value(kSchedules));
   const auto is_own_and_drained = [&](const datacenter::DatacenterInfo& known) {

@@ -102,6 +102,7 @@ StatusOr<std::vector<ScheduleInfo>> ListSchedules(const Ref<ScheduledApi>& recei
 
 // Calls `visit` for the schedules of all receivers, in no order, until it returns false. `visit` runs
 // in the caller, and may change schedules. One that is set or cancelled meanwhile may be left out.
+// With datacenters it visits those that the caller's datacenter holds.
 Status ForEachSchedule(System& system, const std::function<bool(const ScheduleInfo&)>& visit);
 
 }  // namespace quern

@@ -11,6 +11,7 @@ list(
   APPEND
   actor_srcs
   src/schedule/due_queue.cc
+  src/schedule/forwarder.cc
   src/schedule/hosting.cc
   src/schedule/page_store.cc
   src/schedule/recurrence.cc

@@ -6,6 +6,8 @@
 
 #include <array>
 #include <chrono>
+#include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -36,8 +38,14 @@ struct Called {
   size_t shard = 0;
   Status status;
 };
+struct CallHomes {};
+struct HomeCalled {
+  std::string path;  // of the shard
+  Status status;
+};
 
-class ShardKeeper : public Actor<Protocol<void(Begin)>, void(Watch), void(Call), void(Called)> {
+class ShardKeeper : public Actor<Protocol<void(Begin)>, void(Watch), void(Call), void(Called),
+                                 void(CallHomes), void(HomeCalled)> {
  public:
   explicit ShardKeeper(Site site) : site_(site) {}
 
@@ -54,6 +62,34 @@ class ShardKeeper : public Actor<Protocol<void(Begin)>, void(Watch), void(Call),
     }
     for (size_t shard = 0; shard < kScheduleShards; ++shard) On(Call{shard}, context);
     if (site_ == Site::kOneProcess) On(Watch{}, context);
+    if (context.system().Service<internal::ScheduleHomesSlot>().enabled()) On(CallHomes{}, context);
+  }
+
+  // The shards of a home are called by its holder, so they begin there after a failover.
+  void On(const CallHomes&, Context& context) {
+    System& system = context.system();
+    if (internal::IsStopping(system)) return;
+    After(kScheduleShardCallEvery, CallHomes{});
+    const auto homes = system.Service<internal::ScheduleHomesSlot>().Get();
+    if (homes == nullptr) return;
+    for (const std::string& home : homes->Held()) {
+      for (size_t number = 0; number < kScheduleShards; ++number) {
+        const Ref<ShardApi> shard = HomeShardAt(system, home, std::to_string(number));
+        AskThen(shard, Poll{}, kScheduleShardCallEvery,
+                [self = Self(), path = shard.path()](Status status) {
+                  self.Tell(HomeCalled{path, std::move(status)});
+                });
+      }
+    }
+  }
+
+  void On(const HomeCalled& called, Context& context) {
+    if (called.status.ok() || delivery::MayPass(called.status)) {
+      broken_of_homes_.erase(called.path);
+    } else if (broken_of_homes_.insert(called.path).second) {
+      context.logger().Log(LogLevel::kError, "a shard of the schedules does not run",
+                           {{"shard", called.path}, {"why", called.status.ToString()}});
+    }
   }
 
   // The timers of a shard are monotonic, so it has to be called after the wall clock was set.
@@ -106,6 +142,7 @@ class ShardKeeper : public Actor<Protocol<void(Begin)>, void(Watch), void(Call),
 
   Site site_;
   std::array<bool, kScheduleShards> broken_{};
+  std::set<std::string> broken_of_homes_;
   // The shards that have answered, and are not called until Watch sees a need.
   std::vector<size_t> resting_;
   // How far the wall clock was ahead of the monotonic one when Watch last called them.

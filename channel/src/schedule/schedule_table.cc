@@ -22,6 +22,11 @@ bool IsLocalToTheMachine(std::string_view zone) {
          zone.starts_with("libc:") || zone.find("..") != std::string_view::npos;
 }
 
+Status ShardIsFull() {
+  return absl::ResourceExhaustedError(
+      absl::StrCat("its shard has ", kSchedulesPerShardMax, " schedules, the maximum"));
+}
+
 }  // namespace
 
 Status CheckId(const ScheduleId& id) {
@@ -52,34 +57,43 @@ Status ScheduleTable::Load(Page page, WallTime now) {
   const auto number = static_cast<uint32_t>(pages_.size());
   pages_.emplace_back();
   pages_with_room_.insert(number);
-  if (WallTimeOf(page.latest_sent) <= WallTimeAfter(now, kScheduleClockSkewMax)) {
-    latest_sent_ = std::max(latest_sent_, WallTimeOf(page.latest_sent));
-  }
+  NoteLatestSent(page, now);
   for (Entry& entry : page.entries) {
     if (entry.next <= 0 && !entry.id.is_wake_up()) {
       return absl::DataLossError("a schedule has no due time");
     }
-    const auto [place, is_new] = slots_.try_emplace(std::move(entry.id));
+    const auto [place, is_new] = slots_.try_emplace(entry.id);
     if (!is_new) {
       // It was cancelled and set again, and only one of the two pages was written before a crash.
       // Neither call has returned OK, so either entry may stay.
       changed_pages_.insert(number);
       continue;
     }
-    Slot& slot = place->second;
-    slot.definition = std::move(entry.definition);
-    slot.next = WallTimeOf(entry.next);
-    slot.paused = entry.paused;
-    AddToPage(place, number);
-    Renumber(place);
+    Restore(place, std::move(entry), number);
     if (place->first.is_wake_up()) {
-      queue_.Add(slot.number, ReceiverNumber(place->first), WallTime::min());
-      continue;
+      queue_.Add(place->second.number, ReceiverNumber(place->first), WallTime::min());
+    } else {
+      unstored_.insert(place->second.number);
     }
-    slot.rule = CheckDefinition(slot.definition);
-    slot.last_error = slot.rule.status();
-    if (!slot.rule.ok()) stalled_.insert(slot.number);
-    unstored_.insert(slot.number);
+  }
+  return absl::OkStatus();
+}
+
+Status ScheduleTable::Adopt(Page page, WallTime now) {
+  if (slots_.size() + page.entries.size() > kSchedulesPerShardMax) return ShardIsFull();
+  for (const Entry& entry : page.entries) {
+    if (Status valid = CheckId(entry.id); !valid.ok()) return valid;
+    if (entry.next <= 0 && !entry.id.is_wake_up()) {
+      return absl::InvalidArgumentError("a schedule has no due time");
+    }
+  }
+  NoteLatestSent(page, now);
+  for (Entry& entry : page.entries) {
+    const auto [place, is_new] = slots_.try_emplace(entry.id);
+    if (!is_new && !entry.id.is_wake_up()) continue;
+    // As in Set(), the answer to a wake-up that is under way must not end the entry.
+    is_new ? Restore(place, std::move(entry), PageWithRoom()) : Renumber(place);
+    NoteChange(place);
   }
   return absl::OkStatus();
 }
@@ -104,10 +118,7 @@ Status ScheduleTable::Set(const ScheduleId& id, const Definition& definition, Wa
   }
   auto place = slots_.find(id);
   if (place == slots_.end()) {
-    if (slots_.size() >= kSchedulesPerShardMax) {
-      return absl::ResourceExhaustedError(
-          absl::StrCat("its shard has ", kSchedulesPerShardMax, " schedules, the maximum"));
-    }
+    if (slots_.size() >= kSchedulesPerShardMax) return ShardIsFull();
     place = slots_.try_emplace(id).first;
     AddToPage(place, PageWithRoom());
   }
@@ -155,6 +166,21 @@ std::vector<ScheduleTable::Row> ScheduleTable::List(const ScheduleId& after, boo
     if (!it->first.is_wake_up()) rows.push_back({EntryOf(*it), it->second.last_error});
   }
   return rows;
+}
+
+Page ScheduleTable::PageOf(const GrainId& receiver) const {
+  Page page{.latest_sent = Nanoseconds(latest_sent_)};
+  for (auto it = slots_.lower_bound({receiver.kind, receiver.key});
+       it != slots_.end() && page.entries.size() < kSchedulesPerPage; ++it) {
+    if (it->first.kind != receiver.kind || it->first.key != receiver.key) break;
+    page.entries.push_back(EntryOf(*it));
+  }
+  return page;
+}
+
+std::optional<GrainId> ScheduleTable::ReceiverAfter(const GrainId& receiver) const {
+  const auto next = slots_.lower_bound({receiver.kind, receiver.key + '\0'});
+  return next == slots_.end() ? std::nullopt : std::optional(next->first.receiver());
 }
 
 std::map<uint32_t, Page> ScheduleTable::TakeChanges() {
@@ -250,6 +276,25 @@ uint32_t ScheduleTable::pages_in_use() const {
 
 Entry ScheduleTable::EntryOf(const Slots::value_type& slot) {
   return {slot.first, slot.second.definition, Nanoseconds(slot.second.next), slot.second.paused};
+}
+
+void ScheduleTable::Restore(Place place, Entry entry, uint32_t page) {
+  Slot& slot = place->second;
+  slot.definition = std::move(entry.definition);
+  slot.next = WallTimeOf(entry.next);
+  slot.paused = entry.paused;
+  AddToPage(place, page);
+  Renumber(place);
+  if (place->first.is_wake_up()) return;
+  slot.rule = CheckDefinition(slot.definition);
+  slot.last_error = slot.rule.status();
+  if (!slot.rule.ok()) stalled_.insert(slot.number);
+}
+
+void ScheduleTable::NoteLatestSent(const Page& page, WallTime now) {
+  if (WallTimeOf(page.latest_sent) <= WallTimeAfter(now, kScheduleClockSkewMax)) {
+    latest_sent_ = std::max(latest_sent_, WallTimeOf(page.latest_sent));
+  }
 }
 
 void ScheduleTable::AddToPage(Place place, uint32_t page) {

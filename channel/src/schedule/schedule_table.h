@@ -57,6 +57,16 @@ class ScheduleTable {
   void Cancel(const ScheduleId& id);
   Status SetPaused(const ScheduleId& id, bool paused, WallTime now);
 
+  // Returns as many schedules of the receiver as a page holds, with its wake-up entry.
+  Page PageOf(const GrainId& receiver) const;
+  std::optional<GrainId> ReceiverAfter(const GrainId& receiver) const;
+
+  // Adds schedules of another table, with their due times and pauses. One that exists here stays.
+  // After an error none is added.
+  //   INVALID_ARGUMENT    The page is malformed.
+  //   RESOURCE_EXHAUSTED  They may not fit.
+  Status Adopt(Page page, WallTime now);
+
   // Returns the schedules after `after` in order, without wake-up entries. With `same_receiver`, it
   // returns only those of its receiver.
   std::vector<Row> List(const ScheduleId& after, bool same_receiver, size_t limit) const;
@@ -102,6 +112,8 @@ class ScheduleTable {
 
   static Entry EntryOf(const Slots::value_type& slot);
 
+  void Restore(Place place, Entry entry, uint32_t page);
+  void NoteLatestSent(const Page& page, WallTime now);
   void AddToPage(Place place, uint32_t page);
   uint32_t PageWithRoom();
   void Renumber(Place place);

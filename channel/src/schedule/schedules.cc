@@ -95,14 +95,16 @@ ScheduleInfo InfoOf(const ListedEntry& row) {
           .last_error = Status(static_cast<absl::StatusCode>(row.error_code), row.error)};
 }
 
-// Returns false if `visit` has.
-StatusOr<bool> VisitShard(const Ref<ShardApi>& shard, ListRequest request, const Visit& visit) {
+// Returns false if `visit` has. Sets `homes`, unless it is null, to those of the last answer.
+StatusOr<bool> VisitShard(const Ref<ShardApi>& shard, ListRequest request, const Visit& visit,
+                          std::vector<std::string>* homes = nullptr) {
   for (;;) {
     const StatusOr<Listing> listing = shard.Ask(request);
     if (!listing.ok()) return delivery::Prefixed("list schedules", Explained(listing.status()));
     for (const ListedEntry& row : listing->rows) {
       if (!visit(InfoOf(row))) return false;
     }
+    if (homes != nullptr) *homes = listing->homes;
     if (listing->rows.size() < kRowsPerAnswer) return true;
     request.after = listing->rows.back().entry.id;
   }
@@ -163,8 +165,13 @@ StatusOr<std::vector<ScheduleInfo>> ListSchedules(const Ref<ScheduledApi>& recei
 }
 
 Status ForEachSchedule(System& system, const std::function<bool(const ScheduleInfo&)>& visit) {
-  for (size_t shard = 0; shard < kScheduleShards; ++shard) {
-    const StatusOr<bool> more = schedule::VisitShard(schedule::ShardAt(system, shard), {}, visit);
+  for (size_t number = 0; number < kScheduleShards; ++number) {
+    const Ref<schedule::ShardApi> shard = schedule::ShardAt(system, number);
+    std::vector<std::string> homes;
+    StatusOr<bool> more = schedule::VisitShard(shard, {}, visit, &homes);
+    for (const std::string& home : homes) {
+      if (more.value_or(false)) more = schedule::VisitShard(shard, {.home = home}, visit);
+    }
     if (!more.value_or(false)) return more.status();
   }
   return absl::OkStatus();

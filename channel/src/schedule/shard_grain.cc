@@ -7,15 +7,15 @@
 #include <utility>
 #include <vector>
 
-#include <absl/base/thread_annotations.h>
-#include <absl/synchronization/mutex.h>
-
 #include "delivery/retry.h"
+#include "quern/runtime/fiber_group.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/state.h"
+#include "schedule/answer_box.h"
 #include "schedule/counters.h"
+#include "schedule/forwarder.h"
 #include "schedule/page_store.h"
 #include "schedule/schedule_table.h"
 #include "schedule/shard_protocol.h"
@@ -27,6 +27,9 @@ constexpr uint32_t kPagesMax = kSchedulesPerShardMax / kSchedulesPerPage;
 constexpr Duration kLoadTimeout = std::chrono::minutes(5);
 constexpr Duration kWarnEvery = std::chrono::seconds(10);
 constexpr Duration kImportCheckEvery = std::chrono::seconds(30);
+// A shard waits so long for its node to learn the homes, and at its end for forwarded requests.
+constexpr Duration kHomesPatience = std::chrono::seconds(3);
+constexpr Duration kHomesLookEvery = std::chrono::milliseconds(5);
 
 struct Answer {
   uint64_t number = 0;
@@ -35,42 +38,11 @@ struct Answer {
   StatusOr<bool> result = false;
 };
 
-// Collects the answers of receivers for one activation. Thread-safe.
-class AnswerBox {
- public:
-  explicit AnswerBox(Ref<ShardApi> shard) : shard_(std::move(shard)) {}
-
-  void Put(Answer answer) {
-    absl::ReleasableMutexLock lock(&mutex_);
-    if (closed_) return;
-    answers_.push_back(std::move(answer));
-    if (answers_.size() > 1) return;
-    lock.Release();
-    shard_.Tell(Poll{});
-  }
-
-  std::vector<Answer> Take() {
-    const absl::MutexLock lock(&mutex_);
-    return std::exchange(answers_, {});
-  }
-
-  void Close() {
-    const absl::MutexLock lock(&mutex_);
-    closed_ = true;
-  }
-
- private:
-  const Ref<ShardApi> shard_;
-  absl::Mutex mutex_;
-  std::vector<Answer> answers_ ABSL_GUARDED_BY(mutex_);
-  bool closed_ ABSL_GUARDED_BY(mutex_) = false;
-};
-
 // Handlers of changes only change the table, and leave their replies for the next Poll. So all changes
 // that wait in the mailbox share one round of writes: a group commit.
 class ShardGrain : public Grain<ShardApi> {
  public:
-  explicit ShardGrain(Site site) : site_(site) { active_.Set(1); }
+  explicit ShardGrain(Site site) : site_(site) { active_.Set(is_of_a_home() ? 0 : 1); }
   ~ShardGrain() override { answers_->Close(); }
 
   Status OnActivate() override {
@@ -80,6 +52,7 @@ class ShardGrain : public Grain<ShardApi> {
           "this node has not joined its cluster; a System without a node needs HostSchedules() in "
           "place of SchedulesKind()");
     }
+    if (Status connected = ConnectHomes(); !connected.ok()) return connected;
     if (record_->pages > kPagesMax) return absl::DataLossError("it has too many pages");
     StatusOr<std::vector<Page>> pages = pages_.ClaimUpTo(record_->pages);
     if (!pages.ok()) return pages.status();
@@ -100,29 +73,36 @@ class ShardGrain : public Grain<ShardApi> {
   void OnDeactivate(const Status& /*why*/) override {
     if (!self_.state_lost().ok()) return;
     TakeAnswers();
-    Commit().IgnoreError();  // the next activation repeats those ticks
+    // After a failure the next activation repeats those ticks.
+    const Time deadline = TimeAfter(Now().steady, kHomesPatience);
+    while (Commit().ok() && forwarder_.has_value() && forwarder_->has_requests()) {
+      if (Now().steady >= deadline || !SleepFor(kHomesLookEvery).ok()) return;
+      forwarder_->Advance();
+    }
   }
 
   void On(const SetRequest& request, Deferred<void> reply) {
-    AnswerWhenStored(table_.Set(request.id, request.definition, Now().wall), std::move(reply));
+    Route(request.id, /*may_claim=*/true, request, std::move(reply));
   }
 
   void On(const CancelRequest& request, Deferred<void> reply) {
-    if (!request.id.is_wake_up()) table_.Cancel(request.id);
-    AnswerWhenStored(absl::OkStatus(), std::move(reply));
+    Route(request.id, /*may_claim=*/true, request, std::move(reply));
   }
 
   void On(const PauseRequest& request, Deferred<void> reply) {
-    AnswerWhenStored(table_.SetPaused(request.id, request.paused, Now().wall), std::move(reply));
+    Route(request.id, /*may_claim=*/true, request, std::move(reply));
   }
 
-  Listing On(const ListRequest& request) const {
-    Listing listing;
-    for (auto& [entry, error] : table_.List(request.after, request.same_receiver, kRowsPerAnswer)) {
-      listing.rows.push_back({std::move(entry), static_cast<int32_t>(error.code()),
-                              std::string(error.message().substr(0, kRefusalBytesMax))});
+  void On(const ListRequest& request, Deferred<Listing> reply) {
+    if (request.same_receiver) {
+      return Route(request.after, /*may_claim=*/false, request, std::move(reply));
     }
-    return listing;
+    if (request.home.empty() || !forwarder_.has_value()) return Serve(request, std::move(reply));
+    forwarder_->Forward(request.home, request, std::move(reply));
+  }
+
+  void On(const AdoptRequest& request, Deferred<void> reply) {
+    AnswerWhenStored(table_.Adopt(request.page, Now().wall), std::move(reply));
   }
 
   void On(const Poll&) {
@@ -133,6 +113,10 @@ class ShardGrain : public Grain<ShardApi> {
     TakeAnswers();
     if (!Commit().ok() || internal::IsStopping(self_.system())) return;
     if (EndsForAnImport()) return;
+    if (forwarder_.has_value()) {
+      forwarder_->Advance();
+      if (forwarder_->Sweep(Now().steady)) PollBy(Now().steady);
+    }
     while (auto delivery = table_.Next(Now())) Send(*std::move(delivery));
     PollBy(table_.has_changes() ? Now().steady
                                 : std::min(table_.NextEvent(Now()), import_check_at_));
@@ -142,6 +126,73 @@ class ShardGrain : public Grain<ShardApi> {
   Moment Now() const {
     const Clock& clock = self_.system().clock();
     return {clock.WallNow(), clock.Now()};
+  }
+
+  bool is_of_a_home() const { return self_.id().kind == internal::kHomeShardKind; }
+
+  // A shard that does not know the homes would miss the schedules that have moved there.
+  Status ConnectHomes() {
+    if (is_of_a_home()) {
+      if (epoch().home_term != 0) return absl::OkStatus();
+      return absl::UnavailableError(
+          "it was placed outside of its home; a final upgrade allows no node of an older version");
+    }
+    const auto& slot = self_.system().Service<internal::ScheduleHomesSlot>();
+    if (!slot.enabled()) return absl::OkStatus();
+    const Time deadline = TimeAfter(Now().steady, kHomesPatience);
+    do {
+      if (auto homes = slot.Get()) {
+        forwarder_.emplace(self_, std::move(homes), table_);
+        return absl::OkStatus();
+      }
+    } while (Now().steady < deadline && SleepFor(kHomesLookEvery).ok());
+    return absl::UnavailableError(
+        "this node has not read the records of the global control plane yet");
+  }
+
+  // Serves a request here, or in the shard of its receiver's home. A change claims a home, because a
+  // read that finds none may be stale.
+  template <typename Request, typename Reply>
+  void Route(const ScheduleId& id, bool may_claim, const Request& request, Deferred<Reply> reply) {
+    if (!forwarder_.has_value() || !CheckId(id).ok() ||
+        !forwarder_->homes().MayFollow(id.receiver())) {
+      return Serve(request, std::move(reply));
+    }
+    auto then = [this, request,
+                 reply = std::move(reply)](const StatusOr<std::string>& home) mutable {
+      if (!home.ok()) {
+        reply.Answer(home.status());
+      } else if (home->empty()) {
+        Serve(request, std::move(reply));
+      } else {
+        forwarder_->Forward(*home, request, std::move(reply));
+      }
+    };
+    forwarder_->FindHome(id.receiver(), may_claim, std::move(then));
+  }
+
+  void Serve(const SetRequest& request, Deferred<void> reply) {
+    AnswerWhenStored(table_.Set(request.id, request.definition, Now().wall), std::move(reply));
+  }
+
+  void Serve(const CancelRequest& request, Deferred<void> reply) {
+    if (!request.id.is_wake_up()) table_.Cancel(request.id);
+    AnswerWhenStored(absl::OkStatus(), std::move(reply));
+  }
+
+  void Serve(const PauseRequest& request, Deferred<void> reply) {
+    AnswerWhenStored(table_.SetPaused(request.id, request.paused, Now().wall), std::move(reply));
+  }
+
+  void Serve(const ListRequest& request, Deferred<Listing> reply) const {
+    Listing listing;
+    for (auto& [entry, error] : table_.List(request.after, request.same_receiver, kRowsPerAnswer)) {
+      listing.rows.push_back({std::move(entry), static_cast<int32_t>(error.code()),
+                              std::string(error.message().substr(0, kRefusalBytesMax))});
+    }
+    if (forwarder_.has_value() && !request.same_receiver)
+      listing.homes = forwarder_->homes().Held();
+    reply.Answer(std::move(listing));
   }
 
   // A restart is needed, because absl::LoadTimeZone() remembers that a zone is missing.
@@ -263,8 +314,8 @@ class ShardGrain : public Grain<ShardApi> {
   State<ShardRecord> record_{this};
   PageStore pages_{self_};
   ScheduleTable table_;
-  // Shared with the callbacks of asks, which may outlive the activation.
-  const std::shared_ptr<AnswerBox> answers_ = std::make_shared<AnswerBox>(Self());
+  std::optional<Forwarder> forwarder_;  // in the shard of a datacenter
+  const std::shared_ptr<AnswerBox<Answer>> answers_ = std::make_shared<AnswerBox<Answer>>(Self());
   std::vector<Deferred<void>> waiting_;
   TimerId timer_ = 0;
   Time timer_at_ = kNever;
@@ -280,10 +331,16 @@ class ShardGrain : public Grain<ShardApi> {
 }  // namespace
 
 Status HostShards(System& system, Site site) {
-  return system.Host<ShardGrain>({.idle_timeout = kNeverIdle,
-                                  .activate_timeout = kLoadTimeout,
-                                  .placement = {.relocation = Relocation::kEager}},
-                                 site);
+  GrainOptions options{.kind = std::string(internal::kHomeShardKind),
+                       .idle_timeout = kNeverIdle,
+                       .activate_timeout = kLoadTimeout,
+                       .placement = {.relocation = Relocation::kEager}};
+  // The kind that is hosted first stops last.
+  if (system.Service<internal::ScheduleHomesSlot>().enabled()) {
+    if (Status hosted = system.Host<ShardGrain>(options, site); !hosted.ok()) return hosted;
+  }
+  options.kind = kShardKind;
+  return system.Host<ShardGrain>(std::move(options), site);
 }
 
 }  // namespace quern::schedule

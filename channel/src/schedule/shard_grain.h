@@ -1,5 +1,6 @@
 // A shard is a grain that holds the schedules of some receivers in a ScheduleTable, stores their
 // changes, and sends their ticks. It never waits for a receiver, so receivers may call it.
+// A datacenter has shards, and so has each home that can fail over; see forwarder.h.
 
 #ifndef QUERN_CHANNEL_SRC_SCHEDULE_SHARD_GRAIN_H_
 #define QUERN_CHANNEL_SRC_SCHEDULE_SHARD_GRAIN_H_

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "quern/runtime/internal/schedule_homes.h"
 #include "quern/runtime/protocol.h"
 #include "quern/runtime/system.h"
 #include "schedule/records.h"
@@ -31,6 +32,7 @@ struct PauseRequest {
 struct ListRequest {
   ScheduleId after = {};
   bool same_receiver = false;
+  std::string home = {};  // lists the shard of this home that has the same number
 };
 struct ListedEntry {
   Entry entry = {};
@@ -38,18 +40,27 @@ struct ListedEntry {
   std::string error = {};
 };
 struct Listing {
-  std::vector<ListedEntry> rows = {};  // fewer than kRowsPerAnswer at the end
+  std::vector<ListedEntry> rows = {};   // fewer than kRowsPerAnswer at the end
+  std::vector<std::string> homes = {};  // that the datacenter holds; without `same_receiver`
+};
+// Hands schedules over to the shard of their home.
+struct AdoptRequest {
+  Page page = {};
 };
 // Makes a shard do all work that is due.
 struct Poll {};
 
 struct ShardApi : Protocol<void(SetRequest), void(CancelRequest), void(PauseRequest),
-                           Listing(ListRequest), void(Poll)> {
+                           Listing(ListRequest), void(Poll), void(AdoptRequest)> {
   static constexpr std::string_view kKind = kShardKind;
 };
 
 inline Ref<ShardApi> ShardAt(System& system, size_t number) {
   return system.Grain<ShardApi>(std::to_string(number));
+}
+
+inline Ref<ShardApi> HomeShardAt(System& system, std::string_view home, std::string_view number) {
+  return system.Grain<ShardApi>(internal::HomeShardKey(home, number), internal::kHomeShardKind);
 }
 
 // The seed differs from that of DueQueue's receivers, and must never change.

@@ -6,16 +6,29 @@
 namespace quern::datacenter {
 
 bool HandOvers::OnReport(const remoting::ProcessId& member, const v1::HomeLeaseRequest& report) {
-  if (report.released_terms().empty()) return false;
+  if (report.released_terms().empty() && report.quiet_terms().empty()) return false;
   bool is_news = false;
   for (const HomeInfo& home : context_.table.HeldBy(context_.datacenter)) {
-    if (!home.moving || std::ranges::count(report.released_terms(), home.term) == 0) continue;
+    if (!home.moving) continue;
+    if (std::ranges::count(report.quiet_terms(), home.term) > 0)
+      moves_[home.term].quiet.insert(member);
+    if (std::ranges::count(report.released_terms(), home.term) == 0) continue;
     Move& move = moves_[home.term];
     if (!move.released.insert(member).second) continue;
     move.view_version_min = std::max(move.view_version_min, report.view_version());
     is_news = true;
   }
   return is_news;
+}
+
+bool HandOvers::IsQuiet(uint64_t term) const {
+  const auto found = moves_.find(term);
+  if (found == moves_.end()) return false;
+  const Move& move = found->second;
+  return std::ranges::all_of(context_.view.members, [&](const cluster::MemberInfo& member) {
+    const remoting::ProcessId& process = member.address.process_id;
+    return !member.knows_homes || move.quiet.contains(process) || move.released.contains(process);
+  });
 }
 
 std::vector<HomeInfo> HandOvers::Advance(const Succession& succession, Duration lease_length) {

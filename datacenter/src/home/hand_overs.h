@@ -30,8 +30,11 @@ class HandOvers {
   HandOvers(HomeContext& context, const Evacuation& evacuation, std::function<void()> progress)
       : context_(context), evacuation_(evacuation), progress_(std::move(progress)) {}
 
-  // Notes the terms that a member has released. Returns true if that is news.
+  // Notes the terms that a member has released, or calls quiet. Returns true if a release is news.
   bool OnReport(const remoting::ProcessId& member, const v1::HomeLeaseRequest& report);
+
+  // Returns true if no member runs grains of this moving home, except for the shards of its schedules.
+  bool IsQuiet(uint64_t term) const;
 
   // Takes the next steps, and returns the tenures that should be written now. `lease_length` is that of
   // the datacenter's record.
@@ -41,6 +44,7 @@ class HandOvers {
   struct Move {
     std::optional<Time> marked;  // when this keeper first saw the mark
     std::set<remoting::ProcessId> released;
+    std::set<remoting::ProcessId> quiet;
     uint64_t view_version_min = 0;  // a member of that view may have a lease from a reporter
     bool copying = false;
     Time copy_again = Time::min();

@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -40,6 +41,11 @@ class HomePort {
 
   // Asks the activations of a term on this node to end, and returns how many there are.
   virtual size_t EndGrains(uint64_t term, const Status& why) = 0;
+  // Acts as EndGrains(), but leaves out the shards of the home's schedules. Returns nothing if none
+  // of those runs here.
+  virtual std::optional<size_t> EndGrainsBeforeShards(uint64_t /*term*/, const Status& /*why*/) {
+    return std::nullopt;
+  }
   // Cancels the asks and sleeps of their handlers.
   virtual void CancelGrains(uint64_t /*term*/) {}
 

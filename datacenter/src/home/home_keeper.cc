@@ -129,6 +129,9 @@ void HomeKeeper::OnRequest(const remoting::ProcessId& member, const v1::HomeLeas
   if (hand_overs_.OnReport(member, request)) CheckSoon();
   v1::HomeLeaseReply answer;
   if (context_.era.get() != Era()) *answer.mutable_era() = context_.era.get().ToProto();
+  for (const uint64_t term : request.quiet_terms()) {
+    if (hand_overs_.IsQuiet(term)) answer.add_quiet_terms(term);
+  }
   answer.set_era_unconfirmed(!context_.era.confirmed());
   const Time now = context_.clock.Now();
   if (now < lease_.valid_until() && !context_.global.store_recreated()) {

@@ -1,6 +1,7 @@
 #include "home/home_member.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "home/lease_records.h"
@@ -75,6 +76,7 @@ void HomeMember::Ask() {
   request.set_tenures_digest(context_.table.digest());
   if (context_.era.get() != Era()) *request.mutable_era() = context_.era.get().ToProto();
   request.mutable_released_terms()->Assign(released_.begin(), released_.end());
+  request.mutable_quiet_terms()->Assign(quiet_.begin(), quiet_.end());
   for (const remoting::PeerAddress& keeper : keepers_) {
     context_.port.Call(keeper, cluster::Pack(request), context_.lease.renew_every,
                        [this, asked = context_.clock.Now()](const auto& body) {
@@ -91,6 +93,7 @@ void HomeMember::OnReply(Time asked, const v1::HomeLeaseReply& reply) {
   const Era era = Era::Of(reply.era());
   reply.era_unconfirmed() ? context_.era.Merge(era) : context_.era.Confirm(era);
   context_.table.Merge(reply.tenures());
+  for (const uint64_t term : reply.quiet_terms()) sparing_.erase(term);
   if (reply.valid_for_us() == 0) return;
   was_leased_ = true;
   const Time until = asked + FromMicroseconds(reply.valid_for_us());
@@ -130,6 +133,7 @@ void HomeMember::OnTenure(const HomeInfo* before, const HomeInfo& now) {
                          {"to", now.holder},
                          {"generation", now.generation}});
     released_.erase(before->term);
+    quiet_.erase(before->term);
     if (before->holder == own) {
       Fence(before->term);
       if (ending_.insert(before->term).second) EndGrains(*before);
@@ -139,9 +143,11 @@ void HomeMember::OnTenure(const HomeInfo* before, const HomeInfo& now) {
   if (!now.moving) return AskSoon();
   leases_.erase(now.term);  // the grains keep the rest of it, to end in order
   if (!ending_.insert(now.term).second) return;
+  sparing_.insert(now.term);
   EndGrains(now);
   // OnDeactivate() needs the rest of the lease to save.
   context_.executor->PostAfter(context_.lease.length / 4, [this, term = now.term] {
+    sparing_.erase(term);
     if (ending_.contains(term)) context_.port.CancelGrains(term);
   });
 }
@@ -149,14 +155,23 @@ void HomeMember::OnTenure(const HomeInfo* before, const HomeInfo& now) {
 void HomeMember::Fence(uint64_t term) {
   QUERN_DCHECK(context_.executor->IsCallerSerialized());
   leases_.erase(term);
+  sparing_.erase(term);
   context_.port.SetServingUntil(term, Time::min());
 }
 
-// The grains are counted again behind the fence, because an owner may have placed one meanwhile.
+// The shards of schedules end after the grains of all members, which set reminders and wake-up entries
+// in their last handlers. The grains are counted again behind the fence, because an owner may have
+// placed one meanwhile.
 void HomeMember::EndGrains(const HomeInfo& home, int looks) {
   const Status why = WithReason(
       absl::AbortedError("the home " + home.name + " moves to another datacenter"), Reason::kMoved);
-  if (context_.port.EndGrains(home.term, why) == 0) {
+  const std::optional<size_t> others = sparing_.contains(home.term)
+                                           ? context_.port.EndGrainsBeforeShards(home.term, why)
+                                           : std::nullopt;
+  if (others.has_value() && *others == 0) {
+    quiet_.insert(home.term);
+    AskSoon();
+  } else if (!others.has_value() && context_.port.EndGrains(home.term, why) == 0) {
     Fence(home.term);
     if (context_.port.EndGrains(home.term, why) == 0) {
       ending_.erase(home.term);

@@ -51,6 +51,8 @@ class HomeMember {
   std::map<uint64_t, Time> leases_;          // by term; of homes that are held here and not moving
   std::set<uint64_t> ending_;                // terms whose grains have not all ended
   std::set<uint64_t> released_;              // terms of moving homes
+  std::set<uint64_t> sparing_;               // of those: the shards of their schedules still serve
+  std::set<uint64_t> quiet_;                 // of those: all other grains here have ended
   Time answered_at_ = context_.clock.Now();  // by a keeper
   std::unique_ptr<cluster::WatchHandle> watch_;  // of all leases, while no keeper answers
   bool was_leased_ = false;

@@ -10,6 +10,7 @@
 #include "node/foreign_plane.h"
 #include "node/node_options.h"
 #include "node/node_port.h"
+#include "node/schedule_port.h"
 #include "node/topic_port.h"
 #include "quern/cluster/delete_in_process.h"
 #include "quern/cluster/internal/load_meter.h"
@@ -61,6 +62,7 @@ class NodeImpl : public Node {
     static_cast<remoting::AsioIo&>(cluster_->executor()).Run([this] {
       extension_->Close();
       topics_.reset();
+      if (schedules_ != nullptr) schedules_->Close();
       executor_->Stop();
       router_.Stop();
       registry_.parts().Stop();
@@ -101,6 +103,7 @@ class NodeImpl : public Node {
     inspector_.emplace(*finder_, *homes_, registry_, router_.gateways(), extension_->node());
     extension_->Connect(*inspector_, router_.gateways(), registry_);
     port_.ReportHomes(homes_->context(), extension_->node());
+    ConnectSchedules();
     if (options_.topics)
       topics_.emplace(options_.topics, cluster_->network(), extension_->messages(), *executor_,
                       *node.random);
@@ -159,6 +162,14 @@ class NodeImpl : public Node {
   cluster::Node& cluster() override { return *cluster_; }
 
  private:
+  // Executor only.
+  void ConnectSchedules() {
+    auto& slot = system_.Service<quern::internal::ScheduleHomesSlot>();
+    if (!slot.enabled()) return;
+    schedules_ = std::make_shared<SchedulePort>(slot, *finder_, homes_->context());
+    homes_->table().Observe([this](const HomeInfo*, const HomeInfo&) { schedules_->Update(); });
+  }
+
   // Executor only.
   void AwaitHomes(Time until, const std::function<void()>& done) {
     if (homes_->member().knows_all_homes() || options_.cluster.clock->Now() >= until) {
@@ -243,6 +254,7 @@ class NodeImpl : public Node {
     router_.scopes().OnDatacenters(registry_.All());
     locator_->OnDatacenters();
     homes_->OnDatacenters();
+    if (schedules_ != nullptr) schedules_->Update();
     if (topics_) topics_->OnDatacenters(registry_.All());
   }
 
@@ -276,6 +288,7 @@ class NodeImpl : public Node {
   std::optional<HomeLocator> locator_;
   std::optional<GrainInspector> inspector_;
   std::optional<TopicPort> topics_;
+  std::shared_ptr<SchedulePort> schedules_;  // shared with the shards
 };
 
 // Completes the options for the cluster's node, and returns the extension that they now name.

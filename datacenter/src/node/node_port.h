@@ -4,11 +4,13 @@
 #define QUERN_DATACENTER_SRC_NODE_NODE_PORT_H_
 
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
 #include "home/home_context.h"
 #include "quern/cluster/node_extension.h"
+#include "quern/runtime/internal/schedule_homes.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
 #include "quern/support/scoped_executor.h"
@@ -66,10 +68,27 @@ class NodePort final : public HomePort {
     return count;
   }
 
+  std::optional<size_t> EndGrainsBeforeShards(uint64_t term, const Status& why) override {
+    if (!system_.Service<quern::internal::ScheduleHomesSlot>().enabled()) return std::nullopt;
+    size_t count = 0;
+    bool has_shards = false;
+    for (const ActivationInfo& activation : system_.network_port().Activations()) {
+      if (activation.epoch.home_term != term) continue;
+      if (activation.id.kind == quern::internal::kHomeShardKind) {
+        has_shards = true;
+      } else {
+        system_.network_port().Deactivate(activation.id, why);
+        ++count;
+      }
+    }
+    return has_shards ? std::optional(count) : std::nullopt;
+  }
+
   void CancelGrains(uint64_t term) override {
     bool warned = false;
     for (const ActivationInfo& activation : system_.network_port().Activations()) {
       if (activation.epoch.home_term != term) continue;
+      if (activation.id.kind == quern::internal::kHomeShardKind) continue;
       quern::internal::CancelGrain(system_, activation.id);
       if (std::exchange(warned, true)) continue;
       system_.logger().Log(

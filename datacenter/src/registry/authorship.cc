@@ -72,6 +72,7 @@ Authorship AuthorshipOf(const NodeOptions& options, const cluster::ViewInfo& vie
   author.view_version = view.version;
   author.node_id = options.cluster.node_id;
   author.store_id = view.store_id;
+  author.level = view.level;
   std::vector<const MemberInfo*> active;
   for (const MemberInfo& member : view.members) {
     author.members.push_back(member.address.process_id);
@@ -84,6 +85,7 @@ Authorship AuthorshipOf(const NodeOptions& options, const cluster::ViewInfo& vie
   info.labels = options.labels;
   info.state = DatacenterState::kActive;
   info.nodes = static_cast<uint32_t>(active.size());
+  info.accepted_level = std::min(options.final_level, view.level);
   info.claims_homes =
       options.homes.claims && std::ranges::all_of(view.members, &MemberInfo::knows_homes);
   AddKinds(active, info);

@@ -15,6 +15,8 @@ using cluster::CasOutcome;
 // most three.
 constexpr int kDeputyPatience = 2;
 constexpr int kOtherClusterPatience = 5;
+// An author that waits for the listing looks so often per timeout of a request.
+constexpr int kListingLooks = 100;
 
 bool IsHigherAuthor(const v1::Datacenter& record, const Authorship& author) {
   return std::pair(record.author_incarnation(), record.author_view_version()) >
@@ -108,6 +110,11 @@ void RecordAuthor::Write() {
   const std::string id = author_->info.id;
   const Duration period = context_.options.renew_every;
   const RecordTable::Entry* entry = context_.table.EntryOf(id);
+  if (entry != nullptr) levels_.Remember(entry->info);
+  // The first record says whether the level is final, which depends on all others.
+  if (entry == nullptr && author_->level > 0 && store_.is_listing()) {
+    return WriteAfter(context_.options.try_timeout / kListingLooks);
+  }
   if (role_ == Role::kDeputy && !DeputyShouldRenew(entry)) return WriteAfter(period);
   v1::Datacenter record;
   if (entry != nullptr) static_cast<void>(record.ParseFromString(entry->value));
@@ -120,12 +127,22 @@ void RecordAuthor::Write() {
     return FinishRetiring(
         absl::AbortedError("a newer coordinator has written the record of " + id));
   }
-  if (role_ == Role::kCoordinator) ApplyAuthorship(*author_, record);
+  if (role_ == Role::kCoordinator) {
+    ApplyAuthorship(*author_, record);
+    ApplyLevels(record);
+  }
   record.set_load(author_->info.load);
   record.set_lease_counter(record.lease_counter() + 1);
   writing_ = true;
   store_.Write(std::move(record), entry == nullptr ? 0 : entry->revision,
                [this, id, epoch = epoch_](const auto& result) { OnWritten(id, epoch, result); });
+}
+
+void RecordAuthor::ApplyLevels(v1::Datacenter& record) {
+  const uint32_t before = record.final_level();
+  levels_.Apply(*author_, context_.table.All(), store_.watching() && !store_.is_listing(), record);
+  if (record.lease_counter() == 0 || record.final_level() == before) return;
+  context_.logger.Log(LogLevel::kInfo, "the upgrade is final", {{"level", record.final_level()}});
 }
 
 void RecordAuthor::OnWritten(const std::string& id, uint64_t epoch,

@@ -13,6 +13,7 @@
 #include <functional>
 #include <optional>
 
+#include "registry/final_level.h"
 #include "registry/record_store.h"
 #include "registry/registry_context.h"
 
@@ -44,12 +45,14 @@ class RecordAuthor {
   void WriteAfter(Duration delay);
   bool DeputyShouldRenew(const RecordTable::Entry* entry) const;
   bool MayReplaceOtherCluster(const RecordTable::Entry& entry);
+  void ApplyLevels(v1::Datacenter& record);
   void OnWritten(const std::string& id, uint64_t epoch, const cluster::CasResult& result);
   void FinishRetiring(const Status& status);
 
   RegistryContext& context_;
   RecordStore& store_;
   std::optional<Authorship> author_;
+  FinalLevel levels_;
   Role role_ = Role::kCoordinator;
   uint64_t epoch_ = 0;           // rises with each change of author_
   uint64_t last_scheduled_ = 0;  // the number of the write that is scheduled

@@ -6,6 +6,7 @@
 #include "quern/cluster/option_text.h"
 #include "quern/cluster/process_id.h"
 #include "quern/datacenter/registry_limits.h"
+#include "quern/runtime/internal/schedule_homes.h"
 
 namespace quern::datacenter {
 namespace {
@@ -77,6 +78,9 @@ DatacenterInfo InfoFromProto(const v1::Datacenter& record) {
   info.drain_to = record.drain_to();
   info.nodes = record.nodes();
   info.load = record.load();
+  info.accepted_level = record.accepted_level();
+  info.final_level = record.final_level();
+  info.has_hosted_schedules = record.has_hosted_schedules();
   return info;
 }
 
@@ -99,6 +103,9 @@ void ApplyAuthorship(const Authorship& author, v1::Datacenter& record) {
   record.mutable_global_kinds()->Assign(info.global_kinds.begin(), info.global_kinds.end());
   record.mutable_local_kinds()->Assign(info.local_kinds.begin(), info.local_kinds.end());
   record.set_claims_homes(info.claims_homes);
+  if (std::ranges::count(info.kinds, quern::internal::kHomeShardKind) > 0) {
+    record.set_has_hosted_schedules(true);
+  }
   record.set_nodes(info.state == DatacenterState::kInactive ? 0 : info.nodes);
   record.set_load(info.load);
   record.set_store_id(author.store_id);

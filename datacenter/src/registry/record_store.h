@@ -44,6 +44,8 @@ class RecordStore {
   // Begins or ends the watch. The end waits for a running callback of the control plane.
   void SetWatching(bool watching);
   bool watching() const { return watching_; }
+  // Returns true while the watch has not reported all stored records yet.
+  bool is_listing() const { return watching_ && listing_; }
 
   // Reads a record of an open store. Fails as ControlPlane::Get(), and with DATA_LOSS if it is not a
   // record of that datacenter.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "quern/runtime/internal/guarded_call.h"
+#include "quern/runtime/internal/schedule_homes.h"
 
 namespace quern::datacenter {
 namespace {
@@ -18,6 +19,7 @@ Status NotKnownYet(const GrainId& id) {
 
 // The key comes from a caller, and the rule also runs on the I/O thread.
 StatusOr<std::string> HomeByRule(const HomeRule& rule, const GrainId& id) {
+  if (id.kind == quern::internal::kHomeShardKind) return quern::internal::HomeOfShard(id.key);
   std::string home;
   if (!rule) return home;
   const auto thrown = quern::internal::ThrownBy([&] { home = rule(id); });

@@ -16,7 +16,8 @@
 
 namespace quern::datacenter {
 
-// Returns the home that the rule names for the grain, or "". The rule may be null.
+// Returns the home that the rule names for the grain, or "". The rule may be null. It is not asked
+// about the shard of a home's schedules, whose key names the home.
 //   INVALID_ARGUMENT  The rule has thrown.
 StatusOr<std::string> HomeByRule(const HomeRule& rule, const GrainId& id);
 
@@ -44,7 +45,7 @@ class HomeFinder {
   //   ABORTED    Its home or its hosts are not known here yet (not_owner); ask again shortly.
   void Find(const GrainId& id, IfUnclaimed if_unclaimed, Time deadline, Done done);
 
-  // Returns true if the grain's home can fail over.
+  // Returns true if the grain's home can fail over. Thread-safe.
   bool IsGlobal(const GrainId& id) const;
 
   Way WayOf(const GrainId& id) const {

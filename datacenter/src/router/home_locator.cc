@@ -5,6 +5,7 @@
 
 #include "quern/cluster/locate_request.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/internal/schedule_homes.h"
 #include "quern/support/backoff.h"
 
 namespace quern::datacenter {
@@ -68,6 +69,9 @@ void HomeLocator::Try(const SearchPtr& search) {
 void HomeLocator::OnHome(const SearchPtr& search, const GrainHome& place) {
   const bool is_here = place.datacenter == context_.datacenter;
   if (place.home.has_value()) {
+    if (is_here && place.home->moving && search->id.kind == quern::internal::kHomeShardKind) {
+      return AskIfActive(search);
+    }
     const Status usable = is_here ? CheckServed(search->id, *place.home)
                                   : registry_.Check(place.datacenter, Registry::Purpose::kHeldHome);
     // A holder exists, so a refusal without a reason means that its record is still on its way here.
@@ -80,6 +84,16 @@ void HomeLocator::OnHome(const SearchPtr& search, const GrainHome& place) {
   node_.LocateInCluster(
       search->id, search->stale, search->deadline,
       [this, search](const StatusOr<Location>& found) { OnLocated(search, found); });
+}
+
+// The shards of a moving home outlast its other grains, whose handlers may still need them.
+void HomeLocator::AskIfActive(const SearchPtr& search) {
+  node_.InspectInCluster(search->id, search->deadline,
+                         [this, search](const StatusOr<Location>& found) {
+                           if (found.ok() && found->epoch != search->stale)
+                             return search->done(found);
+                           TryAgain(search, NotOwner("its home is moving"));
+                         });
 }
 
 // Members that leave still start the grains that OnDeactivate() calls, so a home is evacuated only

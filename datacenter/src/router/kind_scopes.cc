@@ -4,11 +4,12 @@
 #include <utility>
 
 #include "quern/runtime/internal/named_kind.h"
+#include "quern/runtime/internal/schedule_homes.h"
 
 namespace quern::datacenter {
 namespace {
 
-// The grains behind schedules and reliable delivery work on the store of their own datacenter.
+// Except for the shards of homes, Quern's own grains work on the store of their datacenter.
 bool IsBuiltIn(std::string_view kind) {
   return kind.starts_with("quern.") && !quern::internal::IsNamedKind(kind);
 }
@@ -54,6 +55,7 @@ void KindScopes::OnDatacenters(const std::vector<DatacenterInfo>& datacenters) {
 }
 
 Way KindScopes::WayOf(std::string_view kind, bool has_rule) const {
+  if (has_rule && kind == quern::internal::kHomeShardKind) return Way::kByHome;
   absl::MutexLock lock(&mutex_);
   GrainScope scope = GrainScope::kAutomatic;
   if (const auto own = here_.find(kind); own != here_.end()) {

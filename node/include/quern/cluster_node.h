@@ -270,6 +270,10 @@ struct ClusterNodeOptions {
   // counts as a loss of state, also without a data folder (docs/operate/backup.md).
   std::string control_plane_id = {};
   std::string global_control_plane_id = {};
+
+  // The protocol level below which this datacenter will not be rolled back. Once all datacenters have set
+  // it, they store what older versions cannot use (docs/operate/upgrade.md). A new system needs none.
+  int final_level = 0;
 };
 
 class ClusterNode {

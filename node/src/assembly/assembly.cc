@@ -7,6 +7,7 @@
 #include "quern/channel/schedule/metric_names.h"
 #include "quern/channel/system_channels.h"
 #include "quern/channel/system_topics.h"
+#include "quern/runtime/internal/schedule_homes.h"
 #include "quern/runtime/internal/topic_bridge.h"
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/network_port.h"
@@ -45,10 +46,11 @@ datacenter::HomeStateStoreOptions HomeStateOptionsFrom(const ClusterNodeOptions&
 }
 
 void PrepareSystem(System& system, const ClusterNodeOptions& options,
-                   const StatusOr<std::shared_ptr<DurableStore>>& queues) {
+                   const StatusOr<std::shared_ptr<DurableStore>>& queues, bool has_global_states) {
   // With a lease that can end, the System activates no grain on its own while the node joins.
   system.network_port().SetServingUntil(kNever - Duration(1));
   UseDurableStore(system, queues);
+  if (has_global_states) system.Service<ScheduleHomesSlot>().Enable();
   if (options.stop_handler_timeout > kFeedFinishTimeout) {
     system.Service<SystemChannels>().SetFeedFinishTimeout(options.stop_handler_timeout);
   }
@@ -93,6 +95,7 @@ datacenter::NodeOptions NodeOptionsFrom(System& system, const ClusterNodeOptions
   node.zone = options.zone;
   node.labels = options.datacenter_labels;
   node.cluster.gateway_weight = options.gateway_weight;
+  node.final_level = static_cast<uint32_t>(options.final_level);
   node.homes.claims = true;
   node.homes.successors = options.successors;
   node.homes.failover_after = options.failover_after;

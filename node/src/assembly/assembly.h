@@ -30,8 +30,9 @@ datacenter::HomeStateStoreOptions HomeStateOptionsFrom(const ClusterNodeOptions&
 
 // Prepares a new System for HostKinds(). `queues` is the store of durable channels and topics, and may
 // be null. An error in it is only logged, because most programs need no such store.
+// `has_global_states` says that the state of global grains is kept in the global control plane.
 void PrepareSystem(System& system, const ClusterNodeOptions& options,
-                   const StatusOr<std::shared_ptr<DurableStore>>& queues);
+                   const StatusOr<std::shared_ptr<DurableStore>>& queues, bool has_global_states);
 
 // Hosts the kinds in their order, until one fails.
 Status HostKinds(System& system, const ClusterNodeOptions& options);

@@ -158,6 +158,8 @@ constexpr Setting kSettings[] = {
      "Datacenters that take over its homes, in order; empty: any"},
     {"failover_after", kAs<SpanOrNever, &Node::failover_after>,
      "How long successors wait after its lease has ended; never: until it is drained"},
+    {"final_level", kAs<CountOrZero, &Node::final_level>,
+     "Protocol level below which it will not be rolled back"},
     {"mirror_every", kAs<Span, &Node::mirror_every>,
      "How long a save of a mirrored kind may wait for its copy"},
     {"global_control_plane", kAs<Url, &Node::global_control_plane>,

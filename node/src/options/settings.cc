@@ -11,6 +11,7 @@
 #include "options/option_errors.h"
 #include "options/origins.h"
 #include "options/values.h"
+#include "quern/cluster/limits.h"
 #include "quern/cluster/option_text.h"
 #include "quern/cluster/option_timeout.h"
 #include "quern/support/url.h"
@@ -46,6 +47,11 @@ Status CheckDatacenter(const ClusterNodeOptions& options) {
   }
   if (options.gateway_weight < 0) return Invalid("gateway_weight", "it is negative");
   if (options.failover_after < Duration::zero()) return Invalid("failover_after", "it is negative");
+  if (options.final_level < 0 ||
+      std::cmp_greater(options.final_level, cluster::kProtocolLevelMax)) {
+    return Invalid("final_level", "this version speaks the protocol levels up to " +
+                                      std::to_string(cluster::kProtocolLevelMax));
+  }
   return cluster::CheckTimeout(OptionName("mirror_every"), options.mirror_every);
 }
 

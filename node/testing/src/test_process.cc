@@ -41,7 +41,7 @@ TestProcess::TestProcess(TestWorld& world, const TestStores& stores, Clock& cloc
                                        : stores.global->Connect(options_.node, *executor_)),
       home_states_(NewHomeStates()),
       system_(std::make_unique<System>(OptionsOfSystem())) {
-  quern::internal::PrepareSystem(*system_, options_, queues_);
+  quern::internal::PrepareSystem(*system_, options_, queues_, home_states_ != nullptr);
   if (home_states_ != nullptr) home_states_->Attach(*system_);
   failure_ = options_.wire.Validate();
   failure_.Update(quern::internal::HostKinds(*system_, options_));

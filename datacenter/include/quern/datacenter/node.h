@@ -23,6 +23,7 @@
 #ifndef QUERN_DATACENTER_NODE_H_
 #define QUERN_DATACENTER_NODE_H_
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -53,6 +54,7 @@ struct NodeOptions {
   // The connection of a HomeStateStore to the global control plane, if it is not `global`. It outlives
   // the node. Its losses count as well, and it is usable again after a recovery.
   cluster::ControlPlane* global_states = nullptr;
+  uint32_t final_level = 0;  // as ClusterNodeOptions::final_level
 };
 
 class Node {

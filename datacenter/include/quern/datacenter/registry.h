@@ -57,6 +57,10 @@ struct DatacenterInfo {
   // These are measured by the relays of this node, or by this client.
   std::optional<Duration> round_trip{};
   bool unreachable = false;  // none of its gateways answers
+  // Protocol levels: it will not be rolled back below the first, and no datacenter below the second.
+  uint32_t accepted_level = 0;
+  uint32_t final_level = 0;
+  bool has_hosted_schedules = false;  // so its home holds the schedules of its global grains
 
   bool operator==(const DatacenterInfo&) const = default;
 };
@@ -71,6 +75,7 @@ struct Authorship {
   // These tell the author's cluster from another one with the same name.
   uint64_t store_id = 0;  // as ViewInfo::store_id; 0: any record with the name is its own
   std::vector<remoting::ProcessId> members{};
+  uint32_t level = 0;  // of the protocol, which all members speak
 };
 
 struct RegistryParts;

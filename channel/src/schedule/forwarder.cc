@@ -1,0 +1,109 @@
+#include "schedule/forwarder.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "delivery/retry.h"
+#include "quern/runtime/logger.h"
+
+namespace quern::schedule {
+namespace {
+
+constexpr Duration kSweepEvery = std::chrono::seconds(30);
+constexpr size_t kSweepJobsMax = 64;
+constexpr size_t kSweepLooksPerTurn = 1024;
+
+}  // namespace
+
+Forwarder::Forwarder(internal::OwnActivation shard, std::shared_ptr<internal::ScheduleHomes> homes,
+                     ScheduleTable& table)
+    : shard_(shard),
+      homes_(std::move(homes)),
+      table_(table),
+      steps_(std::make_shared<AnswerBox<Step>>(shard.system().Grain<ShardApi>(shard.id().key))) {}
+
+Ref<ShardApi> Forwarder::ShardOf(const std::string& home) const {
+  return HomeShardAt(shard_.system(), home, shard_.id().key);
+}
+
+void Forwarder::FindHome(const GrainId& receiver, bool may_claim, Then then) {
+  const auto [job, is_new] = jobs_.try_emplace(receiver);
+  job->second.may_claim |= may_claim;
+  job->second.waiting.push_back(std::move(then));
+  if (is_new) Search(receiver, may_claim);
+}
+
+void Forwarder::Search(const GrainId& receiver, bool may_claim) {
+  const internal::HarmlessCalls harmless;
+  homes_->Find(receiver, may_claim,
+               [steps = steps_, receiver, may_claim](StatusOr<std::string> home) {
+                 steps->Put({receiver, std::move(home), may_claim});
+               });
+}
+
+void Forwarder::Advance() {
+  for (Step& step : steps_->Take()) Take(std::move(step));
+}
+
+void Forwarder::Take(Step step) {
+  // The job continues when the deletion is stored. Otherwise a crash would hand the schedules over
+  // again, after a request has cancelled them.
+  if (!step.adopted.empty()) {
+    for (const ScheduleId& id : std::exchange(step.adopted, {})) table_.Cancel(id);
+    return steps_->Put(std::move(step));
+  }
+  if (step.home.ok() && !step.home->empty()) {
+    Page page = table_.PageOf(step.receiver);
+    if (!page.entries.empty()) return HandOver(step, std::move(page));
+  } else if (step.home.ok() && !step.claimed && jobs_.at(step.receiver).may_claim) {
+    return Search(step.receiver, /*may_claim=*/true);
+  }
+  std::vector<Then> waiting = std::move(jobs_.extract(step.receiver).mapped().waiting);
+  for (Then& then : waiting) then(step.home);
+  if (step.home.ok() || !waiting.empty() || std::exchange(warned_, true)) return;
+  shard_.system().logger().Log(
+      LogLevel::kWarn, "schedules cannot move to the home of their grain yet, and tick from here",
+      {{"receiver", step.receiver}, {"why", step.home.status().ToString()}});
+}
+
+// The schedules continue to tick here until the home has them, so a tick may be repeated.
+void Forwarder::HandOver(const Step& step, Page page) {
+  Step next{step.receiver, step.home};
+  for (const Entry& entry : page.entries) next.adopted.push_back(entry.id);
+  AskThen(ShardOf(*step.home), AdoptRequest{std::move(page)}, kForwardTimeout,
+          [steps = steps_, next = std::move(next)](const Status& adopted) mutable {
+            if (!adopted.ok()) {
+              next.adopted.clear();
+              next.home = delivery::Prefixed("move schedules to the home " + *next.home, adopted);
+            }
+            steps->Put(std::move(next));
+          });
+}
+
+// A sweep is repeated, because a home may be unavailable, and a named actor gets one by its spawn.
+bool Forwarder::Sweep(Time now) {
+  if (!swept_to_.has_value()) {
+    if (now < sweep_at_ || !homes_->HaveBegun()) return false;
+    swept_to_.emplace();
+    warned_ = false;
+  }
+  for (size_t looks = 0; jobs_.size() < kSweepJobsMax; ++looks) {
+    if (looks == kSweepLooksPerTurn) return true;
+    swept_to_ = table_.ReceiverAfter(*swept_to_);
+    if (!swept_to_.has_value()) {
+      sweep_at_ = TimeAfter(now, kSweepEvery);
+      break;
+    }
+    if (homes_->MayFollow(*swept_to_) && jobs_.try_emplace(*swept_to_).second) {
+      Search(*swept_to_, /*may_claim=*/true);
+    }
+  }
+  return false;
+}
+
+bool Forwarder::has_requests() const {
+  return *forwarded_ > 0 ||
+         std::ranges::any_of(jobs_, [](const auto& job) { return !job.second.waiting.empty(); });
+}
+
+}  // namespace quern::schedule

@@ -1,0 +1,59 @@
+// Tells the shards of schedules on this node which home holds the schedules of a grain. The methods of
+// ScheduleHomes are thread-safe; the others are executor only.
+
+#ifndef QUERN_DATACENTER_SRC_NODE_SCHEDULE_PORT_H_
+#define QUERN_DATACENTER_SRC_NODE_SCHEDULE_PORT_H_
+
+#include <atomic>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include <absl/base/thread_annotations.h>
+#include <absl/synchronization/mutex.h>
+
+#include "home/home_context.h"
+#include "quern/runtime/internal/schedule_homes.h"
+#include "router/home_finder.h"
+
+namespace quern::datacenter {
+
+class SchedulePort final : public quern::internal::ScheduleHomes,
+                           public std::enable_shared_from_this<SchedulePort> {
+ public:
+  // The references must be valid until Close().
+  SchedulePort(quern::internal::ScheduleHomesSlot& slot, HomeFinder& finder, HomeContext& context)
+      : slot_(slot), finder_(finder), context_(context), executor_(context.executor) {}
+
+  // Follows a change of the registry or of the homes. Fills the slot once the own record is known.
+  void Update();
+
+  // Empties the slot. The executor must be stopped next.
+  void Close();
+
+  // ScheduleHomes
+  bool HaveBegun() const override { return begun_; }
+  bool MayFollow(const GrainId& receiver) const override;
+  void Find(const GrainId& receiver, bool may_claim, Found found) override;
+  std::vector<std::string> Held() const override;
+
+ private:
+  void Search(const GrainId& receiver, HomeFinder::IfUnclaimed if_unclaimed, Time deadline,
+              const Found& found);
+
+  quern::internal::ScheduleHomesSlot& slot_;
+  HomeFinder& finder_;
+  HomeContext& context_;
+  const std::shared_ptr<support::ScopedExecutor> executor_;  // outlives the context
+  std::set<std::string> without_shards_;  // homes whose datacenter has never hosted schedules
+  bool lacks_hosts_ = false;
+  std::atomic<bool> begun_{false};
+  mutable absl::Mutex mutex_;
+  bool closed_ ABSL_GUARDED_BY(mutex_) = false;
+  std::vector<std::string> held_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace quern::datacenter
+
+#endif  // QUERN_DATACENTER_SRC_NODE_SCHEDULE_PORT_H_
