@@ -299,10 +299,14 @@ TEST_F(OutboxFailoverTest, ASaveThatWaitsForRoomLetsTheNewStreamBegin) {
   cluster_.RunFor(2 * kMirrorEvery);
   cluster_.CrashDatacenter("west");
   cluster_.RunFor(1min);
-  open_ = true;
+  // The wake-up entry has activated the till, which now pauses between its tries at the closed book.
+  ASSERT_THAT(cluster_.system(kEast).Deactivate(till(kEast)), IsOk());
+  const Sell large{.padding = 200'000};
+  ASSERT_THAT(till(kEast).Ask(large), IsOk());
+  ASSERT_THAT(till(kEast).Ask(large), IsOk());
 
-  const std::vector<Sell> burst(3, Sell{.padding = 200'000});
-  EXPECT_THAT(AwaitAll(BatchAsk(till(kEast), burst)), ::testing::Each(IsOk()));
+  open_ = true;
+  EXPECT_THAT(till(kEast).Ask(large), IsOk());
   cluster_.RunFor(1min);
 
   EXPECT_EQ(Booked(), UpTo(4));
