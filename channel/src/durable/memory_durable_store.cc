@@ -165,6 +165,15 @@ class Store final : public DurableStore {
     });
   }
 
+  void AddDeadLetter(const QueueSpec& queue, const StoredRecord& letter, Duration,
+                     const Done<DurableWrite>& done) override {
+    Run(queue, CheckValue(letter.record), done, [letter, done](MemoryQueue& found) {
+      const StatusOr<DurableWrite> written = found.AddDeadLetter(letter);
+      if (written.ok()) done(written);
+      return written.status();
+    });
+  }
+
   void Append(const LogSpec& log, DurableRecord record, Duration,
               Done<DurableWrite> done) override {
     const Status valid = FirstError({ValidateTopic(record.topic), CheckValue(record)});

@@ -66,6 +66,13 @@ std::vector<StoredRecord> MemoryQueue::ReadDeadLetters(uint64_t from, size_t cou
   return letters;
 }
 
+StatusOr<DurableWrite> MemoryQueue::AddDeadLetter(const StoredRecord& letter) {
+  if (const auto first = dead_ids_.Find(letter.record.id, clock_.Now())) return *first;
+  if (Status added = AddDead(letter.record, letter.tries, letter.reason); !added.ok()) return added;
+  dead_ids_.Add(letter.record.id, last_dead_, clock_.Now());
+  return DurableWrite{.sequence = last_dead_};
+}
+
 void MemoryQueue::Hide(Job& job, Duration duration) {
   visible_.erase(job.stored.sequence);
   hidden_.erase({job.hidden_until, job.stored.sequence});
@@ -81,16 +88,21 @@ void MemoryQueue::Remove(const Job& job) {
 }
 
 Status MemoryQueue::Bury(const Job& job, int tries, std::string_view reason) {
+  Status added = AddDead(job.stored.record, tries, reason);
+  if (added.ok()) Remove(job);
+  return added;
+}
+
+Status MemoryQueue::AddDead(const DurableRecord& record, int tries, std::string_view reason) {
   if (dead_.size() >= jobs_max_) {
     return absl::ResourceExhaustedError("its dead letters are full (jobs_max)");
   }
   const uint64_t sequence = ++last_dead_;
-  dead_[sequence] = {.record = job.stored.record,
+  dead_[sequence] = {.record = record,
                      .sequence = sequence,
                      .stored_at = clock_.WallNow(),
                      .tries = tries,
                      .reason = std::string(reason.substr(0, durable_limits::kReasonBytesMax))};
-  Remove(job);
   return absl::OkStatus();
 }
 

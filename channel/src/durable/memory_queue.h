@@ -31,6 +31,7 @@ class MemoryQueue {
   QueueDepth Depth() const { return {.jobs = jobs_.size(), .dead_letters = dead_.size()}; }
   std::vector<StoredRecord> ReadDeadLetters(uint64_t from, size_t count) const;
   void RemoveDeadLetter(uint64_t sequence) { dead_.erase(sequence); }
+  StatusOr<DurableWrite> AddDeadLetter(const StoredRecord& letter);
 
   // Returns when a hidden job becomes visible, or kNever.
   Time next_due() const { return hidden_.empty() ? kNever : hidden_.begin()->first; }
@@ -44,11 +45,13 @@ class MemoryQueue {
   void Hide(Job& job, Duration duration);
   void Remove(const Job& job);
   Status Bury(const Job& job, int tries, std::string_view reason);
+  Status AddDead(const DurableRecord& record, int tries, std::string_view reason);
 
   const Clock& clock_;
   const std::string type_;
   const size_t jobs_max_;
   RecentIds ids_{durable_limits::kDuplicateWindow};
+  RecentIds dead_ids_{durable_limits::kDuplicateWindow};
   std::map<uint64_t, Job> jobs_;  // each is in visible_ or in hidden_
   std::set<uint64_t> visible_;
   std::set<std::pair<Time, uint64_t>> hidden_;

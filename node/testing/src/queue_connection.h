@@ -54,6 +54,10 @@ class QueueConnection final : public DurableStore,
                         StatusDone done) override {
     if (Admit(done)) store_.RemoveDeadLetter(queue, sequence, timeout, Relayed(done));
   }
+  void AddDeadLetter(const QueueSpec& queue, const StoredRecord& letter, Duration timeout,
+                     const Done<DurableWrite>& done) override {
+    if (Admit(done)) store_.AddDeadLetter(queue, letter, timeout, Relayed(done));
+  }
   void Append(const LogSpec& log, DurableRecord record, Duration timeout,
               Done<DurableWrite> done) override {
     if (Admit(done)) store_.Append(log, record, timeout, Relayed(done));

@@ -112,6 +112,25 @@ TEST_P(DurableStoreTest, RetriesWaitAndDeadLettersCanBeReadAndRemoved) {
   EXPECT_EQ(Depth().dead_letters, 1);
 }
 
+TEST_P(DurableStoreTest, ADeadLetterCanBeAddedWithoutAJobUpToTheLimitOfItsQueue) {
+  queue_.jobs_max = 2;
+  const auto add = [&](const std::string& bytes, const std::string& id) {
+    const StoredRecord letter{.record = {queue_.type, bytes, id}, .tries = 7, .reason = "refused"};
+    return Call<StatusOr<DurableWrite>>(&DurableStore::AddDeadLetter, queue_, letter, kPatience);
+  };
+
+  EXPECT_FALSE(add("a", "1").value().duplicate);
+  EXPECT_TRUE(add("a again", "1").value().duplicate);
+  EXPECT_THAT(add("b", ""), IsOk());
+  EXPECT_THAT(add("c", ""), StatusIs(Code::kResourceExhausted));
+
+  const Records dead = DeadLetters();
+  ASSERT_THAT(Values(dead), ElementsAre("a", "b"));
+  EXPECT_EQ(dead[0].tries, 7);
+  EXPECT_EQ(dead[0].reason, "refused");
+  EXPECT_EQ(Depth().jobs, 0);
+}
+
 TEST_P(DurableStoreTest, WaitsEndWithARecordACancelOrTheStore) {
   const Later<StatusOr<Records>> cancelled, served, orphaned;
   const Later<StatusOr<LogBatch>> read, read_cancelled;

@@ -145,6 +145,14 @@ class DurableStore {
   virtual void RemoveDeadLetter(const QueueSpec& queue, uint64_t sequence, Duration timeout,
                                 StatusDone done) = 0;
 
+  // Adds a dead letter that has never been a job, with the record, tries and reason of `letter`. Its
+  // id counts among the dead letters only. Without an override, no message is parked in this store.
+  //   UNIMPLEMENTED  The store has no override.
+  virtual void AddDeadLetter(const QueueSpec& /*queue*/, const StoredRecord& /*letter*/,
+                             Duration /*timeout*/, const Done<DurableWrite>& done) {
+    After({}, [done] { done(absl::UnimplementedError("the store has no AddDeadLetter()")); });
+  }
+
   // ---- Logs
 
   virtual void Append(const LogSpec& log, DurableRecord record, Duration timeout,

@@ -183,6 +183,15 @@ class Store final : public DurableStore {
     Start(first, durable::CheckQueue(queue));
   }
 
+  void AddDeadLetter(const QueueSpec& queue, const StoredRecord& letter, Duration timeout,
+                     const Done<DurableWrite>& done) override {
+    const CallPtr call = NewCall(queue, timeout, done);
+    call->needs.push_back(layout_.DeadLetters(queue));
+    call->attempt =
+        Writer(call->needs[1].name + ".job", letter.record, done, letter.tries, letter.reason);
+    Start(call, FirstError({durable::CheckQueue(queue), durable::CheckRecord(letter.record)}));
+  }
+
   void Append(const LogSpec& log, DurableRecord record, Duration timeout,
               Done<DurableWrite> done) override {
     const CallPtr call = NewCall(log, timeout, done);
@@ -317,12 +326,13 @@ class Store final : public DurableStore {
 
   // Returns the attempt of a write. Each record has an id for the server, so that it can be repeated.
   std::function<void(const CallPtr&)> Writer(std::string subject, DurableRecord record,
-                                             Done<DurableWrite> done) {
+                                             Done<DurableWrite> done, int tries = 0,
+                                             std::string_view reason = {}) {
     const size_t size = record.bytes.size();
     const bool has_id = !record.id.empty();
     Request write{.subject = std::move(subject), .writes = true};
     write.id = has_id ? Token(record.id) : absl::StrCat(id_prefix_, ++last_call_);
-    write.payload = EncodeRecord(std::move(record));
+    write.payload = EncodeRecord(std::move(record), tries, reason);
     return [=, this, write = std::move(write)](const CallPtr& call) {
       const size_t limit = client_->payload_bytes_max();
       const Status fits = durable::CheckValueSize(
