@@ -56,12 +56,13 @@ if(TARGET quern_node_testing)
   quern_cc_test(
     NAME quern_test_cluster_test
     SRCS testing/activation_end_test.cc testing/assembly_test.cc testing/changed_message_test.cc
-         testing/failing_consumer_test.cc testing/home_move_test.cc testing/stateless_test.cc
+         testing/failing_consumer_test.cc testing/parking_test.cc testing/home_move_test.cc testing/stateless_test.cc
          testing/named_storm_test.cc testing/node_storm_test.cc testing/outage_test.cc testing/router_test.cc testing/test_cluster_test.cc
          coordination/election_test.cc coordination/lock_faults_test.cc coordination/lock_rules_test.cc
          coordination/lock_storm_test.cc coordination/locks_test.cc
     DEPS quern::node_testing quern::lock_proto
     TIMEOUT 120)
+  quern_unit(quern_test_cluster_test failing testing/failing_consumer testing/parking)
   target_include_directories(quern_test_cluster_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src)
   quern_cc_test(NAME quern_moves_test SRCS testing/end_by_force_test.cc testing/moves_test.cc DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_test_datacenters_test SRCS testing/grain_scopes_test.cc testing/test_datacenters_test.cc DEPS quern::node_testing TIMEOUT 120)

@@ -104,6 +104,11 @@ class StateWithOutbox final : private outbox::OutboxState {
   // Never suspends.
   size_t Discard(const GrainId& receiver) { return DiscardFor(receiver); }
 
+  // Parks each message that its receiver has refused for `time` during this activation, or refuses
+  // while a save waits for room. Later ones then overtake it (docs/operate/parked.md); without this call
+  // or a durable store they wait. Call it in the grain's constructor. Never suspends.
+  void ParkAfter(Duration time) { SetParkAfter(time); }
+
   // As for a State<T>.
   bool exists() const { return has_stored_value(); }
   uint32_t stored_schema_version() const { return stored_value_version(); }

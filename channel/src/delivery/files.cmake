@@ -19,6 +19,7 @@ list(
   src/delivery/census.cc
   src/delivery/job_board.cc
   src/delivery/marks.cc
+  src/delivery/parked.cc
   src/delivery/pool_actor.cc
   src/delivery/producer_actor.cc
   src/delivery/producer_core.cc

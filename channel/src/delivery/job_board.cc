@@ -1,6 +1,7 @@
 #include "delivery/job_board.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "delivery/retry.h"
 #include "quern/runtime/check.h"
@@ -98,16 +99,45 @@ std::optional<Status> JobBoard::OnAnswer(JobId id, const Status& answer, Time no
   QUERN_CHECK(found != jobs_.end());
   Job& job = found->second;
   Free(job.holder, answer, now);
+  const int tries = job.tries;
   if (!answer.ok() && MayRunAgain(job, answer)) {
     if (Contains(job.failed_on, job.holder)) job.failed_on.clear();  // another round has begun
     std::erase_if(job.failed_on, [&](WorkerId worker) { return !workers_.contains(worker); });
     job.failed_on.push_back(job.holder);
-    failed_.push_back(id);
+    NoteFailure(job, job.tries != tries, now);
+    if (!job.overdue) failed_.push_back(id);
     return std::nullopt;
   }
-  jobs_.erase(found);
+  Erase(id);
   ++(answer.ok() ? stats_.done : stats_.given_up);
   return answer.ok() ? answer : GivenUpAfter(tries_, answer);
+}
+
+void JobBoard::NoteFailure(Job& job, bool used_a_try, Time now) {
+  job.first_failure = std::min(job.first_failure, now);
+  if (tries_ == kTriesAutomatic && now - job.first_failure >= kStalledWarningAfter &&
+      !std::exchange(job.stuck, true)) {
+    ++stuck_;
+  }
+  if (!used_a_try) return;
+  job.first_try = std::min(job.first_try, now);
+  job.overdue = now - job.first_try >= park_after_;
+}
+
+std::optional<int> JobBoard::TriesToPark(JobId id) const {
+  const Job& job = jobs_.at(id);
+  return job.overdue ? std::optional(job.tries) : std::nullopt;
+}
+
+void JobBoard::OnParked(JobId id, bool parked) {
+  jobs_.at(id).overdue = false;
+  if (!parked) return failed_.push_back(id);
+  Erase(id);
+  ++stats_.parked;
+}
+
+void JobBoard::Erase(JobId id) {
+  if (jobs_.extract(id).mapped().stuck) --stuck_;
 }
 
 // Counts the failure against the job, if it is one of the job.

@@ -36,7 +36,8 @@ class JobBoard {
     WorkerId worker = 0;
   };
 
-  explicit JobBoard(int tries) : tries_(tries) {}
+  explicit JobBoard(int tries, Duration park_after = Duration::max())
+      : tries_(tries), park_after_(park_after) {}
 
   JobId AddJob();
   // Adds a worker, or changes its slots. The number of a removed worker is not used again.
@@ -48,6 +49,14 @@ class JobBoard {
   std::optional<Assignment> Next(Time now);
   // Takes the outcome of an assignment. Returns the outcome of the job, unless it is tried again.
   std::optional<Status> OnAnswer(JobId id, const Status& answer, Time now);
+
+  // Returns the tries of a job if its last answer has made it overdue. It then waits for OnParked().
+  std::optional<int> TriesToPark(JobId id) const;
+  // Ends an overdue job, or lets it run again if it is not parked.
+  void OnParked(JobId id, bool parked);
+
+  // Returns true if a job without a limit of tries has failed for kStalledWarningAfter.
+  bool blocked() const { return stuck_ != 0; }
 
   // Returns when the pause of a worker ends, if jobs wait; else kNever.
   Time due(Time now) const;
@@ -62,6 +71,10 @@ class JobBoard {
     int interruptions = 0;
     WorkerId holder = 0;
     std::vector<WorkerId> failed_on;
+    Time first_failure = kNever;
+    Time first_try = kNever;  // the first failure that has used a try
+    bool stuck = false;
+    bool overdue = false;
   };
   struct Worker {
     int slots = 0;
@@ -72,10 +85,14 @@ class JobBoard {
 
   std::optional<JobId> Take(WorkerId id, const Worker& worker);
   bool MayRunAgain(Job& job, const Status& error) const;
+  void NoteFailure(Job& job, bool used_a_try, Time now);
+  void Erase(JobId id);
   bool HasFailedEverywhere(const Job& job) const;
   void Free(WorkerId id, const Status& answer, Time now);
 
   const int tries_;
+  const Duration park_after_;
+  size_t stuck_ = 0;
   JobId last_job_ = 0;
   std::map<JobId, Job> jobs_;
   std::deque<JobId> fresh_;

@@ -10,6 +10,7 @@
 
 #include "delivery/census.h"
 #include "delivery/job_board.h"
+#include "delivery/parked.h"
 #include "delivery/retry.h"
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/cause.h"
@@ -33,6 +34,10 @@ constexpr Duration kProofOfLife = std::chrono::milliseconds(500);
 struct JobReplied {
   JobId job = 0;
   Status answer;
+};
+struct JobParked {
+  JobId job = 0;
+  bool stored = false;
 };
 struct WorkerEnded {
   AnyWorker worker;
@@ -137,12 +142,15 @@ class WorkerSearch : public Actor<Protocol<>, void(Retry), void(WatchLasted)> {
   bool watching_ = false;
 };
 
-class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss), void(Await),
-                               void(JobReplied), void(WorkerEnded), void(AnswersOverdue),
-                               void(SearchEnded), void(Retry), void(Deserted)> {
+class PoolActor
+    : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss), void(Await),
+                   void(JobReplied), void(JobParked), void(WorkerEnded), void(AnswersOverdue),
+                   void(SearchEnded), void(Retry), void(Deserted)> {
  public:
   PoolActor(std::shared_ptr<PoolTally> tally, JobType type)
-      : tally_(std::move(tally)), type_(std::move(type)), board_(tally_->options().tries) {}
+      : tally_(std::move(tally)),
+        type_(std::move(type)),
+        board_(tally_->options().tries, tally_->options().park_after) {}
 
   void OnStart(Context& context) {
     context.PausePassivation();
@@ -201,7 +209,9 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
       const auto watch = context.SpawnUnnamed<WorkerWatch>(hire.worker, Self());
       if (!watch.ok()) return watch.status();
       found = ids_.emplace(hire.worker, ++last_worker_).first;
-      workers_[last_worker_] = {.ref = hire.worker, .watch = *watch};
+      workers_[last_worker_] = {.ref = hire.worker,
+                                .watch = *watch,
+                                .route = parker_.Offer(context.system(), hire.worker)};
       EndSearch(hire.worker);
     }
     workers_.at(found->second).slots = hire.slots;
@@ -273,6 +283,23 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
       jobs_.erase(replied.job);
       tally_->Update(board_.stats());  // so that the callback has room for another job
       Finish(*ended, *outcome, context);
+    } else if (const std::optional<int> tries = board_.TriesToPark(replied.job)) {
+      parker_.Park(context.system(), *job.job, job.worker, *tries, replied.answer,
+                   [self = Self(), id = replied.job](const Status& parked) {
+                     self.Tell(JobParked{id, parked.ok()});
+                   });
+    }
+    NoteBlockage(replied.answer, context);
+    Advance(context);
+  }
+
+  void On(const JobParked& parked, Context& context) {
+    board_.OnParked(parked.job, parked.stored);
+    if (parked.stored) {
+      jobs_.erase(parked.job);
+      unreported_.Update(absl::FailedPreconditionError(
+          tally_->label() + ": a job was parked; see it with: quern parked"));
+      NoteBlockage(absl::OkStatus(), context);
     }
     Advance(context);
   }
@@ -305,12 +332,14 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
     std::shared_ptr<AnyJob> job;
     Headers headers;
     WorkerId holder = 0;
+    AnyWorker worker = {};  // of its last try
     PendingAsk ask = {};
     Loss loss = {};
   };
   struct Worker {
     AnyWorker ref;
     Ref<Protocol<>> watch;
+    durable::RoutePtr route;
     int slots = 0;
   };
   struct LostWorker {
@@ -383,7 +412,8 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
       Job& job = jobs_.at(next->job);
       const HeaderScope headers(job.headers);
       job.holder = next->worker;
-      job.ask = job.job->Start(workers_.at(next->worker).ref, tally_->options().job_timeout,
+      job.worker = workers_.at(next->worker).ref;
+      job.ask = job.job->Start(job.worker, tally_->options().job_timeout,
                                [self = Self(), id = next->job, keep = job.job](Status answer) {
                                  self.Tell(JobReplied{id, std::move(answer)});
                                });
@@ -412,6 +442,14 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
     });
   }
 
+  void NoteBlockage(const Status& answer, Context& context) {
+    if (board_.blocked() == blockage_.is_set()) return;
+    tally_->SetTrouble(board_.blocked() ? answer : absl::OkStatus());
+    if (!blockage_.Set(context.system(), board_.blocked())) return;
+    context.logger().Log(LogLevel::kWarn, "a job keeps failing; its pool keeps trying",
+                         {{"of", tally_->label()}, {"why", answer.ToString()}});
+  }
+
   void NoteGivenUp(const Status& why, Context& context) {
     context.logger().Log(LogLevel::kWarn, "a job has failed",
                          {{"of", tally_->label()}, {"why", why.ToString()}});
@@ -426,6 +464,8 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
 
   const std::shared_ptr<PoolTally> tally_;
   const JobType type_;
+  const JobParker parker_{tally_->options(), tally_->label(), type_};
+  durable::Blockage blockage_;
   JobBoard board_;
   std::map<JobId, Job> jobs_;
   std::map<WorkerId, Worker> workers_;
@@ -433,7 +473,7 @@ class PoolActor : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss
   std::map<AnyWorker, LostWorker> lost_;
   WorkerId last_worker_ = 0;
   Waiters waiters_;
-  Status unreported_;  // the first job that was given up since the last Flush()
+  Status unreported_;  // the first job that was given up or parked since the last Flush()
   TimerId deserted_ = 0;
   TimerId retry_ = 0;
   Time retry_at_ = kNever;

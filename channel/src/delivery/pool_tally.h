@@ -56,6 +56,12 @@ class PoolTally final : public Counted {
     stats_ = stats;
   }
 
+  // Notes why jobs keep failing, or OK if none does.
+  void SetTrouble(Status why) {
+    const absl::MutexLock lock(&mutex_);
+    trouble_ = std::move(why);
+  }
+
   // Gives up the jobs that have not ended, and returns their number.
   uint64_t End() {
     const absl::MutexLock lock(&mutex_);
@@ -87,8 +93,10 @@ class PoolTally final : public Counted {
   }
   std::string Backlog() const {
     const WorkPoolStats now = stats();
+    const absl::MutexLock lock(&mutex_);
     return absl::StrCat(now.waiting, " waiting, ", now.running, " running, ", now.workers,
-                        " workers");
+                        " workers",
+                        trouble_.ok() ? "" : "; a job keeps failing: " + trouble_.ToString());
   }
 
   const WorkPoolOptions& options() const { return options_; }
@@ -105,7 +113,7 @@ class PoolTally final : public Counted {
 
  private:
   uint64_t Open() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
-    return admitted_ - stats_.done - stats_.given_up;
+    return admitted_ - stats_.done - stats_.given_up - stats_.parked;
   }
 
   const WorkPoolOptions options_;
@@ -115,6 +123,7 @@ class PoolTally final : public Counted {
   uint64_t admitted_ ABSL_GUARDED_BY(mutex_) = 0;
   std::vector<NewJob> arrivals_ ABSL_GUARDED_BY(mutex_);
   WorkPoolStats stats_ ABSL_GUARDED_BY(mutex_);
+  Status trouble_ ABSL_GUARDED_BY(mutex_);
   bool ended_ ABSL_GUARDED_BY(mutex_) = false;
 };
 

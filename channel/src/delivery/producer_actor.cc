@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "delivery/census.h"
+#include "delivery/parked.h"
 #include "delivery/retry.h"
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/helper_actor.h"
@@ -32,11 +33,14 @@ struct Saved {
 struct Replied {
   StatusOr<Confirmation> answer;
 };
+struct MessageParked {
+  Status result;
+};
 struct Tick {};
 struct LingerOver {};
 
 class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void(Replied),
-                                   void(Tick), void(LingerOver)> {
+                                   void(MessageParked), void(Tick), void(LingerOver)> {
  public:
   ProducerActor(std::shared_ptr<ProducerQueue> queue, ConsumerLink consumer,
                 EncodedCallbacks callbacks)
@@ -47,6 +51,7 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
   void OnStart(Context& context) {
     context.PausePassivation();
     if (!queue_->ended().ok()) return context.Stop();  // it was restarted
+    OfferRoute(context);
     if (!options().durable) return;
     store(context).Claim(GrainId(kQueueKind, options().name), options().epoch, kStateTimeoutDefault,
                          [self = Self()](auto state) { self.Tell(Claimed{std::move(state)}); });
@@ -71,6 +76,7 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
   void On(ConsumerLink consumer, Context& context) {
     consumer_ = std::move(consumer);
     queue_->Redirect(consumer_.path);
+    OfferRoute(context);
     ask_.Cancel();
     Advance(context);
   }
@@ -125,6 +131,46 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
                             {"why", outcome.given_up->why.ToString()}});
       Report(*outcome.given_up, context);
     }
+    Continue(answered, context);
+  }
+
+  void On(const MessageParked& parked, Context& context) {
+    Continue(queue_->OnParked(parked.result, context.clock().Now()), context);
+  }
+
+ private:
+  const ProducerOptions& options() const { return queue_->options(); }
+
+  // A producer without a name is known by its consumer.
+  void OfferRoute(Context& context) {
+    if (options().park_after == Duration::max()) return;
+    const std::string name = options().name.empty()
+                                 ? "consumer\n" + consumer_.type + "\n" + consumer_.path
+                                 : "producer\n" + consumer_.type + "\n" + options().name;
+    route_ = context.system().Service<durable::Parking>().Offer(
+        BatchRoute(name, [ask = consumer_.ask](const durable::ParkedLetter&, Parcel parcel,
+                                               Duration timeout, ConsumerLink::Done done) {
+          ask(std::move(parcel), timeout, std::move(done));
+        }));
+  }
+
+  void Park(Overdue message, Context& context) {
+    context.system().Service<durable::Parking>().Keep(*route_);
+    ParkMessage(context.system(),
+                {.route = route_->name,
+                 .source = queue_->label(),
+                 .receiver = consumer_.path,
+                 .type = consumer_.type},
+                std::move(message),
+                [self = Self()](Status result) { self.Tell(MessageParked{std::move(result)}); });
+  }
+
+  StateStore& store(Context& context) const {
+    if (options().store != nullptr) return *options().store;
+    return internal::StateStoreOf(context.system());
+  }
+
+  void Continue(const ProducerQueue::Answered& answered, Context& context) {
     if (!answered.last_error.ok() && answered.stalled_for >= options().give_up_after) {
       return End(absl::DeadlineExceededError("no progress within give_up_after: " +
                                              answered.last_error.ToString()),
@@ -132,14 +178,6 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
     }
     WarnIfStalled(answered, context);
     Advance(context);
-  }
-
- private:
-  const ProducerOptions& options() const { return queue_->options(); }
-
-  StateStore& store(Context& context) const {
-    if (options().store != nullptr) return *options().store;
-    return internal::StateStoreOf(context.system());
   }
 
   void Advance(Context& context) {
@@ -152,6 +190,7 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
       ask_ = consumer_.ask(*std::move(step.send), options().confirm_timeout,
                            [self = Self()](auto answer) { self.Tell(Replied{std::move(answer)}); });
     }
+    if (step.park.has_value()) Park(*std::move(step.park), context);
     if (step.save.has_value()) {
       store(context).Save(step.claim, EncodeQueue(*std::move(step.save), consumer_.type),
                           kStateTimeoutDefault,
@@ -186,8 +225,7 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
   }
 
   void WarnIfStalled(const ProducerQueue::Answered& answered, Context& context) {
-    const bool stalled = answered.stalled_for >= kStalledWarningAfter;
-    if (!std::exchange(stalled_, stalled) && stalled) {
+    if (blockage_.Set(context.system(), answered.stalled_for >= kStalledWarningAfter)) {
       context.logger().Log(LogLevel::kWarn,
                            "a consumer does not confirm; its producer keeps trying",
                            {{"of", queue_->label()}, {"why", answered.last_error.ToString()}});
@@ -214,7 +252,8 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
   PendingAsk ask_;
   TimerId tick_ = 0;
   Time tick_at_ = kNever;
-  bool stalled_ = false;
+  durable::RoutePtr route_;  // null unless the producer parks
+  durable::Blockage blockage_;
 };
 
 }  // namespace

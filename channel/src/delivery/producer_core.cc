@@ -1,5 +1,6 @@
 #include "quern/channel/delivery/internal/producer_core.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <absl/strings/str_cat.h>
@@ -31,9 +32,14 @@ Status Validate(const ProducerOptions& options, const ConsumerLink& consumer) {
   if (options.confirm_timeout <= Duration::zero())
     return wrong("confirm_timeout must be above zero");
   if (options.tries < 0) return wrong("tries must not be negative; 0 means no limit");
-  if (options.give_up_after < Duration::zero() || options.linger < Duration::zero()) {
-    return wrong("give_up_after and linger must not be negative");
+  if (std::min({options.give_up_after, options.linger, options.park_after}) < Duration::zero()) {
+    return wrong("give_up_after, linger and park_after must not be negative");
   }
+  if (options.park_after == Duration::max()) return absl::OkStatus();
+  if (options.tries != 0 && options.tries != kTriesAutomatic) {
+    return wrong("tries discards a message, and park_after keeps it; set only one of them");
+  }
+  if (consumer.type.empty()) return wrong("park_after needs messages with a name (kQuernName)");
   return absl::OkStatus();
 }
 

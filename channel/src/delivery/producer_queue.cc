@@ -14,7 +14,7 @@ ProducerQueue::ProducerQueue(ProducerOptions options, std::string consumer)
 
 void ProducerQueue::Begin(Parcel record, std::optional<StateClaim> claim) {
   WindowOptions window{options_.window, options_.window_bytes, options_.confirm_timeout,
-                       options_.tries};
+                       options_.tries, options_.park_after};
   if (options_.durable) window.bytes_max = std::min(window.bytes_max, kDurableWindowBytesMax);
   const absl::MutexLock lock(&mutex_);
   window_.emplace(window, std::move(record));
@@ -41,6 +41,7 @@ ProducerQueue::Step ProducerQueue::Next(Time now) {
   Step step;
   if (!window_.has_value() || end_.has_value()) return step;
   step.send = window_->Next(now);
+  step.park = window_->NextToPark(now);
   step.due = window_->due();
   step.finished = closed_ && window_->empty();
   asleep_ = window_->empty();
@@ -63,6 +64,16 @@ ProducerQueue::Answered ProducerQueue::OnAnswer(const StatusOr<Confirmation>& an
                                                              outcome.given_up->why.message()));
   }
   return {std::move(outcome), window_->stalled_for(now), window_->stats().last_error};
+}
+
+ProducerQueue::Answered ProducerQueue::OnParked(const Status& parked, Time now) {
+  const absl::MutexLock lock(&mutex_);
+  const uint64_t sequence = window_->first();
+  if (window_->OnParked(parked, now)) {
+    unreported_.Update(absl::FailedPreconditionError(
+        absl::StrCat(Label(), ": message ", sequence, " was parked; see it with: quern parked")));
+  }
+  return {{}, window_->stalled_for(now), window_->stats().last_error};
 }
 
 Status ProducerQueue::OnSaved(StatusOr<StateClaim> saved, Time now) {

@@ -32,6 +32,7 @@ class ProducerQueue final : public Counted {
   // The work that the actor has to do now.
   struct Step {
     std::optional<Parcel> send;
+    std::optional<Overdue> park;
     std::optional<Parcel> save;
     StateClaim claim;  // for `save`
     Time due = kNever;
@@ -58,6 +59,7 @@ class ProducerQueue final : public Counted {
 
   Step Next(Time now);
   Answered OnAnswer(const StatusOr<Confirmation>& answer, Time now);
+  Answered OnParked(const Status& parked, Time now);
   // Returns an error if the producer has to end.
   Status OnSaved(StatusOr<StateClaim> saved, Time now);
   void Redirect(std::string consumer);
@@ -66,8 +68,8 @@ class ProducerQueue final : public Counted {
   // Returns nothing if it has ended before.
   std::optional<std::vector<GivenUp>> End(const Status& why);
 
-  // Returns the answer to `await`, if it has one by now. A message that was given up is reported
-  // once.
+  // Returns the answer to `await`, if it has one by now. A message that was given up or parked is
+  // reported once.
   std::optional<Status> Result(const Await& await);
   // Returns how many messages are unconfirmed, and why.
   std::string Backlog() const;

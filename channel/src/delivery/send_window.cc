@@ -46,7 +46,7 @@ void SendWindow::Release(uint64_t sequence) {
 std::optional<Parcel> SendWindow::Next(Time now) {
   QUERN_DCHECK(sent_ <= released_ && released_ + 1 - first_ <= messages_.size() + abandoned_);
   QUERN_DCHECK(messages_.empty() == (bytes_ == 0));
-  if (now < due()) return std::nullopt;
+  if (now < due() || !to_park_.ok()) return std::nullopt;
   asked_ = true;
   asked_at_ = now;
   asked_messages_ = NextBatchSize();
@@ -144,12 +144,41 @@ void SendWindow::OnError(const Status& error, Time now) {
 }
 
 void SendWindow::Blame(const Status& why, Time now, Outcome* outcome) {
-  if (options_.tries == 0 || ++tries_ < options_.tries) return Pause(why, now);
+  if (tries_++ == 0) first_try_ = now;
+  if (options_.tries == 0 || tries_ < options_.tries) {
+    if (now - first_try_ >= options_.park_after) to_park_ = why;
+    return Pause(why, now);
+  }
   const uint64_t sequence = first_;
   outcome->given_up = {sequence, PopFront(), GivenUpAfter(tries_, why)};
   ++stats_.given_up;
   alone_until_ = 0;
   NoteProgress();
+}
+
+std::optional<Overdue> SendWindow::NextToPark(Time now) {
+  if (now < due() || to_park_.ok()) return std::nullopt;
+  asked_ = true;
+  return Overdue{stream_, first_, messages_.front(), tries_, to_park_};
+}
+
+bool SendWindow::OnParked(const Status& parked, Time now) {
+  QUERN_CHECK(asked_);
+  asked_ = false;
+  if (abandoned_ != 0) return false;
+  if (!parked.ok()) {
+    Pause(Prefixed("park a message", parked), now);
+    may_be_parked_ = may_be_parked_ || absl::IsDeadlineExceeded(parked);
+    if (!may_be_parked_) to_park_ = absl::OkStatus();
+    return false;
+  }
+  PopFront();
+  ++stats_.parked;
+  to_park_ = absl::OkStatus();
+  may_be_parked_ = false;
+  alone_until_ = 0;
+  NoteProgress();
+  return true;
 }
 
 void SendWindow::Pause(const Status& why, Time now) {

@@ -33,6 +33,16 @@ struct WindowOptions {
   size_t bytes_max = kWindowBytesDefault;
   Duration confirm_timeout = kConfirmTimeoutDefault;
   int tries = kMessageTriesDefault;
+  Duration park_after = Duration::max();
+};
+
+// A message that its owner has to park.
+struct Overdue {
+  uint64_t stream = 0;
+  uint64_t sequence = 0;
+  std::string bytes;
+  int tries = 0;
+  Status why;
 };
 
 struct GivenUp {
@@ -65,6 +75,11 @@ class SendWindow {
   std::optional<Parcel> Next(Time now);
   // Takes the answer to the last batch, or the error of its ask.
   Outcome OnAnswer(const StatusOr<Confirmation>& answer, Time now);
+  // Returns the oldest message if it has to be parked now. No batch is sent until OnParked().
+  std::optional<Overdue> NextToPark(Time now);
+  // Takes the result of parking. Returns true if the message has left the window.
+  bool OnParked(const Status& parked, Time now);
+  void set_park_after(Duration time) { options_.park_after = time; }
   // Forgets the failures so far, because the consumer has changed.
   void ForgetFailures();
   // Gives up all messages after `sequence`, and drops the others. Nothing may be pushed afterwards.
@@ -73,7 +88,7 @@ class SendWindow {
   // Returns all unconfirmed messages, for a store.
   Parcel Record() const { return Slice(messages_.size()); }
 
-  // Returns when Next() has a batch without a further event; kNever if it needs one.
+  // Returns when Next() or NextToPark() has a result without a further event; kNever if it needs one.
   Time due() const { return asked_ || released_ < first_ ? kNever : paused_until_; }
   // Returns for how long all tries have failed.
   Duration stalled_for(Time now) const {
@@ -100,7 +115,7 @@ class SendWindow {
   void Pause(const Status& why, Time now);
   void NoteProgress();
 
-  const WindowOptions options_;
+  WindowOptions options_;
   const uint64_t stream_;
   uint64_t first_;
   std::deque<std::string> messages_;
@@ -124,6 +139,11 @@ class SendWindow {
   bool probing_ = false;
   Status suspicion_;
   int tries_ = 0;  // of the oldest message
+  Time first_try_;
+
+  Status to_park_;  // the error of the oldest message, if parking it is the next step
+  // The store may have that message. A replay would apply it again if the consumer got it now.
+  bool may_be_parked_ = false;
 
   ProducerStats stats_;
 };

@@ -13,7 +13,11 @@
 namespace quern::delivery {
 namespace {
 
-Status ValidatePool(const WorkPoolOptions& options) {
+bool CanPark(const WorkPoolOptions& options, const JobType& type) {
+  return options.tries == kTriesAutomatic && type.decode_job != nullptr;
+}
+
+Status ValidatePool(const WorkPoolOptions& options, const JobType& type) {
   const auto wrong = [](const std::string& what) {
     return absl::InvalidArgumentError("open work pool: " + what);
   };
@@ -22,6 +26,11 @@ Status ValidatePool(const WorkPoolOptions& options) {
   }
   if (options.tries < 1) return wrong("tries must be at least 1");
   if (options.job_timeout <= Duration::zero()) return wrong("job_timeout must be above zero");
+  if (options.park_after < Duration::zero()) return wrong("park_after must not be negative");
+  if (options.park_after != kJobParkAfterDefault && options.park_after != Duration::max() &&
+      !CanPark(options, type)) {
+    return wrong("park_after needs jobs with a Codec and a name, and excludes tries and on_done");
+  }
   return absl::OkStatus();
 }
 
@@ -98,7 +107,8 @@ class PoolHandle final : public WorkPoolCore {
 
 StatusOr<std::unique_ptr<WorkPoolCore>> WorkPoolCore::Open(System& system, WorkPoolOptions options,
                                                            JobType type) {
-  if (Status valid = ValidatePool(options); !valid.ok()) return valid;
+  if (Status valid = ValidatePool(options, type); !valid.ok()) return valid;
+  if (!CanPark(options, type)) options.park_after = Duration::max();
   auto tally = std::make_shared<PoolTally>(std::move(options));
   auto actor = SpawnPool(system, tally, std::move(type));
   if (!actor.ok()) return Prefixed("open work pool", actor.status());

@@ -16,3 +16,5 @@ list(APPEND srcs
      src/durable/store_backend.cc
      src/durable/store_task.cc
      src/durable/topic_name.cc)
+list(APPEND actor_hdrs include/quern/channel/internal/parking.h)
+list(APPEND actor_srcs src/durable/parked_queues.cc src/durable/parking.cc)

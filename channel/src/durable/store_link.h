@@ -55,9 +55,10 @@ class StoreLink {
 };
 
 // Passes a callback to `start`, and waits for its result, or returns CANCELLED. If the callback is
-// destroyed without a call, the result is UNAVAILABLE.
+// destroyed without a call, the result is UNAVAILABLE; after `timeout` it is DEADLINE_EXCEEDED.
 template <typename Result, typename Start>
-Result AwaitStore(const channel::WaitContext& context, Start start) {
+Result AwaitStore(const channel::WaitContext& context, Start start,
+                  Duration timeout = Duration::max()) {
   struct Slot {
     void Fill(Result value) {
       if (filled) return;
@@ -76,7 +77,11 @@ Result AwaitStore(const channel::WaitContext& context, Start start) {
     });
     start([filler](Result result) { filler->Fill(std::move(result)); });
   }
-  const auto end = slot->changes.Await(context, kNever, [&] { return slot->filled.load(); });
+  const auto end = slot->changes.Await(context, context.DeadlineAfter(timeout),
+                                       [&] { return slot->filled.load(); });
+  if (end == channel::WaitEnd::kTimedOut) {
+    return absl::DeadlineExceededError("there was no answer in time, so the outcome is unknown");
+  }
   if (end != channel::WaitEnd::kWoken) return channel::CancelledWait();
   return *std::move(slot->result);
 }

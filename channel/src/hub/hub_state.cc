@@ -79,6 +79,7 @@ void AddNetwork(const WireSnapshot& wire, ChannelsStats* stats) {
 HubState::HubState(const ChannelsOptions& options, HubHooks hooks)
     : context_{&ClockOf(options), std::move(hooks.simulated_wait)},
       decode_scope_(std::move(hooks.decode_scope)),
+      on_queue_(std::move(hooks.on_queue)),
       own_logger_(options.logger != nullptr ? nullptr
                                             : StderrLogger("channels", LogLevel::kWarn,
                                                            LogFormat::kText, ClockOf(options))),
@@ -123,6 +124,7 @@ StatusOr<Handle> HubState::OpenEnd(std::string_view name, const ValueType& type,
   Status served;
   if (durable) {
     served = Serve(*backend, *end);
+    if (served.ok() && on_queue_ != nullptr) on_queue_(name, type.wire_name());
   } else if (wire != nullptr && type.wire_name != nullptr) {
     served = Serve(*wire, *end);
   } else if (wire != nullptr && entry->is_new) {

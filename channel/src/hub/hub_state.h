@@ -58,6 +58,7 @@ class HubState : public std::enable_shared_from_this<HubState> {
 
   const WaitContext context_;
   const DecodeScope decode_scope_;
+  const decltype(HubHooks::on_queue) on_queue_;
   const std::unique_ptr<Logger> own_logger_;
   Logger& logger_;
   EventCount changed_;  // gossip_ has become null, or wire_ was set

@@ -209,19 +209,57 @@ Lanes::Event Lanes::OnAnswer(const Address& to, uint64_t lane_id,
     return Event::kRenumbered;
   }
   if (outcome.confirmed != 0) Outdate(TimeAfter(now, kOutboxTrimDelay));
-  if (lane.window.empty() && lane.later.empty()) {
-    lanes_.erase(found);
-    return Event::kNone;
-  }
   if (lane.window.empty()) {
-    // The next stream waits for a record that begins with it. From the present record, a version
-    // without StreamChange would send its messages again under other numbers.
-    Begin(to, std::move(lane.later));
-    Outdate(now);
+    EndStream(to, lane, now);
     return Event::kNone;
   }
   const bool stalled = lane.window.stalled_for(now) >= kStalledWarningAfter;
   return !std::exchange(lane.stalled, stalled) && stalled ? Event::kStalled : Event::kNone;
+}
+
+void Lanes::EndStream(const Address& to, Lane& lane, Time now) {
+  if (lane.later.empty()) {
+    lanes_.erase(to);
+    return;
+  }
+  // The next stream waits for a record that begins with it. From the present record, a version
+  // without StreamChange would send its messages again under other numbers.
+  Begin(to, std::move(lane.later));
+  Outdate(now);
+}
+
+void Lanes::SetParkAfter(Duration time) {
+  park_after_ = time;
+  for (auto& [to, lane] : lanes_) lane.window.set_park_after(time);
+}
+
+void Lanes::SetSaveWaits(bool waits) {
+  if (park_after_ == Duration::max() || std::exchange(hurried_, waits) == waits) return;
+  for (auto& [to, lane] : lanes_) lane.window.set_park_after(waits ? Duration() : park_after_);
+}
+
+std::vector<Lanes::Park> Lanes::NextToPark(Time now) {
+  std::vector<Park> parks;
+  for (auto& [to, lane] : lanes_) {
+    auto message = lane.window.NextToPark(now);
+    if (message) parks.push_back({to, lane.id, *std::move(message)});
+  }
+  return parks;
+}
+
+// The record is written at once, because the next activation would send the message again.
+void Lanes::OnParked(const Address& to, uint64_t lane_id, const Status& parked, Time now) {
+  const auto found = lanes_.find(to);
+  if (found == lanes_.end() || found->second.id != lane_id) return;
+  Lane& lane = found->second;
+  if (!lane.window.OnParked(parked, now)) {
+    // A lane that waits for the store gets no answers, which would report it.
+    lane.stalled |= absl::IsDeadlineExceeded(parked);
+    return;
+  }
+  lane.stalled = false;
+  Outdate(now);
+  if (lane.window.empty()) EndStream(to, lane, now);
 }
 
 size_t Lanes::Discard(const GrainId& receiver, Time now) {
@@ -282,7 +320,9 @@ uint64_t Lanes::StreamOf(const Address& to) const {
 
 Lanes::Lane& Lanes::Begin(const Address& to, std::vector<delivery::Parcel> parcels) {
   lanes_.erase(to);
-  return lanes_.try_emplace(to, ++last_lane_, std::move(parcels)).first->second;
+  Lane& lane = lanes_.try_emplace(to, ++last_lane_, std::move(parcels)).first->second;
+  lane.window.set_park_after(hurried_ ? Duration() : park_after_);
+  return lane;
 }
 
 void Lanes::Outdate(Time trim_at) {

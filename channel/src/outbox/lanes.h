@@ -42,6 +42,12 @@ class Lanes {
     delivery::Parcel parcel;
   };
 
+  struct Park {
+    Address to;
+    uint64_t lane = 0;
+    delivery::Overdue message;
+  };
+
   enum class Event : uint8_t {
     kNone,
     kStalled,  // the receiver has just reached kStalledWarningAfter without progress
@@ -74,6 +80,15 @@ class Lanes {
   std::vector<Send> Next(Time now);
   Event OnAnswer(const Address& to, uint64_t lane, const StatusOr<Confirmation>& answer, Time now);
 
+  // Has the meaning of ProducerOptions::park_after, for all lanes.
+  void SetParkAfter(Duration time);
+  // While a save waits for room, lanes that park do so at the next try. A save that fails ends the
+  // activation and its count of the time, so a full outbox would otherwise never park.
+  void SetSaveWaits(bool waits);
+  // Returns the messages to park now. OnParked() follows for each.
+  std::vector<Park> NextToPark(Time now);
+  void OnParked(const Address& to, uint64_t lane, const Status& parked, Time now);
+
   // Drops the messages for a receiver, and returns their number.
   size_t Discard(const GrainId& receiver, Time now);
 
@@ -83,7 +98,8 @@ class Lanes {
   // Returns, once, the receivers whose batches have been unanswered for long.
   std::vector<Address> TakeSlow(Time now);
 
-  // Returns when Next(), TakeTrim() or TakeSlow() has a result without a further event, or kNever.
+  // Returns when Next(), NextToPark(), TakeTrim() or TakeSlow() has a result without a further event,
+  // or kNever.
   Time NextEvent() const;
 
   bool empty() const { return lanes_.empty(); }
@@ -118,6 +134,8 @@ class Lanes {
   bool IsInherited(uint64_t number) const { return number <= inherited_.value_or(0); }
   // Replaces the lane of `to`, if there is one. The new lane is sent after the next write.
   Lane& Begin(const Address& to, std::vector<delivery::Parcel> parcels);
+  // Ends a lane whose window is empty, or continues it with its next stream.
+  void EndStream(const Address& to, Lane& lane, Time now);
   void Outdate(Time trim_at);
 
   const std::optional<Era> era_;
@@ -125,6 +143,8 @@ class Lanes {
   uint64_t last_ = 0;
   std::optional<uint64_t> inherited_;
   uint64_t last_lane_ = 0;
+  Duration park_after_ = Duration::max();
+  bool hurried_ = false;
   std::map<Address, Lane> lanes_;
   bool outdated_ = false;
   Time trim_at_ = kNever;

@@ -220,6 +220,10 @@ size_t OutboxState::DiscardFor(const GrainId& receiver) {
   return count;
 }
 
+void OutboxState::SetParkAfter(Duration time) {
+  if (parts_->grain.has_value()) parts_->relay->ParkAfter(time);
+}
+
 OutboxStats OutboxState::Stats() const {
   if (!parts_->grain.has_value()) return {};
   return parts_->relay->WithLanes([](const Lanes& lanes) { return lanes.stats(); });

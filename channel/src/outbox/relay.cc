@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "delivery/parked.h"
 #include "quern/channel/schedule/limits.h"
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/helper_actor.h"
@@ -39,9 +40,17 @@ struct Replied {
   uint64_t lane = 0;
   StatusOr<Confirmation> answer;
 };
+struct LaneParked {
+  Address to;
+  uint64_t lane = 0;
+  Status result;
+};
 struct Alarm {};
 
-class RelayActor : public Actor<RelayApi, void(Replied), void(Alarm)> {
+// A letter names its receiver, so all outboxes share the route of a type.
+std::string OutboxRoute(const std::string& type) { return "outbox\n" + type; }
+
+class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(Alarm)> {
  public:
   RelayActor(System* system, GrainId grain, std::vector<MessageType> types,
              std::shared_ptr<SharedLanes> shared)
@@ -86,6 +95,15 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(Alarm)> {
     SendWhatIsDue();
   }
 
+  void On(const LaneParked& parked) {
+    absl::ReleasableMutexLock lock(&shared_->mutex);
+    shared_->lanes.OnParked(parked.to, parked.lane, parked.result, system_.clock().Now());
+    ++shared_->answers;
+    lock.Release();
+    waiter_.Answer(absl::OkStatus());
+    SendWhatIsDue();
+  }
+
  private:
   void SendWhatIsDue() {
     // A batch belongs to many requests, so it does not carry the headers of one of them.
@@ -93,6 +111,7 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(Alarm)> {
     const Time now = system_.clock().Now();
     absl::ReleasableMutexLock lock(&shared_->mutex);
     std::vector<Lanes::Send> sends = shared_->lanes.Next(now);
+    std::vector<Lanes::Park> parks = shared_->lanes.NextToPark(now);
     const bool trim = shared_->lanes.TakeTrim(now);
     const std::vector<Address> slow = shared_->lanes.TakeSlow(now);
     const Time next = shared_->lanes.NextEvent();
@@ -100,6 +119,7 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(Alarm)> {
     stalled_.Set(shared_->lanes.stalled() ? 1 : 0);
     lock.Release();
     for (Lanes::Send& send : sends) Ask(std::move(send));
+    for (Lanes::Park& park : parks) Park(std::move(park));
     for (const Address& to : slow) {
       system_.logger().Log(LogLevel::kWarn,
                            "a receiver is slow to confirm; the outbox waits for it",
@@ -123,6 +143,20 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(Alarm)> {
         });
     asks_[send.lane] = std::ranges::find(types_, send.to.type, &MessageType::name)
                            ->ask(system_, send.to.receiver(), std::move(send.parcel), done);
+  }
+
+  void Park(Lanes::Park park) {
+    const std::string receiver = park.to.kind + "/" + park.to.key;
+    const auto done =
+        lifetime_.Guard([self = Self(), to = park.to, lane = park.lane](Status result) {
+          self.Tell(LaneParked{to, lane, std::move(result)});
+        });
+    delivery::ParkMessage(system_,
+                          {.route = OutboxRoute(park.to.type),
+                           .source = "outbox of " + grain_.ToString() + " to " + receiver,
+                           .receiver = receiver,
+                           .type = park.to.type},
+                          std::move(park.message), done);
   }
 
   void Report(Lanes::Event event, const Replied& replied) const {
@@ -175,6 +209,7 @@ Status Relay::AwaitRoom(const std::vector<Outgoing>& messages,
   for (bool may_wait = true;;) {
     absl::ReleasableMutexLock lock(&shared_->mutex);
     Status fits = shared_->lanes.Fits(messages);
+    shared_->lanes.SetSaveWaits(absl::IsResourceExhausted(fits));
     const AwaitAnswer await{shared_->answers};
     const bool awaits_write = shared_->lanes.awaits_write();
     lock.Release();
@@ -184,6 +219,20 @@ Status Relay::AwaitRoom(const std::vector<Outgoing>& messages,
       if (Status written = write(); !written.ok()) return written;
     }
     may_wait = actor_.Ask(await, {.timeout = left, .reentrancy = Reentrancy::kStash}).ok();
+  }
+}
+
+void Relay::ParkAfter(Duration time) {
+  WithLanes([time](Lanes& lanes) { lanes.SetParkAfter(time); });
+  for (const MessageType& type : types_) {
+    const auto ask = [&system = system_, send = type.ask](const durable::ParkedLetter& letter,
+                                                          delivery::Parcel parcel, Duration,
+                                                          MessageType::Done done) {
+      const size_t slash = letter.receiver.find('/');
+      const GrainId receiver(letter.receiver.substr(0, slash), letter.receiver.substr(slash + 1));
+      send(system, receiver, std::move(parcel), std::move(done));
+    };
+    system_.Service<durable::Parking>().Keep(delivery::BatchRoute(OutboxRoute(type.name), ask));
   }
 }
 

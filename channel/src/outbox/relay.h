@@ -56,6 +56,9 @@ class Relay {
   // write of the record. Fails as that call or Lanes::Fits() does. Suspends.
   Status AwaitRoom(const std::vector<Outgoing>& messages, const std::function<Status()>& write);
 
+  // Makes the lanes park, and lets this System replay the messages of these types.
+  void ParkAfter(Duration time);
+
   bool Sends(const std::string& type) const;
 
  private:

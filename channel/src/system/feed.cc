@@ -12,6 +12,8 @@
 #include "local/channel_core.h"
 #include "local/loss_log.h"
 #include "local/passing_errors.h"
+#include "quern/channel/delivery/limits.h"
+#include "quern/channel/internal/parking.h"
 #include "quern/channel/limits.h"
 #include "quern/runtime/death_watch.h"
 #include "quern/runtime/internal/cause.h"
@@ -66,6 +68,20 @@ struct FeedState {
 
 namespace {
 
+// The failures of one value. The feed counts as blocked once they have lasted long.
+class Retries {
+ public:
+  void NoteFailure(System& system) {
+    const Time now = system.clock().Now();
+    first_ = std::min(first_, now);
+    blockage_.Set(system, now - first_ >= kStalledWarningAfter);
+  }
+
+ private:
+  Time first_ = kNever;
+  durable::Blockage blockage_;
+};
+
 // The work of one feed. It ends at the latest when it is destroyed, which also covers an actor that
 // is stopped before it has started.
 class FeedLoop {
@@ -86,6 +102,7 @@ class FeedLoop {
   FeedState& state() const { return *state_; }
 
   void Open(System& system, Ref<FeedApi> feed, Ref<WatchApi> watch) {
+    system_ = &system;
     logger_ = &system.logger();
     watch_ = std::move(watch);
     losses_.Open(state_->channel, *logger_, system.clock());
@@ -153,9 +170,11 @@ class FeedLoop {
   std::optional<Status> Repeat(Status status) {
     const ReceiveOptions& options = courier_->handle().end()->options;
     support::Backoff backoff(kFeedPause, std::max(options.retry_delay, kFeedPause));
+    Retries retries;
     for (int64_t tries = core().TriesOf(courier_->origin()) + 1; !status.ok(); ++tries) {
       if (tries >= options.tries_max && !MayPass(status)) break;
       if (tries == kTriesQuiet) WarnOfRepeats(status);
+      retries.NoteFailure(*system_);
       const bool ending = !Pause(backoff.Next()) || state_->phase.stopped();
       if (!ending) status = Deliver();
       if (ending || HasStopped(status)) {
@@ -192,22 +211,30 @@ class FeedLoop {
   bool DeliverUntilSettled() {
     const ReceiveHandle& handle = courier_->handle();
     const bool gated = handle.owes_confirmation();
+    // A delivery consumes a value that cannot be copied, so the next try decodes it again.
+    std::string bytes;
+    const bool has_bytes = !courier_->CanRepeat() && courier_->Encode(&bytes);
+    Retries retries;
     for (uint64_t tries = 1; !gated || gate_.Enter(); ++tries) {
       const Status status = Watched([this] { return DeliverOnce(); });
       const bool ending = state_->phase.stopped() || (gated && gate_.closed());
-      std::optional<Duration> pause;
+      NextTry next;
       if (!status.ok() && !ending) {
-        pause = redelivery_({status, courier_->origin().sequence, tries, courier_->CanRepeat()});
+        retries.NoteFailure(*system_);
+        const bool intact = has_bytes ? courier_->Decode(bytes).ok() : courier_->CanRepeat();
+        next = redelivery_(
+            {status, courier_->origin().sequence, tries, intact ? courier_.get() : nullptr});
       }
-      const bool settled = status.ok() || (!ending && !pause.has_value());
+      const bool settled = status.ok() || (!ending && !next.pause.has_value());
       if (gated) {
         gate_.Leave([&] {
-          if (settled) handle.Confirm(internal::WithoutReceiverCauses(status));
+          if (settled)
+            handle.Confirm(next.parked ? Status() : internal::WithoutReceiverCauses(status));
         });
       }
       if (ending || (gated && gate_.closed())) break;
       if (settled) return true;
-      if (!Pause(*pause)) break;
+      if (!next.pause.has_value() || !Pause(*next.pause)) break;
     }
     handle.Disown();
     return false;
@@ -292,7 +319,8 @@ class FeedLoop {
   const internal::CellPtr<internal::Cell> target_;
   const std::shared_ptr<FeedState> state_;
   FeedGate& gate_;
-  Logger* logger_ = nullptr;  // these four are set by Open()
+  System* system_ = nullptr;  // these five are set by Open()
+  Logger* logger_ = nullptr;
   NetworkWake wake_;
   Ref<WatchApi> watch_;
   LossLog losses_;

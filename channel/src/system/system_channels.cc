@@ -3,6 +3,7 @@
 #include <functional>
 #include <vector>
 
+#include "quern/channel/internal/parking.h"
 #include "quern/channel/metric_names.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/metrics.h"
@@ -41,15 +42,19 @@ auto Sum(std::vector<End> ChannelStats::* list, size_t End::* field) {
 }  // namespace
 
 SystemChannels::SystemChannels(System& system)
-    : Channels({&system.clock(), &internal::RandomOf(system), &system.logger()},
-               {.decode_scope =
-                    [&system](absl::FunctionRef<void()> decode) {
-                      internal::DecodeFor(system, decode);
-                    }}),
+    : Channels(
+          {&system.clock(), &internal::RandomOf(system), &system.logger()},
+          {.decode_scope =
+               [&system](absl::FunctionRef<void()> decode) { internal::DecodeFor(system, decode); },
+           .on_queue =
+               [&system](std::string_view name, std::string_view type) {
+                 system.Service<durable::Parking>().NoteQueue(name, type);
+               }}),
       system_(system) {}
 
 void SystemChannels::SetDurableStore(const std::shared_ptr<DurableStore>& store) {
   Channels::SetDurableStore(store);
+  system_.Service<durable::Parking>().SetStore(store);
   const absl::MutexLock lock(&store_mutex_);
   store_ = store;
 }

@@ -9,8 +9,10 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "durable/store_link.h"
 #include "local/passing_errors.h"
 #include "quern/channel/internal/durable_checks.h"
+#include "quern/channel/internal/parking.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/system_access.h"
@@ -44,20 +46,41 @@ void AddPerPattern(MetricsSnapshot& snapshot, const TopicStats& stats, std::stri
   }
 }
 
-// The Redelivery of a durable subscription: it repeats a message until its tries are spent.
+// The Redelivery of a durable subscription: it repeats a message until its tries are spent, or until it
+// is parked.
 struct DurableRedelivery {
-  std::optional<Duration> operator()(const channel::FailedDelivery& failed) const {
-    const bool is_spent = tries > 0 && std::cmp_greater_equal(failed.tries, tries) &&
-                          !channel::MayPass(failed.error) && !HasNotStarted(failed.error);
-    if (!failed.can_repeat || is_spent) {
+  channel::NextTry operator()(const channel::FailedDelivery& failed) {
+    const bool uses_a_try = !channel::MayPass(failed.error) && !HasNotStarted(failed.error);
+    const bool is_spent = uses_a_try && tries > 0 && std::cmp_greater_equal(failed.tries, tries);
+    if (failed.courier == nullptr || is_spent) {
       count_loss();
       Log(LogLevel::kError, "a durable subscription loses a message", failed);
-      return std::nullopt;
+      return {};
+    }
+    if (failed.tries == 1) first_try = kNever;
+    if (uses_a_try) {
+      const Time now = system->clock().Now();
+      first_try = std::min(first_try, now);
+      if (now - first_try >= park_after && Park(failed)) return {.parked = true};
     }
     if (failed.tries == topic_limits::kRedeliveryTriesQuiet) {
       Log(LogLevel::kWarn, "a durable subscription waits for its actor or grain", failed);
     }
-    return topic::RedeliveryPause(failed.tries);
+    return {.pause = topic::RedeliveryPause(failed.tries)};
+  }
+
+  // Returns true if the store has the message. Suspends.
+  bool Park(const channel::FailedDelivery& failed) const {
+    durable::ParkedLetter letter{.route = route->name,
+                                 .source = "subscription of " + target + " to " + pattern,
+                                 .receiver = target,
+                                 .type = type};
+    if (!failed.courier->Encode(&letter.bytes)) return false;
+    const auto park = [&](const durable::Route::Done& done) {
+      system->Service<durable::Parking>().Park(std::move(letter), static_cast<int>(failed.tries),
+                                               failed.error, done);
+    };
+    return durable::AwaitStore<Status>({}, park).ok();
   }
 
   // Returns true if the grain has no host or no activation, or the name no actor. The code may be any.
@@ -69,19 +92,38 @@ struct DurableRedelivery {
   }
 
   void Log(LogLevel level, std::string_view text, const channel::FailedDelivery& failed) const {
-    logger->Log(level, text,
-                {{"pattern", pattern},
-                 {"subscriber", target},
-                 {"sequence", failed.sequence},
-                 {"why", internal::WithoutReceiverCauses(failed.error)}});
+    system->logger().Log(level, text,
+                         {{"pattern", pattern},
+                          {"subscriber", target},
+                          {"sequence", failed.sequence},
+                          {"why", internal::WithoutReceiverCauses(failed.error)}});
   }
 
-  Logger* logger;
+  System* system;
   std::string pattern;
   std::string target;
   std::function<void()> count_loss;
   int tries;
+  Duration park_after;
+  std::string type;         // as the target gets it
+  durable::RoutePtr route;  // null unless the subscription parks
+  Time first_try = kNever;  // the first failure of the present message that has used a try
 };
+
+// Returns the route of a subscription. One without a name is known by its target.
+template <typename MakeCourier>
+durable::Route SubscriptionRoute(System& system, const std::string& type, const std::string& name,
+                                 const std::string& target, const MakeCourier& make_courier) {
+  return {
+      name.empty() ? "subscriber\n" + type + "\n" + target : "subscription\n" + type + "\n" + name,
+      [&system, make_courier](const durable::ParkedLetter& letter, Duration timeout,
+                              const durable::Route::Done& done) {
+        const std::unique_ptr<channel::Courier> courier = make_courier({});
+        Status read;
+        internal::DecodeFor(system, [&] { read = courier->Decode(letter.bytes); });
+        done(read.ok() ? courier->Deliver({.timeout = timeout}) : read);
+      }};
+}
 
 }  // namespace
 
@@ -132,23 +174,28 @@ SystemTopics::SystemTopics(System& system)
                   [&system](absl::FunctionRef<void()> decode) {
                     internal::DecodeFor(system, decode);
                   }}),
-      logger_(system.logger()),
+      system_(system),
       listeners_(std::make_unique<Listeners>()) {}
 
 SystemTopics::~SystemTopics() = default;
 
 Status SystemTopics::Listen(std::string_view pattern, const topic::TopicType& type,
                             const Target& target, const SubscriptionOptions& options,
-                            MakeCourier make_courier) {
+                            const std::string& delivered_type, const MakeCourier& make_courier) {
   if (!target) return durable::Explain(absl::NotFoundError("the Ref is empty"), "topic", pattern);
   const Key key(Ref<NoApi>::FromCell(target), pattern, type.message.wire_name());
   if (!listeners_->Reserve(key)) return absl::OkStatus();
   std::function<void()> count_loss;
   auto handle = Open(pattern, type, options, target->Path(), &count_loss);
   channel::Redelivery redelivery;
-  if (topic::IsDurable(options)) {
-    redelivery = DurableRedelivery{&logger_, std::string(pattern), target->Path(), count_loss,
-                                   options.tries};
+  if (handle.ok() && topic::IsDurable(options)) {
+    durable::RoutePtr route;
+    if (options.park_after != Duration::max()) {
+      route = system_.Service<durable::Parking>().Offer(
+          SubscriptionRoute(system_, delivered_type, options.name, target->Path(), make_courier));
+    }
+    redelivery = DurableRedelivery{&system_,      std::string(pattern), target->Path(), count_loss,
+                                   options.tries, options.park_after,   delivered_type, route};
   }
   StatusOr<Feed> feed =
       handle.ok() ? Feed::Start(make_courier(*std::move(handle)), target, std::move(redelivery))

@@ -149,6 +149,13 @@ StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
   if (options.buffer == 0 || options.buffer > kChannelBufferMax || options.buffer_bytes == 0) {
     return Refuse(pattern, "buffer is not between 1 and 16,777,216, or buffer_bytes is 0");
   }
+  if (options.park_after != Duration::max() &&
+      (options.park_after < Duration::zero() || options.tries > 0 || !topic::IsDurable(options) ||
+       listener.empty())) {
+    return Refuse(pattern,
+                  "park_after is for the durable subscription of an actor or grain; it must not be "
+                  "negative, and excludes tries");
+  }
   if (!options.name.empty()) listener = options.name;
   channel::ReceiveHandle handle;
   auto subscription = std::make_unique<topic::Subscription>(

@@ -13,9 +13,11 @@
 #include "quern/channel/delivery/marks.h"
 #include "quern/channel/delivery/reliable_producer.h"
 #include "quern/channel/delivery/work_pool.h"
+#include "quern/channel/internal/parking.h"
 #include "quern/channels.h"
 #include "quern/named_actors.h"
 #include "quern/outbox.h"
+#include "quern/schedules.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/test_cluster.h"
 #include "quern/topics.h"
@@ -39,12 +41,36 @@ struct Database {
 struct Row {
   int64_t number = 0;
 };
-struct WriterApi : Protocol<void(Row), Confirmation(Batch<Row>)> {
+struct Sealed {  // it cannot be copied
+  std::unique_ptr<int64_t> number = nullptr;
+};
+
+}  // namespace quern::testing::failing_consumer_test
+
+template <>
+struct quern::Codec<quern::testing::failing_consumer_test::Sealed> {
+  using Sealed = testing::failing_consumer_test::Sealed;
+  static constexpr std::string_view kName = "test.Sealed";
+
+  static void Encode(const Sealed& value, std::string* out) {
+    *out += std::to_string(*value.number);
+  }
+  static Status Decode(std::string_view bytes, Sealed* value) {
+    value->number = std::make_unique<int64_t>(std::stoll(std::string(bytes)));
+    return absl::OkStatus();
+  }
+};
+
+namespace quern::testing::failing_consumer_test {
+
+struct WriterApi : Protocol<void(Row), void(Sealed), void(ScheduleTick), Confirmation(Batch<Row>)> {
   static constexpr std::string_view kKind = "writer";
 };
 struct Writer : Grain<WriterApi> {
   explicit Writer(Database* into) : database(into) {}
   void On(const Row& row) const { database->Write(row.number); }
+  void On(Sealed sealed) const { database->Write(*sealed.number); }
+  void On(const ScheduleTick& tick) const { database->Write(std::stoll(tick.data)); }
   StatusOr<Confirmation> On(const Batch<Row>& batch) {
     return marks.Update([&](Marks& own) {
       return own.Apply(batch, [this](const Row& row) { database->Write(row.number); });
@@ -119,6 +145,42 @@ TEST_F(FailingConsumerTest, ADurableTopicLosesNothing) {
   }
 
   EXPECT_THAT(RowsAfterTheOutage(), ElementsAre(1, 2, 3));
+}
+
+TEST_F(FailingConsumerTest, ADurableTopicLosesNoValueThatCannotBeCopied) {
+  ASSERT_THAT(system_.topics().Subscribe<Sealed>("rows", writer_, {.name = "writer"}), IsOk());
+
+  for (int i = 1; i <= 3; ++i) {
+    const Sealed value{std::make_unique<int64_t>(i)};
+    ASSERT_THAT(system_.topics().Publish("rows", value, {.durable = true}).status(), IsOk());
+  }
+
+  EXPECT_THAT(RowsAfterTheOutage(), ElementsAre(1, 2, 3));
+}
+
+TEST_F(FailingConsumerTest, ADurableChannelParksItsJobsAndLosesNothing) {
+  constexpr DeliveryMode kDurable = DeliveryMode::kDurable;
+  const auto feed =
+      system_.Receive<Row>("rows", {.delivery = kDurable}).value().ReceiveInto(writer_).value();
+  const auto rows = system_.Send<Row>("rows", {.delivery = kDurable}).value();
+  for (int i = 1; i <= 3; ++i) ASSERT_TRUE(rows.Send(Row{i}).Wait().accepted());
+  ASSERT_THAT(RowsAfterTheOutage(), ElementsAre());
+
+  auto& parking = system_.Service<durable::Parking>();
+  const auto parked = parking.List("rows", 1, 10, 1s).value();
+  for (const auto& job : parked) EXPECT_THAT(parking.Replay("rows", job.sequence, 1s), IsOk());
+  cluster_.RunFor(1s);
+
+  EXPECT_THAT(database_.rows, UnorderedElementsAre(1, 2, 3));
+  EXPECT_EQ(parking.Count(1s).at("rows"), 0);
+}
+
+TEST_F(FailingConsumerTest, AScheduleLosesNothing) {
+  for (const std::string row : {"1", "2", "3"}) {
+    ASSERT_THAT(SetSchedule(writer_, row, When::After(1s), {.data = row}), IsOk());
+  }
+
+  EXPECT_THAT(RowsAfterTheOutage(), UnorderedElementsAre(1, 2, 3));
 }
 
 TEST_F(FailingConsumerTest, AnAtLeastOnceChannelLosesNothing) {

@@ -35,6 +35,10 @@ inline constexpr Duration kFailurePause = std::chrono::milliseconds(250);
 // The time limit of the calls that a receiver or a subscriber makes by itself.
 inline constexpr Duration kCallTimeout = std::chrono::seconds(5);
 
+// A System counts its parked messages, and logs that it parks one or fails to, at most this often.
+inline constexpr Duration kParkedCountInterval = std::chrono::seconds(5);
+inline constexpr Duration kParkedLogInterval = std::chrono::minutes(1);
+
 // A hub that stops waits this long for the answers to its last writes.
 inline constexpr Duration kStopWait = std::chrono::seconds(2);
 

@@ -35,6 +35,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <variant>
 
@@ -56,16 +57,22 @@ struct ChannelClosed {
 namespace channel {
 
 struct FeedState;
+class Courier;
 
 struct FailedDelivery {
   Status error;
-  uint64_t sequence = 0;  // of the value's Origin
-  uint64_t tries = 0;     // this one included
-  bool can_repeat = false;
+  uint64_t sequence = 0;             // of the value's Origin
+  uint64_t tries = 0;                // this one included
+  const Courier* courier = nullptr;  // has the value; null if the delivery has consumed it
 };
 
-// Returns the pause before the next try of a value, or nothing to give the value up.
-using Redelivery = std::function<std::optional<Duration>(const FailedDelivery&)>;
+struct NextTry {
+  std::optional<Duration> pause = {};  // nothing: there is no further try
+  bool parked = false;                 // then the value counts as handled
+};
+
+// Decides what happens to a value that has failed. It may suspend.
+using Redelivery = std::function<NextTry(const FailedDelivery&)>;
 
 // The part of a feed that depends on the types.
 class Courier {
@@ -82,6 +89,10 @@ class Courier {
   virtual void* value() = 0;
   virtual const Origin& origin() const = 0;
   virtual void Announce(ChannelClosed closed) = 0;
+  // Append the bytes of that value, and replace it. They return false and an error unless the courier
+  // is for a subscription.
+  virtual bool Encode(std::string* bytes) const = 0;
+  virtual Status Decode(std::string_view bytes) = 0;
 };
 
 template <typename Api, typename T>
@@ -90,7 +101,7 @@ template <typename Api, typename... A>
 inline constexpr bool kTakesValues<Api, std::variant<A...>> =
     Accepts<Api, std::variant<A...>> || (Accepts<Api, A> && ...);
 
-template <typename T, typename Api>
+template <typename T, typename Api, bool kEncodes = false>
 class CourierOf final : public Courier {
  public:
   CourierOf(Receiver<T> receiver, Ref<Api> target)
@@ -129,6 +140,22 @@ class CourierOf final : public Courier {
 
   void Announce([[maybe_unused]] ChannelClosed closed) override {
     if constexpr (Accepts<Api, ChannelClosed>) target_.Tell(std::move(closed));
+  }
+
+  bool Encode([[maybe_unused]] std::string* bytes) const override {
+    if constexpr (kEncodes) {
+      return value_.has_value() && internal::EncodeBytes(*value_, bytes);
+    } else {
+      return false;
+    }
+  }
+
+  Status Decode([[maybe_unused]] std::string_view bytes) override {
+    if constexpr (kEncodes) {
+      return Codec<T>::Decode(bytes, std::addressof(value_.emplace()));
+    } else {
+      return absl::UnimplementedError("the feed has no codec");
+    }
   }
 
  private:

@@ -48,12 +48,14 @@ namespace channel {
 class HubState;
 struct WaitContext;
 
-// The parts of a hub that only Quern's own modules and simulations set. Both may be null.
+// The parts of a hub that only Quern's own modules and simulations set. All may be null.
 struct HubHooks {
   // Replaces the waits of plain threads (wait/parker.h).
   std::function<bool(Duration, const std::function<void(std::function<void()>)>&)> simulated_wait{};
   // Calls its argument so that the Refs which that decodes belong to a System.
   std::function<void(absl::FunctionRef<void()>)> decode_scope{};
+  // Gets the name and the type of the queue of each durable end that has been opened.
+  std::function<void(std::string_view name, std::string_view type)> on_queue{};
 };
 }  // namespace channel
 

@@ -29,6 +29,15 @@ inline constexpr std::string_view kChannelWaitingSends = "quern_channel_waiting_
 inline constexpr std::string_view kChannelCredits = "quern_channel_credits";
 inline constexpr std::string_view kChannelInFlight = "quern_channel_in_flight";
 
+// Gauges with the label "queue": the jobs and the dead letters of each durable queue that this process
+// has opened. All other parked messages are in the queue "quern.parked". A reading starts a new count,
+// so they lag by one reading.
+inline constexpr std::string_view kDurableJobs = "quern_durable_jobs";
+inline constexpr std::string_view kParkedMessages = "quern_parked_messages";
+// A gauge without a label: the producers, pools, durable subscriptions and feeds that have retried a
+// message for kStalledWarningAfter.
+inline constexpr std::string_view kDeliveryBlocked = "quern_delivery_blocked";
+
 }  // namespace quern::metric_names
 
 #endif  // QUERN_CHANNEL_METRIC_NAMES_H_

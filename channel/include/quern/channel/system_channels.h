@@ -25,7 +25,7 @@ class SystemChannels final : public SystemService, public Channels {
   // For System::Service().
   explicit SystemChannels(System& system);
 
-  // Calls Channels::SetDurableStore(), and remembers the store.
+  // Calls Channels::SetDurableStore(), and remembers the store. Messages are parked there, too.
   void SetDurableStore(const std::shared_ptr<DurableStore>& store);
   // Returns that store, for a DurableQueue<T>; null if there is none. A ClusterNode sets its own.
   std::shared_ptr<DurableStore> durable_store() const;

@@ -12,13 +12,12 @@
 #ifndef QUERN_CHANNEL_SYSTEM_TOPICS_H_
 #define QUERN_CHANNEL_SYSTEM_TOPICS_H_
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <type_traits>
 #include <utility>
-
-#include <absl/functional/function_ref.h>
 
 #include "quern/channel/feed.h"
 #include "quern/channel/topics.h"
@@ -54,8 +53,8 @@ class SystemTopics final : public SystemService, public Topics {
     static_assert(channel::kTakesValues<Api, Delivered>,
                   "the Api does not accept the values of this channel");
     return Listen(pattern, kWhole ? topic::kTopicType<T> : topic::kBareTopicType<T>, target.cell(),
-                  options, [&](channel::ReceiveHandle handle) {
-                    return std::make_unique<channel::CourierOf<Delivered, Api>>(
+                  options, topic::TypeNameOf<Delivered>(), [target](channel::ReceiveHandle handle) {
+                    return std::make_unique<channel::CourierOf<Delivered, Api, /*kEncodes=*/true>>(
                         Receiver<Delivered>(std::move(handle)), target);
                   });
   }
@@ -74,13 +73,14 @@ class SystemTopics final : public SystemService, public Topics {
  private:
   class Listeners;
   using Target = internal::CellPtr<internal::Cell>;
-  using MakeCourier = absl::FunctionRef<std::unique_ptr<channel::Courier>(channel::ReceiveHandle)>;
+  using MakeCourier = std::function<std::unique_ptr<channel::Courier>(channel::ReceiveHandle)>;
 
   Status Listen(std::string_view pattern, const topic::TopicType& type, const Target& target,
-                const SubscriptionOptions& options, MakeCourier make_courier);
+                const SubscriptionOptions& options, const std::string& delivered_type,
+                const MakeCourier& make_courier);
   Status Forget(std::string_view pattern, const std::string& type, const Target& target);
 
-  Logger& logger_;
+  System& system_;
   const std::unique_ptr<Listeners> listeners_;
 };
 

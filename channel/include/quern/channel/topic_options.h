@@ -48,6 +48,9 @@ struct SubscriptionOptions {
   // For an actor or grain with a durable subscription: a message on which its handler fails is
   // discarded after this many tries. 0: never; it holds up all later messages, and the log says so.
   int tries = 0;
+  // In place of `tries`: a message on which the handler has failed for this long is parked in the
+  // system's durable store, and later ones overtake it (docs/operate/parked.md).
+  Duration park_after = Duration::max();
 };
 
 struct PublishOptions {

@@ -45,6 +45,7 @@ inline constexpr size_t kPoolWorkersMax = 4096;
 inline constexpr int kWorkerSlotsMax = 1024;
 inline constexpr int kJobTriesDefault = 3;
 inline constexpr Duration kJobTimeoutDefault = std::chrono::minutes(1);
+inline constexpr Duration kJobParkAfterDefault = std::chrono::minutes(10);
 
 inline constexpr size_t kDeliveryWaitersMax = 4096;  // callers that wait for one producer or pool
 inline constexpr size_t kDeliveryDumpLinesMax = 1000;

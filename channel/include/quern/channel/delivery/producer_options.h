@@ -39,7 +39,7 @@ struct ProducerOptions {
   Duration confirm_timeout = kConfirmTimeoutDefault;
   // A message that the consumer refuses, or on which it throws, is given up after this many tries.
   // 0: never; it holds up all later messages. The default is kMessageTriesDefault for a producer with
-  // the callback on_given_up, and never for others. Errors that may pass use no try: UNAVAILABLE,
+  // the callback on_given_up and without `park_after`, and never for others. Errors that may pass use no try: UNAVAILABLE,
   // DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, ABORTED and CANCELLED.
   int tries = kTriesAutomatic;
   // The producer ends if its tries have brought no progress for this long. Its unconfirmed messages
@@ -47,6 +47,10 @@ struct ProducerOptions {
   Duration give_up_after = Duration::max();
   // After its handle is destroyed, the producer continues to send for at most this long.
   Duration linger = kProducerLingerDefault;
+  // A message that has used tries for this long is parked in the system's durable store, and later
+  // ones overtake it (docs/operate/parked.md). Without a store it holds them up. It excludes a limit
+  // of `tries`, and needs a type with a name.
+  Duration park_after = Duration::max();
 };
 
 struct ProducerStats {
@@ -58,6 +62,7 @@ struct ProducerStats {
   size_t unconfirmed = 0;
   size_t unconfirmed_bytes = 0;
   Status last_error = {};  // why the last batch was not confirmed; OK if it was
+  uint64_t parked = 0;
 };
 
 }  // namespace quern

@@ -49,7 +49,7 @@ class ReliableProducer {
   // Callbacks run one at a time on a worker, and not after the destructor of the handle. They must
   // neither wait nor destroy the handle. An actor keeps Self() in them, and tells it.
   struct Callbacks {
-    // All messages up to `sequence` are confirmed, except those that were given up.
+    // All messages up to `sequence` are confirmed, except those that were given up or parked.
     std::function<void(uint64_t sequence)> on_confirmed = nullptr;
     // A message is not sent any more. The log says so, too. Unless the consumer has refused it, it
     // may have been applied.
@@ -68,7 +68,9 @@ class ReliableProducer {
                                          ProducerOptions options = {}, Callbacks callbacks = {}) {
     delivery::EncodedCallbacks encoded{std::move(callbacks.on_confirmed), nullptr};
     if (callbacks.on_given_up != nullptr) {
-      if (options.tries == kTriesAutomatic) options.tries = kMessageTriesDefault;
+      if (options.tries == kTriesAutomatic && options.park_after == Duration::max()) {
+        options.tries = kMessageTriesDefault;
+      }
       encoded.on_given_up = [call = std::move(callbacks.on_given_up)](
                                 uint64_t sequence, std::string_view bytes, const Status& why) {
         T message{};
@@ -109,10 +111,10 @@ class ReliableProducer {
     return core_->TrySend(std::move(bytes));
   }
 
-  // Waits until all messages that were accepted before the call are confirmed or given up.
+  // Waits until all messages that were accepted before the call are confirmed, given up or parked.
   //   DEADLINE_EXCEEDED    Some are unconfirmed; the message says why. The producer continues.
-  //   FAILED_PRECONDITION  A message was given up since the last Flush(), or the producer has ended
-  //                        with unconfirmed messages.
+  //   FAILED_PRECONDITION  A message was given up or parked since the last Flush(), or the producer
+  //                        has ended with unconfirmed messages.
   //   CANCELLED            The calling actor is being stopped.
   Status Flush(Duration timeout) const { return core_->Flush(timeout); }
 

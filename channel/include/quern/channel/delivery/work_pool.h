@@ -9,7 +9,8 @@
 //   quern::Status added = pool.AddWorker(system.Spawn<Sieve>("first").value());
 //
 // Each job runs at least once or is given up, and is reported once. A job whose result was lost runs
-// again. Jobs begin in the order of their submission. They are in memory, and end with the pool.
+// again. Jobs begin in the order of their submission. They are in memory, and end with the pool, unless
+// they keep failing and are parked (work_pool_options.h).
 //
 // Thread-safe, for handlers and plain threads. Calls that wait suspend a handler and block a plain
 // thread. The handle is movable, and may outlive its System. Its destructor drops the jobs that
@@ -28,6 +29,7 @@
 
 #include "quern/channel/delivery/internal/work_pool_core.h"
 #include "quern/channel/delivery/work_pool_options.h"
+#include "quern/channel/internal/value_type.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/future.h"
@@ -74,6 +76,14 @@ class WorkPool {
         return read;
       };
     }
+    if constexpr (channel::CanTravel<Job>) {
+      type.stored_name = channel::WireTypeName<Job>::Get();
+      type.decode_job = [](std::string_view bytes) -> StatusOr<std::shared_ptr<delivery::AnyJob>> {
+        Job job{};
+        if (Status read = Codec<Job>::Decode(bytes, &job); !read.ok()) return read;
+        return std::make_shared<TypedJob>(std::move(job), nullptr);
+      };
+    }
     auto core = delivery::WorkPoolCore::Open(system, std::move(options), std::move(type));
     if (!core.ok()) return core.status();
     return WorkPool(*std::move(core), std::move(on_done));
@@ -90,7 +100,7 @@ class WorkPool {
 
   // Waits until all jobs that were accepted before the call have been reported.
   //   DEADLINE_EXCEEDED    Some have not ended. The pool continues.
-  //   FAILED_PRECONDITION  A job was given up since the last Flush(), or the pool has ended.
+  //   FAILED_PRECONDITION  A job was given up or parked since the last Flush(), or the pool has ended.
   //   CANCELLED            The calling actor is being stopped.
   Status Flush(Duration timeout) const { return core_->Flush(timeout); }
 
@@ -127,8 +137,15 @@ class WorkPool {
                      });
     }
     void Finish(const Status& status) override {
-      if (*on_done_ == nullptr) return;
+      if (on_done_ == nullptr || *on_done_ == nullptr) return;
       (*on_done_)(std::move(job_), status.ok() ? std::move(outcome_) : Outcome(status));
+    }
+    Status Encode([[maybe_unused]] std::string* bytes) const override {
+      if constexpr (channel::CanTravel<Job>) {
+        return internal::EncodeToStore(job_, bytes);
+      } else {
+        return absl::InvalidArgumentError("has no Codec or no name");
+      }
     }
 
    private:

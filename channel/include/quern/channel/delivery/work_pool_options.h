@@ -26,6 +26,10 @@ struct WorkPoolOptions {
   int tries = kTriesAutomatic;
   // Bounds each try. It is how long a worker that hangs keeps its job.
   Duration job_timeout = kJobTimeoutDefault;
+  // A job that has used tries for this long is parked in the system's durable store
+  // (docs/operate/parked.md). Only a pool without `tries` and OnDone parks, and only jobs with a Codec
+  // and a name. A job that is not parked keeps its place in the `capacity`, and runs again.
+  Duration park_after = kJobParkAfterDefault;
 };
 
 struct WorkPoolStats {
@@ -35,6 +39,7 @@ struct WorkPoolStats {
   uint64_t done = 0;
   uint64_t given_up = 0;
   uint64_t resent = 0;  // counts a job each time it goes to a worker again
+  uint64_t parked = 0;
 };
 
 }  // namespace quern

@@ -55,6 +55,7 @@ class OutboxState : public internal::WakeableState {
              const Status& encoded);
   Status Write(bool has_value);
   size_t DiscardFor(const GrainId& receiver);
+  void SetParkAfter(Duration time);
   OutboxStats Stats() const;
 
   uint32_t value_version() const { return value_version_; }

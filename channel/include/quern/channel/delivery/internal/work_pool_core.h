@@ -58,11 +58,16 @@ class AnyJob {
                            std::function<void(Status)> done) = 0;
   // Passes the job to the program: with its result if `status` is OK, else with that error.
   virtual void Finish(const Status& status) = 0;
+  // Appends the bytes for JobType::decode_job.
+  virtual Status Encode(std::string* bytes) const = 0;
 };
 
 struct JobType {
   std::string name;  // empty if jobs cannot travel
   Status (*decode_worker)(std::string_view bytes, AnyWorker* worker) = nullptr;
+  // These two are set if jobs can be stored, whatever their results are.
+  std::string stored_name;
+  StatusOr<std::shared_ptr<AnyJob>> (*decode_job)(std::string_view bytes) = nullptr;
 };
 
 class WorkPoolCore {

@@ -1,0 +1,152 @@
+#include "durable/parked_queues.h"
+
+#include <utility>
+
+#include "quern/channel/internal/durable_checks.h"
+#include "quern/channel/limits.h"
+#include "quern/runtime/codec.h"
+
+namespace quern::durable {
+namespace {
+
+Status NoStoreToParkIn() {
+  return absl::FailedPreconditionError(
+      "there is no durable store: run the node with a NATS control plane, or call "
+      "SystemChannels::SetDurableStore()");
+}
+
+}  // namespace
+
+void ParkedQueues::SetStore(const std::shared_ptr<DurableStore>& store) {
+  const absl::MutexLock lock(&mutex_);
+  store_ = store;
+}
+
+void ParkedQueues::Stop() {
+  const absl::MutexLock lock(&mutex_);
+  stopped_ = true;
+}
+
+std::shared_ptr<DurableStore> ParkedQueues::store() const {
+  const absl::MutexLock lock(&mutex_);
+  return stopped_ ? nullptr : store_.lock();
+}
+
+void ParkedQueues::Watch(std::string_view name, std::string_view type) {
+  const absl::MutexLock lock(&mutex_);
+  if (queues_.size() >= kChannelsMax && name != kParkedQueue) return;
+  const auto [queue, added] = queues_.try_emplace(std::string(name));
+  queue->second.type = type;
+  if (added) next_count_ = Time::min();
+}
+
+std::vector<std::string> ParkedQueues::Names() const {
+  if (store() == nullptr) return {};
+  std::vector<std::string> names{std::string(kParkedQueue)};
+  const absl::MutexLock lock(&mutex_);
+  for (const auto& [name, queue] : queues_) {
+    if (name != kParkedQueue) names.push_back(name);
+  }
+  return names;
+}
+
+StatusOr<QueueView> ParkedQueues::Open(const std::string& name, Duration timeout) {
+  std::shared_ptr<DurableStore> open = store();
+  if (open == nullptr) return NoStoreToParkIn();
+  if (name == kParkedQueue) Watch(kParkedQueue, kParkedType);
+  const absl::MutexLock lock(&mutex_);
+  const auto found = queues_.find(name);
+  if (found == queues_.end()) {
+    return absl::NotFoundError("this node has not opened the durable channel " + Quote(name));
+  }
+  return QueueView{std::move(open), {.name = name, .type = found->second.type}, timeout};
+}
+
+std::map<std::string, QueueDepth> ParkedQueues::Count(Duration patience) {
+  if (BeginCount() && patience > Duration::zero()) {
+    counted_.Await(context_, context_.DeadlineAfter(patience), [this] {
+      const absl::MutexLock lock(&mutex_);
+      return counting_ == 0;
+    });
+  }
+  std::map<std::string, QueueDepth> counts{{std::string(kParkedQueue), QueueDepth()}};
+  const absl::MutexLock lock(&mutex_);
+  for (const auto& [name, queue] : queues_) counts[name] = queue.depth;
+  return counts;
+}
+
+bool ParkedQueues::BeginCount() {
+  const std::shared_ptr<DurableStore> open = store();
+  std::map<std::string, Queue> queues;
+  {
+    const absl::MutexLock lock(&mutex_);
+    if (open == nullptr || counting_ != 0 || context_.Now() < next_count_) return false;
+    next_count_ = TimeAfter(context_.Now(), durable_limits::kParkedCountInterval);
+    queues = queues_;
+    counting_ = queues.size();
+  }
+  for (const auto& entry : queues) {
+    open->Depth({.name = entry.first, .type = entry.second.type}, durable_limits::kCallTimeout,
+                [self = shared_from_this(), name = entry.first](const StatusOr<QueueDepth>& depth) {
+                  self->OnCounted(name, depth);
+                });
+  }
+  return true;
+}
+
+// The last number stays while the store is unavailable, so that an alert does not end.
+void ParkedQueues::OnCounted(const std::string& name, const StatusOr<QueueDepth>& depth) {
+  {
+    const absl::MutexLock lock(&mutex_);
+    if (depth.ok()) queues_.at(name).depth = *depth;
+    --counting_;
+  }
+  counted_.NotifyAll();
+}
+
+void ParkedQueues::NoteRemoval(const std::string& name) {
+  const absl::MutexLock lock(&mutex_);
+  uint64_t& parked = queues_.at(name).depth.dead_letters;
+  if (parked > 0) --parked;
+  next_count_ = Time::min();
+}
+
+void ParkedQueues::Add(const ParkedLetter& letter, int tries, const Status& why,
+                       const Route::Done& done) {
+  StoredRecord stored{.record = {.type = std::string(kParkedType)},
+                      .tries = tries,
+                      .reason = why.ToString(absl::StatusToStringMode::kWithNoExtraData)};
+  const auto finish = [self = shared_from_this(), source = letter.source, reason = stored.reason,
+                       done](const StatusOr<DurableWrite>& written) {
+    self->OnAdded(source, reason, written.status());
+    done(written.status());
+  };
+  const StatusOr<QueueView> view = Open(std::string(kParkedQueue), durable_limits::kCallTimeout);
+  if (!view.ok()) return finish(view.status());
+  if (letter.stream != 0) stored.record.id = std::to_string(letter.stream);
+  DerivedCodec<ParkedLetter>::Encode(letter, &stored.record.bytes);
+  view->store->AddDeadLetter(view->queue, stored, view->timeout, finish);
+}
+
+void ParkedQueues::OnAdded(const std::string& source, const std::string& why, const Status& added) {
+  const absl::MutexLock lock(&mutex_);
+  if (stopped_) return;
+  if (added.ok()) {
+    ++queues_.at(std::string(kParkedQueue)).depth.dead_letters;
+    next_count_ = Time::min();
+  }
+  Throttle& throttle = added.ok() ? successes_ : failures_;
+  ++throttle.events;
+  if (context_.Now() < throttle.next) return;
+  throttle.next = TimeAfter(context_.Now(), durable_limits::kParkedLogInterval);
+  logger_.Log(LogLevel::kWarn,
+              added.ok() ? "a message that keeps failing is parked"
+                         : "a message that keeps failing cannot be parked, and is retried",
+              {{"of", source},
+               {"why", why},
+               {"since_last_line", std::exchange(throttle.events, 0)},
+               {added.ok() ? "advice" : "store",
+                added.ok() ? std::string("See it with: quern parked") : added.ToString()}});
+}
+
+}  // namespace quern::durable
