@@ -51,6 +51,7 @@ quern_cc_library(
     src/methods/listings.cc
     src/methods/method.cc
     src/methods/overview.cc
+    src/methods/parked.cc
     src/methods/prepared_message.cc
     src/methods/member_servers.cc
     src/methods/problems.cc
@@ -62,7 +63,7 @@ quern_cc_library(
     ${embedded}
     ${tls_source}
   DEPS quern::runtime quern::remoting quern::cluster quern::datacenter
-  PRIVATE_DEPS quern::admin_proto quern::support absl::str_format absl::strings absl::synchronization Boost::headers Threads::Threads ${tls_deps}
+  PRIVATE_DEPS quern::admin_proto quern::channel_actors quern::support absl::str_format absl::strings absl::synchronization Boost::headers Threads::Threads ${tls_deps}
   COLD)
 quern_unit(quern_admin http src/http)
 quern_unit(quern_admin methods src/methods src/cluster)

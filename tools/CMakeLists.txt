@@ -86,6 +86,7 @@ quern_cc_library(
     operate/message_body.cc
     operate/messages.cc
     operate/name_checks.cc
+    operate/parked.cc
     operate/session.cc
     operate/steering.cc
     operate/top.cc

@@ -38,6 +38,7 @@ int RunLabel(std::vector<std::string> arguments);
 int RunLogLevel(std::vector<std::string> arguments);
 int RunMembers(std::vector<std::string> arguments);
 int RunNew(std::vector<std::string> arguments);
+int RunParked(std::vector<std::string> arguments);
 int RunReplicas(std::vector<std::string> arguments);
 int RunStack(std::vector<std::string> arguments);
 int RunTell(std::vector<std::string> arguments);

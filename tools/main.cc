@@ -39,6 +39,7 @@ constexpr Command kCommands[] = {
     {"waits", "shows which handlers wait for what, with cycles", RunWaits},
     {"stack", "shows the stacks of handlers", RunStack},
     {"dead-letters", "shows messages that were not delivered", RunDeadLetters},
+    {"parked", "lists, replays and discards messages that kept failing", RunParked},
     {"timeline", "shows recent events", RunTimeline},
     {"config", "shows the settings of a node, or checks a file", RunConfig},
     {"describe", "shows the messages of a kind or an actor", RunDescribe},

@@ -140,6 +140,21 @@ groups:
           summary: "{{ $labels.job }} keeps losing messages ({{ $labels.reason }})"
           advice: "See them, and what to do: quern dead-letters"
 
+      - alert: QuernMessagesParked
+        expr: max by (job, queue) (quern_parked_messages) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has parked messages in {{ $labels.queue }}"
+          advice: "See, replay or discard them: quern parked"
+
+      - alert: QuernDeliveryBlocked
+        expr: sum by (job) (quern_delivery_blocked) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A receiver in {{ $labels.job }} keeps failing on a message"
+          advice: "Find the node, whose log has the error: quern check"
+
       - alert: QuernActorsRestart
         expr: sum by (job, class) (increase(quern_restarts_total[10m])) > 10
         for: 5m

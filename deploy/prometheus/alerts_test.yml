@@ -243,6 +243,29 @@ tests:
               summary: "quern-shop keeps losing messages (full)"
               advice: "See them, and what to do: quern dead-letters"
 
+  # A short outage of a receiver does not count.
+  - interval: 1m
+    input_series:
+      - {series: 'quern_delivery_blocked{job="quern-shop", instance="a"}', values: 1 1 0x8 1x10}
+      - {series: 'quern_parked_messages{job="quern-shop", instance="a", queue="mails"}', values: 0x10 2x10}
+    alert_rule_test:
+      - {alertname: QuernDeliveryBlocked, eval_time: 1m}
+      - alertname: QuernDeliveryBlocked
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quern-shop}
+            exp_annotations:
+              summary: "A receiver in quern-shop keeps failing on a message"
+              advice: "Find the node, whose log has the error: quern check"
+      - {alertname: QuernMessagesParked, eval_time: 5m}
+      - alertname: QuernMessagesParked
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quern-shop, queue: mails}
+            exp_annotations:
+              summary: "quern-shop has parked messages in mails"
+              advice: "See, replay or discard them: quern parked"
+
   # The restart of a node, which resets the counter, does not count.
   - interval: 1m
     input_series:

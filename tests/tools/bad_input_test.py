@@ -89,6 +89,10 @@ class ArgumentsTest(NoNodeTest):
             (["ask", "account/a", "M", "--header", "x"], "NAME=VALUE"),
             (["bench", "account/a", "M", "--duration", "1h"], "to 10s"),
             (["check", "--ready", "--alive"], "exclude each other"),
+            (["parked", "--discard"], "by their ids or with --all"),
+            (["parked", "--replay", "--all", "x"], "by their ids or with --all"),
+            (["parked", "--replay", "--discard", "--all"], "either --replay or --discard"),
+            (["parked", "--all"], "needs --replay or --discard"),
             (["completion", "tcsh"], "bash, zsh, fish"),
             (["\x1b[2J"], r'"\x1b[2J"'),
         ):

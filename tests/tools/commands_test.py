@@ -266,6 +266,46 @@ class SteeringTest(ClusterTest):
         self.wait_for_nodes()
 
 
+class ParkedTest(CommandTest):
+    def setUp(self):
+        self.cluster = Cluster()
+        self.addCleanup(self.cluster.close)
+        self.variables = {"QUERN_CLUSTER": self.cluster.name}
+        self.cluster.start("a")
+        self.cluster.start("b", ZOO_DEBTS="yes")
+        until("five parked messages", lambda: run("parked", "-o", "jsonl", env=self.variables).stdout.count("\n") == 5)
+
+    def problems(self):
+        return [problem["id"] for problem in json.loads(run("check", "--json", env=self.variables).stdout)["problems"]]
+
+    def test_messages_are_listed_replayed_and_discarded(self):
+        rows = self.json("parked")["messages"]
+        ids = [row["id"] for row in rows if row["source"] == 'work pool "debts"']
+        self.assertEqual((len(ids), {(row["node"], row["replayable"]) for row in rows}), (4, {("b", True)}))
+        first = self.json("parked", "--limit", "2")
+        self.assertEqual([row["id"] for row in first["messages"] + self.json("parked", "--after", first["next"])["messages"]],
+                         [row["id"] for row in rows])
+        text = self.quern("parked").stdout
+        self.assertRegex(text, ids[0] + r' +work pool "debts" .*Withdraw .*too little money; \\x1b\[2J')
+        self.assertRegex(text, r'channel "bills.* too little money')
+        self.assertNotIn("\x1b", text)
+        until("both problems", lambda: self.problems().count("messages_parked") == 2 and "deliveries_blocked" in self.problems())
+
+        self.assertIn("stays parked: too little money", self.quern("parked", "--replay", ids[0], code=1).stderr)
+        self.assertIn("is not open on this node", self.quern("parked", "--replay", ids[0], "--node", "a", code=1).stderr)
+        self.assertIn("Discarded 1 of 1 message", self.quern("parked", "--discard", ids[3]).stdout)
+        self.assertIn(ids[3], self.quern("parked", "--discard", ids[3], code=3).stderr)
+        self.assertIn("is not the id", self.quern("parked", "7", code=2).stderr)
+        for account in ("owing", "billed", "broke"):
+            self.quern("ask", f"account/{account}", "Deposit", '{"cents": 10}')
+        self.assertEqual(len(self.json("parked", "--replay", "--all")["ids"]), 4)
+
+        self.assertEqual(self.quern("ask", "account/owing", "Balance").stdout, "3\n")
+        until("the job", lambda: self.quern("ask", "account/billed", "Balance").stdout == "5\n")
+        self.assertIn("No message is parked", self.quern("parked").stderr)
+        until("the end of the problems", lambda: not {"messages_parked", "deliveries_blocked"} & set(self.problems()))
+
+
 class DownTest(CommandTest):
     def setUp(self):
         self.cluster = Cluster()

@@ -5,10 +5,13 @@
 #include <cstdint>
 #include <cstdlib>
 #include <iostream>
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "quern/channels.h"
 #include "quern/cluster_node.h"
+#include "quern/delivery.h"
 #include "quern/named_actors.h"
 #include "quern/quern.h"
 #include "quern/topics.h"
@@ -141,6 +144,34 @@ struct Guide : quern::Actor<GuideApi> {
   void On(const Note&) {}
 };
 
+// Withdraws from accounts without money: a pool and a durable channel park that, and another pool
+// keeps trying.
+class Debts {
+ public:
+  explicit Debts(quern::System& system)
+      : parks_(Pool::Open(system, {.name = "debts", .park_after = 0ms}).value()),
+        retries_(Pool::Open(system).value()),
+        feed_(system.Receive<Withdraw>("bills\x1b", {.delivery = kDurable, .tries_max = 1})
+                  .value()
+                  .ReceiveInto(system.Grain<AccountApi>("billed"))
+                  .value()) {
+    system.Grain<AccountApi>("owing").Ask(Note{"\x1b[2J"}).IgnoreError();
+    parks_.AddWorker(system.Grain<AccountApi>("owing")).IgnoreError();
+    for (const int32_t cents : {1, 2, 4, 1000}) parks_.Submit({cents}).IgnoreError();
+    retries_.AddWorker(system.Grain<AccountApi>("broke")).IgnoreError();
+    retries_.Submit({1}).IgnoreError();
+    system.Send<Withdraw>("bills\x1b", {.delivery = kDurable}).value().Send(Withdraw{5}).Wait();
+  }
+
+ private:
+  using Pool = quern::WorkPool<Withdraw, int32_t>;
+  static constexpr quern::DeliveryMode kDurable = quern::DeliveryMode::kDurable;
+
+  Pool parks_;
+  Pool retries_;
+  quern::Feed feed_;
+};
+
 }  // namespace zoo
 
 int main() {
@@ -156,6 +187,8 @@ int main() {
   }
   (*node)->Spawn<zoo::Keeper>("keeper").value();
   if (has_guide) quern::SpawnNamed<zoo::GuideApi>((*node)->system(), "main", "").value();
+  std::optional<zoo::Debts> debts;
+  if (std::getenv("QUERN_ZOO_DEBTS") != nullptr) debts.emplace((*node)->system());
   std::cout << "ready " << (*node)->admin_address() << std::endl;
   return (*node)->RunUntilSignal().ok() ? 0 : 1;
 }

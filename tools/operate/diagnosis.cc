@@ -178,7 +178,7 @@ int RunDeadLetters(std::vector<std::string> arguments) {
   }
   const int code = session.Show(response, DeadLettersText(response, session.terminal()));
   session.Remark("The nodes have had " + CountText(response.total(), "dead letter") +
-                 " since they started. Durable queues keep their own.");
+                 " since they started. For those of durable queues, see: quern parked");
   return code;
 }
 

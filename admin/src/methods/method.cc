@@ -65,11 +65,32 @@ std::unique_ptr<Message> Method::NewResponse() const {
 }
 
 std::span<const Method* const> Methods() {
-  static constexpr std::array kMethods = {
-      &kOverview,  &kActorList,       &kKindList,        &kGrainList,   &kExplain,  &kDescribe,
-      &kTop,       &kStack,           &kWaits,           &kDeadLetters, &kTimeline, &kConfig,
-      &kLogLevels, &kDatacenters,     &kSetLogLevel,     &kAsk,         &kTell,     &kBench,
-      &kDrain,     &kDrainDatacenter, &kLabelDatacenter, &kAcceptLoss,  &kDown};
+  static constexpr std::array kMethods = {&kOverview,
+                                          &kActorList,
+                                          &kKindList,
+                                          &kGrainList,
+                                          &kExplain,
+                                          &kDescribe,
+                                          &kTop,
+                                          &kStack,
+                                          &kWaits,
+                                          &kDeadLetters,
+                                          &kTimeline,
+                                          &kConfig,
+                                          &kLogLevels,
+                                          &kDatacenters,
+                                          &kParked,
+                                          &kSetLogLevel,
+                                          &kAsk,
+                                          &kTell,
+                                          &kBench,
+                                          &kDrain,
+                                          &kDrainDatacenter,
+                                          &kLabelDatacenter,
+                                          &kAcceptLoss,
+                                          &kReplayParked,
+                                          &kDiscardParked,
+                                          &kDown};
   return kMethods;
 }
 

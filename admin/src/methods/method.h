@@ -121,6 +121,7 @@ extern const Method kExplain, kDescribe, kAsk, kTell, kBench;
 extern const Method kConfig, kLogLevels, kSetLogLevel, kDrain, kDown;
 extern const Method kDatacenters, kDrainDatacenter, kLabelDatacenter;
 extern const Method kAcceptLoss;
+extern const Method kParked, kReplayParked, kDiscardParked;
 
 }  // namespace quern::admin
 

@@ -15,9 +15,11 @@
 #include "base/process_usage.h"
 #include "base/text.h"
 #include "methods/member_servers.h"
+#include "methods/parked.h"
 #include "methods/store_loss.h"
 #include "methods/store_risks.h"
 #include "methods/wait_graph.h"
+#include "quern/channel/metric_names.h"
 #include "quern/cluster/events.h"
 #include "quern/datacenter/global_plane_health.h"
 #include "quern/remoting/internal/socket.h"
@@ -38,7 +40,7 @@ constexpr size_t kLongMailbox = 1'000;
 constexpr size_t kSpareDescriptorsMin = 32;
 constexpr std::string_view kGlobalWritesLost = "global_writes_lost";
 constexpr std::string_view kEvictionWaits = "eviction_waits";
-// The admin port does not link the module of schedules, which has these metrics and this kind.
+// The module of schedules has these metrics and this kind.
 constexpr std::string_view kSchedules = "quern_schedules";
 constexpr std::string_view kSchedulesStalled = "quern_schedules_stalled";
 constexpr std::string_view kSchedulesFailing = "quern_schedules_failing";
@@ -145,7 +147,7 @@ void CheckSchedules(LocalNode& node, const MetricsSnapshot& metrics, const Probl
   }
 }
 
-// Ticks and the messages of outboxes are repeated without a limit, so no caller sees their errors.
+// Ticks and reliable messages are repeated without a limit, so no caller sees their errors.
 void CheckDeliveries(const MetricsSnapshot& metrics, const Problems& problems) {
   constexpr std::string_view kAdvice =
       "Its log names the receiver and the error. Correct that, or start a host of its kind.";
@@ -157,6 +159,13 @@ void CheckDeliveries(const MetricsSnapshot& metrics, const Problems& problems) {
   if (const auto count = static_cast<size_t>(metrics.Value(kOutboxesStalled)); count > 0) {
     problems.Add(kWarning, "outboxes_stalled",
                  StrCat("a receiver does not confirm the messages of ", Counted(count, "grain")),
+                 kAdvice);
+  }
+  if (const auto count = static_cast<size_t>(metrics.Value(metric_names::kDeliveryBlocked));
+      count > 0) {
+    problems.Add(kWarning, "deliveries_blocked",
+                 StrCat("a receiver keeps failing on a message of ", Counted(count, "sender"),
+                        " (producers, pools, durable subscriptions or feeds)"),
                  kAdvice);
   }
 }
@@ -424,6 +433,7 @@ void AddProblemsOfNode(LocalNode& node, const MetricsSnapshot& metrics,
   CheckSchedules(node, metrics, problems);
   CheckSchedulesLeft(node, metrics, problems);
   CheckDeliveries(metrics, problems);
+  AddParkedProblems(node, overview);
   CheckDescriptors(problems);
   CheckHandlers(node, waits, problems);
   CheckDeadLetters(node, problems);
