@@ -46,8 +46,8 @@ JobParker::JobParker(const WorkPoolOptions& options, std::string label, JobType 
       type_(std::move(type)) {}
 
 std::string JobParker::RouteTo(const AnyWorker& worker) const {
-  if (!name_.empty()) return absl::StrCat("pool\n", type_.stored_name, "\n", name_);
-  return absl::StrCat("worker\n", type_.stored_name, "\n", worker.path());
+  if (!name_.empty()) return absl::StrCat("pool\n", type_.name, "\n", name_);
+  return absl::StrCat("worker\n", type_.name, "\n", worker.path());
 }
 
 durable::RoutePtr JobParker::Offer(System& system, const AnyWorker& worker) const {
@@ -68,7 +68,7 @@ void JobParker::Park(System& system, const AnyJob& job, const AnyWorker& worker,
   ParkedLetter letter{.route = RouteTo(worker),
                       .source = name_.empty() ? label_ + " of " + worker.path() : label_,
                       .receiver = worker.path(),
-                      .type = type_.stored_name};
+                      .type = type_.name};
   if (const Status encoded = job.Encode(&letter.bytes); !encoded.ok()) return done(encoded);
   system.Service<Parking>().Park(std::move(letter), tries, why, done);
 }

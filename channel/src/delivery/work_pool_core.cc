@@ -29,7 +29,9 @@ Status ValidatePool(const WorkPoolOptions& options, const JobType& type) {
   if (options.park_after < Duration::zero()) return wrong("park_after must not be negative");
   if (options.park_after != kJobParkAfterDefault && options.park_after != Duration::max() &&
       !CanPark(options, type)) {
-    return wrong("park_after needs jobs with a Codec and a name, and excludes tries and on_done");
+    return wrong(
+        "park_after excludes tries and on_done, and needs jobs and results that can travel between "
+        "nodes");
   }
   return absl::OkStatus();
 }

@@ -2,6 +2,7 @@
 
 #include "quern/channel/internal/parking.h"
 
+#include <functional>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -291,6 +292,17 @@ TEST_F(ParkingTest, WithoutAStoreAPoolPushesBackAndAProducerBlocks) {
   EXPECT_THAT(pool.Flush(10s), IsOk());
   EXPECT_THAT(producer.Flush(10s), IsOk());
   EXPECT_THAT(table_.rows, SizeIs(4));
+}
+
+struct LocalApi : Protocol<void(std::function<void()>)> {};
+struct LocalJob {
+  Ref<LocalApi> reply_to;
+};
+
+TEST_F(ParkingTest, APoolWhoseJobsCannotBeStoredOpensUnlessItIsToPark) {
+  EXPECT_THAT(WorkPool<LocalJob>::Open(system()).value().Submit({}), IsOk());
+  EXPECT_THAT(WorkPool<LocalJob>::Open(system(), {.park_after = 1s}).status(),
+              StatusIs(Code::kInvalidArgument));
 }
 
 TEST_F(ParkingTest, AReceiverWithoutAHostCausesNoParking) {

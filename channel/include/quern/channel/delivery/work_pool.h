@@ -29,7 +29,6 @@
 
 #include "quern/channel/delivery/internal/work_pool_core.h"
 #include "quern/channel/delivery/work_pool_options.h"
-#include "quern/channel/internal/value_type.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/future.h"
@@ -48,6 +47,8 @@ class WorkPool {
   struct TakesJobs : Protocol<Result(Job)> {
     static constexpr std::string_view kKind = "quern.worker";
   };
+  static constexpr bool kCanPark =
+      internal::kCanBeRemote<TakesJobs> && std::is_default_constructible_v<Job>;
 
  public:
   // A Ref to any actor or grain whose Api lists Result(Job).
@@ -76,8 +77,7 @@ class WorkPool {
         return read;
       };
     }
-    if constexpr (channel::CanTravel<Job>) {
-      type.stored_name = channel::WireTypeName<Job>::Get();
+    if constexpr (kCanPark) {
       type.decode_job = [](std::string_view bytes) -> StatusOr<std::shared_ptr<delivery::AnyJob>> {
         Job job{};
         if (Status read = Codec<Job>::Decode(bytes, &job); !read.ok()) return read;
@@ -141,10 +141,10 @@ class WorkPool {
       (*on_done_)(std::move(job_), status.ok() ? std::move(outcome_) : Outcome(status));
     }
     Status Encode([[maybe_unused]] std::string* bytes) const override {
-      if constexpr (channel::CanTravel<Job>) {
+      if constexpr (kCanPark) {
         return internal::EncodeToStore(job_, bytes);
       } else {
-        return absl::InvalidArgumentError("has no Codec or no name");
+        return absl::InvalidArgumentError("the job cannot be stored");
       }
     }
 

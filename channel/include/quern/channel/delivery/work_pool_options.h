@@ -27,8 +27,8 @@ struct WorkPoolOptions {
   // Bounds each try. It is how long a worker that hangs keeps its job.
   Duration job_timeout = kJobTimeoutDefault;
   // A job that has used tries for this long is parked in the system's durable store
-  // (docs/operate/parked.md). Only a pool without `tries` and OnDone parks, and only jobs with a Codec
-  // and a name. A job that is not parked keeps its place in the `capacity`, and runs again.
+  // (docs/operate/parked.md). Only a pool without `tries` and OnDone parks, and only if its workers
+  // could be on other nodes. A job that is not parked keeps its place in `capacity`, and runs again.
   Duration park_after = kJobParkAfterDefault;
 };
 

@@ -65,8 +65,7 @@ class AnyJob {
 struct JobType {
   std::string name;  // empty if jobs cannot travel
   Status (*decode_worker)(std::string_view bytes, AnyWorker* worker) = nullptr;
-  // These two are set if jobs can be stored, whatever their results are.
-  std::string stored_name;
+  // Null if jobs cannot be parked.
   StatusOr<std::shared_ptr<AnyJob>> (*decode_job)(std::string_view bytes) = nullptr;
 };
 
