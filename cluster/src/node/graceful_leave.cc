@@ -139,11 +139,10 @@ bool GracefulLeave::PeersSendElsewhere() {
   const Time now = context_.options.clock->Now();
   if (!quiet_by_.has_value()) {
     quiet_by_ = TimeAfter(now, kLingerMax);
-    const auto unanswered = std::make_shared<const int>(0);
-    unanswered_notices_ = unanswered;
-    const auto notify = [&](const remoting::PeerAddress& peer) {
+    const auto notify = [this](const remoting::PeerAddress& peer) {
+      ++unanswered_notices_;
       context_.network->CallSystem(peer, Pack(v1::GrainsGone()), kLingerMax,
-                                   [unanswered](const auto&) {});
+                                   [this](const auto&) { --unanswered_notices_; });
     };
     std::ranges::for_each(context_.outsiders, notify);
     for (const Member& member : context_.view->members) {
@@ -151,7 +150,7 @@ bool GracefulLeave::PeersSendElsewhere() {
     }
   }
   const bool is_quiet =
-      unanswered_notices_.expired() && now >= parts_.receiver.last_forwarded() + kLinger;
+      unanswered_notices_ == 0 && now >= parts_.receiver.last_forwarded() + kLinger;
   if (!is_quiet && now < *quiet_by_) return false;
   parts_.receiver.StopForwardingAsks();
   AwaitPresentCalls();

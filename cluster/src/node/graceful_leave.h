@@ -99,7 +99,7 @@ class GracefulLeave {
   std::function<size_t()> end_more_;  // set while activations wait for their turn to end
   Time close_by_ = kNever;            // the member is removed then, even if grains are left
   std::optional<Time> quiet_by_;      // set once peers know that the grains are gone
-  std::weak_ptr<const int> unanswered_notices_;  // expires with the last answer to that
+  size_t unanswered_notices_ = 0;
   bool peers_send_elsewhere_ = false;
   bool gave_up_peers_ = false;
   bool retired_ = false;           // no new activations are started here
