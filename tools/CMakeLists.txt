@@ -81,6 +81,7 @@ quern_cc_library(
     operate/datacenters.cc
     operate/diagnosis.cc
     operate/down.cc
+    operate/end_grain.cc
     operate/lists.cc
     operate/local_bench.cc
     operate/message_body.cc

@@ -48,6 +48,7 @@ constexpr Command kCommands[] = {
     {"log-level", "shows or changes log levels", RunLogLevel},
     {"label", "shows or changes the labels of a datacenter", RunLabel},
     {"drain", "moves the grains off a node or a datacenter", RunDrain},
+    {"end", "ends a grain whose handler does not return", RunEnd},
     {"down", "removes a node from its cluster", RunDown},
     {"accept-loss", "lets grains start empty after their store has lost state", RunAcceptLoss},
     {"bench", "measures a message on a cluster, or this machine", RunBench},
@@ -69,6 +70,7 @@ constexpr std::pair<std::string_view, std::string_view> kPointers[] = {
      "Nodes log to standard error; \"quern log-level\" changes how much, and \"quern timeline\" "
      "shows events."},
     {"undrain", "Write \"quern drain NODE --undo\"."},
+    {"deactivate", "Did you mean \"end\"?"},
     {"evict", "Did you mean \"down\"?"},
     {"status", "Try \"quern check\", \"quern members\" or \"quern dev status\"."},
     {"nodes", "Did you mean \"members\"?"},

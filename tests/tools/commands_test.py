@@ -231,6 +231,15 @@ class TroubleTest(ClusterTest):
 
 
 class SteeringTest(ClusterTest):
+    def test_end_frees_a_stuck_grain(self):
+        self.quern("ask", "account/stuck", "Nap", "--timeout", "100ms", code=4)
+        until("the handler", lambda: "account/stuck" in run("stack", "account/stuck", env=self.variables).stdout)
+
+        self.assertRegex(self.quern("end", "account/stuck", "--timeout", "20s").stdout, r"^account/stuck has ended on [ab]\.\n$")
+
+        self.assertEqual(self.quern("ask", "account/stuck", "Balance").stdout, "0\n")
+        self.assertIn("is not active", self.quern("end", "account/never", code=3).stderr)
+
     def levels(self, *arguments):
         return {(row["node"], row["kind"]): row["level"] for row in self.json("log-level", *arguments)["levels"]}
 

@@ -38,7 +38,7 @@ COMMANDS = {
     "check": [], "datacenters": [], "accept-loss": [], "parked": [],
 }
 NEED_DATACENTERS = ("label",)  # datacenters_test.py has these
-REMOVE_NODES = ("down",)  # DownTest in commands_test.py has it
+REMOVE_NODES = ("down", "end")  # they remove a node or an activation; commands_test.py has them
 WITHOUT_NODE = ("new", "deploy", "keys", "certificates", "replicas", "completion", "manual", "dev")
 
 

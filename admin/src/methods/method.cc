@@ -84,7 +84,7 @@ std::span<const Method* const> Methods() {
                                           &kAsk,
                                           &kTell,
                                           &kBench,
-                                          &kDrain,
+                                          &kDrain, &kEndGrain,
                                           &kDrainDatacenter,
                                           &kLabelDatacenter,
                                           &kAcceptLoss,

@@ -118,7 +118,7 @@ extern const Method kOverview;
 extern const Method kActorList, kKindList, kGrainList;
 extern const Method kTop, kStack, kWaits, kDeadLetters, kTimeline;
 extern const Method kExplain, kDescribe, kAsk, kTell, kBench;
-extern const Method kConfig, kLogLevels, kSetLogLevel, kDrain, kDown;
+extern const Method kConfig, kLogLevels, kSetLogLevel, kDrain, kEndGrain, kDown;
 extern const Method kDatacenters, kDrainDatacenter, kLabelDatacenter;
 extern const Method kAcceptLoss;
 extern const Method kParked, kReplayParked, kDiscardParked;

@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "methods/method.h"
+#include "quern/runtime/end_by_force.h"
 #include "quern/runtime/log_levels.h"
 
 namespace quern::admin {
@@ -79,10 +80,31 @@ Status DrainNode(const Call& call, const v1::DrainRequest& request, v1::DrainRes
   return absl::OkStatus();
 }
 
+Status EndGrain(const Call& call, const v1::EndGrainRequest& request,
+                v1::EndGrainResponse& response) {
+  const std::string& target = request.target();
+  const size_t slash = target.find('/');
+  if (slash == 0 || slash == std::string::npos) {
+    return absl::InvalidArgumentError("\"" + target + "\" is no grain: write KIND/KEY");
+  }
+  const GrainId id(target.substr(0, slash), target.substr(slash + 1));
+  const StatusOr<ForcedEnd> ended = EndByForce(call.node.system, id, call.timeout);
+  if (!ended.ok()) return ended.status();
+  call.NoteChange(target,
+                  ended->abandoned ? "end by force, with a handler abandoned" : "end by force");
+  response.set_node(call.node.name);
+  response.set_target(target);
+  response.set_abandoned(ended->abandoned);
+  response.set_messages(static_cast<double>(ended->messages));
+  return absl::OkStatus();
+}
+
 using enum Method::Reach;
 
 }  // namespace
 
+constinit const Method kEndGrain = {
+    .name = "EndGrain", .reach = kOneNode, .answer = kTyped<EndGrain>};
 constinit const Method kConfig = {
     .name = "Config", .reach = kOneNode, .answer = kTyped<ListSettings>};
 constinit const Method kLogLevels = {.name = "LogLevels",

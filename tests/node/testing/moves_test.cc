@@ -178,7 +178,8 @@ class MovesTest : public ::testing::TestWithParam<std::tuple<int, int>> {
   std::optional<TestCluster> cluster_;
 };
 INSTANTIATE_TEST_SUITE_P(Seeds, MovesTest,
-                         ::testing::Combine(::testing::Values(1, 2, 11, 19), ::testing::Values(0, 40)));
+                         ::testing::Combine(::testing::Values(1, 2, 11, 19),
+                                            ::testing::Values(0, 40)));
 
 TEST_P(MovesTest, JoinsKeepTheOrderOfEachSender) {
   Start(PlacementStrategy::kHash);
