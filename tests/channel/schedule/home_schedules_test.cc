@@ -12,6 +12,7 @@
 #include "quern/runtime/fiber_group.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/logger.h"
+#include "quern/runtime/random.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/test_cluster.h"
 
@@ -133,6 +134,21 @@ class HomeSchedulesTest : public ::testing::Test {
     AwaitHolder("east");
   }
 
+  // Causes one of several faults, and ends it after up to 40 s.
+  void SufferAFault(Random& random) {
+    const uint64_t fault = random.Below(4);
+    const int node = static_cast<int>(random.Below(4));
+    if (fault == 0) cluster_->Crash(node);
+    if (fault == 1) cluster_->IsolateDatacenter(cluster_->DatacenterOf(node));
+    if (fault == 2) cluster_->StallGlobalStore();
+    if (fault == 3) cluster_->DrainDatacenter("west").IgnoreError();
+    cluster_->RunFor(static_cast<int>(random.Below(40'000)) * 1ms);
+    cluster_->Heal();
+    if (fault == 0) cluster_->Restart(node);
+    ASSERT_THAT(cluster_->Settle(), IsOk());
+    ASSERT_THAT(cluster_->UndrainDatacenter("west"), IsOk());
+  }
+
   bool open_ = true;
   datacenter::HomeRule rule_;
   std::set<std::string> hosts_ = {"west", "east"};
@@ -238,6 +254,33 @@ TEST_F(HomeSchedulesTest, ARollingRestartFailsNoChange) {
 
     EXPECT_THAT(results, SizeIs(2 * kChanges));
     EXPECT_THAT(results, Each(IsOk()));
+    cluster_.reset();
+  }
+}
+
+TEST_F(HomeSchedulesTest, RandomFaultsAndALossApplyEachTickAndMessageOnce) {
+  for (uint64_t seed = 1; seed <= 4 && !HasFailure(); ++seed) {
+    Start(seed);
+    const std::unique_ptr<Random> random = SeededRandom(seed);
+    SellToAClosedBook();
+    for (int key = 0; key < 4; ++key) {
+      ASSERT_THAT(SetSchedule(diary(kWest, key), "x", When::Every(3s),
+                              {.missed = MissedTicks::kDeliverAll}),
+                  IsOk());
+    }
+
+    for (int round = 0; round < 3; ++round) SufferAFault(*random);
+    cluster_->CrashDatacenter("west");
+    open_ = true;
+    cluster_->RunFor(3min);
+
+    ExpectEachSaleOnce();
+    for (int key = 0; key < 4; ++key) {
+      const std::vector<WallTime> dues = DuesOf(key, "x");
+      ASSERT_THAT(dues, ::testing::Not(IsEmpty()));
+      EXPECT_LT(cluster_->clock().WallNow() - dues.back(), 4s);
+      for (size_t i = 1; i < dues.size(); ++i) EXPECT_EQ(dues[i] - dues[i - 1], 3s) << i;
+    }
     cluster_.reset();
   }
 }
