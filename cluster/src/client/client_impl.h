@@ -43,6 +43,10 @@ class ClientImpl : public Client, private Locator, private remoting::NetworkHand
   // ---- Everything below, except StartNetwork() and AwaitMembers(): executor only
 
   // Locator
+  bool IsMemberSince(const remoting::ProcessId& process, uint64_t view_version) override {
+    const View* const view = context_.view.get();
+    return view != nullptr && view->version >= view_version && view->Find(process) != nullptr;
+  }
   void Locate(const GrainId& id, const Epoch& stale, Time deadline,
               std::function<void(StatusOr<Location>)> done) override;
 

@@ -52,6 +52,7 @@ void CallSender::AskThere(GrainCallPtr call, const Location& location) {
     chain.emplace_back(kAskerContinues);
   }
   call->asked = location.epoch;
+  call->asked_at = location.peer.process_id;
   call->caller = weak_from_this();
   parts_.network.AskBorrowed(location.peer, out.wire(),
                              [call = std::move(call)](remoting::UserReply& reply) {
@@ -182,10 +183,22 @@ Status CallSender::CheckSize(const GrainId& id, const RemoteMessage& message) co
   return WhyNotSent(what, body.size(), TellResult::kUnreachable, {}, bytes_max);
 }
 
+// The last reply of an activation may arrive after its successor has begun. If its host was still a
+// member by then, the directory has waited for its end, so the reply is not that of a stale owner.
+void CallSender::Complete(GrainCall& call, const remoting::UserReply& reply) const {
+  const Epoch& epoch = reply.sender.epoch;
+  const auto ended_in_order = [&](const Epoch& successor) {
+    return epoch == call.asked && successor.home_term == epoch.home_term &&
+           successor.incarnation == epoch.incarnation &&
+           parts_.locator.IsMemberSince(call.asked_at, successor.view_version);
+  };
+  quern::internal::CompleteAsk(std::move(call.message), reply.body, reply.sender, ended_in_order);
+}
+
 // Executor only.
 void CallSender::OnReply(const GrainCallPtr& call, const remoting::UserReply& reply) {
   const Epoch asked = call->asked;
-  if (reply.status.ok()) return std::move(call->message).Complete(reply.body, reply.sender);
+  if (reply.status.ok()) return Complete(*call, reply);
   // A reply that is signed by a grain comes from its handler. The message was run, whatever the
   // reason in the status says.
   const bool was_run = !reply.sender.grain.kind.empty();

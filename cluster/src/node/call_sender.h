@@ -24,6 +24,7 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
   using IfFull = OutgoingMessage::IfFull;
 
   struct Parts {
+    Locator& locator;
     remoting::Network& network;
     NetworkPort* local;  // null in a program that hosts no grains
     Executor& executor;
@@ -70,6 +71,7 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
   std::optional<Duration> FollowEnded(GrainCall& call, const Epoch& ended);
   std::optional<Duration> PauseForRoom(GrainCall& call, bool progress) const;
   bool IsFullHere(const GrainId& id) const;
+  void Complete(GrainCall& call, const remoting::UserReply& reply) const;
   void OnReply(const GrainCallPtr& call, const remoting::UserReply& reply);
   void RetryLater(const GrainCallPtr& call, const Status& why);
 

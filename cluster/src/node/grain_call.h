@@ -43,8 +43,9 @@ struct GrainCall {
 
   GrainId id;
   RemoteMessage message;
-  Epoch stale;  // the epoch of the location that proved wrong
-  Epoch asked;  // the epoch of the location that it was last sent to
+  Epoch stale;                     // the epoch of the location that proved wrong
+  Epoch asked;                     // the epoch of the location that it was last sent to
+  remoting::ProcessId asked_at{};  // the process of that location
   Rank rank;
   std::weak_ptr<void> caller;  // for the reply, whose callback has room for one pointer only
   int redirects = 0;

@@ -36,7 +36,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
         executor_(executor),
         clock_(clock),
         sender_(std::make_shared<CallSender>(
-            options, CallSender::Parts{network, local, executor, clock,
+            options, CallSender::Parts{locator, network, local, executor, clock,
                                        [this](const GrainCallPtr& call) { GetInLine(call); }})),
         flusher_(std::make_shared<RouteFlusher>(network, executor, clock)) {}
 
@@ -244,6 +244,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     }
     GrainCallPtr call = NewCall(shard, ask.target, std::move(ask.message));
     call->asked = location->epoch;
+    call->asked_at = location->peer.process_id;
     return call;
   }
 

@@ -68,6 +68,10 @@ class NodeImpl : public Node,
   // Locator
   void Locate(const GrainId& id, const Epoch& stale, Time deadline,
               std::function<void(StatusOr<Location>)> done) override;
+  bool IsMemberSince(const remoting::ProcessId& process, uint64_t view_version) override {
+    const View* const view = context_.view.get();
+    return view != nullptr && view->version >= view_version && view->Find(process) != nullptr;
+  }
   Epoch HostedHere(const GrainId& id) override {
     return directory_ == nullptr ? Epoch() : directory_->HostedEpoch(id);
   }

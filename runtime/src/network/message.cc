@@ -110,10 +110,17 @@ void RemoteMessage::Encode(std::string* out) const {
 }
 
 void RemoteMessage::Complete(std::string_view encoded_reply, const SenderStamp& from) && {
-  Envelope* envelope = std::move(*this).release();
+  internal::CompleteAsk(std::move(*this), encoded_reply, from, [](const Epoch&) { return false; });
+}
+
+void internal::CompleteAsk(RemoteMessage message, std::string_view encoded_reply,
+                           const SenderStamp& from,
+                           absl::FunctionRef<bool(const Epoch& successor)> ended_in_order) {
+  Envelope* envelope = std::move(message).release();
   if (envelope->is_ask()) {
-    Status fresh = ServicesOf(envelope).sender_epochs().Check(from);
-    if (!fresh.ok()) {
+    EpochGuard& epochs = ServicesOf(envelope).sender_epochs();
+    Status fresh = epochs.Check(from);
+    if (!fresh.ok() && !ended_in_order(epochs.Highest(from.grain))) {
       internal::DropEnvelope(envelope, std::move(fresh));
       return;
     }

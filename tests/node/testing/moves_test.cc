@@ -234,6 +234,45 @@ TEST_P(MovesTest, ARollingRestartKeepsTheOrderOfASenderInAnotherDatacenter) {
   ExpectAllInOrder(/*moves_min=*/kPeers);
 }
 
+// ---- Replies
+
+struct EchoApi : Protocol<void(Tick)> {
+  static constexpr std::string_view kKind = "echo";
+};
+struct Echo : Grain<EchoApi> {
+  void On(const Tick&) {
+    if (++handled == 20) DeactivateSoon();
+  }
+  int handled = 0;
+};
+
+// It asks 200 times, one after the other.
+struct Asker : Actor<Protocol<void(Tick)>> {
+  explicit Asker(std::vector<Status>* its_answers) : answers(its_answers) {}
+
+  void On(const Tick&, Context& context) const {
+    const Ref<EchoApi> echo = context.system().Grain<EchoApi>("echo");
+    for (int i = 0; i < 200; ++i) answers->push_back(echo.Ask(Tick{}));
+  }
+
+  std::vector<Status>* const answers;
+};
+
+TEST(LastReplyTest, ItIsAcceptedAlthoughTheSuccessorHasBegunOnTheAskersNode) {
+  std::vector<Status> answers;
+  TestCluster cluster(
+      {.nodes = 2,
+       .kinds = {KindOf<Echo>({.placement = {.strategy = PlacementStrategy::kRandom}})}});
+
+  for (int i = 0; i < 8; ++i) {
+    cluster.system(i % 2).Spawn<Asker>("asker-" + std::to_string(i), &answers).value().Tell(Tick{});
+  }
+  ASSERT_TRUE(cluster.RunUntil([&] { return answers.size() == 1'600; }));
+
+  std::erase_if(answers, [](const Status& answer) { return answer.ok(); });
+  EXPECT_THAT(answers, IsEmpty());
+}
+
 // ---- Balancing and the pace of a leave
 
 struct Wait {};

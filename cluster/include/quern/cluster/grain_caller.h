@@ -51,6 +51,11 @@ class Locator {
   // Returns the epoch of the grain's activation in this process, until its end has been reported to
   // the directory; otherwise zero. Executor only.
   virtual Epoch HostedHere(const GrainId& /*id*/) { return {}; }
+
+  // Returns true if the process is a member in a view that is at least that new. Executor only.
+  virtual bool IsMemberSince(const remoting::ProcessId& /*process*/, uint64_t /*view_version*/) {
+    return false;
+  }
 };
 
 class GrainCaller {

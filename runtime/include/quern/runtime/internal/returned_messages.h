@@ -9,20 +9,29 @@
 #ifndef QUERN_RUNTIME_INTERNAL_RETURNED_MESSAGES_H_
 #define QUERN_RUNTIME_INTERNAL_RETURNED_MESSAGES_H_
 
+#include <string_view>
 #include <utility>
+
+#include <absl/functional/function_ref.h>
 
 #include "quern/runtime/epoch.h"
 #include "quern/runtime/grain_id.h"
 
 namespace quern {
 class RemoteMessage;
-}
+struct SenderStamp;
+}  // namespace quern
 
 namespace quern::internal {
 
 // Returns true for an ask whose asker does not wait, and may send more before the answer comes.
 bool AskerContinues(const RemoteMessage& message);
 void SetAskerContinues(RemoteMessage& message);
+
+// Acts as RemoteMessage::Complete(). But a reply whose activation has a known successor is accepted if
+// `ended_in_order` returns true for the epoch of that successor.
+void CompleteAsk(RemoteMessage message, std::string_view encoded_reply, const SenderStamp& from,
+                 absl::FunctionRef<bool(const Epoch& successor)> ended_in_order);
 
 class ReturnedMessages {
  public:
