@@ -32,6 +32,15 @@ double Median(std::vector<double> values) {
   return *middle;
 }
 
+// Google Benchmark 1.8 replaced the field `error_occurred` with `skipped`.
+bool WasSkipped(const auto& run) {
+  if constexpr (requires { run.skipped; }) {
+    return run.skipped != decltype(run.skipped){};
+  } else {
+    return run.error_occurred;
+  }
+}
+
 // Prints the usual lines, and stores the results of all runs for the table.
 class TargetReporter : public benchmark::ConsoleReporter {
  public:
@@ -40,7 +49,7 @@ class TargetReporter : public benchmark::ConsoleReporter {
 
   void ReportRuns(const std::vector<Run>& runs) override {
     for (const Run& run : runs) {
-      if (run.run_type != Run::RT_Iteration || run.error_occurred) continue;
+      if (run.run_type != Run::RT_Iteration || WasSkipped(run)) continue;
       Figures& figures = measured_[run.run_name.function_name];
       figures["ns"].push_back(run.GetAdjustedRealTime() *
                               (1e9 / benchmark::GetTimeUnitMultiplier(run.time_unit)));
@@ -53,7 +62,7 @@ class TargetReporter : public benchmark::ConsoleReporter {
       const bool wanted = run.run_type == Run::RT_Iteration
                               ? run.repetitions <= 1
                               : run.aggregate_name == "median" || run.aggregate_name == "cv";
-      if (!wanted && !run.error_occurred) continue;
+      if (!wanted && !WasSkipped(run)) continue;
       shown.push_back(run);
       // Removes the suffix that tells how the time was measured.
       shown.back().run_name.time_type.clear();
