@@ -10,6 +10,7 @@
 #include "node/member_router.h"
 #include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
+#include "quern/cluster/node_extension.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/returned_messages.h"
@@ -76,6 +77,14 @@ Status Named(const std::string& node, const Status& status) {
   return quern::internal::Reworded(status, node + ": " + std::string(status.message()));
 }
 
+// A forwarded tell loses its epoch, and the node that forwards it may never have heard from the sender's
+// successor. So a tell from a former holder of a home is refused by its term alone.
+bool IsFromFormerHolder(const NodeOptions& own, const remoting::NodeIdentity& from,
+                        const Epoch& sender) {
+  return sender.home_term != 0 && own.extension != nullptr && from.datacenter != own.datacenter &&
+         own.extension->IsSuperseded(sender.home_term);
+}
+
 }  // namespace
 
 InboundMessages::InboundMessages(NodeContext& context, GrainCaller& caller, Locator& locator)
@@ -102,6 +111,7 @@ void InboundMessages::Receive(const remoting::NodeIdentity& from, remoting::User
     return batches_->Receive(wire, std::move(credit), std::move(replier));
   }
   const ActorPath actor = SplitActorPath(wire.actor_path);
+  const bool is_stale = !replier && IsFromFormerHolder(context_.options, from, wire.sender.epoch);
   ArrivedMessage arrived = Arrived(wire, wire.grain.kind.empty() ? actor.kind : wire.grain.kind);
   arrived.credit = std::move(credit);
   WayBack* back = nullptr;
@@ -115,6 +125,10 @@ void InboundMessages::Receive(const remoting::NodeIdentity& from, remoting::User
     if (back == nullptr) return;
     remoting::UserReply refusal{.status = Named(context_.options.node_id, message.status())};
     return std::move(back->replier).Send(refusal);
+  }
+  if (is_stale) {
+    return std::move(*message).Fail(WithReason(
+        absl::AbortedError("the home of its sender has moved since"), Reason::kStaleEpoch));
   }
   if (continues) quern::internal::SetAskerContinues(*message);
   if (wire.grain.kind.empty()) {

@@ -62,6 +62,7 @@ void HomeTable::Merge(const Tenures& tenures) {
     }
     digest_ ^= DigestOf(now);
     homes_[now.name] = now;
+    terms_[now.term % kTermsPerGeneration] = now.term;
     changes.emplace_back(std::move(before), now);
   }
   for (const auto& [before, now] : changes) {
@@ -72,6 +73,11 @@ void HomeTable::Merge(const Tenures& tenures) {
 const HomeInfo* HomeTable::Find(std::string_view home) const {
   const auto found = homes_.find(home);
   return found == homes_.end() ? nullptr : &found->second;
+}
+
+bool HomeTable::IsSuperseded(uint64_t term) const {
+  const auto found = terms_.find(term % kTermsPerGeneration);
+  return found != terms_.end() && term < found->second;
 }
 
 std::vector<HomeInfo> HomeTable::All() const {

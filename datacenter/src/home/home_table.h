@@ -41,6 +41,9 @@ class HomeTable {
   // Returns null if the home is unknown. Valid until the next Merge().
   const HomeInfo* Find(std::string_view home) const;
 
+  // Returns true if the home of this term has a later one.
+  bool IsSuperseded(uint64_t term) const;
+
   std::vector<HomeInfo> All() const;
   std::vector<HomeInfo> HeldBy(std::string_view datacenter) const;
 
@@ -52,6 +55,7 @@ class HomeTable {
 
  private:
   std::map<std::string, HomeInfo, std::less<>> homes_;
+  std::map<uint64_t, uint64_t> terms_;  // by their part that stands for the home
   uint64_t digest_ = 0;
   std::vector<Observer> observers_;
 };

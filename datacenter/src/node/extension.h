@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/message_table.h"
+#include "home/home_table.h"
 #include "quern/cluster/node_extension.h"
 #include "router/datacenter_ranking.h"
 #include "router/grain_inspector.h"
@@ -35,7 +36,8 @@ class Extension final : public cluster::NodeExtension {
   }
 
   // Begins the work, with the requests that have waited.
-  void Open(const HomeFinder& finder, HomeLocator& locator) {
+  void Open(const HomeFinder& finder, HomeLocator& locator, const HomeTable& homes) {
+    homes_ = &homes;
     finder_ = &finder;
     locator_ = &locator;
     for (const auto& request : std::exchange(waiting_, {})) request();
@@ -61,6 +63,9 @@ class Extension final : public cluster::NodeExtension {
     if (closed_) return;  // the directory is destroyed next, and answers its callers
     if (locator_ != nullptr) return locator_->FindTerm(id, std::move(done));
     waiting_.emplace_back([=, this] { NeedsTerm(id) ? FindTerm(id, done) : done(uint64_t{0}); });
+  }
+  bool IsSuperseded(uint64_t term) override {
+    return !closed_ && homes_ != nullptr && homes_->IsSuperseded(term);
   }
   void Inspect(const GrainId& id, Time deadline,
                std::function<void(StatusOr<cluster::Location>)> done) override {
@@ -130,6 +135,7 @@ class Extension final : public cluster::NodeExtension {
   cluster::NodeInterior* node_ = nullptr;
   const HomeFinder* finder_ = nullptr;
   HomeLocator* locator_ = nullptr;
+  const HomeTable* homes_ = nullptr;
   GrainInspector* inspector_ = nullptr;
   Gateways* gateways_ = nullptr;
   const Registry* registry_ = nullptr;

@@ -115,7 +115,7 @@ class NodeImpl : public Node {
     router_.scopes().OnView(cluster_->view());
     cluster_->ObserveViews([this](const cluster::ViewInfo& view) { OnView(view); });
     registry_.Observe([this] { OnDatacenters(); });
-    extension_->Open(*finder_, *locator_);
+    extension_->Open(*finder_, *locator_, homes_->table());
   }
 
   void InstallRouter() { system_.network_port().SetRouter(&router_); }
@@ -255,6 +255,9 @@ class NodeImpl : public Node {
     locator_->OnDatacenters();
     homes_->OnDatacenters();
     if (schedules_ != nullptr) schedules_->Update();
+    for (const DatacenterInfo& info : registry_.All()) {
+      extension_->node().OnFinalLevel(info.final_level);
+    }
     if (topics_) topics_->OnDatacenters(registry_.All());
   }
 

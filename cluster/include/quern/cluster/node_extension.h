@@ -63,6 +63,9 @@ class NodeInterior {
   // the first part of their tokens. The node grants none before the first call.
   virtual void RestartGlobalLocks(std::optional<uint64_t> incarnation) = 0;
 
+  // Takes the protocol level that is final in all datacenters.
+  virtual void OnFinalLevel(uint32_t /*level*/) {}
+
  protected:
   ~NodeInterior() = default;
 };
@@ -79,6 +82,9 @@ class NodeExtension : public Locator {
   // Act as the functions of DirectoryPort.
   virtual bool NeedsTerm(const GrainId& id) = 0;
   virtual void FindTerm(const GrainId& id, std::function<void(StatusOr<uint64_t>)> done) = 0;
+
+  // Returns true if the home of this term is known to have moved on.
+  virtual bool IsSuperseded(uint64_t /*term*/) { return false; }
 
   // Act as GrainDirectory::Inspect() and System::Explain() for a grain of any datacenter.
   virtual void Inspect(const GrainId& id, Time deadline,
