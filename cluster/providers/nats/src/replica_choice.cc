@@ -7,6 +7,7 @@ namespace {
 
 // Error codes of nats-server (server/errors.json).
 constexpr int kNotClustered = 10074;
+constexpr int kNeedsMaxBytes = 10113;
 constexpr int kNoLimitsForReplicas = 10120;
 
 }  // namespace
@@ -31,6 +32,8 @@ std::optional<int> ReplicaChoice::After(const std::string& stream, int tried, in
   }
   if (tried == 1) return std::nullopt;
   if (error_code == kNotClustered || error_code == kNoLimitsForReplicas) return 1;
+  // A server reports this first, and the advice for an operator should name replicas that can work.
+  if (error_code == kNeedsMaxBytes && servers_->Expected() == 1) return 1;
   if (error_code != kNoPeers || tried != kUsual) return std::nullopt;
   if (std::cmp_greater_equal(servers_->Expected(), kUsual)) return std::nullopt;
   if (!refused_since_.has_value()) refused_since_ = clock_.Now();
