@@ -31,6 +31,7 @@ constexpr char kPresets[] = R"file({
   "configurePresets": [
     {
       "name": "dev",
+      "generator": "Ninja",
       "binaryDir": "${sourceDir}/build",
       "cacheVariables": {"CMAKE_BUILD_TYPE": "Debug", "CMAKE_EXPORT_COMPILE_COMMANDS": "ON"}
     }
