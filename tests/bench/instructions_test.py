@@ -3,9 +3,11 @@
     instructions_test.py PROGRAM
 
 The limits lie 5 % above the figures of GCC 12 on x86-64. A commit that raises one states the reason.
+Other compilers and their libraries get 10 % more.
 """
 
 import json
+import pathlib
 import platform
 import re
 import shutil
@@ -32,7 +34,9 @@ def count(workload, size):
 class InstructionsTest(unittest.TestCase):
     @unittest.skipUnless(shutil.which("valgrind") and platform.machine() == "x86_64", "needs valgrind on x86-64")
     def test_a_message_costs_no_more_instructions_than_before(self):
-        for workload, limit in LIMITS.items():
+        is_gcc_12 = re.search(rb"GCC: \([^)]*\) 12\.", pathlib.Path(PROGRAM).read_bytes())
+        for workload, own_limit in LIMITS.items():
+            limit = own_limit if is_gcc_12 else own_limit * 11 // 10
             with self.subTest(workload=workload):
                 (few, first), (many, second) = count(workload, SMALL), count(workload, BIG)
                 each = (many - few) / (second - first)

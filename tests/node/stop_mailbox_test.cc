@@ -8,6 +8,7 @@
 
 #include "ledger_cluster.h"
 #include "quern/channels.h"
+#include "quern/runtime/memory_state_store.h"
 #include "quern/runtime/offload.h"
 #include "quern/testing/status_matchers.h"
 
@@ -83,13 +84,22 @@ struct Hoarder : Grain<BusyApi> {
   State<std::string> text{this};
 };
 
+struct SmallStore : MemoryStateStore {
+  void Save(const StateClaim& claim, StateSnapshot snapshot, Duration timeout,
+            std::function<void(StatusOr<StateClaim>)> done) override {
+    if (snapshot.data.size() > 100) return done(absl::InvalidArgumentError("too large"));
+    MemoryStateStore::Save(claim, std::move(snapshot), timeout, std::move(done));
+  }
+};
+
 TEST(StopReportTest, StopCountsTheSavesInOnDeactivateThatHaveFailed) {
-  const auto node =
-      ClusterNode::Start(
-          {.cluster = "stop-report", .kinds = {KindOf<Hoarder>()}, .log = LogLevel::kError})
-          .value();
+  SmallStore store;
+  const auto node = ClusterNode::Start({.cluster = "stop-report",
+                                        .kinds = {KindOf<Hoarder>({.state_store = &store})},
+                                        .log = LogLevel::kError})
+                        .value();
   ASSERT_THAT(node->Grain<BusyApi>("small").Ask(int64_t{1}, kPatience), IsOk());
-  ASSERT_THAT(node->Grain<BusyApi>("large").Ask(int64_t{16} << 20, kPatience), IsOk());
+  ASSERT_THAT(node->Grain<BusyApi>("large").Ask(int64_t{1000}, kPatience), IsOk());
 
   const Status stopped = node->Stop();
 

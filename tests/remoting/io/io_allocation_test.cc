@@ -5,6 +5,7 @@
 #include <string>
 
 #include <gtest/gtest.h>
+#include <openssl/opensslv.h>
 
 #include "remoting/io/socket_rig.h"
 #include "runtime/allocation_count.h"
@@ -13,6 +14,9 @@ namespace quern::remoting {
 namespace {
 
 constexpr int kSteps = 50;
+// OpenSSL 3.0 allocates four small blocks per record, and 3.5 six.
+constexpr int kLibsslBlocksPerRecord =
+    OPENSSL_VERSION_MAJOR == 3 && OPENSSL_VERSION_MINOR == 0 ? 4 : 6;
 
 // Returns the allocations of kSteps steps, each of which ends by raising `done`. Pools grow whenever
 // the threads meet in a new way, so the best of several rounds is the steady state.
@@ -56,8 +60,7 @@ using IoAllocationTest = EachRigTest;
 INSTANTIATE_TEST_SUITE_P(Rigs, IoAllocationTest, EachRigTest::Rigs(), EachRigTest::Name);
 
 TEST_P(IoAllocationTest, ReadsAndWritesAllocateNothingOutsideOpenSsl) {
-  // The libssl of OpenSSL 3.0 allocates four small blocks per record.
-  const int64_t per_record = std::get<Tls>(GetParam()) == Tls::kOn ? 4 : 0;
+  const int64_t per_record = std::get<Tls>(GetParam()) == Tls::kOn ? kLibsslBlocksPerRecord : 0;
   const auto offload = [](Stream& stream) { stream.Offload(std::make_shared<CopyingFilter>()); };
   SocketRig::Ends& ends = rig_.Connect(offload, offload);
   std::atomic<int> done = 0;
