@@ -56,6 +56,9 @@ struct ScheduleOptions {
   MissedTicks missed = MissedTicks::kDeliverLatest;
   // A tick that is not confirmed within this time is sent again. It also bounds the handler's asks.
   Duration timeout = kTickTimeoutDefault;
+  // A tick that its receiver refuses for this long is parked, and later ticks overtake it
+  // (docs/operate/parked.md). By default it holds up its schedule.
+  Duration park_after = Duration::max();
 };
 
 struct ScheduleInfo {

@@ -1,15 +1,28 @@
 #include "quern/channel/delivery/marks.h"
 
 #include <algorithm>
+#include <chrono>
 #include <limits>
+#include <optional>
 
 #include <absl/cleanup/cleanup.h>
+#include <absl/strings/str_cat.h>
 
+#include "delivery/tickets.h"
+#include "quern/channel/schedule/schedule_tick.h"
 #include "quern/runtime/internal/utf8.h"
 #include "quern/support/cause.h"
 
 namespace quern {
 namespace delivery {
+
+struct MarkLives {
+  uint64_t closed_through = 0;
+  uint64_t expired_through = 0;
+  // Per stream: its Life in the lowest two bits. Above them is 0 without a ticket, and otherwise 1 plus
+  // the distance from the mark to the ticket, which is short for an outbox.
+  std::vector<uint64_t> words = {};
+};
 
 // The stored form of Marks: a protobuf message.
 struct MarksRecord {
@@ -17,6 +30,7 @@ struct MarksRecord {
   uint64_t forgotten = 0;
   std::vector<uint64_t> streams;  // the most recent one last
   std::vector<uint64_t> marks;
+  std::optional<MarkLives> lives = {};  // a version that drops it treats all marks as counted
 };
 
 void EncodeParcel(const Parcel& parcel, std::string* out) {
@@ -43,16 +57,68 @@ void Refuse(const Status& why, Confirmation* confirmation) {
 
 }  // namespace
 
-// `handle` may suspend, and other handlers may change the entries meanwhile. So no reference to an
-// entry is kept across it.
 Confirmation Marks::ApplyEncoded(const delivery::Parcel& parcel,
                                  const std::function<Status(std::string_view)>& handle) {
   Confirmation confirmation;
-  if (parcel.first == 0 ||
-      parcel.first > std::numeric_limits<uint64_t>::max() - parcel.messages.size()) {
+  const uint64_t ticket = parcel.ticket.value_or(0);
+  if ((parcel.first == 0 && (ticket == 0 || !parcel.messages.empty())) ||
+      parcel.first > std::numeric_limits<uint64_t>::max() - parcel.messages.size() ||
+      ticket > delivery::kTicketMax) {
     Refuse(absl::InvalidArgumentError("the numbers of the batch are out of range"), &confirmation);
     return confirmation;
   }
+  if (parcel.first == 0) {
+    Close(parcel.stream, ticket);
+    return confirmation;
+  }
+  if (ticket == 0 || only_counts_) return ApplyMessages(parcel, handle);
+  if (Find(parcel.stream) == nullptr) {
+    if (const Status admitted = Admit(parcel, &confirmation); !admitted.ok()) {
+      Refuse(admitted, &confirmation);
+      return confirmation;
+    }
+  }
+  if (Entry& entry = Touch(parcel.stream, Life::kOpen); ticket > entry.ticket) {
+    entry.ticket = ticket;
+    entry.life = Life::kOpen;
+  }
+  confirmation = ApplyMessages(parcel, handle);
+  if (CountOpen() > kMarksCloseFrom) confirmation.awaits_close = true;
+  return confirmation;
+}
+
+Status Marks::ApplyTick(const ScheduleTick& tick, const std::function<Status()>& handle) {
+  const auto due = static_cast<uint64_t>(tick.due.time_since_epoch().count());
+  const uint64_t stream = delivery::StreamOfSchedule(tick.name, tick.was_parked ? due : 0);
+  const delivery::Parcel parcel{stream, due, {std::string()}};
+  if (tick.settled.has_value() && !only_counts_) {
+    for (Entry& entry : entries_) {
+      if (entry.life != Life::kOpen || entry.ticket != 0 || entry.stream == parcel.stream) continue;
+      const auto ends_it = [&](const schedule::TickId& settled) {
+        return settled.stream == entry.stream && settled.due >= entry.mark;
+      };
+      if (tick.settled->all_others || std::ranges::any_of(tick.settled->ticks, ends_it)) {
+        entry.life = Life::kClosed;
+      }
+    }
+    if (Find(parcel.stream) == nullptr) {
+      if (Status room = MakeRoom(delivery::TicketAt(tick.due)); !room.ok()) return room;
+    }
+    Touch(parcel.stream, Life::kOpen).life = Life::kOpen;
+    Trim(producers_max_);
+  }
+  Status handled;
+  const Confirmation confirmation =
+      ApplyMessages(parcel, [&](std::string_view) { return handled = handle(); });
+  if (confirmation.refusal_code == 0 || !handled.ok()) return handled;
+  return absl::UnavailableError("the receiver still handles an earlier tick of this schedule");
+}
+
+// `handle` may suspend, and other handlers may change the entries meanwhile. So no reference to an
+// entry is kept across it.
+Confirmation Marks::ApplyMessages(const delivery::Parcel& parcel,
+                                  const std::function<Status(std::string_view)>& handle) {
+  Confirmation confirmation;
   Entry& entry = Touch(parcel.stream);
   if (entry.applying) {
     confirmation.mark = entry.mark;
@@ -74,33 +140,96 @@ Confirmation Marks::ApplyEncoded(const delivery::Parcel& parcel,
       break;
     }
     confirmation.mark = sequence;
-    Touch(parcel.stream) = {parcel.stream, sequence, /*applying=*/true};
+    Entry& applied = Touch(parcel.stream);
+    applied.mark = sequence;
+    applied.applying = true;
   }
   return confirmation;
 }
 
-Marks::Entry& Marks::Touch(uint64_t stream) {
-  const auto found = std::find_if(entries_.rbegin(), entries_.rend(),
-                                  [stream](const Entry& entry) { return entry.stream == stream; });
-  if (found != entries_.rend()) {
-    std::rotate(std::prev(found.base()), found.base(), entries_.end());
+Status Marks::Admit(const delivery::Parcel& parcel, Confirmation* confirmation) {
+  if (Status room = MakeRoom(*parcel.ticket); !room.ok()) return room;
+  if (expired_through_ != 0 && parcel.since.value_or(0) <= expired_through_) {
+    return absl::FailedPreconditionError(
+        "the consumer may have applied this message, and has forgotten its sender after a week of "
+        "silence: park it, and replay it if its effect is missing");
+  }
+  if (*parcel.ticket > closed_through_) return absl::OkStatus();
+  // This ticket stays valid until all closed entries have left, so the sender does not starve.
+  uint64_t highest = closed_through_;
+  for (const Entry& entry : entries_) {
+    if (entry.life == Life::kClosed) highest = std::max(highest, entry.ticket);
+  }
+  confirmation->ticket_needed = highest + 1;
+  return absl::UnavailableError("the batch may be a late copy, so it needs a new ticket");
+}
+
+Status Marks::MakeRoom(uint64_t now) {
+  if (CountOpen() <= kMarksDefault) return absl::OkStatus();
+  constexpr auto kSilence = static_cast<uint64_t>(kMarkSilenceMax / std::chrono::microseconds(1));
+  forgotten_ += std::erase_if(entries_, [&](const Entry& entry) {
+    const uint64_t heard = entry.ticket != 0 ? entry.ticket : entry.mark / 1000;  // a due time
+    if (entry.life != Life::kOpen || entry.applying || heard + kSilence >= now) return false;
+    expired_through_ = std::max(expired_through_, entry.ticket);
+    return true;
+  });
+  if (CountOpen() < kMarksOpenMax) return absl::OkStatus();
+  return absl::ResourceExhaustedError(absl::StrCat("the consumer waits for one of its ",
+                                                   kMarksOpenMax, " senders to close its stream"));
+}
+
+// An entry with a higher ticket belongs to messages that were sent after the close.
+void Marks::Close(uint64_t stream, uint64_t ticket) {
+  Entry* const entry = Find(stream);
+  if (entry == nullptr || entry->ticket > ticket || only_counts_) return;
+  entry->ticket = ticket;
+  entry->life = Life::kClosed;
+  Trim(producers_max_);
+}
+
+Marks::Entry& Marks::Touch(uint64_t stream, Life life_if_new) {
+  if (Entry* const found = Find(stream)) {
+    std::rotate(found, found + 1, entries_.data() + entries_.size());
     return entries_.back();
   }
-  while (entries_.size() >= producers_max_) {
-    const auto oldest = std::ranges::find(entries_, false, &Entry::applying);
-    if (oldest == entries_.end()) break;
-    entries_.erase(oldest);
-    ++forgotten_;
-  }
-  return entries_.emplace_back(Entry{.stream = stream});
+  if (life_if_new != Life::kOpen) Trim(std::max<size_t>(producers_max_, 1) - 1);
+  return entries_.emplace_back(Entry{.stream = stream, .life = life_if_new});
+}
+
+Marks::Entry* Marks::Find(uint64_t stream) {
+  const auto found = std::ranges::find(entries_.rbegin(), entries_.rend(), stream, &Entry::stream);
+  return found == entries_.rend() ? nullptr : &*found;
+}
+
+size_t Marks::CountOpen() const {
+  return static_cast<size_t>(std::ranges::count(entries_, Life::kOpen, &Entry::life));
+}
+
+void Marks::Trim(size_t kept) {
+  size_t count = entries_.size() - CountOpen();
+  if (count <= kept) return;
+  std::erase_if(entries_, [&](const Entry& entry) {
+    if (count <= kept || entry.life == Life::kOpen || entry.applying) return false;
+    --count;
+    if (entry.life == Life::kCounted) ++forgotten_;
+    closed_through_ = std::max(closed_through_, entry.ticket);
+    return true;
+  });
 }
 
 void Codec<Marks>::Encode(const Marks& marks, std::string* out) {
   delivery::MarksRecord record{kMarksVersion, marks.forgotten_, {}, {}};
+  delivery::MarkLives lives{marks.closed_through_, marks.expired_through_};
+  bool has_lives = lives.closed_through != 0 || lives.expired_through != 0;
   for (const Marks::Entry& entry : marks.entries_) {
     record.streams.push_back(entry.stream);
     record.marks.push_back(entry.mark);
+    const uint64_t distance = entry.ticket - std::min(entry.ticket, entry.mark);
+    lives.words.push_back((entry.ticket == 0 ? 0 : distance + 1) << 2 |
+                          static_cast<uint64_t>(entry.life));
+    has_lives |= lives.words.back() != 0;
   }
+  if (has_lives) record.lives = std::move(lives);
   DerivedCodec<delivery::MarksRecord>::Encode(record, out);
 }
 
@@ -112,13 +241,24 @@ Status Codec<Marks>::Decode(std::string_view bytes, Marks* marks) {
     return absl::FailedPreconditionError("the marks have format " + std::to_string(record.version) +
                                          ", which needs a newer version of Quern");
   }
-  if (record.streams.size() != record.marks.size()) {
+  if (!record.lives.has_value() || marks->only_counts_) {
+    record.lives.emplace().words.resize(record.streams.size());
+  }
+  const std::vector<uint64_t>& words = record.lives->words;
+  if (record.streams.size() != record.marks.size() || record.streams.size() != words.size()) {
     return absl::DataLossError("malformed marks: not every producer has exactly one");
   }
   marks->forgotten_ = record.forgotten;
+  marks->closed_through_ = record.lives->closed_through;
+  marks->expired_through_ = record.lives->expired_through;
   marks->entries_.clear();
   for (size_t i = 0; i < record.streams.size(); ++i) {
-    marks->entries_.push_back({.stream = record.streams[i], .mark = record.marks[i]});
+    const uint64_t distance = words[i] >> 2;
+    marks->entries_.push_back(
+        {.stream = record.streams[i],
+         .mark = record.marks[i],
+         .ticket = distance == 0 ? 0 : record.marks[i] + distance - 1,
+         .life = std::min(static_cast<Marks::Life>(words[i] & 3), Marks::Life::kClosed)});
   }
   return absl::OkStatus();
 }

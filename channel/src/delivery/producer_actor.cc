@@ -184,7 +184,7 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
     // A batch belongs to many senders, so it does not carry the headers of the one that woke it.
     const HeaderScope no_headers{Headers()};
     const Time now = context.clock().Now();
-    ProducerQueue::Step step = queue_->Next(now);
+    ProducerQueue::Step step = queue_->Next(now, context.clock().WallNow());
     if (step.finished) return End(absl::OkStatus(), context);
     if (step.send.has_value()) {
       ask_ = consumer_.ask(*std::move(step.send), options().confirm_timeout,
@@ -217,6 +217,10 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
                               {"advice", "Call Flush() before a stop."}});
       }
       for (const GivenUp& message : *lost) Report(message, context);
+      if (std::optional<Parcel> close = queue_->Farewell()) {
+        const HeaderScope no_headers{Headers()};
+        consumer_.ask(*std::move(close), options().confirm_timeout, [](const auto&) {});
+      }
     }
     ask_.Cancel();
     context.system().Service<Census>().Remove(queue_);

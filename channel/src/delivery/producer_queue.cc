@@ -6,6 +6,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "delivery/retry.h"
+#include "delivery/tickets.h"
 
 namespace quern::delivery {
 
@@ -36,10 +37,11 @@ bool ProducerQueue::Close() {
   return !end_.has_value();
 }
 
-ProducerQueue::Step ProducerQueue::Next(Time now) {
+ProducerQueue::Step ProducerQueue::Next(Time now, WallTime wall) {
   const absl::MutexLock lock(&mutex_);
   Step step;
   if (!window_.has_value() || end_.has_value()) return step;
+  window_->Stamp(TicketAt(wall));
   step.send = window_->Next(now);
   step.park = window_->NextToPark(now);
   step.due = window_->due();
@@ -95,6 +97,13 @@ std::optional<std::vector<GivenUp>> ProducerQueue::End(const Status& why) {
   if (!window_.has_value()) return std::vector<GivenUp>();
   if (!window_->empty()) unreported_ = Ended();
   return window_->Abandon(stored_.has_value() ? window_->released() : 0, why);
+}
+
+// The stream of a durable producer continues with the next one of its name.
+std::optional<Parcel> ProducerQueue::Farewell() const {
+  const absl::MutexLock lock(&mutex_);
+  if (stored_.has_value() || !window_.has_value() || !window_->awaits_close()) return std::nullopt;
+  return CloseOf(window_->stream(), window_->ticket());
 }
 
 std::optional<Status> ProducerQueue::Result(const Await& await) {

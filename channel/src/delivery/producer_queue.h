@@ -57,7 +57,7 @@ class ProducerQueue final : public Counted {
   // Refuses further messages. Returns true if the actor has to be notified.
   bool Close();
 
-  Step Next(Time now);
+  Step Next(Time now, WallTime wall);
   Answered OnAnswer(const StatusOr<Confirmation>& answer, Time now);
   Answered OnParked(const Status& parked, Time now);
   // Returns an error if the producer has to end.
@@ -67,6 +67,9 @@ class ProducerQueue final : public Counted {
   // Ends the producer, and returns the messages that are lost with it. `why` is OK if it has finished.
   // Returns nothing if it has ended before.
   std::optional<std::vector<GivenUp>> End(const Status& why);
+
+  // Returns the parcel that closes the stream of an ended producer, if its consumer wants one.
+  std::optional<Parcel> Farewell() const;
 
   // Returns the answer to `await`, if it has one by now. A message that was given up or parked is
   // reported once.

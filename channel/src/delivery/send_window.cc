@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "delivery/retry.h"
+#include "delivery/tickets.h"
 #include "quern/runtime/check.h"
 #include "quern/support/cause.h"
 
@@ -24,7 +25,11 @@ Status RefusalOf(const Confirmation& confirmation) {
 }  // namespace
 
 SendWindow::SendWindow(const WindowOptions& options, Parcel record)
-    : options_(options), stream_(record.stream), first_(record.first) {
+    : options_(options),
+      stream_(record.stream),
+      first_(record.first),
+      ticket_(record.ticket),
+      since_(record.since) {
   QUERN_CHECK(first_ != 0);
   for (std::string& message : record.messages) Push(std::move(message));
   released_ = last();
@@ -41,6 +46,11 @@ uint64_t SendWindow::Push(std::string bytes) {
 
 void SendWindow::Release(uint64_t sequence) {
   released_ = std::max(released_, std::min(sequence, last()));
+}
+
+void SendWindow::Stamp(uint64_t clock) {
+  ticket_ = std::max({ticket(), clock, last(), uint64_t{1}});
+  if (sent_ < first_ || !since_.has_value()) since_ = ticket_;
 }
 
 std::optional<Parcel> SendWindow::Next(Time now) {
@@ -69,7 +79,11 @@ size_t SendWindow::NextBatchSize() const {
 }
 
 Parcel SendWindow::Slice(size_t count) const {
-  return {stream_, first_, {messages_.begin(), messages_.begin() + static_cast<ptrdiff_t>(count)}};
+  return {stream_,
+          first_,
+          {messages_.begin(), messages_.begin() + static_cast<ptrdiff_t>(count)},
+          ticket_,
+          since_};
 }
 
 std::string SendWindow::PopFront() {
@@ -84,6 +98,7 @@ std::string SendWindow::PopFront() {
 SendWindow::Outcome SendWindow::OnAnswer(const StatusOr<Confirmation>& answer, Time now) {
   QUERN_CHECK(asked_);
   asked_ = false;
+  if (ticket_.has_value()) ticket_ = std::max(*ticket_, TicketNeeded(answer));
   Outcome outcome;
   if (!answer.ok()) {
     OnError(answer.status(), now);
@@ -99,6 +114,7 @@ void SendWindow::OnConfirmation(const Confirmation& confirmation, Time now, Outc
   const bool probed = std::exchange(probing_, false);
   const Status suspicion = std::exchange(suspicion_, absl::OkStatus());
   stats_.duplicates += confirmation.duplicates;
+  awaits_close_ = confirmation.awaits_close.value_or(false);
   const bool progress = confirmation.mark >= first_;
   if (progress) {
     stats_.confirmed += confirmation.mark + 1 - first_;

@@ -71,6 +71,10 @@ class SendWindow {
   // share its number with another one after a crash.
   void Release(uint64_t sequence);
 
+  // Gives the batches tickets from now on, which follow `clock`. The owner calls it before Next() and
+  // Record(). An outbox does not, because its tickets have to be stored before they are used.
+  void Stamp(uint64_t clock);
+
   // Returns the batch to send now, if there is one. It may be empty: a probe.
   std::optional<Parcel> Next(Time now);
   // Takes the answer to the last batch, or the error of its ask.
@@ -102,6 +106,9 @@ class SendWindow {
   uint64_t first() const { return first_; }  // the oldest unconfirmed message, or the next one
   uint64_t last() const { return first_ - 1 + messages_.size() + abandoned_; }
   uint64_t released() const { return released_; }
+  uint64_t stream() const { return stream_; }
+  uint64_t ticket() const { return ticket_.value_or(0); }
+  bool awaits_close() const { return awaits_close_; }  // as in the last confirmation
   ProducerStats stats() const;
 
  private:
@@ -122,7 +129,10 @@ class SendWindow {
   size_t bytes_ = 0;
   size_t abandoned_ = 0;  // they stay between first() and last()
   uint64_t released_ = 0;
-  uint64_t sent_ = 0;  // the highest number that has been in a batch
+  uint64_t sent_ = 0;               // the highest number that has been in a batch
+  std::optional<uint64_t> ticket_;  // as in Parcel
+  std::optional<uint64_t> since_;
+  bool awaits_close_ = false;
 
   bool asked_ = false;
   size_t asked_messages_ = 0;

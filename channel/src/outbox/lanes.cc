@@ -1,13 +1,13 @@
 #include "outbox/lanes.h"
 
 #include <algorithm>
-#include <chrono>
 #include <iterator>
 #include <utility>
 
 #include <absl/strings/str_cat.h>
 
 #include "delivery/retry.h"
+#include "delivery/tickets.h"
 #include "quern/channel/schedule/limits.h"
 
 namespace quern::outbox {
@@ -64,7 +64,7 @@ Status Lanes::Load(LanesRecord record) {
   if (record.last > kNumberMax || record.inherited.value_or(0) > record.last) {
     return absl::DataLossError("the outbox has too high a number");
   }
-  last_ = record.last;
+  last_ = last_stored_ = record.last;
   if (record.era == era_) {
     stream_ = record.stream;
     inherited_ = record.inherited;
@@ -80,6 +80,9 @@ Status Lanes::Load(LanesRecord record) {
       return absl::DataLossError("the messages for " + to.receiver().ToString() + " are malformed");
     }
     Begin(to, std::move(parcels)).stored = true;
+  }
+  for (ClosingRecord& closing : record.closings) {
+    closings_.Add(++last_lane_, std::move(closing), /*stored=*/true);
   }
   return absl::OkStatus();
 }
@@ -122,9 +125,8 @@ Status Lanes::Fits(const std::vector<Outgoing>& messages) const {
 // All lanes of a type share a stream, so that a receiver keeps one mark for this grain. A new lane
 // begins above all earlier numbers; the clock makes that true even after the store has lost writes.
 void Lanes::Push(std::vector<Outgoing> messages, WallTime now) {
-  const int64_t clock =
-      std::chrono::floor<std::chrono::microseconds>(now.time_since_epoch()).count();
-  const uint64_t first = std::max(last_, static_cast<uint64_t>(std::max<int64_t>(clock, 0))) + 1;
+  last_ = std::max(last_, delivery::TicketAt(now));
+  const uint64_t first = last_ + 1;
   for (auto& [to, message] : messages) {
     const auto found = lanes_.find(to);
     Lane& lane = found != lanes_.end() ? found->second : Begin(to, {{StreamOf(to), first}});
@@ -151,12 +153,16 @@ LanesRecord Lanes::BeginWrite() {
     }
     lane.in_write = lane.window.last();
   }
+  record.closings = closings_.BeginWrite();
+  last_in_write_ = last_;
   outdated_ = false;
   trim_at_ = kNever;
   return record;
 }
 
 void Lanes::OnWritten() {
+  last_stored_ = last_in_write_;
+  closings_.OnWritten();
   for (auto& [to, lane] : lanes_) {
     if (!lane.in_write.has_value()) continue;
     lane.window.Release(*lane.in_write);
@@ -171,8 +177,14 @@ std::vector<Lanes::Send> Lanes::Next(Time now) {
     if (!lane.stored) continue;
     auto parcel = lane.window.Next(now);
     if (!parcel) continue;
-    sends.push_back({to, lane.id, *std::move(parcel)});
+    parcel->ticket = last_stored_;
+    parcel->since = parcel->first;
+    sends.push_back({to, lane.id, *std::move(parcel), lane.renewed});
     lane.slow_at = TimeAfter(now, kStalledWarningAfter);
+  }
+  for (const auto& [id, closing] : closings_.Next(now)) {
+    sends.push_back(
+        {closing.to, id, delivery::CloseOf(closing.stream, closing.ticket), /*urgent=*/true});
   }
   return sends;
 }
@@ -190,11 +202,20 @@ std::vector<Address> Lanes::TakeSlow(Time now) {
 
 Lanes::Event Lanes::OnAnswer(const Address& to, uint64_t lane_id,
                              const StatusOr<Confirmation>& answer, Time now) {
+  if (closings_.OnAnswer(lane_id, answer.ok(), now)) Outdate(TimeAfter(now, kOutboxTrimDelay));
   const auto found = lanes_.find(to);
   if (found == lanes_.end() || found->second.id != lane_id) return Event::kNone;
   Lane& lane = found->second;
   lane.slow_at = kNever;
   lane.slow = false;
+  // The write of the new ticket proves that no other activation has closed the stream.
+  lane.renewed = delivery::TicketNeeded(answer) != 0;
+  if (lane.renewed) {
+    last_ = std::max(last_, delivery::TicketNeeded(answer));
+    lane.stored = false;
+    lane.in_write.reset();
+    Outdate(now);
+  }
   StatusOr<Confirmation> taken = answer;
   // Only lost saves can have continued an inherited stream, and their messages came after these.
   if (taken.ok() && IsInherited(lane.window.first())) {
@@ -218,6 +239,10 @@ Lanes::Event Lanes::OnAnswer(const Address& to, uint64_t lane_id,
 }
 
 void Lanes::EndStream(const Address& to, Lane& lane, Time now) {
+  if (lane.window.awaits_close()) {
+    closings_.Add(++last_lane_, {to, lane.window.stream(), last_}, /*stored=*/false);
+    Outdate(TimeAfter(now, kDurableTrimDelay));
+  }
   if (lane.later.empty()) {
     lanes_.erase(to);
     return;
@@ -280,7 +305,7 @@ bool Lanes::TakeTrim(Time now) {
 }
 
 Time Lanes::NextEvent() const {
-  Time next = trim_at_;
+  Time next = std::min(trim_at_, closings_.NextEvent());
   for (const auto& [to, lane] : lanes_) {
     if (lane.stored) next = std::min({next, lane.window.due(), lane.slow_at});
   }
@@ -320,6 +345,7 @@ uint64_t Lanes::StreamOf(const Address& to) const {
 
 Lanes::Lane& Lanes::Begin(const Address& to, std::vector<delivery::Parcel> parcels) {
   lanes_.erase(to);
+  closings_.Remove(to, parcels.front().stream);
   Lane& lane = lanes_.try_emplace(to, ++last_lane_, std::move(parcels)).first->second;
   lane.window.set_park_after(hurried_ ? Duration() : park_after_);
   return lane;

@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "delivery/send_window.h"
+#include "outbox/closings.h"
 #include "outbox/record.h"
 #include "quern/channel/outbox/outbox_stats.h"
 
@@ -40,6 +41,7 @@ class Lanes {
     Address to;
     uint64_t lane = 0;
     delivery::Parcel parcel;
+    bool urgent = false;  // it must not wait behind the batches of other grains
   };
 
   struct Park {
@@ -76,7 +78,7 @@ class Lanes {
   LanesRecord BeginWrite();
   void OnWritten();
 
-  // Returns the batches to send now.
+  // Returns the batches and the closes to send now.
   std::vector<Send> Next(Time now);
   Event OnAnswer(const Address& to, uint64_t lane, const StatusOr<Confirmation>& answer, Time now);
 
@@ -125,6 +127,7 @@ class Lanes {
     std::vector<delivery::Parcel> later;  // the streams that follow when `window` is empty
     std::optional<uint64_t> in_write;     // the last message of the write under way
     bool stored = false;                  // a record has its stream
+    bool renewed = false;                 // its last batch needed a new ticket
     bool stalled = false;
     Time slow_at = kNever;  // of the batch under way
     bool slow = false;
@@ -141,11 +144,16 @@ class Lanes {
   const std::optional<Era> era_;
   uint64_t stream_;
   uint64_t last_ = 0;
+  // The ticket of a batch is `last_` as it is stored. So a stale activation has none above the tickets
+  // that its successor closes.
+  uint64_t last_stored_ = 0;
+  uint64_t last_in_write_ = 0;
   std::optional<uint64_t> inherited_;
   uint64_t last_lane_ = 0;
   Duration park_after_ = Duration::max();
   bool hurried_ = false;
   std::map<Address, Lane> lanes_;
+  Closings closings_;
   bool outdated_ = false;
   Time trim_at_ = kNever;
 };

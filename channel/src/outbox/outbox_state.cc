@@ -38,7 +38,7 @@ struct OutboxState::Parts {
 
   bool has_wake_up = false;  // this activation has stored the entry, and has not let it end
   bool sent_since_wake_up = false;
-  std::shared_ptr<void> active;  // while the record has messages
+  std::shared_ptr<void> active;  // while the record has messages or closings
 };
 
 OutboxState::OutboxState(GrainBase* grain, uint32_t value_version, std::vector<MessageType> types)
@@ -144,7 +144,7 @@ Status OutboxState::Parts::Admit(std::vector<Outgoing> messages,
 Status OutboxState::WriteRecord() {
   Record& record = parts_->record;
   record.outbox = parts_->relay->WithLanes([](Lanes& lanes) { return lanes.BeginWrite(); });
-  const bool has_messages = !record.outbox.lanes.empty();
+  const bool has_messages = record.outbox.has_work();
   Status written = record.value.exists || has_messages ? StateBase::Save() : StateBase::Clear();
   record.outbox = {};
   if (!written.ok()) return written;
@@ -177,13 +177,16 @@ Status OutboxState::DecodeValue(uint32_t from, std::string_view bytes) {
     return absl::FailedPreconditionError("its outbox has messages of the type " + lane.to.type +
                                          ": list that type in its StateWithOutbox");
   }
+  std::erase_if(record.outbox.closings, [&](const ClosingRecord& closing) {
+    return !parts_->relay->Sends(closing.to.type);
+  });
   parts_->record.value = std::move(record.value);
   if (const ValueRecord& value = parts_->record.value; value.exists) {
     const Status read = DecodeOwnValue(value.version, value.bytes);
     if (!read.ok()) return internal::StateDoesNotParse(versions, read);
   }
   if (from < kRecordVersion) return absl::OkStatus();
-  const bool has_messages = !record.outbox.lanes.empty();
+  const bool has_messages = record.outbox.has_work();
   Status loaded =
       parts_->relay->WithLanes([&](Lanes& lanes) { return lanes.Load(std::move(record.outbox)); });
   if (!loaded.ok()) return delivery::Prefixed("its outbox does not parse", loaded);

@@ -50,12 +50,22 @@ struct Era {
   bool operator==(const Era&) const = default;
 };
 
+// A stream whose receiver has confirmed all messages, and wants to be notified when that is stored.
+struct ClosingRecord {
+  Address to = {};
+  uint64_t stream = 0;
+  uint64_t ticket = 0;
+};
+
 struct LanesRecord {
   uint64_t stream = 0;  // a random number, from which the streams of new lanes are derived
-  uint64_t last = 0;    // the highest number that a message has had
+  uint64_t last = 0;    // the highest number that a message or a ticket has had
   std::vector<LaneRecord> lanes = {};
   std::optional<Era> era = {};             // of the writer, if its state is mirrored
   std::optional<uint64_t> inherited = {};  // the value of `last` when the era last changed
+  std::vector<ClosingRecord> closings = {};
+
+  bool has_work() const { return !lanes.empty() || !closings.empty(); }
 };
 
 struct ValueRecord {

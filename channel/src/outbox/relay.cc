@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "delivery/parked.h"
+#include "outbox/batch_slots.h"
 #include "quern/channel/schedule/limits.h"
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/helper_actor.h"
@@ -45,12 +46,17 @@ struct LaneParked {
   uint64_t lane = 0;
   Status result;
 };
+struct SlotTaken {
+  uint64_t lane = 0;
+  BatchSlots::Slot slot;
+};
 struct Alarm {};
 
 // A letter names its receiver, so all outboxes share the route of a type.
 std::string OutboxRoute(const std::string& type) { return "outbox\n" + type; }
 
-class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(Alarm)> {
+class RelayActor
+    : public Actor<RelayApi, void(Replied), void(LaneParked), void(SlotTaken), void(Alarm)> {
  public:
   RelayActor(System* system, GrainId grain, std::vector<MessageType> types,
              std::shared_ptr<SharedLanes> shared)
@@ -63,7 +69,7 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
 
   ~RelayActor() {
     lifetime_.End();
-    for (const auto& [lane, ask] : asks_) ask.Cancel();
+    for (const auto& [lane, batch] : batches_) batch.ask.Cancel();
   }
 
   void OnStart(Context& context) { context.PausePassivation(); }
@@ -84,7 +90,7 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
   }
 
   void On(const Replied& replied) {
-    asks_.erase(replied.lane);
+    batches_.erase(replied.lane);
     absl::ReleasableMutexLock lock(&shared_->mutex);
     const Lanes::Event event =
         shared_->lanes.OnAnswer(replied.to, replied.lane, replied.answer, system_.clock().Now());
@@ -104,7 +110,21 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
     SendWhatIsDue();
   }
 
+  void On(SlotTaken taken) {
+    const HeaderScope no_headers{Headers()};
+    Shipment& batch = batches_.at(taken.lane);
+    batch.slot = std::move(taken.slot);
+    Ask(batch);
+  }
+
  private:
+  // A batch that waits for a slot, or is under way.
+  struct Shipment {
+    Lanes::Send send;
+    BatchSlots::Slot slot = nullptr;
+    PendingAsk ask = {};  // it would delay the leave of the node
+  };
+
   void SendWhatIsDue() {
     // A batch belongs to many requests, so it does not carry the headers of one of them.
     const HeaderScope no_headers{Headers()};
@@ -118,7 +138,7 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
     unconfirmed_.Set(shared_->lanes.stats().unconfirmed);
     stalled_.Set(shared_->lanes.stalled() ? 1 : 0);
     lock.Release();
-    for (Lanes::Send& send : sends) Ask(std::move(send));
+    for (Lanes::Send& send : sends) Enqueue(std::move(send));
     for (Lanes::Park& park : parks) Park(std::move(park));
     for (const Address& to : slow) {
       system_.logger().Log(LogLevel::kWarn,
@@ -135,14 +155,26 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
     alarm_at_ = next;
   }
 
-  void Ask(Lanes::Send send) {
+  void Enqueue(Lanes::Send send) {
+    const uint64_t lane = send.lane;
+    Shipment& batch = batches_[lane] = {std::move(send)};
+    if (batch.send.urgent) return Ask(batch);
+    const auto later = lifetime_.Guard([self = Self(), lane](BatchSlots::Slot slot) {
+      self.Tell(SlotTaken{lane, std::move(slot)});
+    });
+    batch.slot = system_.Service<BatchSlots>().Take(batch.send.to.receiver(), later);
+    if (batch.slot != nullptr) Ask(batch);
+  }
+
+  void Ask(Shipment& batch) {
+    Lanes::Send& send = batch.send;
     // It may run on any thread, since it uses no member. The guard only avoids dead letters.
     const auto done = lifetime_.Guard(
         [self = Self(), to = send.to, lane = send.lane](StatusOr<Confirmation> answer) {
           self.Tell(Replied{to, lane, std::move(answer)});
         });
-    asks_[send.lane] = std::ranges::find(types_, send.to.type, &MessageType::name)
-                           ->ask(system_, send.to.receiver(), std::move(send.parcel), done);
+    batch.ask = std::ranges::find(types_, send.to.type, &MessageType::name)
+                    ->ask(system_, send.to.receiver(), std::move(send.parcel), done);
   }
 
   void Park(Lanes::Park park) {
@@ -177,8 +209,8 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
   const std::shared_ptr<SharedLanes> shared_;
   schedule::GaugeShare unconfirmed_;
   schedule::GaugeShare stalled_;
-  Deferred<void> waiter_;                // the grain has one write at a time
-  std::map<uint64_t, PendingAsk> asks_;  // by lane; they would delay the leave of the node
+  Deferred<void> waiter_;                 // the grain has one write at a time
+  std::map<uint64_t, Shipment> batches_;  // by lane
   support::Lifetime lifetime_;
   TimerId alarm_ = 0;
   Time alarm_at_ = kNever;

@@ -14,6 +14,7 @@ list(
   src/schedule/forwarder.cc
   src/schedule/hosting.cc
   src/schedule/page_store.cc
+  src/schedule/parked_ticks.cc
   src/schedule/recurrence.cc
   src/schedule/schedule_table.cc
   src/schedule/schedule_tick.cc

@@ -18,6 +18,7 @@
 #include "quern/runtime/logger.h"
 #include "quern/schedules.h"
 #include "schedule/counters.h"
+#include "schedule/parked_ticks.h"
 #include "schedule/shard_grain.h"
 #include "schedule/shard_protocol.h"
 
@@ -153,6 +154,7 @@ Status Host(System& system, Site site) {
   const Status hosted = HostShards(system, site);
   if (absl::IsAlreadyExists(hosted))
     return absl::AlreadyExistsError("schedules are hosted already");
+  OfferTickRoute(system);
   return hosted.ok() ? system.Spawn<ShardKeeper>(quern::internal::HelperOptions(), kShardKind, site)
                            .status()
                      : hosted;

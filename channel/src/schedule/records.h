@@ -4,6 +4,7 @@
 #define QUERN_CHANNEL_SRC_SCHEDULE_RECORDS_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -34,7 +35,8 @@ struct Definition {
   Timing timing = {};
   std::string data = {};
   MissedTicks missed = MissedTicks::kDeliverLatest;
-  int64_t timeout = 0;  // nanoseconds
+  int64_t timeout = 0;                     // nanoseconds
+  std::optional<int64_t> park_after = {};  // likewise; absent: never
 
   bool operator==(const Definition&) const = default;
 };

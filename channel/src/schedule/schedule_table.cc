@@ -1,11 +1,13 @@
 #include "schedule/schedule_table.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include <absl/strings/str_cat.h>
 
 #include "delivery/retry.h"
+#include "delivery/tickets.h"
 
 namespace quern::schedule {
 namespace {
@@ -46,6 +48,9 @@ StatusOr<Recurrence> CheckDefinition(const Definition& definition) {
   }
   if (definition.timeout <= 0 || Duration(definition.timeout) > kTickTimeoutMax) {
     return absl::InvalidArgumentError("its timeout must be above zero, and at most 24 hours");
+  }
+  if (definition.park_after.value_or(0) < 0) {
+    return absl::InvalidArgumentError("its park_after must not be negative");
   }
   if (definition.missed > MissedTicks::kSkip) {
     return absl::InvalidArgumentError("this version of Quern does not know its MissedTicks");
@@ -215,6 +220,10 @@ std::optional<ScheduleTable::Delivery> ScheduleTable::Next(Moment now) {
       continue;
     }
     slot.set_again = false;
+    if (!slot.blame.to_park.ok()) {
+      const ScheduleTick tick{id.name, slot.sent, slot.definition.data, slot.next};
+      return Delivery{*number, id.receiver(), tick, {}, slot.blame.to_park, slot.failures};
+    }
     const MissedTicks missed = slot.definition.missed;
     slot.sent =
         missed == MissedTicks::kDeliverAll ? slot.next : slot.rule->Latest(slot.next, now.wall);
@@ -224,9 +233,10 @@ std::optional<ScheduleTable::Delivery> ScheduleTable::Next(Moment now) {
       continue;
     }
     latest_sent_ = std::max(LatestSent(now.wall), slot.sent);
+    Settlement settled{settled_.Take(ReceiverNumber(id), *number), IsOnlyOne(place)};
     return Delivery{*number,
                     id.receiver(),
-                    {id.name, slot.sent, slot.definition.data, slot.next},
+                    {id.name, slot.sent, slot.definition.data, slot.next, std::move(settled)},
                     Duration(slot.definition.timeout)};
   }
   return std::nullopt;
@@ -234,12 +244,14 @@ std::optional<ScheduleTable::Delivery> ScheduleTable::Next(Moment now) {
 
 uint32_t ScheduleTable::OnAnswer(uint64_t number, const StatusOr<bool>& answer, Time now) {
   queue_.Finish(number);
+  const SettledTicks::Ticks taken = settled_.Finish(number);
   const auto found = by_number_.find(number);
   if (found == by_number_.end()) return 0;
   const Place place = found->second;
   auto& [id, slot] = *place;
   if (!answer.ok()) {
-    slot.last_error = answer.status();
+    for (const auto& tick : taken) settled_.Add(ReceiverNumber(id), tick);
+    NoteFailure(slot, answer.status(), now);
     const Duration pause = RetryPause(++slot.failures, number);
     if (!slot.paused && !unstored_.contains(number)) {
       queue_.Add(number, ReceiverNumber(id), TimeAfter(now, pause));
@@ -247,10 +259,15 @@ uint32_t ScheduleTable::OnAnswer(uint64_t number, const StatusOr<bool>& answer, 
     if (!slot.paused && slot.failures >= kFailuresBeforeWarning) failing_.insert(number);
     return slot.failures;
   }
+  slot.blame = {};
   if (slot.set_again) {
     if (slot.paused || unstored_.contains(number)) return 0;
     queue_.Add(number, ReceiverNumber(id), TimeAfter(now, RetryPause(++slot.repeats, number)));
   } else if (!id.is_wake_up()) {
+    if (!IsOnlyOne(place)) {
+      const auto due = static_cast<uint64_t>(Nanoseconds(slot.sent));
+      settled_.Add(ReceiverNumber(id), {delivery::StreamOfSchedule(id.name), due});
+    }
     Advance(place, slot.sent);
   } else if (*answer) {
     Erase(place);
@@ -260,6 +277,20 @@ uint32_t ScheduleTable::OnAnswer(uint64_t number, const StatusOr<bool>& answer, 
     queue_.Add(number, ReceiverNumber(id), TimeAfter(now, kOutboxWakeEvery));
   }
   return 0;
+}
+
+void ScheduleTable::NoteFailure(Slot& slot, const Status& error, Time now) {
+  Blame& blame = slot.blame;
+  if (!blame.to_park.ok()) {
+    slot.last_error = delivery::Prefixed("park its tick", error);
+    blame.may_be_parked |= absl::IsDeadlineExceeded(error);
+    if (!blame.may_be_parked) blame.to_park = absl::OkStatus();
+    return;
+  }
+  slot.last_error = error;
+  if (!slot.definition.park_after.has_value() || delivery::MayPass(error)) return;
+  blame.since = std::min(blame.since, now);
+  if (now - blame.since >= Duration(*slot.definition.park_after)) blame.to_park = error;
 }
 
 std::optional<ScheduleTable::Row> ScheduleTable::FirstStalled() const {
@@ -323,6 +354,7 @@ void ScheduleTable::Renumber(Place place) {
 
 void ScheduleTable::Erase(Place place) {
   const Slot& slot = place->second;
+  if (IsOnlyOne(place)) settled_.Forget(ReceiverNumber(place->first));
   queue_.Remove(slot.number);
   unstored_.erase(slot.number);
   stalled_.erase(slot.number);
@@ -338,6 +370,7 @@ void ScheduleTable::Advance(Place place, WallTime time) {
   Slot& slot = place->second;
   slot.next = slot.rule->FirstAfter(slot.next, time);
   slot.failures = 0;
+  slot.blame = {};
   failing_.erase(slot.number);
   slot.last_error = absl::OkStatus();
   slot.next == kNoTick ? Erase(place) : NoteChange(place);
@@ -347,6 +380,15 @@ void ScheduleTable::NoteChange(Place place) {
   queue_.Remove(place->second.number);
   unstored_.insert(place->second.number);
   changed_pages_.insert(place->second.page);
+}
+
+bool ScheduleTable::IsOnlyOne(Place place) const {
+  const auto is_sibling = [&](Slots::const_iterator other) {
+    return other != slots_.end() && !other->first.is_wake_up() &&
+           other->first.key == place->first.key && other->first.kind == place->first.kind;
+  };
+  return !is_sibling(std::next(place)) &&
+         (place == slots_.begin() || !is_sibling(std::prev(place)));
 }
 
 WallTime ScheduleTable::LatestSent(WallTime now) const {

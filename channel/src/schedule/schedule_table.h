@@ -23,6 +23,7 @@
 #include "schedule/due_queue.h"
 #include "schedule/records.h"
 #include "schedule/recurrence.h"
+#include "schedule/settled_ticks.h"
 
 namespace quern::schedule {
 
@@ -40,6 +41,8 @@ class ScheduleTable {
     GrainId receiver;
     ScheduleTick tick;  // without a name for a wake-up entry
     Duration timeout{};
+    Status park_for = {};  // unless it is OK, the tick is parked instead of sent
+    uint32_t failures = 0;
   };
 
   struct Row {
@@ -94,6 +97,13 @@ class ScheduleTable {
   uint32_t pages_in_use() const;
 
  private:
+  // The refusals of a schedule's present tick, if it may be parked.
+  struct Blame {
+    Time since = kNever;
+    Status to_park = {};         // the last one, if parking is the next step
+    bool may_be_parked = false;  // so the receiver must not get the tick before its replay
+  };
+
   struct Slot {
     Definition definition;
     StatusOr<Recurrence> rule;
@@ -106,11 +116,13 @@ class ScheduleTable {
     bool set_again = false;  // since its single tick was last sent
     bool paused = false;
     Status last_error = {};
+    Blame blame = {};
   };
   using Slots = std::map<ScheduleId, Slot>;
   using Place = Slots::iterator;
 
   static Entry EntryOf(const Slots::value_type& slot);
+  static void NoteFailure(Slot& slot, const Status& error, Time now);
 
   void Restore(Place place, Entry entry, uint32_t page);
   void NoteLatestSent(const Page& page, WallTime now);
@@ -122,6 +134,8 @@ class ScheduleTable {
   void Advance(Place place, WallTime time);
   // Takes the schedule out of the queue until its page is stored.
   void NoteChange(Place place);
+  // Returns true if the receiver has no other schedule. Its wake-up entry does not count.
+  bool IsOnlyOne(Place place) const;
   // Returns the due time of the latest tick, unless the clock has since been set far back.
   WallTime LatestSent(WallTime now) const;
 
@@ -136,6 +150,7 @@ class ScheduleTable {
   std::set<uint64_t> failing_;   // numbers that failing() counts
   WallTime latest_sent_;
   DueQueue queue_;
+  SettledTicks settled_;
 };
 
 }  // namespace quern::schedule

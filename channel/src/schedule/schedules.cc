@@ -89,7 +89,8 @@ ScheduleInfo InfoOf(const ListedEntry& row) {
   return {.receiver = row.entry.id.receiver(),
           .name = row.entry.id.name,
           .when = When(definition.timing),
-          .options = {definition.data, definition.missed, Duration(definition.timeout)},
+          .options = {definition.data, definition.missed, Duration(definition.timeout),
+                      Duration(definition.park_after.value_or(Duration::max().count()))},
           .next = WallTimeOf(row.entry.next),
           .paused = row.entry.paused,
           .last_error = Status(static_cast<absl::StatusCode>(row.error_code), row.error)};
@@ -126,6 +127,9 @@ Status SetSchedule(const Ref<ScheduledApi>& receiver, std::string_view name, con
   return schedule::Change("set", receiver, name, [&](const schedule::Target& target) {
     schedule::SetRequest request{
         target.id, {when.timing(), options.data, options.missed, options.timeout.count()}};
+    if (options.park_after != Duration::max()) {
+      request.definition.park_after = options.park_after.count();
+    }
     Status valid = schedule::CheckDefinition(request.definition).status();
     if (valid.ok()) valid = internal::CheckCronSteps(when.timing().cron);
     if (valid.ok()) valid = internal::CheckCronDays(when.timing().cron);

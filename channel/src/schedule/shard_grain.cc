@@ -17,6 +17,7 @@
 #include "schedule/counters.h"
 #include "schedule/forwarder.h"
 #include "schedule/page_store.h"
+#include "schedule/parked_ticks.h"
 #include "schedule/schedule_table.h"
 #include "schedule/shard_protocol.h"
 
@@ -279,10 +280,12 @@ class ShardGrain : public Grain<ShardApi> {
               internal::WakeState{.may_end = true}, delivery.timeout, std::move(put));
       return;
     }
+    auto done = [put = std::move(put)](const Status& status) mutable {
+      put(status.ok() ? StatusOr<bool>(true) : status);
+    };
+    if (!delivery.park_for.ok()) return ParkTick(self_.system(), std::move(delivery), done);
     AskThen(self_.system().Grain<ScheduledApi>(to.key, to.kind), std::move(delivery.tick),
-            delivery.timeout, [put = std::move(put)](const Status& status) mutable {
-              put(status.ok() ? StatusOr<bool>(true) : status);
-            });
+            delivery.timeout, std::move(done));
   }
 
   void TakeAnswers() {

@@ -15,6 +15,7 @@
 #include "quern/delivery.h"
 #include "quern/outbox.h"
 #include "quern/runtime/metrics.h"
+#include "quern/schedules.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/test_cluster.h"
 #include "quern/topics.h"
@@ -44,7 +45,7 @@ struct Table {
 struct Line {
   int64_t number = 0;
 };
-struct ClerkApi : Protocol<void(Line), Confirmation(Batch<Line>)> {
+struct ClerkApi : Protocol<void(Line), Confirmation(Batch<Line>), void(ScheduleTick)> {
   static constexpr std::string_view kKind = "clerk";
 };
 struct Clerk : Grain<ClerkApi> {
@@ -58,6 +59,14 @@ struct Clerk : Grain<ClerkApi> {
       table->Write(line.number);
       return absl::OkStatus();
     }));
+  }
+  // The data of a schedule are the due time of its first tick, in seconds.
+  Status On(const ScheduleTick& tick) {
+    const int64_t row = (tick.due.time_since_epoch() / 1s - std::stoll(tick.data)) + 1;
+    const auto write = [&] {
+      if (row <= 3) table->Write(row);
+    };
+    return marks.Update([&](Marks& changed) { return tick.ApplyOnce(changed, write); });
   }
 
   Table* table;
@@ -205,6 +214,22 @@ TEST_F(ParkingTest, AnOutboxParksAndItsMessageIsReplayedAfterACrash) {
   Restart();
   ASSERT_THAT(system().Grain<ShopApi>("another").Ask(Line{0}), IsOk());
 
+  ExpectReplay();
+}
+
+TEST_F(ParkingTest, AScheduleParksATickAndItsReplayPassesTheMarks) {
+  const WallTime first = system().clock().WallNow() + 1s;
+  const ScheduleOptions options{.data = std::to_string(first.time_since_epoch() / 1s),
+                                .missed = MissedTicks::kDeliverAll,
+                                .park_after = kParkAfter};
+  ASSERT_THAT(SetSchedule(clerk(), "report", When::Every(1s, first), options), IsOk());
+  cluster_.RunFor(kParkAfter - 5s);
+  EXPECT_THAT(table_.rows, ElementsAre(1));
+
+  cluster_.RunFor(2min);
+
+  ExpectParked("schedule \"report\" of clerk/main");
+  Restart();
   ExpectReplay();
 }
 

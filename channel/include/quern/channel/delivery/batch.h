@@ -31,6 +31,11 @@ struct Parcel {
   uint64_t stream = 0;  // a random number that identifies the producer
   uint64_t first = 0;   // messages are numbered from 1
   std::vector<std::string> messages = {};
+  // A number near the microseconds of the sender's wall clock, which never falls. With it, the sender
+  // promises to close the stream on request. A parcel whose `first` is 0 does that: all batches up to
+  // its ticket are settled (docs/internals/delivery.md).
+  std::optional<uint64_t> ticket = {};
+  std::optional<uint64_t> since = {};  // no batch with a lower ticket had one of these messages
 };
 
 void EncodeParcel(const Parcel& parcel, std::string* out);
@@ -68,6 +73,10 @@ struct [[nodiscard]] Confirmation {
   int32_t refusal_code = 0;
   std::string refusal = {};
   std::optional<std::string> refusal_causes = {};  // for the producer; absent from older nodes
+  std::optional<bool> awaits_close =
+      {};  // the consumer has many marks, and wants to retire this one
+  // The batch may be a late copy from a retired stream. Its sender repeats it with this ticket.
+  std::optional<uint64_t> ticket_needed = {};
 };
 
 template <typename T>

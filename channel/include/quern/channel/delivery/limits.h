@@ -37,7 +37,13 @@ inline constexpr Duration kResendPauseMin = std::chrono::milliseconds(10);
 inline constexpr Duration kResendPauseMax = std::chrono::seconds(2);
 inline constexpr Duration kStalledWarningAfter = std::chrono::seconds(10);
 
-inline constexpr size_t kMarksDefault = 1024;  // producers that a consumer remembers
+// A mark is open while its sender may repeat a message. Beside those, a consumer remembers so many others.
+inline constexpr size_t kMarksDefault = 1024;
+inline constexpr size_t kMarksCloseFrom =
+    256;  // with more open marks, it asks senders to close theirs
+inline constexpr size_t kMarksOpenMax = 8192;  // further senders wait
+// With more than kMarksDefault open marks, those expire whose senders have been silent for this long.
+inline constexpr Duration kMarkSilenceMax = std::chrono::hours(7 * 24);
 
 inline constexpr size_t kPoolJobsDefault = 1024;  // waiting and running
 inline constexpr size_t kPoolJobsMax = size_t{1} << 20;

@@ -18,6 +18,9 @@
 // An actor keeps them as a member, and returns the result of Apply(). Its marks end with its other
 // members, so after a restart it gets the unconfirmed messages again.
 //
+// A mark stays for as long as its sender may repeat a message, however many senders there are. Senders
+// close their streams when the consumer has many, so the marks stay small.
+//
 // A value type with a Codec. Owner only.
 
 #ifndef QUERN_CHANNEL_DELIVERY_MARKS_H_
@@ -40,19 +43,24 @@
 
 namespace quern {
 
+struct ScheduleTick;
+
 class Marks {
  public:
   Marks() = default;
   // Remembers at most `producers_max` producers, and at least one. Beyond that, the producer that
   // has been silent for longest is forgotten. If it had not received its last confirmation, the
   // messages of that one batch are applied again.
-  explicit Marks(size_t producers_max) : producers_max_(producers_max) {}
+  explicit Marks(size_t producers_max) : producers_max_(producers_max), only_counts_(true) {}
 
   // Calls `handle(T)` for each message of the batch that is new, in order. `handle` returns void or
   // a Status, and may suspend. An error refuses the message and ends the batch, so `handle` must
   // not have changed anything then. The producer sends a refused message again
   // (ProducerOptions::tries). A message that does not decode is refused, too. Exceptions pass
-  // through.
+  // through. The batch of an unknown producer may be refused as a whole:
+  //   RESOURCE_EXHAUSTED   kMarksOpenMax marks are open. The producer waits.
+  //   UNAVAILABLE          It may be a late copy. The producer proves the opposite by itself.
+  //   FAILED_PRECONDITION  It is older than a mark that has expired, and may have been applied.
   template <typename T, typename Handler>
     requires std::invocable<Handler&, T>
   Confirmation Apply(const Batch<T>& batch, Handler&& handle) {
@@ -72,25 +80,55 @@ class Marks {
   Confirmation ApplyEncoded(const delivery::Parcel& parcel,
                             const std::function<Status(std::string_view)>& handle);
 
-  // Return how many producers are remembered, and how many have ever been forgotten.
+  // Return how many producers are remembered, and how many were forgotten before they had closed.
   size_t size() const { return entries_.size(); }
   uint64_t forgotten() const { return forgotten_; }
 
  private:
   friend struct Codec<Marks>;
+  friend struct ScheduleTick;
+
+  // Stored as numbers.
+  enum class Life : uint8_t {
+    kCounted,  // its sender never closes a stream, so later senders push it out
+    kOpen,
+    kClosed,  // kept while there is room, for a sender whose store loses writes
+  };
 
   struct Entry {
     uint64_t stream = 0;
     uint64_t mark = 0;
+    uint64_t ticket = 0;  // the highest of its batches; schedules have none
+    Life life = Life::kCounted;
     bool applying = false;  // a handler of a reentrant consumer waits inside Apply()
   };
 
+  // Implements ScheduleTick::ApplyOnce().
+  Status ApplyTick(const ScheduleTick& tick, const std::function<Status()>& handle);
+
+  Confirmation ApplyMessages(const delivery::Parcel& parcel,
+                             const std::function<Status(std::string_view)>& handle);
+
+  // Decides on the batch of an unknown producer, which has a ticket.
+  Status Admit(const delivery::Parcel& parcel, Confirmation* confirmation);
+  // Lets open marks expire if there are many. `now` is in microseconds of a sender's wall clock.
+  Status MakeRoom(uint64_t now);
+  void Close(uint64_t stream, uint64_t ticket);
+
   // Returns the entry of a producer, which is the most recent one from now on. Valid until the next
   // call.
-  Entry& Touch(uint64_t stream);
+  Entry& Touch(uint64_t stream, Life life_if_new = Life::kCounted);
+  Entry* Find(uint64_t stream);
+  size_t CountOpen() const;
+  // Removes the oldest entries that are not open, until `kept` are left.
+  void Trim(size_t kept);
 
   size_t producers_max_ = kMarksDefault;
+  bool only_counts_ = false;
   uint64_t forgotten_ = 0;
+  // The highest tickets of the entries that were removed after a close, and without one.
+  uint64_t closed_through_ = 0;
+  uint64_t expired_through_ = 0;
   std::vector<Entry> entries_;  // the most recent one last
 };
 

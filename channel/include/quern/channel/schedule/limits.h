@@ -43,8 +43,10 @@ inline constexpr size_t kOutboxReceiversMax = 1024;
 inline constexpr Duration kOutboxRoomTimeout = std::chrono::seconds(1);  // of a save, if it is full
 // Confirmed messages stay in the grain's record for this long, unless the grain saves.
 inline constexpr Duration kOutboxTrimDelay = std::chrono::seconds(1);
+// The batches that all outboxes of a node have under way to one receiver. Further ones wait in the node.
+inline constexpr size_t kOutboxBatchesPerReceiverMax = 256;
 // A batch that is neither answered nor known to be lost is sent again after this time. An earlier repetition
-// would only wait behind the first one, and might arrive after the receiver has forgotten the sender.
+// would only wait behind the first one.
 inline constexpr Duration kOutboxConfirmTimeout = std::chrono::hours(1);
 inline constexpr Duration kOutboxWakeEvery = std::chrono::seconds(10);
 

@@ -6,10 +6,13 @@
 #define QUERN_CHANNEL_SCHEDULE_SCHEDULE_TICK_H_
 
 #include <concepts>
+#include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <type_traits>
+#include <vector>
 
 #include "quern/channel/delivery/marks.h"
 #include "quern/runtime/clock.h"
@@ -18,6 +21,21 @@
 
 namespace quern {
 
+namespace schedule {
+
+struct TickId {
+  uint64_t stream = 0;  // a hash of the name
+  uint64_t due = 0;
+};
+
+// Ticks of one receiver that are never sent again, so that it can retire their marks.
+struct Settlement {
+  std::vector<TickId> ticks = {};
+  bool all_others = false;  // the receiver has no other schedule
+};
+
+}  // namespace schedule
+
 // This struct is the format on the wire: add fields only at its end.
 struct ScheduleTick {
   std::string name = {};  // of the schedule
@@ -25,6 +43,8 @@ struct ScheduleTick {
   std::string data = {};  // ScheduleOptions::data
   // Earlier than `due` if this tick also stands for ticks that were missed.
   WallTime first_due = {};
+  std::optional<schedule::Settlement> settled = {};  // for ApplyOnce()
+  std::optional<bool> was_parked = {};               // later ticks may have arrived before it
 
   // Calls `handle()` unless `marks` have a tick with this name and this or a later due time.
   // `handle` returns void or a Status. After an error the tick is not marked, so `handle` must not
