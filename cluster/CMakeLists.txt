@@ -10,6 +10,7 @@ quern_cc_library(
     include/quern/cluster/control_plane_state_store.h
     include/quern/cluster/internal/full_store.h
     include/quern/cluster/internal/read_window.h
+    include/quern/cluster/internal/stored_grains.h
     include/quern/cluster/internal/typed_records.h
     include/quern/cluster/keys.h
     include/quern/cluster/option_timeout.h
@@ -29,9 +30,11 @@ quern_cc_library(
     src/control_plane/grain_state_record.cc
     src/control_plane/keys.cc
     src/control_plane/scoped_control_plane.cc
+    src/control_plane/state_eraser.cc
     src/control_plane/state_operation.cc
     src/control_plane/store_guard.cc
     src/control_plane/store_incarnation.cc
+    src/control_plane/stored_grains.cc
     src/control_plane/wake_event.cc
   DEPS quern::runtime_base quern::grain_wire absl::synchronization
   PRIVATE_DEPS quern::support quern::cluster_proto)
@@ -150,6 +153,7 @@ quern_cc_library(
     src/coordination/lock_agent.cc
     src/coordination/lock_callers.cc
     src/coordination/lock_calls.cc
+    src/coordination/lock_eraser.cc
     src/coordination/lock_request.cc
     src/coordination/lock_rules.cc
     src/coordination/lock_service.cc
@@ -196,6 +200,7 @@ quern_cc_library(
     src/node/member_router.cc
     src/node/node_options.cc
     src/node/relocator.cc
+    src/node/retirement.cc
     src/node/self_description.cc
     src/relocation/eager_list.cc
     src/relocation/eager_lists.cc

@@ -28,6 +28,7 @@ quern_cc_test(
     read_window_test.cc
     linearizability_test.cc
     scoped_control_plane_test.cc
+    state_eraser_test.cc
     store_guard_test.cc
     store_incarnation_test.cc
     stored_text_test.cc

@@ -342,6 +342,30 @@ TYPED_TEST_P(StateStoreConformance, RunNumbersAreUniqueAndIncrease) {
   EXPECT_NE(*second, *third);
 }
 
+// These hold whether the store deletes at once, later or never.
+TYPED_TEST_P(StateStoreConformance, AStaleOwnerCannotWriteAfterARetirement) {
+  StateStore& store = this->harness_.first();
+  const auto stale = this->Claim(this->harness_.second(), this->id_, this->EpochOf(1, 1));
+  store.Retire(this->Claim(store, this->id_, this->EpochOf(1, 2)).value().claim);
+
+  EXPECT_EQ(this->Outcome(this->Save(this->harness_.second(), stale->claim, this->Snapshot("x"))),
+            "ABORTED stale_epoch");
+  EXPECT_FALSE(this->Claim(store, this->id_, this->EpochOf(1, 3)).value().exists);
+  EXPECT_EQ(this->Outcome(this->Save(this->harness_.second(), stale->claim, this->Snapshot("x"))),
+            "ABORTED stale_epoch");
+}
+
+TYPED_TEST_P(StateStoreConformance, ALateRetirementSparesTheNextOwnerAndItsState) {
+  StateStore& store = this->harness_.first();
+  const auto ended = this->Claim(store, this->id_, this->EpochOf(1, 1));
+  const auto next = this->Claim(store, this->id_, this->EpochOf(1, 2));
+
+  store.Retire(ended->claim);
+  store.Retire(this->Save(store, next->claim, this->Snapshot("kept")).value());
+
+  EXPECT_EQ(this->Claim(store, this->id_, this->EpochOf(1, 3)).value().snapshot.data, "kept");
+}
+
 REGISTER_TYPED_TEST_SUITE_P(
     StateStoreConformance, TheFirstClaimOfAGrainReturnsNoState, TheNextOwnerReadsAllThatWasSaved,
     EachSaveNeedsTheClaimThatThePreviousOneReturned, AClaimChangesOnlyTheRevision,
@@ -350,7 +374,8 @@ REGISTER_TYPED_TEST_SUITE_P(
     ASecondClaimOfTheSameEpochReplacesTheFirst, ClearKeepsTheEpoch, TheOwnerMaySaveAfterClear,
     AClearAfterAnotherClaimIsRefusedAndCounted, AnInventedClaimCannotWrite,
     EpochsCompareFieldByField, GrainsWithSimilarNamesHaveSeparateRecords,
-    TheHighestOfConcurrentEpochsOwnsTheRecord, RunNumbersAreUniqueAndIncrease);
+    TheHighestOfConcurrentEpochsOwnsTheRecord, RunNumbersAreUniqueAndIncrease,
+    AStaleOwnerCannotWriteAfterARetirement, ALateRetirementSparesTheNextOwnerAndItsState);
 
 }  // namespace quern::testing
 

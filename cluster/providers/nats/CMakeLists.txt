@@ -34,6 +34,7 @@ quern_cc_library(
     src/nats_dial_error.cc
     src/nats_dialer.cc
     src/nats_listing.cc
+    src/nats_scan.cc
     src/nats_login.cc
     src/nats_loop.cc
     src/nats_requests.cc

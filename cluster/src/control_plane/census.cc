@@ -48,7 +48,11 @@ v1::StateCensus NewCensus(const CensusSight& sight, const v1::StateCensus& known
 void AddKnowledge(const v1::StateCensus& known, v1::StateCensus& census) {
   const bool is_foreign = !Answers(census, known.id());
   if (is_foreign) TakePlaceOf(known.id(), census);
-  if (census.round() > known.round()) return;  // an acceptance covers all that is known
+  if (census.round() > known.round()) {
+    // An acceptance covers all that is known, and a deletion only the count.
+    if (census.accepted_revision() == known.accepted_revision()) MarkLoss(census, known.loss());
+    return;
+  }
   if (census.restored()) return census.set_round(known.round() + 1);
   if (census.round() < known.round()) MarkLoss(census, "it went back to an earlier state");
   census.set_round(known.round());

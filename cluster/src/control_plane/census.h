@@ -4,13 +4,23 @@
 #define QUERN_CLUSTER_SRC_CONTROL_PLANE_CENSUS_H_
 
 #include <cstdint>
+#include <string>
+#include <string_view>
 
+#include "quern/cluster/control_plane.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/runtime/random.h"
 
 namespace quern::cluster::internal {
 
 inline constexpr char kLostWrites[] = "it has lost writes that it had acknowledged";
+
+inline constexpr char kProbeValue[] = "probe";
+
+// Returns the key of the census in Table::kControl, and of the probe in Table::kState.
+inline std::string CensusKey(std::string_view cluster) {
+  return EscapeKeyToken(cluster) + ".census";
+}
 
 // The records of Table::kControl that an audit reads. They may be stale.
 struct CensusSight {

@@ -27,7 +27,7 @@ CensusAudit::CensusAudit(ControlPlane& plane, std::shared_ptr<support::ScopedExe
     : plane_(plane),
       executor_(std::move(executor)),
       options_(options),
-      key_(EscapeKeyToken(options.cluster) + ".census") {
+      key_(CensusKey(options.cluster)) {
   known_.set_id(options.known.id);
   known_.set_round(options.known.round);
   known_.set_records(options.known.records);
@@ -57,7 +57,7 @@ void CensusAudit::Look() {
   failure_ = absl::OkStatus();
   count_.reset();
   unanswered_ = 1;
-  if (request_.reads_census || looks_ > 1) {
+  if (ReadsCensus()) {
     Read(key_, [this](const Record& record) {
       sight_.revision = record.revision;
       if (!sight_.census.ParseFromString(record.value)) sight_.census.Clear();
@@ -124,19 +124,31 @@ void CensusAudit::Judge() {
   }
   // A count from before an acceptance may include the lost records.
   if (count_ && before_.round != known_.round()) return Look();
-  if (count_) known_.set_records(count_->records);
+  if (count_ && count_->revision < known_.settled_revision()) count_.reset();
+  if (count_) known_.set_records(std::max(known_.records(), CountThatStays()));
   StoreCount();
 }
 
+uint64_t CensusAudit::CountThatStays() const {
+  const uint64_t records = count_ ? count_->records : 0;
+  return records - std::min(records, static_cast<uint64_t>(known_.deleting_size()));
+}
+
 void CensusAudit::OnFewRecords() {
-  // Another process may have written a later count into the census.
-  if (before_.round != known_.round() || count_->records >= before_.records) return Look();
+  // Another process may have written a later count into the census, or begun a deletion.
+  if (!ReadsCensus() || before_.round != known_.round() || count_->records >= before_.records)
+    return Look();
   if (probed_at_ == 0) return Probe();
   if (count_->revision < probed_at_) return Look();
   if (++low_counts_ < kLowCountsOfALoss) return Probe();
-  NoteLoss("at least " + std::to_string(known_.records() - count_->records) + " of its " +
-           std::to_string(known_.records()) + " records have vanished");
-  Look();
+  v1::StateCensus census = known_;
+  census.set_loss("at least " + std::to_string(known_.records() - count_->records) + " of its " +
+                  std::to_string(known_.records()) + " records have vanished");
+  // A refusal shows that the census was stale, and a later one may name a deletion.
+  Write(census, [this, sign = census.loss()](const CasResult& write) {
+    if (write.outcome != CasOutcome::kRefused) NoteLoss(sign);
+    LookAfter(write);
+  });
 }
 
 void CensusAudit::Accept() {
@@ -144,7 +156,10 @@ void CensusAudit::Accept() {
   if (count_ && count_->revision < probed_at_) return Look();
   v1::StateCensus census = known_;
   census.set_round(census.round() + 1);
-  census.set_records(count_ ? count_->records : 0);
+  census.set_records(CountThatStays());
+  // The revisions of a rebuilt store begin again.
+  census.set_deleted_revision(std::min(census.deleted_revision(), probed_at_));
+  census.set_settled_revision(std::min(census.settled_revision(), probed_at_));
   census.set_incarnation(sight_.identity.number());
   census.set_accepted_revision(probed_at_);
   census.set_restored(request_.accepts == Accepts::kRestore);
@@ -177,7 +192,7 @@ void CensusAudit::Probe() {
     }
     if (read.ok() && !std::exchange(has_seen_probe_, true)) return Look();
     WriteRecord(
-        plane_, Table::kState, key_, "probe", read.ok() ? read->revision : 0, kStoreAttemptMax,
+        plane_, Table::kState, key_, kProbeValue, read.ok() ? read->revision : 0, kStoreAttemptMax,
         executor_->Wrap<CasResult>(std::bind_front(&CensusAudit::OnProbed, this, !read.ok())));
   };
   plane_.Get(Table::kState, key_, kStoreAttemptMax, executor_->Wrap<StatusOr<Record>>(answered));

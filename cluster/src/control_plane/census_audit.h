@@ -60,6 +60,9 @@ class CensusAudit {
   void Read(const std::string& key, std::function<void(const Record&)> take);
   void Count();
   void OnAnswer(const Status& status);
+  bool ReadsCensus() const { return request_.reads_census || looks_ > 1; }
+  // Returns the count without the records that are being deleted.
+  uint64_t CountThatStays() const;
   void Judge();
   void OnFewRecords();
   void Accept();

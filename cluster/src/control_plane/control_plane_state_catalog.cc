@@ -19,22 +19,12 @@ StatusOr<StoredState> StateIn(const Record& record, const GrainId& id) {
   return StoredState{id, parsed->epoch(), parsed->exists(), parsed->snapshot()};
 }
 
-// The inverse of StateKey(). `root` is the part of the key before the kind, without the dot.
-StatusOr<GrainId> IdOf(const std::string& key, const std::string& root) {
-  const size_t dot = key.find('.', root.size() + 1);
-  if (dot != std::string::npos) {
-    const auto kind = UnescapeKeyToken(key.substr(root.size() + 1, dot - root.size() - 1));
-    const auto rest = UnescapeKeyToken(key.substr(dot + 1));
-    if (kind.ok() && rest.ok()) return GrainId(*kind, *rest);
-  }
-  return absl::DataLossError("the record " + key + " is not a state");
-}
-
-StatusOr<std::vector<StoredState>> StatesIn(std::vector<Record> records, const std::string& root) {
+StatusOr<std::vector<StoredState>> StatesIn(std::vector<Record> records,
+                                            const std::string& cluster) {
   std::vector<StoredState> states;
   for (Record& listed : records) {
     const Record record = std::move(listed);  // so that each state is in memory only once
-    const StatusOr<GrainId> id = IdOf(record.key, root);
+    const StatusOr<GrainId> id = IdOfStateKey(cluster, record.key);
     if (!id.ok()) return id.status();
     if (id->kind == kRunsKind) continue;
     StatusOr<StoredState> state = StateIn(record, *id);
@@ -60,10 +50,11 @@ void ListStoredStates(ControlPlane& plane, std::string_view cluster, std::string
                       Duration timeout,
                       std::function<void(StatusOr<std::vector<StoredState>>)> done) {
   const std::string root = EscapeKeyToken(cluster) + ".state";
-  plane.List(Table::kState, kind.empty() ? root : root + "." + EscapeKeyToken(kind), timeout,
-             [root, done = std::move(done)](StatusOr<std::vector<Record>> found) {
-               done(found.ok() ? StatesIn(*std::move(found), root) : found.status());
-             });
+  plane.List(
+      Table::kState, kind.empty() ? root : root + "." + EscapeKeyToken(kind), timeout,
+      [name = std::string(cluster), done = std::move(done)](StatusOr<std::vector<Record>> found) {
+        done(found.ok() ? StatesIn(*std::move(found), name) : found.status());
+      });
 }
 
 void ControlPlaneStateCatalog::Find(const GrainId& id, Duration timeout,

@@ -6,6 +6,7 @@
 
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/internal/full_store.h"
+#include "quern/cluster/keys.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/internal/cause.h"
 #include "state_operation.h"
@@ -77,6 +78,7 @@ class ClaimOperation : public StateOperation {
     // The store may have been rebuilt since the claim began. This epoch would block all lower ones there.
     if (Status may_write = MayBegin(); !may_write.ok()) return Fail(std::move(may_write));
     if (refused_ && record.revision() == tried_at_) {  // the read is older than the refusal
+      refused_ = tried_at_ != 0;                       // or the record was retired since
       return Later([this] { Read(); });
     }
     if (record.exists()) return OfferClaim(record);
@@ -202,18 +204,23 @@ class WriteOperation : public StateOperation {
         return Fail(Refused(record.epoch()));
       case ResolvedWrite::kForgotten:
         if (record.created_by_its_owner() && record.epoch() != epoch_) {
-          return Fail(BegunWithoutIt(record.epoch()));
+          return AskCensus(claimed_, [this, stored = record.epoch()](bool is_retired) {
+            Fail(is_retired ? TakenOver(stored) : BegunWithoutIt(stored));
+          });
         }
-        if (in_doubt_) {
-          return Fail(absl::DeadlineExceededError(Tried() + ": outcome unknown; stored epoch " +
-                                                  record.epoch().ToString()));
-        }
-        return Fail(Refused(record.epoch()));
+        return Fail(TakenOver(record.epoch()));
       case ResolvedWrite::kStale:
         return Later([this] { Read(); });
       case ResolvedWrite::kOpen:
         return StillOpen(record);
     }
+  }
+
+  // Returns the error for a record that no longer shows what became of this write.
+  Status TakenOver(const Epoch& stored) {
+    if (!in_doubt_) return Refused(stored);
+    return absl::DeadlineExceededError(Tried() + ": outcome unknown; stored epoch " +
+                                       stored.ToString());
   }
 
   void StillOpen(const GrainStateRecord& record) {
@@ -222,16 +229,20 @@ class WriteOperation : public StateOperation {
     Later([this] { Offer(offered_, expected_); });
   }
 
-  // The store has lost the record, but the state is still in memory: write it again. Do not write
+  // If the store has lost the record, the state is still in memory: write it again. Do not write
   // into a store that was rebuilt: epochs start again there, and a record with an old, higher epoch
   // would block all new claims. The guard counts first, because the new record would hide the loss.
   void PutBack() {
     if (core_->plane.store_recreated()) {
       return Fail(absl::DataLossError(Tried() + ": the store has lost the record"));
     }
-    lost_ = true;
-    AskGuard(Left() / 2, [this](const Status& /*verdict*/) {
+    const auto put_back = [this](bool is_retired) {
+      if (is_retired) return Fail(TakenOver(Epoch()));
+      lost_ = true;
       WriteAt(0, has_offer_ ? offered_ : GrainStateRecord());
+    };
+    AskGuard(Left() / 2, [this, put_back](const Status& verdict) {
+      absl::IsDataLoss(verdict) ? put_back(false) : AskCensus(claimed_, put_back);
     });
   }
 
@@ -356,7 +367,10 @@ ControlPlaneStateStore::ControlPlaneStateStore(ControlPlane& plane, Executor& ex
                                                ControlPlaneStateStoreOptions options)
     : core_(std::make_shared<Core>(plane, executor, std::move(options))) {}
 
-ControlPlaneStateStore::~ControlPlaneStateStore() { core_->closed = true; }
+ControlPlaneStateStore::~ControlPlaneStateStore() {
+  core_->closed = true;
+  core_->eraser->Stop();
+}
 
 void ControlPlaneStateStore::Claim(const GrainId& id, const Epoch& epoch, Duration timeout,
                                    std::function<void(StatusOr<ClaimedState>)> done) {
@@ -377,6 +391,11 @@ void ControlPlaneStateStore::Clear(const StateClaim& claim, Duration timeout,
 void ControlPlaneStateStore::BeginRun(Duration timeout,
                                       std::function<void(StatusOr<uint64_t>)> done) {
   std::make_shared<RunOperation>(core_, timeout, std::move(done))->Start();
+}
+
+void ControlPlaneStateStore::Retire(const StateClaim& claim) {
+  core_->Forget(claim.id);
+  core_->eraser->Add(StateKey(core_->options.cluster, claim.id), claim.revision);
 }
 
 uint64_t ControlPlaneStateStore::refused_writes() const { return core_->refused; }

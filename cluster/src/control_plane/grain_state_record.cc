@@ -4,6 +4,7 @@
 
 #include <google/protobuf/unknown_field_set.h>
 
+#include "quern/cluster/control_plane.h"
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/wire_convert.h"
 
@@ -23,6 +24,17 @@ bool HasFieldOfAnotherType(const google::protobuf::Message& message) {
 }
 
 }  // namespace
+
+StatusOr<GrainId> IdOfStateKey(std::string_view cluster, const std::string& key) {
+  const std::string root = EscapeKeyToken(cluster) + ".state.";
+  const size_t dot = key.find('.', root.size());
+  if (key.starts_with(root) && dot != std::string::npos) {
+    const auto kind = UnescapeKeyToken(key.substr(root.size(), dot - root.size()));
+    const auto rest = UnescapeKeyToken(key.substr(dot + 1));
+    if (kind.ok() && rest.ok()) return GrainId(*kind, *rest);
+  }
+  return absl::DataLossError("the record " + key + " is not a state");
+}
 
 StatusOr<GrainStateRecord> GrainStateRecord::Parse(std::string_view bytes, uint64_t revision) {
   GrainStateRecord record;

@@ -17,6 +17,9 @@ namespace quern::cluster {
 // The kind of the record in which a store counts its runs. It is no grain.
 inline constexpr std::string_view kRunsKind = "quern.runs";
 
+// The inverse of StateKey(). DATA_LOSS if `key` is not that of a state in this cluster.
+StatusOr<GrainId> IdOfStateKey(std::string_view cluster, const std::string& key);
+
 class GrainStateRecord {
  public:
   // A record that does not exist yet: revision 0.

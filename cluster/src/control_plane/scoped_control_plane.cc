@@ -53,6 +53,11 @@ void ScopedControlPlane::CountRecords(Table table, Duration timeout, CountCallba
   if (!gate_->closed()) plane_.CountRecords(table, timeout, Gated(gate_, std::move(done)));
 }
 
+void ScopedControlPlane::Scan(Table table, std::string_view cursor, Duration timeout,
+                              ScanCallback done) {
+  if (!gate_->closed()) plane_.Scan(table, cursor, timeout, Gated(gate_, std::move(done)));
+}
+
 std::unique_ptr<WatchHandle> ScopedControlPlane::Watch(Table table, std::string_view prefix,
                                                        WatchCallback on_event) {
   if (gate_->closed()) return std::make_unique<WatchHandle>();

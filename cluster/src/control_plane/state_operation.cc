@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "census.h"
 #include "quern/cluster/internal/typed_records.h"
 #include "quern/cluster/keys.h"
 
@@ -86,6 +87,33 @@ void StateOperation::AskGuard(Duration timeout, std::function<void(const Status&
         if (self->core_->closed || absl::IsCancelled(verdict)) return self->Fail(self->Closed());
         then(verdict);
       });
+}
+
+// If a loss and a deletion are both possible, the state is kept. A census that names no such deletion may
+// be stale, so it is written again to prove it.
+void StateOperation::AskCensus(uint64_t revision, std::function<void(bool)> then) {
+  if (Left() <= Duration::zero()) return Fail(OutOfTime());
+  const auto self = shared_from_this();
+  const auto again = [self, revision, then](const std::string& why) {
+    if (self->core_->closed) return self->Fail(self->Closed());
+    self->last_error_ = why;
+    self->Later([self, revision, then] { self->AskCensus(revision, then); });
+  };
+  const auto took = [self, revision, then, again](const StatusOr<Record>& read) {
+    if (self->core_->closed) return self->Fail(self->Closed());
+    if (absl::IsNotFound(read.status())) return then(false);
+    if (!read.ok()) return again(std::string(read.status().message()));
+    const v1::StateCensus census = internal::TypedRecord<v1::StateCensus>::Parse(*read).value;
+    if (!census.loss().empty() || revision <= census.accepted_revision()) return then(false);
+    if (revision <= census.deleted_revision()) return then(true);
+    self->core_->plane.Update(Table::kControl, read->key, read->value, read->revision,
+                              kStoreAttemptMax, [self, then, again](const CasResult& result) {
+                                const bool proves = result.outcome == CasOutcome::kApplied;
+                                proves && !self->core_->closed ? then(false) : again(result.detail);
+                              });
+  };
+  core_->plane.Get(Table::kControl, internal::CensusKey(core_->options.cluster),
+                   std::min(Left(), kStoreAttemptMax), took);
 }
 
 // A read that times out may be one of a large record on a slow link, so later ones get more time.

@@ -25,6 +25,7 @@
 #include "quern/cluster/internal/read_window.h"
 #include "quern/cluster/store_guard.h"
 #include "quern/support/backoff.h"
+#include "state_eraser.h"
 
 namespace quern::cluster {
 
@@ -104,6 +105,8 @@ struct ControlPlaneStateStore::Core {
   std::atomic<bool> closed{false};
   std::atomic<size_t> writing_bytes{0};
   TurnQueue claims{options.claims_max};
+  const std::shared_ptr<StateEraser> eraser = std::make_shared<StateEraser>(
+      plane, executor, options.cluster, *options.clock, *options.random);
 
   absl::Mutex mutex;
   std::unordered_map<GrainId, GrainStateRecord, GrainIdHash> bases ABSL_GUARDED_BY(mutex);
@@ -128,6 +131,10 @@ class StateOperation : public std::enable_shared_from_this<StateOperation> {
 
   // Runs `then` with the verdict of the guard on a record that is missing; OK if there is no guard.
   void AskGuard(Duration timeout, std::function<void(const Status&)> then);
+
+  // Runs `then` with true if a record that was at `revision` has been retired, as far as the census
+  // shows. False means that the store has lost it.
+  void AskCensus(uint64_t revision, std::function<void(bool)> then);
 
   // Runs `step` after an exponential backoff with jitter.
   void Later(std::function<void()> step);

@@ -56,6 +56,8 @@ void CachedRecord::OnRead(const Sent& sent, std::optional<uint64_t> failed_at,
   const bool missing = absl::IsNotFound(read.status());
   if (!read.ok() && !missing) return Fail(std::string(read.status().message()), cause);
   if (read.ok()) Learn(*read);
+  if (read.ok()) seen_at_ = sent.at;
+  has_vanished_ = missing && revision_ != 0;
   // Only a compare-and-set can tell a deleted record from a stale read, so the next one creates it.
   seems_deleted_ = missing && wrote && !seems_deleted_;
   if (wrote && revision_ <= *failed_at) return Fail("it does not confirm a write", cause);
@@ -81,7 +83,8 @@ void CachedRecord::OnWritten(const Sent& sent, uint64_t expected, const Record& 
   round_trip_ = std::min(context_.node.clock.Now() - sent.at, kRoundTripMax);
   if (result.outcome == CasOutcome::kApplied) {
     conflicts_ = 0;
-    seems_deleted_ = false;
+    seems_deleted_ = has_vanished_ = false;
+    seen_at_ = sent.at;
     Learn(written);
     return Succeed(sent, Cause::kApplied);
   }
@@ -99,6 +102,13 @@ void CachedRecord::OnWritten(const Sent& sent, uint64_t expected, const Record& 
 Duration CachedRecord::RandomPause(int round_trips_max) const {
   const auto range = static_cast<uint64_t>((round_trip_ * round_trips_max).count());
   return Duration(context_.node.random.Below(range + 1));
+}
+
+void CachedRecord::Forget() {
+  value_.Clear();
+  revision_ = fresh_through_ = 0;
+  corrupt_ = seems_deleted_ = has_vanished_ = false;
+  unsettled_at_.reset();
 }
 
 void CachedRecord::Yield() {

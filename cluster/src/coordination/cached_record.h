@@ -40,6 +40,13 @@ class CachedRecord {
   void Read();
   void Write(const google::protobuf::MessageLite& next);
 
+  // Creates the missing record with the value that is known. If that request is applied late, after the
+  // record was retired, it thus adds nothing of this process.
+  void Create() { Write(value_); }
+
+  // Takes the record for one that has never existed. It has to be read again.
+  void Forget();
+
   // Keeps the record busy for a few round trips. A process that writes without a pause always knows the
   // revision first, and would never let the others in.
   void Yield();
@@ -51,6 +58,10 @@ class CachedRecord {
   const std::string& key() const { return key_; }
   uint64_t revision() const { return revision_; }  // 0: there is no record
   bool busy() const { return busy_; }
+  bool is_missing() const { return revision_ == 0 || seems_deleted_; }  // for the next write
+  // Returns true if the last read has not found the record, although it was there at seen_at().
+  bool has_vanished() const { return has_vanished_; }
+  Time seen_at() const { return seen_at_; }
   bool corrupt() const { return corrupt_; }  // the value is empty then
 
   // Returns LockContext::last_number as of the latest call that has told the record's state; 0 before.
@@ -96,6 +107,8 @@ class CachedRecord {
   bool busy_ = false;
   bool corrupt_ = false;
   bool seems_deleted_ = false;
+  bool has_vanished_ = false;
+  Time seen_at_ = Time::min();
   int failures_ = 0;   // in a row
   int conflicts_ = 0;  // writes in a row that were not applied
   std::string trouble_;

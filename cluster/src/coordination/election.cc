@@ -114,8 +114,8 @@ StatusOr<LeaderEvent> LeaderObserver::Next(Duration timeout) {
     return state.newest >= last_term_ && (!leader || leader->term != last_term_);
   };
   const cluster::Patience patience{*system_, TimeAfter(system_->clock().Now(), timeout)};
-  const StatusOr<LockState> state =
-      cluster::FollowLock(ElectionName(name_, scope_), patience, is_news, &reading_);
+  const StatusOr<LockState> state = cluster::FollowLock(ElectionName(name_, scope_), patience,
+                                                        reported_.has_value(), is_news, &reading_);
   if (!state.ok()) return state.status();
   if (reported_) return LeaderEvent{LeaderEvent::Kind::kLost, *std::exchange(reported_, {})};
   reported_ = LeaderIn(*state);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <vector>
 
 #include <absl/strings/str_cat.h>
 
@@ -55,6 +56,7 @@ void LockAgent::Add(std::shared_ptr<LockRequest> request) {
 
 void LockAgent::Add(const std::shared_ptr<LockReading>& reading) {
   callers_.Add(reading);
+  needs_record_ |= reading->needs_record();
   if (reading->follows()) lock_.Watch();
   Step();
 }
@@ -123,10 +125,30 @@ std::optional<v1::LockClaim> LockAgent::Barrier() const {
   return claim;
 }
 
+// A record that has vanished was retired if the lock was free, or if this process has not looked for long.
+// Otherwise it was lost, and the next write restores it with its grants.
+void LockAgent::ForgetRetired() {
+  std::vector<CachedRecord*> records = {&lock_, &queue_};
+  if (lobby_) records.push_back(&*lobby_);
+  const auto vanished = std::ranges::find_if(records, &CachedRecord::has_vanished);
+  if (vanished == records.end() || callers_.has_holders() || lock_.busy() || lock_.unsettled())
+    return;
+  const auto is_gone = [this](const v1::LockClaim& claim) { return context_.IsGone(claim); };
+  if ((*vanished)->seen_at() > context_.node.clock.Now() - kLockRetireAfter / 2 &&
+      !IsFree(lock_value_, queue_value_, lobby_value_, is_gone)) {
+    return;
+  }
+  // A release is complete only when the lock record shows that.
+  if (callers_.oldest_release() != 0 && !lock_.has_vanished()) return;
+  for (CachedRecord* record : records) record->Forget();
+  needs_record_ |= callers_.has_followers();
+}
+
 void LockAgent::Step() {
   QUERN_DCHECK(context_.node.executor.IsCallerSerialized());
   if (context_.waits_for_session) return;
   if (callers_.wishes().empty() && callers_.oldest_release() == 0) lock_races_lost_ = 0;
+  if (lock_.has_vanished() || queue_.has_vanished()) ForgetRetired();
   const Status impediment = context_.impediment();
   callers_.Reconcile(lock_value_, lock_.revision(), impediment.ok());
   if (!impediment.ok()) callers_.RefuseTries(impediment, UINT64_MAX, {});
@@ -153,8 +175,9 @@ void LockAgent::Step() {
   Answer(situation, plan, impediment);
   const uint64_t unanswered = callers_.NewestUnanswered(plan.granted);
 
-  if (plan.needs_write || lock_.unsettled()) {
-    lock_.Write(plan.lock);
+  if (plan.needs_write || lock_.unsettled() ||
+      (LacksRecord() && lock_.fresh_through() != 0 && callers_.has_readings())) {
+    lock_.is_missing() ? lock_.Create() : lock_.Write(plan.lock);
   } else {
     Offer(plan);
     if (lock_.fresh_through() < std::max(unanswered, lock_wanted_through_)) lock_.Read();
@@ -228,7 +251,7 @@ void LockAgent::Answer(const LockSituation& situation, const LockPlan& plan,
   callers_.SetObstacle(unanswered.ok() ? absl::DeadlineExceededError(taken) : unanswered);
   if (!is_known) return;
   callers_.RefuseTries(absl::AbortedError(taken), known_through(), plan.granted);
-  callers_.Publish(state, known_through());
+  if (!LacksRecord()) callers_.Publish(state, known_through());
 }
 
 Status LockAgent::Trouble() const {

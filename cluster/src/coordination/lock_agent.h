@@ -39,6 +39,8 @@ class LockAgent {
   // Returns true if the agent may be destroyed: it has no callers, and nothing of it is in the records.
   bool idle() const { return callers_.empty() && is_quiet(); }
 
+  bool has_records() const { return lock_.revision() != 0 || queue_.revision() != 0; }
+
   // Returns true if nothing will happen until a caller acts or the lease ends.
   bool only_holds() const;
 
@@ -52,6 +54,8 @@ class LockAgent {
     Time since{};
   };
 
+  void ForgetRetired();
+  bool LacksRecord() const { return needs_record_ && lock_.revision() == 0; }
   void StepLobby(const LockSituation& situation, const QueuePlan& queue);
   bool ExamineHolders();
   LockSituation Situation() const;
@@ -81,6 +85,7 @@ class LockAgent {
   // Wishes up to this number arrived so soon after a read of the queue that they need none of their own.
   uint64_t queue_trusted_through_ = 0;
   std::optional<Stall> stall_;
+  bool needs_record_ = false;  // a reading compares its revision with a token
   // A process that is far from the global control plane loses each race against nearer ones.
   int lock_races_lost_ = 0;       // in a row
   Time entering_since_ = kNever;  // it has tried to enter the queue since then

@@ -71,8 +71,8 @@ StatusOr<LockGuard> AcquireOnAnyNode(const LockRequest::Terms& terms, const Pati
   }
 }
 
-StatusOr<LockState> Read(const LockName& name, bool follows, const Patience& patience,
-                         absl::FunctionRef<bool(const LockState&)> wanted,
+StatusOr<LockState> Read(const LockName& name, bool follows, bool needs_record,
+                         const Patience& patience, absl::FunctionRef<bool(const LockState&)> wanted,
                          std::shared_ptr<LockReading>* reading) {
   if (Status valid = CheckName(name); !valid.ok()) return valid;
   for (;;) {
@@ -80,7 +80,7 @@ StatusOr<LockState> Read(const LockName& name, bool follows, const Patience& pat
       const auto port =
           patience.system.Service<LockService>().AwaitPort(patience, false, name.scope);
       if (!port.ok()) return port.status();
-      *reading = std::make_shared<LockReading>(name, follows);
+      *reading = std::make_shared<LockReading>(name, follows, needs_record);
       (*port)->Submit(*reading);
     }
     const SystemEnd::Callback on_end(SystemEnd::Of(patience.system),
@@ -120,20 +120,21 @@ StatusOr<LockGuard> AcquireLock(System& system, LockRequest::Terms terms,
   return guard;
 }
 
-StatusOr<LockState> ReadLock(const LockName& name, const Patience& patience) {
+StatusOr<LockState> ReadLock(const LockName& name, const Patience& patience, bool needs_record) {
   std::shared_ptr<LockReading> reading;
-  StatusOr<LockState> state =
-      Read(name, /*follows=*/false, patience, [](const LockState&) { return true; }, &reading);
+  StatusOr<LockState> state = Read(
+      name, /*follows=*/false, needs_record, patience, [](const LockState&) { return true; },
+      &reading);
   if (state.ok()) return state;
   // The obstacle of a lock may still be its holder, for which a reading does not wait.
   const bool is_unanswered = absl::IsDeadlineExceeded(state.status());
   return About("query", name, is_unanswered ? Obstacle().Get() : state.status());
 }
 
-StatusOr<LockState> FollowLock(const LockName& name, const Patience& patience,
+StatusOr<LockState> FollowLock(const LockName& name, const Patience& patience, bool needs_record,
                                absl::FunctionRef<bool(const LockState&)> wanted,
                                std::shared_ptr<LockReading>* reading) {
-  StatusOr<LockState> state = Read(name, /*follows=*/true, patience, wanted, reading);
+  StatusOr<LockState> state = Read(name, /*follows=*/true, needs_record, patience, wanted, reading);
   if (!state.ok()) return About("observe", name, state.status());
   return state;
 }

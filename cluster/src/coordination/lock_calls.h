@@ -23,11 +23,12 @@ Patience PatienceOf(System& system, Duration timeout);
 StatusOr<LockGuard> AcquireLock(System& system, LockRequest::Terms terms,
                                 const LockOptions& options);
 
-// Returns the state of a lock. Fails as ClusterLock::Query().
-StatusOr<LockState> ReadLock(const LockName& name, const Patience& patience);
+// Returns the state of a lock. Fails as ClusterLock::Query(). `needs_record` is as in LockReading.
+StatusOr<LockState> ReadLock(const LockName& name, const Patience& patience,
+                             bool needs_record = false);
 
 // Waits for a state for which `wanted` is true. `reading` keeps following the lock for the next call.
-StatusOr<LockState> FollowLock(const LockName& name, const Patience& patience,
+StatusOr<LockState> FollowLock(const LockName& name, const Patience& patience, bool needs_record,
                                absl::FunctionRef<bool(const LockState&)> wanted,
                                std::shared_ptr<LockReading>* reading);
 

@@ -165,10 +165,13 @@ struct LockState {
 class LockReading {
  public:
   // A reading that `follows` the lock is updated until it is destroyed.
-  LockReading(LockName name, bool follows) : name_(std::move(name)), follows_(follows) {}
+  // With `needs_record`, a missing record is created, so that LockState::newest is above all past tokens.
+  LockReading(LockName name, bool follows, bool needs_record)
+      : name_(std::move(name)), follows_(follows), needs_record_(needs_record) {}
 
   const LockName& name() const { return name_; }
   bool follows() const { return follows_; }
+  bool needs_record() const { return needs_record_; }
 
   // For the caller. Waits for a state for which `wanted` is true, and stores it in `out`.
   // DEADLINE_EXCEEDED if there were only other states.
@@ -183,6 +186,7 @@ class LockReading {
  private:
   const LockName name_;
   const bool follows_;
+  const bool needs_record_;
 
   Monitor monitor_;  // guards these:
   std::optional<LockState> state_;

@@ -167,6 +167,17 @@ bool StillWaits(const LockSituation& situation, const v1::LockQueue::Waiter& wai
              : !situation.is_gone(waiter.claim());
 }
 
+bool IsFree(const v1::LockRecord& lock, const v1::LockQueue& queue, const v1::LockQueue& lobby,
+            const std::function<bool(const v1::LockClaim&)>& is_gone) {
+  const auto is_empty = [&](const v1::LockQueue& line, uint64_t passed) {
+    return std::ranges::all_of(line.waiters(), [&](const v1::LockQueue::Waiter& waiter) {
+      return waiter.ticket() <= passed || is_gone(waiter.claim());
+    });
+  };
+  return std::ranges::all_of(lock.grants(), is_gone, &v1::LockGrant::claim) &&
+         is_empty(queue, lock.served()) && is_empty(lobby, queue.admitted());
+}
+
 QueuePlan PlanQueue(const LockSituation& situation, const std::set<uint64_t>& granted,
                     uint64_t blocked_through) {
   QueuePlan plan{.queue = situation.queue};

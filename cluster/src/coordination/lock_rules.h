@@ -65,6 +65,10 @@ FencingToken TokenOf(const v1::LockGrant& grant, uint64_t store_number, uint64_t
 // Returns true if `waiter` has neither had its turn nor belongs to a process that is gone.
 bool StillWaits(const LockSituation& situation, const v1::LockQueue::Waiter& waiter);
 
+// Returns true if the records have no holder and no waiter.
+bool IsFree(const v1::LockRecord& lock, const v1::LockQueue& queue, const v1::LockQueue& lobby,
+            const std::function<bool(const v1::LockClaim&)>& is_gone);
+
 struct QueuePlan {
   v1::LockQueue queue;
   bool needs_write = false;

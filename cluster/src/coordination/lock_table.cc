@@ -231,6 +231,7 @@ void LockTable::End(const Dismissal& dismissal) {
   service_.Detach(port_.get(), dismissal);
   for (auto& [key, agent] : agents_) agent.callers().DismissAll(dismissal);
   agents_.clear();
+  eraser_.SetEnabled(false);
   ticking_.clear();
   for (const Executor::TimerId timer : {tick_, lapse_, hurry_}) {
     if (timer != 0) context_.node.executor.Cancel(timer);
@@ -278,6 +279,7 @@ void LockTable::Tick() {
     LockAgent& agent = agents_.at(key);
     agent.Tick(poll_every);
     if (agent.idle()) {
+      if (agent.has_records()) eraser_.Add(agent.name());
       agents_.erase(key);
     } else if (!agent.only_holds()) {
       KeepTicking(key);

@@ -13,6 +13,7 @@
 #include <string>
 
 #include "coordination/lock_agent.h"
+#include "coordination/lock_eraser.h"
 #include "coordination/lock_service.h"
 
 namespace quern::cluster {
@@ -41,6 +42,7 @@ class LockTable {
   // Plans again, because LockPeers has news.
   void Reconsider();
 
+  LockEraser& eraser() { return eraser_; }
   bool Has(const std::string& key) const { return agents_.contains(key); }
   bool in_use() const { return !agents_.empty(); }
 
@@ -73,6 +75,7 @@ class LockTable {
   LockContext context_;
   ViewPtr view_;
   const KeySpace keys_;
+  LockEraser eraser_{context_, keys_};
   const std::shared_ptr<LeaseEnd> lease_;
   const std::shared_ptr<Port> port_;
   const bool began_with_lost_writes_ = context_.node.plane.store_recreated();

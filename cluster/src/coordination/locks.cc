@@ -96,8 +96,8 @@ StatusOr<LockInfo> ClusterLock::Query(Duration timeout) const {
 
 Status ClusterLock::Admit(FenceGate& gate, const FencingToken& token, Duration timeout) const {
   if (token.revision == 0 || token <= gate.highest) return gate.Admit(token);
-  const auto state =
-      cluster::ReadLock(NameOf(name_, scope_), cluster::PatienceOf(*system_, timeout));
+  const auto state = cluster::ReadLock(
+      NameOf(name_, scope_), cluster::PatienceOf(*system_, timeout), /*needs_record=*/true);
   if (!state.ok()) return state.status();
   const std::vector<LockHolder>& holders = state->info.holders;
   if (std::ranges::find(holders, token, &LockHolder::token) != holders.end()) {

@@ -64,6 +64,7 @@ void NodeLocks::ShareWithOtherDatacenters(const std::string& datacenter, Control
                                                         .logger = node_.logger,
                                                         .post = node_.post});
   if (frozen_) global_->table.OnFrozen();
+  global_->table.eraser().SetEnabled(retires_);
   global_->serving_until = serving_until_;
   global_->Update();
   if (view_ != nullptr) global_->table.OnView(view_);
@@ -106,6 +107,12 @@ void NodeLocks::OnEvicted(const Status& why) {
   ends_ = true;
   table_.OnEvicted(why);
   if (global_ != nullptr) global_->table.OnEvicted(why);
+}
+
+void NodeLocks::SetRetires(bool retires) {
+  retires_ = retires && !ends_;
+  table_.eraser().SetEnabled(retires_);
+  if (global_ != nullptr) global_->table.eraser().SetEnabled(retires_);
 }
 
 void NodeLocks::OnFrozen() {

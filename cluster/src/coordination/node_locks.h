@@ -39,6 +39,10 @@ class NodeLocks {
   void OnFrozen();
   bool GiveUp();
 
+  // Says whether the records of free locks are deleted.
+  void SetRetires(bool retires);
+  LockEraser& eraser() { return table_.eraser(); }  // of the cluster's own locks
+
   static bool Handles(std::string_view type);
   // Handles a message from a node of any datacenter.
   void OnMessage(const remoting::SystemBody& body,
@@ -57,6 +61,7 @@ class NodeLocks {
   ViewPtr view_;
   Time serving_until_ = Time::min();
   bool frozen_ = false;
+  bool retires_ = false;
   bool ends_ = false;  // the node was evicted, or leaves
 };
 

@@ -96,6 +96,9 @@ void ViewWriter::OnRead(const StatusOr<Record>& read) {
     record.set_partition_count(context_.options.partition_count);
     record.set_hash_seed(context_.Nonce());
     record.set_control_plane_incarnation(context_.options.store.number);
+    if (context_.options.store.number == 1) {
+      record.set_lowest_level(context_.options.self.protocol_max);
+    }
   } else {
     if (absl::IsNotFound(read.status())) tracker_.Challenge(0, 0);
     return Again(read.status());
@@ -103,6 +106,9 @@ void ViewWriter::OnRead(const StatusOr<Record>& read) {
   if (context_.view != nullptr && record.version() < context_.view->version) {
     tracker_.Challenge(record.version(), revision);
     return Again(absl::DataLossError("the view read is older than the one known"));
+  }
+  for (const v1::Member& member : record.members()) {
+    record.set_lowest_level(std::min(record.lowest_level(), member.protocol_max()));
   }
   const StatusOr<bool> change = queue_.front().edit(&record, WrittenBefore(record));
   if (!change.ok() || !*change) return Finish(change.status());

@@ -49,6 +49,7 @@ NodeImpl::~NodeImpl() {
   context_.scoped_io->Stop();
   context_.io->Run([this] {
     address_watch_.reset();
+    retirement_.reset();
     if (caller_ != nullptr) caller_->Stop();
     if (actors_ != nullptr) actors_->Stop();
     if (directory_ != nullptr) directory_->Close();  // peers repeat their requests at other members
@@ -192,6 +193,7 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
   }
   report_.Attach(this, {&records_, &leases_, options_.states});
   StartLocks(store);
+  retirement_.emplace(context_, records_, *directory_, *locks_, *seat_);
   membership_ = std::make_unique<Membership>(membership, records_, leases_, executor(),
                                              *options_.clock, *options_.random, *options_.logger,
                                              protocol_port_.get(), &observer());
@@ -322,6 +324,7 @@ void NodeImpl::OnView(const ViewPtr& view, bool continuous) {
   directory_->OnView(view, continuous);
   relocator_->OnView(previous.get());
   locks_->OnView(view);
+  retirement_->OnView(previous.get());
   views_.Publish(*view);
 }
 
@@ -436,10 +439,6 @@ void NodeImpl::OnUnsure(const remoting::UnsureMessages& messages) {
 void NodeImpl::LogRefusal(const remoting::NodeIdentity& client, const Status& why) {
   options_.logger->Log(LogLevel::kDebug, "a client was refused",
                        {{"client", client.node_id}, {"why", std::string(why.message())}});
-}
-
-bool NodeImpl::IsMember(const remoting::NodeIdentity& peer) const {
-  return peer.role == remoting::NodeRole::kNode && peer.datacenter == options_.datacenter;
 }
 
 void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::SystemBody body,

@@ -20,6 +20,7 @@
 #include "node/node_gossip.h"
 #include "node/protocol_port.h"
 #include "node/remote_actors.h"
+#include "node/retirement.h"
 #include "node/view_publisher.h"
 #include "quern/cluster/delete_in_process.h"
 #include "quern/cluster/scoped_control_plane.h"
@@ -95,6 +96,9 @@ class NodeImpl : public Node,
     if (!drained_on_request_) membership_->SetDrained(unfit, [](const Status&) {});
   }
   void RestartGlobalLocks(std::optional<uint64_t> incarnation) override;
+  void OnFinalLevel(uint32_t level) override {
+    if (retirement_) retirement_->OnFinalLevel(level);
+  }
 
   // NetworkHandler
   // Never called, because OnBorrowedMessage() replaces it.
@@ -124,7 +128,9 @@ class NodeImpl : public Node,
                          const ReplySystem& reply);
   void OnDeactivated(const GrainId& id, const Epoch& epoch);
   void LogRefusal(const remoting::NodeIdentity& client, const Status& why);
-  bool IsMember(const remoting::NodeIdentity& peer) const;
+  bool IsMember(const remoting::NodeIdentity& peer) const {
+    return peer.role == remoting::NodeRole::kNode && peer.datacenter == options_.datacenter;
+  }
   void Remove(const Member& member);
 
   Status SetDrained(bool drained, Duration timeout);
@@ -165,6 +171,7 @@ class NodeImpl : public Node,
   std::unique_ptr<GrainDirectory> directory_;
   std::unique_ptr<Relocator> relocator_;
   std::unique_ptr<NodeLocks> locks_;
+  std::optional<Retirement> retirement_;
   std::unique_ptr<Membership> membership_;
   std::unique_ptr<GracefulLeave> leave_;
   Membership::Done end_join_;  // only its first call counts

@@ -109,6 +109,7 @@ View ToView(const v1::View& record) {
   view.control_plane_incarnation = record.control_plane_incarnation();
   view.partition_count = record.partition_count();
   view.hash_seed = record.hash_seed();
+  view.lowest_level = record.lowest_level();
   view.members.reserve(static_cast<size_t>(record.members_size()));
   for (const v1::Member& member : record.members()) view.members.push_back(ToMember(member));
   return view;

@@ -189,6 +189,10 @@ void HomeStateStore::BeginRun(Duration timeout, std::function<void(StatusOr<uint
   impl_->own().BeginRun(timeout, std::move(done));
 }
 
+void HomeStateStore::Retire(const StateClaim& claim) {
+  if (impl_->IsOwn(claim.epoch)) impl_->own().Retire(claim);
+}
+
 uint64_t HomeStateStore::refused_writes() const {
   return impl_->own().refused_writes() + impl_->refused_globally();
 }

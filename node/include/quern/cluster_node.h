@@ -271,8 +271,8 @@ struct ClusterNodeOptions {
   std::string control_plane_id = {};
   std::string global_control_plane_id = {};
 
-  // The protocol level below which this datacenter will not be rolled back. Once all datacenters have set
-  // it, they store what older versions cannot use (docs/operate/upgrade.md). A new system needs none.
+  // The protocol level below which this cluster will not be rolled back. Once all datacenters have set it,
+  // they do what older versions cannot cope with (docs/operate/upgrade.md). A new system needs none.
   int final_level = 0;
 };
 

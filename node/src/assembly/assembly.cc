@@ -95,7 +95,7 @@ datacenter::NodeOptions NodeOptionsFrom(System& system, const ClusterNodeOptions
   node.zone = options.zone;
   node.labels = options.datacenter_labels;
   node.cluster.gateway_weight = options.gateway_weight;
-  node.final_level = static_cast<uint32_t>(options.final_level);
+  node.final_level = node.cluster.final_level = static_cast<uint32_t>(options.final_level);
   node.homes.claims = true;
   node.homes.successors = options.successors;
   node.homes.failover_after = options.failover_after;

@@ -40,7 +40,7 @@ class GrainObject {
   // Runs OnDeactivate. Fails if it throws. Suspends.
   Status Deactivate(Turn& turn, const Status& why);
 
-  // Destroys the object and then its timers.
+  // Destroys the object and then its timers. Retires the record of a grain without a state.
   void Destroy();
 
   // Returns the object in the form that its handlers expect.

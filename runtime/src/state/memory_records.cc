@@ -43,6 +43,14 @@ StatusOr<StateClaim> MemoryRecords::Write(const StateClaim& claim, StateSnapshot
   return StateClaim{claim.id, claim.epoch, record.revision};
 }
 
+void MemoryRecords::Retire(const StateClaim& claim) {
+  absl::MutexLock lock(&mutex_);
+  const auto found = by_id_.find(claim.id);
+  if (found != by_id_.end() && found->second.revision == claim.revision && !found->second.exists) {
+    by_id_.erase(found);
+  }
+}
+
 uint64_t MemoryRecords::NextRun() {
   absl::MutexLock lock(&mutex_);
   return ++last_run_;

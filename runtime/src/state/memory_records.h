@@ -22,6 +22,7 @@ class MemoryRecords {
   // Writes `snapshot`. If it is null, leaves a tombstone that keeps the epoch, so that stale owners
   // are still rejected.
   StatusOr<StateClaim> Write(const StateClaim& claim, StateSnapshot* snapshot);
+  void Retire(const StateClaim& claim);
   uint64_t NextRun();
 
   StoredState Find(const GrainId& id) const;

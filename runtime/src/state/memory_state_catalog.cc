@@ -21,6 +21,7 @@ class MemoryStateCatalog::Store : public StateStore {
   void BeginRun(Duration, std::function<void(StatusOr<uint64_t>)> done) override {
     done(records_.NextRun());
   }
+  void Retire(const StateClaim& claim) override { records_.Retire(claim); }
   uint64_t refused_writes() const override { return records_.refused(); }
   bool seen_by_other_processes() const override { return false; }
 

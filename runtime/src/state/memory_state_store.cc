@@ -44,6 +44,10 @@ void MemoryStateStore::BeginRun(Duration /*timeout*/,
   Run([records = records_, done = std::move(done)] { done(records->NextRun()); });
 }
 
+void MemoryStateStore::Retire(const StateClaim& claim) {
+  Run([records = records_, claim] { records->Retire(claim); });
+}
+
 uint64_t MemoryStateStore::refused_writes() const { return records_->refused(); }
 
 size_t MemoryStateStore::size() const { return records_->size(); }

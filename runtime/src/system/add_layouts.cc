@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "quern/runtime/internal/cause.h"
@@ -13,25 +14,30 @@ namespace quern {
 
 StatusOr<size_t> AddLayouts(System& system, StateCatalog& catalog,
                             const StateTransferOptions& options) {
-  constexpr size_t kAsksAtOnce = 64;
   if (options.kind.empty()) {
     return absl::InvalidArgumentError("add layouts: name the kind of the grains in the options");
   }
-  const StatusOr<std::vector<StateSummary>> states = ListStates(catalog, options);
+  StatusOr<std::vector<StateSummary>> states = ListStates(catalog, options);
   if (!states.ok()) return states.status();
+  std::vector<GrainId> grains;
+  for (StateSummary& state : *states) grains.push_back(std::move(state.id));
+  return AddLayouts(system, grains, options.timeout);
+}
+
+StatusOr<size_t> AddLayouts(System& system, const std::vector<GrainId>& grains, Duration timeout) {
+  constexpr size_t kAsksAtOnce = 64;
   size_t added = 0;
-  for (size_t first = 0; first < states->size(); first += kAsksAtOnce) {
+  for (size_t first = 0; first < grains.size(); first += kAsksAtOnce) {
     std::vector<Pending<bool>> asks;
-    for (size_t i = first; i < std::min(first + kAsksAtOnce, states->size()); ++i) {
-      const GrainId& id = (*states)[i].id;
-      asks.push_back(system.Grain<internal::WakeStateApi>(id.key, id.kind)
-                         .AskAsync(internal::AddLayout{}, options.timeout));
+    for (size_t i = first; i < std::min(first + kAsksAtOnce, grains.size()); ++i) {
+      asks.push_back(system.Grain<internal::WakeStateApi>(grains[i].key, grains[i].kind)
+                         .AskAsync(internal::AddLayout{}, timeout));
     }
     for (size_t i = 0; i < asks.size(); ++i) {
       const StatusOr<bool> written = asks[i].Await();
       if (!written.ok()) {
         return internal::Reworded(written.status(), "add the layout of " +
-                                                        (*states)[first + i].id.ToString() + ": " +
+                                                        grains[first + i].ToString() + ": " +
                                                         std::string(written.status().message()));
       }
       if (*written) ++added;

@@ -18,6 +18,8 @@ NetworkSeat::~NetworkSeat() {
 
 void NetworkSeat::Offer() { port_->OfferSeat(number_); }
 
+void NetworkSeat::SetRetiresRecords(bool retires) { port_->SetRetiresRecords(number_, retires); }
+
 void NetworkSeat::SetKindsElsewhere(std::set<std::string, std::less<>> kinds) {
   port_->SetKindsElsewhere(number_, std::move(kinds));
 }

@@ -173,6 +173,7 @@ StatusOr<uint64_t> SystemNetworkPort::TakeSeat(NetworkSeat::Holder holder) {
   seat_holder_ = std::move(holder);
   seat_free_ = false;
   core_.kinds_elsewhere().Set({});
+  core_.retires_records() = !seat_holder_.has_lease;
   return ++seat_number_;
 }
 
@@ -189,6 +190,11 @@ void SystemNetworkPort::LeaveSeat(uint64_t number) {
   if (seat_holder_.has_lease) SetServingUntil(Time::min());
   SetRouter(nullptr);
   seat_free_ = true;
+}
+
+void SystemNetworkPort::SetRetiresRecords(uint64_t number, bool retires) {
+  absl::MutexLock lock(&seat_mutex_);
+  if (number == seat_number_) core_.retires_records() = retires;
 }
 
 void SystemNetworkPort::SetKindsElsewhere(uint64_t number,

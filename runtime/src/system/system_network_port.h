@@ -64,6 +64,7 @@ class SystemNetworkPort final : public NetworkPort {
   StatusOr<uint64_t> TakeSeat(NetworkSeat::Holder holder);
   void OfferSeat(uint64_t number);
   void LeaveSeat(uint64_t number);
+  void SetRetiresRecords(uint64_t number, bool retires);
   void SetKindsElsewhere(uint64_t number, std::set<std::string, std::less<>> kinds);
 
  private:

@@ -21,6 +21,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "quern/runtime/clock.h"
@@ -68,6 +69,12 @@ struct RecordCount {
   Duration reuse_for = Duration::zero();
 };
 
+// A part of a table.
+struct RecordPage {
+  std::vector<Record> records = {};
+  std::string cursor = {};  // of the next page; empty after the last one
+};
+
 // A change of a record, or a marker in the stream of a watch.
 struct WatchEvent {
   enum class Kind : uint8_t { kPut, kDeleted, kInitialDone, kGap };
@@ -88,6 +95,7 @@ class ControlPlane {
   using GetCallback = std::function<void(StatusOr<Record>)>;
   using ListCallback = std::function<void(StatusOr<std::vector<Record>>)>;
   using CountCallback = std::function<void(StatusOr<RecordCount>)>;
+  using ScanCallback = std::function<void(StatusOr<RecordPage>)>;
   using WatchCallback = std::function<void(const WatchEvent&)>;
 
   virtual ~ControlPlane() = default;
@@ -135,6 +143,14 @@ class ControlPlane {
   //   UNIMPLEMENTED  The provider cannot count.
   virtual void CountRecords(Table /*table*/, Duration /*timeout*/, CountCallback done) {
     done(absl::UnimplementedError("this control plane cannot count its records"));
+  }
+
+  // Reads a table in pages of a few MiB at most. The first `cursor` is empty. A record that changes
+  // meanwhile may be missed. The default returns the whole table. Fails as Get().
+  virtual void Scan(Table table, std::string_view /*cursor*/, Duration timeout, ScanCallback done) {
+    List(table, "", timeout, [done = std::move(done)](StatusOr<std::vector<Record>> all) {
+      all.ok() ? done(RecordPage{*std::move(all)}) : done(all.status());
+    });
   }
 };
 

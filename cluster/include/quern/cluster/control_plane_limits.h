@@ -57,6 +57,17 @@ inline constexpr int kCensusFormerIdsMax = 16;
 // A store counts as failing when no call has succeeded for this long. An election of NATS is shorter.
 inline constexpr Duration kStoreFailingAfter = std::chrono::seconds(10);
 
+// A page of ControlPlane::Scan() ends at about so many records, or at kStoreReadBytes.
+inline constexpr size_t kScanRecordsMax = 256;
+
+// The records of ended grains wait so long, and are then deleted in batches of at most so many.
+inline constexpr Duration kRetireDelay = std::chrono::milliseconds(500);
+inline constexpr size_t kRetireBatchMax = 256;
+// Records, or locks, that wait for their deletion in one process. Further ones are left to the sweep.
+inline constexpr size_t kRetireQueueMax = 100'000;
+// The coordinator looks for records that others have left behind: after each departure, and this often.
+inline constexpr Duration kSweepEvery = std::chrono::hours(24);
+
 // Grains whose last written record is remembered, which saves a read before the next save.
 inline constexpr size_t kStateBasesMax = 100'000;
 

@@ -18,6 +18,9 @@
 // plane knows that the store has lost acknowledged writes (ControlPlane::store_recreated), claims
 // fail with FAILED_PRECONDITION, while running activations continue.
 //
+// Retire() deletes a record a moment later. The census names each deletion, so a stale owner that
+// misses its record is refused instead (docs/internals/stored-records.md).
+//
 // Thread-safe. Callbacks run on the plane's thread or on the executor. Both must outlive the store.
 // Destroying the store answers outstanding operations with CANCELLED, at the latest when the plane
 // answers.
@@ -81,6 +84,7 @@ class ControlPlaneStateStore : public StateStore {
              std::function<void(StatusOr<StateClaim>)> done) override;
   // Counts the runs in a record of the kind "quern.runs".
   void BeginRun(Duration timeout, std::function<void(StatusOr<uint64_t>)> done) override;
+  void Retire(const StateClaim& claim) override;
 
   uint64_t refused_writes() const override;
 

@@ -28,6 +28,9 @@ inline constexpr uint32_t kReachLevel = 3;
 // The protocol level from which the schedules of global grains belong to their homes, once it is final.
 inline constexpr uint32_t kHomeSchedulesLevel = 4;
 
+// The protocol level from which the records of ended grains and free locks are deleted, once it is final.
+inline constexpr uint32_t kRetirementLevel = 4;
+
 // The default of the longest time that a member serves on a peer lease.
 inline constexpr Duration kOutageMaxDefault = std::chrono::minutes(1);
 

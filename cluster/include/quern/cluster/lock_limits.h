@@ -37,6 +37,9 @@ inline constexpr Duration kLockTurnMax = std::chrono::seconds(2);
 // A node that leaves waits so long for the release of its locks, or a fifth of its lease if that is shorter.
 inline constexpr Duration kLockLeaveGraceMax = std::chrono::seconds(10);
 
+// The records of a lock are deleted when two reads, this far apart, show it free and unchanged.
+inline constexpr Duration kLockRetireAfter = std::chrono::seconds(30);
+
 // Elections that one node watches in the control plane. It only reads further ones.
 inline constexpr int kElectionWatchesMax = 16;
 

@@ -121,6 +121,8 @@ struct NodeOptions {
   // The node holds the lock of a file in this folder, which is created if missing. A node in another pid
   // namespace, such as its successor in a restarted container, learns from it that this one has ended.
   std::string exit_lock_folder{};
+  // As ClusterNodeOptions::final_level. With an extension, the datacenters decide it instead.
+  uint32_t final_level = 0;
 };
 
 // A member as other nodes see it.

@@ -46,6 +46,7 @@ class ScopedControlPlane : public ControlPlane {
   std::unique_ptr<WatchHandle> Watch(Table table, std::string_view prefix,
                                      WatchCallback on_event) override;
   void CountRecords(Table table, Duration timeout, CountCallback done) override;
+  void Scan(Table table, std::string_view cursor, Duration timeout, ScanCallback done) override;
   size_t value_bytes_max() const override { return plane_.value_bytes_max(); }
   bool store_recreated() const override { return plane_.store_recreated(); }
   void ForgetLostWrites() override { plane_.ForgetLostWrites(); }

@@ -100,6 +100,7 @@ struct View {
   uint32_t partition_count = 0;
   uint64_t hash_seed = 0;
   std::vector<Member> members;  // in the order of joining
+  uint32_t lowest_level = 0;    // that a former member has spoken; 0 if that is unknown
 
   // Returns the member, or nullptr.
   const Member* Find(const remoting::ProcessId& process) const;

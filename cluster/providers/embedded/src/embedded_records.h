@@ -33,13 +33,12 @@ class EmbeddedRecords {
     tables_[static_cast<size_t>(table)] = from.rows(table);
   }
   std::vector<Record> List(Table table, std::string_view prefix) const;
-  RecordCount Count(Table table) const;  // without tombstones
+  RecordCount Count(Table table) const;
 
  private:
   struct Row {
     std::string value;
     uint64_t revision = 0;
-    bool deleted = false;
   };
   struct Rows {
     std::map<std::string, Row, std::less<>> by_key;

@@ -148,6 +148,13 @@ class EtcdControlPlane::Session {
     });
   }
 
+  void Scan(Table table, std::string cursor, Time deadline, ScanCallback done) {
+    io_->Post(
+        [this, table, cursor = std::move(cursor), deadline, done = std::move(done)]() mutable {
+          ScanEtcdRange(calls_, records_.Range(table, ""), cursor, deadline, std::move(done));
+        });
+  }
+
   std::unique_ptr<WatchHandle> Watch(Table table, std::string_view prefix, WatchCallback on_event) {
     auto watch = std::make_shared<EtcdWatch>(*io_, link_, calls_, records_.Range(table, prefix),
                                              std::move(on_event));
@@ -266,6 +273,11 @@ std::unique_ptr<WatchHandle> EtcdControlPlane::Watch(Table table, std::string_vi
 
 void EtcdControlPlane::CountRecords(Table table, Duration timeout, CountCallback done) {
   session_->Count(table, DeadlineAfter(timeout), std::move(done));
+}
+
+void EtcdControlPlane::Scan(Table table, std::string_view cursor, Duration timeout,
+                            ScanCallback done) {
+  session_->Scan(table, std::string(cursor), DeadlineAfter(timeout), std::move(done));
 }
 
 size_t EtcdControlPlane::value_bytes_max() const { return session_->value_bytes_max(); }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "etcd_limits.h"
+#include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/keys.h"
 
 namespace quern::cluster {
@@ -17,9 +18,15 @@ class Pager : public std::enable_shared_from_this<Pager> {
         std::function<void(StatusOr<EtcdListing>)> done)
       : calls_(calls), range_(std::move(range)), deadline_(deadline), done_(std::move(done)) {}
 
+  // Reads from `first_key` on, until there are enough records for one page of a scan.
+  void StartScan(std::string first_key) {
+    scans_from_ = std::move(first_key);
+    Start();
+  }
+
   void Start() {
     listing_ = {};
-    next_key_ = range_.begin();
+    next_key_ = std::max(range_.begin(), scans_from_.value_or(""));
     Read();
   }
 
@@ -53,6 +60,11 @@ class Pager : public std::enable_shared_from_this<Pager> {
     }
     if (!page.more() || page.kvs().empty()) return done_(std::move(listing_));
     next_key_ = page.kvs().rbegin()->key() + '\0';
+    bytes_ += answer.response.size();
+    if (scans_from_ && (listing_.records.size() >= kScanRecordsMax || bytes_ >= kStoreReadBytes)) {
+      listing_.next_key = next_key_;
+      return done_(std::move(listing_));
+    }
     page_keys_ = std::clamp<size_t>(page_keys_ * kEtcdPageBytes / answer.response.size(), 1,
                                     kEtcdPageKeysMax);
     Read();
@@ -63,7 +75,9 @@ class Pager : public std::enable_shared_from_this<Pager> {
   const Time deadline_;
   const std::function<void(StatusOr<EtcdListing>)> done_;
   EtcdListing listing_;
+  std::optional<std::string> scans_from_;
   std::string next_key_;
+  size_t bytes_ = 0;
   size_t page_keys_ = kEtcdPageKeysFirst;
   int restarts_ = 0;
 };
@@ -89,6 +103,15 @@ std::optional<Record> EtcdRange::RecordOf(const etcd::v1::KeyValue& stored) cons
 void ListEtcdRange(EtcdCalls& calls, EtcdRange range, Time deadline,
                    std::function<void(StatusOr<EtcdListing>)> done) {
   std::make_shared<Pager>(calls, std::move(range), deadline, std::move(done))->Start();
+}
+
+void ScanEtcdRange(EtcdCalls& calls, EtcdRange range, const std::string& cursor, Time deadline,
+                   ControlPlane::ScanCallback done) {
+  auto took = [done = std::move(done)](StatusOr<EtcdListing> listing) {
+    if (!listing.ok()) return done(listing.status());
+    done(RecordPage{std::move(listing->records), std::move(listing->next_key)});
+  };
+  std::make_shared<Pager>(calls, std::move(range), deadline, std::move(took))->StartScan(cursor);
 }
 
 }  // namespace quern::cluster

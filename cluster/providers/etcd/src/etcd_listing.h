@@ -36,11 +36,16 @@ class EtcdRange {
 struct EtcdListing {
   std::vector<Record> records;
   int64_t revision = 0;
+  std::string next_key = {};  // if only a part was read
 };
 
 // Fails with the status of an EtcdAnswer.
 void ListEtcdRange(EtcdCalls& calls, EtcdRange range, Time deadline,
                    std::function<void(StatusOr<EtcdListing>)> done);
+
+// Implements ControlPlane::Scan(). The cursor is a key of etcd.
+void ScanEtcdRange(EtcdCalls& calls, EtcdRange range, const std::string& cursor, Time deadline,
+                   ControlPlane::ScanCallback done);
 
 }  // namespace quern::cluster
 

@@ -95,6 +95,11 @@ void NatsControlPlane::CountRecords(Table table, Duration timeout, CountCallback
   session_->Count(table, timeout, std::move(done));
 }
 
+void NatsControlPlane::Scan(Table table, std::string_view cursor, Duration timeout,
+                            ScanCallback done) {
+  session_->Scan(table, std::string(cursor), timeout, std::move(done));
+}
+
 bool NatsControlPlane::store_recreated() const { return session_->store_recreated(); }
 void NatsControlPlane::ForgetLostWrites() { session_->ForgetLostWrites(); }
 

@@ -10,6 +10,7 @@
 
 #include "forbidden_subject.h"
 #include "nats_limits.h"
+#include "nats_scan.h"
 #include "nats_server_info.h"
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/keys.h"
@@ -431,6 +432,13 @@ void NatsControlPlane::Session::Count(Table table, Duration timeout, CountCallba
       done(absl::UnavailableError(summary.status().message()));
     };
     ReadSummary(requests_, bucket(table), std::move(took), timeout);
+  });
+}
+
+void NatsControlPlane::Session::Scan(Table table, std::string cursor, Duration timeout,
+                                     ScanCallback done) {
+  loop_.Post([this, table, cursor = std::move(cursor), timeout, done = std::move(done)]() mutable {
+    ScanBucket(loop_, requests_, bucket(table), cursor, timeout, std::move(done));
   });
 }
 

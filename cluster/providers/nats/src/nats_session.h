@@ -44,6 +44,7 @@ class NatsControlPlane::Session {
   void Get(Table table, std::string key, Duration timeout, GetCallback done);
   void List(Table table, std::string prefix, Duration timeout, ListCallback done);
   void Count(Table table, Duration timeout, CountCallback done);
+  void Scan(Table table, std::string cursor, Duration timeout, ScanCallback done);
   std::unique_ptr<WatchHandle> Watch(Table table, std::string prefix, WatchCallback on_event);
   bool store_recreated() const { return store_recreated_ && forgets_ == 0; }
   void ForgetLostWrites();

@@ -109,6 +109,8 @@ class HomeStateStore final : public StateStore, public HomeMirror {
   void Clear(const StateClaim& claim, Duration timeout,
              std::function<void(StatusOr<StateClaim>)> done) override;
   void BeginRun(Duration timeout, std::function<void(StatusOr<uint64_t>)> done) override;
+  // Only for grains without a home. The record of a global one hides its older copies.
+  void Retire(const StateClaim& claim) override;
   uint64_t refused_writes() const override;
   bool seen_by_other_processes() const override;
 

@@ -51,6 +51,9 @@ class NetworkSeat {
   // other processes cannot see (StateStore::seen_by_other_processes) is refused for them.
   void SetKindsElsewhere(std::set<std::string, std::less<>> kinds);
 
+  // Says whether grains call StateStore::Retire(). For a holder with a lease, they do not at first.
+  void SetRetiresRecords(bool retires);
+
   // Does what the destructor does, but earlier. Idempotent.
   void Leave();
 

@@ -110,8 +110,9 @@ class StateBase {
   // constructor, where nothing is claimed yet; other codes as above. Suspends.
   Status Save();
 
-  // Deletes the stored value and leaves a tombstone with the epoch. The value becomes T{} and the
-  // marks are gone at once, also if the write fails. Fails as Save() does. Suspends.
+  // Deletes the stored value and leaves a tombstone with the epoch, until the activation has ended. The
+  // value becomes T{} and the marks are gone at once, also if the write fails. Fails as Save() does.
+  // Suspends.
   Status Clear();
 
   // For the runtime itself: adds the layout to the stored value if that has none, and returns whether

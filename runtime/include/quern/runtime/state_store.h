@@ -19,7 +19,9 @@
 //          silent.
 //   Clear  Leaves a tombstone that keeps the epoch.
 //
-// All three fail with:
+// A fourth operation, Retire, is optional: it deletes the tombstone of a grain that has ended.
+//
+// The first three fail with:
 //
 //   ABORTED            Another owner has claimed the record (reason stale_epoch).
 //   UNAVAILABLE        Guaranteed not to have been written (reason storage_unavailable).
@@ -92,6 +94,12 @@ class StateStore {
   // other processes host as well is then refused (FAILED_PRECONDITION), because it would be lost
   // when its grain moves.
   virtual bool seen_by_other_processes() const { return true; }
+
+  // May delete the record, now or later, if it has no state and is still at the revision of `claim`.
+  // The runtime calls it when an activation ends without a state; in a cluster, only once its upgrade
+  // is final. A store that deletes must refuse a Save or Clear that finds no record, and must never
+  // give a later record of the grain a revision that the deleted one had.
+  virtual void Retire(const StateClaim& claim) { (void)claim; }
 };
 
 }  // namespace quern

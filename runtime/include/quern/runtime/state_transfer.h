@@ -49,7 +49,7 @@ struct ImportedStates {
 StatusOr<std::vector<StateSummary>> ListStates(StateCatalog& catalog,
                                                const StateTransferOptions& options = {});
 
-// Deletes a state. The store keeps the epoch, so that stale owners stay fenced.
+// Deletes a state. Stale owners stay fenced.
 //   NOT_FOUND  The grain has no state.
 //   ABORTED    The grain was activated meanwhile; try again.
 Status DeleteState(StateCatalog& catalog, const GrainId& id,
@@ -62,6 +62,8 @@ Status DeleteState(StateCatalog& catalog, const GrainId& id,
 //   NOT_FOUND         A grain is on a node with an older version of Quern.
 StatusOr<size_t> AddLayouts(System& system, StateCatalog& catalog,
                             const StateTransferOptions& options);
+// The same for the given grains, whose store may have no catalog.
+StatusOr<size_t> AddLayouts(System& system, const std::vector<GrainId>& grains, Duration timeout);
 
 // Writes the states to `out`, flushes it, and returns their number.
 //   UNAVAILABLE  `out` has failed.

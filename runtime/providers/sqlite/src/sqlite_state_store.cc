@@ -295,6 +295,13 @@ void SqliteStateStore::BeginRun(Duration timeout, std::function<void(StatusOr<ui
       timeout, [](StateTable& table) { return table.NextRun(); }, std::move(done));
 }
 
+// The next opening deletes the row if this call fails.
+void SqliteStateStore::Retire(const StateClaim& claim) {
+  writer_->Add<bool>(
+      Duration::max(), [claim](StateTable& table) { return table.Retire(claim); },
+      [](const StatusOr<bool>&) {});
+}
+
 void SqliteStateStore::Find(const GrainId& id, Duration timeout,
                             std::function<void(StatusOr<StoredState>)> done) {
   writer_->Add<StoredState>(

@@ -181,7 +181,7 @@ Status StateTable::PrepareAll() {
        "NOT NULL ORDER BY kind, key"},
       {&claim_,
        "INSERT INTO grain_state (kind, key, revision, opening, home_term, incarnation, "
-       "view_version, counter) VALUES (?, ?, 1, ?, ?, ?, ?, ?) ON CONFLICT (kind, key) DO UPDATE "
+       "view_version, counter) VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (kind, key) DO UPDATE "
        "SET revision = revision + 1, opening = excluded.opening, home_term = excluded.home_term, "
        "incarnation = excluded.incarnation, view_version = excluded.view_version, counter = "
        "excluded.counter"},
@@ -191,6 +191,9 @@ Status StateTable::PrepareAll() {
       {&clear_,
        "UPDATE grain_state SET revision = revision + 1, schema_version = NULL, data = NULL, "
        "marks = NULL WHERE kind = ? AND key = ? AND revision = ?"},
+      {&retire_,
+       "DELETE FROM grain_state WHERE kind = ? AND key = ? AND revision = ? AND schema_version IS "
+       "NULL"},
       {&next_run_, "UPDATE runs SET last = last + 1 RETURNING last"},
   };
   for (const auto& [statement, sql] : statements) {
@@ -279,7 +282,7 @@ StatusOr<ClaimedState> StateTable::Claim(const GrainId& id, const Epoch& epoch) 
   const StatusOr<bool> found = find_->Start(id.kind, id.key);
   if (!found.ok()) return found.status();
   ClaimedState claimed;
-  claimed.claim = {id, epoch, 1};
+  claimed.claim = {id, epoch, retired_revision_ + 1};
   if (*found) {
     StatusOr<StoredState> stored = StateIn(*find_, id);
     claimed.claim.revision = Unsigned(find_->Number(0)) + 1;
@@ -290,9 +293,9 @@ StatusOr<ClaimedState> StateTable::Claim(const GrainId& id, const Epoch& epoch) 
     claimed.snapshot = std::move(stored->snapshot);
   }
   find_->Finish();
-  const Status written =
-      claim_->Run(id.kind, id.key, Signed(opening_), Signed(epoch.home_term),
-                  Signed(epoch.incarnation), Signed(epoch.view_version), Signed(epoch.counter));
+  const Status written = claim_->Run(
+      id.kind, id.key, Signed(claimed.claim.revision), Signed(opening_), Signed(epoch.home_term),
+      Signed(epoch.incarnation), Signed(epoch.view_version), Signed(epoch.counter));
   if (!written.ok()) return written;
   return claimed;
 }
@@ -317,6 +320,14 @@ StatusOr<StateClaim> StateTable::Clear(const StateClaim& claim) {
   const Status written = clear_->Run(claim.id.kind, claim.id.key, Signed(claim.revision));
   if (!written.ok()) return written;
   return Wrote("clear", claim);
+}
+
+StatusOr<bool> StateTable::Retire(const StateClaim& claim) {
+  const Status written = retire_->Run(claim.id.kind, claim.id.key, Signed(claim.revision));
+  if (!written.ok()) return written;
+  if (database_->changes() == 0) return false;
+  retired_revision_ = std::max(retired_revision_, claim.revision);
+  return true;
 }
 
 StatusOr<StateClaim> StateTable::Wrote(const char* operation, const StateClaim& claim) {

@@ -48,6 +48,7 @@ class StateTable {
   StatusOr<ClaimedState> Claim(const GrainId& id, const Epoch& epoch);
   StatusOr<StateClaim> Save(const StateClaim& claim, const StateSnapshot& snapshot);
   StatusOr<StateClaim> Clear(const StateClaim& claim);
+  StatusOr<bool> Retire(const StateClaim& claim);  // returns true if it has deleted the row
   StatusOr<uint64_t> NextRun();
   StatusOr<StoredState> Find(const GrainId& id);
   // Returns some of the states that exist and whose id follows `after`, in order; none at the end.
@@ -69,9 +70,10 @@ class StateTable {
 
   const std::unique_ptr<SqliteDatabase> database_;
   uint64_t opening_ = 0;
+  uint64_t retired_revision_ = 0;  // the highest of this opening; new rows begin above it
   bool write_ahead_ = false;
   bool synced_ = true;  // the current setting of the connection
-  std::optional<SqliteStatement> find_, page_, claim_, save_, clear_, next_run_;
+  std::optional<SqliteStatement> find_, page_, claim_, save_, clear_, retire_, next_run_;
 };
 
 }  // namespace quern::internal

@@ -13,6 +13,7 @@
 #define QUERN_TESTING_CONTROL_PLANE_CONFORMANCE_H_
 
 #include <atomic>
+#include <map>
 #include <set>
 #include <thread>
 
@@ -189,6 +190,47 @@ TEST_P(ControlPlaneConformance, ListMatchesWholeTokensAndSkipsDeletedRecords) {
   EXPECT_EQ(calls.List("c.2"), "c.2.lease.d=v");
   EXPECT_EQ(calls.List("nothing"), "");
   EXPECT_EQ(calls.List(""), "c.1.lease=v c.1.lease.a=v c.1.leases.c=v c.2.lease.d=v");
+}
+
+TEST_P(ControlPlaneConformance, NoValueOfADeletedRecordReturnsAfterAnInterruption) {
+  ControlPlaneCalls calls(*plane_);
+  calls.Create("c.kept", "v");
+  const CasResult created = calls.Create("c.a", "first");
+  calls.Delete("c.a", calls.Update("c.a", "second", created.revision).revision);
+
+  harness_->Interrupt();
+
+  const auto reconnected = harness_->Connect();
+  EXPECT_EQ(ControlPlaneCalls(*reconnected).List("c"), "c.kept=v");
+}
+
+TEST_P(ControlPlaneConformance, AScanReadsEachRecordOfItsTableOnce) {
+  ControlPlaneCalls calls(*plane_);
+  calls.Create("c.other", "v");
+  std::map<std::string, uint64_t> stored;
+  for (int i = 0; i < 300; ++i) {
+    const std::string key = "c.state." + std::to_string(i);
+    const uint64_t revision = calls.Create(key, "v", Table::kState).revision;
+    if (i % 100 == 0) {
+      calls.Delete(key, revision, Table::kState);
+    } else {
+      stored[key] = revision;
+    }
+  }
+
+  std::map<std::string, uint64_t> found;
+  std::string cursor;
+  do {
+    const auto page = AwaitResult<StatusOr<cluster::RecordPage>>(
+        [&](auto done) { plane_->Scan(Table::kState, cursor, kTimeout, done); });
+    ASSERT_TRUE(page.ok()) << page.status();
+    for (const cluster::Record& record : page->records) {
+      EXPECT_TRUE(found.emplace(record.key, record.revision).second) << record.key;
+    }
+    cursor = page->cursor;
+  } while (!cursor.empty());
+
+  EXPECT_EQ(found, stored);
 }
 
 TEST_P(ControlPlaneConformance, ExactlyOneConcurrentCreateWins) {

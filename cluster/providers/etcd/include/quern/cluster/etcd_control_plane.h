@@ -88,6 +88,7 @@ class EtcdControlPlane : public ControlPlane {
   std::unique_ptr<WatchHandle> Watch(Table table, std::string_view prefix,
                                      WatchCallback on_event) override;
   void CountRecords(Table table, Duration timeout, CountCallback done) override;
+  void Scan(Table table, std::string_view cursor, Duration timeout, ScanCallback done) override;
 
   // Returns max_request_bytes minus room for the key, or less once etcd has refused a smaller
   // value for its size.

@@ -120,6 +120,7 @@ class NatsControlPlane : public ControlPlane {
   std::unique_ptr<WatchHandle> Watch(Table table, std::string_view prefix,
                                      WatchCallback on_event) override;
   void CountRecords(Table table, Duration timeout, CountCallback done) override;
+  void Scan(Table table, std::string_view cursor, Duration timeout, ScanCallback done) override;
 
   // Returns the server's max_payload (at most 32 MiB), or the stream's max_msg_size if that is lower, minus the
   // headers of a write.

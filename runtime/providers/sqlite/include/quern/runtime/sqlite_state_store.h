@@ -88,6 +88,7 @@ class SqliteStateStore : public StateStore, public StateCatalog {
   void Clear(const StateClaim& claim, Duration timeout,
              std::function<void(StatusOr<StateClaim>)> done) override;
   void BeginRun(Duration timeout, std::function<void(StatusOr<uint64_t>)> done) override;
+  void Retire(const StateClaim& claim) override;
 
   uint64_t refused_writes() const override;
   bool seen_by_other_processes() const override { return false; }

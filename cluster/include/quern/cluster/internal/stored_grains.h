@@ -1,0 +1,57 @@
+// StoredGrains lists the grains that have a state in the stores of a ClusterNode, page by page, for its
+// admin port. Thread-safe after Use().
+
+#ifndef QUERN_CLUSTER_INTERNAL_STORED_GRAINS_H_
+#define QUERN_CLUSTER_INTERNAL_STORED_GRAINS_H_
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "quern/cluster/control_plane.h"
+#include "quern/runtime/state_catalog.h"
+#include "quern/runtime/system_service.h"
+
+namespace quern {
+class System;
+}
+
+namespace quern::cluster::internal {
+
+class StoredGrains : public SystemService {
+ public:
+  // The pointers must be valid while the admin port runs. The own store is one of the first two.
+  struct Stores {
+    std::string cluster = {};
+    StateCatalog* catalog = nullptr;
+    ControlPlane* plane = nullptr;
+    ControlPlane* global = nullptr;
+  };
+
+  struct Page {
+    std::vector<GrainId> grains = {};  // may be none, even before the last page
+    std::string cursor = {};           // of the next page; empty after the last one
+  };
+
+  explicit StoredGrains(System& /*system*/) {}
+  void Use(Stores stores) { stores_ = std::move(stores); }
+  void Stop() override {}
+
+  // Returns a page; the first `cursor` is empty. A grain may be in both stores, and one that saves
+  // meanwhile may be missed. Blocks the thread. Fails as the store does, or with:
+  //   FAILED_PRECONDITION  The program has a store of its own.
+  //   INVALID_ARGUMENT     The cursor is not that of a page.
+  StatusOr<Page> List(const std::string& kind, const std::string& cursor, Duration timeout) const;
+
+ private:
+  StatusOr<Page> ListCatalog(const std::string& kind, const std::string& after,
+                             Duration timeout) const;
+  StatusOr<Page> ListPlane(ControlPlane& plane, const std::string& kind, const std::string& cursor,
+                           Duration timeout) const;
+
+  Stores stores_;
+};
+
+}  // namespace quern::cluster::internal
+
+#endif  // QUERN_CLUSTER_INTERNAL_STORED_GRAINS_H_

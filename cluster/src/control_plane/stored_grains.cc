@@ -1,0 +1,82 @@
+#include "quern/cluster/internal/stored_grains.h"
+
+#include <absl/synchronization/notification.h>
+
+#include "grain_state_record.h"
+
+namespace quern::cluster::internal {
+namespace {
+
+// The first letter of a cursor.
+constexpr char kInOwnStore = 'o';
+constexpr char kInGlobalStore = 'g';
+
+// A catalog cannot begin in the middle, so its pages are large.
+constexpr size_t kCatalogPageMax = 4096;
+
+}  // namespace
+
+StatusOr<StoredGrains::Page> StoredGrains::List(const std::string& kind, const std::string& cursor,
+                                                Duration timeout) const {
+  if (stores_.catalog == nullptr && stores_.plane == nullptr) {
+    return absl::FailedPreconditionError(
+        "the program has a state store of its own, which this node cannot list; call "
+        "quern::AddLayouts() in the program");
+  }
+  const char store = cursor.empty() ? kInOwnStore : cursor.front();
+  const std::string place = cursor.empty() ? "" : cursor.substr(1);
+  StatusOr<Page> page = absl::InvalidArgumentError("`after` is not from an earlier answer");
+  if (store == kInGlobalStore && stores_.global != nullptr) {
+    page = ListPlane(*stores_.global, kind, place, timeout);
+  } else if (store == kInOwnStore) {
+    page = stores_.catalog != nullptr ? ListCatalog(kind, place, timeout)
+                                      : ListPlane(*stores_.plane, kind, place, timeout);
+  }
+  if (!page.ok()) return page;
+  if (!page->cursor.empty()) {
+    page->cursor.insert(0, 1, store);
+  } else if (store == kInOwnStore && stores_.global != nullptr) {
+    page->cursor.assign(1, kInGlobalStore);
+  }
+  return page;
+}
+
+StatusOr<StoredGrains::Page> StoredGrains::ListCatalog(const std::string& kind,
+                                                       const std::string& after,
+                                                       Duration timeout) const {
+  const StatusOr<std::string> last = after.empty() ? std::string() : UnescapeKeyToken(after);
+  if (!last.ok()) return last.status();
+  Page page;
+  const Status listed = stores_.catalog->ForEach(kind, timeout, [&](const StoredState& state) {
+    if (after.empty() || state.id.key > *last) page.grains.push_back(state.id);
+    if (page.grains.size() < kCatalogPageMax) return absl::OkStatus();
+    page.cursor = EscapeKeyToken(state.id.key);
+    return absl::CancelledError("the page is full");
+  });
+  if (!listed.ok() && page.cursor.empty()) return listed;
+  return page;
+}
+
+StatusOr<StoredGrains::Page> StoredGrains::ListPlane(ControlPlane& plane, const std::string& kind,
+                                                     const std::string& cursor,
+                                                     Duration timeout) const {
+  StatusOr<RecordPage> scanned;
+  absl::Notification answered;
+  plane.Scan(Table::kState, cursor, timeout, [&](StatusOr<RecordPage> result) {
+    scanned = std::move(result);
+    answered.Notify();
+  });
+  answered.WaitForNotification();
+  if (!scanned.ok()) return scanned.status();
+  Page page{.cursor = scanned->cursor};
+  for (const Record& record : scanned->records) {
+    StatusOr<GrainId> id = IdOfStateKey(stores_.cluster, record.key);
+    if (!id.ok() || id->kind != kind) continue;
+    // A damaged record is listed, so that its grain reports it.
+    const auto state = GrainStateRecord::Parse(record.value, record.revision);
+    if (!state.ok() || state->exists()) page.grains.push_back(*std::move(id));
+  }
+  return page;
+}
+
+}  // namespace quern::cluster::internal
