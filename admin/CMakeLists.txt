@@ -48,6 +48,7 @@ quern_cc_library(
     src/methods/down.cc
     src/methods/handlers.cc
     src/methods/history.cc
+    src/methods/layouts.cc
     src/methods/listings.cc
     src/methods/method.cc
     src/methods/overview.cc

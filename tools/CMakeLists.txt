@@ -75,6 +75,7 @@ quern_cc_library(
     help/live_names.cc
     help/manual.cc
     operate/accept_loss.cc
+    operate/add_layouts.cc
     operate/bench.cc
     operate/check.cc
     operate/config.cc

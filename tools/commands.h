@@ -18,6 +18,7 @@ struct Command {
 };
 
 int RunAcceptLoss(std::vector<std::string> arguments);
+int RunAddLayouts(std::vector<std::string> arguments);
 int RunActors(std::vector<std::string> arguments);
 int RunAsk(std::vector<std::string> arguments);
 int RunBench(std::vector<std::string> arguments);

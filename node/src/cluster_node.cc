@@ -24,6 +24,7 @@
 #include "process/start_signals.h"
 #include "process/systemd_notifier.h"
 #include "quern/cluster/delete_in_process.h"
+#include "quern/cluster/internal/stored_grains.h"
 #include "quern/gossip/gossip.h"
 #include "quern/runtime/inspection.h"
 #include "quern/runtime/internal/cause.h"
@@ -247,6 +248,10 @@ Status ClusterNode::Impl::StartSystem() {
   if (Status traces = internal::StartNodeTracing(*system_, options_); !traces.ok()) return traces;
   if (Status guarded = guards_.Attach(*system_); !guarded.ok()) return guarded;
   internal::PrepareSystem(*system_, options_, source_->Queues(), home_states_.plane() != nullptr);
+  if (options_.system.state_store == nullptr) {
+    system_->Service<cluster::internal::StoredGrains>().Use(
+        {options_.cluster, source_->Catalog(), source_->StatesPlane(), home_states_.plane()});
+  }
   system_->Service<internal::StoreRisks>().Check({source_.get(), global_source_.get()},
                                                  options_.allow_old_nats_server);
   return home_states_.Attach(*system_, options_.lease);

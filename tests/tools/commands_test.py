@@ -3,6 +3,7 @@
 commands_test.py PROGRAM NODE_PROGRAM
 """
 
+import contextlib
 import json
 import os
 import re
@@ -313,6 +314,28 @@ class ParkedTest(CommandTest):
         until("the job", lambda: self.quern("ask", "account/billed", "Balance").stdout == "5\n")
         self.assertIn("No message is parked", self.quern("parked").stderr)
         until("the end of the problems", lambda: not {"messages_parked", "deliveries_blocked"} & set(self.problems()))
+
+
+class AddLayoutsTest(CommandTest):
+    def test_old_states_can_then_be_read_with_an_inserted_field(self):
+        for store in ("nats", "sqlite"):
+            with self.subTest(store=store), contextlib.closing(Cluster()) as cluster:
+                self.variables = {"QUERN_CLUSTER": cluster.name}
+                settings = {"CONTROL_PLANE": "embedded", "DATA": cluster.folder / "data"} if store == "sqlite" else {}
+
+                def release(number, cluster=cluster, settings=settings):
+                    for process in cluster.nodes.values():
+                        process.terminate()
+                        process.wait()
+                    cluster.start("a", ZOO_PURSES=number, **settings)
+
+                release(1)
+                release(2)
+                self.assertIn("Added 300 layouts to 300 states", self.quern("add-layouts", "purse").stdout)
+                self.assertIn("Added 0 layouts to 300 states", self.quern("add-layouts", "purse").stdout)
+                self.assertIn("no state of the kind prse", self.quern("add-layouts", "prse").stdout)
+                release(3)
+                self.assertEqual(self.quern("ask", "purse/299", "Deposit", '{"cents": 1}').stdout, "5001\n")
 
 
 class DownTest(CommandTest):

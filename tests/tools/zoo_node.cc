@@ -172,7 +172,38 @@ class Debts {
   quern::Feed feed_;
 };
 
+// Three releases of one state. The first is stored as earlier versions of Quern did, without a layout.
+struct Coins {
+  int32_t cents = 0;
+};
+struct BareCoins : Coins {};
+struct LaterCoins {
+  int32_t limit = 0;
+  int32_t cents = 0;
+};
+
+struct PurseApi : quern::Protocol<int32_t(Deposit)> {
+  static constexpr std::string_view kKind = "purse";
+};
+template <typename T>
+struct Purse : quern::Grain<PurseApi> {
+  quern::StatusOr<int32_t> On(const Deposit& m) {
+    return coins.Update([&](T& changed) { return changed.cents += m.cents; });
+  }
+  quern::State<T> coins{this};
+};
+
 }  // namespace zoo
+
+template <>
+struct quern::Codec<zoo::BareCoins> {
+  static void Encode(const zoo::Coins& coins, std::string* out) {
+    Codec<zoo::Coins>::Encode(coins, out);
+  }
+  static Status Decode(std::string_view bytes, zoo::Coins* coins) {
+    return Codec<zoo::Coins>::Decode(bytes, coins);
+  }
+};
 
 int main() {
   const bool has_guide = std::getenv("QUERN_ZOO_GUIDE") != nullptr;
@@ -180,6 +211,11 @@ int main() {
                                                  quern::KindOf<zoo::Library>(),
                                                  quern::KindOf<zoo::Knot>()}};
   if (has_guide) options.kinds.emplace_back(quern::NamedKindOf<zoo::Guide>());
+  const char* const purses = std::getenv("QUERN_ZOO_PURSES");
+  const std::string_view release = purses == nullptr ? "" : purses;
+  if (release == "1") options.kinds.emplace_back(quern::KindOf<zoo::Purse<zoo::BareCoins>>());
+  if (release == "2") options.kinds.emplace_back(quern::KindOf<zoo::Purse<zoo::Coins>>());
+  if (release == "3") options.kinds.emplace_back(quern::KindOf<zoo::Purse<zoo::LaterCoins>>());
   auto node = quern::ClusterNode::Start(options);
   if (!node.ok()) {
     std::cerr << node.status().message() << "\n";
@@ -187,6 +223,9 @@ int main() {
   }
   (*node)->Spawn<zoo::Keeper>("keeper").value();
   if (has_guide) quern::SpawnNamed<zoo::GuideApi>((*node)->system(), "main", "").value();
+  for (int i = 0; release == "1" && i < 300; ++i) {
+    (*node)->Grain<zoo::PurseApi>(std::to_string(i)).Ask(zoo::Deposit{5000}).value();
+  }
   std::optional<zoo::Debts> debts;
   if (std::getenv("QUERN_ZOO_DEBTS") != nullptr) debts.emplace((*node)->system());
   std::cout << "ready " << (*node)->admin_address() << std::endl;

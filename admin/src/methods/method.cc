@@ -89,6 +89,7 @@ std::span<const Method* const> Methods() {
                                           &kDrainDatacenter,
                                           &kLabelDatacenter,
                                           &kAcceptLoss,
+                                          &kAddLayouts,
                                           &kReplayParked,
                                           &kDiscardParked,
                                           &kDown};
