@@ -9,7 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "quern/cluster/control_plane_limits.h"
@@ -23,8 +22,8 @@
 
 namespace quern::cluster::store_guard_test {
 
-using namespace std::chrono_literals;
-using ::testing::HasSubstr;
+using std::chrono_literals::operator""ms;
+using std::chrono_literals::operator""s;
 
 // Counts its calls, and can behave like a replica that lags or like a provider that cannot count.
 class WatchedPlane : public ScopedControlPlane {

@@ -2,10 +2,15 @@
 
 #include "quern/cluster/store_guard.h"
 
+#include <gmock/gmock.h>
+
 #include "store_guard_fixture.h"
 
 namespace quern::cluster::store_guard_test {
 namespace {
+
+using namespace std::chrono_literals;
+using ::testing::HasSubstr;
 
 TEST_F(StoreGuardTest, NodesThatStartTogetherOnANewStoreAgreeOnItsId) {
   const auto a = Start("a");

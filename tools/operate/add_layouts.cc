@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "quern/runtime/clock.h"
 #include "tools/commands.h"
 #include "tools/operate/session.h"
 #include "tools/output/text.h"
@@ -42,7 +43,7 @@ int RunAddLayouts(std::vector<std::string> arguments) {
   if (const std::optional<int> code = session.Parse(std::move(arguments))) return *code;
 
   v1::AddLayoutsResponse total;
-  auto reported_at = std::chrono::steady_clock::now();
+  Time reported_at = SystemClock().Now();
   do {
     v1::AddLayoutsResponse page;
     const Status status = session.Call("AddLayouts", request, &page, kPageTime);
@@ -52,8 +53,8 @@ int RunAddLayouts(std::vector<std::string> arguments) {
     total.set_added(total.added() + page.added());
     request.set_node(page.node());
     request.set_after(page.next());
-    if (std::chrono::steady_clock::now() - reported_at < kProgressEvery) continue;
-    reported_at = std::chrono::steady_clock::now();
+    if (SystemClock().Now() - reported_at < kProgressEvery) continue;
+    reported_at = SystemClock().Now();
     session.Remark(CountText(total.states(), "state") + " so far");
   } while (!request.after().empty());
 
