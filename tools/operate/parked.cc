@@ -24,7 +24,7 @@ Examples
   quern parked --discard 3f9c2a71b0de-7    gives one message up for good
 
 The list has the dead letters of the durable channels that the nodes have opened, and what pools,
-producers, outboxes and durable subscriptions have parked.
+producers, outboxes, schedules and durable subscriptions have parked.
 
 A replay returns a job to its durable channel. It gives any other message to its receiver once, and
 the message stays parked if that fails. This needs a node on which its source is open. Replays and
@@ -103,6 +103,7 @@ int ChangeParked(Session& session, const v1::ParkedResponse& found, bool replays
       all.add_ids(row.id());
     } else {
       code = session.Fail(status);
+      if (code == kExitUsage) code = kExitFailure;  // the receiver has refused, not the arguments
     }
   }
   session.ShowResult(all, (replays ? "Replayed " : "Discarded ") + CountText(all.ids_size()) +

@@ -175,8 +175,8 @@ Status Parking::Deliver(const ParkedLetter& letter, Duration timeout) const {
   if (route == nullptr) {
     return absl::FailedPreconditionError(
         absl::StrCat("its source (", letter.source,
-                     ") is not open on this node; open it with park_after, or call the grain that "
-                     "does, and replay again"));
+                     ") is not open on this node; open it with park_after, or call a grain that "
+                     "uses ParkAfter(), and replay again"));
   }
   const auto deliver = [&](const Route::Done& done) {
     // The codec of the program decodes the message.
