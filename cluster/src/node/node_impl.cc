@@ -416,7 +416,8 @@ void NodeImpl::OnDeactivated(const GrainId& id, const Epoch& epoch) {
     directory_->OnDeactivated(id, epoch);
     relocator_->OnDeactivated(id, epoch);
   };
-  context_.fence.IsUp() ? report() : caller_->FlushTellsOf(id, epoch, report);
+  const bool is_stale = context_.fence.IsUp() || !relocator_->HasLeaseOf(epoch.home_term);
+  is_stale ? report() : caller_->FlushTellsOf(id, epoch, report);
 }
 
 void NodeImpl::OnBorrowedMessage(const remoting::NodeIdentity& from, remoting::UserMessage& message,

@@ -51,6 +51,12 @@ class Relocator final : public HomeObserver {
   void OnMoving(const GrainId& id);
   void OnDeactivated(const GrainId& id, const Epoch& epoch);
 
+  // Returns false if the term is that of a home whose lease has ended here.
+  bool HasLeaseOf(uint64_t term) const {
+    return term == 0 ||
+           context_.options.clock->Now() < lists_.ServingUntil(term).value_or(Time::min());
+  }
+
   // Returns the number of eager grains that are on their way to another node.
   size_t HandOversWithAHost() const;
 
