@@ -30,7 +30,7 @@ value, and can be repeated.
 The node must allow changes (QUERN_ADMIN_WRITABLE=yes).
 )";
 
-constexpr std::chrono::seconds kPageTime{60};
+constexpr std::chrono::seconds kPageTime{10};
 constexpr std::chrono::seconds kProgressEvery{2};
 
 }  // namespace
