@@ -7,6 +7,8 @@
 namespace quern::internal {
 namespace {
 
+constexpr size_t kRetiredKept = 64;
+
 Status Refusal(const char* operation, const GrainId& id, const Epoch& epoch, const Epoch& stored) {
   return WithReason(
       absl::AbortedError(std::string(operation) + " " + id.ToString() + " at epoch " +
@@ -45,10 +47,14 @@ StatusOr<StateClaim> MemoryRecords::Write(const StateClaim& claim, StateSnapshot
 
 void MemoryRecords::Retire(const StateClaim& claim) {
   absl::MutexLock lock(&mutex_);
-  const auto found = by_id_.find(claim.id);
-  if (found != by_id_.end() && found->second.revision == claim.revision && !found->second.exists) {
+  retired_.push_back(claim);
+  if (retired_.size() <= kRetiredKept) return;
+  const auto found = by_id_.find(retired_.front().id);
+  if (found != by_id_.end() && found->second.revision == retired_.front().revision &&
+      !found->second.exists) {
     by_id_.erase(found);
   }
+  retired_.pop_front();
 }
 
 uint64_t MemoryRecords::NextRun() {

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
@@ -22,6 +23,7 @@ class MemoryRecords {
   // Writes `snapshot`. If it is null, leaves a tombstone that keeps the epoch, so that stale owners
   // are still rejected.
   StatusOr<StateClaim> Write(const StateClaim& claim, StateSnapshot* snapshot);
+  // The latest retired records stay, because programs count them with MemoryStateStore::size().
   void Retire(const StateClaim& claim);
   uint64_t NextRun();
 
@@ -41,6 +43,7 @@ class MemoryRecords {
 
   mutable absl::Mutex mutex_;
   std::unordered_map<GrainId, Record, GrainIdHash> by_id_ ABSL_GUARDED_BY(mutex_);
+  std::deque<StateClaim> retired_ ABSL_GUARDED_BY(mutex_);
   uint64_t last_revision_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t last_run_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t refused_ ABSL_GUARDED_BY(mutex_) = 0;
