@@ -86,7 +86,7 @@ TEST_F(ElectionTest, ALeaderThatIsNoLongerEligibleStepsDownAndStandsAgainLater) 
 
   EXPECT_EQ(Next(observer), "lost node-2");
   EXPECT_EQ(Next(observer), "elected node-0");
-  EXPECT_EQ(reigns_->begun.size(), 3u);
+  EXPECT_TRUE(AwaitReign(3, 100ms));
   EXPECT_THAT(At(1).Campaign({.timeout = 1s, .eligible = [] { return false; }}),
               StatusIs(Code::kDeadlineExceeded, HasSubstr("not eligible")));
 }
@@ -139,6 +139,7 @@ TEST_F(ElectionTest, APausedLeaderIsStillNamedButNotHealthy) {
 
 TEST_F(ElectionTest, ALeaderIsHealthyAsSoonAsOthersSeeIt) {
   Start();
+  ASSERT_THAT(At(0).Campaign().value().Release(), IsOk());  // so the next write is the grant
   cluster().store().NextMutations("node-0", cluster::EmbeddedFate::kAppliedUnanswered);
 
   Nominate(0);

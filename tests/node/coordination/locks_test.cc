@@ -292,7 +292,8 @@ TEST_F(LockTest, HeldLocksCostNoWritesAndAreCounted) {
 
   cluster().RunFor(5min);
 
-  EXPECT_EQ(Lock(1, "after").Acquire()->token().revision, before.token().revision + 1);
+  // The first use of a name creates its record, and then writes the grant.
+  EXPECT_EQ(Lock(1, "after").Acquire()->token().revision, before.token().revision + 2);
   EXPECT_TRUE(std::ranges::all_of(guards, &LockGuard::held));
   const MetricsSnapshot metrics = system(0).Metrics();
   EXPECT_EQ(metrics.Value(metric_names::kLocksHeld), 500);
