@@ -23,6 +23,7 @@ quern_cc_library(
     include/quern/runtime/internal/callback_gate.h
     include/quern/runtime/internal/cause.h
     include/quern/runtime/internal/classic_stream.h
+    include/quern/runtime/internal/cleared_value.h
     include/quern/runtime/internal/duration_text.h
     include/quern/runtime/internal/edit_distance.h
     include/quern/runtime/internal/fd.h

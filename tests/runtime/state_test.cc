@@ -121,7 +121,7 @@ struct SavesOnWake : quern::internal::WakeableState {
   }
   Status EncodeValue(std::string*) const override { return absl::OkStatus(); }
   Status DecodeValue(uint32_t, std::string_view) override { return absl::OkStatus(); }
-  void ResetValue() override {}
+  bool ResetValue() override { return false; }
 };
 
 TEST_F(StateTest, AWakeUpWhoseSaveFailsIsNoDeadLetter) {

@@ -95,8 +95,8 @@ class StateWithOutbox final : private outbox::OutboxState {
     return reply;
   }
 
-  // Like Save(), but deletes the value, which becomes T{}. The record is deleted when its last message
-  // is confirmed.
+  // Like Save(), but deletes the value as State::Clear() does. The record stays at least until its last
+  // message is confirmed.
   Status Clear() { return Write(/*has_value=*/false); }
 
   // Gives up the saved messages for a receiver that will never confirm them, and returns their number.
@@ -122,9 +122,9 @@ class StateWithOutbox final : private outbox::OutboxState {
     if (from < value_version()) return Codec<T>::Decode(bytes, &value_);
     return unknown_.Decode(bytes, &value_);
   }
-  void ResetOwnValue() override {
-    value_ = T{};
+  bool ResetOwnValue() override {
     unknown_.Forget();
+    return internal::ClearValue(value_);
   }
   const internal::Schema* SchemaOfStored(uint32_t from) const override {
     return Migrates(from) ? nullptr : internal::LayoutSchema<T>();

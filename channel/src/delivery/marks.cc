@@ -217,6 +217,11 @@ void Marks::Trim(size_t kept) {
   });
 }
 
+bool Codec<Marks>::OutlivesClear(const Marks& marks) {
+  return std::ranges::any_of(
+      marks.entries_, [](const Marks::Entry& entry) { return entry.life != Marks::Life::kClosed; });
+}
+
 void Codec<Marks>::Encode(const Marks& marks, std::string* out) {
   delivery::MarksRecord record{kMarksVersion, marks.forgotten_, {}, {}};
   delivery::MarkLives lives{marks.closed_through_, marks.expired_through_};

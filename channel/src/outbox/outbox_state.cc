@@ -54,7 +54,9 @@ OutboxState::~OutboxState() = default;
 
 bool OutboxState::has_stored_value() const { return parts_->record.value.exists; }
 
-uint32_t OutboxState::stored_value_version() const { return parts_->record.value.version; }
+uint32_t OutboxState::stored_value_version() const {
+  return has_stored_value() ? parts_->record.value.version : 0;
+}
 
 void OutboxState::Stage(const internal::Cell* receiver, std::string type, std::string bytes,
                         const Status& encoded) {
@@ -93,8 +95,8 @@ Status OutboxState::Write(bool has_value) {
     if (parts_->grain.has_value()) parts_->grain->LoseState(idle);
     return idle;
   }
-  if (!has_value) ResetOwnValue();
-  ValueRecord value{.exists = has_value, .version = has_value ? value_version_ : 0};
+  const bool has_bytes = has_value || ResetOwnValue();
+  ValueRecord value{.exists = has_value, .version = has_bytes ? value_version_ : 0};
   if (!parts_->grain.has_value()) {
     parts_->record.value = std::move(value);
     return absl::OkStatus();
@@ -102,7 +104,7 @@ Status OutboxState::Write(bool has_value) {
   const internal::OwnActivation& grain = *parts_->grain;
   // The value and the staged messages are taken together, before any wait. While this write waits
   // for the lock, another handler of a reentrant grain may change both.
-  const Status encoded = has_value ? EncodeOwnValue(&value.bytes) : absl::OkStatus();
+  const Status encoded = has_bytes ? EncodeOwnValue(&value.bytes) : absl::OkStatus();
   std::vector<Outgoing> messages = std::exchange(parts_->staged, {});
   const FiberMutexLock lock(parts_->writing);
   Status admitted = grain.state_lost();
@@ -145,7 +147,8 @@ Status OutboxState::WriteRecord() {
   Record& record = parts_->record;
   record.outbox = parts_->relay->WithLanes([](Lanes& lanes) { return lanes.BeginWrite(); });
   const bool has_messages = record.outbox.has_work();
-  Status written = record.value.exists || has_messages ? StateBase::Save() : StateBase::Clear();
+  Status written =
+      record.value.has_bytes() || has_messages ? StateBase::Save() : StateBase::Clear();
   record.outbox = {};
   if (!written.ok()) return written;
   if (!has_messages) {
@@ -166,7 +169,7 @@ Status OutboxState::EncodeValue(std::string* out) const {
 Status OutboxState::DecodeValue(uint32_t from, std::string_view bytes) {
   Record record;
   if (from < kRecordVersion) {
-    record.value = {.exists = true, .version = from, .bytes = std::string(bytes)};
+    record.value = {.exists = exists(), .version = from, .bytes = std::string(bytes)};
   } else if (Status read = DerivedCodec<Record>::Decode(bytes, &record); !read.ok()) {
     return delivery::Prefixed("the record of its StateWithOutbox does not parse", read);
   }
@@ -181,9 +184,10 @@ Status OutboxState::DecodeValue(uint32_t from, std::string_view bytes) {
     return !parts_->relay->Sends(closing.to.type);
   });
   parts_->record.value = std::move(record.value);
-  if (const ValueRecord& value = parts_->record.value; value.exists) {
+  if (const ValueRecord& value = parts_->record.value; value.has_bytes()) {
     const Status read = DecodeOwnValue(value.version, value.bytes);
     if (!read.ok()) return internal::StateDoesNotParse(versions, read);
+    if (!value.exists) ResetOwnValue();  // the other fields may have new defaults
   }
   if (from < kRecordVersion) return absl::OkStatus();
   const bool has_messages = record.outbox.has_work();

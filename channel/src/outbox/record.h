@@ -70,8 +70,10 @@ struct LanesRecord {
 
 struct ValueRecord {
   bool exists = false;
-  uint32_t version = 0;  // the schema version of the grain's program
-  std::string bytes = {};
+  uint32_t version = 0;    // the schema version of the grain's program
+  std::string bytes = {};  // without `exists`: the Marks of a cleared value, if it has kept any
+
+  bool has_bytes() const { return exists || !bytes.empty(); }
 };
 
 struct Record {

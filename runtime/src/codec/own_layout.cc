@@ -11,13 +11,12 @@
 #include "codec/wire_input.h"
 
 namespace quern::internal {
-namespace {
-
-using LayoutChecksum = uint32_t;
 
 LayoutChecksum ChecksumOfValue(std::string_view value) {
   return static_cast<LayoutChecksum>(XXH3_64bits(value.data(), value.size()));
 }
+
+namespace {
 
 LayoutPlace AppendLayoutField(std::string_view layout, std::string* out) {
   out->append(kLayoutTag);

@@ -7,6 +7,7 @@
 
 #include <array>
 #include <atomic>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -18,6 +19,10 @@
 #include "quern/runtime/status.h"
 
 namespace quern::internal {
+
+// Returns the checksum that binds a layout to its value. It is stored, so it must not change.
+using LayoutChecksum = uint32_t;
+LayoutChecksum ChecksumOfValue(std::string_view value);
 
 // Shared, because only the first translations of a struct are kept.
 using TranslationPtr = std::shared_ptr<const Translation>;

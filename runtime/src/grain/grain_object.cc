@@ -160,7 +160,7 @@ Status GrainObject::Deactivate(Turn& turn, const Status& why) {
 
 void GrainObject::Destroy() {
   const StateBase* const held = instance_.grain == nullptr ? nullptr : state();
-  if (held != nullptr && held->activation_ != nullptr && !held->exists_ &&
+  if (held != nullptr && held->activation_ != nullptr && !held->has_data_ &&
       activation_.services().retires_records().load(std::memory_order_relaxed)) {
     activation_.kind().state_store->Retire(held->claim_);
   }

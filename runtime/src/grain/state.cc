@@ -18,6 +18,12 @@
 namespace quern::internal {
 namespace {
 
+// This mark says that the data are only the Marks of a cleared value. An older program keeps it while it
+// saves other data, so its number is their checksum.
+constexpr char kCleared[] = "quern.cleared";
+
+uint64_t ClearedMarkOf(std::string_view data) { return uint64_t{ChecksumOfValue(data)} + 1; }
+
 // A home moves without waiting for a handler that outlasts its lease, and takes along the mirrored
 // state as it is by then. A write is part of that for certain only if the lease is still valid after it.
 Status CheckMirroredInTime(const Activation& activation, const StateClaim& written) {
@@ -147,8 +153,10 @@ void StateBase::set_mark(std::string_view source, uint64_t sequence) {
 Status StateBase::Load(Activation* activation, ClaimedState claimed) {
   activation_ = activation;
   claim_ = std::move(claimed.claim);
-  exists_ = claimed.exists;
+  exists_ = has_data_ = claimed.exists;
   if (!exists_) return absl::OkStatus();
+  const auto cleared = claimed.snapshot.marks.extract(kCleared);
+  exists_ = !cleared || cleared.mapped() != ClearedMarkOf(claimed.snapshot.data);
   stored_schema_version_ = claimed.snapshot.schema_version;
   const StateVersions versions{.stored = stored_schema_version_, .program = schema_version_};
   if (versions.stored > versions.program) return StateIsTooNew(versions);
@@ -157,6 +165,10 @@ Status StateBase::Load(Activation* activation, ClaimedState claimed) {
     if (sequence != 0) marks_.emplace(source, sequence);
   }
   Status decoded = DecodeValue(stored_schema_version_, claimed.snapshot.data);
+  if (decoded.ok() && !exists_) {
+    ResetValue();  // the other fields may have new defaults
+    Settle(Operation::kClearExceptMarks);
+  }
   // An outbox names the versions of its value itself.
   if (decoded.ok() || schema_version_ == kOutboxRecordVersion) return decoded;
   return StateDoesNotParse(versions, decoded);
@@ -243,7 +255,7 @@ Status StateBase::Write(Operation operation) {
   // The value is reset or encoded before the first wait. Changes that other handlers or fibers make
   // during a wait belong to their own writes, which follow in the order of their calls.
   if (operation == Operation::kClear) {
-    ResetValue();
+    if (ResetValue()) operation = Operation::kClearExceptMarks;
     marks_.clear();
   }
   if (!in_system_) {
@@ -252,10 +264,11 @@ Status StateBase::Write(Operation operation) {
   }
   std::optional<StateSnapshot> snapshot;
   Status encoded;
-  if (operation == Operation::kSave) {
+  if (operation != Operation::kClear) {
     encoded = EncodeValue(&snapshot.emplace().data);
     snapshot->schema_version = schema_version_;
     snapshot->marks.insert(marks_.begin(), marks_.end());
+    if (operation != Operation::kSave) snapshot->marks[kCleared] = ClearedMarkOf(snapshot->data);
   }
 
   const MailboxHold hold(*activation_);
@@ -277,6 +290,7 @@ Status StateBase::Write(Operation operation) {
 
 void StateBase::Settle(Operation operation) {
   exists_ = operation == Operation::kSave;
+  has_data_ = operation != Operation::kClear;
   stored_schema_version_ = exists_ ? schema_version_ : 0;
 }
 

@@ -68,6 +68,7 @@
 
 #include "quern/runtime/codec.h"
 #include "quern/runtime/fiber_sync.h"
+#include "quern/runtime/internal/cleared_value.h"
 #include "quern/runtime/internal/codec_mistake.h"
 #include "quern/runtime/internal/result_of.h"
 #include "quern/runtime/internal/unknown_fields.h"
@@ -111,8 +112,9 @@ class StateBase {
   Status Save();
 
   // Deletes the stored value and leaves a tombstone with the epoch, until the activation has ended. The
-  // value becomes T{} and the marks are gone at once, also if the write fails. Fails as Save() does.
-  // Suspends.
+  // value becomes T{} and the marks of set_mark() are gone at once, even if the write fails. A field of
+  // the type quern::Marks stays, with the record, if one of its senders may still repeat a message;
+  // assign {} to it first to delete it, too. Fails as Save() does. Suspends.
   Status Clear();
 
   // For the runtime itself: adds the layout to the stored value if that has none, and returns whether
@@ -129,7 +131,8 @@ class StateBase {
   virtual Status EncodeValue(std::string* out) const = 0;
   // `from` is the schema version of the bytes, at most the program's own.
   virtual Status DecodeValue(uint32_t from, std::string_view bytes) = 0;
-  virtual void ResetValue() = 0;
+  // Returns true if the value has kept marks (cleared_value.h).
+  virtual bool ResetValue() = 0;
   // Returns the schema that reads a value of the version `from`; null if other code reads it.
   virtual const Schema* SchemaOfStored(uint32_t /*from*/) const { return nullptr; }
 
@@ -205,7 +208,7 @@ class StateBase {
   // Takes over what the store holds, before OnActivate.
   Status Load(Activation* activation, ClaimedState claimed);
 
-  enum class Operation : uint8_t { kSave, kClear };
+  enum class Operation : uint8_t { kSave, kClear, kClearExceptMarks };
 
   // Writes run one at a time; a second one waits. Suspends.
   Status Write(Operation operation);
@@ -218,6 +221,7 @@ class StateBase {
   FiberMutex writing_;
   StateClaim claim_;
   bool exists_ = false;
+  bool has_data_ = false;  // the record has a value, or the Marks of a cleared one
   uint32_t stored_schema_version_ = 0;
   std::map<std::string, uint64_t, std::less<>> marks_;
   std::unique_ptr<Updates> updates_;  // null until the first Update()
@@ -281,9 +285,9 @@ class State : public internal::StateBase {
       return Status();
     }
   }
-  void ResetValue() override {
-    if constexpr (requires { T{}; }) value_ = T{};  // else the constructor does not compile
+  bool ResetValue() override {
     unknown_.Forget();
+    return internal::ClearValue(value_);
   }
   const internal::Schema* SchemaOfStored(uint32_t from) const override {
     return Migrates(from) ? nullptr : internal::LayoutSchema<T>();

@@ -19,7 +19,8 @@
 // members, so after a restart it gets the unconfirmed messages again.
 //
 // A mark stays for as long as its sender may repeat a message, however many senders there are. Senders
-// close their streams when the consumer has many, so the marks stay small.
+// close their streams when the consumer has many, so the marks stay small. State::Clear() keeps open marks,
+// unless they lie in a container or the state has a Codec of its own.
 //
 // A value type with a Codec. Owner only.
 
@@ -140,6 +141,8 @@ struct Codec<Marks> {
   //   DATA_LOSS            The bytes are malformed.
   //   FAILED_PRECONDITION  A newer version has written them.
   static Status Decode(std::string_view bytes, Marks* marks);
+  // Returns true if a sender may still repeat a message.
+  static bool OutlivesClear(const Marks& marks);
 };
 
 }  // namespace quern

@@ -65,7 +65,7 @@ class OutboxState : public internal::WakeableState {
   // Have the contracts of the like functions of StateBase, for the grain's value alone.
   virtual Status EncodeOwnValue(std::string* out) = 0;
   virtual Status DecodeOwnValue(uint32_t from, std::string_view bytes) = 0;
-  virtual void ResetOwnValue() = 0;
+  virtual bool ResetOwnValue() = 0;
 
  private:
   struct Parts;
@@ -73,7 +73,7 @@ class OutboxState : public internal::WakeableState {
   // These concern the whole record.
   Status EncodeValue(std::string* out) const final;
   Status DecodeValue(uint32_t from, std::string_view bytes) final;
-  void ResetValue() final {}
+  bool ResetValue() final { return false; }
   StatusOr<bool> AddLayout() final;
   void BeginUndo() final;
   void Undo() final;
