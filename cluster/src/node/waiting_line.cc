@@ -90,6 +90,19 @@ void WaitingLine::OnFlushed(const Epoch& route, const Location& reached) {
     Dislocate();
     SetLocation(reached);
   }
+  if (routes_.empty()) RaiseRanks();
+}
+
+// The calls that have waited for a flush now take the rank that Add() would give them. Otherwise tells
+// that arrive later for an activation that has ended here would overtake them.
+void WaitingLine::RaiseRanks() {
+  if (calls_.size() < 2) return;
+  const GrainCall::Rank rank{.addressed = calls_.begin()->first.addressed};
+  Calls& raised = calls_[rank];
+  for (auto lower = calls_.upper_bound(rank); lower != calls_.end(); lower = calls_.erase(lower)) {
+    for (const GrainCallPtr& call : lower->second) call->rank = rank;
+    raised.splice(raised.end(), lower->second);
+  }
 }
 
 const Location* WaitingLine::OldestRoute() const {

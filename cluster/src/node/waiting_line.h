@@ -94,6 +94,7 @@ class WaitingLine {
   };
 
   void AddRoute(const Location& location);
+  void RaiseRanks();
   Epoch NewestRoute() const { return routes_.empty() ? Epoch() : routes_.rbegin()->first; }
 
   std::map<GrainCall::Rank, Calls, std::greater<>> calls_;  // no list is empty

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <map>
+#include <numeric>
 #include <optional>
 #include <string>
 #include <tuple>
@@ -13,6 +15,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "quern/ask_many.h"
 #include "quern/named_actors.h"
 #include "quern/quern.h"
 #include "quern/runtime/future.h"
@@ -34,7 +37,8 @@ struct Numbered {
   int32_t number = 0;
 };
 struct Tick {};
-struct PeerApi : Protocol<void(Numbered), void(Tick)> {
+struct Ping {};
+struct PeerApi : Protocol<void(Numbered), void(Tick), void(Ping)> {
   static constexpr std::string_view kKind = "peer";
 };
 
@@ -66,6 +70,7 @@ struct Peer : Grain<PeerApi> {
     return absl::OkStatus();
   }
   void On(const Numbered& message) { ledger->Receive(message, Number()); }
+  void On(const Ping&) {}
   void On(const Tick&, Context& context) {
     if (!ledger->ticks) return;
     TellNeighbours(context.system());
@@ -135,6 +140,24 @@ struct Program : Actor<Protocol<void(Tick)>> {
   Ledger* const ledger;
 };
 
+// It asks all peers at once, again and again.
+struct Poller : Actor<Protocol<void(Tick)>> {
+  explicit Poller(Ledger* its_ledger) : ledger(its_ledger) {}
+
+  void On(const Tick&, Context& context) {
+    if (!ledger->ticks) return;
+    std::vector<Ref<PeerApi>> peers;
+    peers.reserve(kPeers);
+    for (int to = 0; to < kPeers; ++to) peers.push_back(context.Grain<PeerApi>(std::to_string(to)));
+    for (const Status& answer : AskMany(peers, Ping{}, 10s)) {
+      if (!answer.ok()) ledger->faults.push_back("AskMany: " + answer.ToString());
+    }
+    After(5ms, Tick{});
+  }
+
+  Ledger* const ledger;
+};
+
 // The parameters are the seed, and the round trip between two nodes in milliseconds.
 class MovesTest : public ::testing::TestWithParam<std::tuple<int, int>> {
  protected:
@@ -162,6 +185,7 @@ class MovesTest : public ::testing::TestWithParam<std::tuple<int, int>> {
     for (int peer = 0; peer < kPeers; ++peer)
       outside.Grain<PeerApi>(std::to_string(peer)).Tell(Tick{});
     outside.Spawn<Program>("program", &ledger_).value().Tell(Tick{});
+    outside.Spawn<Poller>("poller", &ledger_).value().Tell(Tick{});
     cluster_->RunFor(1s);
   }
 
@@ -177,8 +201,17 @@ class MovesTest : public ::testing::TestWithParam<std::tuple<int, int>> {
   Ledger ledger_;
   std::optional<TestCluster> cluster_;
 };
+
+// QUERN_SIM_SEEDS=100 runs the first hundred.
+std::vector<int> Seeds() {
+  const char* const count = std::getenv("QUERN_SIM_SEEDS");
+  if (count == nullptr) return {1, 2, 11, 19};
+  std::vector<int> seeds(std::strtoul(count, nullptr, 10));
+  std::iota(seeds.begin(), seeds.end(), 1);
+  return seeds;
+}
 INSTANTIATE_TEST_SUITE_P(Seeds, MovesTest,
-                         ::testing::Combine(::testing::Values(1, 2, 11, 19),
+                         ::testing::Combine(::testing::ValuesIn(Seeds()),
                                             ::testing::Values(0, 40)));
 
 TEST_P(MovesTest, JoinsKeepTheOrderOfEachSender) {
