@@ -22,6 +22,7 @@ dependencies:
   - brotli
   - zlib
   - libnghttp2
+  - libpq
   - libsqlite
   - nlohmann_json
   - tomlplusplus

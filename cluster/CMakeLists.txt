@@ -8,8 +8,10 @@ quern_cc_library(
     include/quern/cluster/control_plane_limits.h
     include/quern/cluster/control_plane_state_catalog.h
     include/quern/cluster/control_plane_state_store.h
+    include/quern/cluster/internal/blocking_calls.h
     include/quern/cluster/internal/full_store.h
     include/quern/cluster/internal/read_window.h
+    include/quern/cluster/internal/state_store_note.h
     include/quern/cluster/internal/stored_grains.h
     include/quern/cluster/internal/typed_records.h
     include/quern/cluster/keys.h

@@ -8,6 +8,7 @@ quern_cc_library(
     include/quern/datacenter/home_state_limits.h
     include/quern/datacenter/home_state_store.h
     include/quern/datacenter/homes.h
+    include/quern/datacenter/internal/plane_epochs.h
     include/quern/datacenter/node.h
     include/quern/datacenter/registry.h
     include/quern/datacenter/registry_limits.h
@@ -29,6 +30,7 @@ quern_cc_library(
     src/home/lease_seal.cc
     src/home/loss_watch.cc
     src/home/own_lease.cc
+    src/home/plane_epochs.cc
     src/home/self_drain.cc
     src/home/succession.cc
     src/node/foreign_plane.cc

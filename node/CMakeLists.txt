@@ -20,6 +20,12 @@ if(TARGET quern_sqlite_state_store)
 else()
   list(APPEND sources src/control_plane/without_sqlite.cc)
 endif()
+if(TARGET quern_postgres_state_store)
+  list(APPEND parts quern::postgres_state_store)
+  list(APPEND sources src/state_store/postgres.cc)
+else()
+  list(APPEND sources src/state_store/without_postgres.cc)
+endif()
 if(QUERN_BUILD_TOML)
   list(APPEND sources src/options/toml_reader.cc)
   set_source_files_properties(src/options/toml_reader.cc PROPERTIES COMPILE_OPTIONS "-idirafter;${QUERN_TOML_INCLUDE_DIR}")
@@ -72,6 +78,10 @@ quern_cc_library(
     src/process/exit_deadline.cc
     src/process/start_signals.cc
     src/process/systemd_notifier.cc
+    src/state_store/separate_stores.cc
+    src/state_store/store_choice.cc
+    src/state_store/store_lease.cc
+    src/state_store/store_user.cc
     src/stop/hand_over.cc
     src/stop/orderly_stop.cc
     src/stop/stop_phases.cc
@@ -83,6 +93,7 @@ quern_cc_library(
   PRIVATE_DEPS quern::support quern::datacenter quern::otlp ${parts} absl::strings absl::synchronization absl::time
   COLD)
 quern_unit(quern_node options src/options)
+quern_unit(quern_node state_store src/state_store)
 
 add_subdirectory(testing)
 if(QUERN_BUILD_FUZZ)

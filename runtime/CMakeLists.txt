@@ -37,6 +37,7 @@ quern_cc_library(
     include/quern/runtime/internal/runtime_waits.h
     include/quern/runtime/internal/schedule_homes.h
     include/quern/runtime/internal/schema.h
+    include/quern/runtime/internal/state_row.h
     include/quern/runtime/internal/unknown_fields.h
     include/quern/runtime/internal/utf8.h
     include/quern/runtime/internal/schema_compounds.h
@@ -384,6 +385,9 @@ if(QUERN_BUILD_FUZZ)
 endif()
 if(QUERN_BUILD_SQLITE AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/providers/sqlite/CMakeLists.txt)
   add_subdirectory(providers/sqlite)
+endif()
+if(QUERN_BUILD_POSTGRES)
+  add_subdirectory(providers/postgres)
 endif()
 # Debuggers know the types of every program from this one source, however it is built (runtime/gdb/quern_gdb.py).
 set_source_files_properties(

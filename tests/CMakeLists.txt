@@ -12,7 +12,8 @@ endif()
 # The tree mirrors the modules; bench, compile_fail, examples and integration stand beside them.
 set(suites support runtime runtime/scheduler telemetry examples samples bench compile_fail package docs)
 if(TARGET quern_control_plane_nats)  # some tests of clusters need it, too
-  list(APPEND suites remoting tools cluster cluster/nats cluster/etcd cluster/membership datacenter simulation integration compat node admin)
+  list(APPEND suites remoting tools cluster cluster/nats cluster/etcd cluster/membership datacenter simulation integration compat node admin
+       postgres)
 endif()
 if(TARGET quern_control_plane_nats)
   list(APPEND suites dashboard deploy)

@@ -30,6 +30,7 @@
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/log_health.h"
 #include "quern/support/cause.h"
+#include "state_store/separate_stores.h"
 #include "stop/orderly_stop.h"
 #include "telemetry/node_log.h"
 #include "telemetry/node_tracing.h"
@@ -115,6 +116,7 @@ class ClusterNode::Impl {
   Status Connect();
   StatusOr<StateStore*> OpenStates();
   Status StartSystem();
+  Status PrepareSystem();
   Status StartAdminPort();
   Status Join();
   ControlPlaneSource::Options SourceOptions(const char* option);
@@ -136,6 +138,7 @@ class ClusterNode::Impl {
   std::unique_ptr<cluster::ControlPlane> records_;
   std::unique_ptr<cluster::ControlPlane> leases_;  // separate, so that nothing delays a renewal
   std::unique_ptr<cluster::ControlPlane> global_;
+  internal::SeparateStores stores_{options_, *logger_};
   internal::HomeStates home_states_;
   internal::NodeGuards guards_{options_, *logger_};
   internal::NodeWire wire_{security_.client_rules};
@@ -157,7 +160,14 @@ Status ClusterNode::Impl::Start() {
                  {{"option", OptionName("insecure")}});
   }
   Status status = Connect();
+  if (status.ok()) {
+    constexpr auto kEmbedded = ControlPlaneUrl::Kind::kEmbedded;
+    status = stores_.Open({records_.get(), url_.kind == kEmbedded},
+                          {global_.get(), global_url_.kind == kEmbedded},
+                          internal::AcceptsLosses(options_));
+  }
   if (status.ok()) status = StartSystem();
+  if (status.ok()) status = PrepareSystem();
   if (status.ok()) status = StartAdminPort();
   if (status.ok()) status = internal::HostKinds(*system_, options_);
   if (status.ok()) status = Join();
@@ -227,10 +237,14 @@ Status ClusterNode::Impl::Connect() {
 }
 
 StatusOr<StateStore*> ClusterNode::Impl::OpenStates() {
-  internal::WarnOfUnusedState(url_, options_.data, *logger_);
-  if (global_source_ == nullptr) return source_->States();
-  return home_states_.Open(*source_, *global_source_, guards_,
-                           internal::HomeStateOptionsFrom(options_, *logger_));
+  StateCatalog* const database = stores_.own().catalog.get();
+  if (database == nullptr) internal::WarnOfUnusedState(url_, options_.data, *logger_);
+  if (global_source_ == nullptr)
+    return database != nullptr ? &database->store() : source_->States();
+  datacenter::HomeStateStoreOptions options = internal::HomeStateOptionsFrom(options_, *logger_);
+  options.global_store = stores_.global().catalog.get();
+  options.global_store_bytes_max = stores_.global().state_bytes_max;
+  return home_states_.Open(*source_, database, *global_source_, guards_, std::move(options));
 }
 
 Status ClusterNode::Impl::StartSystem() {
@@ -245,12 +259,24 @@ Status ClusterNode::Impl::StartSystem() {
   auto system = System::Start(std::move(options));
   if (!system.ok()) return system.status();
   system_ = *std::move(system);
+  return absl::OkStatus();
+}
+
+Status ClusterNode::Impl::PrepareSystem() {
   if (Status traces = internal::StartNodeTracing(*system_, options_); !traces.ok()) return traces;
   if (Status guarded = guards_.Attach(*system_); !guarded.ok()) return guarded;
-  internal::PrepareSystem(*system_, options_, source_->Queues(), home_states_.plane() != nullptr);
+  stores_.Attach(*system_);
+  StateCatalog* const database = stores_.own().catalog.get();
+  StateCatalog* const global_database = stores_.global().catalog.get();
+  // Beside a database, queues in memory would only seem durable.
+  const bool has_queues = database == nullptr || url_.kind != ControlPlaneUrl::Kind::kEmbedded;
+  internal::PrepareSystem(*system_, options_,
+                          has_queues ? source_->Queues() : std::shared_ptr<DurableStore>(),
+                          home_states_.plane() != nullptr || global_database != nullptr);
   if (options_.system.state_store == nullptr) {
     system_->Service<cluster::internal::StoredGrains>().Use(
-        {options_.cluster, source_->Catalog(), source_->StatesPlane(), home_states_.plane()});
+        {options_.cluster, database != nullptr ? database : source_->Catalog(),
+         source_->StatesPlane(), home_states_.plane(), global_database});
   }
   system_->Service<internal::StoreRisks>().Check({source_.get(), global_source_.get()},
                                                  options_.allow_old_nats_server);
@@ -267,6 +293,10 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
   options.cluster.logger = logger_;
   if (!options_.data.empty() && url_.kind != ControlPlaneUrl::Kind::kEmbedded) {
     options.cluster.exit_lock_folder = options_.data + "/processes";
+  }
+  if (!options_.state_store.empty()) {  // no older version can be a member
+    options.final_level = options.cluster.final_level =
+        std::max<uint32_t>(options.final_level, cluster::kRetirementLevel);
   }
   options.global_states = home_states_.plane();
   if (global_source_ != nullptr && !global_source_->IsDurable()) options.homes.recovers = false;
@@ -317,8 +347,9 @@ Status ClusterNode::Impl::Join() {
 
 Status ClusterNode::Impl::RunUntilSignal() {
   Status stopped = stop_->RunUntilSignal();
-  const Status eviction = membership_->eviction();
-  return eviction.ok() ? stopped : eviction;
+  Status ended = stores_.loss();
+  ended.Update(membership_->eviction());
+  return ended.ok() ? stopped : ended;
 }
 
 // ---- ClusterNode

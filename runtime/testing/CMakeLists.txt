@@ -8,6 +8,7 @@ quern_cc_library(
     include/quern/testing/internal/test_failure.h
     include/quern/testing/mailbox_matchers.h
     include/quern/testing/probe.h
+    include/quern/testing/state_store_conformance.h
     include/quern/testing/status_matchers.h
     include/quern/testing/step_system.h
     include/quern/testing/virtual_time.h

@@ -2,9 +2,9 @@
 
 #include <optional>
 
-#include "../runtime/state_store_conformance.h"
 #include "plane_calls.h"
 #include "quern/cluster/control_plane_state_store.h"
+#include "quern/testing/state_store_conformance.h"
 #include "quern/testing/virtual_time.h"
 #include "thread_executor.h"
 

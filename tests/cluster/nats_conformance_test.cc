@@ -1,10 +1,10 @@
 // Runs the conformance suites of all providers on a real nats-server.
 
-#include "../runtime/state_store_conformance.h"
 #include "nats_test_server.h"
 #include "plane_calls.h"
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/testing/control_plane_conformance.h"
+#include "quern/testing/state_store_conformance.h"
 #include "thread_executor.h"
 
 namespace quern::cluster {

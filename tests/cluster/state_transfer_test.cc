@@ -10,7 +10,6 @@
 
 #include <gmock/gmock.h>
 
-#include "../runtime/state_store_conformance.h"
 #include "../runtime/temp_folder.h"
 #include "plane_calls.h"
 #include "quern/cluster/control_plane_state_catalog.h"
@@ -18,6 +17,7 @@
 #include "quern/runtime/internal/hex.h"
 #include "quern/runtime/memory_state_catalog.h"
 #include "quern/runtime/sqlite_state_store.h"
+#include "quern/testing/state_store_conformance.h"
 #include "thread_executor.h"
 
 namespace quern {

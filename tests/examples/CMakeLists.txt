@@ -8,6 +8,7 @@ quern_cc_test(
     kit_test.cc
     named_actors_test.cc
     network_layer_test.cc
+    state_store_kit_test.cc
     systems_test.cc
     tools_test.cc
   DEPS quern::runtime quern::runtime_testing absl::synchronization)

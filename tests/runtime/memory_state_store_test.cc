@@ -8,19 +8,9 @@
 #include <gtest/gtest.h>
 
 #include "quern/testing/virtual_time.h"
-#include "state_store_conformance.h"
 
 namespace quern::testing {
 namespace {
-
-// Two processes share one memory only in a test: both hold the same store.
-struct MemoryHarness {
-  StateStore& first() { return store; }
-  StateStore& second() { return store; }
-  MemoryStateStore store;
-};
-
-INSTANTIATE_TYPED_TEST_SUITE_P(Memory, StateStoreConformance, MemoryHarness);
 
 const GrainId kId("counter", "home");
 

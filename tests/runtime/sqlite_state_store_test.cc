@@ -18,7 +18,7 @@
 #include <gtest/gtest.h>
 
 #include "quern/quern.h"
-#include "state_store_conformance.h"
+#include "quern/testing/state_store_conformance.h"
 #include "temp_folder.h"
 #include "thread_limit.h"
 

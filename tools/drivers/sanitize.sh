@@ -12,7 +12,7 @@ cmd_sanitize() {
     configure
     # The memory of the runtime has another layout under AddressSanitizer, so its sources cannot be mixed.
     step "choose the sources" build/logs/configure-changed.log quiet "./dev clean, then the same command again" cmake --preset changed \
-      "-DQUERN_SANITIZE_SOURCES=$(git diff --name-only "$2" -- '*/src/*.cc' ':!runtime' ':!*/testing/*' | paste -sd ';')"
+      "-DQUERN_SANITIZE_SOURCES=$(git diff --name-only "$2" -- '*/src/*.cc' ':!runtime/src' ':!runtime/providers/sqlite' ':!*/testing/*' | paste -sd ';')"
     shift 2
   fi
   (($#)) || set -- "${kSanitized[@]}"

@@ -51,6 +51,7 @@ FENCES = (
           ("cluster/providers/nats/", "gossip/providers/nats/", "channel/providers/nats/", "support/src/nats/",
            "support/include/quern/support/nats_connect.h")),
     Fence("toml++", r"^toml\+\+/", ("node/src/options/toml_reader.cc",)),
+    Fence("libpq", r"^libpq-fe\.h$", ("runtime/providers/postgres/",)),
     Fence("SQLite", r"^sqlite3\.h$", ("runtime/providers/sqlite/",)),
 )
 
@@ -216,6 +217,12 @@ EXCEPTIONS = (
     Exception_("thread", "admin/src/base/", "requests block, and must be answered while the workers are held"),
     Exception_("thread", "admin/src/http/http_server.cc", "probes must be answered while every other thread is busy"),
     Exception_("clock", "admin/src/base/process_usage.cc", "it reads CPU time, which no Clock has"),
+    Exception_("thread", "runtime/providers/postgres/", "blocking calls of the library"),
+    Exception_("environment", "runtime/providers/postgres/src/address.cc", "libpq reads these variables, too"),
+    Exception_("environment", "runtime/providers/postgres/src/local_postgres.cc", "where the server's programs are"),
+    Exception_("socket", "runtime/providers/postgres/src/local_postgres.cc", "which port can be bound"),
+    Exception_("random", "runtime/providers/postgres/src/local_postgres.cc", "a password must not be predictable"),
+    Exception_("support", "runtime/providers/postgres/src/local_postgres.h", "a target of its own, for tools and tests"),
     Exception_("thread", "runtime/providers/sqlite/", "blocking calls of the library"),
     Exception_("thread", "cluster/providers/nats/", "blocking calls of the client, the server's supervisor"),
     Exception_("socket", "cluster/providers/nats/src/free_port.cc", "whether a port can be bound"),
@@ -257,6 +264,7 @@ EXCEPTIONS = (
     Exception_("socket", "remoting/src/asio/asio_datagrams.cc", "close-on-exec needs the call itself"),
     Exception_("socket", "remoting/src/asio/address_loss.cc", "it asks the kernel for a route, and sends nothing"),
     Exception_("thread", "gossip/src/discovery/dns_resolver.cc", "c-ares needs a loop that waits for its sockets"),
+    Exception_("spread class", "node/src/state_store/without_postgres.cc", "it is built instead of postgres.cc"),
     Exception_("spread class", "gossip/src/seal/without_openssl.cc", "it is built instead of crypto.cc"),
     Exception_("thread", "admin/src/otlp/", "the exporter's thread"),
     Exception_("detach", "support/src/http_client.cc", "getaddrinfo() cannot be interrupted, and a stop must not wait for it"),

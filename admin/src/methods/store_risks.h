@@ -25,6 +25,11 @@ inline constexpr StoreRisk kStoreRisks[] = {
              "writes in a power failure",
      .advice = "The log of the node names the server. Upgrade it and then restart the node, or "
                "accept the risk with QUERN_ALLOW_OLD_NATS_SERVER=yes."},
+    {.gauge = "quern_state_stores_without_sync",
+     .id = "store_does_not_sync",
+     .text = "when it started, PostgreSQL had fsync off, and so can lose acknowledged saves in a "
+             "power failure",
+     .advice = "Set fsync = on in postgresql.conf, reload the server, and then restart the node."},
 };
 
 }  // namespace quern::admin

@@ -7,6 +7,7 @@
 #include <absl/synchronization/notification.h>
 
 #include "grain_state_record.h"
+#include "quern/cluster/internal/state_store_note.h"
 #include "quern/cluster/keys.h"
 #include "quern/cluster/store_guard.h"
 
@@ -33,6 +34,26 @@ StatusOr<std::vector<StoredState>> StatesIn(std::vector<Record> records,
   }
   std::ranges::sort(states, {}, &StoredState::id);
   return states;
+}
+
+// Lets nodes start without the database that the cluster has used. Blocks the thread.
+Status ForgetDatabase(ControlPlane& plane, const std::string& cluster, Duration timeout) {
+  Status forgotten;
+  absl::Notification ended;
+  const auto end = [&](Status status) {
+    forgotten = std::move(status);
+    ended.Notify();
+  };
+  const std::string key = internal::StateStoreNoteKey(cluster);
+  plane.Get(Table::kControl, key, timeout, [&](const StatusOr<Record>& note) {
+    if (!note.ok()) return end(absl::IsNotFound(note.status()) ? Status() : note.status());
+    plane.Delete(Table::kControl, key, note->revision, timeout, [&](const CasResult& result) {
+      end(result.outcome == CasOutcome::kApplied ? Status()
+                                                 : absl::UnavailableError(result.detail));
+    });
+  });
+  ended.WaitForNotification();
+  return forgotten;
 }
 
 }  // namespace
@@ -93,6 +114,7 @@ Status ControlPlaneStateCatalog::OnRestored(Duration timeout) {
     });
   });
   ended.WaitForNotification();
+  if (accepted.ok()) accepted = ForgetDatabase(plane_, options_.cluster, timeout);
   if (accepted.ok()) return accepted;
   return {accepted.code(),
           "all states are imported, but run the import again: " + std::string(accepted.message())};

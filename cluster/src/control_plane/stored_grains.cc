@@ -28,26 +28,29 @@ StatusOr<StoredGrains::Page> StoredGrains::List(const std::string& kind, const s
   StatusOr<Page> page = absl::InvalidArgumentError("`after` is not from an earlier answer");
   if (store == kInGlobalStore && stores_.global != nullptr) {
     page = ListPlane(*stores_.global, kind, place, timeout);
+  } else if (store == kInGlobalStore && stores_.global_catalog != nullptr) {
+    page = ListCatalog(*stores_.global_catalog, kind, place, timeout);
   } else if (store == kInOwnStore) {
-    page = stores_.catalog != nullptr ? ListCatalog(kind, place, timeout)
+    page = stores_.catalog != nullptr ? ListCatalog(*stores_.catalog, kind, place, timeout)
                                       : ListPlane(*stores_.plane, kind, place, timeout);
   }
   if (!page.ok()) return page;
   if (!page->cursor.empty()) {
     page->cursor.insert(0, 1, store);
-  } else if (store == kInOwnStore && stores_.global != nullptr) {
+  } else if (store == kInOwnStore &&
+             (stores_.global != nullptr || stores_.global_catalog != nullptr)) {
     page->cursor.assign(1, kInGlobalStore);
   }
   return page;
 }
 
-StatusOr<StoredGrains::Page> StoredGrains::ListCatalog(const std::string& kind,
-                                                       const std::string& after,
-                                                       Duration timeout) const {
+StatusOr<StoredGrains::Page> StoredGrains::ListCatalog(StateCatalog& catalog,
+                                                       const std::string& kind,
+                                                       const std::string& after, Duration timeout) {
   const StatusOr<std::string> last = after.empty() ? std::string() : UnescapeKeyToken(after);
   if (!last.ok()) return last.status();
   Page page;
-  const Status listed = stores_.catalog->ForEach(kind, timeout, [&](const StoredState& state) {
+  const Status listed = catalog.ForEach(kind, timeout, [&](const StoredState& state) {
     if (after.empty() || state.id.key > *last) page.grains.push_back(state.id);
     if (page.grains.size() < kCatalogPageMax) return absl::OkStatus();
     page.cursor = EscapeKeyToken(state.id.key);

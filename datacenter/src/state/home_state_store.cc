@@ -4,7 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include "quern/cluster/control_plane_state_catalog.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/system_access.h"
 #include "state/home_claim.h"
@@ -33,7 +32,7 @@ class HomeStateStore::Impl {
  public:
   Impl(Executor& executor, HomeStateStoreOptions options) : options_(std::move(options)) {
     QUERN_CHECK(options_.own != nullptr);
-    if (options_.global == nullptr) return;
+    if (options_.global == nullptr && options_.global_store == nullptr) return;
     QUERN_CHECK(options_.own_plane != nullptr || options_.list_own != nullptr);
     context_.emplace(executor, options_);
     mirror_.emplace(*context_);
@@ -129,9 +128,8 @@ void HomeStateStore::Impl::ComeBack(const ClaimedState& state, Time deadline, co
         return GrantUnlessLost(state, deadline, done);
     }
   };
-  cluster::FindStoredState(*options_.global, options_.cluster, state.claim.id,
-                           deadline - context_->Now(),
-                           context_->executor->Wrap<StatusOr<StoredState>>(read));
+  context_->FindGlobal(state.claim.id, deadline - context_->Now(),
+                       context_->executor->Wrap<StatusOr<StoredState>>(read));
 }
 
 // The state in the own store is outdated if the global control plane has lost a later one.

@@ -40,7 +40,7 @@ void Mirror::Save(const StateClaim& claim, HomeRecord record, Time deadline,
 
 // A state that only the own store takes would keep its home from ever moving.
 Status Mirror::CheckSize(const GrainId& id, const HomeRecord& record) const {
-  const size_t limit = context_.options.global->value_bytes_max();
+  const size_t limit = context_.GlobalBytesMax();
   if (limit <= cluster::kStateClaimBytes || record.bytes() <= limit - cluster::kStateClaimBytes) {
     return absl::OkStatus();
   }

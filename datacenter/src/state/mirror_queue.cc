@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "quern/cluster/control_plane_state_catalog.h"
 #include "quern/runtime/check.h"
 #include "quern/support/backoff.h"
 
@@ -140,8 +139,8 @@ void MirrorQueue::Read(const Attempt& attempt) {
     if (there.version >= attempt.copy->record.version) return End(attempt, Outcome::kPresent);
     Claim(attempt);
   };
-  cluster::FindStoredState(*context_.options.global, context_.options.cluster, attempt.copy->id,
-                           kMirrorTimeout, context_.executor->Wrap<StatusOr<StoredState>>(read));
+  context_.FindGlobal(attempt.copy->id, kMirrorTimeout,
+                      context_.executor->Wrap<StatusOr<StoredState>>(read));
 }
 
 void MirrorQueue::Claim(const Attempt& attempt) {
@@ -163,8 +162,8 @@ void MirrorQueue::Confirm(const Attempt& attempt, const Status& refusal) {
     if (!stored.ok() || stored->epoch <= attempt.copy->epoch) return End(attempt, refusal);
     End(attempt, Outcome::kSuperseded);
   };
-  cluster::FindStoredState(*context_.options.global, context_.options.cluster, attempt.copy->id,
-                           kMirrorTimeout, context_.executor->Wrap<StatusOr<StoredState>>(read));
+  context_.FindGlobal(attempt.copy->id, kMirrorTimeout,
+                      context_.executor->Wrap<StatusOr<StoredState>>(read));
 }
 
 void MirrorQueue::Write(const Attempt& attempt, uint64_t revision) {

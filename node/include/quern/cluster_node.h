@@ -274,6 +274,12 @@ struct ClusterNodeOptions {
   // The protocol level below which this cluster will not be rolled back. Once all datacenters have set it,
   // they do what older versions cannot cope with (docs/operate/upgrade.md). A new system needs none.
   int final_level = 0;
+
+  // The PostgreSQL database for the state of grains: postgres://USER@HOST/DATABASE. Empty: the control
+  // plane keeps it (docs/operate/postgres.md).
+  std::string state_store = {};
+  // The same for global grains, which all datacenters share. Empty: the global control plane.
+  std::string global_state_store = {};
 };
 
 class ClusterNode {

@@ -39,14 +39,14 @@ HomeStates::~HomeStates() {
   if (store_ != nullptr) io_->Run([this] { store_.reset(); });
 }
 
-StatusOr<StateStore*> HomeStates::Open(ControlPlaneSource& own, ControlPlaneSource& global,
-                                       NodeGuards& guards,
+StatusOr<StateStore*> HomeStates::Open(ControlPlaneSource& own, StateCatalog* database,
+                                       ControlPlaneSource& global, NodeGuards& guards,
                                        datacenter::HomeStateStoreOptions options) {
-  const StatusOr<StateStore*> states = own.States();
+  const StatusOr<StateStore*> states = database != nullptr ? &database->store() : own.States();
   if (!states.ok()) return states.status();
   options.own = *states;
   options.own_plane = own.StatesPlane();
-  if (StateCatalog* const catalog = own.Catalog()) {
+  if (StateCatalog* const catalog = database != nullptr ? database : own.Catalog()) {
     auto lister = remoting::AsioIo::Start({.name = "quern-catalog", .spin = Duration::zero()});
     if (!lister.ok()) return lister.status();
     lister_ = *std::move(lister);
@@ -55,13 +55,14 @@ StatusOr<StateStore*> HomeStates::Open(ControlPlaneSource& own, ControlPlaneSour
       lister_->Post([=] { done(ListKind(*catalog, kind, timeout)); });
     };
   }
-  if (own.IsDurable() && !global.IsDurable()) {
+  const bool uses_plane = options.global_store == nullptr;
+  if (uses_plane && (database != nullptr || own.IsDurable()) && !global.IsDurable()) {
     options.logger->Log(
         LogLevel::kWarn,
         "the global control plane is in memory, so grain state stays in the durable "
         "store of each datacenter, and does not follow a home that moves",
         {{"option", OptionName("global_control_plane")}});
-  } else {
+  } else if (uses_plane) {
     auto plane = global.Connect();
     if (!plane.ok()) return plane.status();
     plane_ = *std::move(plane);
@@ -70,7 +71,7 @@ StatusOr<StateStore*> HomeStates::Open(ControlPlaneSource& own, ControlPlaneSour
   auto io = remoting::AsioIo::Start({.name = "quern-mirror"});
   if (!io.ok()) return io.status();
   io_ = *std::move(io);
-  if (global.IsDurable()) {
+  if (uses_plane && global.IsDurable()) {
     auto guard = guards.GuardGlobal(*plane_, *io_);
     if (!guard.ok()) return guard.status();
     options.global_guard = *std::move(guard);

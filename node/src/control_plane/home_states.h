@@ -20,9 +20,11 @@ class HomeStates {
   HomeStates(const HomeStates&) = delete;
   HomeStates& operator=(const HomeStates&) = delete;
 
-  // Creates the store from the two sources and the rest of `options`. Blocks the thread.
-  StatusOr<StateStore*> Open(ControlPlaneSource& own, ControlPlaneSource& global,
-                             NodeGuards& guards, datacenter::HomeStateStoreOptions options);
+  // Creates the store from the two sources and the rest of `options`. `database`, and the option
+  // `global_store`, replace the store of a source unless they are null. Blocks the thread.
+  StatusOr<StateStore*> Open(ControlPlaneSource& own, StateCatalog* database,
+                             ControlPlaneSource& global, NodeGuards& guards,
+                             datacenter::HomeStateStoreOptions options);
 
   // Attaches the store, and makes the stop of `system` wait for the pending copies, for at most
   // `patience`. Does nothing before Open().

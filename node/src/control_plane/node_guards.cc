@@ -17,13 +17,12 @@ namespace {
 using cluster::internal::kGlobalStore;
 using cluster::internal::kOwnStore;
 
-// A program that leaves the default, or repeats it, has made no decision about lost state.
+}  // namespace
+
 bool AcceptsLosses(const ClusterNodeOptions& options) {
   return options.recover_control_plane &&
          OriginOf(*FindSetting("recover_control_plane"), options) != "default";
 }
-
-}  // namespace
 
 NodeGuards::~NodeGuards() {
   for (const Guarded& guarded : guarded_) {

@@ -17,6 +17,10 @@
 
 namespace quern::internal {
 
+// Returns true if an operator has decided that lost state is accepted. A program that leaves the default,
+// or repeats it, has made no decision.
+bool AcceptsLosses(const ClusterNodeOptions& options);
+
 class NodeGuards {
  public:
   // The references must outlive it.

@@ -45,6 +45,10 @@ Status CheckDatacenter(const ClusterNodeOptions& options) {
   if (!options.datacenter.empty() && options.global_control_plane.empty()) {
     return Missing("global_control_plane", "datacenters find each other there");
   }
+  if (options.datacenter.empty() && !options.global_state_store.empty()) {
+    return Missing("datacenter",
+                   "name this datacenter, or set state_store instead of the global one");
+  }
   if (options.gateway_weight < 0) return Invalid("gateway_weight", "it is negative");
   if (options.failover_after < Duration::zero()) return Invalid("failover_after", "it is negative");
   if (options.final_level < 0 ||
@@ -53,6 +57,18 @@ Status CheckDatacenter(const ClusterNodeOptions& options) {
                                       std::to_string(cluster::kProtocolLevelMax));
   }
   return cluster::CheckTimeout(OptionName("mirror_every"), options.mirror_every);
+}
+
+// The message leaves the value out, which may have a password in any form.
+Status CheckStateStore(const char* option, const std::string& url,
+                       const ClusterNodeOptions& options) {
+  if (url.empty()) return absl::OkStatus();
+  if (const std::string scheme = support::Url::Split(TrimSpace(url)).scheme;
+      scheme != "postgres" && scheme != "postgresql") {
+    return Invalid(option, "write postgres://USER@HOST/DATABASE; for SQLite, set the option data");
+  }
+  if (options.system.state_store == nullptr) return absl::OkStatus();
+  return Invalid(option, "the program has a state store of its own (system.state_store)");
 }
 
 Status CheckLabels(const char* option, const std::vector<std::string>& labels) {
@@ -163,6 +179,9 @@ cluster::LeaseTimes LeaseOf(Duration length, Duration outage_max) {
 }
 
 Status CheckEachValue(const ClusterNodeOptions& options) {
+  Status stores = CheckStateStore("state_store", options.state_store, options);
+  stores.Update(CheckStateStore("global_state_store", options.global_state_store, options));
+  if (!stores.ok()) return stores;
   Status valid = ParseControlPlaneUrl(OptionName("control_plane"), options.control_plane).status();
   valid.Update(CompleteAddress(OptionName("listen"), options.listen).status());
   valid.Update(CompleteAdvertised(OptionName("advertise"), options.advertise).status());

@@ -7,6 +7,7 @@
 #include <absl/synchronization/mutex.h>
 
 #include "quern/runtime/internal/restore_target.h"
+#include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/logger.h"
 #include "state/export_format.h"
 
@@ -28,6 +29,14 @@ void WarnOfSchedules(size_t pages) {
              {"advice",
               "Unless they were imported before, import the kinds quern.schedules and "
               "quern.schedules.page with replace, and restart the nodes."}});
+}
+
+// As StateCatalog::ForEach(), without the records that the store keeps about itself.
+Status ForEachGrain(StateCatalog& catalog, const StateTransferOptions& options,
+                    const StateCatalog::Visitor& visit) {
+  return catalog.ForEach(options.kind, options.timeout, [&](const StoredState& state) {
+    return state.id.kind == internal::kStoreKind ? absl::OkStatus() : visit(state);
+  });
 }
 
 // Writes states into a store. Each is a read, a claim at the epoch that it has found, and a save.
@@ -140,7 +149,7 @@ class StateWriter {
 StatusOr<std::vector<StateSummary>> ListStates(StateCatalog& catalog,
                                                const StateTransferOptions& options) {
   std::vector<StateSummary> states;
-  Status listed = catalog.ForEach(options.kind, options.timeout, [&](const StoredState& state) {
+  Status listed = ForEachGrain(catalog, options, [&](const StoredState& state) {
     states.push_back({state.id, state.snapshot.data.size(), state.snapshot.schema_version});
     return absl::OkStatus();
   });
@@ -159,8 +168,8 @@ Status DeleteState(StateCatalog& catalog, const GrainId& id, const StateTransfer
 StatusOr<size_t> ExportStates(StateCatalog& from, std::ostream& out,
                               const StateTransferOptions& options) {
   internal::ExportWriter writer(out);
-  Status read = from.ForEach(options.kind, options.timeout,
-                             [&](const StoredState& state) { return writer.Add(state); });
+  Status read =
+      ForEachGrain(from, options, [&](const StoredState& state) { return writer.Add(state); });
   if (!read.ok()) return read;
   return writer.Finish();
 }
@@ -177,8 +186,8 @@ StatusOr<ImportedStates> ImportStates(std::istream& in, StateCatalog& to,
 StatusOr<ImportedStates> CopyStates(StateCatalog& from, StateCatalog& to,
                                     const StateTransferOptions& options) {
   StateWriter writer(to, options);
-  return writer.FinishImport(from.ForEach(
-      options.kind, options.timeout, [&](const StoredState& state) { return writer.Add(state); }));
+  return writer.FinishImport(
+      ForEachGrain(from, options, [&](const StoredState& state) { return writer.Add(state); }));
 }
 
 }  // namespace quern

@@ -17,7 +17,7 @@ quern_cc_test(
     etcd_test_cluster.cc
     ../../examples/etcd_test.cc
     ${tls_srcs}
-  DEPS quern::control_plane_etcd quern::control_plane_testing quern::node quern::support quern::support_http ${tls_deps}
+  DEPS quern::control_plane_etcd quern::control_plane_testing quern::node quern::runtime_testing quern::support quern::support_http ${tls_deps}
   LABELS integration
   TIMEOUT 120)
 target_include_directories(quern_etcd_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/providers/etcd/src)

@@ -6,11 +6,11 @@
 #include <string>
 #include <vector>
 
-#include "../../runtime/state_store_conformance.h"
 #include "../thread_executor.h"
 #include "etcd_test_cluster.h"
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/testing/control_plane_conformance.h"
+#include "quern/testing/state_store_conformance.h"
 
 namespace quern::cluster {
 namespace {

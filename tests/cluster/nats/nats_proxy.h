@@ -31,6 +31,8 @@ class NatsProxy {
   // `credentials` is "" or "user:password@".
   std::string url(const std::string& credentials = "") const;
 
+  uint16_t port() const { return port_; }
+
   void Set(Mode mode);
   void SetServer(uint16_t port);
 

@@ -70,6 +70,9 @@ struct HomeStateStoreOptions {
   Logger* logger = &NullLogger();
   // Refuses global grains without stored state after `global` has lost state (quern/cluster/store_guard.h).
   std::shared_ptr<cluster::StoreGuard> global_guard = nullptr;
+  // A store that all datacenters share. It takes the place of `global`, and takes states of that size.
+  StateCatalog* global_store = nullptr;
+  size_t global_store_bytes_max = SIZE_MAX;
 };
 
 // The counters of one node's mirror.

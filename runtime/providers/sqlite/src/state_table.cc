@@ -1,11 +1,11 @@
 #include "state_table.h"
 
 #include <algorithm>
-#include <cstring>
 #include <iterator>
-#include <map>
 #include <optional>
 #include <utility>
+
+#include "quern/runtime/internal/state_row.h"
 
 namespace quern::internal {
 namespace {
@@ -62,39 +62,6 @@ Status Migrate(SqliteDatabase& database, int64_t format) {
 
 int64_t Signed(uint64_t number) { return static_cast<int64_t>(number); }
 uint64_t Unsigned(int64_t number) { return static_cast<uint64_t>(number); }
-
-// Encodes the marks one after the other: the length of the source and the sequence number, eight
-// bytes each in little-endian order, then the source.
-std::string EncodeMarks(const std::map<std::string, uint64_t>& marks) {
-  std::string bytes;
-  for (const auto& [source, sequence] : marks) {
-    const uint64_t head[] = {source.size(), sequence};
-    bytes.append(reinterpret_cast<const char*>(head), sizeof head);
-    bytes.append(source);
-  }
-  return bytes;
-}
-
-std::optional<std::map<std::string, uint64_t>> DecodeMarks(std::string_view bytes) {
-  std::map<std::string, uint64_t> marks;
-  while (!bytes.empty()) {
-    uint64_t head[2];
-    if (bytes.size() < sizeof head) return std::nullopt;
-    std::memcpy(head, bytes.data(), sizeof head);
-    bytes.remove_prefix(sizeof head);
-    if (bytes.size() < head[0]) return std::nullopt;
-    marks.emplace(bytes.substr(0, head[0]), head[1]);
-    bytes.remove_prefix(head[0]);
-  }
-  return marks;
-}
-
-Status Refusal(const char* operation, const GrainId& id, const Epoch& epoch, const Epoch& stored) {
-  return WithReason(
-      absl::AbortedError(std::string(operation) + " " + id.ToString() + " at epoch " +
-                         epoch.ToString() + ": claimed by epoch " + stored.ToString()),
-      Reason::kStaleEpoch);
-}
 
 // Returns the epoch in the current row of find_ or page_.
 Epoch StoredEpoch(const SqliteStatement& row) {

@@ -20,12 +20,13 @@ namespace quern::cluster::internal {
 
 class StoredGrains : public SystemService {
  public:
-  // The pointers must be valid while the admin port runs. The own store is one of the first two.
+  // The pointers must be valid while the admin port runs. Each store has a catalog or a plane.
   struct Stores {
     std::string cluster = {};
     StateCatalog* catalog = nullptr;
     ControlPlane* plane = nullptr;
     ControlPlane* global = nullptr;
+    StateCatalog* global_catalog = nullptr;
   };
 
   struct Page {
@@ -44,8 +45,8 @@ class StoredGrains : public SystemService {
   StatusOr<Page> List(const std::string& kind, const std::string& cursor, Duration timeout) const;
 
  private:
-  StatusOr<Page> ListCatalog(const std::string& kind, const std::string& after,
-                             Duration timeout) const;
+  static StatusOr<Page> ListCatalog(StateCatalog& catalog, const std::string& kind,
+                                    const std::string& after, Duration timeout);
   StatusOr<Page> ListPlane(ControlPlane& plane, const std::string& kind, const std::string& cursor,
                            Duration timeout) const;
 

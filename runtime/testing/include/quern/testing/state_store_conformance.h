@@ -1,17 +1,19 @@
-// The conformance suite for every StateStore: run it on each, wherever the records are kept.
+// The conformance suite for a StateStore: the promises of quern/runtime/state_store.h as cases of
+// GoogleTest. Instantiate it in the namespace quern::testing, with a harness whose first() and second()
+// are two stores over the same records, as two processes hold them:
 //
-//   class MemoryHarness {
-//    public:
-//     StateStore& first();    // two stores over the same records, as two processes hold them
-//     StateStore& second();
+//   struct MemoryHarness {
+//     StateStore& first() { return store; }
+//     StateStore& second() { return store; }
+//     MemoryStateStore store;
 //   };
 //   INSTANTIATE_TYPED_TEST_SUITE_P(Memory, StateStoreConformance, MemoryHarness);
 //
 // A harness is built anew for each case, by its default constructor, over empty records. Callbacks
 // may come inline or from any thread; the suite waits for them.
 
-#ifndef QUERN_TESTS_RUNTIME_STATE_STORE_CONFORMANCE_H_
-#define QUERN_TESTS_RUNTIME_STATE_STORE_CONFORMANCE_H_
+#ifndef QUERN_TESTING_STATE_STORE_CONFORMANCE_H_
+#define QUERN_TESTING_STATE_STORE_CONFORMANCE_H_
 
 #include <chrono>
 #include <future>
@@ -21,8 +23,10 @@
 #include <utility>
 #include <vector>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "quern/runtime/random.h"
 #include "quern/runtime/state_store.h"
 
 namespace quern::testing {
@@ -148,9 +152,7 @@ TYPED_TEST_P(StateStoreConformance, ASaveAfterAnotherClaimIsRefusedAndCounted) {
   const auto late = this->Save(this->harness_.first(), old_owner->claim, this->Snapshot("late"));
 
   EXPECT_EQ(this->Outcome(late), "ABORTED stale_epoch");
-  EXPECT_NE(late.status().message().find(this->EpochOf(2, 1).ToString().c_str()),
-            absl::string_view::npos)
-      << late.status();
+  EXPECT_THAT(late.status().ToString(), ::testing::HasSubstr(this->EpochOf(2, 1).ToString()));
   EXPECT_EQ(this->harness_.first().refused_writes(), 1u);
   const auto now = this->Claim(this->harness_.second(), this->id_, this->EpochOf(2, 2));
   ASSERT_EQ(this->Outcome(now), "ok");
@@ -178,9 +180,7 @@ TYPED_TEST_P(StateStoreConformance, ALowerEpochCannotClaim) {
   const auto lower = this->Claim(this->harness_.second(), this->id_, this->EpochOf(2, 900));
 
   EXPECT_EQ(this->Outcome(lower), "ABORTED stale_epoch");
-  EXPECT_NE(lower.status().message().find(this->EpochOf(3, 1).ToString().c_str()),
-            absl::string_view::npos)
-      << lower.status();
+  EXPECT_THAT(lower.status().ToString(), ::testing::HasSubstr(this->EpochOf(3, 1).ToString()));
 }
 
 TYPED_TEST_P(StateStoreConformance, ARefusedClaimDoesNotAffectTheOwner) {
@@ -366,6 +366,59 @@ TYPED_TEST_P(StateStoreConformance, ALateRetirementSparesTheNextOwnerAndItsState
   EXPECT_EQ(this->Claim(store, this->id_, this->EpochOf(1, 3)).value().snapshot.data, "kept");
 }
 
+TYPED_TEST_P(StateStoreConformance, RandomWritesAgreeWithAModel) {
+  const std::string keys[] = {"Zoë", "zoë", "東京", "a' OR '1'='1", "\\x00 {a,b}"};
+  const std::unique_ptr<Random> random = SeededRandom(1);
+  std::map<std::string, std::string> model;
+  for (uint64_t round = 1; round <= 40; ++round) {
+    StateStore& store = round % 2 == 0 ? this->harness_.first() : this->harness_.second();
+    const std::string& key = keys[random->Below(std::size(keys))];
+    const ClaimedState claimed =
+        this->Claim(store, {"model", key}, this->EpochOf(1, round)).value();
+    ASSERT_EQ(claimed.exists, model.contains(key)) << round;
+    ASSERT_EQ(claimed.snapshot.data, claimed.exists ? model[key] : "") << round;
+    StateClaim claim = claimed.claim;
+    for (uint64_t writes = random->Below(4); writes > 0; --writes) {
+      const bool clears = random->Below(2) == 0;
+      const std::string data(random->Below(2), 'x');  // often the same bytes, or none
+      const uint64_t before = claim.revision;
+      claim = (clears ? this->Clear(store, claim) : this->Save(store, claim, this->Snapshot(data)))
+                  .value();
+      ASSERT_NE(claim.revision, before) << round;
+      clears ? (void)model.erase(key) : (void)model.insert_or_assign(key, data);
+    }
+  }
+}
+
+// Each node claims this record under one epoch. By it, a new control plane learns to use higher epochs.
+TYPED_TEST_P(StateStoreConformance, ItKeepsTheRecordOfItsCluster) {
+  const GrainId id("quern.store", "user");
+  const Epoch constant{.counter = 1};
+  const auto first = this->Claim(this->harness_.first(), id, constant);
+  ASSERT_EQ(this->Outcome(first), "ok");
+  ASSERT_EQ(this->Outcome(this->Save(this->harness_.first(), first->claim, this->Snapshot("a"))),
+            "ok");
+
+  const auto next = this->Claim(this->harness_.second(), id, constant);
+
+  ASSERT_EQ(this->Outcome(next), "ok");
+  EXPECT_EQ(next->snapshot.data, "a");
+}
+
+TYPED_TEST_P(StateStoreConformance, ANewControlPlaneTakesOverFromAnOldOneThatHasRunLong) {
+  const Epoch old_plane{0, 1, uint64_t{1} << 40, ~uint64_t{0}};
+  const auto old_owner = this->Claim(this->harness_.first(), this->id_, old_plane);
+  const auto saved =
+      this->Save(this->harness_.first(), old_owner.value().claim, this->Snapshot("kept"));
+
+  const auto next = this->Claim(this->harness_.second(), this->id_, Epoch{0, 2, 1, 1});
+
+  ASSERT_EQ(this->Outcome(next), "ok");
+  EXPECT_EQ(next->snapshot.data, "kept");
+  EXPECT_EQ(this->Outcome(this->Save(this->harness_.first(), saved.value(), this->Snapshot("x"))),
+            "ABORTED stale_epoch");
+}
+
 REGISTER_TYPED_TEST_SUITE_P(
     StateStoreConformance, TheFirstClaimOfAGrainReturnsNoState, TheNextOwnerReadsAllThatWasSaved,
     EachSaveNeedsTheClaimThatThePreviousOneReturned, AClaimChangesOnlyTheRevision,
@@ -375,8 +428,10 @@ REGISTER_TYPED_TEST_SUITE_P(
     AClearAfterAnotherClaimIsRefusedAndCounted, AnInventedClaimCannotWrite,
     EpochsCompareFieldByField, GrainsWithSimilarNamesHaveSeparateRecords,
     TheHighestOfConcurrentEpochsOwnsTheRecord, RunNumbersAreUniqueAndIncrease,
-    AStaleOwnerCannotWriteAfterARetirement, ALateRetirementSparesTheNextOwnerAndItsState);
+    AStaleOwnerCannotWriteAfterARetirement, ALateRetirementSparesTheNextOwnerAndItsState,
+    RandomWritesAgreeWithAModel, ItKeepsTheRecordOfItsCluster,
+    ANewControlPlaneTakesOverFromAnOldOneThatHasRunLong);
 
 }  // namespace quern::testing
 
-#endif  // QUERN_TESTS_RUNTIME_STATE_STORE_CONFORMANCE_H_
+#endif  // QUERN_TESTING_STATE_STORE_CONFORMANCE_H_

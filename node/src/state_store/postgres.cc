@@ -1,0 +1,21 @@
+#include <utility>
+
+#include "quern/runtime/postgres_state_store.h"
+#include "state_store/database.h"
+
+namespace quern::internal {
+
+StatusOr<StateDatabase> StateDatabase::Open(const Options& options) {
+  auto store = PostgresStateStore::Open({.url = options.url,
+                                         .cluster = options.place,
+                                         .timeout = options.timeout,
+                                         .logger = options.logger});
+  if (!store.ok()) return store.status();
+  StateDatabase database{.name = (*store)->name(),
+                         .state_bytes_max = kPostgresStateBytesMax,
+                         .syncs = (*store)->syncs()};
+  database.catalog = *std::move(store);
+  return database;
+}
+
+}  // namespace quern::internal

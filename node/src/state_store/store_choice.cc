@@ -1,0 +1,113 @@
+#include "state_store/store_choice.h"
+
+#include <vector>
+
+#include "quern/cluster/control_plane_state_catalog.h"
+#include "quern/cluster/internal/blocking_calls.h"
+#include "quern/cluster/internal/state_store_note.h"
+#include "quern/runtime/codec.h"
+#include "quern/runtime/internal/state_row.h"
+
+namespace quern::internal {
+
+// Stored. The fields are numbered by their order.
+struct StateStoreNote {
+  uint64_t store_id = 0;
+  std::string name = {};
+};
+
+namespace {
+
+// With more records, a control plane is taken to have states, without a look at them.
+constexpr uint64_t kRecordsListedMax = 10'000;
+
+constexpr char kOrStartEmpty[] =
+    "; to start without that state, set QUERN_RECOVER_CONTROL_PLANE=yes once";
+
+StatusOr<bool> HasStates(const StoreChoice& choice) {
+  if (choice.has_state_file) return true;
+  const auto count = BlockFor<cluster::RecordCount>(choice.timeout, [&](auto done) {
+    choice.plane.CountRecords(cluster::Table::kState, choice.timeout, done);
+  });
+  if (count.ok() && count->records > kRecordsListedMax) return true;
+  const auto states = BlockFor<std::vector<StoredState>>(choice.timeout, [&](auto done) {
+    cluster::ListStoredStates(choice.plane, choice.cluster, "", choice.timeout, done);
+  });
+  if (!states.ok()) return states.status();
+  return !states->empty();
+}
+
+StateStoreNote NoteIn(const cluster::Record& record) {
+  StateStoreNote note;
+  if (!Codec<StateStoreNote>::Decode(record.value, &note).ok())
+    note = {.name = "an unknown database"};
+  return note;
+}
+
+// Returns OK if the cluster has no state outside the database, or if an operator has dealt with that.
+Status CheckNothingIsHidden(const StoreChoice& choice, const cluster::Record& note) {
+  if (choice.accepts_loss) return absl::OkStatus();
+  if (note.revision != 0) {
+    return absl::FailedPreconditionError(
+        choice.option + ": " + choice.database_name +
+        " is empty, or not the store that this cluster has used (" + NoteIn(note).name +
+        "). Correct the setting, restore a backup, or run: " + choice.migrate +
+        " --from FORMER_URL --to NEW_URL" + kOrStartEmpty);
+  }
+  const StatusOr<bool> has_states = HasStates(choice);
+  if (!has_states.ok() || !*has_states) return has_states.status();
+  return absl::FailedPreconditionError(
+      choice.option + ": the grains have state in " + choice.own_store +
+      ", which this setting would hide. Stop all nodes, and run: " + choice.migrate + " --from " +
+      choice.own_store + " --to DATABASE_URL" + kOrStartEmpty);
+}
+
+}  // namespace
+
+Status StoreChoice::ConfirmControlPlane() const {
+  StatusOr<cluster::Record> note =
+      ReadControl(plane, cluster::internal::StateStoreNoteKey(cluster), timeout);
+  if (!note.ok() || note->revision == 0) return note.status();
+  if (accepts_loss && members_are_gone)
+    return WriteControl(plane, {note->key, "", note->revision}, timeout);
+  return absl::FailedPreconditionError(
+      option + " is missing: this cluster keeps the state of its grains in " + NoteIn(*note).name +
+      ". Set it, or stop all nodes and run: " + migrate + " --from DATABASE_URL --to " + own_store +
+      kOrStartEmpty + ", and QUERN_SILENT_MEMBERS_ARE_GONE=yes");
+}
+
+Status StoreChoice::ConfirmDatabase(StateCatalog& database, uint64_t store_id,
+                                    bool may_have_members) const {
+  // The order matters: the node that notes the database removes the mark of an import afterwards.
+  const GrainId mark_id(kStoreKind, kStoreRestoredKey);
+  const auto mark =
+      BlockFor<StoredState>(timeout, [&](auto done) { database.Find(mark_id, timeout, done); });
+  if (!mark.ok()) return mark.status();
+  StatusOr<cluster::Record> note =
+      ReadControl(plane, cluster::internal::StateStoreNoteKey(cluster), timeout);
+  if (!note.ok()) return note.status();
+  if (NoteIn(*note).store_id != store_id) {
+    if (Status safe = mark->exists ? Status() : CheckNothingIsHidden(*this, *note); !safe.ok())
+      return safe;
+    if (may_have_members && !members_are_gone) {
+      return absl::FailedPreconditionError(
+          option +
+          ": other nodes may still run with another state store. Stop all of them; if none "
+          "runs, set QUERN_SILENT_MEMBERS_ARE_GONE=yes for this start");
+    }
+    note->value.clear();
+    Codec<StateStoreNote>::Encode({store_id, database_name}, &note->value);
+    if (Status noted = WriteControl(plane, *note, timeout); !noted.ok()) return noted;
+  }
+  // A control plane in memory needs the mark again at each start.
+  if (!mark->exists || !plane_is_durable) return absl::OkStatus();
+  StateStore& store = database.store();
+  const auto claimed =
+      BlockFor<ClaimedState>(timeout, [&](auto done) { store.Claim(mark_id, {}, timeout, done); });
+  if (!claimed.ok()) return claimed.status();
+  const auto cleared =
+      BlockFor<StateClaim>(timeout, [&](auto done) { store.Clear(claimed->claim, timeout, done); });
+  return cleared.status();
+}
+
+}  // namespace quern::internal

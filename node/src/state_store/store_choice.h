@@ -1,0 +1,39 @@
+// Refuses a setting of the state store that would hide the state which a cluster has. The control plane
+// has a note of the database that its cluster uses. For a single thread, which all functions block.
+
+#ifndef QUERN_NODE_SRC_STATE_STORE_STORE_CHOICE_H_
+#define QUERN_NODE_SRC_STATE_STORE_STORE_CHOICE_H_
+
+#include <cstdint>
+#include <string>
+
+#include "quern/cluster/control_plane.h"
+#include "quern/runtime/state_catalog.h"
+
+namespace quern::internal {
+
+struct StoreChoice {
+  // Succeeds unless the cluster has used a database.
+  //   FAILED_PRECONDITION  It has; the message says how to continue.
+  Status ConfirmControlPlane() const;
+
+  // Notes the database, unless the cluster has its state elsewhere. `may_have_members` is from before this call.
+  //   FAILED_PRECONDITION  It has, or nodes with the former setting may run.
+  Status ConfirmDatabase(StateCatalog& database, uint64_t store_id, bool may_have_members) const;
+
+  cluster::ControlPlane& plane;
+  std::string cluster;
+  Duration timeout;
+  std::string option;           // with its variable
+  std::string database_name;    // empty if none is set
+  std::string migrate;          // the command, without --from and --to
+  std::string own_store;        // the argument that names the store of the control plane
+  bool has_state_file = false;  // `embedded` has kept state in SQLite
+  bool plane_is_durable = true;
+  bool accepts_loss = false;  // an operator has said so
+  bool members_are_gone = false;
+};
+
+}  // namespace quern::internal
+
+#endif  // QUERN_NODE_SRC_STATE_STORE_STORE_CHOICE_H_

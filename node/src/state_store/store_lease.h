@@ -1,0 +1,80 @@
+// A StoreLease keeps one cluster on a state store that outlives control planes. It lets a new control plane
+// adopt the store, with higher epochs, and refuses a second cluster that runs at the same time
+// (docs/internals/postgres.md). It does not fence: the compare-and-set of each grain does that.
+//
+// For a single thread. It renews on a thread of its own. All that it refers to must outlive it.
+
+#ifndef QUERN_NODE_SRC_STATE_STORE_STORE_LEASE_H_
+#define QUERN_NODE_SRC_STATE_STORE_STORE_LEASE_H_
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "quern/datacenter/internal/plane_epochs.h"
+#include "quern/remoting/asio_io.h"
+#include "quern/runtime/state_store.h"
+#include "state_store/store_user.h"
+
+namespace quern::internal {
+
+class StoreLease {
+ public:
+  struct Options {
+    StateStore& store;
+    std::string name;  // of the store, for messages
+    std::string node;
+    PlaneEpochs::Options plane;
+    // May refuse the store before this node writes its cluster into it. Null for a store of the program's
+    // own, which may be unavailable at the start, and may lose the record.
+    std::function<Status(uint64_t store_id, bool may_have_members)> confirm = nullptr;
+  };
+
+  // Returns when the cluster may use the store. That takes a lease if its former user has crashed.
+  //   FAILED_PRECONDITION  Another cluster runs on it, or `confirm` has refused it.
+  //   UNAVAILABLE          The store or the control plane has failed for `timeout`.
+  static StatusOr<std::unique_ptr<StoreLease>> Acquire(Options options, Duration timeout);
+
+  // Releases the store if the cluster has no member left. Blocks the thread.
+  ~StoreLease();
+  StoreLease(const StoreLease&) = delete;
+  StoreLease& operator=(const StoreLease&) = delete;
+
+  // Renews until StopRenewing(). `on_lost` is called once if the store is emptied, or adopted by another cluster.
+  void Renew(std::function<void(const Status&)> on_lost);
+  void StopRenewing() { thread_->Stop(); }
+
+ private:
+  struct Claimed {
+    StateClaim claim;
+    std::optional<StoreUser> user;
+  };
+
+  StoreLease(Options options, std::unique_ptr<remoting::AsioIo> thread);
+
+  // Returns true once the record names this cluster, and false if another step is needed.
+  StatusOr<bool> TryToAcquire();
+  // Returns FAILED_PRECONDITION if the store is lost.
+  Status RenewOnce();
+  void RenewLater(int per_lease);
+
+  StatusOr<Claimed> Claim();
+  Status Save(const StateClaim& claim, StoreUser user) const;
+  Status SaveOwn(const StateClaim& claim, bool released = false) const;
+  Status TakenBy(const StoreUser& user) const;
+
+  const Options options_;
+  const std::unique_ptr<remoting::AsioIo> thread_;
+  const PlaneEpochs epochs_{options_.plane, *thread_};
+  StoreUserWatch watch_;
+  uint64_t store_id_ = 0;
+  PlaneMark own_;  // as it was read last; without an id, the store is not acquired
+  bool store_has_failed_ = false;
+  bool has_logged_wait_ = false;
+  std::function<void(const Status&)> on_lost_;
+};
+
+}  // namespace quern::internal
+
+#endif  // QUERN_NODE_SRC_STATE_STORE_STORE_LEASE_H_

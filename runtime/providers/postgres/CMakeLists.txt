@@ -1,0 +1,24 @@
+# A durable state store for any number of processes.
+quern_cc_library(
+  NAME postgres_state_store
+  HDRS include/quern/runtime/postgres_state_store.h
+  SRCS
+    src/address.cc
+    src/batch.cc
+    src/call_queue.cc
+    src/connection.cc
+    src/postgres_state_store.cc
+    src/sender.cc
+    src/tables.cc
+  DEPS quern::runtime_base
+  PRIVATE_DEPS PkgConfig::QUERN_PQ quern::support absl::strings absl::synchronization absl::time)
+
+# A server on this machine, for `quern dev`, benchmarks and tests.
+quern_cc_library(
+  NAME local_postgres
+  INCLUDE src
+  HDRS src/local_postgres.h
+  SRCS src/local_postgres.cc
+  DEPS quern::runtime_base quern::support quern::support_process
+  PRIVATE_DEPS PkgConfig::QUERN_PQ absl::strings
+  COLD INTERNAL)

@@ -1,0 +1,67 @@
+// A Call is one operation of the store, from its start until its callback. It may be sent several times:
+// the row keeps the nonce of its last write, so a repetition writes the same again instead of failing.
+//
+// One thread uses it at a time.
+
+#ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_CALL_H_
+#define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_CALL_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "quern/runtime/outside_work.h"
+#include "quern/runtime/state_catalog.h"
+
+namespace quern::postgres {
+
+inline constexpr size_t kBatchCallsMax = 512;
+inline constexpr size_t kBatchBytesMax = 4 << 20;  // a larger state travels alone
+
+// The function in the database has these numbers, too.
+enum class Operation : uint8_t { kWrite = 1, kClaim = 2, kRetire = 3, kFind = 4, kBeginRun = 5 };
+
+// The record after a call. A write has only its revision, and a run has its number there.
+struct Row {
+  uint64_t revision = 0;
+  StoredState state = {};
+};
+
+struct Call {
+  // Calls the callback, unless that has happened.
+  void Answer(StatusOr<Row> result) {
+    if (done != nullptr) std::exchange(done, nullptr)(std::move(result));
+  }
+
+  // Answers with the code that says whether it may have been applied.
+  void Fail(const std::string& why) {
+    Answer(may_have_run ? absl::DeadlineExceededError("the outcome is unknown: " + why)
+                        : WithReason(absl::UnavailableError(why), Reason::kStorageUnavailable));
+  }
+
+  size_t bytes() const { return data.size() + marks.size(); }
+
+  Operation operation = Operation::kFind;
+  StateClaim claim = {};
+  std::optional<uint32_t> schema_version = {};  // none: the write clears the state
+  std::string data = {};
+  std::string marks = {};
+  std::function<void(StatusOr<Row>)> done = nullptr;
+
+  uint64_t nonce = 0;  // below 2^63
+  Time deadline = {};
+  bool may_have_run = false;
+  size_t batch_max = kBatchCallsMax;  // it falls while a failing batch is divided
+  OutsideWork outside = {};
+};
+
+using Calls = std::vector<std::unique_ptr<Call>>;
+
+}  // namespace quern::postgres
+
+#endif  // QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_CALL_H_

@@ -1,0 +1,113 @@
+#include "call_queue.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <utility>
+
+#include "quern/support/futex.h"
+
+namespace quern::postgres {
+namespace {
+
+constexpr Duration kDeadlineCheckEvery = std::chrono::milliseconds(50);
+constexpr ptrdiff_t kLookAhead = 2 * kBatchCallsMax;
+
+}  // namespace
+
+void CallQueue::Add(std::unique_ptr<Call> call) {
+  {
+    const absl::MutexLock lock(&mutex_);
+    if (closed_ == 0) return calls_.push_back(std::move(call));
+  }
+  call->Answer(absl::CancelledError("the state store is closed"));
+}
+
+void CallQueue::PutBack(Calls calls) {
+  std::erase_if(calls, [](const auto& call) { return call->done == nullptr; });
+  {
+    const absl::MutexLock lock(&mutex_);
+    if (closed_ == 0) {
+      calls_.insert(calls_.begin(), std::move_iterator(calls.begin()),
+                    std::move_iterator(calls.end()));
+      return;
+    }
+  }
+  for (const auto& call : calls) call->Fail("the state store is closed");
+}
+
+bool CallQueue::AwaitTurn(int sender) {
+  const uint64_t own = uint64_t{1} << sender;
+  const auto has_turn = [this, own]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    return closed_ != 0 || (!calls_.empty() && (idle_senders_ & (own - 1)) == 0);
+  };
+  const absl::MutexLock lock(&mutex_);
+  idle_senders_ |= own;
+  mutex_.Await(absl::Condition(&has_turn));
+  idle_senders_ &= ~own;
+  return closed_ == 0;
+}
+
+Calls CallQueue::Take() {
+  Calls batch;
+  size_t calls_max = kBatchCallsMax;
+  size_t bytes = 0;
+  const absl::MutexLock lock(&mutex_);
+  const auto end = calls_.begin() + std::min(std::ssize(calls_), kLookAhead);
+  for (auto call = calls_.begin(); call != end; ++call) {
+    if (!batch.empty() && (*call)->operation != batch.front()->operation) continue;
+    calls_max = std::min(calls_max, (*call)->batch_max);
+    bytes += (*call)->bytes();
+    if (!batch.empty() && (batch.size() >= calls_max || bytes > kBatchBytesMax)) break;
+    batch.push_back(std::move(*call));
+  }
+  calls_.erase(std::remove(calls_.begin(), end, nullptr), end);
+  return batch;
+}
+
+Calls CallQueue::TakeExpired(Time now) {
+  Calls expired;
+  for (std::unique_ptr<Call>& call : calls_) {
+    if (call->deadline <= now) expired.push_back(std::move(call));
+  }
+  std::erase(calls_, nullptr);
+  return expired;
+}
+
+void CallQueue::WatchDeadlines() {
+  const auto has_work = [this]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    return closed_ != 0 || !calls_.empty();
+  };
+  for (bool is_open = true; is_open;) {
+    mutex_.LockWhen(absl::Condition(&has_work));
+    mutex_.Unlock();
+    is_open = Pause(kDeadlineCheckEvery);
+    mutex_.Lock();
+    const Calls expired = TakeExpired(is_open ? SystemClock().Now() : kNever);
+    const std::string why = !is_open           ? "the state store is closed"
+                            : trouble_.empty() ? "PostgreSQL is too slow: the timeout has passed"
+                                               : trouble_;
+    mutex_.Unlock();
+    for (const auto& call : expired) {
+      is_open || call->may_have_run ? call->Fail(why) : call->Answer(absl::CancelledError(why));
+    }
+  }
+}
+
+bool CallQueue::Pause(Duration pause) {
+  support::FutexWait(closed_, 0, pause);
+  return closed_ == 0;
+}
+
+void CallQueue::Close() {
+  const absl::MutexLock lock(&mutex_);
+  closed_ = 1;
+  support::FutexWakeAll(&closed_);
+}
+
+std::string CallQueue::SetTrouble(std::string trouble) {
+  const absl::MutexLock lock(&mutex_);
+  return std::exchange(trouble_, std::move(trouble));
+}
+
+}  // namespace quern::postgres

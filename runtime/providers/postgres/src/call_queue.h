@@ -1,0 +1,56 @@
+// The calls that wait for a connection. A sender takes all of them at once, so batches grow with the load
+// and need no timer. The queue is bounded because each grain has at most one call in progress.
+//
+// Thread-safe.
+
+#ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_CALL_QUEUE_H_
+#define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_CALL_QUEUE_H_
+
+#include <atomic>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+
+#include <absl/base/thread_annotations.h>
+#include <absl/synchronization/mutex.h>
+
+#include "call.h"
+
+namespace quern::postgres {
+
+class CallQueue {
+ public:
+  void Add(std::unique_ptr<Call> call);
+  // Queues calls again, before all others.
+  void PutBack(Calls calls);
+
+  // Waits until there are calls and all senders with a lower number are busy, so that a quiet store uses
+  // one connection. The sender is busy until it calls this again. Returns false after Close().
+  bool AwaitTurn(int sender);
+  // Removes and returns the oldest call, with others of its operation. There may be none.
+  Calls Take();
+
+  // Fails the calls whose deadline passes while they wait, until Close(). Then fails the others.
+  void WatchDeadlines();
+
+  // Waits for `pause` at most. Returns false at once after Close().
+  bool Pause(Duration pause);
+  void Close();
+
+  // Sets the cause that a timeout names, and returns the former one. Empty: the server answers.
+  std::string SetTrouble(std::string trouble);
+
+ private:
+  Calls TakeExpired(Time now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  absl::Mutex mutex_;
+  std::deque<std::unique_ptr<Call>> calls_ ABSL_GUARDED_BY(mutex_);
+  uint64_t idle_senders_ ABSL_GUARDED_BY(mutex_) = 0;  // one bit each
+  std::string trouble_ ABSL_GUARDED_BY(mutex_);
+  std::atomic<uint32_t> closed_ = 0;  // set under the mutex; Pause() waits for it without that
+};
+
+}  // namespace quern::postgres
+
+#endif  // QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_CALL_QUEUE_H_

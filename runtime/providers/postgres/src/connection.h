@@ -1,0 +1,96 @@
+// A Connection to PostgreSQL, on which every wait has a deadline. It keeps nothing in its session, so
+// that a pooler may give each statement to another server process.
+//
+// For a single thread. All functions block it.
+
+#ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_CONNECTION_H_
+#define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_CONNECTION_H_
+
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include <absl/functional/function_ref.h>
+#include <libpq-fe.h>
+
+#include "address.h"
+#include "quern/runtime/clock.h"
+#include "quern/runtime/status.h"
+
+namespace quern::postgres {
+
+// The rows of a result, in the binary format.
+class Rows {
+ public:
+  explicit Rows(PGresult* result = nullptr) : result_(result, PQclear) {}
+
+  int size() const { return result_ == nullptr ? 0 : PQntuples(result_.get()); }
+  bool IsNull(int row, int column) const { return PQgetisnull(result_.get(), row, column) != 0; }
+  // Return a text or a bytea, and an integer or a boolean. Null is empty, or 0.
+  std::string_view Bytes(int row, int column) const;
+  uint64_t Number(int row, int column) const;
+
+ private:
+  std::unique_ptr<PGresult, void (*)(PGresult*)> result_;
+};
+
+struct Answer {
+  enum class Outcome : uint8_t {
+    kCommitted,
+    kRolledBack,  // guaranteed to have had no effect
+    kUnknown,     // the connection must be closed
+  };
+
+  Outcome outcome = Outcome::kCommitted;
+  std::string state = {};  // the SQLSTATE of an error of the server
+  std::string error = {};
+  Rows rows = Rows();
+};
+
+class Connection {
+ public:
+  // Is called before each wait, and returns for how long the wait may last. Zero or less ends the call.
+  using Patience = absl::FunctionRef<Duration()>;
+  // Takes one row. If it returns false, the call ends with Outcome::kUnknown.
+  using RowHandler = absl::FunctionRef<bool(const Rows&)>;
+
+  // Tries each host for the `connect_timeout` of the address.
+  //   UNAVAILABLE  The message is libpq's, on one line.
+  static StatusOr<std::unique_ptr<Connection>> Open(const Address& address);
+
+  ~Connection() { PQfinish(connection_); }
+  Connection(const Connection&) = delete;
+  Connection& operator=(const Connection&) = delete;
+
+  // Returns false if the server has closed the connection while it was idle. Does not wait.
+  bool IsOpen();
+
+  // Runs one statement, with parameters in the binary format.
+  Answer Run(const std::string& sql, std::span<const std::string> parameters, Patience patience);
+  // The same, but the answer has no rows: each goes to `handle` as it arrives.
+  Answer Stream(const std::string& sql, std::span<const std::string> parameters, Patience patience,
+                RowHandler handle);
+  // Runs statements without parameters, in one transaction unless they say otherwise.
+  Answer RunScript(const std::string& sql, Patience patience);
+
+ private:
+  explicit Connection(PGconn* connection) : connection_(connection) {}
+
+  static void OnNotice(void* self, const PGresult* notice);
+
+  bool Send(const std::string& sql, std::span<const std::string> parameters);
+  Answer Receive(Patience patience, RowHandler handle);
+  // Returns false if the connection or the patience has ended before the next result.
+  bool AwaitResult(Patience patience);
+  Answer Lost() const;
+
+  PGconn* const connection_;
+  bool is_unreplicated_ =
+      false;  // the commit of the running statement has not waited for a standby
+};
+
+}  // namespace quern::postgres
+
+#endif  // QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_CONNECTION_H_

@@ -1,0 +1,60 @@
+// A Sender owns one connection. It sends batches from the queue, one at a time, and answers their calls or
+// queues them again. It runs on a thread of its own.
+
+#ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_SENDER_H_
+#define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_SENDER_H_
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "call_queue.h"
+#include "connection.h"
+#include "quern/runtime/logger.h"
+#include "quern/support/backoff.h"
+
+namespace quern::postgres {
+
+// The senders of one store share this. Thread-safe.
+struct Database {
+  const Address address;
+  const std::string name;
+  const std::string cluster;
+  const std::string apply;  // the statement
+  Logger& logger;
+  CallQueue queue = {};
+  std::atomic<uint64_t> refused_writes = 0;
+  // The number of connections that were lost. Older ones probably lead to the same silent server.
+  std::atomic<uint64_t> losses = 0;
+};
+
+class Sender {
+ public:
+  // `connection` may be null.
+  Sender(Database& database, int number, std::unique_ptr<Connection> connection)
+      : database_(database), number_(number), connection_(std::move(connection)) {}
+
+  // Returns after the queue is closed.
+  void Run();
+
+ private:
+  bool Connect();
+  void Send(Calls calls);
+  void OnCommitted(const Calls& calls, const Rows& rows);
+  void OnRolledBack(Calls calls, const Answer& answer);
+  // Queues the calls again, and pauses.
+  void Retry(Calls calls, const std::string& why);
+
+  Database& database_;
+  const int number_;
+  std::unique_ptr<Connection> connection_;
+  uint64_t losses_before_ = 0;  // when it was opened
+  support::Backoff backoff_{std::chrono::milliseconds(5), std::chrono::milliseconds(250)};
+};
+
+}  // namespace quern::postgres
+
+#endif  // QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_SENDER_H_
