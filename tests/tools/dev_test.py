@@ -330,6 +330,16 @@ class FlightsTest(DevTest):
         self.assertEqual([node["name"] for node in dev.status()["nodes"] if node["state"] == "killed"], [result["killed"]])
         self.assertIn("has counted flights already", dev.run("exec", "--dc", "us-east", *demo, code=1))
 
+    def test_the_demo_is_exact_on_postgres(self):
+        dev = self.dev("--dcs", "us-west,us-east", "--postgres", "--json", "--", FLIGHTS, "serve").ready()
+
+        result = json.loads(dev.run("exec", "--", FLIGHTS, "demo", "--attach", "--rows", "20000", "--json").splitlines()[0])
+
+        self.assertTrue(result["verified"])
+        self.assertGreater(result["grains_moved"], 0)
+        query = 'psql -At "$QUERN_STATE_STORE" -c "SELECT count(data) FROM quern.grain_state WHERE kind = \'airport\'"'
+        self.assertGreaterEqual(int(dev.run("exec", "--", "sh", "-c", query)), len(result["airports"]))
+
     def test_a_cluster_that_does_not_fit_is_explained(self):
         elsewhere = self.dev("--dcs", "us-east,eu-west", "--", FLIGHTS, "serve")
         playground = self.dev("--dcs", "us-west,us-east", "--nodes", "1", "--json").ready()

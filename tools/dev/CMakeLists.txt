@@ -4,12 +4,18 @@ if(NOT TARGET quern_control_plane_nats)
   return()
 endif()
 
+set(database without_postgres.cc)
+if(TARGET quern_local_postgres)
+  set(database postgres.cc)
+endif()
+
 quern_cc_library(
   NAME tools_dev
   INCLUDE ../..
   HDRS
     console.h
     control.h
+    database.h
     dev.h
     janitor.h
     launcher.h
@@ -40,6 +46,8 @@ quern_cc_library(
     setting.cc
     sites.cc
     steering.cc
+    ${database}
   DEPS quern::tools quern::remoting quern::control_plane_nats quern::support quern::support_process
   PRIVATE_DEPS quern::node absl::strings
   COLD INTERNAL)
+target_link_libraries(quern_tools_dev PRIVATE $<TARGET_NAME_IF_EXISTS:quern_local_postgres>)

@@ -224,6 +224,8 @@ int RunCluster(Arguments arguments) {
   line.Add("--loss", "PERCENT", "lost packets between datacenters, such as 0.1%", &texts.loss);
   line.Add("--lease", "TIME", "a silent node is evicted after this time (default 20s)",
            &texts.lease);
+  line.Add("--postgres", "keep the state of grains in a temporary PostgreSQL server",
+           &plan.postgres);
   AddClusterOption(line, &plan.cluster);
   line.Add("--json", "print one line of JSON when all nodes are ready", &plan.json);
   if (const std::optional<int> code = line.Parse(std::move(arguments))) return *code;

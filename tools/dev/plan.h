@@ -34,6 +34,7 @@ struct Plan {
   std::optional<Duration> lease;     // without it, the program decides
   std::vector<std::string> program;  // with its arguments; empty: the playground
   bool json = false;
+  bool postgres = false;  // grains keep their state in a PostgreSQL server
 
   // Returns the datacenters, or one empty name if there are none.
   std::vector<std::string> Sites() const;

@@ -15,9 +15,11 @@ constexpr std::string_view kDroppedPrefixes[] = {"QUERN_ADMIN_",
                                                  "QUERN_CONTROL_PLANE",
                                                  "QUERN_DATACENTER=",
                                                  "QUERN_GLOBAL_CONTROL_PLANE",
+                                                 "QUERN_GLOBAL_STATE_STORE=",
                                                  "QUERN_LISTEN=",
                                                  "QUERN_NODE=",
                                                  "QUERN_REPLICAS=",
+                                                 "QUERN_STATE_STORE=",
                                                  "NOTIFY_SOCKET="};
 
 }  // namespace

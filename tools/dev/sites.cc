@@ -53,7 +53,10 @@ Status Sites::StartServers() {
     if (!server.ok()) return server.status();
     servers_[name] = *std::move(server);
   }
-  return absl::OkStatus();
+  if (!plan_.postgres) return absl::OkStatus();
+  StatusOr<std::unique_ptr<Database>> database = Database::Start(folder_);
+  if (database.ok()) database_ = *std::move(database);
+  return database.status();
 }
 
 Status Sites::MakeFolders() {
@@ -83,6 +86,13 @@ Status Sites::AddRoutes() {
                      .link = LinkBetween(from, global)});
     if (!to_global.ok()) return to_global.status();
     global_urls_[from] = "nats://" + *to_global;
+    if (database_ != nullptr) {
+      const StatusOr<std::string> to_database = relay_->Add({.listen = "127.0.0.1:0",
+                                                             .target = database_->address(),
+                                                             .link = LinkBetween(from, global)});
+      if (!to_database.ok()) return to_database.status();
+      global_database_urls_[from] = database_->UrlAt(*to_database);
+    }
 
     for (const NodeName& to : plan_.NodeNames()) {
       if (to.datacenter == from) continue;
@@ -109,6 +119,9 @@ Setting Sites::SettingOf(const std::string& datacenter) const {
     variables["QUERN_GLOBAL_CONTROL_PLANE"] =
         datacenter.empty() ? ControlPlaneOf(std::string(kGlobal)) : global_urls_.at(datacenter);
   }
+  if (database_ != nullptr) variables["QUERN_STATE_STORE"] = database_->UrlAt(database_->address());
+  if (global_database_urls_.contains(datacenter))
+    variables["QUERN_GLOBAL_STATE_STORE"] = global_database_urls_.at(datacenter);
   if (plan_.lease) {
     const auto lease = std::chrono::ceil<std::chrono::milliseconds>(*plan_.lease);
     variables["QUERN_LEASE"] = std::to_string(lease.count()) + "ms";

@@ -1,4 +1,4 @@
-// The datacenters of a cluster without their nodes: the nats-servers, and the network between them.
+// The datacenters of a cluster without their nodes: the servers, and the network between them.
 //
 // Delay must apply only between datacenters, and a node must advertise the address on which it
 // listens, or else its exit cannot be proved. So one address has to lead to different sockets,
@@ -27,6 +27,7 @@
 #include "quern/remoting/asio_io.h"
 #include "quern/runtime/status.h"
 #include "quern/support/fd.h"
+#include "tools/dev/database.h"
 #include "tools/dev/plan.h"
 #include "tools/dev/relay.h"
 #include "tools/dev/setting.h"
@@ -69,7 +70,9 @@ class Sites {
   const std::string folder_;
   support::Fd folder_fd_;
   std::map<std::string, std::unique_ptr<cluster::NatsServer>> servers_;
-  std::map<std::string, std::string> global_urls_;  // by datacenter, through the relay
+  std::map<std::string, std::string> global_urls_;           // by datacenter, through the relay
+  std::unique_ptr<Database> database_;                       // null without --postgres
+  std::map<std::string, std::string> global_database_urls_;  // as global_urls_
   std::set<Link> cuts_;
   std::unique_ptr<remoting::AsioIo> io_;
   std::unique_ptr<Relay> relay_;
