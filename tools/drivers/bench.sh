@@ -13,6 +13,8 @@ delivery        bench  bench/delivery/quern_delivery_bench
 gossip          bench  bench/gossip_hosts/compare_hosts.py       quern_gossip_member
 gossip-seal     bench  bench/gossip_hosts/quern_gossip_seal
 gossip-sim      build  bench/gossip/quern_gossip_sim
+layouts         bench  bench/layouts/quern_layouts_bench
+saves           test   bench/saves/quern_saves_bench
 topics          bench  bench/topics/quern_topic_bench'
 
 # run_program GROUP PROGRAM ARGS..
@@ -112,6 +114,10 @@ cmd_bench() {
   if [[ $program == *.py ]]; then
     run_script "$name" "$group" "$program" "$targets" "${@:2}"
   elif [[ -n $program ]]; then
+    if [[ $name == saves && " $* " != *" --help "* ]]; then  # Debian 12's nats-server cannot sync each write
+      build_current_nats_server
+      if [[ -x $kCurrentNatsServer ]]; then export QUERN_NATS_SERVER=${QUERN_NATS_SERVER:-$PWD/$kCurrentNatsServer}; fi
+    fi
     run_program "$group" "$program" "${@:2}"
   elif [[ ${1:-} == --compile ]]; then
     bench_compile "${@:2}"

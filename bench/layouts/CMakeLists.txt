@@ -1,0 +1,3 @@
+if(TARGET quern_node)
+  quern_cc_binary(NAME quern_layouts_bench SRCS main.cc DEPS quern::node absl::strings absl::str_format)
+endif()
