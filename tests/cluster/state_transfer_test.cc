@@ -230,6 +230,20 @@ TEST(StateExportTest, TheFormatStaysReadable) {
   EXPECT_EQ(Text(to), "cart/a=tea v3 web:9");
 }
 
+TEST(StateExportTest, AnImportTakesOnlyTheStatesOfABackup) {
+  MemoryStateCatalog from;
+  Put(from, {"cart", "a"}, "tea");
+  Put(from, {"quern.store.home", "cart.a"}, "west");
+  std::ostringstream out;
+  ExportStates(from, out).value();
+  std::istringstream backup("quern states 2" + out.str().substr(out.str().find('\n')));
+  MemoryStateCatalog to;
+
+  EXPECT_EQ(Counts(ImportStates(backup, to)), "1 written, 0 kept");
+
+  EXPECT_EQ(Text(to), Text(from, "cart"));
+}
+
 TEST(StateExportTest, EachDamagedOrMissingByteIsNoticed) {
   MemoryStateCatalog from;
   Put(from, {"cart", "a"}, "tea");

@@ -11,8 +11,8 @@
 namespace quern::internal {
 namespace {
 
-constexpr std::string_view kMagic = "quern states ";
 constexpr std::string_view kVersion = "1\n";
+constexpr std::string_view kVersionWithParts = "2\n";
 constexpr size_t kNumberBytes = 8;
 // A frame is read in such pieces, so that a damaged length allocates no more than the stream has.
 constexpr size_t kPieceBytes = 1 << 20;
@@ -90,7 +90,9 @@ Status Damaged(const char* problem, size_t count) {
 
 }  // namespace
 
-ExportWriter::ExportWriter(std::ostream& out) : out_(out) { out_ << kMagic << kVersion; }
+ExportWriter::ExportWriter(std::ostream& out, bool has_parts) : out_(out) {
+  out_ << kExportMagic << (has_parts ? kVersionWithParts : kVersion);
+}
 
 Status ExportWriter::Add(const StoredState& state) {
   std::string body;
@@ -118,10 +120,11 @@ StatusOr<size_t> ExportWriter::Finish() {
 
 Status ReadExport(std::istream& in, const StateCatalog::Visitor& visit) {
   if (!in) return absl::InvalidArgumentError("import states: cannot read: is the file open?");
-  if (ReadBytes(in, kMagic.size()) != kMagic) {
+  if (ReadBytes(in, kExportMagic.size()) != kExportMagic) {
     return absl::InvalidArgumentError("import states: the input was not made by ExportStates()");
   }
-  if (ReadBytes(in, kVersion.size()) != kVersion) {
+  const std::string version = ReadBytes(in, kVersion.size());
+  if (version != kVersion && version != kVersionWithParts) {
     return absl::InvalidArgumentError("import states: the export needs a newer version of Quern");
   }
   for (size_t count = 0;; ++count) {

@@ -6,6 +6,9 @@
 //   state   kind, key and data as texts; the schema version; then each mark: a text and a number
 //   end     an empty text in the place of the kind, then the number of states
 //
+// A backup begins with "quern states 2\n". It also has parts that are no states, in frames of the same
+// form whose kinds begin with kPartPrefix (tools/backup/parts.h).
+//
 // For a single thread.
 
 #ifndef QUERN_RUNTIME_SRC_STATE_EXPORT_FORMAT_H_
@@ -13,15 +16,19 @@
 
 #include <cstddef>
 #include <iosfwd>
+#include <string_view>
 
 #include "quern/runtime/state_catalog.h"
 
 namespace quern::internal {
 
+inline constexpr std::string_view kExportMagic = "quern states ";
+inline constexpr std::string_view kPartPrefix = "quern.store.";
+
 // Both methods return UNAVAILABLE if the stream has failed.
 class ExportWriter {
  public:
-  explicit ExportWriter(std::ostream& out);
+  explicit ExportWriter(std::ostream& out, bool has_parts = false);
 
   Status Add(const StoredState& state);
   // Writes the end, flushes, and returns the number of states.
@@ -32,7 +39,7 @@ class ExportWriter {
   size_t count_ = 0;
 };
 
-// Calls `visit` for each state, and returns its first error, or one of those of ImportStates().
+// Calls `visit` for each state and part, and returns its first error, or one of those of ImportStates().
 Status ReadExport(std::istream& in, const StateCatalog::Visitor& visit);
 
 }  // namespace quern::internal

@@ -178,6 +178,7 @@ StatusOr<ImportedStates> ImportStates(std::istream& in, StateCatalog& to,
                                       const StateTransferOptions& options) {
   StateWriter writer(to, options);
   return writer.FinishImport(internal::ReadExport(in, [&](const StoredState& state) {
+    if (state.id.kind.starts_with(internal::kPartPrefix)) return absl::OkStatus();
     const bool wanted = options.kind.empty() || state.id.kind == options.kind;
     return wanted ? writer.Add(state) : absl::OkStatus();
   }));
