@@ -1,12 +1,13 @@
 # A durable state store for one process. It needs no server.
 quern_cc_library(
   NAME sqlite_state_store
-  HDRS include/quern/runtime/sqlite_state_store.h
+  HDRS include/quern/runtime/internal/sqlite_state_file.h include/quern/runtime/sqlite_state_store.h
   SRCS
     src/file_lock.cc
     src/log_guard.cc
     src/own_file.cc
     src/sqlite_database.cc
+    src/sqlite_state_file.cc
     src/sqlite_state_store.cc
     src/state_table.cc
   DEPS quern::runtime_base

@@ -40,7 +40,7 @@ Status Explain(sqlite3* connection, const std::string& path) {
           file + " is damaged (" + sqlite3_errmsg(connection) +
           "), or its disk fails. If this remains after a restart on a disk that works, move it "
           "away with its -wal and -shm files and restore a "
-          "backup, or save what can be read (docs/operate/backup.md)");
+          "backup, or save what can be read (docs/internals/edge-cases/backup.md)");
     case SQLITE_BUSY:
     case SQLITE_LOCKED:
       return absl::UnavailableError(file +
@@ -131,7 +131,8 @@ StatusOr<bool> SqliteStatement::Step() {
 
 // ---- SqliteDatabase
 
-StatusOr<std::unique_ptr<SqliteDatabase>> SqliteDatabase::Open(const std::string& path) {
+StatusOr<std::unique_ptr<SqliteDatabase>> SqliteDatabase::Open(const std::string& path,
+                                                               bool read_only) {
   // The name of the journal, which has 8 bytes more, must fit as well (src/pager.c, sqlite3PagerOpen).
   const auto path_bytes_max = static_cast<size_t>(sqlite3_vfs_find(nullptr)->mxPathname - 8);
   if (path.size() > path_bytes_max) {
@@ -140,14 +141,15 @@ StatusOr<std::unique_ptr<SqliteDatabase>> SqliteDatabase::Open(const std::string
   }
   if (Status own = CheckLog(path); !own.ok()) return own;
   sqlite3* connection = nullptr;
-  constexpr int kFlags =
-      SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
-  const int opened = sqlite3_open_v2(path.c_str(), &connection, kFlags, nullptr);
+  const int flags =
+      (read_only ? SQLITE_OPEN_READONLY : SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE) |
+      SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
+  const int opened = sqlite3_open_v2(path.c_str(), &connection, flags, nullptr);
   if (connection == nullptr) return absl::ResourceExhaustedError("state store: no memory");
   std::unique_ptr<SqliteDatabase> database(new SqliteDatabase(path, connection));
   if (opened != SQLITE_OK) return Explain(connection, path);
   // If SQLite may not write the file, it opens it read-only without an error.
-  if (sqlite3_db_readonly(connection, "main") == 1) return CannotWrite(path, EACCES);
+  if (!read_only && sqlite3_db_readonly(connection, "main") == 1) return CannotWrite(path, EACCES);
   sqlite3_busy_timeout(connection, kBusyPatienceMs);
   return database;
 }

@@ -82,9 +82,10 @@ class SqliteStatement {
 
 class SqliteDatabase {
  public:
-  // Opens the file, and creates it if it does not exist. Fails with the codes of
-  // SqliteStateStore::Open.
-  static StatusOr<std::unique_ptr<SqliteDatabase>> Open(const std::string& path);
+  // Opens the file, and creates it if it does not exist, unless `read_only` is set. Fails with the
+  // codes of SqliteStateStore::Open.
+  static StatusOr<std::unique_ptr<SqliteDatabase>> Open(const std::string& path,
+                                                        bool read_only = false);
 
   ~SqliteDatabase();
 

@@ -79,8 +79,22 @@ StatusOr<std::unique_ptr<StateTable>> StateTable::Open(const std::string& path, 
   return table;
 }
 
+// The first read begins the snapshot, which lasts until the transaction ends
+// (https://www.sqlite.org/isolation.html).
+StatusOr<std::unique_ptr<StateTable>> StateTable::OpenSnapshot(const std::string& path) {
+  StatusOr<std::unique_ptr<SqliteDatabase>> database =
+      SqliteDatabase::Open(path, /*read_only=*/true);
+  if (!database.ok()) return database.status();
+  std::unique_ptr<StateTable> table(new StateTable(*std::move(database)));
+  Status ready = table->database_->Execute("BEGIN");
+  if (ready.ok()) ready = table->CheckFormat(/*migrates=*/false);
+  if (ready.ok()) ready = table->PrepareAll();
+  if (!ready.ok()) return ready;
+  return table;
+}
+
 Status StateTable::SetUp(Logger& logger) {
-  if (Status known = CheckFormat(); !known.ok()) return known;
+  if (Status known = CheckFormat(/*migrates=*/true); !known.ok()) return known;
   const StatusOr<std::string> journal = database_->ReadText("PRAGMA journal_mode = WAL");
   if (!journal.ok()) return journal.status();
   write_ahead_ = *journal == "wal";
@@ -110,12 +124,15 @@ Status StateTable::BeginOpening() {
   return cleaned.ok() ? Commit() : cleaned;
 }
 
-Status StateTable::CheckFormat() {
+Status StateTable::CheckFormat(bool migrates) {
   const StatusOr<int64_t> tables = database_->ReadNumber("SELECT count(*) FROM sqlite_schema");
   if (!tables.ok()) return tables.status();
   const StatusOr<int64_t> application = database_->ReadNumber("PRAGMA application_id");
   if (!application.ok()) return application.status();
-  if (*tables == 0 && *application == 0) return Migrate(*database_, 0);
+  if (*tables == 0 && *application == 0) {
+    return migrates ? Migrate(*database_, 0)
+                    : absl::NotFoundError("state store: " + database_->path() + " is empty");
+  }
   const StatusOr<int64_t> format = database_->ReadNumber("PRAGMA user_version");
   if (!format.ok()) return format.status();
   const std::string file = "state store: " + database_->path();
@@ -134,6 +151,7 @@ Status StateTable::CheckFormat() {
         ", this program reads up to " + std::to_string(kFormat) +
         "): start the newer program, or name another file");
   }
+  if (!migrates) return absl::OkStatus();
   return Migrate(*database_, std::max<int64_t>(*format, 1));  // the first tables exist
 }
 

@@ -33,6 +33,9 @@ class StateTable {
   // SqliteStateStore::Open.
   static StatusOr<std::unique_ptr<StateTable>> Open(const std::string& path, Logger& logger);
 
+  // Opens the file read-only, beside a process that may use it. Find() and Page() show one moment.
+  static StatusOr<std::unique_ptr<StateTable>> OpenSnapshot(const std::string& path);
+
   // Begins a transaction. If `durable` is true, Commit() returns when the records are on disk.
   // Otherwise a power failure may undo the transaction, together with all later ones that were not
   // synced.
@@ -49,6 +52,7 @@ class StateTable {
   StatusOr<StateClaim> Save(const StateClaim& claim, const StateSnapshot& snapshot);
   StatusOr<StateClaim> Clear(const StateClaim& claim);
   StatusOr<bool> Retire(const StateClaim& claim);  // returns true if it has deleted the row
+  Status DeleteAll() { return database_->Execute("DELETE FROM grain_state"); }
   StatusOr<uint64_t> NextRun();
   StatusOr<StoredState> Find(const GrainId& id);
   // Returns some of the states that exist and whose id follows `after`, in order; none at the end.
@@ -62,7 +66,7 @@ class StateTable {
   explicit StateTable(std::unique_ptr<SqliteDatabase> database) : database_(std::move(database)) {}
 
   Status SetUp(Logger& logger);
-  Status CheckFormat();
+  Status CheckFormat(bool migrates);
   Status PrepareAll();
   Status BeginOpening();
   StatusOr<StoredState> StateIn(const SqliteStatement& row, GrainId id) const;

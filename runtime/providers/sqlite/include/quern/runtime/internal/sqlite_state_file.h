@@ -1,0 +1,27 @@
+// Reads or replaces all states in the file of a SqliteStateStore in one transaction, for the program
+// `quern`. Users never include this header.
+//
+// Both functions block the thread, and fail with the codes of SqliteStateStore::Open() or of the callback.
+
+#ifndef QUERN_RUNTIME_INTERNAL_SQLITE_STATE_FILE_H_
+#define QUERN_RUNTIME_INTERNAL_SQLITE_STATE_FILE_H_
+
+#include <functional>
+#include <string>
+
+#include "quern/runtime/state_catalog.h"
+
+namespace quern::internal {
+
+// Calls `visit` for the states of one moment. Another process may use the file meanwhile.
+//   NOT_FOUND  The file is empty.
+Status ReadSqliteStates(const std::string& path, const StateCatalog::Visitor& visit);
+
+// Leaves exactly the states that `source` passes to its visitor, or changes none. For the lock, the caller
+// keeps a SqliteStateStore open on the file, and makes no further call to that.
+Status ReplaceSqliteStates(const std::string& path,
+                           const std::function<Status(const StateCatalog::Visitor&)>& source);
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_INTERNAL_SQLITE_STATE_FILE_H_

@@ -1,0 +1,43 @@
+#include "quern/runtime/internal/sqlite_state_file.h"
+
+#include <memory>
+#include <vector>
+
+#include "no_size_signal.h"
+#include "state_table.h"
+
+namespace quern::internal {
+
+Status ReadSqliteStates(const std::string& path, const StateCatalog::Visitor& visit) {
+  const StatusOr<std::unique_ptr<StateTable>> table = StateTable::OpenSnapshot(path);
+  if (!table.ok()) return table.status();
+  for (GrainId after;;) {
+    const StatusOr<std::vector<StoredState>> page = (*table)->Page(after);
+    if (!page.ok() || page->empty()) return page.status();
+    for (const StoredState& state : *page) {
+      if (Status visited = visit(state); !visited.ok()) return visited;
+    }
+    after = page->back().id;
+  }
+}
+
+Status ReplaceSqliteStates(const std::string& path,
+                           const std::function<Status(const StateCatalog::Visitor&)>& source) {
+  const NoSizeSignal no_size_signal;
+  const StatusOr<std::unique_ptr<StateTable>> opened = StateTable::Open(path, NullLogger());
+  if (!opened.ok()) return opened.status();
+  StateTable& table = **opened;
+  Status status = table.Begin(/*durable=*/true);
+  if (status.ok()) status = table.DeleteAll();
+  if (status.ok()) {
+    status = source([&table](const StoredState& state) {
+      const StatusOr<ClaimedState> claimed = table.Claim(state.id, {});
+      return claimed.ok() ? table.Save(claimed->claim, state.snapshot).status() : claimed.status();
+    });
+  }
+  if (status.ok()) return table.Commit();
+  table.Rollback();
+  return status;
+}
+
+}  // namespace quern::internal
