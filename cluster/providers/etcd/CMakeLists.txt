@@ -6,7 +6,7 @@ if(QUERN_BUILD_TLS)
 endif()
 quern_cc_library(
   NAME control_plane_etcd
-  HDRS include/quern/cluster/etcd_control_plane.h
+  HDRS include/quern/cluster/etcd_control_plane.h include/quern/cluster/internal/etcd_snapshot.h
   SRCS
     src/etcd_calls.cc
     src/etcd_control_plane.cc

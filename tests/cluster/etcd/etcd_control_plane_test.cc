@@ -1,6 +1,8 @@
 #include "quern/cluster/etcd_control_plane.h"
 
 #include <atomic>
+#include <future>
+#include <memory>
 #include <string>
 
 #include <gmock/gmock.h>
@@ -10,6 +12,7 @@
 #include "etcd_limits.h"
 #include "etcd_test_cluster.h"
 #include "etcd_url.h"
+#include "quern/cluster/internal/etcd_snapshot.h"
 #include "quern/support/http_client.h"
 #include "quern/support/url.h"
 
@@ -259,6 +262,35 @@ TEST(EtcdControlPlaneTest, AFullStoreIsReportedAndWritesContinueAfterItsRepair) 
   etcd.Ctl({"defrag"});
   etcd.Ctl({"alarm", "disarm"});
   EXPECT_STREQ(Name(calls.Create("c.b", "1").outcome), "applied");
+}
+
+TEST(EtcdControlPlaneTest, ASnapshotKeepsItsRevisionOrFails) {
+  EtcdTestCluster etcd;
+  const auto plane = etcd.Connect();
+  const auto await = [](auto result, const auto& call) {
+    const auto promise = std::make_shared<std::promise<decltype(result)>>();
+    call([promise](decltype(result) value) { promise->set_value(std::move(value)); });
+    return promise->get_future().get();
+  };
+  const auto create = [&](const std::string& key, size_t bytes) {
+    await(CasResult{}, [&](auto done) {
+      plane->Create(Table::kState, key, std::string(bytes, 'x'), 20s, done);
+    });
+  };
+  const auto scan = [&](std::string_view cursor) {
+    return await(StatusOr<RecordPage>(),
+                 [&](auto done) { plane->Scan(Table::kState, cursor, 20s, done); });
+  };
+  for (size_t i = 0; i < kEtcdPageKeysFirst; ++i) create("c.a" + std::to_string(i), 140'000);
+  create("c.before", 1);
+
+  const std::string cursor = scan(kEtcdSnapshotCursor).value().cursor;
+  create("c.later", 1);
+
+  ASSERT_NE(cursor, "");
+  EXPECT_EQ(scan(cursor).value().records.size(), 1u);
+  etcd.Compact();
+  EXPECT_TRUE(absl::IsAborted(scan(cursor).status()));
 }
 
 TEST(EtcdErrorTest, AWriteThatTheCorruptionAlarmRefusesHasNotRun) {

@@ -4,8 +4,12 @@
 #include <memory>
 #include <utility>
 
+#include <absl/strings/numbers.h>
+#include <absl/strings/str_cat.h>
+
 #include "etcd_limits.h"
 #include "quern/cluster/control_plane_limits.h"
+#include "quern/cluster/internal/etcd_snapshot.h"
 #include "quern/cluster/keys.h"
 
 namespace quern::cluster {
@@ -18,14 +22,16 @@ class Pager : public std::enable_shared_from_this<Pager> {
         std::function<void(StatusOr<EtcdListing>)> done)
       : calls_(calls), range_(std::move(range)), deadline_(deadline), done_(std::move(done)) {}
 
-  // Reads from `first_key` on, until there are enough records for one page of a scan.
-  void StartScan(std::string first_key) {
+  // Reads from `first_key` on, until there are enough records for one page of a scan. A `revision`
+  // other than 0 is kept even if etcd has lost it.
+  void StartScan(std::string first_key, int64_t revision) {
+    pinned_revision_ = revision;
     scans_from_ = std::move(first_key);
     Start();
   }
 
   void Start() {
-    listing_ = {};
+    listing_ = {.records = {}, .revision = pinned_revision_};
     next_key_ = std::max(range_.begin(), scans_from_.value_or(""));
     Read();
   }
@@ -44,6 +50,11 @@ class Pager : public std::enable_shared_from_this<Pager> {
   void OnPage(const EtcdAnswer& answer) {
     const bool revision_gone =
         answer.error == EtcdError::kCompacted || answer.error == EtcdError::kFutureRevision;
+    if (revision_gone && pinned_revision_ != 0) {
+      return done_(absl::AbortedError(
+          "etcd no longer has the revision at which the read began: repeat it, or raise "
+          "--auto-compaction-retention"));
+    }
     if (revision_gone && ++restarts_ <= kEtcdListRestartsMax) return Start();
     if (answer.error == EtcdError::kAnswerTooLarge && page_keys_ > 1) {
       page_keys_ = std::max<size_t>(page_keys_ / 8, 1);
@@ -76,6 +87,7 @@ class Pager : public std::enable_shared_from_this<Pager> {
   const std::function<void(StatusOr<EtcdListing>)> done_;
   EtcdListing listing_;
   std::optional<std::string> scans_from_;
+  int64_t pinned_revision_ = 0;
   std::string next_key_;
   size_t bytes_ = 0;
   size_t page_keys_ = kEtcdPageKeysFirst;
@@ -107,11 +119,26 @@ void ListEtcdRange(EtcdCalls& calls, EtcdRange range, Time deadline,
 
 void ScanEtcdRange(EtcdCalls& calls, EtcdRange range, const std::string& cursor, Time deadline,
                    ControlPlane::ScanCallback done) {
-  auto took = [done = std::move(done)](StatusOr<EtcdListing> listing) {
+  const bool is_snapshot = cursor.starts_with(kEtcdSnapshotCursor);
+  std::string first_key = is_snapshot ? cursor.substr(kEtcdSnapshotCursor.size()) : cursor;
+  int64_t revision = 0;
+  if (is_snapshot && !first_key.empty()) {
+    const size_t space = first_key.find(' ');
+    if (space == std::string::npos || !absl::SimpleAtoi(first_key.substr(0, space), &revision)) {
+      return done(absl::InvalidArgumentError("not the cursor of a scan"));
+    }
+    first_key.erase(0, space + 1);
+  }
+  auto took = [is_snapshot, done = std::move(done)](StatusOr<EtcdListing> listing) {
     if (!listing.ok()) return done(listing.status());
+    if (is_snapshot && !listing->next_key.empty()) {
+      listing->next_key =
+          absl::StrCat(std::string(kEtcdSnapshotCursor), listing->revision, " ", listing->next_key);
+    }
     done(RecordPage{std::move(listing->records), std::move(listing->next_key)});
   };
-  std::make_shared<Pager>(calls, std::move(range), deadline, std::move(took))->StartScan(cursor);
+  std::make_shared<Pager>(calls, std::move(range), deadline, std::move(took))
+      ->StartScan(std::move(first_key), revision);
 }
 
 }  // namespace quern::cluster

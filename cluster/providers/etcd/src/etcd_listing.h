@@ -43,7 +43,8 @@ struct EtcdListing {
 void ListEtcdRange(EtcdCalls& calls, EtcdRange range, Time deadline,
                    std::function<void(StatusOr<EtcdListing>)> done);
 
-// Implements ControlPlane::Scan(). The cursor is a key of etcd.
+// Implements ControlPlane::Scan(). The cursor is a key of etcd. In a snapshot, kEtcdSnapshotCursor, the
+// revision and a space precede that.
 void ScanEtcdRange(EtcdCalls& calls, EtcdRange range, const std::string& cursor, Time deadline,
                    ControlPlane::ScanCallback done);
 
