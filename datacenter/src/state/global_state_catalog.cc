@@ -126,8 +126,12 @@ class GlobalStateCatalog::Store final : public StateStore {
 GlobalStateCatalog::GlobalStateCatalog(cluster::ControlPlane& global, Executor& executor,
                                        const cluster::ControlPlaneStateStoreOptions& options,
                                        std::vector<StateCatalog*> datacenters)
-    : records_(global, executor, options),
+    : own_records_(std::make_unique<cluster::ControlPlaneStateCatalog>(global, executor, options)),
+      records_(*own_records_),
       store_(std::make_unique<Store>(records_.store(), std::move(datacenters))) {}
+
+GlobalStateCatalog::GlobalStateCatalog(StateCatalog& global, std::vector<StateCatalog*> datacenters)
+    : records_(global), store_(std::make_unique<Store>(records_.store(), std::move(datacenters))) {}
 
 GlobalStateCatalog::~GlobalStateCatalog() = default;
 
@@ -145,6 +149,11 @@ Status GlobalStateCatalog::ForEach(std::string_view kind, Duration timeout, cons
     const StoredState state = Shown(stored);
     return state.exists ? visit(state) : absl::OkStatus();
   });
+}
+
+Status GlobalStateCatalog::OnRestored(Duration timeout) {
+  auto* const target = dynamic_cast<quern::internal::RestoreTarget*>(&records_);
+  return target == nullptr ? absl::OkStatus() : target->OnRestored(timeout);
 }
 
 }  // namespace quern::datacenter

@@ -32,6 +32,8 @@ class GlobalStateCatalog : public StateCatalog, public quern::internal::RestoreT
   GlobalStateCatalog(cluster::ControlPlane& global, Executor& executor,
                      const cluster::ControlPlaneStateStoreOptions& options,
                      std::vector<StateCatalog*> datacenters = {});
+  // The same for another global store, such as PostgreSQL. `global` must outlive this object.
+  explicit GlobalStateCatalog(StateCatalog& global, std::vector<StateCatalog*> datacenters = {});
   ~GlobalStateCatalog() override;
   GlobalStateCatalog(const GlobalStateCatalog&) = delete;
   GlobalStateCatalog& operator=(const GlobalStateCatalog&) = delete;
@@ -41,12 +43,13 @@ class GlobalStateCatalog : public StateCatalog, public quern::internal::RestoreT
   void Find(const GrainId& id, Duration timeout,
             std::function<void(StatusOr<StoredState>)> done) override;
   Status ForEach(std::string_view kind, Duration timeout, const Visitor& visit) override;
-  Status OnRestored(Duration timeout) override { return records_.OnRestored(timeout); }
+  Status OnRestored(Duration timeout) override;
 
  private:
   class Store;
 
-  cluster::ControlPlaneStateCatalog records_;
+  const std::unique_ptr<StateCatalog> own_records_;  // null if the caller owns them
+  StateCatalog& records_;
   const std::unique_ptr<Store> store_;
 };
 
