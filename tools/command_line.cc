@@ -14,6 +14,7 @@
 
 #include "quern/runtime/internal/duration_text.h"
 #include "quern/runtime/internal/edit_distance.h"
+#include "quern/support/url.h"
 #include "tools/output/text.h"
 
 namespace quern::tools {
@@ -244,7 +245,9 @@ std::optional<int> CommandLine::Parse(std::vector<std::string> arguments) {
   std::erase(unknown, "--");
   if (unknown.empty()) return std::nullopt;
 
-  const std::string word = WithoutMark(unknown.front().substr(0, unknown.front().find('=')));
+  const std::string& first = unknown.front();
+  const std::string shown = first.find("://") == first.npos ? first : support::HideSecrets(first);
+  const std::string word = WithoutMark(shown.substr(0, shown.find('=')));
   if (!word.starts_with('-')) return Refuse("unexpected argument \"" + word + "\"");
   std::vector<std::string> names;
   for (const CLI::Option* option : app.get_options()) names.push_back(option->get_name());
