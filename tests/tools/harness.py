@@ -39,7 +39,7 @@ COMMANDS = {
 }
 NEED_DATACENTERS = ("label",)  # datacenters_test.py has these
 REMOVE_NODES = ("down", "end")  # they remove a node or an activation; commands_test.py has them
-WITHOUT_NODE = ("new", "deploy", "keys", "certificates", "replicas", "completion", "manual", "dev")
+WITHOUT_NODE = ("new", "deploy", "keys", "certificates", "replicas", "backup", "restore", "migrate", "completion", "manual", "dev")
 
 
 def unique_name():

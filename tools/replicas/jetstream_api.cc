@@ -29,6 +29,7 @@ constexpr Duration kRequestPause = std::chrono::milliseconds(100);
 constexpr uint64_t kFollowerLagMax = 100;
 constexpr Duration kFollowerSilenceMax = std::chrono::seconds(1);
 constexpr uint64_t kTemporarilyUnavailable = 10008;  // nats-server, server/errors.json
+constexpr uint64_t kNoMessageFound = 10037;
 
 // Returns why the Raft group in the description of a stream or consumer lacks a complete replica, or "".
 // The leader lists its followers, and marks one that still copies as not current (nats-server 2.15.2,
@@ -62,6 +63,7 @@ Status ErrorIn(const json::object& answer) {
   std::string text =
       absl::StrCat("JetStream says: ", TextOf(*error, "description"), " (", code, ")");
   if (code == kTemporarilyUnavailable) return absl::UnavailableError(text);
+  if (code == kNoMessageFound) return absl::NotFoundError(text);
   if (code == cluster::ReplicaChoice::kNoPeers) text += ": start or add servers, or lower --count";
   return absl::FailedPreconditionError(text);
 }
@@ -76,15 +78,15 @@ StatusOr<JetStreamApi> JetStreamApi::Create(const std::string& url,
   return JetStreamApi(*std::move(client));
 }
 
-StatusOr<std::string> JetStreamApi::Send(const std::string& subject, const std::string& payload,
-                                         Duration delay) {
+StatusOr<std::string> JetStreamApi::Send(const std::string& subject, const Headers& headers,
+                                         const std::string& payload, Duration delay) {
   // The loop may still be inside set_value() when this call returns.
   const auto result = std::make_shared<std::promise<StatusOr<std::string>>>();
   std::future<StatusOr<std::string>> future = result->get_future();
   const auto send = [=, client = client_.get()] {
     if (Status state = client->state(); !state.ok()) return result->set_value(state);
     client->Request(
-        subject, {}, payload, kAnswerTimeout, [result](StatusOr<std::string_view> text) {
+        subject, headers, payload, kAnswerTimeout, [result](StatusOr<std::string_view> text) {
           result->set_value(text.ok() ? StatusOr<std::string>(std::string(*text)) : text.status());
         });
   };
@@ -93,15 +95,25 @@ StatusOr<std::string> JetStreamApi::Send(const std::string& subject, const std::
 }
 
 StatusOr<json::object> JetStreamApi::Ask(const std::string& subject, const json::object& body) {
+  return Repeat("$JS.API." + subject, {}, body.empty() ? "" : json::serialize(body));
+}
+
+Status JetStreamApi::Publish(const std::string& subject, const std::string& id,
+                             const std::string& payload) {
+  return Repeat(subject, {{"Nats-Msg-Id", id}}, payload).status();
+}
+
+StatusOr<json::object> JetStreamApi::Repeat(const std::string& subject, const Headers& headers,
+                                            const std::string& payload) {
   const Time began = SystemClock().Now();
-  const std::string payload = body.empty() ? "" : json::serialize(body);
   for (Duration delay = Duration::zero();; delay = kRequestPause) {
-    const StatusOr<std::string> text = Send("$JS.API." + subject, payload, delay);
+    const StatusOr<std::string> text = Send(subject, headers, payload, delay);
     std::optional<json::object> answer = text.ok() ? cluster::ParseObject(*text) : std::nullopt;
     if (text.ok() && !answer) return absl::FailedPreconditionError("this is not JetStream");
     const Status status = text.ok() ? ErrorIn(*answer) : text.status();
     if (status.ok()) return *std::move(answer);
     if (absl::IsPermissionDenied(status) || absl::IsFailedPrecondition(status)) return status;
+    if (absl::IsInvalidArgument(status) || (text.ok() && absl::IsNotFound(status))) return status;
     const Duration limit = absl::IsUnavailable(text.status()) ? kConnectTimeout : kElectionTimeout;
     if (SystemClock().Now() - began >= limit) return absl::UnavailableError(status.message());
   }

@@ -1,4 +1,5 @@
-// The requests to JetStream with which `quern replicas` reads and raises the replicas of streams.
+// The requests to JetStream with which `quern replicas` raises the replicas of streams, and backups copy
+// queues.
 //
 // For a single thread, which each call blocks.
 
@@ -43,12 +44,21 @@ class JetStreamApi {
   // Changes the number of replicas and no other setting. The servers then begin to copy.
   Status SetReplicas(const std::string& stream, const StreamCopies& present, int replicas);
 
+  // Sends a request to $JS.API.`subject`. NOT_FOUND if it asks for a message that does not exist.
+  StatusOr<boost::json::object> Ask(const std::string& subject, const boost::json::object& body);
+
+  // Stores a message. A repeated request stores it only once, because of `id`.
+  Status Publish(const std::string& subject, const std::string& id, const std::string& payload);
+
  private:
   explicit JetStreamApi(std::unique_ptr<cluster::NatsClient> client) : client_(std::move(client)) {}
 
-  StatusOr<boost::json::object> Ask(const std::string& subject, const boost::json::object& body);
-  StatusOr<std::string> Send(const std::string& subject, const std::string& payload,
-                             Duration delay);
+  using Headers = cluster::NatsClient::Headers;
+
+  StatusOr<boost::json::object> Repeat(const std::string& subject, const Headers& headers,
+                                       const std::string& payload);
+  StatusOr<std::string> Send(const std::string& subject, const Headers& headers,
+                             const std::string& payload, Duration delay);
 
   std::unique_ptr<cluster::NatsClient> client_;
 };

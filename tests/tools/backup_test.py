@@ -1,0 +1,475 @@
+"""quern backup, restore and migrate, with real servers and the nodes of bank_node.cc."""
+
+import contextlib
+import json
+import os
+import pathlib
+import resource
+import select
+import shutil
+import signal
+import socket
+import sqlite3
+import subprocess
+import tempfile
+import unittest
+
+from harness import ENVIRONMENT, NODE_PROGRAM, PATIENCE, CommandTest, run, unique_name, until
+
+OLD_EXPORT = pathlib.Path(__file__).parents[1] / "compat/ffa97f91/data/states.export"
+PASSWORD = "s3cr3t-w0rd"
+NOBODY = 65534
+ACCOUNTS = 600  # with wide notes, several pages of each store
+BACKUPS = 20
+
+
+def free_port():
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        return probe.getsockname()[1]
+
+
+def listens(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+def states_in(path):
+    with contextlib.closing(sqlite3.connect(path)) as database:
+        return database.execute("SELECT kind, key, schema_version, data, marks FROM grain_state WHERE schema_version IS NOT NULL "
+                                "ORDER BY kind, key").fetchall()
+
+
+def limit_files(size):
+    return lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (size, size))
+
+
+class Servers:
+    """Starts each server on loopback when a test first needs it."""
+
+    def __init__(self):
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="quern-backup-"))
+        self.folder.chmod(0o755)
+        self.processes = []
+        self.urls = {}
+
+    def start(self, name, command, is_ready, **options):
+        with open(self.folder / f"{name}.log", "w", encoding="utf-8") as log:
+            self.processes.append(subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd="/", **options))
+        until(name, is_ready)
+
+    def nats(self, name="nats"):
+        if name not in self.urls:
+            port = free_port()
+            config = self.folder / f"{name}.conf"
+            config.write_text(f'listen: "127.0.0.1:{port}"\njetstream {{ store_dir: "{self.folder / name}" }}\n'
+                              f'authorization {{ user: bank, password: "{PASSWORD}" }}\n')
+            self.start(name, [os.environ.get("QUERN_NATS_SERVER", "nats-server"), "-c", config], lambda: listens(port))
+            self.urls[name] = f"nats://bank:{PASSWORD}@127.0.0.1:{port}"
+        return self.urls[name]
+
+    def etcd(self):
+        if not shutil.which("etcd"):
+            raise unittest.SkipTest("etcd is not installed")
+        if "etcd" not in self.urls:
+            port = free_port()
+            client, peer = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{free_port()}"
+            self.start("etcd", ["etcd", "--data-dir", self.folder / "etcd", "--listen-client-urls", client, "--advertise-client-urls", client,
+                                "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", f"default={peer}"],
+                       lambda: listens(port))
+            self.urls["etcd"] = f"etcd://127.0.0.1:{port}"
+        return self.urls["etcd"]
+
+    def postgres(self):
+        programs = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/initdb"), default=None)
+        if programs is None:
+            raise unittest.SkipTest("PostgreSQL is not installed")
+        if "postgres" not in self.urls:
+            folder, port = self.folder / "postgres", free_port()
+            folder.mkdir()
+            (folder / "password").write_text(PASSWORD)
+            user = {"user": NOBODY, "group": NOBODY, "extra_groups": []} if os.geteuid() == 0 else {}  # the server refuses root
+            if user:
+                os.chown(folder, NOBODY, NOBODY)
+            subprocess.run([programs, "--auth=scram-sha-256", f"--pwfile={folder}/password", "--encoding=UTF8", "--no-locale", "--no-sync",
+                            "--username=bank", f"--pgdata={folder}/data"], check=True, capture_output=True, cwd="/", **user)
+            ask = [programs.with_name("pg_isready"), "-q", "-h", "127.0.0.1", "-p", str(port)]
+            self.start("postgres", [programs.with_name("postgres"), "-D", folder / "data", "-p", str(port), "--listen_addresses=127.0.0.1",
+                                    "--unix_socket_directories="], lambda: subprocess.run(ask, check=False).returncode == 0, **user)
+            self.urls["postgres"] = f"postgres://bank:{PASSWORD}@127.0.0.1:{port}/postgres"
+        return self.urls["postgres"]
+
+    def close(self):
+        for process in self.processes:
+            process.send_signal(signal.SIGINT)
+        for process in self.processes:
+            process.wait()
+        shutil.rmtree(self.folder, ignore_errors=True)
+
+
+class Bank:
+    """A process of bank_node.cc, which shuts down gracefully at the end of a `with`."""
+
+    def __init__(self, cluster, store, log, **variables):
+        env = {"CLUSTER": cluster, "WORKERS": "2", "ALLOW_OLD_NATS_SERVER": "yes"} | variables
+        is_postgres = store.startswith("postgres")
+        if not is_postgres:
+            env["CONTROL_PLANE" if ":" in store else "DATA"] = store
+        env = {f"QUERN_{name}": value for name, value in env.items()} | ({"BANK_POSTGRES": store} if is_postgres else {})
+        self.log = log
+        with open(log, "w", encoding="utf-8") as errors:
+            self.process = subprocess.Popen([NODE_PROGRAM], env=ENVIRONMENT | env, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                            stderr=errors, text=True)
+
+    def __enter__(self):
+        self.answer()
+        return self
+
+    def __exit__(self, error, *_):
+        if error:
+            self.process.kill()
+        self.process.communicate(timeout=PATIENCE)
+
+    def answer(self):
+        line = self.process.stdout.readline() if select.select([self.process.stdout], [], [], PATIENCE)[0] else ""
+        if not line:
+            self.process.kill()
+            raise AssertionError(self.log.read_text(errors="replace")[-3000:])
+        return line.strip()
+
+    def do(self, command, number):
+        print(command, number, file=self.process.stdin, flush=True)
+        return self.answer()
+
+
+def setUpModule():
+    unittest.addModuleCleanup(SERVERS.close)
+
+
+class BackupTest(CommandTest):
+    def setUp(self):
+        self.name = unique_name()
+        self.folder = self.temporary_folder()
+        self.file = str(self.folder / "bank.backup")
+        self.variables = {"QUERN_CLUSTER": self.name}
+
+    def quern(self, *arguments, **options):
+        """Returns all that the program has printed, which never has the password."""
+        done = super().quern(*arguments, **options)
+        self.assertNotIn(PASSWORD, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def refused(self, text, *arguments, code=1, **options):
+        said = self.quern(*arguments, code=code, **options)
+        self.assertIn(text, said)
+        self.assertIn("Nothing was changed.", said)
+
+    def bank(self, store, **variables):
+        return Bank(self.name, store, self.folder / f"{unique_name()}.log", **variables)
+
+    def data(self, name="data"):
+        return str(self.folder / name)
+
+    def filled(self, store, accounts=10, jobs=0, **variables):
+        with self.bank(store, **variables) as bank:
+            bank.do("open", accounts)
+            if jobs:
+                bank.do("send", jobs)
+        return store
+
+    def total(self, store, accounts=10, **variables):
+        with self.bank(store, **variables) as bank:
+            return int(bank.do("audit", accounts))
+
+
+class LiveTest(BackupTest):
+    def assert_backups_balance(self, store):
+        files = [f"{self.file}.{i}" for i in range(BACKUPS)]
+        with self.bank(store) as bank:
+            bank.do("open", ACCOUNTS)
+            bank.do("widen", ACCOUNTS)
+            bank.do("run", ACCOUNTS)
+            for file in files:
+                bank.do("more", 20)
+                self.assertNotIn("warning", self.quern("backup", file, "--from", store))
+
+        totals = []
+        for file in files:
+            self.quern("restore", file, "--to", self.data("restored"), "--replace")
+            totals.append(self.total(self.data("restored"), ACCOUNTS))
+        self.assertEqual(totals, [1000 * ACCOUNTS] * BACKUPS)
+        self.assertEqual(len({pathlib.Path(file).read_bytes() for file in files}), BACKUPS)
+        self.quern("restore", files[0], "--to", store, "--replace")
+        self.assertEqual(self.total(store, ACCOUNTS), 1000 * ACCOUNTS)
+
+    def test_backups_of_sqlite_balance_under_transfers(self):
+        self.assert_backups_balance(self.data())
+
+    def test_backups_of_postgres_balance_under_transfers(self):
+        self.assert_backups_balance(SERVERS.postgres())
+
+    def test_backups_of_etcd_balance_under_transfers(self):
+        self.assert_backups_balance(SERVERS.etcd())
+
+    def test_nats_is_refused_under_transfers_unless_the_file_may_say_that_it_is_inconsistent(self):
+        nats = SERVERS.nats()
+        with self.bank(nats) as bank:
+            bank.do("open", ACCOUNTS)
+            until("a backup of the idle cluster", lambda: run("backup", self.file, "--from", nats, env=self.variables).returncode == 0)
+            idle = pathlib.Path(self.file).read_bytes()
+            bank.do("run", ACCOUNTS)
+            bank.do("more", 20)
+
+            self.refused("NATS has no snapshots", "backup", self.file, "--from", nats)
+            self.assertEqual(pathlib.Path(self.file).read_bytes(), idle)
+            self.assertIn("not those of one moment", self.quern("backup", self.file, "--from", nats, "--allow-inconsistent"))
+
+        self.assertIn("not those of one moment", self.quern("restore", self.file, "--to", self.data()))
+        self.assertEqual(sum(state[0] == "account" for state in states_in(self.data("data/state.db"))), ACCOUNTS)
+
+
+class StoresTest(BackupTest):
+    def test_states_migrate_through_each_store_unchanged(self):
+        with self.bank(self.data()) as bank:
+            bank.do("open", 300)
+            bank.do("run", 300)
+            bank.do("more", 100)
+        stores = [self.data(), SERVERS.nats(), SERVERS.postgres(), SERVERS.etcd(), f"local:{self.data('local')}", self.data("last.db")]
+
+        for source, target in zip(stores, stores[1:], strict=False):
+            self.assertIn("Copied", self.quern("migrate", "--from", source, "--to", target))
+
+        states = states_in(self.data("data/state.db"))
+        self.assertIn("quern.schedules.page", {state[0] for state in states})
+        self.assertEqual(states_in(self.data("last.db")), states)
+        self.assertEqual([self.total(store, 300) for store in stores[1:-1]], [300_000] * 4)
+
+    def test_a_target_with_states_needs_replace_which_leaves_exactly_those_of_the_file(self):
+        self.quern("backup", self.file, "--from", self.filled(self.data(), 3))
+        for store in (self.data("other"), SERVERS.nats(), SERVERS.etcd(), SERVERS.postgres()):
+            with self.subTest(store.split(":")[0]):
+                self.filled(store, 10)
+
+                self.refused("add --replace", "restore", self.file, "--to", store)
+                self.assertIn("Wrote 10 states", self.quern("backup", self.data("before"), "--from", store))
+                self.assertIn("Restored 3 states", self.quern("restore", self.file, "--to", store, "--replace"))
+                self.assertEqual(self.total(store), 3000)
+
+    def test_a_node_that_knows_another_store_accepts_the_migrated_one(self):
+        self.filled(SERVERS.nats(), DATA=self.data())
+
+        self.quern("migrate", "--from", SERVERS.nats(), "--to", SERVERS.etcd())
+
+        self.assertEqual(self.total(SERVERS.etcd(), 11, DATA=self.data()), 10_000)  # the last account is new
+
+    def test_running_nodes_stop_a_restore_and_a_migration(self):
+        self.quern("backup", self.file, "--from", self.filled(self.data("small"), 3))
+        for store, text in ((self.data(), "is in use"), (SERVERS.nats(), "nodes run on"), (SERVERS.etcd(), "nodes run on")):
+            with self.subTest(store.split(":")[0]), self.bank(store) as bank:
+                bank.do("open", 10)
+
+                self.refused(text, "restore", self.file, "--to", store, "--replace")
+                self.refused(text, "migrate", "--from", store, "--to", self.data("never"))
+                self.assertFalse(os.path.exists(self.data("never")))
+
+    def test_the_control_plane_shows_the_nodes_of_postgres(self):
+        with self.bank(SERVERS.postgres(), CONTROL_PLANE=SERVERS.nats()) as bank:
+            bank.do("open", 3)
+            env = {"QUERN_STATE_STORE": SERVERS.postgres(), "QUERN_CONTROL_PLANE": SERVERS.nats()}
+
+            self.assertIn("Wrote 3 states from PostgreSQL", self.quern("backup", self.file, env=env))
+            self.refused("nodes run on", "restore", self.file, "--replace", env=env)
+
+    def test_a_node_that_has_crashed_does_not_stop_a_migration(self):
+        with self.bank(SERVERS.nats(), LEASE="6s") as bank:
+            bank.do("open", 3)
+            bank.process.kill()
+
+        self.assertIn("Copied 3 states", self.quern("migrate", "--from", SERVERS.nats(), "--to", self.data()))
+
+    def test_a_state_that_is_too_large_is_refused_before_the_target_changes(self):
+        with self.bank(self.data()) as bank:
+            bank.do("open", 3)
+            self.assertEqual(bank.do("pad", 2_000_000), "OK")
+        self.filled(SERVERS.nats())
+
+        self.refused("cannot hold the state of account/0", "migrate", "--from", self.data(), "--to", SERVERS.nats(), "--replace")
+
+        self.assertEqual(self.total(SERVERS.nats()), 10_000)
+
+    def test_an_export_of_an_older_version_is_restored(self):
+        self.quern("restore", OLD_EXPORT, "--to", self.data("old.db"))
+
+        self.assertTrue(states_in(self.data("old.db")))
+
+    def test_a_terminal_shows_progress(self):
+        self.quern("backup", self.file, "--from", self.filled(self.data()))
+
+        self.assertIn("restoring: 1 record", self.on_terminal("restore", self.file, "--to", self.data("other")))
+
+
+class PartsTest(BackupTest):
+    def test_jobs_move_to_another_server_in_their_order(self):
+        self.filled(SERVERS.nats(), jobs=5)
+
+        said = self.quern("migrate", "--from", SERVERS.nats(), "--to", SERVERS.nats("second"))
+
+        self.assertIn("10 states, 5 jobs", said)
+        for store in (SERVERS.nats("second"), SERVERS.nats()):
+            with self.bank(store) as bank:
+                self.assertEqual(bank.do("take", 5), "0 1 2 3 4")
+
+    def test_replace_leaves_exactly_the_jobs_of_the_file(self):
+        self.quern("backup", self.file, "--from", self.filled(SERVERS.nats(), jobs=2))
+        self.filled(SERVERS.nats(), jobs=5)
+
+        self.refused("already has 7 jobs", "restore", self.file, "--to", SERVERS.nats())
+        self.quern("restore", self.file, "--to", SERVERS.nats(), "--replace")
+
+        self.assertIn("10 states, 2 jobs", self.quern("backup", self.file, "--from", SERVERS.nats()))
+
+    def test_a_target_without_queues_is_refused_unless_only_states_are_wanted(self):
+        self.quern("backup", self.file, "--from", self.filled(SERVERS.nats(), jobs=2))
+
+        for store in (self.data(), SERVERS.etcd(), SERVERS.postgres()):
+            self.refused("cannot hold 2 jobs", "restore", self.file, "--to", store)
+            self.assertFalse(os.path.exists(self.data()))
+        self.assertIn("Restored 10 states to", self.quern("restore", self.file, "--to", self.data(), "--states-only"))
+        said = self.quern("restore", self.file, "--to", SERVERS.postgres(), "--control-plane", SERVERS.nats("second"))
+        self.assertIn("10 states, 2 jobs", said)
+
+    def test_jobs_stay_in_the_control_plane_when_the_states_move_to_postgres(self):
+        self.filled(SERVERS.nats(), jobs=2)
+
+        self.assertIn("stay in the control plane", self.quern("migrate", "--from", SERVERS.nats(), "--to", SERVERS.postgres()))
+
+        self.assertIn("not copied: homes and jobs", self.quern("backup", self.file, "--from", SERVERS.postgres()))
+        self.assertIn("2 jobs", self.quern("backup", self.file, "--from", SERVERS.postgres(), "--control-plane", SERVERS.nats()))
+
+    def datacenter(self, name, global_plane):
+        return self.bank(SERVERS.nats(), DATACENTER=name, GLOBAL_CONTROL_PLANE=global_plane, LEASE="6s")
+
+    def test_global_states_and_homes_are_restored_in_place(self):
+        plane = SERVERS.etcd()
+        with self.datacenter("west", plane) as bank:
+            self.assertEqual(bank.do("cart", 5), "5 5")
+        self.assertRegex(self.quern("backup", self.file, "--global", "--from", plane), r"Wrote \d+ states, 2 homes")
+        self.refused("add --global", "backup", self.file, "--from", plane)
+        restore = ("restore", self.file, "--global", "--to", plane, "--replace")
+        with self.datacenter("west", plane) as bank:
+            self.assertEqual(bank.do("cart", 1), "6 6")
+            self.refused("nodes run on", *restore)
+
+        self.refused("mirrored-cart/c is mirrored", *restore)
+        self.quern(*restore, "--datacenter-store", f"west={SERVERS.nats()}")
+
+        with self.datacenter("west", plane) as bank:
+            self.assertEqual(bank.do("cart", 0), "5 5")
+
+    def test_the_global_store_moves_with_its_homes(self):
+        with self.datacenter("west", SERVERS.etcd()) as bank:
+            bank.do("cart", 5)
+
+        self.assertIn("2 homes", self.quern("migrate", "--global", "--from", SERVERS.etcd(), "--to", SERVERS.nats("second")))
+        self.quern("migrate", "--global", "--from", SERVERS.nats("second"), "--to", SERVERS.postgres())
+
+        self.assertIn("2 homes", self.quern("backup", self.file, "--global", "--from", SERVERS.nats("second")))
+        self.quern("backup", self.data("other"), "--global", "--from", SERVERS.postgres(), "--control-plane", SERVERS.nats("second"))
+        self.assertEqual(os.path.getsize(self.data("other")), os.path.getsize(self.file))
+        self.assertIn("Wrote", self.quern("backup", self.file, "--datacenter", "west", "--from", SERVERS.nats()))
+        with self.datacenter("west", SERVERS.nats("second")) as bank:
+            until("the recovery of the new global control plane", lambda: "UNAVAILABLE" not in bank.do("cart", 0))
+            self.assertEqual(bank.do("cart", 0), "5 5")
+
+
+class MistakesTest(BackupTest):
+    def streams(self):
+        host, port = SERVERS.nats().split("@")[1].split(":")
+        with socket.create_connection((host, int(port)), PATIENCE) as connection, connection.makefile("rw", newline="") as server:
+            login = json.dumps({"user": "bank", "pass": PASSWORD, "verbose": False})
+            server.write(f"CONNECT {login}\r\nSUB answer 1\r\nPUB $JS.API.STREAM.NAMES answer 0\r\n\r\n")
+            server.flush()
+            return next(json.loads(line)["streams"] for line in server if line.startswith("{"))
+
+    def test_a_mistyped_cluster_or_path_is_no_empty_source(self):
+        stores = [self.filled(store, 3) for store in (SERVERS.nats(), SERVERS.etcd(), SERVERS.postgres())]
+        before = self.streams(), sorted(self.folder.iterdir())
+
+        for store in (*stores, f"local:{self.data('typo')}"):
+            self.refused("has nothing of --cluster typo", "backup", self.file, "--cluster", "typo", "--from", store, code=3)
+            self.refused("has nothing of", "migrate", "--datacenter", "typo", "--from", store, "--to", self.data(), code=3)
+        self.refused("No such file", "backup", self.file, "--from", self.data("typo"), code=3)
+
+        self.assertEqual((self.streams(), sorted(self.folder.iterdir())), before)
+
+    def test_the_backup_of_another_cluster_needs_rename(self):
+        self.quern("backup", self.file, "--from", self.filled(self.data()))
+        restore = ("restore", self.file, "--cluster", unique_name(), "--to", SERVERS.nats())
+        before = self.streams()
+
+        self.refused(f"is a backup of --cluster {self.name}", *restore)
+
+        self.assertEqual(self.streams(), before)
+        self.assertIn("Restored 10 states", self.quern(*restore, "--rename"))
+
+    def test_a_cut_or_damaged_file_changes_nothing(self):
+        self.quern("backup", self.file, "--from", self.filled(self.data(), 3))
+        whole = pathlib.Path(self.file).read_bytes()
+        target = self.filled(SERVERS.nats())
+        flipped = whole[:-60] + bytes([whole[-60] ^ 1]) + whole[-59:]
+
+        for content, text in ((whole[:-1], "is cut off"), (whole[:-32], "is cut off"), (whole[:len(whole) // 2], "is cut off"),
+                              (whole[:15], "is cut off"), (flipped, "is damaged"), (b"", "is no backup")):
+            pathlib.Path(self.file).write_bytes(content)
+            self.refused(text, "restore", self.file, "--to", target, "--replace")
+
+        self.assertEqual(self.total(target), 10_000)
+
+    def test_a_full_disk_keeps_the_earlier_backup_and_the_earlier_states(self):
+        with self.bank(self.data()) as bank:
+            bank.do("open", 3)
+            bank.do("pad", 900_000)
+        target = self.filled(self.data("target"))
+        self.quern("backup", self.data("large"), "--from", self.data())
+        self.quern("backup", self.file, "--from", target)
+        before = pathlib.Path(self.file).read_bytes(), sorted(self.folder.iterdir()), states_in(f"{target}/state.db")
+        full = {"preexec_fn": limit_files(200_000), "env": {"TMPDIR": str(self.folder)}}
+
+        self.refused("cannot write", "backup", self.file, "--from", self.data(), **full)
+        self.refused("cannot write", "migrate", "--from", self.data(), "--to", target, "--replace", **full)
+        self.assertIn("a write has failed", self.quern("restore", self.data("large"), "--to", target, "--replace", code=1, **full))
+
+        self.assertEqual((pathlib.Path(self.file).read_bytes(), sorted(self.folder.iterdir()), states_in(f"{target}/state.db")), before)
+
+    def test_a_backup_replaces_no_other_file_and_only_its_owner_reads_it(self):
+        self.filled(self.data())
+
+        self.refused("is no backup", "backup", self.data("data/state.db"), "--from", self.data())
+        self.refused("is no backup", "backup", self.data(), "--from", self.data())
+        self.quern("backup", self.file, env={"QUERN_DATA": self.data()})
+
+        self.assertEqual(os.stat(self.file).st_mode & 0o777, 0o600)
+
+    def test_no_message_has_a_password(self):
+        nats, postgres = SERVERS.nats(), SERVERS.postgres()
+        wrong = f"{PASSWORD}-wrong"
+        stores = (nats.replace(PASSWORD, wrong), nats + "x", nats.replace("nats://", "nets://"), nats.replace("://", ":/"),
+                  nats.replace(PASSWORD, f"{PASSWORD}/?#"), postgres + "?schema=none", postgres + "?sslmod=require",
+                  postgres.replace(PASSWORD, f"{PASSWORD}@/"), f"host=127.0.0.1 password={PASSWORD}",
+                  SERVERS.etcd().replace("://", f"://bank:{PASSWORD}@") + "x")
+        lines = [("backup", self.file, "--from", store) for store in stores]
+        lines += [("backup", nats), ("restore", postgres), ("backup", self.file, nats), ("migrate", postgres.replace("@", "=@")),
+                  ("migrate", "--from", nats, "--to", nats), ("migrate", "--form", nats), ("migrate", f"--form={nats}"),
+                  ("migrate", "--global", "--from", nats, "--to", postgres, "--datacenter-store", postgres + "?schema=a")]
+
+        for line in lines:
+            with self.subTest(line):
+                done = run(*line, env=self.variables)
+                self.assertNotEqual(done.returncode, 0)
+                self.assertNotIn(PASSWORD, done.stdout + done.stderr)
+
+
+SERVERS = Servers()
+
+if __name__ == "__main__":
+    unittest.main()

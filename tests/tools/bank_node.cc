@@ -1,0 +1,213 @@
+// A node whose accounts send each other money through their outboxes, for backup_test.py. QUERN_* variables
+// configure it, and BANK_POSTGRES may name its state store. It prints "ready", answers each line of its
+// input with one line, and stops at the end of that.
+//
+//   open N     puts 1,000 cents into each of N accounts
+//   run N      keeps transferring between them
+//   more N     waits for N further transfers
+//   audit N    waits until their outboxes are empty, and prints their sum
+//   pad N      gives the account 0 a note of N bytes
+//   widen N    gives N accounts a note of 8,000 bytes
+//   send N     queues the jobs 0 to N - 1
+//   take N     takes N jobs, and prints them
+//   cart N     adds N to a global cart and to a mirrored one, and prints both
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <cstdlib>
+#include <iostream>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <vector>
+
+#include "quern/channels.h"
+#include "quern/cluster/wake_event.h"
+#include "quern/cluster_node.h"
+#include "quern/outbox.h"
+#include "quern/quern.h"
+#include "quern/runtime/check.h"
+#include "quern/runtime/postgres_state_store.h"
+
+namespace bank {
+
+struct Deposit {
+  int64_t cents = 0;
+};
+struct Transfer {
+  std::string to;
+};
+struct Credit {
+  int64_t cents = 0;
+};
+struct Balance {};
+struct Unconfirmed {};
+struct Pad {
+  int64_t bytes = 0;
+};
+struct AccountApi
+    : quern::Protocol<void(Deposit), void(Transfer), quern::Confirmation(quern::Batch<Credit>),
+                      int64_t(Balance), int64_t(Unconfirmed), void(Pad)> {
+  static constexpr std::string_view kKind = "account";
+};
+
+struct Funds {
+  int64_t cents = 0;
+  std::string note;
+  quern::Marks marks;
+};
+
+struct Account : quern::Grain<AccountApi> {
+  quern::Status On(const Deposit& m) {
+    return funds.Update([&](Funds& changed) { changed.cents += m.cents; });
+  }
+  quern::Status On(const Transfer& m, quern::Context& context) {
+    return funds.Update([&](Funds& changed) {
+      changed.cents -= 7;
+      funds.Send(context.Grain<AccountApi>(m.to), Credit{7});
+    });
+  }
+  quern::StatusOr<quern::Confirmation> On(const quern::Batch<Credit>& batch) {
+    return funds.SaveThen(
+        funds->marks.Apply(batch, [&](const Credit& credit) { funds->cents += credit.cents; }));
+  }
+  int64_t On(const Balance&) { return funds->cents; }
+  int64_t On(const Unconfirmed&) { return static_cast<int64_t>(funds.stats().unconfirmed); }
+  quern::Status On(const Pad& m) {
+    return funds.Update(
+        [&](Funds& changed) { changed.note.assign(static_cast<size_t>(m.bytes), 'x'); });
+  }
+
+  quern::StateWithOutbox<Funds, Credit> funds{this};
+};
+
+struct CartApi : quern::Protocol<int64_t(Deposit)> {
+  static constexpr std::string_view kKind = "cart";
+};
+struct MirroredCartApi : quern::Protocol<int64_t(Deposit)> {
+  static constexpr std::string_view kKind = "mirrored-cart";
+};
+template <typename Api>
+struct Cart : quern::Grain<Api> {
+  quern::StatusOr<int64_t> On(const Deposit& m) {
+    return sum.Update([&](Deposit& changed) { return changed.cents += m.cents; });
+  }
+  quern::State<Deposit> sum{this};
+};
+
+constexpr int kTellers = 4;
+constexpr auto kPatience = std::chrono::seconds(50);
+constexpr auto kDurable = quern::DeliveryMode::kDurable;
+
+class Bank {
+ public:
+  explicit Bank(quern::System& system) : system_(system) {}
+  ~Bank() {
+    stops_ = true;
+    for (std::thread& teller : tellers_) teller.join();
+  }
+
+  std::string Do(const std::string& command, int n) {
+    if (command == "audit") return std::to_string(Audit(n));
+    if (command == "take") return Take(n);
+    if (command == "cart") return Add<CartApi>(n) + " " + Add<MirroredCartApi>(n);
+    if (command == "pad") return At(0).Ask(Pad{n}, kPatience).ToString();
+    for (int i = 0; command == "open" && i < n; ++i) {
+      QUERN_CHECK(At(i).Ask(Deposit{1000}, kPatience).ok());
+    }
+    for (int i = 0; command == "widen" && i < n; ++i) {
+      QUERN_CHECK(At(i).Ask(Pad{8000}, kPatience).ok());
+    }
+    for (int i = 0; command == "run" && i < kTellers; ++i) {
+      tellers_.emplace_back([this, i, n] { KeepTransferring(i, n); });
+    }
+    for (const int goal = transfers_ + n; command == "more" && transfers_ < goal;) {
+      transferred_.Wait(kPatience);
+    }
+    if (command == "send") Send(n);
+    return "OK";
+  }
+
+ private:
+  quern::Ref<AccountApi> At(int number) {
+    return system_.Grain<AccountApi>(std::to_string(number));
+  }
+
+  // The two accounts of a transfer are far apart in the order of the keys, so in different pages of a read.
+  void KeepTransferring(int teller, int accounts) {
+    for (int from = teller; !stops_; from = (from + 37) % accounts) {
+      const Transfer transfer{std::to_string((from + accounts / 2) % accounts)};
+      if (At(from).Ask(transfer, kPatience).ok()) ++transfers_;
+      transferred_.Signal();
+    }
+  }
+
+  int64_t Audit(int accounts) {
+    for (int i = 0; i < accounts; ++i) {
+      while (At(i).Ask(Unconfirmed{}, kPatience).value() > 0) std::this_thread::yield();
+    }
+    int64_t sum = 0;
+    for (int i = 0; i < accounts; ++i) sum += At(i).Ask(Balance{}, kPatience).value();
+    return sum;
+  }
+
+  template <typename Api>
+  std::string Add(int cents) {
+    const quern::StatusOr<int64_t> sum = system_.Grain<Api>("c").Ask(Deposit{cents}, kPatience);
+    return sum.ok() ? std::to_string(*sum) : sum.status().ToString();
+  }
+
+  void Send(int count) {
+    const auto jobs = system_.Send<std::string>("letters", {.delivery = kDurable}).value();
+    for (int i = 0; i < count; ++i) QUERN_CHECK(jobs.Send(std::to_string(i)).accepted());
+  }
+
+  std::string Take(int count) {
+    const auto jobs = system_.Receive<std::string>("letters", {.delivery = kDurable}).value();
+    std::string taken;
+    for (const std::string& job : jobs) {
+      taken += job + " ";
+      if (--count == 0) break;
+    }
+    jobs.Close();
+    return taken;
+  }
+
+  quern::System& system_;
+  std::atomic<bool> stops_{false};
+  std::atomic<int> transfers_{0};
+  quern::cluster::WakeEvent transferred_;
+  std::vector<std::thread> tellers_;
+};
+
+}  // namespace bank
+
+int main() {
+  quern::ClusterNodeOptions options = {
+      .kinds = {quern::KindOf<bank::Account>(), quern::SchedulesKind(),
+                quern::KindOf<bank::Cart<bank::CartApi>>(),
+                quern::KindOf<bank::Cart<bank::MirroredCartApi>>(
+                    {.placement = {.home_state = quern::HomeState::kMirrored}})}};
+  std::unique_ptr<quern::PostgresStateStore> store;
+  if (const char* const url = std::getenv("BANK_POSTGRES")) {
+    store = quern::PostgresStateStore::Open({.url = url, .cluster = std::getenv("QUERN_CLUSTER")})
+                .value();
+    options.system.state_store = store.get();
+  }
+  const auto node = quern::ClusterNode::Start(options);
+  if (!node.ok()) {
+    std::cerr << node.status().message() << "\n";
+    return 1;
+  }
+  {
+    bank::Bank bank((*node)->system());
+    std::cout << "ready" << std::endl;
+    int n = 0;
+    for (std::string command; std::cin >> command >> n;) {
+      std::cout << bank.Do(command, n) << std::endl;
+    }
+  }
+  return (*node)->Stop().ok() ? 0 : 1;
+}

@@ -1,0 +1,38 @@
+# quern backup, restore and migrate. They reach each kind of store that this build has.
+set(sources)
+set(stores)
+set(definitions)
+if(TARGET quern_control_plane_nats)
+  list(APPEND sources nats_queues.cc nats_store.cc)
+  list(APPEND stores quern::control_plane_nats quern::channel_nats quern::tools_replicas Boost::headers)
+  list(APPEND definitions QUERN_TOOL_HAS_NATS)
+endif()
+if(TARGET quern_control_plane_etcd)
+  list(APPEND sources etcd_store.cc)
+  list(APPEND stores quern::control_plane_etcd)
+  list(APPEND definitions QUERN_TOOL_HAS_ETCD)
+endif()
+if(TARGET quern_postgres_state_store)
+  list(APPEND sources postgres_store.cc)
+  list(APPEND stores quern::postgres_state_store)
+  list(APPEND definitions QUERN_TOOL_HAS_POSTGRES)
+endif()
+if(TARGET quern_sqlite_state_store)
+  list(APPEND sources sqlite_store.cc)
+  list(APPEND stores quern::sqlite_state_store)
+  list(APPEND definitions QUERN_TOOL_HAS_SQLITE)
+endif()
+
+quern_cc_library(
+  NAME tools_backup
+  INCLUDE ../..
+  HDRS backup_file.h open_store.h parts.h plane_store.h progress.h queues.h store.h store_address.h transfer.h
+  SRCS backup_file.cc commands.cc open_store.cc parts.cc plane_store.cc progress.cc store.cc store_address.cc transfer.cc ${sources}
+  DEPS quern::tools
+  PRIVATE_DEPS quern::node quern::datacenter quern::cluster_proto quern::datacenter_proto quern::support ${stores} absl::strings
+  COLD INTERNAL)
+target_compile_definitions(quern_tools_backup PRIVATE ${definitions})
+# The stored formats: of exports, of states and views in a control plane, of global states and homes; and json_fields.h.
+foreach(folder runtime/src cluster/src datacenter/src cluster/providers/nats/src)
+  target_include_directories(quern_tools_backup PRIVATE ${PROJECT_SOURCE_DIR}/${folder})
+endforeach()

@@ -1,0 +1,81 @@
+#include "tools/backup/parts.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "quern/runtime/internal/state_row.h"
+#include "state/export_format.h"
+#include "state/home_record.h"
+#include "tools/output/text.h"
+
+namespace quern::tools {
+namespace {
+
+constexpr size_t kBytesPerMark = 16;  // without its source; the same in all stores
+
+bool HasMark(const StoredState& record, const std::string& name) {
+  const auto mark = record.snapshot.marks.find(name);
+  return mark != record.snapshot.marks.end() && mark->second != 0;
+}
+
+}  // namespace
+
+StoredState Part(std::string_view kind, std::string_view key, std::string data) {
+  StoredState part{.id = {kind, key}, .exists = true};
+  part.snapshot.data = std::move(data);
+  return part;
+}
+
+StoredState AboutPart(const StoreOwner& owner, bool one_moment, bool has_all_queues) {
+  StoredState about = Part(kAboutPart, owner.cluster, owner.datacenter);
+  about.snapshot.marks = {
+      {"global", owner.global}, {"one_moment", one_moment}, {"has_all_queues", has_all_queues}};
+  return about;
+}
+
+bool IsState(const StoredState& record) {
+  return record.id.kind != quern::internal::kStoreKind &&
+         !record.id.kind.starts_with(quern::internal::kPartPrefix);
+}
+
+size_t BytesOf(const StoredState& state) {
+  size_t bytes = state.snapshot.data.size();
+  for (const auto& [source, sequence] : state.snapshot.marks)
+    bytes += source.size() + kBytesPerMark;
+  return bytes;
+}
+
+Status BackupContents::Add(const StoredState& record) {
+  using datacenter::HomeRecord;
+  const std::string& kind = record.id.kind;
+  if (IsState(record)) {
+    const HomeRecord home = HomeRecord::Decode(true, {.data = {}, .marks = record.snapshot.marks});
+    if (home.content == HomeRecord::Content::kState) ++states;
+    if (BytesOf(record) <= largest_state_bytes) return absl::OkStatus();
+    largest_state = record.id;
+    largest_state_bytes = BytesOf(record);
+  } else if (kind == kHomePart) {
+    ++homes;
+  } else if (kind == kQueuePart) {
+    ++queues;
+  } else if (kind == kJobPart) {
+    ++jobs;
+    largest_job_bytes = std::max(largest_job_bytes, record.snapshot.data.size());
+  } else if (kind == kAboutPart) {
+    owner = StoreOwner{record.id.key, record.snapshot.data, HasMark(record, "global")};
+    one_moment = HasMark(record, "one_moment");
+    has_all_queues = HasMark(record, "has_all_queues");
+  } else if (kind != quern::internal::kStoreKind) {
+    return absl::InvalidArgumentError("its part " + kind + " needs a newer version of Quern");
+  }
+  return absl::OkStatus();
+}
+
+std::string BackupContents::ToString() const {
+  std::string text = CountText(static_cast<double>(states), "state");
+  if (homes > 0) text += ", " + CountText(static_cast<double>(homes), "home");
+  if (jobs > 0) text += ", " + CountText(static_cast<double>(jobs), "job");
+  return text;
+}
+
+}  // namespace quern::tools

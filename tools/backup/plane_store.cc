@@ -1,0 +1,251 @@
+#include "tools/backup/plane_store.h"
+
+#include <algorithm>
+#include <iostream>
+#include <utility>
+
+#include <absl/strings/str_join.h>
+
+#include "control_plane/grain_state_record.h"
+#include "home/lease_records.h"
+#include "quern/cluster/control_plane_limits.h"
+#include "quern/cluster/keys.h"
+#include "quern/cluster/wake_event.h"
+#include "tools/backup/parts.h"
+#include "tools/output/text.h"
+#include "view/view_record.h"
+
+namespace quern::tools {
+namespace {
+
+using cluster::CasOutcome;
+using cluster::CasResult;
+using cluster::Record;
+using Tables = cluster::Table;
+
+constexpr Duration kLeasePollEvery = std::chrono::milliseconds(50);
+constexpr int kSilencesPerLease = 3;  // a lease is renewed ten times in its length
+constexpr size_t kHomeWritesMax = 64;
+constexpr int kHomeTriesMax = 3;
+
+// The same as datacenter::ClaimPrefix(), for all kinds.
+std::string ClaimsRoot(const StoreOwner& owner) {
+  return cluster::EscapeKeyToken(owner.cluster) + ".claim.";
+}
+
+}  // namespace
+
+Status UnknownOwner(const std::string& store, const StoreOwner& owner) {
+  return absl::NotFoundError(store + " has nothing of " + owner.ToString() +
+                             ": check the store, --cluster, --datacenter and --global");
+}
+
+PlaneStore::PlaneStore(std::string name, StoreOwner owner, std::string first_cursor)
+    : Store(std::move(name)), owner_(std::move(owner)), first_cursor_(std::move(first_cursor)) {}
+
+Status PlaneStore::Start(std::unique_ptr<cluster::ControlPlane> plane, bool must_exist) {
+  plane_ = std::move(plane);
+  StatusOr<std::unique_ptr<remoting::AsioIo>> io = remoting::AsioIo::Start({});
+  if (!io.ok()) return io.status();
+  io_ = *std::move(io);
+  catalog_ = std::make_unique<cluster::ControlPlaneStateCatalog>(
+      *plane_, *io_, cluster::ControlPlaneStateStoreOptions{.cluster = owner_.cluster});
+
+  const StatusOr<Records> datacenters =
+      List(Tables::kControl, datacenter::LeasePrefix(owner_.cluster));
+  if (!datacenters.ok()) return datacenters.status();
+  // A cluster that has become a datacenter may have left its records, with a view, in the same place.
+  if (!owner_.global && !datacenters->empty() && absl::IsNotFound(ReadView().status())) {
+    return absl::InvalidArgumentError(name() + " is the global control plane of " + owner_.cluster +
+                                      ": add --global or --datacenter");
+  }
+  if (!must_exist) return absl::OkStatus();
+  for (const Tables table : {Tables::kControl, Tables::kState}) {
+    const StatusOr<cluster::RecordCount> count = Count(table);
+    if (!count.ok() || count->records > 0) return count.status();
+  }
+  return UnknownOwner(name(), owner_);
+}
+
+// The last answers of the plane are posted to the thread.
+void PlaneStore::Close() {
+  if (io_ != nullptr) io_->Stop();
+  catalog_.reset();
+  plane_.reset();
+}
+
+StatusOr<Record> PlaneStore::Get(Tables table, const std::string& key) {
+  return Await<StatusOr<Record>>(
+      [&](auto done) { plane_->Get(table, key, kStoreCallTimeout, done); });
+}
+
+StatusOr<PlaneStore::Records> PlaneStore::List(Tables table, const std::string& prefix) {
+  return Await<StatusOr<Records>>(
+      [&](auto done) { plane_->List(table, prefix, kStoreCallTimeout, done); });
+}
+
+StatusOr<cluster::RecordCount> PlaneStore::Count(Tables table) {
+  return Await<StatusOr<cluster::RecordCount>>(
+      [&](auto done) { plane_->CountRecords(table, kStoreCallTimeout, done); });
+}
+
+Status PlaneStore::Scan(const std::function<Status(const Record&)>& visit) {
+  for (std::string cursor = first_cursor_;;) {
+    const auto page = Await<StatusOr<cluster::RecordPage>>(
+        [&](auto done) { plane_->Scan(Tables::kState, cursor, kStoreCallTimeout, done); });
+    if (!page.ok()) return page.status();
+    for (const Record& record : page->records) {
+      if (Status visited = visit(record); !visited.ok()) return visited;
+    }
+    if (page->cursor.empty()) return absl::OkStatus();
+    cursor = page->cursor;
+  }
+}
+
+Status PlaneStore::VisitState(const Record& record, const RecordVisitor& visit) const {
+  if (!record.key.starts_with(cluster::EscapeKeyToken(owner_.cluster) + ".state.")) {
+    return absl::OkStatus();
+  }
+  const StatusOr<GrainId> id = cluster::IdOfStateKey(owner_.cluster, record.key);
+  if (!id.ok() || id->kind == cluster::kRunsKind) return id.status();
+  const auto state = cluster::GrainStateRecord::Parse(record.value, record.revision);
+  if (!state.ok()) return absl::DataLossError("the record " + record.key + " is not a state");
+  return state->exists() ? visit({*id, state->epoch(), true, state->snapshot()}) : absl::OkStatus();
+}
+
+Status PlaneStore::ForEach(const RecordVisitor& visit) {
+  return Scan([&](const Record& record) { return VisitState(record, visit); });
+}
+
+size_t PlaneStore::state_bytes_max() const {
+  const size_t limit = plane_->value_bytes_max();
+  return limit - std::min(limit, cluster::kStateClaimBytes);
+}
+
+Status PlaneStore::CheckUnused() {
+  const Status members = CheckNoMembers();
+  return members.ok() ? CheckNoDatacenters() : members;
+}
+
+StatusOr<PlaneStore::StoredView> PlaneStore::ReadView() {
+  const StatusOr<Record> identity =
+      Get(Tables::kControl, cluster::StoreIncarnationKey(owner_.cluster));
+  if (!identity.ok()) return identity.status();
+  cluster::v1::StoreIncarnation incarnation;
+  if (!incarnation.ParseFromString(identity->value)) return absl::NotFoundError("no identity");
+  if (incarnation.id() == 0) {
+    return absl::FailedPreconditionError("nodes are recovering " + name() +
+                                         " from lost writes: let them finish, then stop them");
+  }
+  const cluster::KeySpace keys(owner_.cluster, incarnation.id());
+  const StatusOr<Record> view = Get(Tables::kControl, keys.Key("view", "main"));
+  if (!view.ok()) return view.status();
+  return StoredView{.bytes = view->value, .lease_prefix = keys.Prefix("lease")};
+}
+
+// A store whose identity or view is damaged may be restored, because no node can join it.
+Status PlaneStore::CheckNoMembers() {
+  const StatusOr<StoredView> stored = ReadView();
+  if (!stored.ok()) return absl::IsNotFound(stored.status()) ? absl::OkStatus() : stored.status();
+  const auto view = cluster::internal::ParseViewRecord(stored->bytes);
+  if (!view.ok()) return absl::OkStatus();
+  std::vector<std::string> nodes;
+  Duration lease{};
+  for (const cluster::Member& member : cluster::internal::ToView(*view).members) {
+    nodes.push_back(member.node_id);
+    lease = std::max(lease, member.lease_length);
+  }
+  return CheckSilent(Tables::kLease, stored->lease_prefix, lease, nodes);
+}
+
+Status PlaneStore::CheckNoDatacenters() {
+  const std::string prefix = datacenter::LeasePrefix(owner_.cluster);
+  const StatusOr<Records> records = List(Tables::kControl, prefix);
+  if (!records.ok()) return records.status();
+  std::vector<std::string> datacenters;
+  Duration lease{};
+  for (const Record& record : *records) {
+    datacenter::SeenLease seen;
+    if (!seen.record.ParseFromString(record.value) || !seen.open()) continue;
+    datacenters.push_back(seen.record.datacenter());
+    lease = std::max(lease, seen.length());
+  }
+  return CheckSilent(Tables::kControl, prefix, lease, datacenters);
+}
+
+Status PlaneStore::CheckSilent(Tables table, const std::string& prefix, Duration lease,
+                               const std::vector<std::string>& users) {
+  if (users.empty()) return absl::OkStatus();
+  const std::string names = absl::StrJoin(users, ", ");
+  const Duration silence = lease / kSilencesPerLease;
+  std::cerr << Printable("quern: " + name() + " lists " + names + "; waiting up to " +
+                         MillisText(std::chrono::duration<double, std::milli>(silence).count()) +
+                         " for a sign of life")
+            << "\n";
+  const Time deadline = TimeAfter(SystemClock().Now(), silence);
+  for (std::optional<uint64_t> first;; cluster::WakeEvent().Wait(kLeasePollEvery)) {
+    const bool is_last = first.has_value() && SystemClock().Now() >= deadline;
+    const StatusOr<Records> leases = List(table, prefix);
+    if (!leases.ok()) return leases.status();
+    uint64_t latest = 0;
+    for (const Record& record : *leases) latest = std::max(latest, record.revision);
+    if (latest > first.value_or(latest)) {
+      return absl::FailedPreconditionError("nodes run on " + name() + " (" + names +
+                                           "): stop all of them first");
+    }
+    if (is_last) return absl::OkStatus();
+    first = first.value_or(latest);
+  }
+}
+
+// A claim never changes, so a scan finds all that existed when it began.
+Status PlaneStore::ReadHomes(const RecordVisitor& visit) {
+  const std::string root = ClaimsRoot(owner_);
+  return Scan([&](const Record& record) {
+    if (!record.key.starts_with(root)) return absl::OkStatus();
+    return visit(Part(kHomePart, record.key.substr(root.size()), record.value));
+  });
+}
+
+Status PlaneStore::WriteHomes(const RecordSource& records) {
+  Records batch;
+  const Status read = records([&](const StoredState& part) {
+    if (part.id.kind != kHomePart) return absl::OkStatus();
+    batch.push_back({ClaimsRoot(owner_) + part.id.key, part.snapshot.data});
+    return batch.size() < kHomeWritesMax ? absl::OkStatus() : WriteAll(std::exchange(batch, {}));
+  });
+  return read.ok() ? WriteAll(batch) : read;
+}
+
+Status PlaneStore::WriteAll(const Records& records) {
+  std::vector<std::future<CasOutcome>> outcomes;
+  for (const Record& record : records) {
+    const auto outcome = std::make_shared<std::promise<CasOutcome>>();
+    outcomes.push_back(outcome->get_future());
+    plane_->Create(Tables::kState, record.key, record.value, kStoreCallTimeout,
+                   [outcome](const CasResult& result) { outcome->set_value(result.outcome); });
+  }
+  for (size_t i = 0; i < records.size(); ++i) {
+    if (outcomes[i].get() == CasOutcome::kApplied) continue;
+    if (Status written = Overwrite(records[i]); !written.ok()) return written;
+  }
+  return absl::OkStatus();
+}
+
+Status PlaneStore::Overwrite(const Record& record) {
+  CasResult result;
+  for (int tries = 0; tries < kHomeTriesMax && result.outcome != CasOutcome::kApplied; ++tries) {
+    const StatusOr<Record> old = Get(Tables::kState, record.key);
+    if (old.ok() ? old->value == record.value : !absl::IsNotFound(old.status()))
+      return old.status();
+    result = Await<CasResult>([&](auto done) {
+      old.ok() ? plane_->Update(Tables::kState, record.key, record.value, old->revision,
+                                kStoreCallTimeout, done)
+               : plane_->Create(Tables::kState, record.key, record.value, kStoreCallTimeout, done);
+    });
+  }
+  if (result.outcome == CasOutcome::kApplied) return absl::OkStatus();
+  return absl::UnavailableError("cannot write " + record.key + ": " + result.detail);
+}
+
+}  // namespace quern::tools

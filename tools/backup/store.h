@@ -1,0 +1,67 @@
+// A Store has the states of one cluster, as backups read and replace them. open_store.h opens one.
+//
+// For a single thread, which each call blocks.
+
+#ifndef QUERN_TOOLS_BACKUP_STORE_H_
+#define QUERN_TOOLS_BACKUP_STORE_H_
+
+#include <chrono>
+#include <cstddef>
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "quern/runtime/state_catalog.h"
+
+namespace quern::tools {
+
+inline constexpr Duration kStoreCallTimeout = std::chrono::seconds(60);
+
+using RecordVisitor = StateCatalog::Visitor;
+// Calls the visitor for each of its records, and returns the first error.
+using RecordSource = std::function<Status(const RecordVisitor&)>;
+
+class PlaneStore;
+
+class Store {
+ public:
+  explicit Store(std::string name) : name_(std::move(name)) {}
+  virtual ~Store() = default;
+  Store(const Store&) = delete;
+  Store& operator=(const Store&) = delete;
+
+  // Returns its address without secrets.
+  const std::string& name() const { return name_; }
+
+  // Returns FAILED_PRECONDITION if nodes can be seen to use the store.
+  virtual Status CheckUnused() = 0;
+
+  // Calls `visit` for each state, with bounded memory. Only `visit` may write to the store meanwhile.
+  virtual Status ForEach(const RecordVisitor& visit) = 0;
+
+  // Does the same while grains save, and returns true if the states are those of one moment.
+  //   ABORTED  They are not, and `must_agree` is set.
+  virtual StatusOr<bool> ReadMoment(bool must_agree, const RecordVisitor& visit);
+
+  // Returns the largest state that it takes, by the measure of BytesOf() in parts.h.
+  virtual size_t state_bytes_max() const = 0;
+
+  // Returns the catalog for writes. The store must have been opened for those.
+  virtual StateCatalog& catalog() = 0;
+
+  // Leaves exactly `states`, and makes nodes accept the store. It writes to `through`, which is catalog()
+  // or wraps that. After an error it may have any part of the old states or of the new ones, unless
+  // replaces_atomically().
+  virtual Status Replace(StateCatalog& through, const RecordSource& states);
+  virtual bool replaces_atomically() const { return false; }
+
+  // Returns this object if it is a control plane, and else null.
+  virtual PlaneStore* plane() { return nullptr; }
+
+ private:
+  const std::string name_;
+};
+
+}  // namespace quern::tools
+
+#endif  // QUERN_TOOLS_BACKUP_STORE_H_

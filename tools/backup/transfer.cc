@@ -1,0 +1,278 @@
+#include "tools/backup/transfer.h"
+
+#include <iostream>
+
+#include <absl/strings/str_cat.h>
+
+#include "quern/datacenter/global_state_catalog.h"
+#include "state/home_record.h"
+#include "tools/backup/plane_store.h"
+#include "tools/backup/progress.h"
+#include "tools/output/text.h"
+
+namespace quern::tools {
+namespace {
+
+using datacenter::HomeRecord;
+
+Status WithRemark(const Status& error, const std::string& remark) {
+  return {error.code(), std::string(error.message()) + "\n" + remark};
+}
+
+void SayLeftOut(const std::string& what) {
+  std::cerr << "quern: not copied: " << Printable(what) << "\n";
+}
+
+// Visits a global record without the version of its mirror, whose epochs mean nothing in another store. A
+// cleared grain keeps its record, which hides its older copies in the datacenters.
+Status VisitGlobal(const StoredState& stored, const RecordVisitor& visit) {
+  HomeRecord record = HomeRecord::Decode(true, stored.snapshot);
+  if (record.content == HomeRecord::Content::kNeverSaved) return absl::OkStatus();
+  record.version.reset();
+  return visit({.id = stored.id, .exists = true, .snapshot = std::move(record).Encode()});
+}
+
+// Names the data of the cluster that a backup lacks.
+Status SayWhatIsLeftOut(const ClusterData& data, PlaneStore* plane) {
+  if (data.states_only) return absl::OkStatus();
+  if (plane == nullptr && data.states.kind == StoreAddress::Kind::kPostgres) {
+    SayLeftOut("homes and jobs, which are in the control plane; name it with --control-plane");
+  }
+  if (plane == nullptr || !data.plane.value_or(data.states).holds_jobs()) return absl::OkStatus();
+  if (plane->queues() == nullptr) {
+    SayLeftOut("jobs and durable topics, because the name " + data.access.owner.Place() +
+               " is too long to recognise their streams; use `nats stream backup`");
+    return absl::OkStatus();
+  }
+  const StatusOr<bool> has_topics = plane->queues()->HasTopics();
+  if (has_topics.value_or(false)) SayLeftOut("durable topics; use `nats stream backup`");
+  return has_topics.status();
+}
+
+// Jobs are read before and after the states. So a job that waited at their moment is missed only if it was
+// both sent and finished between the two reads. Homes follow, because a grain has one before its state.
+Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agree,
+                   const RecordVisitor& visit) {
+  const StoreOwner& owner = data.access.owner;
+  PlaneStore* const plane = data.states_only ? nullptr : from.plane();
+  Queues* const queues = plane == nullptr ? nullptr : plane->queues();
+  Status status = queues == nullptr ? absl::OkStatus() : queues->ReadNew(visit);
+  if (!status.ok()) return status;
+  const StatusOr<bool> one_moment =
+      from.states().ReadMoment(must_agree, [&](const StoredState& state) {
+        if (!IsState(state)) return absl::OkStatus();
+        return owner.global ? VisitGlobal(state, visit) : visit(state);
+      });
+  status = one_moment.status();
+  if (status.ok() && queues != nullptr) status = queues->ReadNew(visit);
+  if (status.ok() && plane != nullptr && owner.global) status = plane->ReadHomes(visit);
+  return status.ok() ? visit(AboutPart(owner, *one_moment, queues != nullptr)) : status;
+}
+
+Status CannotHold(const std::string& store, const std::string& what) {
+  return absl::FailedPreconditionError(store + " cannot hold " + what);
+}
+
+// Needs no connection, so that a refusal creates no table, bucket or file.
+Status CheckKindHolds(const ClusterData& to, const BackupContents& contents) {
+  const StoreAddress plane = to.plane.value_or(to.states);
+  const bool lacks_homes = contents.homes > 0 && !plane.is_control_plane();
+  const bool lacks_queues = contents.jobs > 0 && !plane.holds_jobs();
+  if (to.states_only || !(lacks_homes || lacks_queues)) return absl::OkStatus();
+  const std::string what = lacks_homes ? CountText(static_cast<double>(contents.homes), "home")
+                                       : CountText(static_cast<double>(contents.jobs), "job");
+  const bool is_postgres = plane.kind == StoreAddress::Kind::kPostgres;
+  return CannotHold(is_postgres ? "PostgreSQL" : plane.ToString(),
+                    what + (is_postgres ? ": name the cluster's --control-plane, or" : ":") +
+                        " add --states-only");
+}
+
+// Restores one file into stores that are open.
+class Restoration {
+ public:
+  Restoration(const BackupFile& file, const BackupContents& contents, const ClusterData& data,
+              const RestoreOptions& options, const OpenData& to)
+      : file_(file),
+        contents_(contents),
+        global_(data.access.owner.global),
+        options_(options),
+        to_(to),
+        plane_(data.states_only ? nullptr : to.plane()),
+        queues_(plane_ == nullptr ? nullptr : plane_->queues()) {}
+
+  // Changes nothing.
+  Status Check() {
+    Status status = to_.CheckUnused();
+    if (status.ok()) status = CheckSizes();
+    if (status.ok()) status = OpenDatacenters();
+    return status.ok() ? CheckReplaceable() : status;
+  }
+
+  // The states come last, because nodes accept the store once it has those.
+  Status Write() {
+    Progress progress(
+        "restoring", contents_.states + (plane_ == nullptr ? 0 : contents_.homes + contents_.jobs));
+    const auto records = [&](auto is_wanted) -> RecordSource {
+      return [&, is_wanted](const RecordVisitor& visit) {
+        return file_.Read([&](const StoredState& record) {
+          if (!is_wanted(record)) return absl::OkStatus();
+          if (record.id.kind != kQueuePart) progress.Add(record.snapshot.data.size());
+          return visit(record);
+        });
+      };
+    };
+    Status status;
+    if (ReplacesQueues()) {
+      status = queues_->Replace(records([](const StoredState& record) {
+        return record.id.kind == kQueuePart || record.id.kind == kJobPart;
+      }));
+    }
+    if (status.ok() && plane_ != nullptr && contents_.homes > 0) {
+      status = plane_->WriteHomes(
+          records([](const StoredState& record) { return record.id.kind == kHomePart; }));
+    }
+    if (!status.ok()) return status;
+    Store& store = to_.states();
+    if (!global_) return store.Replace(store.catalog(), records(IsState));
+    std::vector<StateCatalog*> catalogs;
+    catalogs.reserve(datacenters_.size());
+    for (const OpenData& own : datacenters_) catalogs.push_back(&own.states().catalog());
+    datacenter::GlobalStateCatalog global(store.catalog(), std::move(catalogs));
+    return store.Replace(global, records(IsState));
+  }
+
+ private:
+  bool ReplacesQueues() const { return queues_ != nullptr && contents_.has_all_queues; }
+
+  Status CheckSizes() const {
+    const size_t added = global_ ? HomeRecord{}.bytes() : 0;
+    const size_t limit = to_.states().state_bytes_max();
+    if (contents_.largest_state_bytes + added > limit) {
+      return CannotHold(to_.states().name(),
+                        absl::StrCat("the state of ", contents_.largest_state.ToString(),
+                                     ": it has ", contents_.largest_state_bytes + added,
+                                     " bytes, and the store takes ", limit));
+    }
+    if (plane_ == nullptr || contents_.jobs == 0) return absl::OkStatus();
+    if (queues_ == nullptr) return CannotHold(plane_->name(), "the jobs: add --states-only");
+    if (contents_.largest_job_bytes <= plane_->job_bytes_max()) return absl::OkStatus();
+    return CannotHold(plane_->name(), absl::StrCat("a job of ", contents_.largest_job_bytes,
+                                                   " bytes: raise its max_payload"));
+  }
+
+  Status OpenDatacenters() {
+    for (const ClusterData& data : options_.datacenters) {
+      StatusOr<OpenData> own = OpenData::Open(data, StoreUse::kExisting, std::nullopt);
+      if (!own.ok()) return own.status();
+      if (Status unused = own->CheckUnused(); !unused.ok()) return unused;
+      datacenters_.push_back(*std::move(own));
+    }
+    return absl::OkStatus();
+  }
+
+  Status CheckReplaceable() const {
+    const auto occupied = [](const Store& store, const std::string& what) {
+      return absl::FailedPreconditionError(store.name() + " already has " + what +
+                                           ": add --replace to delete what it has");
+    };
+    if (!options_.replace && ReplacesQueues()) {
+      const StatusOr<size_t> jobs = queues_->CountJobs();
+      if (!jobs.ok()) return jobs.status();
+      if (*jobs > 0) return occupied(*plane_, CountText(static_cast<double>(*jobs), "job"));
+    }
+    if (options_.replace && !global_) return absl::OkStatus();
+    return to_.states().ForEach([&](const StoredState& state) {
+      if (!IsState(state)) return absl::OkStatus();
+      const HomeRecord record = HomeRecord::Decode(true, state.snapshot);
+      if (!options_.replace && record.content == HomeRecord::Content::kState) {
+        return occupied(to_.states(), "states, such as that of " + state.id.ToString());
+      }
+      if (!global_ || !record.version.has_value() || !datacenters_.empty()) return absl::OkStatus();
+      return absl::FailedPreconditionError(
+          state.id.ToString() +
+          " is mirrored, and would continue with its working copy: give --datacenter-store "
+          "NAME=STORE for each datacenter");
+    });
+  }
+
+  const BackupFile& file_;
+  const BackupContents& contents_;
+  const bool global_;
+  const RestoreOptions& options_;
+  const OpenData& to_;
+  PlaneStore* const plane_;  // null if only states are written
+  Queues* const queues_;     // may be null
+  std::vector<OpenData> datacenters_;
+};
+
+}  // namespace
+
+Status Unchanged(const Status& error) { return WithRemark(error, "Nothing was changed."); }
+
+StatusOr<OpenData> OpenData::Open(const ClusterData& data, StoreUse use,
+                                  std::optional<StoreUse> plane_use) {
+  OpenData open;
+  OpenedStore states = OpenStore(data.states, data.access, use);
+  if (!states.ok()) return states.status();
+  open.states_ = *std::move(states);
+  if (!data.plane.has_value()) return open;
+  OpenedStore plane = OpenStore(*data.plane, data.access, plane_use.value_or(StoreUse::kRead));
+  if (plane.ok()) open.plane_ = *std::move(plane);
+  if (plane.ok() || (absl::IsNotFound(plane.status()) && !plane_use.has_value())) return open;
+  return plane.status();
+}
+
+Status OpenData::CheckUnused() const {
+  const Status unused = plane_ == nullptr ? absl::OkStatus() : plane_->CheckUnused();
+  return unused.ok() ? states_->CheckUnused() : unused;
+}
+
+StatusOr<BackupContents> WriteBackup(const ClusterData& data, const OpenData& from, bool must_agree,
+                                     BackupFile& file) {
+  if (Status said = SayWhatIsLeftOut(data, from.plane()); !said.ok()) return said;
+  BackupContents contents;
+  Progress progress("reading");
+  const Status written = file.Write([&](const RecordVisitor& write) {
+    return ReadCluster(data, from, must_agree, [&](const StoredState& record) {
+      progress.Add(record.snapshot.data.size());
+      const Status added = contents.Add(record);
+      return added.ok() ? write(record) : added;
+    });
+  });
+  if (!written.ok()) return written;
+  return contents;
+}
+
+StatusOr<BackupContents> VerifyBackup(const BackupFile& file) {
+  BackupContents contents;
+  Progress progress("verifying");
+  const Status read = file.Read([&](const StoredState& record) {
+    progress.Add(record.snapshot.data.size());
+    const Status valid = IsState(record) ? record.id.Validate() : absl::OkStatus();
+    return valid.ok() ? contents.Add(record) : valid;
+  });
+  if (!read.ok()) return read;
+  return contents;
+}
+
+StatusOr<std::string> RestoreBackup(const BackupFile& file, const BackupContents& contents,
+                                    const ClusterData& to, const RestoreOptions& options) {
+  if (Status holds = CheckKindHolds(to, contents); !holds.ok()) return Unchanged(holds);
+  const bool writes_plane = contents.has_parts() && !to.states_only;
+  const StatusOr<OpenData> open = OpenData::Open(
+      to, StoreUse::kCreate, writes_plane ? std::optional(StoreUse::kCreate) : std::nullopt);
+  if (!open.ok()) return Unchanged(open.status());
+  Restoration restoration(file, contents, to, options, *open);
+  if (Status checked = restoration.Check(); !checked.ok()) return Unchanged(checked);
+  const Status written = restoration.Write();
+  if (written.ok()) return open->states().name();
+  if (open->states().replaces_atomically()) {
+    if (!absl::IsDeadlineExceeded(written)) return Unchanged(written);
+    return WithRemark(written, "The commit has failed, so it has all old states or all new ones.");
+  }
+  return WithRemark(written,
+                    "The target is incomplete. Start no node on it before this command has "
+                    "succeeded with --replace.");
+}
+
+}  // namespace quern::tools
