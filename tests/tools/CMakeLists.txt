@@ -28,7 +28,7 @@ if(TARGET quern_control_plane_nats)
 endif()
 if(TARGET quern_control_plane_nats AND TARGET quern_control_plane_etcd AND TARGET quern_postgres_state_store
    AND TARGET quern_sqlite_state_store)
-  quern_cc_binary(NAME quern_bank_node SRCS bank_node.cc DEPS quern::node quern::postgres_state_store UNOPTIMISED)
+  quern_cc_binary(NAME quern_bank_node SRCS bank_node.cc DEPS quern::node UNOPTIMISED)
   foreach(suite Live Stores Parts Mistakes)
     string(TOLOWER ${suite} name)
     add_test(NAME tools.backup_${name} COMMAND ${python} ${here}/backup_test.py $<TARGET_FILE:quern_tool>

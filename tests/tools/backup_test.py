@@ -112,10 +112,8 @@ class Bank:
 
     def __init__(self, cluster, store, log, **variables):
         env = {"CLUSTER": cluster, "WORKERS": "2", "ALLOW_OLD_NATS_SERVER": "yes"} | variables
-        is_postgres = store.startswith("postgres")
-        if not is_postgres:
-            env["CONTROL_PLANE" if ":" in store else "DATA"] = store
-        env = {f"QUERN_{name}": value for name, value in env.items()} | ({"BANK_POSTGRES": store} if is_postgres else {})
+        env["STATE_STORE" if store.startswith("postgres") else "CONTROL_PLANE" if ":" in store else "DATA"] = store
+        env = {f"QUERN_{name}": value for name, value in env.items()}
         self.log = log
         with open(log, "w", encoding="utf-8") as errors:
             self.process = subprocess.Popen([NODE_PROGRAM], env=ENVIRONMENT | env, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
@@ -262,9 +260,21 @@ class StoresTest(BackupTest):
 
         self.assertEqual(self.total(SERVERS.etcd(), 11, DATA=self.data()), 10_000)  # the last account is new
 
+    def test_nodes_follow_a_migration_to_postgres_and_back(self):
+        self.filled(SERVERS.nats(), 3)
+
+        self.quern("migrate", "--from", SERVERS.nats(), "--to", SERVERS.postgres())
+        self.filled(SERVERS.postgres(), 5, CONTROL_PLANE=SERVERS.nats())
+        total = self.total(SERVERS.postgres(), 5, CONTROL_PLANE=SERVERS.nats())
+        self.quern("migrate", "--from", SERVERS.postgres(), "--to", SERVERS.nats(), "--replace")
+
+        self.assertGreater(total, 3000)
+        self.assertEqual(self.total(SERVERS.nats(), 5), total)
+
     def test_running_nodes_stop_a_restore_and_a_migration(self):
         self.quern("backup", self.file, "--from", self.filled(self.data("small"), 3))
-        for store, text in ((self.data(), "is in use"), (SERVERS.nats(), "nodes run on"), (SERVERS.etcd(), "nodes run on")):
+        for store, text in ((self.data(), "is in use"), (SERVERS.nats(), "nodes run on"), (SERVERS.etcd(), "nodes run on"),
+                            (SERVERS.postgres(), "nodes run on")):
             with self.subTest(store.split(":")[0]), self.bank(store) as bank:
                 bank.do("open", 10)
 

@@ -1,5 +1,5 @@
 // A node whose accounts send each other money through their outboxes, for backup_test.py. QUERN_* variables
-// configure it, and BANK_POSTGRES may name its state store. It prints "ready", answers each line of its
+// configure it. It prints "ready", answers each line of its
 // input with one line, and stops at the end of that.
 //
 //   open N     puts 1,000 cents into each of N accounts
@@ -29,7 +29,6 @@
 #include "quern/outbox.h"
 #include "quern/quern.h"
 #include "quern/runtime/check.h"
-#include "quern/runtime/postgres_state_store.h"
 
 namespace bank {
 
@@ -185,17 +184,11 @@ class Bank {
 }  // namespace bank
 
 int main() {
-  quern::ClusterNodeOptions options = {
+  const quern::ClusterNodeOptions options = {
       .kinds = {quern::KindOf<bank::Account>(), quern::SchedulesKind(),
                 quern::KindOf<bank::Cart<bank::CartApi>>(),
                 quern::KindOf<bank::Cart<bank::MirroredCartApi>>(
                     {.placement = {.home_state = quern::HomeState::kMirrored}})}};
-  std::unique_ptr<quern::PostgresStateStore> store;
-  if (const char* const url = std::getenv("BANK_POSTGRES")) {
-    store = quern::PostgresStateStore::Open({.url = url, .cluster = std::getenv("QUERN_CLUSTER")})
-                .value();
-    options.system.state_store = store.get();
-  }
   const auto node = quern::ClusterNode::Start(options);
   if (!node.ok()) {
     std::cerr << node.status().message() << "\n";

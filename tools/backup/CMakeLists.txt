@@ -32,7 +32,7 @@ quern_cc_library(
   PRIVATE_DEPS quern::node quern::datacenter quern::cluster_proto quern::datacenter_proto quern::support ${stores} absl::strings
   COLD INTERNAL)
 target_compile_definitions(quern_tools_backup PRIVATE ${definitions})
-# The stored formats: of exports, of states and views in a control plane, of global states and homes; and json_fields.h.
-foreach(folder runtime/src cluster/src datacenter/src cluster/providers/nats/src)
+# The stored formats: of exports, of states and views in a control plane, of global states and homes, of the user of a store; and json_fields.h.
+foreach(folder runtime/src cluster/src datacenter/src node/src cluster/providers/nats/src)
   target_include_directories(quern_tools_backup PRIVATE ${PROJECT_SOURCE_DIR}/${folder})
 endforeach()

@@ -2,7 +2,6 @@
 
 #include "tools/commands.h"
 
-#include <cstdlib>
 #include <iostream>
 #include <optional>
 #include <string>
@@ -61,12 +60,6 @@ constexpr char kStoreHelp[] =
     "postgres://.., nats://.., etcd://.., local:FOLDER, a SQLite file or its folder; default: the "
     "node's store";
 
-// Returns the URL of a node's state store, or "" if its states are in its control plane.
-std::string StateStoreOf(const ClusterNodeOptions& /*node*/, bool global) {
-  const char* const url = std::getenv(global ? "QUERN_GLOBAL_STATE_STORE" : "QUERN_STATE_STORE");
-  return url == nullptr ? "" : url;
-}
-
 // The options that name a cluster and reach its stores. A node's variables and file are their defaults.
 class ClusterArguments {
  public:
@@ -123,7 +116,7 @@ class ClusterArguments {
     const bool global = access_.owner.global;
     const std::string& own_plane = global ? node_.global_control_plane : node_.control_plane;
     const std::string& plane = plane_.empty() ? own_plane : plane_;
-    if (store.empty()) store = StateStoreOf(node_, global);
+    if (store.empty()) store = global ? node_.global_state_store : node_.state_store;
     if (store.empty()) store = plane.empty() ? "embedded" : plane;
     const StatusOr<StoreAddress> states = Parse(store);
     if (!states.ok()) return states.status();

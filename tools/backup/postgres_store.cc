@@ -1,17 +1,55 @@
 // The Store in PostgreSQL, where one statement shows one moment.
 
+#include <chrono>
+#include <iostream>
 #include <utility>
 
+#include "quern/cluster/internal/blocking_calls.h"
+#include "quern/runtime/codec.h"
+#include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/postgres_state_store.h"
+#include "state_store/store_user.h"
 #include "tools/backup/open_store.h"
 #include "tools/backup/plane_store.h"
+#include "tools/output/text.h"
 
 namespace quern::tools {
 namespace {
 
-// Returns FAILED_PRECONDITION if the database shows that nodes use it. It shows none, so only the check of
-// the control plane finds them.
-Status CheckNoNodeUsesPostgres(PostgresStateStore& /*database*/) { return absl::OkStatus(); }
+using quern::internal::StoreUser;
+
+constexpr Duration kUserPollEvery = std::chrono::milliseconds(100);
+constexpr int kWaitsPerLease = 3;  // nodes renew the record four times in a lease
+
+StatusOr<StoreUser> ReadUser(PostgresStateStore& database) {
+  const auto record = quern::internal::BlockFor<StoredState>(kStoreCallTimeout, [&](auto done) {
+    database.Find({quern::internal::kStoreKind, quern::internal::kStoreUserKey}, kStoreCallTimeout,
+                  done);
+  });
+  if (!record.ok()) return record.status();
+  StoreUser user;
+  const Status read = Codec<StoreUser>::Decode(record->snapshot.data, &user);
+  return read.ok() ? StatusOr<StoreUser>(user) : read;
+}
+
+// Returns FAILED_PRECONDITION if a node renews the record of the database's user.
+Status CheckNoNodeUsesPostgres(PostgresStateStore& database) {
+  const StatusOr<StoreUser> first = ReadUser(database);
+  if (!first.ok() || first->released) return first.status();
+  std::cerr << Printable("quern: " + first->node + " has used " + database.name() +
+                         "; waiting for a sign of life")
+            << "\n";
+  const Time deadline = TimeAfter(SystemClock().Now(), first->lease / kWaitsPerLease);
+  while (SystemClock().Now() < deadline) {
+    quern::internal::PauseThread(kUserPollEvery);
+    const StatusOr<StoreUser> user = ReadUser(database);
+    if (!user.ok() || user->released) return user.status();
+    if (user->renewal == first->renewal) continue;
+    return absl::FailedPreconditionError("nodes run on " + database.name() + " (" + user->node +
+                                         "): stop all of them first");
+  }
+  return absl::OkStatus();
+}
 
 class PostgresStore final : public Store {
  public:

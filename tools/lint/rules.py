@@ -271,7 +271,6 @@ EXCEPTIONS = (
     Exception_("thread", "gossip/providers/nats/", "blocking calls of the client"),
     Exception_("random", "tests/remoting/asio_test.cc", "a forked process has a copy of SystemRandom's state"),
     Exception_("environment", "tools/backup/backup_file.cc", "the user's folder for temporary files"),
-    Exception_("environment", "tools/backup/commands.cc", "the variables that name a node's state store"),
     Exception_("environment", "tools/backup/store_address.cc", "the user's folder, as a node finds it"),
     Exception_("environment", "tools/client/node_choice.cc", "the variables that name a node's admin port"),
     Exception_("environment", "tools/dev/dev.cc", "QUERN_CLUSTER names the cluster, as for the other commands"),

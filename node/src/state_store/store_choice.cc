@@ -72,8 +72,8 @@ Status StoreChoice::ConfirmControlPlane() const {
     return WriteControl(plane, {note->key, "", note->revision}, timeout);
   return absl::FailedPreconditionError(
       option + " is missing: this cluster keeps the state of its grains in " + NoteIn(*note).name +
-      ". Set it, or stop all nodes and run: " + migrate + " --from DATABASE_URL --to " + own_store +
-      kOrStartEmpty + ", and QUERN_SILENT_MEMBERS_ARE_GONE=yes");
+      ". Set it, or stop all nodes and run: " + migrate + " --replace --from DATABASE_URL --to " +
+      own_store + kOrStartEmpty + ", and QUERN_SILENT_MEMBERS_ARE_GONE=yes");
 }
 
 Status StoreChoice::ConfirmDatabase(StateCatalog& database, uint64_t store_id,
