@@ -9,8 +9,8 @@ using remoting::CloseReason;
 // An accepted link. It receives the first frame itself, and then repeats it to its new owner.
 class LinkSwitch::SwitchedLink final : public remoting::Link, private remoting::LinkEvents {
  public:
-  SwitchedLink(LinkSwitch& owner, std::unique_ptr<Link> link)
-      : owner_(owner), link_(std::move(link)) {
+  SwitchedLink(LinkSwitch& owner, uint64_t number, std::unique_ptr<Link> link)
+      : owner_(owner), number_(number), link_(std::move(link)) {
     link_->SetEvents(this);
   }
 
@@ -33,14 +33,15 @@ class LinkSwitch::SwitchedLink final : public remoting::Link, private remoting::
     chosen_ = chosen;
     const Accepted accept =
         body.starts_with(kLinkFrameMark) ? owner_.on_carrier_link_ : owner_.on_stream_link_;
-    std::unique_ptr<Link> self = std::move(owner_.silent_.extract(this).mapped());
+    std::unique_ptr<Link> self = std::move(owner_.silent_.extract(number_).mapped());
     if (accept) accept(std::move(self));
     return *chosen != nullptr ? (*chosen)->OnFrame(body) : CloseReason::kUnexpectedFrame;
   }
   void OnWritable() override {}
-  void OnEnd(const Status&) override { owner_.silent_.erase(this); }
+  void OnEnd(const Status&) override { owner_.silent_.erase(number_); }
 
   LinkSwitch& owner_;  // used until the first frame
+  const uint64_t number_;
   const std::unique_ptr<Link> link_;
   std::weak_ptr<LinkEvents*> chosen_;
 };
@@ -48,9 +49,8 @@ class LinkSwitch::SwitchedLink final : public remoting::Link, private remoting::
 LinkSwitch::LinkSwitch(remoting::Links& links, Dialler& dialler, Accepted on_carrier_link)
     : links_(&links), dialler_(dialler), on_carrier_link_(std::move(on_carrier_link)) {
   links.SetAcceptor([this](std::unique_ptr<remoting::Link> link) {
-    auto switched = std::make_unique<SwitchedLink>(*this, std::move(link));
-    remoting::Link* const key = switched.get();
-    silent_[key] = std::move(switched);
+    const uint64_t number = ++arrivals_;
+    silent_[number] = std::make_unique<SwitchedLink>(*this, number, std::move(link));
   });
 }
 

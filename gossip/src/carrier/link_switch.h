@@ -6,6 +6,7 @@
 #ifndef QUERN_GOSSIP_SRC_CARRIER_LINK_SWITCH_H_
 #define QUERN_GOSSIP_SRC_CARRIER_LINK_SWITCH_H_
 
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <utility>
@@ -36,7 +37,9 @@ class LinkSwitch final : public remoting::Links {
   Dialler& dialler_;
   const Accepted on_carrier_link_;
   Accepted on_stream_link_;
-  std::map<remoting::Link*, std::unique_ptr<remoting::Link>> silent_;  // the Network bounds them
+  // By their arrival, so that a simulation closes them in the same order each time. The Network bounds them.
+  std::map<uint64_t, std::unique_ptr<remoting::Link>> silent_;
+  uint64_t arrivals_ = 0;
 };
 
 }  // namespace quern::gossip
