@@ -133,7 +133,7 @@ PostgresStateStore::PostgresStateStore(std::unique_ptr<Impl> impl)
     : impl_(std::move(impl)), process_(getpid()) {}
 
 PostgresStateStore::~PostgresStateStore() {
-  if (process_ != getpid()) (void)impl_.release();  // NOLINT(bugprone-unused-return-value)
+  if (process_ != getpid()) (void)impl_.release();
 }
 
 void PostgresStateStore::Claim(const GrainId& id, const Epoch& epoch, Duration timeout,
