@@ -162,7 +162,7 @@ class OperationTest(unittest.TestCase):
         # The metrics per class begin with the first sample, and a worker samples one turn in 64.
         for _ in range(1000):
             metrics = re.findall(r"# TYPE (.*)", self.request(address, "/metrics?name=quern_"))
-            if "quern_handler_seconds summary" in metrics:
+            if set(lines_of("metrics.txt")) <= set(metrics):
                 break
             self.request(address, "/api/v1/ask", {"target": "cart/alice", "message": "Look", "timeout_ms": 30000})
         self.assertEqual(set(lines_of("metrics.txt")) - set(metrics), set())
