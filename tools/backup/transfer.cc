@@ -217,9 +217,10 @@ StatusOr<OpenData> OpenData::Open(const ClusterData& data, StoreUse use,
   open.states_ = *std::move(states);
   if (!data.plane.has_value()) return open;
   OpenedStore plane = OpenStore(*data.plane, data.access, plane_use.value_or(StoreUse::kRead));
-  if (plane.ok()) open.plane_ = *std::move(plane);
-  if (plane.ok() || (absl::IsNotFound(plane.status()) && !plane_use.has_value())) return open;
-  return plane.status();
+  if (absl::IsNotFound(plane.status()) && !plane_use.has_value()) return open;
+  if (!plane.ok()) return plane.status();
+  open.plane_ = *std::move(plane);
+  return open;
 }
 
 Status OpenData::CheckUnused() const {

@@ -55,8 +55,9 @@ Status Sites::StartServers() {
   }
   if (!plan_.postgres) return absl::OkStatus();
   StatusOr<std::unique_ptr<Database>> database = Database::Start(folder_);
-  if (database.ok()) database_ = *std::move(database);
-  return database.status();
+  if (!database.ok()) return database.status();
+  database_ = *std::move(database);
+  return absl::OkStatus();
 }
 
 Status Sites::MakeFolders() {

@@ -131,8 +131,9 @@ PlaneEpochs::Options SeparateStores::EpochsOf(const Plane& plane, bool is_global
 Status SeparateStores::AddLease(StoreLease::Options options) {
   StatusOr<std::unique_ptr<StoreLease>> lease =
       StoreLease::Acquire(std::move(options), options_.join_timeout);
-  if (lease.ok()) leases_.push_back(*std::move(lease));
-  return lease.status();
+  if (!lease.ok()) return lease.status();
+  leases_.push_back(*std::move(lease));
+  return absl::OkStatus();
 }
 
 void SeparateStores::Attach(System& system) {

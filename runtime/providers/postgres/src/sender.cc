@@ -50,7 +50,7 @@ bool Sender::Connect() {
     // The server may only lack room for one more connection, and the first sender reports an outage.
     database_.queue.Pause(std::chrono::seconds(1));
   }
-  return opened.ok();
+  return connection_ != nullptr;
 }
 
 void Sender::Send(Calls calls) {
