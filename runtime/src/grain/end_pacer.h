@@ -30,8 +30,12 @@ class EndPacer {
 
   // `pace` lives as long as the activations.
   EndPacer(const Clock& clock, EndPace& pace, std::vector<CellPtr<Activation>> activations,
-           Status why)
-      : clock_(clock), pace_(pace), why_(std::move(why)), left_(std::move(activations)) {
+           Status why, Deactivation::Cause cause = Deactivation::Cause::kRequest)
+      : clock_(clock),
+        pace_(pace),
+        why_(std::move(why)),
+        cause_(cause),
+        left_(std::move(activations)) {
     std::ranges::reverse(left_);
     pace_.cancels = false;
     pace_.holds_back = !left_.empty();
@@ -49,7 +53,7 @@ class EndPacer {
       return ending.activation->closed() || (now >= ending.until && !ending.activation->in_store());
     });
     for (; ending_.size() < kAtOnce && !left_.empty(); left_.pop_back()) {
-      left_.back()->RequestEnd(why_);
+      left_.back()->RequestEnd(why_, cause_);
       if (pace_.cancels) left_.back()->RequestStop();
       ending_.push_back({std::move(left_.back()), TimeAfter(now, kPatience)});
     }
@@ -66,6 +70,7 @@ class EndPacer {
   const Clock& clock_;
   EndPace& pace_;
   const Status why_;
+  const Deactivation::Cause cause_;
   std::vector<CellPtr<Activation>> left_;  // the last one is next
   std::vector<Ending> ending_;
 };

@@ -6,6 +6,8 @@
 
 #include <absl/strings/str_cat.h>
 
+#include "grain/end_pacer.h"
+#include "metrics/store_counts.h"
 #include "quern/runtime/limits.h"
 #include "quern/runtime/logger.h"
 
@@ -13,6 +15,8 @@ namespace quern::internal {
 namespace {
 
 constexpr int kRoundsInOneKind = 4;
+// With a store that is gone, each of these rounds waits for a timeout, and saves nothing.
+constexpr uint64_t kFailuresInARowMax = 4 * EndPacer::kAtOnce;
 
 Status SystemStops() {
   return WithReason(absl::CancelledError("the system is stopping"), Reason::kCancelled);
@@ -53,6 +57,25 @@ Time GrainStop::PatienceUntil(Time deadline, size_t groups_left) const {
   return TimeAfter(now, std::clamp(share, Duration::zero(), kAskTimeoutDefault));
 }
 
+void GrainStop::Pace(const Group& group, Time deadline) {
+  if (group.members.size() <= EndPacer::kAtOnce) return;
+  const Clock& clock = services_.clock();
+  const StoreCounts& store = services_.store_counts();
+  EndPace pace;
+  EndPacer pacer(clock, pace, group.members, SystemStops(), Deactivation::Cause::kSystemStop);
+  uint64_t succeeded = store.succeeded();
+  uint64_t failed_before = store.failed();
+  while (clock.Now() < deadline && store.failed() - failed_before < kFailuresInARowMax) {
+    const int64_t half_gone = live_.count() - int64_t{EndPacer::kAtOnce / 2};
+    if (pacer.EndMore() == 0) return;
+    (void)live_.Await(std::min(deadline, TimeAfter(clock.Now(), EndPacer::kPatience)),
+                      [&] { return live_.count() <= half_gone; });
+    if (std::exchange(succeeded, store.succeeded()) != store.succeeded()) {
+      failed_before = store.failed();
+    }
+  }
+}
+
 void GrainStop::Leave(const Group& group, Time until) {
   for (const auto& activation : group.members) {
     activation->RequestEnd(SystemStops(), Deactivation::Cause::kSystemStop);
@@ -81,6 +104,7 @@ void GrainStop::Run(Time deadline) {
     }
     while (!groups.empty()) {
       const Group next = TakeNext(groups);
+      Pace(next, deadline);
       Leave(next, PatienceUntil(deadline, groups.size()));
     }
     if (services_.clock().Now() >= deadline) return;

@@ -52,6 +52,9 @@ class GrainStop {
   std::vector<Group> GroupByKind() const;
   // Removes and returns the group to deactivate next.
   static Group TakeNext(std::vector<Group>& groups);
+  // Asks the members to end as fast as their store saves. Returns when all have been asked, at
+  // `deadline`, or when the store only fails.
+  void Pace(const Group& group, Time deadline);
   void Leave(const Group& group, Time until);
   // Returns the time at which the next kind begins at the latest.
   Time PatienceUntil(Time deadline, size_t groups_left) const;

@@ -30,6 +30,8 @@ class StoreCounts {
   uint64_t in_flight() const { return in_flight_.load(std::memory_order_relaxed); }
   // `outcome` is an index of kOutcomes.
   uint64_t ended(size_t outcome) const { return ended_[outcome].load(std::memory_order_relaxed); }
+  uint64_t succeeded() const { return ended(0); }
+  uint64_t failed() const { return ended(1) + ended(2); }
   // The time that all ended calls have taken.
   double seconds() const {
     return static_cast<double>(nanos_.load(std::memory_order_relaxed)) / 1e9;

@@ -382,4 +382,29 @@ TEST(PacedLeaveTest, ASlowStoreGetsFewSavesAtOnceAndAllGrainsAnswerMeanwhile) {
   EXPECT_THAT(answers, ::testing::AllOf(::testing::SizeIs(30), ::testing::Each(IsOkAndHolds(2))));
 }
 
+// A node whose System stops first, as in its destructor, has no grains left for its leave.
+class PacedStopTest : public ::testing::Test {
+ protected:
+  static constexpr int kPages = 6'000;
+
+  PacedStopTest() {
+    for (int key = 0; key < kPages; ++key) {
+      cluster_.system(0).Grain<PageApi>(std::to_string(key)).Tell(Hit{});
+    }
+    cluster_.RunFor(5s);
+  }
+
+  Saves saves_;
+  TestCluster cluster_{{.nodes = 1, .kinds = {KindOf<Page>({}, &saves_)}}};
+};
+
+TEST_F(PacedStopTest, ASlowStoreGetsFewSavesAtOnce) {
+  cluster_.store().SetLatency(125ms, 125ms);
+
+  cluster_.system(0).Stop();
+
+  EXPECT_EQ(saves_.succeeded, kPages);
+  EXPECT_LE(saves_.most, 128);
+}
+
 }  // namespace quern::moves_test
