@@ -267,6 +267,31 @@ TEST_F(GrainDirectoryTest, AReportOfManyActivationsComesInParts) {
   EXPECT_LE(cluster_.largest_report, static_cast<int>(kMany / 8 * 3 / 2 + kReportActivationsMax));
 }
 
+TEST_F(GrainDirectoryTest, ALargeReportIsRepeatedOnlyAfterItsCallsHaveEnded) {
+  cluster_.Add("a");
+  cluster_.ShowView({"a"});
+  cluster_.time.RunFor(seconds(1));
+  constexpr size_t kMany = kReportActivationsMax + 1;
+  size_t located = 0;
+  for (size_t i = 0; i < kMany; ++i) {
+    cluster_.node("a").directory->Locate(GrainId("cart", std::to_string(i)), {}, kNever,
+                                         [&](const StatusOr<Location>& l) { located += l.ok(); });
+  }
+  ASSERT_TRUE(cluster_.time.RunUntil([&] { return located == kMany; }, seconds(10)));
+  cluster_.lost = {"quern.cluster.v1.ReportRequest"};
+  cluster_.Add("b").member.kinds = {};
+  cluster_.ShowView({"a", "b"});
+
+  cluster_.time.RunFor(seconds(3));
+  EXPECT_EQ(cluster_.reports_to["b"], 1);
+  cluster_.lost = {};
+  cluster_.time.RunFor(seconds(5));
+
+  EXPECT_EQ(cluster_.node("a").directory->entries().size() +
+                cluster_.node("b").directory->entries().size(),
+            kMany);
+}
+
 TEST_F(GrainDirectoryTest, TheDuplicateWithTheHighestEpochIsKept) {
   StartThree();
   const GrainId id = cluster_.OwnedBy("a");

@@ -33,6 +33,7 @@ bool IsRefusal(const Status& status) {
 // ---- Views and reports
 
 void ActivationHost::OnView(const PartitionMap* before) {
+  unanswered_.clear();
   const Member* self = core_.self_member();
   if (self == nullptr || !MayHost(*self)) return;
   std::map<remoting::ProcessId, std::set<uint32_t>> moved;
@@ -58,6 +59,8 @@ void ActivationHost::Report(const Member& owner, const std::set<uint32_t>& parti
     const uint32_t partition = PartitionOf(id, *core_.view);
     if (partitions.contains(partition)) by_partition[partition].push_back(Describe(id, hosted));
   }
+  const auto open = std::make_shared<const OpenReport>();
+  if (hosted_.size() > kReportActivationsMax) unanswered_[owner.process_id] = open;
   v1::ReportRequest report;
   const auto start = [&] {
     report.Clear();
@@ -71,23 +74,26 @@ void ActivationHost::Report(const Member& owner, const std::set<uint32_t>& parti
     std::vector<v1::Activation>& more = by_partition[partition];
     const auto so_far = static_cast<size_t>(report.activations_size());
     if (so_far > 0 && so_far + more.size() > kReportActivationsMax) {
-      SendReport(owner, report);
+      SendReport(owner, report, open);
       start();
     }
     report.add_partitions(partition);
     for (v1::Activation& activation : more) *report.add_activations() = std::move(activation);
   }
-  SendReport(owner, report);
+  SendReport(owner, report, open);
 }
 
 // A lost report needs no retry here: the owner knows which reports it lacks and asks for them. A
 // report is refused if the owner is in another view; one of the two sides will soon receive the
 // newer one.
-void ActivationHost::SendReport(const Member& owner, const v1::ReportRequest& report) {
-  core_.Call<v1::ReportReply>(owner.peer(), report, [this](const StatusOr<v1::ReportReply>& reply) {
+void ActivationHost::SendReport(const Member& owner, const v1::ReportRequest& report,
+                                std::shared_ptr<const OpenReport> open) {
+  auto took = [this, open = std::move(open)](const StatusOr<v1::ReportReply>& reply) mutable {
+    open.reset();
     if (reply.ok()) OnSurplus({}, *reply, {});
     if (absl::IsAborted(reply.status())) core_.port->FetchView(core_.version() + 1);
-  });
+  };
+  core_.Call<v1::ReportReply>(owner.peer(), report, std::move(took));
 }
 
 void ActivationHost::OnReportWanted(const remoting::NodeIdentity& from,
@@ -96,6 +102,9 @@ void ActivationHost::OnReportWanted(const remoting::NodeIdentity& from,
   const Member* owner = core_.view->Find(from.process_id);
   const Member* self = core_.self_member();
   if (owner == nullptr || self == nullptr || !MayHost(*self)) return;
+  // A large report takes longer than the pause between two requests. Answering each of them would
+  // leave this thread no time for anything else, such as its lease.
+  if (!unanswered_[from.process_id].expired()) return;
   std::set<uint32_t> partitions;
   for (const uint32_t partition : wanted.partitions()) {
     if (core_.map.Owner(partition) == owner) partitions.insert(partition);
@@ -328,6 +337,7 @@ void ActivationHost::ReplyToQuery(const GrainId& id, const Epoch& asked,
 // ---- The rest
 
 void ActivationHost::Reset() {
+  unanswered_.clear();
   for (const auto& [id, hosted] : hosted_) {
     core_.port->Deactivate(id, absl::UnavailableError("this member has left the view"));
   }

@@ -6,6 +6,8 @@
 #define QUERN_CLUSTER_SRC_DIRECTORY_ACTIVATION_HOST_H_
 
 #include <functional>
+#include <map>
+#include <memory>
 #include <set>
 #include <unordered_map>
 #include <vector>
@@ -59,6 +61,8 @@ class ActivationHost {
     GrainDirectory::Reply reply;
   };
 
+  struct OpenReport {};  // lives until each part of a report is answered or has failed
+
   void Start(const GrainId& id, Order order);
   void OnStarted(const GrainId& id, const Order& order, const StatusOr<ActivationInfo>& info);
   void OnNotStarted(const GrainId& id, const Order& order, const Status& why);
@@ -70,13 +74,16 @@ class ActivationHost {
   v1::Activation Describe(const GrainId& id, const Hosted& hosted) const;
 
   void Report(const Member& owner, const std::set<uint32_t>& partitions);
-  void SendReport(const Member& owner, const v1::ReportRequest& report);
+  void SendReport(const Member& owner, const v1::ReportRequest& report,
+                  std::shared_ptr<const OpenReport> open);
   void Unregister(const GrainId& id);
 
   DirectoryCore& core_;
   std::unordered_map<GrainId, Hosted, GrainIdHash> hosted_;
   EndedEpochs ended_;
   FailedActivations failed_;
+  // The large reports of this view, by their owner.
+  std::map<remoting::ProcessId, std::weak_ptr<const OpenReport>> unanswered_;
 
   struct Unregistering {
     Epoch epoch;
