@@ -56,7 +56,7 @@ class GrainObject {
   void LoseState(const Status& why);
   const Status& state_lost() const { return state_lost_; }
 
-  // Notes whether the object is waiting for its state store. Used for diagnostics only.
+  // Notes whether the object is waiting for its state store, for diagnostics and for an EndPacer.
   void NoteInStore(bool in_store) { in_store_.store(in_store, std::memory_order_relaxed); }
   bool in_store() const { return in_store_.load(std::memory_order_relaxed); }
 
