@@ -246,6 +246,7 @@ quern_cc_library(
     src/grain/grain_object.cc
     src/grain/grain_proxy.cc
     src/grain/grain_stop.cc
+    src/grain/idle_ends.cc
     src/grain/idleness.cc
     src/grain/leaving_waits.cc
     src/grain/live_cells.cc

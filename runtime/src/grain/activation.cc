@@ -257,7 +257,13 @@ TurnResult Activation::OnSignals(Turn& turn, uint32_t bits) {
     }
   }
   const bool idle = (bits & kIdleSignal) != 0 && idleness_.IsIdle(turn.worker->now());
-  return idle ? End(turn, absl::OkStatus()) : TurnResult::kContinue;
+  return idle ? EndIdle(turn) : TurnResult::kContinue;
+}
+
+TurnResult Activation::EndIdle(Turn& turn) {
+  ends_idle_ =
+      services().grain_host().idle_ends().Begin(*this, kIdleSignal, services().store_counts());
+  return *ends_idle_ ? End(turn, absl::OkStatus()) : TurnResult::kContinue;
 }
 
 TurnResult Activation::Activate(Turn& turn) {
@@ -426,6 +432,7 @@ TurnResult Activation::End(Turn& turn, Status why) {
     }
   }
   object_.Destroy();
+  if (ends_idle_.has_value()) services().grain_host().idle_ends().End(*this, *ends_idle_);
   if (end.was_active) {
     services().events().PublishWith([&] { return GrainDeactivated{id_, epoch_, end.why, now()}; });
   } else {

@@ -174,6 +174,8 @@ class Activation final : public MailboxCell {
   TurnResult EndOnRequest(Turn& turn);
   // Ends the activation after a failure. Suspended handlers are cancelled.
   TurnResult EndAlone(Turn& turn, Status why);
+  // Ends an idle activation, unless IdleEnds makes it wait.
+  TurnResult EndIdle(Turn& turn);
   TurnResult End(Turn& turn, Status why);
 
   ActivationOwner* const owner_;
@@ -191,6 +193,7 @@ class Activation final : public MailboxCell {
   std::atomic<ActivationState> state_{ActivationState::kActivating};
   std::atomic<bool> abandoned_{false};
   bool wants_to_move_ = false;
+  std::optional<bool> ends_idle_;  // the last result of IdleEnds::Begin()
   Lazy<const std::string> path_;
   std::unique_ptr<MailboxExtras> mailbox_extras_;
 };

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "grain/activation.h"
+#include "grain/idle_ends.h"
 
 namespace quern::internal {
 
@@ -24,7 +25,6 @@ struct EndPace {
 
 class EndPacer {
  public:
-  static constexpr size_t kAtOnce = 128;
   // After this time an activation holds up the next ones only while it waits for the store.
   static constexpr Duration kPatience = std::chrono::milliseconds(50);
 
@@ -52,7 +52,7 @@ class EndPacer {
     std::erase_if(ending_, [now](const Ending& ending) {
       return ending.activation->closed() || (now >= ending.until && !ending.activation->in_store());
     });
-    for (; ending_.size() < kAtOnce && !left_.empty(); left_.pop_back()) {
+    for (; ending_.size() < kEndsAtOnce && !left_.empty(); left_.pop_back()) {
       left_.back()->RequestEnd(why_, cause_);
       if (pace_.cancels) left_.back()->RequestStop();
       ending_.push_back({std::move(left_.back()), TimeAfter(now, kPatience)});

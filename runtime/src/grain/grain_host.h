@@ -19,6 +19,7 @@
 #include "grain/end_pacer.h"
 #include "grain/grain_stop.h"
 #include "grain/hazard_pointers.h"
+#include "grain/idle_ends.h"
 #include "grain/last_saves.h"
 #include "grain/leaving_waits.h"
 #include "grain/live_cells.h"
@@ -51,6 +52,7 @@ class GrainHost final : private ActivationOwner {
   // The waits between activations that are ending.
   LeavingWaits& leaving_waits() { return leaving_waits_; }
   EndPace& end_pace() { return end_pace_; }
+  IdleEnds& idle_ends() { return idle_ends_; }
   LastSaves& last_saves() { return last_saves_; }
 
   void Activate(const GrainId& id, const Epoch& epoch,
@@ -142,6 +144,7 @@ class GrainHost final : private ActivationOwner {
   GrainStop stop_;
   LeavingWaits leaving_waits_;
   EndPace end_pace_;
+  IdleEnds idle_ends_;
   LastSaves last_saves_;
 };
 

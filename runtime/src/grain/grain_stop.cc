@@ -16,7 +16,7 @@ namespace {
 
 constexpr int kRoundsInOneKind = 4;
 // With a store that is gone, each of these rounds waits for a timeout, and saves nothing.
-constexpr uint64_t kFailuresInARowMax = 4 * EndPacer::kAtOnce;
+constexpr uint64_t kFailuresInARowMax = 4 * kEndsAtOnce;
 
 Status SystemStops() {
   return WithReason(absl::CancelledError("the system is stopping"), Reason::kCancelled);
@@ -58,7 +58,7 @@ Time GrainStop::PatienceUntil(Time deadline, size_t groups_left) const {
 }
 
 void GrainStop::Pace(const Group& group, Time deadline) {
-  if (group.members.size() <= EndPacer::kAtOnce) return;
+  if (group.members.size() <= kEndsAtOnce) return;
   const Clock& clock = services_.clock();
   const StoreCounts& store = services_.store_counts();
   EndPace pace;
@@ -66,7 +66,7 @@ void GrainStop::Pace(const Group& group, Time deadline) {
   uint64_t succeeded = store.succeeded();
   uint64_t failed_before = store.failed();
   while (clock.Now() < deadline && store.failed() - failed_before < kFailuresInARowMax) {
-    const int64_t half_gone = live_.count() - int64_t{EndPacer::kAtOnce / 2};
+    const int64_t half_gone = live_.count() - int64_t{kEndsAtOnce / 2};
     if (pacer.EndMore() == 0) return;
     (void)live_.Await(std::min(deadline, TimeAfter(clock.Now(), EndPacer::kPatience)),
                       [&] { return live_.count() <= half_gone; });

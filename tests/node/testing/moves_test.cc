@@ -407,4 +407,32 @@ TEST_F(PacedStopTest, ASlowStoreGetsFewSavesAtOnce) {
   EXPECT_LE(saves_.most, 128);
 }
 
+TEST_F(PacedStopTest, AStoreThatOnlyFailsDoesNotHoldUpTheStop) {
+  cluster_.store().SetLatency(1h, 1h);
+  const Time began = cluster_.clock().Now();
+
+  cluster_.system(0).StopWithin(1h).IgnoreError();
+
+  EXPECT_EQ(saves_.succeeded, 0);
+  EXPECT_LT(cluster_.clock().Now() - began, 10 * kStateTimeoutDefault);
+}
+
+TEST(PacedIdleEndTest, ASlowStoreGetsFewSavesAtOnceAndAWaitingGrainAnswers) {
+  constexpr int kPages = 6'000;
+  Saves saves;
+  TestCluster cluster({.nodes = 1, .kinds = {KindOf<Page>({.idle_timeout = 10s}, &saves)}});
+  const auto page = [&](int key) { return cluster.system(0).Grain<PageApi>(std::to_string(key)); };
+  for (int key = 0; key < kPages; ++key) page(key).Tell(Hit{});
+  cluster.RunFor(5s);
+  cluster.store().SetLatency(125ms, 125ms);
+
+  cluster.RunFor(6s);
+  EXPECT_THAT(page(kPages - 1).Ask(Hit{}, 5s), IsOkAndHolds(2));
+  cluster.RunFor(30s);
+
+  EXPECT_GE(saves.succeeded, kPages);
+  EXPECT_LE(saves.most, 128);
+  EXPECT_EQ(cluster.system(0).CountGrains("page"), 0U);
+}
+
 }  // namespace quern::moves_test
