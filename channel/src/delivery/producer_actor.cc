@@ -141,9 +141,10 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
  private:
   const ProducerOptions& options() const { return queue_->options(); }
 
-  // A producer without a name is known by its consumer.
-  void OfferRoute(Context& context) {
-    if (options().park_after == Duration::max()) return;
+  // A producer without a name is known by its consumer. One without `park_after` parks a message only
+  // if its predecessor had begun to.
+  void OfferRoute(Context& context, bool parks_now = false) {
+    if (options().park_after == Duration::max() && !parks_now) return;
     const std::string name = options().name.empty()
                                  ? "consumer\n" + consumer_.type + "\n" + consumer_.path
                                  : "producer\n" + consumer_.type + "\n" + options().name;
@@ -155,6 +156,7 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
   }
 
   void Park(Overdue message, Context& context) {
+    if (route_ == nullptr) OfferRoute(context, /*parks_now=*/true);
     context.system().Service<durable::Parking>().Keep(*route_);
     ParkMessage(context.system(),
                 {.route = route_->name,

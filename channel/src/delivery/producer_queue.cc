@@ -15,7 +15,7 @@ ProducerQueue::ProducerQueue(ProducerOptions options, std::string consumer)
 
 void ProducerQueue::Begin(Parcel record, std::optional<StateClaim> claim) {
   WindowOptions window{options_.window, options_.window_bytes, options_.confirm_timeout,
-                       options_.tries, options_.park_after};
+                       options_.tries,  options_.park_after,   options_.durable};
   if (options_.durable) window.bytes_max = std::min(window.bytes_max, kDurableWindowBytesMax);
   const absl::MutexLock lock(&mutex_);
   window_.emplace(window, std::move(record));

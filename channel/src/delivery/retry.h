@@ -26,6 +26,20 @@ inline Duration PauseAfter(uint64_t failures, uint64_t jitter,
   return pause - pause * static_cast<int64_t>(jitter % 256) / 1024;
 }
 
+// Returns true if the store may hold a message whose parking has failed with `error`. `before` is the
+// result for the try before. A store that is missing, or can never take the message, does not have it.
+inline bool MayBeParked(bool before, const Status& error) {
+  const bool never = absl::IsFailedPrecondition(error) || absl::IsInvalidArgument(error) ||
+                     absl::IsUnimplemented(error);
+  return absl::IsDeadlineExceeded(error) || (before && !never);
+}
+
+// Returns the reason for parking a message whose record says that it may be parked already.
+inline Status ParkedByPredecessor() {
+  return absl::AbortedError(
+      "its receiver kept refusing it, and its sender ended while it parked it");
+}
+
 // Returns `error` with `what` in front of its message.
 inline Status Prefixed(const std::string& what, const Status& error) {
   return internal::Reworded(error, what + ": " + std::string(error.message()));

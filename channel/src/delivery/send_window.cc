@@ -34,6 +34,16 @@ SendWindow::SendWindow(const WindowOptions& options, Parcel record)
   for (std::string& message : record.messages) Push(std::move(message));
   released_ = last();
   sent_ = last();  // the former window may have sent them
+  if (!record.parks.value_or(false) || messages_.empty()) return;
+  to_park_ = ParkedByPredecessor();
+  may_be_parked_ = true;
+  stored_parks_ = first_;
+}
+
+Parcel SendWindow::Record() const {
+  Parcel record = Slice(messages_.size());
+  if (parks() != 0) record.parks = true;
+  return record;
 }
 
 uint64_t SendWindow::Push(std::string bytes) {
@@ -184,7 +194,7 @@ bool SendWindow::OnParked(const Status& parked, Time now) {
   if (abandoned_ != 0) return false;
   if (!parked.ok()) {
     Pause(Prefixed("park a message", parked), now);
-    may_be_parked_ = may_be_parked_ || absl::IsDeadlineExceeded(parked);
+    may_be_parked_ = MayBeParked(may_be_parked_, parked);
     if (!may_be_parked_) to_park_ = absl::OkStatus();
     return false;
   }

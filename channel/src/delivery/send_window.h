@@ -34,6 +34,7 @@ struct WindowOptions {
   Duration confirm_timeout = kConfirmTimeoutDefault;
   int tries = kMessageTriesDefault;
   Duration park_after = Duration::max();
+  bool stored = false;  // another window may continue from its Record()
 };
 
 // A message that its owner has to park.
@@ -84,16 +85,27 @@ class SendWindow {
   // Takes the result of parking. Returns true if the message has left the window.
   bool OnParked(const Status& parked, Time now);
   void set_park_after(Duration time) { options_.park_after = time; }
+  // A stored window parks a message only while its record says so, and sends only while it does not. So
+  // its successor never sends what a replay would apply again. Returns the number of the message that is to be parked, or 0.
+  uint64_t parks() const { return to_park_.ok() ? 0 : first_; }
+  // Takes parks() as it was for a record that is now stored.
+  void NoteStored(uint64_t parks) { stored_parks_ = parks; }
+  // Returns true if nothing happens until a further record is stored.
+  bool awaits_store() const {
+    return options_.stored && (parks() == first_) != (stored_parks_ == first_);
+  }
   // Forgets the failures so far, because the consumer has changed.
   void ForgetFailures();
   // Gives up all messages after `sequence`, and drops the others. Nothing may be pushed afterwards.
   std::vector<GivenUp> Abandon(uint64_t sequence, const Status& why);
 
   // Returns all unconfirmed messages, for a store.
-  Parcel Record() const { return Slice(messages_.size()); }
+  Parcel Record() const;
 
   // Returns when Next() or NextToPark() has a result without a further event; kNever if it needs one.
-  Time due() const { return asked_ || released_ < first_ ? kNever : paused_until_; }
+  Time due() const {
+    return asked_ || released_ < first_ || awaits_store() ? kNever : paused_until_;
+  }
   // Returns for how long all tries have failed.
   Duration stalled_for(Time now) const {
     return failures_ == 0 ? Duration() : now - failing_since_;
@@ -154,6 +166,7 @@ class SendWindow {
   Status to_park_;  // the error of the oldest message, if parking it is the next step
   // The store may have that message. A replay would apply it again if the consumer got it now.
   bool may_be_parked_ = false;
+  uint64_t stored_parks_ = 0;  // the message of which the stored record says that it may be parked
 
   ProducerStats stats_;
 };

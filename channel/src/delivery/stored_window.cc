@@ -52,19 +52,21 @@ StoredWindow::StoredWindow(StateClaim claim, const SendWindow& window)
     : claim_(std::move(claim)), stored_first_(window.first()) {}
 
 bool StoredWindow::Holds(const SendWindow& window) const {
-  return !saving_ && stored_first_ == window.first() && window.released() == window.last();
+  return !saving_ && stored_first_ == window.first() && window.released() == window.last() &&
+         !window.awaits_store();
 }
 
 std::optional<Parcel> StoredWindow::Next(const SendWindow& window, Time now, bool hurry) {
   if (saving_ || Holds(window)) return std::nullopt;
   if (failures_ == 0) {
-    const bool urgent = hurry || window.released() < window.last();
+    const bool urgent = hurry || window.released() < window.last() || window.awaits_store();
     due_ = std::min(due_, urgent ? now : TimeAfter(now, kDurableTrimDelay));
   }
   if (now < due_) return std::nullopt;
   saving_ = true;
   saving_first_ = window.first();
   saving_last_ = window.last();
+  saving_parks_ = window.parks();
   return window.Record();
 }
 
@@ -77,6 +79,7 @@ Status StoredWindow::OnSaved(StatusOr<StateClaim> saved, SendWindow& window, Tim
     claim_ = *std::move(saved);
     stored_first_ = saving_first_;
     window.Release(saving_last_);
+    window.NoteStored(saving_parks_);
     failures_ = 0;
     due_ = kNever;
     return absl::OkStatus();

@@ -51,6 +51,7 @@ class StoredWindow {
   bool saving_ = false;
   uint64_t saving_first_ = 0;
   uint64_t saving_last_ = 0;
+  uint64_t saving_parks_ = 0;
   uint64_t failures_ = 0;
   Status last_error_;
   Time due_ = kNever;

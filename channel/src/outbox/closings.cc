@@ -24,18 +24,20 @@ void Closings::Remove(const Address& to, uint64_t stream) {
   });
 }
 
-std::vector<ClosingRecord> Closings::BeginWrite() {
+std::vector<ClosingRecord> Closings::BeginWrite(uint64_t write) {
   std::vector<ClosingRecord> records;
   for (auto& [id, closing] : by_id_) {
     records.push_back(closing.record);
-    if (closing.step == Step::kNew) closing.step = Step::kInWrite;
+    if (closing.step != Step::kNew) continue;
+    closing.step = Step::kInWrite;
+    closing.write = write;
   }
   return records;
 }
 
-void Closings::OnWritten() {
+void Closings::OnWritten(uint64_t write) {
   for (auto& [id, closing] : by_id_) {
-    if (closing.step == Step::kInWrite) closing.step = Step::kStored;
+    if (closing.step == Step::kInWrite && closing.write <= write) closing.step = Step::kStored;
   }
 }
 

@@ -23,8 +23,8 @@ class Closings {
   void Remove(const Address& to, uint64_t stream);
 
   // As those of Lanes.
-  std::vector<ClosingRecord> BeginWrite();
-  void OnWritten();
+  std::vector<ClosingRecord> BeginWrite(uint64_t write);
+  void OnWritten(uint64_t write);
   std::vector<std::pair<uint64_t, ClosingRecord>> Next(Time now);
   Time NextEvent() const;
 
@@ -37,6 +37,7 @@ class Closings {
   struct Closing {
     ClosingRecord record;
     Step step = Step::kNew;
+    uint64_t write = 0;  // the first one that holds it
     uint64_t failures = 0;
     Time due = Time::min();
   };

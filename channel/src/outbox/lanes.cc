@@ -43,6 +43,7 @@ std::vector<delivery::Parcel> SplitByStream(LaneRecord record, uint64_t last) {
     parcels.push_back({stream, first});
     for (size_t m = begin; m < end; ++m) parcels.back().messages.push_back(std::move(messages[m]));
   }
+  parcels.front().parks = record.unconfirmed.parks;
   return parcels;
 }
 
@@ -51,7 +52,7 @@ std::vector<delivery::Parcel> SplitByStream(LaneRecord record, uint64_t last) {
 // The window is never asked whether it is full, and never gives a message up.
 Lanes::Lane::Lane(uint64_t its_id, std::vector<delivery::Parcel> parcels)
     : id(its_id),
-      window({.tries = 0}, std::move(parcels.front())),
+      window({.tries = 0, .stored = true}, std::move(parcels.front())),
       later(std::make_move_iterator(parcels.begin() + 1), std::make_move_iterator(parcels.end())) {}
 
 size_t Lanes::Lane::size() const {
@@ -143,6 +144,7 @@ void Lanes::Push(std::vector<Outgoing> messages, WallTime now) {
 
 LanesRecord Lanes::BeginWrite() {
   LanesRecord record{.stream = stream_, .last = last_, .era = era_, .inherited = inherited_};
+  ++last_write_;
   for (auto& [to, lane] : lanes_) {
     LaneRecord& written = record.lanes.emplace_back(LaneRecord{to, lane.window.Record()});
     std::vector<std::string>& messages = written.unconfirmed.messages;
@@ -151,22 +153,33 @@ LanesRecord Lanes::BeginWrite() {
           {static_cast<uint32_t>(messages.size()), parcel.stream, parcel.first});
       messages.insert(messages.end(), parcel.messages.begin(), parcel.messages.end());
     }
-    lane.in_write = lane.window.last();
+    lane.in_write.push_back({last_write_, lane.window.last(), lane.window.parks()});
   }
-  record.closings = closings_.BeginWrite();
-  last_in_write_ = last_;
+  record.closings = closings_.BeginWrite(last_write_);
+  if (record.has_work()) in_write_.push_back({last_write_, last_});
   outdated_ = false;
   trim_at_ = kNever;
   return record;
 }
 
-void Lanes::OnWritten() {
-  last_stored_ = last_in_write_;
-  closings_.OnWritten();
+std::optional<Lanes::InWrite> Lanes::TakeWritten(std::vector<InWrite>& writes, uint64_t write) {
+  const auto end = std::ranges::upper_bound(writes, write, {}, &InWrite::write);
+  if (end == writes.begin()) return std::nullopt;
+  const InWrite last = *std::prev(end);
+  writes.erase(writes.begin(), end);
+  return last;
+}
+
+void Lanes::OnWritten(uint64_t write) {
+  const std::optional<InWrite> all = TakeWritten(in_write_, write);
+  if (!all.has_value()) return;
+  last_stored_ = all->last;
+  closings_.OnWritten(write);
   for (auto& [to, lane] : lanes_) {
-    if (!lane.in_write.has_value()) continue;
-    lane.window.Release(*lane.in_write);
-    lane.in_write.reset();
+    const std::optional<InWrite> written = TakeWritten(lane.in_write, write);
+    if (!written.has_value()) continue;
+    lane.window.Release(written->last);
+    lane.window.NoteStored(written->parks);
     lane.stored = true;
   }
 }
@@ -213,7 +226,7 @@ Lanes::Event Lanes::OnAnswer(const Address& to, uint64_t lane_id,
   if (lane.renewed) {
     last_ = std::max(last_, delivery::TicketNeeded(answer));
     lane.stored = false;
-    lane.in_write.reset();
+    lane.in_write.clear();
     Outdate(now);
   }
   StatusOr<Confirmation> taken = answer;
@@ -229,6 +242,7 @@ Lanes::Event Lanes::OnAnswer(const Address& to, uint64_t lane_id,
     Outdate(TimeAfter(now, kOutboxTrimDelay));
     return Event::kRenumbered;
   }
+  if (lane.window.awaits_store()) Outdate(now);
   if (outcome.confirmed != 0) Outdate(TimeAfter(now, kOutboxTrimDelay));
   if (lane.window.empty()) {
     EndStream(to, lane, now);
@@ -272,7 +286,7 @@ std::vector<Lanes::Park> Lanes::NextToPark(Time now) {
   return parks;
 }
 
-// The record is written at once, because the next activation would send the message again.
+// The record is written at once, because the next activation would park the message again.
 void Lanes::OnParked(const Address& to, uint64_t lane_id, const Status& parked, Time now) {
   const auto found = lanes_.find(to);
   if (found == lanes_.end() || found->second.id != lane_id) return;
@@ -280,6 +294,7 @@ void Lanes::OnParked(const Address& to, uint64_t lane_id, const Status& parked, 
   if (!lane.window.OnParked(parked, now)) {
     // A lane that waits for the store gets no answers, which would report it.
     lane.stalled |= absl::IsDeadlineExceeded(parked);
+    if (lane.window.awaits_store()) Outdate(now);
     return;
   }
   lane.stalled = false;
@@ -313,7 +328,9 @@ Time Lanes::NextEvent() const {
 }
 
 bool Lanes::awaits_write() const {
-  return std::ranges::any_of(lanes_, [](const auto& lane) { return !lane.second.stored; });
+  return std::ranges::any_of(lanes_, [](const auto& lane) {
+    return !lane.second.stored || lane.second.window.awaits_store();
+  });
 }
 
 bool Lanes::stalled() const {

@@ -74,9 +74,12 @@ class Lanes {
   // Numbers the messages. They are sent after the next write.
   void Push(std::vector<Outgoing> messages, WallTime now);
 
-  // Returns the record to store. OnWritten() follows if the write succeeds.
+  // Returns the record to store. Several writes may be under way, and are numbered from 1.
   LanesRecord BeginWrite();
-  void OnWritten();
+  uint64_t last_write() const { return last_write_; }
+  // Notes that this write is stored, which stands for all earlier ones. Idempotent.
+  void OnWritten(uint64_t write);
+  void OnWritten() { OnWritten(last_write_); }
 
   // Returns the batches and the closes to send now.
   std::vector<Send> Next(Time now);
@@ -114,6 +117,13 @@ class Lanes {
   OutboxStats stats() const;
 
  private:
+  // What a write under way holds.
+  struct InWrite {
+    uint64_t write = 0;
+    uint64_t last = 0;   // the highest number
+    uint64_t parks = 0;  // SendWindow::parks()
+  };
+
   struct Lane {
     // `parcels` has one element per stream, and at least one.
     Lane(uint64_t its_id, std::vector<delivery::Parcel> parcels);
@@ -125,13 +135,16 @@ class Lanes {
     const uint64_t id;
     delivery::SendWindow window;
     std::vector<delivery::Parcel> later;  // the streams that follow when `window` is empty
-    std::optional<uint64_t> in_write;     // the last message of the write under way
+    std::vector<InWrite> in_write;        // the oldest first
     bool stored = false;                  // a record has its stream
     bool renewed = false;                 // its last batch needed a new ticket
     bool stalled = false;
     Time slow_at = kNever;  // of the batch under way
     bool slow = false;
   };
+
+  // Removes the writes up to `write`, and returns the last of them.
+  static std::optional<InWrite> TakeWritten(std::vector<InWrite>& writes, uint64_t write);
 
   uint64_t StreamOf(const Address& to) const;
   bool IsInherited(uint64_t number) const { return number <= inherited_.value_or(0); }
@@ -147,7 +160,8 @@ class Lanes {
   // The ticket of a batch is `last_` as it is stored. So a stale activation has none above the tickets
   // that its successor closes.
   uint64_t last_stored_ = 0;
-  uint64_t last_in_write_ = 0;
+  uint64_t last_write_ = 0;
+  std::vector<InWrite> in_write_;
   std::optional<uint64_t> inherited_;
   uint64_t last_lane_ = 0;
   Duration park_after_ = Duration::max();

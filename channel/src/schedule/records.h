@@ -46,6 +46,8 @@ struct Entry {
   Definition definition = {};
   int64_t next = 0;  // the oldest tick that is not confirmed, in nanoseconds since 1970
   bool paused = false;
+  std::optional<int64_t> parks =
+      {};  // the due time of a tick that may be parked, and must not be sent
 };
 
 struct Page {

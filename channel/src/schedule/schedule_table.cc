@@ -200,8 +200,10 @@ std::map<uint32_t, Page> ScheduleTable::TakeChanges() {
 
 void ScheduleTable::OnStored(Time now) {
   for (const uint64_t number : std::exchange(unstored_, {})) {
-    const auto& [id, slot] = *by_number_.at(number);
-    if (id.is_wake_up()) {
+    auto& [id, slot] = *by_number_.at(number);
+    if (std::exchange(slot.blame.unstored, false) && !slot.paused) {
+      queue_.Add(number, ReceiverNumber(id), TimeAfter(now, RetryPause(slot.failures, number)));
+    } else if (id.is_wake_up()) {
       queue_.Add(number, ReceiverNumber(id), TimeAfter(now, kOutboxWakeEvery));
     } else if (!slot.paused && slot.rule.ok()) {
       queue_.Add(number, ReceiverNumber(id), slot.next);
@@ -251,7 +253,13 @@ uint32_t ScheduleTable::OnAnswer(uint64_t number, const StatusOr<bool>& answer, 
   auto& [id, slot] = *place;
   if (!answer.ok()) {
     for (const auto& tick : taken) settled_.Add(ReceiverNumber(id), tick);
+    const bool parked = !slot.blame.to_park.ok();
     NoteFailure(slot, answer.status(), now);
+    // The page says whether the tick may be parked, so that the next activation does not send it.
+    if (parked != !slot.blame.to_park.ok()) {
+      slot.blame.unstored = true;
+      NoteChange(place);
+    }
     const Duration pause = RetryPause(++slot.failures, number);
     if (!slot.paused && !unstored_.contains(number)) {
       queue_.Add(number, ReceiverNumber(id), TimeAfter(now, pause));
@@ -283,7 +291,7 @@ void ScheduleTable::NoteFailure(Slot& slot, const Status& error, Time now) {
   Blame& blame = slot.blame;
   if (!blame.to_park.ok()) {
     slot.last_error = delivery::Prefixed("park its tick", error);
-    blame.may_be_parked |= absl::IsDeadlineExceeded(error);
+    blame.may_be_parked = delivery::MayBeParked(blame.may_be_parked, error);
     if (!blame.may_be_parked) blame.to_park = absl::OkStatus();
     return;
   }
@@ -306,7 +314,10 @@ uint32_t ScheduleTable::pages_in_use() const {
 }
 
 Entry ScheduleTable::EntryOf(const Slots::value_type& slot) {
-  return {slot.first, slot.second.definition, Nanoseconds(slot.second.next), slot.second.paused};
+  Entry entry{slot.first, slot.second.definition, Nanoseconds(slot.second.next),
+              slot.second.paused};
+  if (!slot.second.blame.to_park.ok()) entry.parks = Nanoseconds(slot.second.sent);
+  return entry;
 }
 
 void ScheduleTable::Restore(Place place, Entry entry, uint32_t page) {
@@ -314,6 +325,10 @@ void ScheduleTable::Restore(Place place, Entry entry, uint32_t page) {
   slot.definition = std::move(entry.definition);
   slot.next = WallTimeOf(entry.next);
   slot.paused = entry.paused;
+  if (entry.parks.has_value()) {
+    slot.sent = WallTimeOf(*entry.parks);
+    slot.blame = {.to_park = delivery::ParkedByPredecessor(), .may_be_parked = true};
+  }
   AddToPage(place, page);
   Renumber(place);
   if (place->first.is_wake_up()) return;

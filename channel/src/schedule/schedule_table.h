@@ -102,6 +102,7 @@ class ScheduleTable {
     Time since = kNever;
     Status to_park = {};         // the last one, if parking is the next step
     bool may_be_parked = false;  // so the receiver must not get the tick before its replay
+    bool unstored = false;       // the retry after a failure waits until `to_park` is stored
   };
 
   struct Slot {

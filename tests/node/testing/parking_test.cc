@@ -3,6 +3,7 @@
 #include "quern/channel/internal/parking.h"
 
 #include <functional>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -161,6 +162,21 @@ class ParkingTest : public ::testing::Test {
     EXPECT_EQ(system().Metrics().Value(metric_names::kParkedMessages, queue_), 0);
   }
 
+  // Crashes the node as soon as the store has the poison, which is before its source knows that. The
+  // receiver accepts it from then on, so a source that sent it again would apply it before the replay.
+  void CrashWhileParking(const std::function<void()>& reopen) {
+    cluster_.RunFor(kParkAfter - 5s);
+    ASSERT_TRUE(cluster_.RunUntil(
+        [&] { return system().Metrics().Value(metric_names::kParkedMessages, queue_) == 1; }));
+    cluster_.Crash(0);
+    table_.is_repaired = true;
+    Restart();
+    reopen();
+    cluster_.RunFor(2min);
+    EXPECT_THAT(Replay(), IsOk());
+    EXPECT_THAT(table_.rows, ElementsAre(1, 3, kPoison));
+  }
+
   const std::string queue_{durable::kParkedQueue};
   Table table_;
   TestCluster cluster_{{.nodes = 1,
@@ -231,6 +247,32 @@ TEST_F(ParkingTest, AScheduleParksATickAndItsReplayPassesTheMarks) {
   ExpectParked("schedule \"report\" of clerk/main");
   Restart();
   ExpectReplay();
+}
+
+TEST_F(ParkingTest, AMessageThatAnOutboxParksDuringACrashIsAppliedOnce) {
+  for (int i = 1; i <= 3; ++i) ASSERT_THAT(system().Grain<ShopApi>("a").Ask(Line{i}), IsOk());
+
+  CrashWhileParking([] {});
+}
+
+TEST_F(ParkingTest, AMessageThatAProducerParksDuringACrashIsAppliedOnce) {
+  const auto first = Produce({.name = "p", .durable = true, .park_after = kParkAfter});
+  std::optional<ReliableProducer<Line>> second;
+
+  CrashWhileParking([&] {
+    second =
+        ReliableProducer<Line>::Open(system(), clerk(), {.name = "p", .durable = true}).value();
+  });
+}
+
+TEST_F(ParkingTest, ATickThatIsParkedDuringACrashIsAppliedOnce) {
+  const WallTime first = system().clock().WallNow() + 1s;
+  const ScheduleOptions options{.data = std::to_string(first.time_since_epoch() / 1s),
+                                .missed = MissedTicks::kDeliverAll,
+                                .park_after = kParkAfter};
+  ASSERT_THAT(SetSchedule(clerk(), "report", When::Every(1s, first), options), IsOk());
+
+  CrashWhileParking([] {});
 }
 
 TEST_F(ParkingTest, AFullOutboxParksAtOnceSoThatItsGrainCanSave) {

@@ -36,6 +36,8 @@ struct Parcel {
   // its ticket are settled (docs/internals/delivery.md).
   std::optional<uint64_t> ticket = {};
   std::optional<uint64_t> since = {};  // no batch with a lower ticket had one of these messages
+  // Only in the stored record of a sender: the first message may be parked, so it must not be sent.
+  std::optional<bool> parks = {};
 };
 
 void EncodeParcel(const Parcel& parcel, std::string* out);
