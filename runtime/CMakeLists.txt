@@ -226,6 +226,7 @@ quern_cc_library(
     src/cell/cell.cc
     src/cell/dead_letters.cc
     src/cell/disposition.cc
+    src/cell/held_message.cc
     src/cell/mailbox_cell.cc
     src/cell/mailbox_census.cc
     src/cell/message_receiver.cc
@@ -246,10 +247,12 @@ quern_cc_library(
     src/grain/grain_object.cc
     src/grain/grain_proxy.cc
     src/grain/grain_stop.cc
+    src/grain/held_saves.cc
     src/grain/idle_ends.cc
     src/grain/idleness.cc
     src/grain/leaving_waits.cc
     src/grain/live_cells.cc
+    src/grain/record_write.cc
     src/grain/services.cc
     src/grain/state.cc
     src/grain/store_run.cc
@@ -269,6 +272,7 @@ quern_cc_library(
     src/messaging/call_chain.cc
     src/messaging/envelope.cc
     src/messaging/handler_error.cc
+    src/messaging/held_reply.cc
     src/messaging/route_load.cc
     src/metrics/histogram.cc
     src/metrics/hot_cells.cc
@@ -298,6 +302,7 @@ quern_cc_library(
     src/scheduler/idle_loop.cc
     src/scheduler/idle_stack.cc
     src/scheduler/offload_pool.cc
+    src/scheduler/output_gate.cc
     src/scheduler/outside_board.cc
     src/scheduler/own_thread.cc
     src/scheduler/runnable.cc

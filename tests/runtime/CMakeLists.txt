@@ -72,6 +72,7 @@ quern_runtime_test(
     grain_kinds_test.cc
     grain_test.cc
     handler_error_test.cc
+    held_saves_test.cc
     idleness_test.cc
     line_writer_test.cc
     logger_test.cc

@@ -95,6 +95,19 @@ class StateWithOutbox final : private outbox::OutboxState {
     return reply;
   }
 
+  // As for a State<T>. They suspend while the outbox is full, and when the wake-up entry is stored.
+  Status SaveSoon() { return Write(/*has_value=*/true, /*waits=*/false); }
+  template <typename F>
+  auto UpdateSoon(F&& change) {
+    return RunUpdate(value_, change, [this] { return SaveSoon(); });
+  }
+  template <typename R>
+  StatusOr<R> ReplyWhenSaved(R reply) {
+    if (Status begun = SaveSoon(); !begun.ok()) return begun;
+    return reply;
+  }
+  using OutboxState::AwaitSaved;
+
   // Like Save(), but deletes the value as State::Clear() does. The record stays at least until its last
   // message is confirmed.
   Status Clear() { return Write(/*has_value=*/false); }

@@ -9,6 +9,7 @@
 #include "delivery/producer_queue.h"
 #include "delivery/retry.h"
 #include "quern/runtime/system.h"
+#include "wait/parker.h"
 
 namespace quern::delivery {
 namespace {
@@ -100,6 +101,7 @@ class ProducerHandle final : public ProducerCore {
                                             " bytes, and at most ", limit, " are allowed");
       return WithReason(absl::InvalidArgumentError(text), Reason::kMessageTooLarge);
     }
+    if (Status saved = channel::BeginSend(); !saved.ok()) return saved;
     const StatusOr<ProducerQueue::Pushed> pushed = queue_->Push(bytes);
     if (!pushed.ok()) return pushed.status();
     if (pushed->wake) actor_.Tell(Wake{});

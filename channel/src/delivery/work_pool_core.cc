@@ -9,6 +9,7 @@
 #include "delivery/retry.h"
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/system.h"
+#include "wait/parker.h"
 
 namespace quern::delivery {
 namespace {
@@ -52,6 +53,7 @@ class PoolHandle final : public WorkPoolCore {
 
   Status Submit(std::shared_ptr<AnyJob> job, Duration timeout) override {
     using Admission = PoolTally::Admission;
+    if (Status saved = channel::BeginSend(); !saved.ok()) return saved;
     NewJob added{std::move(job), CurrentHeaders()};
     std::optional<Time> deadline;
     for (;;) {

@@ -16,7 +16,7 @@ Status NoStore(const QueueSpec& queue) {
 
 StatusOr<DurableWrite> QueueView::Add(DurableRecord record) const {
   if (store == nullptr) return NoStore(queue);
-  channel::NoteSend();
+  if (Status saved = channel::BeginSend(); !saved.ok()) return saved;
   return AwaitStore<StatusOr<DurableWrite>>(
       {}, [&](auto done) { store->Enqueue(queue, std::move(record), timeout, done); });
 }

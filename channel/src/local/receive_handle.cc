@@ -68,6 +68,7 @@ ReceiveHandle::ReceiveHandle(const ReceiveHandle& other) : end_(other.end_) {
 
 Status ReceiveHandle::Receive(void* slot, Origin* origin, Duration timeout, Time deadline) const {
   if (end_ == nullptr) return absl::OutOfRangeError("receive: the Receiver is empty");
+  if (Status saved = AwaitSaves(); !saved.ok()) return saved;  // this acknowledges the last value
   ReceivePlace place(&state_, slot);
   if (end_->inbox.capacity() > 0) {
     Locked locked(*end_->core);
@@ -81,7 +82,7 @@ Status ReceiveHandle::Receive(void* slot, Origin* origin, Duration timeout, Time
 }
 
 bool ReceiveHandle::TryReceive(void* slot) const {
-  if (end_ == nullptr) return false;
+  if (end_ == nullptr || !AwaitSaves().ok()) return false;
   ReceivePlace place(&state_, slot);
   Locked locked(*end_->core);
   return end_->core->TryTake(*end_, place, locked);
@@ -89,8 +90,9 @@ bool ReceiveHandle::TryReceive(void* slot) const {
 
 void ReceiveHandle::Confirm(const Status& status) const {
   if (end_ == nullptr) return;
+  const Status verdict = AfterSaves(status);
   Locked locked(*end_->core);
-  end_->inbox.Confirm(state_, status, locked);
+  end_->inbox.Confirm(state_, verdict, locked);
 }
 
 bool ReceiveHandle::owes_confirmation() const {
@@ -111,7 +113,7 @@ void ReceiveHandle::Release(const Status* reason) const {
 
 void ReceiveHandle::Close(const Status& reason) const {
   if (end_ == nullptr) return;
-  const Status bounded = BoundedReason(reason);
+  const Status bounded = BoundedReason(AfterSaves(reason));
   Release(&bounded);
 }
 

@@ -232,6 +232,7 @@ void Selection::Withdraw() {
 }  // namespace
 
 Status RunSelect(std::span<const CaseSpec> cases, Selected* selected) {
+  if (Status saved = AwaitSaves(); !saved.ok()) return saved;
   return Selection(cases, selected).Run();
 }
 

@@ -23,6 +23,11 @@ Receipt TooLate(ChannelCore& core) {
                                        "the value was not sent: its deadline has passed")});
 }
 
+Receipt NotSaved(ChannelCore& core, Status why) {
+  const Locked locked(core);
+  return core.queue().Conclude({.outcome = SendOutcome::kRejected, .status = std::move(why)});
+}
+
 Verdict Cancelled() { return {.outcome = SendOutcome::kExpired, .status = CancelledWait()}; }
 
 // Returns false if the Send() of the parcel still has to wait.
@@ -158,7 +163,7 @@ Receipt SendHandle::Send(void* value, const SendCall& call, bool waits) const {
       (deadline != kNever && deadline <= core.identity().context.Now())) {
     return TooLate(core);
   }
-  NoteSend();
+  if (Status saved = BeginSend(); !saved.ok()) return NotSaved(core, std::move(saved));
   const uint64_t key_hash = end.options.choice == ReceiverChoice::kByKey ? HashOfKey(call.key) : 0;
   if (!end.remote()) {
     Locked locked(core);
@@ -195,7 +200,7 @@ void SendHandle::Release(const Status* reason) const {
 
 Status SendHandle::Close(const Status& reason) const {
   if (end_ == nullptr) return absl::OkStatus();
-  const Status bounded = BoundedReason(reason);
+  const Status bounded = BoundedReason(AfterSaves(reason));
   Release(&bounded);
   // Open copies may keep sending, and a wait for their values might never end.
   if (const Locked locked(*end_->core); end_->handles > 0) return absl::OkStatus();
@@ -203,7 +208,7 @@ Status SendHandle::Close(const Status& reason) const {
 }
 
 void SendHandle::CloseChannel(const Status& reason) const {
-  if (end_ != nullptr) end_->core->Shut({CloseCause::kSenders, BoundedReason(reason)});
+  if (end_ != nullptr) end_->core->Shut({CloseCause::kSenders, BoundedReason(AfterSaves(reason))});
 }
 
 std::optional<CloseReason> SendHandle::close_reason() const {

@@ -90,7 +90,7 @@ StatusOr<bool> OutboxState::AddLayout() {
   return true;
 }
 
-Status OutboxState::Write(bool has_value) {
+Status OutboxState::Write(bool has_value, bool waits) {
   if (Status idle = CheckNoUpdate(); !idle.ok()) {
     if (parts_->grain.has_value()) parts_->grain->LoseState(idle);
     return idle;
@@ -121,7 +121,7 @@ Status OutboxState::Write(bool has_value) {
     return admitted;
   }
   std::swap(parts_->record.value, value);
-  Status written = WriteRecord();
+  Status written = WriteRecord(waits);
   if (!written.ok()) parts_->record.value = std::move(value);
   return written;
 }
@@ -143,12 +143,16 @@ Status OutboxState::Parts::Admit(std::vector<Outgoing> messages,
   return absl::OkStatus();
 }
 
-Status OutboxState::WriteRecord() {
+Status OutboxState::WriteRecord(bool waits) {
   Record& record = parts_->record;
-  record.outbox = parts_->relay->WithLanes([](Lanes& lanes) { return lanes.BeginWrite(); });
+  const uint64_t write = parts_->relay->WithLanes([&](Lanes& lanes) {
+    record.outbox = lanes.BeginWrite();
+    return lanes.last_write();
+  });
   const bool has_messages = record.outbox.has_work();
-  Status written =
-      record.value.has_bytes() || has_messages ? StateBase::Save() : StateBase::Clear();
+  Status written = !record.value.has_bytes() && !has_messages ? StateBase::Clear()
+                   : waits                                    ? StateBase::Save()
+                                                              : StateBase::SaveSoon();
   record.outbox = {};
   if (!written.ok()) return written;
   if (!has_messages) {
@@ -156,8 +160,8 @@ Status OutboxState::WriteRecord() {
     return written;
   }
   if (parts_->active == nullptr) parts_->active = parts_->grain->KeepActive();
-  parts_->relay->WithLanes([](Lanes& lanes) { lanes.OnWritten(); });
-  parts_->relay->Notify();
+  if (waits) parts_->relay->WithLanes([write](Lanes& lanes) { lanes.OnWritten(write); });
+  parts_->relay->Notify(write);  // like every tell, it waits for the write
   return written;
 }
 

@@ -74,7 +74,12 @@ class RelayActor
 
   void OnStart(Context& context) { context.PausePassivation(); }
 
-  void On(const Advance&) { SendWhatIsDue(); }
+  void On(const Advance& advance) {
+    absl::ReleasableMutexLock lock(&shared_->mutex);
+    shared_->lanes.OnWritten(advance.written);
+    lock.Release();
+    SendWhatIsDue();
+  }
 
   void On(const Alarm&) {
     alarm_at_ = kNever;
@@ -225,14 +230,14 @@ Relay::Relay(System& system, GrainId grain, const Epoch& epoch, std::vector<Mess
       shared_(
           std::make_shared<SharedLanes>(NewStream(system, grain_), EraOf(system, grain_, epoch))) {}
 
-bool Relay::Notify() {
+bool Relay::Notify(uint64_t written) {
   if (!actor_) {
     const auto spawned = system_.SpawnUnnamed<RelayActor>(quern::internal::HelperOptions(),
                                                           &system_, grain_, types_, shared_);
     if (!spawned.ok()) return false;
     actor_ = *spawned;
   }
-  return actor_.Tell(Advance{}) == TellResult::kAccepted;
+  return actor_.Tell(Advance{written}) == TellResult::kAccepted;
 }
 
 Status Relay::AwaitRoom(const std::vector<Outgoing>& messages,

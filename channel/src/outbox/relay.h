@@ -28,7 +28,9 @@ struct SharedLanes {
   uint64_t answers ABSL_GUARDED_BY(mutex) = 0;  // that the lanes have taken
 };
 
-struct Advance {};
+struct Advance {
+  uint64_t written = 0;  // for Lanes::OnWritten()
+};
 struct AwaitAnswer {
   uint64_t seen = 0;  // SharedLanes::answers
 };
@@ -48,9 +50,9 @@ class Relay {
     return function(shared_->lanes);
   }
 
-  // Makes the actor look at the lanes. The first call starts it. Returns false if the program or the
+  // Makes the actor look at the lanes, whose write `written` is stored. The first call starts it. Returns false if the program or the
   // system has stopped it; the messages then wait for the wake-up entry. Never suspends.
-  bool Notify();
+  bool Notify(uint64_t written = 0);
 
   // Waits for room, at most for kOutboxRoomTimeout. Calls `write` if a lane cannot drain without a
   // write of the record. Fails as that call or Lanes::Fits() does. Suspends.

@@ -118,7 +118,7 @@ StatusOr<Published> Topics::PublishBytes(std::string_view topic, std::string_vie
   if (Status valid = CheckTypeName(topic, type); !valid.ok()) return valid;
   topic::Broker& broker = *state_->broker;
   topic::Publication publication{.topic = topic, .type = type, .value = bytes};
-  channel::NoteSend();
+  if (Status saved = channel::BeginSend(); !saved.ok()) return saved;
   publication.stays = options.this_datacenter_only;
   if (!options.durable) {
     if (!options.id.empty()) return Refuse(topic, "only a durable message can have an id");

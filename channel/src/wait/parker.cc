@@ -38,8 +38,14 @@ Time WaitContext::Now() const {
   return runtime != nullptr ? runtime->now() : SystemClock().Now();
 }
 
-void NoteSend() {
-  if (const RuntimeWaits* runtime = RuntimeOfCaller(); runtime != nullptr) runtime->note_effect();
+Status BeginSend() {
+  const RuntimeWaits* const runtime = RuntimeOfCaller();
+  return runtime == nullptr ? Status() : runtime->begin_effect();
+}
+
+Status AwaitSaves() {
+  const RuntimeWaits* const runtime = RuntimeOfCaller();
+  return runtime == nullptr ? Status() : runtime->await_saves();
 }
 
 Status CancelledWait() {

@@ -38,7 +38,17 @@ struct WaitContext {
 };
 
 // Notes that the caller sends something. If it is a handler, a retry of its ask would repeat that.
-void NoteSend();
+// Then does what AwaitSaves() does.
+Status BeginSend();
+
+// Waits for the saves that the calling grain has begun (State::SaveSoon). After an error, nothing may be
+// sent or acknowledged. Suspends only such a grain.
+Status AwaitSaves();
+// Likewise, and returns `verdict` unless a save has failed.
+inline Status AfterSaves(const Status& verdict) {
+  Status saved = AwaitSaves();
+  return saved.ok() ? verdict : saved;
+}
 
 enum class WaitEnd : uint8_t {
   kWoken,

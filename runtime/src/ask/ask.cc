@@ -5,6 +5,7 @@
 #include "ask/answer_wait.h"
 #include "base/always_inline.h"
 #include "cell/dead_letters.h"
+#include "cell/held_message.h"
 #include "memory/thread_blocks.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/internal/cause.h"
@@ -106,7 +107,7 @@ QUERN_ALWAYS_INLINE bool SendFromHandler(Turn& turn, Envelope* envelope, void* s
                                          const AnswerWait& wait, Status* status) {
   Cell& cell = *wait.target;
   WaiterCompletion completion(cell.services(), envelope, slot, turn.cell, wait);
-  cell.Post(envelope);
+  PostOrHold(&turn, cell, envelope);
   // An asker further up the chain may have begun to await its own ask after Post() checked for
   // cycles. Check again, now that the message is visible to that asker.
   if (turn.inner_chain != nullptr && turn.inner_chain->has_links() &&
@@ -205,9 +206,13 @@ bool SendFromThread(Envelope* envelope, void* slot, const AnswerWait& wait, Stat
 }
 
 // A function of its own, so that other tells do not save the registers that this one needs.
-[[gnu::noinline]] TellResult TellWithHeaders(const Turn& turn, Cell* cell, Envelope* envelope) {
+[[gnu::noinline]] TellResult TellWithHeadersOrGate(const Turn& turn, Cell* cell,
+                                                   Envelope* envelope) {
   SetHeaders(*envelope, turn.headers);
-  return turn.worker->tells().Tell(cell, envelope);
+  OutputGate* const gate = ClosedGateOf(&turn);
+  if (gate == nullptr) return turn.worker->tells().Tell(cell, envelope);
+  HoldMessage(*gate, *cell, envelope);
+  return TellResult::kAccepted;
 }
 
 [[gnu::cold]] bool AskUninterrupted(Cell* cell, Envelope* envelope, void* slot, AskOptions options,
@@ -230,8 +235,8 @@ TellResult PostTell(Cell* cell, Envelope* envelope) {
   }
   envelope->sender_id = turn->cell_id;
   turn->effects.NoteAction();
-  if (!turn->headers.empty()) [[unlikely]] {
-    return TellWithHeaders(*turn, cell, envelope);
+  if (!turn->headers.empty() || ClosedGateOf(turn) != nullptr) [[unlikely]] {
+    return TellWithHeadersOrGate(*turn, cell, envelope);
   }
   return worker->tells().Tell(cell, envelope);
 }

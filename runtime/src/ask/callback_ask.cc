@@ -5,6 +5,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "ask/answer_wait.h"
+#include "cell/held_message.h"
 #include "cell/open_work.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/header_scope.h"
@@ -108,7 +109,7 @@ void CallbackAsk::Post(void* slot, Time deadline) {
     if (ended_.load(std::memory_order_seq_cst)) RetireTimer();
   }
   services.CountAskBegun();
-  cell_->Post(envelope);
+  PostOrHold(turn, *cell_, envelope);
 }
 
 // Ends an ask whose envelope was not posted, so that both sides of it belong to this object.

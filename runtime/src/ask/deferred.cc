@@ -6,6 +6,7 @@
 #include "cell/open_work.h"
 #include "messaging/envelope_extra.h"
 #include "messaging/handler_error.h"
+#include "messaging/held_reply.h"
 #include "quern/runtime/context.h"
 #include "trace/message_spans.h"
 #include "trace/tracer.h"
@@ -66,8 +67,15 @@ void DeferredReply::Finish(bool is_error) {
   if (Tracer::AnyRuns()) {
     EndDeferredSpan(cell_->services(), *envelope_, StatusInSlot(envelope_->ask().slot));
   }
-  FinishReply(envelope_);
-  EndDeferral(std::exchange(envelope_, nullptr));
+  Envelope* const ask = std::exchange(envelope_, nullptr);
+  OutputGate* gate = ClosedGateOf(CurrentScheduledTurn());
+  if (gate == nullptr) gate = static_cast<MailboxCell&>(*cell_).output_gate();
+  if (gate != nullptr && gate->closed()) {
+    HoldReply(*gate, ask, /*first_effect=*/0);
+  } else {
+    FinishReply(ask);
+    EndDeferral(ask);
+  }
   EndWork(std::move(cell_));
 }
 

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "cell/held_message.h"
 #include "cell/open_work.h"
 #include "memory/blocks.h"
 #include "messaging/envelope_extra.h"
@@ -65,7 +66,7 @@ void PendingReply::Start(Envelope* envelope, const AskOptions& options) {
   if (turn == nullptr && Tracer::AnyRuns()) BeginTrace(*services(), *target_, *envelope);
   if (HandlerEffects* effects = EffectsOfCaller(); effects != nullptr) effects->NoteStart();
   services()->CountAskBegun();
-  target_->Post(envelope);
+  PostOrHold(turn, *target_, envelope);
 }
 
 Status PendingReply::Prepare(Turn* turn, Envelope* envelope, const AskOptions& options) {

@@ -5,6 +5,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "quern/runtime/network_port.h"
+#include "scheduler/output_gate.h"
 
 namespace quern::internal {
 
@@ -19,6 +20,14 @@ CellPtr<Cell> Cell::Handler() { return {}; }
 
 Status Cell::StopAndWait(Duration) {
   return absl::FailedPreconditionError(absl::StrCat("stop ", Path(), " and wait: it is a grain"));
+}
+
+void PostStop(Cell& cell) {
+  OutputGate* const gate = ClosedGateOf(CurrentScheduledTurn());
+  if (gate == nullptr) return cell.RequestStop();
+  gate->Pass([held = CellPtr<Cell>::Share(&cell)](const Status& saved) {
+    if (saved.ok()) held->RequestStop();
+  });
 }
 
 void Cell::PostChain(MailboxNode* first, MailboxNode* last) {

@@ -6,6 +6,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "cell/actor_timers.h"
+#include "cell/held_message.h"
 #include "cell/mailbox_cell.h"
 #include "cell/refusals.h"
 #include "messaging/envelope_extra.h"
@@ -94,7 +95,7 @@ void CarryOut(Turn& turn, Envelope* envelope) {
     if (EnvelopeExtra* extra = FindExtra(*envelope); extra != nullptr) extra->credit = {};
     cell.stash()->Keep(cell.Detach(turn, envelope));
   } else if (disposition == Disposition::kForward) {
-    to->Post(cell.Detach(turn, envelope));
+    PostOrHold(&turn, *to, cell.Detach(turn, envelope));
   } else {
     RefuseUnhandled(cell, envelope);
   }

@@ -53,6 +53,9 @@ class MailboxCell : public MessageReceiver {
   // count. Always returns the same pointer. Thread-safe.
   virtual OpenWork* open_work() { return nullptr; }
 
+  // Returns the gate that holds what the cell sends, or null if it has never needed one. Thread-safe.
+  virtual OutputGate* output_gate() const { return nullptr; }
+
   // Returns true while a hook waits for the state store. Thread-safe.
   virtual bool in_store() const { return false; }
   // Returns true if `waiter` waits, itself or through its asks, for the end of this cell.

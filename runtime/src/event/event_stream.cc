@@ -4,6 +4,7 @@
 
 #include "event/event_hub.h"
 #include "scheduler/environment.h"
+#include "scheduler/output_gate.h"
 
 namespace quern {
 namespace internal {
@@ -59,6 +60,11 @@ StatusOr<EventSubscription> EventStream::Call(const internal::EventType& type,
 }
 
 void EventStream::Deliver(const internal::EventType& type, internal::AnyEvent event) {
+  if (internal::OutputGate* gate = internal::ClosedGateOf(internal::CurrentScheduledTurn())) {
+    return gate->Pass([this, &type, event = std::move(event)](const Status& saved) mutable {
+      if (saved.ok()) Deliver(type, std::move(event));
+    });
+  }
   if (!hub_->Deliver(type, event))
     environment_->NoteTwin("a subscription receives no events", type.name);
 }

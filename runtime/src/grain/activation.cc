@@ -105,7 +105,8 @@ Activation::Activation(ActivationOwner* owner, GrainServices* services, const Gr
   SetScheduler(*kind_->scheduler);
   if (options.reentrancy != Reentrancy::kOff || options.asks_in_flight_max != 0) {
     SetReentrancy(std::make_unique<ReentrancyState>(options.reentrancy, options.asks_in_flight_max,
-                                                    kTimerSignal | kEndSignal, park_));
+                                                    kTimerSignal | kEndSignal | kSaveFailedSignal,
+                                                    park_));
   }
 }
 
@@ -243,6 +244,7 @@ MailboxCell::TurnEnd Activation::RunMessages(Turn& turn, int clock_mask) {
 TurnResult Activation::OnSignals(Turn& turn, uint32_t bits) {
   const bool begins = state() == ActivationState::kActivating;
   if (begins && Activate(turn) == TurnResult::kStopped) return TurnResult::kStopped;
+  if ((bits & kSaveFailedSignal) != 0) return EndAlone(turn, object_.AwaitHeldSaves());
   if ((bits & (kEndSignal | kStopSignal)) != 0) return EndOnRequest(turn);
   if ((bits & kTimerSignal) != 0) {
     if (Status told = FireTimers(turn); !told.ok()) {
@@ -310,6 +312,7 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
     if (!tick) acceptance_.NoteHandled();
     return TurnResult::kContinue;
   }
+  turn.output = &object_.output();
   const bool plain = tick || for_state || kind_->options.filters.empty();
   void* const self = for_state ? object_.state() : object_.self();
   Failed why;
@@ -321,6 +324,10 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
     why = plain ? RunMessage(turn, envelope, thunk, self) : RunFiltered(turn, envelope, thunk);
     if (!tick) acceptance_.NoteHandled();
   }
+  if (OutputGate* gate = ClosedGateOf(&turn); gate != nullptr && gate->held() >= kHeldOutputsMax) {
+    (void)object_.AwaitHeldSaves();
+  }
+  turn.output = nullptr;
   if (!tick || kind_->options.ticks_keep_active) idleness_.NoteMessage(turn.worker->now());
   if (why != nullptr) LogFailure(*this, *why);
   if (!object_.state_lost().ok()) return EndAlone(turn, object_.state_lost());
@@ -406,6 +413,22 @@ TurnResult Activation::EndAlone(Turn& turn, Status why) {
   return TurnResult::kContinue;
 }
 
+void Activation::Deactivate(Turn& turn, Status* why) {
+  GrainHost& host = services().grain_host();
+  const bool waited_for = host.leaving_waits().AddQueued(*this);
+  const bool had_state = object_.state_lost().ok() && !abandoned();
+  if (Status saved = object_.AwaitHeldSaves(); had_state && !saved.ok()) *why = std::move(saved);
+  const Status ended = object_.Deactivate(turn, *why);
+  if (had_state && !object_.state_lost().ok()) {
+    host.last_saves().NoteFailed(id_, object_.state_lost());
+  }
+  if (waited_for) host.leaving_waits().Remove(*this);
+  if (!ended.ok()) {
+    services().logger().Log(LogLevel::kError, "OnDeactivate failed",
+                            {{"grain", id_}, {"error", ended.ToString()}});
+  }
+}
+
 // The order matters: first stop accepting messages, then end the grain, then hand back what is left
 // in the mailbox.
 TurnResult Activation::End(Turn& turn, Status why) {
@@ -417,20 +440,7 @@ TurnResult Activation::End(Turn& turn, Status why) {
   idleness_.StopWatching();
   turn.cancellable = false;  // so that OnDeactivate can still ask and save
   const auto now = [&] { return services().clock().Now(); };
-  if (end.was_active) {
-    LeavingWaits& waits = services().grain_host().leaving_waits();
-    const bool waited_for = waits.AddQueued(*this);
-    const bool had_state = object_.state_lost().ok() && !abandoned();
-    const Status ended = object_.Deactivate(turn, end.why);
-    if (had_state && !object_.state_lost().ok()) {
-      services().grain_host().last_saves().NoteFailed(id_, object_.state_lost());
-    }
-    if (waited_for) waits.Remove(*this);
-    if (!ended.ok()) {
-      services().logger().Log(LogLevel::kError, "OnDeactivate failed",
-                              {{"grain", id_}, {"error", ended.ToString()}});
-    }
-  }
+  if (end.was_active) Deactivate(turn, &end.why);
   object_.Destroy();
   if (ends_idle_.has_value()) services().grain_host().idle_ends().End(*this, *ends_idle_);
   if (end.was_active) {

@@ -97,6 +97,8 @@ class Activation final : public MailboxCell {
   // Accepts no more messages, begins no more handlers and refuses saves, while one of its handlers may
   // still run. Returns what the owner needs to replace it. Thread-safe.
   ActivationEnd Abandon();
+  // Ends the activation, because one of its HeldSaves has failed. Thread-safe.
+  void NoteSaveFailed() { Signal(kSaveFailedSignal); }
   bool abandoned() const { return abandoned_.load(std::memory_order_relaxed); }
 
   const GrainId& grain_id() const { return id_; }
@@ -126,6 +128,9 @@ class Activation final : public MailboxCell {
   // MailboxCell:
   ActorTimers* Timers(bool make) override;
   OpenWork* open_work() override { return &idleness_.open_work(); }
+  OutputGate* output_gate() const override {
+    return object_.output().load(std::memory_order_acquire);
+  }
   bool in_store() const override { return object_.in_store(); }
   GrainServices& services() const override { return static_cast<GrainServices&>(environment()); }
   // Senders do not check their asks: they count a message as accepted before they read the gate.
@@ -157,6 +162,7 @@ class Activation final : public MailboxCell {
   // that moment is routed again, like every message for an ending activation.
   static constexpr uint32_t kIdleSignal = kOwnSignals << 2;
   static constexpr uint32_t kMoveSignal = kOwnSignals << 3;
+  static constexpr uint32_t kSaveFailedSignal = kOwnSignals << 4;
 
   ~Activation() override;
   void Dispose() noexcept override;
@@ -177,6 +183,8 @@ class Activation final : public MailboxCell {
   // Ends an idle activation, unless IdleEnds makes it wait.
   TurnResult EndIdle(Turn& turn);
   TurnResult End(Turn& turn, Status why);
+  // Waits for the last saves of the handlers, and runs OnDeactivate. A failed save replaces `*why`.
+  void Deactivate(Turn& turn, Status* why);
 
   ActivationOwner* const owner_;
   const GrainKind* const kind_;

@@ -174,6 +174,20 @@ ActorTimers* GrainObject::Timers(bool make) {
   return timers_.get();
 }
 
+HeldSaves& GrainObject::MakeHeldSaves() {
+  if (held_saves_ == nullptr) {
+    held_saves_ = std::make_unique<HeldSaves>(activation_);
+    output_.store(&held_saves_->gate(), std::memory_order_release);
+  }
+  return *held_saves_;
+}
+
+Status GrainObject::AwaitHeldSaves() {
+  if (held_saves_ == nullptr) return state_lost_;
+  if (const Status saved = held_saves_->gate().Await(); !saved.ok()) LoseState(saved);
+  return state_lost_;
+}
+
 void GrainObject::LoseState(const Status& why) {
   if (state_lost_.ok()) state_lost_ = why;
   const Turn* turn = CurrentTurn();

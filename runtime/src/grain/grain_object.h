@@ -7,7 +7,7 @@
 //   object.Deactivate(turn, why);                      // OnDeactivate
 //   object.Destroy();
 //
-// May be used only on the activation's turns, except for in_store(), which is thread-safe.
+// May be used only on the activation's turns, except for in_store() and output(), which are thread-safe.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_GRAIN_OBJECT_H_
 #define QUERN_RUNTIME_SRC_GRAIN_GRAIN_OBJECT_H_
@@ -16,6 +16,7 @@
 #include <memory>
 
 #include "cell/actor_timers.h"
+#include "grain/held_saves.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/grain.h"
 #include "quern/runtime/status.h"
@@ -56,6 +57,12 @@ class GrainObject {
   void LoseState(const Status& why);
   const Status& state_lost() const { return state_lost_; }
 
+  // Returns the saves for which handlers do not wait. The first call creates them, with their gate.
+  HeldSaves& MakeHeldSaves();
+  const std::atomic<OutputGate*>& output() const { return output_; }
+  // Waits for these saves, and loses the state if one has failed. Returns state_lost(). Suspends.
+  Status AwaitHeldSaves();
+
   // Notes whether the object is waiting for its state store, for diagnostics and for an EndPacer.
   void NoteInStore(bool in_store) { in_store_.store(in_store, std::memory_order_relaxed); }
   bool in_store() const { return in_store_.load(std::memory_order_relaxed); }
@@ -72,6 +79,8 @@ class GrainObject {
   Activation& activation_;
   GrainInstance instance_;
   std::unique_ptr<ActorTimers> timers_;
+  std::unique_ptr<HeldSaves> held_saves_;
+  std::atomic<OutputGate*> output_{nullptr};  // the gate of `held_saves_`
   Status state_lost_;
   bool refused_ = false;
   std::atomic<bool> in_store_{false};

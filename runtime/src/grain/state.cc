@@ -10,6 +10,8 @@
 
 #include "codec/own_layout.h"
 #include "grain/activation.h"
+#include "grain/held_saves.h"
+#include "grain/record_write.h"
 #include "grain/store_call.h"
 #include "quern/runtime/grain.h"
 #include "quern/runtime/internal/cause.h"
@@ -23,17 +25,6 @@ namespace {
 constexpr char kCleared[] = "quern.cleared";
 
 uint64_t ClearedMarkOf(std::string_view data) { return uint64_t{ChecksumOfValue(data)} + 1; }
-
-// A home moves without waiting for a handler that outlasts its lease, and takes along the mirrored
-// state as it is by then. A write is part of that for certain only if the lease is still valid after it.
-Status CheckMirroredInTime(const Activation& activation, const StateClaim& written) {
-  const bool mirrored = written.epoch.home_term != 0 &&
-                        activation.kind().options.placement.home_state == HomeState::kMirrored;
-  if (!mirrored || activation.MayServe()) return absl::OkStatus();
-  return absl::DeadlineExceededError(
-      "save " + written.id.ToString() +
-      ": the lease has ended, so its home may have moved without this write");
-}
 
 // Keeps further handlers of a reentrant grain from beginning while it lives. A handler that has
 // waited for an answer has left the mailbox to another turn, so suspending it does not do that.
@@ -51,50 +42,6 @@ class MailboxHold {
   MailboxCell& cell_;
   const bool holds_;
 };
-
-// The part of a snapshot that its marks take. The value does not show it, so the error of a state
-// that is too large names it.
-class MarksShare {
- public:
-  explicit MarksShare(const std::optional<StateSnapshot>& snapshot) {
-    if (!snapshot.has_value()) return;
-    count_ = snapshot->marks.size();
-    for (const auto& [source, sequence] : snapshot->marks) bytes_ += source.size() + kMarkBytes;
-  }
-
-  // Returns the error of a store, with this share if it may be the cause.
-  Status AddTo(const Status& error) const {
-    if (!absl::IsInvalidArgument(error) || bytes_ < kNotableBytes) return error;
-    return Reworded(error, absl::StrCat(error.message(), "; its ", count_, " marks take about ",
-                                        bytes_, " bytes, and set_mark(source, 0) removes one"));
-  }
-
- private:
-  static constexpr size_t kMarkBytes = 16;  // of an encoded mark, without its source
-  static constexpr size_t kNotableBytes = 1024;
-
-  size_t count_ = 0;
-  size_t bytes_ = 0;
-};
-
-// Saves the snapshot, or clears the record if there is none. Suspends.
-StatusOr<StateClaim> WriteRecord(Activation& activation, const StateClaim& claim,
-                                 std::optional<StateSnapshot> snapshot) {
-  if (activation.abandoned()) return activation.FencedError("save " + claim.id.ToString());
-  StateStore& store = *activation.kind().state_store;
-  const Duration timeout = activation.kind().options.state_timeout;
-  const MarksShare marks(snapshot);
-  StatusOr<StateClaim> written = AwaitStore<StateClaim>(activation, timeout, [&](auto done) {
-    if (snapshot.has_value()) {
-      store.Save(claim, *std::move(snapshot), timeout, std::move(done));
-    } else {
-      store.Clear(claim, timeout, std::move(done));
-    }
-  });
-  if (!written.ok()) return marks.AddTo(written.status());
-  if (Status in_time = CheckMirroredInTime(activation, *written); !in_time.ok()) return in_time;
-  return written;
-}
 
 }  // namespace
 
@@ -218,7 +165,7 @@ StatusOr<bool> StateBase::AddLayout() {
   const MailboxHold hold(*activation_);
   const FiberMutexLock lock(writing_);
   GrainObject& object = activation_->object();
-  if (!object.state_lost().ok()) return object.state_lost();
+  if (Status saved = object.AwaitHeldSaves(); !saved.ok()) return saved;
   if (!exists_) return false;
   const GrainKind& kind = activation_->kind();
   const Duration timeout = kind.options.state_timeout;
@@ -240,9 +187,15 @@ StatusOr<bool> StateBase::AddLayout() {
 
 Status StateBase::Save() { return Write(Operation::kSave); }
 
+Status StateBase::SaveSoon() { return Write(Operation::kSave, /*waits=*/false); }
+
+Status StateBase::AwaitSaved() {
+  return activation_ == nullptr ? Status() : activation_->object().AwaitHeldSaves();
+}
+
 Status StateBase::Clear() { return Write(Operation::kClear); }
 
-Status StateBase::Write(Operation operation) {
+Status StateBase::Write(Operation operation, bool waits) {
   if (in_system_ && activation_ == nullptr) {
     return absl::FailedPreconditionError(
         "the state cannot be written before OnActivate, because it has not been claimed yet");
@@ -280,6 +233,13 @@ Status StateBase::Write(Operation operation) {
   };
   if (!object.state_lost().ok()) return fail(object.state_lost());
   if (!encoded.ok()) return fail(CannotStore("its state", encoded));
+  // OnActivate and OnDeactivate wait, because their outcome decides what becomes of the activation.
+  if (Turn* const turn = CurrentTurn(); !waits && turn != nullptr && turn->output != nullptr) {
+    object.MakeHeldSaves().Add(*turn, *std::move(snapshot), &claim_);
+    Settle(operation);
+    return absl::OkStatus();
+  }
+  if (Status earlier = object.AwaitHeldSaves(); !earlier.ok()) return earlier;
   StatusOr<StateClaim> written = WriteRecord(*activation_, claim_, std::move(snapshot));
   if (!written.ok()) return fail(written.status());
   if (HandlerEffects* effects = EffectsOfCaller(); effects != nullptr) effects->NoteAction();

@@ -8,6 +8,7 @@
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
 #include "messaging/handler_error.h"
+#include "messaging/held_reply.h"
 #include "messaging/route_load.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/cause.h"
@@ -90,6 +91,17 @@ void LeaveToDeferred(Envelope* envelope) {
   if ((old & (Envelope::kDeferred | Envelope::kClaimed)) == 0 && ClaimDeferred(envelope)) {
     AnswerError(envelope, absl::AbortedError(kNoAnswer));
   }
+}
+
+// Holds the reply of the handler that runs on `turn`. Returns false for any other one.
+[[gnu::noinline]] bool HoldOwnReply(const ScheduledTurn& turn, OutputGate& gate, Envelope* ask) {
+  const bool deferred = (ask->ask_state.load(std::memory_order_relaxed) & Envelope::kDeferred) != 0;
+  if (ask != turn.envelope || deferred || ask->ask().completion->StandsIn()) return false;
+  const uint64_t first_effect = (ask->flags & Envelope::kActed) != 0 ? 0
+                                : turn.effects.any()                 ? turn.first_held_save
+                                                                     : UINT64_MAX;
+  HoldReply(gate, ask, first_effect);
+  return true;
 }
 
 Envelope* MakeIn(void* memory, const Signature& signature, uint16_t index_hint,
@@ -178,6 +190,12 @@ const Status& StatusInSlot(const void* slot) {
   return *static_cast<const Status*>(slot);
 }
 
+void FinishReply(Envelope* envelope) {
+  const ScheduledTurn* const turn = CurrentScheduledTurn();
+  OutputGate* const gate = ClosedGateOf(turn);
+  if (gate == nullptr || !HoldOwnReply(*turn, *gate, envelope)) envelope->ask().completion->Done();
+}
+
 bool FailAsk(Envelope* envelope, Status why) {
   if (!envelope->is_ask() || !ClaimReply(envelope)) return false;
   AnswerError(envelope, std::move(why));
@@ -224,8 +242,13 @@ void ReleaseAsker(Envelope* envelope) {
 }
 
 bool AbandonAsk(Envelope* envelope) {
-  return ClaimUnless(envelope, Envelope::kClaimed,
-                     Envelope::kClaimed | Envelope::kAskerGone | Envelope::kGivenUp);
+  constexpr uint32_t kGone = Envelope::kClaimed | Envelope::kAskerGone | Envelope::kGivenUp;
+  if (ClaimUnless(envelope, Envelope::kClaimed, kGone)) return true;
+  if (!TakeHeldReply(envelope)) return false;
+  envelope->signature->destroy_slot(envelope->ask().slot);
+  envelope->ask_state.fetch_or(Envelope::kGivenUp, std::memory_order_relaxed);
+  ReleaseAsker(envelope);
+  return true;
 }
 
 bool ClaimDeferred(Envelope* envelope) {

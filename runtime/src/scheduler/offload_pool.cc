@@ -11,6 +11,7 @@
 #include "quern/runtime/outside_work.h"
 #include "scheduler/admission.h"
 #include "scheduler/environment.h"
+#include "scheduler/output_gate.h"
 #include "scheduler/own_thread.h"
 #include "scheduler/runnable.h"
 #include "scheduler/scheduler.h"
@@ -41,6 +42,7 @@ constinit thread_local const ScheduledTurn* OffloadPool::offloader_ = nullptr;
 Status RunOffloaded(const std::function<void()>& body) {
   Worker* worker = Worker::Current();
   if (worker == nullptr) return RunHere(body);
+  if (Status saved = AwaitOutputGate(); !saved.ok()) return saved;
   return worker->scheduler().environment().schedulers().offload_pool().Run(body);
 }
 

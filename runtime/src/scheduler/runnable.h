@@ -27,6 +27,7 @@
 namespace quern::internal {
 
 class Environment;
+class OutputGate;
 class Runnable;
 class Scheduler;
 class Waiter;
@@ -48,6 +49,11 @@ struct ScheduledTurn {
   uint8_t ignored = 0;             // waits that were refused since it was cancelled (Waiter)
   mutable HandlerEffects effects;  // valid while `envelope` is an ask
   Headers headers;                 // of what it sends: those of its message, as it has changed them
+  // Where the gate of a grain is once it has one, while a handler runs. Null on other turns.
+  const std::atomic<OutputGate*>* output = nullptr;
+  // The number of a save at that gate, before which the handler has had no effect; 0 if none is known.
+  // The number of an earlier handler does no harm: all later effects wait for that save.
+  uint64_t first_held_save = 0;
 };
 
 // Returns the running turn, or null on a plain thread and on a worker outside of a turn.

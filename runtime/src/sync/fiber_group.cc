@@ -84,6 +84,7 @@ void FiberGroup::Go(std::function<void()> fn) {
   turn->in_group = true;
   turn->piped = owner.piped;
   turn->headers = owner.headers;
+  turn->output = owner.output;
   // No fiber knows what the others have done.
   turn->effects.NoteAction();
   owner.effects.NoteAction();

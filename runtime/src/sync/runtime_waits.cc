@@ -4,6 +4,7 @@
 #include <new>
 
 #include "scheduler/environment.h"
+#include "scheduler/output_gate.h"
 #include "scheduler/scheduler.h"
 #include "scheduler/step_driver.h"
 #include "scheduler/waiter.h"
@@ -42,11 +43,13 @@ constexpr RuntimeWaits Table(bool on_fiber) {
               },
           .wake = [](WaiterMemory& memory) { WaiterIn(memory).Wake(); },
           .destroy = [](WaiterMemory& memory) { std::destroy_at(&WaiterIn(memory)); },
-          .note_effect =
+          .begin_effect =
               [] {
                 const ScheduledTurn* const turn = CurrentScheduledTurn();
                 if (turn != nullptr) turn->effects.NoteAction();
-              }};
+                return AwaitOutputGate();
+              },
+          .await_saves = &AwaitOutputGate};
 }
 
 constexpr RuntimeWaits kOnFiber = Table(/*on_fiber=*/true);

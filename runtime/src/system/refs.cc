@@ -14,15 +14,25 @@
 #include "network/router_call.h"
 #include "quern/named_actors.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/internal/spawn.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
 #include "routing/router_cell.h"
+#include "scheduler/output_gate.h"
 #include "system/actor_refs.h"
 #include "system/system_core.h"
 
 namespace quern::internal {
 namespace {
+
+// A helper of Quern shows nothing of a grain's state, and may be spawned under a lock.
+Status AwaitSavesBefore(const SpawnRequest& request) {
+  if (ClosedGateOf(CurrentScheduledTurn()) == nullptr) return absl::OkStatus();
+  const Extensions* const marks =
+      request.options == nullptr ? nullptr : request.options->dependencies.get();
+  return marks != nullptr && marks->Find<HelperActor>() != nullptr ? Status() : AwaitOutputGate();
+}
 
 // Returns the cell for a Ref with the `wanted` messages to an actor that was found. That is the
 // actor itself or, if the actor only gives a router its place in the tree, the router.
@@ -84,6 +94,7 @@ StatusOr<CellPtr<Cell>> SpawnActor(SystemCore* core, Cell* parent, const SpawnRe
   if (core->stopped()) {
     return core->Refused(StopError("spawn: the system has stopped"));
   }
+  if (Status saved = AwaitSavesBefore(request); !saved.ok()) return saved;
   // Actors spawned by a grain are children of the root, because activations have no children.
   auto* actor = AsActor(parent);
   if (actor != nullptr && actor->stopping()) {

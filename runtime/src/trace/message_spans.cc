@@ -51,6 +51,8 @@ class HandlerSpan final : public OpenSpan, private Completion {
   bool ReadsCauses() const override { return asker_->ReadsCauses(); }
   bool MarksHandlerErrors() const override { return asker_->MarksHandlerErrors(); }
 
+  bool StandsIn() const override { return true; }
+
   void Done() override {
     SetStatus(StatusInSlot(envelope_.ask().slot));
     LeaveAsk();

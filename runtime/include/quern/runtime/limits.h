@@ -74,6 +74,8 @@ inline constexpr int kStatelessWorkersMax = 1024;  // per identity
 inline constexpr size_t kGrainPageDefault = 1000;  // of System::ListGrains
 inline constexpr size_t kGrainPageMax = 10'000;
 inline constexpr Duration kStateTimeoutDefault = std::chrono::seconds(5);
+// With so many replies and messages waiting for its saves, a grain takes no further message.
+inline constexpr size_t kHeldOutputsMax = 4096;
 inline constexpr int kActivateTriesDefault = 1;  // the next call tries again anyway
 inline constexpr int kActivateTriesMax = 100;
 inline constexpr Duration kActivateTimeoutDefault = std::chrono::seconds(10);

@@ -164,7 +164,7 @@ class Ref {
   // handler ends, and queued messages become dead letters. No effect on a grain. Thread-safe. If
   // the actor is on another node that cannot be reached, the log says so.
   void Stop() const {
-    if (cell_) cell_->RequestStop();
+    if (cell_) internal::PostStop(*cell_);
   }
 
   // Stops the actor and waits until it and its children have been destroyed: its name is free, and

@@ -51,6 +51,13 @@
 // being written. If that write fails, the messages of all waiting handlers are answered with the
 // failure, too.
 //
+// A busy grain, or one far from its store, calls SaveSoon(), ReplyWhenSaved() or UpdateSoon(). These do
+// not wait: further handlers run, and their changes share the next write. Until the write that covers
+// what a handler has seen is confirmed, the runtime holds its reply, tells, asks and events. Its
+// spawns, Offload() and sends to channels, topics, producers and pools suspend until then. If a write
+// fails, the callers of all these handlers get its error, and their tells are dead letters. Call
+// AwaitSaved() before any other effect, such as on shared memory, a lock or a socket.
+//
 // A grain has one State. Owner only: from the grain's own handlers. In a grain that was constructed
 // outside a System, as in a unit test, Save and Clear succeed and store nothing.
 
@@ -110,6 +117,15 @@ class StateBase {
   // Writes the value and the marks in one compare-and-set. FAILED_PRECONDITION in the grain's
   // constructor, where nothing is claimed yet; other codes as above. Suspends.
   Status Save();
+
+  // Like Save(), but returns before the write, which fails as described above. It encodes the value at
+  // once, so later changes need a save of their own. In OnActivate and OnDeactivate it is Save().
+  // Suspends while a Save() or Clear() of another fiber is under way.
+  Status SaveSoon();
+
+  // Waits until the earlier calls of SaveSoon() are stored; not at all if they are. Fails as Save()
+  // does. Suspends.
+  Status AwaitSaved();
 
   // Deletes the stored value and leaves a tombstone with the epoch, until the activation has ended. The
   // value becomes T{} and the marks of set_mark() are gone at once, even if the write fails. A field of
@@ -211,7 +227,7 @@ class StateBase {
   enum class Operation : uint8_t { kSave, kClear, kClearExceptMarks };
 
   // Writes run one at a time; a second one waits. Suspends.
-  Status Write(Operation operation);
+  Status Write(Operation operation, bool waits = true);
   // Notes the result of a successful write in the fields below.
   void Settle(Operation operation);
 
@@ -265,6 +281,17 @@ class State : public internal::StateBase {
   template <typename R>
   StatusOr<R> SaveThen(R reply) {
     if (Status saved = Save(); !saved.ok()) return saved;
+    return reply;
+  }
+
+  // Like Update() and SaveThen(), with SaveSoon() in place of Save().
+  template <typename F>
+  auto UpdateSoon(F&& change) {
+    return RunUpdate(value_, change, [this] { return SaveSoon(); });
+  }
+  template <typename R>
+  StatusOr<R> ReplyWhenSaved(R reply) {
+    if (Status begun = SaveSoon(); !begun.ok()) return begun;
     return reply;
   }
 

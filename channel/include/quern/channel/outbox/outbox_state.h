@@ -53,7 +53,7 @@ class OutboxState : public internal::WakeableState {
 
   void Stage(const internal::Cell* receiver, std::string type, std::string bytes,
              const Status& encoded);
-  Status Write(bool has_value);
+  Status Write(bool has_value, bool waits = true);
   size_t DiscardFor(const GrainId& receiver);
   void SetParkAfter(Duration time);
   OutboxStats Stats() const;
@@ -80,7 +80,7 @@ class OutboxState : public internal::WakeableState {
 
   StatusOr<bool> OnWake(const internal::WakeState& wake) final;
 
-  Status WriteRecord();
+  Status WriteRecord(bool waits = true);
 
   const uint32_t value_version_;
   const std::unique_ptr<Parts> parts_;

@@ -142,6 +142,8 @@ std::strong_ordering CompareProxies(const Cell& a, const Cell& b);
 
 // Sends a tell (src/ask/ask.cc). `cell` may be null: an empty Ref.
 TellResult PostTell(Cell* cell, Envelope* envelope);
+// Calls RequestStop(), at once or after the saves that the calling grain has begun.
+void PostStop(Cell& cell);
 // Sends an ask and waits for the reply. Returns true if the reply is in `slot`; else `*status` is
 // the error. `cell` may be null. Suspends; blocks a thread that is not a worker.
 bool AskAndWait(Cell* cell, Envelope* envelope, void* slot, const AskOptions& options,

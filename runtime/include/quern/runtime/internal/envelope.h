@@ -43,6 +43,8 @@ class Completion {
   virtual bool ReadsCauses() const = 0;
   // Returns true if an error keeps the cause kFromHandler. Precedes Done().
   virtual bool MarksHandlerErrors() const { return false; }
+  // Returns true if Done() only looks at the reply, and calls FinishReply() again for the real asker.
+  virtual bool StandsIn() const { return false; }
 
  protected:
   ~Completion() = default;
@@ -101,6 +103,7 @@ class Envelope : public MailboxNode {
   static constexpr uint32_t kAside = 32;       // put aside by its handler; ignore what that returns
   static constexpr uint32_t kGivenUp = 64;     // the asker gave up without an answer
   static constexpr uint32_t kEffects = 128;    // with kDeferred: the handler has had effects
+  static constexpr uint32_t kHeld = 256;       // the reply is in the slot, and waits for a save
 
   // Creates a wake-up marker, which carries no message and only causes a turn.
   explicit Envelope(uint8_t block_class) : size_class(block_class) {}
@@ -151,7 +154,8 @@ inline bool ClaimReply(Envelope* e) {
   return e->ask_state.compare_exchange_strong(open, Envelope::kClaimed, std::memory_order_acquire,
                                               std::memory_order_relaxed);
 }
-inline void FinishReply(Envelope* e) { e->ask().completion->Done(); }
+// Hands the reply to the asker, at once or after the saves that the calling grain has begun.
+void FinishReply(Envelope* envelope);
 
 // Adapts the error that the calling handler has put into the slot, before FinishReply(). Out of line,
 // so that each handler has only this call.

@@ -10,6 +10,7 @@
 #include <cstdint>
 
 #include "quern/runtime/clock.h"
+#include "quern/runtime/status.h"
 
 namespace quern::internal {
 
@@ -28,7 +29,10 @@ struct RuntimeWaits {
   void (*wake)(WaiterMemory& waiter);
   void (*destroy)(WaiterMemory& waiter);
   // Notes that the calling handler sends something, so its caller no longer gets UNAVAILABLE.
-  void (*note_effect)();
+  // Then does what `await_saves` does.
+  Status (*begin_effect)();
+  // Waits for the saves that the calling grain has begun (State::SaveSoon), and returns their failure.
+  Status (*await_saves)();
 };
 
 // Returns the table on a worker and on the thread that drives a StepSystem, and null elsewhere.

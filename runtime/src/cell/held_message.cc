@@ -1,0 +1,23 @@
+#include "cell/held_message.h"
+
+#include <string>
+
+#include "cell/dead_letters.h"
+#include "cell/services.h"
+#include "messaging/handler_error.h"
+
+namespace quern::internal {
+
+void HoldMessage(OutputGate& gate, Cell& to, Envelope* envelope) {
+  gate.Pass([to = CellPtr<Cell>::Share(&to), envelope](const Status& saved) {
+    if (saved.ok()) return void(to->Post(envelope));
+    if (!envelope->is_ask()) {
+      to->services().dead_letters().Add(
+          *envelope, DeadLetterReason::kFailed, to->Path(),
+          "it was not sent, because a save of its sender has failed: " + saved.ToString());
+    }
+    DropEnvelope(envelope, AfterEffects(saved));
+  });
+}
+
+}  // namespace quern::internal
