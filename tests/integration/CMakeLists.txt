@@ -20,6 +20,10 @@ quern_cc_binary(NAME quern_loss_node SRCS loss_node.cc DEPS quern::node UNOPTIMI
 quern_cc_binary(NAME quern_datacenter_node SRCS datacenter_node.cc DEPS quern::node UNOPTIMISED)
 quern_cc_binary(NAME quern_lock_node SRCS lock_node.cc DEPS quern::node UNOPTIMISED)
 quern_cc_binary(NAME quern_owner_node SRCS owner_node.cc DEPS quern::node UNOPTIMISED)
+if(TARGET quern_local_postgres)
+  quern_cc_binary(NAME quern_postgres_pair SRCS postgres_pair.cc DEPS quern::postgres_state_store quern::local_postgres quern::runtime PkgConfig::QUERN_PQ
+                  UNOPTIMISED)
+endif()
 
 add_test(NAME faults.history COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/history_test.py)
 set_tests_properties(faults.history PROPERTIES LABELS unit TIMEOUT 60)

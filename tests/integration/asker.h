@@ -37,15 +37,17 @@ class Asker {
     // One in so many asks is an Add. A Read reaches no store, so only a lease can fence it.
     int asks_per_add = 1;
     Duration timeout = std::chrono::seconds(2);
+    int threads = 4;
+    int asks_in_a_row = 1;  // of one grain, so that they meet there
   };
 
   Asker(ClusterNode& node, const Settings& settings)
       : node_(node), settings_(settings), next_id_(settings.first_id), history_(settings.history) {
-    for (int i = 0; i < kThreads; ++i) {
+    for (int i = 0; i < settings_.threads; ++i) {
       threads_.emplace_back([this] {
         for (; !stopping_; Pause()) {
           const uint64_t turn = ++turn_;
-          Ask(static_cast<int>(turn % kGrains),
+          Ask(static_cast<int>(turn / settings_.asks_in_a_row % kGrains),
               (turn + turn / kGrains) % settings_.asks_per_add == 0);
         }
       });
@@ -75,8 +77,6 @@ class Asker {
   }
 
  private:
-  static constexpr int kThreads = 4;
-
   Ref<CounterApi> Grain(int grain) { return node_.Grain<CounterApi>("g" + std::to_string(grain)); }
 
   static int64_t Now() {

@@ -46,8 +46,9 @@ def free_port_pairs(count: int) -> list[int]:
 class WholeCluster:
     """Three nodes that host counters, and a fourth one that asks them."""
 
-    def __init__(self, stage: Stage, control_plane: str, *variables: str) -> None:
+    def __init__(self, stage: Stage, control_plane: str, *variables: str, arguments: tuple[str, ...] = ()) -> None:
         self.stage = stage
+        self._arguments = arguments
         self.nodes: dict[str, Process] = {}
         self._variables = [f"QUERN_CONTROL_PLANE={control_plane}", f"QUERN_JOIN_TIMEOUT={PATIENCE:.0f}s", "QUERN_WORKERS=2",
                            *variables]
@@ -55,7 +56,7 @@ class WholeCluster:
     def launch(self, name: str, *variables: str, arguments: tuple[str, ...] = ()) -> Process:
         program = os.fspath(pathlib.Path(self.stage.program).with_name("quern_whole_node"))
         environment = ["env", *self._variables, f"QUERN_NODE={name}", f"QUERN_DATA={self.stage.folder / name}", *variables]
-        return self.stage.role("node", name, *arguments, before=environment, program=program)
+        return self.stage.role("node", name, *self._arguments, *arguments, before=environment, program=program)
 
     def start(self, *names: str) -> None:
         begin = time.monotonic()

@@ -4,10 +4,14 @@
 //   quern_whole_node history=FILE   hosts nothing, asks the counters all the time, and follows the
 //                                   commands check, work and end as client.cc does
 //
-// Either prints "refused STATUS" if it cannot start.
+// With saves=held the counters do not wait for their saves, and with bursts=yes many asks and reads meet
+// at one grain. Either prints "refused STATUS" if it cannot start.
 
+#include <algorithm>
+#include <chrono>
 #include <iostream>
 #include <string>
+#include <utility>
 
 #include "asker.h"
 #include "counter.h"
@@ -17,8 +21,27 @@
 namespace quern::faults {
 namespace {
 
-void FollowCommands(ClusterNode& node, const std::string& history) {
-  Asker asker(node, {.history = history});
+struct HeldCounter : Grain<CounterApi> {
+  explicit HeldCounter(std::string its_node) : node(std::move(its_node)) {}
+
+  StatusOr<Answer> On(const Add& m) {
+    ids->append(std::to_string(m.id) + " ");
+    return ids.ReplyWhenSaved(On(Read{}));
+  }
+  Answer On(const Read&) { return {std::ranges::count(*ids, ' '), node, epoch().ToString()}; }
+  std::string On(const Dump&) { return *ids; }
+
+  const std::string node;
+  State<std::string> ids{this};
+};
+
+void FollowCommands(ClusterNode& node, const std::string& history, bool bursts) {
+  Asker asker(node, bursts ? Asker::Settings{.history = history,
+                                             .asks_per_add = 2,
+                                             .timeout = std::chrono::seconds(10),
+                                             .threads = 24,
+                                             .asks_in_a_row = 24}
+                           : Asker::Settings{.history = history});
   for (std::string line; std::getline(std::cin, line) && line != "end";) {
     if (line == "check") {
       asker.AwaitAll();
@@ -35,14 +58,17 @@ void FollowCommands(ClusterNode& node, const std::string& history) {
 int Run(const Options& arguments) {
   const std::string history = arguments.Text("history");
   StatusOr<ClusterNodeOptions> options = ClusterNode::FromEnvironment({.cluster = "faults"});
-  if (options.ok() && history.empty()) options->kinds = {KindOf<Counter>({}, options->node)};
+  if (options.ok() && history.empty()) {
+    options->kinds = {arguments.Text("saves") == "held" ? KindOf<HeldCounter>({}, options->node)
+                                                        : KindOf<Counter>({}, options->node)};
+  }
   const auto node = options.ok() ? ClusterNode::Start(*options) : options.status();
   if (!node.ok()) {
     std::cout << "refused " << node.status() << std::endl;
     return 1;
   }
   std::cout << "joined" << std::endl;
-  if (!history.empty()) FollowCommands(**node, history);
+  if (!history.empty()) FollowCommands(**node, history, arguments.Text("bursts") == "yes");
   const Status left = history.empty() ? (*node)->RunUntilSignal() : (*node)->Stop();
   std::cout << "left " << left << std::endl;
   return left.ok() ? 0 : 1;
