@@ -53,6 +53,14 @@ bench_compile() {
     fail "bench --compile" "a program costs more than its target" "the same command again on a quiet machine"
 }
 
+# Saves on other runtimes; needs no build. The script installs what comes from npm and Maven.
+bench_saves_peers() {
+  if [[ " $* " != *" --help "* && " $* " != *" -h "* ]] || ! command -v python3 >/dev/null; then
+    install_packages test  # the group with PostgreSQL
+  fi
+  PYTHONPATH=bench/suite exec python3 -B bench/saves/peers/measure_peers.py "$@"
+}
+
 # build_commit COMMIT TARGET..: builds another commit in build/against/COMMIT, a worktree of its own
 build_commit() {
   local folder=build/against/$1
@@ -119,6 +127,8 @@ cmd_bench() {
       if [[ -x $kCurrentNatsServer ]]; then export QUERN_NATS_SERVER=${QUERN_NATS_SERVER:-$PWD/$kCurrentNatsServer}; fi
     fi
     run_program "$group" "$program" "${@:2}"
+  elif [[ ${1:-} == saves-peers ]]; then
+    bench_saves_peers "${@:2}"
   elif [[ ${1:-} == --compile ]]; then
     bench_compile "${@:2}"
   else

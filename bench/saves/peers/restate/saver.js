@@ -1,0 +1,28 @@
+// A virtual object that counts its calls, and saves the count in 500 bytes. The argument is the port.
+
+import http2 from "node:http2";
+import * as restate from "@restatedev/restate-sdk";
+
+const kSavedBytes = 500;
+
+// The SDK calls this function of Node.js 22, and Debian has older versions.
+Promise.withResolvers ??= () => {
+  const resolvers = {};
+  resolvers.promise = new Promise((resolve, reject) => Object.assign(resolvers, { resolve, reject }));
+  return resolvers;
+};
+
+const saver = restate.object({
+  name: "saver",
+  handlers: {
+    save: async (context) => {
+      const saved = await context.get("bytes", restate.serde.binary);
+      const count = (saved === null ? 0 : parseInt(Buffer.from(saved).toString(), 10)) + 1;
+      context.set("bytes", Buffer.from(String(count).padEnd(kSavedBytes, "x")), restate.serde.binary);
+      return count;
+    },
+  },
+});
+
+// restate.serve() would listen on every interface.
+http2.createServer(restate.createEndpointHandler({ services: [saver] })).listen(Number(process.argv[2]), "127.0.0.1");
