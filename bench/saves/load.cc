@@ -23,18 +23,20 @@ namespace {
 using namespace std::chrono_literals;
 
 struct Saver : Grain<SaverApi> {
+  explicit Saver(bool is_held) : held(is_held) {}
   StatusOr<int64_t> On(const int64_t& n) {
     *bytes = std::to_string(n);
     bytes->resize(kSavedBytes, 'x');
     if (key().starts_with("new")) DeactivateSoon();
-    return bytes.SaveThen(n);
+    return held ? bytes.ReplyWhenSaved(n) : bytes.SaveThen(n);
   }
+  const bool held;
   State<std::string> bytes{this};
 };
 
 // The callers take the grains in turn.
 struct Calls {
-  int grains;
+  SaveLoad load;
   std::atomic<int64_t>* next;
   Time until;
   int64_t last = INT64_MAX;
@@ -43,13 +45,15 @@ using Latencies = std::vector<Duration>;  // negative for a failure
 
 struct Caller : Actor<Protocol<Latencies(Calls)>> {
   Latencies On(const Calls& calls, Context& context) const {
+    const SaveLoad& load = calls.load;
     Latencies latencies;
     for (Time began = SystemClock().Now(); began < calls.until;) {
       const int64_t n = calls.next->fetch_add(1, std::memory_order_relaxed);
       if (n > calls.last) break;
       const std::string key =
-          calls.grains == 0 ? absl::StrCat("new", n) : absl::StrCat(n % calls.grains);
-      const bool is_saved = context.Grain<SaverApi>(key).Ask(n, 30s).ok();
+          load.grains == 0 ? absl::StrCat("new", n) : absl::StrCat(n % load.grains * load.stride);
+      const bool is_saved =
+          context.Grain<SaverApi>(key, load.held ? "held" : "saver").Ask(n, 30s).ok();
       const Time ended = SystemClock().Now();
       latencies.push_back(is_saved ? ended - began : Duration(-1));
       began = ended;
@@ -83,7 +87,14 @@ Latencies CallAll(const std::vector<Ref<Protocol<Latencies(Calls)>>>& callers, c
 
 }  // namespace
 
-HostedKind SavingKind() { return KindOf<Saver>(); }
+ClusterNodeOptions NodeOptions(const std::string& cluster) {
+  ClusterNodeOptions options;
+  options.cluster = cluster;
+  options.kinds = {KindOf<Saver>({}, false), KindOf<Saver>({.kind = "held"}, true)};
+  options.log = LogLevel::kError;
+  options.read_environment = false;
+  return options;
+}
 
 SaveResult RunSaves(const std::vector<std::unique_ptr<ClusterNode>>& nodes, const SaveLoad& load,
                     Duration length, const std::string& folder) {
@@ -95,11 +106,11 @@ SaveResult RunSaves(const std::vector<std::unique_ptr<ClusterNode>>& nodes, cons
         nodes[i % nodes.size()]->Spawn<Caller>(absl::StrCat("caller-", ++spawned)).value());
   }
   std::atomic<int64_t> next =
-      SystemClock().Now().time_since_epoch().count();                  // above all earlier numbers
-  CallAll(callers, {load.grains, &next, kNever, next + load.grains});  // activates the grains
+      SystemClock().Now().time_since_epoch().count();           // above all earlier numbers
+  CallAll(callers, {load, &next, kNever, next + load.grains});  // activates the grains
   const double flushes_before = CountFlushes(folder);
   const Time began = SystemClock().Now();
-  Latencies latencies = CallAll(callers, {load.grains, &next, began + length});
+  Latencies latencies = CallAll(callers, {load, &next, began + length});
   const std::chrono::duration<double> took = SystemClock().Now() - began;
   const double flushes = CountFlushes(folder) - flushes_before;
   for (const auto& caller : callers) caller.Stop();

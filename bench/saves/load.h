@@ -17,6 +17,8 @@ struct SaveLoad {
   const char* name;
   int grains;  // 0: a new grain per call
   int callers;
+  bool held = false;   // the grains do not wait for their saves
+  int64_t stride = 1;  // between the keys of the grains, which are numbers
 };
 
 struct SaveResult {
@@ -28,7 +30,8 @@ struct SaveResult {
   int failed = 0;
 };
 
-HostedKind SavingKind();
+// Returns the options of a node that hosts the grains.
+ClusterNodeOptions NodeOptions(const std::string& cluster);
 
 // Spreads the callers over the nodes. `folder` is on the disk of the store. Blocks the thread.
 SaveResult RunSaves(const std::vector<std::unique_ptr<ClusterNode>>& nodes, const SaveLoad& load,

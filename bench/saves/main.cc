@@ -3,190 +3,229 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
+#include <future>
 #include <iostream>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
-#include <absl/strings/numbers.h>
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_format.h>
+#include <absl/strings/str_join.h>
 
-#include "load.h"
-#include "local_postgres.h"
+#include "../channels/delay_line.h"
+#include "bare.h"
+#include "large_store.h"
 #include "quern/cluster/nats_server.h"
+#include "table.h"
 
 namespace quern::bench {
 namespace {
 
 using namespace std::chrono_literals;
+using cluster::NatsServer;
 using postgres::LocalPostgres;
 
 constexpr char kUsage[] =
-    R"(Usage: ./dev bench saves [--quick] [--one-node] [sqlite] [nats] [postgres]
+    R"(Usage: ./dev bench saves [--quick] [--one-node] [sqlite] [nats] [nats-3] [postgres] [distant] [large]
 
-Measures acknowledged saves of 500 bytes, as medians of five runs of a second (--quick: one run). It takes
-about three minutes. The stores are below TMPDIR, or /var/tmp. QUERN_NATS_SERVER names the nats-server,
-which syncs each write from version 2.10 on.
+Measures acknowledged saves of 500 bytes, as medians of five runs of a second (--quick: one run).
+
+  nats-3    three nats-servers
+  distant   a global grain whose store is 80 ms away
+  large     one and ten million stored grains, which takes ten minutes and 20 GiB of disk
+
+Without names it measures all but `large`, in about six minutes. The stores are below TMPDIR, or /var/tmp.
+QUERN_NATS_SERVER names the nats-server, which syncs each write from version 2.10 on.
 )";
 
-constexpr SaveLoad kLoads[] = {{"1 grain, 1 caller", 1, 1},
-                               {"1 grain, 256 callers", 1, 256},
-                               {"1,000 grains, 256 callers", 1000, 256},
-                               {"10,000 grains, 256 callers", 10'000, 256},
-                               {"a new grain per call", 0, 256}};
+constexpr std::array kParts = {"sqlite", "nats", "nats-3", "postgres", "distant", "large"};
 
-// As many rows per commit and connections as the callers give Quern. The server makes the values.
-constexpr int kBareBatch = 128;
-constexpr char kBareTable[] =
-    "CREATE TABLE bare (key int PRIMARY KEY, revision bigint, data bytea) WITH (fillfactor = 80); "
-    "INSERT INTO bare SELECT i, 0, repeat('x', 500)::bytea FROM generate_series(0, 10239) i";
-constexpr char kBareUpdate[] =
-    "\\set first random(0, 39) * 256 + :client_id * 128\n"
-    "UPDATE bare SET revision = revision + 1, data = repeat('y', 500)::bytea WHERE key BETWEEN "
-    ":first AND :first + 127;\n";
+enum Load : uint8_t { kSerial, kBusy, kHeldBusy, kThousand, kTenThousand, kNew };
+constexpr std::array<SaveLoad, 6> kLoads = {{
+    {.name = "1 grain, 1 caller", .grains = 1, .callers = 1},
+    {.name = "1 grain, 256 callers", .grains = 1, .callers = 256},
+    {.name = "1 grain, 256 callers, held", .grains = 1, .callers = 256, .held = true},
+    {.name = "1,000 grains, 256 callers", .grains = 1000, .callers = 256},
+    {.name = "10,000 grains, 256 callers", .grains = 10'000, .callers = 256},
+    {.name = "a new grain per call", .grains = 0, .callers = 256},
+}};
+using Rates = std::array<double, kLoads.size()>;
 
-struct Arguments {
-  int runs = 5;
-  size_t nodes_max = 3;
-  std::vector<std::string> stores;
-};
+class SavesBench {
+ public:
+  SavesBench(Table table, size_t nodes_max) : table_(std::move(table)), nodes_max_(nodes_max) {}
 
-template <typename T>
-T OrExit(StatusOr<T> result) {
-  if (result.ok()) return *std::move(result);
-  std::cerr << "bench saves: " << result.status().message() << "\n";
-  std::exit(1);
-}
-
-// Returns the rate of each load.
-std::map<int, double> MeasureNodes(const std::string& store, ClusterNodeOptions options,
-                                   size_t count, const Arguments& arguments,
-                                   const std::string& folder) {
-  options.cluster = absl::StrCat(store, count);
-  options.kinds = {SavingKind()};
-  options.log = LogLevel::kError;
-  options.read_environment = false;
-  std::vector<std::unique_ptr<ClusterNode>> nodes;
-  while (nodes.size() < count) nodes.push_back(OrExit(ClusterNode::Start(options)));
-  std::map<int, double> rates;
-  for (const SaveLoad& load : kLoads) {
-    std::vector<SaveResult> results;
-    int failed = 0;
-    while (std::ssize(results) < arguments.runs)
-      failed += results.emplace_back(RunSaves(nodes, load, 1s, folder)).failed;
-    std::ranges::sort(results, {}, &SaveResult::per_second);
-    const SaveResult& median = results[results.size() / 2];
-    rates[load.grains] = median.per_second;
-    std::cout << absl::StrFormat(
-                     "| %s | %d | %s | %.0f | %.0f to %.0f | %.2f | %.2f | %s | %d |", store, count,
-                     load.name, median.per_second, results.front().per_second,
-                     results.back().per_second, median.p50_ms, median.p99_ms,
-                     median.syncs_per_call < 0 ? "unknown"
-                                               : absl::StrFormat("%.3f", median.syncs_per_call),
-                     failed)
-              << std::endl;
+  void Run(const std::set<std::string>& parts) {
+    if (parts.contains("sqlite")) {
+      MeasureNodes("SQLite", 1, [&](auto& options) { options.data = table_.folder + "/sqlite"; });
+      MeasureBareSqlite(table_);
+    }
+    const auto nats = OrExit(NatsServer::Start({.data_folder = table_.folder + "/nats"}));
+    if (parts.contains("nats")) {
+      on_nats_ = MeasureNodes("NATS", nodes_max_,
+                              [&](auto& options) { options.control_plane = nats->url(); });
+      MeasureBareNats(table_, nats->url());
+    }
+    if (parts.contains("nats-3")) MeasureThreeServers();
+    if (parts.contains("postgres")) MeasurePostgres(nats->url());
+    if (parts.contains("distant")) MeasureDistant(nats->url());
+    std::cout << "\n| One node | Result | Target |\n| --- | ---: | ---: |\n" << targets_;
   }
-  return rates;
-}
 
-std::vector<std::string> RunTool(const LocalPostgres& server, const std::string& name,
-                                 std::vector<std::string> words) {
-  words.insert(words.begin(), {LocalPostgres::FindProgram(name), "-h127.0.0.1",
-                               absl::StrCat("-p", server.port()), "-Uquern"});
-  words.emplace_back("postgres");
-  const auto tool =
-      support::Subprocess::Start({.command = words,
-                                  .environment = {{"PGPASSWORD=" + server.password()}},
-                                  .capture = support::Subprocess::Capture::kPipe});
-  if (tool == nullptr || tool->Reap().number != 0)
-    OrExit<int>(absl::UnavailableError(name + " has failed"));
-  return tool->ReadLines();
-}
+ private:
+  void Compare(const std::string& what, double result, double target) {
+    absl::StrAppendFormat(&targets_, "| %s | %.*f%s | %g |\n", what, result < 20 ? 2 : 0, result,
+                          result < target ? ", **missed**" : "", target);
+  }
 
-// Returns the rows per second that pgbench updates.
-double MeasureBarePostgres(const LocalPostgres& server, const Arguments& arguments,
-                           const std::string& folder) {
-  RunTool(server, "psql", {"-c", kBareTable});
-  std::ofstream(folder + "/bare.sql") << kBareUpdate;
-  std::vector<double> rates;
-  for (int run = 0; run < arguments.runs; ++run) {
-    for (const std::string& line : RunTool(
-             server, "pgbench", {"-n", "-c2", "-T1", "-Mprepared", "-f" + folder + "/bare.sql"})) {
-      if (line.starts_with("tps = ")) rates.push_back(std::stod(line.substr(6)) * kBareBatch);
+  // Measures one node, and then three unless `nodes_max` is lower. Returns the rates of one.
+  Rates MeasureNodes(const std::string& store, size_t nodes_max,
+                     const std::function<void(ClusterNodeOptions&)>& configure) {
+    Rates of_one{};
+    for (size_t count = 1; count <= nodes_max; count += 2) {
+      ClusterNodeOptions options = NodeOptions(absl::StrCat("saves", ++clusters_));
+      configure(options);
+      std::vector<std::unique_ptr<ClusterNode>> nodes;
+      while (nodes.size() < count) nodes.push_back(OrExit(ClusterNode::Start(options)));
+      for (size_t i = 0; i < kLoads.size(); ++i) {
+        const double rate = table_.Measure(store, count, kLoads[i].name, [&] {
+          return RunSaves(nodes, kLoads[i], 1s, table_.folder);
+        });
+        if (count == 1) of_one[i] = rate;
+      }
+      if (count == 1) CompareOneCaller(store, nodes);
+    }
+    Compare(store + ": 1 grain, 256 callers, held, against 1 caller",
+            of_one[kHeldBusy] / of_one[kSerial], 50);
+    return of_one;
+  }
+
+  // The two differ by less than the disk does between runs, so they take turns.
+  void CompareOneCaller(const std::string& store,
+                        const std::vector<std::unique_ptr<ClusterNode>>& nodes) {
+    SaveLoad held = kLoads[kSerial];
+    held.held = true;
+    std::vector<double> ratios;
+    for (int pair = 0; pair < 9 * table_.runs; ++pair) {
+      const double waiting = RunSaves(nodes, kLoads[kSerial], 50ms, table_.folder).per_second;
+      ratios.push_back(RunSaves(nodes, held, 50ms, table_.folder).per_second / waiting);
+    }
+    std::ranges::sort(ratios);
+    const size_t count = ratios.size();
+    Compare(absl::StrFormat("%s: 1 caller, held, against `Save()`; quartiles %.2f to %.2f", store,
+                            ratios[count / 4], ratios[count * 3 / 4]),
+            ratios[count / 2], 1);
+  }
+
+  // A server takes the routes of the others on the port after its own.
+  void MeasureThreeServers() {
+    std::set<uint16_t> ports;
+    while (ports.size() < 3) ports.insert(LocalPostgres::FreePort() / 2 * 2);
+    std::vector<std::string> routes;
+    for (const uint16_t port : ports) routes.push_back(absl::StrCat("127.0.0.1:", port + 1));
+    std::vector<std::unique_ptr<NatsServer>> servers;
+    std::vector<std::string> urls;
+    for (const uint16_t port : ports) {
+      const std::string name = absl::StrCat("nats-", port);
+      const cluster::NatsServerCluster of_three{.name = "saves",
+                                                .host = "127.0.0.1",
+                                                .advertise = routes[servers.size()],
+                                                .routes = routes};
+      servers.push_back(OrExit(NatsServer::Start({.data_folder = table_.folder + "/" + name,
+                                                  .port = port,
+                                                  .name = name,
+                                                  .cluster = of_three})));
+      urls.push_back(servers.back()->url());
+    }
+    MeasureNodes("NATS, 3 servers", 1, [&](ClusterNodeOptions& options) {
+      options.control_plane = absl::StrJoin(urls, ",");
+      options.join_timeout = 2min;  // for the first election
+    });
+  }
+
+  void MeasurePostgres(const std::string& control_plane) {
+    const auto server = OrExit(LocalPostgres::Start({.folder = table_.folder + "/postgres"}));
+    const char* const query = std::getenv("QUERN_BENCH_POSTGRES_QUERY");  // such as ?connections=4
+    const Rates rates = MeasureNodes("PostgreSQL", nodes_max_, [&](ClusterNodeOptions& options) {
+      options.control_plane = control_plane;
+      options.state_store = server->url() + (query != nullptr ? query : "");
+    });
+    const double statement = MeasureBareStatement(table_, *server, "bare");
+    const double pgbench = MeasurePgbench(table_, *server);
+    for (const auto& [load, grains] :
+         {std::pair(kThousand, "1,000"), std::pair(kTenThousand, "10,000")}) {
+      const std::string what = absl::StrCat("PostgreSQL: ", grains, " grains, against ");
+      Compare(what + "the bare statement", rates[load] / statement, 0.4);
+      Compare(what + "`pgbench`", rates[load] / pgbench, 0.4);
+      if (on_nats_[load] > 0) Compare(what + "NATS", rates[load] / on_nats_[load], 10);
+    }
+    Compare("PostgreSQL: a new grain per call, against 10,000 grains",
+            rates[kNew] / rates[kTenThousand], 0.33);
+  }
+
+  void MeasureDistant(const std::string& control_plane) {
+    const DelayLine line(40ms);
+    const auto port =
+        static_cast<uint16_t>(std::stoi(line.back().substr(line.back().find(':') + 1)));
+    const auto global =
+        OrExit(NatsServer::Start({.data_folder = table_.folder + "/global", .port = port}));
+    ClusterNodeOptions options = NodeOptions("distant");
+    options.control_plane = control_plane;
+    options.datacenter = "west";
+    options.global_control_plane = "nats://" + line.front();
+    std::vector<std::unique_ptr<ClusterNode>> nodes;
+    nodes.push_back(OrExit(ClusterNode::Start(options)));
+    for (const Load load : {kSerial, kHeldBusy}) {
+      const double rate = table_.Measure("NATS, 80 ms away", 1, kLoads[load].name, [&] {
+        return RunSaves(nodes, kLoads[load], 3s, table_.folder);
+      });
+      if (load == kHeldBusy)
+        Compare("A global grain, 80 ms away, 256 callers, held: calls/s", rate, 1200);
     }
   }
-  std::ranges::sort(rates);
-  const double median = rates.at(rates.size() / 2);
-  std::cout
-      << absl::StrFormat(
-             "| pgbench | | batches of 128 rows, 2 connections | %.0f | %.0f to %.0f | | | | |",
-             median, rates.front(), rates.back())
-      << std::endl;
-  return median;
-}
 
-void Measure(const Arguments& arguments, const std::string& folder) {
-  const auto is_chosen = [&](const char* store) {
-    return arguments.stores.empty() || std::ranges::count(arguments.stores, store) != 0;
-  };
-  std::cout
-      << "| Store | Nodes | Load | Saves/s | Range | p50 ms | p99 ms | Syncs per call | Failed |\n"
-         "| --- | ---: | --- | ---: | ---: | ---: | ---: | ---: | ---: |"
-      << std::endl;
-  if (is_chosen("sqlite"))
-    MeasureNodes("SQLite", {.data = folder + "/sqlite"}, 1, arguments, folder);
-  const auto nats = OrExit(cluster::NatsServer::Start({.data_folder = folder + "/nats"}));
-  std::map<int, double> on_nats;
-  for (size_t count = 1; is_chosen("nats") && count <= arguments.nodes_max; count += 2) {
-    on_nats.merge(MeasureNodes("NATS", {.control_plane = nats->url()}, count, arguments, folder));
-  }
-  if (!is_chosen("postgres")) return;
-  const auto server = OrExit(LocalPostgres::Start({.folder = folder + "/postgres"}));
-  const char* const query = std::getenv("QUERN_BENCH_POSTGRES_QUERY");  // such as ?connections=4
-  const ClusterNodeOptions options{.control_plane = nats->url(),
-                                   .state_store = server->url() + (query != nullptr ? query : "")};
-  std::map<int, double> rates;
-  for (size_t count = 1; count <= arguments.nodes_max; count += 2) {
-    rates.merge(MeasureNodes("PostgreSQL", options, count, arguments, folder));
-  }
-  const double bare = MeasureBarePostgres(*server, arguments, folder);
-  std::cout << "\n| PostgreSQL, one node | Ratio | Target |\n| --- | ---: | ---: |\n";
-  for (const int grains : {1000, 10'000}) {
-    std::cout << absl::StrFormat("| %d grains, against pgbench | %.2f | 0.4 |\n", grains,
-                                 rates[grains] / bare);
-    if (!on_nats.empty())
-      std::cout << absl::StrFormat("| %d grains, against NATS | %.1f | 10 |\n", grains,
-                                   rates[grains] / on_nats[grains]);
-  }
-  std::cout << absl::StrFormat("| A new grain per call, against 10000 grains | %.2f | 0.33 |\n",
-                               rates[0] / rates[10'000]);
-}
+  const Table table_;
+  const size_t nodes_max_;
+  int clusters_ = 0;
+  Rates on_nats_{};
+  std::string targets_;
+};
 
 int Run(const std::vector<std::string>& words) {
-  Arguments arguments;
+  Table table;
+  size_t nodes_max = 3;
+  std::set<std::string> parts;
   for (const std::string& word : words) {
     if (word == "--quick") {
-      arguments.runs = 1;
+      table.runs = 1;
     } else if (word == "--one-node") {
-      arguments.nodes_max = 1;
-    } else if (word == "sqlite" || word == "nats" || word == "postgres") {
-      arguments.stores.push_back(word);
+      nodes_max = 1;
+    } else if (std::ranges::find(kParts, word) != kParts.end()) {
+      parts.insert(word);
     } else {
       (word == "--help" ? std::cout : std::cerr) << kUsage;
       return word == "--help" ? 0 : 2;
     }
   }
+  if (parts.empty()) parts.insert(kParts.begin(), kParts.end() - 1);
   const char* const root = std::getenv("TMPDIR");
-  std::string folder = std::string(root != nullptr ? root : "/var/tmp") + "/quern-saves-XXXXXX";
-  if (mkdtemp(folder.data()) == nullptr || chmod(folder.c_str(), 0711) != 0) {
-    OrExit<int>(absl::ErrnoToStatus(errno, "cannot create " + folder));
+  table.folder = std::string(root != nullptr ? root : "/var/tmp") + "/quern-saves-XXXXXX";
+  if (mkdtemp(table.folder.data()) == nullptr || chmod(table.folder.c_str(), 0711) != 0) {
+    OrExit<int>(absl::ErrnoToStatus(errno, "cannot create " + table.folder));
   }
-  Measure(arguments, folder);
-  std::filesystem::remove_all(folder);
+  table.PrintHead();
+  if (parts.erase("large") != 0) {
+    MeasureLargeStore(table, QUERN_TOOL);
+    for (const char* store : {"/nats", "/postgres"})
+      std::filesystem::remove_all(table.folder + store);
+  }
+  if (!parts.empty()) SavesBench(table, nodes_max).Run(parts);
+  std::filesystem::remove_all(table.folder);
   return 0;
 }
 
