@@ -33,6 +33,7 @@ quern_cc_library(
     include/quern/runtime/internal/hex.h
     include/quern/runtime/internal/restore_target.h
     include/quern/runtime/internal/json_text.h
+    include/quern/runtime/internal/layout.h
     include/quern/runtime/internal/log_health.h
     include/quern/runtime/internal/runtime_waits.h
     include/quern/runtime/internal/schedule_homes.h

@@ -4,7 +4,7 @@
 //   node    its name, twice the number of its fields (plus 1 for a variant), then the fields
 //   field   its name, type + 16 * count + 64 * kept, and for a struct or variant the node's index
 
-#include "codec/layout.h"
+#include "quern/runtime/internal/layout.h"
 
 #include <algorithm>
 #include <utility>

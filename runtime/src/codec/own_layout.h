@@ -13,16 +13,12 @@
 #include <string_view>
 #include <utility>
 
-#include "codec/layout.h"
 #include "codec/translation.h"
+#include "quern/runtime/internal/layout.h"
 #include "quern/runtime/internal/schema.h"
 #include "quern/runtime/status.h"
 
 namespace quern::internal {
-
-// Returns the checksum that binds a layout to its value. It is stored, so it must not change.
-using LayoutChecksum = uint32_t;
-LayoutChecksum ChecksumOfValue(std::string_view value);
 
 // Shared, because only the first translations of a struct are kept.
 using TranslationPtr = std::shared_ptr<const Translation>;
@@ -71,18 +67,10 @@ const T& MadeOnce(const void*& slot, const Make& make) {
   return *static_cast<const T*>(known);
 }
 
-// An encoded struct, and the layout that was in front of it. `layout` is empty if there was none, or
-// if it belongs to other bytes.
-struct DescribedValue {
-  std::string_view layout;
-  std::string_view value;
-};
-
 // Protobuf reserves this number, so no .proto has a field with it, and all parsers skip it.
 inline constexpr uint32_t kLayoutFieldNumber = 19000;
 inline constexpr std::string_view kLayoutTag = "\xc2\xa3\x09";
 
-DescribedValue SplitLayout(std::string_view bytes);
 std::string JoinLayout(const DescribedValue& described);
 
 }  // namespace quern::internal

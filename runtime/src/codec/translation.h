@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "codec/layout.h"
 #include "codec/wire_input.h"
+#include "quern/runtime/internal/layout.h"
 #include "quern/runtime/status.h"
 
 namespace quern::internal {

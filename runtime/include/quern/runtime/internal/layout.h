@@ -1,9 +1,9 @@
 // A Layout names the fields of a struct, and of all structs within it, with their types. It travels
 // with the struct's bytes, so that another version of the program can read them by name
-// (docs/internals/layouts.md). A value type.
+// (docs/internals/layouts.md). A value type. Users never include this header.
 
-#ifndef QUERN_RUNTIME_SRC_CODEC_LAYOUT_H_
-#define QUERN_RUNTIME_SRC_CODEC_LAYOUT_H_
+#ifndef QUERN_RUNTIME_INTERNAL_LAYOUT_H_
+#define QUERN_RUNTIME_INTERNAL_LAYOUT_H_
 
 #include <cstdint>
 #include <string>
@@ -65,6 +65,19 @@ struct Layout {
 // Returns a text like "a list of integers".
 std::string TypeText(const Layout::Field& field);
 
+// Returns the checksum that binds a layout to its value. It is stored, so it must not change.
+using LayoutChecksum = uint32_t;
+LayoutChecksum ChecksumOfValue(std::string_view value);
+
+// An encoded struct, and the layout that was in front of it. `layout` is empty if there was none, or
+// if it belongs to other bytes.
+struct DescribedValue {
+  std::string_view layout;
+  std::string_view value;
+};
+
+DescribedValue SplitLayout(std::string_view bytes);
+
 }  // namespace quern::internal
 
-#endif  // QUERN_RUNTIME_SRC_CODEC_LAYOUT_H_
+#endif  // QUERN_RUNTIME_INTERNAL_LAYOUT_H_
