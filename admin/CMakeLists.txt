@@ -38,7 +38,9 @@ quern_cc_library(
     src/front/routes.cc
     src/http/http_connection.cc
     src/http/http_server.cc
+    src/json/layout_schema.cc
     src/json/message_json.cc
+    src/json/state_json.cc
     src/json/typed_body.cc
     src/json/schema_descriptors.cc
     src/local/health.cc
@@ -56,6 +58,7 @@ quern_cc_library(
     src/methods/prepared_message.cc
     src/methods/member_servers.cc
     src/methods/problems.cc
+    src/methods/state.cc
     src/methods/steering.cc
     src/methods/store_loss.cc
     src/methods/targets.cc

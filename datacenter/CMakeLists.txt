@@ -8,6 +8,7 @@ quern_cc_library(
     include/quern/datacenter/home_state_limits.h
     include/quern/datacenter/home_state_store.h
     include/quern/datacenter/homes.h
+    include/quern/datacenter/internal/home_lookup.h
     include/quern/datacenter/internal/plane_epochs.h
     include/quern/datacenter/node.h
     include/quern/datacenter/registry.h
@@ -64,6 +65,7 @@ quern_cc_library(
     src/router/kind_scopes.cc
     src/state/global_state_catalog.cc
     src/state/home_claim.cc
+    src/state/home_lookup.cc
     src/state/home_record.cc
     src/state/home_state_store.cc
     src/state/mirror.cc

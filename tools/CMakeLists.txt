@@ -90,6 +90,7 @@ quern_cc_library(
     operate/name_checks.cc
     operate/parked.cc
     operate/session.cc
+    operate/state.cc
     operate/steering.cc
     operate/top.cc
     operate/verdict.cc

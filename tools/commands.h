@@ -46,6 +46,7 @@ int RunParked(std::vector<std::string> arguments);
 int RunReplicas(std::vector<std::string> arguments);
 int RunRestore(std::vector<std::string> arguments);
 int RunStack(std::vector<std::string> arguments);
+int RunState(std::vector<std::string> arguments);
 int RunTell(std::vector<std::string> arguments);
 int RunTimeline(std::vector<std::string> arguments);
 int RunTop(std::vector<std::string> arguments);

@@ -43,6 +43,7 @@ constexpr Command kCommands[] = {
     {"timeline", "shows recent events", RunTimeline},
     {"config", "shows the settings of a node, or checks a file", RunConfig},
     {"describe", "shows the messages of a kind or an actor", RunDescribe},
+    {"state", "prints the stored state of a grain", RunState},
     {"ask", "sends a message and prints the reply", RunAsk},
     {"tell", "sends a message that has no reply", RunTell},
     {"log-level", "shows or changes log levels", RunLogLevel},

@@ -34,11 +34,12 @@ export function setToken(value) {
 // `status` is that of HTTP, or 0. `code` is empty if the answer did not come from a node.
 const failure = (message, status = 0, code = '') => Object.assign(new Error(message), { status, code });
 
-async function getPage(method, fields) {
+async function send(path, { headers, ...options } = {}) {
   let response;
   try {
-    response = await fetch(`api/v1/${method}${queryString(fields)}`, {
-      headers: token ? { Authorization: `Bearer ${token}` } : {},
+    response = await fetch(`api/v1/${path}`, {
+      ...options,
+      headers: { ...headers, ...(token && { Authorization: `Bearer ${token}` }) },
       cache: 'no-store',
       signal: AbortSignal.timeout(TIMEOUT_MS),
     });
@@ -50,6 +51,11 @@ async function getPage(method, fields) {
   if (typeof body?.code === 'string') throw failure(body.message, response.status, body.code);
   throw failure(`The answer (HTTP ${response.status}) is not that of a node; check the proxy`, response.status);
 }
+
+const getPage = (method, fields) => send(method + queryString(fields));
+
+// Returns the response of a method that needs a writable port.
+export const post = (method, fields) => send(method, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(fields) });
 
 // Returns the response of a method. With `whole`, the name of its list, up to PAGES_MAX pages are joined.
 export async function get(method, { whole, ...fields }) {

@@ -1,8 +1,9 @@
-// Active grains per kind and node, a list of them, and why one grain is where it is.
+// Active grains per kind and node, a list of them, and one grain with its place and its stored state.
 
 import { h } from './dom.js';
 import { byName, count, duration } from './format.js';
 import { stacks } from './stack.js';
+import { storedState } from './state.js';
 import { badge, card, empty, facts, link, loaded, muted, name, nodeLink, pager, panel, search, split, table } from './widgets.js';
 
 export function grains(page) {
@@ -73,5 +74,5 @@ function details(page, target) {
       ['Candidates', answer.candidates.length > 0 ? answer.candidates.map((node) => h('div', null, nodeLink(node))) : muted('none')],
     ]),
     answer.active && stacks(page, target, answer.node),
-  ]));
+  ]), storedState(page, target));
 }

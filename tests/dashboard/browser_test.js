@@ -274,6 +274,47 @@ describe('The dashboard', () => {
     assert.equal(await tab.locator('main img').count(), 0);
   });
 
+  it('shows a stored state as text, and reads it only at a click', async (t) => {
+    const node = await startNode(build, { SHOP_WISHES: 'yes', QUERN_ADMIN_WRITABLE: 'yes' });
+    t.after(() => node.stop());
+    const target = `wishes/Zoë /${MARKUP}`;
+    const wish = (text) => eventually(async () => assert.ok((await fetch(`${node.url}api/v1/ask`, {
+      method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify({ target, message: 'Wish', body: JSON.stringify({ text }) }),
+    })).ok));
+    const tab = await open(`grains?target=${encodeURIComponent(target)}`, { url: node.url });
+    const stored = tab.getByRole('region', { name: 'Stored state' });
+    await stored.getByRole('button', { name: 'Show' }).click();
+    assert.match(await stored.getByRole('alert').innerText(), /has no stored state/);
+    await wish(`${MARKUP}\u202e`);
+
+    await stored.getByRole('button', { name: 'Read again' }).click();
+
+    const json = await stored.locator('pre').innerText();
+    assert.deepEqual([JSON.parse(json), json.includes('\u202e')], [{ all: [{ text: `${MARKUP}\u202e` }] }, false]);
+    assert.deepEqual([await factOf(tab, 'Schema version'), await factOf(tab, 'Marks')], ['3', `${MARKUP}: 1`]);
+    assert.equal(await tab.locator('main img').count(), 0);
+    await nextCalls(tab, 4);
+    assert.equal(tab.calls.filter((url) => url.pathname.endsWith('/state')).length, 2);
+    await tab.screenshot({ path: join(OUTPUT, 'grains-state.png') });
+    await tab.goto(`${node.url}#/grains?target=wishes/other`);
+    await stored.getByRole('button', { name: 'Show' }).waitFor();
+    assert.equal(await stored.locator('pre').count(), 0);
+    assert.deepEqual(unexpected(tab, /status of 404.*state/), []);
+    await tab.goto('about:blank'); // the node stops before the tab is closed
+  });
+
+  it('shows no state on a read-only port', async (t) => {
+    const node = await startNode(build, { SHOP_WISHES: 'yes' });
+    t.after(() => node.stop());
+    const tab = await open('grains?target=wishes/a', { url: node.url });
+
+    await tab.getByRole('button', { name: 'Show' }).click();
+
+    assert.match(await tab.getByRole('region', { name: 'Stored state' }).getByRole('alert').innerText(), /QUERN_ADMIN_WRITABLE=yes/);
+    assert.deepEqual(unexpected(tab, /status of 403.*state/), []);
+    await tab.goto('about:blank');
+  });
+
   it('explains wrong input in the words of the node', async () => {
     const tab = await open('grains?target=crat%E2%80%AE');
     const { message } = await (await fetch(`${cluster.url}api/v1/explain?target=crat%E2%80%AE`)).json();

@@ -40,6 +40,26 @@ struct Cart : quern::Grain<CartApi> {
   int items = 0;
 };
 
+struct Wish {
+  std::string text;
+};
+struct WishListApi : quern::Protocol<void(Wish)> {
+  static constexpr std::string_view kKind = "wishes";
+};
+
+struct Wishes {
+  std::vector<Wish> all;
+};
+
+struct WishList : quern::Grain<WishListApi> {
+  quern::Status On(const Wish& m) {
+    wishes->all.push_back(m);
+    wishes.set_mark(kMarkup, wishes->all.size());
+    return wishes.Save();
+  }
+  quern::State<Wishes> wishes{this, 3};
+};
+
 // Each account on the route asks the next one.
 struct Transfer {
   std::vector<std::string> route;
@@ -139,6 +159,8 @@ int main(int argc, char** argv) {
   // A node has the metrics of outboxes only if it uses schedules.
   if (options.ok() && std::getenv("SHOP_SCHEDULES") != nullptr)
     options->kinds.push_back(quern::SchedulesKind());
+  if (options.ok() && std::getenv("SHOP_WISHES") != nullptr)
+    options->kinds.push_back(quern::KindOf<shop::WishList>());
   if (options.ok() && !options->datacenter.empty()) {
     options->home = [](const quern::GrainId& id) {
       return id.key.starts_with("eu-") ? "eu-west" : "us-east";

@@ -36,6 +36,8 @@ if(TARGET quern_control_plane_nats AND TARGET quern_control_plane_etcd AND TARGE
                                                $<TARGET_FILE:quern_bank_node> ${suite}Test)
     set_tests_properties(tools.backup_${name} ${long})
   endforeach()
+  add_test(NAME tools.state COMMAND ${python} ${here}/state_test.py $<TARGET_FILE:quern_tool> $<TARGET_FILE:quern_bank_node>)
+  set_tests_properties(tools.state ${long})
 endif()
 if($CACHE{QUERN_INSTALL} AND NOT QUERN_SANITIZE)
   add_test(NAME tools.new COMMAND ${python} ${here}/new_test.py $<TARGET_FILE:quern_tool> ${PROJECT_BINARY_DIR})

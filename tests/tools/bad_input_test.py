@@ -20,6 +20,7 @@ import unittest
 from harness import (
     COMMANDS,
     ENVIRONMENT,
+    NEED_A_STATE,
     NEED_DATACENTERS,
     PROGRAM,
     REMOVE_NODES,
@@ -57,7 +58,7 @@ class NoNodeTest(CommandTest):
 class ArgumentsTest(NoNodeTest):
     def test_these_tests_know_every_command(self):
         listed = set(re.findall(r"^  (\S+) ", self.quern("--help").stdout, re.MULTILINE))
-        self.assertEqual(listed - set(WITHOUT_NODE + NEED_DATACENTERS + REMOVE_NODES), set(COMMANDS))
+        self.assertEqual(listed - set(WITHOUT_NODE + NEED_A_STATE + NEED_DATACENTERS + REMOVE_NODES), set(COMMANDS))
 
     def test_a_misspelled_option_gets_a_suggestion(self):
         self.each_command("--clutser", "x", code=2, says='Did you mean "--cluster"')

@@ -1,5 +1,5 @@
-// A node whose accounts send each other money through their outboxes, for backup_test.py. QUERN_* variables
-// configure it. It prints "ready", answers each line of its
+// A node whose accounts send each other money through their outboxes, for backup_test.py and state_test.py.
+// QUERN_* variables configure it. It prints "ready", answers each line of its
 // input with one line, and stops at the end of that.
 //
 //   open N     puts 1,000 cents into each of N accounts
@@ -29,6 +29,7 @@
 #include "quern/outbox.h"
 #include "quern/quern.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/memory_state_store.h"
 
 namespace bank {
 
@@ -184,11 +185,16 @@ class Bank {
 }  // namespace bank
 
 int main() {
-  const quern::ClusterNodeOptions options = {
+  quern::MemoryStateStore own_store;
+  quern::ClusterNodeOptions options = {
       .kinds = {quern::KindOf<bank::Account>(), quern::SchedulesKind(),
                 quern::KindOf<bank::Cart<bank::CartApi>>(),
                 quern::KindOf<bank::Cart<bank::MirroredCartApi>>(
                     {.placement = {.home_state = quern::HomeState::kMirrored}})}};
+  if (std::getenv("QUERN_BANK_OWN_STORE") != nullptr) {
+    options.kinds.push_back(
+        quern::KindOf<bank::Cart<bank::CartApi>>({.kind = "own-cart", .state_store = &own_store}));
+  }
   const auto node = quern::ClusterNode::Start(options);
   if (!node.ok()) {
     std::cerr << node.status().message() << "\n";

@@ -27,6 +27,7 @@ CASES = (
     ("quern ask acc\tal", "account/alice"),
     ("quern ask account/alice Dep", "Deposit"),
     ("quern tell account/alice zoo.", "zoo.Note"),
+    ("quern state acc\tal", "account/alice"),
     ("quern explain /kee", "/keeper"),
     ("quern explain account/o", f"account/{ODD_KEY}"),
     ("quern explain 'account/o d", f"account/{ODD_KEY}"),

@@ -19,6 +19,16 @@ TEST(TextTest, EscapesBytesThatAreNotUtf8) {
             R"(\x9b \xc0\x9b \xed\xa0\x80 \xe5\x90)");
 }
 
+TEST(TextTest, IndentsJsonOnlyBetweenItsTokens) {
+  EXPECT_EQ(IndentedJson(R"({"a:\"{":[1,{}],"b":"\\"})"), R"({
+  "a:\"{": [
+    1,
+    {}
+  ],
+  "b": "\\"
+})");
+}
+
 TEST(TextTest, WrapsAtSpacesAndBetweenCharacters) {
   EXPECT_EQ(Paragraph("> ", "one two three", 9), "> one two\n  three\n");
   EXPECT_EQ(Paragraph("", "名前名", 5), "名前\n名\n");

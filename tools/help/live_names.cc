@@ -121,6 +121,7 @@ Names LiveNames(const std::string& placeholder, const NameQuery& query) {
   if (placeholder == "NODE") return Members(query);
   if (placeholder == "DATACENTER") return Datacenters(query);
   if (placeholder == "KIND") return has_key ? Grains(query) : Kinds(query, "");
+  if (placeholder == "KIND/KEY") return has_key ? Grains(query) : Kinds(query, "/");
   if (placeholder == "PATH") return Paths(query);
   if (placeholder == "MESSAGE") return Messages(query);
   if (placeholder == "REASON") return Reasons(query);

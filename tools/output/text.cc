@@ -100,6 +100,33 @@ std::string PrintableJson(std::string_view json) {
   });
 }
 
+std::string IndentedJson(std::string_view json) {
+  std::string text;
+  size_t depth = 0;
+  const auto new_line = [&] { text.append("\n").append(2 * depth, ' '); };
+  bool in_string = false;
+  for (size_t i = 0; i < json.size(); ++i) {
+    const char c = json[i];
+    const std::string_view two = json.substr(i, 2);
+    if (in_string ? c == '\\' : two == "{}" || two == "[]") {
+      text += two;
+      ++i;
+      continue;
+    }
+    in_string ^= c == '"';
+    if (!in_string && (c == '}' || c == ']') && depth > 0) {
+      --depth;
+      new_line();
+    }
+    text += c;
+    if (in_string) continue;
+    if (c == '{' || c == '[') ++depth;
+    if (c == '{' || c == '[' || c == ',') new_line();
+    if (c == ':') text += ' ';
+  }
+  return text;
+}
+
 size_t ColumnsOf(std::string_view text) {
   size_t columns = 0;
   while (!text.empty()) {

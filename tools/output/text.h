@@ -21,6 +21,9 @@ std::string PrintableLines(std::string_view text);
 // The same for valid JSON, whose meaning stays.
 std::string PrintableJson(std::string_view json);
 
+// Returns JSON that has no blanks between its tokens with one value per line.
+std::string IndentedJson(std::string_view json);
+
 // Returns the number of columns that printable text takes on a terminal.
 size_t ColumnsOf(std::string_view text);
 

@@ -167,7 +167,9 @@ StatusOr<Audience> ClusterApi::Choose(const Job& job, const Surroundings& around
   if (target.empty())
     return absl::InvalidArgumentError(
         "the target is missing: write KIND/KEY for a grain, /PATH for an actor");
-  if (target.starts_with('/')) {
+  if (&job.method == &kStoredState) {
+    if (Status found = FindDatacenterOfGrain(job, around, selection); !found.ok()) return found;
+  } else if (target.starts_with('/')) {
     const StatusOr<Selection> found = FindActor(job, target);
     if (!found.ok()) return found.status();
     selection = around.Normalize(*found);
@@ -176,6 +178,23 @@ StatusOr<Audience> ClusterApi::Choose(const Job& job, const Surroundings& around
   // Any node that hosts the kind finds the grain, in whichever datacenter it is.
   return around.HostOf(target.substr(0, target.find('/')), selection,
                        node_.system.network_port().HostedKinds());
+}
+
+// Only the datacenter that serves a grain has its latest state.
+Status ClusterApi::FindDatacenterOfGrain(const Job& job, const Surroundings& around,
+                                         Selection& selection) {
+  v1::ExplainRequest request;
+  request.set_target(TextField(job.request, "target"));
+  if (request.target().starts_with('/') || request.target().find('/') == std::string::npos)
+    return absl::InvalidArgumentError("\"" + request.target() + "\" is no grain: write KIND/KEY");
+  if (!selection.datacenter.empty() || around.membership.datacenters.empty())
+    return absl::OkStatus();
+  request.set_timeout_ms(static_cast<uint32_t>(Milliseconds(job.call.timeout)));
+  Job search = *NewJob(kExplain, request, job.call.requester);
+  const Response response = Gather(search);
+  if (!response.ok()) return response.status();
+  selection.datacenter = static_cast<const v1::ExplainResponse&>(**response).datacenter();
+  return absl::OkStatus();
 }
 
 StatusOr<Selection> ClusterApi::FindActor(const Job& job, const std::string& path) {

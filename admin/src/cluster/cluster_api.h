@@ -42,6 +42,7 @@ class ClusterApi {
   Response Gather(Job& job);
   StatusOr<Audience> Choose(const Job& job, const Surroundings& around, Selection& selection);
   StatusOr<Selection> FindActor(const Job& job, const std::string& path);
+  Status FindDatacenterOfGrain(const Job& job, const Surroundings& around, Selection& selection);
   void Send(const Job& job, const Message& request, Destination to, PeerCalls& calls);
   Response Receive(Job& job, const PeerAnswer& answer);
 

@@ -251,11 +251,13 @@ MessageJson::MessageJson(Kind kind)
 
 MessageJson::~MessageJson() = default;
 
-StatusOr<std::unique_ptr<MessageJson>> MessageJson::For(const internal::WireForm& form) {
+StatusOr<std::unique_ptr<MessageJson>> MessageJson::For(const internal::WireForm& form,
+                                                        const NamesOfStructs& names) {
   std::unique_ptr<MessageJson> json(new MessageJson(form.kind));
   switch (form.kind) {
     case Kind::kSchema: {
-      const StatusOr<const pb::Descriptor*> type = DescribeSchema(*form.schema, *json->pool_);
+      const StatusOr<const pb::Descriptor*> type =
+          DescribeSchema(*form.schema, *json->pool_, names);
       if (!type.ok()) return type.status();
       json->type_ = *type;
       json->is_wrapped_ = form.schema->names == nullptr && form.schema->count == 1;

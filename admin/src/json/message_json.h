@@ -9,20 +9,17 @@
 #include <string>
 #include <string_view>
 
+#include "json/schema_descriptors.h"
 #include "quern/runtime/internal/wire_table.h"
 #include "quern/runtime/status.h"
-
-namespace google::protobuf {
-class Descriptor;
-class DescriptorPool;
-}  // namespace google::protobuf
 
 namespace quern::admin {
 
 class MessageJson {
  public:
   //   INTERNAL  The type cannot be described.
-  static StatusOr<std::unique_ptr<MessageJson>> For(const internal::WireForm& form);
+  static StatusOr<std::unique_ptr<MessageJson>> For(const internal::WireForm& form,
+                                                    const NamesOfStructs& names = {});
 
   ~MessageJson();
 

@@ -46,17 +46,23 @@ bool IsMap(const Schema& schema) {
   return entry[0].kind <= kString && !IsReal(entry[0].kind) && entry[1].kind < kOptional;
 }
 
-std::vector<std::string> NamesOfFields(const Schema& schema) {
+StructNames NamesOf(const Schema& schema, const NamesOfStructs& given) {
+  if (const auto found = given.find(&schema); found != given.end()) return found->second;
+  const std::vector<std::string_view> fields = internal::FieldNames(schema);
+  return {std::string(internal::StructName(schema)), {fields.begin(), fields.end()}};
+}
+
+std::vector<std::string> NamesOfFields(const Schema& schema, const NamesOfStructs& given) {
   if (IsPair(schema)) return {"first", "second"};
   if (schema.kind == kMessage && schema.names == nullptr && schema.count == 1) return {"value"};
-  const std::vector<std::string_view> declared = internal::FieldNames(schema);
+  const std::vector<std::string> declared = NamesOf(schema, given).fields;
   std::vector<std::string> names;
   for (uint32_t i = 0; i < schema.count; ++i) {
     const Schema& part = *schema.fields[i].schema;
     const std::string numbered = absl::StrCat(schema.kind == kVariant ? "option" : "field", i + 1);
     const bool by_type = schema.kind == kVariant && part.names != nullptr;
     const std::string name = Identifier(i < declared.size() ? declared[i]
-                                        : by_type           ? internal::StructName(part)
+                                        : by_type           ? NamesOf(part, given).name
                                                             : "",
                                         numbered);
     names.push_back(std::ranges::count(names, name) == 0 ? name : numbered);
@@ -66,7 +72,7 @@ std::vector<std::string> NamesOfFields(const Schema& schema) {
 
 class FileWriter {
  public:
-  FileWriter() {
+  explicit FileWriter(const NamesOfStructs& given) : given_(given) {
     file_.set_name("struct.proto");  // in proto2, which sends a zero that the user has written
     file_.add_dependency(pb::Duration::descriptor()->file()->name());
     file_.add_dependency(pb::Timestamp::descriptor()->file()->name());
@@ -78,7 +84,7 @@ class FileWriter {
   std::string MessageFor(const Schema& schema) {
     if (const auto known = names_.find(&schema); known != names_.end()) return known->second;
     const std::string stem = schema.names != nullptr
-                                 ? Identifier(internal::StructName(schema), "Struct")
+                                 ? Identifier(NamesOf(schema, given_).name, "Struct")
                              : schema.is_ref           ? "Ref"
                              : schema.kind == kVariant ? "Variant"
                                                        : "Tuple";
@@ -107,7 +113,7 @@ class FileWriter {
   }
 
   void AddFields(const Schema& schema, pb::DescriptorProto& message) {
-    const std::vector<std::string> names = NamesOfFields(schema);
+    const std::vector<std::string> names = NamesOfFields(schema, given_);
     if (schema.kind == kVariant) message.add_oneof_decl()->set_name("_one");
     for (uint32_t i = 0; i < schema.count; ++i) {
       const Schema& part = *schema.fields[i].schema;
@@ -186,6 +192,7 @@ class FileWriter {
     }
   }
 
+  const NamesOfStructs& given_;
   pb::FileDescriptorProto file_;
   std::map<const Schema*, std::string> names_;
   std::set<std::string> taken_ = {"google"};
@@ -193,8 +200,9 @@ class FileWriter {
 
 }  // namespace
 
-StatusOr<const pb::Descriptor*> DescribeSchema(const Schema& schema, pb::DescriptorPool& pool) {
-  FileWriter writer;
+StatusOr<const pb::Descriptor*> DescribeSchema(const Schema& schema, pb::DescriptorPool& pool,
+                                               const NamesOfStructs& given) {
+  FileWriter writer(given);
   writer.MessageFor(schema);
   FirstDescriptorError error;
   const pb::FileDescriptor* const file = pool.BuildFileCollectingErrors(writer.file(), &error);

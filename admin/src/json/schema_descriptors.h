@@ -4,6 +4,10 @@
 #ifndef QUERN_ADMIN_SRC_JSON_SCHEMA_DESCRIPTORS_H_
 #define QUERN_ADMIN_SRC_JSON_SCHEMA_DESCRIPTORS_H_
 
+#include <map>
+#include <string>
+#include <vector>
+
 #include <google/protobuf/descriptor.h>
 
 #include "quern/runtime/internal/schema.h"
@@ -11,11 +15,19 @@
 
 namespace quern::admin {
 
+struct StructNames {
+  std::string name = {};
+  std::vector<std::string> fields = {};
+};
+// The names for schemas that no compiler has made. They take the place of Schema::names.
+using NamesOfStructs = std::map<const internal::Schema*, StructNames>;
+
 // Adds the message for `schema`, a kMessage, and those of its fields to `pool`, which must have no other
 // struct, and must know protobuf's Duration and Timestamp.
 //   INTERNAL  Protobuf has refused the description.
-StatusOr<const google::protobuf::Descriptor*> DescribeSchema(
-    const internal::Schema& schema, google::protobuf::DescriptorPool& pool);
+StatusOr<const google::protobuf::Descriptor*> DescribeSchema(const internal::Schema& schema,
+                                                             google::protobuf::DescriptorPool& pool,
+                                                             const NamesOfStructs& given);
 
 }  // namespace quern::admin
 

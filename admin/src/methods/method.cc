@@ -82,6 +82,7 @@ std::span<const Method* const> Methods() {
                                           &kParked,
                                           &kSetLogLevel,
                                           &kAsk,
+                                          &kStoredState,
                                           &kTell,
                                           &kBench,
                                           &kDrain,

@@ -36,6 +36,7 @@ Status Explain(const Call& call, const v1::ExplainRequest& request, v1::ExplainR
   if (found->active && !request.target().starts_with('/'))
     response.set_epoch(found->epoch.ToString());
   response.set_why(found->why);
+  response.set_datacenter(found->datacenter);
   if (!found->next_node.empty()) response.set_next_node(full_name(found->next_node));
   for (const std::string& node : found->candidates) {
     if (std::cmp_less(response.candidates_size(), kRowsMax))

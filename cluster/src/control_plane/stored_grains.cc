@@ -3,6 +3,9 @@
 #include <absl/synchronization/notification.h>
 
 #include "grain_state_record.h"
+#include "quern/cluster/control_plane_state_catalog.h"
+#include "quern/cluster/internal/blocking_calls.h"
+#include "quern/runtime/check.h"
 
 namespace quern::cluster::internal {
 namespace {
@@ -18,7 +21,7 @@ constexpr size_t kCatalogPageMax = 4096;
 
 StatusOr<StoredGrains::Page> StoredGrains::List(const std::string& kind, const std::string& cursor,
                                                 Duration timeout) const {
-  if (stores_.catalog == nullptr && stores_.plane == nullptr) {
+  if (!has_own()) {
     return absl::FailedPreconditionError(
         "the program has a state store of its own, which this node cannot list; call "
         "quern::AddLayouts() in the program");
@@ -37,11 +40,27 @@ StatusOr<StoredGrains::Page> StoredGrains::List(const std::string& kind, const s
   if (!page.ok()) return page;
   if (!page->cursor.empty()) {
     page->cursor.insert(0, 1, store);
-  } else if (store == kInOwnStore &&
-             (stores_.global != nullptr || stores_.global_catalog != nullptr)) {
+  } else if (store == kInOwnStore && has_global()) {
     page->cursor.assign(1, kInGlobalStore);
   }
   return page;
+}
+
+StatusOr<StoredState> StoredGrains::FindOwn(const GrainId& id, Duration timeout) const {
+  return Find(stores_.catalog, stores_.plane, id, timeout);
+}
+
+StatusOr<StoredState> StoredGrains::FindGlobal(const GrainId& id, Duration timeout) const {
+  return Find(stores_.global_catalog, stores_.global, id, timeout);
+}
+
+StatusOr<StoredState> StoredGrains::Find(StateCatalog* catalog, ControlPlane* plane,
+                                         const GrainId& id, Duration timeout) const {
+  QUERN_CHECK(catalog != nullptr || plane != nullptr);
+  return quern::internal::BlockFor<StoredState>(timeout, [&](auto done) {
+    if (catalog != nullptr) return catalog->Find(id, timeout, done);
+    FindStoredState(*plane, stores_.cluster, id, timeout, done);
+  });
 }
 
 StatusOr<StoredGrains::Page> StoredGrains::ListCatalog(StateCatalog& catalog,

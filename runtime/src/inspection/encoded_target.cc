@@ -44,6 +44,11 @@ const WireTable* EncodedTarget::MessagesOfKind(System& system, std::string_view 
   return actors.has_value() ? actors->wire : nullptr;
 }
 
+StateStore* EncodedTarget::StoreOfKind(System& system, std::string_view kind) {
+  const GrainKind* const grains = system.core()->grain_kinds().Find(kind);
+  return grains == nullptr ? nullptr : grains->state_store;
+}
+
 StatusOr<Explanation> EncodedTarget::Explain(Duration timeout) const {
   return ExplainRef(core_, cell_.get(), timeout);
 }

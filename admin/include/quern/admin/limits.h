@@ -31,11 +31,14 @@ inline constexpr size_t kCallsWaitingMax = 32;
 // An answer of the API, as JSON. A list has fewer rows if necessary.
 inline constexpr size_t kAnswerBytesMax = 256'000;
 
+// The JSON of a stored state. It is escaped once more in the answer. A larger state is not shown.
+inline constexpr size_t kStateJsonBytesMax = 120'000;
+
 // The rows of one page of a list.
 inline constexpr size_t kRowsDefault = 50;
 inline constexpr size_t kRowsMax = 200;
 
-// A text in an answer, other than a reply or a definition. A longer one is cut.
+// A text in an answer, other than a reply, a state or a definition. A longer one is cut.
 inline constexpr size_t kTextBytesMax = 4 << 10;
 
 // The time within which a node answers for the whole cluster, and the most that a request may ask for.

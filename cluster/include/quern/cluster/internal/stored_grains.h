@@ -1,5 +1,5 @@
-// StoredGrains lists the grains that have a state in the stores of a ClusterNode, page by page, for its
-// admin port. Thread-safe after Use().
+// StoredGrains lists the grains that have a state in the stores of a ClusterNode, page by page, and
+// reads their records, for its admin port. Thread-safe after Use().
 
 #ifndef QUERN_CLUSTER_INTERNAL_STORED_GRAINS_H_
 #define QUERN_CLUSTER_INTERNAL_STORED_GRAINS_H_
@@ -44,7 +44,17 @@ class StoredGrains : public SystemService {
   //   INVALID_ARGUMENT     The cursor is not that of a page.
   StatusOr<Page> List(const std::string& kind, const std::string& cursor, Duration timeout) const;
 
+  // Read a record of the node's own store or of the global one, as StateCatalog::Find() does. Block the
+  // thread. Require that has_own() or has_global(), respectively.
+  StatusOr<StoredState> FindOwn(const GrainId& id, Duration timeout) const;
+  StatusOr<StoredState> FindGlobal(const GrainId& id, Duration timeout) const;
+
+  bool has_own() const { return stores_.catalog != nullptr || stores_.plane != nullptr; }
+  bool has_global() const { return stores_.global != nullptr || stores_.global_catalog != nullptr; }
+
  private:
+  StatusOr<StoredState> Find(StateCatalog* catalog, ControlPlane* plane, const GrainId& id,
+                             Duration timeout) const;
   static StatusOr<Page> ListCatalog(StateCatalog& catalog, const std::string& kind,
                                     const std::string& after, Duration timeout);
   StatusOr<Page> ListPlane(ControlPlane& plane, const std::string& kind, const std::string& cursor,

@@ -15,8 +15,9 @@
 #include "quern/runtime/placement.h"
 
 namespace quern {
+class StateStore;
 class System;
-}
+}  // namespace quern
 
 namespace quern::internal {
 
@@ -31,6 +32,9 @@ class EncodedTarget {
 
   // Returns the messages of a kind of grains or actors that is hosted here, or null.
   static const WireTable* MessagesOfKind(System& system, std::string_view kind);
+
+  // Returns the store of a kind of grains that is hosted here, or null.
+  static StateStore* StoreOfKind(System& system, std::string_view kind);
 
   // Returns the messages that it takes; null for an actor whose messages cannot be encoded.
   const WireTable* messages() const { return wire_; }

@@ -1,0 +1,114 @@
+// The method that shows the stored state of a grain. It only reads the store, so it neither activates nor
+// fences the grain, and creates no record.
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include <absl/strings/str_cat.h>
+
+#include "json/state_json.h"
+#include "methods/method.h"
+#include "quern/cluster/internal/blocking_calls.h"
+#include "quern/cluster/internal/stored_grains.h"
+#include "quern/datacenter/internal/home_lookup.h"
+#include "quern/runtime/internal/encoded_target.h"
+#include "quern/runtime/internal/system_access.h"
+
+namespace quern::admin {
+namespace {
+
+// Reads the record of one grain, wherever its node keeps it.
+class StateReader {
+ public:
+  StateReader(const Call& call, const internal::EncodedTarget& target, GrainId id)
+      : node_(call.node),
+        target_(target),
+        id_(std::move(id)),
+        deadline_(std::min(call.deadline, TimeAfter(SystemClock().Now(), call.timeout))) {}
+
+  StatusOr<StoredState> Read() const {
+    const StatusOr<uint64_t> term = TermOfHome();
+    if (!term.ok()) return term.status();
+    StateStore* const store = internal::EncodedTarget::StoreOfKind(node_.system, id_.kind);
+    const auto& stores = node_.system.Service<cluster::internal::StoredGrains>();
+    if (store != &internal::StateStoreOf(node_.system) || !stores.has_own())
+      return ReadProgramsStore(store);
+    if (!stores.has_global()) return stores.FindOwn(id_, Left());
+    const GrainPlacement& placement = *internal::PlacementOf(node_.system, id_.kind);
+    const datacenter::HomeLookup lookup{
+        .own = [&](const GrainId& id) { return stores.FindOwn(id, Left()); },
+        .global = [&](const GrainId& id) { return stores.FindGlobal(id, Left()); },
+        .term = *term,
+        .scope = placement.scope,
+        .home_state = placement.home_state};
+    return lookup.Find(id_);
+  }
+
+ private:
+  Duration Left() const {
+    return std::max<Duration>(deadline_ - SystemClock().Now(), std::chrono::milliseconds(1));
+  }
+
+  // Returns 0 for a grain without a home. Another datacenter than the grain's may have an outdated
+  // record, so it refuses.
+  StatusOr<uint64_t> TermOfHome() const {
+    if (node_.facts.datacenter.empty()) return 0;
+    const StatusOr<Explanation> place = target_.Explain(Left());
+    if (!place.ok()) return place.status();
+    if (!place->datacenter.empty() && place->datacenter != node_.facts.datacenter) {
+      return absl::FailedPreconditionError("the datacenter " + place->datacenter +
+                                           " serves the grain, so ask a node there");
+    }
+    if (place->home.empty()) return 0;
+    for (const datacenter::HomeInfo& home : node_.host.membership().homes) {
+      if (home.name == place->home && home.holder == node_.facts.datacenter) return home.term;
+    }
+    return absl::UnavailableError("its home " + place->home + " is moving; try again");
+  }
+
+  StatusOr<StoredState> ReadProgramsStore(StateStore* store) const {
+    auto* const catalog = dynamic_cast<StateCatalog*>(store);
+    if (catalog == nullptr) {
+      return absl::FailedPreconditionError(
+          "the program has given its kind a store that is no quern::StateCatalog, which only an "
+          "activation can read; use \"quern ask\"");
+    }
+    const Duration left = Left();
+    return internal::BlockFor<StoredState>(left,
+                                           [&](auto done) { catalog->Find(id_, left, done); });
+  }
+
+  LocalNode& node_;
+  const internal::EncodedTarget& target_;
+  const GrainId id_;
+  const Time deadline_;
+};
+
+Status ReadState(const Call& call, const v1::StateRequest& request, v1::StateResponse& response) {
+  const std::string& name = request.target();
+  const size_t slash = name.find('/');
+  if (slash == 0 || slash == std::string::npos)
+    return absl::InvalidArgumentError("\"" + name + "\" is no grain: write KIND/KEY");
+  const auto target = internal::EncodedTarget::Find(call.node.system, name);
+  if (!target.ok()) return target.status();
+  const StatusOr<StoredState> stored =
+      StateReader(call, *target, GrainId(name.substr(0, slash), name.substr(slash + 1))).Read();
+  if (!stored.ok()) {
+    return {stored.status().code(), absl::StrCat(call.node.name, " cannot read the state of ", name,
+                                                 ": ", stored.status().message())};
+  }
+  StatusOr<v1::StateResponse> shown = ShowState(*stored);
+  if (!shown.ok()) return shown.status();
+  call.NoteChange(name, "read the state");
+  response = *std::move(shown);
+  response.set_read_by(call.node.name);
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+constinit const Method kStoredState = {
+    .name = "State", .reach = Method::Reach::kTarget, .answer = kTyped<ReadState>, .rows = "marks"};
+
+}  // namespace quern::admin
