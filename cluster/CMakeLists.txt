@@ -11,6 +11,7 @@ quern_cc_library(
     include/quern/cluster/internal/blocking_calls.h
     include/quern/cluster/internal/full_store.h
     include/quern/cluster/internal/read_window.h
+    include/quern/cluster/internal/restore_note.h
     include/quern/cluster/internal/state_store_note.h
     include/quern/cluster/internal/stored_grains.h
     include/quern/cluster/internal/typed_records.h

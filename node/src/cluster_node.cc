@@ -31,6 +31,7 @@
 #include "quern/runtime/internal/log_health.h"
 #include "quern/support/cause.h"
 #include "state_store/separate_stores.h"
+#include "state_store/store_choice.h"
 #include "stop/orderly_stop.h"
 #include "telemetry/node_log.h"
 #include "telemetry/node_tracing.h"
@@ -277,6 +278,9 @@ Status ClusterNode::Impl::PrepareSystem() {
     system_->Service<cluster::internal::StoredGrains>().Use(
         {options_.cluster, database != nullptr ? database : source_->Catalog(),
          source_->StatesPlane(), home_states_.plane(), global_database});
+    const Status complete =
+        internal::CheckRestoresAreComplete(system_->Service<cluster::internal::StoredGrains>());
+    if (!complete.ok()) return complete;
   }
   system_->Service<internal::StoreRisks>().Check({source_.get(), global_source_.get()},
                                                  options_.allow_old_nats_server);

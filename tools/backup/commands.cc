@@ -40,7 +40,7 @@ Examples
   quern restore shop.backup --cluster shop --to postgres://db/shop --replace
   quern restore shop.backup --cluster drill --to drill.db --rename --states-only
 
-Stop the nodes first. The file may also be one of ExportStates().
+Stop the nodes first. The file may also be one of ExportStates(). After a failure, repeat the command.
 )";
 
 constexpr char kMigrateHelp[] =

@@ -6,10 +6,12 @@
 
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/runtime/codec.h"
+#include "quern/runtime/internal/postgres_transaction.h"
 #include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/postgres_state_store.h"
 #include "state_store/store_user.h"
 #include "tools/backup/open_store.h"
+#include "tools/backup/parts.h"
 #include "tools/backup/plane_store.h"
 #include "tools/output/text.h"
 
@@ -53,8 +55,12 @@ Status CheckNoNodeUsesPostgres(PostgresStateStore& database) {
 
 class PostgresStore final : public Store {
  public:
-  explicit PostgresStore(std::unique_ptr<PostgresStateStore> database)
-      : Store(database->name()), database_(std::move(database)) {}
+  PostgresStore(std::unique_ptr<PostgresStateStore> database, PostgresStateStoreOptions options,
+                bool is_global)
+      : Store(database->name()),
+        database_(std::move(database)),
+        options_(std::move(options)),
+        is_global_(is_global) {}
 
   Status CheckUnused() override { return CheckNoNodeUsesPostgres(*database_); }
   Status ForEach(const RecordVisitor& visit) override {
@@ -63,20 +69,39 @@ class PostgresStore final : public Store {
   size_t state_bytes_max() const override { return kPostgresStateBytesMax; }
   StateCatalog& catalog() override { return *database_; }
 
+  Status Replace(StateCatalog& through, const RecordSource& states) override {
+    if (!replaces_atomically()) return Store::Replace(through, states);
+    const auto changes = [&](const RecordVisitor& write) {
+      Status status = ForEach([&](const StoredState& old) {
+        return IsState(old) ? write({.id = old.id, .exists = false}) : absl::OkStatus();
+      });
+      if (status.ok()) status = states(write);
+      // This record is that of PostgresStateStore::OnRestored().
+      const GrainId restored(quern::internal::kStoreKind, quern::internal::kStoreRestoredKey);
+      return status.ok() ? write({.id = restored, .exists = true}) : status;
+    };
+    return quern::internal::WritePostgresStates(options_, kStoreCallTimeout, changes);
+  }
+  // A global state is replaced together with its working copies, which are in other stores.
+  bool replaces_atomically() const override { return !is_global_; }
+
  private:
   const std::unique_ptr<PostgresStateStore> database_;
+  const PostgresStateStoreOptions options_;
+  const bool is_global_;
 };
 
 }  // namespace
 
 OpenedStore OpenPostgresStore(const StoreAddress& address, const StoreAccess& access,
                               StoreUse use) {
-  auto database = PostgresStateStore::Open({.url = address.text,
-                                            .cluster = access.owner.Place(),
-                                            .creates_tables = use == StoreUse::kCreate,
-                                            .logger = access.logger});
+  const PostgresStateStoreOptions options = {.url = address.text,
+                                             .cluster = access.owner.Place(),
+                                             .creates_tables = use == StoreUse::kCreate,
+                                             .logger = access.logger};
+  auto database = PostgresStateStore::Open(options);
   if (!database.ok()) return database.status();
-  auto store = std::make_unique<PostgresStore>(*std::move(database));
+  auto store = std::make_unique<PostgresStore>(*std::move(database), options, access.owner.global);
   if (use == StoreUse::kCreate) return store;
   const Status first = store->ForEach([](const StoredState&) { return absl::CancelledError(""); });
   if (absl::IsCancelled(first)) return store;

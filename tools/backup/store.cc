@@ -1,5 +1,7 @@
 #include "tools/backup/store.h"
 
+#include "quern/cluster/internal/blocking_calls.h"
+#include "quern/cluster/internal/restore_note.h"
 #include "quern/runtime/internal/restore_target.h"
 #include "quern/runtime/state_transfer.h"
 
@@ -32,6 +34,12 @@ class Changes final : public StateCatalog {
   const RecordSource source_;
 };
 
+StatusOr<StoredState> FindRestoreNote(StateCatalog& catalog) {
+  return quern::internal::BlockFor<StoredState>(kStoreCallTimeout, [&](auto done) {
+    catalog.Find(cluster::internal::RestoreNoteId(), kStoreCallTimeout, done);
+  });
+}
+
 }  // namespace
 
 StatusOr<bool> Store::ReadMoment(bool /*must_agree*/, const RecordVisitor& visit) {
@@ -48,6 +56,28 @@ Status Store::Replace(StateCatalog& through, const RecordSource& states) {
   if (Status saved = Changes(through, states).Apply(); !saved.ok()) return saved;
   auto* const target = dynamic_cast<quern::internal::RestoreTarget*>(&through);
   return target == nullptr ? absl::OkStatus() : target->OnRestored(kStoreCallTimeout);
+}
+
+StatusOr<std::optional<std::string>> Store::ReadRestoreNote() {
+  const StatusOr<StoredState> note = FindRestoreNote(catalog());
+  if (!note.ok()) return note.status();
+  return note->exists ? std::optional(note->snapshot.data) : std::nullopt;
+}
+
+Status Store::WriteRestoreNote(const std::optional<std::string>& note) {
+  using quern::internal::BlockFor;
+  const StatusOr<StoredState> old = FindRestoreNote(catalog());
+  if (!old.ok()) return old.status();
+  StateStore& store = catalog().store();
+  const auto claimed = BlockFor<ClaimedState>(kStoreCallTimeout, [&](auto done) {
+    store.Claim(old->id, old->epoch, kStoreCallTimeout, done);
+  });
+  if (!claimed.ok()) return claimed.status();
+  const auto written = BlockFor<StateClaim>(kStoreCallTimeout, [&](auto done) {
+    if (!note.has_value()) return store.Clear(claimed->claim, kStoreCallTimeout, done);
+    store.Save(claimed->claim, {*note, 1, {}}, kStoreCallTimeout, done);
+  });
+  return written.status();
 }
 
 }  // namespace quern::tools

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstddef>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -54,6 +55,11 @@ class Store {
   // replaces_atomically().
   virtual Status Replace(StateCatalog& through, const RecordSource& states);
   virtual bool replaces_atomically() const { return false; }
+
+  // Read and write the note of an incomplete restore (quern/cluster/internal/restore_note.h) through
+  // catalog(). Without a value there is none. Replace() keeps it.
+  StatusOr<std::optional<std::string>> ReadRestoreNote();
+  Status WriteRestoreNote(const std::optional<std::string>& note);
 
   // Returns this object if it is a control plane, and else null.
   virtual PlaneStore* plane() { return nullptr; }

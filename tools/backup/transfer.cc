@@ -4,6 +4,7 @@
 
 #include <absl/strings/str_cat.h>
 
+#include "quern/cluster/internal/restore_note.h"
 #include "quern/datacenter/global_state_catalog.h"
 #include "state/home_record.h"
 #include "tools/backup/plane_store.h"
@@ -21,6 +22,12 @@ Status WithRemark(const Status& error, const std::string& remark) {
 
 void SayLeftOut(const std::string& what) {
   std::cerr << "quern: not copied: " << Printable(what) << "\n";
+}
+
+Status Incomplete(const Store& store, const std::string& note, const std::string& way_out) {
+  return absl::FailedPreconditionError(store.name() + " is incomplete, because a restore of " +
+                                       note + " has not finished: repeat that command, or " +
+                                       way_out);
 }
 
 // Visits a global record without the version of its mirror, whose epochs mean nothing in another store. A
@@ -60,6 +67,10 @@ Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agre
   if (!status.ok()) return status;
   const StatusOr<bool> one_moment =
       from.states().ReadMoment(must_agree, [&](const StoredState& state) {
+        if (must_agree && state.id == cluster::internal::RestoreNoteId()) {
+          return Incomplete(from.states(), state.snapshot.data,
+                            "save what it has with quern backup --allow-inconsistent");
+        }
         if (!IsState(state)) return absl::OkStatus();
         return owner.global ? VisitGlobal(state, visit) : visit(state);
       });
@@ -96,6 +107,7 @@ class Restoration {
         contents_(contents),
         global_(data.access.owner.global),
         options_(options),
+        note_(contents.ToString() + (data.states_only ? " with --states-only" : "")),
         to_(to),
         plane_(data.states_only ? nullptr : to.plane()),
         queues_(plane_ == nullptr ? nullptr : plane_->queues()) {}
@@ -105,11 +117,36 @@ class Restoration {
     Status status = to_.CheckUnused();
     if (status.ok()) status = CheckSizes();
     if (status.ok()) status = OpenDatacenters();
-    return status.ok() ? CheckReplaceable() : status;
+    if (!status.ok()) return status;
+    const StatusOr<std::optional<std::string>> earlier = to_.states().ReadRestoreNote();
+    if (!earlier.ok()) return earlier.status();
+    was_incomplete_ = earlier->has_value();
+    if (was_incomplete_ && *earlier != note_ && !options_.replace)
+      return Incomplete(to_.states(), **earlier, "add --replace");
+    // The attempt that has left the note had the right to replace what the target had.
+    return CheckReplaceable(options_.replace || was_incomplete_);
   }
 
-  // The states come last, because nodes accept the store once it has those.
+  // Unless one transaction makes all changes, the store has a note while they are under way.
   Status Write() {
+    if (is_atomic()) return WriteParts();
+    Status status = to_.states().WriteRestoreNote(note_);
+    if (status.ok()) status = WriteParts();
+    return status.ok() ? to_.states().WriteRestoreNote(std::nullopt) : status;
+  }
+
+  // Returns true if Write() changes all or nothing. Call it after Check().
+  bool is_atomic() const {
+    return to_.states().replaces_atomically() && !was_incomplete_ && !ReplacesQueues() &&
+           !WritesHomes();
+  }
+
+ private:
+  bool ReplacesQueues() const { return queues_ != nullptr && contents_.has_all_queues; }
+  bool WritesHomes() const { return plane_ != nullptr && contents_.homes > 0; }
+
+  // The states come last, because older nodes accept the store once it has those.
+  Status WriteParts() {
     Progress progress(
         "restoring", contents_.states + (plane_ == nullptr ? 0 : contents_.homes + contents_.jobs));
     const auto records = [&](auto is_wanted) -> RecordSource {
@@ -127,7 +164,7 @@ class Restoration {
         return record.id.kind == kQueuePart || record.id.kind == kJobPart;
       }));
     }
-    if (status.ok() && plane_ != nullptr && contents_.homes > 0) {
+    if (status.ok() && WritesHomes()) {
       status = plane_->WriteHomes(
           records([](const StoredState& record) { return record.id.kind == kHomePart; }));
     }
@@ -140,9 +177,6 @@ class Restoration {
     datacenter::GlobalStateCatalog global(store.catalog(), std::move(catalogs));
     return store.Replace(global, records(IsState));
   }
-
- private:
-  bool ReplacesQueues() const { return queues_ != nullptr && contents_.has_all_queues; }
 
   Status CheckSizes() const {
     const size_t added = global_ ? HomeRecord{}.bytes() : 0;
@@ -170,21 +204,21 @@ class Restoration {
     return absl::OkStatus();
   }
 
-  Status CheckReplaceable() const {
+  Status CheckReplaceable(bool replace) const {
     const auto occupied = [](const Store& store, const std::string& what) {
       return absl::FailedPreconditionError(store.name() + " already has " + what +
                                            ": add --replace to delete what it has");
     };
-    if (!options_.replace && ReplacesQueues()) {
+    if (!replace && ReplacesQueues()) {
       const StatusOr<size_t> jobs = queues_->CountJobs();
       if (!jobs.ok()) return jobs.status();
       if (*jobs > 0) return occupied(*plane_, CountText(static_cast<double>(*jobs), "job"));
     }
-    if (options_.replace && !global_) return absl::OkStatus();
+    if (replace && !global_) return absl::OkStatus();
     return to_.states().ForEach([&](const StoredState& state) {
       if (!IsState(state)) return absl::OkStatus();
       const HomeRecord record = HomeRecord::Decode(true, state.snapshot);
-      if (!options_.replace && record.content == HomeRecord::Content::kState) {
+      if (!replace && record.content == HomeRecord::Content::kState) {
         return occupied(to_.states(), "states, such as that of " + state.id.ToString());
       }
       if (!global_ || !record.version.has_value() || !datacenters_.empty()) return absl::OkStatus();
@@ -199,10 +233,12 @@ class Restoration {
   const BackupContents& contents_;
   const bool global_;
   const RestoreOptions& options_;
+  const std::string note_;  // tells a repetition from another restore
   const OpenData& to_;
   PlaneStore* const plane_;  // null if only states are written
   Queues* const queues_;     // may be null
   std::vector<OpenData> datacenters_;
+  bool was_incomplete_ = false;
 };
 
 }  // namespace
@@ -267,13 +303,13 @@ StatusOr<std::string> RestoreBackup(const BackupFile& file, const BackupContents
   if (Status checked = restoration.Check(); !checked.ok()) return Unchanged(checked);
   const Status written = restoration.Write();
   if (written.ok()) return open->states().name();
-  if (open->states().replaces_atomically()) {
+  if (restoration.is_atomic()) {
     if (!absl::IsDeadlineExceeded(written)) return Unchanged(written);
     return WithRemark(written, "The commit has failed, so it has all old states or all new ones.");
   }
   return WithRemark(written,
-                    "The target is incomplete. Start no node on it before this command has "
-                    "succeeded with --replace.");
+                    "The target is incomplete, and nodes do not start on it. Repeat this command "
+                    "to complete it.");
 }
 
 }  // namespace quern::tools

@@ -60,7 +60,7 @@ struct RestoreOptions {
 // Writes a verified file into its target, and returns the name of that. Each message says whether the
 // target has changed.
 //   FAILED_PRECONDITION  Nodes run on the target, it cannot hold a part, or it has data and `replace` is
-//                        not set.
+//                        not set. The data of a failed attempt with the same contents do not count.
 //   other codes          Those of the stores.
 StatusOr<std::string> RestoreBackup(const BackupFile& file, const BackupContents& contents,
                                     const ClusterData& to, const RestoreOptions& options);

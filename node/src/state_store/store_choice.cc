@@ -4,6 +4,7 @@
 
 #include "quern/cluster/control_plane_state_catalog.h"
 #include "quern/cluster/internal/blocking_calls.h"
+#include "quern/cluster/internal/restore_note.h"
 #include "quern/cluster/internal/state_store_note.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/internal/state_row.h"
@@ -108,6 +109,22 @@ Status StoreChoice::ConfirmDatabase(StateCatalog& database, uint64_t store_id,
   const auto cleared =
       BlockFor<StateClaim>(timeout, [&](auto done) { store.Clear(claimed->claim, timeout, done); });
   return cleared.status();
+}
+
+Status CheckRestoresAreComplete(const cluster::internal::StoredGrains& stores) {
+  constexpr Duration kTimeout = std::chrono::seconds(2);
+  const GrainId id = cluster::internal::RestoreNoteId();
+  const auto check = [](const std::string& store, const StatusOr<StoredState>& note) {
+    if (!note.ok() || !note->exists) return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        store + " is incomplete, because a restore of " + note->snapshot.data +
+        " has not finished: repeat that quern restore or quern migrate");
+  };
+  Status status;
+  if (stores.has_own()) status = check("the state store", stores.FindOwn(id, kTimeout));
+  if (status.ok() && stores.has_global())
+    status = check("the global state store", stores.FindGlobal(id, kTimeout));
+  return status;
 }
 
 }  // namespace quern::internal

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "quern/cluster/control_plane.h"
+#include "quern/cluster/internal/stored_grains.h"
 #include "quern/runtime/state_catalog.h"
 
 namespace quern::internal {
@@ -33,6 +34,10 @@ struct StoreChoice {
   bool accepts_loss = false;  // an operator has said so
   bool members_are_gone = false;
 };
+
+// Returns FAILED_PRECONDITION if a restore into one of the stores has begun and not finished. A store that
+// does not answer passes, because the later steps of a start wait for it.
+Status CheckRestoresAreComplete(const cluster::internal::StoredGrains& stores);
 
 }  // namespace quern::internal
 

@@ -1,13 +1,14 @@
 # A durable state store for any number of processes.
 quern_cc_library(
   NAME postgres_state_store
-  HDRS include/quern/runtime/postgres_state_store.h
+  HDRS include/quern/runtime/internal/postgres_transaction.h include/quern/runtime/postgres_state_store.h
   SRCS
     src/address.cc
     src/batch.cc
     src/call_queue.cc
     src/connection.cc
     src/postgres_state_store.cc
+    src/postgres_transaction.cc
     src/sender.cc
     src/tables.cc
   DEPS quern::runtime_base

@@ -1,0 +1,123 @@
+#include "quern/runtime/internal/postgres_transaction.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "batch.h"
+#include "quern/runtime/internal/state_row.h"
+#include "quern/runtime/random.h"
+#include "tables.h"
+
+namespace quern::postgres {
+namespace {
+
+// Writes states in batches, with the same steps as an import. The server rolls back if the connection
+// closes before Commit().
+class StateTransaction {
+ public:
+  StateTransaction(Connection& connection, const Address& address, std::string cluster,
+                   Duration timeout)
+      : connection_(connection),
+        name_(address.ToString()),
+        apply_(InSchema(kApply, address.schema)),
+        cluster_(std::move(cluster)),
+        timeout_(timeout) {}
+
+  Status Begin() { return ErrorOf(RunScript("BEGIN")); }
+
+  Status Add(const StoredState& state) {
+    auto write = std::make_unique<Call>(Call{.claim = {state.id, {}}});
+    if (state.exists) {
+      write->schema_version = state.snapshot.schema_version;
+      write->data = state.snapshot.data;
+      write->marks = internal::EncodeMarks(state.snapshot.marks);
+    }
+    bytes_ += write->bytes();
+    writes_.push_back(std::move(write));
+    return writes_.size() < kBatchCallsMax && bytes_ < kBatchBytesMax ? absl::OkStatus() : Flush();
+  }
+
+  Status Commit() {
+    if (Status flushed = Flush(); !flushed.ok()) return flushed;
+    const Answer answer = RunScript("COMMIT");
+    if (answer.outcome != Answer::Outcome::kUnknown) return ErrorOf(answer);
+    return absl::DeadlineExceededError(name_ + ": " + answer.error);
+  }
+
+ private:
+  Status Flush() {
+    bytes_ = 0;
+    while (!writes_.empty()) {
+      Calls later = OrderBatch(writes_);
+      for (const Operation step : {Operation::kFind, Operation::kClaim, Operation::kWrite}) {
+        if (Status applied = Apply(step); !applied.ok()) return applied;
+      }
+      writes_ = std::move(later);
+    }
+    return absl::OkStatus();
+  }
+
+  // Runs one step for all writes, and notes the epochs and revisions for the next step.
+  Status Apply(Operation step) {
+    Calls calls;
+    for (const std::unique_ptr<Call>& write : writes_) {
+      calls.push_back(std::make_unique<Call>(
+          step == Operation::kWrite ? std::move(*write) : Call{.claim = write->claim}));
+      calls.back()->operation = step;
+      calls.back()->nonce = SystemRandom().Next() >> 1;
+    }
+    const Time deadline = TimeAfter(SystemClock().Now(), timeout_);
+    const Answer answer = connection_.Run(apply_, EncodeBatch(cluster_, calls),
+                                          [&] { return deadline - SystemClock().Now(); });
+    if (Status failed = ErrorOf(answer); !failed.ok()) return failed;
+    const std::vector<StatusOr<Row>> rows = DecodeBatch(calls, answer.rows);
+    for (size_t i = 0; i < rows.size(); ++i) {
+      if (!rows[i].ok()) return rows[i].status();
+      writes_[i]->claim.epoch = rows[i]->state.epoch;
+      writes_[i]->claim.revision = rows[i]->revision;
+    }
+    return absl::OkStatus();
+  }
+
+  Answer RunScript(const std::string& sql) {
+    const Time deadline = TimeAfter(SystemClock().Now(), timeout_);
+    return connection_.RunScript(sql, [&] { return deadline - SystemClock().Now(); });
+  }
+
+  Status ErrorOf(const Answer& answer) const {
+    if (answer.outcome == Answer::Outcome::kCommitted) return absl::OkStatus();
+    const std::string text = name_ + ": " + answer.error;
+    return answer.outcome == Answer::Outcome::kRolledBack ? absl::FailedPreconditionError(text)
+                                                          : absl::UnavailableError(text);
+  }
+
+  Connection& connection_;
+  const std::string name_;
+  const std::string apply_;
+  const std::string cluster_;
+  const Duration timeout_;
+  Calls writes_;
+  size_t bytes_ = 0;
+};
+
+}  // namespace
+}  // namespace quern::postgres
+
+namespace quern::internal {
+
+Status WritePostgresStates(const PostgresStateStoreOptions& options, Duration timeout,
+                           const std::function<Status(const StateCatalog::Visitor&)>& source) {
+  const StatusOr<postgres::Address> address = postgres::Address::Parse(options);
+  if (!address.ok()) return address.status();
+  const auto connection = postgres::Connection::Open(*address);
+  if (!connection.ok()) return connection.status();
+  postgres::StateTransaction transaction(**connection, *address, options.cluster, timeout);
+  Status status = transaction.Begin();
+  if (status.ok())
+    status = source([&](const StoredState& state) { return transaction.Add(state); });
+  return status.ok() ? transaction.Commit() : status;
+}
+
+}  // namespace quern::internal
