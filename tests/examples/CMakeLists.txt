@@ -4,6 +4,7 @@ quern_cc_test(
   SRCS
     actors_test.cc
     asks_test.cc
+    busy_grain_test.cc
     grains_test.cc
     kit_test.cc
     named_actors_test.cc

@@ -117,7 +117,7 @@ class Lanes {
   OutboxStats stats() const;
 
  private:
-  // What a write under way holds.
+  // The content of a write under way.
   struct InWrite {
     uint64_t write = 0;
     uint64_t last = 0;   // the highest number

@@ -229,7 +229,7 @@ TellResult PostTell(Cell* cell, Envelope* envelope) {
   if (worker == nullptr) [[unlikely]] {
     return TellFromThread(cell, envelope);
   }
-  const Turn* turn = CurrentTurn();
+  const auto* turn = static_cast<const Turn*>(worker->turn());  // CurrentTurn() would be a call
   if (turn == nullptr || cell == nullptr) [[unlikely]] {
     return PostRareTell(cell, envelope);
   }

@@ -324,7 +324,7 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
     why = plain ? RunMessage(turn, envelope, thunk, self) : RunFiltered(turn, envelope, thunk);
     if (!tick) acceptance_.NoteHandled();
   }
-  if (OutputGate* gate = ClosedGateOf(&turn); gate != nullptr && gate->held() >= kHeldOutputsMax) {
+  if (const OutputGate* gate = output_gate(); gate != nullptr && gate->held() >= kHeldOutputsMax) {
     (void)object_.AwaitHeldSaves();
   }
   turn.output = nullptr;

@@ -12,7 +12,7 @@
 #include "messaging/route_load.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/cause.h"
-#include "scheduler/runnable.h"
+#include "scheduler/worker.h"
 
 namespace quern::internal {
 namespace {
@@ -93,15 +93,17 @@ void LeaveToDeferred(Envelope* envelope) {
   }
 }
 
-// Holds the reply of the handler that runs on `turn`. Returns false for any other one.
-[[gnu::noinline]] bool HoldOwnReply(const ScheduledTurn& turn, OutputGate& gate, Envelope* ask) {
+// Holds the reply of the handler that runs on `turn`, and passes any other one on.
+[[gnu::noinline]] void FinishReplyAtGate(Envelope* ask, const ScheduledTurn& turn,
+                                         OutputGate& gate) {
   const bool deferred = (ask->ask_state.load(std::memory_order_relaxed) & Envelope::kDeferred) != 0;
-  if (ask != turn.envelope || deferred || ask->ask().completion->StandsIn()) return false;
+  if (ask != turn.envelope || deferred || ask->ask().completion->StandsIn()) {
+    return ask->ask().completion->Done();
+  }
   const uint64_t first_effect = (ask->flags & Envelope::kActed) != 0 ? 0
                                 : turn.effects.any()                 ? turn.first_held_save
                                                                      : UINT64_MAX;
   HoldReply(gate, ask, first_effect);
-  return true;
 }
 
 Envelope* MakeIn(void* memory, const Signature& signature, uint16_t index_hint,
@@ -190,10 +192,14 @@ const Status& StatusInSlot(const void* slot) {
   return *static_cast<const Status*>(slot);
 }
 
+// Each ask passes here, so the usual path calls no other function.
 void FinishReply(Envelope* envelope) {
-  const ScheduledTurn* const turn = CurrentScheduledTurn();
-  OutputGate* const gate = ClosedGateOf(turn);
-  if (gate == nullptr || !HoldOwnReply(*turn, *gate, envelope)) envelope->ask().completion->Done();
+  const Worker* const worker = Worker::Current();
+  const ScheduledTurn* const turn = worker == nullptr ? nullptr : worker->turn();
+  if (OutputGate* const gate = ClosedGateOf(turn); gate != nullptr) [[unlikely]] {
+    return FinishReplyAtGate(envelope, *turn, *gate);
+  }
+  envelope->ask().completion->Done();
 }
 
 bool FailAsk(Envelope* envelope, Status why) {

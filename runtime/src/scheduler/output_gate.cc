@@ -8,7 +8,7 @@
 namespace quern::internal {
 namespace {
 
-// What an output sends in its turn, such as a dead letter, must not come back to the gate.
+// An output may send something itself, such as a dead letter. That must not come back to the gate.
 void RunPastGate(OutputGate::Output& output, const Status& saved) {
   ScheduledTurn* const turn = CurrentScheduledTurn();
   const auto* const gate = turn == nullptr ? nullptr : std::exchange(turn->output, nullptr);

@@ -1,4 +1,5 @@
-// What a grain sends through this module waits for the saves that it has begun with SaveSoon().
+// Outboxes, schedules, channels, topics and producers wait for the saves that a grain has begun with
+// SaveSoon().
 
 #include <chrono>
 #include <functional>
