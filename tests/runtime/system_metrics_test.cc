@@ -231,7 +231,10 @@ TEST_F(SystemMetricsTest, TheDeepestStackOfAClassIsKept) {
   EXPECT_GT(shallow, 0);
   EXPECT_LT(shallow, 20'000);
 
-  for (uint64_t i = 0; i < 4 * kMetricSampleEvery; ++i) ASSERT_TRUE(busy_.Ask(Dig{20'000}).ok());
+  for (uint64_t i = 0; i < 4 * kMetricSampleEvery; ++i) {
+    ASSERT_TRUE(busy_.Ask(Dig{20'000}).ok());
+    system_.WaitUntilQuiet();  // turns are sampled, and one turn may handle many asks
+  }
   for (uint64_t i = 0; i < 4 * kMetricSampleEvery; ++i) ASSERT_TRUE(busy_.Ask(Ping{}).ok());
   system_.WaitUntilQuiet();
 
