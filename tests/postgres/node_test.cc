@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "quern/cluster/nats_server.h"
+#include "quern/cluster/wake_event.h"
 #include "quern/cluster_node.h"
 #include "quern/outbox.h"
 #include "quern/quern.h"
@@ -226,6 +227,24 @@ TEST_F(SeparateStoreTest, ANodeStopsWhenItsDatabaseIsEmptiedAndDoesNotStartOnIt)
   node.reset();
   EXPECT_THAT(Visit(On("nats", server->url())),
               StatusIs(Code::kFailedPrecondition, HasSubstr("is empty")));
+}
+
+TEST_F(SeparateStoreTest, AnIdleNodeReportsThatItsDatabaseFailsAndThatItIsBack) {
+  Server server;
+  const Node node = ClusterNode::Start(On("embedded", server->url())).value();
+  const auto becomes = [&](double value) {
+    const Time deadline = SystemClock().Now() + kPatience;
+    while (node->system().Metrics().Value("quern_store_failing", "state_store") != value) {
+      if (SystemClock().Now() > deadline) return false;
+      cluster::WakeEvent().Wait(100ms);  // the node notices only at its renewals
+    }
+    return true;
+  };
+
+  server->Kill();
+  EXPECT_TRUE(becomes(1));
+  ASSERT_THAT(server->Restart(), IsOk());
+  EXPECT_TRUE(becomes(0));
 }
 
 TEST_F(SeparateStoreTest, AServerThatDoesNotSyncIsReported) {

@@ -72,13 +72,13 @@ std::vector<HealthCheck> Health::Ready() {
       {"not_stopping", state != "stopping", "the node is stopping",
        "Its log shows each phase of the stop."},
   };
-  const std::string failure = system_.Service<cluster::internal::StoreGuards>()
-                                  .HealthOf(cluster::internal::kOwnStore)
-                                  .failure;
-  checks.push_back({"store", failure.empty(),
-                    "its store of grain state fails all calls: " + failure,
-                    "Start or repair the servers that hold the state: see `nats stream report` or "
-                    "`etcdctl endpoint status`. The node then continues by itself."});
+  const auto& stores = system_.Service<cluster::internal::StoreGuards>();
+  std::string failure = stores.HealthOf(cluster::internal::kOwnDatabase).failure;
+  if (failure.empty()) failure = stores.HealthOf(cluster::internal::kOwnStore).failure;
+  checks.push_back(
+      {"store", failure.empty(), "its store of grain state fails all calls: " + failure,
+       "Start or repair the servers that hold the state: see `pg_isready`, `nats stream report` or "
+       "`etcdctl endpoint status`. The node then continues by itself."});
   if (!datacenter_.empty()) {
     checks.push_back(
         {kDatacenterNotDrained, own == nullptr || !own->drained, "its datacenter is drained"});

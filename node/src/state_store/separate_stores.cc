@@ -98,8 +98,9 @@ Status SeparateStores::OpenFor(const Plane& plane, bool is_global, bool accepts_
   const auto confirm = [choice, &database](uint64_t store_id, bool may_have_members) {
     return choice.ConfirmDatabase(*database.catalog, store_id, may_have_members);
   };
-  return AddLease({database.catalog->store(), database.name, options_.node,
-                   EpochsOf(plane, is_global), confirm});
+  return AddLease(
+      {database.catalog->store(), database.name, options_.node, EpochsOf(plane, is_global), confirm,
+       is_global ? cluster::internal::kGlobalDatabase : cluster::internal::kOwnDatabase});
 }
 
 StoreChoice SeparateStores::ChoiceFor(const Plane& plane, bool is_global) const {
@@ -148,7 +149,8 @@ void SeparateStores::Attach(System& system) {
     }
     system.RequestStop();
   };
-  for (const auto& lease : leases_) lease->Renew(on_lost);
+  auto& guards = system.Service<cluster::internal::StoreGuards>();
+  for (const auto& lease : leases_) lease->Renew(guards, on_lost);
 }
 
 Status SeparateStores::loss() const {

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/internal/state_row.h"
@@ -110,7 +111,10 @@ StatusOr<bool> StoreLease::TryToAcquire() {
   return step(saved, true);
 }
 
-void StoreLease::Renew(std::function<void(const Status&)> on_lost) {
+void StoreLease::Renew(cluster::internal::StoreGuards& guards,
+                       std::function<void(const Status&)> on_lost) {
+  guards_ = &guards;
+  ReportHealth(absl::OkStatus(), SystemClock().Now());
   on_lost_ = std::move(on_lost);
   RenewLater(kRenewalsPerLease);
 }
@@ -118,10 +122,21 @@ void StoreLease::Renew(std::function<void(const Status&)> on_lost) {
 void StoreLease::RenewLater(int per_lease) {
   const Duration pause = support::Jittered(options_.plane.lease / per_lease, SystemRandom());
   thread_->PostAfter(pause, [this] {
+    const Time began = SystemClock().Now();
     const Status renewed = RenewOnce();
+    ReportHealth(renewed, began);
     if (absl::IsFailedPrecondition(renewed) && !store_has_failed_) return on_lost_(renewed);
-    RenewLater(absl::IsAborted(renewed) ? kRetriesPerLease : kRenewalsPerLease);
+    const bool hurries = absl::IsAborted(renewed) || failing_since_ != kNever;
+    RenewLater(hurries ? kRetriesPerLease : kRenewalsPerLease);
   });
+}
+
+// A store of the program's own may refuse the record and still serve its grains.
+void StoreLease::ReportHealth(const Status& renewed, Time began) {
+  if (options_.setting.empty()) return;
+  failing_since_ = store_has_failed_ ? std::min(failing_since_, began) : kNever;
+  const bool fails = SystemClock().Now() >= TimeAfter(failing_since_, cluster::kStoreFailingAfter);
+  guards_->SetFailure(options_.setting, fails ? std::string(renewed.message()) : "");
 }
 
 Status StoreLease::RenewOnce() {

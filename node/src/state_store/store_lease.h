@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 
+#include "quern/cluster/internal/store_guards.h"
 #include "quern/datacenter/internal/plane_epochs.h"
 #include "quern/remoting/asio_io.h"
 #include "quern/runtime/state_store.h"
@@ -29,6 +30,7 @@ class StoreLease {
     // May refuse the store before this node writes its cluster into it. Null for a store of the program's
     // own, which may be unavailable at the start, and may lose the record.
     std::function<Status(uint64_t store_id, bool may_have_members)> confirm = nullptr;
+    std::string setting = {};  // that names the store, if it is a database
   };
 
   // Returns when the cluster may use the store. That takes a lease if its former user has crashed.
@@ -42,7 +44,8 @@ class StoreLease {
   StoreLease& operator=(const StoreLease&) = delete;
 
   // Renews until StopRenewing(). `on_lost` is called once if the store is emptied, or adopted by another cluster.
-  void Renew(std::function<void(const Status&)> on_lost);
+  // `guards` learn whether a database fails all renewals.
+  void Renew(cluster::internal::StoreGuards& guards, std::function<void(const Status&)> on_lost);
   void StopRenewing() { thread_->Stop(); }
 
  private:
@@ -58,6 +61,7 @@ class StoreLease {
   // Returns FAILED_PRECONDITION if the store is lost.
   Status RenewOnce();
   void RenewLater(int per_lease);
+  void ReportHealth(const Status& renewed, Time began);
 
   StatusOr<Claimed> Claim();
   Status Save(const StateClaim& claim, StoreUser user) const;
@@ -71,7 +75,9 @@ class StoreLease {
   uint64_t store_id_ = 0;
   PlaneMark own_;  // as it was read last; without an id, the store is not acquired
   bool store_has_failed_ = false;
+  Time failing_since_ = kNever;
   bool has_logged_wait_ = false;
+  cluster::internal::StoreGuards* guards_ = nullptr;
   std::function<void(const Status&)> on_lost_;
 };
 

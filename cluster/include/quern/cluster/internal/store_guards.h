@@ -5,6 +5,7 @@
 #ifndef QUERN_CLUSTER_INTERNAL_STORE_GUARDS_H_
 #define QUERN_CLUSTER_INTERNAL_STORE_GUARDS_H_
 
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -24,6 +25,9 @@ namespace quern::cluster::internal {
 // The names of the guards, which are those of the settings that name their planes.
 inline constexpr char kOwnStore[] = "control_plane";
 inline constexpr char kGlobalStore[] = "global_control_plane";
+// Likewise for databases, which have no guard.
+inline constexpr char kOwnDatabase[] = "state_store";
+inline constexpr char kGlobalDatabase[] = "global_state_store";
 
 class StoreGuards : public SystemService {
  public:
@@ -39,24 +43,25 @@ class StoreGuards : public SystemService {
     return guards_;
   }
 
-  // Returns the health of one store. A store without a guard has no known problem.
-  StoreHealth HealthOf(std::string_view name) const {
-    for (const auto& guard : All()) {
-      if (guard->name() == name) return guard->health();
-    }
-    return {};
+  // Sets StoreHealth::failure of a database.
+  void SetFailure(const std::string& database, std::string failure) {
+    const absl::MutexLock lock(&mutex_);
+    databases_[database].failure = std::move(failure);
   }
+
+  // Returns the health of one store. An unknown store has no problem.
+  StoreHealth HealthOf(std::string_view name) const { return Healths()[std::string(name)]; }
 
   void Stop() override {}
 
   void AddMetrics(MetricsSnapshot& snapshot) const override {
     const auto add = [&](const char* name, std::string StoreHealth::* problem, const char* help) {
-      for (const auto& guard : All()) {
+      for (const auto& [store, health] : Healths()) {
         snapshot.metrics.push_back({.name = name,
                                     .kind = MetricKind::kGauge,
                                     .label = "store",
-                                    .label_value = guard->name(),
-                                    .value = (guard->health().*problem).empty() ? 0.0 : 1.0,
+                                    .label_value = store,
+                                    .value = (health.*problem).empty() ? 0.0 : 1.0,
                                     .help = help});
       }
     };
@@ -67,8 +72,17 @@ class StoreGuards : public SystemService {
   }
 
  private:
+  std::map<std::string, StoreHealth> Healths() const {
+    absl::ReleasableMutexLock lock(&mutex_);
+    std::map<std::string, StoreHealth> all = databases_;
+    lock.Release();
+    for (const auto& guard : All()) all[std::string(guard->name())] = guard->health();
+    return all;
+  }
+
   mutable absl::Mutex mutex_;
   std::vector<std::shared_ptr<StoreGuard>> guards_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, StoreHealth> databases_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quern::cluster::internal
