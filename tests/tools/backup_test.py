@@ -1,6 +1,7 @@
 """quern backup, restore and migrate, with real servers and the nodes of bank_node.cc."""
 
 import contextlib
+import gzip
 import json
 import os
 import pathlib
@@ -429,7 +430,8 @@ class MistakesTest(BackupTest):
         flipped = whole[:-60] + bytes([whole[-60] ^ 1]) + whole[-59:]
 
         for content, text in ((whole[:-1], "is cut off"), (whole[:-32], "is cut off"), (whole[:len(whole) // 2], "is cut off"),
-                              (whole[:15], "is cut off"), (flipped, "is damaged"), (b"", "is no backup")):
+                              (whole[:15], "is cut off"), (flipped, "is damaged"), (b"", "is no backup"),
+                              (whole[:10], "is cut off"), (gzip.compress(whole), "is compressed"), (whole + whole, "continues after")):
             pathlib.Path(self.file).write_bytes(content)
             self.refused(text, "restore", self.file, "--to", target, "--replace")
 

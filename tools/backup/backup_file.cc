@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
@@ -13,6 +14,7 @@
 #include <istream>
 #include <ostream>
 #include <streambuf>
+#include <string_view>
 #include <vector>
 
 #include "quern/runtime/random.h"
@@ -99,6 +101,21 @@ int LinkOrCopy(int fd, const std::string& name) {
   return fsync(copy.get()) == 0 ? 0 : errno;
 }
 
+// Returns the end of a sentence about a file whose header is not that of a known backup. The signatures
+// are those of gzip (RFC 1952) and zstd (RFC 8878).
+const char* WhyUnreadable(int fd) {
+  const std::string_view magic = quern::internal::kExportMagic;
+  std::string start(magic.size() + sizeof(uint64_t), '\0');
+  start.resize(static_cast<size_t>(std::max<ssize_t>(pread(fd, start.data(), start.size(), 0), 0)));
+  if (start.empty()) return " is no backup: it is empty";
+  if (start.starts_with("\x1f\x8b") || start.starts_with("\x28\xb5\x2f\xfd")) {
+    return " is compressed: unpack it first";
+  }
+  if (!magic.starts_with(std::string_view(start).substr(0, magic.size()))) return " is no backup";
+  return start.size() < magic.size() + sizeof(uint64_t) ? " is cut off: use another backup"
+                                                        : " needs a newer version of Quern";
+}
+
 }  // namespace
 
 StatusOr<BackupFile> BackupFile::Open(const std::string& path) {
@@ -171,11 +188,12 @@ Status BackupFile::Read(const RecordVisitor& visit) const {
     ++count;
     return visited = visit(record);
   });
+  if (read.ok() && in.peek() != std::istream::traits_type::eof()) {
+    return absl::DataLossError(path_ + " continues after the end of its backup: use another file");
+  }
   if (read.ok() || !visited.ok()) return read;
   if (buffer.error() != 0) return absl::ErrnoToStatus(buffer.error(), "cannot read " + path_);
-  if (!absl::IsDataLoss(read)) {
-    return absl::InvalidArgumentError(path_ + " is no backup, or needs a newer version of Quern");
-  }
+  if (!absl::IsDataLoss(read)) return absl::InvalidArgumentError(path_ + WhyUnreadable(fd_.get()));
   return absl::DataLossError(path_ + (in.eof() ? " is cut off" : " is damaged") + " after " +
                              std::to_string(count) + " records: use another backup");
 }

@@ -125,7 +125,7 @@ class ClusterArguments {
     const StatusOr<StoreAddress> beside = Parse(plane.empty() ? "embedded" : plane);
     if (beside.ok() && beside->is_control_plane()) {
       data.plane = *beside;
-    } else if (!plane_.empty()) {
+    } else if (!plane_.empty() && plane_ != "embedded") {
       return absl::InvalidArgumentError("--control-plane takes nats://.., etcd://.. or local");
     }
     return data;
@@ -201,12 +201,18 @@ int FailTransfer(const Status& error) {
 
 // Messages show the name of the file, so a URL with a password must not be taken for one.
 Status CheckFileName(const std::string& path) {
+  if (path == "-") {
+    return absl::InvalidArgumentError(
+        "FILE cannot be a pipe, because it is checked before its use");
+  }
   if (path.find("://") == std::string::npos) return absl::OkStatus();
   return absl::InvalidArgumentError("FILE is a URL; a store follows --from or --to");
 }
 
-void ReportTransfer(const std::string& done, const BackupContents& contents) {
-  std::cout << Printable(done) << ".\n";
+// A SQLite file does not know its cluster, so only the user can see a mistyped name.
+void ReportTransfer(const std::string& done, const ClusterData& data,
+                    const BackupContents& contents) {
+  std::cout << Printable(done + ", for " + data.access.owner.ToString()) << ".\n";
   if (contents.one_moment) return;
   std::cerr << "quern: warning: grains saved during the backup, so its states are not those of one "
                "moment, and may disagree\n";
@@ -265,7 +271,7 @@ Status MigrateData(const ClusterData& from, const ClusterData& to, const Restore
   const StatusOr<std::string> target = RestoreBackup(*file, *contents, to, options);
   if (!target.ok()) return target.status();
   ReportTransfer(
-      "Copied " + contents->ToString() + " from " + source->states().name() + " to " + *target,
+      "Copied " + contents->ToString() + " from " + source->states().name() + " to " + *target, to,
       *contents);
   return absl::OkStatus();
 }
@@ -299,7 +305,7 @@ int RunBackup(std::vector<std::string> arguments) {
   if (!contents.ok()) return FailTransfer(Unchanged(contents.status()));
   if (const Status published = file->Publish(); !published.ok()) return FailTransfer(published);
   ReportTransfer(
-      "Wrote " + contents->ToString() + " from " + source->states().name() + " to " + path,
+      "Wrote " + contents->ToString() + " from " + source->states().name() + " to " + path, *from,
       *contents);
   return kExitOk;
 }
@@ -330,7 +336,7 @@ int RunRestore(std::vector<std::string> arguments) {
   const BackupContents written = WrittenPart(*contents, *to);
   const StatusOr<std::string> store = RestoreBackup(*file, written, *to, target.options);
   if (!store.ok()) return FailTransfer(store.status());
-  ReportTransfer("Restored " + written.ToString() + " to " + *store, written);
+  ReportTransfer("Restored " + written.ToString() + " to " + *store, *to, written);
   return kExitOk;
 }
 

@@ -100,7 +100,11 @@ OpenedStore OpenPostgresStore(const StoreAddress& address, const StoreAccess& ac
                                              .creates_tables = use == StoreUse::kCreate,
                                              .logger = access.logger};
   auto database = PostgresStateStore::Open(options);
-  if (!database.ok()) return database.status();
+  if (!database.ok()) {
+    if (use != StoreUse::kRead || !absl::IsUnavailable(database.status())) return database.status();
+    return absl::UnavailableError(std::string(database.status().message()) +
+                                  "; a standby needs ?target_session_attrs=any in the URL");
+  }
   auto store = std::make_unique<PostgresStore>(*std::move(database), options, access.owner.global);
   if (use == StoreUse::kCreate) return store;
   const Status first = store->ForEach([](const StoredState&) { return absl::CancelledError(""); });

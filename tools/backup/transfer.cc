@@ -43,7 +43,9 @@ Status VisitGlobal(const StoredState& stored, const RecordVisitor& visit) {
 Status SayWhatIsLeftOut(const ClusterData& data, PlaneStore* plane) {
   if (data.states_only) return absl::OkStatus();
   if (plane == nullptr && data.states.kind == StoreAddress::Kind::kPostgres) {
-    SayLeftOut("homes and jobs, which are in the control plane; name it with --control-plane");
+    SayLeftOut(
+        "homes and jobs, which are in the control plane; name it with --control-plane, unless it "
+        "is embedded");
   }
   if (plane == nullptr || !data.plane.value_or(data.states).holds_jobs()) return absl::OkStatus();
   if (plane->queues() == nullptr) {
