@@ -33,7 +33,7 @@ bool HeldSaves::StartFiber(Worker& worker) {
     turn->worker->tells().End();
     turn->worker->SetTurn(nullptr);
   };
-  return worker.runners().StartSideFiber(turn.get(), write);
+  return worker.runners().StartSideFiber(turn.get(), write, /*frequent=*/true);
 }
 
 std::optional<HeldSaves::Save> HeldSaves::TakeNext() {

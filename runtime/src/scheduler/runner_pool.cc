@@ -18,10 +18,10 @@ namespace {
 constexpr Duration kTrimEvery = std::chrono::seconds(1);
 
 // Starts a fiber and adds it to both counts. Returns false if there is no memory for its stack.
-template <typename Body>
-bool Launch(size_t stack_bytes, Body body, std::atomic<size_t>& all, size_t& of_its_kind) {
+template <typename Stack, typename Body>
+bool Launch(Stack stack, Body body, std::atomic<size_t>& all, size_t& of_its_kind) {
   try {
-    boost::fibers::fiber(boost::fibers::launch::post, std::allocator_arg, FiberStack(stack_bytes),
+    boost::fibers::fiber(boost::fibers::launch::post, std::allocator_arg, std::move(stack),
                          std::move(body))
         .detach();
   } catch (const std::bad_alloc&) {
@@ -42,7 +42,7 @@ bool RunnerPool::StartRunner() {
     driver == nullptr ? worker_.turn_loop().Run(runner) : driver->RunTurns(worker_, runner);
     End();
   };
-  return Launch(stack_bytes_, body, size_, starting_);
+  return Launch(FiberStack(stack_bytes_), body, size_, starting_);
 }
 
 void RunnerPool::StartFirstRunner() {
@@ -51,7 +51,7 @@ void RunnerPool::StartFirstRunner() {
               "no memory for the stack of a worker: see SystemOptions::handler_stack_bytes");
 }
 
-bool RunnerPool::StartSideFiber(ScheduledTurn* turn, std::function<void()> body) {
+bool RunnerPool::StartSideFiber(ScheduledTurn* turn, std::function<void()> body, bool frequent) {
   if (!FiberStack::HasRoomForSideFiber()) return false;
   const auto run = [this, turn, body = std::move(body)] {
     Begin(__builtin_frame_address(0));
@@ -60,7 +60,8 @@ bool RunnerPool::StartSideFiber(ScheduledTurn* turn, std::function<void()> body)
     --side_fibers_;
     End();
   };
-  return Launch(stack_bytes_, run, size_, side_fibers_);
+  return frequent ? Launch(reused_stack_, run, size_, side_fibers_)
+                  : Launch(FiberStack(stack_bytes_), run, size_, side_fibers_);
 }
 
 Runner* RunnerPool::Begin(const void* frame) {

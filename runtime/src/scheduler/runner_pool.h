@@ -25,6 +25,7 @@
 #include <boost/fiber/properties.hpp>
 
 #include "memory/fiber_stack.h"
+#include "memory/reused_stack.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/limits.h"
 #include "scheduler/exception_state.h"
@@ -72,7 +73,8 @@ class RunnerPool {
   void StartFirstRunner();
   // Runs `body` on a new fiber as a part of `turn`, which must outlive it. The caller joins the
   // fiber. Returns false if there is no memory for its stack.
-  bool StartSideFiber(ScheduledTurn* turn, std::function<void()> body);
+  // The stack of a `frequent` fiber is kept for a later one.
+  bool StartSideFiber(ScheduledTurn* turn, std::function<void()> body, bool frequent = false);
 
   // Ends all runners: idle ones now, others after their turn.
   void Stop();
@@ -154,6 +156,7 @@ class RunnerPool {
   Waiter* end_waiter_ = nullptr;  // of AwaitEnd()
   uint64_t trimmed_at_turn_ = 0;
   Time trim_due_ = kNever;
+  ReusedStack reused_stack_{stack_bytes_};
 };
 
 }  // namespace quern::internal
