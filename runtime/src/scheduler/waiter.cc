@@ -82,7 +82,13 @@ void Waiter::Wake() {
     Resume(Outcome::kWoken);
   } else {
     InboxItem::run = &Waiter::OnInbox;
+    if (Worker::Current() != nullptr) return worker_->Post(this);
+    // Post() notifies the worker after the fiber may have continued and its system stopped. No stop
+    // waits for a thread such as that of a state store, so the reference keeps the worker.
+    Environment& system = worker_->scheduler().environment();
+    system.AddRef();
     worker_->Post(this);
+    system.Release();
   }
 }
 
