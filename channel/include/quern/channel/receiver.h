@@ -62,7 +62,8 @@ class Receiver {
     return Received<T>{slot.Take(), origin};
   }
 
-  // Returns the oldest value, or nothing if none is there now. Never waits.
+  // Returns the oldest value, or nothing if none is there now. Waits only for a State::SaveSoon()
+  // of the calling grain.
   std::optional<T> TryReceive() const {
     channel::Slot<T> slot;
     if (!handle_.TryReceive(slot.get())) return std::nullopt;

@@ -50,7 +50,7 @@ class Sender {
   }
 
   // Sends a value if there is room for it now. Otherwise it is rejected, and `value` is untouched.
-  // Never waits.
+  // Waits only for a State::SaveSoon() of the calling grain.
   Receipt TrySend(T&& value, const SendCall& call = {}) const {
     return handle_.Send(std::addressof(value), call, /*waits=*/false);
   }

@@ -36,7 +36,8 @@ template <typename Owner>
 class Spawner {
  public:
   // Starts an actor. A name is 1 to 255 bytes of UTF-8 without '/' and control characters, is
-  // neither "." nor "..", and does not begin with '$'. Never suspends.
+  // neither "." nor "..", and does not begin with '$'. Suspends only in a grain whose
+  // State::SaveSoon() is not stored yet.
   //   INVALID_ARGUMENT  The name or an option is wrong.
   //   ALREADY_EXISTS    A living actor has the name.
   //   UNAVAILABLE       The system or the parent is stopping.
@@ -89,7 +90,7 @@ class Spawner {
   internal::ArgumentMistake<A, Args...> SpawnUnnamed(const SpawnOptions&, Args&&...) = delete;
 
   // Starts `options.size` actors behind one Ref. They are children of an actor with that name, and
-  // each gets a copy of the arguments. Fails as Spawn() does. Never suspends. Defined in
+  // each gets a copy of the arguments. Fails and suspends as Spawn() does. Defined in
   // quern/runtime/router.h.
   template <typename A, typename... Args>
     requires internal::kHandlesAll<A>
