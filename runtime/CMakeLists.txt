@@ -1,3 +1,6 @@
+include(src/state/files.cmake)
+include(src/metrics/files.cmake)
+
 # runtime_base: value types and the interfaces that the outside world is reached through; no scheduler, no actors.
 quern_cc_library(
   NAME runtime_base
@@ -5,6 +8,7 @@ quern_cc_library(
     include/quern/version.h
     include/quern/runtime/activation_outcome.h
     include/quern/runtime/batch_router.h
+    include/quern/runtime/call_headers.h
     include/quern/runtime/check.h
     include/quern/runtime/clock.h
     include/quern/runtime/codec.h
@@ -32,7 +36,10 @@ quern_cc_library(
     include/quern/runtime/internal/guarded_logger.h
     include/quern/runtime/internal/hex.h
     include/quern/runtime/internal/restore_target.h
+    include/quern/runtime/internal/json_shape.h
     include/quern/runtime/internal/json_text.h
+    include/quern/runtime/internal/json_writer.h
+    include/quern/runtime/internal/record_marks.h
     include/quern/runtime/internal/layout.h
     include/quern/runtime/internal/log_health.h
     include/quern/runtime/internal/runtime_waits.h
@@ -64,6 +71,7 @@ quern_cc_library(
     include/quern/runtime/status.h
     include/quern/runtime/telemetry_limits.h
     include/quern/runtime/tell_result.h
+    ${state_hdrs}
   SRCS
     src/base/cause.cc
     src/base/check.cc
@@ -90,18 +98,16 @@ quern_cc_library(
     src/codec/value_writer.cc
     src/codec/wire_name.cc
     src/codec/wire_time.cc
+    src/json/json_shape.cc
+    src/json/json_writer.cc
     src/logger/field_logger.cc
     src/logger/guarded_logger.cc
     src/logger/line_writer.cc
     src/logger/log_levels.cc
     src/logger/logger.cc
-    src/state/export_format.cc
-    src/state/memory_records.cc
-    src/state/memory_state_catalog.cc
-    src/state/memory_state_store.cc
-    src/state/state_transfer.cc
+    ${state_srcs}
   DEPS absl::status absl::statusor
-  PRIVATE_DEPS absl::strings absl::synchronization PkgConfig::XXHASH)
+  PRIVATE_DEPS absl::strings absl::synchronization absl::time PkgConfig::XXHASH)
 
 # runtime: actors and grains in one process. Fiber is its own affair: no public header shows it.
 quern_cc_library(
@@ -141,7 +147,10 @@ quern_cc_library(
     include/quern/runtime/handler_status.h
     include/quern/runtime/header_scope.h
     include/quern/runtime/histogram.h
+    include/quern/runtime/history.h
     include/quern/runtime/inspection.h
+    include/quern/runtime/internal/event_log.h
+    include/quern/runtime/journal.h
     include/quern/runtime/internal/actor_class.h
     include/quern/runtime/internal/actor_given_up.h
     include/quern/runtime/internal/callback_ask.h
@@ -197,6 +206,7 @@ quern_cc_library(
     include/quern/runtime/system_service.h
     include/quern/runtime/timer.h
     include/quern/runtime/tracing.h
+    ${metrics_hdrs}
   SRCS
     src/actor/actor_cell.cc
     src/actor/actor_node.cc
@@ -241,6 +251,7 @@ quern_cc_library(
     src/grain/ask_batch.cc
     src/grain/deactivation.cc
     src/grain/direct_route.cc
+    src/grain/event_log.cc
     src/grain/filtered_call.cc
     src/grain/grain.cc
     src/grain/grain_host.cc
@@ -251,12 +262,15 @@ quern_cc_library(
     src/grain/held_saves.cc
     src/grain/idle_ends.cc
     src/grain/idleness.cc
+    src/grain/keyed_call.cc
     src/grain/leaving_waits.cc
     src/grain/live_cells.cc
+    src/grain/record_parts.cc
     src/grain/record_write.cc
     src/grain/services.cc
     src/grain/state.cc
     src/grain/store_run.cc
+    src/grain/stored_replies.cc
     src/grain/wake_state.cc
     src/grain/worker_pools.cc
     src/inspection/actor_queries.cc
@@ -275,8 +289,7 @@ quern_cc_library(
     src/messaging/handler_error.cc
     src/messaging/held_reply.cc
     src/messaging/route_load.cc
-    src/metrics/histogram.cc
-    src/metrics/hot_cells.cc
+    ${metrics_srcs}
     src/named/name_grain.cc
     src/named/named_actors.cc
     src/named/named_kinds.cc

@@ -142,6 +142,7 @@ class StateWithOutbox final : private outbox::OutboxState {
   const internal::Schema* SchemaOfStored(uint32_t from) const override {
     return Migrates(from) ? nullptr : internal::LayoutSchema<T>();
   }
+  ValueView View() const override { return {internal::LayoutSchema<T>(), &value_}; }
   bool Migrates(uint32_t from) const { return migrate_ != nullptr && from < value_version(); }
 
   internal::UnknownFields unknown_;

@@ -97,6 +97,7 @@ Status OutboxState::Write(bool has_value, bool waits) {
   }
   const bool has_bytes = has_value || ResetOwnValue();
   ValueRecord value{.exists = has_value, .version = has_bytes ? value_version_ : 0};
+  StatusOr<StateSnapshot> changes = TakeChanges(has_value);
   if (!parts_->grain.has_value()) {
     parts_->record.value = std::move(value);
     return absl::OkStatus();
@@ -109,6 +110,7 @@ Status OutboxState::Write(bool has_value, bool waits) {
   const FiberMutexLock lock(parts_->writing);
   Status admitted = grain.state_lost();
   if (admitted.ok() && !encoded.ok()) admitted = internal::CannotStore("its state", encoded);
+  admitted.Update(changes.status());
   if (admitted.ok()) {
     const internal::HarmlessCalls harmless;
     admitted = parts_->Admit(std::move(messages), [this] { return WriteRecord(); });
@@ -121,7 +123,8 @@ Status OutboxState::Write(bool has_value, bool waits) {
     return admitted;
   }
   std::swap(parts_->record.value, value);
-  Status written = WriteRecord(waits);
+  UseChanges(*std::move(changes));
+  Status written = WriteRecord(waits && !HoldsSaves());
   if (!written.ok()) parts_->record.value = std::move(value);
   return written;
 }
@@ -151,7 +154,7 @@ Status OutboxState::WriteRecord(bool waits) {
   });
   const bool has_messages = record.outbox.has_work();
   Status written = !record.value.has_bytes() && !has_messages ? StateBase::Clear()
-                   : waits                                    ? StateBase::Save()
+                   : waits                                    ? StateBase::SaveNow()
                                                               : StateBase::SaveSoon();
   record.outbox = {};
   if (!written.ok()) return written;

@@ -41,4 +41,26 @@ std::vector<std::string_view> FieldNames(const Schema& schema) {
   return names;
 }
 
+// g++ prints "values = {shop::Color::kRed, (shop::Color)1}", and clang the same between < and >. The name
+// of a type may have commas within brackets.
+std::vector<std::string_view> EnumeratorNames(const Schema& schema) {
+  std::vector<std::string_view> names;
+  constexpr std::string_view kBegin = "values = ";
+  const std::string_view all = schema.enumerators == nullptr ? "" : schema.enumerators;
+  if (all.find(kBegin) == all.npos) return names;
+  const auto is_of = [](std::string_view set, char c) { return set.find(c) != set.npos; };
+  size_t word = 0;  // the beginning of the last word
+  int depth = 0;
+  for (size_t i = all.find(kBegin) + kBegin.size(); i < all.size(); ++i) {
+    if (depth == 1 && is_of(",}>", all[i])) {
+      const bool is_number = word == i || is_of("-0123456789", all[word]);
+      names.push_back(is_number ? "" : all.substr(word, i - word));
+    }
+    depth += is_of("({<", all[i]) ? 1 : is_of(")}>", all[i]) ? -1 : 0;
+    if (depth == 0) break;
+    if (is_of(" :(){}<>", all[i])) word = i + 1;
+  }
+  return names;
+}
+
 }  // namespace quern::internal

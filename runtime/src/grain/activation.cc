@@ -11,6 +11,7 @@
 #include "grain/filtered_call.h"
 #include "grain/grain_host.h"
 #include "grain/hazard_pointers.h"
+#include "grain/keyed_call.h"
 #include "grain/leaving_waits.h"
 #include "grain/wake_state.h"
 #include "messaging/call_chain.h"
@@ -313,7 +314,8 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
     return TurnResult::kContinue;
   }
   turn.output = &object_.output();
-  const bool plain = tick || for_state || kind_->options.filters.empty();
+  const bool plain =
+      tick || for_state || (kind_->options.filters.empty() && !HasIdempotencyKey(*envelope));
   void* const self = for_state ? object_.state() : object_.self();
   Failed why;
   if (plain && kind_->options.stateless_workers != 0 && envelope->is_ask()) [[unlikely]] {
@@ -336,7 +338,10 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
 }
 
 MailboxCell::Failed Activation::RunFiltered(Turn& turn, Envelope* envelope, Thunk thunk) {
-  FilteredCall call(kind_->options.filters, id_, thunk, object_.self(), services());
+  KeyedCall keyed(*this, thunk);
+  const bool has_key = HasIdempotencyKey(*envelope);
+  FilteredCall call(kind_->options.filters, id_, has_key ? &KeyedCall::Run : thunk,
+                    has_key ? &keyed : object_.self(), services());
   (void)RunMessage(turn, envelope, &FilteredCall::Run, &call);
   const Status& outcome = call.outcome();
   return outcome.ok() ? nullptr : std::make_unique<const Status>(outcome);

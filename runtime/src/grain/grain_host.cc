@@ -92,6 +92,7 @@ Status GrainHost::Host(const GrainType& type, GrainOptions options) {
   if (phase_.load(std::memory_order_acquire) != Phase::kServing) return Stopping();
   StateStore* own_store = kind->options.state_store;
   kind->state_store = own_store != nullptr ? own_store : services_.options().state_store;
+  if (Status able = kind->CheckStore(); !able.ok()) return able;
   return services_.grain_kinds().Add(std::move(kind));
 }
 

@@ -5,6 +5,7 @@
 
 #include <absl/strings/str_cat.h>
 
+#include "quern/runtime/history_store.h"
 #include "quern/runtime/limits.h"
 
 namespace quern::internal {
@@ -24,6 +25,11 @@ Status GrainKind::Check() const {
   if (options.stateless_workers < 0 || options.stateless_workers > kStatelessWorkersMax) {
     return wrong("stateless_workers must be from 0 (an ordinary grain) to ", kStatelessWorkersMax);
   }
+  if (options.keep_replies < Duration::zero()) return wrong("keep_replies must not be negative");
+  if (options.stateless_workers > 0 &&
+      (options.keep_replies != Duration::zero() || options.keep_events || options.keep_json)) {
+    return wrong("a kind with stateless_workers keeps neither replies, events nor JSON");
+  }
   if (std::ranges::count(options.filters, nullptr) != 0) return wrong("a filter is null");
   for (const std::string& label : options.placement.labels) {
     const size_t equals = label.find('=');
@@ -32,6 +38,21 @@ Status GrainKind::Check() const {
     }
   }
   return absl::OkStatus();
+}
+
+Status GrainKind::CheckStore() const {
+  if (!options.keep_events && !options.keep_json) return absl::OkStatus();
+  HistoryStore* const history = state_store->history();
+  const Status admitted =
+      history != nullptr
+          ? history->Admits(options.placement)
+          : absl::FailedPreconditionError(
+                "its state store keeps only states: set state_store (QUERN_STATE_STORE) to a "
+                "PostgreSQL database; a single process may also use memory or SQLite");
+  if (admitted.ok()) return admitted;
+  return absl::FailedPreconditionError(
+      absl::StrCat("host ", kind, ": it has ", options.keep_events ? "keep_events" : "keep_json",
+                   ", but ", admitted.message()));
 }
 
 Status GrainKind::NoHandlerFor(const Envelope& envelope) const {

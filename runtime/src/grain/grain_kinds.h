@@ -46,6 +46,8 @@ class KindCallers {
 struct GrainKind {
   // Returns INVALID_ARGUMENT with the name of the kind and the option if one is out of range.
   Status Check() const;
+  // Returns FAILED_PRECONDITION with the setting to change if its store cannot keep its events or JSON.
+  Status CheckStore() const;
 
   // Returns true if messages may bypass the grain host: no filter must see them, and no mailbox
   // capacity limits them.

@@ -1,5 +1,7 @@
 #include "grain/held_saves.h"
 
+#include <algorithm>
+#include <iterator>
 #include <memory>
 #include <utility>
 
@@ -10,26 +12,50 @@
 
 namespace quern::internal {
 
-void HeldSaves::Add(Turn& turn, StateSnapshot snapshot, StateClaim* claim) {
+namespace {
+
+// A later value replaces an earlier one, but the events of both are written.
+void InheritEvents(StateSnapshot& earlier, StateSnapshot& later) {
+  if (earlier.events.empty()) return;
+  std::ranges::move(later.events, std::back_inserter(earlier.events));
+  later.events = std::move(earlier.events);
+}
+
+}  // namespace
+
+void HeldSaves::Add(Turn& turn, StateSnapshot snapshot, StateClaim* claim, bool reply_follows) {
   turn.worker->tells().End();  // earlier tells must not stay behind those that the gate holds
   const uint64_t number = gate_.Close();
   if (!turn.effects.any()) turn.first_held_save = number;
   turn.effects.NoteAction();
   {
     const absl::MutexLock lock(&mutex_);
-    next_ = Save{number, std::move(snapshot), claim};
-    if (std::exchange(writes_, true)) return;
+    if (next_.has_value()) {
+      InheritEvents(next_->snapshot, snapshot);
+      snapshot.delete_events_to =
+          std::max(snapshot.delete_events_to, next_->snapshot.delete_events_to);
+    }
+    next_ = Save{number, std::move(snapshot), claim, !reply_follows};
+    if (!reply_follows && std::exchange(writes_, true)) return;
   }
-  if (!StartFiber(*turn.worker)) WriteAll();
+  if (StartFiber(*turn.worker, reply_follows ? number : 0)) return;
+  if (!reply_follows || Release(number)) WriteAll();
+}
+
+bool HeldSaves::Release(uint64_t number) {
+  const absl::MutexLock lock(&mutex_);
+  if (!next_.has_value() || next_->number != number) return false;
+  next_->is_released = true;
+  return !std::exchange(writes_, true);
 }
 
 // The fiber runs when the present turn has ended, so the messages that wait now share its first write.
 // It has a turn of the activation, which puts the epoch on what it sends.
-bool HeldSaves::StartFiber(Worker& worker) {
+bool HeldSaves::StartFiber(Worker& worker, uint64_t released) {
   const auto turn = std::make_shared<Turn>(activation_, worker);
   turn->in_group = turn->piped = true;
-  const auto write = [this, turn, alive = CellPtr<Activation>::Share(&activation_)] {
-    WriteAll();
+  const auto write = [this, turn, released, alive = CellPtr<Activation>::Share(&activation_)] {
+    if (released == 0 || Release(released)) WriteAll();
     turn->worker->tells().End();
     turn->worker->SetTurn(nullptr);
   };
@@ -38,8 +64,8 @@ bool HeldSaves::StartFiber(Worker& worker) {
 
 std::optional<HeldSaves::Save> HeldSaves::TakeNext() {
   const absl::MutexLock lock(&mutex_);
-  writes_ = next_.has_value();
-  return std::exchange(next_, std::nullopt);
+  writes_ = next_.has_value() && next_->is_released;
+  return writes_ ? std::exchange(next_, std::nullopt) : std::nullopt;
 }
 
 void HeldSaves::WriteAll() {

@@ -27,7 +27,8 @@ class HeldSaves {
 
   // Closes the gate, and has `snapshot` or a later one written. Each write replaces `*claim`, which the
   // caller must not use until it has awaited the gate. Suspends only if no fiber can be started.
-  void Add(Turn& turn, StateSnapshot snapshot, StateClaim* claim);
+  // If `reply_follows`, the write begins only when the handler suspends, or with the next Add().
+  void Add(Turn& turn, StateSnapshot snapshot, StateClaim* claim, bool reply_follows);
 
   OutputGate& gate() { return gate_; }
 
@@ -36,9 +37,13 @@ class HeldSaves {
     uint64_t number;
     StateSnapshot snapshot;
     StateClaim* claim;
+    bool is_released;  // it may be written
   };
 
-  bool StartFiber(Worker& worker);
+  // The fiber first releases the save with that number, unless it is 0.
+  bool StartFiber(Worker& worker, uint64_t released);
+  // Returns true if the caller has to write.
+  bool Release(uint64_t number);
   // Returns the next save. If there is none, the next Add() starts a fiber again.
   std::optional<Save> TakeNext();
   void WriteAll();

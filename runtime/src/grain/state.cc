@@ -11,20 +11,16 @@
 #include "codec/own_layout.h"
 #include "grain/activation.h"
 #include "grain/held_saves.h"
+#include "grain/record_parts.h"
 #include "grain/record_write.h"
 #include "grain/store_call.h"
 #include "quern/runtime/grain.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/record_marks.h"
 #include "quern/runtime/internal/state_versions.h"
 
 namespace quern::internal {
 namespace {
-
-// This mark says that the data are only the Marks of a cleared value. An older program keeps it while it
-// saves other data, so its number is their checksum.
-constexpr char kCleared[] = "quern.cleared";
-
-uint64_t ClearedMarkOf(std::string_view data) { return uint64_t{ChecksumOfValue(data)} + 1; }
 
 // Keeps further handlers of a reentrant grain from beginning while it lives. A handler that has
 // waited for an answer has left the mailbox to another turn, so suspending it does not do that.
@@ -97,28 +93,72 @@ void StateBase::set_mark(std::string_view source, uint64_t sequence) {
   }
 }
 
+StateBase* StateBase::Of(const GrainBase& grain) { return grain.state_; }
+
+RecordParts& StateBase::parts() {
+  if (parts_ == nullptr) parts_ = std::make_unique<RecordParts>();
+  return *parts_;
+}
+
 Status StateBase::Load(Activation* activation, ClaimedState claimed) {
   activation_ = activation;
   claim_ = std::move(claimed.claim);
   exists_ = has_data_ = claimed.exists;
+  StateSnapshot& stored = claimed.snapshot;
+  const GrainOptions& options = activation->kind().options;
+  if (parts_ != nullptr || RecordParts::AreNeeded(options, stored)) {
+    parts().Load(options, claimed.exists, stored);
+  }
+  if (options.keep_json && View().schema == nullptr) {
+    return absl::FailedPreconditionError(
+        "its kind has keep_json, and its State has no fields: wrap the value in a struct");
+  }
   if (!exists_) return absl::OkStatus();
-  const auto cleared = claimed.snapshot.marks.extract(kCleared);
-  exists_ = !cleared || cleared.mapped() != ClearedMarkOf(claimed.snapshot.data);
-  stored_schema_version_ = claimed.snapshot.schema_version;
+  exists_ = !IsClearedValue(stored);
+  stored.marks.erase(std::string(kClearedMark));
+  if (!exists_ && stored.data.empty()) return absl::OkStatus();  // the record has only other parts
+  stored_schema_version_ = stored.schema_version;
   const StateVersions versions{.stored = stored_schema_version_, .program = schema_version_};
   if (versions.stored > versions.program) return StateIsTooNew(versions);
   // Older programs have stored marks of 0, too.
-  for (const auto& [source, sequence] : claimed.snapshot.marks) {
+  for (const auto& [source, sequence] : stored.marks) {
     if (sequence != 0) marks_.emplace(source, sequence);
   }
-  Status decoded = DecodeValue(stored_schema_version_, claimed.snapshot.data);
-  if (decoded.ok() && !exists_) {
+  if (Status decoded = DecodeValue(stored_schema_version_, stored.data); !decoded.ok()) {
+    // An outbox names the versions of its value itself.
+    return schema_version_ == kOutboxRecordVersion ? decoded : StateDoesNotParse(versions, decoded);
+  }
+  if (!exists_) {
     ResetValue();  // the other fields may have new defaults
     Settle(Operation::kClearExceptMarks);
   }
-  // An outbox names the versions of its value itself.
-  if (decoded.ok() || schema_version_ == kOutboxRecordVersion) return decoded;
-  return StateDoesNotParse(versions, decoded);
+  if (parts_ == nullptr) return absl::OkStatus();
+  if (const uint64_t count = parts_->events().after_snapshot(); count != 0) {
+    if (Status replayed = Replay(count); !replayed.ok()) return replayed;
+  }
+  const ValueView view = exists_ ? View() : ValueView();
+  return parts_->ShowLoaded(view.schema, view.value);
+}
+
+Status StateBase::Replay(uint64_t count) {
+  return absl::FailedPreconditionError(
+      absl::StrCat("a Journal has saved its state, which lacks the last ", count,
+                   " events: keep the Journal until each grain has saved a snapshot"));
+}
+
+StatusOr<StateSnapshot> StateBase::TakeChanges(bool has_value) {
+  if (parts_ == nullptr) return StateSnapshot();
+  const ValueView view = has_value ? View() : ValueView();
+  return parts_->TakeChanges(view.schema, view.value);
+}
+
+void StateBase::UseChanges(StateSnapshot changes) {
+  if (parts_ != nullptr) parts_->UseChanges(std::move(changes));
+}
+
+bool StateBase::HoldsSaves() const {
+  const Turn* const turn = parts_ == nullptr ? nullptr : CurrentTurn();
+  return turn != nullptr && turn->output != nullptr && parts_->replies().IsRunning(turn->envelope);
 }
 
 Status StateBase::BeginUpdate() ABSL_NO_THREAD_SAFETY_ANALYSIS {
@@ -132,6 +172,7 @@ Status StateBase::BeginUpdate() ABSL_NO_THREAD_SAFETY_ANALYSIS {
   updates_->one_at_a_time.Lock();
   updates_->runs = true;
   updates_->turn = turn;
+  if (parts_ != nullptr) parts_->events().BeginUndo();
   BeginUndo();
   return absl::OkStatus();
 }
@@ -142,6 +183,7 @@ void StateBase::EndUpdate(bool undo) ABSL_NO_THREAD_SAFETY_ANALYSIS {
     if (undo) set_mark(marks.back().first, marks.back().second);
   }
   if (undo) Undo();
+  if (undo && parts_ != nullptr) parts_->events().Undo();
   updates_->one_at_a_time.Unlock();
 }
 
@@ -174,6 +216,7 @@ StatusOr<bool> StateBase::AddLayout() {
   });
   const bool adds = stored.ok() && stored->exists &&
                     PrependLayout(stored->snapshot.schema_version, &stored->snapshot.data);
+  if (adds && parts_ != nullptr) parts_->AddJsonTo(stored->snapshot);
   StatusOr<StateClaim> written = !stored.ok() ? StatusOr<StateClaim>(stored.status())
                                  : adds ? WriteRecord(*activation_, stored->claim, stored->snapshot)
                                         : stored->claim;
@@ -185,7 +228,7 @@ StatusOr<bool> StateBase::AddLayout() {
   return adds;
 }
 
-Status StateBase::Save() { return Write(Operation::kSave); }
+Status StateBase::Save() { return Write(Operation::kSave, !HoldsSaves()); }
 
 Status StateBase::SaveSoon() { return Write(Operation::kSave, /*waits=*/false); }
 
@@ -193,7 +236,26 @@ Status StateBase::AwaitSaved() {
   return activation_ == nullptr ? Status() : activation_->object().AwaitHeldSaves();
 }
 
-Status StateBase::Clear() { return Write(Operation::kClear); }
+Status StateBase::Clear() { return Write(Operation::kClear, !HoldsSaves()); }
+
+StatusOr<StateSnapshot> StateBase::Encode(Operation operation) {
+  StateSnapshot snapshot;
+  if (operation != Operation::kClear) {
+    const Status encoded = EncodeValue(&snapshot.data);
+    if (!encoded.ok()) return CannotStore("its state", encoded);
+    snapshot.schema_version = schema_version_;
+    snapshot.marks.insert(marks_.begin(), marks_.end());
+  }
+  if (operation != Operation::kSave) MarkAsCleared(snapshot);
+  if (parts_ == nullptr) return snapshot;
+  if (schema_version_ != kOutboxRecordVersion) {
+    StatusOr<StateSnapshot> changes = TakeChanges(operation == Operation::kSave);
+    if (!changes.ok()) return changes;
+    UseChanges(*std::move(changes));
+  }
+  parts_->AddTo(snapshot);
+  return snapshot;
+}
 
 Status StateBase::Write(Operation operation, bool waits) {
   if (in_system_ && activation_ == nullptr) {
@@ -212,17 +274,12 @@ Status StateBase::Write(Operation operation, bool waits) {
     marks_.clear();
   }
   if (!in_system_) {
+    TakeChanges(/*has_value=*/false).IgnoreError();
     Settle(operation);
     return absl::OkStatus();
   }
-  std::optional<StateSnapshot> snapshot;
-  Status encoded;
-  if (operation != Operation::kClear) {
-    encoded = EncodeValue(&snapshot.emplace().data);
-    snapshot->schema_version = schema_version_;
-    snapshot->marks.insert(marks_.begin(), marks_.end());
-    if (operation != Operation::kSave) snapshot->marks[kCleared] = ClearedMarkOf(snapshot->data);
-  }
+  StatusOr<StateSnapshot> snapshot = Encode(operation);
+  const bool keeps_record = operation != Operation::kClear || (parts_ && parts_->NeedRecord());
 
   const MailboxHold hold(*activation_);
   FiberMutexLock lock(writing_);  // each write needs the revision that the previous one returned
@@ -232,20 +289,31 @@ Status StateBase::Write(Operation operation, bool waits) {
     return why;
   };
   if (!object.state_lost().ok()) return fail(object.state_lost());
-  if (!encoded.ok()) return fail(CannotStore("its state", encoded));
+  if (!snapshot.ok()) return fail(snapshot.status());
   // OnActivate and OnDeactivate wait, because their outcome decides what becomes of the activation.
   if (Turn* const turn = CurrentTurn(); !waits && turn != nullptr && turn->output != nullptr) {
-    object.MakeHeldSaves().Add(*turn, *std::move(snapshot), &claim_);
-    Settle(operation);
-    return absl::OkStatus();
+    object.MakeHeldSaves().Add(*turn, *std::move(snapshot), &claim_, HoldsSaves());
+  } else {
+    if (Status earlier = object.AwaitHeldSaves(); !earlier.ok()) return earlier;
+    StatusOr<StateClaim> written = WriteRecord(
+        *activation_, claim_, keeps_record ? std::optional(*std::move(snapshot)) : std::nullopt);
+    if (!written.ok()) return fail(written.status());
+    if (HandlerEffects* effects = EffectsOfCaller(); effects != nullptr) effects->NoteAction();
+    claim_ = *std::move(written);
   }
-  if (Status earlier = object.AwaitHeldSaves(); !earlier.ok()) return earlier;
-  StatusOr<StateClaim> written = WriteRecord(*activation_, claim_, std::move(snapshot));
-  if (!written.ok()) return fail(written.status());
-  if (HandlerEffects* effects = EffectsOfCaller(); effects != nullptr) effects->NoteAction();
-  claim_ = *std::move(written);
   Settle(operation);
+  has_data_ = keeps_record;
   return absl::OkStatus();
+}
+
+void StateBase::SaveReplies() {
+  StateSnapshot snapshot = parts_->Repeat();
+  const MailboxHold hold(*activation_);
+  const FiberMutexLock lock(writing_);
+  GrainObject& object = activation_->object();
+  if (!object.state_lost().ok()) return;
+  object.MakeHeldSaves().Add(*CurrentTurn(), std::move(snapshot), &claim_, /*reply_follows=*/false);
+  has_data_ = true;
 }
 
 void StateBase::Settle(Operation operation) {

@@ -37,6 +37,18 @@ StatusOr<EncodedTarget> EncodedTarget::Find(System& system, std::string_view tar
   return EncodedTarget(core, GrainProxy(core, *wire, id.kind, id.key), wire);
 }
 
+EncodedTarget EncodedTarget::OfGrain(System& system, const WireTable& messages, const GrainId& id) {
+  SystemCore* const core = system.core();
+  EncodedTarget target(core, GrainProxy(core, messages, id.kind, id.key), &messages);
+  target.marks_handler_errors_ = true;
+  return target;
+}
+
+const GrainOptions* EncodedTarget::OptionsOfKind(System& system, std::string_view kind) {
+  const GrainKind* const grains = system.core()->grain_kinds().Find(kind);
+  return grains == nullptr ? nullptr : &grains->options;
+}
+
 const WireTable* EncodedTarget::MessagesOfKind(System& system, std::string_view kind) {
   SystemCore& core = *system.core();
   if (const GrainKind* grains = core.grain_kinds().Find(kind)) return grains->type.wire;
@@ -57,7 +69,11 @@ Status EncodedTarget::Send(const WireEntry& type, InboundMessage message) const 
   const bool is_ask = message.on_reply != nullptr;
   ArrivedMessage arrived{wire_->kind,    type.type_name(),   message.body,    message.deadline,
                          message.sender, message.call_chain, message.headers, message.asker};
-  if (is_ask) {
+  if (is_ask && marks_handler_errors_) {
+    arrived.on_reply = [on_reply = std::move(message.on_reply)](EncodedReply& reply) {
+      on_reply(std::move(reply));
+    };
+  } else if (is_ask) {
     arrived.on_reply = [on_reply = std::move(message.on_reply)](EncodedReply& reply) mutable {
       reply.status =
           WithoutCause(WithoutReceiverCauses(std::move(reply.status)), ErrorCause::kFromHandler);

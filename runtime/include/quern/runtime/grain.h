@@ -114,6 +114,14 @@ struct GrainOptions {
   StateStore* state_store = nullptr;
   // The nodes of a cluster on which the grains run, and when they move.
   GrainPlacement placement = {};
+  // For so long, a call that repeats an idempotency key gets the first reply, which is stored with the
+  // State (call_headers.h). Zero: calls with a key are refused.
+  Duration keep_replies = Duration::zero();
+  // The grains have a History or a Journal (history.h). This option and the next one need a store in
+  // memory, SQLite or PostgreSQL.
+  bool keep_events = false;
+  // The State, which must be a struct, and its events are also stored as JSON, for SQL and for queries.
+  bool keep_json = false;
 };
 
 // The base of every grain class. A grain that is constructed outside a System, as in a unit test,

@@ -58,6 +58,9 @@
 // fails, the callers of all these handlers get its error, and their tells are dead letters. Call
 // AwaitSaved() before any other effect, such as on shared memory, a lock or a socket.
 //
+// While a handler runs for a call with an idempotency key (call_headers.h), each Save() and Clear() is a
+// SaveSoon(), so that the reply is stored in the same write.
+//
 // A grain has one State. Owner only: from the grain's own handlers. In a grain that was constructed
 // outside a System, as in a unit test, Save and Clear succeed and store nothing.
 
@@ -89,7 +92,10 @@ class GrainBase;
 namespace internal {
 
 class Activation;
+class EventLog;
 class GrainObject;
+class KeyedCall;
+class RecordParts;
 
 // The part of State<T> that does not depend on T.
 class StateBase {
@@ -152,6 +158,24 @@ class StateBase {
   // Returns the schema that reads a value of the version `from`; null if other code reads it.
   virtual const Schema* SchemaOfStored(uint32_t /*from*/) const { return nullptr; }
 
+  // Returns the value in memory, for its JSON. The schema is null unless it is a struct or a container.
+  struct ValueView {
+    const Schema* schema = nullptr;
+    const void* value = nullptr;
+  };
+  virtual ValueView View() const { return {}; }
+  // Applies the last `count` stored events to the value that DecodeValue() has read. Suspends.
+  virtual Status Replay(uint64_t count);
+
+  // A derived class that also writes its stored value again on its own takes the JSON and the new
+  // events together with each new value, and passes them on before that is written.
+  StatusOr<StateSnapshot> TakeChanges(bool has_value);
+  void UseChanges(StateSnapshot changes);
+  // Returns true if Save() and Clear() would not wait, because the call has an idempotency key.
+  bool HoldsSaves() const;
+  // Like Save(), and waits in such a call, too.
+  Status SaveNow() { return Write(Operation::kSave); }
+
   // Puts the layout in front of a stored value of that version. Returns false if it needs none.
   bool PrependLayout(uint32_t from, std::string* bytes) const;
 
@@ -189,7 +213,9 @@ class StateBase {
   Status CheckNoUpdate() const;
 
  private:
+  friend class EventLog;
   friend class GrainObject;
+  friend class KeyedCall;
 
   // Ends an update, and unless it is cancelled restores the state, even during an exception.
   template <typename T>
@@ -224,10 +250,19 @@ class StateBase {
   // Takes over what the store holds, before OnActivate.
   Status Load(Activation* activation, ClaimedState claimed);
 
+  // Returns the State of a grain, or null.
+  static StateBase* Of(const GrainBase& grain);
+  RecordParts& parts();
+
+  // Writes the last value again, with the present replies. Does not wait for the write.
+  void SaveReplies();
+
   enum class Operation : uint8_t { kSave, kClear, kClearExceptMarks };
 
   // Writes run one at a time; a second one waits. Suspends.
   Status Write(Operation operation, bool waits = true);
+  // Returns the record that `operation` writes.
+  StatusOr<StateSnapshot> Encode(Operation operation);
   // Notes the result of a successful write in the fields below.
   void Settle(Operation operation);
 
@@ -240,7 +275,8 @@ class StateBase {
   bool has_data_ = false;  // the record has a value, or the Marks of a cleared one
   uint32_t stored_schema_version_ = 0;
   std::map<std::string, uint64_t, std::less<>> marks_;
-  std::unique_ptr<Updates> updates_;  // null until the first Update()
+  std::unique_ptr<Updates> updates_;    // null until the first Update()
+  std::unique_ptr<RecordParts> parts_;  // null without replies, events and JSON
 };
 
 }  // namespace internal
@@ -319,6 +355,7 @@ class State : public internal::StateBase {
   const internal::Schema* SchemaOfStored(uint32_t from) const override {
     return Migrates(from) ? nullptr : internal::LayoutSchema<T>();
   }
+  ValueView View() const override { return {internal::LayoutSchema<T>(), &value_}; }
   bool Migrates(uint32_t from) const { return migrate_ != nullptr && from < schema_version(); }
 
   mutable internal::UnknownFields unknown_;  // follows the bytes of each save

@@ -36,6 +36,7 @@
 #include <functional>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "quern/runtime/clock.h"
 #include "quern/runtime/epoch.h"
@@ -44,11 +45,27 @@
 
 namespace quern {
 
+class HistoryStore;
+
+// An event in the history of a grain (history.h).
+struct StoredEvent {
+  uint64_t number = 0;  // consecutive within its grain, from 1
+  WallTime time = {};
+  std::string type = {};  // the name of its Codec
+  std::string data = {};
+  std::string json = {};  // empty unless its kind keeps JSON
+};
+
 // The stored value of a grain. Its fields are always written together.
 struct StateSnapshot {
   std::string data;  // encoded; empty if never saved, or cleared
   uint32_t schema_version = 0;
   std::map<std::string, uint64_t> marks;  // last sequence applied from each source
+
+  // Only a store with a history() gets these in Save(), and Claim() does not return them.
+  std::string json = {};                 // the value; empty: the record has none from now on
+  std::vector<StoredEvent> events = {};  // to append
+  uint64_t delete_events_to = 0;         // the number of the last event to delete
 };
 
 // The right to write a record: its revision after the owner's last write. Claim returns the first
@@ -100,6 +117,10 @@ class StateStore {
   // is final. A store that deletes must refuse a Save or Clear that finds no record, and must never
   // give a later record of the grain a revision that the deleted one had.
   virtual void Retire(const StateClaim& claim) { (void)claim; }
+
+  // Returns the part of this store that keeps events and JSON (history_store.h), or null if it cannot
+  // write them in the commit of a state. It lives as long as the store.
+  virtual HistoryStore* history() { return nullptr; }
 };
 
 }  // namespace quern

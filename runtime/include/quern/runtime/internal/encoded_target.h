@@ -15,6 +15,7 @@
 #include "quern/runtime/placement.h"
 
 namespace quern {
+struct GrainOptions;
 class StateStore;
 class System;
 }  // namespace quern
@@ -29,6 +30,13 @@ class EncodedTarget {
   //   INVALID_ARGUMENT  `target` has another form.
   //   NOT_FOUND         There is no such actor or kind here.
   static StatusOr<EncodedTarget> Find(System& system, std::string_view target);
+
+  // Returns a grain with these messages, wherever its kind is hosted. Its errors keep the mark that
+  // IsHandlerError() looks for. `id` must be valid.
+  static EncodedTarget OfGrain(System& system, const WireTable& messages, const GrainId& id);
+
+  // Returns the options of a kind of grains that is hosted here, or null.
+  static const GrainOptions* OptionsOfKind(System& system, std::string_view kind);
 
   // Returns the messages of a kind of grains or actors that is hosted here, or null.
   static const WireTable* MessagesOfKind(System& system, std::string_view kind);
@@ -56,6 +64,7 @@ class EncodedTarget {
   SystemCore* core_;
   CellPtr<Cell> cell_;
   const WireTable* wire_;
+  bool marks_handler_errors_ = false;
 };
 
 }  // namespace quern::internal

@@ -40,6 +40,8 @@ struct HandlerTable {
   // For each message, whether its handler leaves it unchanged, so that it can be handled again.
   // Null: no handler does.
   const bool* keeps_message = nullptr;
+  // For each message, whether its handler takes a Deferred. Null: that is not known.
+  const bool* defers = nullptr;
 
   // Returns null if the class has no handler for the message.
   Thunk Find(const Envelope& e) const {
@@ -417,7 +419,9 @@ struct HandlerTableOf<A, SignatureList<S...>> {
   static constexpr const Signature* kSignatures[sizeof...(S) + 1] = {&kSignature<S>..., nullptr};
   static constexpr Thunk kThunks[sizeof...(S) + 1] = {&RunHandler<A, S>..., nullptr};
   static constexpr bool kKeeps[sizeof...(S) + 1] = {kKeepsMessage<FormFor<A, S>>..., false};
-  static constexpr HandlerTable kTable = {kSignatures, kThunks, sizeof...(S), kKeeps};
+  static constexpr bool kDefers[sizeof...(S) + 1] = {
+      !std::is_void_v<typename FormFor<A, S>::Deferral>..., false};
+  static constexpr HandlerTable kTable = {kSignatures, kThunks, sizeof...(S), kKeeps, kDefers};
 };
 
 // Instantiate it only if kHandles<A, Api>.

@@ -16,7 +16,7 @@
 namespace quern::internal {
 
 // The order matters: numbers come first, and what may be absent or repeated comes last. A new
-// kind also needs its JSON in admin/src/json/schema_descriptors.cc.
+// kind also needs its JSON in runtime/src/json and admin/src/json.
 enum class SchemaKind : uint8_t {
   kRefused,  // cannot be encoded
   // Varints.
@@ -78,6 +78,8 @@ struct Schema {
   const Schema* element = nullptr;  // of a container or optional; the ticks of a duration
   const char* names = nullptr;      // of a struct and its fields, as the compiler prints them
   const void** layout = nullptr;    // of a message: holds its OwnLayout from its first use on
+  const char* enumerators =
+      nullptr;  // of an enum: its values from 0 on, as the compiler prints them
 
   // Vector, optional: the values held. Variant: the value held, and its index.
   HeldValues (*view)(const void* value) = nullptr;
@@ -127,6 +129,8 @@ void EndLayout(LayoutPlace place, std::string* out);
 // for other types, and if the compiler does not print them. For logs and tools, not for the wire.
 std::string_view StructName(const Schema& schema);
 std::vector<std::string_view> FieldNames(const Schema& schema);
+// Returns the names of the values of an enum from 0 on, with an empty one where it has none.
+std::vector<std::string_view> EnumeratorNames(const Schema& schema);
 
 void WriteElement(ValueWriter& writer, const void* element);
 void WriteBytes(ValueWriter& writer, std::string_view bytes);

@@ -116,6 +116,43 @@ Status ReadBack(std::string_view bytes) {
   return Unreadable(Codec<T>::Decode(bytes, scratch.get()), lacks_cause);
 }
 
+// ---- Enums
+
+inline constexpr int kNamedEnumeratorsMax = 128;
+
+// An enum without a fixed type may lack some of these values. A compiler warns of that, or refuses them.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wconversion"
+#if defined(__clang__) && __clang_major__ >= 16 && __clang_major__ < 20
+#pragma clang diagnostic ignored "-Wenum-constexpr-conversion"
+#endif
+
+// Returns a text in which EnumeratorNames() finds the names: g++ and clang print a value by its name.
+template <auto... values>
+constexpr const char* CompilersEnumerators() {
+  return __PRETTY_FUNCTION__;
+}
+template <typename E, int... i>
+constexpr const char* EnumeratorsOf(std::integer_sequence<int, i...>) {
+  return CompilersEnumerators<static_cast<E>(i)...>();
+}
+
+// Returns how many values from 0 on an enum can have. Without a fixed type that is a power of two.
+template <typename E, int count = kNamedEnumeratorsMax>
+constexpr int EnumeratorCount() {
+  if constexpr (std::is_same_v<std::underlying_type_t<E>, bool>) {
+    return 2;
+  } else if constexpr (count == 1 || requires {
+                         typename std::integral_constant<E, static_cast<E>(count - 1)>;
+                       }) {
+    return count;
+  } else {
+    return EnumeratorCount<E, count / 2>();
+  }
+}
+
+#pragma GCC diagnostic pop
+
 // Room for the address of something that the library derives from T at its first use.
 template <typename T>
 inline const void* derived_from = nullptr;
@@ -149,6 +186,9 @@ struct SchemaOf {
           return ReadBack<T>(bytes);
         };
       }
+    } else if constexpr (std::is_enum_v<T> && !std::is_same_v<T, std::byte>) {
+      schema.enumerators =
+          EnumeratorsOf<T>(std::make_integer_sequence<int, EnumeratorCount<T>()>());
     } else if constexpr (kKind > SchemaKind::kString) {
       Compound<T>::Fill(schema);
       if constexpr (kKind == SchemaKind::kMessage) schema.layout = &derived_from<T>;

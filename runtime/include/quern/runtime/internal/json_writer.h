@@ -1,0 +1,36 @@
+// Writes an encoded struct as JSON (docs/reference/json.md). Users never include this header. Pure functions.
+
+#ifndef QUERN_RUNTIME_INTERNAL_JSON_WRITER_H_
+#define QUERN_RUNTIME_INTERNAL_JSON_WRITER_H_
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "quern/runtime/clock.h"
+#include "quern/runtime/internal/json_shape.h"
+#include "quern/runtime/status.h"
+
+namespace quern::internal {
+
+enum class JsonStyle : uint8_t {
+  // An integer beyond 2^53 is a string, because JavaScript would round it.
+  kPublic,
+  // For SQL: all integers are numbers, and all times have nine decimals, so that their texts compare as
+  // they do. U+0000, which PostgreSQL's jsonb refuses, becomes U+FFFD.
+  kStored,
+};
+
+// Appends the JSON of `bytes`, which this program has encoded with the schema of `shape`, a message.
+//   DATA_LOSS  The bytes do not fit the schema.
+Status AppendJson(const JsonShape& shape, std::string_view bytes, JsonStyle style,
+                  std::string* out);
+
+// Append one JSON value, as the function above does.
+void AppendJsonInteger(uint64_t bits, bool is_signed, JsonStyle style, std::string* out);
+void AppendJsonReal(double number, std::string* out);
+void AppendJsonTime(WallTime time, JsonStyle style, std::string* out);
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_INTERNAL_JSON_WRITER_H_

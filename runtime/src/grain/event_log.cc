@@ -1,0 +1,114 @@
+#include "quern/runtime/internal/event_log.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include <absl/strings/str_cat.h>
+
+#include "grain/activation.h"
+#include "grain/record_parts.h"
+#include "grain/store_call.h"
+#include "quern/runtime/check.h"
+#include "quern/runtime/history.h"
+#include "quern/runtime/internal/cause.h"
+
+namespace quern::internal {
+namespace {
+
+constexpr size_t kEventsPerRead = 1000;
+
+Status KeepsNoEvents() {
+  return absl::FailedPreconditionError(
+      "the grain has a History or a Journal: host its kind with {.keep_events = true}");
+}
+
+}  // namespace
+
+StateBase& EventLog::state() const {
+  StateBase* const state = StateBase::Of(grain_);
+  QUERN_CHECK(state != nullptr && "a grain with a History needs a State");
+  return *state;
+}
+
+NewEvents& EventLog::events() const { return state().parts().events(); }
+
+const std::string& EventLog::key() const { return state().claim_.id.key; }
+uint64_t EventLog::last() const { return events().last(); }
+uint64_t EventLog::deleted() const { return events().deleted(); }
+bool EventLog::has_unsaved() const { return events().last() != events().saved(); }
+void EventLog::Fail(const Status& why) { events().Fail(why); }
+void EventLog::DeleteUpTo(uint64_t number) { events().DeleteUpTo(number); }
+void EventLog::SetAfterSnapshot(uint64_t count) const { events().SetAfterSnapshot(count); }
+
+void EventLog::Append(std::string_view type, const Schema* schema, std::string data,
+                      const Status& encoded) {
+  const Activation* const activation = state().activation_;
+  StoredEvent event{.type = std::string(type), .data = std::move(data)};
+  if (!encoded.ok()) return Fail(CannotStore("its event " + event.type, encoded));
+  if (event.data.size() > kEventBytesMax) {
+    return Fail(absl::InvalidArgumentError(absl::StrCat("its event ", event.type, " has ",
+                                                        event.data.size(), " bytes; the limit is ",
+                                                        kEventBytesMax)));
+  }
+  if (state().in_system_ && activation == nullptr) {
+    return Fail(absl::FailedPreconditionError("an event cannot be recorded before OnActivate"));
+  }
+  if (activation != nullptr) {
+    if (!activation->kind().options.keep_events) return Fail(KeepsNoEvents());
+    event.time = activation->services().clock().WallNow();
+    StatusOr<std::string> json = state().parts().JsonOf(schema, event.data);
+    if (!json.ok()) return Fail(json.status());
+    event.json = *std::move(json);
+  }
+  events().Add(std::move(event));
+}
+
+Status EventLog::Read(EventRange range,
+                      const std::function<Status(const StoredEvent&)>& visit) const {
+  Activation* const activation = state().activation_;
+  if (activation == nullptr) return absl::OkStatus();
+  const GrainKind& kind = activation->kind();
+  if (!kind.options.keep_events) return KeepsNoEvents();
+  range.to = std::min(range.to, events().saved());
+  StateClaim claim;
+  {
+    const FiberMutexLock lock(state().writing_);  // the write of another handler may be under way
+    if (Status saved = state().AwaitSaved(); !saved.ok()) return saved;
+    claim = state().claim_;
+  }
+  const Duration timeout = kind.options.state_timeout;
+  for (;;) {
+    range.from = std::max(range.from, deleted() + 1);
+    if (range.from > range.to || range.count_max == 0) return absl::OkStatus();
+    const auto page = AwaitStore<std::vector<StoredEvent>>(*activation, timeout, [&](auto done) {
+      kind.state_store->history()->ReadEvents(
+          claim, {range.from, range.to, std::min(range.count_max, kEventsPerRead)}, timeout,
+          std::move(done));
+    });
+    if (!page.ok()) return page.status();
+    if (range.from <= deleted()) continue;  // another handler has deleted some during the read
+    for (size_t i = 0; i < std::max<size_t>(page->size(), 1);
+         ++i, ++range.from, --range.count_max) {
+      if (page->empty() || (*page)[i].number != range.from) {
+        return absl::DataLossError(absl::StrCat("the store lacks event ", range.from, " of ",
+                                                claim.id.ToString(),
+                                                ": restore its events with its state"));
+      }
+      if (Status visited = visit((*page)[i]); !visited.ok()) return visited;
+    }
+  }
+}
+
+Status UnknownEvent(const StoredEvent& event) {
+  return absl::FailedPreconditionError(absl::StrCat("event ", event.number, " has the type ",
+                                                    event.type, ": list it among the events"));
+}
+
+Status UnreadableEvent(const StoredEvent& event, const Status& why) {
+  return WithCausesOf(absl::DataLossError(absl::StrCat("event ", event.number, " (", event.type,
+                                                       ") does not parse: ", why.message())),
+                      why);
+}
+
+}  // namespace quern::internal

@@ -1,0 +1,199 @@
+#include "grain/keyed_call.h"
+
+#include <xxhash.h>
+
+#include <exception>
+#include <memory>
+#include <utility>
+
+#include <absl/cleanup/cleanup.h>
+#include <absl/strings/str_cat.h>
+
+#include "base/describe_exception.h"
+#include "codec/own_layout.h"
+#include "grain/activation.h"
+#include "grain/record_parts.h"
+#include "messaging/handler_error.h"
+#include "quern/runtime/context.h"
+#include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/utf8.h"
+
+namespace quern::internal {
+namespace {
+
+// An ask with a copy of a message, whose reply stays here.
+class CopiedAsk final : public Completion {
+ public:
+  CopiedAsk(const WireEntry& wire, Envelope& original)
+      : wire_(wire),
+        slot_(std::make_unique<std::max_align_t[]>(
+            wire.signature->reply_slot_bytes / sizeof(std::max_align_t) + 1)),
+        envelope_(AllocateEnvelope(*wire.signature, original.index_hint,
+                                   ShapeOf(*wire.signature, /*ask=*/true))) {
+    envelope_->ask().slot = slot_.get();
+    envelope_->ask().completion = this;
+    envelope_->ask().deadline = original.deadline();
+  }
+  ~CopiedAsk() {
+    FinishEnvelope(envelope_);  // it answers the ask if the handler has thrown
+    wire_.signature->destroy_slot(slot_.get());
+    ReleaseAsker(envelope_);
+  }
+  CopiedAsk(const CopiedAsk&) = delete;
+  CopiedAsk& operator=(const CopiedAsk&) = delete;
+
+  Envelope* envelope() const { return envelope_; }
+
+  Status Decode(std::string_view message) {
+    envelope_->flags |= Envelope::kBuilt;
+    return wire_.decode(message, envelope_->message());
+  }
+
+  // Call it after the handler has returned.
+  StatusOr<std::string> Reply() const {
+    std::string bytes;
+    if (Status status = wire_.encode_reply(slot_.get(), &bytes); !status.ok()) return status;
+    const WireForm& form = wire_.reply_form;
+    if (!form.has_layout || form.schema->count == 0) return bytes;
+    return JoinLayout({.layout = OwnLayout::Of(*form.schema).bytes(), .value = bytes});
+  }
+
+  void Done() override {}
+  bool ReadsCauses() const override { return true; }
+  bool MarksHandlerErrors() const override { return true; }
+
+ private:
+  const WireEntry& wire_;
+  const std::unique_ptr<std::max_align_t[]> slot_;
+  Envelope* const envelope_;
+};
+
+// Returns true for an error after which a caller tries again.
+bool InvitesRetry(const Status& error) {
+  return absl::IsUnavailable(error) || absl::IsResourceExhausted(error) ||
+         absl::IsDeadlineExceeded(error) || absl::IsCancelled(error);
+}
+
+WallTime WallTimeAfter(WallTime now, Duration time) {
+  return time < WallTime::max() - now ? now + time : WallTime::max();
+}
+
+}  // namespace
+
+Status KeyedCall::CheckKind(const Envelope& envelope) const {
+  const GrainKind& kind = activation_.kind();
+  const auto refuse = [&](const auto&... why) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the call has an idempotency key, but grain kind ", kind.kind, why...));
+  };
+  if (kind.options.keep_replies == Duration::zero()) {
+    return refuse(" keeps no replies: host it with the option keep_replies, or send no key");
+  }
+  if (activation_.object().state() == nullptr) return refuse(" has no State for its replies");
+  const HandlerTable& table = *kind.type.handlers;
+  for (uint16_t i = 0; table.defers != nullptr && i < table.count; ++i) {
+    if (table.signatures[i] == envelope.signature && !table.defers[i]) return absl::OkStatus();
+  }
+  return refuse(" answers this message by a Deferred, whose reply cannot be stored");
+}
+
+void KeyedCall::RunOnce(Envelope& envelope, Context& context) {
+  if (Status able = CheckKind(envelope); !able.ok()) return Answer(envelope, able);
+  wire_ = activation_.kind().type.wire->Find(envelope);
+  std::string message;
+  wire_->encode(envelope.message(), &message);
+  const Headers& headers = envelope.extra->headers;
+  Clock& clock = activation_.services().clock();
+  const GrainOptions& options = activation_.kind().options;
+  const KeyedRequest request{
+      .id = StoredReplies::IdOf(headers.Find(kCallerHeader), wire_->type_name(),
+                                headers.Find(kIdempotencyKeyHeader)),
+      .digest = XXH3_64bits(message.data(), message.size()),
+      .expires = WallTimeAfter(clock.WallNow(), options.keep_replies)};
+
+  StateBase& state = *activation_.object().state();
+  StoredReplies& replies = state.parts().replies();
+  const Time patience = TimeAfter(clock.Now(), options.state_timeout);
+  if (!replies.AwaitEnd(request.id, std::min(envelope.deadline(), patience))) {
+    return Answer(envelope, absl::DeadlineExceededError("the first call with this key still runs"));
+  }
+  if (const Status& lost = activation_.object().state_lost(); !lost.ok()) {
+    return Answer(envelope, AfterEffects(lost));
+  }
+  replies.Expire(clock.WallNow());
+  if (std::optional<StoredReply> stored = replies.Find(request.id)) {
+    return Answer(envelope, Repeat(*std::move(stored), request));
+  }
+  if (replies.bytes() >= kStoredRepliesBytesMax) {
+    return Answer(envelope, absl::ResourceExhaustedError(absl::StrCat(
+                                activation_.Path(), " keeps ", replies.bytes(),
+                                " bytes of replies: try again later, or lower keep_replies")));
+  }
+
+  replies.Begin(&envelope, request);
+  absl::Cleanup without_reply = [&] { replies.End(&envelope, std::nullopt, ""); };
+  const std::optional<StatusOr<std::string>> reply = Handle(message, envelope, context);
+  if (!reply.has_value()) return;
+  if (!InvitesRetry(reply->status()) || context.turn().effects.any() ||
+      replies.WasWritten(&envelope)) {
+    std::move(without_reply).Cancel();
+    const std::string bytes =
+        reply->ok() ? **reply
+                    : std::string(Utf8Prefix(std::string(reply->status().message()), 1024));
+    const bool fits = bytes.size() <= kStoredReplyBytesMax;
+    replies.End(&envelope,
+                fits ? static_cast<uint8_t>(reply->status().code()) : StoredReply::kTooLarge,
+                fits ? std::string_view(bytes) : "");
+    state.SaveReplies();
+  }
+  Answer(envelope, *reply);
+}
+
+std::optional<StatusOr<std::string>> KeyedCall::Handle(const std::string& message,
+                                                       Envelope& envelope, Context& context) {
+  Turn& turn = context.turn();
+  const Header without_key[] = {{kIdempotencyKeyHeader, ""}};
+  turn.headers = turn.headers.With(without_key).value_or(Headers());
+  if (!envelope.is_ask()) turn.effects.Reset(false);
+  CopiedAsk copy(*wire_, envelope);
+  if (Status decoded = copy.Decode(message); !decoded.ok()) return decoded;
+  handler_(activation_.object().self(), copy.envelope(), context);
+  if (turn.disposition != Disposition::kFinish) return std::nullopt;
+  return copy.Reply();
+}
+
+StatusOr<std::string> KeyedCall::Repeat(StoredReply stored, const KeyedRequest& request) const {
+  if (stored.digest != request.digest) {
+    return absl::InvalidArgumentError(
+        "this idempotency key was used for a message with other values: choose a new key");
+  }
+  if (stored.outcome == 0) return std::move(stored.bytes);
+  if (stored.outcome < StoredReply::kInterrupted) {
+    return AsHandlerError(Status(static_cast<absl::StatusCode>(stored.outcome), stored.bytes));
+  }
+  return absl::UnknownError(absl::StrCat(
+      "the first call with this idempotency key ",
+      stored.outcome == StoredReply::kTooLarge
+          ? absl::StrCat("has run, but its reply was larger than ", kStoredReplyBytesMax, " bytes")
+          : "has saved some of its work, and was interrupted",
+      "; it is not run again: read the state of ", activation_.Path()));
+}
+
+void KeyedCall::Answer(Envelope& envelope, const StatusOr<std::string>& reply) const {
+  if (!envelope.is_ask()) {
+    if (!reply.ok()) ReportFailedTell(envelope, reply.status());
+    return;
+  }
+  if (!reply.ok()) {
+    FailAsk(&envelope, reply.status());
+  } else if (ClaimReply(&envelope)) {
+    void* const slot = envelope.ask().slot;
+    if (const std::exception_ptr thrown = Caught([&] { wire_->decode_reply(*reply, slot); })) {
+      envelope.signature->construct_error(slot,
+                                          DescribeException(thrown, "the Codec of the reply"));
+    }
+    FinishReply(&envelope);
+  }
+}
+
+}  // namespace quern::internal

@@ -1,0 +1,261 @@
+#include "quern/runtime/internal/json_writer.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <cstdlib>
+
+#include <absl/strings/escaping.h>
+#include <absl/strings/str_cat.h>
+#include <absl/time/civil_time.h>
+
+#include "codec/wire_input.h"
+#include "codec/wire_time.h"
+#include "quern/runtime/internal/json_text.h"
+#include "quern/runtime/internal/layout.h"
+#include "quern/runtime/limits.h"
+
+namespace quern::internal {
+namespace {
+
+// RFC 3339 has the years from 1 to 9999, and protobuf's durations are as long.
+constexpr int64_t kJsonTimeMin = -62'135'596'800;
+constexpr int64_t kJsonTimeMax = 253'402'300'799;
+constexpr int64_t kJsonDurationMax = 315'576'000'000;
+
+template <typename N>
+void AppendShortest(N number, std::string* out) {
+  char digits[32];
+  out->append(digits, std::to_chars(std::begin(digits), std::end(digits), number).ptr);
+}
+
+template <typename N>
+void AppendAnyReal(N number, std::string* out) {
+  if (std::isfinite(number)) return AppendShortest(number, out);
+  out->append(std::isnan(number) ? "\"NaN\"" : number > 0 ? "\"Infinity\"" : "\"-Infinity\"");
+}
+
+void AppendFraction(int32_t nanos, bool all_digits, std::string* out) {
+  if (nanos == 0 && !all_digits) return;
+  absl::StrAppend(out, ".", absl::Dec(nanos, absl::kZeroPad9));
+  while (!all_digits && out->ends_with("000")) out->resize(out->size() - 3);
+}
+
+void AppendTimeText(WireTime time, JsonStyle style, std::string* out) {
+  const absl::CivilSecond at =
+      absl::CivilSecond(1970) + std::clamp(time.seconds, kJsonTimeMin, kJsonTimeMax);
+  const auto two = [](int number) { return absl::Dec(number, absl::kZeroPad2); };
+  absl::StrAppend(out, "\"", absl::Dec(at.year(), absl::kZeroPad4), "-", two(at.month()), "-",
+                  two(at.day()), "T", two(at.hour()), ":", two(at.minute()), ":", two(at.second()));
+  AppendFraction(std::max(time.nanos, 0), style == JsonStyle::kStored, out);
+  out->append("Z\"");
+}
+
+void AppendDurationText(WireTime time, std::string* out) {
+  absl::StrAppend(out, time.seconds < 0 || time.nanos < 0 ? "\"-" : "\"",
+                  std::abs(std::clamp(time.seconds, -kJsonDurationMax, kJsonDurationMax)));
+  AppendFraction(std::abs(time.nanos), /*all_digits=*/false, out);
+  out->append("s\"");
+}
+
+// Walks the bytes in the order in which ValueWriter has written them: every field that is no container or
+// optional is there, in the order of the struct.
+class JsonWriter {
+ public:
+  JsonWriter(JsonStyle style, std::string* out) : style_(style), out_(out) {}
+
+  bool Message(const JsonShape& shape, WireInput in) {
+    if (++depth_ > kCodecDepthMax) return false;
+    const bool is_bare = shape.form == Form::kWrapper;
+    if (!is_bare) *out_ += '{';
+    for (uint32_t i = 0; i < shape.fields.size(); ++i) {
+      if (!is_bare) Name(shape.fields[i], /*is_first=*/i == 0);
+      if (!Field(*shape.fields[i].shape, i + 1, in)) return false;
+    }
+    if (!is_bare) *out_ += '}';
+    --depth_;
+    return true;
+  }
+
+ private:
+  using Form = JsonShape::Form;
+
+  // Takes the next tag if it has this number.
+  static bool Takes(WireInput& in, uint32_t number) {
+    WireInput rest = in;
+    WireTag tag;
+    if (rest.empty() || !rest.Tag(&tag) || tag.number != number) return false;
+    in = rest;
+    return true;
+  }
+
+  void Name(const JsonShape::Field& field, bool is_first) {
+    out_->append(is_first ? "\"" : ",\"").append(field.name).append("\":");
+  }
+
+  void Separate() {
+    if (!out_->ends_with('[') && !out_->ends_with('{')) *out_ += ',';
+  }
+
+  bool Field(const JsonShape& shape, uint32_t number, WireInput& in) {
+    if (shape.form < Form::kOptional) return Takes(in, number) && Value(shape, in);
+    if (shape.form == Form::kOptional) {
+      if (Takes(in, number)) return Value(*shape.element, in);
+      out_->append("null");
+      return true;
+    }
+    const bool is_map = shape.form == Form::kMap;
+    *out_ += is_map ? '{' : '[';
+    while (Takes(in, number)) {
+      if (!(is_map ? Entry(*shape.element, in) : Elements(*shape.element, in))) return false;
+    }
+    *out_ += is_map ? '}' : ']';
+    return true;
+  }
+
+  bool Elements(const JsonShape& element, WireInput& in) {
+    if (!IsNumber(element.schema->kind)) {
+      Separate();
+      return Value(element, in);
+    }
+    WireInput packed;
+    bool ok = in.Body(&packed);
+    while (ok && !packed.empty()) {
+      Separate();
+      ok = Value(element, packed);
+    }
+    return ok;
+  }
+
+  bool Entry(const JsonShape& pair, WireInput& in) {
+    WireInput entry;
+    Separate();
+    const size_t key = out_->size();
+    if (!in.Body(&entry) || !Field(*pair.fields[0].shape, 1, entry)) return false;
+    if ((*out_)[key] != '"') out_->insert(key, 1, '"').push_back('"');
+    *out_ += ':';
+    return Field(*pair.fields[1].shape, 2, entry);
+  }
+
+  bool Value(const JsonShape& shape, WireInput& in) {
+    if (shape.form == Form::kBool || shape.form == Form::kInteger) return Integer(shape, in);
+    if (shape.schema->kind == SchemaKind::kFloat) return Real<float>(in);
+    if (shape.form == Form::kReal) return Real<double>(in);
+    if (shape.form == Form::kDuration || shape.form == Form::kTime) return Time(shape, in);
+    WireInput body;
+    if (!in.Body(&body)) return false;
+    const std::string_view bytes = body.rest();
+    switch (shape.form) {
+      case Form::kString:
+        Text(bytes);
+        return true;
+      case Form::kBytes:
+        absl::StrAppend(out_, "\"", absl::Base64Escape({bytes.data(), bytes.size()}), "\"");
+        return true;
+      case Form::kRef:
+        out_->append("null");
+        return true;
+      case Form::kVariant:
+        return Variant(shape, body);
+      default:
+        return Message(shape, body);
+    }
+  }
+
+  void Text(std::string_view text) {
+    *out_ += '"';
+    for (size_t zero = 0; style_ == JsonStyle::kStored && (zero = text.find('\0')) != text.npos;) {
+      AppendEscaped(text.substr(0, zero), out_);
+      out_->append("\xEF\xBF\xBD");
+      text.remove_prefix(zero + 1);
+    }
+    AppendEscaped(text, out_);
+    *out_ += '"';
+  }
+
+  bool Integer(const JsonShape& shape, WireInput& in) {
+    uint64_t bits = 0;
+    if (!in.Varint(&bits)) return false;
+    if (shape.form == Form::kBool) {
+      out_->append(bits != 0 ? "true" : "false");
+    } else if (bits < shape.enumerators.size() && !shape.enumerators[bits].empty()) {
+      AppendQuoted(shape.enumerators[bits], out_);
+    } else {
+      AppendJsonInteger(bits, shape.schema->kind <= SchemaKind::kInt64, style_, out_);
+    }
+    return true;
+  }
+
+  template <typename N>
+  bool Real(WireInput& in) {
+    N number = 0;
+    if (!in.Fixed(&number)) return false;
+    AppendAnyReal(number, out_);
+    return true;
+  }
+
+  bool Time(const JsonShape& shape, WireInput& in) {
+    if (!IsInteger(shape.schema->element->kind)) return Real<double>(in);  // in seconds
+    WireInput body;
+    uint64_t parts[2] = {};
+    if (!in.Body(&body)) return false;
+    for (uint32_t i = 0; i < 2; ++i) {
+      if (Takes(body, i + 1) && !body.Varint(&parts[i])) return false;
+    }
+    const WireTime time{static_cast<int64_t>(parts[0]),
+                        static_cast<int32_t>(static_cast<int64_t>(parts[1]) % 1'000'000'000)};
+    if (shape.form == Form::kTime) {
+      AppendTimeText(time, style_, out_);
+    } else {
+      AppendDurationText(time, out_);
+    }
+    return true;
+  }
+
+  bool Variant(const JsonShape& shape, WireInput body) {
+    WireTag tag;
+    if (!body.Tag(&tag) || tag.number > shape.fields.size()) return false;
+    *out_ += '{';
+    Name(shape.fields[tag.number - 1], /*is_first=*/true);
+    if (!Value(*shape.fields[tag.number - 1].shape, body)) return false;
+    *out_ += '}';
+    return true;
+  }
+
+  const JsonStyle style_;
+  std::string* const out_;
+  int depth_ = 0;
+};
+
+}  // namespace
+
+Status AppendJson(const JsonShape& shape, std::string_view bytes, JsonStyle style,
+                  std::string* out) {
+  if (JsonWriter(style, out).Message(shape, WireInput(SplitLayout(bytes).value))) {
+    return absl::OkStatus();
+  }
+  return absl::DataLossError("cannot write " + std::string(StructName(*shape.schema)) +
+                             " as JSON: it is nested too deeply, or its bytes are not its own");
+}
+
+void AppendJsonInteger(uint64_t bits, bool is_signed, JsonStyle style, std::string* out) {
+  constexpr uint64_t kExactMax = (uint64_t{1} << 53) - 1;
+  const bool is_negative = is_signed && static_cast<int64_t>(bits) < 0;
+  const uint64_t size = is_negative ? 0 - bits : bits;
+  const bool is_quoted = style == JsonStyle::kPublic && size > kExactMax;
+  if (is_quoted) *out += '"';
+  if (is_negative) *out += '-';
+  AppendShortest(size, out);
+  if (is_quoted) *out += '"';
+}
+
+void AppendJsonReal(double number, std::string* out) { AppendAnyReal(number, out); }
+
+void AppendJsonTime(WallTime time, JsonStyle style, std::string* out) {
+  const auto seconds = std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count();
+  const int64_t nanos = time.time_since_epoch().count() % 1'000'000'000;
+  AppendTimeText({seconds, static_cast<int32_t>(nanos < 0 ? nanos + 1'000'000'000 : nanos)}, style,
+                 out);
+}
+
+}  // namespace quern::internal
