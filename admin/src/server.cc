@@ -10,6 +10,7 @@
 #include "cluster/peer_server.h"
 #include "front/routes.h"
 #include "http/http_server.h"
+#include "quern/admin/limits.h"
 #include "quern/runtime/logger.h"
 
 namespace quern::admin {
@@ -53,9 +54,15 @@ class Server::Impl {
       : node_(system, host, std::move(facts), options.writable),
         api_(node_, streams),
         routes_(node_, api_, std::move(access)),
-        http_(std::in_place, system.logger(), [this](HttpRequest request, Respond respond) {
-          routes_.Handle(std::move(request), std::move(respond));
-        }) {}
+        http_(std::in_place,
+              HttpServerOptions{.name = "the admin port",
+                                .prefix = "admin",
+                                .body_bytes_max = kBodyBytesMax,
+                                .connections_max = kConnectionsMax,
+                                .idle_timeout = kConnectionPatience},
+              system.logger(), [this](HttpRequest request, Respond respond) {
+                routes_.Handle(std::move(request), std::move(respond));
+              }) {}
   ~Impl() { Stop(); }
 
   Status Start(remoting::Streams& streams, const Options& options);

@@ -13,6 +13,7 @@
 #include "control_plane/store_risks.h"
 #include "membership/membership_keeper.h"
 #include "operation/admin_host.h"
+#include "options/address_option.h"
 #include "options/control_plane_url.h"
 #include "options/environment.h"
 #include "options/layers.h"
@@ -23,6 +24,7 @@
 #include "process/exit_deadline.h"
 #include "process/start_signals.h"
 #include "process/systemd_notifier.h"
+#include "quern/admin/http_port.h"
 #include "quern/cluster/delete_in_process.h"
 #include "quern/cluster/internal/stored_grains.h"
 #include "quern/gossip/gossip.h"
@@ -112,6 +114,7 @@ class ClusterNode::Impl {
   internal::NodeWire& wire() { return wire_; }
   const std::string& name() const { return options_.node; }
   const admin::Server& admin() const { return *admin_; }
+  std::string http_address() const { return http_ == nullptr ? "" : http_->address(); }
 
  private:
   Status Connect();
@@ -119,6 +122,7 @@ class ClusterNode::Impl {
   Status StartSystem();
   Status PrepareSystem();
   Status StartAdminPort();
+  Status StartHttpPort();
   Status Join();
   ControlPlaneSource::Options SourceOptions(const char* option);
   datacenter::NodeOptions NodeOptions() const;
@@ -147,6 +151,7 @@ class ClusterNode::Impl {
   std::unique_ptr<MembershipKeeper> membership_;
   std::unique_ptr<internal::AdminHost> admin_host_;
   std::unique_ptr<admin::Server> admin_;
+  std::unique_ptr<HttpPort> http_;
   std::optional<internal::OrderlyStop> stop_;  // last: its destructor stops the System
 };
 
@@ -171,8 +176,10 @@ Status ClusterNode::Impl::Start() {
   if (status.ok()) status = PrepareSystem();
   if (status.ok()) status = StartAdminPort();
   if (status.ok()) status = internal::HostKinds(*system_, options_);
+  if (status.ok()) status = StartHttpPort();
   if (status.ok()) status = Join();
   if (status.ok()) {
+    if (http_ != nullptr) http_->Open();
     // This reports the end of the start, and not the conditions of /ready: systemd cannot take READY=1
     // back, and would kill a node that waits for min_members or belongs to a drained datacenter.
     systemd_.Ready([this] { return Health(); });
@@ -327,6 +334,21 @@ Status ClusterNode::Impl::StartAdminPort() {
   return absl::OkStatus();
 }
 
+// Its hook follows the pause for load balancers, and precedes the move of the grains.
+Status ClusterNode::Impl::StartHttpPort() {
+  HttpOptions options = options_.http;
+  if (options.listen.empty()) return absl::OkStatus();
+  StatusOr<std::string> listen =
+      internal::CompleteAddress(OptionName("http.listen"), options.listen);
+  if (!listen.ok()) return listen.status();
+  options.listen = *std::move(listen);
+  auto port = HttpPort::StartClosed(*system_, std::move(options));
+  if (port.ok()) http_ = *std::move(port);
+  const std::string option = internal::LeadingOption(port.status());
+  if (!option.starts_with("http.")) return port.status();
+  return internal::WithLeadingOption(port.status(), OptionName(option));
+}
+
 Status ClusterNode::Impl::Join() {
   if (Status joined = membership_->Join(); !joined.ok()) return Explain(options_, joined);
   const Status added = stop_->Joined(*membership_, source_->ServesOthers());
@@ -384,6 +406,7 @@ Status ClusterNode::Undrain() { return impl_->membership().Undrain(); }
 Datacenters& ClusterNode::datacenters() { return impl_->datacenters(); }
 System& ClusterNode::system() { return impl_->system(); }
 std::string ClusterNode::admin_address() const { return impl_->admin().address(); }
+std::string ClusterNode::http_address() const { return impl_->http_address(); }
 const std::string& ClusterNode::name() const { return impl_->name(); }
 std::vector<ClusterMember> ClusterNode::Members() const { return impl_->membership().Members(); }
 Status ClusterNode::WaitForMembers(size_t count, Duration timeout) {

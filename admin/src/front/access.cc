@@ -4,34 +4,9 @@
 
 #include <string>
 
-#include <absl/strings/str_cat.h>
-
-#include "base/text.h"
-#include "quern/remoting/internal/address.h"
+#include "http/http_rules.h"
 
 namespace quern::admin {
-namespace {
-
-// A page from elsewhere can make its own name resolve to 127.0.0.1 (DNS rebinding), and its requests then
-// have that name. Browsers never look up "localhost" and the names below it (RFC 6761, 6.3).
-bool NamesThisMachine(const std::string& host) {
-  const std::string name = Normalized(host);
-  const bool has_port = !name.ends_with(']') && name.find(':') != std::string::npos;
-  const StatusOr<remoting::Address> address =
-      remoting::Address::Parse(has_port ? name : name + ":80");
-  return name.empty() ||
-         (address.ok() && (address->IsLoopback() || address->host.ends_with(".localhost")));
-}
-
-// Browsers name the page that makes a request, at least if it is of another origin and could read the answer
-// or change something (https://fetch.spec.whatwg.org/#origin-header).
-bool IsCrossOrigin(const HttpRequest& request) {
-  const std::string origin = Normalized(request.origin);
-  const std::string host = Normalized(request.host);
-  return !origin.empty() && origin != "http://" + host && origin != "https://" + host;
-}
-
-}  // namespace
 
 Access::Access(const Options& options)
     : tokens_({options.token_file},
@@ -42,13 +17,7 @@ Access::Access(const Options& options)
       takes_certificates_(!options.ca_file.empty()) {}
 
 StatusOr<std::unique_ptr<Access>> Access::Load(const Options& options) {
-  if (options.certificate_file.empty() != options.private_key_file.empty() ||
-      (options.certificate_file.empty() && !options.ca_file.empty())) {
-    const char* const missing =
-        options.certificate_file.empty() ? "admin.certificate_file" : "admin.private_key_file";
-    return absl::InvalidArgumentError(
-        absl::StrCat(missing, " is missing: TLS needs a certificate and its key"));
-  }
+  if (Status complete = CheckTlsFiles("admin", options); !complete.ok()) return complete;
   std::unique_ptr<Access> access(new Access(options));
   if (Status read = access->tokens_.Refresh(); !read.ok()) return read;
   return access;

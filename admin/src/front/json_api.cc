@@ -13,6 +13,7 @@
 #include "base/fields.h"
 #include "base/protobuf_versions.h"
 #include "base/text.h"
+#include "http/http_rules.h"
 #include "json/typed_body.h"
 #include "quern/runtime/internal/utf8.h"
 
@@ -58,18 +59,6 @@ Status SetParameter(Message& request, const std::string& name, const std::string
 }
 
 // The mapping is that of google/rpc/code.proto, but a refusal by the state is a conflict.
-unsigned HttpStatusOf(absl::StatusCode code) {
-  using enum absl::StatusCode;
-  constexpr std::pair<absl::StatusCode, unsigned> kStatuses[] = {
-      {kInvalidArgument, 400},  {kOutOfRange, 400},         {kUnauthenticated, 401},
-      {kPermissionDenied, 403}, {kNotFound, 404},           {kAlreadyExists, 409},
-      {kAborted, 409},          {kFailedPrecondition, 409}, {kResourceExhausted, 429},
-      {kUnimplemented, 501},    {kUnavailable, 503},        {kDeadlineExceeded, 504}};
-  const auto* const found =
-      std::ranges::find(kStatuses, code, [](const auto& row) { return row.first; });
-  return found == std::end(kStatuses) ? 500 : found->second;
-}
-
 // Keeps the first `count` rows, and sets `next` if there were more.
 void CutRows(const Method& method, const Field& rows, int count, Message& response) {
   const pb::Reflection& access = *response.GetReflection();

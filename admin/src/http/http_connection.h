@@ -4,28 +4,17 @@
 #ifndef QUERN_ADMIN_SRC_HTTP_HTTP_CONNECTION_H_
 #define QUERN_ADMIN_SRC_HTTP_HTTP_CONNECTION_H_
 
-#include <chrono>
 #include <memory>
-#include <optional>
 
+#include "http/connection_set.h"
 #include "http/http.h"
 #include "http/socket_stream.h"
 
 namespace quern::admin {
 
-class HttpConnection {
- public:
-  // Starts to read. `handler` must outlive the connection.
-  static std::weak_ptr<HttpConnection> Start(std::unique_ptr<SocketStream> stream,
-                                             HttpClient client, const HttpHandler& handler);
-
-  virtual ~HttpConnection() = default;
-
-  // Returns the time at which the connection ends unless its client acts; nothing while the handler works.
-  virtual std::optional<std::chrono::steady_clock::time_point> deadline() const = 0;
-
-  virtual void Close() = 0;
-};
+// Starts to read.
+void StartConnection(std::unique_ptr<SocketStream> stream, HttpClient client,
+                     std::shared_ptr<ConnectionSet> set);
 
 }  // namespace quern::admin
 

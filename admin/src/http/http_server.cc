@@ -12,13 +12,16 @@
 #include <utility>
 #include <vector>
 
+#include <absl/synchronization/notification.h>
+#include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/write.hpp>
 
+#include "http/connection_set.h"
 #include "http/http_connection.h"
 #include "http/socket_stream.h"
-#include "quern/admin/limits.h"
 #include "quern/remoting/internal/address.h"
 #include "quern/remoting/internal/socket.h"
 #include "quern/remoting/internal/socket_file.h"
@@ -57,20 +60,32 @@ class PlainStream final : public SocketStream {
   Socket socket_;
 };
 
-// Accepts the connections of one socket, and bounds their number.
+// Accepts the connections of one socket.
 class Listener {
  public:
   Listener(asio::io_context& io, Fd fd, HttpClient::Listener kind, StreamMaker make_stream,
-           const HttpHandler& handler, Logger& logger)
+           std::shared_ptr<ConnectionSet> connections, Logger& logger)
       : io_(io),
         protocol_(remoting::LocalAddress(fd.get()).storage.ss_family, 0),
         socket_(io, protocol_, fd.release()),
         pause_(io),
         kind_(kind),
         make_stream_(std::move(make_stream)),
-        handler_(handler),
+        connections_(std::move(connections)),
         logger_(logger) {
     AwaitConnection();
+  }
+
+  HttpClient::Listener kind() const { return kind_; }
+  const ConnectionSet& connections() const { return *connections_; }
+
+  // Closing a listener resets the connections in its queue (tcp_close() in net/ipv4/tcp.c), and their
+  // clients could not know that nothing has run. So those are accepted first.
+  void Drain() {
+    for (Fd fd = AcceptOne(); fd.valid(); fd = AcceptOne()) Serve(std::move(fd));
+    error_code ignored;
+    socket_.close(ignored);
+    connections_->Drain();
   }
 
  private:
@@ -81,9 +96,14 @@ class Listener {
   }
 
   // Asio's own accept() does not set CLOEXEC, and a node starts other programs.
+  Fd AcceptOne() {
+    return Fd(::accept4(socket_.native_handle(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+  }
+
   void Accept() {
     constexpr Duration kPauseWithoutDescriptors = std::chrono::milliseconds(100);
-    Fd fd(::accept4(socket_.native_handle(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    if (!socket_.is_open()) return;
+    Fd fd = AcceptOne();
     if (!fd.valid() && errno == EAGAIN) return AwaitConnection();
     const bool aborted = !fd.valid() && errno == ECONNABORTED;
     if (!fd.valid() && !aborted) LogFailure(errno);
@@ -92,15 +112,18 @@ class Listener {
     pause_.async_wait([this](const error_code& closed) {
       if (!closed) Accept();
     });
-    if (!fd.valid() || !MakeRoom()) return;
+    if (fd.valid()) Serve(std::move(fd));
+  }
+
+  void Serve(Fd fd) {
+    if (!connections_->MakeRoom()) return;
     HttpClient client = Describe(fd.get());
     Socket socket{io_};
     error_code error;
     socket.assign(protocol_, fd.get(), error);
     if (error) return;
     remoting::SetNoDelay(fd.release());
-    connections_.push_back(
-        HttpConnection::Start(make_stream_(std::move(socket)), std::move(client), handler_));
+    StartConnection(make_stream_(std::move(socket)), std::move(client), connections_);
   }
 
   // The failure repeats after each pause while it lasts, so it is logged once per minute.
@@ -109,26 +132,12 @@ class Listener {
     if (now < next_log_) return;
     next_log_ = TimeAfter(now, std::chrono::minutes(1));
     logger_.Log(LogLevel::kWarn,
-                error == EMFILE
-                    ? "the admin port cannot accept: the process has no file descriptor "
-                      "left; raise its limit (ulimit -n, LimitNOFILE)"
-                    : "the admin port cannot accept",
+                connections_->options().name +
+                    (error == EMFILE ? " cannot accept: the process has no file descriptor "
+                                       "left; raise its limit (ulimit -n, LimitNOFILE)"
+                                     : " cannot accept"),
                 {{"why", std::generic_category().message(error)},
                  {"descriptors_max", remoting::DescriptorsMax()}});
-  }
-
-  // Closes the connection that has waited longest for its client, if there are too many. So idle and slow
-  // clients can neither lock out a probe nor use up the descriptors of the node.
-  bool MakeRoom() {
-    std::erase_if(connections_, [](const auto& connection) { return connection.expired(); });
-    if (connections_.size() < kConnectionsMax) return true;
-    const auto oldest = std::ranges::min_element(connections_, {}, [](const auto& connection) {
-      return connection.lock()->deadline().value_or(std::chrono::steady_clock::time_point::max());
-    });
-    if (!oldest->lock()->deadline().has_value()) return false;
-    oldest->lock()->Close();
-    connections_.erase(oldest);
-    return true;
   }
 
   HttpClient Describe(int fd) const {
@@ -146,10 +155,9 @@ class Listener {
   asio::steady_timer pause_;
   const HttpClient::Listener kind_;
   const StreamMaker make_stream_;
-  const HttpHandler& handler_;
+  const std::shared_ptr<ConnectionSet> connections_;  // they outlive the listener
   Logger& logger_;
   Time next_log_ = Time::min();
-  std::vector<std::weak_ptr<HttpConnection>> connections_;
 };
 
 // Blocks the thread if it has to look up a name.
@@ -169,9 +177,16 @@ StatusOr<SocketAddress> Resolve(asio::io_context& io, remoting::Address address)
 
 class HttpServer::Impl {
  public:
-  Impl(Logger& logger, HttpHandler handler) : logger_(logger), handler_(std::move(handler)) {}
+  Impl(HttpServerOptions options, Logger& logger, HttpHandler handler)
+      : options_(std::move(options)), logger_(logger), handler_(std::move(handler)) {}
 
+  const HttpServerOptions& options() const { return options_; }
   Logger& logger() const { return logger_; }
+  asio::io_context& io() { return io_; }
+
+  bool is_on_network() const {
+    return std::ranges::count(listeners_, HttpClient::Listener::kNetwork, &Listener::kind) != 0;
+  }
 
   StatusOr<std::string> Listen(const std::string& text, StreamMaker make_stream) {
     using enum HttpClient::Listener;
@@ -199,16 +214,33 @@ class HttpServer::Impl {
   }
 
   void Add(Fd fd, HttpClient::Listener kind, StreamMaker make_stream) {
-    listeners_.push_back(std::make_unique<Listener>(io_, std::move(fd), kind,
-                                                    std::move(make_stream), handler_, logger_));
+    listeners_.push_back(
+        std::make_unique<Listener>(io_, std::move(fd), kind, std::move(make_stream),
+                                   std::make_shared<ConnectionSet>(options_, handler_), logger_));
   }
 
   void Start() {
     if (listeners_.empty()) return;
     thread_ = std::thread([this] {
-      pthread_setname_np(pthread_self(), "quern-admin");
+      pthread_setname_np(pthread_self(), ("quern-" + options_.prefix).c_str());
+      const auto until_stopped = asio::make_work_guard(io_);
       io_.run();
     });
+  }
+
+  void After(Duration delay, std::function<void()> work) {
+    const auto timer = std::make_shared<asio::steady_timer>(io_, delay);
+    timer->async_wait([timer, work = std::move(work)](const error_code&) { work(); });
+  }
+
+  void Drain(Duration timeout) {
+    if (!thread_.joinable()) return;
+    const auto drained = std::make_shared<absl::Notification>();
+    asio::post(io_, [this, drained] {
+      for (const auto& listener : listeners_) listener->Drain();
+      NotifyWhenDrained(drained, kLinger);
+    });
+    drained->WaitForNotificationWithTimeout(absl::FromChrono(timeout));
   }
 
   void Stop() {
@@ -219,6 +251,23 @@ class HttpServer::Impl {
   }
 
  private:
+  // After the last response, clients get this long to read theirs and to close. A request that crosses
+  // the final close would be answered by a reset.
+  static constexpr Duration kLinger = std::chrono::milliseconds(250);
+
+  void NotifyWhenDrained(const std::shared_ptr<absl::Notification>& drained, Duration linger) {
+    constexpr Duration kStep = std::chrono::milliseconds(5);
+    size_t open = 0;
+    size_t busy = 0;
+    for (const auto& listener : listeners_) {
+      open += listener->connections().size();
+      busy += listener->connections().busy();
+    }
+    if (open == 0 || linger <= Duration::zero()) return drained->Notify();
+    After(kStep, [=, this] { NotifyWhenDrained(drained, busy != 0 ? kLinger : linger - kStep); });
+  }
+
+  const HttpServerOptions options_;
   Logger& logger_;
   const HttpHandler handler_;
   asio::io_context io_{1};
@@ -227,14 +276,14 @@ class HttpServer::Impl {
   std::thread thread_;
 };
 
-HttpServer::HttpServer(Logger& logger, HttpHandler handler)
-    : impl_(std::make_unique<Impl>(logger, std::move(handler))) {}
+HttpServer::HttpServer(HttpServerOptions options, Logger& logger, HttpHandler handler)
+    : impl_(std::make_unique<Impl>(std::move(options), logger, std::move(handler))) {}
 HttpServer::~HttpServer() { Stop(); }
 
 StatusOr<std::string> HttpServer::Listen(const Options& options) {
   StatusOr<StreamMaker> streams = options.certificate_file.empty()
                                       ? StreamMaker(PlainStream::Make)
-                                      : TlsStreams(options, impl_->logger());
+                                      : TlsStreams(options, impl_->options(), impl_->logger());
   if (!streams.ok()) return streams.status();
   StatusOr<std::string> bound;
   try {
@@ -244,7 +293,8 @@ StatusOr<std::string> HttpServer::Listen(const Options& options) {
     bound = absl::UnavailableError(error.what());
   }
   if (bound.ok()) return bound;
-  return Status(bound.status().code(), "admin.listen: cannot listen on " + options.listen + ": " +
+  return Status(bound.status().code(), impl_->options().prefix + ".listen: cannot listen on " +
+                                           options.listen + ": " +
                                            std::string(bound.status().message()));
 }
 
@@ -274,11 +324,17 @@ Status HttpServer::Start() {
   try {
     impl_->Start();
   } catch (const std::system_error&) {
-    return quern::internal::NoThreadFor("the admin port");
+    return quern::internal::NoThreadFor(impl_->options().name);
   }
   return absl::OkStatus();
 }
 
+void HttpServer::Post(std::function<void()> work) { asio::post(impl_->io(), std::move(work)); }
+void HttpServer::After(Duration delay, std::function<void()> work) {
+  impl_->After(delay, std::move(work));
+}
+bool HttpServer::is_on_network() const { return impl_->is_on_network(); }
+void HttpServer::Drain(Duration timeout) { impl_->Drain(timeout); }
 void HttpServer::Stop() { impl_->Stop(); }
 
 }  // namespace quern::admin

@@ -1,13 +1,15 @@
-// An HTTP/1.1 server on a thread of its own, with the limits of quern/admin/limits.h. Owner only.
+// An HTTP/1.1 server on a thread of its own. Owner only, except for Post().
 
 #ifndef QUERN_ADMIN_SRC_HTTP_HTTP_SERVER_H_
 #define QUERN_ADMIN_SRC_HTTP_HTTP_SERVER_H_
 
+#include <functional>
 #include <memory>
 #include <string>
 
 #include "http/http.h"
 #include "quern/admin/options.h"
+#include "quern/runtime/clock.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/status.h"
 
@@ -16,7 +18,7 @@ namespace quern::admin {
 class HttpServer {
  public:
   // `logger` must outlive the server.
-  HttpServer(Logger& logger, HttpHandler handler);
+  HttpServer(HttpServerOptions options, Logger& logger, HttpHandler handler);
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
@@ -32,6 +34,18 @@ class HttpServer {
 
   //   RESOURCE_EXHAUSTED  There is no thread.
   Status Start();
+
+  // Runs `work` on the thread of the server, unless that stops first. Thread-safe.
+  void Post(std::function<void()> work);
+  // The same after a delay. Call it on that thread.
+  void After(Duration delay, std::function<void()> work);
+
+  // Returns true if a listener can be reached from other machines.
+  bool is_on_network() const;
+
+  // Closes the listeners, the streams and the idle connections, and refuses further requests with 503. Then
+  // waits until the running ones are answered, for at most `timeout`. Blocks the thread.
+  void Drain(Duration timeout);
 
   // Ends the thread and closes the listeners. Connections end with this object. Idempotent.
   void Stop();

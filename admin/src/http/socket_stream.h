@@ -15,6 +15,7 @@
 #include <boost/asio/generic/stream_protocol.hpp>
 #include <boost/asio/io_context.hpp>
 
+#include "http/http.h"
 #include "quern/admin/options.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/status.h"
@@ -45,7 +46,8 @@ using StreamMaker = std::function<std::unique_ptr<SocketStream>(Socket)>;
 // Returns a maker of TLS streams. It reads the files of `options` again when they change, and
 // warns of those that it cannot use and of a certificate that has expired.
 //   INVALID_ARGUMENT  A file cannot be used, or this build has no TLS.
-StatusOr<StreamMaker> TlsStreams(const Options& options, Logger& logger);
+StatusOr<StreamMaker> TlsStreams(const Options& options, const HttpServerOptions& server,
+                                 Logger& logger);
 
 }  // namespace quern::admin
 

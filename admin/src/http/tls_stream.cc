@@ -78,7 +78,8 @@ Status Unusable(const std::string& option, const std::string& wanted, const Stat
 
 // OpenSSL also loads revocation lists from the file, and succeeds with those alone
 // (SSL_CTX_load_verify_locations(3)). The port does not consult them.
-Status CheckAuthorities(SSL_CTX* native, const std::string& file, Logger& logger) {
+Status CheckAuthorities(SSL_CTX* native, const std::string& file, const HttpServerOptions& server,
+                        Logger& logger) {
   const auto* const objects = X509_STORE_get0_objects(SSL_CTX_get_cert_store(native));
   const int count = sk_X509_OBJECT_num(objects);
   int lists = 0;
@@ -86,36 +87,41 @@ Status CheckAuthorities(SSL_CTX* native, const std::string& file, Logger& logger
     if (X509_OBJECT_get_type(sk_X509_OBJECT_value(objects, i)) == X509_LU_CRL) ++lists;
   }
   if (lists == count) {
-    return absl::InvalidArgumentError("admin.ca_file has no certificate, only a revocation list");
+    return absl::InvalidArgumentError(server.prefix +
+                                      ".ca_file has no certificate, only a revocation list");
   }
   if (lists > 0) {
     logger.Log(
         LogLevel::kWarn,
-        "the admin port ignores revocation lists: to lock a client out, change the authority",
+        server.name + " ignores revocation lists: to lock a client out, change the authority",
         {{"file", file}});
   }
   return absl::OkStatus();
 }
 
-StatusOr<std::unique_ptr<TlsContext>> Load(const Options& options, Logger& logger) {
+StatusOr<std::unique_ptr<TlsContext>> Load(const Options& options, const HttpServerOptions& server,
+                                           Logger& logger) {
   auto context = support::NewTlsContext(support::TlsProfile::kOutward);
   if (!context.ok()) return context.status();
   SSL_CTX* const native = context->release();
   auto loaded = std::make_unique<TlsContext>(native);
   Status used = support::UseCertificateChain(native, options.certificate_file);
-  if (!used.ok()) return Unusable("admin.certificate_file", "a certificate", used);
+  if (!used.ok()) return Unusable(server.prefix + ".certificate_file", "a certificate", used);
   used = support::UsePrivateKey(native, options.private_key_file);
-  if (!used.ok()) return Unusable("admin.private_key_file", "the key of the certificate", used);
-  const Status tried = remoting::TryHandshake(native, "admin.certificate_file", /*mutual=*/false);
+  if (!used.ok())
+    return Unusable(server.prefix + ".private_key_file", "the key of the certificate", used);
+  const Status tried =
+      remoting::TryHandshake(native, server.prefix + ".certificate_file", /*mutual=*/false);
   if (!tried.ok()) return tried;
   if (X509_cmp_current_time(X509_get0_notAfter(SSL_CTX_get0_certificate(native))) < 0) {
-    logger.Log(LogLevel::kWarn, "the certificate of the admin port has expired: renew it",
+    logger.Log(LogLevel::kWarn, "the certificate of " + server.name + " has expired: renew it",
                {{"file", options.certificate_file}});
   }
   if (options.ca_file.empty()) return loaded;
   used = support::TrustAuthorities(native, options.ca_file);
-  if (!used.ok()) return Unusable("admin.ca_file", "the certificate of an authority", used);
-  if (Status usable = CheckAuthorities(native, options.ca_file, logger); !usable.ok())
+  if (!used.ok())
+    return Unusable(server.prefix + ".ca_file", "the certificate of an authority", used);
+  if (Status usable = CheckAuthorities(native, options.ca_file, server, logger); !usable.ok())
     return usable;
   // A client without a certificate still gets the health checks.
   loaded->context.set_verify_mode(ssl::verify_peer);
@@ -124,15 +130,17 @@ StatusOr<std::unique_ptr<TlsContext>> Load(const Options& options, Logger& logge
 
 }  // namespace
 
-StatusOr<StreamMaker> TlsStreams(const Options& options, Logger& logger) {
+StatusOr<StreamMaker> TlsStreams(const Options& options, const HttpServerOptions& server,
+                                 Logger& logger) {
   const auto tls = std::make_shared<remoting::Reloaded<TlsContext>>(
       std::vector{options.certificate_file, options.private_key_file, options.ca_file},
-      [options, &logger] { return Load(options, logger); });
+      [options, server, &logger] { return Load(options, server, logger); });
   if (Status loaded = tls->Refresh(); !loaded.ok()) return loaded;
-  return [tls, &logger, last = Status()](Socket socket) mutable -> std::unique_ptr<SocketStream> {
+  return [tls, &logger, name = server.name,
+          last = Status()](Socket socket) mutable -> std::unique_ptr<SocketStream> {
     const Status refreshed = tls->Refresh();
     if (std::exchange(last, refreshed) != refreshed && !refreshed.ok()) {
-      logger.Log(LogLevel::kWarn, "the admin port keeps its former certificate",
+      logger.Log(LogLevel::kWarn, name + " keeps its former certificate",
                  {{"why", std::string(refreshed.message())}});
     }
     return std::make_unique<TlsStream>(std::move(socket), (*tls)->context);

@@ -4,8 +4,10 @@
 
 namespace quern::admin {
 
-StatusOr<StreamMaker> TlsStreams(const Options& /*options*/, Logger& /*logger*/) {
-  return absl::InvalidArgumentError("admin.certificate_file needs a build with QUERN_BUILD_TLS");
+StatusOr<StreamMaker> TlsStreams(const Options& /*options*/, const HttpServerOptions& server,
+                                 Logger& /*logger*/) {
+  return absl::InvalidArgumentError(server.prefix +
+                                    ".certificate_file needs a build with QUERN_BUILD_TLS");
 }
 
 }  // namespace quern::admin

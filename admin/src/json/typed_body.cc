@@ -12,6 +12,7 @@
 #include <google/protobuf/descriptor.h>
 
 #include "base/text.h"
+#include "json/typed_values.h"
 #include "quern/runtime/internal/duration_text.h"
 
 // The text is scanned and not parsed into a tree, whose doubles would round 64-bit integers.
@@ -137,10 +138,15 @@ std::string QuotedIfLong(const std::string& number) {
 // Returns the text of a string value as protobuf reads it.
 StatusOr<std::string> NormalizeString(std::string_view text, const Scope& scope) {
   if (IsWholeNumber(scope.field) && !text.empty() && absl::ascii_isalpha(text.front())) {
-    return Refusal(scope, text, "is no whole number (an enum of C++ is written as its number)");
+    return Refusal(scope, text, "is no whole number");
   }
   if (ExpectsWholeNumber(scope) && IsRounded(std::string(text))) {
     return Refusal(scope, text, kWouldBeRounded);
+  }
+  if (scope.value != nullptr && scope.value->well_known_type() == Type::WELLKNOWNTYPE_TIMESTAMP) {
+    const StatusOr<absl::Time> time = ParseTypedTime(text);
+    if (!time.ok()) return std::string(text);
+    return absl::FormatTime("%E4Y-%m-%dT%H:%M:%E9SZ", *time, absl::UTCTimeZone());
   }
   const bool is_duration =
       scope.value != nullptr && scope.value->well_known_type() == Type::WELLKNOWNTYPE_DURATION;

@@ -14,7 +14,7 @@
 #include <absl/time/time.h>
 
 #include "base/text.h"
-#include "json/message_json.h"
+#include "json/plain_json.h"
 #include "quern/cluster/wake_event.h"
 #include "quern/runtime/codec.h"
 
@@ -102,9 +102,7 @@ StatusOr<PreparedMessage> PreparedMessage::Prepare(System& system, const std::st
   if (!messages.ok()) return messages.status();
   const StatusOr<const WireEntry*> type = FindType(**messages, name);
   if (!type.ok()) return type.status();
-  const auto converter = MessageJson::For((*type)->message_form);
-  if (!converter.ok()) return converter.status();
-  StatusOr<std::string> body = (*converter)->Encode(json);
+  StatusOr<std::string> body = EncodeTypedBody((*type)->message_form, json);
   if (body.ok() && !FitsItsType(**type, *body)) {
     body = absl::InvalidArgumentError("the number does not fit into a " +
                                       std::string((*type)->signature->message_name));

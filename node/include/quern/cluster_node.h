@@ -60,6 +60,7 @@
 #include <utility>
 #include <vector>
 
+#include "quern/admin/http_options.h"
 #include "quern/admin/options.h"
 #include "quern/cluster/events.h"
 #include "quern/cluster/limits.h"
@@ -280,6 +281,10 @@ struct ClusterNodeOptions {
   std::string state_store = {};
   // The same for global grains, which all datacenters share. Empty: the global control plane.
   std::string global_state_store = {};
+
+  // The port on which browsers and other languages call grains (quern/http.h). The variables have the
+  // names of its fields: QUERN_HTTP_LISTEN=8080
+  HttpOptions http = {};
 };
 
 class ClusterNode {
@@ -369,6 +374,8 @@ class ClusterNode {
 
   // Returns the address on which the admin port listens, or "" if `admin.listen` is empty.
   std::string admin_address() const;
+  // The same for `http.listen`.
+  std::string http_address() const;
 
   // Returns the active nodes in the order of joining; empty while this node is evicted.
   std::vector<ClusterMember> Members() const;

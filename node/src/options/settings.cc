@@ -186,6 +186,7 @@ Status CheckEachValue(const ClusterNodeOptions& options) {
   valid.Update(CompleteAddress(OptionName("listen"), options.listen).status());
   valid.Update(CompleteAdvertised(OptionName("advertise"), options.advertise).status());
   valid.Update(CompleteAddress(OptionName("admin.listen"), options.admin.listen).status());
+  valid.Update(CompleteAddress(OptionName("http.listen"), options.http.listen).status());
   valid.Update(CheckNames(options));
   valid.Update(CheckWire(options.wire));
   valid.Update(ClientRulesOf(options).status());

@@ -1,0 +1,52 @@
+// The HTTP port of a System without a cluster. A ClusterNode has its own, by its option `http`.
+//
+//   auto port = quern::HttpPort::Start(
+//       system, {.listen = "127.0.0.1:8080", .expose = {quern::Expose<CartApi>()}});
+//
+// One thread serves all connections, and each exposed pattern of topics has one more. When the System
+// stops, the port first answers the calls in flight, and refuses further ones with 503. Thread-safe.
+
+#ifndef QUERN_ADMIN_HTTP_PORT_H_
+#define QUERN_ADMIN_HTTP_PORT_H_
+
+#include <memory>
+#include <string>
+
+#include "quern/admin/http_options.h"
+#include "quern/runtime/status.h"
+
+namespace quern {
+
+class System;
+
+class HttpPort {
+ public:
+  // Listens. `system` must outlive the port. The message of an error names the option.
+  //   INVALID_ARGUMENT     An option or a file is wrong, or something cannot be exposed.
+  //   FAILED_PRECONDITION  The address is beyond this machine, and nothing authenticates.
+  //   UNAVAILABLE          The address is taken.
+  static StatusOr<std::unique_ptr<HttpPort>> Start(System& system, HttpOptions options);
+
+  // The same, but requests get the status 503 until Open().
+  static StatusOr<std::unique_ptr<HttpPort>> StartClosed(System& system, HttpOptions options);
+  void Open();
+
+  // Closes the port as the stop of the System does. Blocks the thread.
+  ~HttpPort();
+  HttpPort(const HttpPort&) = delete;
+  HttpPort& operator=(const HttpPort&) = delete;
+
+  // Returns the address that `listen` has got.
+  const std::string& address() const;
+
+ private:
+  class Impl;
+
+  explicit HttpPort(std::shared_ptr<Impl> impl);
+
+  const std::shared_ptr<Impl> impl_;  // a shutdown hook may use it at the same time
+};
+
+}  // namespace quern
+
+#endif  // QUERN_ADMIN_HTTP_PORT_H_

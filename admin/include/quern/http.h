@@ -1,0 +1,91 @@
+// Exposes grains, topics and pages on the HTTP port of a node (docs/use/http.md). Nothing else is reachable.
+//
+//   options.http = {.listen = "8080", .expose = {quern::Expose<CartApi, Add, Get>()}};
+//   // curl localhost:8080/v1/cart/alice/Add -d '{"item": "tea"}'
+//
+// Bodies are JSON (docs/reference/json.md) or protobuf, and GET /openapi.json describes them. Pure functions.
+
+#ifndef QUERN_HTTP_H_
+#define QUERN_HTTP_H_
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "quern/admin/http_options.h"
+#include "quern/channel/system_topics.h"
+#include "quern/runtime/call_headers.h"
+#include "quern/runtime/internal/wire_table.h"
+#include "quern/runtime/protocol.h"
+
+namespace quern {
+
+namespace internal {
+
+// A subscription with its type erased. Both functions are thread-safe.
+struct EncodedSubscriber {
+  std::function<StatusOr<TopicMessage<std::string>>()> receive;
+  std::function<void()> close;
+};
+
+struct ExposedPart {
+  std::string name = {};  // the kind, the pattern or the path
+  // Of a protocol.
+  const WireTable* wire = nullptr;
+  std::vector<const void*> messages = {};  // as Signature::message_type; empty: all
+  // Of topics.
+  WireForm form = {};
+  StatusOr<EncodedSubscriber> (*subscribe)(Topics& topics, std::string_view pattern) = nullptr;
+  // Of a file.
+  std::string content = {};
+};
+
+}  // namespace internal
+
+// Exposes messages of a kind of grains as POST /v1/KIND/KEY/MESSAGE. Without `Messages` these are all of the
+// Api, except Quern's own, such as the batches of an outbox. The kind may be hosted on other nodes. The port
+// does not start if an exposed message or its reply has a Ref.
+template <typename Api, typename... Messages>
+Exposed Expose(std::string_view kind = Api::kKind) {
+  static_assert(internal::kCanBeRemote<Api>, "the messages of an exposed Api need a Codec");
+  static_assert((Accepts<Api, Messages> && ...), "the Api does not accept one of these messages");
+  return std::make_shared<internal::ExposedPart>(
+      internal::ExposedPart{.name = std::string(kind),
+                            .wire = &internal::kWireTable<Api>,
+                            .messages = {&internal::kMessageType<Messages>...}});
+}
+
+// Exposes the topics that a pattern selects as server-sent events: GET /v1/topics/TOPIC. A client names one
+// topic, or the pattern itself. The node subscribes to the pattern while its port is open.
+template <channel::CanTravel T>
+Exposed ExposeTopics(std::string_view pattern) {
+  const auto subscribe = [](Topics& topics,
+                            std::string_view name) -> StatusOr<internal::EncodedSubscriber> {
+    StatusOr<Subscriber<T>> subscriber = topics.Subscribe<T>(name);
+    if (!subscriber.ok()) return subscriber.status();
+    const auto receive = [from = *subscriber]() -> StatusOr<TopicMessage<std::string>> {
+      const StatusOr<TopicMessage<T>> message = from.Receive();
+      if (!message.ok()) return message.status();
+      TopicMessage<std::string> encoded{*message, {}};
+      Codec<T>::Encode(message->value, &encoded.value);
+      return encoded;
+    };
+    return internal::EncodedSubscriber{receive, [from = *subscriber] { from.Close(); }};
+  };
+  return std::make_shared<internal::ExposedPart>(internal::ExposedPart{
+      .name = std::string(pattern), .form = internal::WireFormOf<T>(), .subscribe = subscribe});
+}
+
+// Exposes a page, a script or an image as GET PATH, to anyone who reaches the port. The end of the path
+// chooses its content type; a path that ends in "/" is HTML.
+inline Exposed ExposeFile(std::string_view path, std::string_view content) {
+  return std::make_shared<internal::ExposedPart>(
+      internal::ExposedPart{.name = std::string(path), .content = std::string(content)});
+}
+
+}  // namespace quern
+
+#endif  // QUERN_HTTP_H_

@@ -1,0 +1,22 @@
+# The reports of one node, and the calls of the API.
+set(method_srcs
+    src/local/health.cc
+    src/local/node_metrics.cc
+    src/local/timeline.cc
+    src/methods/datacenters.cc
+    src/methods/down.cc
+    src/methods/handlers.cc
+    src/methods/history.cc
+    src/methods/layouts.cc
+    src/methods/listings.cc
+    src/methods/method.cc
+    src/methods/overview.cc
+    src/methods/parked.cc
+    src/methods/prepared_message.cc
+    src/methods/member_servers.cc
+    src/methods/problems.cc
+    src/methods/state.cc
+    src/methods/steering.cc
+    src/methods/store_loss.cc
+    src/methods/targets.cc
+    src/methods/wait_graph.cc)

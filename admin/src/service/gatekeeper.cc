@@ -1,0 +1,130 @@
+#include "service/gatekeeper.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "base/text.h"
+#include "http/http_rules.h"
+#include "service/answers.h"
+
+namespace quern::admin {
+namespace {
+
+// Looking at the file takes a system call.
+constexpr Duration kTokenRefresh = std::chrono::milliseconds(100);
+
+Status ForeignOrigin(const HttpRequest& request) {
+  return absl::PermissionDeniedError("pages of " + CleanText(request.origin, 100) +
+                                     " may not call: add that origin to http.cors_origins");
+}
+
+// Returns an origin as browsers send it, or "" (RFC 6454, 6.2).
+std::string SerializedOrigin(const std::string& typed) {
+  std::string origin = Normalized(typed);
+  if (origin.ends_with('/')) origin.pop_back();
+  if (origin.starts_with("https://") && origin.ends_with(":443")) origin.resize(origin.size() - 4);
+  if (origin.starts_with("http://") && origin.ends_with(":80")) origin.resize(origin.size() - 3);
+  const size_t scheme = origin.find("://");
+  const bool is_origin = scheme != std::string::npos &&
+                         origin.find_first_of("/*? \r\n", scheme + 3) == std::string::npos;
+  return is_origin || origin == "*" ? origin : "";
+}
+
+}  // namespace
+
+Gatekeeper::Gatekeeper(const HttpOptions& options)
+    : options_(options), tokens_({options.token_file}, [&options] {
+        return remoting::BearerTokens::Load("http.token_file", options.token_file);
+      }) {}
+
+Status Gatekeeper::Load() {
+  for (const std::string& typed : options_.cors_origins) {
+    if (!origins_.emplace_back(SerializedOrigin(typed)).empty()) continue;
+    return absl::InvalidArgumentError("http.cors_origins: \"" + CleanText(typed, 100) +
+                                      "\" is no origin: write https://HOST, with a port if it "
+                                      "has one, or * for any");
+  }
+  return tokens_.Refresh();
+}
+
+bool Gatekeeper::has_policy() const {
+  return !options_.token_file.empty() || !options_.ca_file.empty() ||
+         options_.authenticate != nullptr || options_.allow_anonymous;
+}
+
+bool Gatekeeper::Lists(const std::string& origin) const {
+  return std::ranges::count(origins_, origin) != 0;
+}
+
+// An EventSource cannot set a header, so the token of a stream may stand in the query (RFC 6750, 2.3).
+bool Gatekeeper::HasToken(const HttpRequest& request) const {
+  if (has_lost_tokens_ || tokens_->empty()) return false;
+  if (tokens_->Allow(request.authorization)) return true;
+  if (!request.path.starts_with("/v1/topics/")) return false;
+  const auto parameters = ParseQuery(request.query);
+  return parameters.ok() && std::ranges::any_of(*parameters, [this](const auto& parameter) {
+           return parameter.first == "access_token" && tokens_->Allow("Bearer " + parameter.second);
+         });
+}
+
+Status Gatekeeper::Check(const HttpRequest& request, Time now) {
+  if (!options_.token_file.empty() && now >= next_refresh_) {
+    has_lost_tokens_ = !tokens_.Refresh().ok();  // emptying the file revokes its tokens
+    next_refresh_ = now + kTokenRefresh;
+  }
+  // Browsers send cookies and certificates by themselves, but not a token.
+  if (HasToken(request)) return absl::OkStatus();
+  if (!request.origin.empty() && IsCrossOrigin(request) && !Lists(Normalized(request.origin))) {
+    const bool is_visitor = request.client.has_certificate || request.Find("cookie") != nullptr;
+    if (is_visitor || !Lists("*")) return ForeignOrigin(request);
+  }
+  if (request.client.has_certificate) return absl::OkStatus();
+  if (!options_.token_file.empty()) {
+    return absl::UnauthenticatedError(
+        has_lost_tokens_ ? "the node cannot read a token from its token file, so it takes none"
+        : request.authorization.empty()
+            ? "this port needs a token: send the header Authorization: Bearer TOKEN"
+            : "the token is wrong");
+  }
+  if (!options_.ca_file.empty()) {
+    return absl::UnauthenticatedError("this port needs a client's certificate");
+  }
+  if (has_policy() || request.client.listener == HttpClient::Listener::kSocketFile ||
+      request.host == own_host_) {
+    return absl::OkStatus();
+  }
+  if (!NamesThisMachine(request.host)) {
+    return absl::PermissionDeniedError(
+        "without authentication, the header Host must name localhost or 127.0.0.1; behind a "
+        "proxy, set http.token_file or http.allow_anonymous");
+  }
+  own_host_ = request.host;
+  return absl::OkStatus();
+}
+
+std::vector<std::pair<std::string, std::string>> Gatekeeper::CorsHeaders(
+    const HttpRequest& request) const {
+  if (request.origin.empty()) return {};
+  std::string origin = Normalized(request.origin);
+  if (Lists(origin) && origin != "*") {
+    return {{"Access-Control-Allow-Origin", std::move(origin)},
+            {"Access-Control-Allow-Credentials", "true"},
+            {"Vary", "Origin"}};
+  }
+  if (Lists("*")) return {{"Access-Control-Allow-Origin", "*"}};
+  return {};
+}
+
+HttpResponse Gatekeeper::Preflight(const HttpRequest& request) const {
+  if (CorsHeaders(request).empty()) return ErrorAnswer(ForeignOrigin(request));
+  HttpResponse response{.status = 204,
+                        .headers = {{"Access-Control-Allow-Methods", "GET, POST"},
+                                    {"Access-Control-Max-Age", "600"}}};
+  // The program's own authentication may read any header. The parser has refused line breaks in this one.
+  if (const std::string* names = request.Find("access-control-request-headers")) {
+    response.headers.emplace_back("Access-Control-Allow-Headers", *names);
+  }
+  return response;
+}
+
+}  // namespace quern::admin

@@ -1,0 +1,134 @@
+#include "quern/admin/http_port.h"
+
+#include <algorithm>
+#include <atomic>
+#include <optional>
+#include <utility>
+
+#include <absl/synchronization/mutex.h>
+
+#include "http/http_rules.h"
+#include "quern/admin/http_limits.h"
+#include "quern/remoting/internal/socket.h"
+#include "quern/runtime/internal/system_access.h"
+#include "quern/runtime/system.h"
+#include "service/answers.h"
+#include "service/service_routes.h"
+
+namespace quern {
+namespace {
+
+Status CheckHttpOptions(const HttpOptions& options, const admin::Options& listener) {
+  if (options.expose.empty()) {
+    return absl::InvalidArgumentError(
+        "http.listen: the program exposes nothing; list its protocols in http.expose");
+  }
+  if (options.timeout <= Duration::zero() || options.connections_max < 1 || options.calls_max < 1) {
+    return absl::InvalidArgumentError(
+        "http.timeout, http.connections_max and http.calls_max must be above zero");
+  }
+  if (options.body_bytes_max == 0 || options.body_bytes_max > kJsonMemoryMax) {
+    return absl::InvalidArgumentError("http.body_bytes_max: it must be from 1 to " +
+                                      std::to_string(kJsonMemoryMax));
+  }
+  if (const auto json = admin::JsonTree::Parse("{}"); !json.ok()) return json.status();
+  return admin::CheckTlsFiles("http", listener);
+}
+
+}  // namespace
+
+class HttpPort::Impl {
+ public:
+  Impl(System& system, HttpOptions options) : system_(system), options_(std::move(options)) {}
+
+  Status Start();
+  void Open();
+  void Stop();
+  const std::string& address() const { return address_; }
+
+ private:
+  System& system_;
+  const HttpOptions options_;
+  std::string address_;
+  std::atomic<bool> is_open_ = false;
+  absl::Mutex stopping_;
+  std::optional<admin::HttpServer> server_;
+  std::optional<admin::ServiceRoutes> routes_;
+};
+
+Status HttpPort::Impl::Start() {
+  const admin::Options listener{.listen = options_.listen,
+                                .certificate_file = options_.certificate_file,
+                                .private_key_file = options_.private_key_file,
+                                .ca_file = options_.ca_file};
+  if (Status valid = CheckHttpOptions(options_, listener); !valid.ok()) return valid;
+  StatusOr<admin::ExposedApi> api = admin::ExposedApi::Of(options_.expose);
+  if (!api.ok()) return api.status();
+  const size_t connections_max =
+      std::min(static_cast<size_t>(options_.connections_max), remoting::DescriptorsMax() / 4 * 3);
+  server_.emplace(admin::HttpServerOptions{.name = "the HTTP port",
+                                           .prefix = "http",
+                                           .body_bytes_max = options_.body_bytes_max,
+                                           .connections_max = connections_max,
+                                           .buffered_bytes_max = kHttpMemoryMax / 2,
+                                           .idle_timeout = kHttpIdleTimeout,
+                                           .refusal = admin::RefusalAnswer},
+                  system_.logger(), [this](admin::HttpRequest request, admin::Respond respond) {
+                    if (is_open_) return routes_->Handle(std::move(request), std::move(respond));
+                    respond(admin::RefusalAnswer(503, "this node is starting: try another one"));
+                  });
+  routes_.emplace(system_, options_, *server_, *std::move(api), connections_max);
+  StatusOr<std::string> bound = server_->Listen(listener);
+  if (!bound.ok()) return bound.status();
+  address_ = *std::move(bound);
+  if (Status prepared = routes_->Prepare(); !prepared.ok()) return prepared;
+  return server_->Start();
+}
+
+void HttpPort::Impl::Open() {
+  if (is_open_.exchange(true)) return;
+  const char* const scheme = address_.starts_with("unix:")       ? ""
+                             : options_.certificate_file.empty() ? "http://"
+                                                                 : "https://";
+  system_.logger().Log(LogLevel::kInfo, "the HTTP port listens", {{"url", scheme + address_}});
+}
+
+// The calls in flight may take half of the time that a stop has left.
+void HttpPort::Impl::Stop() {
+  const absl::MutexLock lock(&stopping_);
+  if (!server_.has_value()) return;
+  const Time now = system_.clock().Now();
+  const Time last_reply = TimeAfter(TimeAfter(now, options_.timeout), std::chrono::seconds(1));
+  server_->Drain(std::min(last_reply - now, (internal::StopDeadlineOf(system_) - now) / 2));
+  server_->Stop();
+  routes_.reset();
+  server_.reset();
+}
+
+StatusOr<std::unique_ptr<HttpPort>> HttpPort::StartClosed(System& system, HttpOptions options) {
+  const auto impl = std::make_shared<Impl>(system, std::move(options));
+  std::unique_ptr<HttpPort> port(new HttpPort(impl));
+  Status started = impl->Start();
+  if (!started.ok()) return started;
+  started = system.shutdown().On(ShutdownPhase::kBeforeStop, "close the HTTP port",
+                                 [weak = std::weak_ptr(impl)] {
+                                   if (const auto open = weak.lock()) open->Stop();
+                                   return absl::OkStatus();
+                                 });
+  if (!started.ok()) return started;
+  return port;
+}
+
+StatusOr<std::unique_ptr<HttpPort>> HttpPort::Start(System& system, HttpOptions options) {
+  StatusOr<std::unique_ptr<HttpPort>> port = StartClosed(system, std::move(options));
+  if (port.ok()) (*port)->Open();
+  return port;
+}
+
+HttpPort::HttpPort(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
+HttpPort::~HttpPort() { impl_->Stop(); }
+
+void HttpPort::Open() { impl_->Open(); }
+const std::string& HttpPort::address() const { return impl_->address(); }
+
+}  // namespace quern

@@ -1,0 +1,210 @@
+#include "service/json_schemas.h"
+
+#include <algorithm>
+#include <vector>
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_cat.h>
+#include <absl/strings/str_join.h>
+#include <google/protobuf/descriptor.h>
+
+#include "json/typed_values.h"
+
+namespace quern::admin {
+namespace {
+
+constexpr char kBytesSchema[] =
+    R"({"type":"string","contentEncoding":"base64","pattern":"^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/][AQgw]==|[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=)?$"})";
+constexpr char kTimeSchema[] = R"({"type":"string","format":"date-time"})";
+constexpr char kDurationSchema[] =
+    R"({"type":"string","examples":["1.5s"],"pattern":"^(0|-?([0-9]{1,11}|[12][0-9]{11}|315576000000)(\\.[0-9]{1,9})?s)$"})";
+constexpr char kSpecialReals[] = R"({"type":"string","enum":["NaN","Infinity","-Infinity"]})";
+
+// Returns a pattern for the numbers from 0 to `max`.
+std::string DigitsUpTo(uint64_t max) {
+  const std::string digits = std::to_string(max);
+  std::string pattern = absl::StrCat("(", digits, "|[0-9]{1,", digits.size() - 1, "}");
+  for (size_t i = 0; i < digits.size(); ++i) {
+    if (digits[i] == '0') continue;
+    absl::StrAppend(&pattern, "|", digits.substr(0, i), "[0-", digits[i] - '1', "][0-9]{",
+                    digits.size() - i - 1, "}");
+  }
+  return pattern + ")";
+}
+
+std::string DigitsSchema(IntegerRange range) {
+  const std::string negative =
+      range.min == 0 ? "" : "|-" + DigitsUpTo(0 - static_cast<uint64_t>(range.min));
+  return absl::StrCat(R"({"type":"string","pattern":"^()", DigitsUpTo(range.max), negative,
+                      R"re()$"})re");
+}
+
+std::string AnyOf(const std::vector<std::string>& schemas) {
+  if (schemas.size() == 1) return schemas.front();
+  return absl::StrCat(R"({"anyOf":[)", absl::StrJoin(schemas, ","), "]}");
+}
+
+// Names of C++ and of protobuf need no escapes.
+std::string NamesSchema(std::vector<std::string> names) {
+  std::erase(names, "");
+  return absl::StrCat(R"({"type":"string","enum":[")", absl::StrJoin(names, R"(",")"), R"("]})");
+}
+
+std::string IntegerSchema(internal::SchemaKind kind, const std::vector<std::string>& names,
+                          bool is_key = false) {
+  const IntegerRange range = RangeOf(kind);
+  std::vector<std::string> forms;
+  if (!names.empty()) forms.push_back(NamesSchema(names));
+  if (!is_key) {
+    forms.push_back(absl::StrCat(R"({"type":"integer","minimum":)", range.min, R"(,"maximum":)",
+                                 range.max, "}"));
+  }
+  if (is_key || !names.empty() || range.max > UINT32_MAX) forms.push_back(DigitsSchema(range));
+  return AnyOf(forms);
+}
+
+std::string RealSchema(bool is_float) {
+  return AnyOf({is_float ? R"({"type":"number","minimum":-3.4028235e38,"maximum":3.4028235e38})"
+                         : R"({"type":"number"})",
+                kSpecialReals});
+}
+
+std::string ClosedObject(const std::vector<std::string>& properties, const std::string& more = "") {
+  return absl::StrCat(R"({"type":"object","additionalProperties":false,"properties":{)",
+                      absl::StrJoin(properties, ","), "}", more, "}");
+}
+
+}  // namespace
+
+std::string JsonSchemas::ErrorSchema() {
+  return R"({"type":"object","required":["error"],"properties":{"error":{"type":"object",)"
+         R"("required":["code","message","source"],"properties":{"code":{"type":"string"},)"
+         R"("message":{"type":"string"},"source":{"type":"string","enum":["handler","quern"]},)"
+         R"("field":{"type":"string"},"reason":{"type":"string"}}}}})";
+}
+
+std::string JsonSchemas::Reference(const void* type, std::string name,
+                                   const std::function<std::string()>& describe) {
+  if (!names_.contains(type)) {
+    std::erase_if(name, [](char letter) { return !absl::ascii_isalnum(letter) && letter != '_'; });
+    const std::string stem = name;
+    for (int i = 2; name.empty() || !components_.try_emplace(name).second; ++i) {
+      name = absl::StrCat(stem, i);
+    }
+    names_[type] = name;
+    components_[name] = describe();
+  }
+  return R"({"$ref":"#/components/schemas/)" + names_[type] + R"("})";
+}
+
+std::string JsonSchemas::Of(const PlainJson& type) {
+  if (type.shape() != nullptr) return Of(*type.shape());
+  return Of(*google::protobuf::DescriptorPool::generated_pool()->FindMessageTypeByName(
+      std::string(type.form().protobuf_name())));
+}
+
+std::string JsonSchemas::ObjectOf(const internal::JsonShape& shape) {
+  std::vector<std::string> properties;
+  properties.reserve(shape.fields.size());
+  for (const auto& field : shape.fields) {
+    properties.push_back(absl::StrCat("\"", field.name, "\":", Of(*field.shape)));
+  }
+  const bool is_variant = shape.form == internal::JsonShape::Form::kVariant;
+  return ClosedObject(properties, is_variant ? R"(,"minProperties":1,"maxProperties":1)" : "");
+}
+
+std::string JsonSchemas::Of(const internal::JsonShape& shape) {
+  using enum internal::JsonShape::Form;
+  using Kind = internal::SchemaKind;
+  const internal::Schema& schema = *shape.schema;
+  switch (shape.form) {
+    case kBool:
+      return R"({"type":"boolean"})";
+    case kInteger:
+      return IntegerSchema(schema.kind, shape.enumerators);
+    case kReal:
+      return RealSchema(schema.kind == Kind::kFloat);
+    case kString:
+      return R"({"type":"string"})";
+    case kBytes:
+      return kBytesSchema;
+    case kDuration:
+    case kTime: {
+      const std::string text = shape.form == kTime ? kTimeSchema : kDurationSchema;
+      return schema.element->kind < Kind::kFloat ? text : AnyOf({R"({"type":"number"})", text});
+    }
+    case kRef:
+      return R"({"type":"null"})";
+    case kWrapper:
+      return Of(*shape.fields[0].shape);
+    case kOptional:
+      return AnyOf({Of(*shape.element), R"({"type":"null"})"});
+    case kList:
+      return absl::StrCat(
+          R"({"type":["array","null"],"items":)", Of(*shape.element),
+          schema.kind == Kind::kArray ? absl::StrCat(R"(,"maxItems":)", schema.count) : "", "}");
+    case kMap: {
+      const internal::JsonShape& key = *shape.element->fields[0].shape;
+      return absl::StrCat(
+          R"({"type":["object","null"],"additionalProperties":)",
+          Of(*shape.element->fields[1].shape),
+          key.form == kString
+              ? ""
+              : R"(,"propertyNames":)" + IntegerSchema(key.schema->kind, key.enumerators, true),
+          "}");
+    }
+    default:
+      if (shape.name.empty()) return ObjectOf(shape);
+      return Reference(&shape, shape.name, [&] { return ObjectOf(shape); });
+  }
+}
+
+std::string JsonSchemas::Of(const google::protobuf::Descriptor& message) {
+  using Type = google::protobuf::Descriptor;
+  if (message.well_known_type() == Type::WELLKNOWNTYPE_TIMESTAMP) return kTimeSchema;
+  if (message.well_known_type() == Type::WELLKNOWNTYPE_DURATION) return kDurationSchema;
+  if (message.well_known_type() != Type::WELLKNOWNTYPE_UNSPECIFIED) return "{}";
+  return Reference(&message, std::string(message.name()), [&] {
+    std::vector<std::string> properties;
+    for (int i = 0; i < message.field_count(); ++i) {
+      const google::protobuf::FieldDescriptor& field = *message.field(i);
+      const std::string schema = field.is_map() ? R"({"type":"object","additionalProperties":)" +
+                                                      Of(*field.message_type()->map_value()) + "}"
+                                 : field.is_repeated()
+                                     ? R"({"type":"array","items":)" + Of(field) + "}"
+                                     : Of(field);
+      properties.push_back("\"" + std::string(field.name()) + "\":" + schema);
+    }
+    return ClosedObject(properties);
+  });
+}
+
+std::string JsonSchemas::Of(const google::protobuf::FieldDescriptor& field) {
+  using Field = google::protobuf::FieldDescriptor;
+  using enum internal::SchemaKind;
+  std::vector<std::string> names;
+  switch (field.cpp_type()) {
+    case Field::CPPTYPE_MESSAGE:
+      return Of(*field.message_type());
+    case Field::CPPTYPE_STRING:
+      return field.type() == Field::TYPE_BYTES ? kBytesSchema : R"({"type":"string"})";
+    case Field::CPPTYPE_BOOL:
+      return R"({"type":"boolean"})";
+    case Field::CPPTYPE_FLOAT:
+    case Field::CPPTYPE_DOUBLE:
+      return RealSchema(field.cpp_type() == Field::CPPTYPE_FLOAT);
+    case Field::CPPTYPE_ENUM:
+      for (int i = 0; i < field.enum_type()->value_count(); ++i) {
+        names.emplace_back(field.enum_type()->value(i)->name());
+      }
+      return IntegerSchema(kInt32, names);
+    case Field::CPPTYPE_INT32:
+      return IntegerSchema(kInt32, names);
+    case Field::CPPTYPE_UINT32:
+      return IntegerSchema(kUint32, names);
+    default:
+      return IntegerSchema(field.cpp_type() == Field::CPPTYPE_INT64 ? kInt64 : kUint64, names);
+  }
+}
+
+}  // namespace quern::admin
