@@ -1,0 +1,180 @@
+// A Projection delivers the events of one kind of grains in order and once, into SQL or to a grain
+// (docs/use/history.md). Its offset is stored beside the events.
+//
+//   const quern::Projection audit = quern::ProjectToSql<Deposited>(
+//       {.name = "audit", .kind = "wallet",
+//        .create = {"CREATE TABLE IF NOT EXISTS audit (wallet text, cents bigint)"},
+//        .reset = {"DELETE FROM audit"}},
+//       [](const quern::Recorded<Deposited>& r, quern::Sql& sql) {
+//         sql.Add("INSERT INTO audit VALUES ($1, $2)", r.key, r.event.cents);
+//       });
+//   options.kinds.push_back(audit);  // on a ClusterNode; on a plain System: audit.Start(system)
+//
+// Events of types that are not listed only move the offset. An event that fails is retried with exponential
+// backoff, until it succeeds or Skip() is called. Any number of nodes may run the same projection.
+//
+// A value type; copies mean the same projection. Thread-safe. Methods that take a System suspend a handler
+// or block a plain thread, and also fail with the codes of the store.
+
+#ifndef QUERN_PROJECTION_H_
+#define QUERN_PROJECTION_H_
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include "quern/channel/delivery/batch.h"
+#include "quern/channel/delivery/marks.h"
+#include "quern/runtime/history.h"
+#include "quern/runtime/sql.h"
+#include "quern/runtime/system.h"
+
+namespace quern {
+
+inline constexpr size_t kProjectionBatchMax = 1000;
+
+namespace metric_names {
+// Gauges with the label `projection`: the events that wait, and 1 while the last attempt has failed.
+inline constexpr std::string_view kProjectionLag = "quern_projection_lag";
+inline constexpr std::string_view kProjectionFailing = "quern_projection_failing";
+}  // namespace metric_names
+
+struct ProjectionOptions {
+  std::string name = {};  // of its offset; a new name begins at the first event
+  std::string kind = {};  // of the grains whose events it reads
+  // Only for SQL. `create` runs at the first start and in Rebuild(), so write IF NOT EXISTS. `reset`
+  // empties the tables in Rebuild().
+  std::vector<std::string> create = {};
+  std::vector<std::string> reset = {};
+  // False: it stops before events that were deleted until it came. True: it continues after them.
+  bool passes_gaps = false;
+  size_t batch_max = 256;  // events per transaction or Batch; 1 to kProjectionBatchMax
+  Duration poll_every = std::chrono::milliseconds(100);  // while no event waits
+  Duration timeout = std::chrono::seconds(10);           // of each read, commit or ask
+  StateStore* state_store = nullptr;                     // GrainOptions::state_store of the kind
+};
+
+// The progress in one source. A node has one source: its store. In a datacenter it has two: the store of
+// the datacenter, and then the global one.
+struct ProjectionProgress {
+  uint64_t offset = 0;  // the position of the last event that is done; positions count from 1
+  uint64_t lag = 0;     // the events after it
+  bool paused = false;
+  Status error = {};  // of the last attempt on this node
+};
+
+namespace internal {
+
+struct ProjectionPlan {
+  ProjectionOptions options;
+  std::vector<std::string> types = {};
+  // Either this one, which adds the statements of an event,
+  std::function<Status(const std::string& key, const StoredEvent&, Sql&)> to_sql = {};
+  // or these two, which encode it as a message and send a batch.
+  std::function<Status(const std::string& key, const StoredEvent&, std::string*)> to_message = {};
+  std::function<StatusOr<Confirmation>(System&, delivery::Parcel, Duration)> send = {};
+};
+
+template <typename... Events>
+StatusOr<Recorded<EventOf<Events...>>> RecordedOf(const std::string& key,
+                                                  const StoredEvent& stored) {
+  Recorded<EventOf<Events...>> recorded{key, stored.number, stored.time};
+  Status read = VisitEvent<Events...>(
+      stored, [&](auto&& event) { recorded.event = std::forward<decltype(event)>(event); });
+  if (!read.ok()) return read;
+  return recorded;
+}
+
+}  // namespace internal
+
+class Projection {
+ public:
+  // Use ProjectToSql() or ProjectToGrain().
+  explicit Projection(internal::ProjectionPlan plan);
+
+  // Runs it on a System outside a cluster, until that stops.
+  //   INVALID_ARGUMENT     An option is out of range.
+  //   ALREADY_EXISTS       The System has a projection of this name.
+  //   FAILED_PRECONDITION  The store keeps no events, or runs no SQL. The message names the setting.
+  Status Start(System& system) const;
+  // The same for a node of a cluster. This makes a Projection one of ClusterNodeOptions::kinds.
+  Status operator()(System& system) const;
+
+  // Returns the progress in each source.
+  StatusOr<std::vector<ProjectionProgress>> Progress(System& system) const;
+  // Returns once the events that were saved before the call are done.
+  //   DEADLINE_EXCEEDED  The message has the reason, if one is known.
+  Status AwaitCaughtUp(System& system, Duration timeout) const;
+
+  // The following changes are stored, so they concern all nodes and outlast a restart.
+  Status Pause(System& system) const;
+  Status Resume(System& system) const;
+  // Runs `create` and `reset`, begins again at the first event, and resumes.
+  Status Rebuild(System& system) const;
+  // Continues after this position. Events that were done already are delivered again.
+  //   OUT_OF_RANGE  There is no such position or source.
+  Status SetOffset(System& system, uint64_t offset, size_t source = 0) const;
+  // Gives up the event at this position, which the error of the projection names.
+  //   FAILED_PRECONDITION  It is not the next one.
+  Status Skip(System& system, uint64_t position, size_t source = 0) const;
+  // Deletes the offset of a projection that no node runs any more, so that no events are kept for it.
+  Status Remove(System& system) const;
+
+ private:
+  std::shared_ptr<const internal::ProjectionPlan> plan_;  // shared with the running actors
+};
+
+// Returns a projection into the database of the store, SQLite or PostgreSQL. `handle` takes a
+// Recorded<EventOf<Events...>> and an Sql&, and returns void or a Status. It may run several times for
+// one event; its statements are committed once, in the transaction that moves the offset.
+template <typename... Events, typename F>
+Projection ProjectToSql(ProjectionOptions options, F handle) {
+  internal::ProjectionPlan plan{std::move(options), {std::string(Codec<Events>::kName)...}};
+  plan.to_sql = [handle](const std::string& key, const StoredEvent& stored, Sql& sql) -> Status {
+    const auto recorded = internal::RecordedOf<Events...>(key, stored);
+    if (!recorded.ok()) return recorded.status();
+    if constexpr (std::is_void_v<decltype(handle(*recorded, sql))>) {
+      handle(*recorded, sql);
+      return Status();
+    } else {
+      return handle(*recorded, sql);
+    }
+  };
+  return Projection(std::move(plan));
+}
+
+// Returns a projection to the grain with this key. Its Api has the signature
+// Confirmation(Batch<Recorded<EventOf<Events...>>>), and it passes each batch to its Marks (marks.h).
+template <typename ReceiverApi, typename... Events>
+Projection ProjectToGrain(ProjectionOptions options, std::string receiver) {
+  using Message = Recorded<EventOf<Events...>>;
+  internal::ProjectionPlan plan{std::move(options), {std::string(Codec<Events>::kName)...}};
+  plan.to_message = [](const std::string& key, const StoredEvent& stored, std::string* out) {
+    const StatusOr<Message> recorded = internal::RecordedOf<Events...>(key, stored);
+    return recorded.ok() ? internal::EncodeToStore(*recorded, out) : recorded.status();
+  };
+  plan.send = [receiver = std::move(receiver)](System& system, delivery::Parcel parcel,
+                                               Duration timeout) -> StatusOr<Confirmation> {
+    return system.Grain<ReceiverApi>(receiver).Ask(Batch<Message>{std::move(parcel)}, timeout);
+  };
+  return Projection(std::move(plan));
+}
+
+namespace channel {
+template <HasWireTypeName E>
+  requires(!HasCodec<Recorded<E>>)
+struct WireTypeName<Recorded<E>> {
+  static std::string Get() { return NameOfCompound<E>("quern.Recorded"); }
+};
+}  // namespace channel
+
+}  // namespace quern
+
+#endif  // QUERN_PROJECTION_H_

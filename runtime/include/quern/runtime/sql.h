@@ -1,0 +1,61 @@
+// Sql is a list of statements with bound parameters, which a projection commits together (quern/projection.h).
+//
+//   sql.Add("INSERT INTO audit VALUES ($1, $2, $3)", recorded.key, recorded.time, recorded.event.cents);
+//
+// $1, $2 and so on name the parameters, in SQLite as in PostgreSQL. A value type.
+
+#ifndef QUERN_RUNTIME_SQL_H_
+#define QUERN_RUNTIME_SQL_H_
+
+#include <concepts>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "quern/runtime/clock.h"
+
+namespace quern {
+
+using SqlValue = std::variant<std::monostate, int64_t, double, std::string>;  // the first is NULL
+
+struct SqlStatement {
+  std::string text = {};
+  std::vector<SqlValue> values = {};
+};
+
+class Sql {
+ public:
+  // Adds one statement. Its text is a literal, so that no value can become part of it. A value is a
+  // number, a bool (1 or 0), a text, a WallTime (as text in RFC 3339), or an optional of one.
+  template <size_t N, typename... Values>
+  void Add(const char (&text)[N], const Values&... values) {
+    statements_.push_back({text, {ValueOf(values)...}});
+  }
+
+  std::vector<SqlStatement> Take() { return std::exchange(statements_, {}); }
+
+ private:
+  template <std::integral I>
+  static SqlValue ValueOf(I number) {
+    const auto fitted = static_cast<int64_t>(number);
+    if (std::unsigned_integral<I> && fitted < 0) return std::to_string(number);
+    return fitted;
+  }
+  static SqlValue ValueOf(double number) { return number; }
+  static SqlValue ValueOf(std::string_view text) { return std::string(text); }
+  static SqlValue ValueOf(WallTime time);
+  template <typename T>
+  static SqlValue ValueOf(const std::optional<T>& value) {
+    return value.has_value() ? ValueOf(*value) : SqlValue();
+  }
+
+  std::vector<SqlStatement> statements_;
+};
+
+}  // namespace quern
+
+#endif  // QUERN_RUNTIME_SQL_H_
