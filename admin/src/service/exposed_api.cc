@@ -49,7 +49,8 @@ Status ExposedApi::AddProtocol(const internal::ExposedPart& part) {
     messages.push_back(
         {std::move(name), part.wire, &entry, *std::move(request), *std::move(reply)});
   }
-  return absl::OkStatus();
+  if (!messages.empty()) return absl::OkStatus();
+  return CannotExpose(part.name + ": it has only messages in the namespace quern");
 }
 
 StatusOr<ExposedApi> ExposedApi::Of(const std::vector<Exposed>& parts) {

@@ -1,0 +1,99 @@
+"""Tokens, certificates, origins and the program's own hook on the HTTP port of real nodes."""
+
+import http.client
+import json
+import ssl
+import subprocess
+import sys
+import unittest
+
+from nodes import PATIENCE, NodeTest
+
+PAGE = "https://shop.example"
+
+
+class AccessTest(NodeTest):
+    def refusal(self, **variables):
+        return self.start(**variables).wait_for("failed:", PATIENCE, "the node refuses to start")
+
+    def tokens(self):
+        file = self.folder / "tokens"
+        file.write_text("first-token-0123456789\nsecond-token-0123456789\n")
+        return file
+
+    def certificate(self, name):
+        files = self.folder / f"{name}.pem", self.folder / f"{name}.key"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", f"/CN={name}", "-addext", "subjectAltName=IP:127.0.0.1",
+                        "-out", files[0], "-keyout", files[1]], check=True, capture_output=True)
+        return files
+
+    def test_beyond_loopback_the_port_needs_a_policy(self):
+        if subprocess.run(["unshare", "-rn", "true"], check=False, capture_output=True).returncode != 0:
+            self.skipTest("no network namespace")
+        inner = ["unshare", "-rn", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, "-B", __file__, "AccessTest.in_a_namespace"]
+        subprocess.run(inner, check=True)
+
+    def in_a_namespace(self):
+        self.assertIn("(QUERN_HTTP_LISTEN): other machines can reach", self.refusal(http_listen="0.0.0.0:0"))
+        for policy in {"http_allow_anonymous": "yes"}, {"hook": True}, {"http_token_file": self.tokens()}:
+            node = self.start(http_listen="0.0.0.0:0", **policy).serving()
+            self.assertEqual(node.call("probe/u/Who", X_User="u", Host="shop.example", Authorization="Bearer first-token-0123456789")[0], 200)
+
+    def test_wrong_options_name_their_variable(self):
+        self.assertIn("QUERN_HTTP_PRIVATE_KEY_FILE", self.refusal(http_certificate_file="a.pem"))
+        self.assertIn("QUERN_HTTP_TOKEN_FILE", self.refusal(http_token_file=self.folder / "none"))
+        self.assertIn("is no origin", self.refusal(http_cors_origins="shop.example"))
+        self.assertIn("cannot listen", self.refusal(http_listen=self.start().serving().address))
+
+    def test_a_token_opens_everything_but_files_need_none(self):
+        node = self.start(http_token_file=self.tokens()).serving()
+        self.assertError(node.call("probe/a/Who"), 401, "Authorization: Bearer")
+        self.assertError(node.call("unknown/a/Who", Authorization="Bearer x"), 401, "wrong")
+        self.assertEqual(node.call("probe/a/Who", Authorization="Bearer second-token-0123456789")[0], 200)
+        self.assertEqual(node.call("probe/a/Who?access_token=first-token-0123456789")[0], 401)
+        self.assertEqual([node.fetch(path)[0] for path in ("/", "/openapi.json", "/v1/topics/texts")], [200, 401, 401])
+        self.assertEqual(node.fetch("/v1/topics/texts?access_token=first-token-0123456789", "HEAD")[0], 200)
+
+    def test_a_certificate_of_the_authority_counts_as_a_token(self):
+        server, known = self.certificate("server"), self.certificate("known")
+        node = self.start(http_certificate_file=server[0], http_private_key_file=server[1], http_ca_file=known[0]).serving()
+        context = ssl.create_default_context(cafile=server[0])
+
+        def status():
+            return node.fetch("/v1/probe/a/Who", "POST", connection=http.client.HTTPSConnection(node.address, context=context))[0]
+
+        self.assertEqual(status(), 401)
+        context.load_cert_chain(*known)
+        self.assertEqual(status(), 200)
+
+    def test_the_hook_names_the_caller_and_clients_cannot(self):
+        node = self.start(hook=True).serving()
+        self.assertEqual(node.call("probe/ann/Who", X_User="ann", Quern_Caller="bob")[1]["caller"], "ann")
+        self.assertError(node.call("probe/ann/Who"), 401, "who are you?")
+        self.assertError(node.call("probe/ann/Who", X_User="bob"), 403, "not yours")
+        self.assertEqual([node.fetch("/v1/topics/totals.ann", "HEAD", headers={"X-User": user})[0] for user in ("ann", "bob")], [200, 403])
+        thrown = node.call("probe/ann/Who", X_User="bomb")
+        self.assertEqual((thrown[0], "secret" in json.dumps(thrown)), (500, False))
+        totals = [node.call("counter/shared/Add", X_User=user, Idempotency_Key="k")[1] for user in ("ann", "bob", "ann")]
+        self.assertEqual(totals, [1, 2, 1], "a key counts per caller")
+        self.assertEqual(self.start("b").serving().call("probe/a/Who", Quern_Caller="bob")[1]["caller"], "")
+
+    def test_only_listed_pages_may_call(self):
+        node = self.start(http_cors_origins="HTTPS://Shop.example:443/").serving()
+        question = {"Origin": PAGE, "Access-Control-Request-Method": "POST", "Access-Control-Request-Headers": "idempotency-key"}
+        status, _, headers = node.fetch("/v1/probe/a/Who", "OPTIONS", headers=question)
+        self.assertEqual((status, headers["Access-Control-Allow-Origin"], headers["Access-Control-Allow-Headers"]), (204, PAGE, "idempotency-key"))
+        self.assertEqual(node.fetch("/v1/probe/a/Fail", "POST", headers={"Origin": PAGE})[2]["Access-Control-Allow-Origin"], PAGE)
+        self.assertEqual(node.call("probe/a/Who", Origin=f"http://{node.address}")[0], 200)
+        self.assertError(node.call("counter/a/Add", Origin="https://other.example"), 403, "http.cors_origins")
+        self.assertError(node.call("counter/a/Add", Host="other.example"), 403, "the header Host")
+        self.assertEqual(node.call("counter/a/Get"), (200, 0))
+
+    def test_a_wildcard_does_not_let_a_page_use_cookies(self):
+        node = self.start(http_cors_origins="*").serving()
+        self.assertEqual(node.fetch("/v1/probe/a/Who", "POST", headers={"Origin": PAGE})[2]["Access-Control-Allow-Origin"], "*")
+        self.assertError(node.call("probe/a/Who", Origin=PAGE, Cookie="session=1"), 403, "http.cors_origins")
+
+
+if __name__ == "__main__":
+    unittest.main()

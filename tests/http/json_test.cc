@@ -1,0 +1,150 @@
+// ToJson() and FromJson(), and the way from a request to its message.
+
+#include "quern/json.h"
+
+#include <chrono>
+#include <cmath>
+#include <string>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "call_fuzz.h"
+#include "every_type.h"
+#include "quern/http.h"
+#include "quern/quern.h"
+#include "quern/runtime/random.h"
+#include "quern/testing/status_matchers.h"
+#include "service/exposed_api.h"
+
+namespace quern::testing::json_test {
+
+using every::Echo;
+using ::testing::HasSubstr;
+
+constexpr char kWhole[] =
+    R"({"request_id":"a\"\n\u0000ä","flag":true,"small":-128,"big":"-9223372036854775808",)"
+    R"("huge":"18446744073709551615","share":0.1,"real":"-Infinity","color":"DarkGreen",)"
+    R"("at":"1969-12-31T23:59:59.500Z","span":"-1.000000001s","bytes":"AP8=","maybe":0,)"
+    R"("lines":[{"item":"tea","count":2},{"item":"","count":0}],"grid":[[1,-2],[]],"two":[1,2],)"
+    R"("tags":["a","b"],"lists":{"":[],"k":[9007199254740991,"9007199254740992"]},)"
+    R"("by_color":{"Red":false,"5":true},"by_number":{"-1":"x"},"both":{"first":1,"second":"b"},)"
+    R"("payment":{"Card":{"number":"4"}}})";
+
+std::string Again(const std::string& json) { return ToJson(FromJson<Echo>(json).value()).value(); }
+
+std::string Refusal(const std::string& json) {
+  const Status error = FromJson<Echo>(json).status();
+  EXPECT_EQ(error.code(), absl::StatusCode::kInvalidArgument) << json;
+  return std::string(error.message());
+}
+
+TEST(JsonTest, EveryTypeSurvivesARoundTrip) {
+  EXPECT_EQ(Again(kWhole), kWhole);
+  EXPECT_EQ(Again(Again("{}")), Again(""));
+  EXPECT_THAT(Again(R"({"lines": [{}]})"), HasSubstr(R"([{"item":"","count":1}])"));
+}
+
+TEST(JsonTest, BareValuesAreTheirJson) {
+  EXPECT_THAT(ToJson(int64_t{-5}), IsOkAndHolds("-5"));
+  EXPECT_THAT(ToJson(std::string("\xff")), IsOkAndHolds("\"\xEF\xBF\xBD\""));
+  EXPECT_THAT(ToJson(every::Color::kBlue), IsOkAndHolds("\"Blue\""));
+  EXPECT_THAT(FromJson<std::vector<bool>>("[true, false]"), IsOkAndHolds(std::vector{true, false}));
+  EXPECT_THAT(FromJson<double>("1e-3"), IsOkAndHolds(0.001));
+  EXPECT_FALSE(FromJson<int32_t>("3000000000").ok());
+}
+
+TEST(JsonTest, InputMayBeWrittenAsPeopleDo) {
+  const std::vector<std::pair<std::string, std::vector<std::string>>> cases = {
+      {R"({"request_id":"r"})",
+       {R"({"requestId":"r"})", R"({"RequestID":"r"})",
+        "\xEF\xBB\xBF\r\n{\"request-id\":\"r\"}\r\n"}},
+      {R"({"color":"DarkGreen"})",
+       {R"({"color":1})", R"({"color":"kDarkGreen"})", R"({"color":"DARK_GREEN"})"}},
+      {R"({"big":9007199254740993})",
+       {R"({"big":"9007199254740993"})", R"({"big":9007199254740993.0})",
+        R"({"big":9.007199254740993e15})"}},
+      {R"({"at":"2026-03-04T08:30:00Z"})",
+       {R"({"at":"2026-03-04 08:30:00Z"})", R"({"at":"2026-03-04T09:30:00+0100"})",
+        R"({"at":"2026-03-04 09:30:00+01"})", R"({"at":"2026-03-04 08:30:00.000000+00:00"})",
+        R"({"at":"2026-03-04 09:30:00 +0100"})", R"({"at":"2026-03-04 08:30 UTC"})"}},
+      {R"({"span":"90s"})", {R"({"span":"1.5 min"})", R"({"span":"1m30s"})"}},
+      {"{}", {R"({"lines":null,"maybe":null,"lists":null})", " \n"}}};
+  for (const auto& [clean, variants] : cases) {
+    for (const std::string& variant : variants) EXPECT_EQ(Again(variant), Again(clean)) << variant;
+  }
+}
+
+TEST(JsonTest, ARefusalNamesTheFieldAndTheCause) {
+  const std::vector<std::pair<std::string, std::string>> cases = {
+      {R"({"colour":1})", "colour: there is no such field; did you mean color"},
+      {R"({"color":"Pink"})", "color: there is no value \"Pink\""},
+      {R"({"small":128})", "small: 128 is not from -128 to 127"},
+      {R"({"huge":-1})", "huge: -1 is not from 0"},
+      {R"({"huge":18446744073709551616})", "is not from 0"},
+      {R"({"big":1.5})", "big: 1.5 is no whole number"},
+      {R"({"big":1e-400})", "is no whole number"},
+      {R"({"big":null})", "big: null is no whole number"},
+      {R"({"share":1e39})", "too large for a float"},
+      {R"({"flag":"true"})", "flag: \"true\" is neither"},
+      {R"({"request_id":"a","requestId":"b"})", "requestId: the field is there twice"},
+      {R"({"at":"2026-03-04 09:30:00"})", "has no time zone"},
+      {R"({"at":"2026-02-30T09:30:00Z"})", "is no time"},
+      {R"({"span":5})", "span: 5 is no duration"},
+      {R"({"grid":[[1],[2,"x"]]})", "grid[1][1]: "},
+      {R"({"two":[1,2,3]})", "two: the list has more than 2"},
+      {R"({"by_number":{"x":""}})", "by_number.x: "},
+      {R"({"payment":{}})", "payment: write exactly one alternative"},
+      {R"({"flag":true,})", "line 1, column 14"},
+      {std::string("\xFF\xFE{\0}\0", 6), "UTF-16"},
+      {"[]", "a list is no object"}};
+  for (const auto& [json, cause] : cases) EXPECT_THAT(Refusal(json), HasSubstr(cause));
+}
+
+struct Wide {
+  std::array<int64_t, 400> cells{};
+};
+
+TEST(JsonTest, ASmallTextCannotTakeMuchMemory) {
+  std::string json = "[{}";
+  for (int i = 0; i < 20'000; ++i) json += ",{}";
+
+  EXPECT_THAT(std::string(FromJson<std::vector<Wide>>(json + "]").status().message()),
+              HasSubstr("bytes of memory"));
+}
+
+struct LinkApi;
+struct Link {
+  static constexpr std::string_view kQuernName = "test.Link";
+  Ref<LinkApi> to;
+};
+struct LinkApi : Protocol<void(Link), Echo(Echo)> {
+  static constexpr std::string_view kKind = "link";
+};
+
+TEST(ExposedApiTest, AMessageWithARefCannotBeExposed) {
+  EXPECT_THAT(std::string(admin::ExposedApi::Of({Expose<LinkApi>()}).status().message()),
+              HasSubstr("has a Ref"));
+  EXPECT_THAT(admin::ExposedApi::Of({Expose<LinkApi, Echo>()}).status(), IsOk());
+  EXPECT_FALSE(admin::ExposedApi::Of({Expose<LinkApi, Echo>("quern.schedule")}).ok());
+}
+
+TEST(CallFuzzTest, MutatedRequestsAreReadOrRefused) {
+  const std::string sample = std::string("/v1/fuzzed/a%2Fb/Echo\nkey=..\n\"k\"\n1.5s\n") + kWhole;
+  const auto random = SeededRandom(1);
+  int accepted = 0;
+  for (int round = 0; round < 20'000; ++round) {
+    std::string input = sample;
+    for (uint64_t edits = 1 + random->Next() % 2; edits > 0; --edits) {
+      const std::string part =
+          random->Next() % 2 == 0 ? std::string(1, static_cast<char>(random->Next()))
+                                  : input.substr(random->Next() % input.size(), random->Next() % 6);
+      input.replace(random->Next() % input.size(), random->Next() % 3, part);
+    }
+    accepted += admin::FuzzCall(input) ? 1 : 0;
+  }
+  EXPECT_GT(accepted, 200);
+}
+
+}  // namespace quern::testing::json_test

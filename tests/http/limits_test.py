@@ -1,0 +1,74 @@
+"""The limits of the HTTP port of real nodes."""
+
+import contextlib
+import http.client
+import pathlib
+import select
+import unittest
+
+from calls_test import open_stream
+from nodes import PATIENCE, NodeTest
+
+MIB = 1 << 20
+
+
+def peak_mib(node):
+    status = pathlib.Path(f"/proc/{node._process.pid}/status").read_text()
+    return int(status.split("VmHWM:")[1].split()[0]) / 1024
+
+
+class LimitsTest(NodeTest):
+    def hold(self, node):
+        """Starts a call that stays in flight."""
+        self.assertEqual(node.call("probe/a/Hold", Prefer="respond-async")[0], 202)
+
+    def test_a_large_body_gets_413_with_a_length_or_in_chunks(self):
+        node = self.start(http_body_bytes_max="64KiB").serving()
+        self.assertEqual(node.call("probe/a/string", '"' + "x" * 65_534 + '"')[0], 200)
+        self.assertError(node.call("probe/a/string", "x" * 65_537), 413, "65536 bytes")
+        self.assertEqual(node.fetch("/v1/probe/a/string", "POST", iter([b"x" * 10_000] * 7))[0], 413)
+        self.assertError(node.call("probe/a/Who", X_Large="x" * 20_000), 431, "headers exceed")
+        self.assertError(node.call("probe/a/Echo", "[" * 60_000), 400, "deeper than 64")
+
+    def test_too_many_calls_get_429_and_health_checks_still_answer(self):
+        node = self.start(http_calls_max=3, admin_listen="0").serving()
+        for _ in range(3):
+            self.hold(node)
+        status, _, headers = node.fetch("/v1/counter/a/Add", "POST")
+        self.assertEqual((status, headers["Retry-After"]), (429, "1"))
+        self.assertEqual(node.fetch("/ready", connection=http.client.HTTPConnection(node.admin_address))[0], 200)
+
+    def test_slow_clients_make_room_for_others(self):
+        node = self.start(http_connections_max=10).serving()
+        for _ in range(50):
+            self.enterContext(node.socket()).sendall(b"POST /v1/counter/a/Add HTTP/1.1\r\nContent-Le")
+        self.assertEqual(node.call("counter/a/Add"), (200, 1))
+        streams = [open_stream(node, "texts") for _ in range(10)]
+        self.assertEqual([stream.status for stream in streams], [200] * 9 + [429])
+        self.assertEqual(node.call("counter/a/Add"), (200, 2))
+
+    def test_unfinished_bodies_stay_under_the_cap_on_memory(self):
+        node = self.start().serving()
+        before = peak_mib(node)
+        clients = [self.enterContext(node.socket()) for _ in range(300)]
+        for client in clients:
+            with contextlib.suppress(OSError):
+                client.sendall(b"POST /v1/probe/a/string HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % MIB + b" " * (MIB - 1))
+        refused = select.select(clients, [], [], PATIENCE)[0][0]
+        self.assertEqual(refused.recv(12), b"HTTP/1.1 429")
+        self.assertEqual(node.call("counter/a/Add"), (200, 1))
+        self.assertLess(peak_mib(node) - before, 200)
+
+    def test_a_stream_that_is_not_read_is_closed_and_delays_no_other(self):
+        node = self.start().serving()
+        deaf, keen = open_stream(node, "texts"), open_stream(node, "texts")
+        for _ in range(60):
+            node.call("probe/a/Flood", {"count": 10})
+            for _ in range(10):
+                while not (line := keen.readline()).startswith(b"data:"):
+                    self.assertTrue(line)
+        self.assertLess(len(deaf.read()), 600 * 50_000)
+
+
+if __name__ == "__main__":
+    unittest.main()

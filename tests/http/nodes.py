@@ -1,0 +1,81 @@
+"""Starts real nodes with an HTTP port (node.cc), and calls it."""
+
+import http.client
+import json
+import os
+import pathlib
+import signal
+import socket
+import sys
+import tempfile
+import unittest
+
+sys.path.append(str(pathlib.Path(__file__).parent.parent / "integration"))
+import processes  # noqa: E402
+
+PATIENCE = 60.0
+
+
+class Node(processes.Process):
+    """`variables` are settings, such as http_listen="127.0.0.1:8080", data=FOLDER or control_plane=URL."""
+
+    def __init__(self, name, hook=False, **variables):
+        settings = {"node": name, "cluster": f"http-test-{os.getpid()}", "workers": 2, "allow_old_nats_server": "yes", **variables}
+        assignments = [f"QUERN_{key.upper()}={value}" for key, value in settings.items()]
+        super().__init__(name, ["env", *assignments, os.environ["HTTP_NODE"], *(["hook"] if hook else [])])
+        self.address = self.admin_address = ""
+
+    def serving(self):
+        line = self.wait_for("serving:", PATIENCE, "the node starts").removeprefix("serving:")
+        self.address, self.admin_address = [*line.split(), ""][:2]
+        return self
+
+    def stop(self):
+        """Shuts the node down gracefully, and returns its exit code."""
+        self.signal(signal.SIGTERM)
+        return self.wait(PATIENCE)
+
+    def connection(self):
+        return http.client.HTTPConnection(self.address.replace("0.0.0.0", "127.0.0.1"), timeout=PATIENCE)
+
+    def socket(self):
+        host, port = self.address.rsplit(":", 1)
+        return socket.create_connection((host, int(port)), PATIENCE)
+
+    def fetch(self, path, method="GET", body=None, headers=None, connection=None):
+        """Returns the status, the body and the headers."""
+        connection = connection or self.connection()
+        try:
+            connection.request(method, path, body, headers or {})
+            response = connection.getresponse()
+            return response.status, response.read(), response.headers
+        finally:
+            connection.close()
+
+    def call(self, path, body=None, **headers):
+        """Returns the status and the JSON of the response. An underscore in the name of a header is a hyphen."""
+        text = body if isinstance(body, (str, bytes)) or body is None else json.dumps(body)
+        status, answer, _ = self.fetch(f"/v1/{path}", "POST", text, {name.replace("_", "-"): value for name, value in headers.items()})
+        return status, json.loads(answer) if answer else None
+
+
+class NodeTest(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def start(self, name="a", **variables):
+        node = Node(name, **variables)
+        self.addCleanup(node.kill)
+        return node
+
+    def broker(self):
+        (self.folder / "nats").mkdir()
+        broker = processes.Broker(processes.find_nats_server(), self.folder / "nats")
+        broker.start()
+        self.addCleanup(broker.stop)
+        return broker
+
+    def assertError(self, answer, status, text, source="quern"):
+        self.assertEqual(answer[0], status, answer)
+        self.assertIn(text, answer[1]["error"]["message"])
+        self.assertEqual(answer[1]["error"]["source"], source, answer)
