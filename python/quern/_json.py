@@ -174,4 +174,6 @@ def _read_scalar(value: Any, cls: Any, path: str) -> Any:
         if named:
             return members.get(value, named[0])
         return cls(int(value) if is_text and value.lstrip("-").isdigit() else value)
+    if isinstance(cls, str):
+        raise TypeError(_at(path, f'before Python 3.11, quote a whole annotation: "list[{cls}]" instead of list["{cls}"]'))
     raise TypeError(_at(path, f"JSON cannot be converted to {cls!r}"))
