@@ -75,4 +75,5 @@ def readable(code: str, known: dict[str, int]) -> str:
         return duration(value)
     if name.endswith("Ms"):
         return duration(value * CHRONO_UNITS["milliseconds"])
-    return size(value) if "Bytes" in name else f"{value:,}"
+    is_size = "Bytes" in name or (re.search("Memory|Backlog", name) and "<<" in expression)
+    return size(value) if is_size else f"{value:,}"

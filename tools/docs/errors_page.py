@@ -26,7 +26,8 @@ A call that can fail returns a `quern::Status` or a `quern::StatusOr<T>` ([statu
 - `message()` is for people. It says what was tried, on what, and why that failed. Do not parse it.
 
 An error that your handler returns reaches the asker with your code. The [API reference](api.md) lists the codes of each call,
-and [Troubleshooting](../operate/troubleshooting.md) goes by symptom.
+and [Troubleshooting](../operate/troubleshooting.md) goes by symptom. The HTTP port
+[maps the codes to statuses](../use/http.md#calls).
 
 ## Codes
 

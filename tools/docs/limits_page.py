@@ -11,7 +11,7 @@ import tree
 from declarations import Declaration
 
 MODULES = {"runtime": "Actors and grains", "remoting": "Messages between nodes", "gossip": "Gossip", "cluster": "Clusters",
-           "channel": "Channels", "datacenter": "Datacenters", "admin": "Admin port", "node": "Nodes",
+           "channel": "Channels", "datacenter": "Datacenters", "admin": "Admin port and HTTP port", "node": "Nodes",
            "tools": "The program quern"}
 CAPTION_WORDS_MAX = 4  # a comment that begins with so short a sentence, such as "Frames.", is the caption of a table
 SHARED_ROW_MAX = 3  # so many constants under one comment share a row, if none has a comment of its own
@@ -31,7 +31,7 @@ SELECTION_INTRODUCTION = """\
 
 <!-- tools/docs/reference.py writes this page from the headers and tools/docs/limits.toml. -->
 
-These are the limits that programs meet most often; [Constants](../internals/constants.md) has all of them. The
+These are the limits that programs meet most often; [Constants](../internals/constants.md) has more. The
 [size of a state](../use/state-stores.md#the-size-of-a-state) depends on its store. Mailboxes have no bound unless you
 [set one](../guide/overload.md), and the number of stored records has none.
 """
@@ -140,6 +140,15 @@ def _values(files: tree.Files) -> dict[tuple[str, str], str]:
     return values
 
 
+def _value_beside_its_feature(files: tree.Files, header: str, name: str) -> str | None:
+    """Returns the value of a constant that a public header other than one of limits has."""
+    for path in (path for path in files if tree.is_public_header(path) and tree.include_name(path) == header):
+        for _, member in declarations.walk(declarations.parse(path, files[path]).members):
+            if member.name == name and not member.kind:
+                return _row(path, member, {}, []).values[0]
+    return None
+
+
 def make_selection(files: tree.Files) -> str:
     values = _values(files)
     text = SELECTION_INTRODUCTION
@@ -147,7 +156,8 @@ def make_selection(files: tree.Files) -> str:
         text += f"\n## {heading}\n\n| Limit | Value |\n| --- | --- |\n"
         for header, rows in headers.items():
             for name, meaning in rows.items():
-                if (header, name) not in values:
+                value = values.get((header, name)) or _value_beside_its_feature(files, header, name)
+                if value is None:
                     raise tree.DocsError(f"{SELECTION}: {header} has no {name}; correct or delete that row")
-                text += f"| {meaning} | {values[header, name]} |\n"
+                text += f"| {meaning} | {value} |\n"
     return text
