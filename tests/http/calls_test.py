@@ -109,7 +109,7 @@ class CallsTest(NodeTest):
         self.assertEqual(node.call("counter/a/Add", '{ "Amount": 5.0 }', Idempotency_Key='"k"'), (200, 5))
         self.assertEqual(node.call("counter/a/Get", Idempotency_Key="k"), (200, 6), "a key counts per message")
         self.assertEqual(node.call("counter/c/Add", {"amount": 4}, Idempotency_Key="k"), (200, 4), "and per grain")
-        self.assertError(node.call("counter/a/Add", {"amount": 4}, Idempotency_Key="k"), 400, "other values")
+        self.assertError(node.call("counter/a/Add", {"amount": 4}, Idempotency_Key="k"), 409, "other values")
         self.assertError(node.call("counter/a/Add", Idempotency_Key=""), 400, "1 to 255")
         self.assertError(node.call("counter/b/Crash", Idempotency_Key="k"), 500, "interrupted")
         self.assertEqual(node.call("counter/b/Get"), (200, 1))

@@ -210,7 +210,7 @@ TEST_F(KeyedCallTest, KeysThatCannotHoldAreRefusedAndNoneIsPassedOn) {
   EXPECT_EQ(Call("k", Play{}), "OK");
   EXPECT_EQ(Call("k", Later{}), "INVALID_ARGUMENT");
   EXPECT_EQ(Call("k", Pay{1}), "1");
-  EXPECT_EQ(Call("k", Pay{2}), "INVALID_ARGUMENT");
+  EXPECT_EQ(Call("k", Pay{2}), "ALREADY_EXISTS");
   Begin(plain, "k", Pay{});
   EXPECT_EQ(Answers(), "INVALID_ARGUMENT");
 }

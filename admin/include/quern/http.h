@@ -66,14 +66,16 @@ Exposed ExposeTopics(std::string_view pattern) {
                             std::string_view name) -> StatusOr<internal::EncodedSubscriber> {
     StatusOr<Subscriber<T>> subscriber = topics.Subscribe<T>(name);
     if (!subscriber.ok()) return subscriber.status();
-    const auto receive = [from = *subscriber]() -> StatusOr<TopicMessage<std::string>> {
-      const StatusOr<TopicMessage<T>> message = from.Receive();
+    // A copy would be a reference of its own, and closing one would not end the wait of the other.
+    const auto from = std::make_shared<Subscriber<T>>(*std::move(subscriber));
+    const auto receive = [from]() -> StatusOr<TopicMessage<std::string>> {
+      const StatusOr<TopicMessage<T>> message = from->Receive();
       if (!message.ok()) return message.status();
       TopicMessage<std::string> encoded{*message, {}};
       Codec<T>::Encode(message->value, &encoded.value);
       return encoded;
     };
-    return internal::EncodedSubscriber{receive, [from = *subscriber] { from.Close(); }};
+    return internal::EncodedSubscriber{receive, [from] { from->Close(); }};
   };
   return std::make_shared<internal::ExposedPart>(internal::ExposedPart{
       .name = std::string(pattern), .form = internal::WireFormOf<T>(), .subscribe = subscribe});

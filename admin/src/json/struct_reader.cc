@@ -22,6 +22,8 @@ namespace {
 using internal::JsonShape;
 using internal::SchemaKind;
 
+constexpr double kJsonFloatMax = 3.4028235e38;  // as the largest float is written
+
 // Returns the index of the name that is `word`, or else of the only one that resembles it.
 template <typename Items, typename NameOf>
 std::optional<size_t> FindName(const Items& items, NameOf name_of, std::string_view word) {
@@ -237,7 +239,7 @@ class StructReader {
       return true;
     }
     float narrow = 0;
-    if (!absl::SimpleAtof(text, &narrow) || (std::isinf(narrow) && !is_special)) {
+    if (!absl::SimpleAtof(text, &narrow) || (std::abs(value) > kJsonFloatMax && !is_special)) {
       return Fail(node, "is too large for a float");
     }
     Fixed(number, narrow);

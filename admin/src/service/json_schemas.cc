@@ -173,7 +173,8 @@ std::string JsonSchemas::Of(const google::protobuf::Descriptor& message) {
                                  : field.is_repeated()
                                      ? R"({"type":"array","items":)" + Of(field) + "}"
                                      : Of(field);
-      properties.push_back("\"" + std::string(field.name()) + "\":" + schema);
+      properties.push_back("\"" + std::string(field.name()) +
+                           "\":" + AnyOf({schema, R"({"type":"null"})"}));
     }
     return ClosedObject(properties);
   });
@@ -199,9 +200,9 @@ std::string JsonSchemas::Of(const google::protobuf::FieldDescriptor& field) {
       }
       return IntegerSchema(kInt32, names);
     case Field::CPPTYPE_INT32:
-      return IntegerSchema(kInt32, names);
+      return AnyOf({IntegerSchema(kInt32, names), DigitsSchema(RangeOf(kInt32))});
     case Field::CPPTYPE_UINT32:
-      return IntegerSchema(kUint32, names);
+      return AnyOf({IntegerSchema(kUint32, names), DigitsSchema(RangeOf(kUint32))});
     default:
       return IntegerSchema(field.cpp_type() == Field::CPPTYPE_INT64 ? kInt64 : kUint64, names);
   }

@@ -164,7 +164,7 @@ std::optional<StatusOr<std::string>> KeyedCall::Handle(const std::string& messag
 
 StatusOr<std::string> KeyedCall::Repeat(StoredReply stored, const KeyedRequest& request) const {
   if (stored.digest != request.digest) {
-    return absl::InvalidArgumentError(
+    return absl::AlreadyExistsError(
         "this idempotency key was used for a message with other values: choose a new key");
   }
   if (stored.outcome == 0) return std::move(stored.bytes);

@@ -10,8 +10,8 @@
 // calls that the handler makes, and those that precede its first save run again after a crash; use an
 // outbox for them. Such a call also fails with:
 //
-//   INVALID_ARGUMENT    The key was used for another message, the kind keeps no replies, the grain has
-//                       no State, or the handler takes a Deferred.
+//   ALREADY_EXISTS      The key was used for a message with other values.
+//   INVALID_ARGUMENT    The kind keeps no replies, the grain has no State, or the handler takes a Deferred.
 //   RESOURCE_EXHAUSTED  The replies of the grain fill kStoredRepliesBytesMax until some expire.
 //   UNKNOWN             The first call has had effects, but no reply is stored: its handler threw, it
 //                       waited after a save and its node crashed, or the reply was too large.
