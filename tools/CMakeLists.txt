@@ -47,6 +47,16 @@ else()
   target_sources(quern_tools PRIVATE json.cc)
 endif()
 
+# `quern new --service` writes these files of the shop.
+set(shop README.md api.h embed.cmake front.h kinds.h main.cc order.h page.html product.h shop_test.cc wallet.h)
+list(TRANSFORM shop PREPEND ${PROJECT_SOURCE_DIR}/samples/shop/)
+set(shop_files ${CMAKE_CURRENT_BINARY_DIR}/shop_files.cc)
+add_custom_command(
+  OUTPUT ${shop_files}
+  COMMAND ${CMAKE_COMMAND} -Doutput=${shop_files} "-Dfiles=$<JOIN:${shop},|>" -P ${CMAKE_CURRENT_SOURCE_DIR}/project/embed.cmake
+  DEPENDS project/embed.cmake ${shop}
+  VERBATIM)
+
 # tools_commands: the commands that talk to a cluster, `new`, the completion and the man page.
 quern_cc_library(
   NAME tools_commands
@@ -100,6 +110,7 @@ quern_cc_library(
     project/host_list.cc
     project/new.cc
     project/project_files.cc
+    ${shop_files}
   DEPS quern::tools quern::admin_proto
   PRIVATE_DEPS quern::node absl::str_format absl::strings absl::time Boost::headers quern::support
   COLD INTERNAL)

@@ -55,7 +55,7 @@ constexpr Command kCommands[] = {
     {"add-layouts", "lets stored states record the names of their fields", RunAddLayouts},
     {"bench", "measures a message on a cluster, or this machine", RunBench},
     {"dev", "runs a cluster on this machine, with faults on demand", RunDev},
-    {"new", "makes a project with a grain and a test", RunNew},
+    {"new", "makes a project with a grain and a test, or a whole service", RunNew},
     {"deploy", "writes the files that run two datacenters in production", RunDeploy},
     {"keys", "makes, replaces and checks the keys of a cluster", RunKeys},
     {"certificates", "makes, renews and checks the certificates of nodes and clients",

@@ -4,14 +4,17 @@ new_test.py PROGRAM BUILD_FOLDER
 """
 
 import os
+import pathlib
 import signal
 import subprocess
 import sys
 import unittest
+import urllib.request
 
 from harness import ENVIRONMENT, CommandTest, unique_name
 
 BUILD = sys.argv.pop(1)
+SHOP = pathlib.Path(__file__).resolve().parents[2] / "samples/shop"
 
 
 class NewTest(CommandTest):
@@ -40,6 +43,37 @@ class NewTest(CommandTest):
             finally:
                 node.send_signal(signal.SIGINT)
         self.assertEqual(node.returncode, 0)
+
+    def test_the_service_builds_passes_its_test_and_serves_its_page(self):
+        folder, name = self.temporary_folder(), unique_name()
+        subprocess.run(["cmake", "--install", BUILD, "--prefix", folder / "quern"], capture_output=True, check=True)
+
+        *steps, program = (line.strip() for line in self.shell(f"quern/bin/quern new --service 'my projects/{name}'", folder).splitlines()[1:])
+        self.assertIn("100% tests passed, 0 tests failed out of 1", self.shell("\n".join(steps), folder))
+
+        project = folder / "my projects" / name
+        with subprocess.Popen([project / program], cwd=project, env=ENVIRONMENT | {"QUERN_HTTP_LISTEN": "127.0.0.1:0"},
+                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as node:
+            try:
+                url = node.stdout.readline().removeprefix("The shop is open at ").strip()
+                with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url) as page:
+                    self.assertEqual(page.read(), (SHOP / "page.html").read_bytes())
+            finally:
+                node.send_signal(signal.SIGINT)
+        self.assertEqual(node.returncode, 0)
+        self.assertTrue((project / f"{name}-data/state.db").is_file())
+
+    def test_the_service_is_the_sample_under_its_own_name(self):
+        folder = self.temporary_folder()
+        self.quern("new", "--service", "bakery", cwd=folder)
+        made = {file.name: file.read_text() for file in (folder / "bakery").iterdir()}
+
+        for file in SHOP.iterdir():
+            if file.name not in ("CMakeLists.txt", "README.md", "http_counter.cc", "main.cc"):
+                self.assertEqual(made[file.name], file.read_text().replace("QUERN_SAMPLES_SHOP_", "SHOP_"))
+        self.assertIn('.cluster = "bakery", .data = "bakery-data"', made["main.cc"])
+        self.assertRegex(made["README.md"], r"(?s)^# bakery\n.*\ncurl .* -- build/bakery\n")
+        self.assertNotRegex("".join(made.values()), r"@[A-Z]+@|samples/|\./dev")
 
     def test_it_overwrites_nothing(self):
         folder = self.temporary_folder()

@@ -1,4 +1,4 @@
-# ./dev dashboard: tests the dashboard in a browser.
+# ./dev dashboard: tests the dashboard and the page of the shop in a browser.
 
 # Installs the packages that tests/dashboard/package-lock.json pins into build/dashboard.
 install_node_tools() {
@@ -21,11 +21,12 @@ cmd_dashboard() {
   esac
   install_packages build dashboard
   install_node_tools
-  build_targets quern_tool quern_shop_node
+  build_targets quern_tool quern_shop_node quern_sample_shop
   exec 9>&-
   if [[ ${1:-} == --first-paint ]]; then exec node tests/dashboard/first_paint.js "build/$preset" "${@:2}"; fi
   say "==> test the dashboard"
   node --test-reporter=spec tests/dashboard/modules_test.js &&
-    node --test-reporter=spec tests/dashboard/browser_test.js "build/$preset" "$@" ||
+    node --test-reporter=spec tests/dashboard/browser_test.js "build/$preset" "$@" &&
+    node --test-reporter=spec tests/shop/page_test.js "build/$preset" ||
     fail "tests of the dashboard" "see above; build/dashboard has screenshots" "./dev dashboard"
 }

@@ -2,6 +2,13 @@
 
 source tools/drivers/versions.sh
 
+# The books of samples/shop, while its nodes, a datacenter and PostgreSQL are killed.
+shop_storm() {
+  say "==> faults of the shop"
+  python3 -B tests/python/installed.py "build/$preset/tests/python/venv" tests/shop/shop_test.py "build/$preset/tools/quern" \
+    "build/$preset" DatacentersTest.test_storm 9>&-
+}
+
 cmd_faults() {
   local -a servers=()
   local server broken=""
@@ -11,6 +18,10 @@ cmd_faults() {
   fi
   install_packages test faults
   build_targets
+  if [[ $* == shop ]]; then
+    shop_storm || fail "faults of the shop" "a call has failed or the books do not balance; build/$preset/tests/shop has the log" "./dev faults shop"
+    return
+  fi
   if ((!$#)) || [[ " $* " == *" rolling_upgrade "* ]]; then build_old_node c981ca5 QUERN_OLD_NODE; fi
   if ((!$#)) || [[ " $* " == *" rolling_upgrade_from_ffa97f91 "* ]]; then build_old_node ffa97f91 QUERN_OLD_NODE_FFA97F91; fi
   if server=$(PATH=$PATH:/usr/sbin command -v nats-server); then servers+=("$server"); fi
@@ -32,6 +43,7 @@ cmd_faults() {
     say "==> faults with $(etcd --version | sed -n 1p)"
     "build/$preset/tests/cluster/etcd/quern_etcd_test" --gtest_also_run_disabled_tests --gtest_filter='*.DISABLED_*' 9>&- ||
       broken+=" etcd"
+    shop_storm || broken+=" the shop"
   fi
   [[ -z $broken ]] || fail "faults with$broken" "a promise does not hold, see above" "./dev faults CASE"
 }

@@ -28,8 +28,9 @@ constexpr char kNewHelp[] =
 Usage: quern new FOLDER [options]
 
 Examples
-  quern new shop             the folder, the program and the cluster are named shop
-  quern new . --name shop    in this folder
+  quern new shop              the folder, the program and the cluster are named shop
+  quern new . --name shop     in this folder
+  quern new --service shop    a whole web shop, with an HTTP API, stored state and a page
 )";
 
 // CMake and its generators have targets or files with these names.
@@ -87,10 +88,12 @@ std::string NextSteps(const std::string& folder, const std::string& name) {
 int RunNew(std::vector<std::string> arguments) {
   std::string folder;
   std::string name;
+  bool is_service = false;
   CommandLine line("new", kNewHelp);
   line.Add("FOLDER", &folder);
   line.Add("--name", "NAME", "of the program and the cluster; by default that of the folder",
            &name);
+  line.Add("--service", "writes a web shop in place of the single grain", &is_service);
   if (const std::optional<int> code = line.Parse(std::move(arguments))) return *code;
 
   if (name.empty()) name = ProjectNameOf(folder);
@@ -102,7 +105,8 @@ int RunNew(std::vector<std::string> arguments) {
   if (std::ranges::count(kReservedNames, name) > 0) {
     return line.Refuse("CMake reserves the name \"" + name + "\". Choose another one with --name");
   }
-  if (Status status = Create(folder, ProjectFiles(name)); !status.ok()) return Fail(status);
+  const std::vector<ProjectFile> files = is_service ? ServiceFiles(name) : ProjectFiles(name);
+  if (Status status = Create(folder, files); !status.ok()) return Fail(status);
   std::cout << NextSteps(folder, name);
   return kExitOk;
 }

@@ -1,5 +1,7 @@
 #include "tools/project/project_files.h"
 
+#include <utility>
+
 #include <absl/strings/str_replace.h>
 
 #include "quern/version.h"
@@ -18,7 +20,7 @@ target_link_libraries(@NAME@ PRIVATE quern::node)
 enable_testing()
 find_package(GTest)
 if(GTest_FOUND)
-  add_executable(@NAME@_test greeter_test.cc)
+  add_executable(@NAME@_test @TEST@)
   target_link_libraries(@NAME@_test PRIVATE quern::node_testing GTest::gmock GTest::gtest_main)
   add_test(NAME @NAME@_test COMMAND @NAME@_test)
 else()
@@ -139,22 +141,70 @@ quern grains --cluster @NAME@
 With `QUERN_CONTROL_PLANE=local`, all processes that you start on this machine form one cluster. That needs `nats-server`.
 )file";
 
-}  // namespace
+constexpr char kPageRule[] = R"file(
+# The program contains its page.
+add_custom_command(
+  OUTPUT page.h
+  COMMAND ${CMAKE_COMMAND} -Dinput=${PROJECT_SOURCE_DIR}/page.html -Doutput=page.h -P ${PROJECT_SOURCE_DIR}/embed.cmake
+  DEPENDS page.html embed.cmake
+  VERBATIM)
+target_sources(@NAME@ PRIVATE ${PROJECT_BINARY_DIR}/page.h)
+target_include_directories(@NAME@ PRIVATE ${PROJECT_BINARY_DIR})
+)file";
 
-std::vector<ProjectFile> ProjectFiles(const std::string& project) {
-  std::vector<ProjectFile> files = {{"CMakeLists.txt", kCMakeLists},
-                                    {"CMakePresets.json", kPresets},
-                                    {"greeter.h", kGreeter},
-                                    {"greeter_test.cc", kTest},
-                                    {"main.cc", kMain},
-                                    {"README.md", kReadme},
-                                    {".gitignore", "/build/\n"}};
+// The sections of the sample's own README follow.
+constexpr char kServiceReadme[] = R"file(# @NAME@
+
+A shop on Quern, to be changed into your service. Its state is in SQLite, in the folder `@NAME@-data`.
+
+```sh
+cmake --preset dev    # add -DCMAKE_PREFIX_PATH=FOLDER if Quern is installed in an unusual place
+cmake --build --preset dev
+ctest --preset dev
+build/@NAME@          # then open http://localhost:8080
+```
+)file";
+
+// Adds the files that every project has, and fills in its name.
+std::vector<ProjectFile> Completed(std::vector<ProjectFile> files, const std::string& project,
+                                   const std::string& test) {
+  files.push_back({"CMakePresets.json", kPresets});
   const std::string version =
       std::to_string(QUERN_VERSION_MAJOR) + "." + std::to_string(QUERN_VERSION_MINOR);
   for (ProjectFile& file : files) {
-    absl::StrReplaceAll({{"@NAME@", project}, {"@VERSION@", version}}, &file.text);
+    absl::StrReplaceAll({{"@NAME@", project}, {"@TEST@", test}, {"@VERSION@", version}},
+                        &file.text);
   }
   return files;
+}
+
+}  // namespace
+
+std::vector<ProjectFile> ProjectFiles(const std::string& project) {
+  return Completed({{"CMakeLists.txt", kCMakeLists},
+                    {"greeter.h", kGreeter},
+                    {"greeter_test.cc", kTest},
+                    {"main.cc", kMain},
+                    {"README.md", kReadme},
+                    {".gitignore", "/build/\n"}},
+                   project, "greeter_test.cc");
+}
+
+std::vector<ProjectFile> ServiceFiles(const std::string& project) {
+  std::vector<ProjectFile> files = ShopFiles();
+  for (ProjectFile& file : files) {
+    if (file.name == "README.md") {
+      file.text.replace(0, file.text.find("\n## "), kServiceReadme);
+    }
+    absl::StrReplaceAll({{R"(.cluster = "shop")", R"(.cluster = "@NAME@")"},
+                         {R"("shop-data")", R"("@NAME@-data")"},
+                         {"build/release/samples/shop/shop", "build/@NAME@"},
+                         {"QUERN_SAMPLES_SHOP_", "SHOP_"}},
+                        &file.text);
+  }
+  files.push_back({"CMakeLists.txt", std::string(kCMakeLists) + kPageRule});
+  files.push_back({".gitignore", "/build/\n/@NAME@-data/\n"});
+  return Completed(std::move(files), project, "shop_test.cc");
 }
 
 }  // namespace quern::tools

@@ -13,8 +13,13 @@ struct ProjectFile {
   std::string text;
 };
 
-// Returns the files for a project whose name is valid for a CMake target and for a cluster.
+// Return the files for a project whose name is valid for a CMake target and for a cluster: one with a
+// single grain, or one with the service of samples/shop.
 std::vector<ProjectFile> ProjectFiles(const std::string& project);
+std::vector<ProjectFile> ServiceFiles(const std::string& project);
+
+// Returns the files of samples/shop as they are. embed.cmake defines it.
+std::vector<ProjectFile> ShopFiles();
 
 }  // namespace quern::tools
 
