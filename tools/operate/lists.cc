@@ -1,5 +1,6 @@
 // `quern members`, `actors`, `kinds` and `grains`: the commands that list what runs.
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -60,33 +61,42 @@ Examples
 )";
 
 TextTable MembersTable(const v1::OverviewResponse& response) {
-  TextTable table({{"NODE"},
-                   {"STATE"},
-                   {"GRAINS", kNumber},
-                   {"ACTORS", kNumber | kMinor},
-                   {"MEMORY", kNumber | kMinor},
-                   {"UP", kNumber | kMinor},
-                   {"ADDRESS", kMinor},
-                   {"ROLES", kMinor},
-                   {"PID", kNumber | kMinor},
-                   {"VERSION", kMinor}});
+  const bool has_app = std::ranges::any_of(
+      response.nodes(), [](const v1::Node& node) { return !node.app_version().empty(); });
+  std::vector<TextTable::Column> columns = {{"NODE"},
+                                            {"STATE"},
+                                            {"GRAINS", kNumber},
+                                            {"ACTORS", kNumber | kMinor},
+                                            {"MEMORY", kNumber | kMinor},
+                                            {"UP", kNumber | kMinor},
+                                            {"ADDRESS", kMinor},
+                                            {"ROLES", kMinor},
+                                            {"PID", kNumber | kMinor},
+                                            {"VERSION", kMinor}};
+  if (has_app) columns.push_back({"APP"});
+  TextTable table(columns);
+  const auto add = [&](std::vector<TextTable::Cell> cells) {
+    cells.erase(cells.begin() + std::ssize(columns), cells.end());
+    table.Add(std::move(cells));
+  };
   for (const v1::Node& node : response.nodes()) {
     const bool unready = node.state() == "active" && !node.ready();
     const std::string state =
         (unready ? "unready" : node.state()) + (node.coordinator() ? "*" : "");
-    table.Add({node.name(),
-               {state, node.ready() ? Tone::kGood : Tone::kWarning},
-               CountText(node.counts().grains()),
-               CountText(node.counts().actors()),
-               BytesText(node.counts().resident_bytes()),
-               MillisText(node.uptime_ms()),
-               node.address(),
-               absl::StrJoin(node.roles(), ","),
-               CountText(node.pid()),
-               node.version()});
+    add({node.name(),
+         {state, node.ready() ? Tone::kGood : Tone::kWarning},
+         CountText(node.counts().grains()),
+         CountText(node.counts().actors()),
+         BytesText(node.counts().resident_bytes()),
+         MillisText(node.uptime_ms()),
+         node.address(),
+         absl::StrJoin(node.roles(), ","),
+         CountText(node.pid()),
+         node.version(),
+         node.app_version()});
   }
   for (const v1::Unanswered& missing : response.unanswered()) {
-    table.Add({missing.node(), {"silent", Tone::kBad}, "", "", "", "", "", "", "", ""});
+    add({missing.node(), {"silent", Tone::kBad}, "", "", "", "", "", "", "", "", ""});
   }
   return table;
 }

@@ -38,6 +38,12 @@ void RemarkOnRecord(const Session& session, const v1::StateResponse& state) {
                                            CountText(state.bytes(), "byte"));
   if (state.has_outbox_messages())
     summary += ", " + CountText(state.outbox_messages(), "message") + " in its outbox";
+  if (state.last_event() != 0) {
+    summary += ", " + CountText(state.events(), "event") + " up to number " +
+               CountText(state.last_event());
+  }
+  if (const double replies = state.stored_replies(); replies != 0)
+    summary += ", " + CountText(replies) + (replies == 1 ? " stored reply" : " stored replies");
   session.Remark(summary + ", read by " + state.read_by());
   for (const v1::StateMark& mark : state.marks())
     session.Remark(absl::StrCat("mark of ", mark.source(), ": ", mark.sequence()));

@@ -1,5 +1,6 @@
 #include "json/state_json.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -14,6 +15,7 @@
 #include "quern/runtime/codec.h"
 #include "quern/runtime/internal/json_text.h"
 #include "quern/runtime/internal/layout.h"
+#include "quern/runtime/internal/record_marks.h"
 #include "quern/runtime/internal/state_versions.h"
 
 namespace quern::admin {
@@ -47,14 +49,24 @@ struct Record {
 
 namespace {
 
-// State::Clear() sets this mark if it keeps a field of the type Marks. Its number is the checksum of the
-// data plus 1 (runtime/src/grain/state.cc).
-constexpr char kClearedMark[] = "quern.cleared";
-
-bool HoldsOnlyMarks(const StateSnapshot& snapshot) {
-  const auto mark = snapshot.marks.find(kClearedMark);
-  return mark != snapshot.marks.end() &&
-         mark->second == uint64_t{internal::ChecksumOfValue(snapshot.data)} + 1;
+// Returns true for a mark of the runtime, and adds what it says to `shown`.
+bool TakeRuntimeMark(const std::string& name, uint64_t number, v1::StateResponse& shown) {
+  if (name == internal::kLastEventMark) {
+    shown.set_last_event(static_cast<double>(number));
+    shown.set_events(shown.events() + static_cast<double>(number));
+  } else if (name == internal::kDeletedEventsMark) {
+    shown.set_events(shown.events() - static_cast<double>(number));
+  } else if (name == internal::kReplayMark) {
+    shown.add_notes(absl::StrCat("The value is the last snapshot of a Journal. It lacks the last ",
+                                 number == 1 ? "event" : absl::StrCat(number, " events"),
+                                 ", which the grain applies when it is activated."));
+  } else if (name.starts_with(internal::kRepliesMarkPrefix)) {
+    // A comma ends the prefix and each reply.
+    shown.set_stored_replies(static_cast<double>(std::ranges::count(name, ',') - 1));
+  } else {
+    return name == internal::kClearedMark;
+  }
+  return true;
 }
 
 // Returns the value in the record. For that of an outbox, it also counts the messages.
@@ -69,7 +81,7 @@ outbox_head::Value ValueOfRecord(const StateSnapshot& snapshot, v1::StateRespons
     }
     shown.add_notes("The record of the StateWithOutbox is malformed, so all of it is shown.");
   }
-  return {!HoldsOnlyMarks(snapshot), snapshot.schema_version, snapshot.data};
+  return {!internal::IsClearedValue(snapshot), snapshot.schema_version, snapshot.data};
 }
 
 Status ShowFields(const internal::DescribedValue& value, v1::StateResponse& shown) {
@@ -124,7 +136,7 @@ StatusOr<v1::StateResponse> ShowState(const StoredState& stored) {
   v1::StateResponse shown;
   shown.set_target(target);
   for (const auto& [source, sequence] : stored.snapshot.marks) {
-    if (sequence == 0 || source == kClearedMark) continue;
+    if (sequence == 0 || TakeRuntimeMark(source, sequence, shown)) continue;
     shown.set_marks_total(shown.marks_total() + 1);
     if (std::cmp_greater_equal(shown.marks_size(), kRowsMax)) continue;
     v1::StateMark& mark = *shown.add_marks();
@@ -133,7 +145,9 @@ StatusOr<v1::StateResponse> ShowState(const StoredState& stored) {
   }
   const outbox_head::Value value = ValueOfRecord(stored.snapshot, shown);
   if (!value.exists) {
-    if (shown.outbox_messages() == 0 && shown.marks().empty()) return missing;
+    const bool has_parts =
+        shown.outbox_messages() != 0 || shown.last_event() != 0 || shown.stored_replies() != 0;
+    if (!has_parts && shown.marks().empty()) return missing;
     shown.set_form("none");
     shown.set_value_json("null");
     shown.add_notes("The grain has saved no value, or has cleared it.");

@@ -9,6 +9,7 @@
 #include <tuple>
 
 #include "base/text.h"
+#include "methods/own_parts.h"
 #include "methods/wait_graph.h"
 
 namespace quern::admin {
@@ -49,6 +50,8 @@ Status ListHotSpots(const Call& call, const v1::TopRequest& request, v1::TopResp
     row.set_cpu(std::round(spot.cpu * 1e6) / 1e6);
     row.set_messages_per_second(std::round(spot.messages_per_second * 10) / 10);
     row.set_queued(static_cast<uint32_t>(spot.queued));
+    if (request.without_own() && IsOwnClass(row.actor_class()))
+      response.mutable_spots()->RemoveLast();
   }
   return absl::OkStatus();
 }

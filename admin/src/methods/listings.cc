@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "methods/method.h"
+#include "methods/own_parts.h"
 
 namespace quern::admin {
 namespace {
@@ -23,7 +24,8 @@ Status ListActors(const Call& call, const v1::ActorsRequest& request,
                                   : request.children_only() ? kChildren
                                                             : kDescendants,
                          .after = call.node.name == after_node ? after_path : "",
-                         .limit = PageRows(request.limit()) + 1};
+                         .limit = PageRows(request.limit()) + 1,
+                         .hides_class = request.without_own() ? IsOwnClass : nullptr};
   for (const ListedActor& actor : call.node.inspector.Actors(query, call.patience())) {
     v1::Actor& row = *response.add_actors();
     row.set_node(call.node.name);

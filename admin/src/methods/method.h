@@ -115,7 +115,7 @@ inline std::string JoinCursor(const std::string& first, const std::string& secon
 std::pair<std::string, std::string> SplitCursor(const std::string& cursor);
 
 extern const Method kOverview;
-extern const Method kActorList, kKindList, kGrainList;
+extern const Method kActorList, kKindList, kGrainList, kCallList;
 extern const Method kTop, kStack, kWaits, kDeadLetters, kTimeline;
 extern const Method kExplain, kDescribe, kAsk, kTell, kBench;
 extern const Method kConfig, kLogLevels, kSetLogLevel, kDrain, kEndGrain, kDown;

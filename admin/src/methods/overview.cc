@@ -12,8 +12,10 @@
 #include "base/text.h"
 #include "local/node_metrics.h"
 #include "methods/datacenters.h"
+#include "methods/own_parts.h"
 #include "methods/problems.h"
 #include "methods/wait_graph.h"
+#include "quern/runtime/call_metrics.h"
 #include "quern/runtime/metric_names.h"
 #include "quern/version.h"
 
@@ -23,6 +25,20 @@ namespace {
 constexpr size_t kLongWaitsMax = 50;
 constexpr size_t kLongWaitsShown = 10;
 constexpr Duration kLongWait = std::chrono::seconds(1);
+
+void AddServiceCounts(const MetricsSnapshot& metrics, v1::Counts& counts) {
+  for (const CallStats& stats : CallStatsOf(metrics)) {
+    if (IsOwnClass(stats.kind)) continue;
+    counts.set_calls_total(counts.calls_total() + static_cast<double>(stats.calls));
+    counts.set_call_errors_total(counts.call_errors_total() + static_cast<double>(stats.errors));
+    counts.set_timed_calls_total(counts.timed_calls_total() + static_cast<double>(stats.timed()));
+    counts.set_call_ms_total(counts.call_ms_total() + stats.seconds * 1000);
+  }
+  counts.set_store_calls_total(metrics.Value(metric_names::kStoreCalls));
+  counts.set_store_errors_total(counts.store_calls_total() -
+                                metrics.Value(metric_names::kStoreCalls, "ok"));
+  counts.set_store_ms_total(metrics.Value(metric_names::kStoreSeconds) * 1000);
+}
 
 v1::Counts CountsOf(const MetricsSnapshot& metrics, size_t waiting_handlers) {
   v1::Counts counts;
@@ -41,6 +57,7 @@ v1::Counts CountsOf(const MetricsSnapshot& metrics, size_t waiting_handlers) {
   counts.set_bytes_received_total(metrics.Value(kBytesReceived));
   counts.set_cpu_ms_total(std::round(metrics.Value(kCpuSeconds) * 1000));
   counts.set_resident_bytes(metrics.Value(kResidentBytes));
+  AddServiceCounts(metrics, counts);
   return counts;
 }
 
@@ -63,6 +80,7 @@ void DescribeNode(LocalNode& node, const MetricsSnapshot& metrics, v1::Node& row
   row.mutable_labels()->Add(node.facts.labels.begin(), node.facts.labels.end());
   row.set_version(
       absl::StrCat(QUERN_VERSION_MAJOR, ".", QUERN_VERSION_MINOR, ".", QUERN_VERSION_PATCH));
+  row.set_app_version(node.facts.app_version);
   row.set_pid(static_cast<uint32_t>(getpid()));
   row.set_workers(static_cast<uint32_t>(node.system.workers()));
   row.set_uptime_ms(Milliseconds(node.system.uptime()));

@@ -11,6 +11,7 @@
 
 #include "base/short_name.h"
 #include "cell/refusals.h"
+#include "messaging/ask_outcome.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/limits.h"
@@ -145,7 +146,7 @@ void RefuseAsk(Envelope* envelope) {
 
 bool GiveUpAsk(Envelope* envelope, CellServices& services) {
   // Read these first: once the ask is given up, the envelope may be freed.
-  const uint64_t number = envelope->ask().number();
+  const uint64_t number = NetworkNumberOf(envelope->ask());
   const bool open =
       number != 0 && !services.stopped() && envelope->ask().deadline > services.clock().Now();
   if (!AbandonAsk(envelope)) return false;

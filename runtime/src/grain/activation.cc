@@ -5,15 +5,17 @@
 
 #include <absl/strings/cord.h>
 
-#include "ask/reply_notice.h"
+#include "base/always_inline.h"
 #include "cell/message_loop.h"
 #include "cell/refusals.h"
+#include "grain/counted_call.h"
 #include "grain/filtered_call.h"
 #include "grain/grain_host.h"
 #include "grain/hazard_pointers.h"
 #include "grain/keyed_call.h"
 #include "grain/leaving_waits.h"
 #include "grain/wake_state.h"
+#include "grain/worker_ask.h"
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/event_stream.h"
@@ -36,6 +38,10 @@ Status Tried(const std::string& what, const Status& why) {
 bool IsTick(const Envelope& envelope) {
   const EnvelopeExtra* extra = FindExtra(envelope);
   return extra != nullptr && extra->is_tick;
+}
+
+bool IsFiltered(const GrainKind& kind, const Envelope& envelope) {
+  return !kind.options.filters.empty() || HasIdempotencyKey(envelope);
 }
 
 // Adds what a network RemoteMessage needs to an envelope that `activation` has not handled. Returns
@@ -67,24 +73,6 @@ void LogFailure(const Activation& activation, const Status& why) {
   activation.services().logger().Log(LogLevel::kWarn, "grain failed and is deactivated",
                                      {{"grain", activation.grain_id()}, {"why", why.ToString()}});
 }
-
-// An ask of a stateless worker. It counts as handled before its reply leaves; otherwise the asker's
-// next call could find this worker busy, and queue behind one that really is.
-struct WorkerAsk {
-  static void Run(void* erased, Envelope* envelope, Context& context) {
-    auto& ask = *static_cast<WorkerAsk*>(erased);
-    ReplyNotice notice(*envelope, [&ask] {
-      ask.acceptance.NoteHandled();
-      ask.counted = true;
-    });
-    ask.handler(ask.self, envelope, context);
-  }
-
-  const Thunk handler;
-  void* const self;
-  AcceptanceGate& acceptance;
-  bool counted = false;
-};
 
 }  // namespace
 
@@ -131,7 +119,10 @@ void Activation::Begin(const std::vector<Envelope*>& first) {
   if (policy_mailbox() == nullptr) {
     for (Envelope* envelope : first) Offer(envelope);
   } else {
-    for (size_t i = first.size(); i > 0; --i) PushFront(first[i - 1]);
+    for (size_t i = first.size(); i > 0; --i) {
+      if (first[i - 1]->is_ask()) StampArrival(*this, *first[i - 1]);
+      PushFront(first[i - 1]);
+    }
     acceptance_.AcceptFirst(first.size());
   }
   Signal(kBeginSignal);
@@ -140,7 +131,12 @@ void Activation::Begin(const std::vector<Envelope*>& first) {
 
 std::optional<TellResult> Activation::Offer(Envelope* envelope) {
   if (!acceptance_.Enter()) return std::nullopt;
+  if (envelope->is_ask()) StampArrival(*this, *envelope);
+  const size_t message = HandlerIndex(*kind_->type.handlers, *envelope);
   const TellResult result = Post(envelope);
+  if (result != TellResult::kAccepted && message != kind_->type.handlers->count) {
+    kind_->calls->Refuse(message);
+  }
   acceptance_.Leave(result == TellResult::kAccepted);
   return result;
 }
@@ -149,6 +145,7 @@ bool Activation::Admit(Envelope* envelope) {
   const CallChain* chain = envelope->is_ask() ? envelope->ask().chain : nullptr;
   if (chain != nullptr && chain->Contains(*this)) return false;
   if (!acceptance_.Accept(1)) return false;
+  if (envelope->is_ask()) StampArrival(*this, *envelope);
   Put(envelope);
   return true;
 }
@@ -283,7 +280,7 @@ TurnResult Activation::Activate(Turn& turn) {
 }
 
 // If the mailbox has a capacity, messages that were set aside still count against it.
-bool Activation::Accepting() const {
+QUERN_ALWAYS_INLINE bool Activation::Accepting() const {
   if (!object_.state_lost().ok()) return false;
   if (!deactivation_.sets_aside()) [[likely]]
     return true;
@@ -296,35 +293,26 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
   if (deactivation_.begun()) [[unlikely]] {
     if (const std::optional<TurnResult> done = WhileEnding(turn, envelope, tick)) return *done;
   }
-  const bool fenced = !MayServe();
-  Thunk thunk = fenced ? nullptr : kind_->type.handlers->Find(*envelope);
-  const bool for_state = thunk == nullptr && !fenced;
-  if (for_state) [[unlikely]]
-    thunk = WakeStateHandler(*envelope);
-  if (thunk == nullptr) [[unlikely]] {
-    if (fenced && tick) {  // the lease may return, and the grain would wait for this tick for ever
-      object_.Timers(/*make=*/true)->Postpone(turn, Detach(turn, envelope));
-      if (kind_->options.ticks_keep_active) idleness_.NoteMessage(turn.worker->now());
-    } else if (fenced) {
-      Refuse(*this, envelope, DeadLetterReason::kUnreachable, FencedError(Path()));
-    } else {
-      Refuse(*this, envelope, DeadLetterReason::kUnhandled, kind_->NoHandlerFor(*envelope));
-    }
-    if (!tick) acceptance_.NoteHandled();
+  const HandlerTable& table = *kind_->type.handlers;
+  const size_t message = HandlerIndex(table, *envelope);
+  const bool for_state = message == table.count;
+  const Thunk thunk = for_state ? WakeStateHandler(*envelope) : table.thunks[message];
+  if (const bool fenced = !MayServe(); fenced || thunk == nullptr) [[unlikely]] {
+    Reject(turn, envelope, fenced);
     return TurnResult::kContinue;
   }
   turn.output = &object_.output();
-  const bool plain =
-      tick || for_state || (kind_->options.filters.empty() && !HasIdempotencyKey(*envelope));
-  void* const self = for_state ? object_.state() : object_.self();
   Failed why;
-  if (plain && kind_->options.stateless_workers != 0 && envelope->is_ask()) [[unlikely]] {
-    WorkerAsk ask{thunk, self, acceptance_};
-    why = RunMessage(turn, envelope, &WorkerAsk::Run, &ask);
-    if (!ask.counted) acceptance_.NoteHandled();
+  if (tick || for_state) [[unlikely]] {
+    why = RunCounted(turn, envelope, thunk, CountedCall(), for_state);
+  } else if (const bool is_due =
+                 kind_->calls->Begin(static_cast<size_t>(turn.worker->index()), message);
+             is_due || envelope->is_ask() || IsFiltered(*kind_, *envelope)) {
+    why = RunCounted(turn, envelope, thunk, CountedCall(*this, message, *envelope, is_due), false);
   } else {
-    why = plain ? RunMessage(turn, envelope, thunk, self) : RunFiltered(turn, envelope, thunk);
-    if (!tick) acceptance_.NoteHandled();
+    why = RunMessage(turn, envelope, thunk, object_.self());
+    acceptance_.NoteHandled();
+    if (why != nullptr) kind_->calls->Fail(message);
   }
   if (const OutputGate* gate = output_gate(); gate != nullptr && gate->held() >= kHeldOutputsMax) {
     (void)object_.AwaitHeldSaves();
@@ -337,14 +325,59 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
   return TurnResult::kContinue;
 }
 
-MailboxCell::Failed Activation::RunFiltered(Turn& turn, Envelope* envelope, Thunk thunk) {
-  KeyedCall keyed(*this, thunk);
-  const bool has_key = HasIdempotencyKey(*envelope);
-  FilteredCall call(kind_->options.filters, id_, has_key ? &KeyedCall::Run : thunk,
-                    has_key ? &keyed : object_.self(), services());
-  (void)RunMessage(turn, envelope, &FilteredCall::Run, &call);
-  const Status& outcome = call.outcome();
-  return outcome.ok() ? nullptr : std::make_unique<const Status>(outcome);
+void Activation::Reject(Turn& turn, Envelope* envelope, bool fenced) {
+  const bool tick = IsTick(*envelope);
+  if (fenced && tick) {  // the lease may return, and the grain would wait for this tick for ever
+    object_.Timers(/*make=*/true)->Postpone(turn, Detach(turn, envelope));
+    if (kind_->options.ticks_keep_active) idleness_.NoteMessage(turn.worker->now());
+  } else if (fenced) {
+    CountRefused(*envelope);
+    Refuse(*this, envelope, DeadLetterReason::kUnreachable, FencedError(Path()));
+  } else {
+    Refuse(*this, envelope, DeadLetterReason::kUnhandled, kind_->NoHandlerFor(*envelope));
+  }
+  if (!tick) acceptance_.NoteHandled();
+}
+
+[[gnu::noinline]] MailboxCell::Failed Activation::RunCounted(Turn& turn, Envelope* envelope,
+                                                             Thunk thunk, CountedCall call,
+                                                             bool for_state) {
+  const bool tick = IsTick(*envelope);
+  WorkerAsk ask{thunk, for_state ? object_.state() : object_.self(), acceptance_};
+  Failed why;
+  if (!tick && !for_state && IsFiltered(*kind_, *envelope)) {
+    KeyedCall keyed(*this, thunk);
+    const bool has_key = HasIdempotencyKey(*envelope);
+    FilteredCall filtered(kind_->options.filters, id_, has_key ? &KeyedCall::Run : thunk,
+                          has_key ? &keyed : ask.self, services());
+    call.Wrap(&FilteredCall::Run, &filtered);
+    (void)RunWrapped(turn, envelope, call);
+    if (!filtered.outcome().ok()) why = std::make_unique<const Status>(filtered.outcome());
+  } else if (kind_->options.stateless_workers != 0 && envelope->is_ask()) {
+    call.Wrap(&WorkerAsk::Run, &ask);
+    why = RunWrapped(turn, envelope, call);
+  } else {
+    call.Wrap(thunk, ask.self);
+    why = RunWrapped(turn, envelope, call);
+  }
+  if (!tick && !ask.counted) acceptance_.NoteHandled();
+  call.End(/*has_thrown=*/why != nullptr);
+  return why;
+}
+
+MailboxCell::Failed Activation::RunWrapped(Turn& turn, Envelope* envelope, CountedCall& call) {
+  return RunMessage(turn, envelope, &CountedCall::Run, &call);
+}
+
+void Activation::CountRefused(const Envelope& envelope) const {
+  const size_t message = HandlerIndex(*kind_->type.handlers, envelope);
+  if (message != kind_->type.handlers->count) kind_->calls->Refuse(message);
+}
+
+void Activation::OnReturnedError(Turn& turn, const Status& /*status*/) {
+  if (turn.envelope == nullptr || IsTick(*turn.envelope)) return;
+  const size_t message = HandlerIndex(*kind_->type.handlers, *turn.envelope);
+  if (message != kind_->type.handlers->count) kind_->calls->Fail(message);
 }
 
 void Activation::OnTurnEnd(Turn& turn) {
@@ -376,6 +409,7 @@ std::optional<TurnResult> Activation::WhileEnding(Turn& turn, Envelope* envelope
     case Fate::kHandle:
       return std::nullopt;
     case Fate::kRefuse:
+      CountRefused(*envelope);
       RefuseStopped(*this, envelope);
       acceptance_.NoteHandled();
       break;
@@ -459,6 +493,7 @@ TurnResult Activation::End(Turn& turn, Status why) {
     if (IsTick(*envelope)) {
       DropEnvelope(envelope, absl::OkStatus());
     } else if (Label(*this, envelope)) {
+      if (!end.was_active && !StopRequested()) CountRefused(*envelope);
       end.unhandled.push_back(envelope);
     }
   });

@@ -41,6 +41,7 @@
 namespace quern::internal {
 
 class Activation;
+class CountedCall;
 
 // How an activation has ended.
 struct ActivationEnd {
@@ -110,7 +111,7 @@ class Activation final : public MailboxCell {
 
   // Returns true while the lease of the node is valid, and that of the grain's home if it has one,
   // unless it is abandoned. Thread-safe.
-  [[gnu::always_inline]] bool MayServe() const {
+  [[gnu::always_inline, gnu::flatten]] bool MayServe() const {
     return services().lease().valid() && (home_lease_ == nullptr || home_lease_->valid()) &&
            !abandoned();
   }
@@ -132,6 +133,7 @@ class Activation final : public MailboxCell {
     return object_.output().load(std::memory_order_acquire);
   }
   bool in_store() const override { return object_.in_store(); }
+  void OnReturnedError(Turn& turn, const Status& status) override;
   GrainServices& services() const override { return static_cast<GrainServices&>(environment()); }
   // Senders do not check their asks: they count a message as accepted before they read the gate.
   void SetScreened(bool) override {}
@@ -171,7 +173,13 @@ class Activation final : public MailboxCell {
   TurnResult Activate(Turn& turn);
   // Returns true if an end would neither make messages wait for a handler nor fail an ask.
   bool IsQuiet(Time now) { return !HasAwayTurns() && !idleness_.open_work().IsOpen(now); }
-  Failed RunFiltered(Turn& turn, Envelope* envelope, Thunk thunk);
+  // Ends a message that is not handled, because it has no handler or the activation is fenced.
+  void Reject(Turn& turn, Envelope* envelope, bool fenced);
+  // Runs any message but a tell that is neither timed nor filtered.
+  Failed RunCounted(Turn& turn, Envelope* envelope, Thunk thunk, CountedCall call, bool for_state);
+  Failed RunWrapped(Turn& turn, Envelope* envelope, CountedCall& call);
+  // Counts a call that fails before it has begun.
+  void CountRefused(const Envelope& envelope) const;
 
   // Handles a message that is taken from the mailbox after an end was requested. Returns nullopt if
   // the message is to be handled as usual.

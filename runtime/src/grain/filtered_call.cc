@@ -6,6 +6,7 @@
 #include "base/describe_exception.h"
 #include "cell/dead_letters.h"
 #include "cell/disposition.h"
+#include "cell/mailbox_cell.h"
 #include "grain/services.h"
 #include "messaging/envelope_extra.h"
 #include "messaging/handler_error.h"
@@ -47,6 +48,7 @@ void FilteredCall::Run(Envelope* envelope, Context& context) {
   }
   FailHandlerSpan(context.turn(), returned);
   if (!envelope_->is_ask()) {
+    context.turn().cell->OnReturnedError(context.turn(), returned);
     services_.dead_letters().Add(*envelope_, DeadLetterReasonOf(returned), grain_.ToString(),
                                  std::string(returned.message()));
   }

@@ -89,6 +89,9 @@ Status GrainHost::Host(const GrainType& type, GrainOptions options) {
   const StatusOr<Scheduler*> scheduler = services_.schedulers().Of(kind->options.dispatcher);
   if (!scheduler.ok()) return scheduler.status();
   kind->scheduler = *scheduler;
+  kind->calls = std::make_unique<CallCounts>(
+      CallCounts::Sizes{.messages = type.handlers->count,
+                        .workers = kind->scheduler->worker_count() + kSpareWorkersMax});
   if (phase_.load(std::memory_order_acquire) != Phase::kServing) return Stopping();
   StateStore* own_store = kind->options.state_store;
   kind->state_store = own_store != nullptr ? own_store : services_.options().state_store;

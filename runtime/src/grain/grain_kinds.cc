@@ -5,10 +5,23 @@
 
 #include <absl/strings/str_cat.h>
 
+#include "base/short_name.h"
 #include "quern/runtime/history_store.h"
 #include "quern/runtime/limits.h"
 
 namespace quern::internal {
+namespace {
+
+std::string_view LabelOfMessage(const HandlerTable& table, size_t message) {
+  const std::string_view name = table.signatures[message]->message_name;
+  for (size_t i = 0; i < table.count; ++i) {
+    if (i != message && ShortName(table.signatures[i]->message_name) == ShortName(name))
+      return name;
+  }
+  return ShortName(name);
+}
+
+}  // namespace
 
 Status GrainKind::Check() const {
   const auto wrong = [&](const auto&... what) {
@@ -102,6 +115,21 @@ std::vector<std::string> GrainKinds::Names() const {
   absl::MutexLock lock(&mutex_);
   for (const auto& [name, kind] : kinds_) names.push_back(name);
   return names;
+}
+
+std::vector<CallStats> GrainKinds::Calls(Time now) const {
+  std::vector<CallStats> all;
+  for (const std::string& name : Names()) {
+    const GrainKind& kind = *Find(name);
+    for (size_t message = 0; message < kind.type.handlers->count; ++message) {
+      CallStats stats = kind.calls->Read(message, now);
+      if (stats.calls == 0) continue;
+      stats.kind = name;
+      stats.message = LabelOfMessage(*kind.type.handlers, message);
+      all.push_back(std::move(stats));
+    }
+  }
+  return all;
 }
 
 }  // namespace quern::internal

@@ -17,6 +17,7 @@
 #include <absl/synchronization/mutex.h>
 
 #include "grain/store_run.h"
+#include "metrics/call_counts.h"
 #include "quern/runtime/grain.h"
 #include "quern/runtime/internal/envelope.h"
 #include "quern/runtime/state_store.h"
@@ -62,6 +63,7 @@ struct GrainKind {
   Scheduler* scheduler = nullptr;
   StateStore* state_store = nullptr;
   std::shared_ptr<StoreRun> store_run;
+  std::unique_ptr<CallCounts> calls;
   uint32_t number = 0;  // in the order in which kinds were hosted, from 0
   mutable KindCallers callers;
   mutable std::atomic<bool> fits_node{true};  // this node has its role and labels
@@ -79,6 +81,8 @@ class GrainKinds {
   // Returns null also if the kind has no stateless workers here. Costs one load while no kind has any.
   const GrainKind* FindStateless(std::string_view kind) const;
   std::vector<std::string> Names() const;
+  // Returns the figures of the messages that have been called.
+  std::vector<CallStats> Calls(Time now) const;
 
  private:
   std::atomic<bool> has_stateless_{false};

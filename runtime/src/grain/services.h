@@ -17,6 +17,7 @@ class GrainHost;
 class GrainServices : public NetworkServices {
  public:
   GrainKinds& grain_kinds() { return grain_kinds_; }
+  const GrainKinds& grain_kinds() const { return grain_kinds_; }
   StoreCounts& store_counts() const { return store_counts_; }
   GrainHost& grain_host() const { return *grain_host_; }
 

@@ -37,12 +37,35 @@ Cells Select(ActorNode& root, const ActorQuery& query) {
   return below.empty() ? Cells() : Cells{top};
 }
 
+// Each round looks at twice as many actors, so that a long run of hidden ones takes few rounds.
+Cells SelectShown(ActorNode& root, const ActorQuery& query) {
+  if (query.hides_class == nullptr || query.depth == ActorQuery::Depth::kItself) {
+    return Select(root, query);
+  }
+  Cells shown;
+  for (ActorQuery round = query; shown.size() < query.limit;) {
+    const Cells cells = Select(root, round);
+    for (const CellPtr<ActorNode>& cell : cells) {
+      Family* const family = cell->family_if_any();
+      const bool is_parent = family != nullptr && family->children.Count() != 0;
+      if (is_parent || !query.hides_class(cell->ClassName())) shown.push_back(cell);
+    }
+    if (cells.size() < round.limit) break;
+    round.after = cells.back()->Path();
+    round.limit *= 2;
+    if (query.depth == ActorQuery::Depth::kDescendants)
+      round.limit = std::min(round.limit, kListActorsMax);
+  }
+  shown.resize(std::min(shown.size(), query.limit));
+  return shown;
+}
+
 }  // namespace
 
 std::vector<ListedActor> QueryActors(SystemCore& core, const ActorQuery& query, Duration patience) {
   const CellPtr<ActorNode> root = core.SharedRoot();
   if (!root) return {};
-  const Cells cells = Select(*root, query);
+  const Cells cells = SelectShown(*root, query);
   const auto queued = CountMailboxes(core, cells, /*parked=*/nullptr, patience / 2);
   std::vector<ListedActor> actors;
   for (size_t i = 0; i < cells.size(); ++i) {

@@ -5,6 +5,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "memory/blocks.h"
+#include "messaging/ask_outcome.h"
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
 #include "messaging/handler_error.h"
@@ -77,6 +78,7 @@ void AnswerError(Envelope* envelope, Status why) {
   if (absl::IsUnavailable(why) && (envelope->flags & Envelope::kActed) != 0)
     why = AfterEffects(why);
   envelope->signature->construct_error(envelope->ask().slot, ForAsker(*envelope, std::move(why)));
+  MarkAskFailed(*envelope);
   FinishReply(envelope);
 }
 
@@ -91,6 +93,18 @@ void LeaveToDeferred(Envelope* envelope) {
   if ((old & (Envelope::kDeferred | Envelope::kClaimed)) == 0 && ClaimDeferred(envelope)) {
     AnswerError(envelope, absl::AbortedError(kNoAnswer));
   }
+}
+
+// Clears bits that include kDeferred, if the state is still `*state`. Otherwise it reads that again. The
+// watcher runs first, while kDeferred keeps the block.
+bool TryToClearDeferred(Envelope* envelope, uint32_t* state, uint32_t bits) {
+  if ((*state & kAskWatched) == 0) {
+    return envelope->ask_state.compare_exchange_weak(*state, *state & ~bits,
+                                                     std::memory_order_acq_rel);
+  }
+  CallLateReplyWatcher(*envelope);
+  *state = envelope->ask_state.load(std::memory_order_relaxed);
+  return false;
 }
 
 // Holds the reply of the handler that runs on `turn`, and passes any other one on.
@@ -273,8 +287,9 @@ void NoteEffectsForDeferred(Envelope* envelope) {
 void EndDeferral(Envelope* envelope) {
   constexpr uint32_t kBothGone = Envelope::kReplierGone | Envelope::kAskerGone;
   constexpr uint32_t kLate = Envelope::kGivenUp | Envelope::kHandled;
-  const uint32_t old =
-      envelope->ask_state.fetch_and(~Envelope::kDeferred, std::memory_order_acq_rel);
+  uint32_t old = envelope->ask_state.load(std::memory_order_relaxed);
+  while (!TryToClearDeferred(envelope, &old, Envelope::kDeferred)) {
+  }
   if ((old & kLate) == kLate) CountLateReply();
   if ((old & kBothGone) == kBothGone) FreeEnvelope(envelope);
 }
@@ -284,10 +299,7 @@ void DropDeferral(Envelope* envelope, const Cell& handler) {
   uint32_t state = envelope->ask_state.load(std::memory_order_relaxed);
   // While the handler runs, leave the answer to its end.
   while ((state & (Envelope::kHandled | Envelope::kClaimed)) == 0) {
-    if (envelope->ask_state.compare_exchange_weak(state, state & ~kOfDeferred,
-                                                  std::memory_order_acq_rel)) {
-      return;
-    }
+    if (TryToClearDeferred(envelope, &state, kOfDeferred)) return;
   }
   if (ClaimDeferred(envelope)) {
     AnswerError(envelope, absl::AbortedError(absl::StrCat(

@@ -5,6 +5,7 @@
 
 #include <absl/strings/cord.h>
 
+#include "messaging/ask_outcome.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/internal/cause.h"
 #include "scheduler/runnable.h"
@@ -36,6 +37,7 @@ void ReviseError(Envelope* ask, bool had_effects) {
   error = ForAsker(*ask, AsHandlerError(std::move(error)));
   ask->signature->destroy_slot(slot);
   ask->signature->construct_error(slot, std::move(error));
+  MarkAskFailed(*ask);
 }
 
 void ReviseReturnedError(Envelope* ask) {

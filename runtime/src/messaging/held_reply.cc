@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "messaging/ask_outcome.h"
 #include "messaging/envelope_extra.h"
 #include "messaging/handler_error.h"
 #include "quern/runtime/internal/cause.h"
@@ -13,6 +14,7 @@ void ReplaceReply(Envelope* ask, Status why) {
   if (!ask->ask().completion->ReadsCauses()) why = WithoutReceiverCauses(std::move(why));
   ask->signature->destroy_slot(ask->ask().slot);
   ask->signature->construct_error(ask->ask().slot, std::move(why));
+  MarkAskFailed(*ask);
 }
 
 }  // namespace

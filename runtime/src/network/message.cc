@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/describe_exception.h"
+#include "messaging/ask_outcome.h"
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
 #include "messaging/route_load.h"
@@ -86,7 +87,7 @@ const Headers& RemoteMessage::headers() const { return Extra(envelope_).headers;
 
 uint64_t RemoteMessage::ask_number() const {
   internal::AskBlock& ask = envelope_->ask();
-  if (ask.number() == 0) ask.SetNumber(ServicesOf(envelope_).NextAskNumber());
+  if (internal::NetworkNumberOf(ask) == 0) ask.SetNumber(ServicesOf(envelope_).NextAskNumber());
   return ask.number();
 }
 

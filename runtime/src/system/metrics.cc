@@ -8,6 +8,7 @@
 
 #include "cell/dead_letters.h"
 #include "metrics/ask_counts.h"
+#include "metrics/call_series.h"
 #include "quern/runtime/metric_names.h"
 #include "scheduler/admission.h"
 #include "scheduler/offload_pool.h"
@@ -56,6 +57,7 @@ class Collector {
     OfSystem();
     OfAsks();
     OfStores();
+    AddCallSeries(core_.grain_kinds().Calls(core_.clock().Now()), snapshot_);
     OfAllWorkers();
     OfClasses();
     return std::move(snapshot_);

@@ -4,9 +4,11 @@
 #include <charconv>
 #include <cmath>
 #include <iterator>
+#include <map>
 
 #include <absl/strings/str_cat.h>
 
+#include "metrics/call_series.h"
 #include "quern/runtime/internal/utf8.h"
 #include "quern/runtime/limits.h"
 #include "quern/runtime/metric_names.h"
@@ -111,17 +113,54 @@ double QuantileOf(const Metric& metric, double quantile) {
   return std::min(value, static_cast<double>(kMailboxSampleMax));
 }
 
+// Returns the labels of a metric without braces. One label may stand for several (kLabelSeparator).
+std::string LabelsOf(const Metric& metric) {
+  std::string labels;
+  std::string_view values = metric.label_value;
+  for (std::string_view names = metric.label; !names.empty();) {
+    const size_t name_end = names.find(internal::kLabelSeparator);
+    const std::string_view value =
+        name_end == names.npos ? values : values.substr(0, values.find(internal::kLabelSeparator));
+    absl::StrAppend(&labels, labels.empty() ? "" : ",", Abseil(names.substr(0, name_end)), "=\"",
+                    Escaped(value, Quotes::kEscape), "\"");
+    names = name_end == names.npos ? "" : names.substr(name_end + 1);
+    values.remove_prefix(std::min(value.size() + 1, values.size()));
+  }
+  return labels;
+}
+
 // `more` is another label, complete with its value, or "".
 void AppendSample(std::string* out, const Metric& metric, std::string_view suffix,
                   const std::string& more, double value) {
-  std::string labels;
-  if (!metric.label.empty()) {
-    labels = absl::StrCat(Abseil(metric.label), "=\"", Escaped(metric.label_value, Quotes::kEscape),
-                          "\"");
-  }
+  std::string labels = LabelsOf(metric);
   if (!more.empty()) absl::StrAppend(&labels, labels.empty() ? "" : ",", more);
   if (!labels.empty()) labels = absl::StrCat("{", labels, "}");
   absl::StrAppend(out, Abseil(metric.name), Abseil(suffix), labels, " ", Number(value), "\n");
+}
+
+bool IsOfCallSeconds(const Metric& metric) {
+  return metric.name == metric_names::kCallSecondsBucket ||
+         metric.name == metric_names::kCallSecondsSum ||
+         metric.name == metric_names::kCallSecondsCount;
+}
+
+// Writes the histogram of the calls. The buckets, the sum and the count of one message stand together.
+void AppendCallSeconds(std::string* out, const std::vector<Metric>& metrics) {
+  std::map<std::string_view, std::string> by_message;
+  std::string_view help;
+  for (const Metric& metric : metrics) {
+    if (!IsOfCallSeconds(metric)) continue;
+    std::string_view message = metric.label_value;
+    if (metric.name == metric_names::kCallSecondsBucket) {
+      message = message.substr(0, message.rfind(internal::kLabelSeparator));
+      help = metric.help;
+    }
+    AppendSample(&by_message[message], metric, "", "", metric.value);
+  }
+  if (by_message.empty()) return;
+  absl::StrAppend(out, "# HELP quern_call_seconds ", Escaped(help, Quotes::kKeep),
+                  "\n# TYPE quern_call_seconds histogram\n");
+  for (const auto& [message, lines] : by_message) *out += lines;
 }
 
 }  // namespace
@@ -130,6 +169,7 @@ std::string MetricsSnapshot::ToPrometheus() const {
   std::string out;
   std::string_view last;
   for (const Metric& metric : metrics) {
+    if (IsOfCallSeconds(metric)) continue;
     if (metric.name != last) {
       const std::string_view help = metric.help.empty() ? HelpOf(metric.name) : metric.help;
       if (!help.empty()) {
@@ -152,6 +192,7 @@ std::string MetricsSnapshot::ToPrometheus() const {
                  static_cast<double>(metric.distribution.sum()) * metric.scale);
     AppendSample(&out, metric, "_count", "", static_cast<double>(metric.distribution.count()));
   }
+  AppendCallSeconds(&out, metrics);
   return out;
 }
 

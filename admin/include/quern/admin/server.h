@@ -39,6 +39,7 @@ struct NodeFacts {
   std::vector<std::string> labels{};
   size_t expected_members = 0;
   std::vector<Setting> settings{};
+  std::string app_version{};
 };
 
 struct Membership {

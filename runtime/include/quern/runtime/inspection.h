@@ -72,6 +72,8 @@ struct ActorQuery {
   Depth depth = Depth::kDescendants;
   std::string after{};  // the last path of the previous page
   size_t limit = 100;
+  // Leaves out the actors without children for whose class it returns true.
+  bool (*hides_class)(std::string_view actor_class) = nullptr;
 };
 
 struct ListedActor {
