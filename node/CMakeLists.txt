@@ -35,6 +35,7 @@ endif()
 quern_cc_library(
   NAME node
   HDRS
+    include/quern/app_setting.h
     include/quern/cluster_client.h
     include/quern/cluster_member.h
     include/quern/cluster_node.h
@@ -66,8 +67,10 @@ quern_cc_library(
     src/options/help.cc
     src/options/layers.cc
     src/options/listing.cc
+    src/options/node_settings.cc
     src/options/option_errors.cc
     src/options/origins.cc
+    src/options/program_variable.cc
     src/options/setting.cc
     src/options/setting_table.cc
     src/options/settings.cc

@@ -338,6 +338,12 @@ Status ClusterNode::Impl::StartAdminPort() {
 Status ClusterNode::Impl::StartHttpPort() {
   HttpOptions options = options_.http;
   if (options.listen.empty()) return absl::OkStatus();
+  // `quern dev` and a shared configuration give the address to any program.
+  if (options.expose.empty()) {
+    logger_->Log(LogLevel::kInfo,
+                 "the HTTP port stays closed, because the program exposes nothing");
+    return absl::OkStatus();
+  }
   StatusOr<std::string> listen =
       internal::CompleteAddress(OptionName("http.listen"), options.listen);
   if (!listen.ok()) return listen.status();

@@ -12,6 +12,7 @@
 #include "options/help.h"
 #include "options/layers.h"
 #include "options/listing.h"
+#include "options/node_settings.h"
 #include "options/origins.h"
 #include "options/settings.h"
 #include "options/shown_text.h"
@@ -52,13 +53,16 @@ ClusterNodeOptions Configure(int argc, const char* const* argv, ClusterNodeOptio
 StatusOr<Configuration> TryConfigure(int argc, const char* const* argv, ClusterNodeOptions defaults,
                                      const CommandLine& command_line) {
   const std::vector<std::string_view> words(argv + (argc > 0 ? 1 : 0), argv + argc);
-  if (internal::AsksForHelp(words)) {
-    std::string help = internal::HelpText(ProgramName(argc, argv), defaults, command_line);
-    return Configuration{.options = std::move(defaults), .output = std::move(help)};
-  }
-  const StatusOr<internal::ParsedFlags> flags = internal::ParseFlags(words, command_line);
-  if (!flags.ok()) return flags.status();
   Configuration read{.options = std::move(defaults)};
+  const internal::NodeSettings table(read.options);
+  if (Status declared = table.Check(); !declared.ok()) return declared;
+  if (internal::AsksForHelp(words)) {
+    read.output = internal::HelpText(ProgramName(argc, argv), read.options, command_line);
+    return read;
+  }
+  const StatusOr<internal::ParsedFlags> flags =
+      internal::ParseFlags(words, command_line, table.rows());
+  if (!flags.ok()) return flags.status();
   Status valid = internal::ApplyLayers(
       {.environment = read.options.read_environment ? environ : nullptr, .flags = flags->settings},
       read.options);
@@ -71,7 +75,7 @@ StatusOr<Configuration> TryConfigure(int argc, const char* const* argv, ClusterN
 Status CheckConfigFile(const std::string& path) {
   if (path.empty()) return absl::NotFoundError("the name of the configuration file is empty");
   ClusterNodeOptions options{.config_file = path};
-  Status valid = internal::ApplyLayers({}, options);
+  Status valid = internal::ApplyLayers({.knows_program = false}, options);
   if (valid.ok()) valid = internal::CheckEachValue(options);
   if (!valid.ok()) return valid;
   const auto url = *internal::ParseControlPlaneUrl("", options.control_plane);

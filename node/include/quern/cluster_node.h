@@ -62,6 +62,7 @@
 
 #include "quern/admin/http_options.h"
 #include "quern/admin/options.h"
+#include "quern/app_setting.h"
 #include "quern/cluster/events.h"
 #include "quern/cluster/limits.h"
 #include "quern/cluster/node_gossip_options.h"
@@ -285,6 +286,10 @@ struct ClusterNodeOptions {
   // The port on which browsers and other languages call grains (quern/http.h). The variables have the
   // names of its fields: QUERN_HTTP_LISTEN=8080
   HttpOptions http = {};
+
+  // The version of the program, which `quern members` and the dashboard show. QUERN_APP_VERSION=2.4.1
+  std::string app_version = {};
+  std::vector<AppSetting> app_settings = {};  // the program's own (quern/app_setting.h)
 };
 
 class ClusterNode {
@@ -374,7 +379,7 @@ class ClusterNode {
 
   // Returns the address on which the admin port listens, or "" if `admin.listen` is empty.
   std::string admin_address() const;
-  // The same for `http.listen`.
+  // The same for `http.listen`; also "" if the program exposes nothing.
   std::string http_address() const;
 
   // Returns the active nodes in the order of joining; empty while this node is evicted.

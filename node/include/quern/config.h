@@ -1,6 +1,6 @@
 // Completes the options of a ClusterNode from a TOML file, the environment and the command line, each of
 // which overrides the one before (docs/reference/configuration.md). The program gets --config, --print-config,
-// --help and a flag for each setting, and may add flags of its own.
+// --help and a flag for each setting, and may add flags and settings (quern/app_setting.h) of its own.
 //
 //   int main(int argc, char** argv) {
 //     int port = 8080;
@@ -31,8 +31,7 @@ namespace quern {
 struct ProgramFlag {
   std::string name;  // without the leading dashes
   // The variable that the flag sets. --help shows its present value as the default.
-  std::variant<bool*, int*, int64_t*, double*, Duration*, std::string*, std::vector<std::string>*>
-      value;
+  ProgramVariable value;
   std::string help = {};
 };
 
@@ -66,7 +65,7 @@ StatusOr<Configuration> TryConfigure(int argc, const char* const* argv,
                                      const CommandLine& command_line = {});
 
 // Checks the keys and values of a file, without the environment. A program may supply what the file
-// leaves out, so nothing counts as missing. The files that it names are not opened.
+// leaves out, so nothing counts as missing, and its own settings are not checked. The files that it names are not opened.
 //   INVALID_ARGUMENT   A key or a value is wrong, or the file is not TOML. The message has several
 //                      lines, which show the place.
 //   NOT_FOUND          There is no such file.

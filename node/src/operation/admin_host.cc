@@ -25,7 +25,8 @@ StatusOr<std::unique_ptr<admin::Server>> AdminHost::StartServer(
        .roles = options_.roles,
        .labels = options_.labels,
        .expected_members = static_cast<size_t>(std::max(options_.expected_members, 0)),
-       .settings = std::move(settings)},
+       .settings = std::move(settings),
+       .app_version = options_.app_version},
       options);
   const std::string option = LeadingOption(server.status());
   if (!option.starts_with("admin.")) return server;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "options/excerpt.h"
+#include "options/node_settings.h"
 #include "options/shown_text.h"
 #include "options/text_file.h"
 #include "options/toml_reader.h"
@@ -19,20 +20,21 @@ std::string PathOf(const TomlEntry& entry) {
 }
 
 // Also accepts the paths of the fields in ClusterNodeOptions, such as wire.compression.
-const Setting* FindKey(std::string_view path) {
+const Setting* FindKey(std::string_view path, std::span<const Setting> table = AllSettings()) {
   for (const std::string_view part : {"wire.", "system."}) {
     if (path.starts_with(part)) return FindSetting(path.substr(part.size()));
   }
-  return FindSetting(path);
+  return FindSetting(path, table);
 }
 
-std::string AdviceForUnknown(const TomlEntry& entry) {
+std::string AdviceForUnknown(const TomlEntry& entry, std::span<const Setting> table) {
   const std::string path = PathOf(entry);
   // A key that was added at the end of a file belongs to the last table.
   if (const Setting* outside = FindSetting(entry.key); outside != nullptr) {
     return "did you mean " + std::string(outside->key) + "? Write it above the first [table]";
   }
-  const Setting* meant = RelatedSetting(path);
+  const Setting* meant = RelatedSetting(path, table);
+  if (meant == nullptr) meant = FindSetting(std::string(kAppPrefix) + entry.key, table);
   if (meant == nullptr) meant = MeantSetting(entry.key);
   if (meant == nullptr) return "--print-config lists the keys";
   const bool names_file = meant->key.ends_with("_file") && !PlainName(path).ends_with("file");
@@ -68,8 +70,13 @@ bool Fits(const Setting& setting, const TomlEntry& entry) {
 class ConfigFile {
  public:
   ConfigFile(const std::string& path, std::string_view bytes, ClusterNodeOptions& options,
-             SettingOrigins& origins)
-      : path_(Printable(path)), text_(DecodeText(bytes)), options_(options), origins_(origins) {}
+             SettingOrigins& origins, bool knows_program)
+      : path_(Printable(path)),
+        text_(DecodeText(bytes)),
+        table_(options),
+        knows_program_(knows_program),
+        options_(options),
+        origins_(origins) {}
 
   Status Apply() {
     if (Status valid = CheckEncoding(); !valid.ok()) return valid;
@@ -121,10 +128,12 @@ class ConfigFile {
       return AddPair(*table, path.substr(dot + 1), entry);
     }
     const size_t line = entry.key_begin.line;
-    const Setting* setting = FindKey(path);
+    const Setting* setting = FindKey(path, table_.rows());
     if (setting == nullptr) {
-      return Error(line, "there is no key " + Quoted(path) + ": " + AdviceForUnknown(entry) +
-                             ExcerptOfKey(text_, entry));
+      if (!knows_program_ && PlainName(path).starts_with(PlainName(kAppPrefix)))
+        return absl::OkStatus();
+      return Error(line, "there is no key " + Quoted(path) + ": " +
+                             AdviceForUnknown(entry, table_.rows()) + ExcerptOfKey(text_, entry));
     }
     if (setting->key == kConfigKey) {
       return Error(line, "a file cannot name another one" + ExcerptOfKey(text_, entry));
@@ -150,17 +159,21 @@ class ConfigFile {
   }
 
   Status Set(const Setting& setting, const TomlEntry& entry, const SettingValue& value) {
-    if (!setting.access.set(value, options_)) return Invalid(setting, entry);
+    if (!setting.Set(value, options_)) return Invalid(setting, entry);
     origins_.Note(setting, options_,
-                  {.name = Place(entry.key_begin.line), .excerpt = ExcerptOfValue(text_, entry)});
+                  {.name = Place(entry.key_begin.line), .excerpt = Excerpt(setting, entry)});
     return absl::OkStatus();
+  }
+
+  std::string Excerpt(const Setting& setting, const TomlEntry& entry) const {
+    return setting.is_secret() ? ExcerptOfKey(text_, entry) : ExcerptOfValue(text_, entry);
   }
 
   Status Invalid(const Setting& setting, const TomlEntry& entry) const {
     const std::string_view advice =
         setting.kind() == ValueKind::kYesOrNo ? "true or false" : setting.access.type.advice;
     return Error(entry.key_begin.line, std::string(setting.key) + " has an invalid value: write " +
-                                           std::string(advice) + ExcerptOfValue(text_, entry));
+                                           std::string(advice) + Excerpt(setting, entry));
   }
 
   Status SetTwice(const Setting& setting, const TomlEntry& entry, const Seen& seen) const {
@@ -170,6 +183,8 @@ class ConfigFile {
 
   const std::string path_;
   const std::string text_;
+  const NodeSettings table_;
+  const bool knows_program_;
   ClusterNodeOptions& options_;
   SettingOrigins& origins_;
   std::map<const Setting*, Seen> seen_;
@@ -178,9 +193,9 @@ class ConfigFile {
 }  // namespace
 
 Status ApplyConfigFile(const std::string& path, std::string_view bytes, ClusterNodeOptions& options,
-                       SettingOrigins& origins) {
+                       SettingOrigins& origins, bool knows_program) {
   origins.file = path;
-  return ConfigFile(path, bytes, options, origins).Apply();
+  return ConfigFile(path, bytes, options, origins, knows_program).Apply();
 }
 
 }  // namespace quern::internal

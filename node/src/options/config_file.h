@@ -11,11 +11,12 @@
 
 namespace quern::internal {
 
-// Applies the keys of a file to `options`, and notes their places. `path` is for messages.
+// Applies the keys of a file to `options`, and notes their places. `path` is for messages. Without
+// `knows_program`, the keys of a program's own settings are skipped.
 //   INVALID_ARGUMENT  The first error of the file, as "PATH:LINE: .." with an excerpt.
 //   UNIMPLEMENTED     Quern was built without toml++.
 Status ApplyConfigFile(const std::string& path, std::string_view bytes, ClusterNodeOptions& options,
-                       SettingOrigins& origins);
+                       SettingOrigins& origins, bool knows_program = true);
 
 }  // namespace quern::internal
 

@@ -5,6 +5,7 @@
 
 #include <absl/strings/ascii.h>
 
+#include "options/node_settings.h"
 #include "options/setting.h"
 #include "options/shown_text.h"
 #include "options/values.h"
@@ -36,6 +37,7 @@ std::string_view Trim(std::string_view value) {
 
 StatusOr<AppliedVariables> ApplyEnvironment(const char* const* environment,
                                             ClusterNodeOptions& options) {
+  const NodeSettings table(options);
   AppliedVariables applied;
   for (; *environment != nullptr; ++environment) {
     const std::string_view entry = *environment;
@@ -43,15 +45,15 @@ StatusOr<AppliedVariables> ApplyEnvironment(const char* const* environment,
     const std::string variable(entry.substr(0, entry.find('=')));
     const std::string_view name = std::string_view(variable).substr(kPrefix.size());
     const std::string_view value = Trim(entry.substr(std::min(variable.size() + 1, entry.size())));
-    if (const Setting* setting = FindSetting(name)) {
+    if (const Setting* setting = FindSetting(name, table.rows())) {
       if (value.empty()) continue;
-      if (!setting->access.set({std::string(value)}, options)) {
+      if (!setting->Set({std::string(value)}, options)) {
         return absl::InvalidArgumentError(variable + " is " + Quoted(value) + ": write " +
                                           std::string(setting->access.type.advice));
       }
       applied.set.push_back(variable);
     } else if (std::ranges::find(kOthers, name) == std::end(kOthers) && !NamesAService(name)) {
-      if (const Setting* meant = MeantSetting(name)) {
+      if (const Setting* meant = MeantSetting(name, table.rows())) {
         return absl::InvalidArgumentError(Printable(variable) +
                                           " is set, but there is no such variable: did you mean " +
                                           meant->variable() + "?");
@@ -62,8 +64,8 @@ StatusOr<AppliedVariables> ApplyEnvironment(const char* const* environment,
   return applied;
 }
 
-const Setting* SettingOfVariable(std::string_view variable) {
-  return FindSetting(variable.substr(kPrefix.size()));
+const Setting* SettingOfVariable(std::string_view variable, std::span<const Setting> table) {
+  return FindSetting(variable.substr(kPrefix.size()), table);
 }
 
 std::string OptionName(std::string_view option) {

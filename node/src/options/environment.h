@@ -8,6 +8,7 @@
 #ifndef QUERN_NODE_SRC_OPTIONS_ENVIRONMENT_H_
 #define QUERN_NODE_SRC_OPTIONS_ENVIRONMENT_H_
 
+#include <span>
 #include <string>
 #include <vector>
 
@@ -29,7 +30,8 @@ StatusOr<AppliedVariables> ApplyEnvironment(const char* const* environment,
                                             ClusterNodeOptions& options);
 
 // Returns the setting of a name in AppliedVariables::set.
-const Setting* SettingOfVariable(std::string_view variable);
+const Setting* SettingOfVariable(std::string_view variable,
+                                 std::span<const Setting> table = AllSettings());
 
 // Returns the name of an option in messages, such as "control_plane (QUERN_CONTROL_PLANE)".
 std::string OptionName(std::string_view option);

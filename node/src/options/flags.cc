@@ -1,58 +1,17 @@
 #include "options/flags.h"
 
 #include <algorithm>
-#include <optional>
 #include <set>
 #include <utility>
 
 #include <absl/strings/ascii.h>
 
+#include "options/program_variable.h"
 #include "options/shown_text.h"
 #include "options/values.h"
 
 namespace quern::internal {
 namespace {
-
-// Stores the value of a program's flag. Each call returns what to write instead, or nothing.
-struct Store {
-  template <typename Field, typename Value>
-  static std::string_view Assign(Field* field, std::optional<Value> value,
-                                 std::string_view advice) {
-    if (!value) return advice;
-    *field = static_cast<Field>(*value);
-    return {};
-  }
-
-  std::string_view operator()(bool* field) const {
-    return Assign(field, ParseYesOrNo(text), "yes or no");
-  }
-  std::string_view operator()(int* field) const {
-    std::optional<int64_t> number = ParseInteger(text);
-    if (number && !std::in_range<int>(*number)) return "a whole number of at most 32 bits";
-    return Assign(field, number, "a whole number");
-  }
-  std::string_view operator()(int64_t* field) const {
-    return Assign(field, ParseInteger(text), "a whole number");
-  }
-  std::string_view operator()(double* field) const {
-    return Assign(field, ParseNumber(text), "a number, for example 0.5");
-  }
-  std::string_view operator()(Duration* field) const {
-    return Assign(field, ParseDuration(text), "a number and ms, s, min or h, for example 20s");
-  }
-  std::string_view operator()(std::string* field) const {
-    *field = text;
-    return {};
-  }
-  std::string_view operator()(std::vector<std::string>* field) const {
-    if (is_first) field->clear();
-    for (std::string& item : SplitList(text)) field->push_back(std::move(item));
-    return {};
-  }
-
-  std::string_view text;
-  bool is_first;
-};
 
 // "-" names standard input, and "-5" is a number.
 bool IsFlag(std::string_view word) {
@@ -62,8 +21,9 @@ bool IsFlag(std::string_view word) {
 // One pass over a command line.
 class FlagParser {
  public:
-  FlagParser(std::span<const std::string_view> words, const CommandLine& command_line)
-      : rest_(words), command_line_(command_line) {}
+  FlagParser(std::span<const std::string_view> words, const CommandLine& command_line,
+             std::span<const Setting> table)
+      : rest_(words), command_line_(command_line), table_(table) {}
 
   StatusOr<ParsedFlags> Parse() && {
     bool flags_ended = false;
@@ -104,7 +64,7 @@ class FlagParser {
 
   Target Find(std::string_view name) const {
     if (const ProgramFlag* own = FindProgramFlag(name, command_line_)) return {.own = own};
-    return {.setting = FindSetting(name)};
+    return {.setting = FindSetting(name, table_)};
   }
 
   Status TakeArgument(std::string_view word) {
@@ -156,14 +116,20 @@ class FlagParser {
     if (Resembles(typed, "print_config") || typed == "dump_config" || typed == "show_config") {
       return "did you mean --print-config?";
     }
-    const Setting* meant = RelatedSetting(typed);
+    const Setting* meant = RelatedSetting(typed, table_);
     return meant != nullptr ? "did you mean " + meant->flag() + "?" : "--help lists the flags";
   }
 
   Status Set(Target target, const std::string& flag, std::string_view value) {
     if (target.own != nullptr) {
-      const Store store{.text = value, .is_first = own_seen_.insert(target.own).second};
-      const std::string_view advice = std::visit(store, target.own->value);
+      const bool is_first = own_seen_.insert(target.own).second;
+      SettingValue all = ReadVariable(target.own->value);
+      if (is_first || !all.items) {
+        all = {std::string(value)};
+      } else {
+        for (std::string& item : SplitList(value)) all.items->push_back(std::move(item));
+      }
+      const std::string_view advice = WriteVariable(target.own->value, all);
       if (advice.empty()) return absl::OkStatus();
       return absl::InvalidArgumentError(flag + " is " + Quoted(value) + ": write " +
                                         std::string(advice));
@@ -179,6 +145,7 @@ class FlagParser {
 
   std::span<const std::string_view> rest_;
   const CommandLine& command_line_;
+  const std::span<const Setting> table_;
   std::set<const ProgramFlag*> own_seen_;
   ParsedFlags parsed_;
 };
@@ -192,8 +159,8 @@ bool AsksForHelp(std::span<const std::string_view> words) {
 }
 
 StatusOr<ParsedFlags> ParseFlags(std::span<const std::string_view> words,
-                                 const CommandLine& command_line) {
-  return FlagParser(words, command_line).Parse();
+                                 const CommandLine& command_line, std::span<const Setting> table) {
+  return FlagParser(words, command_line, table).Parse();
 }
 
 const ProgramFlag* FindProgramFlag(std::string_view name, const CommandLine& command_line) {

@@ -32,10 +32,11 @@ struct ParsedFlags {
 // Returns true if --help or -h precedes any "--".
 bool AsksForHelp(std::span<const std::string_view> words);
 
-// Sets the program's flags and arguments, and returns the rest. `words` lacks the program's name.
+// Sets the program's flags and arguments, and returns the rest. `words` lacks the program's name. The
+// result refers to `table`.
 // INVALID_ARGUMENT names an unknown flag, a missing or wrong value, or a word that is too many.
 StatusOr<ParsedFlags> ParseFlags(std::span<const std::string_view> words,
-                                 const CommandLine& command_line);
+                                 const CommandLine& command_line, std::span<const Setting> table);
 
 // Returns the flag of the program with that name, or null.
 const ProgramFlag* FindProgramFlag(std::string_view name, const CommandLine& command_line);

@@ -9,8 +9,9 @@
 
 #include "options/flags.h"
 #include "options/listing.h"
+#include "options/node_settings.h"
+#include "options/program_variable.h"
 #include "options/shown_text.h"
-#include "options/values.h"
 #include "quern/support/url.h"
 
 namespace quern::internal {
@@ -26,24 +27,12 @@ struct FlagHelp {
   std::string default_value = {};
 };
 
-// Returns the placeholder and the value of a program's flag.
-struct Describe {
-  using Result = std::pair<std::string, std::string>;
-
-  Result operator()(bool* value) const { return {"", *value ? "true" : "false"}; }
-  Result operator()(int* value) const { return {"N", std::to_string(*value)}; }
-  Result operator()(int64_t* value) const { return {"N", std::to_string(*value)}; }
-  Result operator()(double* value) const { return {"NUMBER", FormatNumber(*value)}; }
-  Result operator()(Duration* value) const { return {"TIME", FormatDuration(*value)}; }
-  Result operator()(std::string* value) const {
-    return {"TEXT",
-            Printable(absl::StrContains(*value, "://") ? support::HideSecrets(*value) : *value)};
-  }
-  Result operator()(std::vector<std::string>* value) const {
-    std::string joined = absl::StrJoin(*value, ",");
-    return {"A,B", (*this)(&joined).second};
-  }
-};
+FlagHelp HelpOfFlag(const ProgramFlag& flag) {
+  const SettingValue value = ReadVariable(flag.value);
+  const std::string text = value.items ? absl::StrJoin(*value.items, ",") : value.text;
+  return {"--" + flag.name, std::string(TypeOfVariable(flag.value).placeholder), flag.help,
+          Printable(absl::StrContains(text, "://") ? support::HideSecrets(text) : text)};
+}
 
 std::string Lines(FlagHelp one) {
   if (one.placeholder.empty() && one.default_value == "true") one.flag.insert(2, "[no-]");
@@ -77,13 +66,11 @@ std::string HelpText(const std::string& program, const ClusterNodeOptions& defau
     absl::StrAppend(&text, "  ", program, " ", flags, "\n");
   }
   text += "\nProgram:\n";
-  for (const ProgramFlag& flag : command_line.flags) {
-    const auto [placeholder, value] = std::visit(Describe(), flag.value);
-    text += Lines({"--" + flag.name, placeholder, flag.help, value});
-  }
+  for (const ProgramFlag& flag : command_line.flags) text += Lines(HelpOfFlag(flag));
   text += Lines({"--print-config", "", "Prints each setting and its origin as TOML, and ends"});
   text += Lines({"--help", "", "Prints this text, and ends"});
-  for (const Setting& setting : AllSettings()) {
+  const NodeSettings table(defaults);
+  for (const Setting& setting : table.rows()) {
     if (!setting.group.empty()) text += "\n" + std::string(setting.group) + ":\n";
     if (FindProgramFlag(setting.key, command_line) != nullptr) continue;
     text += Lines({setting.flag(), std::string(setting.access.type.placeholder),

@@ -14,6 +14,7 @@ namespace quern::internal {
 struct Layers {
   const char* const* environment = nullptr;  // as environ; null: none
   std::span<const SettingFlag> flags = {};
+  bool knows_program = true;  // false: the keys of a program's own settings are skipped
 };
 
 // Changes `options`, including `origins` and `read_environment`, so that a further call without layers

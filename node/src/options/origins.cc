@@ -7,6 +7,7 @@
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_replace.h>
 
+#include "options/node_settings.h"
 #include "options/shown_text.h"
 #include "options/values.h"
 #include "quern/cluster_node.h"
@@ -20,9 +21,9 @@ using Layer = SettingOrigin::Layer;
 // Returns null if the value is the program's or the default.
 const SettingOrigin* NotedOrigin(const Setting& setting, const ClusterNodeOptions& options) {
   if (options.origins == nullptr) return nullptr;
-  const auto noted = options.origins->noted.find(&setting);
+  const auto noted = options.origins->noted.find(setting.key);
   if (noted == options.origins->noted.end()) return nullptr;
-  return noted->second.value == setting.access.get(options) ? &noted->second : nullptr;
+  return noted->second.value == setting.Get(options) ? &noted->second : nullptr;
 }
 
 // Returns the setting of a message such as "lease (QUERN_LEASE): ..", or null.
@@ -38,21 +39,25 @@ const Setting* SubjectOf(std::string_view message) {
 
 void SettingOrigins::Note(const Setting& setting, const ClusterNodeOptions& options,
                           SettingOrigin origin) {
-  origin.value = setting.access.get(options);
-  noted[&setting] = std::move(origin);
+  origin.value = setting.Get(options);
+  noted[std::string(setting.key)] = std::move(origin);
 }
 
 std::string OriginOf(const Setting& setting, const ClusterNodeOptions& options) {
   if (const SettingOrigin* origin = NotedOrigin(setting, options)) return origin->name;
-  const bool is_default = setting.access.get(options) == setting.access.get(ClusterNodeOptions());
-  return is_default ? "default" : "program";
+  SettingValue initial = setting.Get(ClusterNodeOptions());
+  if (options.origins != nullptr) {
+    const auto own = options.origins->app_defaults.find(setting.key);
+    if (own != options.origins->app_defaults.end()) initial = own->second;
+  }
+  return setting.Get(options) == initial ? "default" : "program";
 }
 
 Status WithOrigin(const Status& error, const ClusterNodeOptions& options) {
   std::string message(error.message());
   const Setting* setting = SubjectOf(message);
   if (setting == nullptr) return error;
-  const std::string value(TrimSpace(setting->access.get(options).text));
+  const std::string value(TrimSpace(setting->Get(options).text));
   const std::string hidden = support::HideSecrets(value);
   if (hidden != value) message = absl::StrReplaceAll(message, {{value, hidden}});
   message = Printable(message);
@@ -66,7 +71,8 @@ Status WithOrigin(const Status& error, const ClusterNodeOptions& options) {
 void LogOrigins(const ClusterNodeOptions& options, Logger& logger) {
   if (options.origins == nullptr) return;
   std::map<Layer, std::vector<std::string>> names;
-  for (const Setting& setting : AllSettings()) {
+  const NodeSettings table(options);
+  for (const Setting& setting : table.rows()) {
     const SettingOrigin* origin = NotedOrigin(setting, options);
     if (origin == nullptr) continue;
     names[origin->layer].emplace_back(origin->layer == Layer::kFile ? setting.key : origin->name);

@@ -3,6 +3,7 @@
 #ifndef QUERN_NODE_SRC_OPTIONS_ORIGINS_H_
 #define QUERN_NODE_SRC_OPTIONS_ORIGINS_H_
 
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -26,7 +27,9 @@ struct SettingOrigins {
   // Notes the origin of the value that the setting has now.
   void Note(const Setting& setting, const ClusterNodeOptions& options, SettingOrigin origin);
 
-  std::map<const Setting*, SettingOrigin> noted;
+  std::map<std::string, SettingOrigin, std::less<>> noted;  // by key
+  // The values of the program's own settings before the first layer, by key.
+  std::map<std::string, SettingValue, std::less<>> app_defaults;
   std::string file;                            // that has been applied
   std::vector<std::string> unknown_variables;  // begin with QUERN_ but have no meaning
   bool has_environment = false;                // the variables have been applied

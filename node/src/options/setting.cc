@@ -7,6 +7,7 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_split.h>
 
+#include "options/program_variable.h"
 #include "quern/runtime/internal/edit_distance.h"
 
 namespace quern::internal {
@@ -34,6 +35,16 @@ std::optional<size_t> Unlikeness(const std::string& typed, const std::string& na
 
 }  // namespace
 
+bool Setting::Set(const SettingValue& value, ClusterNodeOptions& options) const {
+  return own != nullptr ? WriteVariable(own->value, value).empty() : access.set(value, options);
+}
+
+SettingValue Setting::Get(const ClusterNodeOptions& options) const {
+  return own != nullptr ? ReadVariable(own->value) : access.get(options);
+}
+
+bool Setting::is_secret() const { return own != nullptr && own->secret; }
+
 std::string Setting::variable() const { return "QUERN_" + absl::AsciiStrToUpper(PlainName(key)); }
 
 std::string Setting::flag() const {
@@ -48,19 +59,19 @@ std::string PlainName(std::string_view name) {
   return plain;
 }
 
-const Setting* FindSetting(std::string_view name) {
+const Setting* FindSetting(std::string_view name, std::span<const Setting> table) {
   const std::string plain = PlainName(name);
-  for (const Setting& setting : AllSettings()) {
+  for (const Setting& setting : table) {
     if (setting.key.size() == plain.size() && PlainName(setting.key) == plain) return &setting;
   }
   return nullptr;
 }
 
-const Setting* MeantSetting(std::string_view name) {
+const Setting* MeantSetting(std::string_view name, std::span<const Setting> table) {
   const std::string typed = PlainName(name);
   const Setting* best = nullptr;
   size_t least = std::numeric_limits<size_t>::max();
-  for (const Setting& setting : AllSettings()) {
+  for (const Setting& setting : table) {
     const std::optional<size_t> rank = Unlikeness(typed, PlainName(setting.key));
     if (!rank || *rank >= least) continue;
     least = *rank;
@@ -69,10 +80,10 @@ const Setting* MeantSetting(std::string_view name) {
   return best;
 }
 
-const Setting* RelatedSetting(std::string_view name) {
-  if (const Setting* meant = MeantSetting(name)) return meant;
+const Setting* RelatedSetting(std::string_view name, std::span<const Setting> table) {
+  if (const Setting* meant = MeantSetting(name, table)) return meant;
   const std::set<std::string> typed = WordsOf(PlainName(name));
-  for (const Setting& setting : AllSettings()) {
+  for (const Setting& setting : table) {
     if (!typed.empty() && std::ranges::includes(WordsOf(PlainName(setting.key)), typed)) {
       return &setting;
     }

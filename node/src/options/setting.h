@@ -16,8 +16,9 @@
 #include <vector>
 
 namespace quern {
+struct AppSetting;
 struct ClusterNodeOptions;
-}
+}  // namespace quern
 
 namespace quern::internal {
 
@@ -55,8 +56,13 @@ struct Setting {
   std::string_view key;
   SettingAccess access;
   std::string_view help;
-  std::string_view group = {};  // set in the first setting of each group of --help
+  std::string_view group = {};      // set in the first setting of each group of --help
+  const AppSetting* own = nullptr;  // if the program has declared it; `access` then has only a type
 
+  // Returns false if the value is invalid.
+  bool Set(const SettingValue& value, ClusterNodeOptions& options) const;
+  SettingValue Get(const ClusterNodeOptions& options) const;
+  bool is_secret() const;
   ValueKind kind() const { return access.type.kind; }
   bool is_list() const { return kind() == ValueKind::kList || kind() == ValueKind::kPairs; }
   std::string variable() const;
@@ -66,20 +72,21 @@ struct Setting {
 // The key of the setting that names the file.
 inline constexpr std::string_view kConfigKey = "config";
 
-// Returns the table of settings, in the order in which they are listed.
+// Returns the table of Quern's settings, in the order in which they are listed.
 std::span<const Setting> AllSettings();
 
 // Returns a name in lower case, with '_' for each '.' and '-'. Names are compared in this form.
 std::string PlainName(std::string_view name);
 
 // Returns the setting of a name without "QUERN_" or "--", or null.
-const Setting* FindSetting(std::string_view name);
+const Setting* FindSetting(std::string_view name, std::span<const Setting> table = AllSettings());
 
 // Returns the setting that a misspelled name was probably meant to be (LISTN, log.level), or null.
-const Setting* MeantSetting(std::string_view name);
+const Setting* MeantSetting(std::string_view name, std::span<const Setting> table = AllSettings());
 
 // As MeantSetting(), but also takes a part of a name (admin, token). For names that are wrong in any case.
-const Setting* RelatedSetting(std::string_view name);
+const Setting* RelatedSetting(std::string_view name,
+                              std::span<const Setting> table = AllSettings());
 
 // Returns true if few typing errors turn one name into the other.
 bool Resembles(std::string_view typed, std::string_view name);

@@ -58,6 +58,7 @@ constexpr Setting kSettings[] = {
      "Unique name of this node; empty: the host's, with a random end"},
     {"listen", kAs<Address, &Node::listen>, "Where this node listens for other nodes"},
     {"advertise", kAs<Address, &Node::advertise>, "The address that they dial, if it is another"},
+    {"app_version", kAs<Text, &Node::app_version>, "Version of the program, for quern members"},
 
     {"admin.listen", kAs<Address, &Node::admin, &Admin::listen>,
      "Serves metrics, health checks, the dashboard and the API", "Admin port"},

@@ -8,6 +8,7 @@
 #include "options/address_option.h"
 #include "options/default_name.h"
 #include "options/layers.h"
+#include "options/node_settings.h"
 #include "options/option_errors.h"
 #include "options/origins.h"
 #include "options/values.h"
@@ -88,6 +89,7 @@ Status CheckNames(const ClusterNodeOptions& options) {
   valid.Update(cluster::CheckName(OptionName("datacenter"), options.datacenter));
   valid.Update(cluster::CheckText(OptionName("region"), options.region));
   valid.Update(cluster::CheckText(OptionName("zone"), options.zone));
+  valid.Update(cluster::CheckText(OptionName("app_version"), options.app_version));
   for (const std::string& role : options.roles) {
     valid.Update(cluster::CheckText(OptionName("roles"), role));
   }
@@ -202,7 +204,8 @@ StatusOr<Settings> CompleteOptions(ClusterNodeOptions given) {
   if (valid.ok()) valid = CheckEachValue(given);
   if (!valid.ok()) return valid;
   Settings settings{.options = std::move(given)};
-  for (const Setting& setting : AllSettings()) {
+  const NodeSettings table(settings.options);
+  for (const Setting& setting : table.rows()) {
     settings.origins.push_back(OriginOf(setting, settings.options));
   }
   if (valid = Complete(settings); !valid.ok()) return valid;

@@ -20,7 +20,7 @@ struct Settings {
   remoting::SecurityOptions security{};
   ControlPlaneUrl url{};
   ControlPlaneUrl global_url{};
-  std::vector<std::string> origins{};  // of the values of AllSettings(), in that order
+  std::vector<std::string> origins{};  // of the values of NodeSettings, in that order
 };
 
 // INVALID_ARGUMENT names the option that is wrong.
