@@ -7,9 +7,14 @@ quern_cc_library(
     src/batch.cc
     src/call_queue.cc
     src/connection.cc
+    src/histories.cc
+    src/history_schema.cc
+    src/history_sql.cc
     src/postgres_state_store.cc
     src/postgres_transaction.cc
+    src/query_sql.cc
     src/sender.cc
+    src/session.cc
     src/tables.cc
   DEPS quern::runtime_base
   PRIVATE_DEPS PkgConfig::QUERN_PQ quern::support absl::strings absl::synchronization absl::time)

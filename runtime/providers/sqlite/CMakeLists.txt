@@ -4,6 +4,7 @@ quern_cc_library(
   HDRS include/quern/runtime/internal/sqlite_state_file.h include/quern/runtime/sqlite_state_store.h
   SRCS
     src/file_lock.cc
+    src/history_rows.cc
     src/log_guard.cc
     src/own_file.cc
     src/sqlite_database.cc

@@ -8,7 +8,9 @@
 
 #include "grain/activation.h"
 #include "grain/record_parts.h"
+#include "grain/services.h"
 #include "grain/store_call.h"
+#include "network/proxy_cell.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/history.h"
 #include "quern/runtime/internal/cause.h"
@@ -37,6 +39,9 @@ const std::string& EventLog::key() const { return state().claim_.id.key; }
 uint64_t EventLog::last() const { return events().last(); }
 uint64_t EventLog::deleted() const { return events().deleted(); }
 bool EventLog::has_unsaved() const { return events().last() != events().saved(); }
+bool EventLog::keeps_json() const {
+  return state().activation_ != nullptr && state().activation_->kind().options.keep_json;
+}
 void EventLog::Fail(const Status& why) { events().Fail(why); }
 void EventLog::DeleteUpTo(uint64_t number) { events().DeleteUpTo(number); }
 void EventLog::SetAfterSnapshot(uint64_t count) const { events().SetAfterSnapshot(count); }
@@ -98,6 +103,14 @@ Status EventLog::Read(EventRange range,
       if (Status visited = visit((*page)[i]); !visited.ok()) return visited;
     }
   }
+}
+
+StateStore* HostedStoreOf(const Cell& any_grain, std::string_view kind) {
+  const auto* const proxy = dynamic_cast<const ProxyCell*>(&any_grain);
+  if (proxy == nullptr) return nullptr;
+  const GrainKind* const hosted =
+      static_cast<GrainServices&>(proxy->services()).grain_kinds().Find(kind);
+  return hosted == nullptr ? nullptr : hosted->state_store;
 }
 
 Status UnknownEvent(const StoredEvent& event) {

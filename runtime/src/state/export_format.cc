@@ -5,14 +5,18 @@
 #include <ostream>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include <xxhash.h>
+
+#include "quern/runtime/internal/history_archive.h"
 
 namespace quern::internal {
 namespace {
 
 constexpr std::string_view kVersion = "1\n";
 constexpr std::string_view kVersionWithParts = "2\n";
+constexpr std::string_view kJsonPart = "quern.store.json";
 constexpr size_t kNumberBytes = 8;
 // A frame is read in such pieces, so that a damaged length allocates no more than the stream has.
 constexpr size_t kPieceBytes = 1 << 20;
@@ -96,6 +100,14 @@ ExportWriter::ExportWriter(std::ostream& out, bool has_parts) : out_(out) {
 
 Status ExportWriter::Add(const StoredState& state) {
   std::string body;
+  if (!state.snapshot.json.empty()) {
+    for (const std::string_view text :
+         {kJsonPart, std::string_view(), std::string_view(state.snapshot.json)})
+      PutText(text, body);
+    PutNumber(0, body);
+    ++frames_;
+    if (Status written = WriteFrame(std::exchange(body, {}), out_); !written.ok()) return written;
+  }
   PutText(state.id.kind, body);
   PutText(state.id.key, body);
   PutText(state.snapshot.data, body);
@@ -104,14 +116,15 @@ Status ExportWriter::Add(const StoredState& state) {
     PutText(source, body);
     PutNumber(sequence, body);
   }
-  ++count_;
+  ++frames_;
+  if (!IsHistoryPart(state)) ++count_;
   return WriteFrame(body, out_);
 }
 
 StatusOr<size_t> ExportWriter::Finish() {
   std::string body;
   PutText("", body);
-  PutNumber(count_, body);
+  PutNumber(frames_, body);
   Status written = WriteFrame(body, out_);
   written.Update(Checked(out_.flush()));
   if (!written.ok()) return written;
@@ -127,6 +140,7 @@ Status ReadExport(std::istream& in, const StateCatalog::Visitor& visit) {
   if (version != kVersion && version != kVersionWithParts) {
     return absl::InvalidArgumentError("import states: the export needs a newer version of Quern");
   }
+  std::string json;
   for (size_t count = 0;; ++count) {
     const std::string body = ReadBytes(in, ReadNumber(in));
     const uint64_t hash = ReadNumber(in);
@@ -146,8 +160,58 @@ Status ReadExport(std::istream& in, const StateCatalog::Visitor& visit) {
       state.snapshot.marks[source] = fields.Number();
     }
     if (!fields.ok()) return Damaged("is damaged", count);
+    if (state.id.kind == kJsonPart) {
+      json = std::move(state.snapshot.data);
+      continue;
+    }
+    state.snapshot.json = std::exchange(json, {});
     if (Status visited = visit(state); !visited.ok()) return visited;
   }
+}
+
+StoredState RecordOfPart(const HistoryPart& part) {
+  StoredState record{.id = {kFeedPart, part.kind}, .exists = true};
+  std::string& out = record.snapshot.data;
+  const auto put = [&out](std::initializer_list<uint64_t> numbers) {
+    for (const uint64_t number : numbers) PutNumber(number, out);
+  };
+  if (const auto* const archived = std::get_if<ArchivedEvent>(&part.content)) {
+    const auto& [position, key, event] = archived->entry;
+    record.id.kind = kEventPart;
+    for (const std::string* text : {&key, &event.type, &event.data, &event.json})
+      PutText(*text, out);
+    put({position, event.number, static_cast<uint64_t>(event.time.time_since_epoch().count()),
+         uint64_t{archived->deleted}});
+  } else if (const auto* const named = std::get_if<ArchivedOffset>(&part.content)) {
+    const ProjectionOffset& offset = named->offset;
+    record.id.kind = kOffsetPart;
+    PutText(named->name, out);
+    put({offset.revision, offset.position, offset.stream, uint64_t{offset.paused}});
+  } else {
+    put({std::get<ArchivedFeed>(part.content).last});
+  }
+  return record;
+}
+
+// The elements of a braced list are evaluated in order.
+StatusOr<HistoryPart> PartOfRecord(const StoredState& record) {
+  HistoryPart part{.kind = record.id.key};
+  Fields in(record.snapshot.data);
+  if (record.id.kind == kEventPart) {
+    FeedEvent entry{.key = in.Text(),
+                    .event = {.type = in.Text(), .data = in.Text(), .json = in.Text()}};
+    entry.position = in.Number();
+    entry.event.number = in.Number();
+    entry.event.time = WallTime(Duration(static_cast<int64_t>(in.Number())));
+    part.content = ArchivedEvent{std::move(entry), in.Number() != 0};
+  } else if (record.id.kind == kOffsetPart) {
+    part.content = ArchivedOffset{
+        in.Text(), {in.Number(), in.Number(), in.Number(), in.Number() != 0, /*restored=*/true}};
+  } else {
+    part.content = ArchivedFeed{in.Number()};
+  }
+  if (in.ok()) return part;
+  return absl::DataLossError("import states: the history of " + part.kind + " is damaged");
 }
 
 }  // namespace quern::internal

@@ -9,6 +9,13 @@
 // A backup begins with "quern states 2\n". It also has parts that are no states, in frames of the same
 // form whose kinds begin with kPartPrefix (tools/backup/parts.h).
 //
+// Both may have the parts of histories (quern/runtime/internal/history_archive.h), whose data are:
+//
+//   feed    the last position
+//   offset  the name; revision, position, stream, and 1 if it is paused
+//   event   key, type, data and JSON; position, number, nanoseconds since 1970, and 1 if it is deleted
+//   json    the JSON of the state in the next frame; only the writer and the reader see this part
+//
 // For a single thread.
 
 #ifndef QUERN_RUNTIME_SRC_STATE_EXPORT_FORMAT_H_
@@ -36,7 +43,8 @@ class ExportWriter {
 
  private:
   std::ostream& out_;
-  size_t count_ = 0;
+  size_t frames_ = 0;
+  size_t count_ = 0;  // without the parts of histories
 };
 
 // Calls `visit` for each state and part, and returns its first error, or one of those of ImportStates().

@@ -39,10 +39,22 @@ StatusOr<StateClaim> MemoryRecords::Write(const StateClaim& claim, StateSnapshot
     return Refusal(snapshot != nullptr ? "save" : "clear", claim.id, claim.epoch, stored);
   }
   Record& record = found->second;
+  WriteHistory(claim.id, snapshot);
   record.exists = snapshot != nullptr;
   record.snapshot = snapshot != nullptr ? std::move(*snapshot) : StateSnapshot{};
   record.revision = ++last_revision_;
   return StateClaim{claim.id, claim.epoch, record.revision};
+}
+
+void MemoryRecords::WriteHistory(const GrainId& id, StateSnapshot* snapshot) {
+  if (snapshot != nullptr && !snapshot->json.empty()) {
+    json_[id.kind][id.key] = std::exchange(snapshot->json, {});
+  } else if (const auto kind = json_.find(id.kind); kind != json_.end()) {
+    kind->second.erase(id.key);
+  }
+  if (snapshot == nullptr) return history_.Write(id, {}, kEventNumberMax);
+  history_.Write(id, std::exchange(snapshot->events, {}),
+                 std::exchange(snapshot->delete_events_to, 0));
 }
 
 void MemoryRecords::Retire(const StateClaim& claim) {
@@ -89,6 +101,84 @@ uint64_t MemoryRecords::refused() const {
 size_t MemoryRecords::size() const {
   absl::MutexLock lock(&mutex_);
   return by_id_.size();
+}
+
+void MemoryRecords::ReadEvents(const StateClaim& claim, EventRange range, Duration /*timeout*/,
+                               std::function<void(StatusOr<std::vector<StoredEvent>>)> done) {
+  absl::ReleasableMutexLock lock(&mutex_);
+  std::vector<StoredEvent> events = history_.ReadEvents(claim.id, range);
+  lock.Release();
+  done(std::move(events));
+}
+
+void MemoryRecords::ReadFeed(ProjectionId id, size_t count_max, Duration /*timeout*/,
+                             std::function<void(StatusOr<FeedPage>)> done) {
+  absl::ReleasableMutexLock lock(&mutex_);
+  FeedPage page = history_.ReadFeed(id, count_max);
+  lock.Release();
+  done(std::move(page));
+}
+
+void MemoryRecords::MoveOffset(OffsetChange change, Duration /*timeout*/,
+                               std::function<void(StatusOr<bool>)> done) {
+  if (!change.statements.empty()) return done(absl::FailedPreconditionError("memory runs no SQL"));
+  absl::ReleasableMutexLock lock(&mutex_);
+  const bool has_moved = history_.MoveOffset(change);
+  lock.Release();
+  done(has_moved);
+}
+
+void MemoryRecords::FindStates(JsonQuery query, Duration /*timeout*/,
+                               std::function<void(StatusOr<JsonRows>)> done) {
+  done(Scan(query));
+}
+
+StatusOr<JsonRows> MemoryRecords::Scan(const JsonQuery& query) const {
+  absl::MutexLock lock(&mutex_);
+  const auto kind = json_.find(query.kind);
+  if (kind == json_.end()) return JsonRows();
+  JsonScan scan(query);
+  const auto add = [&scan](auto at, auto end) {
+    while (at != end && scan.Add(at->first, at->second)) ++at;
+  };
+  const auto& texts = kind->second;
+  query.descending ? add(texts.rbegin(), texts.rend()) : add(texts.begin(), texts.end());
+  const auto& records = by_id_;
+  return scan.Finish(kHistoryPageBytes, [&](const std::string& key) {
+    return records.at(GrainId(query.kind, key)).snapshot;
+  });
+}
+
+Status MemoryRecords::ExportAll(std::string_view kind, Duration /*timeout*/,
+                                const StateCatalog::Visitor& visit) {
+  std::vector<StoredState> feeds;
+  std::vector<StoredState> states;
+  std::vector<StoredState> rest;
+  {
+    absl::MutexLock lock(&mutex_);
+    history_.Export(kind, feeds, rest);
+    for (const auto& [id, record] : by_id_) {
+      if (!record.exists || (!kind.empty() && id.kind != kind)) continue;
+      states.push_back({id, record.epoch, true, record.snapshot});
+      const auto texts = json_.find(id.kind);
+      if (texts != json_.end() && texts->second.contains(id.key)) {
+        states.back().snapshot.json = texts->second.at(id.key);
+      }
+    }
+  }
+  std::ranges::sort(states, {}, &StoredState::id);
+  for (const std::vector<StoredState>* records : {&feeds, &states, &rest}) {
+    for (const StoredState& record : *records) {
+      if (Status visited = visit(record); !visited.ok()) return visited;
+    }
+  }
+  return absl::OkStatus();
+}
+
+Status MemoryRecords::ImportParts(const std::vector<HistoryPart>& parts, Duration /*timeout*/) {
+  absl::MutexLock lock(&mutex_);
+  for (const HistoryPart& part : parts) history_.Import(part);
+  return absl::OkStatus();
 }
 
 }  // namespace quern::internal

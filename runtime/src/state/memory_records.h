@@ -6,6 +6,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
+#include <string>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
@@ -14,10 +16,11 @@
 #include <absl/synchronization/mutex.h>
 
 #include "quern/runtime/state_catalog.h"
+#include "state/memory_history.h"
 
 namespace quern::internal {
 
-class MemoryRecords {
+class MemoryRecords : public HistoryTables, public HistoryArchive {
  public:
   StatusOr<ClaimedState> Claim(const GrainId& id, const Epoch& epoch);
   // Writes `snapshot`. If it is null, leaves a tombstone that keeps the epoch, so that stale owners
@@ -33,6 +36,21 @@ class MemoryRecords {
   uint64_t refused() const;
   size_t size() const;
 
+  // These call back before they return.
+  void ReadEvents(const StateClaim& claim, EventRange range, Duration timeout,
+                  std::function<void(StatusOr<std::vector<StoredEvent>>)> done) override;
+  bool runs_sql() const override { return false; }
+  void ReadFeed(ProjectionId id, size_t count_max, Duration timeout,
+                std::function<void(StatusOr<FeedPage>)> done) override;
+  void MoveOffset(OffsetChange change, Duration timeout,
+                  std::function<void(StatusOr<bool>)> done) override;
+  void FindStates(JsonQuery query, Duration timeout,
+                  std::function<void(StatusOr<JsonRows>)> done) override;
+
+  Status ExportAll(std::string_view kind, Duration timeout,
+                   const StateCatalog::Visitor& visit) override;
+  Status ImportParts(const std::vector<HistoryPart>& parts, Duration timeout) override;
+
  private:
   struct Record {
     Epoch epoch;
@@ -41,7 +59,15 @@ class MemoryRecords {
     StateSnapshot snapshot;
   };
 
+  // Moves the JSON and the events out of a new value, which is null for a clear.
+  void WriteHistory(const GrainId& id, StateSnapshot* snapshot)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  StatusOr<JsonRows> Scan(const JsonQuery& query) const;
+
   mutable absl::Mutex mutex_;
+  MemoryHistory history_ ABSL_GUARDED_BY(mutex_);
+  // By kind and key.
+  std::map<std::string, std::map<std::string, std::string>> json_ ABSL_GUARDED_BY(mutex_);
   std::unordered_map<GrainId, Record, GrainIdHash> by_id_ ABSL_GUARDED_BY(mutex_);
   std::deque<StateClaim> retired_ ABSL_GUARDED_BY(mutex_);
   uint64_t last_revision_ ABSL_GUARDED_BY(mutex_) = 0;

@@ -24,6 +24,7 @@ class MemoryStateCatalog::Store : public StateStore {
   void Retire(const StateClaim& claim) override { records_.Retire(claim); }
   uint64_t refused_writes() const override { return records_.refused(); }
   bool seen_by_other_processes() const override { return false; }
+  HistoryStore* history() override { return &records_; }
 
   const internal::MemoryRecords& records() const { return records_; }
 

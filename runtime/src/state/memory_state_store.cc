@@ -50,6 +50,8 @@ void MemoryStateStore::Retire(const StateClaim& claim) {
 
 uint64_t MemoryStateStore::refused_writes() const { return records_->refused(); }
 
+HistoryStore* MemoryStateStore::history() { return records_.get(); }
+
 size_t MemoryStateStore::size() const { return records_->size(); }
 
 }  // namespace quern

@@ -1,11 +1,14 @@
 #include "quern/runtime/state_transfer.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "quern/runtime/internal/history_archive.h"
 #include "quern/runtime/internal/restore_target.h"
 #include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/logger.h"
@@ -16,6 +19,8 @@ namespace {
 
 // States that are written at once, so that the target can commit them together.
 constexpr size_t kWritesMax = 64;
+// Events and offsets that share a commit.
+constexpr size_t kPartsMax = 1000;
 // A grain that claims its record between the steps of a write makes that write begin again.
 constexpr int kTriesMax = 3;
 // A record of this kind has the schedules of many grains, so an existing one is no newer version of it.
@@ -39,6 +44,19 @@ Status ForEachGrain(StateCatalog& catalog, const StateTransferOptions& options,
   });
 }
 
+// The same with JSON, events and offsets. A catalog in front of another one decides alone what it shows.
+Status ForEachRecord(StateCatalog& catalog, const StateTransferOptions& options,
+                     const StateCatalog::Visitor& visit) {
+  internal::HistoryArchive* const archive = internal::HistoryArchive::Of(catalog.store());
+  const auto* const inner = dynamic_cast<StateCatalog*>(&catalog.store());
+  if (archive == nullptr || (inner != nullptr && inner != &catalog)) {
+    return ForEachGrain(catalog, options, visit);
+  }
+  return archive->ExportAll(options.kind, options.timeout, [&](const StoredState& record) {
+    return record.id.kind == internal::kStoreKind ? absl::OkStatus() : visit(record);
+  });
+}
+
 // Writes states into a store. Each is a read, a claim at the epoch that it has found, and a save.
 // That epoch never exceeds the one of the grain's next activation.
 class StateWriter {
@@ -48,6 +66,15 @@ class StateWriter {
   // Begins to write a state, or to delete it if it does not exist. Waits while kWritesMax are under
   // way. Returns the first error so far.
   Status Add(const StoredState& state) {
+    if (internal::IsHistoryPart(state)) return AddPart(state);
+    if (!state.snapshot.json.empty()) {
+      if (Status keeps = CheckKeepsHistory(state.id.kind); !keeps.ok()) return keeps;
+    }
+    return AddState(state);
+  }
+
+  // The same for a record that is known to be a state.
+  Status AddState(const StoredState& state) {
     {
       absl::MutexLock lock(&mutex_);
       AwaitFewerThan(kWritesMax);
@@ -61,9 +88,10 @@ class StateWriter {
 
   // Waits for all writes. `source` is the result of the reader that has called Add().
   StatusOr<ImportedStates> Finish(const Status& source) {
+    const Status flushed = source.ok() ? FlushParts() : source;
     absl::MutexLock lock(&mutex_);
     AwaitFewerThan(1);
-    status_.Update(source);
+    status_.Update(flushed);
     if (!status_.ok()) return status_;
     if (pages_left_out_ != 0) WarnOfSchedules(pages_left_out_);
     return counts_;
@@ -84,6 +112,58 @@ class StateWriter {
     int tries = 0;
   };
   using Next = std::shared_ptr<Write>;
+
+  Status CheckKeepsHistory(const std::string& kind) const {
+    const internal::HistoryArchive* const archive = internal::HistoryArchive::Of(to_.store());
+    if (archive != nullptr) return archive->KeepsHistory();
+    return absl::FailedPreconditionError("import states: the kind " + kind +
+                                         " has events or JSON, which the target cannot keep: "
+                                         "import into SQLite or PostgreSQL");
+  }
+
+  Status AddPart(const StoredState& record) {
+    StatusOr<internal::HistoryPart> part = internal::PartOfRecord(record);
+    if (!part.ok()) return part.status();
+    if (Status keeps = CheckKeepsHistory(part->kind); !keeps.ok()) return keeps;
+    const bool is_feed = record.id.kind == internal::kFeedPart;
+    if (is_feed && !part->kind.empty()) {
+      if (Status emptied = EmptyKind(part->kind); !emptied.ok()) return emptied;
+    }
+    parts_.push_back(*std::move(part));
+    part_bytes_ += record.snapshot.data.size();
+    const bool is_full = parts_.size() >= kPartsMax || part_bytes_ >= internal::kHistoryPageBytes;
+    return is_feed || is_full ? FlushParts() : absl::OkStatus();
+  }
+
+  // Two feeds of one kind cannot be merged, because offsets are positions in them.
+  Status EmptyKind(const std::string& kind) {
+    std::vector<GrainId> ids;
+    Status status = to_.ForEach(kind, options_.timeout, [&](const StoredState& state) {
+      ids.push_back(state.id);
+      if (options_.replace) return absl::OkStatus();
+      return absl::FailedPreconditionError(
+          "import states: the kind " + kind +
+          " has events, and the target has states of it, such as " + state.id.ToString() +
+          ": set `replace` to replace the whole kind");
+    });
+    for (size_t i = 0; status.ok() && i < ids.size(); ++i) status = AddState({.id = ids[i]});
+    absl::MutexLock lock(&mutex_);
+    AwaitFewerThan(1);
+    if (status.ok() && status_.ok()) counts_.written -= std::min(counts_.written, ids.size());
+    return status;
+  }
+
+  Status FlushParts() {
+    if (parts_.empty()) return absl::OkStatus();
+    {
+      absl::MutexLock lock(&mutex_);
+      AwaitFewerThan(1);
+      if (!status_.ok()) return status_;
+    }
+    part_bytes_ = 0;
+    return internal::HistoryArchive::Of(to_.store())
+        ->ImportParts(std::exchange(parts_, {}), options_.timeout);
+  }
 
   void Begin(const Next& next) {
     ++next->tries;
@@ -137,6 +217,8 @@ class StateWriter {
 
   StateCatalog& to_;
   const StateTransferOptions& options_;
+  std::vector<internal::HistoryPart> parts_;  // these two are only for the thread that calls Add()
+  size_t part_bytes_ = 0;
   absl::Mutex mutex_;
   size_t running_ ABSL_GUARDED_BY(mutex_) = 0;
   size_t pages_left_out_ ABSL_GUARDED_BY(mutex_) = 0;
@@ -169,7 +251,7 @@ StatusOr<size_t> ExportStates(StateCatalog& from, std::ostream& out,
                               const StateTransferOptions& options) {
   internal::ExportWriter writer(out);
   Status read =
-      ForEachGrain(from, options, [&](const StoredState& state) { return writer.Add(state); });
+      ForEachRecord(from, options, [&](const StoredState& state) { return writer.Add(state); });
   if (!read.ok()) return read;
   return writer.Finish();
 }
@@ -178,8 +260,10 @@ StatusOr<ImportedStates> ImportStates(std::istream& in, StateCatalog& to,
                                       const StateTransferOptions& options) {
   StateWriter writer(to, options);
   return writer.FinishImport(internal::ReadExport(in, [&](const StoredState& state) {
-    if (state.id.kind.starts_with(internal::kPartPrefix)) return absl::OkStatus();
-    const bool wanted = options.kind.empty() || state.id.kind == options.kind;
+    const bool is_history = internal::IsHistoryPart(state);
+    if (!is_history && state.id.kind.starts_with(internal::kPartPrefix)) return absl::OkStatus();
+    const bool wanted =
+        options.kind.empty() || (is_history ? state.id.key : state.id.kind) == options.kind;
     return wanted ? writer.Add(state) : absl::OkStatus();
   }));
 }
@@ -188,7 +272,17 @@ StatusOr<ImportedStates> CopyStates(StateCatalog& from, StateCatalog& to,
                                     const StateTransferOptions& options) {
   StateWriter writer(to, options);
   return writer.FinishImport(
-      ForEachGrain(from, options, [&](const StoredState& state) { return writer.Add(state); }));
+      ForEachRecord(from, options, [&](const StoredState& state) { return writer.Add(state); }));
+}
+
+Status internal::WriteRecords(const std::function<Status(const StateCatalog::Visitor&)>& source,
+                              StateCatalog& to, Duration timeout) {
+  const StateTransferOptions options{.replace = true, .timeout = timeout};
+  StateWriter writer(to, options);
+  const Status read = source([&](const StoredState& record) {
+    return record.id.kind == kStoreKind ? absl::OkStatus() : writer.Add(record);
+  });
+  return writer.Finish(read).status();
 }
 
 }  // namespace quern

@@ -17,6 +17,10 @@
 
 namespace quern {
 
+namespace internal {
+class HistoryTables;
+}
+
 // The numbers of events, with both bounds.
 struct EventRange {
   uint64_t from = 1;
@@ -36,6 +40,9 @@ class HistoryStore {
   //   UNAVAILABLE  The store does not answer.
   virtual void ReadEvents(const StateClaim& claim, EventRange range, Duration timeout,
                           std::function<void(StatusOr<std::vector<StoredEvent>>)> done) = 0;
+
+  // Returns the databases in which the grains of this store keep events and JSON, always in one order.
+  virtual std::vector<internal::HistoryTables*> Tables() = 0;
 };
 
 }  // namespace quern

@@ -33,7 +33,8 @@
 namespace quern {
 
 struct JournalOptions {
-  // A save also encodes the value once so many events have followed the last snapshot.
+  // A save also encodes the value once so many events have followed the last snapshot. With keep_json
+  // every save does, because queries read it.
   uint64_t snapshot_every = 100;
   // Raise it when T or Apply() changes its meaning, and call Rebuild() in OnActivate while
   // stored_schema_version() is lower.
@@ -128,7 +129,8 @@ class Journal final : private internal::StateBase {
   }
 
   Status EncodeValue(std::string* out) const override {
-    if (snapshot_ == nullptr || last() - snapshot_->last_event >= snapshot_every_) {
+    if (snapshot_ == nullptr || last() - snapshot_->last_event >= snapshot_every_ ||
+        log_.keeps_json()) {
       snapshot_ = std::make_unique<Snapshot>(Snapshot{last(), {}});
       if (Status encoded = unknown_.Encode(value_, &snapshot_->bytes); !encoded.ok())
         return encoded;

@@ -43,6 +43,7 @@ class MemoryStateStore : public StateStore {
 
   uint64_t refused_writes() const override;
   bool seen_by_other_processes() const override { return false; }
+  HistoryStore* history() override;  // its reads do not use the executor
 
   // Returns the number of grains with a record, tombstones included. Thread-safe.
   size_t size() const;

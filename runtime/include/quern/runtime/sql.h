@@ -38,6 +38,9 @@ class Sql {
 
   std::vector<SqlStatement> Take() { return std::exchange(statements_, {}); }
 
+  // Returns a time as stored JSON has it, with nine decimals: 2026-03-04T09:30:00.000000000Z.
+  static std::string TextOf(WallTime time);
+
  private:
   template <std::integral I>
   static SqlValue ValueOf(I number) {
@@ -47,7 +50,7 @@ class Sql {
   }
   static SqlValue ValueOf(double number) { return number; }
   static SqlValue ValueOf(std::string_view text) { return std::string(text); }
-  static SqlValue ValueOf(WallTime time);
+  static SqlValue ValueOf(WallTime time) { return TextOf(time); }
   template <typename T>
   static SqlValue ValueOf(const std::optional<T>& value) {
     return value.has_value() ? ValueOf(*value) : SqlValue();

@@ -10,6 +10,9 @@
 // cluster numbers its own. Deleting or replacing a state fences the grain's activation, as another
 // owner would: it keeps its value until its next save, which fails and ends it.
 //
+// JSON, events and the offsets of projections travel too (docs/use/history.md). A kind with events is
+// imported as a whole: with `replace`, its other states in the target are deleted. Run no grain of it then.
+//
 // Thread-safe. All functions block the thread, and also fail with the codes of the stores.
 
 #ifndef QUERN_RUNTIME_STATE_TRANSFER_H_
@@ -72,8 +75,10 @@ StatusOr<size_t> ExportStates(StateCatalog& from, std::ostream& out,
 
 // Saves the states of an export. It stops at the first error, and the states before that stay; it
 // may be run again.
-//   INVALID_ARGUMENT  `in` is not an export, or a state is too large for the target.
-//   DATA_LOSS         `in` is damaged or incomplete. No damaged state is saved.
+//   INVALID_ARGUMENT     `in` is not an export, or a state is too large for the target.
+//   DATA_LOSS            `in` is damaged or incomplete. No damaged state is saved.
+//   FAILED_PRECONDITION  The target keeps no events or JSON; or it has states of a kind with events, and
+//                        `replace` is not set.
 StatusOr<ImportedStates> ImportStates(std::istream& in, StateCatalog& to,
                                       const StateTransferOptions& options = {});
 

@@ -4,58 +4,14 @@
 #include <optional>
 #include <utility>
 
+#include "array.h"
 #include "quern/runtime/internal/state_row.h"
 
 namespace quern::postgres {
 namespace {
 
-// The ids of the types: src/include/catalog/pg_type.dat.
-constexpr uint32_t kBytea = 17;
-constexpr uint32_t kBigint = 20;
-constexpr uint32_t kText = 25;
-
 // The columns of apply().
 enum Column : uint8_t { kNumber, kOk, kRevision, kEpoch };
-
-constexpr size_t kEpochBytes = 32;
-
-void AppendBig(uint64_t number, int bytes, std::string& out) {
-  char digits[sizeof number];
-  for (int i = 0; i < bytes; ++i) digits[i] = static_cast<char>(number >> (8 * (bytes - 1 - i)));
-  out.append(digits, static_cast<size_t>(bytes));
-}
-
-// An array of one dimension in the binary format: array_recv() in src/backend/utils/adt/arrayfuncs.c.
-class Array {
- public:
-  Array(uint32_t type, size_t count) {
-    for (const uint64_t word : {size_t{1}, size_t{0}, size_t{type}, count, size_t{1}}) {
-      AppendBig(word, 4, bytes_);  // dimensions, has nulls, type, length, first index
-    }
-  }
-
-  void Add(std::string_view element) {
-    AppendBig(element.size(), 4, bytes_);
-    bytes_.append(element);
-  }
-  void Add(uint64_t number) {
-    AppendBig(sizeof number, 4, bytes_);
-    AppendBig(number, sizeof number, bytes_);
-  }
-  // The bytes of two epochs compare as the epochs do.
-  void Add(const Epoch& epoch) {
-    AppendBig(kEpochBytes, 4, bytes_);
-    for (const uint64_t part :
-         {epoch.home_term, epoch.incarnation, epoch.view_version, epoch.counter}) {
-      AppendBig(part, sizeof part, bytes_);
-    }
-  }
-
-  std::string Take() { return std::move(bytes_); }
-
- private:
-  std::string bytes_;
-};
 
 Epoch DecodeEpoch(std::string_view bytes) {
   uint64_t parts[4] = {};
@@ -108,9 +64,7 @@ std::vector<std::string> EncodeBatch(const std::string& cluster, const Calls& ca
   std::vector<std::string> arguments = {cluster, ""};
   AppendBig(static_cast<uint64_t>(calls.front()->operation), sizeof(uint64_t), arguments.back());
   const auto add = [&](uint32_t type, const auto& element_of) {
-    Array array(type, calls.size());
-    for (const auto& call : calls) array.Add(element_of(*call));
-    arguments.push_back(array.Take());
+    arguments.push_back(ArrayOf(type, calls, [&](const auto& call) { return element_of(*call); }));
   };
   using View = std::string_view;
   add(kText, [](const Call& call) { return View(call.claim.id.kind); });
@@ -124,6 +78,28 @@ std::vector<std::string> EncodeBatch(const std::string& cluster, const Calls& ca
   add(kBytea, [](const Call& call) { return View(call.marks); });
   add(kBytea, [](const Call& call) { return View(call.data); });
   return arguments;
+}
+
+void AppendHistories(const Calls& calls, std::vector<std::string>& arguments) {
+  using View = std::string_view;
+  using Item = std::pair<uint64_t, const StoredEvent*>;  // with the number of its call
+  std::vector<Item> events;
+  for (size_t i = 0; i < calls.size(); ++i) {
+    for (const StoredEvent& event : calls[i]->events) events.emplace_back(i + 1, &event);
+  }
+  const auto add = [&](uint32_t type, const auto& items, const auto& element_of) {
+    arguments.push_back(ArrayOf(type, items, element_of));
+  };
+  add(kText, calls, [](const auto& call) { return View(call->json); });
+  add(kBigint, calls,
+      [](const auto& call) { return call->events.empty() ? 0 : call->events[0].number; });
+  add(kBigint, calls, [](const auto& call) { return call->delete_events_to; });
+  add(kBigint, events, [](const Item& item) { return item.first; });
+  add(kBigint, events, [](const Item& item) { return item.second->number; });
+  add(kBigint, events, [](const Item& item) { return NanosOf(*item.second); });
+  add(kText, events, [](const Item& item) { return View(item.second->type); });
+  add(kBytea, events, [](const Item& item) { return View(item.second->data); });
+  add(kText, events, [](const Item& item) { return View(item.second->json); });
 }
 
 std::vector<StatusOr<Row>> DecodeBatch(const Calls& calls, const Rows& rows) {

@@ -6,6 +6,7 @@
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_CALL_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_CALL_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -15,6 +16,8 @@
 #include <utility>
 #include <vector>
 
+#include "quern/runtime/internal/history_tables.h"
+#include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/outside_work.h"
 #include "quern/runtime/state_catalog.h"
 
@@ -44,13 +47,17 @@ struct Call {
                         : WithReason(absl::UnavailableError(why), Reason::kStorageUnavailable));
   }
 
-  size_t bytes() const { return data.size() + marks.size(); }
+  size_t bytes() const { return data.size() + marks.size() + history_bytes; }
 
   Operation operation = Operation::kFind;
   StateClaim claim = {};
   std::optional<uint32_t> schema_version = {};  // none: the write clears the state
   std::string data = {};
   std::string marks = {};
+  std::string json = {};
+  std::vector<StoredEvent> events = {};
+  uint64_t delete_events_to = 0;
+  size_t history_bytes = 0;
   std::function<void(StatusOr<Row>)> done = nullptr;
 
   uint64_t nonce = 0;  // below 2^63
@@ -59,6 +66,19 @@ struct Call {
   size_t batch_max = kBatchCallsMax;  // it falls while a failing batch is divided
   OutsideWork outside = {};
 };
+
+// Returns the write of a state.
+inline Call WriteOf(StateClaim claim, StateSnapshot snapshot) {
+  const size_t history_bytes = internal::HistoryBytes(snapshot);
+  return {.claim = std::move(claim),
+          .schema_version = snapshot.schema_version,
+          .data = std::move(snapshot.data),
+          .marks = internal::EncodeMarks(snapshot.marks),
+          .json = std::move(snapshot.json),
+          .events = std::move(snapshot.events),
+          .delete_events_to = std::min(snapshot.delete_events_to, internal::kEventNumberMax),
+          .history_bytes = history_bytes};
+}
 
 using Calls = std::vector<std::unique_ptr<Call>>;
 

@@ -100,6 +100,16 @@ Answer Connection::Run(const std::string& sql, std::span<const std::string> para
   return Send(sql, parameters) ? Receive(patience, NoRow) : Lost();
 }
 
+Answer Connection::RunWithTexts(const std::string& sql,
+                                std::span<const std::optional<std::string>> parameters,
+                                Patience patience) {
+  std::vector<const char*> values;
+  for (const auto& text : parameters) values.push_back(text.has_value() ? text->c_str() : nullptr);
+  const int sent = PQsendQueryParams(connection_, sql.c_str(), static_cast<int>(values.size()),
+                                     nullptr, values.data(), nullptr, nullptr, kBinary);
+  return sent != 0 ? Receive(patience, NoRow) : Lost();
+}
+
 Answer Connection::Stream(const std::string& sql, std::span<const std::string> parameters,
                           Patience patience, RowHandler handle) {
   const bool is_sent = Send(sql, parameters) && PQsetSingleRowMode(connection_) != 0;
@@ -128,6 +138,8 @@ Answer Connection::Receive(Patience patience, RowHandler handle) {
       answer.rows = std::move(rows);
     } else {
       NoteError(result, answer);
+      if (status == PGRES_COPY_IN || status == PGRES_COPY_OUT)
+        break;  // libpq would repeat it for ever
     }
   }
   if (answer.outcome == Answer::Outcome::kCommitted) return Lost();

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -69,7 +70,10 @@ class Connection {
 
   // Runs one statement, with parameters in the binary format.
   Answer Run(const std::string& sql, std::span<const std::string> parameters, Patience patience);
-  // The same, but the answer has no rows: each goes to `handle` as it arrives.
+  // The same with parameters as texts, whose types the server infers. An absent one is null.
+  Answer RunWithTexts(const std::string& sql,
+                      std::span<const std::optional<std::string>> parameters, Patience patience);
+  // As Run(), but the answer has no rows: each goes to `handle` as it arrives.
   Answer Stream(const std::string& sql, std::span<const std::string> parameters, Patience patience,
                 RowHandler handle);
   // Runs statements without parameters, in one transaction unless they say otherwise.

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <future>
+#include <optional>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -10,6 +11,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "batch.h"
+#include "histories.h"
 #include "quern/runtime/internal/start_thread.h"
 #include "quern/runtime/internal/state_row.h"
 #include "sender.h"
@@ -49,6 +51,8 @@ class PostgresStateStore::Impl {
                   .name = address.ToString(),
                   .cluster = options.cluster,
                   .apply = postgres::InSchema(postgres::kApply, address.schema),
+                  .apply_and_probe = postgres::InSchema(postgres::kApplyAndProbe, address.schema),
+                  .write_all = postgres::InSchema(postgres::kWriteAll, address.schema),
                   .logger = *options.logger} {}
   ~Impl() {
     database_.queue.Close();
@@ -88,6 +92,14 @@ class PostgresStateStore::Impl {
     Add(std::move(call), timeout);
   }
 
+  // Call it before the first write with JSON or events.
+  Status UseHistory() {
+    if (database_.history.usable.ok()) database_.has_history = true;
+    return database_.history.usable;
+  }
+
+  void AddHistories(StateCatalog& states) { histories_.emplace(database_, states); }
+  HistoryStore* histories() { return histories_.has_value() ? &*histories_ : nullptr; }
   const postgres::Database& database() const { return database_; }
   bool syncs() const { return syncs_; }
 
@@ -99,6 +111,10 @@ class PostgresStateStore::Impl {
         PrepareTables(**first, database_.address.schema, creates_tables, deadline);
     if (!server.ok()) return server.status();
     syncs_ = server->syncs;
+    const StatusOr<postgres::HistoryFacts> history =
+        PrepareHistory(**first, database_.address.schema, creates_tables, deadline);
+    if (!history.ok()) return history.status();
+    database_.history = *history;
     Status started = StartThread([this] { database_.queue.WatchDeadlines(); });
     for (int i = 0; started.ok() && i < database_.address.connections; ++i) {
       started = StartThread([this, i, connection = std::exchange(*first, nullptr)]() mutable {
@@ -114,6 +130,7 @@ class PostgresStateStore::Impl {
   }
 
   postgres::Database database_;
+  std::optional<postgres::Histories> histories_;
   bool syncs_ = true;
   std::vector<std::thread> threads_;
 };
@@ -130,7 +147,9 @@ StatusOr<std::unique_ptr<PostgresStateStore>> PostgresStateStore::Open(
 }
 
 PostgresStateStore::PostgresStateStore(std::unique_ptr<Impl> impl)
-    : impl_(std::move(impl)), process_(getpid()) {}
+    : impl_(std::move(impl)), process_(getpid()) {
+  impl_->AddHistories(*this);
+}
 
 PostgresStateStore::~PostgresStateStore() {
   if (process_ != getpid()) (void)impl_.release();
@@ -150,10 +169,10 @@ void PostgresStateStore::Claim(const GrainId& id, const Epoch& epoch, Duration t
 
 void PostgresStateStore::Save(const StateClaim& claim, StateSnapshot snapshot, Duration timeout,
                               std::function<void(StatusOr<StateClaim>)> done) {
-  Call call{.claim = claim,
-            .schema_version = snapshot.schema_version,
-            .data = std::move(snapshot.data),
-            .marks = internal::EncodeMarks(snapshot.marks)};
+  if (internal::HasHistory(snapshot)) {
+    if (Status usable = impl_->UseHistory(); !usable.ok()) return done(usable);
+  }
+  Call call = postgres::WriteOf(claim, std::move(snapshot));
   if (call.bytes() <= kPostgresStateBytesMax)
     return impl_->Write(std::move(call), timeout, std::move(done));
   done(absl::InvalidArgumentError(absl::StrCat("save ", claim.id.ToString(), ": its state has ",
@@ -163,7 +182,8 @@ void PostgresStateStore::Save(const StateClaim& claim, StateSnapshot snapshot, D
 
 void PostgresStateStore::Clear(const StateClaim& claim, Duration timeout,
                                std::function<void(StatusOr<StateClaim>)> done) {
-  impl_->Write({.claim = claim}, timeout, std::move(done));
+  impl_->Write({.claim = claim, .delete_events_to = internal::kEventNumberMax}, timeout,
+               std::move(done));
 }
 
 void PostgresStateStore::BeginRun(Duration timeout, std::function<void(StatusOr<uint64_t>)> done) {
@@ -227,6 +247,7 @@ Status PostgresStateStore::OnRestored(Duration timeout) {
 }
 
 uint64_t PostgresStateStore::refused_writes() const { return impl_->database().refused_writes; }
+HistoryStore* PostgresStateStore::history() { return impl_->histories(); }
 bool PostgresStateStore::syncs() const { return impl_->syncs(); }
 const std::string& PostgresStateStore::name() const { return impl_->database().name; }
 

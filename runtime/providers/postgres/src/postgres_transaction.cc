@@ -6,6 +6,8 @@
 #include <vector>
 
 #include "batch.h"
+#include "history_schema.h"
+#include "history_sql.h"
 #include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/random.h"
 #include "tables.h"
@@ -18,8 +20,10 @@ namespace {
 class StateTransaction {
  public:
   StateTransaction(Connection& connection, const Address& address, std::string cluster,
-                   Duration timeout)
+                   Status has_history, Duration timeout)
       : connection_(connection),
+        address_(address),
+        has_history_(std::move(has_history)),
         name_(address.ToString()),
         apply_(InSchema(kApply, address.schema)),
         cluster_(std::move(cluster)),
@@ -28,12 +32,10 @@ class StateTransaction {
   Status Begin() { return ErrorOf(RunScript("BEGIN")); }
 
   Status Add(const StoredState& state) {
-    auto write = std::make_unique<Call>(Call{.claim = {state.id, {}}});
-    if (state.exists) {
-      write->schema_version = state.snapshot.schema_version;
-      write->data = state.snapshot.data;
-      write->marks = internal::EncodeMarks(state.snapshot.marks);
-    }
+    if (internal::IsHistoryPart(state)) return AddPart(state);
+    if (!state.snapshot.json.empty() && !has_history_.ok()) return has_history_;
+    auto write = std::make_unique<Call>(state.exists ? WriteOf({state.id, {}}, state.snapshot)
+                                                     : Call{.claim = {state.id, {}}});
     bytes_ += write->bytes();
     writes_.push_back(std::move(write));
     return writes_.size() < kBatchCallsMax && bytes_ < kBatchBytesMax ? absl::OkStatus() : Flush();
@@ -47,6 +49,16 @@ class StateTransaction {
   }
 
  private:
+  Status AddPart(const StoredState& record) {
+    StatusOr<internal::HistoryPart> part = internal::PartOfRecord(record);
+    if (!part.ok()) return part.status();
+    if (!has_history_.ok()) return part->kind.empty() ? absl::OkStatus() : has_history_;
+    bytes_ += record.snapshot.data.size();
+    parts_.push_back(*std::move(part));
+    return parts_.size() < kBatchCallsMax && bytes_ < kBatchBytesMax ? absl::OkStatus() : Flush();
+  }
+
+  // The writes touch no events, so they may overtake the parts.
   Status Flush() {
     bytes_ = 0;
     while (!writes_.empty()) {
@@ -56,7 +68,8 @@ class StateTransaction {
       }
       writes_ = std::move(later);
     }
-    return absl::OkStatus();
+    Session session(connection_, address_, timeout_);
+    return ImportParts(session, cluster_, std::exchange(parts_, {}));
   }
 
   // Runs one step for all writes, and notes the epochs and revisions for the next step.
@@ -69,8 +82,12 @@ class StateTransaction {
       calls.back()->nonce = SystemRandom().Next() >> 1;
     }
     const Time deadline = TimeAfter(SystemClock().Now(), timeout_);
-    const Answer answer = connection_.Run(apply_, EncodeBatch(cluster_, calls),
-                                          [&] { return deadline - SystemClock().Now(); });
+    const bool writes_json = step == Operation::kWrite && has_history_.ok();
+    std::vector<std::string> arguments = EncodeBatch(cluster_, calls);
+    if (writes_json) AppendHistories(calls, arguments);
+    const Answer answer =
+        connection_.Run(writes_json ? InSchema(kWriteAll, address_.schema) : apply_, arguments,
+                        [&] { return deadline - SystemClock().Now(); });
     if (Status failed = ErrorOf(answer); !failed.ok()) return failed;
     const std::vector<StatusOr<Row>> rows = DecodeBatch(calls, answer.rows);
     for (size_t i = 0; i < rows.size(); ++i) {
@@ -94,11 +111,14 @@ class StateTransaction {
   }
 
   Connection& connection_;
+  const Address& address_;
+  const Status has_history_;
   const std::string name_;
   const std::string apply_;
   const std::string cluster_;
   const Duration timeout_;
   Calls writes_;
+  std::vector<internal::HistoryPart> parts_;
   size_t bytes_ = 0;
 };
 
@@ -113,7 +133,12 @@ Status WritePostgresStates(const PostgresStateStoreOptions& options, Duration ti
   if (!address.ok()) return address.status();
   const auto connection = postgres::Connection::Open(*address);
   if (!connection.ok()) return connection.status();
-  postgres::StateTransaction transaction(**connection, *address, options.cluster, timeout);
+  const StatusOr<postgres::HistoryFacts> history = PrepareHistory(
+      **connection, address->schema, /*creates=*/false, TimeAfter(SystemClock().Now(), timeout));
+  if (!history.ok()) return history.status();
+  if (history->exist && !history->usable.ok()) return history->usable;
+  postgres::StateTransaction transaction(**connection, *address, options.cluster, history->usable,
+                                         timeout);
   Status status = transaction.Begin();
   if (status.ok())
     status = source([&](const StoredState& state) { return transaction.Add(state); });

@@ -70,8 +70,7 @@ void Sender::Send(Calls calls) {
     }
     return next == kNever ? Duration::zero() : std::min(next, end) - now;
   };
-  const Answer answer =
-      connection_->Run(database_.apply, EncodeBatch(database_.cluster, calls), patience);
+  const Answer answer = Apply(calls, patience);
   if (answer.outcome == Answer::Outcome::kCommitted) return OnCommitted(calls, answer.rows);
   if (answer.outcome == Answer::Outcome::kRolledBack && !IsReadOnly(answer)) {
     return OnRolledBack(std::move(calls), answer);
@@ -80,6 +79,23 @@ void Sender::Send(Calls calls) {
   if (losses_before_ == database_.losses) ++database_.losses;
   for (const auto& call : calls) call->may_have_run |= answer.outcome == Answer::Outcome::kUnknown;
   Retry(std::move(calls), answer.error);
+}
+
+// A write follows a claim of this process, which shows whether another one has left JSON to remove.
+Answer Sender::Apply(const Calls& calls, Connection::Patience patience) {
+  std::vector<std::string> arguments = EncodeBatch(database_.cluster, calls);
+  const Operation operation = calls.front()->operation;
+  if (operation == Operation::kWrite && database_.has_history) {
+    AppendHistories(calls, arguments);
+    return connection_->Run(database_.write_all, arguments, patience);
+  }
+  if (operation != Operation::kClaim || database_.has_history || !database_.history.usable.ok()) {
+    return connection_->Run(database_.apply, arguments, patience);
+  }
+  Answer answer = connection_->Run(database_.apply_and_probe, arguments, patience);
+  if (answer.rows.size() > 0 && answer.rows.Number(0, kProbeColumn) != 0)
+    database_.has_history = true;
+  return answer;
 }
 
 void Sender::OnCommitted(const Calls& calls, const Rows& rows) {

@@ -13,6 +13,7 @@
 
 #include "call_queue.h"
 #include "connection.h"
+#include "history_schema.h"
 #include "quern/runtime/logger.h"
 #include "quern/support/backoff.h"
 
@@ -23,8 +24,13 @@ struct Database {
   const Address address;
   const std::string name;
   const std::string cluster;
-  const std::string apply;  // the statement
+  const std::string apply;  // the statements of batch.h
+  const std::string apply_and_probe;
+  const std::string write_all;
   Logger& logger;
+  HistoryFacts history = {};  // set before the senders start
+  // Until the cluster is known to have JSON or events, writes need not look at their tables.
+  std::atomic<bool> has_history = false;
   CallQueue queue = {};
   std::atomic<uint64_t> refused_writes = 0;
   // The number of connections that were lost. Older ones probably lead to the same silent server.
@@ -43,6 +49,7 @@ class Sender {
  private:
   bool Connect();
   void Send(Calls calls);
+  Answer Apply(const Calls& calls, Connection::Patience patience);
   void OnCommitted(const Calls& calls, const Rows& rows);
   void OnRolledBack(Calls calls, const Answer& answer);
   // Queues the calls again, and pauses.

@@ -122,6 +122,10 @@ void SqliteStatement::Bind(int index, int64_t number) {
   bind_error_ |= sqlite3_bind_int64(statement_.get(), index, number);
 }
 
+void SqliteStatement::Bind(int index, double number) {
+  bind_error_ |= sqlite3_bind_double(statement_.get(), index, number);
+}
+
 StatusOr<bool> SqliteStatement::Step() {
   const int code = bind_error_ == SQLITE_OK ? sqlite3_step(statement_.get()) : bind_error_;
   if (code == SQLITE_ROW) return true;
@@ -171,6 +175,34 @@ StatusOr<SqliteStatement> SqliteDatabase::Prepare(std::string_view sql) {
 Status SqliteDatabase::Execute(const std::string& sql) {
   const int code = sqlite3_exec(connection_.get(), sql.c_str(), nullptr, nullptr, nullptr);
   return code == SQLITE_OK ? absl::OkStatus() : Explain(connection_.get(), path_);
+}
+
+// SQLite numbers named parameters by their first occurrence (https://www.sqlite.org/lang_expr.html#varparam).
+Status SqliteDatabase::RunOfProgram(const SqlStatement& statement) {
+  sqlite3_stmt* prepared = nullptr;
+  const char* rest = nullptr;
+  if (sqlite3_prepare_v2(connection_.get(), statement.text.c_str(), -1, &prepared, &rest) !=
+      SQLITE_OK) {
+    return Explain(connection_.get(), path_);
+  }
+  SqliteStatement run(prepared, &path_);
+  const std::string_view tail(rest);
+  bool fits = prepared != nullptr && tail.find_first_not_of(" \t\r\n") == tail.npos &&
+              std::cmp_equal(sqlite3_bind_parameter_count(prepared), statement.values.size());
+  for (size_t i = 0; fits && i < statement.values.size(); ++i) {
+    const std::string name = std::to_string(i + 1).insert(0, 1, '$');
+    const int index = sqlite3_bind_parameter_index(prepared, name.c_str());
+    fits = index != 0;
+    if (fits) std::visit([&](const auto& value) { run.Bind(index, value); }, statement.values[i]);
+  }
+  if (!fits) {
+    return absl::InvalidArgumentError("write one statement, with $1, $2 and so on for its " +
+                                      std::to_string(statement.values.size()) +
+                                      " values: " + statement.text);
+  }
+  StatusOr<bool> more = run.Step();
+  while (more.value_or(false)) more = run.Step();
+  return more.status();
 }
 
 bool SqliteDatabase::HasMoved() const {

@@ -21,6 +21,7 @@
 #include <utility>
 
 #include "log_guard.h"
+#include "quern/runtime/sql.h"
 #include "quern/runtime/status.h"
 
 namespace quern::internal {
@@ -74,6 +75,8 @@ class SqliteStatement {
   void Bind(int index, std::string_view text);
   void Bind(int index, Blob blob);
   void Bind(int index, int64_t number);
+  void Bind(int index, double number);
+  void Bind(int /*index*/, std::monostate /*null*/) {}
 
   std::unique_ptr<sqlite3_stmt, Finalize> statement_;
   const std::string* path_;  // the path of the database, for error messages
@@ -95,6 +98,8 @@ class SqliteDatabase {
   StatusOr<SqliteStatement> Prepare(std::string_view sql);
   // Runs one or more statements without arguments.
   Status Execute(const std::string& sql);
+  // Runs one statement of a projection, whose parameters are named $1, $2 and so on.
+  Status RunOfProgram(const SqlStatement& statement);
   // Return the first column of the first row.
   StatusOr<int64_t> ReadNumber(std::string_view sql);
   StatusOr<std::string> ReadText(std::string_view sql);

@@ -11,14 +11,7 @@ namespace quern::internal {
 Status ReadSqliteStates(const std::string& path, const StateCatalog::Visitor& visit) {
   const StatusOr<std::unique_ptr<StateTable>> table = StateTable::OpenSnapshot(path);
   if (!table.ok()) return table.status();
-  for (GrainId after;;) {
-    const StatusOr<std::vector<StoredState>> page = (*table)->Page(after);
-    if (!page.ok() || page->empty()) return page.status();
-    for (const StoredState& state : *page) {
-      if (Status visited = visit(state); !visited.ok()) return visited;
-    }
-    after = page->back().id;
-  }
+  return (*table)->ExportAll("", visit);
 }
 
 Status ReplaceSqliteStates(const std::string& path,
@@ -31,6 +24,10 @@ Status ReplaceSqliteStates(const std::string& path,
   if (status.ok()) status = table.DeleteAll();
   if (status.ok()) {
     status = source([&table](const StoredState& state) {
+      if (IsHistoryPart(state)) {
+        const StatusOr<HistoryPart> part = PartOfRecord(state);
+        return part.ok() ? table.history().Import(*part) : part.status();
+      }
       const StatusOr<ClaimedState> claimed = table.Claim(state.id, {});
       return claimed.ok() ? table.Save(claimed->claim, state.snapshot).status() : claimed.status();
     });

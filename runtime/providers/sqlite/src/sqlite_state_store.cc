@@ -72,6 +72,11 @@ Status CheckNotMountedAlone(const std::string& path) {
       "it into that folder before you remove the container");
 }
 
+// The result of a durable call on histories.
+struct Changed {
+  bool has_changed = false;
+};
+
 // A queued call of the store.
 class Call {
  public:
@@ -112,7 +117,8 @@ class CallFor : public Call {
     done_(std::move(result_));
   }
   bool durable() const override {
-    return std::is_same_v<T, StateClaim> || std::is_same_v<T, uint64_t>;
+    return std::is_same_v<T, StateClaim> || std::is_same_v<T, uint64_t> ||
+           std::is_same_v<T, Changed>;
   }
 
  private:
@@ -130,6 +136,7 @@ class SqliteStateStore::Writer {
   Writer(std::unique_ptr<StateTable> table, FileLock lock, const Clock& clock)
       : lock_(std::move(lock)),
         table_(std::move(table)),
+        path_(table_->path()),
         clock_(clock),
         value_bytes_max_(table_->value_bytes_max()) {}
 
@@ -155,6 +162,20 @@ class SqliteStateStore::Writer {
     queue_.push_back(std::move(call));
   }
 
+  // The same for a caller that blocks.
+  template <typename T>
+  StatusOr<T> Await(Duration timeout, typename CallFor<T>::Work work) {
+    StatusOr<T> result;
+    absl::Notification answered;
+    Add<T>(timeout, std::move(work), [&](StatusOr<T> answer) {
+      result = std::move(answer);
+      answered.Notify();
+    });
+    answered.WaitForNotification();
+    return result;
+  }
+
+  const std::string& path() const { return path_; }
   size_t value_bytes_max() const { return value_bytes_max_; }
   uint64_t refused() const { return refused_; }
 
@@ -221,6 +242,7 @@ class SqliteStateStore::Writer {
 
   const FileLock lock_;                // released after the table is closed
   std::unique_ptr<StateTable> table_;  // used only by thread_
+  const std::string path_;
   const Clock& clock_;
   const size_t value_bytes_max_;
   std::atomic<uint64_t> refused_{0};
@@ -228,6 +250,77 @@ class SqliteStateStore::Writer {
   Calls queue_ ABSL_GUARDED_BY(mutex_);
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
   std::thread thread_;
+};
+
+// Passes the calls on events, offsets and JSON to the writer's thread.
+class SqliteStateStore::Histories final : public internal::HistoryTables,
+                                          public internal::HistoryArchive {
+ public:
+  explicit Histories(SqliteStateStore& store) : store_(store), writer_(*store.writer_) {}
+
+  void ReadEvents(const StateClaim& claim, EventRange range, Duration timeout,
+                  std::function<void(StatusOr<std::vector<StoredEvent>>)> done) override {
+    writer_.Add<std::vector<StoredEvent>>(
+        timeout,
+        [id = claim.id, range](StateTable& table) { return table.history().ReadEvents(id, range); },
+        std::move(done));
+  }
+
+  bool runs_sql() const override { return true; }
+
+  void ReadFeed(internal::ProjectionId id, size_t count_max, Duration timeout,
+                std::function<void(StatusOr<internal::FeedPage>)> done) override {
+    writer_.Add<internal::FeedPage>(
+        timeout,
+        [id = std::move(id), count_max](StateTable& table) {
+          return table.history().ReadFeed(id, count_max);
+        },
+        std::move(done));
+  }
+
+  void MoveOffset(internal::OffsetChange change, Duration timeout,
+                  std::function<void(StatusOr<bool>)> done) override {
+    writer_.Add<Changed>(
+        timeout,
+        [change = std::move(change)](StateTable& table) {
+          const StatusOr<bool> moved = table.history().MoveOffset(change);
+          return moved.ok() ? StatusOr<Changed>(Changed{*moved}) : moved.status();
+        },
+        [done = std::move(done)](const StatusOr<Changed>& changed) {
+          changed.ok() ? done(changed->has_changed) : done(changed.status());
+        });
+  }
+
+  void FindStates(internal::JsonQuery query, Duration timeout,
+                  std::function<void(StatusOr<internal::JsonRows>)> done) override {
+    writer_.Add<internal::JsonRows>(
+        timeout, [query = std::move(query)](StateTable& table) { return table.FindStates(query); },
+        std::move(done));
+  }
+
+  // A second connection shows one moment, while saves continue.
+  Status ExportAll(std::string_view kind, Duration timeout, const Visitor& visit) override {
+    const StatusOr<bool> has_history =
+        writer_.Await<bool>(timeout, [](StateTable& table) { return table.history().Exist(); });
+    if (!has_history.ok()) return has_history.status();
+    if (!*has_history) return store_.ForEach(kind, timeout, visit);
+    const auto snapshot = StateTable::OpenSnapshot(writer_.path());
+    return snapshot.ok() ? (*snapshot)->ExportAll(kind, visit) : snapshot.status();
+  }
+
+  Status ImportParts(const std::vector<internal::HistoryPart>& parts, Duration timeout) override {
+    const auto import = [&parts](StateTable& table) -> StatusOr<Changed> {
+      for (const internal::HistoryPart& part : parts) {
+        if (Status written = table.history().Import(part); !written.ok()) return written;
+      }
+      return Changed{true};
+    };
+    return writer_.Await<Changed>(timeout, import).status();
+  }
+
+ private:
+  SqliteStateStore& store_;
+  Writer& writer_;
 };
 
 StatusOr<std::unique_ptr<SqliteStateStore>> SqliteStateStore::Open(
@@ -255,7 +348,9 @@ StatusOr<std::unique_ptr<SqliteStateStore>> SqliteStateStore::Open(
 }
 
 SqliteStateStore::SqliteStateStore(std::unique_ptr<Writer> writer)
-    : writer_(std::move(writer)), process_(getpid()) {}
+    : writer_(std::move(writer)),
+      histories_(std::make_unique<Histories>(*this)),
+      process_(getpid()) {}
 
 SqliteStateStore::~SqliteStateStore() {
   if (process_ != getpid()) (void)writer_.release();
@@ -311,15 +406,8 @@ void SqliteStateStore::Find(const GrainId& id, Duration timeout,
 // Reads in pages, so that saves get their turn in between.
 Status SqliteStateStore::ForEach(std::string_view kind, Duration timeout, const Visitor& visit) {
   for (GrainId after(kind, "");;) {
-    StatusOr<std::vector<StoredState>> page;
-    absl::Notification read;
-    writer_->Add<std::vector<StoredState>>(
-        timeout, [&after](StateTable& table) { return table.Page(after); },
-        [&](StatusOr<std::vector<StoredState>> found) {
-          page = std::move(found);
-          read.Notify();
-        });
-    read.WaitForNotification();
+    const auto page = writer_->Await<std::vector<StoredState>>(
+        timeout, [&after](StateTable& table) { return table.Page(after); });
     if (!page.ok() || page->empty()) return page.status();
     for (const StoredState& state : *page) {
       if (!kind.empty() && state.id.kind != kind) return absl::OkStatus();
@@ -328,6 +416,8 @@ Status SqliteStateStore::ForEach(std::string_view kind, Duration timeout, const 
     after = page->back().id;
   }
 }
+
+HistoryStore* SqliteStateStore::history() { return histories_.get(); }
 
 uint64_t SqliteStateStore::refused_writes() const { return writer_->refused(); }
 

@@ -224,6 +224,7 @@ Status StateTable::Commit() {
 }
 
 void StateTable::Rollback() {
+  history_.OnRollback();
   if (database_->in_transaction()) database_->Execute("ROLLBACK").IgnoreError();
 }
 
@@ -263,6 +264,38 @@ StatusOr<std::vector<StoredState>> StateTable::Page(const GrainId& after) {
   return page;
 }
 
+StatusOr<JsonRows> StateTable::FindStates(const JsonQuery& query) {
+  JsonScan scan(query);
+  if (Status scanned = history_.Scan(query, scan); !scanned.ok()) return scanned;
+  return scan.Finish(kHistoryPageBytes, [&](const std::string& key) -> StatusOr<StateSnapshot> {
+    StatusOr<StoredState> state = Find({query.kind, key});
+    if (!state.ok()) return state.status();
+    return std::move(state->snapshot);
+  });
+}
+
+Status StateTable::ExportAll(std::string_view kind, const StateCatalog::Visitor& visit) {
+  if (Status feeds = history_.ExportFeeds(kind, visit); !feeds.ok()) return feeds;
+  for (GrainId after(kind, "");;) {
+    StatusOr<std::vector<StoredState>> page = Page(after);
+    if (!page.ok()) return page.status();
+    std::erase_if(*page, [kind](const auto& s) { return !kind.empty() && s.id.kind != kind; });
+    if (page->empty()) return history_.ExportOffsetsAndEvents(kind, visit);
+    for (StoredState& state : *page) {
+      StatusOr<std::string> json = history_.JsonOf(state.id);
+      if (!json.ok()) return json.status();
+      state.snapshot.json = *std::move(json);
+      if (Status visited = visit(state); !visited.ok()) return visited;
+    }
+    after = page->back().id;
+  }
+}
+
+Status StateTable::DeleteAll() {
+  const Status deleted = database_->Execute("DELETE FROM grain_state");
+  return deleted.ok() ? history_.Import({}) : deleted;
+}
+
 StatusOr<ClaimedState> StateTable::Claim(const GrainId& id, const Epoch& epoch) {
   const StatusOr<bool> found = find_->Start(id.kind, id.key);
   if (!found.ok()) return found.status();
@@ -289,7 +322,7 @@ size_t StateTable::RowBytes(const GrainId& id, const StateSnapshot& snapshot) {
   size_t bytes = kRowOverheadBytes + id.kind.size() + id.key.size() + snapshot.data.size();
   for (const auto& [source, sequence] : snapshot.marks)
     bytes += 2 * sizeof sequence + source.size();
-  return bytes;
+  return bytes + HistoryBytes(snapshot);
 }
 
 StatusOr<StateClaim> StateTable::Save(const StateClaim& claim, const StateSnapshot& snapshot) {
@@ -298,13 +331,17 @@ StatusOr<StateClaim> StateTable::Save(const StateClaim& claim, const StateSnapsh
       save_->Run(int64_t{snapshot.schema_version}, Blob{snapshot.data}, Blob{marks}, claim.id.kind,
                  claim.id.key, Signed(claim.revision));
   if (!written.ok()) return written;
-  return Wrote("save", claim);
+  StatusOr<StateClaim> next = Wrote("save", claim);
+  const Status added = next.ok() ? history_.OnSaved(claim.id, snapshot) : absl::OkStatus();
+  return added.ok() ? next : added;
 }
 
 StatusOr<StateClaim> StateTable::Clear(const StateClaim& claim) {
   const Status written = clear_->Run(claim.id.kind, claim.id.key, Signed(claim.revision));
   if (!written.ok()) return written;
-  return Wrote("clear", claim);
+  StatusOr<StateClaim> next = Wrote("clear", claim);
+  const Status deleted = next.ok() ? history_.OnCleared(claim.id) : absl::OkStatus();
+  return deleted.ok() ? next : deleted;
 }
 
 StatusOr<bool> StateTable::Retire(const StateClaim& claim) {

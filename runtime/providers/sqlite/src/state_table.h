@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "history_rows.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/state_catalog.h"
 #include "quern/runtime/status.h"
@@ -52,13 +53,19 @@ class StateTable {
   StatusOr<StateClaim> Save(const StateClaim& claim, const StateSnapshot& snapshot);
   StatusOr<StateClaim> Clear(const StateClaim& claim);
   StatusOr<bool> Retire(const StateClaim& claim);  // returns true if it has deleted the row
-  Status DeleteAll() { return database_->Execute("DELETE FROM grain_state"); }
+  Status DeleteAll();
   StatusOr<uint64_t> NextRun();
   StatusOr<StoredState> Find(const GrainId& id);
   // Returns some of the states that exist and whose id follows `after`, in order; none at the end.
   StatusOr<std::vector<StoredState>> Page(const GrainId& after);
+  StatusOr<JsonRows> FindStates(const JsonQuery& query);
+  // As HistoryArchive::ExportAll(), for a snapshot.
+  Status ExportAll(std::string_view kind, const StateCatalog::Visitor& visit);
 
-  // Returns an upper bound of the size of a row, to which value_bytes_max() applies.
+  HistoryRows& history() { return history_; }
+  const std::string& path() const { return database_->path(); }
+
+  // Returns an upper bound of the size of a row with its JSON and events, to which value_bytes_max() applies.
   static size_t RowBytes(const GrainId& id, const StateSnapshot& snapshot);
   size_t value_bytes_max() const { return database_->value_bytes_max(); }
 
@@ -73,6 +80,7 @@ class StateTable {
   StatusOr<StateClaim> Wrote(const char* operation, const StateClaim& claim);
 
   const std::unique_ptr<SqliteDatabase> database_;
+  HistoryRows history_{*database_};
   uint64_t opening_ = 0;
   uint64_t retired_revision_ = 0;  // the highest of this opening; new rows begin above it
   bool write_ahead_ = false;

@@ -14,6 +14,7 @@
 
 namespace quern::internal {
 
+class Cell;
 class NewEvents;
 
 class EventLog {
@@ -31,6 +32,7 @@ class EventLog {
   uint64_t deleted() const;
   // Returns true if events were appended since the last save.
   bool has_unsaved() const;
+  bool keeps_json() const;
 
   // Calls `visit` for the saved events of the range, in order, and returns the first error. Suspends.
   //   DATA_LOSS  The store lacks one of them.
@@ -45,6 +47,10 @@ class EventLog {
 
   GrainBase& grain_;
 };
+
+// Returns the store of a kind, or null if it is not hosted. `any_grain` is the cell of a Ref from
+// System::Grain(). Thread-safe.
+StateStore* HostedStoreOf(const Cell& any_grain, std::string_view kind);
 
 // Returns FAILED_PRECONDITION for an event whose type the program does not list.
 Status UnknownEvent(const StoredEvent& event);

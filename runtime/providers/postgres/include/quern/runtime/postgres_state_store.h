@@ -33,7 +33,7 @@
 
 namespace quern {
 
-// The largest state in PostgreSQL, with its marks.
+// The largest state in PostgreSQL, with its marks, its JSON and the events of one save.
 inline constexpr size_t kPostgresStateBytesMax = 64 * 1024 * 1024;
 inline constexpr int kPostgresConnectionsMax = 64;
 
@@ -78,6 +78,8 @@ class PostgresStateStore : public StateStore, public StateCatalog, public intern
   void BeginRun(Duration timeout, std::function<void(StatusOr<uint64_t>)> done) override;
   void Retire(const StateClaim& claim) override;
   uint64_t refused_writes() const override;
+  // Replays, projections and queries each open one more connection, with a thread, at their first use.
+  HistoryStore* history() override;
 
   StateStore& store() override { return *this; }
   void Find(const GrainId& id, Duration timeout,

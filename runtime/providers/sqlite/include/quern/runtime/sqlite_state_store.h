@@ -81,8 +81,8 @@ class SqliteStateStore : public StateStore, public StateCatalog {
   void Claim(const GrainId& id, const Epoch& epoch, Duration timeout,
              std::function<void(StatusOr<ClaimedState>)> done) override;
   // Also answers with this code:
-  //   INVALID_ARGUMENT  the state with its id and marks is larger than SQLite accepts, normally a
-  //                     billion bytes; answered before Save() returns
+  //   INVALID_ARGUMENT  the state with its id, marks, JSON and events is larger than SQLite accepts,
+  //                     normally a billion bytes; answered before Save() returns
   void Save(const StateClaim& claim, StateSnapshot snapshot, Duration timeout,
             std::function<void(StatusOr<StateClaim>)> done) override;
   void Clear(const StateClaim& claim, Duration timeout,
@@ -92,6 +92,7 @@ class SqliteStateStore : public StateStore, public StateCatalog {
 
   uint64_t refused_writes() const override;
   bool seen_by_other_processes() const override { return false; }
+  HistoryStore* history() override;
 
   StateStore& store() override { return *this; }
   void Find(const GrainId& id, Duration timeout,
@@ -100,10 +101,12 @@ class SqliteStateStore : public StateStore, public StateCatalog {
 
  private:
   class Writer;
+  class Histories;
 
   explicit SqliteStateStore(std::unique_ptr<Writer> writer);
 
   std::unique_ptr<Writer> writer_;
+  const std::unique_ptr<Histories> histories_;
   const int process_;  // the process that opened the file
 };
 

@@ -12,6 +12,7 @@ namespace quern::internal {
 
 // Saves each state that `source` passes to its visitor, and clears those that do not exist, in that order;
 // or changes nothing. Each record keeps its epoch, and its owner is fenced. The tables must exist.
+// It also imports the parts of histories (history_archive.h).
 // `timeout` is that of each statement. Blocks the thread. Fails as `source` does, or with:
 //   UNAVAILABLE          The connection has failed before the commit.
 //   FAILED_PRECONDITION  The server has refused a statement.

@@ -13,11 +13,12 @@
 
 namespace quern::internal {
 
-// Calls `visit` for the states of one moment. Another process may use the file meanwhile.
+// Calls `visit` for the states of one moment, with their histories (history_archive.h). Another process
+// may use the file meanwhile.
 //   NOT_FOUND  The file is empty.
 Status ReadSqliteStates(const std::string& path, const StateCatalog::Visitor& visit);
 
-// Leaves exactly the states that `source` passes to its visitor, or changes none. For the lock, the caller
+// Leaves exactly the records that `source` passes to its visitor, or changes none. For the lock, the caller
 // keeps a SqliteStateStore open on the file, and makes no further call to that.
 Status ReplaceSqliteStates(const std::string& path,
                            const std::function<Status(const StateCatalog::Visitor&)>& source);

@@ -1,0 +1,81 @@
+#include "histories.h"
+
+#include <utility>
+
+#include "history_sql.h"
+
+namespace quern::postgres {
+
+void Histories::ReadEvents(const StateClaim& claim, EventRange range, Duration timeout,
+                           std::function<void(StatusOr<std::vector<StoredEvent>>)> done) {
+  replays_.Add(
+      timeout,
+      [this, id = claim.id, range](Session& session) {
+        return postgres::ReadEvents(session, database_.cluster, id, range);
+      },
+      std::move(done));
+}
+
+std::vector<internal::HistoryTables*> Histories::Tables() {
+  if (!KeepsHistory().ok()) return {};
+  return {this};
+}
+
+void Histories::ReadFeed(internal::ProjectionId id, size_t count_max, Duration timeout,
+                         std::function<void(StatusOr<internal::FeedPage>)> done) {
+  projections_.Add(
+      timeout,
+      [this, id = std::move(id), count_max](Session& session) {
+        return postgres::ReadFeed(session, database_.cluster, id, count_max);
+      },
+      std::move(done));
+}
+
+void Histories::MoveOffset(internal::OffsetChange change, Duration timeout,
+                           std::function<void(StatusOr<bool>)> done) {
+  projections_.Add(
+      timeout,
+      [this, change = std::move(change)](Session& session) {
+        return postgres::MoveOffset(session, database_.cluster, change);
+      },
+      std::move(done));
+}
+
+void Histories::FindStates(internal::JsonQuery query, Duration timeout,
+                           std::function<void(StatusOr<internal::JsonRows>)> done) {
+  queries_.Add(
+      timeout,
+      [this, query = std::move(query)](Session& session) {
+        return postgres::FindStates(session, database_.cluster, query);
+      },
+      std::move(done));
+}
+
+Status Histories::Alone(Duration timeout, const std::function<Status(Session&)>& work) const {
+  const StatusOr<std::unique_ptr<Connection>> connection = Connection::Open(database_.address);
+  if (!connection.ok()) {
+    return absl::UnavailableError(database_.name + ": " +
+                                  std::string(connection.status().message()));
+  }
+  Session session(**connection, database_.address, timeout);
+  return work(session);
+}
+
+Status Histories::ExportAll(std::string_view kind, Duration timeout,
+                            const StateCatalog::Visitor& visit) {
+  if (!database_.history.exist) return states_.ForEach(kind, timeout, visit);
+  if (Status usable = KeepsHistory(); !usable.ok()) return usable;
+  return Alone(timeout, [&](Session& session) {
+    return postgres::ExportAll(session, database_.cluster, kind, visit);
+  });
+}
+
+Status Histories::ImportParts(const std::vector<internal::HistoryPart>& parts, Duration timeout) {
+  return Alone(timeout, [&](Session& session) {
+    const Status begun = session.Begin();
+    return session.End(begun.ok() ? postgres::ImportParts(session, database_.cluster, parts)
+                                  : begun);
+  });
+}
+
+}  // namespace quern::postgres

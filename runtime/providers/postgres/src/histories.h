@@ -1,0 +1,54 @@
+// The events, offsets and JSON of a PostgresStateStore. Replays, projections and queries each have a Lane, so
+// that none waits for the others, and no save waits for them. Thread-safe.
+
+#ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_HISTORIES_H_
+#define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_HISTORIES_H_
+
+#include <functional>
+#include <string_view>
+#include <vector>
+
+#include "quern/runtime/internal/history_archive.h"
+#include "sender.h"
+#include "session.h"
+
+namespace quern::postgres {
+
+class Histories final : public internal::HistoryTables, public internal::HistoryArchive {
+ public:
+  // Both must outlive this object.
+  Histories(const Database& database, StateCatalog& states)
+      : database_(database), states_(states) {}
+
+  Status Admits(const GrainPlacement& /*placement*/) const override { return KeepsHistory(); }
+  void ReadEvents(const StateClaim& claim, EventRange range, Duration timeout,
+                  std::function<void(StatusOr<std::vector<StoredEvent>>)> done) override;
+
+  std::vector<HistoryTables*> Tables() override;
+  bool runs_sql() const override { return true; }
+  void ReadFeed(internal::ProjectionId id, size_t count_max, Duration timeout,
+                std::function<void(StatusOr<internal::FeedPage>)> done) override;
+  void MoveOffset(internal::OffsetChange change, Duration timeout,
+                  std::function<void(StatusOr<bool>)> done) override;
+  void FindStates(internal::JsonQuery query, Duration timeout,
+                  std::function<void(StatusOr<internal::JsonRows>)> done) override;
+
+  Status KeepsHistory() const override { return database_.history.usable; }
+  Status ExportAll(std::string_view kind, Duration timeout,
+                   const StateCatalog::Visitor& visit) override;
+  Status ImportParts(const std::vector<internal::HistoryPart>& parts, Duration timeout) override;
+
+ private:
+  // Runs `work` on this thread, with a new connection.
+  Status Alone(Duration timeout, const std::function<Status(Session&)>& work) const;
+
+  const Database& database_;
+  StateCatalog& states_;
+  Lane replays_{database_.address};
+  Lane projections_{database_.address};
+  Lane queries_{database_.address};
+};
+
+}  // namespace quern::postgres
+
+#endif  // QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_HISTORIES_H_

@@ -1,0 +1,271 @@
+#include "history_sql.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "array.h"
+#include "batch.h"
+
+namespace quern::postgres {
+namespace {
+
+using internal::ArchivedEvent;
+using internal::FeedEvent;
+using internal::ProjectionOffset;
+
+constexpr char kReadEvents[] = R"(
+SELECT position, key, number, time_ns, type, data FROM (
+  SELECT *, sum(octet_length(data)) OVER (ORDER BY number) - octet_length(data) AS earlier
+  FROM (SELECT position, key, number, time_ns, type, data FROM {schema}.grain_event
+        WHERE cluster = $1 AND kind = $2 AND key = $3 AND number BETWEEN $4 AND $5 AND NOT deleted
+        ORDER BY number LIMIT $6) e) e
+WHERE earlier < $7::bigint ORDER BY number)";
+
+constexpr char kNumberEvents[] = R"(
+SELECT {schema}.number_events($1::text, $2::text) FROM (
+  SELECT FROM {schema}.grain_event WHERE cluster = $1::text AND kind = $2::text AND position IS NULL
+  ORDER BY position, id LIMIT 1) e)";
+
+// It has at least one row.
+constexpr char kReadFeed[] = R"(
+SELECT e.position, e.key, e.number, e.time_ns, e.type, e.data,
+  o.revision, o.position, o.stream, o.paused, o.restored,
+  (SELECT last FROM {schema}.event_feed WHERE cluster = $1 AND kind = $2),
+  (SELECT count(*) FROM {schema}.grain_event WHERE cluster = $1 AND kind = $2 AND position IS NULL)
+FROM (SELECT) AS one
+LEFT JOIN {schema}.projection_offset o ON o.cluster = $1 AND o.kind = $2 AND o.name = $3
+LEFT JOIN LATERAL (
+  SELECT *, sum(octet_length(data)) OVER (ORDER BY position) - octet_length(data) AS earlier
+  FROM (SELECT position, key, number, time_ns, type, data FROM {schema}.grain_event
+        WHERE cluster = $1 AND kind = $2 AND position > coalesce(o.position, 0)
+          AND o.paused IS NOT TRUE
+        ORDER BY position LIMIT $4) e) e ON e.earlier < $5::bigint
+ORDER BY e.position)";
+
+// These three return a row if they have changed the offset.
+constexpr char kInsertOffset[] =
+    "INSERT INTO {schema}.projection_offset VALUES ($1, $2, $3, $4, $5, $6, $7, $8) ON CONFLICT DO "
+    "NOTHING RETURNING 1";
+constexpr char kUpdateOffset[] =
+    "UPDATE {schema}.projection_offset SET revision = $4, position = $5, stream = $6, paused = $7, "
+    "restored = $8 WHERE cluster = $1 AND kind = $2 AND name = $3 AND revision = $9 RETURNING 1";
+constexpr char kDeleteOffset[] =
+    "DELETE FROM {schema}.projection_offset WHERE cluster = $1 AND kind = $2 AND name = $3 AND "
+    "revision = $4 RETURNING 1";
+
+constexpr char kBeginExport[] =
+    "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL statement_timeout = 0; SET LOCAL "
+    "idle_in_transaction_session_timeout = 0; SET LOCAL jit = off";
+// An export gives the events without a position those that number_events() would give.
+constexpr char kExportFeeds[] = R"(
+SELECT kind, sum(last)::bigint FROM (
+  SELECT cluster, kind, last FROM {schema}.event_feed
+  UNION ALL SELECT cluster, kind, 1 FROM {schema}.grain_event WHERE position IS NULL
+  UNION ALL SELECT cluster, kind, 0 FROM {schema}.projection_offset) f
+WHERE cluster = $1 AND ($2 = '' OR kind = $2) GROUP BY kind ORDER BY kind)";
+constexpr char kExportStates[] = R"(
+SELECT kind, key, epoch, schema_version, marks, data,
+  (SELECT json::text FROM {schema}.grain_json j
+   WHERE j.cluster = s.cluster AND j.kind = s.kind AND j.key = s.key)
+FROM {schema}.grain_state s
+WHERE cluster = $1 AND schema_version IS NOT NULL AND ($2 = '' OR kind = $2) ORDER BY kind, key)";
+constexpr char kExportOffsets[] = R"(
+SELECT revision, position, stream, paused, restored, kind, name FROM {schema}.projection_offset
+WHERE cluster = $1 AND ($2 = '' OR kind = $2) ORDER BY kind, name)";
+constexpr char kExportEvents[] = R"(
+SELECT coalesce(position, count(*) FILTER (WHERE position IS NULL)
+                            OVER (PARTITION BY kind ORDER BY position, id ROWS UNBOUNDED PRECEDING) +
+                          coalesce((SELECT last FROM {schema}.event_feed f
+                                    WHERE f.cluster = e.cluster AND f.kind = e.kind), 0)),
+  key, number, time_ns, type, data, json::text, deleted, kind
+FROM {schema}.grain_event e WHERE cluster = $1 AND ($2 = '' OR kind = $2)
+ORDER BY kind, position, id)";
+
+constexpr char kEmptyFeed[] = R"(
+WITH events AS (DELETE FROM {schema}.grain_event WHERE cluster = $1 AND ($2 = '' OR kind = $2)),
+     offsets AS (DELETE FROM {schema}.projection_offset WHERE cluster = $1 AND ($2 = '' OR kind = $2))
+DELETE FROM {schema}.event_feed WHERE cluster = $1 AND ($2 = '' OR kind = $2))";
+constexpr char kImportEvents[] = R"(
+INSERT INTO {schema}.grain_event (cluster, kind, position, key, number, time_ns, type, deleted, data, json)
+SELECT $1::text, a, b, c, d, e, f, g <> 0, h, nullif(i, '')::jsonb
+FROM unnest($2::text[], $3::bigint[], $4::text[], $5::bigint[], $6::bigint[], $7::text[], $8::bigint[],
+            $9::bytea[], $10::text[]) AS u (a, b, c, d, e, f, g, h, i))";
+
+std::string BoundedBigint(uint64_t number) {
+  return Bigint(std::min(number, internal::kEventNumberMax));
+}
+
+FeedEvent EventAt(const Rows& rows, int row) {
+  const WallTime time{Duration(static_cast<int64_t>(rows.Number(row, 3)))};
+  return {rows.Number(row, 0),
+          std::string(rows.Bytes(row, 1)),
+          {rows.Number(row, 2), time, std::string(rows.Bytes(row, 4)),
+           std::string(rows.Bytes(row, 5))}};
+}
+
+ProjectionOffset OffsetAt(const Rows& rows, int column) {
+  return {rows.Number(0, column), rows.Number(0, column + 1), rows.Number(0, column + 2),
+          rows.Number(0, column + 3) != 0, rows.Number(0, column + 4) != 0};
+}
+
+// Removes the white space that jsonb adds to its text, so that the other stores can read it.
+std::string CompactJson(std::string_view json) {
+  std::string compact;
+  bool in_text = false;
+  bool is_escaped = false;
+  for (const char c : json) {
+    if (in_text || c != ' ') compact += c;
+    if (c == '"' && !is_escaped) in_text = !in_text;
+    is_escaped = c == '\\' && !is_escaped;
+  }
+  return compact;
+}
+
+StatusOr<bool> WriteOffset(Session& session, const std::string& cluster,
+                           const internal::OffsetChange& change) {
+  std::vector<std::string> values = {cluster, change.id.kind, change.id.name};
+  if (const auto& next = change.next; next.has_value()) {
+    values.insert(values.end(), {Bigint(next->revision), Bigint(next->position),
+                                 Bigint(next->stream), std::string(1, next->paused ? '\1' : '\0'),
+                                 std::string(1, next->restored ? '\1' : '\0')});
+  }
+  const bool inserts = change.next.has_value() && change.expected == 0;
+  if (!inserts) values.push_back(Bigint(change.expected));
+  const StatusOr<Rows> rows = session.Run(inserts                   ? kInsertOffset
+                                          : change.next.has_value() ? kUpdateOffset
+                                                                    : kDeleteOffset,
+                                          values);
+  if (!rows.ok()) return rows.status();
+  return rows->size() == 1 || (change.expected == 0 && !inserts);
+}
+
+Status ImportEvents(Session& session, const std::string& cluster,
+                    std::span<const internal::HistoryPart> parts) {
+  using View = std::string_view;
+  std::vector<std::string> values = {
+      cluster, ArrayOf(kText, parts, [](const auto& p) { return View(p.kind); })};
+  const auto add = [&](uint32_t type, const auto& of) {
+    values.push_back(ArrayOf(
+        type, parts, [&](const auto& p) { return of(std::get<ArchivedEvent>(p.content)); }));
+  };
+  add(kBigint, [](const ArchivedEvent& e) { return e.entry.position; });
+  add(kText, [](const ArchivedEvent& e) { return View(e.entry.key); });
+  add(kBigint, [](const ArchivedEvent& e) { return e.entry.event.number; });
+  add(kBigint, [](const ArchivedEvent& e) { return NanosOf(e.entry.event); });
+  add(kText, [](const ArchivedEvent& e) { return View(e.entry.event.type); });
+  add(kBigint, [](const ArchivedEvent& e) { return uint64_t{e.deleted}; });
+  add(kBytea, [](const ArchivedEvent& e) { return View(e.entry.event.data); });
+  add(kText, [](const ArchivedEvent& e) { return View(e.entry.event.json); });
+  return session.Run(kImportEvents, values).status();
+}
+
+Status ImportFeedOrOffset(Session& session, const std::string& cluster,
+                          const internal::HistoryPart& part) {
+  if (const auto* const named = std::get_if<internal::ArchivedOffset>(&part.content)) {
+    return WriteOffset(session, cluster, {.id = {part.kind, named->name}, .next = named->offset})
+        .status();
+  }
+  const Status emptied = session.Run(kEmptyFeed, {cluster, part.kind}).status();
+  if (!emptied.ok() || part.kind.empty()) return emptied;
+  const uint64_t last = std::get<internal::ArchivedFeed>(part.content).last;
+  return session
+      .Run("INSERT INTO {schema}.event_feed VALUES ($1, $2, $3)",
+           {cluster, part.kind, Bigint(last)})
+      .status();
+}
+
+}  // namespace
+
+StatusOr<std::vector<StoredEvent>> ReadEvents(Session& session, const std::string& cluster,
+                                              const GrainId& id, EventRange range) {
+  const StatusOr<Rows> rows = session.Run(
+      kReadEvents, {cluster, id.kind, id.key, BoundedBigint(range.from), BoundedBigint(range.to),
+                    BoundedBigint(range.count_max), Bigint(internal::kHistoryPageBytes)});
+  if (!rows.ok()) return rows.status();
+  std::vector<StoredEvent> events;
+  events.reserve(static_cast<size_t>(rows->size()));
+  for (int row = 0; row < rows->size(); ++row) events.push_back(EventAt(*rows, row).event);
+  return events;
+}
+
+StatusOr<internal::FeedPage> ReadFeed(Session& session, const std::string& cluster,
+                                      const internal::ProjectionId& id, size_t count_max) {
+  StatusOr<Rows> rows = session.Run(kNumberEvents, {cluster, id.kind});
+  if (!rows.ok()) return rows.status();
+  rows = session.Run(kReadFeed, {cluster, id.kind, id.name, BoundedBigint(count_max),
+                                 Bigint(internal::kHistoryPageBytes)});
+  if (!rows.ok()) return rows.status();
+  internal::FeedPage page{OffsetAt(*rows, 6), rows->Number(0, 11), rows->Number(0, 12)};
+  for (int row = 0; row < rows->size() && !rows->IsNull(row, 0); ++row) {
+    page.events.push_back(EventAt(*rows, row));
+  }
+  return page;
+}
+
+// The offset comes first, so a second projector waits for its row and then runs no statement.
+StatusOr<bool> MoveOffset(Session& session, const std::string& cluster,
+                          const internal::OffsetChange& change) {
+  if (Status begun = session.Begin(); !begun.ok()) return session.End(begun);
+  const StatusOr<bool> moved = WriteOffset(session, cluster, change);
+  Status status = moved.status();
+  if (moved.value_or(false)) {
+    for (size_t i = 0; status.ok() && i < change.statements.size(); ++i) {
+      status = session.RunOfProgram(change.statements[i]);
+    }
+    if (status.ok()) {
+      status =
+          session.Run("SELECT {schema}.purge_events($1, $2)", {cluster, change.id.kind}).status();
+    }
+  }
+  if (Status ended = session.End(status); !ended.ok()) return ended;
+  return moved;
+}
+
+Status ExportAll(Session& session, const std::string& cluster, std::string_view kind,
+                 const StateCatalog::Visitor& visit) {
+  const auto text = [](const Rows& row, int column) { return std::string(row.Bytes(0, column)); };
+  const auto feed = [&](const Rows& row) {
+    return visit(internal::RecordOfPart({text(row, 0), internal::ArchivedFeed{row.Number(0, 1)}}));
+  };
+  const auto state = [&](const Rows& row) {
+    StatusOr<StoredState> stored = DecodeState({row.Bytes(0, 0), row.Bytes(0, 1)}, row, 0, 2);
+    if (!stored.ok()) return stored.status();
+    stored->snapshot.json = CompactJson(row.Bytes(0, 6));
+    return visit(*stored);
+  };
+  const auto offset = [&](const Rows& row) {
+    return visit(internal::RecordOfPart(
+        {text(row, 5), internal::ArchivedOffset{text(row, 6), OffsetAt(row, 0)}}));
+  };
+  const auto event = [&](const Rows& row) {
+    ArchivedEvent archived{EventAt(row, 0), row.Number(0, 7) != 0};
+    archived.entry.event.json = CompactJson(row.Bytes(0, 6));
+    return visit(internal::RecordOfPart({text(row, 8), std::move(archived)}));
+  };
+  const std::vector<std::string> values = {cluster, std::string(kind)};
+  Status status = session.RunScript(kBeginExport);
+  if (status.ok()) status = session.Stream(kExportFeeds, values, feed);
+  // The first row must not wait for a sort of all others.
+  if (status.ok()) status = session.RunScript("SET LOCAL enable_sort = off");
+  if (status.ok()) status = session.Stream(kExportStates, values, state);
+  if (status.ok()) status = session.Stream(kExportOffsets, values, offset);
+  if (status.ok()) status = session.Stream(kExportEvents, values, event);
+  return session.End(status);
+}
+
+Status ImportParts(Session& session, const std::string& cluster,
+                   const std::vector<internal::HistoryPart>& parts) {
+  const auto is_event = [](const auto& p) {
+    return std::holds_alternative<ArchivedEvent>(p.content);
+  };
+  Status status;
+  for (auto next = parts.begin(); status.ok() && next != parts.end();) {
+    const auto end = std::find_if_not(next, parts.end(), is_event);
+    status = end == next ? ImportFeedOrOffset(session, cluster, *next)
+                         : ImportEvents(session, cluster, {next, end});
+    next = std::max(end, next + 1);
+  }
+  return status;
+}
+
+}  // namespace quern::postgres

@@ -1,0 +1,108 @@
+// Translates a JsonQuery into SQL. The names of fields are bound parameters, like their values.
+
+#include <utility>
+
+#include <absl/strings/str_cat.h>
+
+#include "array.h"
+#include "batch.h"
+#include "history_sql.h"
+
+namespace quern::postgres {
+namespace {
+
+using internal::JsonField;
+
+class QueryText {
+ public:
+  QueryText(const std::string& cluster, const internal::JsonQuery& query) : query_(query) {
+    const std::string direction = query.descending ? " DESC NULLS LAST" : " NULLS FIRST";
+    const std::string key_order = query.descending ? "key DESC" : "key";
+    const bool has_order = !query.order.path.empty();
+    const std::string value = has_order ? FieldText(query.order) : "NULL::text";
+    const std::string order = has_order ? absl::StrCat("v", direction, ", ", key_order) : key_order;
+    std::string where = "cluster = " + Bound(cluster);
+    where += " AND kind = " + Bound(query.kind);
+    std::string tests = where;
+    for (const internal::JsonTest& test : query.tests) tests += " AND " + TestText(test);
+    if (query.after.has_value()) tests += " AND " + AfterText(value, *query.after);
+    // The data of the rows beyond the size of a page are null.
+    sql_ = absl::StrCat(
+        "SELECT key, v::text, epoch, schema_version, marks, CASE WHEN sum(octet_length(data)) OVER "
+        "(ORDER BY ",
+        order, ") - octet_length(data) < ", internal::kHistoryPageBytes,
+        " THEN data END FROM (SELECT key, ", value, " AS v FROM {schema}.grain_json WHERE ", tests,
+        " ORDER BY ", order, " LIMIT ", query.limit + 1,
+        ") j, LATERAL (SELECT epoch, schema_version, marks, data FROM {schema}.grain_state WHERE ",
+        where, " AND key = j.key AND schema_version IS NOT NULL) s ORDER BY ",
+        has_order ? "j." : "", order);
+  }
+
+  const std::string& sql() const { return sql_; }
+  const std::vector<std::string>& values() const { return values_; }
+
+ private:
+  std::string Bound(std::string text) {
+    values_.push_back(std::move(text));
+    return absl::StrCat("$", values_.size(), "::text");
+  }
+
+  std::string ValueText(const JsonField& field, const std::string& value) {
+    return Bound(value) + (field.is_number ? "::numeric" : "");
+  }
+
+  std::string FieldText(const JsonField& field) {
+    const auto name_of = [](const std::string& name) { return std::string_view(name); };
+    const std::string path = Bound(ArrayOf(kText, field.path, name_of)) + "[]";
+    if (!field.is_number) return absl::StrCat("((json #>> ", path, ") COLLATE \"C\")");
+    return absl::StrCat("(CASE WHEN jsonb_typeof(json #> ", path, ") = 'number' THEN (json #>> ",
+                        path, ")::numeric END)");
+  }
+
+  std::string TestText(const internal::JsonTest& test) {
+    const std::string field = FieldText(test.field);
+    if (!test.value.has_value()) return field + (test.equal ? " IS NULL" : " IS NOT NULL");
+    return absl::StrCat(field, " ", test.below ? "<" : "", test.above ? ">" : "",
+                        test.equal ? "=" : "", " ", ValueText(test.field, *test.value));
+  }
+
+  std::string AfterText(const std::string& field, const internal::JsonPlace& after) {
+    const char* const follows = query_.descending ? " < " : " > ";
+    std::string key = absl::StrCat("key", follows, Bound(after.key));
+    if (query_.order.path.empty()) return key;
+    if (!after.value.has_value()) {
+      return absl::StrCat("(", field, query_.descending ? " IS NULL AND " : " IS NOT NULL OR ", key,
+                          ")");
+    }
+    const std::string value = ValueText(query_.order, *after.value);
+    return absl::StrCat("(", field, follows, value, " OR ", field, " = ", value, " AND ", key,
+                        query_.descending ? " OR " + field + " IS NULL)" : ")");
+  }
+
+  const internal::JsonQuery& query_;
+  std::vector<std::string> values_;
+  std::string sql_;
+};
+
+}  // namespace
+
+StatusOr<internal::JsonRows> FindStates(Session& session, const std::string& cluster,
+                                        const internal::JsonQuery& query) {
+  const QueryText text(cluster, query);
+  if (Status begun = session.Begin(); !begun.ok()) return session.End(begun);
+  const StatusOr<Rows> rows = session.Run(text.sql(), text.values());
+  if (Status ended = session.End(rows.status()); !ended.ok()) return ended;
+  internal::JsonRows found;
+  for (int row = 0; row < rows->size(); ++row) {
+    found.has_more = found.rows.size() == query.limit || rows->IsNull(row, 5);
+    if (found.has_more) break;
+    StatusOr<StoredState> state = DecodeState({query.kind, rows->Bytes(row, 0)}, *rows, row, 2);
+    if (!state.ok()) return state.status();
+    internal::JsonPlace place{.key = std::move(state->id.key)};
+    if (!rows->IsNull(row, 1)) place.value.emplace(rows->Bytes(row, 1));
+    found.rows.push_back({std::move(place), std::move(state->snapshot)});
+  }
+  return found;
+}
+
+}  // namespace quern::postgres

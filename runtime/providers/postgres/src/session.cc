@@ -1,0 +1,147 @@
+#include "session.h"
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <optional>
+
+#include <absl/strings/str_cat.h>
+#include <absl/strings/str_replace.h>
+
+#include "quern/runtime/internal/start_thread.h"
+#include "tables.h"
+
+namespace quern::postgres {
+namespace {
+
+constexpr Duration kStopCheckEvery = std::chrono::milliseconds(100);
+
+// A text of PostgreSQL cannot hold U+0000, so it becomes U+FFFD, as in stored JSON.
+std::optional<std::string> ParameterText(const SqlValue& value) {
+  if (const auto* const text = std::get_if<std::string>(&value)) {
+    return absl::StrReplaceAll(*text, {{std::string(1, '\0'), "\xEF\xBF\xBD"}});
+  }
+  if (const auto* const integer = std::get_if<int64_t>(&value)) return absl::StrCat(*integer);
+  const auto* const real = std::get_if<double>(&value);
+  if (real == nullptr) return std::nullopt;
+  char digits[32];
+  return std::string(digits, std::to_chars(std::begin(digits), std::end(digits), *real).ptr);
+}
+
+}  // namespace
+
+Duration Session::Left() const {
+  if (stops_ != nullptr && *stops_) return Duration::zero();
+  return std::min(deadline_ - SystemClock().Now(), kStopCheckEvery);
+}
+
+Status Session::ErrorOf(const Answer& answer) {
+  if (answer.outcome == Answer::Outcome::kCommitted) return absl::OkStatus();
+  const std::string text = address_.ToString() + ": " + answer.error;
+  // read_only_sql_transaction: the server has become a standby.
+  is_lost_ |= answer.outcome == Answer::Outcome::kUnknown || answer.state == "25006";
+  // Classes 40, 53, 55 and 57 are conflicts, a lack of resources, locks and timeouts.
+  const std::string_view type = std::string_view(answer.state).substr(0, 2);
+  const bool passes = is_lost_ || type == "40" || type == "53" || type == "55" || type == "57";
+  return passes ? WithReason(absl::UnavailableError(text), Reason::kStorageUnavailable)
+                : absl::FailedPreconditionError(text);
+}
+
+StatusOr<Rows> Session::Run(const std::string& sql, const std::vector<std::string>& parameters) {
+  Answer answer =
+      connection_.Run(InSchema(sql, address_.schema), parameters, [this] { return Left(); });
+  if (Status failed = ErrorOf(answer); !failed.ok()) return failed;
+  return std::move(answer.rows);
+}
+
+Status Session::Stream(const std::string& sql, const std::vector<std::string>& parameters,
+                       absl::FunctionRef<Status(const Rows&)> visit) {
+  Status visited;
+  const auto handle = [&](const Rows& row) {
+    visited = visit(row);
+    deadline_ = TimeAfter(SystemClock().Now(), timeout_);
+    return visited.ok();
+  };
+  const Status read = ErrorOf(connection_.Stream(
+      InSchema(sql, address_.schema), parameters, [this] { return Left(); }, handle));
+  return visited.ok() ? read : visited;
+}
+
+Status Session::RunScript(const std::string& sql) {
+  return ErrorOf(connection_.RunScript(sql, [this] { return Left(); }));
+}
+
+Status Session::RunOfProgram(const SqlStatement& statement) {
+  std::vector<std::optional<std::string>> texts;
+  texts.reserve(statement.values.size());
+  for (const SqlValue& value : statement.values) texts.push_back(ParameterText(value));
+  return ErrorOf(connection_.RunWithTexts(statement.text, texts, [this] { return Left(); }));
+}
+
+Status Session::Begin() {
+  const int64_t limit = std::clamp<int64_t>(timeout_ / std::chrono::milliseconds(1), 1, INT32_MAX);
+  return RunScript(absl::StrCat(
+      "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL jit = off; SET LOCAL statement_timeout = ",
+      limit, "; SET LOCAL idle_in_transaction_session_timeout = ", limit));
+}
+
+Status Session::End(const Status& status) {
+  if (status.ok()) return RunScript("COMMIT");
+  if (!is_lost_) RunScript("ROLLBACK").IgnoreError();
+  return status;
+}
+
+// ---- Lane
+
+Lane::~Lane() {
+  {
+    const absl::MutexLock lock(&mutex_);
+    stops_ = true;
+  }
+  if (thread_.joinable()) thread_.join();
+}
+
+void Lane::Push(Job job) {
+  Status started;
+  {
+    const absl::MutexLock lock(&mutex_);
+    if (!thread_.joinable()) {
+      started = internal::StartThread("the state store", thread_, [this] { Serve(); });
+    }
+    if (started.ok()) return jobs_.push_back(std::move(job));
+  }
+  job.run(started);
+}
+
+void Lane::Serve() {
+  const auto has_work = [this]()
+                            ABSL_NO_THREAD_SAFETY_ANALYSIS { return stops_ || !jobs_.empty(); };
+  for (;;) {
+    absl::ReleasableMutexLock lock(&mutex_, absl::Condition(&has_work));
+    if (jobs_.empty()) return;
+    const Job job = std::move(jobs_.front());
+    jobs_.pop_front();
+    lock.Release();
+    RunJob(job);
+  }
+}
+
+void Lane::RunJob(const Job& job) {
+  const auto fail = [&](std::string_view why) {
+    job.run(WithReason(absl::UnavailableError(address_.ToString().append(": ").append(why)),
+                       Reason::kStorageUnavailable));
+  };
+  if (stops_) return job.run(absl::CancelledError("the state store is closed"));
+  if (job.deadline <= SystemClock().Now()) return fail("the timeout has passed in the queue");
+  if (connection_ == nullptr || !connection_->IsOpen()) {
+    connection_.reset();
+    StatusOr<std::unique_ptr<Connection>> opened = Connection::Open(address_);
+    if (!opened.ok()) return fail(std::string(opened.status().message()));
+    connection_ = *std::move(opened);
+  }
+  Session session(*connection_, address_, job.deadline - SystemClock().Now(), &stops_);
+  job.run(&session);
+  if (session.is_lost()) connection_.reset();
+}
+
+}  // namespace quern::postgres

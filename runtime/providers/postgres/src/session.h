@@ -1,0 +1,105 @@
+// A Session runs the statements of one job on a connection, and turns their failures into statuses. A Lane
+// is a thread with a connection of its own, which runs such jobs in order.
+
+#ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_SESSION_H_
+#define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_SESSION_H_
+
+#include <atomic>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include <absl/base/thread_annotations.h>
+#include <absl/functional/function_ref.h>
+#include <absl/synchronization/mutex.h>
+
+#include "connection.h"
+#include "quern/runtime/outside_work.h"
+#include "quern/runtime/sql.h"
+
+namespace quern::postgres {
+
+// For a single thread, which all methods block. Each {schema} in a statement is replaced. They fail with:
+//   FAILED_PRECONDITION  The server has refused the statement.
+//   UNAVAILABLE          The connection has failed, or the time is over. The outcome is unknown.
+class Session {
+ public:
+  // `timeout` is for all statements together. A wait also ends soon after `stops` is set.
+  Session(Connection& connection, const Address& address, Duration timeout,
+          const std::atomic<bool>* stops = nullptr)
+      : connection_(connection), address_(address), timeout_(timeout), stops_(stops) {}
+
+  // The parameters are in the binary format.
+  StatusOr<Rows> Run(const std::string& sql, const std::vector<std::string>& parameters);
+  // Returns the first error of `visit`, too. The timeout begins again with each row.
+  Status Stream(const std::string& sql, const std::vector<std::string>& parameters,
+                absl::FunctionRef<Status(const Rows&)> visit);
+  Status RunScript(const std::string& sql);
+  // Runs a statement of a projection, as it is.
+  Status RunOfProgram(const SqlStatement& statement);
+
+  // Begins a transaction that the server ends by itself if this process is silent for the timeout.
+  Status Begin();
+  // Commits it if `status` is OK. Otherwise rolls back, and returns `status`.
+  Status End(const Status& status);
+
+  bool is_lost() const { return is_lost_; }  // then the connection must be closed
+
+ private:
+  Duration Left() const;
+  Status ErrorOf(const Answer& answer);
+
+  Connection& connection_;
+  const Address& address_;
+  const Duration timeout_;
+  const std::atomic<bool>* const stops_;
+  Time deadline_ = TimeAfter(SystemClock().Now(), timeout_);
+  bool is_lost_ = false;
+};
+
+// Thread-safe. The thread starts with the first job. The queue is bounded, because each job has a caller
+// that waits for it, and ends at its timeout.
+class Lane {
+ public:
+  explicit Lane(const Address& address) : address_(address) {}
+  // Fails the jobs that are left.
+  ~Lane();
+  Lane(const Lane&) = delete;
+  Lane& operator=(const Lane&) = delete;
+
+  // Calls `done` with the result of `work`, or with the reason why that has not run. Does not block.
+  template <typename T, typename Work>
+  void Add(Duration timeout, Work work, std::function<void(StatusOr<T>)> done) {
+    Push({TimeAfter(SystemClock().Now(), timeout),
+          [work = std::move(work), done = std::move(done)](const StatusOr<Session*>& session) {
+            session.ok() ? done(work(**session)) : done(session.status());
+          }});
+  }
+
+ private:
+  struct Job {
+    Time deadline;
+    std::function<void(const StatusOr<Session*>&)> run;
+    OutsideWork outside = {};
+  };
+
+  void Push(Job job);
+  void Serve();
+  void RunJob(const Job& job);
+
+  const Address& address_;
+  std::unique_ptr<Connection> connection_;  // used only by thread_
+  absl::Mutex mutex_;
+  std::deque<Job> jobs_ ABSL_GUARDED_BY(mutex_);
+  std::atomic<bool> stops_ = false;  // set under the mutex
+  std::thread thread_;               // started under the mutex
+};
+
+}  // namespace quern::postgres
+
+#endif  // QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_SESSION_H_

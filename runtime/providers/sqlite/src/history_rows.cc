@@ -1,0 +1,310 @@
+#include "history_rows.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quern::internal {
+namespace {
+
+// The triggers are in the file, so a program that knows no JSON does not leave an outdated one either.
+constexpr char kCreateHistory[] = R"(
+CREATE TABLE grain_json (
+  kind TEXT NOT NULL, key TEXT NOT NULL, json TEXT NOT NULL, PRIMARY KEY (kind, key));
+CREATE TRIGGER grain_json_outdated AFTER UPDATE OF data ON grain_state BEGIN
+  DELETE FROM grain_json WHERE kind = old.kind AND key = old.key; END;
+CREATE TRIGGER grain_json_orphaned AFTER DELETE ON grain_state BEGIN
+  DELETE FROM grain_json WHERE kind = old.kind AND key = old.key; END;
+CREATE TABLE grain_event (
+  kind TEXT NOT NULL,
+  position INTEGER NOT NULL,
+  key TEXT NOT NULL,
+  number INTEGER NOT NULL,
+  time_ns INTEGER NOT NULL,
+  type TEXT NOT NULL,
+  deleted INTEGER NOT NULL,
+  data BLOB NOT NULL,
+  json TEXT,
+  PRIMARY KEY (kind, position));
+CREATE UNIQUE INDEX grain_event_alive ON grain_event (kind, key, number) WHERE deleted = 0;
+CREATE INDEX grain_event_deleted ON grain_event (kind, position) WHERE deleted = 1;
+CREATE TABLE event_feed (kind TEXT NOT NULL PRIMARY KEY, last INTEGER NOT NULL);
+CREATE TABLE projection_offset (
+  kind TEXT NOT NULL,
+  name TEXT NOT NULL,
+  revision INTEGER NOT NULL,
+  position INTEGER NOT NULL,
+  stream INTEGER NOT NULL,
+  paused INTEGER NOT NULL,
+  restored INTEGER NOT NULL,
+  PRIMARY KEY (kind, name));
+)";
+
+int64_t Bits(uint64_t number) { return static_cast<int64_t>(number); }
+int64_t Bounded(uint64_t number) { return Bits(std::min(number, kEventNumberMax)); }
+uint64_t CountIn(const SqliteStatement& row, int column) {
+  return static_cast<uint64_t>(row.Number(column));
+}
+
+// These read the first columns of a row.
+FeedEvent EventIn(const SqliteStatement& row) {
+  return {
+      CountIn(row, 0),
+      row.Text(1),
+      {CountIn(row, 2), WallTime(Duration(row.Number(3))), row.Text(4), std::string(row.Bytes(5))}};
+}
+ProjectionOffset OffsetIn(const SqliteStatement& row) {
+  return {CountIn(row, 0), CountIn(row, 1), CountIn(row, 2), row.Number(3) != 0,
+          row.Number(4) != 0};
+}
+
+}  // namespace
+
+template <typename... Values>
+Status HistoryRows::Read(const char* sql, const std::function<bool(Row)>& visit,
+                         const Values&... values) {
+  if (const StatusOr<bool> exist = Exist(); !exist.value_or(false)) return exist.status();
+  auto known = prepared_.find(sql);
+  if (known == prepared_.end()) {
+    StatusOr<SqliteStatement> prepared = database_.Prepare(sql);
+    if (!prepared.ok()) return prepared.status();
+    known = prepared_.emplace(sql, *std::move(prepared)).first;
+  }
+  SqliteStatement& statement = known->second;
+  StatusOr<bool> more = statement.Start(values...);
+  while (more.value_or(false) && visit(statement)) more = statement.Step();
+  statement.Finish();
+  return more.status();
+}
+
+template <typename... Values>
+Status HistoryRows::Run(const char* sql, const Values&... values) {
+  return Read(sql, [](Row) { return true; }, values...);
+}
+
+StatusOr<bool> HistoryRows::Exist() {
+  if (exist_.has_value()) return *exist_;
+  const StatusOr<int64_t> tables =
+      database_.ReadNumber("SELECT count(*) FROM sqlite_schema WHERE name = 'grain_event'");
+  if (!tables.ok()) return tables.status();
+  return exist_.emplace(*tables != 0);
+}
+
+Status HistoryRows::Create() {
+  if (const StatusOr<bool> exist = Exist(); exist.value_or(true)) return exist.status();
+  exist_.reset();
+  return database_.Execute(kCreateHistory);
+}
+
+Status HistoryRows::OnSaved(const GrainId& id, const StateSnapshot& snapshot) {
+  if (!HasHistory(snapshot)) return absl::OkStatus();
+  Status status = Create();
+  if (status.ok() && !snapshot.json.empty()) {
+    status =
+        Run("INSERT OR REPLACE INTO grain_json VALUES (?, ?, ?)", id.kind, id.key, snapshot.json);
+  }
+  if (status.ok() && !snapshot.events.empty()) status = Append(id, snapshot.events);
+  if (!status.ok() || snapshot.delete_events_to == 0) return status;
+  return Delete(id, {.to = snapshot.delete_events_to});
+}
+
+Status HistoryRows::OnCleared(const GrainId& id) { return Delete(id, {}); }
+
+Status HistoryRows::Append(const GrainId& id, const std::vector<StoredEvent>& events) {
+  Status status = Delete(id, {.from = events.front().number});
+  if (!status.ok()) return status;
+  uint64_t position = 0;
+  const auto note = [&](Row row) {
+    position = CountIn(row, 0) - events.size();
+    return true;
+  };
+  status = Read(
+      "INSERT INTO event_feed VALUES (?, ?) ON CONFLICT (kind) DO UPDATE SET last = last + "
+      "excluded.last RETURNING last",
+      note, id.kind, Bits(events.size()));
+  for (size_t i = 0; status.ok() && i < events.size(); ++i) {
+    status = Insert(id.kind, id.key, ++position, events[i], /*deleted=*/false);
+  }
+  return status;
+}
+
+Status HistoryRows::Insert(const std::string& kind, const std::string& key, uint64_t position,
+                           const StoredEvent& event, bool deleted) {
+  return Run("INSERT INTO grain_event VALUES (?, ?, ?, ?, ?, ?, ?, ?, nullif(?, ''))", kind,
+             Bits(position), key, Bits(event.number),
+             int64_t{event.time.time_since_epoch().count()}, event.type, int64_t{deleted},
+             Blob{event.data}, event.json);
+}
+
+Status HistoryRows::Delete(const GrainId& id, EventRange range) {
+  Status marked =
+      Run("UPDATE grain_event SET deleted = 1 WHERE kind = ? AND key = ? AND number BETWEEN ? AND "
+          "? AND "
+          "deleted = 0",
+          id.kind, id.key, Bounded(range.from), Bounded(range.to));
+  return marked.ok() && database_.changes() != 0 ? Purge(id.kind) : marked;
+}
+
+Status HistoryRows::Purge(const std::string& kind) {
+  return Run(
+      "DELETE FROM grain_event INDEXED BY grain_event_deleted WHERE kind = ?1 AND deleted = 1 AND "
+      "position <= (SELECT coalesce(min(position), ?2) FROM projection_offset WHERE kind = ?1)",
+      kind, Bits(kEventNumberMax));
+}
+
+StatusOr<std::vector<StoredEvent>> HistoryRows::ReadEvents(const GrainId& id, EventRange range) {
+  std::vector<StoredEvent> events;
+  size_t bytes = 0;
+  const auto add = [&](Row row) {
+    bytes += events.emplace_back(EventIn(row).event).data.size();
+    return bytes < kHistoryPageBytes;
+  };
+  const Status read = Read(
+      "SELECT position, key, number, time_ns, type, data FROM grain_event WHERE kind = ? AND key = "
+      "? "
+      "AND number BETWEEN ? AND ? AND deleted = 0 ORDER BY number LIMIT ?",
+      add, id.kind, id.key, Bounded(range.from), Bounded(range.to), Bounded(range.count_max));
+  if (!read.ok()) return read;
+  return events;
+}
+
+StatusOr<FeedPage> HistoryRows::ReadFeed(const ProjectionId& id, size_t count_max) {
+  FeedPage page;
+  const auto note = [&](Row row) {
+    page.offset = OffsetIn(row);
+    page.last = CountIn(row, 5);
+    return true;
+  };
+  Status read = Read(
+      "SELECT revision, position, stream, paused, restored, (SELECT last FROM event_feed WHERE "
+      "kind = "
+      "?1) FROM (SELECT 1) LEFT JOIN projection_offset ON kind = ?1 AND name = ?2",
+      note, id.kind, id.name);
+  size_t bytes = 0;
+  const auto add = [&](Row row) {
+    bytes += page.events.emplace_back(EventIn(row)).event.data.size();
+    return bytes < kHistoryPageBytes;
+  };
+  if (read.ok() && !page.offset.paused) {
+    read = Read(
+        "SELECT position, key, number, time_ns, type, data FROM grain_event WHERE kind = ? AND "
+        "position > ? ORDER BY position LIMIT ?",
+        add, id.kind, Bits(page.offset.position), Bounded(count_max));
+  }
+  if (!read.ok()) return read;
+  return page;
+}
+
+Status HistoryRows::WriteOffset(const ProjectionId& id, const ProjectionOffset& offset) {
+  return Run("INSERT OR REPLACE INTO projection_offset VALUES (?, ?, ?, ?, ?, ?, ?)", id.kind,
+             id.name, Bits(offset.revision), Bits(offset.position), Bits(offset.stream),
+             int64_t{offset.paused}, int64_t{offset.restored});
+}
+
+StatusOr<bool> HistoryRows::MoveOffset(const OffsetChange& change) {
+  const ProjectionId& id = change.id;
+  const StatusOr<FeedPage> present = ReadFeed(id, 0);
+  if (!present.ok()) return present.status();
+  if (present->offset.revision != change.expected) return false;
+  Status status = Create();
+  for (size_t i = 0; status.ok() && i < change.statements.size(); ++i) {
+    status = database_.RunOfProgram(change.statements[i]);
+  }
+  if (!status.ok()) return status;
+  status = change.next.has_value()
+               ? WriteOffset(id, *change.next)
+               : Run("DELETE FROM projection_offset WHERE kind = ? AND name = ?", id.kind, id.name);
+  if (status.ok()) status = Purge(id.kind);
+  if (!status.ok()) return status;
+  return true;
+}
+
+Status HistoryRows::Scan(const JsonQuery& query, JsonScan& scan) {
+  const auto add = [&scan](Row row) { return scan.Add(row.Bytes(0), row.Bytes(1)); };
+  if (!query.order.path.empty() || !query.after.has_value()) {
+    return Read(query.descending
+                    ? "SELECT key, json FROM grain_json WHERE kind = ? ORDER BY key DESC"
+                    : "SELECT key, json FROM grain_json WHERE kind = ? ORDER BY key",
+                add, query.kind);
+  }
+  return Read(query.descending
+                  ? "SELECT key, json FROM grain_json WHERE kind = ? AND key < ? ORDER BY key DESC"
+                  : "SELECT key, json FROM grain_json WHERE kind = ? AND key > ? ORDER BY key",
+              add, query.kind, query.after->key);
+}
+
+StatusOr<std::string> HistoryRows::JsonOf(const GrainId& id) {
+  std::string json;
+  const auto note = [&json](Row row) {
+    json = row.Text(0);
+    return false;
+  };
+  const Status read =
+      Read("SELECT json FROM grain_json WHERE kind = ? AND key = ?", note, id.kind, id.key);
+  if (!read.ok()) return read;
+  return json;
+}
+
+Status HistoryRows::Import(const HistoryPart& part) {
+  if (part.kind.empty()) {
+    if (const StatusOr<bool> exist = Exist(); !exist.value_or(false)) return exist.status();
+    return database_.Execute(
+        "DELETE FROM grain_event; DELETE FROM event_feed; DELETE FROM projection_offset");
+  }
+  if (Status created = Create(); !created.ok()) return created;
+  if (const auto* const event = std::get_if<ArchivedEvent>(&part.content)) {
+    const FeedEvent& entry = event->entry;
+    return Insert(part.kind, entry.key, entry.position, entry.event, event->deleted);
+  }
+  if (const auto* const offset = std::get_if<ArchivedOffset>(&part.content)) {
+    return WriteOffset({part.kind, offset->name}, offset->offset);
+  }
+  Status status = Run("DELETE FROM grain_event WHERE kind = ?", part.kind);
+  if (status.ok()) status = Run("DELETE FROM projection_offset WHERE kind = ?", part.kind);
+  if (!status.ok()) return status;
+  return Run("INSERT OR REPLACE INTO event_feed VALUES (?, ?)", part.kind,
+             Bits(std::get<ArchivedFeed>(part.content).last));
+}
+
+Status HistoryRows::ExportFeeds(std::string_view kind, const StateCatalog::Visitor& visit) {
+  Status visited;
+  const auto pass = [&](Row row) {
+    visited = visit(RecordOfPart({row.Text(0), ArchivedFeed{CountIn(row, 1)}}));
+    return visited.ok();
+  };
+  const Status read = Read(
+      "SELECT kind, max(last) FROM (SELECT kind, last FROM event_feed UNION ALL SELECT kind, 0 "
+      "FROM "
+      "projection_offset) WHERE ? IN ('', kind) GROUP BY kind ORDER BY kind",
+      pass, std::string(kind));
+  return read.ok() ? visited : read;
+}
+
+Status HistoryRows::ExportOffsetsAndEvents(std::string_view kind,
+                                           const StateCatalog::Visitor& visit) {
+  Status visited;
+  const auto pass_offset = [&](Row row) {
+    visited = visit(RecordOfPart({row.Text(5), ArchivedOffset{row.Text(6), OffsetIn(row)}}));
+    return visited.ok();
+  };
+  const auto pass_event = [&](Row row) {
+    ArchivedEvent archived{EventIn(row), row.Number(7) != 0};
+    archived.entry.event.json = row.Text(6);
+    visited = visit(RecordOfPart({row.Text(8), std::move(archived)}));
+    return visited.ok();
+  };
+  Status read = Read(
+      "SELECT revision, position, stream, paused, restored, kind, name FROM projection_offset "
+      "WHERE ? "
+      "IN ('', kind) ORDER BY kind, name",
+      pass_offset, std::string(kind));
+  if (read.ok() && visited.ok()) {
+    read = Read(
+        "SELECT position, key, number, time_ns, type, data, json, deleted, kind FROM grain_event "
+        "WHERE "
+        "? IN ('', kind) ORDER BY kind, position",
+        pass_event, std::string(kind));
+  }
+  return read.ok() ? visited : read;
+}
+
+}  // namespace quern::internal

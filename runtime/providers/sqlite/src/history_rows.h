@@ -1,0 +1,74 @@
+// The events, offsets and JSON in a state file (docs/internals/history.md). Each operation is one step inside
+// a transaction of the caller, which must roll back after an error. The tables are created at their first
+// use, so a file without histories stays as it is.
+//
+// Not thread-safe. The database must outlive this object.
+
+#ifndef QUERN_RUNTIME_PROVIDERS_SQLITE_SRC_HISTORY_ROWS_H_
+#define QUERN_RUNTIME_PROVIDERS_SQLITE_SRC_HISTORY_ROWS_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "quern/runtime/internal/history_archive.h"
+#include "sqlite_database.h"
+
+namespace quern::internal {
+
+class HistoryRows {
+ public:
+  explicit HistoryRows(SqliteDatabase& database) : database_(database) {}
+
+  // Returns true if the file has the tables.
+  StatusOr<bool> Exist();
+  // Call it after a rollback, which may have removed the tables.
+  void OnRollback() { exist_.reset(); }
+
+  // Writes what belongs to a state that has just been saved, or cleared.
+  Status OnSaved(const GrainId& id, const StateSnapshot& snapshot);
+  Status OnCleared(const GrainId& id);
+
+  // As in HistoryTables and HistoryArchive.
+  StatusOr<std::vector<StoredEvent>> ReadEvents(const GrainId& id, EventRange range);
+  StatusOr<FeedPage> ReadFeed(const ProjectionId& id, size_t count_max);
+  StatusOr<bool> MoveOffset(const OffsetChange& change);
+  Status Import(const HistoryPart& part);
+  Status ExportFeeds(std::string_view kind, const StateCatalog::Visitor& visit);
+  Status ExportOffsetsAndEvents(std::string_view kind, const StateCatalog::Visitor& visit);
+
+  Status Scan(const JsonQuery& query, JsonScan& scan);
+  // Returns "" if the state has no JSON.
+  StatusOr<std::string> JsonOf(const GrainId& id);
+
+ private:
+  using Row = const SqliteStatement&;
+
+  Status Create();
+  Status Append(const GrainId& id, const std::vector<StoredEvent>& events);
+  Status Insert(const std::string& kind, const std::string& key, uint64_t position,
+                const StoredEvent& event, bool deleted);
+  Status Delete(const GrainId& id, EventRange range);
+  Status Purge(const std::string& kind);
+  Status WriteOffset(const ProjectionId& id, const ProjectionOffset& offset);
+
+  // Run a literal. The first calls `visit` for each row until it returns false, and does nothing without
+  // the tables.
+  template <typename... Values>
+  Status Read(const char* sql, const std::function<bool(Row)>& visit, const Values&... values);
+  template <typename... Values>
+  Status Run(const char* sql, const Values&... values);
+
+  SqliteDatabase& database_;
+  std::optional<bool> exist_;
+  std::map<const char*, SqliteStatement> prepared_;
+};
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_PROVIDERS_SQLITE_SRC_HISTORY_ROWS_H_
