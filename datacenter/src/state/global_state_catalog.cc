@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "quern/runtime/internal/history_archive.h"
 #include "state/home_record.h"
 
 namespace quern::datacenter {
@@ -76,10 +77,31 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
 
 }  // namespace
 
-class GlobalStateCatalog::Store final : public StateStore {
+class GlobalStateCatalog::Store final : public StateStore, public quern::internal::HistoryArchive {
  public:
-  Store(StateStore& global, std::vector<StateCatalog*> datacenters)
-      : global_(global), datacenters_(std::move(datacenters)) {}
+  Store(StateCatalog& records, std::vector<StateCatalog*> datacenters)
+      : records_(records), global_(records.store()), datacenters_(std::move(datacenters)) {}
+
+  Status KeepsHistory() const override {
+    if (const HistoryArchive* const archive = Of(global_)) return archive->KeepsHistory();
+    return absl::FailedPreconditionError(
+        "import states: the global store cannot keep events or JSON: import into PostgreSQL");
+  }
+
+  Status ExportAll(std::string_view kind, Duration timeout, const Visitor& visit) override {
+    const auto show = [&](const StoredState& stored) {
+      const StoredState state = Shown(stored);
+      return state.exists ? visit(state) : absl::OkStatus();
+    };
+    HistoryArchive* const archive = Of(global_);
+    return archive != nullptr ? archive->ExportAll(kind, timeout, show)
+                              : records_.ForEach(kind, timeout, show);
+  }
+
+  Status ImportParts(const std::vector<quern::internal::HistoryPart>& parts,
+                     Duration timeout) override {
+    return Of(global_)->ImportParts(parts, timeout);
+  }
 
   void Claim(const GrainId& id, const Epoch& epoch, Duration timeout,
              std::function<void(StatusOr<ClaimedState>)> done) override {
@@ -107,7 +129,9 @@ class GlobalStateCatalog::Store final : public StateStore {
   }
 
   void Clear(const StateClaim& claim, Duration timeout, Saved done) override {
-    Write(claim, {.content = HomeRecord::Content::kCleared}, timeout, std::move(done));
+    HomeRecord cleared{.content = HomeRecord::Content::kCleared};
+    if (KeepsHistory().ok()) cleared.snapshot.delete_events_to = quern::internal::kEventNumberMax;
+    Write(claim, std::move(cleared), timeout, std::move(done));
   }
 
   uint64_t refused_writes() const override { return global_.refused_writes(); }
@@ -119,6 +143,7 @@ class GlobalStateCatalog::Store final : public StateStore {
         ->Next();
   }
 
+  StateCatalog& records_;
   StateStore& global_;
   const std::vector<StateCatalog*> datacenters_;
 };
@@ -128,10 +153,10 @@ GlobalStateCatalog::GlobalStateCatalog(cluster::ControlPlane& global, Executor& 
                                        std::vector<StateCatalog*> datacenters)
     : own_records_(std::make_unique<cluster::ControlPlaneStateCatalog>(global, executor, options)),
       records_(*own_records_),
-      store_(std::make_unique<Store>(records_.store(), std::move(datacenters))) {}
+      store_(std::make_unique<Store>(records_, std::move(datacenters))) {}
 
 GlobalStateCatalog::GlobalStateCatalog(StateCatalog& global, std::vector<StateCatalog*> datacenters)
-    : records_(global), store_(std::make_unique<Store>(records_.store(), std::move(datacenters))) {}
+    : records_(global), store_(std::make_unique<Store>(records_, std::move(datacenters))) {}
 
 GlobalStateCatalog::~GlobalStateCatalog() = default;
 

@@ -1,6 +1,7 @@
 #include "state/home_claim.h"
 
 #include "quern/runtime/check.h"
+#include "quern/runtime/internal/record_marks.h"
 
 namespace quern::datacenter {
 namespace {
@@ -11,6 +12,15 @@ Status CutOff(const GrainId& id) {
                         ": its node cannot reach the global control plane; find that node with "
                         "\"quern check\", and mend its connection or drain it"),
                     Reason::kStorageUnavailable);
+}
+
+Status EventsStayBehind(const GrainId& id) {
+  return absl::FailedPreconditionError(
+      "claim " + id.ToString() +
+      ": the grain has become global, but its events are in the store of the datacenter: give it "
+      "its "
+      "former home, or stop the nodes and call CopyStates(own, global, {.kind = \"" +
+      id.kind + "\"}) (docs/use/history.md)");
 }
 
 // A global control plane that has lost writes gives out terms below those of the working copies.
@@ -120,6 +130,9 @@ void HomeClaim::Adopt(Step next) {
   if (record_.content != HomeRecord::Content::kNeverSaved) return next();
   const auto claimed = [this, next](const ClaimedState& state) {
     HomeRecord former = HomeRecord::Decode(state.exists, state.snapshot);
+    if (former.snapshot.marks.contains(std::string(quern::internal::kLastEventMark))) {
+      return request_.done(EventsStayBehind(request_.id));
+    }
     if (former.content == HomeRecord::Content::kState) {
       record_.content = former.content;
       record_.snapshot = former.snapshot;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "quern/runtime/check.h"
+#include "quern/runtime/internal/history_tables.h"
 #include "quern/runtime/internal/system_access.h"
 #include "state/home_claim.h"
 #include "state/mirror.h"
@@ -28,7 +29,7 @@ Status MovedAway(const GrainId& id) {
 
 }  // namespace
 
-class HomeStateStore::Impl {
+class HomeStateStore::Impl final : public HistoryStore {
  public:
   Impl(Executor& executor, HomeStateStoreOptions options) : options_(std::move(options)) {
     QUERN_CHECK(options_.own != nullptr);
@@ -37,7 +38,7 @@ class HomeStateStore::Impl {
     context_.emplace(executor, options_);
     mirror_.emplace(*context_);
   }
-  ~Impl() {
+  ~Impl() override {
     if (metrics_ != nullptr) metrics_->Set(nullptr);
     if (context_.has_value()) context_->executor->Stop();
   }
@@ -65,7 +66,17 @@ class HomeStateStore::Impl {
   uint64_t refused_globally() const { return context_ ? context_->global.refused_writes() : 0; }
   MirrorStats stats() const { return mirror_ ? mirror_->queue().stats() : MirrorStats(); }
 
+  Status Admits(const GrainPlacement& placement) const override;
+  void ReadEvents(const StateClaim& claim, EventRange range, Duration timeout,
+                  std::function<void(StatusOr<std::vector<StoredEvent>>)> done) override {
+    StateStore& store = IsOwn(claim.epoch) ? own() : context_->global;
+    if (store.history() == nullptr) return done(AdmittedBy(store, {}));
+    store.history()->ReadEvents(claim, range, timeout, std::move(done));
+  }
+  std::vector<quern::internal::HistoryTables*> Tables() override;
+
  private:
+  Status AdmittedBy(StateStore& store, const GrainPlacement& placement) const;
   bool IsMirrored(std::string_view kind) const;
   void ClaimOwn(const GrainId& id, const Epoch& epoch, Duration timeout, Claimed done);
   void ComeBack(const ClaimedState& state, Time deadline, const Claimed& done);
@@ -77,6 +88,41 @@ class HomeStateStore::Impl {
   std::optional<StateContext> context_;
   std::optional<Mirror> mirror_;
 };
+
+Status HomeStateStore::Impl::AdmittedBy(StateStore& store, const GrainPlacement& placement) const {
+  if (store.history() != nullptr) return store.history()->Admits(placement);
+  return absl::FailedPreconditionError(
+      &store == &own()
+          ? "the store of the datacenter keeps only states: set state_store "
+            "(QUERN_STATE_STORE) to a PostgreSQL database"
+          : "the global store keeps only states: set global_state_store "
+            "(QUERN_GLOBAL_STATE_STORE) to a PostgreSQL database, or placement.scope to "
+            "kDatacenter");
+}
+
+Status HomeStateStore::Impl::Admits(const GrainPlacement& placement) const {
+  if (!context_.has_value() || placement.scope == GrainScope::kDatacenter) {
+    return AdmittedBy(own(), placement);
+  }
+  if (placement.home_state == HomeState::kMirrored) {
+    return absl::FailedPreconditionError(
+        "a mirror copies only states: set placement.home_state to kGlobalStore");
+  }
+  // With kAutomatic the home rule decides for each grain, so it may use either store.
+  Status admitted =
+      placement.scope == GrainScope::kGlobal ? Status() : AdmittedBy(own(), placement);
+  admitted.Update(AdmittedBy(context_->global, placement));
+  return admitted;
+}
+
+std::vector<quern::internal::HistoryTables*> HomeStateStore::Impl::Tables() {
+  std::vector<quern::internal::HistoryTables*> all;
+  for (StateStore* store : {&own(), context_.has_value() ? &context_->global : nullptr}) {
+    if (store == nullptr || store->history() == nullptr) continue;
+    for (auto* tables : store->history()->Tables()) all.push_back(tables);
+  }
+  return all;
+}
 
 bool HomeStateStore::Impl::IsMirrored(std::string_view kind) const {
   if (options_.home_state) return options_.home_state(kind) == HomeState::kMirrored;
@@ -146,6 +192,12 @@ void HomeStateStore::Impl::GrantUnlessLost(const ClaimedState& state, Time deadl
 void HomeStateStore::Impl::Write(const StateClaim& claim, HomeRecord record, Duration timeout,
                                  Saved done) {
   if (Status valid = CheckMarks(claim.id, record.snapshot); !valid.ok()) return done(valid);
+  if (quern::internal::HasHistory(record.snapshot) &&
+      (IsMirrored(claim.id.kind) || context_->global.history() == nullptr)) {
+    return done(absl::FailedPreconditionError(
+        "save " + claim.id.ToString() +
+        ": it is mirrored, or the global store keeps no events and JSON"));
+  }
   if (!IsMirrored(claim.id.kind)) {
     return context_->global.Save(claim, std::move(record).Encode(), timeout, std::move(done));
   }
@@ -198,6 +250,8 @@ uint64_t HomeStateStore::refused_writes() const {
 bool HomeStateStore::seen_by_other_processes() const {
   return impl_->own().seen_by_other_processes();
 }
+
+HistoryStore* HomeStateStore::history() { return impl_.get(); }
 
 void HomeStateStore::Flush(uint64_t term, Done done) {
   impl_->WithQueue(std::move(done), [term](StateContext&, MirrorQueue& queue, Done flushed) {

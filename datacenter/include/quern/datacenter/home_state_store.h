@@ -100,7 +100,8 @@ class HomeStateStore final : public StateStore, public HomeMirror {
   // As StateStore::Claim. The first claim with a home term takes over the state that the grain had in
   // the own store before.
   //   FAILED_PRECONDITION  The epoch has no home term, but the grain's state has moved to the global
-  //                        control plane. The message says how to bring it back.
+  //                        control plane. The message says how to bring it back. Or it has one, but the
+  //                        grain has events in the own store.
   void Claim(const GrainId& id, const Epoch& epoch, Duration timeout,
              std::function<void(StatusOr<ClaimedState>)> done) override;
   // As StateStore::Save.
@@ -116,6 +117,8 @@ class HomeStateStore final : public StateStore, public HomeMirror {
   void Retire(const StateClaim& claim) override;
   uint64_t refused_writes() const override;
   bool seen_by_other_processes() const override;
+  // Events and JSON are in the store that has the grain's state. Mirrored kinds are refused.
+  HistoryStore* history() override;
 
   // As in HomeMirror. Each fails as soon as one of its copies does; that copy is still repeated.
   void Flush(uint64_t term, Done done) override;
