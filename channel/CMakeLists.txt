@@ -6,7 +6,7 @@ set(private_deps)
 set(actor_hdrs)
 set(actor_srcs)
 set(actor_private_deps)
-foreach(part wait local wire stream durable hub topic system delivery schedule outbox)
+foreach(part wait local wire stream durable hub topic system delivery schedule outbox projection)
   include(src/${part}/files.cmake)
 endforeach()
 
@@ -28,6 +28,7 @@ quern_cc_library(
   DEPS quern::channel quern::runtime
   PRIVATE_DEPS quern::support absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization ${actor_private_deps})
 quern_unit(quern_channel_actors schedule src/schedule src/outbox)
+quern_unit(quern_channel_actors projection src/projection COLD)
 
 add_subdirectory(providers/nats)
 if(QUERN_BUILD_FUZZ)

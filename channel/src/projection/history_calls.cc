@@ -1,0 +1,23 @@
+#include "projection/history_calls.h"
+
+#include "quern/runtime/internal/event_log.h"
+#include "quern/runtime/internal/grain_access.h"
+#include "quern/runtime/internal/system_access.h"
+
+namespace quern::projection {
+
+StatusOr<Sources> SourcesOf(System& system, std::string_view kind, StateStore* store) {
+  if (store == nullptr) {
+    store = internal::HostedStoreOf(*system.Grain<internal::WakeStateApi>("any").cell(), kind);
+  }
+  if (store == nullptr) store = &internal::StateStoreOf(system);
+  if (HistoryStore* const history = store->history()) {
+    if (Sources sources = history->Tables(); !sources.empty()) return sources;
+    if (Status admitted = history->Admits({}); !admitted.ok()) return admitted;
+  }
+  return absl::FailedPreconditionError(
+      "the state store keeps neither events nor JSON: set state_store (QUERN_STATE_STORE) to a "
+      "PostgreSQL database; a single process may also use memory or SQLite");
+}
+
+}  // namespace quern::projection
