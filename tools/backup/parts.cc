@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "quern/runtime/internal/history_archive.h"
 #include "quern/runtime/internal/state_row.h"
 #include "state/export_format.h"
 #include "state/home_record.h"
@@ -38,8 +39,12 @@ bool IsState(const StoredState& record) {
          !record.id.kind.starts_with(quern::internal::kPartPrefix);
 }
 
+bool IsStateOrHistory(const StoredState& record) {
+  return IsState(record) || quern::internal::IsHistoryPart(record);
+}
+
 size_t BytesOf(const StoredState& state) {
-  size_t bytes = state.snapshot.data.size();
+  size_t bytes = state.snapshot.data.size() + state.snapshot.json.size();
   for (const auto& [source, sequence] : state.snapshot.marks)
     bytes += source.size() + kBytesPerMark;
   return bytes;
@@ -51,9 +56,14 @@ Status BackupContents::Add(const StoredState& record) {
   if (IsState(record)) {
     const HomeRecord home = HomeRecord::Decode(true, {.data = {}, .marks = record.snapshot.marks});
     if (home.content == HomeRecord::Content::kState) ++states;
+    if (!record.snapshot.json.empty()) kind_with_history = kind;
     if (BytesOf(record) <= largest_state_bytes) return absl::OkStatus();
     largest_state = record.id;
     largest_state_bytes = BytesOf(record);
+  } else if (quern::internal::IsHistoryPart(record)) {
+    kind_with_history = record.id.key;
+    if (kind == quern::internal::kEventPart) ++events;
+    if (kind == quern::internal::kOffsetPart) ++offsets;
   } else if (kind == kHomePart) {
     ++homes;
   } else if (kind == kQueuePart) {
@@ -73,6 +83,8 @@ Status BackupContents::Add(const StoredState& record) {
 
 std::string BackupContents::ToString() const {
   std::string text = CountText(static_cast<double>(states), "state");
+  if (events > 0) text += ", " + CountText(static_cast<double>(events), "event");
+  if (offsets > 0) text += ", " + CountText(static_cast<double>(offsets), "offset");
   if (homes > 0) text += ", " + CountText(static_cast<double>(homes), "home");
   if (jobs > 0) text += ", " + CountText(static_cast<double>(jobs), "job");
   return text;

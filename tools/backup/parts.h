@@ -6,6 +6,8 @@
 //   job      the stream             the payload of a job or of a dead letter
 //   about    the cluster            the datacenter; the marks `global`, `one_moment` and `has_all_queues` are 0 or 1
 //
+// Events and offsets are parts, too (quern/runtime/internal/history_archive.h).
+//
 // Plain values.
 
 #ifndef QUERN_TOOLS_BACKUP_PARTS_H_
@@ -31,8 +33,10 @@ StoredState AboutPart(const StoreOwner& owner, bool one_moment, bool has_all_que
 
 // Returns false for a part, and for a record that a store keeps about itself.
 bool IsState(const StoredState& record);
+// Returns true for a state, and for a part of a history.
+bool IsStateOrHistory(const StoredState& record);
 
-// Returns the size of a state with its marks. No store counts more.
+// Returns the size of a state with its marks and JSON. No store counts more.
 size_t BytesOf(const StoredState& state);
 
 // The summary of a backup.
@@ -49,6 +53,9 @@ struct BackupContents {
   size_t homes = 0;
   size_t queues = 0;
   size_t jobs = 0;
+  size_t events = 0;
+  size_t offsets = 0;
+  std::string kind_with_history = {};  // one of the kinds that have events, offsets or JSON
   GrainId largest_state = {};
   size_t largest_state_bytes = 0;
   size_t largest_job_bytes = 0;

@@ -6,6 +6,7 @@
 
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/runtime/codec.h"
+#include "quern/runtime/internal/history_archive.h"
 #include "quern/runtime/internal/postgres_transaction.h"
 #include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/postgres_state_store.h"
@@ -66,6 +67,12 @@ class PostgresStore final : public Store {
   Status ForEach(const RecordVisitor& visit) override {
     return database_->ForEach("", kStoreCallTimeout, visit);
   }
+  StatusOr<bool> ReadMoment(bool /*must_agree*/, const RecordVisitor& visit) override {
+    const Status read =
+        quern::internal::HistoryArchive::Of(*database_)->ExportAll("", kStoreCallTimeout, visit);
+    if (!read.ok()) return read;
+    return true;
+  }
   size_t state_bytes_max() const override { return kPostgresStateBytesMax; }
   StateCatalog& catalog() override { return *database_; }
 
@@ -75,6 +82,7 @@ class PostgresStore final : public Store {
       Status status = ForEach([&](const StoredState& old) {
         return IsState(old) ? write({.id = old.id, .exists = false}) : absl::OkStatus();
       });
+      if (status.ok()) status = write(quern::internal::RecordOfPart({}));  // deletes all histories
       if (status.ok()) status = states(write);
       // This record is that of PostgresStateStore::OnRestored().
       const GrainId restored(quern::internal::kStoreKind, quern::internal::kStoreRestoredKey);

@@ -2,37 +2,11 @@
 
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/cluster/internal/restore_note.h"
+#include "quern/runtime/internal/history_archive.h"
 #include "quern/runtime/internal/restore_target.h"
-#include "quern/runtime/state_transfer.h"
 
 namespace quern::tools {
 namespace {
-
-// Lists other states than those of the catalog to which it writes. It is no RestoreTarget, so a copy into
-// it does not make nodes accept a store that is half done.
-class Changes final : public StateCatalog {
- public:
-  Changes(StateCatalog& target, RecordSource source)
-      : target_(target), source_(std::move(source)) {}
-
-  // Saves each state that exists, and deletes the others.
-  Status Apply() {
-    return CopyStates(*this, *this, {.replace = true, .timeout = kStoreCallTimeout}).status();
-  }
-
-  StateStore& store() override { return target_.store(); }
-  void Find(const GrainId& id, Duration timeout,
-            std::function<void(StatusOr<StoredState>)> done) override {
-    target_.Find(id, timeout, std::move(done));
-  }
-  Status ForEach(std::string_view /*kind*/, Duration /*timeout*/, const Visitor& visit) override {
-    return source_(visit);
-  }
-
- private:
-  StateCatalog& target_;
-  const RecordSource source_;
-};
 
 StatusOr<StoredState> FindRestoreNote(StateCatalog& catalog) {
   return quern::internal::BlockFor<StoredState>(kStoreCallTimeout, [&](auto done) {
@@ -47,13 +21,24 @@ StatusOr<bool> Store::ReadMoment(bool /*must_agree*/, const RecordVisitor& visit
   return true;
 }
 
+Status Store::KeepsHistory() {
+  const auto* const archive = quern::internal::HistoryArchive::Of(catalog().store());
+  if (archive != nullptr) return archive->KeepsHistory();
+  return absl::FailedPreconditionError("only SQLite and PostgreSQL keep those");
+}
+
 // It deletes all states first, because finding those that `states` lacks would need all ids in memory.
 Status Store::Replace(StateCatalog& through, const RecordSource& states) {
   const auto deletions = [this](const RecordVisitor& visit) {
+    const Status emptied =
+        KeepsHistory().ok() ? visit(quern::internal::RecordOfPart({})) : Status();
+    if (!emptied.ok()) return emptied;
     return ForEach([&](const StoredState& old) { return visit({.id = old.id, .exists = false}); });
   };
-  if (Status deleted = Changes(through, deletions).Apply(); !deleted.ok()) return deleted;
-  if (Status saved = Changes(through, states).Apply(); !saved.ok()) return saved;
+  for (const RecordSource& records : {RecordSource(deletions), states}) {
+    const Status written = quern::internal::WriteRecords(records, through, kStoreCallTimeout);
+    if (!written.ok()) return written;
+  }
   auto* const target = dynamic_cast<quern::internal::RestoreTarget*>(&through);
   return target == nullptr ? absl::OkStatus() : target->OnRestored(kStoreCallTimeout);
 }

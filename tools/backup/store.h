@@ -40,7 +40,8 @@ class Store {
   // Calls `visit` for each state, with bounded memory. Only `visit` may write to the store meanwhile.
   virtual Status ForEach(const RecordVisitor& visit) = 0;
 
-  // Does the same while grains save, and returns true if the states are those of one moment.
+  // Does the same while grains save, and returns true if the states are those of one moment. It also
+  // visits the parts of histories, which ForEach() may leave out.
   //   ABORTED  They are not, and `must_agree` is set.
   virtual StatusOr<bool> ReadMoment(bool must_agree, const RecordVisitor& visit);
 
@@ -50,8 +51,12 @@ class Store {
   // Returns the catalog for writes. The store must have been opened for those.
   virtual StateCatalog& catalog() = 0;
 
-  // Leaves exactly `states`, and makes nodes accept the store. It writes to `through`, which is catalog()
-  // or wraps that. After an error it may have any part of the old states or of the new ones, unless
+  // Returns an error unless it takes events and JSON. It must have been opened for writes.
+  Status KeepsHistory();
+
+  // Leaves exactly `states`, with their histories, and makes nodes accept the store. It writes to
+  // `through`, which is catalog() or wraps that.
+  // After an error it may have any part of the old states or of the new ones, unless
   // replaces_atomically().
   virtual Status Replace(StateCatalog& through, const RecordSource& states);
   virtual bool replaces_atomically() const { return false; }

@@ -6,6 +6,7 @@
 
 #include "quern/cluster/internal/restore_note.h"
 #include "quern/datacenter/global_state_catalog.h"
+#include "quern/runtime/internal/history_archive.h"
 #include "state/home_record.h"
 #include "tools/backup/plane_store.h"
 #include "tools/backup/progress.h"
@@ -73,7 +74,7 @@ Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agre
           return Incomplete(from.states(), state.snapshot.data,
                             "save what it has with quern backup --allow-inconsistent");
         }
-        if (!IsState(state)) return absl::OkStatus();
+        if (!IsState(state)) return IsStateOrHistory(state) ? visit(state) : absl::OkStatus();
         return owner.global ? VisitGlobal(state, visit) : visit(state);
       });
   status = one_moment.status();
@@ -88,6 +89,11 @@ Status CannotHold(const std::string& store, const std::string& what) {
 
 // Needs no connection, so that a refusal creates no table, bucket or file.
 Status CheckKindHolds(const ClusterData& to, const BackupContents& contents) {
+  if (!contents.kind_with_history.empty() && to.states.is_control_plane()) {
+    return CannotHold(to.states.ToString(), "the events or JSON of the kind " +
+                                                contents.kind_with_history +
+                                                ": restore into SQLite or PostgreSQL");
+  }
   const StoreAddress plane = to.plane.value_or(to.states);
   const bool lacks_homes = contents.homes > 0 && !plane.is_control_plane();
   const bool lacks_queues = contents.jobs > 0 && !plane.holds_jobs();
@@ -118,6 +124,7 @@ class Restoration {
   Status Check() {
     Status status = to_.CheckUnused();
     if (status.ok()) status = CheckSizes();
+    if (status.ok() && !contents_.kind_with_history.empty()) status = to_.states().KeepsHistory();
     if (status.ok()) status = OpenDatacenters();
     if (!status.ok()) return status;
     const StatusOr<std::optional<std::string>> earlier = to_.states().ReadRestoreNote();
@@ -149,13 +156,16 @@ class Restoration {
 
   // The states come last, because older nodes accept the store once it has those.
   Status WriteParts() {
-    Progress progress(
-        "restoring", contents_.states + (plane_ == nullptr ? 0 : contents_.homes + contents_.jobs));
+    Progress progress("restoring", contents_.states + contents_.events +
+                                       (plane_ == nullptr ? 0 : contents_.homes + contents_.jobs));
     const auto records = [&](auto is_wanted) -> RecordSource {
       return [&, is_wanted](const RecordVisitor& visit) {
         return file_.Read([&](const StoredState& record) {
           if (!is_wanted(record)) return absl::OkStatus();
-          if (record.id.kind != kQueuePart) progress.Add(record.snapshot.data.size());
+          const std::string& kind = record.id.kind;
+          const bool counts = kind != kQueuePart && kind != quern::internal::kFeedPart &&
+                              kind != quern::internal::kOffsetPart;
+          if (counts) progress.Add(record.snapshot.data.size());
           return visit(record);
         });
       };
@@ -172,12 +182,12 @@ class Restoration {
     }
     if (!status.ok()) return status;
     Store& store = to_.states();
-    if (!global_) return store.Replace(store.catalog(), records(IsState));
+    if (!global_) return store.Replace(store.catalog(), records(IsStateOrHistory));
     std::vector<StateCatalog*> catalogs;
     catalogs.reserve(datacenters_.size());
     for (const OpenData& own : datacenters_) catalogs.push_back(&own.states().catalog());
     datacenter::GlobalStateCatalog global(store.catalog(), std::move(catalogs));
-    return store.Replace(global, records(IsState));
+    return store.Replace(global, records(IsStateOrHistory));
   }
 
   Status CheckSizes() const {
