@@ -53,12 +53,13 @@ def eventually(check):
 
 
 class Customers:
-    """Threads that deposit and check out. Each call has to succeed. Without `keys`, calls have no idempotency key."""
+    """Threads that read, deposit and check out. Each call has to succeed. Without `keys`, calls have no idempotency key."""
 
     def __init__(self, case, urls):
         self.case = case
         self.client = case.enterContext(quern.Client(urls, timeout=PATIENCE, attempt_timeout=3))
         self.keys = True
+        self.database_is_down = False
         self.stock = stock_of(self.client)
         self.prices = {one["product"]: one["cents"] for one in self.client.ask("front", "main", "ListProducts", read_only=True)}
         self.deposits = []
@@ -67,7 +68,7 @@ class Customers:
         self.calls = [0] * 4
         self.numbers = itertools.count(1)
         self.stopping = threading.Event()
-        self.threads = [threading.Thread(target=self.run, args=(index,)) for index in range(len(self.calls))]
+        self.threads = [threading.Thread(target=self.run, args=(index,), daemon=True) for index in range(len(self.calls))]
         for thread in self.threads:
             thread.start()
         case.addCleanup(self.stopping.set)
@@ -81,7 +82,17 @@ class Customers:
         except Exception as error:
             self.failures.append(repr(error))
 
+    def read(self, *call):
+        """These handlers return the error of an unavailable store, and the client repeats no error of a handler."""
+        try:
+            self.client.ask(*call, read_only=True)
+        except quern.HandlerError as error:
+            if not (self.database_is_down and error.code == "UNAVAILABLE"):
+                raise
+
     def call(self, choose, number):
+        if choose.random() < 0.5:
+            self.read(*choose.choice((("front", "main", "ListOrders"), ("wallet", choose.choice(WALLETS), "GetStatement"))))
         if choose.random() < 0.4:
             wallet, cents = choose.choice(WALLETS), 2000 + number  # no two deposits are equal
             self.client.ask("wallet", wallet, "Deposit", {"cents": cents}, idempotency_key=self.keys)

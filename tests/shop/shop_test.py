@@ -168,9 +168,11 @@ class DatacentersTest(DevTest):
         self.cluster.run("start", name)
 
     def kill_database(self, then):
+        self.customers.database_is_down = True
         for command in ("kill", then):
             self.database.command(command, "done", PATIENCE, f"the database follows the command {command}")
         self.customers.are_served()
+        self.customers.database_is_down = False
 
     def restart_all(self):
         """Calls without a key are not repeated after an unknown outcome, so they show what the nodes alone achieve."""
