@@ -1,9 +1,11 @@
-// The examples of docs/use/history.md.
+// The examples of docs/use/history.md, and of the headers that it describes.
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <gtest/gtest.h>
 
@@ -62,4 +64,42 @@ TEST(HistoryExampleTest, AWalletIsProjectedAndFound) {
   EXPECT_TRUE(audit.AwaitCaughtUp(system, std::chrono::minutes(1)).ok());
 }
 
+TEST(HistoryExampleTest, ValuesStayApartFromTheStatement) {
+  const quern::Recorded<Deposited> recorded{.key = "o'neil", .event = {700}};
+  quern::Sql sql;
+
+  sql.Add("INSERT INTO audit VALUES ($1, $2)", recorded.key, recorded.event.cents);
+  sql.Add("SELECT $1, $2, $3, $4", recorded.time, UINT64_MAX, true, std::optional<double>());
+
+  const std::vector<quern::SqlStatement> statements = sql.Take();
+  EXPECT_EQ(statements.at(0).values, (std::vector<quern::SqlValue>{"o'neil", int64_t{700}}));
+  EXPECT_EQ(statements.at(1).values,
+            (std::vector<quern::SqlValue>{"1970-01-01T00:00:00.000000000Z", "18446744073709551615",
+                                          int64_t{1}, std::monostate()}));
+}
+
+namespace audited {
+
+struct Withdrawn {
+  int64_t cents = 0;
+};
+
+struct Wallet : quern::Grain<WalletApi> {  // hosted with {.keep_events = true}
+  quern::StatusOr<int64_t> On(const Deposit& m) {
+    history.Record(Deposited{m.cents});
+    return cents.SaveThen(*cents += m.cents);
+  }
+  quern::State<int64_t> cents{this};
+  quern::History<Deposited, Withdrawn> history{this};
+};
+
+TEST(HistoryExampleTest, AHistoryStandsBesideAState) {
+  quern::System system({.name = "shop"});
+  ASSERT_TRUE(system.Host<Wallet>({.keep_events = true}).ok());
+
+  EXPECT_EQ(system.Grain<WalletApi>("alice").Ask(Deposit{700}, std::chrono::minutes(1)).value(),
+            700);
+}
+
+}  // namespace audited
 }  // namespace history_example

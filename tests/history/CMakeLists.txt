@@ -6,7 +6,7 @@ quern_cc_test(
   NAME quern_history_test
   SRCS journal_test.cc node_test.cc projection_test.cc query_test.cc transfer_test.cc ../examples/history_test.cc
   DEPS quern::postgres_state_store quern::local_postgres quern::node quern::datacenter quern::sqlite_state_store
-       quern::runtime_testing PkgConfig::QUERN_PQ PkgConfig::SQLITE3 absl::strings absl::synchronization
+       quern::node_testing quern::runtime_testing PkgConfig::QUERN_PQ PkgConfig::SQLITE3 absl::strings absl::synchronization
   LABELS integration)
 # It shares the result of initdb with tests/postgres.
 target_compile_definitions(quern_history_test PRIVATE QUERN_POSTGRES_TEMPLATE="${CMAKE_CURRENT_BINARY_DIR}/../postgres/data")

@@ -6,6 +6,7 @@
 #include "quern/remoting/asio_io.h"
 #include "quern/runtime/memory_state_store.h"
 #include "quern/runtime/state_transfer.h"
+#include "quern/testing/test_cluster.h"
 #include "stores.h"
 
 namespace quern::history_test {
@@ -68,6 +69,30 @@ TEST(HistoryNodeTest, TwoDatacentersShareTheHistoryOfGlobalGrains) {
   EXPECT_THAT(table.AwaitCaughtUp(east->system(), kPatience), IsOk());
   EXPECT_EQ(server.Sql("SELECT count(*) || '/' || sum(cents) FROM paid"), "3/6");
   EXPECT_EQ((Query<AccountApi, Balance>(east->system()).value().rows.size()), 2U);
+}
+
+TEST(HistoryNodeTest, AProjectionOutlivesTheCrashOfItsReceiversNodeInATestCluster) {
+  struct Shared : MemoryStateStore {
+    bool seen_by_other_processes() const override { return true; }
+  } store;
+  ProjectionOptions options = OptionsOf("tape");
+  options.poll_every = 200ms;
+  const Projection tape = ToTape(options);
+  testing::TestCluster cluster(
+      {.kinds = {KindOf<Account>({.keep_events = true}), KindOf<Tape>(), tape},
+       .configure = [&](int, ClusterNodeOptions& node) { node.system.state_store = &store; }});
+  ASSERT_THAT(cluster.system(0).Grain<AccountApi>("a").Ask(Pay{{1}}), IsOk());
+  ASSERT_THAT(tape.AwaitCaughtUp(cluster.system(0), kPatience), IsOk());
+  const int host = cluster.NodeOf({"tape", "tape"}).value();
+  System& survivor = cluster.system((host + 1) % 3);
+  ASSERT_THAT(survivor.Grain<AccountApi>("a").Ask(Pay{{2}}), IsOk());
+
+  cluster.Crash(host);
+  ASSERT_THAT(cluster.Settle(), IsOk());
+
+  EXPECT_THAT(survivor.Grain<AccountApi>("a").Ask(Pay{{3}}), IsOkAndHolds(123));
+  EXPECT_THAT(tape.AwaitCaughtUp(survivor, 2 * kPatience), IsOk());
+  EXPECT_THAT(survivor.Grain<TapeApi>("tape").Ask(Show{}), IsOkAndHolds("a1a2a3"));
 }
 
 // A catalog whose store keeps only states.

@@ -1,5 +1,8 @@
 // Projections to a grain and into SQL.
 
+#include <map>
+#include <thread>
+
 #include "quern/runtime/metrics.h"
 #include "quern/testing/step_system.h"
 #include "stores.h"
@@ -97,6 +100,30 @@ TEST_P(ProjectionTest, RemovingAProjectionFreesTheEventsThatWereKeptForIt) {
   ASSERT_THAT(tape.Start(*system_), IsOk());
   AwaitError(tape, "positions 1 to 2 were deleted");
   EXPECT_THAT(tape.Remove(*system_), StatusIs(Code::kFailedPrecondition));
+}
+
+TEST_P(ProjectionTest, WritersThatDeleteTheirEventsAtOnceLoseNone) {
+  const Projection tape = ToTape();
+  ASSERT_THAT(tape.Resume(*system_), IsOk());
+  ASSERT_THAT(tape.Start(*system_), IsOk());
+
+  std::vector<std::jthread> writers;
+  for (const char* key : {"a", "b", "c", "d", "e", "f"}) {
+    writers.emplace_back([this, key] {
+      for (int64_t cents = 1; cents <= 8; ++cents) {
+        PayAll(key, {cents});
+        EXPECT_THAT(Ask(key, Trim{99}), IsOk());
+      }
+    });
+  }
+  writers.clear();
+
+  const std::string text = TapeOf(tape);
+  std::map<char, std::string> by_key;
+  for (size_t i = 0; i + 1 < text.size(); i += 2) by_key[text[i]] += text[i + 1];
+  EXPECT_EQ(by_key.size(), 6U);
+  EXPECT_THAT(by_key, ::testing::Each(::testing::Pair(::testing::_, "12345678")));
+  EXPECT_EQ(database_.Feed("account").events.size(), 0U);
 }
 
 using SqlProjectionTest = StoreTest;

@@ -22,7 +22,10 @@
 
 namespace quern::history_test {
 
-using namespace std::chrono_literals;  // NOLINT(google-build-using-namespace)
+using std::chrono_literals::operator""h;
+using std::chrono_literals::operator""ms;
+using std::chrono_literals::operator""ns;
+using std::chrono_literals::operator""s;
 using postgres::Begin;
 using postgres::Code;
 using postgres::kPatience;

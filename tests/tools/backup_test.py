@@ -243,6 +243,22 @@ class StoresTest(BackupTest):
         self.assertEqual(states_in(self.data("last.db")), states)
         self.assertEqual([self.total(store, 300) for store in stores[1:-1]], [300_000] * 4)
 
+    def test_histories_move_between_sqlite_and_postgres_and_other_stores_refuse_them(self):
+        def diary(store, events):
+            with self.bank(store, BANK_DIARY="1") as bank:
+                return bank.do("diary", events)
+
+        self.assertEqual(diary(self.data(), 1200), "1200 1200 0")
+        self.assertIn("1200 events, 1 offset", self.quern("backup", self.file, "--from", self.data()).replace("1,200", "1200"))
+
+        self.refused("cannot hold the events or JSON of the kind diary", "restore", self.file, "--to", SERVERS.nats())
+        self.quern("restore", self.file, "--to", SERVERS.postgres())
+        self.assertEqual(diary(SERVERS.postgres(), 5), "1205 1205 1")
+        self.quern("migrate", "--from", SERVERS.postgres(), "--to", self.data(), "--replace")
+        self.assertEqual(diary(self.data(), 1), "1206 1206 1")
+        self.quern("restore", self.file, "--to", SERVERS.postgres(), "--replace")
+        self.assertEqual(diary(SERVERS.postgres(), 2), "1202 1202 1")
+
     def test_a_target_with_states_needs_replace_which_leaves_exactly_those_of_the_file(self):
         self.quern("backup", self.file, "--from", self.filled(self.data(), 3))
         for store in (self.data("other"), SERVERS.nats(), SERVERS.etcd(), SERVERS.postgres()):

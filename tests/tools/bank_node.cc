@@ -11,6 +11,8 @@
 //   send N     queues the jobs 0 to N - 1
 //   take N     takes N jobs, and prints them
 //   cart N     adds N to a global cart and to a mirrored one, and prints both
+//   diary N    records N events, and prints the numbers of replayed and of projected events, and of diaries
+//              that a query finds; it needs QUERN_BANK_DIARY
 
 #include <atomic>
 #include <chrono>
@@ -27,8 +29,11 @@
 #include "quern/cluster/wake_event.h"
 #include "quern/cluster_node.h"
 #include "quern/outbox.h"
+#include "quern/projection.h"
 #include "quern/quern.h"
+#include "quern/query.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/journal.h"
 #include "quern/runtime/memory_state_store.h"
 
 namespace bank {
@@ -97,6 +102,38 @@ struct Cart : quern::Grain<Api> {
   quern::State<Deposit> sum{this};
 };
 
+struct DiaryApi : quern::Protocol<int64_t(Deposit)> {
+  static constexpr std::string_view kKind = "diary";
+};
+struct Entries {
+  int64_t count = 0;
+  void Apply(const Credit& /*event*/) { ++count; }
+};
+struct Diary : quern::Grain<DiaryApi> {
+  quern::StatusOr<int64_t> On(const Deposit& m) {
+    if (quern::Status replayed = entries.Rebuild(); !replayed.ok()) return replayed;
+    for (int64_t i = 0; i < m.cents; ++i) entries.Record(Credit{1});
+    return entries.SaveThen(entries->count);
+  }
+  quern::Journal<Entries, Credit> entries{this};
+};
+
+using DiaryBatch = quern::Batch<quern::Recorded<Credit>>;
+struct ReaderApi : quern::Protocol<quern::Confirmation(DiaryBatch), int64_t(Balance)> {
+  static constexpr std::string_view kKind = "reader";
+};
+struct Reader : quern::Grain<ReaderApi> {
+  quern::StatusOr<quern::Confirmation> On(const DiaryBatch& batch) {
+    return read.SaveThen(read->marks.Apply(batch, [&](const auto& /*event*/) { ++read->cents; }));
+  }
+  int64_t On(const Balance&) { return read->cents; }
+  quern::State<Funds> read{this};
+};
+
+quern::Projection Reading() {
+  return quern::ProjectToGrain<ReaderApi, Credit>({.name = "reading", .kind = "diary"}, "r");
+}
+
 constexpr int kTellers = 4;
 constexpr auto kPatience = std::chrono::seconds(50);
 constexpr auto kDurable = quern::DeliveryMode::kDurable;
@@ -113,6 +150,7 @@ class Bank {
     if (command == "audit") return std::to_string(Audit(n));
     if (command == "take") return Take(n);
     if (command == "cart") return Add<CartApi>(n) + " " + Add<MirroredCartApi>(n);
+    if (command == "diary") return Write(n);
     if (command == "pad") return At(0).Ask(Pad{n}, kPatience).ToString();
     for (int i = 0; command == "open" && i < n; ++i) {
       QUERN_CHECK(At(i).Ask(Deposit{1000}, kPatience).ok());
@@ -159,6 +197,14 @@ class Bank {
     return sum.ok() ? std::to_string(*sum) : sum.status().ToString();
   }
 
+  std::string Write(int count) {
+    const size_t found = quern::Query<DiaryApi, Entries>(system_).value().rows.size();
+    const int64_t replayed = system_.Grain<DiaryApi>("d").Ask(Deposit{count}, kPatience).value();
+    QUERN_CHECK(Reading().AwaitCaughtUp(system_, kPatience).ok());
+    const int64_t projected = system_.Grain<ReaderApi>("r").Ask(Balance{}, kPatience).value();
+    return std::to_string(replayed) + " " + std::to_string(projected) + " " + std::to_string(found);
+  }
+
   void Send(int count) {
     const auto jobs = system_.Send<std::string>("letters", {.delivery = kDurable}).value();
     for (int i = 0; i < count; ++i) QUERN_CHECK(jobs.Send(std::to_string(i)).accepted());
@@ -194,6 +240,11 @@ int main() {
   if (std::getenv("QUERN_BANK_OWN_STORE") != nullptr) {
     options.kinds.push_back(
         quern::KindOf<bank::Cart<bank::CartApi>>({.kind = "own-cart", .state_store = &own_store}));
+  }
+  if (std::getenv("QUERN_BANK_DIARY") != nullptr) {
+    options.kinds.insert(options.kinds.end(),
+                         {quern::KindOf<bank::Diary>({.keep_events = true, .keep_json = true}),
+                          quern::KindOf<bank::Reader>(), bank::Reading()});
   }
   const auto node = quern::ClusterNode::Start(options);
   if (!node.ok()) {

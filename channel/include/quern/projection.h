@@ -2,13 +2,15 @@
 // (docs/use/history.md). Its offset is stored beside the events.
 //
 //   const quern::Projection audit = quern::ProjectToSql<Deposited>(
-//       {.name = "audit", .kind = "wallet",
+//       {.name = "audit",
+//        .kind = "wallet",
 //        .create = {"CREATE TABLE IF NOT EXISTS audit (wallet text, cents bigint)"},
 //        .reset = {"DELETE FROM audit"}},
-//       [](const quern::Recorded<Deposited>& r, quern::Sql& sql) {
-//         sql.Add("INSERT INTO audit VALUES ($1, $2)", r.key, r.event.cents);
+//       [](const quern::Recorded<Deposited>& recorded, quern::Sql& sql) {
+//         sql.Add("INSERT INTO audit VALUES ($1, $2)", recorded.key, recorded.event.cents);
 //       });
-//   options.kinds.push_back(audit);  // on a ClusterNode; on a plain System: audit.Start(system)
+//
+// Add it to ClusterNodeOptions::kinds after its kind, or call Start() with a plain System.
 //
 // Events of types that are not listed only move the offset. An event that fails is retried with exponential
 // backoff, until it succeeds or Skip() is called. Any number of nodes may run the same projection.
@@ -154,15 +156,15 @@ Projection ProjectToSql(ProjectionOptions options, F handle) {
 // Confirmation(Batch<Recorded<EventOf<Events...>>>), and it passes each batch to its Marks (marks.h).
 template <typename ReceiverApi, typename... Events>
 Projection ProjectToGrain(ProjectionOptions options, std::string receiver) {
-  using Message = Recorded<EventOf<Events...>>;
+  using Sent = Recorded<EventOf<Events...>>;
   internal::ProjectionPlan plan{std::move(options), {std::string(Codec<Events>::kName)...}};
   plan.to_message = [](const std::string& key, const StoredEvent& stored, std::string* out) {
-    const StatusOr<Message> recorded = internal::RecordedOf<Events...>(key, stored);
+    const StatusOr<Sent> recorded = internal::RecordedOf<Events...>(key, stored);
     return recorded.ok() ? internal::EncodeToStore(*recorded, out) : recorded.status();
   };
   plan.send = [receiver = std::move(receiver)](System& system, delivery::Parcel parcel,
                                                Duration timeout) -> StatusOr<Confirmation> {
-    return system.Grain<ReceiverApi>(receiver).Ask(Batch<Message>{std::move(parcel)}, timeout);
+    return system.Grain<ReceiverApi>(receiver).Ask(Batch<Sent>{std::move(parcel)}, timeout);
   };
   return Projection(std::move(plan));
 }

@@ -1,11 +1,8 @@
 // Query() finds grains by their saved state, without activating them (docs/use/history.md). Their kind is
 // hosted with {.keep_json = true}.
 //
-//   quern::StatusOr<quern::QueryPage<Order>> page = quern::Query<OrderApi, Order>(
-//       system, {.where = {{"placed", quern::Is::kAtLeast, midnight}, {"address.city", quern::Is::kEqual, city}},
-//                .order_by = "placed", .descending = true, .limit = 50, .page = token});
-//   for (const auto& row : page->rows) Show(row.key, row.value);
-//   token = page->next;  // empty after the last page
+//   const auto page = quern::Query<WalletApi, Balance>(
+//       system, {.where = {{"cents", quern::Is::kAtLeast, 500}}, .order_by = "cents", .page = token});
 //
 // Thread-safe. It suspends a handler, and blocks a plain thread.
 

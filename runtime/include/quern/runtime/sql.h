@@ -1,6 +1,6 @@
 // Sql is a list of statements with bound parameters, which a projection commits together (quern/projection.h).
 //
-//   sql.Add("INSERT INTO audit VALUES ($1, $2, $3)", recorded.key, recorded.time, recorded.event.cents);
+//   sql.Add("INSERT INTO audit VALUES ($1, $2)", recorded.key, recorded.event.cents);
 //
 // $1, $2 and so on name the parameters, in SQLite as in PostgreSQL. A value type.
 
