@@ -24,9 +24,9 @@ cmd_dashboard() {
   build_targets quern_tool quern_shop_node quern_sample_shop
   exec 9>&-
   if [[ ${1:-} == --first-paint ]]; then exec node tests/dashboard/first_paint.js "build/$preset" "${@:2}"; fi
-  say "==> test the dashboard"
+  say "==> test the dashboard and the shop"
   node --test-reporter=spec tests/dashboard/modules_test.js &&
-    node --test-reporter=spec tests/dashboard/browser_test.js "build/$preset" "$@" &&
-    node --test-reporter=spec tests/shop/page_test.js "build/$preset" ||
+    node --test-reporter=spec tests/shop/page_test.js "build/$preset" &&
+    node --test-reporter=spec tests/dashboard/browser_test.js "build/$preset" "$@" ||
     fail "tests of the dashboard" "see above; build/dashboard has screenshots" "./dev dashboard"
 }
