@@ -111,7 +111,7 @@ class Activation final : public MailboxCell {
 
   // Returns true while the lease of the node is valid, and that of the grain's home if it has one,
   // unless it is abandoned. Thread-safe.
-  [[gnu::always_inline, gnu::flatten]] bool MayServe() const {
+  [[gnu::always_inline]] bool MayServe() const {
     return services().lease().valid() && (home_lease_ == nullptr || home_lease_->valid()) &&
            !abandoned();
   }
