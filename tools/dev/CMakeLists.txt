@@ -15,6 +15,7 @@ quern_cc_library(
   HDRS
     console.h
     control.h
+    data_folder.h
     database.h
     dev.h
     janitor.h
@@ -33,6 +34,7 @@ quern_cc_library(
   SRCS
     console.cc
     control.cc
+    data_folder.cc
     dev.cc
     janitor.cc
     launcher.cc

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>
+#include <filesystem>
 #include <iostream>
 #include <optional>
 #include <string_view>
@@ -39,6 +40,7 @@ Examples
   quern dev                                               two nodes with accounts to play with
   quern dev --dcs us-east,eu-west --rtt 80ms --loss 0.1%  two datacenters, far apart
   quern dev --nodes 3 -- build/shop                       your program as the nodes
+  quern dev --http-port 8080 --data data -- build/shop    with fixed HTTP ports, and data that stays
   quern dev kill eu-west/node-2                           in another terminal
 
 PROGRAM starts a quern::ClusterNode, which QUERN_* variables configure.
@@ -184,6 +186,7 @@ struct PlanTexts {
   std::string round_trip = "0";
   std::string loss = "0";
   std::string lease{kUnset};
+  std::string data{kUnset};
 };
 
 Status CompletePlan(const PlanTexts& texts, Plan& plan) {
@@ -197,6 +200,15 @@ Status CompletePlan(const PlanTexts& texts, Plan& plan) {
     const StatusOr<Duration> lease = ParseDuration("--lease", texts.lease, kLeaseMin, kLeaseMax);
     if (!lease.ok()) return lease.status();
     plan.lease = *lease;
+  }
+  if (texts.data != PlanTexts::kUnset) {
+    std::error_code ignored;
+    plan.data = std::filesystem::absolute(texts.data, ignored);
+    if (plan.data.empty()) return absl::InvalidArgumentError("--data: name a folder");
+  }
+  if (plan.http_port + std::ssize(plan.NodeNames()) - 1 > UINT16_MAX) {
+    return absl::InvalidArgumentError(
+        "--http-port: each node takes the next port, and the last is 65535: choose a lower one");
   }
   const StatusOr<Duration> round_trip = ParseDuration("--rtt", texts.round_trip, 0s, kRoundTripMax);
   if (!round_trip.ok()) return round_trip.status();
@@ -224,8 +236,12 @@ int RunCluster(Arguments arguments) {
   line.Add("--loss", "PERCENT", "lost packets between datacenters, such as 0.1%", &texts.loss);
   line.Add("--lease", "TIME", "a silent node is evicted after this time (default 20s)",
            &texts.lease);
-  line.Add("--postgres", "keep the state of grains in a temporary PostgreSQL server",
+  line.Add("--postgres", "keep the state of grains in a PostgreSQL server of its own",
            &plan.postgres);
+  line.Add("--data", "FOLDER", "keep the data there for the next run (default: remove it)",
+           &texts.data);
+  line.AddNumber("--http-port", "the HTTP port of the first node; the others follow; 0: free ports",
+                 0, UINT16_MAX, &plan.http_port);
   AddClusterOption(line, &plan.cluster);
   line.Add("--json", "print one line of JSON when all nodes are ready", &plan.json);
   if (const std::optional<int> code = line.Parse(std::move(arguments))) return *code;

@@ -15,6 +15,7 @@
 #include "tools/command_line.h"
 #include "tools/dev/console.h"
 #include "tools/dev/control.h"
+#include "tools/dev/data_folder.h"
 #include "tools/dev/janitor.h"
 #include "tools/dev/limits.h"
 #include "tools/dev/node.h"
@@ -102,6 +103,7 @@ class Launcher {
   internal::StopSignals stop_signals_;
   int interrupts_ = 0;  // requests to stop
   support::Fd listener_;
+  support::Fd data_lock_;
   std::unique_ptr<Janitor> janitor_;
   std::unique_ptr<Sites> sites_;
   Nodes nodes_;
@@ -131,6 +133,11 @@ Status Launcher::Start() {
   StatusOr<support::Fd> listener = ListenForCommands(plan_.cluster);
   if (!listener.ok()) return listener.status();
   listener_ = *std::move(listener);
+  if (!plan_.data.empty()) {
+    StatusOr<support::Fd> lock = OpenDataFolder(plan_);
+    if (!lock.ok()) return lock.status();
+    data_lock_ = *std::move(lock);
+  }
   auto janitor = Janitor::Start();
   if (!janitor.ok()) return janitor.status();
   janitor_ = *std::move(janitor);
@@ -142,15 +149,19 @@ Status Launcher::Start() {
   size_t width = 0;
   for (const NodeName& name : names) width = std::max(width, name.ToString().size());
   for (const NodeName& name : names) {
+    const auto http_port = plan_.http_port == 0 ? 0 : plan_.http_port + std::ssize(nodes_);
     auto node = Node::Create({.name = name,
                               .command = CommandOf(plan_),
                               .setting = sites_->SettingOf(name.datacenter),
                               .address = sites_->AddressOf(name),
-                              .name_width = width},
+                              .name_width = width,
+                              .http_port = static_cast<uint16_t>(http_port)},
                              *janitor_, log_);
     if (!node.ok()) return node.status();
-    if (Status started = (*node)->Start(); !started.ok()) return started;
     nodes_.push_back(*std::move(node));
+  }
+  for (const auto& node : nodes_) {
+    if (Status started = node->Start(); !started.ok()) return started;
   }
   steering_.emplace(plan_, *sites_, nodes_, log_);
   return absl::OkStatus();

@@ -40,6 +40,8 @@ std::string PlainLine(std::string_view line) {
 StatusOr<std::unique_ptr<Node>> Node::Create(Options options, Janitor& janitor, Console& console) {
   StatusOr<Port> admin = Port::Reserve();
   if (!admin.ok()) return admin.status();
+  StatusOr<Port> http = Port::Reserve(options.http_port);
+  if (!http.ok()) return http.status();
   std::optional<Port> listen;
   if (options.address.empty()) {
     StatusOr<Port> port = Port::Reserve();
@@ -51,14 +53,16 @@ StatusOr<std::unique_ptr<Node>> Node::Create(Options options, Janitor& janitor, 
   variables["QUERN_LISTEN"] = options.address;
   variables["QUERN_ADMIN_LISTEN"] = admin->address();
   variables["QUERN_ADMIN_WRITABLE"] = "yes";
-  return std::unique_ptr<Node>(
-      new Node(std::move(options), *std::move(admin), std::move(listen), janitor, console));
+  variables["QUERN_HTTP_LISTEN"] = http->address();
+  return std::unique_ptr<Node>(new Node(std::move(options), *std::move(admin), *std::move(http),
+                                        std::move(listen), janitor, console));
 }
 
-Node::Node(Options options, Port admin, std::optional<Port> listen, Janitor& janitor,
+Node::Node(Options options, Port admin, Port http, std::optional<Port> listen, Janitor& janitor,
            Console& console)
     : options_(std::move(options)),
       admin_(std::move(admin)),
+      http_(std::move(http)),
       listen_(std::move(listen)),
       janitor_(janitor),
       console_(console) {}
@@ -98,7 +102,10 @@ void Node::Poll() {
     if (!text.empty()) last_line_ = text;
   }
   if (!ending) {
-    ready_ = ready_ || admin_.PollGet("/ready?exclude=datacenter_not_drained") == 200;
+    if (!ready_ && admin_.PollGet("/ready?exclude=datacenter_not_drained") == 200) {
+      ready_ = true;
+      serves_http_ = http_.IsOpen();
+    }
     return;
   }
   ending_ = *ending;

@@ -28,9 +28,10 @@ class Node {
   struct Options {
     NodeName name;
     std::vector<std::string> command;
-    Setting setting;        // of its datacenter
-    std::string address;    // on which it listens; empty: a free port on loopback
-    size_t name_width = 0;  // of the column in front of its output
+    Setting setting;         // of its datacenter
+    std::string address;     // on which it listens; empty: a free port on loopback
+    size_t name_width = 0;   // of the column in front of its output
+    uint16_t http_port = 0;  // 0: a free one
   };
 
   // Reserves the ports, and starts nothing yet. The references must outlive the node.
@@ -59,6 +60,8 @@ class Node {
   const NodeName& name() const { return options_.name; }
   const std::string& address() const { return options_.address; }
   std::string admin_url() const { return "http://" + admin_.address(); }
+  // Returns "" unless the program had opened its HTTP port when it was last ready.
+  std::string http_url() const { return serves_http_ ? "http://" + http_.address() : ""; }
 
   // Returns the error for a process that has ended before it was ready, with its last line.
   Status EarlyEnd() const;
@@ -66,15 +69,18 @@ class Node {
   Status NotReady() const;
 
  private:
-  Node(Options options, Port admin, std::optional<Port> listen, Janitor& janitor, Console& console);
+  Node(Options options, Port admin, Port http, std::optional<Port> listen, Janitor& janitor,
+       Console& console);
 
   Options options_;
   Port admin_;
+  const Port http_;
   const std::optional<Port> listen_;
   Janitor& janitor_;
   Console& console_;
   std::unique_ptr<Process> process_;
   bool ready_ = false;
+  bool serves_http_ = false;
   bool connected_ = false;
   bool killed_ = false;
   bool stopped_ = false;

@@ -35,6 +35,8 @@ struct Plan {
   std::vector<std::string> program;  // with its arguments; empty: the playground
   bool json = false;
   bool postgres = false;  // grains keep their state in a PostgreSQL server
+  int http_port = 0;      // of the first node; the others follow. 0: free ports
+  std::string data;       // the absolute path of the folder that outlives the run; empty: none
 
   // Returns the datacenters, or one empty name if there are none.
   std::vector<std::string> Sites() const;

@@ -1,6 +1,7 @@
 #include "tools/dev/port.h"
 
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/socket.h>
 
 #include <cerrno>
@@ -25,17 +26,37 @@ support::Fd NewSocket() {
 
 }  // namespace
 
-StatusOr<Port> Port::Reserve() {
+// A named port may have connections of the last run in TIME_WAIT, so it needs SO_REUSEADDR at once.
+StatusOr<Port> Port::Reserve(uint16_t number) {
   support::Fd holder = NewSocket();
-  sockaddr_in address = Loopback(0);
+  sockaddr_in address = Loopback(number);
   socklen_t bytes = sizeof address;
-  const int on = 1;
-  if (!holder.valid() || ::bind(holder.get(), reinterpret_cast<sockaddr*>(&address), bytes) != 0 ||
-      ::setsockopt(holder.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
+  const auto allow_reuse = [&] {
+    const int on = 1;
+    return ::setsockopt(holder.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0;
+  };
+  if (!holder.valid() || (number != 0 && !allow_reuse()) ||
+      ::bind(holder.get(), reinterpret_cast<sockaddr*>(&address), bytes) != 0 || !allow_reuse() ||
       ::getsockname(holder.get(), reinterpret_cast<sockaddr*>(&address), &bytes) != 0) {
-    return absl::ErrnoToStatus(errno, "cannot reserve a port on 127.0.0.1");
+    const int error = errno;
+    const std::string which = number == 0 ? "a port" : "the port " + std::to_string(number);
+    return absl::ErrnoToStatus(error, "cannot reserve " + which + " on 127.0.0.1");
   }
   return Port(std::move(holder), ntohs(address.sin_port));
+}
+
+// Loopback accepts or refuses a connection at once. Only a listener with a full queue lets it wait.
+bool Port::IsOpen() const {
+  constexpr int kPatienceMs = 100;
+  const support::Fd probe = NewSocket();
+  const sockaddr_in address = Loopback(number_);
+  if (::connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 &&
+      errno != EINPROGRESS) {
+    return false;
+  }
+  pollfd event{probe.get(), POLLOUT, 0};
+  ::poll(&event, 1, kPatienceMs);
+  return (event.revents & POLLERR) == 0;
 }
 
 std::optional<int> Port::PollGet(std::string_view path) {

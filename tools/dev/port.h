@@ -18,8 +18,12 @@ namespace quern::tools::dev {
 class Port {
  public:
   // Binds a free port without listening. The kernel then gives it to no other socket, except to one
-  // that asks for it with SO_REUSEADDR, as nodes do. Fails with the system's error.
-  static StatusOr<Port> Reserve();
+  // that asks for it with SO_REUSEADDR, as nodes do. A `number` names the port instead. Fails with the
+  // system's error.
+  static StatusOr<Port> Reserve(uint16_t number = 0);
+
+  // Returns true if a server listens on it.
+  bool IsOpen() const;
 
   // Returns the status of an HTTP GET of `path`, 0 if there is no answer, or nothing while the request
   // is under way. Never blocks: one call sends the request, and a later one reads the answer.

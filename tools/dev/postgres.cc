@@ -1,9 +1,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <chrono>
+#include <fstream>
 #include <utility>
 
 #include "local_postgres.h"
+#include "quern/support/watched_process.h"
 #include "tools/dev/database.h"
 
 namespace quern::tools::dev {
@@ -20,10 +23,19 @@ class Postgres : public Database {
   const std::unique_ptr<postgres::LocalPostgres> server_;
 };
 
+// The server of a killed run may still be ending. Until it is reaped, PostgreSQL takes it for alive, because
+// CreateLockFile() in miscinit.c only tries kill(pid, 0).
+void RemoveStaleLock(const std::string& file) {
+  pid_t server = 0;
+  if (!(std::ifstream(file) >> server)) return;
+  if (support::WatchedProcess(server).AwaitEnd(std::chrono::seconds(10))) unlink(file.c_str());
+}
+
 }  // namespace
 
 StatusOr<std::unique_ptr<Database>> Database::Start(const std::string& folder) {
   if (geteuid() == 0) chmod(folder.c_str(), 0711);  // the server runs as another user
+  RemoveStaleLock(folder + "/postgres/data/postmaster.pid");
   auto server = postgres::LocalPostgres::Start(
       {.folder = folder + "/postgres", .settings = {"max_connections=300"}});
   if (!server.ok()) return server.status();

@@ -16,6 +16,13 @@ std::vector<std::string> ControlPlaneNames(const Plan& plan) {
   return names;
 }
 
+std::string FirstHttpUrl(const Nodes& nodes) {
+  for (const auto& node : nodes) {
+    if (!node->http_url().empty()) return node->http_url();
+  }
+  return "";
+}
+
 }  // namespace
 
 std::string StatusText(const Plan& plan, const Sites& sites, const Nodes& nodes) {
@@ -33,10 +40,13 @@ std::string StatusText(const Plan& plan, const Sites& sites, const Nodes& nodes)
     absl::StrAppend(&text, "partition       between ", a, " and ", b, "\n");
   }
   std::vector<std::vector<std::string>> rows = {{"NODE", "STATE", "PID", "ADMIN", "ADDRESS"}};
+  const bool has_http = !FirstHttpUrl(nodes).empty();
+  if (has_http) rows.back().emplace_back("HTTP");
   for (const auto& node : nodes) {
     rows.push_back({node->name().ToString(), StateText(node->state()),
                     node->has_process() ? std::to_string(node->pid()) : "-", node->admin_url(),
                     node->address()});
+    if (has_http) rows.back().push_back(node->http_url().empty() ? "-" : node->http_url());
   }
   return text + "\n" + Table(rows);
 }
@@ -45,11 +55,12 @@ std::string StatusText(const Plan& plan, const Sites& sites, const Nodes& nodes)
 std::string StatusJson(const Plan& plan, const Sites& sites, const Nodes& nodes) {
   std::vector<std::string> rows;
   for (const auto& node : nodes) {
+    const std::string http = node->http_url().empty() ? "null" : "\"" + node->http_url() + "\"";
     rows.push_back(absl::StrCat(R"({"name":")", node->name().ToString(), R"(","pid":)",
                                 node->has_process() ? std::to_string(node->pid()) : "null",
-                                R"(,"admin":")", node->admin_url(), R"(","address":")",
-                                node->address(), R"(","state":")", StateText(node->state()),
-                                "\"}"));
+                                R"(,"admin":")", node->admin_url(), R"(","http":)", http,
+                                R"(,"address":")", node->address(), R"(","state":")",
+                                StateText(node->state()), "\"}"));
   }
   std::vector<std::string> cuts;
   for (const auto& [a, b] : sites.cuts()) cuts.push_back(absl::StrCat("[\"", a, "\",\"", b, "\"]"));
@@ -77,9 +88,14 @@ std::string Suggestions(const Plan& plan, const Nodes& nodes) {
     commands.push_back("dev partition " + plan.datacenters.back());
     commands.emplace_back("dev heal");
   }
-  std::string text = "Dashboard: " + nodes.front()->admin_url() + "\nIn another terminal, try:\n";
+  const std::string http = FirstHttpUrl(nodes);
+  std::string text = (http.empty() ? "" : "Service:   " + http + "\n") +
+                     "Dashboard: " + nodes.front()->admin_url() + "\nIn another terminal, try:\n";
   const std::string option = plan.cluster == Plan().cluster ? "" : " --cluster " + plan.cluster;
   for (const std::string& command : commands) text += "  quern " + command + option + "\n";
+  if (!plan.data.empty()) {
+    return text + "Ctrl-C stops the cluster. Its data stays in " + Quoted(plan.data) + ".\n";
+  }
   return text + "Ctrl-C stops the cluster and removes its data.\n";
 }
 

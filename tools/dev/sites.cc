@@ -45,16 +45,17 @@ Sites::~Sites() {
 }
 
 Status Sites::StartServers() {
+  const std::string& data = plan_.data.empty() ? folder_ : plan_.data;
   std::vector<std::string> names = plan_.Sites();
   if (!plan_.datacenters.empty()) names.emplace_back(kGlobal);
   for (const std::string& name : names) {
     auto server = cluster::NatsServer::Start(
-        {.data_folder = folder_ + "/nats-" + name, .name = name, .sync_always = false});
+        {.data_folder = data + "/nats-" + name, .name = name, .sync_always = false});
     if (!server.ok()) return server.status();
     servers_[name] = *std::move(server);
   }
   if (!plan_.postgres) return absl::OkStatus();
-  StatusOr<std::unique_ptr<Database>> database = Database::Start(folder_);
+  StatusOr<std::unique_ptr<Database>> database = Database::Start(data);
   if (!database.ok()) return database.status();
   database_ = *std::move(database);
   return absl::OkStatus();

@@ -36,7 +36,7 @@ namespace quern::tools::dev {
 
 class Sites {
  public:
-  // Starts the servers and the relay, with their files in `folder`. Blocks the thread. Fails with the
+  // Starts the servers and the relay, with their files in `folder` or `plan.data`. Blocks the thread. Fails with the
   // codes of NatsServer::Start() or the system's error. `plan` must outlive the result.
   static StatusOr<std::unique_ptr<Sites>> Start(const Plan& plan, const std::string& folder);
 
