@@ -4,7 +4,7 @@ import { queryCluster } from './cluster.js';
 import { h } from './dom.js';
 import { count, countOf } from './format.js';
 import { stacks } from './stack.js';
-import { badge, card, facts, icon, link, loaded, muted, name, nodeLink, panel, search, split, table } from './widgets.js';
+import { badge, card, facts, icon, link, loaded, muted, name, nodeLink, ownSwitch, panel, search, split, table } from './widgets.js';
 
 const PAGE_ROWS = 50;
 
@@ -35,7 +35,8 @@ export function actors(page) {
   const tree = loaded(queryCluster(page.query), (answer) => table(COLUMNS,
     answer.nodes.flatMap((one) => nodeRows(page, one, one.name === (node ?? answer.asked_node))),
     (row) => ({ key: row.key, class: row.class })));
-  return split(card('Actors by node', finder, tree), target && details(page, target, node));
+  return split(card('Actors by node', h('div.switches', null, ownSwitch(page), finder), tree,
+    !page.fields.own && h('footer.muted', null, 'The actors that serve subscriptions, outboxes and schedules are counted, but not listed.')), target && details(page, target, node));
 }
 
 function nodeRows(page, node, isOpenAtFirst) {
@@ -48,12 +49,14 @@ function nodeRows(page, node, isOpenAtFirst) {
 function childRows(page, branch, depth) {
   if (!branch.open) return [];
   const note = (label) => ({ key: `${branch.key} note`, depth, label: [h('span.leaf'), label] });
-  const result = page.query('actors', { node: branch.node, under: branch.path, children_only: true, limit: PAGE_ROWS, after: branch.cursors.at(-1) });
+  const result = page.query('actors', {
+    node: branch.node, under: branch.path, children_only: true, without_own: !page.fields.own, limit: PAGE_ROWS, after: branch.cursors.at(-1),
+  });
   if (!result.answer) return [note(loaded(result))];
   const { actors: children, next, unanswered } = result.answer;
   const rows = children.flatMap((actor) => actorRows(page, actor, branch, depth));
   if (next || branch.cursors.length > 0) return [...rows, note(pageButtons(page, branch, next))];
-  return rows.length > 0 ? rows : [note(muted(unanswered.length > 0 ? 'No answer' : 'No actors'))];
+  return rows.length > 0 ? rows : [note(muted(unanswered.length > 0 ? 'No answer' : `No actors${page.fields.own ? '' : ' of the program'}`))];
 }
 
 function actorRows(page, actor, parent, depth) {

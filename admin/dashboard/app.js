@@ -5,6 +5,7 @@
 
 import { actors } from './actors.js';
 import { get } from './api.js';
+import { callCharts, calls } from './calls.js';
 import { deadLetters } from './dead_letters.js';
 import { h, patch } from './dom.js';
 import { clock, count, duration } from './format.js';
@@ -25,6 +26,7 @@ const UNANSWERED_UNFOLDED = 3;
 // The id is the route of a page, and the outline is the path of its icon.
 const PAGES = [
   { id: 'overview', title: 'Overview', draw: overview, outline: 'M1.5 8.5h3l2-5.5 3 10 2-4.5h3' },
+  { id: 'calls', title: 'Calls', draw: calls, outline: 'M2 5h11M10 2l3 3-3 3M14 11H3M6 8l-3 3 3 3' },
   { id: 'map', title: 'Map', draw: map, outline: 'M1.5 2.5h5v4h-5zM9.5 9.5h5v4h-5zM6.5 4.5H12v5M4 6.5v5h5.5' },
   { id: 'actors', title: 'Actors', draw: actors, outline: 'M2 3h8M4 3v10h3M4 8h3M9.5 8H14M9.5 13H14' },
   { id: 'hot-spots', title: 'Hot spots', draw: hotSpots,
@@ -44,7 +46,7 @@ const poller = new Poller(async (method, fields) => {
   return answer;
 }, redraw);
 
-const switchTheme = startTheme(() => charts.forEach((chart) => chart.repaint()));
+const switchTheme = startTheme(() => [...charts, ...callCharts].forEach((chart) => chart.repaint()));
 
 function redraw() {
   const { page: id, fields } = parseRoute(location.hash);
@@ -52,7 +54,7 @@ function redraw() {
   const hrefWith = (changes) => href(id, { ...fields, ...changes });
   poller.setActive(false);
   const content = poller.track((query) => {
-    if (!identity && !['overview', 'map', 'actors'].includes(id)) query('overview', { limit: 1 });
+    if (!identity && !['overview', 'calls', 'map', 'actors'].includes(id)) query('overview', { limit: 1 });
     return draw({ fields, query, href: hrefWith, go: (changes) => location.assign(hrefWith(changes)), redraw });
   });
   const { stale, unauthorized } = poller;

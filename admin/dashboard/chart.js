@@ -28,7 +28,8 @@ export class Chart {
   #plot = null;
   #history = [];
 
-  // `series` is a list of {label, counter, tone}; `scale` multiplies their rates; `steps` are the distances of grid lines.
+  // `series` is a list of {label, counter, per, tone}. With `per`, it shows the ratio of two counters.
+  // `scale` multiplies their rates; `steps` are the distances of grid lines.
   constructor(options) {
     this.#options = { scale: 1, steps: DECIMAL_STEPS, ...options };
     this.#drawCard();
@@ -62,8 +63,9 @@ export class Chart {
     for (const chart of Chart.#all) chart.#drawCard();
   }
 
-  #valueOf(point, { counter }) {
-    return point?.rates[counter] === undefined ? null : point.rates[counter] * this.#options.scale;
+  #valueOf(point, { counter, per }) {
+    const value = point?.rates[counter] / (per ? point?.rates[per] : 1);
+    return Number.isFinite(value) ? value * this.#options.scale : null;
   }
 
   // Returns the point of the history that is nearest to the pointer, if the pointer is in a chart.

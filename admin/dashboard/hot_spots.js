@@ -3,7 +3,7 @@
 import { h } from './dom.js';
 import { compact, count, percent } from './format.js';
 import { stacks } from './stack.js';
-import { card, choices, empty, facts, link, loaded, meter, muted, name, nodeLink, panel, split, table, targetLink } from './widgets.js';
+import { card, choices, empty, facts, link, loaded, meter, muted, name, nodeLink, ownSwitch, panel, split, table, targetLink } from './widgets.js';
 
 const QUEUED_MAX = 10_000; // nodes count no further
 
@@ -15,11 +15,12 @@ const MEASURES = [
 
 export function hotSpots(page) {
   const { sort = 'cpu', target, node } = page.fields;
-  const list = loaded(page.query('top', { sort, limit: 30 }), ({ spots }) => spots.length === 0
+  const list = loaded(page.query('top', { sort, limit: 30, without_own: !page.fields.own }), ({ spots }) => spots.length === 0
     ? empty('No actor or grain is busy.')
     : table(columns(page, spots, sort), spots, (spot) => ({ key: `${spot.node} ${spot.target}`, class: spot.target === target && spot.node === node && 'chosen' })));
+  const order = choices(page, 'sort', MEASURES.map((measure) => [measure.sort, measure.title]));
   return split(
-    card('Busiest actors and grains', choices(page, 'sort', MEASURES.map((measure) => [measure.sort, measure.title])), list,
+    card('Busiest actors and grains', h('div.switches', null, order, ownSwitch(page)), list,
       h('footer.muted', null, 'The figures are estimates from samples. CPU is the share of one worker.')),
     target && panel(target, page.href({ target: '', node: '' }),
       facts([['Target', targetLink(target, node)], ['Node', nodeLink(node)]]), stacks(page, target, node)));

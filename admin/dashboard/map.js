@@ -104,6 +104,7 @@ function details(page, answer, nodeName) {
     facts([
       ['State', stateBadge(node)],
       ['Address', name(node.address)],
+      ['App version', node.app_version && name(node.app_version)],
       ['Version', node.version],
       ['Process', String(node.pid)],
       ['Uptime', duration(node.uptime_ms)],

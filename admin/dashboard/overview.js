@@ -5,7 +5,7 @@ import { coresOf, queryCluster, rates, toneOfProblem, toneOfState } from './clus
 import { h } from './dom.js';
 import { bytes, compact, count, countOf, duration, percent, words } from './format.js';
 import { href } from './route.js';
-import { badge, card, empty, icon, link, loaded, meter, muted, nodeLink, table } from './widgets.js';
+import { badge, card, empty, icon, link, loaded, meter, muted, name, nodeLink, table } from './widgets.js';
 
 const PROBLEMS_UNFOLDED = 4;
 
@@ -52,6 +52,8 @@ const COLUMNS = [
   { title: 'Uptime', class: 'number minor', cell: (node) => duration(node.uptime_ms) },
 ];
 
+const APP_VERSION = { title: 'App version', cell: (node) => name(node.app_version || '–') };
+
 export function stateBadge({ state, ready }) {
   return state === 'active' && !ready ? badge('not ready', 'warn') : badge(state, toneOfState(state));
 }
@@ -59,13 +61,14 @@ export function stateBadge({ state, ready }) {
 export function overview(page) {
   return loaded(queryCluster(page.query), (answer) => {
     for (const chart of charts) chart.show(rates.history);
+    const columns = answer.nodes.some((node) => node.app_version) ? [...COLUMNS, APP_VERSION] : COLUMNS;
     return [
       problems(answer),
       totals(answer),
       h('div.charts', null, charts.map((chart) => chart.element)),
       !canDraw && h('p.muted', null, 'This program was built without Chart.js. For charts, install the package ', h('code', null, 'libjs-chart.js'),
         ' or set the CMake variable ', h('code', null, 'QUERN_CHART_JS'), ', and build Quern again.'),
-      card('Nodes', null, table(COLUMNS, answer.nodes, (node) => ({ key: node.name })),
+      card('Nodes', null, table(columns, answer.nodes, (node) => ({ key: node.name })),
         answer.next && empty(`This table and the charts cover the first ${count(answer.nodes.length)} nodes.`)),
     ];
   });

@@ -35,6 +35,8 @@ function record(state) {
       ['Schema version', hasValue && String(state.schema_version)],
       ['Bytes', hasValue && count(state.bytes)],
       ['In its outbox', 'outbox_messages' in state && count(state.outbox_messages)],
+      ['Events', state.last_event > 0 && `${count(state.events)}, up to number ${count(state.last_event)}`],
+      ['Stored replies', state.stored_replies > 0 && count(state.stored_replies)],
       ['Marks', state.marks_total > 0 && [
         state.marks.map(({ source, sequence }) => h('div', null, name(source), `: ${sequence}`)),
         hidden > 0 && muted(`and ${count(hidden)} more`),

@@ -70,6 +70,9 @@ export function choices(page, field, options) {
     h('a', { 'href': page.href({ [field]: value, after: '' }), 'aria-current': String(value === chosen) }, label)));
 }
 
+// The switch that shows Quern's own actors and grains as well. Its field is `own`.
+export const ownSwitch = (page) => choices(page, 'own', [['', 'Program'], ['yes', 'With Quern’s own']]);
+
 // The links below a list that has several pages. The browser's Back button leads to the previous one.
 export function pager(page, next, labels = ['First page', 'Next page']) {
   return (page.fields.after || next) && h('footer', null,

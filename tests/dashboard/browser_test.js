@@ -24,6 +24,7 @@ const RING = ['account/eu-bruno', 'account/eu-dana', 'account/us-alice', 'accoun
 // Each page at its fullest, and something that it shows once its data has arrived.
 const VIEWS = [
   ['overview', '.chart canvas'],
+  ['calls', 'td .name'],
   ['map?node=us-east/node-1&settings=yes', '.panel td'],
   ['actors?node=us-east/node-1&target=/teller', '.frames li'],
   ['hot-spots', 'td .meter'],
@@ -301,6 +302,43 @@ describe('The dashboard', () => {
     assert.equal(await stored.locator('pre').count(), 0);
     assert.deepEqual(unexpected(tab, /status of 404.*state/), []);
     await tab.goto('about:blank'); // the node stops before the tab is closed
+  });
+
+  it('sums the calls of a message over all nodes', async () => {
+    const tab = await open('calls');
+    const nodes = (await eventually(() => cluster.api('overview'))).nodes.map((node) => node.name);
+    const adds = async (fields) => (await eventually(() => cluster.api('calls', fields))).calls.find((row) => row.message === 'Add').calls_total;
+    const least = (await Promise.all(nodes.map((node) => adds({ node })))).reduce((a, b) => a + b);
+
+    await eventually(async () => {
+      const row = (await rowsOf(tab, 'Calls by kind and message')).find((one) => one.Kind === 'cart');
+      assert.ok(least <= number(row.Calls) && number(row.Calls) <= await adds());
+      assert.match(`${row.Message} ${row['Calls/s']} ${row.p99}`, /^Add [1-9]\S* ≤ [\d.]+ (µ|m)?s$/);
+    });
+    await tab.locator('.chart', { hasText: 'Latency of calls' }).locator('.legend b', { hasText: /[1-9].* (µ|m)?s/ }).waitFor();
+  });
+
+  it('shows the version of the program, the store, and Quern’s own parts only on request', async (t) => {
+    const node = await startNode(build, { SHOP_SCHEDULES: '1', SHOP_WISHES: '1', QUERN_ADMIN_WRITABLE: 'yes', QUERN_APP_VERSION: MARKUP });
+    t.after(() => node.stop());
+    const tab = await open('', { url: node.url });
+    await eventually(async () => assert.equal((await rowsOf(tab, 'Nodes'))[0]['App version'], MARKUP));
+
+    for (const [route, ours, own] of [['actors', 'shop::Shopper', /^quern::/], ['calls', 'cart', /^quern\.schedules$/]]) {
+      await tab.goto(`${node.url}#/${route}`);
+      await tab.getByText(ours, { exact: true }).waitFor();
+      assert.equal(await tab.getByText(own).count(), 0);
+      await tab.getByRole('link', { name: 'With Quern’s own' }).click();
+      await tab.getByText(own).first().waitFor();
+    }
+
+    const legend = tab.locator('.chart', { hasText: 'Latency of the store' }).locator('.legend b');
+    const body = JSON.stringify({ target: 'wishes/a', message: 'Wish', body: '{}' });
+    await eventually(async () => {
+      await fetch(`${node.url}api/v1/ask`, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body });
+      assert.match(await legend.innerText(), /[1-9].* (µ|m)?s/);
+    });
+    await tab.screenshot({ path: join(OUTPUT, 'calls-with-store.png') });
   });
 
   it('shows no state on a read-only port', async (t) => {

@@ -7,6 +7,7 @@
 // ACTORS is the number of further actors on us-east/node-1, below /crowd.
 
 #include <quern/cluster_node.h>
+#include <quern/http.h>
 #include <quern/quern.h>
 #include <quern/schedules.h>
 
@@ -155,7 +156,8 @@ void Populate(quern::ClusterNode& node, const std::string& datacenter, int crowd
 
 int main(int argc, char** argv) {
   auto options = quern::ClusterNode::FromEnvironment(
-      {.kinds = {quern::KindOf<shop::Cart>(), quern::KindOf<shop::Account>()}});
+      {.kinds = {quern::KindOf<shop::Cart>(), quern::KindOf<shop::Account>()},
+       .http = {.expose = {quern::Expose<shop::CartApi>()}}});
   // A node has the metrics of outboxes only if it uses schedules.
   if (options.ok() && std::getenv("SHOP_SCHEDULES") != nullptr)
     options->kinds.push_back(quern::SchedulesKind());

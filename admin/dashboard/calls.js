@@ -1,0 +1,71 @@
+// Calls, errors and latency: as charts for the grains and their store, and per kind and message.
+
+import { bucketOf, CallWindow, keyOf, timedCalls } from './call_window.js';
+import { Chart } from './chart.js';
+import { queryCluster, rates } from './cluster.js';
+import { h } from './dom.js';
+import { compact, count, duration, percent } from './format.js';
+import { href } from './route.js';
+import { card, choices, empty, link, loaded, muted, name, ownSwitch, table } from './widgets.js';
+
+// A row that the switch adds would look like one with nothing but new calls, so each position has a window.
+const windows = { program: new CallWindow(), all: new CallWindow() };
+
+export const callCharts = [
+  { title: 'Calls per second', format: compact, series: [
+    { label: 'calls', counter: 'calls_total', tone: 'info' },
+    { label: 'errors', counter: 'call_errors_total', tone: 'bad' },
+  ] },
+  { title: 'Latency of calls', format: duration, series: [{ label: 'mean', counter: 'call_ms_total', per: 'timed_calls_total', tone: 'other' }] },
+  { title: 'Store calls per second', format: compact, series: [
+    { label: 'claims, saves and clears', counter: 'store_calls_total', tone: 'info' },
+    { label: 'errors', counter: 'store_errors_total', tone: 'bad' },
+  ] },
+  { title: 'Latency of the store', format: duration, series: [{ label: 'mean', counter: 'store_ms_total', per: 'store_calls_total', tone: 'other' }] },
+].map((options) => new Chart(options));
+
+export function calls(page) {
+  const result = page.query('calls', { limit: 200, whole: 'calls', without_own: !page.fields.own });
+  const controls = h('div.switches', null, choices(page, 'period', [['', 'Since the start'], ['minute', 'Last minute']]), ownSwitch(page));
+  return [
+    loaded(queryCluster(page.query), () => {
+      for (const chart of callCharts) chart.show(rates.history);
+      return h('div.charts.pairs', null, callCharts.map((chart) => chart.element));
+    }),
+    card('Calls by kind and message', controls, loaded(result, (answer) => messages(page, answer))),
+  ];
+}
+
+function messages(page, answer) {
+  if (answer.calls.length === 0) return empty('No grain has been called yet.');
+  const recent = page.fields.own ? windows.all : windows.program;
+  recent.add(answer, performance.now());
+  const lately = recent.rows;
+  const rows = page.fields.period ? lately : answer.calls.map((row, index) => ({ ...row, per_second: lately[index].per_second }));
+  return [
+    table(columns(answer.bounds_ms), rows, (row) => ({ key: keyOf(row) })),
+    h('footer.muted', null, answer.next && 'There are more messages than this table shows. ',
+      'An ask counts from its arrival at the grain to its reply, with all waits; a tell for the time of its handler. ',
+      'The last minute begins when this page is opened.'),
+  ];
+}
+
+function columns(boundsMs) {
+  const quantile = (share) => (row) => {
+    const bucket = bucketOf(row, share);
+    if (bucket < 0) return '–';
+    return bucket < boundsMs.length ? `≤ ${duration(boundsMs[bucket])}` : `> ${duration(boundsMs.at(-1))}`;
+  };
+  const errors = ({ errors_total: failed, calls_total: all }) =>
+    (failed > 0 ? [h('span.bad', null, count(failed)), all >= failed && muted(` ${percent(failed / all)}`)] : '0');
+  return [
+    { title: 'Kind', cell: ({ kind }) => link(href('grains', { kind }), name(kind)) },
+    { title: 'Message', cell: (row) => name(row.message) },
+    { title: 'Calls/s', class: 'number minor', cell: (row) => compact(row.per_second) },
+    { title: 'Calls', class: 'number', cell: (row) => count(row.calls_total) },
+    { title: 'Errors', class: 'number', cell: errors },
+    { title: 'Mean', class: 'number minor', cell: (row) => duration(row.ms_total / timedCalls(row)) },
+    { title: 'p50', class: 'number minor', cell: quantile(0.5) },
+    { title: 'p99', class: 'number', cell: quantile(0.99) },
+  ];
+}
