@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <functional>
+#include <memory>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -213,6 +214,39 @@ TEST_F(KeyedCallTest, KeysThatCannotHoldAreRefusedAndNoneIsPassedOn) {
   EXPECT_EQ(Call("k", Pay{2}), "ALREADY_EXISTS");
   Begin(plain, "k", Pay{});
   EXPECT_EQ(Answers(), "INVALID_ARGUMENT");
+}
+
+TEST_F(KeyedCallTest, AForwardedCallKeepsItsKey) {
+  int calls = 0;
+  script_ = [&](Purse&, Context& context) -> StatusOr<std::string> {
+    if (!context.Header("second").empty()) return std::to_string(++calls);
+    context.SetHeader("second", "yes").IgnoreError();
+    return context.Forward(context.Grain<PurseApi>("b")).ToString();
+  };
+
+  EXPECT_EQ(Call("k", Play{}), "1");
+  EXPECT_EQ(Call("k", Play{}), "1");
+}
+
+struct AskingFilter : GrainFilter {
+  Status Around(const GrainCall& /*call*/, GrainNext next) override {
+    const Status asked = other.Ask(Get{}).status();
+    return asked.ok() ? next() : asked;
+  }
+  Ref<PurseApi> other;
+};
+
+TEST_F(KeyedCallTest, AFilterDoesNotPassTheKeyOn) {
+  const auto filter = std::make_shared<AskingFilter>();
+  filter->other = system_.Grain<PurseApi>("a", "plain");
+  ASSERT_THAT(
+      system_.Host<Purse>({.kind = "guarded", .filters = {filter}, .keep_replies = 1h}, &script_),
+      IsOk());
+
+  for (int i = 0; i < 2; ++i) Begin(system_.Grain<PurseApi>("a", "guarded"), "k", Pay{5});
+
+  EXPECT_EQ(Answers(), "5 5");
+  filter->other = {};
 }
 
 TEST_F(KeyedCallTest, AnOutboxSendsOnceAndOnlyAfterTheWrite) {

@@ -196,6 +196,9 @@ Status OutboxState::DecodeValue(uint32_t from, std::string_view bytes) {
     if (!read.ok()) return internal::StateDoesNotParse(versions, read);
     if (!value.exists) ResetOwnValue();  // the other fields may have new defaults
   }
+  StatusOr<StateSnapshot> json = TakeChanges(has_stored_value());  // for writes without a new value
+  if (!json.ok()) return json.status();
+  UseChanges(*std::move(json));
   if (from < kRecordVersion) return absl::OkStatus();
   const bool has_messages = record.outbox.has_work();
   Status loaded =

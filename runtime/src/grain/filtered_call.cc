@@ -7,9 +7,11 @@
 #include "cell/dead_letters.h"
 #include "cell/disposition.h"
 #include "cell/mailbox_cell.h"
+#include "grain/keyed_call.h"
 #include "grain/services.h"
 #include "messaging/envelope_extra.h"
 #include "messaging/handler_error.h"
+#include "quern/runtime/context.h"
 #include "quern/runtime/logger.h"
 #include "trace/message_spans.h"
 
@@ -36,6 +38,8 @@ GrainCall Describe(const GrainId& grain, Envelope& envelope) {
 }  // namespace
 
 void FilteredCall::Run(Envelope* envelope, Context& context) {
+  // An idempotency key is for this call alone, and not for those of its filters and its handler.
+  if (HasIdempotencyKey(*envelope)) context.SetHeader(kIdempotencyKeyHeader, "").IgnoreError();
   const GrainCall described = Describe(grain_, *envelope);
   envelope_ = envelope;
   context_ = &context;

@@ -75,7 +75,7 @@ bool InvitesRetry(const Status& error) {
 }
 
 WallTime WallTimeAfter(WallTime now, Duration time) {
-  return time < WallTime::max() - now ? now + time : WallTime::max();
+  return WallTime(TimeAfter(Time(now.time_since_epoch()), time).time_since_epoch());
 }
 
 }  // namespace
@@ -152,14 +152,16 @@ void KeyedCall::RunOnce(Envelope& envelope, Context& context) {
 std::optional<StatusOr<std::string>> KeyedCall::Handle(const std::string& message,
                                                        Envelope& envelope, Context& context) {
   Turn& turn = context.turn();
-  const Header without_key[] = {{kIdempotencyKeyHeader, ""}};
-  turn.headers = turn.headers.With(without_key).value_or(Headers());
+  const Headers arrived = envelope.extra->headers;
   if (!envelope.is_ask()) turn.effects.Reset(false);
   CopiedAsk copy(*wire_, envelope);
   if (Status decoded = copy.Decode(message); !decoded.ok()) return decoded;
   handler_(activation_.object().self(), copy.envelope(), context);
-  if (turn.disposition != Disposition::kFinish) return std::nullopt;
-  return copy.Reply();
+  if (turn.disposition == Disposition::kFinish) return copy.Reply();
+  // The message has got the headers of the handler, and needs its key for the one that answers it.
+  const Header with_key[] = {{kIdempotencyKeyHeader, arrived.Find(kIdempotencyKeyHeader)}};
+  envelope.extra->headers = envelope.extra->headers.With(with_key).value_or(arrived);
+  return std::nullopt;
 }
 
 StatusOr<std::string> KeyedCall::Repeat(StoredReply stored, const KeyedRequest& request) const {

@@ -28,12 +28,6 @@ void RecordParts::Load(const GrainOptions& options, bool exists, StateSnapshot& 
   events_.AddMarks(changes_);
 }
 
-Status RecordParts::ShowLoaded(const Schema* schema, const void* value) {
-  StatusOr<std::string> json = JsonOfValue(schema, value);
-  if (json.ok()) changes_.json = *std::move(json);
-  return json.status();
-}
-
 StatusOr<std::string> RecordParts::JsonOf(const Schema* schema, std::string_view bytes) const {
   std::string json;
   if (schema == nullptr || options_ == nullptr || !options_->keep_json) return json;

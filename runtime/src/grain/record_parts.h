@@ -21,8 +21,6 @@ class RecordParts {
 
   // Takes its marks out of the record. `options` must outlive this object.
   void Load(const GrainOptions& options, bool exists, StateSnapshot& stored);
-  // Notes the value that was loaded, if there is one, so that a write without a new value has its JSON.
-  Status ShowLoaded(const Schema* schema, const void* value);
 
   NewEvents& events() { return events_; }
   StoredReplies& replies() { return replies_; }

@@ -136,8 +136,11 @@ Status StateBase::Load(Activation* activation, ClaimedState claimed) {
   if (const uint64_t count = parts_->events().after_snapshot(); count != 0) {
     if (Status replayed = Replay(count); !replayed.ok()) return replayed;
   }
-  const ValueView view = exists_ ? View() : ValueView();
-  return parts_->ShowLoaded(view.schema, view.value);
+  // A write without a new value needs the JSON of this one. An outbox knows better whether it has one.
+  if (schema_version_ == kOutboxRecordVersion) return absl::OkStatus();
+  StatusOr<StateSnapshot> loaded = TakeChanges(exists_);
+  if (loaded.ok()) UseChanges(*std::move(loaded));
+  return loaded.status();
 }
 
 Status StateBase::Replay(uint64_t count) {
@@ -253,6 +256,8 @@ StatusOr<StateSnapshot> StateBase::Encode(Operation operation) {
     if (!changes.ok()) return changes;
     UseChanges(*std::move(changes));
   }
+  if (!parts_->replies().empty())
+    parts_->replies().Expire(activation_->services().clock().WallNow());
   parts_->AddTo(snapshot);
   return snapshot;
 }
