@@ -37,6 +37,8 @@ class LimitsTest(NodeTest):
         status, _, headers = node.fetch("/v1/counter/a/Add", "POST")
         self.assertEqual((status, headers["Retry-After"]), (429, "1"))
         self.assertEqual(node.fetch("/ready", connection=http.client.HTTPConnection(node.admin_address))[0], 200)
+        metrics = node.fetch("/metrics", connection=http.client.HTTPConnection(node.admin_address))[1].decode()
+        self.assertRegex(metrics, r'quern_http_responses_total\{.*status="429".*\} 1\n')
 
     def test_slow_clients_make_room_for_others(self):
         node = self.start(http_connections_max=10).serving()

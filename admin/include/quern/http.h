@@ -33,13 +33,13 @@ struct EncodedSubscriber {
 
 struct ExposedPart {
   std::string name = {};  // the kind, the pattern or the path
-  // Of a protocol.
+  // A protocol has these,
   const WireTable* wire = nullptr;
   std::vector<const void*> messages = {};  // as Signature::message_type; empty: all
-  // Of topics.
+  // topics these,
   WireForm form = {};
   StatusOr<EncodedSubscriber> (*subscribe)(Topics& topics, std::string_view pattern) = nullptr;
-  // Of a file.
+  // and a file this one.
   std::string content = {};
 };
 

@@ -74,13 +74,14 @@ struct HttpServerOptions {
   std::string prefix;  // of its options and its thread: "admin"
   size_t body_bytes_max = 0;
   size_t connections_max = 0;  // per listener
-  // Of all requests that are being read and responses that are being written, beyond 4 KiB each.
+  // Bounds all requests that are being read and responses that are being written, beyond 4 KiB each.
   size_t buffered_bytes_max = SIZE_MAX;
   std::chrono::nanoseconds idle_timeout{};  // between requests
   // Returns the response to a request that the server refuses by itself. Null: plain text. If it is set,
   // an idle connection also gets one before it is closed. A client whose request crosses that response
   // then knows that it has not run.
   HttpResponse (*refusal)(unsigned status, const std::string& why) = nullptr;
+  std::function<void(unsigned status)> on_response = nullptr;  // is called for each request
 };
 
 // May be called on any thread, once, and not after the server has been destroyed.

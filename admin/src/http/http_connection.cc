@@ -216,14 +216,14 @@ class Connection final : private SetOwner,
       return Refuse(429, "too many large requests and responses are under way: try again");
     }
     if (parser_->is_done()) return Handle();
+    if (request_bytes_ != 0 && phase_ == Phase::kIdle) {
+      AwaitClient(Phase::kReading, std::min(kConnectionPatience, set->options().idle_timeout));
+    }
     const bool client_waits =
         parser_->is_header_done() &&
         boost::beast::iequals(parser_->get()[http::field::expect], "100-continue");
     if (client_waits && !std::exchange(has_continued_, true)) {  // RFC 9110, 10.1.1
       return stream_->Write("HTTP/1.1 100 Continue\r\n\r\n", Then(&Connection::Parse));
-    }
-    if (request_bytes_ != 0 && phase_ == Phase::kIdle) {
-      AwaitClient(Phase::kReading, std::min(kConnectionPatience, set->options().idle_timeout));
     }
     Read();
   }
@@ -259,6 +259,7 @@ class Connection final : private SetOwner,
 
   void Write(HttpResponse response) {
     keeps_alive_ = keeps_alive_ && !set->drains() && response.on_stream == nullptr;
+    if (set->options().on_response != nullptr) set->options().on_response(response.status);
     AppendHead(response, keeps_alive_, output_);
     if (!is_head_) output_ += response.body;
     SetBuffered(output_.size());

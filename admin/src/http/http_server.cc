@@ -5,6 +5,7 @@
 #include <sys/un.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <cstddef>
 #include <system_error>
@@ -12,7 +13,6 @@
 #include <utility>
 #include <vector>
 
-#include <absl/synchronization/notification.h>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
@@ -22,6 +22,7 @@
 #include "http/connection_set.h"
 #include "http/http_connection.h"
 #include "http/socket_stream.h"
+#include "quern/cluster/wake_event.h"
 #include "quern/remoting/internal/address.h"
 #include "quern/remoting/internal/socket.h"
 #include "quern/remoting/internal/socket_file.h"
@@ -235,12 +236,16 @@ class HttpServer::Impl {
 
   void Drain(Duration timeout) {
     if (!thread_.joinable()) return;
-    const auto drained = std::make_shared<absl::Notification>();
+    const auto drained = std::make_shared<Drained>();
     asio::post(io_, [this, drained] {
       for (const auto& listener : listeners_) listener->Drain();
       NotifyWhenDrained(drained, kLinger);
     });
-    drained->WaitForNotificationWithTimeout(absl::FromChrono(timeout));
+    const Time deadline = TimeAfter(SystemClock().Now(), timeout);
+    for (Time now = SystemClock().Now(); !drained->is_done && now < deadline;
+         now = SystemClock().Now()) {
+      drained->event.Wait(deadline - now);
+    }
   }
 
   void Stop() {
@@ -255,7 +260,12 @@ class HttpServer::Impl {
   // the final close would be answered by a reset.
   static constexpr Duration kLinger = std::chrono::milliseconds(250);
 
-  void NotifyWhenDrained(const std::shared_ptr<absl::Notification>& drained, Duration linger) {
+  struct Drained {
+    std::atomic<bool> is_done = false;
+    cluster::WakeEvent event;
+  };
+
+  void NotifyWhenDrained(const std::shared_ptr<Drained>& drained, Duration linger) {
     constexpr Duration kStep = std::chrono::milliseconds(5);
     size_t open = 0;
     size_t busy = 0;
@@ -263,7 +273,10 @@ class HttpServer::Impl {
       open += listener->connections().size();
       busy += listener->connections().busy();
     }
-    if (open == 0 || linger <= Duration::zero()) return drained->Notify();
+    if (open == 0 || linger <= Duration::zero()) {
+      drained->is_done = true;
+      return drained->event.Signal();
+    }
     After(kStep, [=, this] { NotifyWhenDrained(drained, busy != 0 ? kLinger : linger - kStep); });
   }
 

@@ -98,7 +98,7 @@ StatusOr<absl::Duration> ParseTypedDuration(std::string_view text) {
   if (text.size() > 1 && text.ends_with('s') &&
       text.find_first_not_of("-.0123456789") == text.size() - 1 &&
       absl::ParseDuration(std::string(text), &seconds)) {
-    if (absl::AbsDuration(seconds) <= absl::Seconds(315'576'000'000)) return seconds;
+    if (absl::AbsDuration(seconds) < absl::Seconds(315'576'000'001)) return seconds;
     return absl::InvalidArgumentError("is longer than 10,000 years");
   }
   const std::optional<Duration> typed = internal::ParseDuration(text);

@@ -67,6 +67,7 @@ void Calls::Begin(CallRequest request, Time began, Respond respond) {
     return respond(ErrorAnswer(absl::InvalidArgumentError(sent.message())));
   if (!sent.ok()) return respond(ErrorAnswer(sent));
   if (request.is_tell) {
+    call.grain = std::move(request.grain);
     respond({.status = 202, .content_type = kJsonType, .body = "{}\n"});
   } else {
     call.respond = std::move(respond);
@@ -81,10 +82,18 @@ void Calls::End(Reply& reply) {
   if (!ended) return;
   const Open& call = ended.mapped();
   memory_ -= call.memory;
-  if (call.respond == nullptr) return;
+  if (call.respond == nullptr) return WarnOfTell(call, reply.status);
   call.respond(reply.status.ok()
                    ? ReplyAnswer(*call.message, call.wants_protobuf, std::move(reply.bytes))
                    : ErrorAnswer(reply.status));
+}
+
+// At most once per second, because a client can cause any number of these.
+void Calls::WarnOfTell(const Open& tell, const Status& error) {
+  if (error.ok() || system_.clock().Now() < next_warning_) return;
+  next_warning_ = TimeAfter(system_.clock().Now(), std::chrono::seconds(1));
+  system_.logger().Log(LogLevel::kWarn, "a tell from the HTTP port has failed",
+                       {{"grain", tell.grain}, {"message", tell.message->name}, {"why", error}});
 }
 
 void Calls::SetAlarm() {

@@ -34,7 +34,8 @@ class Calls {
     const ExposedMessage* message;
     bool wants_protobuf;
     size_t memory;
-    Respond respond;  // null for a tell
+    Respond respond;     // null for a tell
+    GrainId grain = {};  // only of a tell
     std::weak_ptr<RemoteAsker> asker = {};
   };
   struct Reply {
@@ -45,6 +46,7 @@ class Calls {
 
   Status Admit(const CallRequest& request, Time deadline) const;
   void End(Reply& reply);
+  void WarnOfTell(const Open& tell, const Status& error);
   void Expire();
   void SetAlarm();
 
@@ -56,6 +58,7 @@ class Calls {
   uint64_t begun_ = 0;
   size_t memory_ = 0;
   Time alarm_ = kNever;
+  Time next_warning_ = Time::min();
 };
 
 }  // namespace quern::admin

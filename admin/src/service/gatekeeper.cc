@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
+#include <optional>
 
 #include "base/text.h"
 #include "http/http_rules.h"
+#include "quern/support/url.h"
 #include "service/answers.h"
 
 namespace quern::admin {
@@ -20,14 +23,17 @@ Status ForeignOrigin(const HttpRequest& request) {
 
 // Returns an origin as browsers send it, or "" (RFC 6454, 6.2).
 std::string SerializedOrigin(const std::string& typed) {
-  std::string origin = Normalized(typed);
-  if (origin.ends_with('/')) origin.pop_back();
-  if (origin.starts_with("https://") && origin.ends_with(":443")) origin.resize(origin.size() - 4);
-  if (origin.starts_with("http://") && origin.ends_with(":80")) origin.resize(origin.size() - 3);
-  const size_t scheme = origin.find("://");
-  const bool is_origin = scheme != std::string::npos &&
-                         origin.find_first_of("/*? \r\n", scheme + 3) == std::string::npos;
-  return is_origin || origin == "*" ? origin : "";
+  const std::string text = Normalized(typed);
+  if (text == "*") return "*";
+  const support::Url url = support::Url::Split(text);
+  const uint16_t usual_port = url.scheme == "https" ? 443 : 80;
+  const std::optional<uint16_t> port = url.PortOr(usual_port);
+  if (url.scheme.empty() || url.host.empty() || !port || url.credentials || url.path.size() > 1 ||
+      !url.query.empty() || text.find_first_of("* \r\n") != std::string::npos) {
+    return "";
+  }
+  return url.scheme + "://" + url.WrittenHost() +
+         (port == usual_port ? "" : ":" + std::to_string(*port));
 }
 
 }  // namespace

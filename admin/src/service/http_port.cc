@@ -1,6 +1,7 @@
 #include "quern/admin/http_port.h"
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <optional>
 #include <utility>
@@ -11,12 +12,38 @@
 #include "quern/admin/http_limits.h"
 #include "quern/remoting/internal/socket.h"
 #include "quern/runtime/internal/system_access.h"
+#include "quern/runtime/metrics.h"
 #include "quern/runtime/system.h"
+#include "quern/runtime/system_service.h"
 #include "service/answers.h"
 #include "service/service_routes.h"
 
 namespace quern {
 namespace {
+
+// Counts the responses of all HTTP ports of a System. Thread-safe.
+class HttpResponseCounts final : public SystemService {
+ public:
+  explicit HttpResponseCounts(System& /*system*/) {}
+
+  void Count(unsigned status) { counts_[status].fetch_add(1, std::memory_order_relaxed); }
+
+  void Stop() override {}
+  void AddMetrics(MetricsSnapshot& snapshot) const override {
+    for (size_t status = 0; status < counts_.size(); ++status) {
+      const uint64_t count = counts_[status].load(std::memory_order_relaxed);
+      if (count == 0) continue;
+      snapshot.metrics.push_back({.name = metric_names::kHttpResponses,
+                                  .label = "status",
+                                  .label_value = std::to_string(status),
+                                  .value = static_cast<double>(count),
+                                  .help = "Responses of the HTTP port."});
+    }
+  }
+
+ private:
+  std::array<std::atomic<uint64_t>, 600> counts_{};
+};
 
 Status CheckHttpOptions(const HttpOptions& options, const admin::Options& listener) {
   if (options.expose.empty()) {
@@ -66,13 +93,17 @@ Status HttpPort::Impl::Start() {
   if (!api.ok()) return api.status();
   const size_t connections_max =
       std::min(static_cast<size_t>(options_.connections_max), remoting::DescriptorsMax() / 4 * 3);
+  const auto count = [&counts = system_.Service<HttpResponseCounts>()](unsigned status) {
+    counts.Count(status);
+  };
   server_.emplace(admin::HttpServerOptions{.name = "the HTTP port",
                                            .prefix = "http",
                                            .body_bytes_max = options_.body_bytes_max,
                                            .connections_max = connections_max,
                                            .buffered_bytes_max = kHttpMemoryMax / 2,
                                            .idle_timeout = kHttpIdleTimeout,
-                                           .refusal = admin::RefusalAnswer},
+                                           .refusal = admin::RefusalAnswer,
+                                           .on_response = count},
                   system_.logger(), [this](admin::HttpRequest request, admin::Respond respond) {
                     if (is_open_) return routes_->Handle(std::move(request), std::move(respond));
                     respond(admin::RefusalAnswer(503, "this node is starting: try another one"));

@@ -16,8 +16,6 @@ namespace {
 constexpr char kBytesSchema[] =
     R"({"type":"string","contentEncoding":"base64","pattern":"^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/][AQgw]==|[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=)?$"})";
 constexpr char kTimeSchema[] = R"({"type":"string","format":"date-time"})";
-constexpr char kDurationSchema[] =
-    R"({"type":"string","examples":["1.5s"],"pattern":"^(0|-?([0-9]{1,11}|[12][0-9]{11}|315576000000)(\\.[0-9]{1,9})?s)$"})";
 constexpr char kSpecialReals[] = R"({"type":"string","enum":["NaN","Infinity","-Infinity"]})";
 
 // Returns a pattern for the numbers from 0 to `max`.
@@ -30,6 +28,11 @@ std::string DigitsUpTo(uint64_t max) {
                     digits.size() - i - 1, "}");
   }
   return pattern + ")";
+}
+
+std::string DurationSchema() {
+  return absl::StrCat(R"({"type":"string","examples":["1.5s"],"pattern":"^(0|-?)",
+                      DigitsUpTo(315'576'000'000), R"re((\\.[0-9]{1,9})?s)$"})re");
 }
 
 std::string DigitsSchema(IntegerRange range) {
@@ -130,7 +133,7 @@ std::string JsonSchemas::Of(const internal::JsonShape& shape) {
       return kBytesSchema;
     case kDuration:
     case kTime: {
-      const std::string text = shape.form == kTime ? kTimeSchema : kDurationSchema;
+      const std::string text = shape.form == kTime ? kTimeSchema : DurationSchema();
       return schema.element->kind < Kind::kFloat ? text : AnyOf({R"({"type":"number"})", text});
     }
     case kRef:
@@ -162,7 +165,7 @@ std::string JsonSchemas::Of(const internal::JsonShape& shape) {
 std::string JsonSchemas::Of(const google::protobuf::Descriptor& message) {
   using Type = google::protobuf::Descriptor;
   if (message.well_known_type() == Type::WELLKNOWNTYPE_TIMESTAMP) return kTimeSchema;
-  if (message.well_known_type() == Type::WELLKNOWNTYPE_DURATION) return kDurationSchema;
+  if (message.well_known_type() == Type::WELLKNOWNTYPE_DURATION) return DurationSchema();
   if (message.well_known_type() != Type::WELLKNOWNTYPE_UNSPECIFIED) return "{}";
   return Reference(&message, std::string(message.name()), [&] {
     std::vector<std::string> properties;

@@ -1,7 +1,7 @@
 // The HTTP port of a System without a cluster. A ClusterNode has its own, by its option `http`.
 //
-//   auto port = quern::HttpPort::Start(
-//       system, {.listen = "127.0.0.1:8080", .expose = {quern::Expose<CartApi>()}});
+//   auto port =
+//       quern::HttpPort::Start(system, {.listen = address, .expose = {quern::Expose<CartApi>()}});
 //
 // One thread serves all connections, and each exposed pattern of topics has one more. When the System
 // stops, the port first answers the calls in flight, and refuses further ones with 503. Thread-safe.
@@ -11,6 +11,7 @@
 
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "quern/admin/http_options.h"
 #include "quern/runtime/status.h"
@@ -46,6 +47,13 @@ class HttpPort {
 
   const std::shared_ptr<Impl> impl_;  // a shutdown hook may use it at the same time
 };
+
+namespace metric_names {
+
+// A counter of the responses of the port, with the label "status".
+inline constexpr std::string_view kHttpResponses = "quern_http_responses_total";
+
+}  // namespace metric_names
 
 }  // namespace quern
 
