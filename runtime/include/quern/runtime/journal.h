@@ -5,15 +5,15 @@
 //     int64_t cents = 0;
 //     void Apply(const Deposited& event) { cents += event.cents; }
 //   };
-//   struct Account : quern::Grain<AccountApi> {  // hosted with {.keep_events = true}
+//   struct Wallet : quern::Grain<WalletApi> {
 //     quern::StatusOr<int64_t> On(const Deposit& m) {
-//       account.Record(Deposited{m.cents});
-//       return account.SaveThen(account->cents);
+//       balance.Record(Deposited{m.cents});
+//       return balance.SaveThen(balance->cents);
 //     }
-//     quern::Journal<Balance, Deposited> account{this};
+//     quern::Journal<Balance, Deposited> balance{this};
 //   };
 //
-// Apply() must depend only on the value and the event, because it runs again at each replay. If a replay
+// Host its kind with {.keep_events = true}. Apply() must depend only on the value and the event, because it runs again at each replay. If a replay
 // fails, so does the activation, and nothing is changed. Saves and marks have the contract of State<T>,
 // whose records a Journal reads as its snapshot. Events have that of History. Owner only.
 
