@@ -13,6 +13,7 @@ delivery        bench  bench/delivery/quern_delivery_bench
 gossip          bench  bench/gossip_hosts/compare_hosts.py       quern_gossip_member
 gossip-seal     bench  bench/gossip_hosts/quern_gossip_seal
 gossip-sim      build  bench/gossip/quern_gossip_sim
+http            bench  bench/http/measure_http.py                quern_http_bench_node quern_http_bare_server
 layouts         bench  bench/layouts/quern_layouts_bench
 saves           test   bench/saves/quern_saves_bench
 topics          bench  bench/topics/quern_topic_bench'
@@ -42,7 +43,7 @@ run_script() {
     install_packages bench
   fi
   if [[ $1 == gossip ]]; then place=(--member "$PWD/build/release/bench/gossip_hosts/quern_gossip_member"); fi
-  PYTHONPATH=tests/integration:bench/suite:bench/cluster exec python3 -B "$3" "${place[@]}" "${@:5}" 9>&-
+  PYTHONPATH=tests/integration:bench/suite:bench/cluster:bench/saves/peers exec python3 -B "$3" "${place[@]}" "${@:5}" 9>&-
 }
 
 # What the headers cost a compiler; needs no build.
