@@ -76,11 +76,11 @@ quern_cc_library(
     ${json_source}
     ${tls_source}
   DEPS quern::runtime quern::remoting quern::cluster quern::datacenter quern::channel_actors
-  PRIVATE_DEPS quern::admin_proto quern::support absl::str_format absl::strings absl::synchronization absl::time Boost::headers Threads::Threads ${tls_deps}
-  COLD)
+  PRIVATE_DEPS quern::admin_proto quern::support absl::str_format absl::strings absl::synchronization absl::time Boost::headers Threads::Threads ${tls_deps})
 quern_unit(quern_admin http src/http)
 quern_unit(quern_admin service src/service src/json/plain_json src/json/struct_reader src/json/typed_values ${json_source})
-quern_unit(quern_admin methods src/methods src/cluster)
+quern_unit(quern_admin methods COLD src/methods src/cluster)
+quern_unit(quern_admin reports COLD src/)
 
 if(TARGET quern_admin AND QUERN_JSON_INCLUDE_DIR)
   target_include_directories(quern_admin SYSTEM PRIVATE ${QUERN_JSON_INCLUDE_DIR})
