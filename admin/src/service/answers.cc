@@ -52,13 +52,16 @@ HttpResponse RefusalAnswer(unsigned status, const std::string& why) {
                      status);
 }
 
+HttpResponse JsonAnswer(std::string json) {
+  json += '\n';
+  return {.content_type = kJsonType, .body = std::move(json)};
+}
+
 HttpResponse ReplyAnswer(const ExposedMessage& message, bool as_protobuf, std::string bytes) {
   if (message.reply.form().kind == internal::WireForm::Kind::kNothing) return {.status = 204};
   if (as_protobuf) return {.content_type = kProtobufType, .body = std::move(bytes)};
   StatusOr<std::string> json = message.reply.Write(bytes);
-  if (!json.ok()) return ErrorAnswer(json.status());
-  *json += '\n';
-  return {.content_type = kJsonType, .body = *std::move(json)};
+  return json.ok() ? JsonAnswer(*std::move(json)) : ErrorAnswer(json.status());
 }
 
 HttpResponse FileAnswer(const internal::ExposedPart& file) {

@@ -19,6 +19,7 @@ HttpResponse ErrorAnswer(const Status& error, unsigned status = 0);
 // Implements HttpServerOptions::refusal.
 HttpResponse RefusalAnswer(unsigned status, const std::string& why);
 
+HttpResponse JsonAnswer(std::string json);
 HttpResponse ReplyAnswer(const ExposedMessage& message, bool as_protobuf, std::string bytes);
 HttpResponse FileAnswer(const internal::ExposedPart& file);
 

@@ -5,6 +5,7 @@
 #include "quern/admin/http_limits.h"
 #include "quern/runtime/grain.h"
 #include "quern/runtime/internal/encoded_target.h"
+#include "quern/runtime/internal/json_writer.h"
 #include "quern/runtime/system.h"
 #include "service/answers.h"
 
@@ -52,14 +53,29 @@ void Calls::Begin(CallRequest request, Time began, Respond respond) {
   if (Status admitted = Admit(request, key.first); !admitted.ok()) {
     return respond(ErrorAnswer(admitted));
   }
+  if (!wakes_.has_value()) {
+    wakes_.emplace(internal::WakeBatch::Lasts::kBriefly);
+    server_.Post([this] { wakes_.reset(); });
+  }
   Open call{request.message, request.wants_protobuf, request.body.memory, nullptr};
   InboundMessage message;
   message.body = request.body.bytes;
   message.headers = std::move(request.headers);
   message.deadline = key.first;
   message.asker = &call.asker;
-  message.on_reply = [replies = replies_, key](EncodedReply reply) {
-    replies->Add({key, std::move(reply.status), std::move(reply.body)});
+  // The worker writes the JSON of a struct, because the thread of the port is the first to be full.
+  const PlainJson& json = call.message->reply;
+  const bool is_struct = json.form().kind == internal::WireForm::Kind::kSchema;
+  const internal::JsonShape* const shape =
+      is_struct && !request.wants_protobuf && !request.is_tell ? json.shape() : nullptr;
+  message.on_reply = [replies = replies_, key, shape](EncodedReply reply) {
+    if (shape == nullptr || !reply.status.ok()) {
+      return replies->Add({key, std::move(reply.status), std::move(reply.body)});
+    }
+    Reply written{.call = key, .is_json = true};
+    written.bytes.reserve(2 * reply.body.size() + 32);
+    written.status = AppendJson(*shape, reply.body, internal::JsonStyle::kPublic, &written.bytes);
+    replies->Add(std::move(written));
   };
   const Status sent = EncodedTarget::OfGrain(system_, *call.message->table, request.grain)
                           .Send(*call.message->entry, std::move(message));
@@ -83,9 +99,10 @@ void Calls::End(Reply& reply) {
   const Open& call = ended.mapped();
   memory_ -= call.memory;
   if (call.respond == nullptr) return WarnOfTell(call, reply.status);
-  call.respond(reply.status.ok()
-                   ? ReplyAnswer(*call.message, call.wants_protobuf, std::move(reply.bytes))
-                   : ErrorAnswer(reply.status));
+  if (!reply.status.ok()) return call.respond(ErrorAnswer(reply.status));
+  call.respond(reply.is_json
+                   ? JsonAnswer(std::move(reply.bytes))
+                   : ReplyAnswer(*call.message, call.wants_protobuf, std::move(reply.bytes)));
 }
 
 // At most once per second, because a client can cause any number of these.

@@ -8,9 +8,11 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "http/http_server.h"
+#include "quern/runtime/internal/wake_batch.h"
 #include "quern/runtime/network_port.h"
 #include "service/call_request.h"
 #include "service/server_inbox.h"
@@ -40,8 +42,9 @@ class Calls {
   };
   struct Reply {
     Key call;
-    Status status;
-    std::string bytes;
+    Status status = {};
+    std::string bytes = {};
+    bool is_json = false;
   };
 
   Status Admit(const CallRequest& request, Time deadline) const;
@@ -55,6 +58,7 @@ class Calls {
   const size_t calls_max_;
   const std::shared_ptr<ServerInbox<Reply>> replies_;  // shared with the asks
   std::map<Key, Open> open_;
+  std::optional<internal::WakeBatch> wakes_;  // until the requests that are ready have been read
   uint64_t begun_ = 0;
   size_t memory_ = 0;
   Time alarm_ = kNever;
