@@ -20,6 +20,7 @@
 #include "quern/runtime/header_scope.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/step_system.h"
+#include "quern/topics.h"
 
 namespace quern::testing::keyed_call_test {
 
@@ -121,6 +122,26 @@ TEST_F(KeyedCallTest, TheReplySharesTheWriteOfTheChangeAndADuplicateWaitsForIt) 
 
   EXPECT_EQ(Call("k", Pay{5}), "5");
   EXPECT_EQ(store_.writes, 1);
+}
+
+TEST_F(KeyedCallTest, APublishFollowsTheWriteAndDoesNotSeparateItFromTheReply) {
+  const auto news = system_.topics().Subscribe<Pay>("news").value();
+  script_ = [](Purse& self, Context& context) {
+    self.On(Pay{}).IgnoreError();
+    return context.system().topics().Publish("news", Pay{}).status().ToString();
+  };
+  store_.held_kind = "purse";
+  Begin(purse_, "failed", Play{});
+  store_.Fail(absl::UnavailableError("full"));
+  EXPECT_EQ(Answers(), "UNAVAILABLE");
+  Begin(purse_, "k", Play{});
+  EXPECT_EQ(news.size(), 0U);
+
+  store_.Land();
+
+  EXPECT_EQ(Answers(), "OK");
+  EXPECT_EQ(news.size(), 1U);
+  EXPECT_EQ(store_.writes, 2);
 }
 
 TEST_F(KeyedCallTest, ARetryRunsIfTheWriteHasFailed) {

@@ -85,12 +85,6 @@ class Load:
         while not self._stops and not self.errors and len(self.totals[key]) < 1_000_000:
             try:
                 self.totals[key].append(self._client.grain("counter", key).ask(Add(), timeout=PATIENCE, **self._options))
-            except quern.OutcomeUnknown as error:
-                # Add waits for its commit before it publishes. A kill in between leaves the payment, but no reply (call_headers.h).
-                if error.code == "UNKNOWN" and error.idempotency_key is not None:
-                    self.totals[key].append(self._client.ask("counter", key, "Get", read_only=True))
-                else:
-                    self.errors.append(error)
             except Exception as error:
                 self.errors.append(error)
             with self._changed:

@@ -24,6 +24,19 @@ Status CheckTypeName(std::string_view topic, std::string_view type) {
   return durable::Explain(durable::CheckName("name of the type", type), "topic", topic);
 }
 
+StatusOr<Published> PublishAfterSaves(const std::shared_ptr<topic::Broker>& broker,
+                                      const topic::Publication& publication) {
+  if (Status valid = broker->Check(publication); !valid.ok()) return valid;
+  channel::RunAfterSaves([broker, name = std::string(publication.topic),
+                          type = std::string(publication.type),
+                          value = std::string(publication.value), stays = publication.stays] {
+    topic::Publication held{.topic = name, .type = type, .value = value};
+    held.stays = stays;
+    broker->Publish(held, Duration::zero(), /*always=*/true).IgnoreError();
+  });
+  return Published();
+}
+
 }  // namespace
 
 struct Topics::State {
@@ -118,8 +131,11 @@ StatusOr<Published> Topics::PublishBytes(std::string_view topic, std::string_vie
   if (Status valid = CheckTypeName(topic, type); !valid.ok()) return valid;
   topic::Broker& broker = *state_->broker;
   topic::Publication publication{.topic = topic, .type = type, .value = bytes};
-  if (Status saved = channel::BeginSend(); !saved.ok()) return saved;
   publication.stays = options.this_datacenter_only;
+  if (!options.durable && options.id.empty() && channel::SavesAwaitReply()) {
+    return PublishAfterSaves(state_->broker, publication);
+  }
+  if (Status saved = channel::BeginSend(); !saved.ok()) return saved;
   if (!options.durable) {
     if (!options.id.empty()) return Refuse(topic, "only a durable message can have an id");
     return broker.Publish(publication, options.timeout, /*always=*/false);

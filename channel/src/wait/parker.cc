@@ -48,6 +48,15 @@ Status AwaitSaves() {
   return runtime == nullptr ? Status() : runtime->await_saves();
 }
 
+bool SavesAwaitReply() {
+  const RuntimeWaits* const runtime = RuntimeOfCaller();
+  return runtime != nullptr && runtime->awaits_reply();
+}
+
+void RunAfterSaves(std::function<void()> effect) {
+  RuntimeOfCaller()->after_saves(std::move(effect));
+}
+
 Status CancelledWait() {
   return WithReason(absl::CancelledError("the actor was asked to stop"), Reason::kCancelled);
 }

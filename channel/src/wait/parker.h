@@ -44,6 +44,9 @@ Status BeginSend();
 // Waits for the saves that the calling grain has begun (State::SaveSoon). After an error, nothing may be
 // sent or acknowledged. Suspends only such a grain.
 Status AwaitSaves();
+// As RuntimeWaits::awaits_reply and after_saves. The second is only for callers to which the first says yes.
+bool SavesAwaitReply();
+void RunAfterSaves(std::function<void()> effect);
 // Likewise, and returns `verdict` unless a save has failed.
 inline Status AfterSaves(const Status& verdict) {
   Status saved = AwaitSaves();

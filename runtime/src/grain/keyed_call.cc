@@ -17,6 +17,7 @@
 #include "quern/runtime/context.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/utf8.h"
+#include "quern/runtime/state.h"
 
 namespace quern::internal {
 namespace {
@@ -79,6 +80,13 @@ WallTime WallTimeAfter(WallTime now, Duration time) {
 }
 
 }  // namespace
+
+bool KeyedCall::HasHeldSave() {
+  const Turn* const turn = CurrentTurn();
+  if (ClosedGateOf(turn) == nullptr) return false;
+  StateBase* const state = static_cast<Activation*>(turn->cell)->object().state();  // it has a gate
+  return state->HoldsSaves() && state->parts().replies().WasWritten(turn->envelope);
+}
 
 Status KeyedCall::CheckKind(const Envelope& envelope) const {
   const GrainKind& kind = activation_.kind();

@@ -34,6 +34,9 @@ class KeyedCall {
     static_cast<KeyedCall*>(call)->RunOnce(*envelope, context);
   }
 
+  // Returns true if the caller is the handler of such a call, and has a save that waits for its reply.
+  static bool HasHeldSave();
+
  private:
   void RunOnce(Envelope& envelope, Context& context);
   Status CheckKind(const Envelope& envelope) const;

@@ -2,7 +2,9 @@
 
 #include <memory>
 #include <new>
+#include <utility>
 
+#include "grain/keyed_call.h"
 #include "scheduler/environment.h"
 #include "scheduler/output_gate.h"
 #include "scheduler/scheduler.h"
@@ -29,6 +31,14 @@ Scheduler& SchedulerOfCaller() {
   return worker != nullptr ? worker->scheduler() : StepDriver::OfThread()->scheduler();
 }
 
+void RunAfterSaves(std::function<void()> effect) {
+  OutputGate* const gate = ClosedGateOf(CurrentScheduledTurn());
+  if (gate == nullptr) return effect();
+  gate->Pass([effect = std::move(effect)](const Status& saved) {
+    if (saved.ok()) effect();
+  });
+}
+
 constexpr RuntimeWaits Table(bool on_fiber) {
   return {.on_fiber = on_fiber,
           // Worker::ReadClock() would be a preemption point, and the caller may hold a lock.
@@ -49,7 +59,9 @@ constexpr RuntimeWaits Table(bool on_fiber) {
                 if (turn != nullptr) turn->effects.NoteAction();
                 return AwaitOutputGate();
               },
-          .await_saves = &AwaitOutputGate};
+          .await_saves = &AwaitOutputGate,
+          .awaits_reply = &KeyedCall::HasHeldSave,
+          .after_saves = &RunAfterSaves};
 }
 
 constexpr RuntimeWaits kOnFiber = Table(/*on_fiber=*/true);

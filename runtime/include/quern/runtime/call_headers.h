@@ -8,7 +8,8 @@
 // GrainOptions::keep_replies. The reply, or the handler's error, is stored in the same write as the changes
 // of the handler: its saves do not wait, as State::SaveSoon() describes. The key is not passed on to the
 // calls that the handler makes, and those that precede its first save run again after a crash; use an
-// outbox for them. Such a call also fails with:
+// outbox for them. After a save, Publish() returns at once with empty counts, unless it is durable, and its
+// message follows the write. Such a call also fails with:
 //
 //   ALREADY_EXISTS      The key was used for a message with other values.
 //   INVALID_ARGUMENT    The kind keeps no replies, the grain has no State, or the handler takes a Deferred.

@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 
 #include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
@@ -33,6 +34,10 @@ struct RuntimeWaits {
   Status (*begin_effect)();
   // Waits for the saves that the calling grain has begun (State::SaveSoon), and returns their failure.
   Status (*await_saves)();
+  // Returns true if such a wait would store the changes of a call with an idempotency key without its
+  // reply. `after_saves` then runs an effect when those saves are confirmed, and drops it if they fail.
+  bool (*awaits_reply)();
+  void (*after_saves)(std::function<void()> effect);
 };
 
 // Returns the table on a worker and on the thread that drives a StepSystem, and null elsewhere.
