@@ -349,7 +349,7 @@ Status ClusterNode::Impl::StartHttpPort() {
   if (!listen.ok()) return listen.status();
   options.listen = *std::move(listen);
   auto port = HttpPort::StartClosed(*system_, std::move(options));
-  if (port.ok()) http_ = *std::move(port);
+  if (port.ok()) http_.swap(*port);
   const std::string option = internal::LeadingOption(port.status());
   if (!option.starts_with("http.")) return port.status();
   return internal::WithLeadingOption(port.status(), OptionName(option));

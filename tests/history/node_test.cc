@@ -183,7 +183,7 @@ TEST_F(HomeHistoryTest, AQueryMergesTheOwnStoreAndTheGlobalOne) {
   System system({.name = "bank", .workers = 1, .state_store = &Home(own_, global_)});
 
   std::string keys;
-  for (QueryOptions options{.order_by = "digits", .limit = 2}; keys.size() < 20; keys += "|") {
+  for (QueryOptions options{.order_by = "digits", .limit = 2}; keys.size() < 20; keys += '|') {
     const auto page = Query<AccountApi, Balance>(system, options).value();
     for (const auto& row : page.rows) keys += row.key;
     options.page = page.next;

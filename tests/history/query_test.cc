@@ -83,7 +83,7 @@ class QueryTest : public StoreTest {
       if (!page.ok()) return page.status().ToString();
       for (const auto& row : page->rows) keys += row.key;
       if (page->next.empty()) break;
-      keys += "|";
+      keys += '|';
       options.page = page->next;
     }
     return keys;

@@ -139,8 +139,9 @@ Status StateBase::Load(Activation* activation, ClaimedState claimed) {
   // A write without a new value needs the JSON of this one. An outbox knows better whether it has one.
   if (schema_version_ == kOutboxRecordVersion) return absl::OkStatus();
   StatusOr<StateSnapshot> loaded = TakeChanges(exists_);
-  if (loaded.ok()) UseChanges(*std::move(loaded));
-  return loaded.status();
+  if (!loaded.ok()) return loaded.status();
+  UseChanges(*std::move(loaded));
+  return absl::OkStatus();
 }
 
 Status StateBase::Replay(uint64_t count) {

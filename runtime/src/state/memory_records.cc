@@ -143,9 +143,9 @@ StatusOr<JsonRows> MemoryRecords::Scan(const JsonQuery& query) const {
   };
   const auto& texts = kind->second;
   query.descending ? add(texts.rbegin(), texts.rend()) : add(texts.begin(), texts.end());
-  const auto& records = by_id_;
   return scan.Finish(kHistoryPageBytes, [&](const std::string& key) {
-    return records.at(GrainId(query.kind, key)).snapshot;
+    mutex_.AssertHeld();
+    return by_id_.at(GrainId(query.kind, key)).snapshot;
   });
 }
 
