@@ -339,6 +339,7 @@ class FlightsTest(DevTest):
         self.assertGreater(result["grains_moved"], 0)
         query = 'psql -At "$QUERN_STATE_STORE" -c "SELECT count(data) FROM quern.grain_state WHERE kind = \'airport\'"'
         self.assertGreaterEqual(int(dev.run("exec", "--", "sh", "-c", query)), len(result["airports"]))
+        self.assertEqual(dev.run("exec", "--", "sh", "-c", 'psql -At "$QUERN_GLOBAL_STATE_STORE" -c "SELECT 1"').strip(), "1")
 
     def test_a_cluster_that_does_not_fit_is_explained(self):
         elsewhere = self.dev("--dcs", "us-east,eu-west", "--", FLIGHTS, "serve")

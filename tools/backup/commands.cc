@@ -213,6 +213,10 @@ Status CheckFileName(const std::string& path) {
 void ReportTransfer(const std::string& done, const ClusterData& data,
                     const BackupContents& contents) {
   std::cout << Printable(done + ", for " + data.access.owner.ToString()) << ".\n";
+  if (contents.states == 0 && contents.homes != 0) {
+    std::cerr << "quern: warning: it has homes, but no states; if those are in PostgreSQL, set "
+                 "global_state_store as the nodes do, and make the backup again\n";
+  }
   if (contents.one_moment) return;
   std::cerr << "quern: warning: grains saved during the backup, so its states are not those of one "
                "moment, and may disagree\n";

@@ -124,6 +124,8 @@ Setting Sites::SettingOf(const std::string& datacenter) const {
   if (database_ != nullptr) variables["QUERN_STATE_STORE"] = database_->UrlAt(database_->address());
   if (global_database_urls_.contains(datacenter))
     variables["QUERN_GLOBAL_STATE_STORE"] = global_database_urls_.at(datacenter);
+  if (database_ != nullptr && datacenter.empty() && !plan_.datacenters.empty())
+    variables["QUERN_GLOBAL_STATE_STORE"] = database_->UrlAt(database_->address());
   if (plan_.lease) {
     const auto lease = std::chrono::ceil<std::chrono::milliseconds>(*plan_.lease);
     variables["QUERN_LEASE"] = std::to_string(lease.count()) + "ms";
