@@ -85,7 +85,8 @@ class AccessTest(NodeTest):
         self.assertEqual((status, headers["Access-Control-Allow-Origin"], headers["Access-Control-Allow-Headers"]), (204, PAGE, "idempotency-key"))
         self.assertEqual(node.fetch("/v1/probe/a/Fail", "POST", headers={"Origin": PAGE})[2]["Access-Control-Allow-Origin"], PAGE)
         self.assertEqual(node.call("probe/a/Who", Origin=f"http://{node.address}")[0], 200)
-        self.assertError(node.call("counter/a/Add", Origin="https://other.example"), 403, "http.cors_origins")
+        self.assertEqual(node.call("probe/a/Who", Origin="https://proxy.example", Sec_Fetch_Site="same-origin")[0], 200)
+        self.assertError(node.call("counter/a/Add", Origin="https://other.example", Sec_Fetch_Site="same-site"), 403, "http.cors_origins")
         self.assertError(node.call("counter/a/Add", Host="other.example"), 403, "the header Host")
         self.assertEqual(node.call("counter/a/Get"), (200, 0))
 

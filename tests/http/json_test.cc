@@ -51,6 +51,9 @@ TEST(JsonTest, BareValuesAreTheirJson) {
   EXPECT_THAT(ToJson(std::string("\xff")), IsOkAndHolds("\"\xEF\xBF\xBD\""));
   EXPECT_THAT(ToJson(every::Color::kBlue), IsOkAndHolds("\"Blue\""));
   EXPECT_THAT(FromJson<std::vector<bool>>("[true, false]"), IsOkAndHolds(std::vector{true, false}));
+  for (const WallTime end : {WallTime::min(), WallTime::max()}) {
+    EXPECT_THAT(FromJson<WallTime>(ToJson(end).value()), IsOkAndHolds(end));
+  }
   EXPECT_THAT(FromJson<double>("1e-3"), IsOkAndHolds(0.001));
   EXPECT_FALSE(FromJson<int32_t>("3000000000").ok());
 }
@@ -91,6 +94,7 @@ TEST(JsonTest, ARefusalNamesTheFieldAndTheCause) {
       {R"({"request_id":"a","requestId":"b"})", "requestId: the field is there twice"},
       {R"({"at":"2026-03-04 09:30:00"})", "has no time zone"},
       {R"({"at":"2026-02-30T09:30:00Z"})", "is no time"},
+      {R"({"at":"3027-01-02T10:00:00Z"})", "at: \"3027-01-02T10:00:00Z\" is beyond"},
       {R"({"span":5})", "span: 5 is no duration"},
       {R"({"grid":[[1],[2,"x"]]})", "grid[1][1]: "},
       {R"({"two":[1,2,3]})", "two: the list has more than 2"},

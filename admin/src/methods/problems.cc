@@ -45,6 +45,7 @@ constexpr std::string_view kSchedules = "quern_schedules";
 constexpr std::string_view kSchedulesStalled = "quern_schedules_stalled";
 constexpr std::string_view kSchedulesFailing = "quern_schedules_failing";
 constexpr std::string_view kOutboxesStalled = "quern_outboxes_stalled";
+constexpr std::string_view kProjectionFailing = "quern_projection_failing";
 constexpr std::string_view kSchedulesKind = "quern.schedules";
 constexpr std::string_view kClaimsFrozen = "quern_cluster_claims_frozen";
 constexpr std::string_view kKindUnhosted = "quern_cluster_kind_unhosted";
@@ -155,6 +156,13 @@ void CheckDeliveries(const MetricsSnapshot& metrics, const Problems& problems) {
     problems.Add(kWarning, "schedules_failing",
                  StrCat("the ticks of ", Counted(count, "schedule"), " fail again and again"),
                  kAdvice);
+  }
+  for (const Metric& metric : metrics.metrics) {
+    if (metric.name != kProjectionFailing || metric.value == 0) continue;
+    problems.Add(
+        kWarning, "projection_failing",
+        StrCat("the projection ", metric.label_value, " is held up"),
+        "Its log says why. After a restore, call Rebuild() or Resume() in each datacenter.");
   }
   if (const auto count = static_cast<size_t>(metrics.Value(kOutboxesStalled)); count > 0) {
     problems.Add(kWarning, "outboxes_stalled",

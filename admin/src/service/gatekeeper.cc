@@ -21,6 +21,14 @@ Status ForeignOrigin(const HttpRequest& request) {
                                      " may not call: add that origin to http.cors_origins");
 }
 
+// A proxy may have replaced the header Host. No page can set Sec-Fetch-Site
+// (https://www.w3.org/TR/fetch-metadata/#sec-prefix).
+bool IsOfForeignPage(const HttpRequest& request) {
+  if (request.origin.empty()) return false;
+  const std::string* const site = request.Find("sec-fetch-site");
+  return (site == nullptr || *site != "same-origin") && IsCrossOrigin(request);
+}
+
 // Returns an origin as browsers send it, or "" (RFC 6454, 6.2).
 std::string SerializedOrigin(const std::string& typed) {
   const std::string text = Normalized(typed);
@@ -80,7 +88,7 @@ Status Gatekeeper::Check(const HttpRequest& request, Time now) {
   }
   // Browsers send cookies and certificates by themselves, but not a token.
   if (HasToken(request)) return absl::OkStatus();
-  if (!request.origin.empty() && IsCrossOrigin(request) && !Lists(Normalized(request.origin))) {
+  if (IsOfForeignPage(request) && !Lists(Normalized(request.origin))) {
     const bool is_visitor = request.client.has_certificate || request.Find("cookie") != nullptr;
     if (is_visitor || !Lists("*")) return ForeignOrigin(request);
   }

@@ -1,6 +1,7 @@
 #include "service/json_schemas.h"
 
 #include <algorithm>
+#include <ratio>
 #include <vector>
 
 #include <absl/strings/ascii.h>
@@ -16,6 +17,9 @@ namespace {
 constexpr char kBytesSchema[] =
     R"({"type":"string","contentEncoding":"base64","pattern":"^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/][AQgw]==|[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=)?$"})";
 constexpr char kTimeSchema[] = R"({"type":"string","format":"date-time"})";
+// A time in 64 bits of nanoseconds has these years, and the end of the one before and the start of the next.
+constexpr char kNanosecondTimeSchema[] =
+    R"json({"type":"string","format":"date-time","pattern":"^(1677-(09-2[1-9]|09-30|1[0-2])|167[89]|16[89][0-9]|1[7-9][0-9]{2}|2[01][0-9]{2}|22[0-5][0-9]|226[01]|2262-(0[1-3]|04-0|04-1[01]))"})json";
 constexpr char kSpecialReals[] = R"({"type":"string","enum":["NaN","Infinity","-Infinity"]})";
 
 // Returns a pattern for the numbers from 0 to `max`.
@@ -133,7 +137,11 @@ std::string JsonSchemas::Of(const internal::JsonShape& shape) {
       return kBytesSchema;
     case kDuration:
     case kTime: {
-      const std::string text = shape.form == kTime ? kTimeSchema : DurationSchema();
+      const std::string text =
+          shape.form != kTime ? DurationSchema()
+          : schema.parts == std::nano::den && schema.element->kind == Kind::kInt64
+              ? kNanosecondTimeSchema
+              : kTimeSchema;
       return schema.element->kind < Kind::kFloat ? text : AnyOf({R"({"type":"number"})", text});
     }
     case kRef:

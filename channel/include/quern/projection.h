@@ -43,7 +43,7 @@ namespace quern {
 inline constexpr size_t kProjectionBatchMax = 1000;
 
 namespace metric_names {
-// Gauges with the label `projection`: the events that wait, and 1 while the last attempt has failed.
+// Gauges with the label `projection`: the events that wait, and the sources whose last attempt has failed.
 inline constexpr std::string_view kProjectionLag = "quern_projection_lag";
 inline constexpr std::string_view kProjectionFailing = "quern_projection_failing";
 }  // namespace metric_names
