@@ -216,7 +216,7 @@ TEST(MessageJsonTest, AWrongDurationOrAWordForANumberIsExplained) {
 
   EXPECT_THAT(refusal(R"({"within": "5"})"), HasSubstr(R"(within: "5" is no duration)"));
   EXPECT_THAT(refusal(R"({"within": "18446744073709551615s"})"), HasSubstr("10,000 years"));
-  EXPECT_THAT(refusal(R"({"size": "large"})"), HasSubstr("is written as its number"));
+  EXPECT_THAT(refusal(R"({"size": "large"})"), HasSubstr("is no whole number"));
   EXPECT_THAT(refusal(R"(]}{"within": "5\)"), HasSubstr("a body looks like"));
 }
 

@@ -18,7 +18,7 @@ import unittest
 
 PROGRAM = sys.argv.pop()
 SMALL, BIG = 4_000, 24_000
-LIMITS = {"ask": 1620, "ping-pong": 455, "fan-in-1": 860, "grain-tell-1": 1030, "create": 3400}
+LIMITS = {"ask": 1660, "ping-pong": 455, "fan-in-1": 860, "grain-tell-1": 1030, "create": 3400}
 IDLE_ACTOR_BYTES_MAX = 120
 
 

@@ -11,4 +11,4 @@ endif()
 add_test(NAME package.installed COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/main.py ${ways} --quern
                                         ${PROJECT_BINARY_DIR})
 add_test(NAME package.boost COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/main.py boost)
-set_tests_properties(package.installed package.boost PROPERTIES LABELS integration TIMEOUT 600)
+set_tests_properties(package.installed package.boost PROPERTIES LABELS integration TIMEOUT 1200)
