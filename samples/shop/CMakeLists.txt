@@ -2,13 +2,13 @@
 if(NOT TARGET quern_node OR NOT TARGET quern_sqlite_state_store)
   return()
 endif()
-set(here ${CMAKE_CURRENT_SOURCE_DIR})
-add_custom_command(
-  OUTPUT page.h
-  COMMAND ${CMAKE_COMMAND} -Dinput=${here}/page.html -Doutput=page.h -P ${here}/embed.cmake
-  DEPENDS page.html embed.cmake
-  VERBATIM)
-quern_sample_program(NAME shop SRCS main.cc ${CMAKE_CURRENT_BINARY_DIR}/page.h DEPS quern::node)
+# The header is made while configuring, so that clang-tidy finds it without a build.
+set(input ${CMAKE_CURRENT_SOURCE_DIR}/page.html)
+set(output ${CMAKE_CURRENT_BINARY_DIR}/page.h.new)
+include(embed.cmake)
+configure_file(${output} page.h COPYONLY)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS page.html)
+quern_sample_program(NAME shop SRCS main.cc DEPS quern::node)
 target_include_directories(quern_sample_shop PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 quern_sample_program(NAME http_counter SRCS http_counter.cc DEPS quern::node)
 if(TARGET quern_node_testing)

@@ -19,7 +19,7 @@ check_sources() {
   mapfile -t sources < <(changed_sources "$since")
   ((${#sources[@]})) || { say "==> $name: no source changed"; return 0; }
   configure
-  mapfile -t generated < <(ninja -C "build/$preset" -t targets all | sed -nE 's,^([^/ :][^ :]*(\.pb|/page)\.h): .*,\1,p')
+  mapfile -t generated < <(ninja -C "build/$preset" -t targets all | sed -nE 's|^([^/ :][^ :]*\.pb\.h): .*|\1|p')
   build_targets "${generated[@]}"
   step "$name: ${#sources[@]} sources" "build/logs/$name.log" progress "correct it" \
     python3 -B "${@:3}" --build "build/$preset" --jobs "$jobs" "${sources[@]}"
