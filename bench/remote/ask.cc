@@ -4,6 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <string>
+#include <vector>
 
 #include "quern/bench/latencies.h"
 #include "senders.h"
@@ -17,11 +18,13 @@ constexpr int64_t kAsksBesideMax = 1'000'000;
 constexpr int64_t kLargeMib = 16;
 constexpr std::chrono::microseconds kSlowByteInterval{500};  // 5 s for 10,000 connections
 
-// Actors that ask one sink, one ask after the other. The first of them records its latencies.
+// Actors that ask, one ask after the other. The first of them records its latencies.
+template <typename Api>
 class Askers {
  public:
-  Askers(FarSide& far, int count)
-      : count_(count), senders_(far.here(), count), sink_(far.NewSink()) {}
+  // The actors are spread evenly over the sinks.
+  Askers(FarSide& far, int count, std::vector<Ref<Api>> sinks)
+      : count_(count), senders_(far.here(), count), sinks_(std::move(sinks)) {}
 
   // Returns the number of asks, which is rounded to a multiple of the actors.
   int64_t Run(int64_t asks, Latencies* latencies = nullptr) {
@@ -33,10 +36,11 @@ class Askers {
 
   void Start(int64_t each, Latencies* latencies) {
     senders_.Start([this, each, latencies](int sender, int64_t, Context&) {
+      const Ref<Api>& sink = sinks_[static_cast<size_t>(sender) % sinks_.size()];
       const bool timed = sender == 0 && latencies != nullptr;
       for (int64_t i = 0; i < each && !stopped_; ++i) {
         const int64_t before = timed ? Nanoseconds() : 0;
-        if (Must(sink_.Ask(i, kPatience)) != i + 1) Die("a sink has given a wrong answer");
+        if (Must(sink.Ask(i, kPatience)) != i + 1) Die("a sink has given a wrong answer");
         if (timed) latencies->Add(Nanoseconds() - before);
       }
       return false;
@@ -51,7 +55,7 @@ class Askers {
  private:
   const int count_;
   Senders senders_;
-  const Ref<SinkApi> sink_;
+  const std::vector<Ref<Api>> sinks_;
   std::atomic<bool> stopped_ = false;
 };
 
@@ -65,7 +69,7 @@ void AddQuantiles(const std::string& prefix, Latencies& latencies, Outcome* outc
 class LatencyProbe {
  public:
   // Measures the asks while nothing else happens.
-  LatencyProbe(FarSide& far, const Setup& setup) : far_(far), askers_(far, 1) {
+  LatencyProbe(FarSide& far, const Setup& setup) : far_(far), askers_(far, 1, far.NewSinks(1)) {
     const int64_t asks = std::min(kIdleAsksMax, 20 * setup.size);
     askers_.Run(asks / 10);
     askers_.Run(asks, &idle_);
@@ -84,16 +88,14 @@ class LatencyProbe {
 
  private:
   FarSide& far_;
-  Askers askers_;
+  Askers<SinkApi> askers_;
   Latencies idle_{kIdleAsksMax};
   Latencies beside_{kAsksBesideMax};
 };
 
-}  // namespace
-
-Outcome Ask(const Setup& setup, Shape shape) {
-  FarSide far(setup, shape);
-  Askers askers(far, shape.senders);
+template <typename Api>
+Outcome MeasureAsks(FarSide& far, const Setup& setup, Shape shape, std::vector<Ref<Api>> sinks) {
+  Askers<Api> askers(far, shape.senders, std::move(sinks));
   Latencies latencies(setup.size / shape.senders);
   askers.Run(setup.size / 10);
   Outcome outcome = far.Measure([&] { return askers.Run(setup.size, &latencies); });
@@ -101,9 +103,26 @@ Outcome Ask(const Setup& setup, Shape shape) {
   return outcome;
 }
 
+}  // namespace
+
+Outcome Ask(const Setup& setup, Shape shape) {
+  FarSide far(setup, shape);
+  return MeasureAsks(far, setup, shape, far.NewSinks(1));
+}
+
+Outcome AskOwnSinks(const Setup& setup, Shape shape) {
+  FarSide far(setup, shape);
+  return MeasureAsks(far, setup, shape, far.NewSinks(shape.senders));
+}
+
+Outcome AskGrain(const Setup& setup, Shape shape) {
+  FarSide far(setup, shape);
+  return MeasureAsks<SinkGrainApi>(far, setup, shape, {far.Grain()});
+}
+
 Outcome AskAllocations(const Setup& setup, Shape shape) {
   FarSide far(setup, shape);
-  Askers askers(far, shape.senders);
+  Askers<SinkApi> askers(far, shape.senders, far.NewSinks(1));
   return far.MeasureAllocations([&] { return askers.Run(setup.size); });
 }
 

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <ctime>
 #include <filesystem>
+#include <fstream>
 #include <thread>
 #include <vector>
 
@@ -21,8 +22,23 @@ constexpr size_t kStreamPieceBytes = 256 << 10;
 
 std::atomic<int64_t> g_empties = 0;
 
+// The I/O thread is called NAME-io, so the names of nodes and clients must be short enough for the
+// kernel's 15 bytes. schedstat begins with nanoseconds on a CPU (Linux: scheduler/sched-stats.rst).
+double IoThreadSeconds() {
+  double nanoseconds = 0;
+  for (const auto& thread : std::filesystem::directory_iterator("/proc/self/task")) {
+    std::string name;
+    std::getline(std::ifstream(thread.path() / "comm"), name);
+    double own = 0;
+    if (name.ends_with("-io")) std::ifstream(thread.path() / "schedstat") >> own;
+    nanoseconds += own;
+  }
+  return nanoseconds / 1e9;
+}
+
 Usage OwnUsage() {
-  return {static_cast<double>(std::clock()) / CLOCKS_PER_SEC, ResidentBytes(), ResidentBytesMax()};
+  return {static_cast<double>(std::clock()) / CLOCKS_PER_SEC, IoThreadSeconds(), ResidentBytes(),
+          ResidentBytesMax()};
 }
 
 struct Sink : Actor<SinkApi> {
@@ -37,6 +53,10 @@ struct Sink : Actor<SinkApi> {
   int64_t On(const CountAllocations&) { return Allocations(); }
   Usage On(const GetUsage&) { return OwnUsage(); }
   int64_t loads_ = 0;
+};
+
+struct SinkGrain : Grain<SinkGrainApi> {
+  int64_t On(const int64_t& number) { return number + 1; }
 };
 
 // Reads each stream to its end, and answers with the number of bytes.
@@ -57,9 +77,15 @@ SystemOptions SystemOf(int workers) {
   return options;
 }
 
-remoting::WireOptions WireOf(Shape shape) {
+int LanesOf(Shape shape, int workers) {
+  constexpr int kLanesMax = 16;
+  if (shape.user_lanes == kLanePerWorker) return std::min(workers, kLanesMax);
+  return shape.user_lanes == kDefaultLanes ? remoting::WireOptions{}.user_lanes : shape.user_lanes;
+}
+
+remoting::WireOptions WireOf(Shape shape, int workers) {
   return {.compression = shape.zstd ? "zstd" : "none",
-          .user_lanes = shape.user_lanes,
+          .user_lanes = LanesOf(shape, workers),
           .message_bytes_max = 32 * kMib,
           .io_threads = shape.io_threads};
 }
@@ -80,6 +106,10 @@ void AddUsage(const std::string& side, const Usage& before, const Usage& after, 
   const int64_t growth =
       std::max(after.resident_bytes_max, after.resident_bytes) - before.resident_bytes;
   outcome->figures.emplace_back(side + "_cpu_ns", cpu_ns / static_cast<double>(outcome->messages));
+  if (after.io_thread_seconds > 0) {  // some kernels have no schedstat
+    const double io_ns = (after.io_thread_seconds - before.io_thread_seconds) * 1e9;
+    outcome->figures.emplace_back(side + "_serial_percent", 100 * io_ns / std::max(1.0, cpu_ns));
+  }
   outcome->figures.emplace_back(side + "_more_mib", static_cast<double>(growth) / kMib);
 }
 
@@ -94,8 +124,9 @@ FarSide::FarSide(const Setup& setup, Shape shape)
       client_(Must(ClusterClient::Connect({.cluster = "bench",
                                            .nodes = {process_.address()},
                                            .key_file = key_file_,
+                                           .name = "near",
                                            .system = SystemOf(setup.workers),
-                                           .wire = WireOf(shape)}))),
+                                           .wire = WireOf(shape, setup.workers)}))),
       meter_(NewSink()) {}
 
 void ServeFarSide(const std::vector<std::string>& arguments) {
@@ -108,13 +139,13 @@ void ServeFarSide(const std::vector<std::string>& arguments) {
   std::vector<std::unique_ptr<ClusterNode>> nodes(shape.nodes);
   for (int i = 0; i < shape.nodes; ++i) {
     nodes[i] = Must(ClusterNode::Start({.cluster = "bench",
-                                        .kinds = {KindOf<Sink>()},
+                                        .kinds = {KindOf<Sink>(), KindOf<SinkGrain>()},
                                         .node = NodeName(i),
                                         .key_file = key_file,
                                         .log = LogLevel::kError,
                                         .system = SystemOf(std::max(1, workers / shape.nodes)),
                                         .read_environment = false,
-                                        .wire = WireOf(shape)}));
+                                        .wire = WireOf(shape, workers)}));
   }
   for (const auto& node : nodes) Must(node->WaitForMembers(nodes.size(), kPatience));
   const std::jthread drain(DrainStreams, Must(nodes[0]->ListenForStreams("drain")));
@@ -129,6 +160,12 @@ Ref<SinkApi> FarSide::NewSink() {
   const int index = sinks_++;
   return Must(client_->OnNode(NodeName(index % nodes_))
                   .Spawn<SinkApi>("sink-" + std::to_string(index), std::string()));
+}
+
+std::vector<Ref<SinkApi>> FarSide::NewSinks(int64_t count) {
+  std::vector<Ref<SinkApi>> sinks(count);
+  for (Ref<SinkApi>& sink : sinks) sink = NewSink();
+  return sinks;
 }
 
 void FarSide::Stream(int64_t bytes) {

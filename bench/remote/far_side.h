@@ -15,6 +15,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "quern/bench/other_process.h"
 #include "quern/cluster_client.h"
@@ -43,12 +44,15 @@ class FarSide {
 
   // Spawns an actor in the other process. The nodes take turns.
   Ref<SinkApi> NewSink();
+  std::vector<Ref<SinkApi>> NewSinks(int64_t count);
+
+  Ref<SinkGrainApi> Grain() { return client_->Grain<SinkGrainApi>("one"); }
 
   // Sends `bytes` through a new stream, and returns when the other process has counted them all.
   void Stream(int64_t bytes);
 
-  // Times `work`, which returns its number of messages. The figures are the CPU time per message
-  // and the growth of resident memory, for each process.
+  // Times `work`, which returns its number of messages. The figures are the CPU time per message,
+  // the I/O thread's share of it and the growth of resident memory, for each process.
   Outcome Measure(const std::function<int64_t()>& work);
 
   // Runs `work` twice. The figures are each process's allocations per message of the second run.

@@ -52,6 +52,7 @@ struct GetUsage {};
 // The resources that a process has used so far.
 struct Usage {
   double cpu_seconds = 0;
+  double io_thread_seconds = 0;  // the part of the threads that run a node's or client's executor
   int64_t resident_bytes = 0;
   int64_t resident_bytes_max = 0;
 };
@@ -62,6 +63,11 @@ struct SinkApi : Protocol<void(Load<32>), void(Load<1024>), void(Empty), int64_t
                           int64_t(CountAllocations), Usage(GetUsage)> {
   static constexpr std::string_view kKind = "sink";
   using Arguments = std::string;  // unused
+};
+
+// A grain that answers a number with the next one.
+struct SinkGrainApi : Protocol<int64_t(int64_t)> {
+  static constexpr std::string_view kKind = "sink-grain";
 };
 
 }  // namespace quern::bench

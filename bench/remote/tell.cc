@@ -58,17 +58,11 @@ std::vector<Load<kBytes>> NewBatch() {
   return batch;
 }
 
-std::vector<Ref<SinkApi>> NewSinks(FarSide& far, int64_t count) {
-  std::vector<Ref<SinkApi>> sinks(count);
-  for (Ref<SinkApi>& sink : sinks) sink = far.NewSink();
-  return sinks;
-}
-
 template <size_t kBytes>
 Outcome Tell(const Setup& setup, Shape shape) {
   FarSide far(setup, shape);
   Senders senders(far.here(), shape.senders);
-  const auto sinks = NewSinks(far, shape.senders);
+  const auto sinks = far.NewSinks(shape.senders);
   const auto batch = NewBatch<kBytes>();
   const auto tell = [&](int64_t messages) {
     const int64_t each = std::max<int64_t>(1, messages / shape.senders);
@@ -92,7 +86,7 @@ Outcome Tell1Kib(const Setup& setup, Shape shape) { return Tell<1024>(setup, sha
 Outcome TellAtRandom(const Setup& setup, Shape shape) {
   FarSide far(setup, shape);
   Senders senders(far.here(), shape.senders);
-  const auto sinks = NewSinks(far, shape.nodes * std::min(kActorsPerNode, setup.size));
+  const auto sinks = far.NewSinks(shape.nodes * std::min(kActorsPerNode, setup.size));
   return far.Measure([&] {
     const int64_t end = Nanoseconds() + setup.size * 1'000'000;
     std::atomic<int64_t> sent = 0;

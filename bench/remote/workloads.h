@@ -10,13 +10,16 @@
 
 namespace quern::bench {
 
+inline constexpr int kDefaultLanes = 0;
+inline constexpr int kLanePerWorker = -1;
+
 // The settings of both processes. It is a template argument, so the fields are numbers.
 struct Shape {
   int senders = 1;
   int nodes = 1;  // in the other process; they share the workers, with at least one each
   bool tls = false;
   bool zstd = false;
-  int user_lanes = 1;
+  int user_lanes = kDefaultLanes;
   int io_threads = 1;
 };
 
@@ -27,8 +30,10 @@ Outcome Tell1Kib(const Setup& setup, Shape shape);
 // per node, for `size` milliseconds.
 Outcome TellAtRandom(const Setup& setup, Shape shape);
 
-// Each sender has one ask in flight, to the same sink.
+// Each sender has one ask in flight, to the same actor, to an actor of its own, or to a grain.
 Outcome Ask(const Setup& setup, Shape shape);
+Outcome AskOwnSinks(const Setup& setup, Shape shape);
+Outcome AskGrain(const Setup& setup, Shape shape);
 
 // One actor asks, first alone and then beside `size` MiB of a stream, `size` MiB in messages of 16
 // MiB, or `size` connections that never complete their handshake.
