@@ -66,12 +66,17 @@ set(protocol_srcs
     src/directory/activation_host.cc
     src/directory/host_selector.cc
     src/directory/inspector.cc
+    src/directory/local_activations.cc
+    src/directory/local_adopter.cc
+    src/directory/local_permit.cc
     src/directory/location_cache.cc
     src/directory/mover.cc
     src/directory/placement_rule.cc
     src/directory/owned_partitions.cc
     src/directory/partition_owner.cc
     src/directory/partition_map.cc
+    src/directory/owner_entries.cc
+    src/directory/waiting_locates.cc
     src/membership/dial_back.cc
     src/membership/evictor.cc
     src/membership/exit_declaration.cc

@@ -8,6 +8,7 @@ quern_cc_test(
     grain_directory_test.cc
     grain_state_record_test.cc
     lease_renewal_test.cc
+    local_activations_test.cc
     location_cache_test.cc
     membership_test.cc
     partition_map_test.cc
@@ -101,5 +102,7 @@ if(TARGET quern_cluster)
     LABELS integration
     TIMEOUT 120)
   target_include_directories(quern_node_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src ${PROJECT_SOURCE_DIR}/cluster/fuzz)
+  quern_cc_test(NAME quern_parallel_activation_test SRCS parallel_activation_test.cc DEPS quern::cluster quern::control_plane_embedded
+                LABELS integration TIMEOUT 120)
 endif()
 quern_unit(quern_node_test nodes node_)

@@ -63,41 +63,40 @@ void ActivationHost::Report(const Member& owner, const std::set<uint32_t>& parti
   if (hosted_.size() > kReportActivationsMax) unanswered_[owner.process_id] = open;
   v1::ReportRequest report;
   const auto start = [&] {
-    report.Clear();
     report.set_view_version(core_.version());
     report.set_node_id(self.node_id);
     report.set_node_incarnation(self.incarnation);
-    report.set_serves_grains(!hosted_.empty());
+    report.set_serves_grains(size() > 0);
   };
   start();
   for (const uint32_t partition : partitions) {
     std::vector<v1::Activation>& more = by_partition[partition];
     const auto so_far = static_cast<size_t>(report.activations_size());
     if (so_far > 0 && so_far + more.size() > kReportActivationsMax) {
-      SendReport(owner, report, open);
+      SendReport(owner, std::exchange(report, {}), open);
       start();
     }
     report.add_partitions(partition);
     for (v1::Activation& activation : more) *report.add_activations() = std::move(activation);
   }
-  SendReport(owner, report, open);
+  SendReport(owner, std::move(report), open);
 }
 
 // A lost report needs no retry here: the owner knows which reports it lacks and asks for them. A
 // report is refused if the owner is in another view; one of the two sides will soon receive the
 // newer one.
-void ActivationHost::SendReport(const Member& owner, const v1::ReportRequest& report,
+void ActivationHost::SendReport(const Member& owner, v1::ReportRequest report,
                                 std::shared_ptr<const OpenReport> open) {
   auto took = [this, open = std::move(open)](const StatusOr<v1::ReportReply>& reply) mutable {
     open.reset();
-    if (reply.ok()) OnSurplus({}, *reply, {});
+    if (reply.ok()) OnSurplus({}, *reply);
     if (absl::IsAborted(reply.status())) core_.port->FetchView(core_.version() + 1);
   };
-  core_.Call<v1::ReportReply>(owner.peer(), report, std::move(took));
+  core_.Call<v1::ReportReply>(owner.peer(), std::move(report), std::move(took));
 }
 
 void ActivationHost::OnReportWanted(const remoting::NodeIdentity& from,
-                                    const v1::ReportWanted& wanted, const Reply&) {
+                                    const v1::ReportWanted& wanted) {
   if (wanted.view_version() != core_.version()) return;  // the view of an older request is over
   const Member* owner = core_.view->Find(from.process_id);
   const Member* self = core_.self_member();
@@ -112,11 +111,11 @@ void ActivationHost::OnReportWanted(const remoting::NodeIdentity& from,
   if (!partitions.empty()) Report(*owner, partitions);
 }
 
-void ActivationHost::OnSurplus(const remoting::NodeIdentity&, const v1::ReportReply& surplus,
-                               const Reply&) {
+void ActivationHost::OnSurplus(const remoting::NodeIdentity&, const v1::ReportReply& surplus) {
   for (const wire::v1::GrainIdentity& identity : surplus.surplus()) {
     const StatusOr<GrainId> id = FromProto(identity);
-    if (!id.ok() || !hosted_.contains(*id)) continue;
+    if (!id.ok() || !Hosts(*id)) continue;
+    core_.local->HandOver(*id);  // waits for a thread that is starting it
     core_.port->Deactivate(*id, WithReason(absl::AbortedError("activation of " + id->ToString() +
                                                               ": a newer one serves elsewhere"),
                                            Reason::kStaleEpoch));
@@ -126,7 +125,8 @@ void ActivationHost::OnSurplus(const remoting::NodeIdentity&, const v1::ReportRe
 // ---- Orders
 
 void ActivationHost::OnActivate(const remoting::NodeIdentity& from,
-                                const v1::ActivateRequest& request, const Reply& reply) {
+                                const v1::ActivateRequest& request,
+                                const ReplyTo<v1::ActivateReply>& reply) {
   const StatusOr<GrainId> id = FromProto(request.grain());
   if (!id.ok()) return reply(id.status());
   const Epoch epoch = FromProto(request.epoch());
@@ -143,6 +143,7 @@ void ActivationHost::OnActivate(const remoting::NodeIdentity& from,
     return reply(NotOwner(what() + "ordered under view " + std::to_string(request.view_version()) +
                           ", here is view " + std::to_string(core_.version())));
   }
+  LocalActivations::Claim claim = core_.local->Take(*id);
   const Member* self = core_.self_member();
   if (core_.fenced() || core_.retired || self == nullptr ||
       self->state != ServingState(*core_.view)) {
@@ -164,19 +165,35 @@ void ActivationHost::OnActivate(const remoting::NodeIdentity& from,
     ++core_.stats.orders_refused;
     return Answer(*id, order);
   }
-  Start(*id, std::move(order));
+  Start(*id, std::move(order), std::move(claim));
 }
 
-void ActivationHost::Start(const GrainId& id, Order order) {
+void ActivationHost::Start(const GrainId& id, Order order, LocalActivations::Claim claim) {
   QUERN_DCHECK(!hosted_.contains(id) && !core_.retired);
   Hosted& hosted = hosted_[id];
   hosted.epoch = order.epoch;
   hosted.ordered_in = core_.version();
+  hosted.claim = std::move(claim);
   unregistering_.erase(id);
   const Epoch epoch = order.epoch;
   core_.port->Activate(id, epoch,
                        core_.lifetime->Guard(std::bind_front(&ActivationHost::OnStarted, this, id,
                                                              std::move(order))));
+}
+
+void ActivationHost::Adopt(const GrainId& id, const Epoch& epoch, bool is_active) {
+  QUERN_DCHECK(!hosted_.contains(id));
+  Hosted& hosted = hosted_[id];
+  hosted.epoch = epoch;
+  hosted.state = is_active ? ActivationState::kActive : ActivationState::kActivating;
+  hosted.ordered_in = epoch.view_version;
+  hosted.claim = core_.local->Take(id);
+}
+
+// No order waits for the result. The owner asks for it, as for any activation that it has not confirmed.
+void ActivationHost::OnAdoptedStarted(const GrainId& id, const Epoch& epoch,
+                                      const StatusOr<ActivationInfo>& info) {
+  OnStarted(id, {epoch, /*reads_failure=*/true, [](const StatusOr<v1::ActivateReply>&) {}}, info);
 }
 
 void ActivationHost::OnStarted(const GrainId& id, const Order& order,
@@ -229,6 +246,9 @@ void ActivationHost::End(const GrainId& id) {
 }
 
 void ActivationHost::OnDeactivated(const GrainId& id, const Epoch& epoch) {
+  // No owner has an entry for an activation that was never handed over.
+  if (core_.local->End(id, epoch)) return ended_.Add(id, epoch);
+  core_.local->HandOver(id);  // it may have ended before its start was reported
   const auto found = hosted_.find(id);
   if (found == hosted_.end() || found->second.epoch != epoch) return;
   End(id);
@@ -249,7 +269,8 @@ void ActivationHost::Unregister(const GrainId& id) {
   ToProto(found->second.epoch, request.mutable_epoch());
   const uint64_t attempt = ++found->second.attempt;
   core_.Call<v1::UnregisterReply>(
-      owner->peer(), request, [this, id, attempt](const StatusOr<v1::UnregisterReply>& reply) {
+      owner->peer(), std::move(request),
+      [this, id, attempt](const StatusOr<v1::UnregisterReply>& reply) {
         const auto pending = unregistering_.find(id);
         if (pending == unregistering_.end() || pending->second.attempt != attempt) return;
         if (reply.ok()) {
@@ -266,11 +287,12 @@ void ActivationHost::Unregister(const GrainId& id) {
 // ---- Questions
 
 void ActivationHost::OnQuery(const remoting::NodeIdentity&, const v1::ActivationQuery& query,
-                             const Reply& reply) {
+                             const ReplyTo<v1::Redirect>& reply) {
   const StatusOr<GrainId> id = FromProto(query.grain());
   if (!id.ok()) return reply(id.status());
   const Epoch claimed = FromProto(query.claimed_gone());
   const Epoch asked = FromProto(query.refuse_up_to());
+  core_.local->HandOver(*id);
   const auto found = hosted_.find(*id);
   if (found == hosted_.end()) {
     if (!asked.IsZero()) ended_.Add(*id, asked);
@@ -317,11 +339,11 @@ void ActivationHost::Answer(const GrainId& id, const Order& order) const {
   } else {
     return order.reply(*why);
   }
-  order.reply(Pack(answer));
+  order.reply(std::move(answer));
 }
 
 void ActivationHost::ReplyToQuery(const GrainId& id, const Epoch& asked,
-                                  const GrainDirectory::Reply& reply) const {
+                                  const ReplyTo<v1::Redirect>& reply) const {
   v1::Redirect answer;
   answer.set_view_version(core_.version());
   ToProto(ended_.Last(id), answer.mutable_last_epoch());
@@ -331,7 +353,7 @@ void ActivationHost::ReplyToQuery(const GrainId& id, const Epoch& asked,
   } else if (const Status* why = failed_.Find(id, asked, core_.clock.Now())) {
     ToProto(*why, answer.mutable_failure());
   }
-  reply(Pack(answer));
+  reply(std::move(answer));
 }
 
 // ---- The rest
@@ -349,12 +371,13 @@ void ActivationHost::Reset() {
 
 Epoch ActivationHost::EpochOf(const GrainId& id) const {
   const auto found = hosted_.find(id);
-  return found == hosted_.end() ? Epoch() : found->second.epoch;
+  return found == hosted_.end() ? core_.local->EpochOf(id) : found->second.epoch;
 }
 
 std::vector<ActivationInfo> ActivationHost::hosted() const {
   std::vector<ActivationInfo> all;
   for (const auto& [id, hosted] : hosted_) all.push_back({id, hosted.epoch, hosted.state});
+  core_.local->AppendTo(&all);
   return all;
 }
 

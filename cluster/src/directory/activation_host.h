@@ -27,21 +27,26 @@ class ActivationHost {
   void OnView(const PartitionMap* before);
   void Reset();
 
-  using Reply = GrainDirectory::Reply;
   void OnActivate(const remoting::NodeIdentity& from, const v1::ActivateRequest& request,
-                  const Reply& reply);
+                  const ReplyTo<v1::ActivateReply>& reply);
   void OnQuery(const remoting::NodeIdentity& from, const v1::ActivationQuery& query,
-               const Reply& reply);
-  void OnReportWanted(const remoting::NodeIdentity& from, const v1::ReportWanted& wanted,
-                      const Reply& reply);
-  void OnSurplus(const remoting::NodeIdentity& from, const v1::ReportReply& surplus,
-                 const Reply& reply);
+               const ReplyTo<v1::Redirect>& reply);
+  void OnReportWanted(const remoting::NodeIdentity& from, const v1::ReportWanted& wanted);
+  void OnSurplus(const remoting::NodeIdentity& from, const v1::ReportReply& surplus);
   void OnDeactivated(const GrainId& id, const Epoch& epoch);
 
+  // Take over an activation of LocalActivations, and its result if it was not active yet.
+  void Adopt(const GrainId& id, const Epoch& epoch, bool is_active);
+  void OnAdoptedStarted(const GrainId& id, const Epoch& epoch,
+                        const StatusOr<ActivationInfo>& info);
+
+  // These include LocalActivations.
   std::vector<ActivationInfo> hosted() const;
-  bool Hosts(const GrainId& id) const { return hosted_.contains(id); }
+  bool Hosts(const GrainId& id) const {
+    return hosted_.contains(id) || !core_.local->EpochOf(id).IsZero();
+  }
   Epoch EpochOf(const GrainId& id) const;  // zero if it is not hosted here
-  size_t size() const { return hosted_.size(); }
+  size_t size() const { return hosted_.size() + core_.local->size(); }
 
  private:
   using Callback = std::function<void()>;
@@ -52,29 +57,30 @@ class ActivationHost {
     uint64_t ordered_in = 0;         // view version
     std::vector<Callback> settling;  // run once it is active or gone
     std::vector<Callback> ending;    // run once it is gone
+    LocalActivations::Claim claim;
   };
 
   // An order that awaits its result: the activation with that epoch, or why there is none.
   struct Order {
     Epoch epoch;
     bool reads_failure = false;
-    GrainDirectory::Reply reply;
+    ReplyTo<v1::ActivateReply> reply;
   };
 
   struct OpenReport {};  // lives until each part of a report is answered or has failed
 
-  void Start(const GrainId& id, Order order);
+  void Start(const GrainId& id, Order order, LocalActivations::Claim claim);
   void OnStarted(const GrainId& id, const Order& order, const StatusOr<ActivationInfo>& info);
   void OnNotStarted(const GrainId& id, const Order& order, const Status& why);
   void End(const GrainId& id);
   void Answer(const GrainId& id, const Order& order) const;
   // `asked` is the epoch of the activation that the owner means.
   void ReplyToQuery(const GrainId& id, const Epoch& asked,
-                    const GrainDirectory::Reply& reply) const;
+                    const ReplyTo<v1::Redirect>& reply) const;
   v1::Activation Describe(const GrainId& id, const Hosted& hosted) const;
 
   void Report(const Member& owner, const std::set<uint32_t>& partitions);
-  void SendReport(const Member& owner, const v1::ReportRequest& report,
+  void SendReport(const Member& owner, v1::ReportRequest report,
                   std::shared_ptr<const OpenReport> open);
   void Unregister(const GrainId& id);
 

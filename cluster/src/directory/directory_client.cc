@@ -59,7 +59,7 @@ void DirectoryClient::Try(const GrainId& id) {
   request.set_reads_failure(true);
   if (!search.stale.IsZero()) ToProto(search.stale, request.mutable_stale_epoch());
   const uint64_t attempt = ++search.attempt;
-  core_.Call<v1::LocateReply>(owner->peer(), request,
+  core_.Call<v1::LocateReply>(owner->peer(), std::move(request),
                               [this, id, attempt](const StatusOr<v1::LocateReply>& reply) {
                                 const auto still = searches_.find(id);
                                 if (still == searches_.end()) return;
@@ -123,7 +123,8 @@ void DirectoryClient::AskHost(const GrainId& id, const Member& host) {
   query.set_view_version(host.incarnation);  // it could not fetch a newer view
   ToProto(id, query.mutable_grain());
   core_.Call<v1::Redirect>(
-      host.peer(), query, [this, id, peer = host.peer()](const StatusOr<v1::Redirect>& reply) {
+      host.peer(), std::move(query),
+      [this, id, peer = host.peer()](const StatusOr<v1::Redirect>& reply) {
         if (!reply.ok() || reply->activation().state() != v1::ACTIVATION_STATE_ACTIVE) return;
         if (!searches_.contains(id) || core_.view->Find(peer.process_id) == nullptr) return;
         Finish(id, Location{peer, FromProto(reply->activation().epoch()),

@@ -20,7 +20,7 @@ class Forwarders {
 
   // Announces that this member forwards the messages of that activation.
   void Announce(const GrainId& id, const Epoch& epoch) {
-    Remember(id, {core_.self, epoch});
+    Remember(id, core_.self, epoch);
     SendToOwner(id, epoch);
   }
 
@@ -39,10 +39,9 @@ class Forwarders {
     }
   }
 
-  void OnForwarding(const remoting::NodeIdentity& from, const v1::ForwardingAnnounced& announced,
-                    const GrainDirectory::Reply&) {
+  void OnForwarding(const remoting::NodeIdentity& from, const v1::ForwardingAnnounced& announced) {
     const StatusOr<GrainId> id = FromProto(announced.grain());
-    if (id.ok()) Remember(*id, {from.process_id, FromProto(announced.epoch())});
+    if (id.ok()) Remember(*id, from.process_id, FromProto(announced.epoch()));
   }
 
   // Sets LocateReply::previous, if there is such a host.
@@ -53,12 +52,16 @@ class Forwarders {
     SetLocation({.peer = member->peer(), .epoch = host->epoch}, reply->mutable_previous());
   }
 
-  void Reset() { newer_ = older_ = {}; }
+  void Reset() {
+    newer_ = Hosts();
+    older_ = Hosts();
+  }
 
  private:
   struct Host {
     remoting::ProcessId process;
     Epoch epoch;
+    LocalActivations::Claim claim;  // only the owner's answer names this host
   };
   using Hosts = std::unordered_map<GrainId, Host, GrainIdHash>;
 
@@ -68,12 +71,11 @@ class Forwarders {
     return found == hosts.end() ? nullptr : &found->second;
   }
 
-  void Remember(const GrainId& id, const Host& host) {
+  void Remember(const GrainId& id, const remoting::ProcessId& process, const Epoch& epoch) {
     const Host* const known = Find(id);
-    if ((known != nullptr && known->epoch >= host.epoch) || newer_.size() >= kAnnouncedMovesMax)
-      return;
+    if ((known != nullptr && known->epoch >= epoch) || newer_.size() >= kAnnouncedMovesMax) return;
     if (newer_.empty() && older_.empty()) AgeLater();
-    newer_[id] = host;
+    newer_[id] = {process, epoch, core_.local->Take(id)};
   }
 
   void SendToOwner(const GrainId& id, const Epoch& epoch) {
@@ -83,7 +85,7 @@ class Forwarders {
     announced.set_view_version(core_.version());
     ToProto(id, announced.mutable_grain());
     ToProto(epoch, announced.mutable_epoch());
-    core_.Send(owner->peer(), Pack(announced));
+    core_.Send(owner->peer(), std::move(announced));
   }
 
   void AgeLater() {

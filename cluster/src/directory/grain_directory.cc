@@ -1,5 +1,6 @@
 #include "quern/cluster/grain_directory.h"
 
+#include <functional>
 #include <map>
 #include <utility>
 
@@ -7,6 +8,7 @@
 #include "directory/directory_client.h"
 #include "directory/directory_core.h"
 #include "directory/inspector.h"
+#include "directory/local_adopter.h"
 #include "directory/mover.h"
 #include "directory/partition_owner.h"
 #include "fault_injection.h"
@@ -34,12 +36,7 @@ class GrainDirectory::Impl {
   Impl(DirectoryOptions options, Executor& executor, Clock& clock, Random& random, Logger& logger,
        DirectoryPort* port)
       : core{std::move(options), executor, clock, random, port, logger} {
-    core.to_self = [this](remoting::SystemBody body, Reply reply) {
-      remoting::NodeIdentity self;
-      self.process_id = core.self;
-      if (const Member* member = core.self_member()) self.node_id = member->node_id;
-      OnMessage(self, std::move(body), std::move(reply));
-    };
+    for (const auto& [type, handler] : Handlers()) handler.connect(*this);
   }
 
   ~Impl() { core.lifetime->End(); }
@@ -50,37 +47,67 @@ class GrainDirectory::Impl {
     if (found == Handlers().end()) {
       return reply(absl::InvalidArgumentError("directory: unknown message " + body.type));
     }
-    found->second(*this, from, std::move(body), reply);
+    found->second.receive(*this, from, std::move(body), reply);
   }
 
   static bool Handles(std::string_view type) { return Handlers().contains(type); }
 
   internal::DirectoryCore core;
   internal::Forwarders forwarders{core};
-  PartitionOwner owner{core, forwarders};
+  PartitionOwner owner{core, forwarders, [this] { adopter.UpdatePermit(); }};
   ActivationHost host{core};
   internal::DirectoryClient client{core};
   Inspector inspector{core};
   internal::Mover mover{core, host};
+  internal::LocalAdopter adopter{core, owner, host, client};
   std::vector<Held> held;
 
  private:
-  using Handler =
-      std::function<void(Impl&, const remoting::NodeIdentity&, remoting::SystemBody, const Reply&)>;
+  struct Handler {
+    std::function<void(Impl&)> connect;  // sets its element of DirectoryCore::handlers
+    // Parses a message of another member.
+    std::function<void(Impl&, const remoting::NodeIdentity&, remoting::SystemBody, const Reply&)>
+        receive;
+  };
+  using NamedHandler = std::pair<const std::string, Handler>;
 
-  // Returns the type name of M, and the handler that parses it and calls a function of a role.
-  template <typename M, typename Role>
-  static std::pair<const std::string, Handler> On(
-      Role Impl::* role,
-      void (Role::*handle)(const remoting::NodeIdentity&, const M&, const Reply&)) {
-    auto parse = [role, handle](Impl& self, const remoting::NodeIdentity& from,
-                                remoting::SystemBody body, const Reply& reply) {
+  // Returns the type name of the request M, and the handler that calls a function of a role.
+  template <typename M, typename Response, typename Role>
+  static NamedHandler On(Role Impl::* role,
+                         void (Role::*handle)(const remoting::NodeIdentity&, const M&,
+                                              const internal::ReplyTo<Response>&)) {
+    using Typed = internal::CallHandler<M, Response>;
+    auto connect = [role, handle](Impl& self) {
+      std::get<Typed>(self.core.handlers) = std::bind_front(handle, &(self.*role));
+    };
+    auto receive = [](Impl& self, const remoting::NodeIdentity& from, remoting::SystemBody body,
+                      const Reply& reply) {
+      internal::ReplyTo<Response> pack = [reply](const StatusOr<Response>& response) {
+        response.ok() ? reply(Pack(*response)) : reply(response.status());
+      };
       self.Dispatch<M>(std::move(body), reply,
-                       [&self, role, handle, from, reply](const M& message) {
-                         (self.*role.*handle)(from, message, reply);
+                       [&self, from, packed = std::move(pack)](const M& message) {
+                         std::get<Typed>(self.core.handlers)(from, message, packed);
                        });
     };
-    return {std::string(M::descriptor()->full_name()), parse};
+    return {std::string(M::descriptor()->full_name()), {connect, receive}};
+  }
+
+  // Does the same for a one-way message.
+  template <typename M, typename Role>
+  static NamedHandler On(Role Impl::* role,
+                         void (Role::*handle)(const remoting::NodeIdentity&, const M&)) {
+    using Typed = internal::NoticeHandler<M>;
+    auto connect = [role, handle](Impl& self) {
+      std::get<Typed>(self.core.handlers) = std::bind_front(handle, &(self.*role));
+    };
+    auto receive = [](Impl& self, const remoting::NodeIdentity& from, remoting::SystemBody body,
+                      const Reply& reply) {
+      self.Dispatch<M>(std::move(body), reply, [&self, from](const M& message) {
+        std::get<Typed>(self.core.handlers)(from, message);
+      });
+    };
+    return {std::string(M::descriptor()->full_name()), {connect, receive}};
   }
 
   static const std::map<std::string, Handler, std::less<>>& Handlers() {
@@ -149,14 +176,19 @@ void GrainDirectory::OnView(const ViewPtr& view, bool continuous) {
   continuous =
       (continuous && core.view != nullptr && core.view->partition_count == view->partition_count) ||
       internal::Injected(internal::ProtocolFault::kOwnAcrossSkippedView);
-  const internal::PartitionMap before = std::exchange(core.map, internal::PartitionMap(view));
+  internal::PartitionMap next(view);
+  impl_->adopter.LeaveView(continuous ? &next : nullptr);
+  const internal::PartitionMap before = std::exchange(core.map, std::move(next));
   const ViewPtr previous = std::exchange(core.view, view);
+  core.identity.process_id = core.self;
+  core.identity.node_id = core.self_member() == nullptr ? "" : core.self_member()->node_id;
   impl_->forwarders.OnView(continuous ? &before : nullptr);
   // The host must refuse orders of the old view before the owner places grains under the new one.
   impl_->host.OnView(continuous ? &before : nullptr);
   impl_->owner.OnView(continuous);
   impl_->client.OnView();
   impl_->mover.OnView(previous.get());
+  impl_->adopter.UpdatePermit();
   const auto is_due = [&view](const Impl::Held& held) { return held.version <= view->version; };
   for (Impl::Held& held : internal::TakeIf(&impl_->held, is_due)) {
     core.After(Duration::zero(), std::move(held.run));
@@ -167,15 +199,25 @@ void GrainDirectory::OnServingUntil(Time until) {
   QUERN_DCHECK(impl_->core.executor.IsCallerSerialized());
   const bool was_fenced = impl_->core.fenced();
   impl_->core.serving_until = until;
+  impl_->core.local->SetServingUntil(until);
   if (was_fenced && !impl_->core.fenced()) impl_->owner.AdvanceAll();
+  // The start barrier may have timed out, or fewer callers may wait now.
+  impl_->adopter.UpdatePermit();
 }
 
 void GrainDirectory::SetOutage(bool outage) { impl_->core.outage = outage; }
-void GrainDirectory::Freeze() { impl_->core.frozen = true; }
-void GrainDirectory::Retire() { impl_->core.retired = true; }
+void GrainDirectory::Freeze() {
+  impl_->core.frozen = true;
+  impl_->adopter.UpdatePermit();
+}
+void GrainDirectory::Retire() {
+  impl_->core.retired = true;
+  impl_->adopter.UpdatePermit();
+}
 
 void GrainDirectory::Close() {
   const Status gone = absl::UnavailableError("locate: this member has stopped; ask another one");
+  impl_->adopter.Close();
   impl_->owner.Reset();
   impl_->client.Close(gone);
   for (const Impl::Held& held : std::exchange(impl_->held, {})) held.reply(gone);
@@ -183,8 +225,10 @@ void GrainDirectory::Close() {
 
 void GrainDirectory::Reset(const remoting::ProcessId& new_self) {
   internal::DirectoryCore& core = impl_->core;
+  impl_->adopter.LeaveView(nullptr);
   core.lifetime.emplace();
   core.serving_until = Time::min();
+  core.local->SetServingUntil(Time::min());
   core.retired = false;
   impl_->owner.Reset();
   impl_->host.Reset();
@@ -234,10 +278,21 @@ DirectoryStats GrainDirectory::stats() const {
   DirectoryStats stats = impl_->core.stats;
   impl_->owner.FillStats(&stats);
   stats.locates_waiting += impl_->client.waiting();
+  stats.entries += impl_->core.local->size();
+  stats.placements += impl_->core.local->placements();
   stats.hosted = impl_->host.size();
   return stats;
 }
-std::vector<DirectoryEntry> GrainDirectory::entries() const { return impl_->owner.entries(); }
+std::vector<DirectoryEntry> GrainDirectory::entries() const {
+  std::vector<DirectoryEntry> all = impl_->owner.entries();
+  std::vector<ActivationInfo> local;
+  impl_->core.local->AppendTo(&local);
+  for (const ActivationInfo& grain : local) {
+    all.push_back(
+        {grain.id, grain.epoch, impl_->core.self, grain.state == ActivationState::kActive});
+  }
+  return all;
+}
 std::vector<ActivationInfo> GrainDirectory::hosted() const { return impl_->host.hosted(); }
 
 }  // namespace quern::cluster

@@ -25,7 +25,7 @@ const Member* HostSelector::Choose(const GrainId& id, const PlacementRule& rule,
     return found == candidates.end() ? nullptr : *found;
   };
   if (const auto preferred = preferred_.extract(id)) {
-    if (const Member* member = candidate(preferred.mapped())) return member;
+    if (const Member* member = candidate(preferred.mapped().host)) return member;
   }
   switch (rule.strategy) {
     case PlacementStrategy::kLocal:
@@ -44,7 +44,7 @@ const Member* HostSelector::Choose(const GrainId& id, const PlacementRule& rule,
 }
 
 void HostSelector::Prefer(const GrainId& id, const remoting::ProcessId& host) {
-  if (preferred_.size() < kAnnouncedMovesMax) preferred_[id] = host;
+  if (preferred_.size() < kAnnouncedMovesMax) preferred_[id] = {host, core_.local->Take(id)};
 }
 
 void HostSelector::RemoveActivation(const remoting::ProcessId& host) {
@@ -63,7 +63,8 @@ const Member* HostSelector::LeastLoaded(std::vector<const Member*> candidates) {
   }
   return *std::ranges::min_element(candidates, {}, [this](const Member* member) {
     const Load& load = LoadOf(*member);
-    return std::pair(load.pressure, load.activations);
+    const size_t local = member->process_id == core_.self ? core_.local->size() : 0;
+    return std::pair(load.pressure, load.activations + local);
   });
 }
 
@@ -75,7 +76,7 @@ const HostSelector::Load& HostSelector::LoadOf(const Member& member) {
   load.stale_at = now + kLoadLifetime;
   v1::LoadRequest request;
   request.set_view_version(core_.version());
-  core_.Call<v1::LoadReply>(member.peer(), request,
+  core_.Call<v1::LoadReply>(member.peer(), std::move(request),
                             [this, process = member.process_id](const auto& reply) {
                               const auto found = loads_.find(process);
                               if (found == loads_.end()) return;

@@ -49,13 +49,18 @@ class HostSelector {
     Time stale_at = Time::min();
   };
 
+  struct Preference {
+    remoting::ProcessId host{};
+    LocalActivations::Claim claim;
+  };
+
   const Member* LeastLoaded(std::vector<const Member*> candidates);
   const Load& LoadOf(const Member& member);
 
   DirectoryCore& core_;
   std::set<std::string, std::less<>> known_kinds_;  // of a member of this view or an earlier one
   std::map<remoting::ProcessId, Load> loads_;
-  std::unordered_map<GrainId, remoting::ProcessId, GrainIdHash> preferred_;
+  std::unordered_map<GrainId, Preference, GrainIdHash> preferred_;
   uint64_t round_robin_ = 0;
 };
 

@@ -43,7 +43,7 @@ void Inspector::Try(const std::shared_ptr<Search>& search) {
   v1::InspectRequest request;
   request.set_view_version(core_.version());
   ToProto(search->id, request.mutable_grain());
-  core_.Call<v1::LocateReply>(owner->peer(), request,
+  core_.Call<v1::LocateReply>(owner->peer(), std::move(request),
                               [this, search](const auto& reply) { OnReply(search, reply); });
 }
 
@@ -97,7 +97,7 @@ Explanation Inspector::Explain(const GrainId& id, const Location* where) const {
 }
 
 void Inspector::OnChoose(const remoting::NodeIdentity&, const v1::ChooseRequest& request,
-                         const Reply& reply) {
+                         const ReplyTo<v1::ChooseReply>& reply) {
   const StatusOr<GrainId> id = FromProto(request.grain());
   if (!id.ok()) return reply(id.status());
   const GrainPlacement* const placement = core_.port->PlacementOf(id->kind);
@@ -114,14 +114,15 @@ void Inspector::OnChoose(const remoting::NodeIdentity&, const v1::ChooseRequest&
   v1::ChooseReply answer;
   answer.set_view_version(core_.version());
   answer.set_process_id(ToBytes((*host)->process_id));
-  reply(Pack(answer));
+  reply(std::move(answer));
 }
 
-void Inspector::OnLoad(const remoting::NodeIdentity&, const v1::LoadRequest&, const Reply& reply) {
+void Inspector::OnLoad(const remoting::NodeIdentity&, const v1::LoadRequest&,
+                       const ReplyTo<v1::LoadReply>& reply) {
   v1::LoadReply answer;
   answer.set_view_version(core_.version());
   answer.set_pressure(core_.port->Pressure());
-  reply(Pack(answer));
+  reply(std::move(answer));
 }
 
 }  // namespace quern::cluster::internal

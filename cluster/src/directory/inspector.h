@@ -10,8 +10,6 @@ namespace quern::cluster::internal {
 
 class Inspector {
  public:
-  using Reply = GrainDirectory::Reply;
-
   explicit Inspector(DirectoryCore& core) : core_(core) {}
 
   // These are as in GrainDirectory.
@@ -19,9 +17,9 @@ class Inspector {
   Explanation Explain(const GrainId& id, const Location* where) const;
 
   void OnChoose(const remoting::NodeIdentity& from, const v1::ChooseRequest& request,
-                const Reply& reply);
+                const ReplyTo<v1::ChooseReply>& reply);
   void OnLoad(const remoting::NodeIdentity& from, const v1::LoadRequest& request,
-              const Reply& reply);
+              const ReplyTo<v1::LoadReply>& reply);
 
  private:
   struct Search;

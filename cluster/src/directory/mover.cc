@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 #include "quern/cluster/internal/placement_traits.h"
 #include "quern/cluster/limits.h"
@@ -106,7 +107,7 @@ bool Mover::Consider(const GrainId& id) {
     move.set_view_version(core_.version());
     ToProto(id, move.mutable_grain());
     move.set_process_id(ToBytes(joiner->process_id));
-    core_.Send(core_.map.Owner(PartitionOf(id, *core_.view))->peer(), Pack(move));
+    core_.Send(core_.map.Owner(PartitionOf(id, *core_.view))->peer(), std::move(move));
   }
   core_.port->OnMoving(id);
   const Status why = absl::UnavailableError(id.ToString() + " moves to another node");

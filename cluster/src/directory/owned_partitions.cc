@@ -51,7 +51,7 @@ void OwnedPartitions::RequestReports() {
     if (version != core_.version()) return RequestReports();
     for (auto& [host, message] : MissingReports()) {
       message.set_view_version(core_.version());
-      core_.Send(core_.view->Find(host)->peer(), Pack(message));
+      core_.Send(core_.view->Find(host)->peer(), std::move(message));
     }
     RequestReports();
   });
@@ -66,6 +66,15 @@ bool OwnedPartitions::Serves(uint32_t partition) const {
   return partition < partitions_.size() && partitions_[partition].owned &&
          (partitions_[partition].missing.empty() || Injected(ProtocolFault::kPlaceBeforeReports)) &&
          !core_.fenced();
+}
+
+std::vector<bool> OwnedPartitions::Complete() const {
+  std::vector<bool> complete;
+  complete.reserve(partitions_.size());
+  for (const Partition& partition : partitions_) {
+    complete.push_back(partition.owned && partition.missing.empty());
+  }
+  return complete;
 }
 
 void OwnedPartitions::FillStats(DirectoryStats* stats) const {

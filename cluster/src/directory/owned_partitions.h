@@ -38,6 +38,9 @@ class OwnedPartitions {
   // Returns true if this member may act for the partition now.
   bool Serves(uint32_t partition) const;
 
+  // Returns for each partition whether this member owns it and has all reports on it.
+  std::vector<bool> Complete() const;
+
   // Returns the hosts whose reports on the partition are missing.
   const Processes& missing(uint32_t partition) const { return partitions_[partition].missing; }
 

@@ -9,7 +9,6 @@
 #include "fault_injection.h"
 #include "quern/cluster/limits.h"
 #include "quern/cluster/process_id.h"
-#include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/check.h"
 #include "view/view_record.h"
 
@@ -28,14 +27,14 @@ void PartitionOwner::OnView(bool continuous) {
   for (auto it = entries_.begin(); it != entries_.end();) {
     Entry& entry = it->second;
     if (!partitions_.Owns(it->first)) {
-      FailWaiters(entry,
-                  NotOwner("locate " + it->first.ToString() + ": this member no longer owns it"));
-      Free(entry);
-      it = entries_.erase(it);
+      waiting_.Fail(it->first,
+                    NotOwner("locate " + it->first.ToString() + ": this member no longer owns it"));
+      entries_.Free(entry);
+      it = entries_.Erase(it);
       continue;
     }
     const bool lives = entry.phase != Phase::kUnplaced && hosts.contains(entry.host);
-    if (!kept[PartitionOf(it->first, *core_.view)] || !lives) Free(entry);
+    if (!kept[PartitionOf(it->first, *core_.view)] || !lives) entries_.Free(entry);
     entry.refused_by.clear();
     ++it;
   }
@@ -44,30 +43,24 @@ void PartitionOwner::OnView(bool continuous) {
 }
 
 void PartitionOwner::AdvanceAll() {
-  std::vector<GrainId> ids;
-  ids.reserve(entries_.size());
-  for (const auto& [id, entry] : entries_) ids.push_back(id);
-  for (const GrainId& id : ids) Advance(id);
+  for (const GrainId& id : entries_.ids()) Advance(id);
 }
 
 void PartitionOwner::Reset() {
   for (auto& [id, entry] : entries_) {
-    FailWaiters(entry, absl::UnavailableError("locate " + id.ToString() +
-                                              ": this member has left the view"));
+    waiting_.Fail(
+        id, absl::UnavailableError("locate " + id.ToString() + ": this member has left the view"));
   }
-  QUERN_DCHECK(waiting_ == 0);
-  entries_.clear();
-  expiries_.clear();
-  hosts_.ForgetActivations();
+  waiting_.Reset();
+  entries_.Clear();
   partitions_.Reset();
   barrier_.Reset();
-  expiring_ = false;
 }
 
 // ---- Reports
 
 void PartitionOwner::OnReport(const remoting::NodeIdentity& from, const v1::ReportRequest& report,
-                              const GrainDirectory::Reply& reply) {
+                              const ReplyTo<v1::ReportReply>& reply) {
   if (report.view_version() != core_.version()) {
     return reply(NotOwner("report under view " + std::to_string(report.view_version()) +
                           ", here is view " + std::to_string(core_.version())));
@@ -80,13 +73,15 @@ void PartitionOwner::OnReport(const remoting::NodeIdentity& from, const v1::Repo
   for (const v1::Activation& activation : report.activations()) {
     Merge(from.process_id, activation, &answer);
   }
-  if (report.serves_grains()) barrier_.Open();
+  const bool opens = report.serves_grains() && !barrier_.open();
+  if (opens) barrier_.Open();
   bool completed = false;
   for (const uint32_t number : report.partitions()) {
     completed |= partitions_.AddReport(number, from.process_id);
   }
-  reply(Pack(answer));
+  reply(std::move(answer));
   if (completed) AdvanceAll();
+  if (completed || opens) on_reported_();
 }
 
 void PartitionOwner::Merge(const remoting::ProcessId& host, const v1::Activation& activation,
@@ -94,8 +89,8 @@ void PartitionOwner::Merge(const remoting::ProcessId& host, const v1::Activation
   const StatusOr<GrainId> id = FromProto(activation.grain());
   if (!id.ok() || !partitions_.Owns(*id)) return;
   const Epoch epoch = FromProto(activation.epoch());
-  if (epoch.view_version == core_.version()) counter_ = std::max(counter_, epoch.counter);
-  Entry& entry = entries_[*id];
+  if (epoch.view_version == core_.version()) core_.local->RaiseCounter(epoch.counter);
+  Entry& entry = entries_.Of(*id);
   const bool known = entry.phase != Phase::kUnplaced;
   if (known && entry.epoch > epoch) {
     if (entry.host == host) return;  // older than our own order to that host
@@ -105,10 +100,19 @@ void PartitionOwner::Merge(const remoting::ProcessId& host, const v1::Activation
   }
   if (known && entry.host != host) TellSurplus(entry.host, *id);
   if (known && entry.host == host && entry.epoch == epoch) return;
-  Free(entry);
-  SetHost(entry, host, epoch);
+  entries_.Free(entry);
+  entries_.SetHost(entry, host, epoch);
   entry.phase = Phase::kActive;
   entry.confirmed = activation.state() == v1::ACTIVATION_STATE_ACTIVE;
+}
+
+void PartitionOwner::Adopt(const GrainId& id, const Epoch& epoch, bool is_active) {
+  Entry& entry = entries_.Of(id);
+  QUERN_DCHECK(entry.phase == Phase::kUnplaced);
+  entries_.SetHost(entry, core_.self, epoch);
+  entry.phase = Phase::kActive;
+  entry.confirmed = is_active;
+  if (!is_active) entry.ordered = core_.clock.Now();
 }
 
 void PartitionOwner::TellSurplus(const remoting::ProcessId& host, const GrainId& id) {
@@ -118,35 +122,34 @@ void PartitionOwner::TellSurplus(const remoting::ProcessId& host, const GrainId&
   v1::ReportReply message;
   message.set_view_version(core_.version());
   ToProto(id, message.add_surplus());
-  core_.Send(member->peer(), Pack(message));
+  core_.Send(member->peer(), std::move(message));
 }
 
 void PartitionOwner::OnUnregister(const remoting::NodeIdentity& from,
                                   const v1::UnregisterRequest& request,
-                                  const GrainDirectory::Reply& reply) {
+                                  const ReplyTo<v1::UnregisterReply>& reply) {
   const StatusOr<GrainId> id = FromProto(request.grain());
   if (!id.ok()) return reply(id.status());
   if (!partitions_.Owns(*id)) {
     return reply(NotOwner("unregister " + id->ToString() + ": not the owner"));
   }
-  const auto found = entries_.find(*id);
-  const bool ours = found != entries_.end() && found->second.phase != Phase::kUnplaced &&
-                    found->second.host == from.process_id &&
-                    (found->second.epoch <= FromProto(request.epoch()) ||
-                     Injected(ProtocolFault::kUnregisterAnyEpoch));
+  Entry* const entry = entries_.Find(*id);
+  const bool ours =
+      entry != nullptr && entry->phase != Phase::kUnplaced && entry->host == from.process_id &&
+      (entry->epoch <= FromProto(request.epoch()) || Injected(ProtocolFault::kUnregisterAnyEpoch));
   if (ours) {
-    Free(found->second);
+    entries_.Free(*entry);
     Advance(*id);
   }
   v1::UnregisterReply answer;
   answer.set_view_version(core_.version());
-  reply(Pack(answer));
+  reply(std::move(answer));
 }
 
 // ---- Locating
 
 void PartitionOwner::OnLocate(const remoting::NodeIdentity& from, const v1::LocateRequest& request,
-                              const GrainDirectory::Reply& reply) {
+                              const ReplyTo<v1::LocateReply>& reply) {
   const StatusOr<GrainId> id = FromProto(request.grain());
   if (!id.ok()) return reply(id.status());
   if (!partitions_.Owns(*id)) {
@@ -156,61 +159,52 @@ void PartitionOwner::OnLocate(const remoting::NodeIdentity& from, const v1::Loca
   if (core_.fenced()) {
     return reply(absl::UnavailableError("locate " + id->ToString() + ": its owner is fenced"));
   }
-  if (waiting_ >= core_.options.locates_waiting_max) {
+  if (waiting_.size() >= core_.options.locates_waiting_max) {
     return reply(absl::ResourceExhaustedError("locate " + id->ToString() + ": " +
-                                              std::to_string(waiting_) + " locates wait"));
+                                              std::to_string(waiting_.size()) + " locates wait"));
   }
-  Entry& entry = entries_[*id];
+  Entry& entry = entries_.Of(*id);
   const Epoch stale = FromProto(request.stale_epoch());
   if (entry.phase == Phase::kActive && !stale.IsZero() && stale >= entry.epoch) {
     entry.confirmed = false;
     entry.claimed_gone = stale;
     entry.ordered.reset();
-    if (Injected(ProtocolFault::kTrustCaller)) Free(entry);
+    if (Injected(ProtocolFault::kTrustCaller)) entries_.Free(entry);
   }
-  ++waiting_;
-  // Expires a little earlier than the caller's request, so that the caller receives the reason.
-  const Time expires = TimeAfter(core_.clock.Now(), core_.options.call_timeout / 4 * 3);
-  entry.waiters.push_back({expires, from.process_id, request.reads_failure(), reply});
-  expiries_.emplace_back(expires, *id);
-  ExpireWaiters();
+  waiting_.Add(*id, from.process_id, request.reads_failure(), reply);
   Advance(*id);
 }
 
 void PartitionOwner::OnInspect(const remoting::NodeIdentity&, const v1::InspectRequest& request,
-                               const GrainDirectory::Reply& reply) {
+                               const ReplyTo<v1::LocateReply>& reply) {
   const StatusOr<GrainId> id = FromProto(request.grain());
   if (!id.ok()) return reply(id.status());
   if (!partitions_.Owns(*id) || !partitions_.Serves(PartitionOf(*id, *core_.view))) {
     return reply(absl::UnavailableError("its partition is being handed over"));
   }
-  const auto found = entries_.find(*id);
-  reply(Pack(found == entries_.end() ? LocationOf(*id, {}) : LocationOf(*id, found->second)));
+  core_.local->HandOver(*id);
+  const Entry* const entry = entries_.Find(*id);
+  reply(entry == nullptr ? LocationOf(*id, {}) : LocationOf(*id, *entry));
 }
 
-void PartitionOwner::OnMoveAnnounced(const remoting::NodeIdentity&, const v1::MoveAnnounced& move,
-                                     const GrainDirectory::Reply&) {
+void PartitionOwner::OnMoveAnnounced(const remoting::NodeIdentity&, const v1::MoveAnnounced& move) {
   const StatusOr<GrainId> id = FromProto(move.grain());
   if (id.ok() && partitions_.Owns(*id)) hosts_.Prefer(*id, ProcessIdFromBytes(move.process_id()));
 }
 
 void PartitionOwner::Advance(const GrainId& id) {
-  const auto found = entries_.find(id);
-  if (found == entries_.end()) return;
-  Entry& entry = found->second;
+  Entry* const found = entries_.Find(id);
+  if (found == nullptr) return;
+  Entry& entry = *found;
   if (!partitions_.Serves(PartitionOf(id, *core_.view))) return;
   switch (entry.phase) {
     case Phase::kActive:
       // An unconfirmed activation may not exist. Ask its host until it confirms or leaves the view.
       if (!entry.confirmed) return Ask(id, entry);
-      if (!entry.waiters.empty()) Answer(id, entry);
+      if (waiting_.Has(id)) Answer(id, entry);
       return;
     case Phase::kUnplaced:
-      if (entry.waiters.empty()) {
-        entries_.erase(found);
-        return;
-      }
-      return Place(id, entry);
+      return waiting_.Has(id) ? Place(id, entry) : entries_.Erase(id);
     case Phase::kOrdered:
     case Phase::kAsking:
       return;  // their answers call Advance() again
@@ -232,24 +226,24 @@ void PartitionOwner::Place(const GrainId& id, Entry& entry) {
       why = absl::UnavailableError("place " + id.ToString() +
                                    ": the control plane has lost writes; nothing is claimed");
     }
-    FailWaiters(entry, why);
+    waiting_.Fail(id, why);
     return Advance(id);  // removes the entry, which has no waiters now
   }
   if (entry.term == 0 && core_.port->NeedsTerm(id)) return AskForTerm(id, entry);
   if (rule.chooser != nullptr) return AskChooser(id, entry, rule);
-  PlaceOn(id, entry, *hosts_.Choose(id, rule, entry.waiters.front().asker));
+  PlaceOn(id, entry, *hosts_.Choose(id, rule, waiting_.FirstAsker(id)));
 }
 
 // The term may be out of date when the host gets the order. The host then has no lease for it.
 void PartitionOwner::AskForTerm(const GrainId& id, Entry& entry) {
   entry.choosing = true;
-  const uint64_t ticket = entry.ticket = ++last_ticket_;
+  const uint64_t ticket = entries_.NewTicket(entry);
   core_.port->FindTerm(id, [this, id, ticket](const StatusOr<uint64_t>& term) {
-    Entry* const asked = Awaiting(id, ticket);
+    Entry* const asked = entries_.Awaiting(id, ticket);
     if (asked == nullptr) return;
     asked->choosing = false;
     if (term.ok()) asked->term = *term;
-    if (term.ok() || asked->waiters.empty()) return Advance(id);
+    if (term.ok() || !waiting_.Has(id)) return Advance(id);
     v1::ActivationFailure failure;
     ToProto(term.status(), &failure);
     OnFailed(id, *asked, failure);
@@ -263,19 +257,19 @@ void PartitionOwner::AskChooser(const GrainId& id, Entry& entry, const Placement
   ToProto(id, request.mutable_grain());
   for (const Member* member : rule.candidates) request.add_candidates(ToBytes(member->process_id));
   entry.choosing = true;
-  const uint64_t ticket = entry.ticket = ++last_ticket_;
+  const uint64_t ticket = entries_.NewTicket(entry);
   const auto done = [this, id, ticket](const StatusOr<v1::ChooseReply>& reply) {
-    Entry* const asked = Awaiting(id, ticket);
+    Entry* const asked = entries_.Awaiting(id, ticket);
     if (asked == nullptr) return;
     asked->choosing = false;
     const Member* const host =
         reply.ok() ? core_.view->Find(ProcessIdFromBytes(reply->process_id())) : nullptr;
     const bool may_place = partitions_.Serves(PartitionOf(id, *core_.view)) && !core_.frozen;
     if (host != nullptr && may_place) return PlaceOn(id, *asked, *host);
-    if (absl::IsFailedPrecondition(reply.status())) FailWaiters(*asked, reply.status());
+    if (absl::IsFailedPrecondition(reply.status())) waiting_.Fail(id, reply.status());
     Pause(id, *asked);
   };
-  core_.Call<v1::ChooseReply>(rule.chooser->peer(), request, done);
+  core_.Call<v1::ChooseReply>(rule.chooser->peer(), std::move(request), done);
 }
 
 void PartitionOwner::PlaceOn(const GrainId& id, Entry& entry, const Member& host) {
@@ -283,28 +277,29 @@ void PartitionOwner::PlaceOn(const GrainId& id, Entry& entry, const Member& host
   QUERN_DCHECK(entry.phase == Phase::kUnplaced && partitions_.Owns(id) && !core_.frozen);
   QUERN_DCHECK(partitions_.missing(PartitionOf(id, *core_.view)).empty() ||
                Injected(ProtocolFault::kPlaceBeforeReports));
-  if (!Injected(ProtocolFault::kMintSameEpoch)) ++counter_;
+  const uint64_t counter =
+      Injected(ProtocolFault::kMintSameEpoch) ? core_.local->counter() : core_.local->NextCounter();
   ++core_.stats.placements;
   entry.phase = Phase::kOrdered;
   entry.ordered = core_.clock.Now();
-  SetHost(entry, host.process_id,
-          {entry.term, core_.view->control_plane_incarnation, core_.version(), counter_});
+  entries_.SetHost(entry, host.process_id,
+                   {entry.term, core_.view->control_plane_incarnation, core_.version(), counter});
   Order(id, entry);
 }
 
 void PartitionOwner::Order(const GrainId& id, Entry& entry) {
   const Member* host = core_.view->Find(entry.host);
-  if (host == nullptr) return Free(entry);
+  if (host == nullptr) return entries_.Free(entry);
   v1::ActivateRequest request;
   request.set_view_version(core_.version());
   ToProto(id, request.mutable_grain());
   ToProto(entry.epoch, request.mutable_epoch());
   request.set_reads_failure(true);
-  const uint64_t ticket = entry.ticket = ++last_ticket_;
+  const uint64_t ticket = entries_.NewTicket(entry);
   const auto done = [this, id, ticket](const StatusOr<v1::ActivateReply>& reply) {
-    if (Entry* entry_now = Awaiting(id, ticket)) OnOrdered(id, *entry_now, reply);
+    if (Entry* entry_now = entries_.Awaiting(id, ticket)) OnOrdered(id, *entry_now, reply);
   };
-  core_.Call<v1::ActivateReply>(host->peer(), request, done);
+  core_.Call<v1::ActivateReply>(host->peer(), std::move(request), done);
 }
 
 void PartitionOwner::OnOrdered(const GrainId& id, Entry& entry,
@@ -316,7 +311,7 @@ void PartitionOwner::OnOrdered(const GrainId& id, Entry& entry,
     // The activation has ended there already, or the host remembers a higher epoch. The next epoch
     // must be higher than that.
     const Epoch below = FromProto(reply->refused_below());
-    if (below.view_version == core_.version()) counter_ = std::max(counter_, below.counter);
+    if (below.view_version == core_.version()) core_.local->RaiseCounter(below.counter);
     return PlaceAgain(id, entry);
   }
   entry.phase = Phase::kActive;
@@ -333,8 +328,8 @@ void PartitionOwner::OnRefused(const GrainId& id, Entry& entry, const Status& st
     // The host is in another view and has started nothing. Place the grain again.
     core_.port->FetchView(core_.version() + 1);
     // A state with a higher epoch may refuse every claim. The callers try again, and can report it.
-    if (ReasonOf(status) == Reason::kStaleEpoch) FailWaiters(entry, status);
-    Free(entry);
+    if (ReasonOf(status) == Reason::kStaleEpoch) waiting_.Fail(id, status);
+    entries_.Free(entry);
     return Pause(id, entry);
   }
   if (absl::IsDeadlineExceeded(status) && !Injected(ProtocolFault::kTimeoutIsRefusal)) {
@@ -350,10 +345,10 @@ void PartitionOwner::OnRefused(const GrainId& id, Entry& entry, const Status& st
                         entry.refused_by.size() + 1 < static_cast<size_t>(kPlacementAttemptsMax));
   entry.refused_by.insert(entry.host);
   entry.refusal = status;
-  Free(entry);
+  entries_.Free(entry);
   if (!elsewhere) {
     entry.refused_by.clear();
-    FailWaiters(entry, std::exchange(entry.refusal, absl::OkStatus()));
+    waiting_.Fail(id, std::exchange(entry.refusal, absl::OkStatus()));
   }
   Advance(id);
 }
@@ -362,22 +357,11 @@ void PartitionOwner::OnRefused(const GrainId& id, Entry& entry, const Status& st
 // error, and the next call tries again.
 void PartitionOwner::OnFailed(const GrainId& id, Entry& entry,
                               const v1::ActivationFailure& failure) {
-  if (entry.waiters.empty()) return ForgetLater(id, entry);
-  Free(entry);
+  if (!waiting_.Has(id)) return ForgetLater(id, entry);
+  entries_.Free(entry);
   entry.refused_by.clear();
   entry.refusal = absl::OkStatus();
-  v1::LocateReply answer;
-  answer.set_view_version(core_.version());
-  *answer.mutable_failure() = failure;
-  const remoting::SystemBody body = Pack(answer);
-  const Status status = WithoutOutcomeMark(FromProto(failure));
-  for (const Waiter& waiter : TakeWaiters(entry)) {
-    if (waiter.reads_failure) {
-      waiter.reply(body);
-    } else {
-      waiter.reply(status);
-    }
-  }
+  waiting_.Fail(id, failure);
   Advance(id);
 }
 
@@ -386,29 +370,29 @@ void PartitionOwner::OnFailed(const GrainId& id, Entry& entry,
 void PartitionOwner::ForgetLater(const GrainId& id, Entry& entry) {
   entry.phase = Phase::kActive;
   entry.confirmed = false;
-  entry.ticket = ++last_ticket_;
+  entries_.NewTicket(entry);
   core_.After(core_.options.call_timeout, [this, id, ticket = entry.ticket] {
-    Entry* unasked = Awaiting(id, ticket);
+    Entry* unasked = entries_.Awaiting(id, ticket);
     if (unasked == nullptr) return;
-    Free(*unasked);
+    entries_.Free(*unasked);
     Advance(id);
   });
 }
 
 void PartitionOwner::Ask(const GrainId& id, Entry& entry) {
   const Member* host = core_.view->Find(entry.host);
-  if (host == nullptr) return Free(entry);
+  if (host == nullptr) return entries_.Free(entry);
   v1::ActivationQuery query;
   query.set_view_version(core_.version());
   ToProto(id, query.mutable_grain());
   ToProto(entry.claimed_gone, query.mutable_claimed_gone());
   ToProto(entry.epoch, query.mutable_refuse_up_to());
   entry.phase = Phase::kAsking;
-  const uint64_t ticket = entry.ticket = ++last_ticket_;
+  const uint64_t ticket = entries_.NewTicket(entry);
   const auto done = [this, id, ticket](const StatusOr<v1::Redirect>& reply) {
-    if (Entry* entry_now = Awaiting(id, ticket)) OnAnswered(id, *entry_now, reply);
+    if (Entry* entry_now = entries_.Awaiting(id, ticket)) OnAnswered(id, *entry_now, reply);
   };
-  core_.Call<v1::Redirect>(host->peer(), query, done);
+  core_.Call<v1::Redirect>(host->peer(), std::move(query), done);
 }
 
 void PartitionOwner::OnAnswered(const GrainId& id, Entry& entry,
@@ -446,116 +430,32 @@ v1::LocateReply PartitionOwner::LocationOf(const GrainId& id, const Entry& entry
 
 void PartitionOwner::Answer(const GrainId& id, Entry& entry) {
   QUERN_DCHECK(entry.phase == Phase::kActive && entry.confirmed);
-  const v1::LocateReply answer = LocationOf(id, entry);
-  if (!answer.has_activation()) return Free(entry);
+  v1::LocateReply answer = LocationOf(id, entry);
+  if (!answer.has_activation()) return entries_.Free(entry);
   entry.retries = 0;
   entry.placed_again = false;
-  const remoting::SystemBody body = Pack(answer);
-  for (const Waiter& waiter : TakeWaiters(entry)) waiter.reply(body);
-}
-
-void PartitionOwner::FailWaiters(Entry& entry, const Status& status) {
-  for (const Waiter& waiter : TakeWaiters(entry)) waiter.reply(status);
-}
-
-std::vector<PartitionOwner::Waiter> PartitionOwner::TakeWaiters(Entry& entry) {
-  QUERN_DCHECK(waiting_ >= entry.waiters.size());
-  waiting_ -= entry.waiters.size();
-  return std::exchange(entry.waiters, {});
-}
-
-void PartitionOwner::SetHost(Entry& entry, const remoting::ProcessId& host, const Epoch& epoch) {
-  entry.host = host;
-  entry.epoch = epoch;
-  hosts_.AddActivation(host);
-}
-
-void PartitionOwner::Free(Entry& entry) {
-  if (entry.phase != Phase::kUnplaced) hosts_.RemoveActivation(entry.host);
-  entry.phase = Phase::kUnplaced;
-  entry.ticket = ++last_ticket_;
-  entry.confirmed = entry.choosing = false;
-  entry.term = 0;
-  entry.claimed_gone = {};
+  waiting_.Answer(id, std::move(answer));
 }
 
 void PartitionOwner::Pause(const GrainId& id, Entry& entry) {
-  entry.ticket = ++last_ticket_;
+  entries_.NewTicket(entry);
   core_.After(core_.NextBackoff(&entry.retries), [this, id, ticket = entry.ticket] {
-    if (Awaiting(id, ticket) != nullptr) Advance(id);
+    if (entries_.Awaiting(id, ticket) != nullptr) Advance(id);
   });
 }
 
 // Places the grain again: at once the first time, then with growing pauses until it is active
 // somewhere. This limits the cost of a failure that repeats.
 void PartitionOwner::PlaceAgain(const GrainId& id, Entry& entry) {
-  Free(entry);
+  entries_.Free(entry);
   if (std::exchange(entry.placed_again, true) || entry.retries > 0) return Pause(id, entry);
   Advance(id);
-}
-
-PartitionOwner::Entry* PartitionOwner::Awaiting(const GrainId& id, uint64_t ticket) {
-  const auto found = entries_.find(id);
-  return found != entries_.end() && found->second.ticket == ticket ? &found->second : nullptr;
-}
-
-// One timer for all waiters. They may expire slightly late, which is harmless, because callers have
-// timers of their own.
-void PartitionOwner::ExpireWaiters() {
-  if (std::exchange(expiring_, true)) return;
-  core_.After(core_.options.call_timeout / 8, [this] {
-    expiring_ = false;
-    const Time now = core_.clock.Now();
-    if (waiting_ == 0) expiries_.clear();
-    for (; !expiries_.empty() && expiries_.front().first <= now; expiries_.pop_front()) {
-      const auto found = entries_.find(expiries_.front().second);
-      if (found == entries_.end()) continue;
-      const std::vector<Waiter> gone = TakeIf(
-          &found->second.waiters, [now](const Waiter& waiter) { return waiter.expires <= now; });
-      if (gone.empty()) continue;
-      const Status status = absl::UnavailableError(WhyWaiting(found->first));
-      waiting_ -= gone.size();
-      for (const Waiter& waiter : gone) waiter.reply(status);
-    }
-    if (!expiries_.empty()) ExpireWaiters();
-  });
-}
-
-std::string PartitionOwner::WhyWaiting(const GrainId& id) const {
-  const uint32_t number = PartitionOf(id, *core_.view);
-  std::string why = "locate " + id.ToString() + ": ";
-  const auto& missing = partitions_.missing(number);
-  if (!missing.empty()) {
-    why += "partition " + std::to_string(number) + " waits for the report of";
-    for (const auto& host : missing) {
-      const Member* member = core_.view->Find(host);
-      why += " " + (member == nullptr ? ToHex(host) : member->node_id);
-    }
-    return why;
-  }
-  const auto found = entries_.find(id);
-  const Member* host = found == entries_.end() ? nullptr : core_.view->Find(found->second.host);
-  if (host == nullptr) return why + "no answer from any host";
-  if (!found->second.ordered.has_value()) return why + "no answer from " + host->node_id;
-  const Duration since = core_.clock.Now() - *found->second.ordered;
-  return why + host->node_id + " has been activating it for " +
-         std::to_string(since / std::chrono::milliseconds(1)) +
-         " ms; its store may be away, or its OnActivate asks a grain that waits for this one";
-}
-
-std::vector<DirectoryEntry> PartitionOwner::entries() const {
-  std::vector<DirectoryEntry> all;
-  for (const auto& [id, entry] : entries_) {
-    if (entry.phase == Phase::kUnplaced) continue;
-    all.push_back({id, entry.epoch, entry.host, entry.phase == Phase::kActive && entry.confirmed});
-  }
-  return all;
 }
 
 void PartitionOwner::FillStats(DirectoryStats* stats) const {
   partitions_.FillStats(stats);
   stats->entries = entries_.size();
-  stats->locates_waiting += waiting_;
+  stats->locates_waiting += waiting_.size();
 }
 
 }  // namespace quern::cluster::internal

@@ -13,25 +13,30 @@
 #ifndef QUERN_CLUSTER_SRC_DIRECTORY_PARTITION_OWNER_H_
 #define QUERN_CLUSTER_SRC_DIRECTORY_PARTITION_OWNER_H_
 
-#include <deque>
-#include <optional>
-#include <set>
-#include <string>
-#include <unordered_map>
+#include <functional>
+#include <utility>
 #include <vector>
 
 #include "directory/directory_core.h"
 #include "directory/forwarders.h"
 #include "directory/host_selector.h"
 #include "directory/owned_partitions.h"
+#include "directory/owner_entries.h"
 #include "directory/start_barrier.h"
+#include "directory/waiting_locates.h"
 
 namespace quern::cluster::internal {
 
 class PartitionOwner {
  public:
-  PartitionOwner(DirectoryCore& core, const Forwarders& forwarders)
-      : core_(core), forwarders_(forwarders), partitions_(core), hosts_(core) {}
+  // `on_reported` is called when a report has completed a partition or has opened the barrier.
+  PartitionOwner(DirectoryCore& core, const Forwarders& forwarders,
+                 std::function<void()> on_reported)
+      : core_(core),
+        forwarders_(forwarders),
+        on_reported_(std::move(on_reported)),
+        partitions_(core),
+        hosts_(core) {}
 
   // Follows a new view, which is already in core_.view. `continuous`: it directly follows the last
   // one.
@@ -41,55 +46,32 @@ class PartitionOwner {
   void Reset();
 
   void OnLocate(const remoting::NodeIdentity& from, const v1::LocateRequest& request,
-                const GrainDirectory::Reply& reply);
+                const ReplyTo<v1::LocateReply>& reply);
   void OnReport(const remoting::NodeIdentity& from, const v1::ReportRequest& report,
-                const GrainDirectory::Reply& reply);
+                const ReplyTo<v1::ReportReply>& reply);
   void OnUnregister(const remoting::NodeIdentity& from, const v1::UnregisterRequest& request,
-                    const GrainDirectory::Reply& reply);
+                    const ReplyTo<v1::UnregisterReply>& reply);
 
   void OnInspect(const remoting::NodeIdentity& from, const v1::InspectRequest& request,
-                 const GrainDirectory::Reply& reply);
-  void OnMoveAnnounced(const remoting::NodeIdentity& from, const v1::MoveAnnounced& move,
-                       const GrainDirectory::Reply& reply);
+                 const ReplyTo<v1::LocateReply>& reply);
+  void OnMoveAnnounced(const remoting::NodeIdentity& from, const v1::MoveAnnounced& move);
 
+  // Takes over an activation of LocalActivations, as if this member had reported it.
+  void Adopt(const GrainId& id, const Epoch& epoch, bool is_active);
+
+  const OwnedPartitions& partitions() const { return partitions_; }
   const StartBarrier& barrier() const { return barrier_; }
-  std::vector<DirectoryEntry> entries() const;
+  std::vector<DirectoryEntry> entries() const { return entries_.placed(); }
   void FillStats(DirectoryStats* stats) const;
 
  private:
-  enum class Phase : uint8_t { kUnplaced, kOrdered, kActive, kAsking };
-
-  struct Waiter {
-    Time expires;
-    remoting::ProcessId asker{};
-    bool reads_failure = false;
-    GrainDirectory::Reply reply;
-  };
-
-  struct Entry {
-    Phase phase = Phase::kUnplaced;
-    bool confirmed = false;     // kActive: the host has said that it serves
-    bool choosing = false;      // kUnplaced: the term or the program's strategy is being asked for
-    bool placed_again = false;  // since its callers were last answered
-    uint64_t term = 0;          // kUnplaced: of the grain's home, once it is known
-    Epoch epoch;
-    Epoch claimed_gone;           // kAsking: the epoch that a caller did not find there
-    std::optional<Time> ordered;  // when the host was told to activate it; unset after use
-    remoting::ProcessId host{};
-    uint64_t ticket = 0;  // identifies the awaited call or pause; older answers are ignored
-    int64_t retries = 0;
-    std::set<remoting::ProcessId> refused_by;  // hosts that refused this placement
-    Status refusal;                            // the reason given by the last of them
-    std::vector<Waiter> waiters;
-  };
-  using Entries = std::unordered_map<GrainId, Entry, GrainIdHash>;
+  using Entry = OwnerEntry;
+  using Phase = OwnerEntry::Phase;
 
   // Takes the next step for an entry, according to its phase.
   void Advance(const GrainId& id);
   void Pause(const GrainId& id, Entry& entry);  // calls Advance() after a backoff
   void PlaceAgain(const GrainId& id, Entry& entry);
-  void SetHost(Entry& entry, const remoting::ProcessId& host, const Epoch& epoch);
-  void Free(Entry& entry);  // the grain has no activation any more
 
   void Place(const GrainId& id, Entry& entry);
   void AskForTerm(const GrainId& id, Entry& entry);
@@ -105,28 +87,18 @@ class PartitionOwner {
 
   void Answer(const GrainId& id, Entry& entry);
   v1::LocateReply LocationOf(const GrainId& id, const Entry& entry) const;
-  void FailWaiters(Entry& entry, const Status& status);
-  std::vector<Waiter> TakeWaiters(Entry& entry);
   void Merge(const remoting::ProcessId& host, const v1::Activation& activation,
              v1::ReportReply* reply);
   void TellSurplus(const remoting::ProcessId& host, const GrainId& id);
 
-  // Returns the entry of `id` if it still awaits `ticket`, else nullptr.
-  Entry* Awaiting(const GrainId& id, uint64_t ticket);
-  void ExpireWaiters();
-  std::string WhyWaiting(const GrainId& id) const;
-
   DirectoryCore& core_;
   const Forwarders& forwarders_;
+  const std::function<void()> on_reported_;
   OwnedPartitions partitions_;
   HostSelector hosts_;
   StartBarrier barrier_{core_};
-  Entries entries_;
-  size_t waiting_ = 0;
-  std::deque<std::pair<Time, GrainId>> expiries_;  // of the waiters, in order; some are answered
-  uint64_t counter_ = 0;                           // of the epochs that it assigns
-  uint64_t last_ticket_ = 0;
-  bool expiring_ = false;
+  OwnerEntries entries_{*core_.local, hosts_};
+  WaitingLocates waiting_{core_, partitions_, entries_};
 };
 
 }  // namespace quern::cluster::internal

@@ -3,6 +3,8 @@
 #ifndef QUERN_CLUSTER_SRC_NODE_GRAIN_CALL_H_
 #define QUERN_CLUSTER_SRC_NODE_GRAIN_CALL_H_
 
+#include <algorithm>
+#include <chrono>
 #include <compare>
 #include <cstdint>
 #include <memory>
@@ -11,6 +13,7 @@
 #include <utility>
 
 #include "quern/cluster/grain_caller.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/support/backoff.h"
 
 namespace quern::cluster {
@@ -56,6 +59,19 @@ struct GrainCall {
 };
 
 using GrainCallPtr = std::shared_ptr<GrainCall>;
+
+// Returns when the search for a grain ends whose calls are given up at `until`. That is a little earlier, so
+// that an asker learns why it has failed.
+inline Time SearchDeadline(Time until, Time now) {
+  constexpr Duration kLeadMax = std::chrono::milliseconds(100);
+  return until > now ? until - std::min((until - now) / 10, kLeadMax) : until;
+}
+
+inline TellResult FailStopped(const GrainId& id, RemoteMessage message) {
+  std::move(message).Fail(
+      quern::internal::StopError("call " + id.ToString() + ": this node has stopped"));
+  return TellResult::kStopped;
+}
 
 }  // namespace quern::cluster
 

@@ -20,7 +20,6 @@
 
 namespace quern::cluster {
 
-constexpr Duration kLocateLeadMax = std::chrono::milliseconds(100);
 // A search that fails so close to its deadline has run out of time.
 constexpr Duration kLateWithin = std::chrono::milliseconds(400);
 constexpr size_t kCallerShards = 64;
@@ -41,6 +40,14 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
         flusher_(std::make_shared<RouteFlusher>(network, executor, clock)) {}
 
   TellResult Route(const GrainId& id, RemoteMessage message) {
+    GrainCallPtr first;
+    const TellResult result = SendOrQueue(id, std::move(message), &first);
+    if (first != nullptr) ActivateOrLocate(first->id, first->given_up);
+    return result;
+  }
+
+  // Sets `first` if the message begins a line, whose grain must then be located.
+  TellResult SendOrQueue(const GrainId& id, RemoteMessage message, GrainCallPtr* first) {
     Shard& shard = ShardOf(id);
     DeadLetterHold hold;
     absl::MutexLock lock(&shard.mutex);
@@ -53,7 +60,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     const bool can_be_overtaken = CanBeOvertaken(message);
     Epoch ended;
     if (const auto waiting = shard.waiting.find(id); waiting != shard.waiting.end()) {
-      if (Status room = CheckRoom(id, waiting->second); !room.ok()) {
+      if (Status room = waiting->second.CheckRoom(id, options_.waiting_per_grain_max); !room.ok()) {
         std::move(message).Fail(std::move(room));
         return TellResult::kFull;
       }
@@ -78,7 +85,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     if (can_be_overtaken) NoteTell(shard, message.sender().grain, id);
     GrainCallPtr call = NewCall(shard, id, std::move(message));
     call->rank.addressed = ended;
-    Wait(shard, std::move(call));
+    Wait(shard, std::move(call), first);
     return TellResult::kAccepted;
   }
 
@@ -214,17 +221,6 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     executor_.PostAfter(pause, std::move(guarded));
   }
 
-  Status CheckRoom(const GrainId& id, const WaitingLine& line) const {
-    if (line.lacks_room()) {
-      return absl::ResourceExhaustedError(
-          "call " + id.ToString() + ": too many earlier messages are not handled yet; slow down");
-    }
-    if (line.size() < options_.waiting_per_grain_max) return absl::OkStatus();
-    return absl::ResourceExhaustedError("call " + id.ToString() + ": " +
-                                        std::to_string(line.size()) +
-                                        " messages already wait until it is located; slow down");
-  }
-
   GrainCallPtr NewCall(Shard& shard, const GrainId& id, RemoteMessage message)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
     auto call = quern::internal::SharedInBlock<GrainCall>(id, std::move(message));
@@ -272,7 +268,8 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
 
   // Queues a call. The first call in the line has the grain located. It also revokes direct delivery
   // to the grain, so that later messages cannot overtake the line.
-  void Wait(Shard& shard, GrainCallPtr call) ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
+  void Wait(Shard& shard, GrainCallPtr call, GrainCallPtr* first = nullptr)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
     const GrainId id = call->id;
     const Epoch stale = call->stale;
     auto waiting = shard.waiting.find(id);
@@ -282,16 +279,38 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     const bool was_held = line.Next() == nullptr;
     line.Add(std::move(call));
     if (is_first && local_ != nullptr) local_->RevokeDirect(id);
-    if (is_first || (line.location() != nullptr && stale >= line.location()->epoch)) {
+    if (is_first && first != nullptr && line.OldestRoute() == nullptr) {
+      *first = line.Next();
+    } else if (is_first || (line.location() != nullptr && stale >= line.location()->epoch)) {
       LocateAfter(Duration::zero(), id, line);
     } else if (line.location() != nullptr && was_held && line.Next() != nullptr) {
-      Later(Duration::zero(), [id](Impl& self) { self.WithLine(id, [](WaitingLine&) {}); });
+      SendLater(id);
     }
+  }
+
+  void SendLater(const GrainId& id) {
+    Later(Duration::zero(), [id](Impl& self) { self.WithLine(id, [](WaitingLine&) {}); });
   }
 
   void LocateAfter(Duration pause, const GrainId& id, WaitingLine& line) {
     line.Dislocate();
     Later(pause, [id](Impl& self) { self.Resolve(id); });
+  }
+
+  void ActivateOrLocate(const GrainId& id, Time until) {
+    const Time deadline = SearchDeadline(until, clock_.Now());
+    if (locator_.TryActivateHere(id, deadline, OnLocated(id, until, /*on_executor=*/false))) return;
+    Later(Duration::zero(), [id](Impl& self) { self.Resolve(id); });
+  }
+
+  std::function<void(StatusOr<Location>)> OnLocated(const GrainId& id, Time until,
+                                                    bool on_executor) {
+    return [weak = weak_from_this(), id, until, on_executor](const StatusOr<Location>& location) {
+      const auto self = weak.lock();
+      if (self == nullptr) return;
+      if (!location.ok()) return self->OnNotLocated(id, location.status(), until);
+      self->WithLine(id, [&](WaitingLine& line) { line.SetLocation(*location); }, on_executor);
+    };
   }
 
   // ---- Executor only
@@ -307,22 +326,13 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
       if (waiting == shard.waiting.end()) return;
       std::tie(until, stale) = waiting->second.Search();
     }
-    // The search ends a little before the ask does, so that the asker learns why it has failed.
-    Time deadline = until;
-    if (const Time now = clock_.Now(); deadline > now) {
-      deadline -= std::min((deadline - now) / 10, kLocateLeadMax);
-    }
-    locator_.Locate(id, stale, deadline,
-                    [weak = weak_from_this(), id, until](const StatusOr<Location>& location) {
-                      const auto self = weak.lock();
-                      if (self == nullptr) return;
-                      if (!location.ok()) return self->OnNotLocated(id, location.status(), until);
-                      self->WithLine(id, [&](WaitingLine& line) { line.SetLocation(*location); });
-                    });
+    locator_.Locate(id, stale, SearchDeadline(until, clock_.Now()), OnLocated(id, until, true));
   }
 
-  // Changes the line of a grain, if it has one, and then sends what need not wait.
-  void WithLine(const GrainId& id, absl::FunctionRef<void(WaitingLine&)> change) {
+  // Changes the line of a grain, if it has one, and then sends what need not wait. Another thread may call
+  // it for a line that has no route to flush, but leaves markers to the executor.
+  void WithLine(const GrainId& id, absl::FunctionRef<void(WaitingLine&)> change,
+                bool on_executor = true) {
     Shard& shard = ShardOf(id);
     DeadLetterHold hold;
     absl::MutexLock lock(&shard.mutex);
@@ -330,6 +340,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     if (waiting == shard.waiting.end()) return;
     WaitingLine& line = waiting->second;
     change(line);
+    if (!on_executor && line.has_markers()) return SendLater(id);
     if (line.location() != nullptr) {
       for (const Location& route : line.BeginFlushes()) {
         flusher_->FlushGrain(id, route, [this, id, epoch = route.epoch](const Location& reached) {
@@ -428,16 +439,6 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     }
     std::ranges::sort(receivers);
     return receivers;
-  }
-
-  static TellResult FailStopped(const GrainId& id, RemoteMessage message) {
-    std::move(message).Fail(
-        quern::internal::StopError("call " + id.ToString() + ": this node has stopped"));
-    return TellResult::kStopped;
-  }
-
-  static void FailAll(const WaitingLine::Calls& calls, const Status& status) {
-    for (const GrainCallPtr& call : calls) std::move(call->message).Fail(status);
   }
 
   const Options options_;

@@ -132,6 +132,7 @@ void NodeImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
   context_.network = std::move(network);
   const std::string& address = context_.network->identity().advertised_address;
   context_.port.SetProcessAddress(ActorAddress{{address, context_.process_id}, ""}.ToString());
+  local_ = LocalActivationsOf(context_);
   caller_ = std::make_unique<GrainCaller>(GrainCaller::Options{}, locator(), *context_.network,
                                           &context_.port, executor(), *options_.clock);
   receiver_ = std::make_unique<InboundMessages>(context_, *caller_, locator());
@@ -173,14 +174,9 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
   views_.SetStoreId(store.id);
   protocol_port_ = std::make_unique<ProtocolPort>(
       context_, system_, [this](uint64_t at_least) { membership_->OnHigherVersion(at_least); });
-  DirectoryOptions directory;
-  directory.self = context_.process_id;
-  directory.moves_per_second = options_.disable_relocation ? 0 : options_.moves_per_second;
-  directory.min_members = options_.min_members;
-  directory.min_members_timeout = options_.min_members_timeout;
-  directory_ =
-      std::make_unique<GrainDirectory>(directory, executor(), *options_.clock, *options_.random,
-                                       *options_.logger, protocol_port_.get());
+  directory_ = std::make_unique<GrainDirectory>(DirectoryOptionsFrom(context_, local_), executor(),
+                                                *options_.clock, *options_.random, *options_.logger,
+                                                protocol_port_.get());
   relocator_ = std::make_unique<Relocator>(context_, system_, *directory_, records_, store.id);
   protocol_port_->SetRelocator(relocator_.get());
   MembershipOptions membership = MembershipOptionsFrom(options_);

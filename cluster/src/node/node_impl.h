@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "coordination/system_end.h"
+#include "directory/local_activations.h"
 #include "node/address_watch.h"
 #include "node/client_rules.h"
 #include "node/cluster_report.h"
@@ -64,6 +65,12 @@ class NodeImpl : public Node,
   std::shared_ptr<gossip::Gossip> gossip() override { return gossip_.gossip(); }
 
  private:
+  // Locator; thread-safe
+  bool TryActivateHere(const GrainId& id, Time deadline,
+                       GrainDirectory::LocateDone&& done) override {
+    return local_ != nullptr && local_->TryActivate(id, deadline, std::move(done));
+  }
+
   // ---- Everything below: executor only
 
   // Locator
@@ -157,7 +164,8 @@ class NodeImpl : public Node,
   ViewPublisher views_{context_.process_id};
   ScopedControlPlane records_{*options_.records};  // callbacks of both planes post to the executor
   ScopedControlPlane leases_{*options_.leases};
-  std::optional<ScopedControlPlane> global_;  // in a datacenter
+  std::optional<ScopedControlPlane> global_;           // in a datacenter
+  std::shared_ptr<internal::LocalActivations> local_;  // set before caller_; null in a datacenter
 
   // Executor only. The protocols and the network are destroyed there, before the other parts.
   NodeGossip gossip_;

@@ -5,9 +5,11 @@
 #define QUERN_CLUSTER_SRC_NODE_PROTOCOL_PORT_H_
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <utility>
 
+#include "directory/local_activations.h"
 #include "node/node_context.h"
 #include "node/relocator.h"
 #include "node/same_machine.h"
@@ -18,6 +20,26 @@
 #include "quern/runtime/internal/system_access.h"
 
 namespace quern::cluster {
+
+// Returns null in a datacenter, where the extension decides first whether a grain may be activated.
+inline std::shared_ptr<internal::LocalActivations> LocalActivationsOf(const NodeContext& context) {
+  if (context.options.extension != nullptr) return nullptr;
+  return std::make_shared<internal::LocalActivations>(
+      std::bind_front(&NetworkPort::Activate, &context.port), context.scoped_io,
+      *context.options.clock);
+}
+
+inline DirectoryOptions DirectoryOptionsFrom(const NodeContext& context,
+                                             std::shared_ptr<internal::LocalActivations> local) {
+  const NodeOptions& options = context.options;
+  DirectoryOptions directory;
+  directory.self = context.process_id;
+  directory.moves_per_second = options.disable_relocation ? 0 : options.moves_per_second;
+  directory.min_members = options.min_members;
+  directory.min_members_timeout = options.min_members_timeout;
+  directory.local = std::move(local);
+  return directory;
+}
 
 class ProtocolPort : public MembershipPort, public DirectoryPort {
  public:

@@ -2,11 +2,22 @@
 
 #include <algorithm>
 #include <iterator>
+#include <string>
 
 namespace quern::cluster {
 
 WaitingLine::WaitingLine(std::optional<Location> told) {
   if (told.has_value()) AddRoute(*told);
+}
+
+Status WaitingLine::CheckRoom(const GrainId& id, size_t size_max) const {
+  if (lacks_room_) {
+    return absl::ResourceExhaustedError(
+        "call " + id.ToString() + ": too many earlier messages are not handled yet; slow down");
+  }
+  if (size_ < size_max) return absl::OkStatus();
+  return absl::ResourceExhaustedError("call " + id.ToString() + ": " + std::to_string(size_) +
+                                      " messages already wait until it is located; slow down");
 }
 
 // Without a route to flush, nothing distinguishes a call from the last one. It then takes that rank,
@@ -120,6 +131,10 @@ std::vector<WaitingLine::Marker> WaitingLine::TakeMarkers(const Epoch& hosted) {
     (is_due ? due : markers_).push_back(std::move(marker));
   }
   return due;
+}
+
+void FailAll(const WaitingLine::Calls& calls, const Status& status) {
+  for (const GrainCallPtr& call : calls) std::move(call->message).Fail(status);
 }
 
 }  // namespace quern::cluster

@@ -40,6 +40,8 @@ class WaitingLine {
 
   // ---- Calls
 
+  // Returns RESOURCE_EXHAUSTED if a new call must be refused.
+  Status CheckRoom(const GrainId& id, size_t size_max) const;
   void Add(GrainCallPtr call);
   size_t size() const { return size_; }
   // Returns the first call if it need not wait for a flush, or else null.
@@ -108,6 +110,8 @@ class WaitingLine {
   bool told_ = false;
   bool lacks_room_ = false;
 };
+
+void FailAll(const WaitingLine::Calls& calls, const Status& status);
 
 }  // namespace quern::cluster
 

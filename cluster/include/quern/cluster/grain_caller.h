@@ -56,6 +56,14 @@ class Locator {
   virtual bool IsMemberSince(const remoting::ProcessId& /*process*/, uint64_t /*view_version*/) {
     return false;
   }
+
+  // Activates a grain in this process if that needs neither the executor nor another node. Otherwise returns
+  // false, and Locate() is called. `done` is as there, but may get a local activation on any thread.
+  // Thread-safe.
+  virtual bool TryActivateHere(const GrainId& /*id*/, Time /*deadline*/,
+                               std::function<void(StatusOr<Location>)>&& /*done*/) {
+    return false;
+  }
 };
 
 class GrainCaller {

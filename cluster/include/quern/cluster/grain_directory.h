@@ -47,6 +47,10 @@
 
 namespace quern::cluster {
 
+namespace internal {
+class LocalActivations;
+}
+
 using quern::PlacementStrategy;
 
 // Says how an owner chooses among the members that host a kind.
@@ -114,6 +118,8 @@ struct DirectoryOptions {
   // timeout has passed since its first view.
   size_t min_members = 1;
   Duration min_members_timeout = Duration::max();
+  // For Node, which lets other threads place grains on this member. Needs a port without NeedsTerm().
+  std::shared_ptr<internal::LocalActivations> local{};
 };
 
 struct DirectoryStats {
