@@ -21,6 +21,7 @@ dependencies:
   - zstd
   - brotli
   - zlib
+  - snappy
   - libnghttp2
   - libpq
   - libsqlite

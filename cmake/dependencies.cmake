@@ -5,7 +5,7 @@ include_guard(GLOBAL)
 # ./dev names the parts that its command does without, and configures again when a later command needs one of them.
 set(QUERN_OPTIONAL_PARTS "" CACHE STRING "Parts that are left out if a package is missing, for example NATS;TESTS")
 set(quern_is_whole ON)
-set(quern_optional_parts ${QUERN_OPTIONAL_PARTS} POSTGRES)
+set(quern_optional_parts ${QUERN_OPTIONAL_PARTS} POSTGRES SNAPPY)
 if(NOT PROJECT_IS_TOP_LEVEL)  # programs that are older than these parts do not ask for them
   list(APPEND quern_optional_parts TLS ZSTD BROTLI GZIP TOML ETCD SQLITE)
 endif()
@@ -118,6 +118,19 @@ if(QUERN_BUILD_CLUSTER)
   # A static link needs the third.
   quern_find_modules(BROTLI QUERN_BROTLI "compression with brotli" libbrotli libbrotlienc libbrotlidec libbrotlicommon)
   quern_find_modules(GZIP QUERN_GZIP "compression with gzip" zlib zlib)
+  block(PROPAGATE QUERN_BUILD_SNAPPY)  # nothing else needs it, so the build stays whole without it
+    if(QUERN_BUILD_SNAPPY)  # only some distributions add a file for pkg-config
+      find_path(QUERN_SNAPPY_INCLUDE_DIR snappy.h)
+      find_library(QUERN_SNAPPY_LIBRARY snappy)
+      quern_part_needs(SNAPPY QUERN_SNAPPY_INCLUDE_DIR "compression with snappy" libsnappy-dev)
+      quern_part_needs(SNAPPY QUERN_SNAPPY_LIBRARY "compression with snappy" libsnappy-dev)
+    endif()
+  endblock()
+  if(QUERN_BUILD_SNAPPY)
+    add_library(Found::QUERN_SNAPPY INTERFACE IMPORTED)
+    target_include_directories(Found::QUERN_SNAPPY INTERFACE ${QUERN_SNAPPY_INCLUDE_DIR})
+    target_link_libraries(Found::QUERN_SNAPPY INTERFACE ${QUERN_SNAPPY_LIBRARY})
+  endif()
   if(QUERN_BUILD_TOML)
     find_path(QUERN_TOML_INCLUDE_DIR toml++/toml.h)  # its headers suffice, so programs link nothing more
     quern_part_needs(TOML QUERN_TOML_INCLUDE_DIR "the reader of configuration files" toml++)

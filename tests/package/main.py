@@ -117,7 +117,7 @@ def components(build: Path) -> None:
     """find_package(quern COMPONENTS runtime) on a machine without protobuf, OpenSSL and NATS"""
     install(build)
     without = [f"-DCMAKE_DISABLE_FIND_PACKAGE_{package}=ON" for package in ("Protobuf", "OpenSSL")]
-    without += [f"-DQUERN_LIB_{library}=OFF" for library in ("nats", "nghttp2", "sqlite3", "zstd", "brotlienc", "z")]
+    without += [f"-DQUERN_LIB_{library}=OFF" for library in ("nats", "nghttp2", "sqlite3", "zstd", "brotlienc", "z", "snappy")]
     use("components", f"-DCMAKE_PREFIX_PATH={PREFIX}", "-DQUERN_PARTS=runtime;runtime_testing;OPTIONAL_COMPONENTS;node", *without)
 
 

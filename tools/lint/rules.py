@@ -40,6 +40,7 @@ FENCES = (
            "tests/remoting/transport/")),
     Fence("zstd", r"^zstd(_errors)?\.h$", ("samples/", "remoting/src/compression/")),
     Fence("brotli", r"^brotli/", ("remoting/src/compression/",)),
+    Fence("snappy", r"^snappy", ("remoting/src/compression/",)),
     Fence("OpenSSL", r"^openssl/",
           ("remoting/src/security/", "remoting/src/asio/websocket/", "tools/secrets/", "cluster/providers/nats/src/", "tests/remoting/security/",
            "admin/src/http/tls_stream.cc", "gossip/src/seal/",

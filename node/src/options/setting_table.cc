@@ -206,7 +206,7 @@ constexpr Setting kSettings[] = {
      "The id that its store must have"},
 
     {"compression", kAs<Compression, &Node::wire, &Wire::compression>,
-     "zstd, brotli, gzip, none or auto", "Wire"},
+     "zstd, brotli, gzip, snappy, none or auto", "Wire"},
     {"compress_above_bytes", kAs<Size, &Node::wire, &Wire::compress_above_bytes>,
      "Smaller frames are not compressed"},
     {"user_lanes", kAs<Count, &Node::wire, &Wire::user_lanes>, "Connections per peer for messages"},

@@ -51,7 +51,7 @@ struct Url : Text {
 // WireOptions::Validate() checks the name, because the program may add algorithms.
 struct Compression : Text {
   static constexpr SettingType kType = {ValueKind::kWord, "NAME",
-                                        "zstd, brotli, gzip, none or auto"};
+                                        "zstd, brotli, gzip, snappy, none or auto"};
   static bool Parse(const std::string& text, std::string& field) {
     field = ParseYesOrNo(text) == false ? "none" : absl::AsciiStrToLower(text);
     return true;

@@ -10,6 +10,8 @@
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
 
+#include "compression/algorithms.h"
+
 namespace quern::remoting {
 namespace {
 
@@ -52,9 +54,10 @@ Status CheckCompression(const WireOptions& options) {
   }
   names.insert(names.end(), {"auto", "none"});
   if (std::ranges::find(names, CompressionOf(options)) != names.end()) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("wire.compression is \"", absl::CEscape(options.compression),
-                   "\"; this program has ", absl::StrJoin(names, ", ")));
+  const std::string remedy = HowToBuildWith(CompressionOf(options));
+  return absl::InvalidArgumentError(absl::StrCat(
+      "wire.compression is \"", absl::CEscape(options.compression), "\"; this program has ",
+      absl::StrJoin(names, ", "), remedy.empty() ? "" : "; ", remedy));
 }
 
 }  // namespace

@@ -7,6 +7,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "compression/algorithms.h"
+#include "frame/frame_compression.h"
 #include "run_length_compressor.h"
 
 namespace quern::remoting {
@@ -57,6 +59,10 @@ class CompressorTest : public testing::TestWithParam<const char*> {
 
 INSTANTIATE_TEST_SUITE_P(All, CompressorTest, testing::Values("zstd", "brotli", "gzip", "runs"),
                          [](const auto& test) { return test.param; });
+#ifdef QUERN_WITH_SNAPPY
+INSTANTIATE_TEST_SUITE_P(Optional, CompressorTest, testing::Values("snappy"),
+                         [](const auto& test) { return test.param; });
+#endif
 
 TEST_P(CompressorTest, RestoresTextsOfEverySize) {
   for (const size_t bytes : {0, 1, 1024, 65537, 4 << 20, 3}) {
@@ -125,7 +131,15 @@ TEST(BuiltInCompressorsTest, ZstdIsPreferred) {
   std::string names;
   for (const auto& compressor : BuiltInCompressors()) names.append(compressor->name()) += ' ';
 
-  EXPECT_EQ(names, "zstd brotli gzip ");
+  EXPECT_EQ(names, Named("snappy") ? "zstd brotli gzip snappy " : "zstd brotli gzip ");
+}
+
+TEST(BuiltInCompressorsTest, EachNamesItsPackage) {
+  for (const auto& compressor : BuiltInCompressors()) {
+    EXPECT_THAT(HowToBuildWith(compressor->name()), testing::HasSubstr("-dev"));
+  }
+  EXPECT_THAT(HowToBuildWith("snappy"), testing::HasSubstr("install libsnappy-dev"));
+  EXPECT_EQ(HowToBuildWith("lz4"), "");
 }
 
 // Each of these holds "hi" in an uncompressed block. The zstd frame declares a window of 2 GiB.
@@ -146,6 +160,30 @@ TEST(BuiltInCompressorsTest, ZstdAcceptsOnlyOneOrdinaryFrame) {
   EXPECT_EQ(Unpacked(*Named("zstd"), kSkippable, 0), "DATA_LOSS");
   EXPECT_EQ(Unpacked(*Named("zstd"), std::string(kZstdHi).append(kZstdHi), 4), "DATA_LOSS");
 }
+
+#ifdef QUERN_WITH_SNAPPY
+TEST(BuiltInCompressorsTest, SnappyIsUsedOnlyIfWantedAndKnownToThePeer) {
+  const Compressors own(BuiltInCompressors());
+  const auto chosen = [&](std::string_view wanted, const std::vector<std::string>& of_peer) {
+    return own.Choose(wanted, of_peer).value().compressor->name();
+  };
+
+  EXPECT_EQ(chosen("snappy", own.names()), "snappy");
+  EXPECT_EQ(chosen("snappy", {"zstd", "brotli", "gzip"}), "zstd");
+  EXPECT_EQ(chosen("auto", own.names()), "zstd");
+  EXPECT_EQ(chosen("zstd", {"gzip", "snappy"}), "gzip");
+}
+
+TEST(BuiltInCompressorsTest, SnappyReadsOnlyARawBlockThatStaysInItsText) {
+  const auto snappy = Named("snappy");
+
+  EXPECT_EQ(Unpacked(*snappy, "\x06\x04hi\x01\x02"sv, 6), "hihihi");     // a literal and a copy
+  EXPECT_EQ(Unpacked(*snappy, "\x06\x04hi\x01\x03"sv, 6), "DATA_LOSS");  // from before the text
+  EXPECT_EQ(Unpacked(*snappy, "\x06\x04hi\x05\x02"sv, 6), "DATA_LOSS");  // beyond its end
+  EXPECT_EQ(Unpacked(*snappy, "\xFF\xFF\xFF\xFF\x0F\x04hi"sv, 2), "DATA_LOSS");  // of 4 GiB
+  EXPECT_EQ(Unpacked(*snappy, "\xFF\x06\0\0sNaPpY"sv, 895), "DATA_LOSS");  // the framing format
+}
+#endif
 
 TEST(BuiltInCompressorsTest, BrotliGetsNoWindowFarAboveTheDeclaredSize) {
   const std::string header = "\xCF\xFF\xFF\xFF";  // a window and an uncompressed block of 16 MiB
