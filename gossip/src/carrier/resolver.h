@@ -1,31 +1,19 @@
-// An interface to DNS. The production form uses c-ares (discovery/dns_resolver.h).
+// An interface to DNS. The production form uses c-ares (discovery/dns_resolver.h), or asks the
+// program first (discovery/custom_resolver.h).
 //
 // Executor only. `done` runs once, never inside the call, and not after the resolver's destruction.
 
 #ifndef QUERN_GOSSIP_SRC_CARRIER_RESOLVER_H_
 #define QUERN_GOSSIP_SRC_CARRIER_RESOLVER_H_
 
-#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <vector>
 
-#include "quern/runtime/clock.h"
+#include "quern/gossip/name_resolver.h"
 #include "quern/runtime/status.h"
 
 namespace quern::gossip {
-
-struct DnsRecord {
-  std::string host;   // an IP address, or the target of an SRV record
-  uint16_t port = 0;  // of an SRV record
-};
-
-struct DnsAnswer {
-  std::vector<DnsRecord> records;  // at least one, in the order in which to try them
-  Duration ttl{};
-  size_t omitted = 0;  // records beyond the limit of the resolver
-};
 
 class Resolver {
  public:

@@ -14,6 +14,7 @@ namespace quern::gossip::limits {
 inline constexpr size_t kDnsRecordsMax = 256;    // of one answer; a random sample of a larger one
 inline constexpr size_t kDnsLookupsAtOnce = 32;  // further ones wait
 inline constexpr size_t kDnsLookupsMax = 4096;   // with those that wait
+inline constexpr Duration kDnsTimeout = std::chrono::seconds(5);  // of a lookup
 // c-ares 1.18 does not report the lifetime of SRV records.
 inline constexpr Duration kServiceTtl = std::chrono::seconds(10);
 

@@ -3,12 +3,12 @@
 #ifndef QUERN_GOSSIP_SRC_DISCOVERY_DNS_RESOLVER_H_
 #define QUERN_GOSSIP_SRC_DISCOVERY_DNS_RESOLVER_H_
 
-#include <chrono>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "carrier/resolver.h"
+#include "discovery/discovery_limits.h"
 #include "quern/runtime/executor.h"
 
 namespace quern::gossip {
@@ -16,7 +16,7 @@ namespace quern::gossip {
 struct DnsOptions {
   std::vector<std::string> name_servers{};  // as in TransportOptions
   bool prefer_ipv6 = false;
-  Duration timeout = std::chrono::seconds(5);  // of a lookup with all its attempts
+  Duration timeout = limits::kDnsTimeout;  // of a lookup with all its attempts
 };
 
 // Returns a resolver whose thread starts with the first lookup. Destroy it on `executor`.

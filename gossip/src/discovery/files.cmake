@@ -1,5 +1,6 @@
-list(APPEND hdrs include/quern/gossip/discovery.h)
+list(APPEND hdrs include/quern/gossip/discovery.h include/quern/gossip/name_resolver.h)
 list(APPEND srcs
+    src/discovery/custom_resolver.cc
     src/discovery/file_discovery.cc
     src/discovery/lan_discovery.cc
     src/discovery/search_list.cc

@@ -1,5 +1,6 @@
 #include "node/own_io.h"
 
+#include "discovery/custom_resolver.h"
 #include "discovery/dns_resolver.h"
 #include "quern/gossip/internal/wait.h"
 
@@ -9,6 +10,9 @@ StatusOr<GossipParts> OwnIo::Open(const GossipOptions& options, Logger& logger) 
   const TransportOptions& transport = options.transport;
   const MemberId id = options.id.empty() ? MemberId::Generate(SystemRandom()) : options.id;
   resolver_ = NewDnsResolver({transport.name_servers, transport.prefer_ipv6}, *io_);
+  if (options.discovery.resolver != nullptr) {
+    resolver_ = NewCustomResolver(options.discovery.resolver, std::move(resolver_), *io_);
+  }
   if (transport.make_transport) {
     transport_ = transport.make_transport(*io_, io_->transport());
     if (transport_ == nullptr)

@@ -17,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "quern/gossip/name_resolver.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/executor.h"
 #include "quern/runtime/logger.h"
@@ -86,6 +87,9 @@ struct DiscoveryOptions {
   // Otherwise it looks for seeds that are no members this often, which joins separate clusters.
   // Duration::max() switches that off.
   Duration refresh = std::chrono::seconds(30);
+
+  // Looks up the names of seeds, and those that members advertise. Null: DNS.
+  std::shared_ptr<NameResolver> resolver{};
 
   // INVALID_ARGUMENT names a seed or an option, and what to write instead.
   Status Validate() const;
