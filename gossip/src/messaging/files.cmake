@@ -2,10 +2,12 @@ list(APPEND hdrs
     include/quern/gossip/events.h
     include/quern/gossip/filter.h
     include/quern/gossip/internal/json_depth.h
+    include/quern/gossip/internal/msgpack_check.h
     include/quern/gossip/internal/typed_handler.h
     include/quern/gossip/json.h
     include/quern/gossip/message.h
     include/quern/gossip/message_limits.h
+    include/quern/gossip/msgpack.h
     include/quern/gossip/registration.h)
 list(APPEND srcs
     src/messaging/bridge.cc
