@@ -9,3 +9,10 @@ quern_cc_test(
   SRCS node/loopback_test.cc ../examples/gossip_api_test.cc
   DEPS quern::gossip quern::support quern::runtime quern::runtime_testing
   LABELS integration)
+
+# What a program plugs in: a resolver, a codec, a compression.
+quern_cc_test(
+  NAME quern_gossip_plugins_test
+  SRCS carrier/custom_resolver_test.cc node/joining_test.cc node/msgpack_test.cc
+  DEPS quern::gossip quern::runtime_testing absl::strings Threads::Threads
+  LABELS integration)

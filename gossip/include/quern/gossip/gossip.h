@@ -75,9 +75,12 @@ class Gossip {
 
   // Joins the cluster of these seeds (DiscoveryOptions::seeds has their forms), and returns how many
   // were reached. Seeds that cannot be reached are tried again for as long as the member runs.
+  // The member's own address is skipped, so all members can have one list. If the seeds stand for no
+  // other address, the result is 0, and the member is a cluster of one that others can join. If they
+  // do, the first member to start gets UNAVAILABLE, and may continue: it joins them when they run.
   //   INVALID_ARGUMENT     The list is empty, or a seed is malformed.
-  //   UNAVAILABLE          No seed was reached, or none has this cluster's name and key. The message
-  //                        has the reasons.
+  //   UNAVAILABLE          No other seed was reached, or none has this cluster's name and key. The
+  //                        message has the reasons.
   //   FAILED_PRECONDITION  A version, name, id or address is refused. The message says why.
   StatusOr<size_t> Join(std::vector<std::string> seeds);
 
