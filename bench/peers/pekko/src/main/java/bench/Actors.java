@@ -11,6 +11,8 @@ import org.apache.pekko.actor.typed.Signal;
 import org.apache.pekko.actor.typed.TypedActorContext;
 import org.apache.pekko.actor.typed.javadsl.ActorContext;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
+import org.apache.pekko.util.Timeout;
+import scala.reflect.ClassTag;
 
 /** The actors of the workloads. A message is a Long or one of the records below. */
 final class Actors {
@@ -209,6 +211,8 @@ final class Actors {
   }
 
   static final class Asker extends Handler {
+    private static final Timeout TIMEOUT = Timeout.create(PATIENCE);
+    private static final ClassTag<Long> LONG = ClassTag.apply(Long.class);
     private final ActorRef<Object> echo;
     private final Harness.Latencies latencies;
     private final CountDownLatch finished;
@@ -235,8 +239,10 @@ final class Actors {
         return this;
       }
       before = System.nanoTime();
-      context.ask(Long.class, echo, PATIENCE, from -> new Query(left, from),
-          (value, error) -> new Answer(error == null ? value : -1));
+      // The ask of the Java API continues in whenCompleteAsync(), which starts a thread per answer
+      // on two cores (see the class comment of CompletableFuture). That of the Scala API does not.
+      context.asScala().<Object, Long>ask(echo, from -> new Query(left, from),
+          reply -> new Answer(reply.isSuccess() ? reply.get() : -1), TIMEOUT, LONG);
       return this;
     }
   }

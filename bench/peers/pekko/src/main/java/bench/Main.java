@@ -11,6 +11,7 @@ import bench.Harness.Stopwatch;
 import bench.Harness.Workload;
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
+import java.lang.management.ManagementFactory;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -154,10 +155,13 @@ public final class Main {
     Latencies latencies = new Latencies(setup.size());
     Actors.Asker asking = new Actors.Asker(spawn(system, new Actors.Echo()), latencies, finished);
     ActorRef<Object> asker = spawn(system, asking);
+    long threads = ManagementFactory.getThreadMXBean().getTotalStartedThreadCount();
     Stopwatch watch = new Stopwatch();
     asker.tell(setup.size());
     finished.await();
     Outcome outcome = new Outcome(setup.size(), watch);
+    threads = ManagementFactory.getThreadMXBean().getTotalStartedThreadCount() - threads;
+    outcome.figures.put("threads_started", (double) threads);
     stop(system);
     latencies.addTo(outcome);
     return outcome.check("right answers", asking.right, setup.size());
@@ -194,7 +198,7 @@ public final class Main {
         new Workload("create", 200_000, Main::create, true),
         new Workload("skynet", 1_000_000, Main::skynet, true),
         new Workload("idle-actors", 300_000, Main::idleActors, false),
-        new Workload("ask", 20_000, Main::ask, true),
+        new Workload("ask", 400_000, Main::ask, true),
         new Workload("ask-thread", 50_000, Main::askThread, true)));
   }
 }
