@@ -1,4 +1,4 @@
-# Programs named <what>_bench. Each prints its figures next to its targets. `./dev bench` runs them.
+# The programs that `./dev bench` runs. Their targets and tables are in the driver, suite/.
 if(NOT QUERN_BUILD_BENCH)
   return()
 endif()

@@ -1,12 +1,8 @@
-"""Measures what the admin port costs, and prints a table. RESULTS.md explains each row.
-
-    ./dev bench admin [--write] [MEASUREMENT..]
-
-A missed target is marked in the table.
-"""
+"""What the admin port costs, with and without a viewer and with a million actors: 6 minutes. RESULTS.md explains each row."""
 
 from __future__ import annotations
 
+import argparse
 import collections.abc
 import contextlib
 import functools
@@ -17,17 +13,17 @@ import re
 import signal
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 import typing
 import urllib.request
 
 import processes
-import target_table
-from rows import Row, spread
+import real_nodes
 
-RESULTS = pathlib.Path(__file__).with_name("RESULTS.md")
+from results import Results
+from row import Figure, Row, Table, at_most, of
+
 RUNS = 5
 PATIENCE = 120.0
 CLUSTER = f"admin-bench-{os.getpid()}"
@@ -87,11 +83,10 @@ def tells(build: pathlib.Path) -> list[Row]:
                               build / "bench/admin/quern_admin_tells", where, str(count)], check=True, capture_output=True, text=True)
         return int(re.findall(r"I\s+refs:\s+([\d,]+)", ran.stderr)[0].replace(",", ""))
 
-    def per_tell(where: str) -> float:
-        return statistics.median((instructions(where, 5_500_000) - instructions(where, 500_000)) / 5e6 for _ in range(RUNS))
+    def per_tell(where: str) -> Figure:
+        return of((instructions(where, 5_500_000) - instructions(where, 500_000)) / 5e6 for _ in range(RUNS))
 
-    bare, node = per_tell("system"), per_tell("node")
-    return [Row("Instructions per tell on a node without a viewer, beside a bare System", f"{node:.2f} beside {bare:.2f}", "0.1 % more", node <= bare * 1.001)]
+    return [Row("instructions per tell on a node without a viewer", "", per_tell("node"), at_most(1.001), "a bare System", per_tell("system"))]
 
 
 def share_of_a_core(nodes: list[Node], page: str) -> float:
@@ -107,8 +102,8 @@ def viewer(build: pathlib.Path) -> list[Row]:
         nodes[0].fill(10_000, 10_000)
         shares = {page.partition("?")[0]: share_of_a_core(nodes, page) for page in PAGES}
     worst = max(shares, key=lambda page: shares[page])
-    return [Row("Admin threads with one viewer; four nodes, 10,000 actors and 10,000 grains",
-                f"{statistics.median(shares.values()):.2f} % of a core; at most {shares[worst]:.2f} %, for `{worst}`", "1 %", shares[worst] <= 1)]
+    return [Row("four nodes, 10,000 actors and 10,000 grains: admin threads with one viewer of the costliest page", "% of a core",
+                of([shares[worst]]), at_most(1), note=f"that page is `{worst}`")]
 
 
 def a_million(build: pathlib.Path) -> list[Row]:
@@ -121,9 +116,10 @@ def a_million(build: pathlib.Path) -> list[Row]:
         grown = node.memory_mib("VmHWM") - before
         share = max(share_of_a_core(nodes, page) for page in ("overview", PAGES[1]))
     slowest = max(PAGES, key=lambda page: statistics.median(times[page]))
-    return [Row(f"A million actors and a million grains on one node: the slowest request, `{slowest.partition('?')[0]}`", spread(times[slowest], " ms"), "300 ms", statistics.median(times[slowest]) <= 300),
-            Row("The same: growth of the node's peak memory through all requests", f"{grown:.1f} MiB", "16 MiB", grown <= 16),
-            Row("The same: admin threads with one viewer of the overview or the actors", f"{share:.2f} % of a core", "1 %", share <= 1)]
+    name = "a million actors and a million grains"
+    return [Row(f"{name}: the slowest request", "ms", of(times[slowest]), at_most(300), note=f"that is `{slowest.partition('?')[0]}`"),
+            Row(f"{name}: growth of the node's peak memory through all requests", "MiB", of([grown]), at_most(16)),
+            Row(f"{name}: admin threads with one viewer of the overview or the actors", "% of a core", of([share]), at_most(1))]
 
 
 def answers(build: pathlib.Path) -> list[Row]:
@@ -133,11 +129,20 @@ def answers(build: pathlib.Path) -> list[Row]:
         for command in (["members"], ["grains"], ["ask", "account/alice", "Deposit", "{}"]):
             run = functools.partial(subprocess.run, [os.fspath(build / "tools/quern"), *command, "--cluster", CLUSTER], check=True, capture_output=True)
             times = [milliseconds(run) for _ in range(3 * RUNS)]
-            rows.append(Row(f"`quern {command[0]}` on four quiet nodes, with the start of the process", spread(times, " ms"), "100 ms", statistics.median(times) <= 100))
+            rows.append(Row(f"`quern {command[0]}` on four quiet nodes, with the start of the process", "ms", of(times), at_most(100)))
         nodes[-1].signal(signal.SIGSTOP)
         times = [milliseconds(lambda: nodes[0].call("overview")) for _ in range(RUNS)]
-    return [*rows, Row("`overview` while one of them is paused", spread(times, " ms"), "300 ms", statistics.median(times) <= 300)]
+    return [*rows, Row("`overview` while one of four nodes is paused", "ms", of(times), at_most(300))]
 
 
-if __name__ == "__main__":
-    sys.exit(target_table.main(__doc__, (tells, viewer, a_million, answers), lambda build, _: build, RESULTS))
+MEASUREMENTS = (tells, viewer, a_million, answers)
+check = real_nodes.check
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    real_nodes.add_arguments(parser, MEASUREMENTS)
+
+
+def measure(arguments: argparse.Namespace, results: Results) -> None:
+    method = real_nodes.describe(real_nodes.nats_server())
+    results.tables = [Table("Targets of the admin port", method, real_nodes.measure(MEASUREMENTS, arguments.names, arguments.build.resolve()))]

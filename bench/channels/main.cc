@@ -21,6 +21,7 @@
 #include <xxhash.h>
 
 #include "delay_line.h"
+#include "quern/bench/print_run.h"
 #include "quern/channel/stream_channel.h"
 #include "quern/channels.h"
 #include "quern/gossip/gossip.h"
@@ -44,7 +45,6 @@ struct Message {
 
 struct Workload {
   std::string_view name;
-  std::string_view target;
   DeliveryMode delivery = DeliveryMode::kAtMostOnce;
   bool one_in_flight = false;  // dchan's algorithm
   Duration round_trip{};       // that is injected
@@ -55,20 +55,17 @@ struct Workload {
 };
 
 constexpr std::array kWorkloads = {
-    Workload{"at_most_once", "500,000/s"},
-    Workload{"at_least_once", "300,000/s", DeliveryMode::kAtLeastOnce},
-    Workload{"effectively_once", "300,000/s", DeliveryMode::kEffectivelyOnce},
-    Workload{.name = "default_buffer", .target = "", .buffer = kChannelBufferDefault},
-    Workload{.name = "one_in_flight", .target = "", .one_in_flight = true},
-    Workload{.name = "rtt_1ms", .target = "50 times the next row", .round_trip = 1ms},
-    Workload{.name = "rtt_1ms_one", .target = "", .one_in_flight = true, .round_trip = 1ms},
-    Workload{.name = "latency", .target = "60, 300 and 2,000 us", .send_every = 20us},
-    Workload{.name = "slow_consumer", .target = "16 MiB", .receive_every = 1ms, .buffer = 100},
-    Workload{.name = "idle", .target = "", .send_every = 500us},
-    Workload{.name = "stream",
-             .target = "16 MiB, 3 times the p99 of idle",
-             .send_every = 500us,
-             .with_stream = true},
+    Workload{"at_most_once"},
+    Workload{"at_least_once", DeliveryMode::kAtLeastOnce},
+    Workload{"effectively_once", DeliveryMode::kEffectivelyOnce},
+    Workload{.name = "default_buffer", .buffer = kChannelBufferDefault},
+    Workload{.name = "one_in_flight", .one_in_flight = true},
+    Workload{.name = "rtt_1ms", .round_trip = 1ms},
+    Workload{.name = "rtt_1ms_one", .one_in_flight = true, .round_trip = 1ms},
+    Workload{.name = "latency", .send_every = 20us},
+    Workload{.name = "slow_consumer", .receive_every = 1ms, .buffer = 100},
+    Workload{.name = "idle", .send_every = 500us},
+    Workload{.name = "stream", .send_every = 500us, .with_stream = true},
 };
 
 enum Figure { kRate, kP50, kP99, kP999, kSenderMib, kReceiverMib, kStreamMibPerSecond, kFigures };
@@ -239,23 +236,16 @@ std::array<double, kFigures> RunTrial(const Workload& workload) {
 }
 
 void Measure(const Workload& workload, int trials) {
-  std::array<std::vector<double>, kFigures> all;
   for (int trial = 0; trial < trials; ++trial) {
     const std::array<double, kFigures> figures = RunTrial(workload);
-    for (size_t i = 0; i < kFigures; ++i) all[i].push_back(figures[i]);
+    PrintRun(std::string(workload.name), {{"rate", figures[kRate]},
+                                          {"p50_us", figures[kP50]},
+                                          {"p99_us", figures[kP99]},
+                                          {"p999_us", figures[kP999]},
+                                          {"sender_mib", figures[kSenderMib]},
+                                          {"receiver_mib", figures[kReceiverMib]},
+                                          {"stream_mib_per_s", figures[kStreamMibPerSecond]}});
   }
-  for (std::vector<double>& values : all) std::ranges::sort(values);
-  const auto median = [&](Figure figure) { return all[figure][trials / 2]; };
-  std::printf("%-17s %9.0f/s (%.0f to %.0f), grew %.1f and %.1f MiB", workload.name.data(),
-              median(kRate), all[kRate].front(), all[kRate].back(), median(kSenderMib),
-              median(kReceiverMib));
-  if (workload.send_every > 0s) {
-    std::printf(", p50 %.0f p99 %.0f p99.9 %.0f us", median(kP50), median(kP99), median(kP999));
-  }
-  if (workload.with_stream) std::printf(", 1 GiB at %.0f MiB/s", median(kStreamMibPerSecond));
-  if (!workload.target.empty()) std::printf("   [%s]", workload.target.data());
-  std::printf("\n");
-  std::fflush(stdout);
 }
 
 }  // namespace

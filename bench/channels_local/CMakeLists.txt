@@ -1,7 +1,7 @@
 if(NOT TARGET quern_channel_actors)
   return()
 endif()
-quern_cc_binary(NAME quern_channels_local SRCS main.cc DEPS quern::channel_actors absl::str_format)
+quern_cc_binary(NAME quern_channels_local SRCS main.cc DEPS quern::channel_actors quern::bench_harness absl::str_format)
 if(QUERN_BUILD_TESTS AND NOT QUERN_SANITIZE)
   add_test(NAME bench.channels_local COMMAND quern_channels_local 2000)
   set_tests_properties(bench.channels_local PROPERTIES LABELS unit TIMEOUT 60)

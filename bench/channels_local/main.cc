@@ -2,8 +2,6 @@
 //
 //   quern_channels_local [messages] [part of a workload's name]
 
-#include <algorithm>
-#include <array>
 #include <cstdint>
 #include <cstdlib>
 #include <functional>
@@ -15,6 +13,7 @@
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_format.h>
 
+#include "quern/bench/print_run.h"
 #include "quern/channels.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/fiber_group.h"
@@ -138,17 +137,13 @@ int main(int argc, char** argv) {
       const std::string name = std::string(placement.name) + ", " + std::string(workload.name);
       if (argc > 2 && name.find(argv[2]) == std::string::npos) continue;
       const int64_t count = messages / workload.divisor;
-      std::array<double, 5> nanos{};
-      for (double& each : nanos) {
+      for (int run = 0; run < 5; ++run) {
         const Tasks tasks = workload.make(system, count);
         const quern::Time began = system.clock().Now();
         placement.run(system, tasks);
-        each = static_cast<double>((system.clock().Now() - began).count()) /
-               static_cast<double>(count);
+        const auto took = static_cast<double>((system.clock().Now() - began).count());
+        quern::bench::PrintRun(name, {{"ns", took / static_cast<double>(count)}});
       }
-      std::ranges::sort(nanos);
-      absl::PrintF("%-36s %7.1f ns per message (%.1f to %.1f)\n", name, nanos[2], nanos[0],
-                   nanos[4]);
     }
   }
 }

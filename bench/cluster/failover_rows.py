@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import concurrent.futures
 import random
-import statistics
 import time
 
 from history import History
 from machines import both_ways
 from processes import Failure, Process
-from rows import PATIENCE, Programs, Row, percentile, spread
 from spread_cluster import SpreadCluster
 from stage import STARTS, Stage
+from stages import PATIENCE, Programs, percentile
+
+from row import Row, at_most, of
 
 LEASE = 20.0  # the default, in seconds
 RENEW_EVERY = 2.0
@@ -67,13 +68,8 @@ def kill_on_one_machine(programs: Programs) -> list[Row]:
     measure = "`kill -9` on one machine, until a call is answered"
     with programs.stage() as stage, programs.stage() as old_stage:
         clusters = [LocalCluster(stage, ""), *([LocalCluster(old_stage, programs.old_faults)] if programs.old_faults else [])]
-        turns = [[1000 * cluster.kill_and_replace() for cluster in clusters] for _ in range(KILLS_ON_ONE_MACHINE)]
-    new = [turn[0] for turn in turns]
-    if not programs.old_faults:
-        return [Row(measure, spread(new, " ms", 1), "not compared: QUERN_OLD_NODE is not set")]
-    old = [turn[1] for turn in turns]
-    return [Row(measure, spread(new, " ms", 1), "not slower than the first version", statistics.median(new) <= statistics.median(old)),
-            Row("the same with the first version", spread(old, " ms", 1))]
+        turns = [[1000 * cluster.kill_and_replace() for cluster in clusters] for _ in range(KILLS_ON_ONE_MACHINE // programs.divide)]
+    return [Row(measure, "ms", of(turn[0] for turn in turns), at_most(1), "Quern's first version", of(time for turn in turns for time in turn[1:]))]
 
 
 def kill_between_machines(programs: Programs) -> list[Row]:
@@ -81,16 +77,15 @@ def kill_between_machines(programs: Programs) -> list[Row]:
     with programs.stage() as stage:
         cluster = SpreadCluster(stage, 2, divide=1)
         caller = cluster.client(*CALLER)
-        for turn in range(KILLS_BETWEEN_MACHINES):
+        for turn in range(KILLS_BETWEEN_MACHINES // programs.divide):
             name = f"n{1 + turn % 2}"
             follow(caller, name)
             begin = time.monotonic()
             cluster.nodes[name].kill()
             cluster.start_nodes([name])
             times.append(1000 * seconds_until_moved(caller, begin))
-    p50, p99 = percentile(times, 50), percentile(times, 99)
-    return [Row("`kill -9` between namespaces, with a restart in place",
-                f"p50 {p50:,.0f} ms, p99 {p99:,.0f} ms (worst {max(times):,.0f}, {len(times)} runs)", "p50 1 s, p99 2 s", p50 <= 1000 and p99 <= 2000)]
+    measure = "`kill -9` between network namespaces, with a restart in place"
+    return [Row(measure, "ms", of(times), at_most(1000)), Row(f"{measure}: p99 of {len(times)} kills", "ms", of([percentile(times, 99)]), at_most(2000))]
 
 
 def silent_partition(programs: Programs) -> list[Row]:
@@ -106,8 +101,7 @@ def silent_partition(programs: Programs) -> list[Row]:
 
     with concurrent.futures.ThreadPoolExecutor(PARTITIONS) as pool:  # the clusters mostly wait
         times = list(pool.map(once, range(PARTITIONS)))
-    return [Row("silent partition, with a lease of 20 s", spread(times, " s", 1), "the lease plus 2 s",
-                statistics.median(times) <= LEASE + 2)]
+    return [Row("silent network partition, with a lease of 20 s", "s", of(times), at_most(LEASE + 2))]
 
 
 def planned_leave(programs: Programs) -> list[Row]:
@@ -136,5 +130,5 @@ def planned_leave(programs: Programs) -> list[Row]:
         asks = [ask for of_grain in History.read(stage.folder / "history").asks.values() for ask in of_grain]
     stalls = [max(ask.answered - ask.sent for ask in asks if ask.answered >= begin and ask.sent <= end) / 1000 for begin, end in windows]
     failed = sum(ask.code != "OK" for ask in asks)
-    return [Row("planned leave under load: failed calls", f"{failed} of {len(asks):,}", "0", failed == 0),
-            Row("planned leave under load: longest stall", spread(stalls, " ms"), "250 ms", statistics.median(stalls) <= 250)]
+    return [Row("planned leave under load: failed calls", "", of([failed]), at_most(0), note=f"there were {len(asks):,} calls"),
+            Row("planned leave under load: longest stall", "ms", of(stalls), at_most(250))]

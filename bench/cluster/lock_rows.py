@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import os
-import statistics
 
 from replica_cases import start_replicas
-from rows import PATIENCE, Programs, Row, spread
 from stage import Stage
+from stages import PATIENCE, Programs
+
+from row import Row, at_least, at_most, of
 
 
 def measure(programs: Programs, stage: Stage, url: str, replicas: int) -> dict[str, list[float]]:
@@ -19,20 +20,12 @@ def measure(programs: Programs, stage: Stage, url: str, replicas: int) -> dict[s
 
 
 def rows_of(where: str, figures: dict[str, list[float]], pair_target: float) -> list[Row]:
-    def milliseconds(name: str) -> list[float]:
-        return [value / 1000 for value in figures[name]]
-
-    def timed(what: str, name: str, target: float, remark: str = "") -> Row:
-        return Row(f"{what}, {where}", spread(milliseconds(name), " ms", 2) + remark, f"{target:g} ms",
-                   statistics.median(milliseconds(name)) <= target)
-
-    ratio = statistics.median(pair / floor for pair, floor in zip(figures["pair"], figures["floor"], strict=True))
-    attempts, disorder = max(figures["attempts"]), sum(figures["out_of_order"])
-    return [timed("a free lock, acquired and released", "pair", pair_target, f": {ratio:.2f} x two bare writes"),
-            timed("the same with a new name each time", "fresh", pair_target),
-            timed("handover among 100 waiters", "handover", 5),
-            Row(f"its writes, {where}", f"{attempts:.2f} per release; {disorder:.0f} waiters out of order", "3; 0",
-                attempts <= 3 and disorder == 0)]
+    return [Row(f"a free lock, acquired and released, {where}", "µs", of(figures["pair"]), at_most(pair_target)),
+            Row(f"two bare writes, {where}", "µs", of(figures["floor"])),
+            Row(f"a free lock with a new name each time, {where}", "µs", of(figures["fresh"]), at_most(pair_target)),
+            Row(f"handover of a lock among 100 waiters, {where}", "µs", of(figures["handover"]), at_most(5000)),
+            Row(f"writes per handover in the worst run, {where}", "", of([max(figures["attempts"])]), at_most(3)),
+            Row(f"waiters that get the lock out of order, {where}", "", of([sum(figures["out_of_order"])]), at_most(0))]
 
 
 def locks_on_one_server(programs: Programs) -> list[Row]:
@@ -40,13 +33,12 @@ def locks_on_one_server(programs: Programs) -> list[Row]:
         broker = stage.broker()
         broker.start()
         figures = measure(programs, stage, broker.url(), 1)
-    rates = figures["pairs_per_s"]
-    return [*rows_of("one server", figures, 1.5),
-            Row("pairs of one thread, one server", spread(rates, "/s"), "2,000/s", statistics.median(rates) >= 2000)]
+    return [*rows_of("one server", figures, 1500),
+            Row("free locks of one thread, one server", "locks/s", of(figures["pairs_per_s"]), at_least(2000))]
 
 
 def locks_on_three_servers(programs: Programs) -> list[Row]:
     with programs.stage() as stage:
         stage.nats_server = programs.current_nats_server
         url = ",".join(broker.url() for broker in start_replicas(stage).values())
-        return rows_of("three servers", measure(programs, stage, url, 3), 2.5)
+        return rows_of("three servers", measure(programs, stage, url, 3), 2500)

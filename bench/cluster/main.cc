@@ -1,7 +1,7 @@
 // Grains on the only node of a cluster. Measures what the directory, the lease and the epochs add
 // to the cost of local calls.
 
-#include "quern/bench/target.h"
+#include <benchmark/benchmark.h>
 
 namespace quern::bench {
 void RegisterGrainBenchmarks();
@@ -9,5 +9,7 @@ void RegisterGrainBenchmarks();
 
 int main(int argc, char** argv) {
   quern::bench::RegisterGrainBenchmarks();
-  return quern::bench::Run(argc, argv, {});
+  benchmark::Initialize(&argc, argv);
+  if (benchmark::ReportUnrecognizedArguments(argc, argv)) return 2;
+  benchmark::RunSpecifiedBenchmarks();
 }

@@ -1,8 +1,6 @@
 """What Quern's headers cost a compiler, against their targets (CPU seconds and peak memory, medians).
 
-    compile_bench.py [--runs N] -- COMPILER FLAGS..
-
-Seven programs, compiled in turn, N times: the standard and abseil headers that quern.h includes, and nothing of ours;
+Seven programs, compiled in turn by CXX: the standard and abseil headers that quern.h includes, and nothing of ours;
 quern.h; <string_view>, which every kKind is, and all that api.h cannot do without; api.h; an actor of 64 messages and
 its spawn; the same with an ask of each; 64 plain structs of ten fields that are encoded and decoded. Exit code 1 when
 one is over its target.
@@ -12,10 +10,12 @@ import argparse
 import os
 import pathlib
 import re
-import statistics
 import subprocess
 import sys
 import tempfile
+
+from results import Results
+from row import Figure, Row, Table, at_most, of
 
 INCLUDE_ROOT = pathlib.Path(__file__).resolve().parents[2] / "runtime" / "include"
 MESSAGES = 64
@@ -90,7 +90,8 @@ def compile_once(command: list, source: pathlib.Path) -> tuple:
     return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024
 
 
-def measure(command: list, runs: int) -> dict:
+def compile_all(command: list, runs: int) -> dict:
+    """Returns the seconds and MiB of each run, by program."""
     samples: dict = {}
     with tempfile.TemporaryDirectory() as folder:
         for _ in range(runs):
@@ -98,43 +99,30 @@ def measure(command: list, runs: int) -> dict:
                 source = pathlib.Path(folder) / f"program_{number}.cc"
                 source.write_text(text)
                 samples.setdefault(name, []).append(compile_once(command, source))
-    return {name: (statistics.median(s for s, _ in both), statistics.median(m for _, m in both))
-            for name, both in samples.items()}
+    return samples
 
 
-def verdicts(measured: dict) -> list:
-    """(what, measured, target, unit)"""
-    baseline, quern = measured["baseline"], measured["quern.h"]
-    actor, asks = measured["actor of 64"], measured["64 asks"]
-    return [
-        ("quern.h against the headers it uses", quern[0] / baseline[0], QUERN_RATIO_MAX, "x"),
-        ("api.h", measured["api.h"][0], API_SECONDS_MAX, "s"),
-        ("a 64-message actor adds", actor[0] - quern[0], ACTOR_SECONDS_MAX, "s"),
-        ("a 64-message actor adds", actor[1] - quern[1], ACTOR_MIB_MAX, "MiB"),
-        ("the actor and 64 asks add", asks[0] - quern[0], ASKS_SECONDS_MAX, "s"),
-        ("a codec of ten fields adds", (measured["64 codecs"][0] - quern[0]) / MESSAGES * 1000,
-         CODEC_MILLISECONDS_MAX, "ms"),
-    ]
+def rows_of(samples: dict) -> list[Row]:
+    def seconds(name: str) -> Figure:
+        return of(run[0] for run in samples[name])
+
+    def added(name: str, column: int = 0, factor: float = 1) -> Figure:
+        return of(factor * (run[column] - base[column]) for run, base in zip(samples[name], samples["quern.h"], strict=True))
+
+    return [Row("`quern.h`", "s", seconds("quern.h"), at_most(QUERN_RATIO_MAX), "the foreign headers that it includes", seconds("baseline")),
+            Row("`api.h`", "s", seconds("api.h"), at_most(API_SECONDS_MAX)),
+            Row("further time for an actor with 64 messages", "s", added("actor of 64"), at_most(ACTOR_SECONDS_MAX)),
+            Row("further memory for an actor with 64 messages", "MiB", added("actor of 64", 1), at_most(ACTOR_MIB_MAX)),
+            Row("further time for that actor and 64 asks", "s", added("64 asks"), at_most(ASKS_SECONDS_MAX)),
+            Row("further time for a codec of ten fields", "ms", added("64 codecs", 0, 1000 / MESSAGES), at_most(CODEC_MILLISECONDS_MAX))]
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(usage=__doc__)
+def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--runs", type=int, default=5)
-    parser.add_argument("command", nargs="+")
-    arguments = parser.parse_args()
-
-    command = arguments.command + [f"-I{INCLUDE_ROOT}"]
-    version = subprocess.run([command[0], "--version"], capture_output=True, text=True, check=True).stdout
-    print(f"{version.splitlines()[0]}; median of {arguments.runs}; CPU time, peak memory")
-    measured = measure(command, arguments.runs)
-    for name, (seconds, mib) in measured.items():
-        print(f"  {name:<12} {seconds:6.2f} s {mib:6.0f} MiB")
-    over = 0
-    for what, value, target, unit in verdicts(measured):
-        over += value > target
-        print(f"  {what:<36} {value:6.2f} {unit:<3}  target {target:g} {unit:<3}  {'ok' if value <= target else 'OVER'}")
-    return 1 if over else 0
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+def measure(arguments: argparse.Namespace, results: Results) -> None:
+    command = [os.environ.get("CXX", "c++"), "-std=c++20", "-O2", f"-I{INCLUDE_ROOT}"]
+    version = subprocess.run([command[0], "--version"], capture_output=True, text=True, check=True).stdout.splitlines()[0]
+    rows = rows_of(compile_all(command, 1 if arguments.quick else max(1, arguments.runs)))
+    results.tables = [Table("Cost of compiling", f"Times are the CPU time of {version} at -O2.", rows)]

@@ -1,9 +1,9 @@
-"""The measurements between two datacenters. README.md explains each row."""
+"""Calls between two datacenters, the loss of one and its failover: 6 minutes. README.md explains each row."""
 
 from __future__ import annotations
 
+import argparse
 import collections
-import collections.abc
 import concurrent.futures
 import pathlib
 import random
@@ -12,10 +12,13 @@ import sys
 import threading
 import time
 
-from dev_cluster import PATIENCE, DevCluster, Programs, await_true
+import real_nodes
+from dev_cluster import PATIENCE, ROUND_TRIP_MS, DevCluster, Programs, await_true
 from processes import Failure, Process
-from rows import Row, spread
 from write_log import Write, WriteLog
+
+from results import Results
+from row import Row, Table, at_least, at_most, of
 
 RUNS = 5
 US, EU = "us/node-1", "eu/node-1"
@@ -25,10 +28,6 @@ ASKS = 25
 TELLS = 1_000_000
 GRAINS = 10_000
 FLOOR = [sys.executable, "-B", str(pathlib.Path(__file__).with_name("relay_floor.py"))]
-
-
-def at_most(measure: str, values: collections.abc.Sequence[float], limit: float, unit: str, digits: int = 0, why: str = "") -> Row:
-    return Row(measure, spread(values, unit, digits), f"at most {limit:g}{unit}{why}", statistics.median(values) <= limit)
 
 
 def await_sink(cluster: DevCluster) -> None:
@@ -51,11 +50,11 @@ def calls(programs: Programs) -> list[Row]:
         finally:
             server.kill()
     rates = [TELLS * 1000 / (span["until_ms"] - span["from_ms"]) for span in tells]
-    return [at_most("located ask, p50", [run["p50_ms"] for run in asks], 84, " ms", 2),
-            Row("the relay alone", spread([float(run[0]) for run in floors], " ms", 2)),
-            at_most("frames that such an ask sends, p50", [run["p50_frames"] for run in asks], 1, ""),
-            Row("tells of 64 B", spread(rates, "/s"), "at least 500,000/s", statistics.median(rates) >= 500_000),
-            Row("the relay alone, in units of 64 B", spread([TELLS / float(run[1]) for run in floors], "/s"))]
+    return [Row("ask of a grain whose datacenter is known, p50", "ms", of(run["p50_ms"] for run in asks), at_most(84)),
+            Row("a round trip of bare sockets", "ms", of(float(run[0]) for run in floors)),
+            Row("frames that such an ask sends, p50", "", of(run["p50_frames"] for run in asks), at_most(1)),
+            Row("tells of 64 B", "messages/s", of(rates), at_least(500_000)),
+            Row("bare sockets, in units of 64 B", "messages/s", of(TELLS / float(run[1]) for run in floors))]
 
 
 def watch_loss(programs: Programs, fault: str, all_started: threading.Barrier) -> tuple[float, ...]:
@@ -82,10 +81,9 @@ def loss_rows(programs: Programs, fault: str, name: str) -> list[Row]:
     with concurrent.futures.ThreadPoolExecutor(RUNS) as pool:
         runs = list(pool.map(lambda _: watch_loss(programs, fault, all_started), range(RUNS)))
     fails_fast, known, answers = zip(*runs, strict=True)
-    fast = f"{name}: calls fail fast after"
-    return [at_most(fast, fails_fast, 2, " s", 2) if fault == "kill" else Row(fast, spread(fails_fast, " s", 2)),
-            at_most(f"{name}: all other nodes know after", known, DEFAULT_LEASE + 2, " s", 1, ", the lease plus 2 s"),
-            Row(f"{name}: its grain answers again after", spread(answers, " s", 1))]
+    return [Row(f"{name}: calls fail fast after", "s", of(fails_fast), at_most(2) if fault == "kill" else None),
+            Row(f"{name}, with a lease of {DEFAULT_LEASE} s: all other nodes know after", "s", of(known), at_most(DEFAULT_LEASE + 2)),
+            Row(f"{name}: its grain answers again after", "s", of(answers))]
 
 
 def killed_datacenter(programs: Programs) -> list[Row]:
@@ -93,7 +91,7 @@ def killed_datacenter(programs: Programs) -> list[Row]:
 
 
 def silent_datacenter(programs: Programs) -> list[Row]:
-    return loss_rows(programs, "partition", "a datacenter that is cut off")
+    return loss_rows(programs, "partition", "a partitioned datacenter")
 
 
 def purpose_of(write: Write) -> str:
@@ -119,10 +117,11 @@ def fail_over(programs: Programs) -> tuple[float, collections.Counter[str]]:
 
 def failover(programs: Programs) -> list[Row]:
     seconds, writes = zip(*(fail_over(programs) for _ in range(RUNS)), strict=True)
-    return [at_most(f"failover of {GRAINS:,} global grains, from the verdict", seconds, 10, " s", 1),
-            at_most("its writes of homes and claims", [run["verdict"] + run["claim"] for run in writes], 50, ""),
-            Row("its writes of grain state", spread([run["state"] for run in writes], "")),
-            Row("renewals by the survivor meanwhile", spread([run["renewal"] for run in writes], ""))]
+    name = f"failover of {GRAINS:,} global grains"
+    return [Row(f"{name}, from the verdict", "s", of(seconds), at_most(10), note="a store that syncs takes longer: each grain costs one write"),
+            Row(f"{name}: writes of homes and claims", "", of(run["verdict"] + run["claim"] for run in writes), at_most(50)),
+            Row(f"{name}: writes of grain state", "", of(run["state"] for run in writes)),
+            Row(f"{name}: renewals of leases", "", of(run["renewal"] for run in writes))]
 
 
 def lose_saves(programs: Programs) -> dict[str, float]:
@@ -138,5 +137,21 @@ def lose_saves(programs: Programs) -> dict[str, float]:
 def mirror(programs: Programs) -> list[Row]:
     runs = [lose_saves(programs) for _ in range(RUNS)]
     rate = statistics.median(1000 * run["acknowledged"] / run["saving_ms"] for run in runs)
-    return [Row(f"mirrored saves that a kill loses, at {rate:,.0f} saves/s", spread([run["lost"] for run in runs], "")),
-            Row("they were made within the last", spread([run["window_ms"] for run in runs], " ms"))]
+    return [Row("mirrored saves that a kill loses", "", of(run["lost"] for run in runs), note=f"there were {rate:,.0f} saves per second"),
+            Row("age of the oldest mirrored save that a kill loses", "ms", of(run["window_ms"] for run in runs))]
+
+
+MEASUREMENTS = (calls, killed_datacenter, silent_datacenter, failover, mirror)
+check = real_nodes.check
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    real_nodes.add_arguments(parser, MEASUREMENTS)
+
+
+def measure(arguments: argparse.Namespace, results: Results) -> None:
+    build = arguments.build.resolve()
+    method = (f"A relay adds {ROUND_TRIP_MS} ms to each round trip between the datacenters, but nothing on the way to the global control plane. "
+              + real_nodes.describe(real_nodes.nats_server()))
+    programs = Programs(build / "tools/quern", build / "bench/datacenter/quern_datacenter_bench_node")
+    results.tables = [Table("Targets between datacenters", method, real_nodes.measure(MEASUREMENTS, arguments.names, programs))]

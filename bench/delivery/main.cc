@@ -6,12 +6,12 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <cstdio>
 #include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "quern/bench/print_run.h"
 #include "quern/cluster_node.h"
 #include "quern/delivery.h"
 #include "quern/quern.h"
@@ -87,8 +87,9 @@ int64_t ByPool(System& system, const Ref<SinkApi>& sink, int64_t count) {
   return 0;
 }
 
-// Prints the median, the lowest and the highest rate of five runs.
-void Measure(System& system, const Ref<SinkApi>& sink, const char* name, Send send, int64_t count) {
+// Prints the rates of five runs.
+void Measure(System& system, const Ref<SinkApi>& sink, const std::string& name, Send send,
+             int64_t count) {
   const auto runner = system.SpawnUnnamed<Runner>().value();
   std::vector<double> rates;
   const Work run = [&](Context& context) {
@@ -99,16 +100,16 @@ void Measure(System& system, const Ref<SinkApi>& sink, const char* name, Send se
     rates.push_back(static_cast<double>(count) / took.count());
   };
   for (int i = 0; i < 5; ++i) QUERN_CHECK(runner.Ask(run, 5min).ok());
-  std::ranges::sort(rates);
-  std::printf("  %-30s %10.0f /s  (%.0f to %.0f)\n", name, rates[2], rates[0], rates[4]);
+  for (const double rate : rates) PrintRun(name, {{"rate", rate}});
 }
 
-void MeasureAll(System& system, const Ref<SinkApi>& sink, int64_t many, int64_t few) {
-  Measure(system, sink, "Tell", ByTell, many);
-  Measure(system, sink, "ReliableProducer", ByProducer, many);
-  Measure(system, sink, "one Ask at a time", ByAsk, few);
-  Measure(system, sink, "Send and Flush, one at a time", ByFlushingEach, few);
-  Measure(system, sink, "WorkPool, 64 slots", ByPool, many / 5);
+void MeasureAll(const std::string& where, System& system, const Ref<SinkApi>& sink, int64_t many,
+                int64_t few) {
+  Measure(system, sink, where + ": Tell", ByTell, many);
+  Measure(system, sink, where + ": ReliableProducer", ByProducer, many);
+  Measure(system, sink, where + ": one Ask at a time", ByAsk, few);
+  Measure(system, sink, where + ": Send and Flush, one at a time", ByFlushingEach, few);
+  Measure(system, sink, where + ": WorkPool, 64 slots", ByPool, many / 5);
 }
 
 std::unique_ptr<ClusterNode> StartNode(const std::string& name) {
@@ -122,13 +123,12 @@ std::unique_ptr<ClusterNode> StartNode(const std::string& name) {
 
 void Run(int64_t scale) {
   const auto near = StartNode("near");
-  std::printf("one System, one worker\n");
-  MeasureAll(near->system(), near->Spawn<Sink>("sink").value(), 100'000 * scale, 20'000 * scale);
+  MeasureAll("one System", near->system(), near->Spawn<Sink>("sink").value(), 100'000 * scale,
+             20'000 * scale);
 
   const auto far = StartNode("far");
   QUERN_CHECK(far->Spawn<Sink>("sink").ok() && near->WaitForMembers(2, 1min).ok());
-  std::printf("two nodes, TCP on loopback\n");
-  MeasureAll(near->system(), near->Find<SinkApi>("//far/sink").value(), 50'000 * scale,
+  MeasureAll("two nodes", near->system(), near->Find<SinkApi>("//far/sink").value(), 50'000 * scale,
              1000 * scale);
 }
 

@@ -1,6 +1,6 @@
 """Measures clusters of real processes in network namespaces: Quern's gossip, and two libraries for Go if they are at hand.
 
-`./dev gossip` builds and runs it; RESULTS.md has the method. It needs root and ip, and ends with status 77 without them.
+RESULTS.md has the method. It needs root and ip, and ends with status 77 without them.
 """
 
 from __future__ import annotations
@@ -12,8 +12,6 @@ import os
 import pathlib
 import random
 import shutil
-import signal
-import statistics
 import subprocess
 import sys
 import tempfile
@@ -21,6 +19,10 @@ import threading
 import time
 
 import hosts
+
+from console import say
+from results import Failed, Results, WrongUsage
+from row import Row, Table, at_most, of
 
 PATIENCE = 180.0
 SETTLE = 10.0  # before the traffic at rest is counted
@@ -109,7 +111,7 @@ class Cluster:
         time.sleep(seconds)
         sent, packets, cpu = ((after - first) / seconds / len(self.members)
                               for first, after in zip(before, totals(), strict=True))
-        return {"at rest, bytes/s": sent, "at rest, packets/s": packets, "at rest, % of a core": 100 * cpu}
+        return {"sent at rest, bytes/s": sent, "datagrams at rest, packets/s": packets, "CPU at rest, % of a core": 100 * cpu}
 
     def wrong_verdicts(self) -> set[tuple[str, str]]:
         """Returns author and subject of each report that a running member has ended, or that a leaver has failed."""
@@ -123,7 +125,7 @@ class Cluster:
             self.members.popitem()[1].kill()
 
 
-def measure(cluster: Cluster, size: int, trials: int, rest: float) -> dict[str, list[float]]:
+def measure_cluster(cluster: Cluster, size: int, trials: int, rest: float) -> dict[str, list[float]]:
     figures: dict[str, list[float]] = collections.defaultdict(list)
     for _ in range(trials):
         cluster.stop()
@@ -132,7 +134,7 @@ def measure(cluster: Cluster, size: int, trials: int, rest: float) -> dict[str, 
         figures[name].append(value)
     wrong: set[tuple[str, str]] = set()
     for _ in range(trials):
-        for name, fault in (("kill -9, s", cluster.kill), ("cut host, s", cluster.cut), ("leave, s", cluster.leave)):
+        for name, fault in (("kill -9, s", cluster.kill), ("partitioned host, s", cluster.cut), ("leave, s", cluster.leave)):
             time.sleep(random.uniform(0.5, 1.5))  # any moment of the probe period
             wrong |= cluster.wrong_verdicts()
             host = random.randrange(1, size)
@@ -148,90 +150,90 @@ def find_peer(name: str) -> str | None:
     if named := os.environ.get(variable):
         if program := shutil.which(os.path.expanduser(named)):
             return os.path.abspath(program)
-        print(f"without {name}: {variable} names no executable file: {named}")
+        say(f"without {name}: {variable} names no executable file: {named}")
         return None
     if name in BUILT_PEERS:
         return build_peer(name)
-    print(f"without {name}: {variable} is not set: it names a ready program of bench/peers/{name}")
+    say(f"without {name}: {variable} is not set: it names a ready program of bench/peers/{name}")
     return None
 
 
 def build_peer(name: str) -> str | None:
     """Returns the program, or says why there is none."""
     if shutil.which("go") is None:
-        print(f"without {name}: Go is not installed")
+        say(f"without {name}: Go is not installed")
         return None
     folder = ROOT / "build/bench" / name
     shutil.copytree(ROOT / "bench/peers" / name, folder, dirs_exist_ok=True)
     built = subprocess.run(["go", "build", "-mod=mod", "-o", "member", "."], cwd=folder, check=False, capture_output=True, text=True)
     if built.returncode != 0:
-        print(f"without {name}: {built.stderr.strip()}")
+        say(f"without {name}: {built.stderr.strip()}")
         return None
     return str(folder / "member")
 
 
-def cell(values: list[float]) -> str:
-    return f"{values[0]:.3g}" if len(values) == 1 else f"{statistics.median(values):.3f} / {max(values):.3f}"
+def table_of(size: int, columns: dict[str, dict[str, list[float]]]) -> Table:
+    """Returns the table of the figures by system and by "name, unit". The first system is compared with the others."""
+    (subject, own), *peers = columns.items()
+    rows = []
+    for key, values in own.items():
+        name, _, unit = key.partition(", ")
+        rows.append(Row(name, unit, of(values), at_most(0) if name == "wrong verdicts" else None,
+                        peers={system: of(figures[key]) for system, figures in peers}))
+        if name == "cold start":
+            rows.append(Row("slowest cold start", unit, of([max(values)]), at_most(2)))
+    return Table(f"{size} members", "A time ends when every member has seen the change.", rows, "Quern" if subject == "quern" else subject)
 
 
-def compare(programs: dict[str, str], network: hosts.Hosts, size: int, options: argparse.Namespace) -> None:
+def compare(programs: dict[str, str], network: hosts.Hosts, size: int, options: argparse.Namespace) -> Table:
     columns = {}
     with tempfile.TemporaryDirectory(prefix="quern-hosts-") as folder:
         key_file = pathlib.Path(folder, "keys")
         key_file.write_text(f"quern-key:node:{base64.urlsafe_b64encode(os.urandom(32)).decode().rstrip('=')}\n")
         for system, program in programs.items():
+            say(f"==> {system}, {size} members")
             cluster = Cluster(program, network, key_file)
             try:
-                columns[system] = measure(cluster, size, options.trials, options.rest)
+                columns[system] = measure_cluster(cluster, size, options.trials, options.rest)
             finally:
                 cluster.stop()
-    print(f"\n| {size} members, median / worst | {' | '.join(columns)} |\n|{' --- |' * (1 + len(columns))}")
-    for row in next(iter(columns.values())):
-        print(f"| {row} | {' | '.join(cell(figures[row]) for figures in columns.values())} |")
-    print(f"\n{options.trials} trials; load average {os.getloadavg()[0]:.1f} on {os.cpu_count()} cores", flush=True)
     if options.check and columns["quern"]["wrong verdicts"] != [0]:
         raise hosts.Failure("a member that runs was reported as failed or left")
+    return table_of(size, columns)
 
 
-def parse_options() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="./dev gossip", description=__doc__)
-    parser.add_argument("--member", required=True, help="the program quern_gossip_member")
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--member", help="the program quern_gossip_member, if it is not that of the build")
     parser.add_argument("--sizes", type=int, nargs="+", default=[5, 32], metavar="N")
     parser.add_argument("--systems", nargs="+", choices=["quern", *PEERS], default=["quern", *PEERS])
     parser.add_argument("--trials", type=int, default=5)
     parser.add_argument("--rest", type=float, default=30, help="the seconds for which the traffic at rest is counted")
     parser.add_argument("--check", action="store_true", help="a short test of Quern alone")
-    options = parser.parse_args()
+
+
+def check(options: argparse.Namespace) -> None:
     if options.trials < 1 or not all(3 <= size <= SIZE_MAX for size in options.sizes):
-        parser.error(f"it needs at least one trial, and sizes from 3 to {SIZE_MAX}")
+        raise WrongUsage(f"it needs at least one trial, and sizes from 3 to {SIZE_MAX}")
+
+
+def measure(options: argparse.Namespace, results: Results) -> None:
     if options.check:
         options.sizes, options.systems, options.trials, options.rest = [4], ["quern"], 1, 0
-    return options
-
-
-def main() -> int:
-    options = parse_options()
     if shutil.which("ip") is None or os.geteuid() != 0:
-        print("network namespaces need root and the program ip")
-        return SKIPPED
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the namespaces are removed
-    programs = {"quern": options.member} if "quern" in options.systems else {}
+        say("network namespaces need root and the program ip")
+        sys.exit(SKIPPED)
+    member = options.member or os.fspath(options.build.resolve() / "bench/gossip_hosts/quern_gossip_member")
+    programs = {"quern": member} if "quern" in options.systems else {}
     programs |= {name: peer for name in PEERS if name in options.systems and (peer := find_peer(name))}
     for size in options.sizes if programs else []:
         network = hosts.Hosts(size)
         try:
             network.connect()
-            compare(programs, network, size, options)
+            results.tables.append(compare(programs, network, size, options))
         except subprocess.CalledProcessError as error:
-            print(f"cannot make network namespaces: {error.stderr.strip()}")
-            return SKIPPED
+            say(f"cannot make network namespaces: {error.stderr.strip()}")
+            sys.exit(SKIPPED)
         except hosts.Failure as failure:
-            print(failure)
-            return 1
+            raise Failed(str(failure)) from failure
         finally:
             network.remove()
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

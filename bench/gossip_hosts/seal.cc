@@ -4,13 +4,10 @@
 
 #include <benchmark/benchmark.h>
 
-#include "quern/bench/target.h"
 #include "seal/sealer.h"
 
 namespace quern::gossip {
 namespace {
-
-constexpr double kTargetNs = 2000;
 
 void SealAndOpen(benchmark::State& state, CipherSuite suite) {
   Sealer sender({.cluster = "bench", .self = {1}, .suite = suite});
@@ -35,12 +32,4 @@ BENCHMARK_CAPTURE(SealAndOpen, chacha20_poly1305, CipherSuite::kChaCha20Poly1305
 }  // namespace
 }  // namespace quern::gossip
 
-int main(int argc, char** argv) {
-  std::vector<quern::bench::Target> targets;
-  for (const char* suite : {"aes_256_gcm", "aes_192_gcm", "aes_128_gcm", "chacha20_poly1305"}) {
-    targets.push_back({.benchmark = std::string("SealAndOpen/") + suite,
-                       .at_most = quern::gossip::kTargetNs,
-                       .unit = "ns"});
-  }
-  return quern::bench::Run(argc, argv, targets);
-}
+BENCHMARK_MAIN();

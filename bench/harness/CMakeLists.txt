@@ -7,6 +7,7 @@ quern_cc_library(
     include/quern/bench/histogram.h
     include/quern/bench/latencies.h
     include/quern/bench/other_process.h
+    include/quern/bench/print_run.h
     include/quern/bench/process.h
     include/quern/bench/stopwatch.h
     include/quern/bench/workload.h

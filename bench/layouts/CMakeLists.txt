@@ -1,3 +1,3 @@
 if(TARGET quern_node)
-  quern_cc_binary(NAME quern_layouts_bench SRCS main.cc DEPS quern::node absl::strings absl::str_format)
+  quern_cc_binary(NAME quern_layouts_bench SRCS main.cc DEPS quern::node quern::bench_harness absl::strings)
 endif()

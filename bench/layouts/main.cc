@@ -1,15 +1,13 @@
 // Measures what the layout of a struct costs a remote tell. Two nodes of this process exchange the same bytes
 // over loopback, in turns with a layout and without one.
 
-#include <algorithm>
 #include <chrono>
 #include <iostream>
 #include <string>
-#include <vector>
 
 #include <absl/strings/numbers.h>
-#include <absl/strings/str_format.h>
 
+#include "quern/bench/print_run.h"
 #include "quern/cluster_node.h"
 #include "quern/quern.h"
 
@@ -91,17 +89,12 @@ int Run(size_t pairs, int64_t tells) {
   const auto rate = [&](bool has_layout) {
     return sender.Ask(Round{has_layout, tells}, 10min).value();
   };
-  std::vector<double> ratios;
-  while (ratios.size() < pairs) {
-    const bool is_first = ratios.size() % 2 == 0;
+  for (size_t pair = 0; pair < pairs; ++pair) {
+    const bool is_first = pair % 2 == 0;
     const double first = rate(is_first);
     const double second = rate(!is_first);
-    ratios.push_back(is_first ? first / second : second / first);
+    PrintRun("layout", {{"ratio", is_first ? first / second : second / first}});
   }
-  std::ranges::sort(ratios);
-  std::cout << absl::StrFormat(
-      "Tells with a layout against tells without: %.3f (quartiles %.3f to %.3f); target 0.97\n",
-      ratios[pairs / 2], ratios[pairs / 4], ratios[pairs * 3 / 4]);
   return 0;
 }
 

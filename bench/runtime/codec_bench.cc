@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "codec_bench.pb.h"
-#include "quern/bench/target.h"
 #include "quern/runtime/codec.h"
 
 namespace quern::bench {
@@ -98,18 +97,9 @@ void RegisterCodecBenchmarks() {
 }  // namespace
 }  // namespace quern::bench
 
-// The floor of each target is the result of protobuf in the same run.
 int main(int argc, char** argv) {
   quern::bench::RegisterCodecBenchmarks();
-  std::vector<quern::bench::Target> targets;
-  for (const std::string size : {"small", "large"}) {
-    for (const std::string what : {"encode", "decode"}) {
-      const double nanoseconds = size == "small" ? 400 : 6000;
-      targets.push_back({.benchmark = "codec/" + what + " struct " + size,
-                         .at_most = nanoseconds,
-                         .unit = "ns",
-                         .floor = "codec/" + what + " protobuf " + size});
-    }
-  }
-  return quern::bench::Run(argc, argv, targets);
+  benchmark::Initialize(&argc, argv);
+  if (benchmark::ReportUnrecognizedArguments(argc, argv)) return 2;
+  benchmark::RunSpecifiedBenchmarks();
 }

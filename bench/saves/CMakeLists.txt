@@ -4,7 +4,7 @@ endif()
 quern_cc_binary(
   NAME quern_saves_bench
   SRCS ../channels/delay_line.cc bare.cc large_store.cc load.cc main.cc table.cc
-  DEPS quern::node quern::control_plane_nats quern::local_postgres quern::postgres_state_store PkgConfig::NATS PkgConfig::QUERN_PQ
-       PkgConfig::SQLITE3 absl::strings absl::str_format)
+  DEPS quern::node quern::bench_harness quern::control_plane_nats quern::local_postgres quern::postgres_state_store PkgConfig::NATS PkgConfig::QUERN_PQ
+       PkgConfig::SQLITE3 absl::strings)
 target_compile_definitions(quern_saves_bench PRIVATE QUERN_TOOL="$<TARGET_FILE:quern_tool>")
 add_dependencies(quern_saves_bench quern_tool)

@@ -99,7 +99,7 @@ class StatementWriter {
 
 }  // namespace
 
-double MeasureBareSqlite(const Table& table) {
+void MeasureBareSqlite(const Table& table) {
   sqlite3* database = nullptr;
   Require(sqlite3_open((table.folder + "/bare.db").c_str(), &database) == SQLITE_OK, "SQLite");
   const auto run = [&](const std::string& sql) {
@@ -110,7 +110,7 @@ double MeasureBareSqlite(const Table& table) {
       "INTEGER PRIMARY KEY, revision, data); WITH RECURSIVE n (i) AS (SELECT 0 UNION ALL "
       "SELECT i + 1 FROM n LIMIT ",
       kRecords, ") INSERT INTO bare SELECT i, 0, zeroblob(500) FROM n"));
-  const double rate = table.Measure("SQLite", 0, "batches of 128 rows", [&] {
+  table.Measure("SQLite", 0, "batches of 128 rows", [&] {
     return Repeat(kBatch, [&](int first) {
       run(
           absl::StrCat("UPDATE bare SET revision = revision + 1, data = zeroblob(500) WHERE key "
@@ -119,10 +119,9 @@ double MeasureBareSqlite(const Table& table) {
     });
   });
   sqlite3_close(database);
-  return rate;
 }
 
-double MeasureBareNats(const Table& table, const std::string& url) {
+void MeasureBareNats(const Table& table, const std::string& url) {
   natsConnection* connection = nullptr;
   jsCtx* stream = nullptr;
   jsOptions options;
@@ -142,7 +141,7 @@ double MeasureBareNats(const Table& table, const std::string& url) {
               js_AddStream(nullptr, stream, &config, nullptr, nullptr) == NATS_OK,
           "NATS");
   const std::string data(kSavedBytes, 'x');
-  const double rate = table.Measure("NATS", 0, "256 writes at a time", [&] {
+  table.Measure("NATS", 0, "256 writes at a time", [&] {
     return Repeat(2 * kBatch, [&](int first) {
       for (int key = first; key < first + 2 * kBatch; ++key) {
         const std::string subject = absl::StrCat("bare.", key);
@@ -155,14 +154,13 @@ double MeasureBareNats(const Table& table, const std::string& url) {
   });
   jsCtx_Destroy(stream);
   natsConnection_Destroy(connection);
-  return rate;
 }
 
-double MeasurePgbench(const Table& table, const LocalPostgres& server) {
+void MeasurePgbench(const Table& table, const LocalPostgres& server) {
   RunPostgresTool(server, "psql", {"-c", kPgbenchTable});
   const std::string script = table.folder + "/bare.sql";
   std::ofstream(script) << kPgbenchUpdate;
-  return table.Measure("PostgreSQL", 0, "`pgbench`, batches of 128 rows, 2 connections", [&] {
+  table.Measure("PostgreSQL", 0, "`pgbench`, batches of 128 rows, 2 connections", [&] {
     SaveResult result;
     for (const std::string& line :
          RunPostgresTool(server, "pgbench", {"-n", "-c2", "-T1", "-Mprepared", "-f" + script})) {
@@ -172,17 +170,15 @@ double MeasurePgbench(const Table& table, const LocalPostgres& server) {
   });
 }
 
-double MeasureBareStatement(const Table& table, const LocalPostgres& server,
-                            const std::string& cluster, int64_t stride) {
+void MeasureBareStatement(const Table& table, const LocalPostgres& server,
+                          const std::string& cluster, int64_t stride, const std::string& title) {
   StatementWriter one(server, cluster, stride, 0);
   StatementWriter other(server, cluster, stride, 1);
-  return table.Measure("PostgreSQL", 0, "Quern's statement, batches of 128 rows, 2 connections",
-                       [&] {
-                         std::future<SaveResult> beside =
-                             std::async(std::launch::async, [&] { return other.Run(); });
-                         const SaveResult own = one.Run();
-                         return SaveResult{.per_second = own.per_second + beside.get().per_second};
-                       });
+  table.Measure(title, 0, "Quern's statement, batches of 128 rows, 2 connections", [&] {
+    std::future<SaveResult> beside = std::async(std::launch::async, [&] { return other.Run(); });
+    const SaveResult own = one.Run();
+    return SaveResult{.per_second = own.per_second + beside.get().per_second};
+  });
 }
 
 std::vector<std::string> RunPostgresTool(const LocalPostgres& server, const std::string& name,

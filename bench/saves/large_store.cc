@@ -10,9 +10,9 @@
 #include <vector>
 
 #include <absl/strings/str_cat.h>
-#include <absl/strings/str_format.h>
 
 #include "bare.h"
+#include "quern/bench/print_run.h"
 #include "quern/cluster/nats_server.h"
 
 namespace quern::bench {
@@ -85,10 +85,6 @@ void MeasureLargeStore(const Table& table, const std::string& tool) {
   options.control_plane = nats->url();
   options.state_store = server->url();
   OrExit(ClusterNode::Start(options)).reset();  // creates the tables
-  std::string summary =
-      "\n| Stored grains | Saves against the bare statement | Node, MiB | Backup, MiB | Backup, s "
-      "|\n"
-      "| ---: | ---: | ---: | ---: | ---: |\n";
   int64_t stored = 0;
   for (const int64_t millions : {1, 10}) {
     const int64_t before = std::exchange(stored, millions * kRowsPerInsert);
@@ -96,15 +92,14 @@ void MeasureLargeStore(const Table& table, const std::string& tool) {
     std::vector<std::unique_ptr<ClusterNode>> nodes;
     nodes.push_back(OrExit(ClusterNode::Start(options)));
     const SaveLoad load{.name = "", .grains = kActive, .callers = 256, .stride = stored / kActive};
-    const double rate =
-        table.Measure("PostgreSQL", 1, absl::StrCat("10,000 of ", millions, " million grains"),
-                      [&] { return RunSaves(nodes, load, 1s, table.folder); });
-    const double bare = MeasureBareStatement(table, *server, kCluster, load.stride);
+    const std::string name = absl::StrCat("10,000 of ", millions, " million grains");
+    table.Measure("PostgreSQL", 1, name, [&] { return RunSaves(nodes, load, 1s, table.folder); });
+    MeasureBareStatement(table, *server, kCluster, load.stride, "PostgreSQL with " + name);
     const auto [memory, seconds] = BackUp(tool, options, table.folder + "/large.backup");
-    absl::StrAppendFormat(&summary, "| %d million | %.2f | %.0f | %.0f | %.0f |\n", millions,
-                          rate / bare, PeakMebibytes("self"), memory, seconds);
+    PrintRun(
+        name,
+        {{"node_mib", PeakMebibytes("self")}, {"backup_mib", memory}, {"backup_seconds", seconds}});
   }
-  std::cout << summary;
 }
 
 }  // namespace quern::bench

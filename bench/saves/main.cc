@@ -8,18 +8,17 @@
 #include <filesystem>
 #include <future>
 #include <iostream>
-#include <map>
 #include <set>
 #include <string>
 #include <vector>
 
 #include <absl/strings/str_cat.h>
-#include <absl/strings/str_format.h>
 #include <absl/strings/str_join.h>
 
 #include "../channels/delay_line.h"
 #include "bare.h"
 #include "large_store.h"
+#include "quern/bench/print_run.h"
 #include "quern/cluster/nats_server.h"
 #include "table.h"
 
@@ -31,16 +30,9 @@ using cluster::NatsServer;
 using postgres::LocalPostgres;
 
 constexpr char kUsage[] =
-    R"(Usage: ./dev bench saves [--quick] [--one-node] [sqlite] [nats] [nats-3] [postgres] [distant] [large]
+    R"(Usage: quern_saves_bench [--quick] [--one-node] [sqlite] [nats] [nats-3] [postgres] [distant] [large]
 
-Measures acknowledged saves of 500 bytes, as medians of five runs of a second (--quick: one run).
-
-  nats-3    three nats-servers
-  distant   a global grain whose store is 80 ms away
-  large     one and ten million stored grains, which takes ten minutes and 20 GiB of disk
-
-Without names it measures all but `large`, in about six minutes. The stores are below TMPDIR, or /var/tmp.
-QUERN_NATS_SERVER names the nats-server, which syncs each write from version 2.10 on.
+./dev bench saves --help explains these words.
 )";
 
 constexpr std::array kParts = {"sqlite", "nats", "nats-3", "postgres", "distant", "large"};
@@ -54,7 +46,6 @@ constexpr std::array<SaveLoad, 6> kLoads = {{
     {.name = "10,000 grains, 256 callers", .grains = 10'000, .callers = 256},
     {.name = "a new grain per call", .grains = 0, .callers = 256},
 }};
-using Rates = std::array<double, kLoads.size()>;
 
 class SavesBench {
  public:
@@ -67,42 +58,29 @@ class SavesBench {
     }
     const auto nats = OrExit(NatsServer::Start({.data_folder = table_.folder + "/nats"}));
     if (parts.contains("nats")) {
-      on_nats_ = MeasureNodes("NATS", nodes_max_,
-                              [&](auto& options) { options.control_plane = nats->url(); });
+      MeasureNodes("NATS", nodes_max_, [&](auto& options) { options.control_plane = nats->url(); });
       MeasureBareNats(table_, nats->url());
     }
     if (parts.contains("nats-3")) MeasureThreeServers();
     if (parts.contains("postgres")) MeasurePostgres(nats->url());
     if (parts.contains("distant")) MeasureDistant(nats->url());
-    std::cout << "\n| One node | Result | Target |\n| --- | ---: | ---: |\n" << targets_;
   }
 
  private:
-  void Compare(const std::string& what, double result, double target) {
-    absl::StrAppendFormat(&targets_, "| %s | %.*f%s | %g |\n", what, result < 20 ? 2 : 0, result,
-                          result < target ? ", **missed**" : "", target);
-  }
-
-  // Measures one node, and then three unless `nodes_max` is lower. Returns the rates of one.
-  Rates MeasureNodes(const std::string& store, size_t nodes_max,
-                     const std::function<void(ClusterNodeOptions&)>& configure) {
-    Rates of_one{};
+  // Measures one node, and then three unless `nodes_max` is lower.
+  void MeasureNodes(const std::string& store, size_t nodes_max,
+                    const std::function<void(ClusterNodeOptions&)>& configure) {
     for (size_t count = 1; count <= nodes_max; count += 2) {
       ClusterNodeOptions options = NodeOptions(absl::StrCat("saves", ++clusters_));
       configure(options);
       std::vector<std::unique_ptr<ClusterNode>> nodes;
       while (nodes.size() < count) nodes.push_back(OrExit(ClusterNode::Start(options)));
-      for (size_t i = 0; i < kLoads.size(); ++i) {
-        const double rate = table_.Measure(store, count, kLoads[i].name, [&] {
-          return RunSaves(nodes, kLoads[i], 1s, table_.folder);
-        });
-        if (count == 1) of_one[i] = rate;
+      for (const SaveLoad& load : kLoads) {
+        table_.Measure(store, count, load.name,
+                       [&] { return RunSaves(nodes, load, 1s, table_.folder); });
       }
       if (count == 1) CompareOneCaller(store, nodes);
     }
-    Compare(store + ": 1 grain, 256 callers, held, against 1 caller",
-            of_one[kHeldBusy] / of_one[kSerial], 50);
-    return of_one;
   }
 
   // The two differ by less than the disk does between runs, so they take turns.
@@ -110,16 +88,11 @@ class SavesBench {
                         const std::vector<std::unique_ptr<ClusterNode>>& nodes) {
     SaveLoad held = kLoads[kSerial];
     held.held = true;
-    std::vector<double> ratios;
     for (int pair = 0; pair < 9 * table_.runs; ++pair) {
       const double waiting = RunSaves(nodes, kLoads[kSerial], 50ms, table_.folder).per_second;
-      ratios.push_back(RunSaves(nodes, held, 50ms, table_.folder).per_second / waiting);
+      PrintRun(store + ": held against waiting",
+               {{"ratio", RunSaves(nodes, held, 50ms, table_.folder).per_second / waiting}});
     }
-    std::ranges::sort(ratios);
-    const size_t count = ratios.size();
-    Compare(absl::StrFormat("%s: 1 caller, held, against `Save()`; quartiles %.2f to %.2f", store,
-                            ratios[count / 4], ratios[count * 3 / 4]),
-            ratios[count / 2], 1);
   }
 
   // A server takes the routes of the others on the port after its own.
@@ -151,21 +124,12 @@ class SavesBench {
   void MeasurePostgres(const std::string& control_plane) {
     const auto server = OrExit(LocalPostgres::Start({.folder = table_.folder + "/postgres"}));
     const char* const query = std::getenv("QUERN_BENCH_POSTGRES_QUERY");  // such as ?connections=4
-    const Rates rates = MeasureNodes("PostgreSQL", nodes_max_, [&](ClusterNodeOptions& options) {
+    MeasureNodes("PostgreSQL", nodes_max_, [&](ClusterNodeOptions& options) {
       options.control_plane = control_plane;
       options.state_store = server->url() + (query != nullptr ? query : "");
     });
-    const double statement = MeasureBareStatement(table_, *server, "bare");
-    const double pgbench = MeasurePgbench(table_, *server);
-    for (const auto& [load, grains] :
-         {std::pair(kThousand, "1,000"), std::pair(kTenThousand, "10,000")}) {
-      const std::string what = absl::StrCat("PostgreSQL: ", grains, " grains, against ");
-      Compare(what + "the bare statement", rates[load] / statement, 0.4);
-      Compare(what + "`pgbench`", rates[load] / pgbench, 0.4);
-      if (on_nats_[load] > 0) Compare(what + "NATS", rates[load] / on_nats_[load], 10);
-    }
-    Compare("PostgreSQL: a new grain per call, against 10,000 grains",
-            rates[kNew] / rates[kTenThousand], 0.33);
+    MeasureBareStatement(table_, *server, "bare");
+    MeasurePgbench(table_, *server);
   }
 
   void MeasureDistant(const std::string& control_plane) {
@@ -181,19 +145,14 @@ class SavesBench {
     std::vector<std::unique_ptr<ClusterNode>> nodes;
     nodes.push_back(OrExit(ClusterNode::Start(options)));
     for (const Load load : {kSerial, kHeldBusy}) {
-      const double rate = table_.Measure("NATS, 80 ms away", 1, kLoads[load].name, [&] {
-        return RunSaves(nodes, kLoads[load], 3s, table_.folder);
-      });
-      if (load == kHeldBusy)
-        Compare("A global grain, 80 ms away, 256 callers, held: calls/s", rate, 1200);
+      table_.Measure("NATS, 80 ms away", 1, kLoads[load].name,
+                     [&] { return RunSaves(nodes, kLoads[load], 3s, table_.folder); });
     }
   }
 
   const Table table_;
   const size_t nodes_max_;
   int clusters_ = 0;
-  Rates on_nats_{};
-  std::string targets_;
 };
 
 int Run(const std::vector<std::string>& words) {
@@ -218,7 +177,6 @@ int Run(const std::vector<std::string>& words) {
   if (mkdtemp(table.folder.data()) == nullptr || chmod(table.folder.c_str(), 0711) != 0) {
     OrExit<int>(absl::ErrnoToStatus(errno, "cannot create " + table.folder));
   }
-  table.PrintHead();
   if (parts.erase("large") != 0) {
     MeasureLargeStore(table, QUERN_TOOL);
     for (const char* store : {"/nats", "/postgres"})

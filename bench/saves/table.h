@@ -1,4 +1,4 @@
-// Prints the rows of bench/saves/RESULTS.md. For one thread.
+// Reports the runs from which saves_rows.py makes the table. For one thread.
 
 #ifndef QUERN_BENCH_SAVES_TABLE_H_
 #define QUERN_BENCH_SAVES_TABLE_H_
@@ -21,12 +21,9 @@ T OrExit(StatusOr<T> result) {
 }
 
 struct Table {
-  void PrintHead() const;
-
-  // Repeats `run`, and prints a row with the run of the median rate. Returns that rate. A row without
-  // `nodes` is that of a bare store, which has only a rate.
-  double Measure(const std::string& store, size_t nodes, const std::string& load,
-                 const std::function<SaveResult()>& run) const;
+  // Repeats `run`, and prints each result. A row without `nodes` is that of a bare store, which has only a rate.
+  void Measure(const std::string& store, size_t nodes, const std::string& load,
+               const std::function<SaveResult()>& run) const;
 
   int runs = 5;
   std::string folder;  // for the stores

@@ -4,15 +4,21 @@ A pair is one run of either build, right after one another; the order changes fr
 does strikes both, so the ratio within a pair tells more than two medians do.
 """
 
+import argparse
 import json
 import math
+import time
 from dataclasses import dataclass, field
 
 import catalog
 import figures
+import fingerprint
 import measure
 import results
+import schedule
+import side_by_side
 import tables
+from console import progress, say
 from schedule import BROKEN_AFTER
 
 PAIRS = 5          # per workload; if one looks slower, the same number is measured again
@@ -91,11 +97,11 @@ def outcome_of(row, pairs):
     """None: one of the builds has no such figure."""
     kept = [pair for pair in pairs if pair.kept]
     shown = kept if len(kept) >= PAIRS else [pair for pair in pairs if pair.good]
-    values = [(results.value_of(row, pair.old.line), results.value_of(row, pair.new.line)) for pair in shown]
-    values = [(old, new) for old, new in values if old and new]
+    both = [(results.value_of(row.key, pair.old.line), results.value_of(row.key, pair.new.line)) for pair in shown]
+    values = [(old, new) for old, new in both if old and new]
     if not values:
         return None
-    ratios = [new / old if row.more_is_better else old / new for old, new in values]
+    ratios = [new / old if row.key == "rate" else old / new for old, new in values]
     low, high = interval(ratios)
     return Outcome(row.title, row.unit, figures.median(old for old, _ in values), figures.median(new for _, new in values),
                    figures.median(ratios), low, high, len(values), disturbed=len(kept) < PAIRS)
@@ -139,7 +145,7 @@ class Match:
 
     @staticmethod
     def _outcomes(workload, pairs):
-        rows = catalog.rows_of(workload) or [catalog.own_row(workload)]
+        rows = catalog.specs_of(workload)
         return [outcome for outcome in (outcome_of(row, pairs) for row in rows) if outcome is not None]
 
 
@@ -192,3 +198,28 @@ def save(report, machine, old, new, path):
         "rows": [{"title": row.title, "unit": row.unit, "old": row.old, "new": row.new, "ratio": row.ratio, "low": row.low,
                   "high": row.high, "pairs": row.pairs, "verdict": row.verdict} for row in report.rows],
         "absent": report.absent, "broken": report.broken, "unclear": report.unclear}, indent=1) + "\n")
+
+
+def main(arguments: argparse.Namespace) -> int:
+    """Returns 1 if this build is slower, or fails."""
+    if arguments.against_build is None:
+        raise results.WrongUsage("--against: ./dev bench builds the other commit; bench/suite/main.py alone does not")
+    machine = fingerprint.take(arguments.build)
+    changed = " with changes" if machine["changed"] else ""
+    new = side_by_side.own_system("quern", f"{machine['commit'][:10] or 'this tree'}{changed}", arguments.build)
+    old = side_by_side.own_system("other", arguments.against, arguments.against_build)
+    chosen = side_by_side.choose(arguments.filters, list(dict.fromkeys([*new.sizes, *old.sizes])))
+    if not arguments.filters:
+        chosen = [name for name in catalog.target_workloads() if name in chosen]
+    say(f"==> {len(chosen)} workloads, {old.title} and {new.title} in turns")
+    begin = time.monotonic()
+    match = Match(old, new, side_by_side.new_runner(), schedule.Quiet(patience=arguments.patience),
+                  lambda text: progress(f"{text}; {figures.duration(time.monotonic() - begin)} so far"),
+                  divide=catalog.QUICK_DIVIDES if arguments.quick or arguments.short else 1)
+    found = compare(old, new, chosen, match, say)
+    path = arguments.out / "against.json"
+    save(found, machine, old, new, path)
+    say("\n".join(["", table(found, old, new), "", *closing_lines(found)]))
+    if arguments.json:
+        print(path.read_text(), end="")
+    return 1 if found.regression else 0

@@ -5,6 +5,7 @@ import math
 import statistics
 
 median = statistics.median
+_SECONDS = {"s": 1.0, "ms": 1e-3, "µs": 1e-6, "ns": 1e-9}
 
 
 def mann_whitney(old, new):
@@ -50,6 +51,29 @@ def _digits(value):
         return "0"
     places = max(0, 2 - math.floor(math.log10(abs(value))))
     return f"{value:,.{min(places, 3)}f}"
+
+
+def _scale(value: float, unit: str) -> tuple[float, str]:
+    """Returns the divisor for a value, and the text that follows the quotient."""
+    if unit in _SECONDS:
+        name = next((name for name, seconds in _SECONDS.items() if abs(value) * _SECONDS[unit] >= seconds), unit if value == 0 else "ns")
+        return _SECONDS[name] / _SECONDS[unit], f" {name}"
+    divisor, prefix = next(((by, letter) for by, letter in ((1e9, " G"), (1e6, " M")) if abs(value) >= by), (1, ""))
+    return divisor, prefix + (unit if unit in ("", "/s") else f" {unit}")
+
+
+def number(value: float, unit: str, like: float) -> str:
+    """Returns the digits of a value on the scale that quantity() chooses for `like`."""
+    scaled = value / _scale(like, unit)[0]
+    if abs(scaled) >= 10_000:
+        scaled = float(f"{scaled:.3g}")
+    return f"{scaled:,.0f}" if scaled == round(scaled) and scaled == value else _digits(scaled)
+
+
+def quantity(value: float, unit: str, exact: bool = False) -> str:
+    """Returns a text like "53.8 µs" or "1.50 M messages/s"."""
+    divisor, suffix = _scale(value, unit)
+    return (f"{value / divisor:,g}" if exact else number(value, unit, like=value)) + suffix
 
 
 def duration(seconds):

@@ -56,7 +56,9 @@ def take(build):
         "flags": " ".join(filter(None, (_cached(cache, "CMAKE_CXX_FLAGS"),
                                         _cached(cache, f"CMAKE_CXX_FLAGS_{kind.upper()}")))),
         "commit": _output("git", "-C", str(root), "rev-parse", "HEAD"),
-        "changed": bool(_output("git", "-C", str(root), "status", "--porcelain", "--untracked-files=no")),
+        # Published results do not count, so that all benchmarks can be written on one commit.
+        "changed": bool(_output("git", "-C", str(root), "status", "--porcelain", "--untracked-files=no", "--",
+                                ":!*.md", ":!*.svg", ":!bench/suite/causes.toml")),
     }
 
 
@@ -66,7 +68,5 @@ def machine_of(fingerprint):
 
 
 def in_words(fingerprint):
-    virtual = ", virtual" if fingerprint.get("hypervisor") else ""
-    return (f"{fingerprint.get('cpus')} x {fingerprint.get('cpu') or 'unknown CPU'} "
-            f"({fingerprint.get('cpu_family_model')}{virtual}), {fingerprint.get('memory_mib', 0) // 1024} GiB, "
-            f"Linux {fingerprint.get('kernel')}")
+    virtual = " virtual" if fingerprint.get("hypervisor") else ""
+    return f"{fingerprint.get('cpus')}{virtual} cores of {fingerprint.get('cpu') or 'an unknown CPU'}"

@@ -6,9 +6,10 @@ import os
 import signal
 import subprocess
 import time
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 
 _TICKS = os.sysconf("SC_CLK_TCK")
+_ROUNDING_SECONDS = 2 / _TICKS  # CPU times come in ticks, whose rounding would look like other load in a short run
 _PR_SET_PDEATHSIG = 1
 _LIBC = ctypes.CDLL(None)
 
@@ -23,13 +24,6 @@ class Run:
     trouble: str = ""
     other_load: float = 0.0  # cores used by other processes
     kept: bool = True        # false if the other load was too high
-
-    def as_json(self):
-        return asdict(self)
-
-    @staticmethod
-    def from_json(data):
-        return Run(**data)
 
 
 def busy_seconds():
@@ -74,7 +68,7 @@ class Runner:
         seconds = time.monotonic() - wall
         line = _last_line(output)
         used += line.get("detached_cpu_ms", 0) / 1000  # of a second process that the program could not wait for
-        others = busy_seconds() - busy - used - (time.process_time() - own)
+        others = busy_seconds() - busy - used - (time.process_time() - own) - _ROUNDING_SECONDS
         run = Run(system, workload, line, other_load=max(0.0, others / max(seconds, 1e-3)))
         run.kept = run.other_load <= self.other_load_max
         run.trouble = f"hangs: no result within {self.limit_seconds:g} s" if late else self._trouble(child.returncode, run.line, errors)

@@ -1,11 +1,13 @@
-"""The micro cases: programs on Google Benchmark, which print their own tables."""
+"""The micro cases: programs on Google Benchmark."""
 
 import itertools
 import json
 import re
 import subprocess
+import sys
 
-from figures import median
+from console import say
+from results import Failed
 
 # Other programs named *_bench have commands of their own, and would run whole when asked for a list.
 PROGRAMS = ("cluster/quern_cluster_bench", "runtime/quern_codec_bench", "runtime/quern_runtime_bench")
@@ -31,18 +33,18 @@ def _short(name):
     return re.sub(r"(/(process_time|real_time|iterations:\d+|repeats:\d+|threads:\d+|manual_time))+$", "", name)
 
 
-def run(program, names, quick, output, start):
-    """Runs the cases; `start` starts the program and waits. [{"name", "ns", "rate"}], medians of their runs."""
-    options = ["--benchmark_repetitions=1", "--benchmark_min_time=0.05"] if quick else ["--benchmark_min_time=0.2"]
+def run(program, names, quick, folder):
+    """Runs the cases, and returns [{"name", "values"}] with the nanoseconds of each run."""
+    say(f"==> {program.name}")
+    output = folder / f"{program.name}.json"
+    options = ["--benchmark_repetitions=1", "--benchmark_min_time=0.05"] if quick else ["--benchmark_repetitions=5", "--benchmark_min_time=0.2"]
     pattern = "|".join(re.sub(r"([.^$*+?()\[\]{}|\\])", r"\\\1", name) for name in names)
-    start([str(program), *options, f"--benchmark_filter=^({pattern})(/|$)", f"--benchmark_out={output}",
-           "--benchmark_out_format=json"])
+    command = [program, *options, f"--benchmark_filter=^({pattern})(/|$)", f"--benchmark_out={output}", "--benchmark_out_format=json"]
+    if code := subprocess.run(command, stdin=subprocess.DEVNULL, stdout=sys.stderr, check=False).returncode:
+        raise Failed(f"{program.name} has ended with code {code}")
     samples: dict[str, list] = {}
     for case in json.loads(output.read_text())["benchmarks"]:
-        if case.get("run_type") != "iteration" or case.get("error_occurred"):
-            continue
-        scale = {"ns": 1, "us": 1e3, "ms": 1e6, "s": 1e9}[case["time_unit"]]
-        samples.setdefault(_short(case["run_name"]), []).append((case["real_time"] * scale, case.get("items_per_second")))
-    return [{"name": name, "ns": median(ns for ns, _ in both),
-             "rate": median(rate for _, rate in both) if all(rate for _, rate in both) else None}
-            for name, both in samples.items()]
+        if case.get("run_type") == "iteration" and not case.get("error_occurred"):
+            scale = {"ns": 1, "us": 1e3, "ms": 1e6, "s": 1e9}[case["time_unit"]]
+            samples.setdefault(_short(case["run_name"]), []).append(case["real_time"] * scale)
+    return [{"name": name, "values": values} for name, values in samples.items()]

@@ -1,80 +1,58 @@
-"""Figures as pictures, plain SVG: a bar a system, its spread as a line, the target and the floor as marks; a line a system
-over categories, on a logarithmic scale; one figure's course over time.
-"""
+"""Pictures in plain SVG: Quern beside its peers, and the course of one figure over time."""
 
 import html
-import math
+from collections.abc import Sequence
 
+import catalog
 from figures import readable
+from row import Row
+from tables import peer_text
 
-WIDTH = 760
-LABELS = 220
-VALUES = 150
-BAR = 18
-GAP = 8
+# The chart has two columns of panels. It has a background of its own, because a code host shows it on light and on dark pages.
+PANEL, NAMES, BARS, LINE, HEAD, MARGIN = 440, 160, 180, 18, 44, 16
+INK, SOFT, QUERN, PEER = "#1c1e21", "#5b6169", "#c2571a", "#93a1b3"
 
 
-def bars(unit, entries, marks=()):
-    """`entries`: (label, value, lowest, highest, class); `marks`: (label, value, class). Best first."""
-    shown = [entry for entry in entries if entry[1] is not None]
-    if not shown:
+def _text(x: float, y: float, text: str, style: str = "") -> str:
+    return f'<text x="{x:.0f}" y="{y:.0f}"{style}>{html.escape(text)}</text>'
+
+
+def _panel(row: Row) -> tuple[list[str], int]:
+    """Returns the bars of a row, the best first, and their height. The line in a bar is the range of its runs."""
+    figures = {name: figure for name, figure in {"Quern": row.figure, **row.peers}.items() if figure.values and name != catalog.BARE_LOOP}
+    top = max(max(figure.values) for figure in figures.values()) or 1
+    parts = [_text(0, 14, row.name[0].upper() + row.name[1:], ' font-weight="bold" font-size="14"'),
+             _text(0, 31, f"{row.unit}; longer is better" if row.more_is_better else "shorter is better", f' fill="{SOFT}"')]
+    ordered = sorted(figures, key=lambda name: figures[name].median or 0, reverse=row.more_is_better)
+    for place, name in enumerate(ordered):
+        figure, y = figures[name], HEAD + place * LINE
+        middle, low, high = (BARS * value / top for value in (figure.median or 0, min(figure.values), max(figure.values)))
+        weight = ' font-weight="bold"' if name == "Quern" else ""
+        parts += [_text(NAMES - 6, y + 10, name, f' text-anchor="end"{weight}'),
+                  f'<rect x="{NAMES}" y="{y}" width="{max(1.0, middle):.1f}" height="12" fill="{QUERN if weight else PEER}"/>',
+                  f'<path d="M{NAMES + low:.1f} {y + 6}H{NAMES + high:.1f}" stroke="{INK}"/>',
+                  _text(NAMES + high + 6, y + 10, peer_text(figure, row.unit), weight)]
+    return parts, HEAD + len(ordered) * LINE + MARGIN
+
+
+def chart(title: str, origin: str, rows: Sequence[Row]) -> str:
+    """Returns a picture of the rows that are `charted` and have peers, or nothing."""
+    panels = [_panel(row) for row in rows if row.charted and row.figure.values and any(peer.values for peer in row.peers.values())]
+    if not panels:
         return ""
-    top = max([entry[3] for entry in shown] + [value for _, value, _ in marks])
-    room = WIDTH - LABELS - VALUES
-    height = len(shown) * (BAR + GAP) + GAP + (18 if marks else 0)
-
-    def x(value):
-        return LABELS + room * value / top
-
-    parts = [f'<svg viewBox="0 0 {WIDTH} {height}" role="img" aria-label="{html.escape(_in_words(unit, shown))}">']
-    y = GAP
-    for label, value, lowest, highest, kind in shown:
-        middle = y + BAR / 2
-        parts.append(f'<text class="label" x="{LABELS - 8}" y="{middle + 4:.1f}" text-anchor="end">{html.escape(label)}</text>')
-        parts.append(f'<rect class="bar {kind}" x="{LABELS}" y="{y}" width="{max(1.0, x(value) - LABELS):.1f}" height="{BAR}" rx="2"/>')
-        if highest > lowest:
-            parts.append(f'<line class="spread" x1="{x(lowest):.1f}" x2="{x(highest):.1f}" y1="{middle}" y2="{middle}"/>')
-        parts.append(f'<text class="value" x="{x(max(value, highest)) + 6:.1f}" y="{middle + 4:.1f}">{readable(value)} {html.escape(unit)}</text>')
-        y += BAR + GAP
-    for label, value, kind in marks:
-        parts.append(f'<line class="mark {kind}" x1="{x(value):.1f}" x2="{x(value):.1f}" y1="2" y2="{y}"/>')
-        parts.append(f'<text class="mark-label" x="{x(value):.1f}" y="{y + 12}" text-anchor="middle">{html.escape(label)}</text>')
-    return "".join([*parts, "</svg>"])
+    parts, y = [_text(MARGIN, 28, title, ' font-weight="bold" font-size="17"')], 46
+    for first in range(0, len(panels), 2):
+        for column, (shapes, _) in enumerate(panels[first:first + 2]):
+            parts += [f'<g transform="translate({MARGIN + column * PANEL} {y})">', *shapes, "</g>"]
+        y += max(height for _, height in panels[first:first + 2])
+    parts.append(_text(MARGIN, y + 6, f"Bars are medians, lines are ranges. {origin}.", f' fill="{SOFT}"'))
+    width, height = 2 * PANEL + 2 * MARGIN, y + 20
+    return "\n".join([f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" role="img" '
+                      f'font-family="Helvetica, Arial, sans-serif" font-size="12" fill="{INK}">', f"<title>{html.escape(title)}</title>",
+                      f'<rect width="{width}" height="{height}" fill="#fff"/>', *parts, "</svg>\n"])
 
 
-HEIGHT = 220
-BELOW = 24
-
-
-def lines(unit, categories, entries):
-    """`entries`: (label, a value a category, class). Powers of ten from bottom to top."""
-    values = [value for _, cells, _ in entries for value in cells if value > 0]
-    if not values:
-        return ""
-    low, high = math.floor(math.log10(min(values))), math.ceil(math.log10(max(values)))
-    high = max(high, low + 1)
-    step = (WIDTH - LABELS - VALUES) / max(1, len(categories) - 1)
-
-    def point(index, value):
-        height = (math.log10(max(value, 10**low)) - low) / (high - low)
-        return LABELS + step * index, HEIGHT - BELOW - (HEIGHT - BELOW - GAP) * height
-
-    parts = [f'<svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img" aria-label="{html.escape(_lines_in_words(unit, categories, entries))}">']
-    for power in range(low, high + 1):
-        y = point(0, 10**power)[1]
-        parts.append(f'<line class="axis" x1="{LABELS}" x2="{WIDTH - VALUES}" y1="{y:.1f}" y2="{y:.1f}"/>')
-        parts.append(f'<text class="mark-label" x="{LABELS - 8}" y="{y + 4:.1f}" text-anchor="end">{readable(10**power)} {html.escape(unit)}</text>')
-    for index, category in enumerate(categories):
-        parts.append(f'<text class="mark-label" x="{LABELS + step * index:.1f}" y="{HEIGHT - 6}" text-anchor="middle">{html.escape(category)}</text>')
-    free = HEIGHT  # labels must not overlap; they are placed from the lowest line up
-    for label, cells, kind in sorted(entries, key=lambda entry: entry[1][-1]):
-        points = [point(index, value) for index, value in enumerate(cells)]
-        free = min(points[-1][1] + 4, free - 13)
-        path = " ".join(f"{x:.1f},{y:.1f}" for x, y in points)
-        parts.append(f'<polyline class="line {kind}" points="{path}"/>')
-        parts += [f'<circle class="dot {kind}" cx="{x:.1f}" cy="{y:.1f}" r="3"/>' for x, y in points]
-        parts.append(f'<text class="label" x="{points[-1][0] + 8:.1f}" y="{free:.1f}">{html.escape(label)}</text>')
-    return "".join([*parts, "</svg>"])
+WIDTH, HEIGHT, LABELS, VALUES, BELOW, GAP = 760, 220, 220, 150, 24, 8
 
 
 def course(unit, moments, values):
@@ -91,12 +69,3 @@ def course(unit, moments, values):
             f'<text class="mark-label" x="{LABELS - 8}" y="{GAP + 8}" text-anchor="end">{readable(top)} {html.escape(unit)}</text>'
             f'<text class="mark-label" x="{WIDTH - VALUES}" y="{HEIGHT - 6}" text-anchor="end">{readable(last)} s</text>'
             f'<polyline class="line quern" points="{points}"/></svg>')
-
-
-def _lines_in_words(unit, categories, entries):
-    return "; ".join(f"{label}: " + ", ".join(f"{category} {readable(value)} {unit}" for category, value in zip(categories, cells, strict=False))
-                     for label, cells, _ in entries)
-
-
-def _in_words(unit, shown):
-    return "; ".join(f"{label} {readable(value)} {unit}" for label, value, *_ in shown)

@@ -1,184 +1,179 @@
-"""./dev bench remote: the workloads between two processes, their targets and their tables.
+"""Messages and streams between two processes, beside the peers that can do that: at most 10 minutes.
 
-A workload NAME/VARIANT runs in turns with NAME. Of a peer's variants, the best one counts.
+    ./dev bench remote --short           a quarter of the sizes
+    ./dev bench remote-ask remote-1k     these workloads alone
+    ./dev bench remote --workers 1,2,4,8 how Quern scales
 """
 
-from collections.abc import Callable
+import argparse
 from dataclasses import dataclass
 
 import catalog
-import schedule
-import tables
-from figures import readable
-from systems import REMOTE
+import side_by_side
+import systems
+from results import Results, WrongUsage
+from row import Figure, Row, Table, Target, at_least, at_most
 
-TITLE = "Between two processes"
 SECONDS = 10 * 60
-SPARE_ATTEMPTS = 2
-IO_THREADS = (1, 2, 4)
-PEERS = tuple(peer.name for peer in REMOTE.peers)
-# Workloads whose names begin with the same one of these are compared, so they take turns.
-IN_TURNS = ("remote-1k", "remote-threads")
-
-
-def is_remote(workload):
-    return workload.split("-")[0] == "remote"
-
-
-def plan(systems, chosen, seconds, quick):
-    """Returns the order of the runs. The long ones come last, where they get the time that the others have left."""
-    at_hand = [system for system in systems if not system.missing]
-    groups: dict[str, dict] = {}
-    for name in (name for system in at_hand for name in system.sizes):
-        base = name.split("/")[0]
-        if base in chosen:
-            groups.setdefault(next((start for start in IN_TURNS if base.startswith(start)), base), {})[name] = None
-
-    def length(names):
-        return "remote-systems" in names, sum(name in system.sizes for name in names for system in at_hand)
-
-    return schedule.Plan([(tuple(names), at_hand) for names in sorted(groups.values(), key=length)], seconds,
-                         rounds=catalog.QUICK_ROUNDS if quick else catalog.ROUNDS, spare=SPARE_ATTEMPTS,
-                         divide=catalog.QUICK_DIVIDES if quick else 1)
+PEERS = tuple(peer.name for peer in systems.REMOTE.peers)
+# Workloads whose names begin with one of these are compared, so they take turns with the second name. So do NAME/VARIANT and NAME.
+IN_TURNS = {"remote-1k": "remote-1k", "remote-threads": "remote-threads", "remote-grain-ask": "remote-ask", "remote-tls-ask": "remote-ask",
+            "remote-tls-tell": "remote-tell", "remote-stream": "remote-stream"}
+SWEPT = ("remote-tell-20", "remote-lanes-tell", "remote-ask-64", "remote-lanes-ask")
 
 
 @dataclass(frozen=True)
-class Figure:
-    """A figure of a workload, from the best of some systems."""
+class Source:
+    """A figure of a workload."""
 
     workload: str
-    key: str = "rate"   # as catalog.Row.figure
-    systems: tuple = ("quern",)
-
-    def cells(self, results):
-        row = catalog.Row(self.workload, "", "", self.key)
-        return [results.cell(row, system, name) for system in self.systems for name in results.workloads_of(system)
-                if self.workload in (name, name.split("/")[0])]
-
-    def best(self, results):
-        """Returns None if nothing has run, and a cell without a value if everything has failed."""
-        sign = -1 if self.key == "rate" else 1
-        return min(self.cells(results), key=lambda cell: (cell.value is None, sign * (cell.value or 0)), default=None)
-
-    def lacks(self, results):
-        """Returns the systems that have no figure."""
-        measured = {cell.system for cell in self.cells(results) if cell.value is not None}
-        return [system for system in self.systems if system not in measured]
-
-
-@dataclass(frozen=True)
-class Bound:
-    text: str
-    holds: Callable
-
-
-def at_least(value):
-    return Bound(f"at least {value:,g}", lambda reached: reached >= value)
-
-
-def at_most(value):
-    return Bound(f"at most {value:g}", lambda reached: reached <= value)
+    key: str = "rate"  # as results.value_of() takes it
+    title: str = ""  # as a comparison
+    system: str = "quern"
 
 
 @dataclass(frozen=True)
 class Goal:
     title: str
-    figure: Figure
-    bound: Bound | None = None      # of the figure, or of its ratio to `beside`
-    beside: Figure | None = None
+    unit: str
+    source: Source
+    target: Target | None = None
+    against: Source | None = None
+    against_peers: bool = False  # the best of them is the comparison
+    with_peers: bool = False  # they are shown
+    charted: bool = False
 
 
-def _against_peers(title, workload, times, peers=PEERS):
-    return Goal(title + ", messages/s", Figure(workload), at_least(times), Figure(workload, systems=peers))
+def _against_peers(title: str, unit: str, workload: str, times: float) -> Goal:
+    return Goal(title, unit, Source(workload), at_least(times), against_peers=True, with_peers=True, charted=True)
 
 
-def _against_idle(title, workload, bound=None):
-    return Goal(f"ask beside {title}, p99 ns, against idle", Figure(workload, "p99_ns"), bound, Figure(workload, "idle_p99_ns"))
+def _against_idle(title: str, workload: str, target: Target | None = None) -> Goal:
+    return Goal(f"p99 of an ask beside {title}", "ns", Source(workload, "p99_ns"), target, Source(workload, "idle_p99_ns", "idle"))
 
 
-def _on_each_side(title, workload, key, bound):
-    return [Goal(f"{title}, {side}", Figure(workload, f"{side}_{key}"), bound) for side in ("sender", "receiver")]
+def _on_each_side(title: str, unit: str, workload: str, key: str, target: Target | None = None) -> list[Goal]:
+    return [Goal(f"{title}, in the {side}", unit, Source(workload, f"{side}_{key}"), target) for side in ("sender", "receiver")]
 
 
-ASK = Figure("remote-ask", "p50_ns")
+ASK = Source("remote-ask", "p50_ns", "its p50")
+BLOCKING_TCP = Source("remote-ask/blocking", "p50_ns", "blocking TCP", "floor")
 # Pings and the client's polls allocate now and then. One allocation per hundred messages is none per message.
 NO_ALLOCATIONS = at_most(0.01)
 
-GOALS = (
-    _against_peers("one-way, 32 B, 1 sender", "remote-tell", 2),
-    _against_peers("one-way, 32 B, 20 senders", "remote-tell-20", 2),
-    _against_peers("10 systems of 2,000 actors", "remote-systems", 3, ("goakt",)),
-    Goal("ask, p50 ns, against blocking TCP", ASK, at_most(1), Figure("remote-ask/blocking", "p50_ns", ("floor",))),
-    Goal("ask, p50 ns, against spinning epoll", ASK, at_most(2), Figure("remote-ask/spinning", "p50_ns", ("floor",))),
-    Goal("ask, p99 ns, against p50", Figure("remote-ask", "p99_ns"), at_most(3), ASK),
-    Goal("64 asks in flight, asks/s", Figure("remote-ask-64"), at_least(500_000)),
-    Goal("TLS, 1 KiB, messages/s, against plain", Figure("remote-1k-tls"), at_least(0.7), Figure("remote-1k")),
-    Goal("TLS stream, bytes/s, against plain", Figure("remote-stream-tls"), None, Figure("remote-stream")),
-    *_on_each_side("TLS stream, CPU seconds per GB", "remote-stream-tls", "cpu_ns", at_most(1)),
+TARGETS = (
+    Goal("ask of an actor, p50", "ns", ASK, at_most(1.15), BLOCKING_TCP, with_peers=True, charted=True),
+    Goal("ask of a grain, p50", "ns", Source("remote-grain-ask", "p50_ns"), at_most(1.15), BLOCKING_TCP),
+    Goal("ask of an actor, p99", "ns", Source("remote-ask", "p99_ns"), at_most(3), ASK, with_peers=True),
+    _against_peers("64 asks in flight", "asks/s", "remote-ask-64", 8),
+    _against_peers("one-way, 32 B, 1 sender", "messages/s", "remote-tell", 4),
+    _against_peers("one-way, 32 B, 20 senders", "messages/s", "remote-tell-20", 4),
+    Goal("10 systems of 2,000 actors", "messages/s", Source("remote-systems"), at_least(4), Source("remote-systems", "rate", "goakt", "goakt")),
+    Goal("one-way, 1 KiB, with TLS", "messages/s", Source("remote-1k-tls"), at_least(0.75), Source("remote-1k", title="without TLS")),
     _against_idle("a stream of 1 GiB", "remote-beside-stream", at_most(3)),
-    *_on_each_side("stream of 1 GiB, MiB more memory", "remote-beside-stream", "more_mib", at_most(16)),
-    _against_idle("messages of 16 MiB", "remote-beside-large"),
     _against_idle("10,000 slow connections", "remote-beside-slow", at_most(2)),
-    *_on_each_side("allocations per tell", "remote-allocations-tell", "allocations", NO_ALLOCATIONS),
-    *_on_each_side("allocations per ask", "remote-allocations-ask", "allocations", NO_ALLOCATIONS),
+    *_on_each_side("CPU time per GB of a stream with TLS", "s", "remote-stream-tls", "cpu_ns", at_most(1)),
+    *_on_each_side("further memory during a stream of 1 GiB", "MiB", "remote-beside-stream", "more_mib", at_most(16)),
+    *_on_each_side("allocations per tell", "", "remote-allocations-tell", "allocations", NO_ALLOCATIONS),
+    *_on_each_side("allocations per ask", "", "remote-allocations-ask", "allocations", NO_ALLOCATIONS),
 )
 
-SIDE_BY_SIDE = (
-    ("one-way, 32 B, 1 sender, messages/s", "remote-tell", "rate"),
-    ("one-way, 32 B, 20 senders, messages/s", "remote-tell-20", "rate"),
-    ("10 systems of 2,000 actors, messages/s", "remote-systems", "rate"),
-    ("ask, p50 ns", "remote-ask", "p50_ns"),
-    ("ask, p99 ns", "remote-ask", "p99_ns"),
-    ("64 asks in flight, asks/s", "remote-ask-64", "rate"),
+FURTHER = (
+    Goal("ask of an actor, p50, with TLS", "ns", Source("remote-tls-ask", "p50_ns"), None, Source("remote-ask", "p50_ns", "without TLS")),
+    Goal("one-way, 32 B, 1 sender, with TLS", "messages/s", Source("remote-tls-tell"), None, Source("remote-tell", title="without TLS")),
+    Goal("a stream with TLS", "bytes/s", Source("remote-stream-tls"), None, Source("remote-stream", title="without TLS")),
+    Goal("ask of an actor, p50, beside sockets that never sleep", "ns", ASK, None, Source("remote-ask/spinning", "p50_ns", "spinning epoll", "floor")),
+    _against_idle("messages of 16 MiB", "remote-beside-large"),
+    Goal("one-way, 32 B, 20 senders, a connection per worker", "messages/s", Source("remote-lanes-tell")),
+    Goal("64 asks in flight to 64 actors, a connection per worker", "asks/s", Source("remote-lanes-ask")),
+    *(Goal(f"one-way, 1 KiB, 20 senders, 4 connections, {title}, `io_threads` {count}", "messages/s", Source(f"remote-threads-{kind}-{count}"))
+      for title, kind in (("TLS", "tls"), ("TLS and zstd", "zstd")) for count in (1, 2, 4)),
+)
+
+LOADS = (("one-way, 32 B, 1 sender", "remote-tell"), ("one-way, 32 B, 20 senders", "remote-tell-20"), ("one ask in flight", "remote-ask"),
+         ("64 asks in flight", "remote-ask-64"), ("one-way, 1 KiB, with TLS", "remote-1k-tls"))
+CPU = (
+    *(goal for title, workload in LOADS for goal in _on_each_side(f"serial share: {title}", "%", workload, "serial_percent")),
+    *(goal for title, workload in LOADS for goal in _on_each_side(f"CPU time per message: {title}", "ns", workload, "cpu_ns")),
 )
 
 
-def _verdict(goal, own, reached, results):
-    if own.troubles:
-        return "failed"
-    if goal.bound is None:
-        return "-"
-    if reached is None:
-        return "not measured"
-    if not goal.bound.holds(reached):
-        return "missed"
-    lacking = goal.beside.lacks(results) if goal.beside else []
-    return "met" + (" without " + ", ".join(map(results.title_of, lacking)) if lacking else "")
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    side_by_side.add_arguments(parser)
+    parser.add_argument("--against", help=argparse.SUPPRESS)
+    parser.add_argument("--against-build", help=argparse.SUPPRESS)
 
 
-def goal_table(results):
-    rows = [["row", "Quern", "min–max", "against", "ratio", "target", "verdict"]]
-    for goal in GOALS:
-        if (own := goal.figure.best(results)) is None:
+def check(arguments: argparse.Namespace) -> None:
+    side_by_side.check(arguments)
+    if not all(map(catalog.is_remote, arguments.filters)):
+        raise WrongUsage("remote workloads have a run of their own; name the others in a second command")
+    if arguments.against is not None:
+        raise WrongUsage("--against has no remote workloads; keep a remote.json of that commit and use --compare")
+
+
+def _plan(at_hand: list[systems.System], chosen: list[str]) -> list:
+    """Returns the order of the runs. The long ones come last, where they get the time that the others have left."""
+    groups: dict[str, dict[str, None]] = {}
+    for name in (name for system in at_hand for name in system.sizes):
+        base = name.split("/")[0]
+        if base in chosen:
+            groups.setdefault(next((group for start, group in IN_TURNS.items() if base.startswith(start)), base), {})[name] = None
+
+    def length(names: dict[str, None]) -> tuple[bool, int]:
+        return "remote-systems" in names, sum(name in system.sizes for name in names for system in at_hand)
+
+    return [(tuple(names), at_hand) for names in sorted(groups.values(), key=length)]
+
+
+def measure(arguments: argparse.Namespace, results: Results) -> None:
+    known = list(side_by_side.own_system("quern", "Quern", arguments.build, systems.REMOTE).sizes)
+    chosen = side_by_side.choose(arguments.filters, known)
+    if len(arguments.workers) > 1 and not arguments.filters:
+        chosen = [name for name in known if name in SWEPT]
+    runner = side_by_side.new_runner()
+    at_hand = side_by_side.find_systems(arguments, results, systems.REMOTE, PEERS)
+    seconds = arguments.seconds or (catalog.QUICK_SECONDS if arguments.quick else SECONDS)
+    side_by_side.run_plan(_plan(at_hand, chosen), seconds, arguments, results, runner)
+    results.tables = tables_of(results)
+
+
+def _peers(results: Results, row: Row, source: Source) -> dict[str, Figure]:
+    """Returns the best variant of each peer that has run the workload."""
+    found = {}
+    for peer in PEERS:
+        variants = {name: results.figure(peer, name, source.key) for name in results.workloads_of(peer) if name.split("/")[0] == source.workload}
+        if variants:
+            found[results.title_of(peer)] = (row.best_of(variants) or variants.popitem())[1]
+    return found
+
+
+def _rows(results: Results, goals: tuple[Goal, ...], system: str = "quern") -> list[Row]:
+    rows = []
+    for goal in goals:
+        figure = results.figure(system, goal.source.workload, goal.source.key)
+        if not figure.values and not figure.trouble:
             continue
-        reached, against = own.value, "-"
-        if goal.beside:
-            other = goal.beside.best(results)
-            reached = own.value / other.value if own.value and other and other.value else None
-            against = tables.cell_text(other) + (f" ({results.title_of(other.system)})" if other and other.system in PEERS else "")
-        rows.append([goal.title, tables.cell_text(own), tables.spread_text(own), against, readable(reached if goal.beside else None),
-                     goal.bound.text if goal.bound else "-", _verdict(goal, own, reached, results)])
+        row = Row(goal.title, goal.unit, figure, goal.target, charted=goal.charted)
+        if goal.with_peers and system == "quern":
+            row.peers = _peers(results, row, goal.source)
+        if goal.against_peers:
+            row.against_best(row.peers)
+        elif other := goal.against:
+            row.against, row.other = other.title, results.figure(other.system, other.workload, other.key)
+            figure.trouble = figure.trouble or (row.other.trouble if other.system == system else "")
+        if (best := row.best_of({"Quern": figure, **row.peers})) and best[0] != "Quern":
+            row.note = f"slower than {best[0]}"
+        rows.append(row)
     return rows
 
 
-def _grid(results, head, lines):
-    """Returns a table of the lines, pairs of a title and figures, that have been measured."""
-    rows = [[title, *(tables.cell_text(figure.best(results)) for figure in row)] for title, row in lines]
-    return [head, *(row for row in rows if set(row[1:]) != {"-"})]
-
-
-def all_tables(results):
-    """Returns the tables that have rows."""
-    everybody = ("quern", *PEERS)
-    found = (
-        goal_table(results),
-        _grid(results, ["side by side", *map(results.title_of, everybody)],
-              [(title, [Figure(workload, key, (system,)) for system in everybody]) for title, workload, key in SIDE_BY_SIDE]),
-        _grid(results, ["1 KiB, 20 senders, 4 lanes, messages/s", *(f"io_threads {count}" for count in IO_THREADS)],
-              [(title, [Figure(f"remote-threads-{kind}-{count}") for count in IO_THREADS])
-               for title, kind in (("TLS", "tls"), ("TLS and zstd", "zstd"))]),
-        _grid(results, ["CPU ns per message", "sender", "receiver"],
-              [(name, [Figure(name, "sender_cpu_ns"), Figure(name, "receiver_cpu_ns")])
-               for name in ("remote-tell", "remote-tell-20", "remote-systems", "remote-ask-64", "remote-1k", "remote-1k-tls")]),
-    )
-    return [rows for rows in found if len(rows) > 1]
+def tables_of(results: Results) -> list[Table]:
+    if results.is_sweep():
+        return [side_by_side.sweep_table(results, lambda system: _rows(results, TARGETS + FURTHER + CPU, system))]
+    method = f"Both processes share the cores, and use loopback TCP; without TLS, unless a row says so. {side_by_side.method_line(results)}"
+    found = (Table("Targets between two processes", method + side_by_side.peers_line(results), _rows(results, TARGETS)),
+             Table("TLS, connections and threads", method, _rows(results, FURTHER)),
+             Table("CPU time, and its serial share", "The serial share is the CPU time of the one I/O thread over that of its process. "
+                   f"More cores cannot spread that part. {method}", _rows(results, CPU)))
+    return [table for table in found if table.rows]

@@ -1,112 +1,109 @@
-"""What a run of the suite leaves behind: every single run, the machine, the systems. Everything shown is made from it."""
+"""What a benchmark leaves behind, and its file of JSON: the machine, the tables and, for workloads, every single run.
 
+Format 1 had only runs, of `local` or `remote`. The tables of a file with runs are made anew when it is read.
+"""
+
+import dataclasses
 import json
+import pathlib
 from dataclasses import dataclass, field
+from typing import Any
 
 import catalog
-import figures
+import fingerprint
 from measure import Run
+from row import Figure, Row, Table
 
-FORMAT = 1
-
-
-class Unreadable(Exception):
-    """Why a file of results cannot be used, in a sentence."""
+FORMAT = 2
 
 
-@dataclass
-class Cell:
-    """The figure of one system in one row."""
-
-    system: str
-    value: float | None = None       # the median, or None if there is none
-    values: list = field(default_factory=list)
-    runs: int = 0
-    kept: int = 0
-    troubles: list = field(default_factory=list)
-    recorded: bool = False
-    cpu_seconds: float | None = None  # median per run
-    rss_bytes: float | None = None
-    seconds: float | None = None
-    size: int | None = None
-
-    @property
-    def disturbed(self):
-        """Too few quiet runs: all are shown."""
-        return not self.recorded and self.value is not None and self.kept < min(catalog.KEPT_MIN, self.runs or 1)
+class WrongUsage(Exception):
+    """Why a command or its file cannot be used, in a sentence."""
 
 
-def value_of(row, line):
-    if row.figure == "rate":
-        return line["messages"] / line["seconds"]
-    if row.figure == "cost":
-        return line["seconds"] / line["messages"] * 1e9
-    return line.get(row.figure)
+class Failed(Exception):
+    """Why a benchmark has no results."""
+
+
+def value_of(key: str, line: dict[str, Any]) -> float | None:
+    """Returns a figure of a run: its "rate" per second, its "cost" in nanoseconds per message, or a key of its line."""
+    if key == "rate":
+        return float(line["messages"] / line["seconds"])
+    if key == "cost":
+        return float(line["seconds"] / line["messages"] * 1e9)
+    return line.get(key)
 
 
 @dataclass
 class Results:
-    machine: dict
-    systems: list             # list of {"name", "title", "version", "missing"}
-    runs: list                # list of Run
+    machine: dict[str, Any]
+    systems: list[dict[str, Any]] = field(default_factory=list)  # {"name", "title", "version", "missing", "workers"}
+    runs: list[Run] = field(default_factory=list)
     started: str = ""
     quick: bool = False
     seconds: float = 0.0
-    micro: list = field(default_factory=list)  # results of Google Benchmark
+    micro: list[dict[str, Any]] = field(default_factory=list)  # results of Google Benchmark
+    group: str = "local"
+    divide: int = 1  # of the sizes of the workloads
+    tables: list[Table] = field(default_factory=list)
 
-    def cell(self, row, system, workload=None):
-        runs = [run for run in self.runs if run.system == system and run.workload == (workload or row.name)]
-        good = [run for run in runs if not run.trouble and value_of(row, run.line) is not None]
-        kept = [run for run in good if run.kept]
-        shown = kept if len(kept) >= min(catalog.KEPT_MIN, len(good)) else good
-        cell = Cell(system, runs=len(runs), kept=len(kept),
-                    troubles=list(dict.fromkeys(run.trouble for run in runs if run.trouble)))
-        if shown:
-            cell.values = [value_of(row, run.line) for run in shown]
-            cell.value = figures.median(cell.values)
-            cell.cpu_seconds = figures.median(run.line.get("cpu_seconds", 0) for run in shown)
-            cell.rss_bytes = figures.median(run.line.get("rss_bytes", 0) for run in shown)
-            cell.seconds = figures.median(run.line["seconds"] for run in shown)
-            cell.size = shown[0].line.get("size")
-        return cell
+    def figure(self, system: str, workload: str, key: str = "rate") -> Figure:
+        """Returns the quiet runs, or all runs if too few were quiet."""
+        runs = [run for run in self.runs if run.system == system and run.workload == workload]
+        good = [(run.kept, value) for run in runs if not run.trouble and (value := value_of(key, run.line)) is not None]
+        quiet = [value for kept, value in good if kept]
+        disturbed = len(quiet) < min(catalog.KEPT_MIN, len(good))
+        return Figure([value for _, value in good] if disturbed else quiet, disturbed, next((run.trouble for run in runs if run.trouble), ""))
 
-    def floor(self, row):
-        """(name, value) of the best of the row's floors; None: not measured."""
-        return self.best_floor(row.floor)
-
-    def best_floor(self, names):
-        cells = [(name, self.cell(catalog.own_row(name), "floor", name).value) for name in names]
-        return max(((name, value) for name, value in cells if value is not None), key=lambda pair: pair[1], default=None)
-
-    def workloads_of(self, system):
+    def workloads_of(self, system: str) -> list[str]:
         return list(dict.fromkeys(run.workload for run in self.runs if run.system == system))
 
-    def title_of(self, name):
-        return next((system["title"] for system in self.systems if system["name"] == name), name)
+    def title_of(self, name: str) -> str:
+        return next((str(system["title"]) for system in self.systems if system["name"] == name), name)
 
-    def as_json(self):
-        return {"format": FORMAT, "started": self.started, "quick": self.quick, "seconds": self.seconds,
-                "machine": self.machine, "systems": self.systems, "micro": self.micro,
-                "runs": [run.as_json() for run in self.runs]}
+    def is_sweep(self) -> bool:
+        """Returns whether the systems are Quern with different numbers of workers."""
+        return bool(self.systems) and self.systems[0]["name"] != "quern"
+
+    def file_name(self, suffix: str) -> str:
+        if self.is_sweep():
+            return f"{self.group}-workers{suffix}"
+        return {".json": "results.json", ".html": "report.html"}[suffix] if self.group == "local" else self.group + suffix
+
+    def rows(self) -> list[Row]:
+        return [row for table in self.tables for row in table.rows]
+
+    def measured_on(self) -> str:
+        changed = " with changes" if self.machine.get("changed") else ""
+        return f"Commit {self.machine.get('commit', '')[:8] or 'unknown'}{changed}, on {fingerprint.in_words(self.machine)}"
+
+    def origin(self) -> str:
+        return f"{self.measured_on()}, {self.started[:10]}. A range is that of five runs, unless it gives their number."
 
 
-def save(results, path):
+def save(results: Results, path: pathlib.Path) -> None:
+    data = {"format": FORMAT, **dataclasses.asdict(results)}
+    for row, stored in zip(results.rows(), (row for table in data["tables"] for row in table["rows"]), strict=True):
+        stored |= {"median": row.figure.median, "verdict": row.verdict}  # for other readers of the file
     path.parent.mkdir(parents=True, exist_ok=True)
     beside = path.with_suffix(".tmp")
-    beside.write_text(json.dumps(results.as_json(), indent=1) + "\n")
+    beside.write_text(json.dumps(data, indent=1) + "\n")
     beside.rename(path)
 
 
-def load(path):
+def load(path: pathlib.Path) -> Results:
     try:
-        text = path.read_text()
+        data = json.loads(path.read_text())
+        if (version := data.pop("format")) not in (1, FORMAT):
+            raise WrongUsage(f"{path}: written by another version of ./dev bench (format {version}, not {FORMAT})")
+        data["runs"] = [Run(**run) for run in data["runs"]]
+        if version == 1:
+            data["group"] = "remote" if any(catalog.is_remote(run.workload) for run in data["runs"]) else "local"
+            data["divide"] = catalog.QUICK_DIVIDES if data["quick"] else 1
+        else:
+            data["tables"] = [Table(**{**table, "rows": [Row.from_json(row) for row in table["rows"]]}) for table in data["tables"]]
+        return Results(**data)
     except OSError as error:
-        raise Unreadable(f"{path}: {error.strerror}") from error
-    try:
-        data = json.loads(text)
-        if data["format"] != FORMAT:
-            raise Unreadable(f"{path}: written by another version of the suite (format {data['format']}, not {FORMAT})")
-        return Results(data["machine"], data["systems"], [Run.from_json(run) for run in data["runs"]], data["started"],
-                       data["quick"], data["seconds"], data["micro"])
+        raise WrongUsage(f"{path}: {error.strerror}") from error
     except (ValueError, KeyError, TypeError, AttributeError) as error:
-        raise Unreadable(f"{path}: damaged, or not written by ./dev bench ({type(error).__name__}: {error})") from error
+        raise WrongUsage(f"{path}: damaged, or not written by ./dev bench ({type(error).__name__}: {error})") from error

@@ -125,6 +125,6 @@ class Schedule:
             good = [run for run in cell.runs if not run.trouble]
             figures = [run.line["messages"] / run.line["seconds"] for run in cell.kept() or good]
             text = f"{readable(median(figures))}/s" if figures else cell.runs[-1].trouble if cell.runs else "no time left"
-            mark = "" if len(cell.kept()) >= min(catalog.KEPT_MIN, self._plan.rounds) else " †"
+            mark = "" if len(cell.kept()) >= min(catalog.KEPT_MIN, self._plan.rounds) else " (disturbed)"
             parts.append(f"{cell.system.title} {text}{mark if figures else ''}")
         self._say(f"{workload}: " + ", ".join(parts))

@@ -1,11 +1,18 @@
 """./dev bench --soak: one program under sustained load, its memory second by second, and whether it grows."""
 
+import argparse
 import json
 import os
 import signal
 import subprocess
 from dataclasses import dataclass, field
 
+import fingerprint
+import page
+import plot
+import side_by_side
+import tables
+from console import progress, say
 from figures import duration, median, readable
 
 MINUTES = 10
@@ -127,3 +134,24 @@ def _progress(found, seconds):
     last = found.samples[-1]
     return (f"{duration(last['second'])} of {duration(seconds)}: {last['rss_bytes'] / 2**20:.1f} MiB, "
             f"{readable((last['tells'] + last['asks'] + last['grain_asks']) / last['second'])} messages/s")
+
+
+def render(found: Found, machine: dict) -> str:
+    return page.whole("Quern under sustained load", [
+        page.paragraph(fingerprint.in_words(machine)), page.paragraph(f"{found.verdict}; {found.heap}"),
+        plot.course("MiB", found.seconds(), found.mebibytes()), page.grid(found.table()), page.grid(found.alive())])
+
+
+def main(arguments: argparse.Namespace) -> int:
+    """Returns 1 unless memory is flat."""
+    program = arguments.build / "bench" / "soak" / "quern_soak"
+    try:
+        found = run([str(program)], arguments.soak * 60, arguments.workers[0], side_by_side.new_runner().adopt, progress)
+    except Broken as broken:
+        say(f"FAILED  {broken}")
+        return 1
+    machine = fingerprint.take(arguments.build)
+    (arguments.out / "soak.json").write_text(json.dumps({"machine": machine, **found.as_json()}, indent=1) + "\n")
+    (arguments.out / "soak.html").write_text(render(found, machine))
+    say("\n".join([tables.aligned(found.table()), tables.aligned(found.alive()), found.heap, found.verdict, f"report: {arguments.out / 'soak.html'}"]))
+    return 0 if found.flat else 1

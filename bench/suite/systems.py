@@ -1,7 +1,7 @@
 """The systems that run side by side: how each is found, built and started.
 
 A peer's program is built below build/peers, from our source in bench/peers and a package of the peer, or it is a ready
-program that NAME_PROGRAM names. A peer that is not at hand raises Missing with the reason, and keeps its row.
+program that NAME_PROGRAM names. A peer that is not at hand raises Missing with the reason, which the table states.
 """
 
 import hashlib
@@ -18,6 +18,7 @@ import catalog
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PEERS = ROOT / "bench" / "peers"
 BUILD_SECONDS = 20 * 60
+WORKERS_WORD = "{workers}"  # in a command, it stands for the number of workers
 
 
 class Missing(Exception):
@@ -33,10 +34,15 @@ class System:
     missing: str = ""
     sizes: dict = field(default_factory=dict)    # per workload: the usual size of its program, or a smaller one
     environment: dict = field(default_factory=dict)
+    workers: int = catalog.WORKERS
+    has_jit: bool = False
+
+    def start(self):
+        return [word.replace(WORKERS_WORD, str(self.workers)) for word in self.command]
 
     def command_for(self, workload, divide=1):
-        size = max(1, self.sizes[workload] // divide)
-        return [*self.command, workload, "--workers", str(catalog.WORKERS), "--size", str(size)]
+        size = max(1, self.sizes[workload] // (1 if self.has_jit or workload in catalog.FIXED_SIZES else divide))
+        return [*self.start(), workload, "--workers", str(self.workers), "--size", str(size)]
 
 
 def run_tool(command, cwd=None, environment=None):
@@ -102,7 +108,7 @@ def sources_of(*names):
 
 def read_sizes(system):
     """Asks a program which workloads it has, with their usual sizes."""
-    listing = run_tool([*system.command, "--list"], environment=system.environment)
+    listing = run_tool([*system.start(), "--list"], environment=system.environment)
     try:
         system.sizes = {name: int(size) for name, size in (line.split() for line in listing.splitlines() if line.strip())}
     except ValueError as error:
@@ -147,6 +153,17 @@ def caf_remote(workshop):
 def caf(workshop):
     version = debian_caf_version()
     return compile_cc(workshop, "caf", [PEERS / "caf" / "caf_workloads.cc"], ["-lcaf_core"], [version]), version
+
+
+def grpc(workshop):
+    protoc, plugin = (tool(name, "Debian's protobuf-compiler-grpc has it") for name in ("protoc", "grpc_cpp_plugin"))
+    if not pathlib.Path("/usr/include/grpcpp/grpcpp.h").exists():
+        raise Missing("Debian's libgrpc++-dev is not installed")
+    version = "Debian " + run_tool(["dpkg-query", "-W", "-f", "${Version}", "libgrpc++-dev"])
+    folder = workshop.copy("grpc")
+    run_tool([protoc, "--cpp_out=.", "--grpc_out=.", f"--plugin=protoc-gen-grpc={plugin}", "sink.proto"], cwd=folder)
+    libraries = run_tool(["pkg-config", "--libs", "grpc++", "protobuf"]).split()
+    return compile_cc(workshop, "grpc", sorted(folder.glob("*.cc")), libraries, [version]), version
 
 
 # --- Go --------------------------------------------------------------------------------------------------------------
@@ -205,7 +222,7 @@ def erlang(workshop):
     sources = sources_of("erlang")
     workshop.once("erlang", [*sources, erlc], lambda: run_tool([erlc, "-o", str(folder), *map(str, sources)]))
     release = run_tool([erl, "-noshell", "-eval", 'io:put_chars(erlang:system_info(otp_release)), halt().'])
-    threads = f"{catalog.WORKERS}:{catalog.WORKERS}"
+    threads = f"{WORKERS_WORD}:{WORKERS_WORD}"
     distribution = ["+zdbbl", "32768", "-nocookie", "-epmd_module", "erlang_remote"]
     return [erl, "+S", threads, "+P", "5000000", *distribution, "-noshell", "-noinput", "-pa", str(folder),
             "-s", "erlang_workloads", "main", "-extra"], f"OTP {release}"
@@ -244,6 +261,7 @@ class Peer:
     without: tuple = ()      # workloads that make no sense for this system
     environment: tuple = ()
     folder: str = ""         # of its source in bench/peers, where that is not its name
+    has_jit: bool = False    # smaller runs would measure its compiler, so its sizes are never divided
 
     def prepare(self, workshop: Workshop) -> tuple[list[str], str]:
         """Returns the command and the version of the ready program, or else of one that it builds. Raises Missing."""
@@ -263,16 +281,16 @@ PEERS_ALL = (
     Peer("caf", "CAF", caf),
     Peer("goakt", "goakt"),
     Peer("erlang", "Erlang/OTP", erlang),
-    Peer("pekko", "Pekko", pekko),
-    Peer("pekko-64", "Pekko, throughput 64", pekko, ("--throughput", "64"), without=("ask", "ask-thread", "idle-actors"),
-         folder="pekko"),
+    Peer("pekko", "Pekko", pekko, has_jit=True),
+    Peer("pekko-64", "Pekko with throughput 64", pekko, ("--throughput", "64"), without=("ask", "ask-thread", "idle-actors"),
+         folder="pekko", has_jit=True),
     Peer("proto-actor", "proto.actor", proto_actor),
     Peer("ergo", "Ergo", without=("ask-thread",)),
     Peer("sobjectizer", "SObjectizer"),
     Peer("kameo", "kameo", kameo),
     Peer("ractor", "ractor", ractor),
-    Peer("actix-together", "actix, together", actix, folder="actix"),
-    Peer("actix-apart", "actix, apart", actix, ("--apart",),
+    Peer("actix-together", "actix on one thread", actix, folder="actix"),
+    Peer("actix-apart", "actix on two threads", actix, ("--apart",),
          (("ping-pong", 100_000), ("thread-ring", 100_000), ("ask", 50_000)), ("ask-thread", "idle-actors"), folder="actix"),
 )
 
@@ -289,7 +307,7 @@ class Lineup:
 LOCAL = Lineup("workloads/quern_workloads", "floor/quern_floor", PEERS_ALL)
 REMOTE = Lineup("remote/quern_remote_workloads", "remote/quern_remote_floor",
                 (*(peer for peer in PEERS_ALL if peer.name in ("ergo", "proto-actor", "goakt", "erlang")),
-                 Peer("caf", "CAF", caf_remote, folder="caf_remote")))
+                 Peer("caf", "CAF", caf_remote, folder="caf_remote"), Peer("grpc", "gRPC", grpc)))
 
 
 def find_all(programs, workshop_folder, wanted, say, lineup=LOCAL):
@@ -302,7 +320,7 @@ def find_all(programs, workshop_folder, wanted, say, lineup=LOCAL):
     for system in systems:
         read_sizes(system)
     for peer in lineup.peers:
-        system = System(peer.name, peer.title, environment=dict(peer.environment))
+        system = System(peer.name, peer.title, environment=dict(peer.environment), has_jit=peer.has_jit)
         systems.append(system)
         if peer.name not in wanted:
             system.missing = "not asked for"

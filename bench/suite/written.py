@@ -1,62 +1,59 @@
-"""bench/RESULTS.md: the latest table, with its date and machine."""
+"""Writes results into the pages of the repository.
 
-import remote
-import tables
-
-# The page ends with these two sections, which commands of their own write.
-REMOTE_HEADING = f"\n## {remote.TITLE}\n"
-DATACENTERS_HEADING = "\n## Between datacenters\n"
-LATENCY = "Latency under load"
-HEAD = """# Results
-
-Written by `./dev bench --write`; not edited by hand. Two worker threads in every system, medians of interleaved runs, every message
-counted where it was received. How to read a row: [bench/README.md](README.md).
+A group's tables stand between two comments. Each table names its own commit, so a run replaces only those that it has measured.
 """
 
+import pathlib
+import posixpath
+import re
 
-def render(results, standings):
-    parts = [HEAD, "\n".join(tables.machine_lines(results)), tables.disturbed_line(results)]
-    for title, rows in (("Targets", tables.target_table(standings)), ("", tables.ratio_table(results)),
-                        ("What features cost", tables.feature_table(results)),
-                        (LATENCY, tables.latency_table(results)),
-                        ("Everybody", tables.peer_table(results, standings)),
-                        ("Cores busy, and memory", tables.cost_table(results, standings)),
-                        ("All of Quern's workloads", tables.own_table(results)),
-                        ("The floor of the machine", tables.floor_table(results)),
-                        ("Micro cases", tables.micro_table(results))):
-        if len(rows) > 1:
-            parts.append((f"## {title}\n\n" if title else "") + tables.markdown(rows))
-            if title == LATENCY and (pauses := tables.pause_line(results)):
-                parts.append(pauses)
-    parts.append("## Systems\n\n" + _systems(results))
-    return "\n\n".join(parts) + "\n"
+import plot
+import tables
+from groups import Group
+from results import Results
+from row import VERDICTS, Table
+
+SUMMARY = "docs/performance.md"
+END = "<!-- end of results -->"
 
 
-def with_local(page, results, standings):
-    """Returns the page with new rows of one process. Those between two processes and between datacenters stay."""
-    return render(results, standings) + (_from(REMOTE_HEADING, page) or _from(DATACENTERS_HEADING, page))
+def render(table: Table, results: Results) -> str:
+    grids = tables.grids_of(table, tables.read_causes(results.group))
+    return "\n\n".join([f"### {table.title}", "\n".join(filter(None, (table.method, results.origin()))), *map(tables.markdown, grids)])
 
 
-def with_remote(page, results):
-    """Returns the page with new rows between two processes. All others stay."""
-    origin = f"Written by `./dev bench remote{' --quick' if results.quick else ''} --write`."
-    parts = ["\n".join([origin, *tables.machine_lines(results)]), tables.disturbed_line(results),
-             *map(tables.markdown, remote.all_tables(results)), _systems(results)]
-    local = page.partition(DATACENTERS_HEADING)[0].partition(REMOTE_HEADING)[0]
-    return local + REMOTE_HEADING + "\n" + "\n\n".join(parts) + "\n" + _from(DATACENTERS_HEADING, page)
+def _split(page: str, group: Group) -> tuple[str, str, str]:
+    """Returns the text before the group's tables, these, and the text after them. A page without them gets a new section."""
+    begin = f"<!-- written by ./dev bench {group.name} --write -->"
+    if begin not in page:
+        page += f"\n## {group.title}\n\n{begin}\n{END}\n"
+    before, _, rest = page.partition(begin)
+    inside, _, after = rest.partition(END)
+    return before + begin, inside, END + after
 
 
-def with_datacenters(page: str, section: str) -> str:
-    """Returns the page with a new text of the last section."""
-    return page.partition(DATACENTERS_HEADING)[0] + DATACENTERS_HEADING + "\n" + section + "\n"
+def with_tables(page: str, group: Group, results: Results, picture: str = "") -> str:
+    before, inside, after = _split(page, group)
+    head, *old = re.split(r"^(?=### )", inside, flags=re.MULTILINE)
+    by_heading = {text.partition("\n")[0]: text.strip() for text in old}
+    by_heading |= {f"### {table.title}": render(table, results) for table in results.tables}
+    return "\n\n".join(filter(None, (before, picture or head.strip(), *by_heading.values(), after)))
 
 
-def _from(heading: str, page: str) -> str:
-    """Returns the page from this heading on, or nothing if it has none."""
-    return "".join(page.partition(heading)[1:])
+def with_verdicts(summary: str, page: str, group: Group) -> str:
+    """Returns the summary with new counts in the last cell of the group's line."""
+    inside = _split(page, group)[1]
+    counts = [(len(re.findall(rf"\| \**{verdict}\** \|", inside)), verdict) for verdict in VERDICTS]
+    text = ", ".join(f"{count} {verdict}" for count, verdict in counts if count) or "no targets"
+    return re.sub(rf"(\| `\./dev bench {group.name}` \|).*", rf"\1 {text} |", summary)
 
 
-def _systems(results):
-    systems = [f"- {system['title']}: {system['missing'] and 'not at hand, ' + system['missing'] or system['version'] or '-'}"
-               for system in results.systems if system["name"] != "floor"]
-    return "\n".join(systems)
+def publish(root: pathlib.Path, group: Group, results: Results) -> None:
+    picture = ""
+    if chart := plot.chart(f"{group.title}: Quern beside its peers", results.measured_on(), results.rows()):
+        path = f"docs/images/bench-{group.name}.svg"
+        (root / path).write_text(chart)
+        picture = f"![Quern beside its peers]({posixpath.relpath(path, posixpath.dirname(group.page))})"
+    page = with_tables((root / group.page).read_text(), group, results, picture)
+    (root / group.page).write_text(page)
+    (root / SUMMARY).write_text(with_verdicts((root / SUMMARY).read_text(), page, group))

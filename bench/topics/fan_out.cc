@@ -1,13 +1,13 @@
 // Measures the fan-out of a topic: one publisher of 64-byte messages, and subscribers that lose none.
 // All members run in this process and talk over loopback, without encryption.
 
-#include <cstdio>
 #include <deque>
 #include <memory>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "quern/bench/print_run.h"
 #include "quern/channel/topics.h"
 #include "quern/gossip/gossip.h"
 #include "quern/runtime/check.h"
@@ -52,15 +52,17 @@ void Measure(size_t peers, size_t subscribers_each, int messages) {
   for (int i = 0; i < messages; ++i) QUERN_CHECK(publisher.topics.Publish("t.x", value).ok());
   readers.clear();
   const std::chrono::duration<double> took = quern::SystemClock().Now() - start;
-  const double rate = messages / took.count();
-  std::printf("%zu members with %zu subscribers each: %.0f messages/s, %.0f deliveries/s\n", peers,
-              subscribers_each, rate, rate * static_cast<double>(peers * subscribers_each));
+  quern::bench::PrintRun("subscribing members: " + std::to_string(peers) +
+                             "; subscribers on each: " + std::to_string(subscribers_each),
+                         {{"rate", messages / took.count()}});
 }
 
 }  // namespace
 
 int main() {
-  Measure(1, 1, 1'000'000);
-  Measure(8, 1, 200'000);
-  Measure(8, 10, 50'000);
+  for (int run = 0; run < 5; ++run) {
+    Measure(1, 1, 1'000'000);
+    Measure(8, 1, 200'000);
+    Measure(8, 10, 50'000);
+  }
 }

@@ -72,7 +72,7 @@ class AgainstTest(unittest.TestCase):
 
     def test_fewer_nanoseconds_are_faster(self):
         pairs = [against.Pair(Run("old", "ask", line(1, p50_ns=200)), Run("new", "ask", line(1, p50_ns=100)))] * 5
-        outcome = against.outcome_of(catalog.rows_of("ask")[0], pairs)
+        outcome = against.outcome_of(catalog.specs_of("ask")[0], pairs)
         self.assertEqual((outcome.ratio, outcome.verdict), (2.0, "faster"))
 
     def test_a_workload_missing_in_one_build_is_reported(self):

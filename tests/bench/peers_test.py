@@ -55,7 +55,7 @@ class ReadyProgramTest(Folder):
 
     def test_gossip_takes_a_ready_program_or_says_why_not(self) -> None:
         for value, program, text in ((self.ready, self.ready, "^$"), ("", None, "is not set"), ("absent", None, "names no executable file")):
-            with mock.patch.dict(os.environ, PAULARLOTT_PROGRAM=value), contextlib.redirect_stdout(io.StringIO()) as output:
+            with mock.patch.dict(os.environ, PAULARLOTT_PROGRAM=value), contextlib.redirect_stderr(io.StringIO()) as output:
                 self.assertEqual(compare_hosts.find_peer("paularlott"), program)
             self.assertRegex(output.getvalue(), text)
 

@@ -12,6 +12,17 @@ import unittest
 SUITE = pathlib.Path(__file__).resolve().parents[2] / "bench" / "suite"
 sys.path.insert(0, str(SUITE))
 
+from measure import Run  # noqa: E402
+from results import Results  # noqa: E402
+
+MACHINE = {"cpu": "Test CPU", "cpu_family_model": "1/1", "cpus": 2, "commit": "0123456789"}
+
+
+def results_of(rates, **more):
+    """Returns the results of {(system, workload): [rates]}, without tables."""
+    runs = [Run(system, workload, line(rate)) for (system, workload), of_cell in rates.items() for rate in of_cell]
+    return Results(**{"machine": MACHINE, "runs": runs, "started": "today", **more})
+
 
 def line(rate, **more):
     return {"messages": int(rate), "seconds": 1.0, "cpu_seconds": 1.0, "rss_bytes": 2**20, "ok": True, **more}

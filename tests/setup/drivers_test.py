@@ -1,6 +1,7 @@
 """Runs the commands of tools/drivers on the pretended machine, where each program only prints how it was called."""
 
 import re
+import sys
 import unittest
 
 from packages_test import ROOT, Machine
@@ -12,27 +13,32 @@ SUITE = "python3 -B bench/suite/main.py"
 class DriversTest(Machine):
     def setUp(self) -> None:
         super().setUp()
-        for name in ("python3", "node", "npm", "go", "nats-server", "clang-format-19"):
+        for name in ("node", "npm", "go", "nats-server", "clang-format-19"):
             self.program(f"bin/{name}", ECHO)
+        self.program("bin/python3", f'if [ "$3" = --needs ]; then shift 2; exec {sys.executable} -B {ROOT}/bench/suite/main.py "$@"; fi; {ECHO}')
         self.program("bin/git", "true")
         self.program("bin/ninja", "echo 'codec/a_fuzz: CXX_EXECUTABLE_LINKER'")
-        (self.root / "build/old-node/c981ca5/quern").mkdir(parents=True)
+        for commit in ("c981ca5", "ffa97f91"):
+            (self.root / f"build/old-node/{commit}/quern").mkdir(parents=True)
         for name in ("tools/lint/requirements.txt", "build/python/requirements.txt", "tools/docs/requirements.txt", ".ci/run",
                      "build/python-docs/requirements.txt", "tests/dashboard/package-lock.json", "build/dashboard/installed.json",
                      "build/python/bin/codespell", "build/python/bin/ruff", "build/python/bin/mypy", "build/python-docs/bin/python",
                      "build/fuzz/codec/a_fuzz", "build/asan/tests/a_test", "build/release/tests/simulation/quern_simulation_run",
-                     "build/release/tests/channel/quern_channel_storm", "build/release/bench/channels/quern_channels_bench"):
+                     "build/release/tests/channel/quern_channel_storm"):
             self.program(name, ECHO)
 
     def test_each_command_builds_its_target_and_passes_its_arguments_on(self) -> None:
         for command, target, last_call in (
-                ("bench", "bench/all", f"{SUITE}$"),
+                ("bench", "quern_workloads", f"{SUITE}$"),
+                ("bench --soak 1", "quern_soak", f"{SUITE} --soak 1"),
                 ("bench remote --quick", "bench/remote/all", f"{SUITE} remote --quick"),
-                ("bench --compile --quick", None, "compile_bench.py --runs 1"),
-                ("bench cluster asks", "quern_lock_bench", "measure_targets.py --build build/release asks"),
-                ("bench admin --help", None, "measure_costs.py --build build/release --help"),
-                ("gossip --sizes 8", "quern_gossip_member", "compare_hosts.py --member /.*/quern_gossip_member --sizes 8"),
-                ("channels 9 latency", "quern_channels_bench", "quern_channels_bench 9 latency"),
+                ("bench --compile --quick", None, f"{SUITE} --compile --quick"),
+                ("bench cluster asks", "quern_lock_bench.*quern_old_target_node", f"{SUITE} cluster asks"),
+                ("bench topics layouts", "quern_topic_bench.*quern_layouts_bench", f"{SUITE} topics layouts"),
+                ("bench admin --help", None, f"{SUITE} admin --help"),
+                ("bench --from old.json", None, f"{SUITE} --from old.json"),
+                ("gossip --sizes 8", "quern_gossip_member", f"{SUITE} gossip --sizes 8"),
+                ("channels 9 latency", "quern_channels_bench", f"{SUITE} channels 9 latency"),
                 ("channels storm 3", "quern_channel_storm", "quern_channel_storm 3"),
                 ("sim 010 7", "quern_simulation_run", "quern_simulation_run 7 10"),
                 ("faults pause", "build/release", "main.py --program .*/quern_faults --jobs [0-9]+ pause"),
@@ -50,18 +56,21 @@ class DriversTest(Machine):
                 self.assertRegex(self.lines("calls")[-1], last_call)
                 self.assertRegex(" ".join(self.lines("cmake.log", "--build")), target or "^$")
 
-    def test_each_benchmark_of_the_table_exists_and_is_in_the_help(self) -> None:
-        rows = re.findall(r"^([\w-]+) +\w+ +(bench/\w+)/([\w.]+)", (ROOT / "tools/drivers/bench.sh").read_text(), re.MULTILINE)
-        self.assertTrue(rows)
-        for name, folder, program in rows:
-            self.program(f"build/release/{folder}/{program}", ECHO)
+    def test_each_benchmark_is_in_the_help(self) -> None:
+        names = re.findall(r'Group\("([\w-]+)"', (ROOT / "bench/suite/groups.py").read_text())
+        words = re.findall(r"[\w-]+", self.call("./dev help").partition("\n  bench ")[2].partition("\n  bench ")[0])
 
-            self.assertIn(program, self.call(f"./dev bench {name} --no-install").splitlines()[0])
-            self.assertRegex(self.call("./dev help"), rf"\n  bench.* {name}\b")
-            self.assertTrue((ROOT / folder / program).exists() or f"NAME {program}" in (ROOT / folder / "CMakeLists.txt").read_text())
+        self.assertTrue(names)
+        self.assertLessEqual(set(names), set(words))
+
+    def test_a_wrong_argument_of_a_benchmark_builds_nothing(self) -> None:
+        self.write(**{"cmake.log": ""})
+
+        self.assertIn("no such measurement", self.call("./dev bench cluster aks --no-install", code=2))
+        self.assertEqual(self.lines("cmake.log"), [])
 
     def test_a_benchmark_passes_its_exit_code_on_and_holds_no_lock(self) -> None:
-        self.program("bin/python3", "flock -n build/release/.lock true && exit 77")
+        self.program("bin/python3", "[ x$3 = x--needs ] && echo 'bench;a_target;' && exit; flock -n build/release/.lock true && exit 77")
 
         self.call("./dev gossip --no-install", code=77)
 

@@ -11,16 +11,17 @@ build_current_nats_server() {
   fi
 }
 
-# build_old_node COMMIT VARIABLE: builds a node of the fault cases with that commit, and exports its path in the variable.
+# build_old_node COMMIT VARIABLE [PROGRAM CMAKE_OPTION]: builds a node of the fault cases with that commit, or another program, and
+# exports its path in the variable.
 build_old_node() {
-  local -r commit=$1 variable=$2 folder=build/old-node/$1
+  local -r commit=$1 variable=$2 folder=build/old-node/$1 program=${3:-quern_old_node}
   if [[ ! -d $folder/quern ]]; then
     step "check out $commit" build/logs/old-node.log quiet "git fetch --unshallow" \
       bash -c "set -o pipefail; mkdir -p $folder && git archive --prefix=quern/ $commit | tar -x -C $folder"
   fi
   step "configure the old node" build/logs/old-node.log quiet "rm -r $folder, then the same command again" \
-    cmake -G Ninja -S tests/integration/old_node -B $folder/build -DOLD_QUERN="$PWD/$folder/quern" -DOLD_COMMIT="$commit"
+    cmake -G Ninja -S tests/integration/old_node -B $folder/build -DOLD_QUERN="$PWD/$folder/quern" -DOLD_COMMIT="$commit" "${@:4}"
   step "build the old node" build/logs/old-node.log progress "rm -r $folder, then the same command again" \
-    cmake --build $folder/build -j "$jobs"
-  export "$variable=$PWD/$folder/build/quern_old_node"
+    cmake --build $folder/build -j "$jobs" --target "$program"
+  export "$variable=$PWD/$folder/build/$program"
 }

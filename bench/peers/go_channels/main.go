@@ -1,10 +1,9 @@
-// The workloads of bench/channels_local with Go's own channels: `go run .`
+// The workloads of bench/channels_local with Go's own channels.
 package main
 
 import (
 	"fmt"
 	"runtime"
-	"sort"
 	"sync"
 	"time"
 )
@@ -89,13 +88,10 @@ func main() {
 		runtime.GOMAXPROCS(placement.workers)
 		for _, workload := range workloads {
 			count := messages / workload.divisor
-			nanos := make([]float64, 5)
-			for i := range nanos {
-				nanos[i] = run(workload.make(count), placement.apart) / float64(count)
+			for i := 0; i < 5; i++ {
+				nanos := run(workload.make(count), placement.apart) / float64(count)
+				fmt.Printf("{\"name\":%q,\"ns\":%g}\n", placement.name+", "+workload.name, nanos)
 			}
-			sort.Float64s(nanos)
-			fmt.Printf("%-36s %7.1f ns per message (%.1f to %.1f)\n",
-				placement.name+", "+workload.name, nanos[2], nanos[0], nanos[4])
 		}
 	}
 }

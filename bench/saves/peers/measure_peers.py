@@ -6,7 +6,6 @@ skipped. The exit code is 1 if an installed peer fails or miscounts, or if all a
 
 import argparse
 import os
-import signal
 import sqlite3
 import subprocess
 import sys
@@ -19,9 +18,11 @@ from typing import Protocol
 from loopback_only import leave_network
 from pekko_peer import Pekko
 from restate_peer import Restate
-from save_loads import HEADER, LOADS, PeerFailure, Server, format_row, measure_load, warm_up
+from save_loads import LOADS, PeerFailure, Server, measure_load, row_of, warm_up
 from workerd_peer import Workerd
 
+from results import Failed, Results, WrongUsage
+from row import Figure, Row, Table
 from systems import Missing
 
 
@@ -44,8 +45,7 @@ PEERS: dict[str, tuple[str, Callable[[], Peer]]] = {
 }
 
 
-def parse_arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="./dev bench saves-peers", description=__doc__)
+def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--peer", action="append", choices=PEERS, help="only this peer; may be repeated")
     parser.add_argument("--load", action="append", choices=[load.prefix for load in LOADS],
                         help="only this load (the names are in the order of the table); may be repeated")
@@ -53,12 +53,13 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--seconds", type=float, default=1, help="the length of a run (default: 1)")
     parser.add_argument("--warm-up", type=float, default=15, metavar="SECONDS",
                         help="calls before the first load, for the JIT compilers of Java and Node.js (default: 15)")
-    arguments = parser.parse_args()
+
+
+def check(arguments: argparse.Namespace) -> None:
     for name, value, low, high in (("--runs", arguments.runs, 1, 100), ("--seconds", arguments.seconds, 0.1, 600),
                                    ("--warm-up", arguments.warm_up, 0, 600)):
         if not low <= value <= high:
-            parser.error(f"{name} takes a number from {low} to {high}")
-    return arguments
+            raise WrongUsage(f"{name} takes a number from {low} to {high}")
 
 
 def install(names: list[str]) -> dict[str, Peer]:
@@ -81,8 +82,8 @@ def report_failure(what: str, failure: Exception, folder: Path) -> None:
     print(f"{what} failed: {failure}", file=sys.stderr)
 
 
-def measure(title: str, peer: Peer, arguments: argparse.Namespace, folder: Path) -> bool:
-    """Prints the rows of a peer in the order of the table. Returns False if a load has failed, and so has no row."""
+def measure_peer(title: str, peer: Peer, arguments: argparse.Namespace, folder: Path) -> list[Row]:
+    """Returns the rows of a peer in the order of the table."""
     loads = [load for load in LOADS if not arguments.load or load.prefix in arguments.load]
     rows = {}
     with peer.start(folder) as server:
@@ -91,43 +92,37 @@ def measure(title: str, peer: Peer, arguments: argparse.Namespace, folder: Path)
         # The largest load runs first, so that its activations warm up the others.
         for load in sorted(loads, key=lambda load: -load.grains):
             try:
-                rows[load] = format_row(title, load, measure_load(server, load, arguments.runs, arguments.seconds, folder))
+                rows[load] = row_of(f"{title}: {load.name}", measure_load(server, load, arguments.runs, arguments.seconds, folder))
             except FAILURES as failure:
                 report_failure(f'{title} with "{load.name}"', failure, folder)
-    print("".join(f"{rows[load]}\n" for load in loads if load in rows), end="", flush=True)
-    return len(rows) == len(loads)
+                rows[load] = Row(f"{title}: {load.name}", "saves/s", Figure(trouble=f"fails: {failure}"))
+    return [rows[load] for load in loads]
 
 
-def measure_in_new_folder(title: str, peer: Peer, arguments: argparse.Namespace) -> bool:
+def measure_in_new_folder(title: str, peer: Peer, arguments: argparse.Namespace) -> list[Row]:
+    print(f"==> {title}", file=sys.stderr)
     with tempfile.TemporaryDirectory(prefix="quern-saves-", dir=os.environ.get("TMPDIR") or "/var/tmp") as name:
         folder = Path(name).absolute()
         folder.chmod(0o711)  # PostgreSQL may run as another user
         try:
-            return measure(title, peer, arguments, folder)
+            return measure_peer(title, peer, arguments, folder)
         except FAILURES as failure:
             report_failure(title, failure, folder)
-            return False
+            return [Row(title, "saves/s", Figure(trouble=f"fails: {failure}"))]
 
 
-def main() -> int:
-    arguments = parse_arguments()
+def table_of(rows: list[Row], versions: str) -> Table:
+    return Table("Other runtimes", f'{versions}. Rows marked "(HTTP)" pay for HTTP and for callers in Python on the same cores, so they do not '
+                 "compare the stores.", rows, "The runtime")
+
+
+def measure(arguments: argparse.Namespace, results: Results) -> None:
     peers = install(arguments.peer or list(PEERS))
     if not leave_network() and RESTATE in peers:
         del peers[RESTATE]
         print(f"{RESTATE} is skipped, because this system refuses the network namespace that keeps it from contacting GitHub.",
               file=sys.stderr)
     if not peers:
-        return 1
-    print(HEADER, flush=True)
-    passed = [measure_in_new_folder(title, peer, arguments) for title, peer in peers.items()]
-    print("\nVersions: " + "; ".join(dict.fromkeys(peer.version for peer in peers.values())) + ".")
-    return 0 if all(passed) else 1
-
-
-if __name__ == "__main__":
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, signal.default_int_handler)
-    try:
-        sys.exit(main())
-    except KeyboardInterrupt:
-        sys.exit(130)
+        raise Failed("no peer is at hand")
+    rows = [row for title, peer in peers.items() for row in measure_in_new_folder(title, peer, arguments)]
+    results.tables = [table_of(rows, "; ".join(dict.fromkeys(peer.version for peer in peers.values())))]

@@ -5,8 +5,9 @@ from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from pathlib import Path
 
-HEADER = ("| Store | Nodes | Load | Saves/s | Range | p50 ms | p99 ms | Syncs per call | Failed |\n"
-          "| --- | ---: | --- | ---: | ---: | ---: | ---: | ---: | ---: |")
+from figures import quantity
+from row import Row, of
+
 CALLS_MAX = 10_000_000  # per run
 ACTIVATION_SECONDS_MAX = 300
 
@@ -142,10 +143,10 @@ def measure_load(server: Server, load: Load, runs: int, seconds: float, folder: 
     return measured
 
 
-def format_row(title: str, load: Load, runs: list[Run]) -> str:
-    """Returns the figures of the run with the median rate, the range of the rates, and the failures of all runs."""
-    runs = sorted(runs, key=lambda run: run.per_second)
-    median = runs[len(runs) // 2]
-    syncs = "unknown" if median.syncs_per_call is None else f"{median.syncs_per_call:.3f}"
-    return (f"| {title} | 1 | {load.name} | {median.per_second:.0f} | {runs[0].per_second:.0f} to {runs[-1].per_second:.0f} "
-            f"| {median.p50_ms:.2f} | {median.p99_ms:.2f} | {syncs} | {sum(run.failed for run in runs)} |")
+def row_of(name: str, runs: list[Run]) -> Row:
+    """Returns the rates. The note has the other figures of the run with the median rate, and the failures of all runs."""
+    median = sorted(runs, key=lambda run: run.per_second)[len(runs) // 2]
+    syncs = "" if median.syncs_per_call is None else f"; {median.syncs_per_call:.3f} syncs per call"
+    failed = sum(run.failed for run in runs)
+    note = f"calls take {quantity(median.p50_ms, 'ms')} (p50) and {quantity(median.p99_ms, 'ms')} (p99){syncs}"
+    return Row(name, "saves/s", of(run.per_second for run in runs), note=note + f"; {failed:,} calls failed" * (failed > 0))

@@ -1,0 +1,100 @@
+"""Tests the benchmarks beyond the workloads, with made-up programs and measurements."""
+
+import json
+import subprocess
+import sys
+import tomllib
+import unittest
+
+from suite_kit import SUITE, Folder
+
+import tables  # noqa: E402
+from groups import GROUPS, ROOT  # noqa: E402
+from results import Failed  # noqa: E402
+from row import Row, of  # noqa: E402
+
+GROUPS["cluster"].load()
+
+import real_nodes  # noqa: E402
+from processes import Failure, Skipped  # noqa: E402
+
+
+class CommandTest(Folder):
+    def bench(self, *words):
+        return subprocess.run([sys.executable, "-B", SUITE / "main.py", *words, "--build", self.folder, "--out", self.folder / "out"],
+                              capture_output=True, text=True, timeout=60)
+
+    def fake(self, path, *lines, code=0):
+        self.program(path, f"echo \"$*\" > {self.folder}/arguments\ncat <<'END'\n" + "\n".join(map(json.dumps, lines)) + f"\nEND\nexit {code}", "/bin/sh")
+
+    def verdicts(self, group):
+        stored = json.loads((self.folder / "out" / f"{group}.json").read_text())
+        return {row["name"]: row["verdict"] for table in stored["tables"] for row in table["rows"]}
+
+    def test_every_benchmark_takes_the_common_options_and_has_its_page_and_targets(self):
+        needs = self.bench("all", "--write", "--short", "--needs")
+        cmake = "".join(path.read_text() for folder in ("bench", "tests", "tools") for path in (ROOT / folder).rglob("CMakeLists.txt"))
+
+        self.assertEqual(len(needs.stdout.splitlines()), len(GROUPS), needs.stderr)
+        self.assertLessEqual(set(tomllib.loads(tables.CAUSES.read_text())), set(GROUPS))
+        for group in GROUPS.values():
+            self.assertTrue((ROOT / group.page).is_file(), group.page)
+            self.assertEqual([name for name in group.targets.split() if name not in cmake and "/" not in name], [])
+
+    def test_the_options_of_earlier_versions_are_accepted(self):
+        for words in ("http --part asks --no-peers --rounds 3 --seconds 1", "saves-peers --peer restate --runs 3 --seconds 5",
+                      "saves --quick --one-node sqlite", "gossip --sizes 8 9 --systems quern --trials 3", "gossip-sim --sizes 1000 crash --json",
+                      "channels-local 2000 select", "layouts 11 1000", "--compile --quick", "--quick --systems none remote", "--soak"):
+            self.assertEqual(self.bench(*words.split(), "--needs").returncode, 0, words)
+
+    def test_the_runs_of_a_program_become_rows_that_a_file_restores(self):
+        self.fake("bench/channels/quern_channels_bench", *({"name": "default_buffer", "rate": rate} for rate in (224e3, 237e3, 272e3)))
+
+        measured = self.bench("channels", "3", "default_buffer")
+        restored = self.bench("--from", self.folder / "out/channels.json")
+
+        self.assertEqual((self.folder / "arguments").read_text(), "3 default_buffer\n")
+        self.assertEqual(self.verdicts("channels"), {"at most once, with the default buffer of 64": "missed"})
+        self.assertEqual((measured.returncode, restored.stderr), (0, measured.stderr))
+
+    def test_a_benchmark_that_fails_has_no_results_and_the_next_one_runs(self):
+        self.fake("bench/topics/quern_topic_bench", {"name": "a", "rate": 1}, code=1)
+        self.fake("bench/layouts/quern_layouts_bench", {"name": "layout", "ratio": 0.99})
+
+        ended = self.bench("topics", "layouts")
+
+        self.assertEqual((ended.returncode, ended.stderr.splitlines()[-1]), (1, "FAILED  topics"))
+        self.assertFalse((self.folder / "out/topics.json").exists())
+        self.assertEqual(list(self.verdicts("layouts").values()), ["met"])
+
+    def test_a_miss_in_virtual_time_is_exit_code_1(self):
+        for value, code in ((2, 0), (3, 1), (None, 1)):
+            self.fake("bench/gossip/quern_gossip_sim", {"row": "join", "members": 5, "what": "s", "runs": 1, "value": value, "limit": 2}, code=code)
+            self.assertEqual(self.bench("gossip-sim").returncode, code)
+
+
+def fast(_):
+    return [Row("ask", "ms", of([1]))]
+
+
+def needs_root(_):
+    raise Skipped("no root")
+
+
+def broken(_):
+    raise Failure("a node has ended")
+
+
+class RealNodesTest(unittest.TestCase):
+    def test_a_skipped_measurement_keeps_its_row(self):
+        rows = real_nodes.measure((fast, needs_root), [], None)
+        self.assertEqual([(row.name, row.verdict, row.note) for row in rows], [("ask", "", ""), ("needs root", "not measured", "no root")])
+
+    def test_a_failure_ends_the_benchmark_unless_other_measurements_are_named(self):
+        self.assertEqual(len(real_nodes.measure((fast, broken), ["fast"], None)), 1)
+        with self.assertRaisesRegex(Failed, "broken: a node has ended"):
+            real_nodes.measure((fast, broken), [], None)
+
+
+if __name__ == "__main__":
+    unittest.main()
