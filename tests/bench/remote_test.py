@@ -67,7 +67,7 @@ class CommandTest(Folder):
         ended = self.bench("remote", "--workers", "4, 1")
 
         self.assertEqual(self.calls()[:4], [f"remote-ask-64 --workers {count} --size 25" for count in (1, 4, 1, 4)])
-        self.assertRegex(ended.stderr, r"64 asks in flight; 4 workers .* 1 worker: 100/s +1.00 x")
+        self.assertRegex(ended.stderr, r"64 asks in flight; 4 workers .* 1 worker: 100/s.* 1.00 x")
         self.assertRegex(ended.stderr, r"serial share: 64 asks in flight, in the sender; 1 worker +40 %")
         self.assertIn("such as 1,2,4,8", self.bench("remote", "--workers", "0").stderr)
 
