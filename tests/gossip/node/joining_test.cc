@@ -117,20 +117,6 @@ TEST(GossipJoiningTest, TheProgramsResolverLooksUpAnAdvertisedName) {
   EXPECT_THAT(b->Request<int>(a->self().id, 41, {.timeout = 30s}), IsOkAndHolds(42));
 }
 
-TEST(GossipJoiningTest, TheExampleOfNameResolver) {
-  const auto seed = Gossip::Start().value();
-  GossipOptions options;
-  struct Hosts : quern::gossip::NameResolver {
-    void LookUpAddresses(const std::string& name, Done done) override {
-      if (name != "shop.internal") return done(absl::UnimplementedError("ask DNS"));
-      done(quern::gossip::DnsAnswer{.records = {{"127.0.0.1"}}});
-    }
-  };
-  options.discovery.resolver = std::make_shared<Hosts>();
-
-  EXPECT_THAT(Gossip::Start(options).value()->Join({"shop.internal:" + PortOf(*seed)}), IsOk());
-}
-
 TEST(GossipJoiningTest, AMemberCompressesWithSnappyOrNamesThePackage) {
   const auto built_in = remoting::BuiltInCompressors();
   const auto sender = Gossip::Start({.transport = {.wire = {.compression = "Snappy"}}});

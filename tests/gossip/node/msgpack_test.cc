@@ -7,22 +7,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "quern/gossip/gossip.h"
 #include "quern/testing/status_matchers.h"
-
-// The example of msgpack.h.
-struct Trade {
-  std::string symbol;
-  double amount = 0;
-};
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Trade, symbol, amount)
-template <>
-struct quern::Codec<Trade> : quern::gossip::MsgpackCodec<Trade> {};
 
 namespace quern::gossip {
 namespace {
 
-using namespace std::chrono_literals;
 using ::testing::HasSubstr;
 using testing::IsOk, testing::StatusIs;
 
@@ -94,10 +83,10 @@ TEST(MsgpackCodecTest, KeepsTextAndNumbersThatJsonCannotHold) {
   const std::string bytes("\xFF\0\xC3", 3);
   const double infinity = std::numeric_limits<double>::infinity();
 
-  const Trade trade = Unpacked<Trade>(Packed(Trade{bytes, infinity})).value();
+  const Listing listing = Unpacked<Listing>(Packed(Listing{bytes, infinity, {}, {}})).value();
 
-  EXPECT_EQ(trade.symbol, bytes);
-  EXPECT_EQ(trade.amount, infinity);
+  EXPECT_EQ(listing.symbol, bytes);
+  EXPECT_EQ(listing.amount, infinity);
   EXPECT_TRUE(std::isnan(Unpacked<double>(Packed(std::nan(""))).value()));
 }
 
@@ -112,7 +101,7 @@ TEST(MsgpackCodecTest, RefusesAnythingButOneWholeValue) {
 }
 
 TEST(MsgpackCodecTest, SaysWhyAValueDoesNotFit) {
-  EXPECT_THAT(Unpacked<Trade>(FromHex("80")).status(), IsRefusedAs("'symbol' not found"));
+  EXPECT_THAT(Unpacked<Listing>(FromHex("80")).status(), IsRefusedAs("'symbol' not found"));
   EXPECT_THAT(Unpacked<int>(FromHex("a178")).status(), IsRefusedAs("must be number"));
   EXPECT_THAT(Unpacked(FromHex("82a178900102")).status(), IsRefusedAs("not a string, at byte 5"));
 }
@@ -148,18 +137,6 @@ TEST(MsgpackCodecTest, DamagedBytesAreReadOrRefused) {
 
     EXPECT_TRUE(read.ok() || absl::IsDataLoss(read)) << bit << ": " << read;
   }
-}
-
-TEST(MsgpackCodecTest, CarriesARequestAndItsReply) {
-  const auto a = Gossip::Start().value();
-  const auto b = Gossip::Start().value();
-  a->On<Trade>([](const Trade& trade) { return Trade{trade.symbol, 2 * trade.amount}; });
-  ASSERT_THAT(b->Join({a->address()}), IsOk());
-
-  const Trade reply = b->Request<Trade>(a->self().id, Trade{"Q", 1.5}, {.timeout = 30s}).value();
-
-  EXPECT_EQ(reply.symbol, "Q");
-  EXPECT_EQ(reply.amount, 3.0);
 }
 
 }  // namespace

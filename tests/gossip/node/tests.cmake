@@ -13,6 +13,6 @@ quern_cc_test(
 # What a program plugs in: a resolver, a codec, a compression.
 quern_cc_test(
   NAME quern_gossip_plugins_test
-  SRCS carrier/custom_resolver_test.cc node/joining_test.cc node/msgpack_test.cc
+  SRCS carrier/custom_resolver_test.cc node/joining_test.cc node/msgpack_test.cc ../examples/gossip_plugins_test.cc
   DEPS quern::gossip quern::runtime_testing absl::strings Threads::Threads
   LABELS integration)
