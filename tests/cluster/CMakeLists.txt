@@ -102,7 +102,8 @@ if(TARGET quern_cluster)
     LABELS integration
     TIMEOUT 120)
   target_include_directories(quern_node_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src ${PROJECT_SOURCE_DIR}/cluster/fuzz)
-  quern_cc_test(NAME quern_parallel_activation_test SRCS parallel_activation_test.cc DEPS quern::cluster quern::control_plane_embedded
-                LABELS integration TIMEOUT 120)
+  quern_cc_test(NAME quern_parallel_activation_test SRCS parallel_activation_test.cc
+                DEPS quern::cluster quern::control_plane_embedded quern::support LABELS integration TIMEOUT 120)
+  target_include_directories(quern_parallel_activation_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src)
 endif()
 quern_unit(quern_node_test nodes node_)

@@ -1,5 +1,6 @@
 // Eight workers activate grains at once, beside the executor of their node. For ThreadSanitizer, too.
 
+#include "node/protocol_port.h"
 #include "node_test_kit.h"
 
 namespace quern::cluster {
@@ -161,6 +162,21 @@ TEST_F(ParallelActivationTest, GrainsThatEndAtOnceRunOnceAndGetTellsInOrderWhile
   EXPECT_EQ(await_callers(), absl::OkStatus());
   EXPECT_EQ(TheCensus().most_at_once(), 1);
   EXPECT_EQ(ledger_.ReceivedAndOutOfOrder(), std::pair(told.load(), int64_t{0}));
+}
+
+// Members order grains as soon as the view has this node, while Node::Start() sets the router on its own thread.
+TEST_F(ParallelActivationTest, AnOrderWaitsUntilTheSystemHasItsRouter) {
+  Peer& joining = MakePeer();
+  NodeContext context{.options = OptionsFor(joining), .port = joining.system->network_port()};
+  context.scoped_io = std::make_shared<support::ScopedExecutor>(*store_io_);
+  ProtocolPort port(context, *joining.system, [](uint64_t) {});
+
+  port.Activate(GrainId("counter", "early"), Epoch{.counter = 1}, [](const auto&) {});
+  const size_t before = context.port.Activations().size();
+  port.OnRouterSet();
+
+  EXPECT_EQ(before, 0);
+  EXPECT_EQ(context.port.Activations().size(), 1);
 }
 
 }  // namespace

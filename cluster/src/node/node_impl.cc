@@ -80,6 +80,7 @@ Status NodeImpl::StartSimulated(std::function<void(const Status&)> joined) {
   executor().Post([this, joined = std::move(joined)] {
     BeginJoin([this, joined](const Status& status) {
       if (status.ok()) context_.port.SetRouter(router_.get());
+      if (status.ok()) protocol_port_->OnRouterSet();
       joined(status);
     });
   });
@@ -92,6 +93,7 @@ Status NodeImpl::Start() {
   if (Status status = gossip_.Start(); !status.ok()) return status;
   if (Status status = Join(); !status.ok()) return status;
   context_.port.SetRouter(router_.get());
+  executor().Post([this] { protocol_port_->OnRouterSet(); });
   if (Status met = gossip_.AwaitPeers(); !met.ok()) {
     RunOnExecutor(options_.lease.length, [this](const auto& done) {
       membership_->Close(done);

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "directory/local_activations.h"
 #include "node/node_context.h"
@@ -50,6 +51,13 @@ class ProtocolPort : public MembershipPort, public DirectoryPort {
   // Must be called before the directory has a view.
   void SetRelocator(Relocator* relocator) { relocator_ = relocator; }
 
+  // Starts the activations that were ordered so far. They wait for the System's router, because the end of a
+  // grain would not be reported without it, and the directory would send callers here for ever.
+  void OnRouterSet() {
+    has_router_ = true;
+    for (const auto& activate : std::exchange(early_orders_, {})) activate();
+  }
+
   // MembershipPort
   void SendToMember(const remoting::PeerAddress& to, remoting::SystemBody body) override {
     Send(to, std::move(body));
@@ -79,6 +87,10 @@ class ProtocolPort : public MembershipPort, public DirectoryPort {
     context_.network->CallSystem(to, std::move(body), timeout, std::move(done));
   }
   void Activate(const GrainId& id, const Epoch& epoch, ActivateDone done) override {
+    if (!has_router_) {
+      early_orders_.emplace_back([this, id, epoch, done] { Activate(id, epoch, done); });
+      return;
+    }
     // The activation completes on a worker, and possibly after the node was destroyed.
     context_.port.Activate(
         id, epoch,
@@ -112,6 +124,8 @@ class ProtocolPort : public MembershipPort, public DirectoryPort {
   const std::function<void(uint64_t at_least)> fetch_view_;
   internal::LoadMeter load_{system_, /*counts_cpu=*/!context_.simulated};
   Relocator* relocator_ = nullptr;
+  bool has_router_ = false;
+  std::vector<std::function<void()>> early_orders_;
 };
 
 }  // namespace quern::cluster
