@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import collections
+import dataclasses
 import http.client
 import json
 import os
+import pathlib
 import statistics
 import time
 
@@ -19,6 +21,8 @@ NEW_GRAINS = 50_000
 ASK_PAIRS = 15
 LOCAL_ASKS = 500_000
 REMOTE_ASKS = 3_000
+# target_node.cc, built with ffa97f91 by old_target_node.cmake. The nodes would refuse a variable that they do not know.
+OLD_TARGET_NODE = os.environ.pop("QUERN_OLD_TARGET_NODE", "")
 
 
 def run(node: Process, command: str) -> list[int]:
@@ -117,3 +121,14 @@ def activations(programs: Programs) -> list[Row]:
     return [Row("activations of one node", spread(alone, "/s"), "50,000/s", statistics.median(alone) >= 50_000),
             Row("activations of three nodes together, which share the cores", spread(three, "/s")),
             Row("control-plane writes for these activations", f"{writes} for {2 * RUNS * NEW_GRAINS:,} grains", "0", writes == 0)]
+
+
+def activations_against_ffa97f91(programs: Programs) -> list[Row]:
+    measure = "activations of one node, against ffa97f91"
+    if not OLD_TARGET_NODE:
+        return [Row(measure, "not compared: QUERN_OLD_TARGET_NODE is not set", "3 x")]
+    builds = (programs, dataclasses.replace(programs, target_node=pathlib.Path(OLD_TARGET_NODE)))
+    new, old = zip(*([activate(build, 1)[0] for build in builds] for _ in range(RUNS)), strict=True)
+    ratio = statistics.median(new) / statistics.median(old)
+    return [Row(measure, f"{ratio:.2f} x: {spread(new, '/s')}", "3 x", ratio >= 3),
+            Row("the same with ffa97f91", spread(old, "/s"))]
