@@ -1,4 +1,4 @@
-// What the owner of a partition knows about each grain in it. PartitionOwner makes the transitions.
+// The entries that the owner of a partition keeps for its grains. PartitionOwner makes their transitions.
 
 #ifndef QUERN_CLUSTER_SRC_DIRECTORY_OWNER_ENTRIES_H_
 #define QUERN_CLUSTER_SRC_DIRECTORY_OWNER_ENTRIES_H_
