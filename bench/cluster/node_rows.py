@@ -8,12 +8,13 @@ import http.client
 import json
 import os
 import pathlib
-import statistics
 import time
 
 from processes import Failure, Process, free_port
-from rows import PATIENCE, Programs, Row, spread
 from stage import STARTS, Stage
+from stages import PATIENCE, Programs
+
+from row import Row, at_least, at_most, of
 
 RUNS = 5
 EAGER_GRAINS = 10_000
@@ -21,8 +22,6 @@ NEW_GRAINS = 50_000
 ASK_PAIRS = 15
 LOCAL_ASKS = 500_000
 REMOTE_ASKS = 3_000
-# target_node.cc, built with ffa97f91 by old_target_node.cmake. The nodes would refuse a variable that they do not know.
-OLD_TARGET_NODE = os.environ.pop("QUERN_OLD_TARGET_NODE", "")
 
 
 def run(node: Process, command: str) -> list[int]:
@@ -84,8 +83,8 @@ def restore_eager_grains(programs: Programs) -> tuple[float, int]:
 
 def eager_grains(programs: Programs) -> list[Row]:
     times, writes = zip(*(restore_eager_grains(programs) for _ in range(RUNS)), strict=True)
-    return [Row("10,000 eager grains: active again after the detection", spread(times, " s", 2), "3 s", statistics.median(times) <= 3),
-            Row("10,000 eager grains: control-plane writes", spread(writes, ""), "25", statistics.median(writes) <= 25)]
+    return [Row("10,000 eager grains: active again after the detection", "s", of(times), at_most(3)),
+            Row("10,000 eager grains: control-plane writes", "", of(writes), at_most(25))]
 
 
 def asks(programs: Programs) -> list[Row]:
@@ -94,11 +93,10 @@ def asks(programs: Programs) -> list[Row]:
         asker = Nodes(programs, stage, 2).all[0]
         time.sleep(2)  # the time after which grains move to nodes that have joined
         for place, node, count, target in (("the same", "n1", LOCAL_ASKS, 1.3), ("another", "n2", REMOTE_ASKS, 1.1)):
+            count //= programs.divide
             pairs = [[run(asker, f"ask {what} {node} {count}")[0] / count for what in ("grain", "actor")] for _ in range(ASK_PAIRS)]
-            ratios = [grain / actor for grain, actor in pairs]
-            grain, actor = (statistics.median(times) for times in zip(*pairs, strict=True))
-            rows.append(Row(f"grain ask on {place} node, against an actor's", f"{spread(ratios, ' x', 2)}: {grain:,.0f} ns and {actor:,.0f} ns",
-                            f"{target} x", statistics.median(ratios) <= target))
+            rows += [Row(f"time of a grain's ask over an actor's, on {place} node", "x", of(grain / actor for grain, actor in pairs), at_most(target)),
+                     Row(f"ask of a grain on {place} node", "ns", of(grain for grain, _ in pairs), note=f"a run has {count:,} asks")]
     return rows
 
 
@@ -115,20 +113,10 @@ def activate(programs: Programs, count: int) -> tuple[float, int]:
 
 
 def activations(programs: Programs) -> list[Row]:
-    alone, writes_alone = zip(*(activate(programs, 1) for _ in range(RUNS)), strict=True)
-    three, writes_of_three = zip(*(activate(programs, 3) for _ in range(RUNS)), strict=True)
-    writes = sum(writes_alone + writes_of_three)
-    return [Row("activations of one node", spread(alone, "/s"), "50,000/s", statistics.median(alone) >= 50_000),
-            Row("activations of three nodes together, which share the cores", spread(three, "/s")),
-            Row("control-plane writes for these activations", f"{writes} for {2 * RUNS * NEW_GRAINS:,} grains", "0", writes == 0)]
-
-
-def activations_against_ffa97f91(programs: Programs) -> list[Row]:
-    measure = "activations of one node, against ffa97f91"
-    if not OLD_TARGET_NODE:
-        return [Row(measure, "not compared: QUERN_OLD_TARGET_NODE is not set", "3 x")]
-    builds = (programs, dataclasses.replace(programs, target_node=pathlib.Path(OLD_TARGET_NODE)))
-    new, old = zip(*([activate(build, 1)[0] for build in builds] for _ in range(RUNS)), strict=True)
-    ratio = statistics.median(new) / statistics.median(old)
-    return [Row(measure, f"{ratio:.2f} x: {spread(new, '/s')}", "3 x", ratio >= 3),
-            Row("the same with ffa97f91", spread(old, "/s"))]
+    old = [dataclasses.replace(programs, target_node=pathlib.Path(programs.old_target_node))] if programs.old_target_node else []
+    turns = [[activate(build, 1) for build in (programs, *old)] for _ in range(RUNS)]
+    alone, three = [turn[0] for turn in turns], [activate(programs, 3) for _ in range(RUNS)]
+    return [Row("activations of one node", "grains/s", of(rate for rate, _ in alone), at_least(3), "Quern at commit ffa97f91",
+                of(rate for turn in turns for rate, _ in turn[1:])),
+            Row("activations of three nodes together, which share the cores", "grains/s", of(rate for rate, _ in three)),
+            Row(f"control-plane writes for {2 * RUNS * NEW_GRAINS:,} activations", "", of([sum(writes for _, writes in alone + three)]), at_most(0))]

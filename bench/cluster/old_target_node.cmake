@@ -1,4 +1,4 @@
-# Adds target_node.cc to the build of tests/integration/old_node, for the row "activations of one node, against ffa97f91".
+# Adds target_node.cc to the build of tests/integration/old_node, for the row "activations of one node".
 # That build includes this file if it is configured with -DCMAKE_PROJECT_quern_old_node_INCLUDE=<its absolute path>.
 
 # As the preset "release". The fault cases alone build ffa97f91 with -O0, against which any version would win.
