@@ -80,7 +80,7 @@ class Workshop:
     """Where peers are built: copies of our sources, remembered by what they were built from."""
 
     def __init__(self, folder):
-        self.folder = folder
+        self.folder = folder.absolute()  # tools run in other folders
 
     def copy(self, *names):
         """Sources of bench/peers/NAME, in the workshop; what was built there stays."""
