@@ -58,6 +58,7 @@ quern_cc_library(
     include/quern/runtime/internal/topic_bridge.h
     include/quern/runtime/internal/wake_batch.h
     include/quern/runtime/internal/wire_name.h
+    include/quern/runtime/internal/worker_io.h
     include/quern/runtime/log_levels.h
     include/quern/runtime/logger.h
     include/quern/runtime/memory_state_catalog.h
@@ -88,6 +89,7 @@ quern_cc_library(
     src/base/utf8.cc
     src/base/version.cc
     src/base/wake_batch.cc
+    src/base/worker_io.cc
     src/codec/element_match.cc
     src/codec/layout.cc
     src/codec/own_layout.cc

@@ -436,6 +436,8 @@ std::vector<CellPtr<Activation>> GrainHost::Living() const {
 
 bool GrainHost::TakesWhileStopping(const Envelope& envelope) const {
   const Worker* worker = Worker::Current();
+  if (worker != nullptr && worker->io() != nullptr && worker->io()->reading())
+    return false;  // a peer
   const Turn* offloader = OffloadingTurn();
   const bool from_inside =
       worker == nullptr

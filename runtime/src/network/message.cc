@@ -1,6 +1,8 @@
 // Implements RemoteMessage, the handle through which a network layer owns an envelope.
 
 #include <exception>
+#include <memory>
+#include <string>
 #include <utility>
 
 #include "base/describe_exception.h"
@@ -146,6 +148,10 @@ void RemoteMessage::Fail(Status status) && {
     load->TimedOut(ServicesOf(envelope).clock().Now());
   }
   internal::DropEnvelope(envelope, std::move(status));
+}
+
+void internal::KeepEncoded(RemoteMessage& message, std::string body) {
+  message.get()->extra->original = std::make_unique<const std::string>(std::move(body));
 }
 
 bool internal::AskerContinues(const RemoteMessage& message) {

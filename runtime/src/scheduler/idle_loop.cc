@@ -67,14 +67,16 @@ void IdleLoop::LookForWork(const std::chrono::steady_clock::time_point& limit) {
       scheduler.idle_workers().SetServing(on);
     }
     if (serving_) {
+      on_sockets_ = FlushIo();
       scheduler.idle_workers().Enter();
-      const bool found = may_spin && MaySpin() && Spin();
+      const bool found = may_spin && !on_sockets_ && MaySpin() && Spin();
       const bool stolen = !found && Steal();
       if (!found && !stolen) {
         Sleep(timeout);
         slept = true;
       }
       scheduler.idle_workers().Leave();
+      if (std::exchange(on_sockets_, false)) ReadIo();
       if (stolen) return;
     } else {
       // The wake-up may have been meant for a worker on duty: pass it on.
@@ -83,6 +85,21 @@ void IdleLoop::LookForWork(const std::chrono::steady_clock::time_point& limit) {
     }
     worker_.ReadClock();
   }
+}
+
+// Returns true if the worker expects bytes from other nodes.
+bool IdleLoop::FlushIo() {
+  WorkerIo* const io = worker_.io();
+  return io != nullptr && io->Flush(worker_.scheduler().idle_workers().any());
+}
+
+// The watchdog treats a slow codec like a slow handler.
+void IdleLoop::ReadIo() {
+  worker_.counts().Beat();
+  SetIdle(false);
+  worker_.io()->Read();
+  SetIdle(true);
+  worker_.AfterRead();
 }
 
 // Returns how long the worker may sleep before it has something to do by itself.
@@ -104,6 +121,7 @@ std::optional<Duration> IdleLoop::TimeToSleep() const {
 
 Runnable* IdleLoop::SpinForCell() {
   WakeBatch::FlushThread();
+  if (FlushIo()) return nullptr;
   // After stolen work the idle loop must run: it notes how long that work lasted.
   if (!MaySpin() || !serving_ || !on_duty() || steal_backoff_.began()) return nullptr;
   SetIdle(true);
@@ -230,7 +248,7 @@ void IdleLoop::Park(std::optional<Duration> limit) {
   Scheduler& scheduler = worker_.scheduler();
   Parker& parker = worker_.parker();
   scheduler.quiet().NoteParking();
-  parker.Announce();
+  parker.Announce(on_sockets_ ? worker_.io() : nullptr);
   const bool to_monitor = serving_ && scheduler.monitor().requested();
   if (!HasOutsideWork() && !to_monitor) {
     scheduler.quiet().NoteParked();

@@ -107,6 +107,8 @@ class IdleLoop {
  private:
   void LookForWork(const std::chrono::steady_clock::time_point& limit);
   std::optional<Duration> TimeToSleep() const;
+  bool FlushIo();
+  void ReadIo();
   bool MaySpin() const;
   bool Spin();
   Worker* FindVictim() const;
@@ -122,6 +124,7 @@ class IdleLoop {
   bool serving_ = true;
   bool woken_ = false;         // by another thread; WorkerWaker::Awake() is still to be called
   bool spun_in_vain_ = false;  // the last spin found nothing
+  bool on_sockets_ = false;    // the next sleep is a wait of the WorkerIo
   SpinLimit spin_limit_;
   std::optional<Time> spin_began_;  // start of the last spin, if it was long
   StealBackoff steal_backoff_;

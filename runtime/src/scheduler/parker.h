@@ -30,12 +30,15 @@ class Parker {
  public:
   explicit Parker(std::unique_ptr<Poller> poller) : poller_(std::move(poller)) {}
 
-  // Owner only.
-  void Announce() { parked_.store(true, std::memory_order_seq_cst); }
+  // Owner only. This sleep uses `other`, unless that is null. It lives as long as this object.
+  void Announce(Poller* other = nullptr) {
+    current_.store(other != nullptr ? other : poller_.get(), std::memory_order_release);
+    parked_.store(true, std::memory_order_seq_cst);
+  }
   // Blocks the thread until Wake() or until `limit` has passed. May return early.
   void Sleep(std::optional<Duration> limit) {
     sleeps_.fetch_add(1, std::memory_order_seq_cst);
-    poller_->Wait(limit);
+    current_.load(std::memory_order_relaxed)->Wait(limit);
   }
   // Returns whether another thread has claimed the wake-up since Announce().
   bool Withdraw() { return !parked_.exchange(false, std::memory_order_seq_cst); }
@@ -46,13 +49,15 @@ class Parker {
     // The load keeps this cheap while the worker runs.
     return parked() && parked_.exchange(false, std::memory_order_seq_cst);
   }
-  void Wake() { poller_->Wake(); }
+  // If the claimed sleep has ended already, this reaches either poller, whose next wait returns early.
+  void Wake() { current_.load(std::memory_order_acquire)->Wake(); }
   bool parked() const { return parked_.load(std::memory_order_seq_cst); }
   // Returns how often the worker has slept.
   uint64_t sleeps() const { return sleeps_.load(std::memory_order_seq_cst); }
 
  private:
   const std::unique_ptr<Poller> poller_;
+  std::atomic<Poller*> current_{poller_.get()};
   std::atomic<uint64_t> sleeps_{0};
   std::atomic<bool> parked_{false};
 };

@@ -70,6 +70,7 @@ class Scheduler {
   Environment& environment() const { return *environment_; }
   Clock& clock() const { return *clock_; }
   bool manual_clock() const { return listener_ != 0; }
+  bool is_dispatcher() const { return &main_ != this; }
   MagazineDepot& depot() { return main_.depot_; }
   // Returns the name of a worker: "0", or "disk-0" for one of a dispatcher.
   std::string NameOf(const Worker& worker) const;

@@ -11,6 +11,9 @@ namespace quern::internal {
 
 void StalledWorkerMonitor::RequestNow() {
   if (!BiasedLock::Available()) return;  // no worker can monitor: BeginSleep() refuses
+  // A worker that reads sockets runs no handler. It asks afterwards, if it has to (AfterRead).
+  const Worker* const worker = Worker::CurrentOf(scheduler_);
+  if (worker != nullptr && worker->io() != nullptr && worker->io()->reading()) return;
   if (Change(State::kFree, State::kRequested)) scheduler_.waker().WakeOne();
 }
 

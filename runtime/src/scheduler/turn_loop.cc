@@ -51,6 +51,10 @@ void TurnLoop::LookOutside(uint64_t turns) {
   schedule_.NoteLook(turns, worker_.ReadClock());
   Poll();
   TakeInjected();
+  if (WorkerIo* const io = worker_.io(); io != nullptr) {
+    io->Serve(worker_.scheduler().idle_workers().any());
+    worker_.AfterRead();
+  }
   if (schedule_.TakeDispatch(turns)) worker_.fibers().RequestDispatch();
   if (schedule_.TakeMonitoring(turns)) {
     worker_.scheduler().monitor().LookOnce(worker_);

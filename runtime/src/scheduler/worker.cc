@@ -18,6 +18,19 @@ constinit thread_local Worker* Worker::current_ = nullptr;
 void Worker::SetCurrent(Worker* worker) {
   current_ = worker;
   BlockCache::SetOfThread(worker == nullptr ? nullptr : &worker->blocks_);
+  WorkerIo::SetSlotOfThread(worker != nullptr && worker->MayUseSockets() ? &worker->io_ : nullptr);
+}
+
+// Spare workers go off duty, and those of a dispatcher block. Compression and TLS need a deep stack.
+bool Worker::MayUseSockets() const {
+  constexpr size_t kStackBytesMin = 256 << 10;
+  return driver_ == nullptr && !scheduler_.is_dispatcher() &&
+         static_cast<size_t>(index_) < scheduler_.worker_count() &&
+         scheduler_.stack_bytes() >= kStackBytesMin;
+}
+
+void Worker::AfterRead() {
+  if (queue_.size() > (fibers_.empty() ? 1 : 0)) scheduler_.monitor().RequestIfIdle();
 }
 
 ScheduledTurn* CurrentScheduledTurn() {

@@ -20,6 +20,7 @@
 #include "metrics/class_metrics.h"
 #include "metrics/worker_counts.h"
 #include "quern/runtime/clock.h"
+#include "quern/runtime/internal/worker_io.h"
 #include "scheduler/handoff_slot.h"
 #include "scheduler/idle_loop.h"
 #include "scheduler/parker.h"
@@ -92,6 +93,11 @@ class Worker {
   // one message.
   void SetCrowded(bool crowded);
 
+  // Returns null until the worker has sent a message to another node.
+  WorkerIo* io() const { return io_.get(); }
+  // Has the cells watched that a read of io() has scheduled, unless this worker runs the only one next.
+  void AfterRead();
+
   // Publishes what the worker has counted. In a stepped system the reader calls it.
   void PublishCounts() { counts_.Publish(runners_.parked()); }
 
@@ -120,6 +126,7 @@ class Worker {
 
   // Schedules a cell while others wait here and another worker is idle.
   void ShareWork(Runnable* cell);
+  bool MayUseSockets() const;
 
   static constinit thread_local Worker* current_;  // constinit: no access calls an initializer
 
@@ -139,6 +146,7 @@ class Worker {
   TimerWheel timers_;
   ClassMetrics class_metrics_;
   const std::unique_ptr<Admission> admission_;
+  WorkerIo::Slot io_;
 
   // Written by other threads; on their own cache line, away from what the worker uses all the time.
   alignas(64) WorkerInbox inbox_;

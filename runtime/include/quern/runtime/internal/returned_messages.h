@@ -9,6 +9,7 @@
 #ifndef QUERN_RUNTIME_INTERNAL_RETURNED_MESSAGES_H_
 #define QUERN_RUNTIME_INTERNAL_RETURNED_MESSAGES_H_
 
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -27,6 +28,9 @@ namespace quern::internal {
 // Returns true for an ask whose asker does not wait, and may send more before the answer comes.
 bool AskerContinues(const RemoteMessage& message);
 void SetAskerContinues(RemoteMessage& message);
+
+// Keeps the result of Encode(), which from then on copies it and no longer calls the Codec.
+void KeepEncoded(RemoteMessage& message, std::string body);
 
 // Acts as RemoteMessage::Complete(). But a reply whose activation has a known successor is accepted if
 // `ended_in_order` returns true for the epoch of that successor.
