@@ -15,7 +15,7 @@ endif()
 set(hdrs)
 set(srcs)
 set(private_deps)
-foreach(part asio compression security stream transport)
+foreach(part asio compression lanes security stream transport)
   include(src/${part}/files.cmake)
 endforeach()
 
@@ -72,7 +72,9 @@ quern_cc_library(
     src/network/lane_queue.cc
     src/network/lane_receiver.cc
     src/network/lane_sender.cc
+    src/network/lane_set.cc
     src/network/large_lanes.cc
+    src/network/lent_sets.cc
     src/network/link_table.cc
     src/network/message_queue.cc
     src/network/network.cc
@@ -88,6 +90,7 @@ quern_cc_library(
                Threads::Threads PkgConfig::XXHASH ${private_deps})
 quern_unit(quern_remoting websocket src/asio/websocket)
 quern_unit(quern_remoting asio src/asio)
+quern_unit(quern_remoting lanes src/lanes)
 quern_unit(quern_remoting network src/network src/connection src/frame src/flow src/chunk src/base)
 
 # asio_bridge: asks as Asio operations, for programs that use Asio. A header-only target, because it exposes Asio's types.

@@ -22,6 +22,7 @@ quern_cc_test(
     grain_wire_test.cc
     handshake_test.cc
     headers_on_the_wire_test.cc
+    lane_watch_test.cc
     network_fence_test.cc
     network_session_test.cc
     network_test.cc

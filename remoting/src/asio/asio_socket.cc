@@ -7,42 +7,13 @@
 #include <cerrno>
 #include <utility>
 
+#include "asio/socket_calls.h"
 #include "quern/remoting/limits.h"
 #include "quern/runtime/check.h"
 
 namespace quern::remoting {
-namespace {
 
 using boost::system::error_code;
-
-constexpr size_t kGatheredPartsMax = 64;
-
-StreamEnd EndOf(int error) {
-  if (error == 0) return StreamEnd::kFin;
-  // A connection that times out reports its last ICMP error, which may be any, even ECONNREFUSED.
-  return error == ECONNRESET || error == EPIPE ? StreamEnd::kReset : StreamEnd::kTimeout;
-}
-
-// Sends the beginning of `parts` with one system call, and returns its result.
-ssize_t SendGathered(int fd, std::span<const std::string_view> parts, size_t bytes_max) {
-  std::array<iovec, kGatheredPartsMax> pieces;
-  size_t count = 0;
-  for (std::string_view part : parts) {
-    part = part.substr(0, bytes_max);
-    if (part.empty()) continue;
-    pieces[count] = {.iov_base = const_cast<char*>(part.data()), .iov_len = part.size()};
-    bytes_max -= part.size();
-    if (++count == pieces.size()) break;
-  }
-  if (count == 0) return 0;
-  if (count == 1) return ::send(fd, pieces[0].iov_base, pieces[0].iov_len, MSG_NOSIGNAL);
-  msghdr message{};
-  message.msg_iov = pieces.data();
-  message.msg_iovlen = count;
-  return ::sendmsg(fd, &message, MSG_NOSIGNAL);
-}
-
-}  // namespace
 
 AsioSocket::AsioSocket(EventLoop& loop, Fd fd)
     : loop_(loop), descriptor_(loop.io()), queue_(loop.pool()) {
@@ -130,13 +101,7 @@ size_t AsioSocket::SendInTurn(std::span<const std::string_view> parts) {
 // Returns the number of bytes that the kernel has taken.
 size_t AsioSocket::Send(std::span<const std::string_view> parts, size_t bytes_max) {
   if (write_error_ != 0) return 0;
-  const ssize_t sent = SendGathered(descriptor_.native_handle(), parts, bytes_max);
-  if (sent >= 0) return static_cast<size_t>(sent);
-  if (errno == EAGAIN || errno == EINTR) return 0;
-  // The reading side reports the end, after the peer's last bytes, which may say why it has closed.
-  write_error_ = errno;
-  ::shutdown(descriptor_.native_handle(), SHUT_RDWR);
-  return 0;
+  return SendOrShutDown(descriptor_.native_handle(), parts, bytes_max, &write_error_);
 }
 
 // Sends the queue until the kernel takes no more. If that was all after Close(), FIN follows.
@@ -161,6 +126,22 @@ void AsioSocket::Drop() {
   events_ = nullptr;
   SendAllThatFits();
   End(StreamEnd::kLocal);
+}
+
+std::optional<DetachedSocket> AsioSocket::Detach() {
+  if (closing_ || write_error_ != 0 || !descriptor_.is_open()) return std::nullopt;
+  closing_ = true;
+  events_ = nullptr;
+  const auto close = [&loop = loop_](Fd fd, std::string unsent) {
+    auto linger = [&loop, fd = std::make_shared<Fd>(std::move(fd)), unsent = std::move(unsent)] {
+      const auto socket = std::make_shared<AsioSocket>(loop, std::move(*fd));
+      socket->Write(unsent);
+      socket->Close();
+    };
+    loop.OnIoThread() ? linger() : loop.Post(std::move(linger));
+  };
+  // release() ends the waits, and takes the descriptor out of Asio's epoll set.
+  return DetachedSocket{.fd = Fd(descriptor_.release()), .unsent = queue_.PopAll(), .close = close};
 }
 
 void AsioSocket::End(StreamEnd how) {

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string_view>
 
@@ -16,6 +17,7 @@
 #include "asio/event_loop.h"
 #include "quern/remoting/internal/socket.h"
 #include "quern/remoting/transport.h"
+#include "security/socket_stream.h"
 
 namespace quern::remoting {
 
@@ -39,6 +41,9 @@ class AsioSocket : public std::enable_shared_from_this<AsioSocket> {
 
   // Sends what the kernel takes at once, and closes the socket. No effect after Close().
   void Drop();
+
+  // Acts as Detachable::Detach().
+  std::optional<DetachedSocket> Detach();
 
  private:
   void AwaitReadable();

@@ -4,6 +4,7 @@
 #define QUERN_REMOTING_SRC_ASIO_ASIO_STREAM_H_
 
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -46,7 +47,7 @@ class AsioStream : public SocketStream {
 };
 
 // A stream whose socket is served by the executor's own thread.
-class DirectStream final : public AsioStream {
+class DirectStream final : public AsioStream, public Detachable {
  public:
   DirectStream(EventLoop& executor, Fd fd)
       : AsioStream(fd), socket_(std::make_shared<AsioSocket>(executor, std::move(fd))) {}
@@ -59,6 +60,7 @@ class DirectStream final : public AsioStream {
   bool OffloadCipher(const std::shared_ptr<StreamCipher>&, std::string_view) override {
     return false;
   }
+  std::optional<DetachedSocket> Detach() override { return socket_->Detach(); }
 
  private:
   const std::shared_ptr<AsioSocket> socket_;  // shared with its waits

@@ -18,10 +18,6 @@ using boost::system::error_code;
 constexpr Duration kDelayMax = std::chrono::hours(24 * 365);
 constexpr size_t kThreadNameBytes = 15;
 
-// If a yield takes longer than this, another thread has used a whole time slice. A thread that sleeps
-// instead gets the core back as soon as it has work.
-constexpr Duration kYieldedSlice = std::chrono::microseconds(500);
-
 // Asio's own timers stop while the machine is suspended. Leases must not, so CLOCK_BOOTTIME is
 // used.
 int NewTimer() { return ::timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC); }
@@ -143,23 +139,14 @@ void EventLoop::AwaitWork() {
   const Time begin = SystemClock().Now();
   const Duration limit = spin_.Next(begin);
   if (limit > Duration::zero() && io_.poll_one() > 0) return;  // it was no wait
-  SpinPolicy::Wait wait = Spin(begin, limit);
+  const auto has_work = [this] {
+    return has_posted_.load() || io_.poll_one() > 0 || stopped_.load();
+  };
+  SpinPolicy::Wait wait = SpinUntil(has_work, begin, limit);
   if (wait.slept) Sleep();
   const Time end = wait.slept ? SystemClock().Now() : TimeAfter(begin, wait.spun);
   wait.total = end - begin;
   spin_.OnEnded(wait, end);
-}
-
-// Polls for work, and yields in between, because the thread that brings it may need this core.
-SpinPolicy::Wait EventLoop::Spin(Time begin, Duration limit) {
-  SpinPolicy::Wait wait{.slept = true};
-  while (wait.slept && !wait.lost_core && wait.spun < limit) {
-    ::sched_yield();
-    const Duration before = std::exchange(wait.spun, SystemClock().Now() - begin);
-    wait.lost_core = wait.spun - before > kYieldedSlice;
-    wait.slept = !has_posted_.load() && io_.poll_one() == 0 && !stopped_.load();
-  }
-  return wait;
 }
 
 // Returns after one handler, at once if a descriptor is ready.

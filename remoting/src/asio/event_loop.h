@@ -76,7 +76,6 @@ class EventLoop final : public Executor {
   void Loop();
   void RunPosted();
   void AwaitWork();
-  SpinPolicy::Wait Spin(Time begin, Duration limit);
   void Sleep();
   void AwaitWakeUp();
   void AwaitTimer();

@@ -13,6 +13,7 @@ list(APPEND srcs
     src/asio/name_lookups.cc
     src/asio/own_addresses.cc
     src/asio/socket.cc
+    src/asio/socket_calls.cc
     src/asio/socket_file.cc
     src/asio/stream_pump.cc
     src/asio/stream_queues.cc

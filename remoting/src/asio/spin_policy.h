@@ -9,14 +9,17 @@
 // - If yields cost whole time slices, other threads need the core, and the thread does not spin for
 //   a while. It ignores single cases, because the host of a virtual machine causes them, too.
 //
-// No I/O and no clock. Used by one owner.
+// The class has no I/O and no clock. Used by one owner.
 
 #ifndef QUERN_REMOTING_SRC_ASIO_SPIN_POLICY_H_
 #define QUERN_REMOTING_SRC_ASIO_SPIN_POLICY_H_
 
+#include <sched.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <utility>
 
 #include "quern/runtime/clock.h"
 
@@ -88,6 +91,23 @@ class SpinPolicy {
   Duration rest_{};
   Time resting_until_{};
 };
+
+// Polls for work until `limit`, and yields in between, because the thread that brings it may need this
+// core. The result has `slept` set if there is none.
+template <typename HasWork>
+SpinPolicy::Wait SpinUntil(HasWork has_work, Time begin, Duration limit) {
+  // If a yield takes longer than this, another thread has used a whole time slice. A thread that
+  // sleeps instead gets the core back as soon as it has work.
+  constexpr Duration kYieldedSlice = std::chrono::microseconds(500);
+  SpinPolicy::Wait wait{.slept = true};
+  while (wait.slept && !wait.lost_core && wait.spun < limit) {
+    ::sched_yield();
+    const Duration before = std::exchange(wait.spun, SystemClock().Now() - begin);
+    wait.lost_core = wait.spun - before > kYieldedSlice;
+    wait.slept = !has_work();
+  }
+  return wait;
+}
 
 }  // namespace quern::remoting
 

@@ -15,28 +15,68 @@ class ABSL_LOCKABLE ShortLock {
  public:
   class ABSL_SCOPED_LOCKABLE Holder {
    public:
-    explicit Holder(ShortLock& lock) ABSL_EXCLUSIVE_LOCK_FUNCTION(lock) : state_(lock.state_) {
-      int free = kFree;
-      if (state_.compare_exchange_strong(free, kHeld, std::memory_order_acquire)) return;
-      while (state_.exchange(kAwaited) != kFree) state_.wait(kAwaited);
+    explicit Holder(ShortLock& lock) ABSL_EXCLUSIVE_LOCK_FUNCTION(lock) : lock_(lock) {
+      lock_.Lock();
     }
-    ~Holder() ABSL_UNLOCK_FUNCTION() {
-      // Sequentially consistent, so that notify_one() sees a thread that is about to sleep.
-      if (state_.exchange(kFree) == kAwaited) state_.notify_one();
-    }
+    ~Holder() ABSL_UNLOCK_FUNCTION() { lock_.Unlock(); }
     Holder(const Holder&) = delete;
     Holder& operator=(const Holder&) = delete;
 
    private:
-    std::atomic<int>& state_;
+    ShortLock& lock_;
   };
 
  private:
+  friend class HolderIfAny;
+  friend class ReleaserIfAny;
+
+  void Lock() {
+    int free = kFree;
+    if (state_.compare_exchange_strong(free, kHeld, std::memory_order_acquire)) return;
+    while (state_.exchange(kAwaited) != kFree) state_.wait(kAwaited);
+  }
+  void Unlock() {
+    // Sequentially consistent, so that notify_one() sees a thread that is about to sleep.
+    if (state_.exchange(kFree) == kAwaited) state_.notify_one();
+  }
+
   static constexpr int kFree = 0;
   static constexpr int kHeld = 1;
   static constexpr int kAwaited = 2;
 
   std::atomic<int> state_ = kFree;
+};
+
+// Holds a lock, unless that is null because one thread does everything.
+class HolderIfAny {
+ public:
+  explicit HolderIfAny(ShortLock* lock) : lock_(lock) {
+    if (lock_ != nullptr) lock_->Lock();
+  }
+  ~HolderIfAny() {
+    if (lock_ != nullptr) lock_->Unlock();
+  }
+  HolderIfAny(const HolderIfAny&) = delete;
+  HolderIfAny& operator=(const HolderIfAny&) = delete;
+
+ private:
+  ShortLock* const lock_;
+};
+
+// Gives up a lock that this thread holds, for as long as it lives.
+class ReleaserIfAny {
+ public:
+  explicit ReleaserIfAny(ShortLock* lock) : lock_(lock) {
+    if (lock_ != nullptr) lock_->Unlock();
+  }
+  ~ReleaserIfAny() {
+    if (lock_ != nullptr) lock_->Lock();
+  }
+  ReleaserIfAny(const ReleaserIfAny&) = delete;
+  ReleaserIfAny& operator=(const ReleaserIfAny&) = delete;
+
+ private:
+  ShortLock* const lock_;
 };
 
 }  // namespace quern::remoting

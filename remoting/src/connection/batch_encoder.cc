@@ -34,7 +34,7 @@ bool BatchEncoder::MakeRoom(FrameType type, size_t bytes) {
   if (bytes > frame_bytes_max_) return false;
   Head memory;
   FieldWriter head(memory.data());
-  head.Varint(UserBatch::kViewVersionFieldNumber, view_version_);
+  head.Varint(UserBatch::kViewVersionFieldNumber, *view_version_);
   head.Varint(UserBatch::kFirstSequenceFieldNumber, NextSequence(type));
   writer_.Begin(type, compress_);
   writer_.Append(head.written());

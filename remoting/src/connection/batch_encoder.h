@@ -29,8 +29,9 @@ class BatchEncoder {
  public:
   // `view_version` is read whenever a batch begins. Both must outlive the encoder.
   BatchEncoder(FrameWriter& writer, const uint64_t& view_version)
-      : writer_(writer), view_version_(view_version) {}
+      : writer_(writer), view_version_(&view_version) {}
 
+  void set_view_version(const uint64_t& view_version) { view_version_ = &view_version; }
   void set_frame_bytes_max(uint32_t bytes) { frame_bytes_max_ = bytes; }
   void set_compress(bool compress) { compress_ = compress; }
   bool compress() const { return compress_; }
@@ -64,7 +65,7 @@ class BatchEncoder {
   uint64_t& NextSequence(FrameType type);
 
   FrameWriter& writer_;
-  const uint64_t& view_version_;
+  const uint64_t* view_version_;
   uint32_t frame_bytes_max_ = limits::kFrameBytesMax;
   bool compress_ = false;
   std::array<uint64_t, 3> sequences_{};

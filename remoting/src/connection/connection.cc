@@ -40,6 +40,13 @@ void Connection::Start() {
   if (options_.dialler && state_ == State::kHandshake) SendHello();
 }
 
+void Connection::MoveTo(const LocalNode& local) {
+  options_.local = &local;
+  decoder_.set_buffers(local.buffers);
+  writer_.set_buffers(*local.buffers);
+  encoder_.set_view_version(local.view_version);
+}
+
 void Connection::SendHello() {
   OwnHello own = options_.hello;
   own.lane = lane_;  // the acceptor has learned it from the dialler

@@ -85,6 +85,9 @@ class Connection final : private FrameSink {
   // Closes the connection. Sends the reason, unless the peer has not sent a valid Hello.
   void Close(CloseReason reason, std::string_view detail = {});
 
+  // Uses the view version and the buffers of `local` from now on.
+  void MoveTo(const LocalNode& local);
+
   // Closes without a Close frame and without an action, because the stream has ended.
   void Abandon() { state_ = State::kClosed; }
 
@@ -97,6 +100,7 @@ class Connection final : private FrameSink {
   uint16_t lane() const { return lane_; }
   uint64_t generation() const { return options_.hello.generation; }
   const PeerHello& peer() const { return peer_; }
+  size_t bytes_missing() const { return decoder_.bytes_missing(); }
   uint64_t frames_received() const { return decoder_.frames(); }
   uint64_t frames_sent() const { return writer_.frames(); }
   // Returns how many user messages the peer has read at most. Only its Close frame sets a bound.
@@ -119,7 +123,7 @@ class Connection final : private FrameSink {
   void KeepAlive(Time now, Duration rest);
   void SendPong(uint64_t token);
 
-  const ConnectionOptions options_;
+  ConnectionOptions options_;
   ConnectionActions& actions_;
   State state_ = State::kHandshake;
   uint16_t lane_;

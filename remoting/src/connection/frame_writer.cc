@@ -7,13 +7,13 @@ namespace quern::remoting {
 
 void FrameWriter::Begin(FrameType type, bool compress) {
   if (out_.empty()) {
-    out_ = buffers_.Take(last_write_bytes_);
+    out_ = buffers_->Take(last_write_bytes_);
   } else {
     End(0);
   }
   header_.type = type;
   header_.flags = compress ? kFlagToCompress : 0;
-  buffers_.Reserve(&out_, kFrameHeaderBytes);
+  buffers_->Reserve(&out_, kFrameHeaderBytes);
   begin_ = BeginFrame(&out_);
 }
 
@@ -32,7 +32,7 @@ void FrameWriter::Flush(std::string_view tail) {
   last_write_bytes_ = out.size();
   const std::array<std::string_view, 2> parts = {out, tail};
   sink_.Send(std::span(parts).first(tail.empty() ? 1 : 2), std::exchange(to_compress_, false));
-  buffers_.Give(std::move(out));
+  buffers_->Give(std::move(out));
 }
 
 }  // namespace quern::remoting

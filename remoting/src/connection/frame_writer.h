@@ -33,8 +33,9 @@ class ByteSink {
 class FrameWriter {
  public:
   FrameWriter(ByteSink& sink, BufferPool& buffers, uint16_t lane)
-      : sink_(sink), buffers_(buffers), header_{.lane = lane} {}
+      : sink_(sink), buffers_(&buffers), header_{.lane = lane} {}
 
+  void set_buffers(BufferPool& buffers) { buffers_ = &buffers; }
   void set_lane(uint16_t lane) { header_.lane = lane; }
   // Allows compression for bodies above this size.
   void set_compress_above(size_t bytes) { compress_above_ = bytes; }
@@ -43,7 +44,7 @@ class FrameWriter {
   void Begin(FrameType type, bool compress);
 
   void Append(std::string_view bytes) {
-    buffers_.Reserve(&out_, bytes.size());
+    buffers_->Reserve(&out_, bytes.size());
     out_.append(bytes);
   }
 
@@ -67,7 +68,7 @@ class FrameWriter {
   void End(size_t tail_bytes);
 
   ByteSink& sink_;
-  BufferPool& buffers_;
+  BufferPool* buffers_;
   size_t compress_above_ = SIZE_MAX;
   std::string out_;  // holds no memory between writes
   size_t last_write_bytes_ = 0;

@@ -14,12 +14,13 @@ namespace quern::remoting {
 class ReceiveWindow::Account final : public CreditAccount {
  public:
   Account(std::shared_ptr<ReceiveBudget> budget, const CreditTerms& terms,
-          std::function<void()> report_now)
+          std::function<void()> report_now, std::function<void()> on_first)
       : budget_(std::move(budget)),
         report_messages_(Within(terms.report_messages, limits::kReportMessagesMax)),
         report_bytes_(std::min(Within(terms.report_bytes, limits::kReportBytesMax),
                                budget_->WindowFor(0, 0) / 4)),
-        report_now_(std::move(report_now)) {}
+        report_now_(std::move(report_now)),
+        on_first_(std::move(on_first)) {}
 
   void Return(uint64_t flow, uint32_t cost) override {
     {
@@ -69,7 +70,7 @@ class ReceiveWindow::Account final : public CreditAccount {
   void Add(uint64_t flow, uint32_t cost) ABSL_EXCLUSIVE_LOCKS_REQUIRED(lock_) {
     const bool was_urgent = IsUrgent();
     Accumulate({flow, 1, cost}, &handled_);
-    ++messages_;
+    if (++messages_ == 1 && on_first_) on_first_();
     bytes_ += cost;
     // Called under the lock, because Close() may delete this object as soon as that is released.
     if (!was_urgent && IsUrgent()) ReportNow();
@@ -79,6 +80,7 @@ class ReceiveWindow::Account final : public CreditAccount {
   const uint64_t report_messages_;
   const uint64_t report_bytes_;
   const std::function<void()> report_now_;
+  const std::function<void()> on_first_;
 
   ShortLock lock_;
   std::vector<FlowAmount> handled_ ABSL_GUARDED_BY(lock_);
@@ -94,9 +96,9 @@ uint64_t ReceiveBudget::WindowFor(uint64_t unhandled, uint64_t of_node) const {
 }
 
 ReceiveWindow::ReceiveWindow(std::shared_ptr<ReceiveBudget> budget, const CreditTerms& terms,
-                             std::function<void()> report_now)
+                             std::function<void()> report_now, std::function<void()> on_first)
     : budget_(std::move(budget)),
-      account_(new Account(budget_, terms, std::move(report_now))),
+      account_(new Account(budget_, terms, std::move(report_now), std::move(on_first))),
       window_(terms.window_bytes) {}
 
 ReceiveWindow::~ReceiveWindow() {

@@ -38,9 +38,9 @@ struct ReceiveBudget {
 class ReceiveWindow {
  public:
   // `terms` has our first window and the peer's wishes. `report_now` is called on any thread when a
-  // report should not wait for its timer.
+  // report should not wait for its timer, and `on_first` for the first returned credit of each report.
   ReceiveWindow(std::shared_ptr<ReceiveBudget> budget, const CreditTerms& terms,
-                std::function<void()> report_now);
+                std::function<void()> report_now, std::function<void()> on_first = nullptr);
   ~ReceiveWindow();
   ReceiveWindow(const ReceiveWindow&) = delete;
   ReceiveWindow& operator=(const ReceiveWindow&) = delete;

@@ -23,6 +23,7 @@
 #ifndef QUERN_REMOTING_SRC_FRAME_FRAME_H_
 #define QUERN_REMOTING_SRC_FRAME_FRAME_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -148,6 +149,8 @@ class FrameDecoder {
                         std::shared_ptr<BufferPool> buffers = std::make_shared<BufferPool>())
       : frame_bytes_max_(frame_bytes_max), buffers_(std::move(buffers)) {}
 
+  void set_buffers(std::shared_ptr<BufferPool> buffers) { buffers_ = std::move(buffers); }
+
   // Passes on frames with kFlagCompressed from now on, as they are.
   void AllowCompressed() { known_flags_ |= kFlagCompressed; }
 
@@ -166,6 +169,13 @@ class FrameDecoder {
   size_t bytes_in_frame() const { return skip_ > 0 ? skip_bytes_ - skip_ : held_.size(); }
   size_t held_capacity() const { return held_.capacity(); }
 
+  // Returns a number of bytes, at least 1, that does not reach beyond the end of the next frame.
+  size_t bytes_missing() const {
+    if (skip_ > 0) return skip_;
+    if (held_.size() < kFrameHeaderBytes) return kFrameHeaderBytes - held_.size();
+    return std::max<size_t>(ReadFrameHeader(held_).bytes, held_.size() + 1) - held_.size();
+  }
+
   // Returns the number of completed frames.
   uint64_t frames() const { return frames_; }
 
@@ -176,7 +186,7 @@ class FrameDecoder {
   void ReleaseHeld();
 
   const uint32_t frame_bytes_max_;
-  const std::shared_ptr<BufferPool> buffers_;
+  std::shared_ptr<BufferPool> buffers_;
   uint8_t known_flags_ = kFlagIgnorable;
   std::string held_;         // the incomplete frame with its header; empty between frames
   uint32_t skip_ = 0;        // remaining bytes of an ignorable frame

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "connection/wire_convert.h"
+#include "lanes/lane_socket.h"
 #include "network/channels.h"
 #include "network/options.h"
 #include "network/peers.h"
@@ -56,7 +57,8 @@ Channel::Channel(Channels& channels, NetworkContext& env, ConnectionOptions opti
     : id(options.hello.generation),
       dialled{std::move(address), options.hello.expected},
       channels_(channels),
-      env_(env),
+      env_(&env),
+      set_(&channels.home_set()),
       filter_(std::make_shared<FrameFilter>(env.local.compressors)),
       window_bytes_(options.hello.credits.window_bytes),
       connection_(std::move(options), *this, env.clock.Now()) {}
@@ -72,39 +74,100 @@ std::string Channel::peer_address() const {
 }
 
 void Channel::OnBytes(std::string_view bytes) {
-  QUERN_DCHECK(env_.executor.IsCallerSerialized());
+  if (is_lent()) return Feed(bytes);
+  QUERN_DCHECK(env_->executor.IsCallerSerialized());
   const quern::internal::WakeBatch wake_ups(quern::internal::WakeBatch::Lasts::kBriefly);
-  env_.counters.bytes_received.Add(bytes.size());
+  connection_.in_handshake() && !env_->lent.empty() ? FeedHello(bytes) : Feed(bytes);
+}
+
+void Channel::Feed(std::string_view bytes) {
+  env_->counters.bytes_received.Add(bytes.size());
   const uint64_t frames = connection_.frames_received();
-  connection_.OnBytes(bytes, env_.clock.Now());
-  env_.counters.frames_received.Add(connection_.frames_received() - frames);
+  connection_.OnBytes(bytes, env_->clock.Now());
+  env_->counters.frames_received.Add(connection_.frames_received() - frames);
+  if (std::exchange(delivers_, false)) order->End();
+}
+
+// Stops at the end of the Hello, because the bytes behind it may be for another thread.
+void Channel::FeedHello(std::string_view bytes) {
+  while (!bytes.empty() && connection_.in_handshake()) {
+    const std::string_view piece = bytes.substr(0, connection_.bytes_missing());
+    bytes.remove_prefix(piece.size());
+    Feed(piece);
+  }
+  if (detached_.has_value()) return Lend(bytes);
+  if (!bytes.empty()) Feed(bytes);
+}
+
+void Channel::Lend(std::string_view received) {
+  set_ = &channels_.LentSetOf(connection_.peer().identity.process_id, connection_.lane());
+  env_ = &set_->env();
+  connection_.MoveTo(env_->local);
+  auto socket = std::make_unique<LaneSocket>(*env_->loop, *env_->local.buffers,
+                                             *std::exchange(detached_, {}), peer_address());
+  LaneSocket& lent = *socket;
+  stream_ = std::move(socket);
+  Open();
+  const HolderIfAny lock(env_->lock);
+  if (!lent.Start(this, received)) connection_.Close(CloseReason::kLimit, "too many sockets");
+}
+
+bool Channel::IsBeingRead() const { return is_lent() && env_->loop->IsServing(stream_.get()); }
+
+void Channel::OnExecutor(std::function<void(Channel&)> work) {
+  if (!is_lent()) return work(*this);
+  set_->AddErrand([&channels = channels_, id = id, work = std::move(work)] {
+    if (Channel* const channel = channels.Find(id)) work(*channel);
+  });
 }
 
 void Channel::OnWritable() {
-  if (!ended) channels_.OnWritable(*this);
+  if (!ended) Continue();
+}
+
+void Channel::Continue() {
+  if (!is_lent()) return channels_.OnWritable(*this);
+  for (LaneQueue* lane : bound) lane->WriteToChannel();
+  ServeChunks();
+}
+
+void Channel::ServeChunks() {
+  if (sender_->chunks().empty() || std::exchange(chunks_served_, true)) return;
+  OnExecutor([](Channel& self) {
+    {
+      const HolderIfAny lock(self.env_->lock);
+      self.chunks_served_ = false;
+    }
+    self.channels_.large().Serve(self);
+  });
 }
 
 void Channel::OnEnd(StreamEnd end) {
   if (ended) return;
   connection_.Abandon();
-  channels_.OnEnd(*this, end, CloseReason::kNone);
+  // A LaneSocket closes itself only if its cipher fails.
+  End(end, is_lent() && end == StreamEnd::kLocal ? CloseReason::kTls : CloseReason::kNone);
+}
+
+void Channel::End(StreamEnd how, CloseReason reason) {
+  OnExecutor([how, reason](Channel& self) { self.channels_.OnEnd(self, how, reason); });
 }
 
 void Channel::Send(std::span<const std::string_view> parts, bool to_compress) {
   if (stream_ == nullptr || ended) return;
-  QUERN_DCHECK(env_.executor.IsCallerSerialized());
+  QUERN_DCHECK(is_lent() || env_->executor.IsCallerSerialized());
   for (const std::string_view part : parts) {
-    env_.counters.bytes_sent.Add(part.size());
+    env_->counters.bytes_sent.Add(part.size());
     unsent_at_most_ += part.size();
   }
-  env_.counters.frames_sent.Add(connection_.frames_sent() - frames_counted_);
+  env_->counters.frames_sent.Add(connection_.frames_sent() - frames_counted_);
   frames_counted_ = connection_.frames_sent();
   if (to_compress && !offloaded_) return WriteCompressed(parts);
   stream_->WriteGathered(parts);
 }
 
 void Channel::WriteCompressed(std::span<const std::string_view> parts) {
-  BufferPool& buffers = *env_.local.buffers;
+  BufferPool& buffers = *env_->local.buffers;
   std::string frames;
   for (const std::string_view part : parts) {
     buffers.Reserve(&frames, part.size());
@@ -128,21 +191,28 @@ CloseReason Channel::Admit(PeerHello& peer) {
 
 void Channel::OnOpen(const PeerHello& peer) {
   ChooseCompression(peer);
+  if (IsUserLane(connection_.lane()) && !env_->lent.empty()) detached_ = Detach(stream_.get());
+  if (!detached_.has_value()) Open();
+}
+
+void Channel::Open() {
   if (IsUserLane(connection_.lane())) {
-    sender_ = std::make_unique<LaneSender>(env_, connection_);
-    receiver_ = std::make_unique<LaneReceiver>(env_, connection_, window_bytes_);
+    sender_ = std::make_unique<LaneSender>(*env_, connection_);
+    receiver_ = std::make_unique<LaneReceiver>(*env_, connection_, window_bytes_);
+    const HolderIfAny lock(env_->lock);
+    set_->Add(*this);
   }
-  channels_.OnOpen(*this, peer);
+  channels_.OnOpen(*this, connection_.peer());
 }
 
 // An algorithm is chosen even if messages are not compressed, because a link may want one.
 void Channel::ChooseCompression(const PeerHello& peer) {
-  const std::string wanted = CompressionOf(env_.wire);
-  const auto choice = env_.local.compressors->Choose(wanted, peer.compressors);
+  const std::string wanted = CompressionOf(env_->wire);
+  const auto choice = env_->local.compressors->Choose(wanted, peer.compressors);
   if (!choice.has_value()) return;
   filter_->Start(*choice);
-  connection_.writer().set_compress_above(env_.wire.compress_above_bytes);
-  const std::string& here = env_.local.identity.datacenter;
+  connection_.writer().set_compress_above(env_->wire.compress_above_bytes);
+  const std::string& here = env_->local.identity.datacenter;
   const std::string& there = peer.identity.datacenter;
   const bool is_far = !here.empty() && !there.empty() && here != there;
   connection_.encoder().set_compress(wanted == "auto" ? is_far : wanted != "none");
@@ -154,54 +224,56 @@ CloseReason Channel::OnFrame(FrameType type, std::string_view body) {
 
 void Channel::OnClosed(CloseReason reason, bool by_peer) {
   if (stream_ != nullptr) stream_->Close();
-  channels_.OnEnd(*this, by_peer ? StreamEnd::kFin : StreamEnd::kLocal, reason);
+  End(by_peer ? StreamEnd::kFin : StreamEnd::kLocal, reason);
 }
 
-void Channel::OnBatch(uint64_t view_version) { channels_.OnViewVersion(*this, view_version); }
+void Channel::OnBatch(uint64_t view_version) {
+  if (!is_lent()) return channels_.OnViewVersion(*this, view_version);
+  const bool is_near = connection_.peer().identity.datacenter == env_->local.identity.datacenter;
+  if (!is_near || !set_->IsNewViewVersion(view_version)) return;
+  OnExecutor([view_version](Channel& self) { self.channels_.OnViewVersion(self, view_version); });
+}
 
 CloseReason Channel::OnForward() {
-  if (process == nullptr) return CloseReason::kUnexpectedFrame;
-  Process::Lane& lane = process->lanes[connection_.lane()];
-  const uint64_t generation = connection_.peer().generation;
-  if (generation < lane.received_generation) return CloseReason::kStaleGeneration;
-  lane.received_generation = generation;
-  return CloseReason::kNone;
+  if (order == nullptr) return CloseReason::kUnexpectedFrame;
+  delivers_ = delivers_ || order->Begin(connection_.peer().generation);
+  return delivers_ ? CloseReason::kNone : CloseReason::kStaleGeneration;
 }
 
 bool Channel::OnUser(const Arrival& arrival, UserMessage& message, const Status& refusal) {
-  if (!report_queued) channels_.reports().Schedule(*this);
+  if (!report_queued) set_->reports().Schedule(*this);
   receiver_->OnUser(arrival, message, refusal);
-  return !ended;
+  return connection_.open();
 }
 
 bool Channel::OnCancel(uint64_t request_id) {
   receiver_->OnCancel(request_id);
-  return !ended;
+  return connection_.open();
 }
 
 bool Channel::OnReply(const Arrival& arrival, UserReply& reply) {
   receiver_->OnReply(arrival, reply);
-  return !ended;
+  return connection_.open();
 }
 
 bool Channel::OnSystem(uint64_t request_id, SystemBody body, Time deadline) {
   NetworkHandler::ReplySystem reply;
   if (request_id != 0) {
-    if (deadline <= env_.clock.Now()) return !ended;  // the caller has given up
-    reply = [token = std::make_shared<ReplyToken>(env_.outbox, id, request_id)](
+    if (deadline <= env_->clock.Now()) return connection_.open();  // the caller has given up
+    reply = [token = std::make_shared<ReplyToken>(env_->outbox, id, request_id)](
                 StatusOr<SystemBody> answer) { token->Answer(std::move(answer)); };
     if (++calls_open_ > limits::kRequestsInFlightMax) {
       reply(TooManyRequests());
-      return !ended;
+      return connection_.open();
     }
   }
-  env_.handler->OnSystemMessage(connection_.peer().identity, std::move(body), std::move(reply));
-  return !ended;
+  env_->handler->OnSystemMessage(connection_.peer().identity, std::move(body), std::move(reply));
+  return connection_.open();
 }
 
 bool Channel::OnSystemReply(uint64_t request_id, StatusOr<SystemBody> reply) {
-  env_.requests.OnReply(id, request_id, std::move(reply));
-  return !ended;
+  env_->requests.OnReply(id, request_id, std::move(reply));
+  return connection_.open();
 }
 
 void Channel::AddReply(OutboundSystemReply& out) {

@@ -1,27 +1,35 @@
 // One connection of a Network: joins its Stream, which carries bytes, to its Connection, which is
 // the state of the protocol, and passes events on to the parts that serve its lane.
 //
-// Executor only. Owned by Channels, which outlives it and destroys it in a closure of its own,
-// never inside a callback.
+// Executor only, until an open channel of a user lane is lent to a LaneSet. From then on the lock of
+// that set guards it, except for what Channels maintains. Owned by Channels, which outlives it and
+// destroys it in a closure of its own, never inside a callback.
 
 #ifndef QUERN_REMOTING_SRC_NETWORK_CHANNEL_H_
 #define QUERN_REMOTING_SRC_NETWORK_CHANNEL_H_
 
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "connection/connection.h"
+#include "network/arrival_order.h"
 #include "network/lane_receiver.h"
 #include "network/lane_sender.h"
 #include "network/network_context.h"
 #include "quern/remoting/transport.h"
+#include "security/socket_stream.h"
 
 namespace quern::remoting {
 
 class Channels;
+class LaneQueue;
+class LaneSet;
 class PeerQueue;
 struct Process;
 
@@ -31,6 +39,21 @@ class Channel final : public StreamEvents, private ConnectionActions {
   Channel(Channels& channels, NetworkContext& env, ConnectionOptions options, std::string address);
 
   void Attach(std::unique_ptr<Stream> stream);
+
+  // These change only when the channel opens.
+  NetworkContext& env() const { return *env_; }
+  LaneSet& set() const { return *set_; }
+  bool is_lent() const { return env_->loop != nullptr; }
+
+  // Returns true while a thread other than the executor is inside its callbacks.
+  bool IsBeingRead() const;
+
+  // Writes the messages and chunks that have waited for room.
+  void Continue();
+  // Has the chunks of its large bodies sent, if it has any.
+  void ServeChunks();
+  // Runs `work` on the executor, unless the channel has ended by then: at once if it is not lent.
+  void OnExecutor(std::function<void(Channel&)> work);
 
   // Returns true if at least so many bytes are unsent. Channels::OnWritable() follows then.
   bool HasUnsent(size_t bytes) {
@@ -52,10 +75,12 @@ class Channel final : public StreamEvents, private ConnectionActions {
   // Adds a reply to the connection, or an error that says why it cannot be sent.
   void AddReply(OutboundSystemReply& out);
 
-  const uint64_t id;           // also its generation
-  const PeerAddress dialled;   // empty for an accepted connection
-  PeerQueue* queue = nullptr;  // for which it is dialled, until the handshake has ended
-  Process* process = nullptr;  // once open, unless it is a probe
+  const uint64_t id;                    // also its generation
+  const PeerAddress dialled;            // empty for an accepted connection
+  PeerQueue* queue = nullptr;           // for which it is dialled, until the handshake has ended
+  Process* process = nullptr;           // once open, unless it is a probe
+  std::shared_ptr<ArrivalOrder> order;  // once open, if its lane carries messages
+  std::vector<LaneQueue*> bound;        // to it, while it is lent
   bool ended = false;
   bool flush_queued = false;
   bool report_queued = false;
@@ -82,12 +107,19 @@ class Channel final : public StreamEvents, private ConnectionActions {
   bool OnSystem(uint64_t request_id, SystemBody body, Time deadline) override;
   bool OnSystemReply(uint64_t request_id, StatusOr<SystemBody> reply) override;
 
+  void Feed(std::string_view bytes);
+  void FeedHello(std::string_view bytes);
+  void Lend(std::string_view received);
+  void Open();
+  void End(StreamEnd how, CloseReason reason);
   void ChooseCompression(const PeerHello& peer);
   void WriteCompressed(std::span<const std::string_view> parts);
 
   Channels& channels_;
-  NetworkContext& env_;
+  NetworkContext* env_;
+  LaneSet* set_;
   std::unique_ptr<Stream> stream_;
+  std::optional<DetachedSocket> detached_;     // from the end of the handshake until Lend()
   const std::shared_ptr<FrameFilter> filter_;  // shared with the stream's thread
   bool offloaded_ = false;                     // the stream runs the filter
   size_t unsent_at_most_ = 0;
@@ -97,6 +129,8 @@ class Channel final : public StreamEvents, private ConnectionActions {
   std::unique_ptr<LaneReceiver> receiver_;
   uint32_t calls_open_ = 0;  // system calls of the peer that await our reply
   uint64_t frames_counted_ = 0;
+  bool delivers_ = false;       // it has the turn in `order`
+  bool chunks_served_ = false;  // the executor is about to look at them
 };
 
 }  // namespace quern::remoting

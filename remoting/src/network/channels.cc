@@ -44,7 +44,8 @@ std::string WhyNotOpened(const Channel& channel, CloseReason reason) {
 
 }  // namespace
 
-Channels::Channels(NetworkContext& env, Peers& peers) : env_(env), peers_(peers) {
+Channels::Channels(NetworkContext& env, Peers& peers, LentSets& lent)
+    : env_(env), peers_(peers), lent_(lent) {
   env_.executor.PostAfter(env_.local.tick_period, lifetime_.Guard([this] { Tick(); }));
 }
 
@@ -67,6 +68,7 @@ Channel* Channels::Find(uint64_t id) const {
 
 bool Channels::HasUnconfirmedMessages() const {
   return std::ranges::any_of(channels_, [](const auto& entry) {
+    const HolderIfAny lock(entry.second->env().lock);
     const LaneSender* const sender = entry.second->sender();
     return sender != nullptr && !sender->idle();
   });
@@ -83,15 +85,28 @@ std::vector<Channel*> Channels::InOrder() const {
 
 // The channel may be on the call stack, so a posted closure destroys it.
 void Channels::Retire(Channel& channel) {
-  channel.ended = true;
+  {
+    const HolderIfAny lock(channel.env().lock);
+    channel.ended = true;
+    channel.set().Remove(channel);
+  }
   const auto found = channels_.find(channel.id);
   retired_.push_back(std::move(found->second));
   channels_.erase(found);
   handshakes_.erase(channel.id);
   env_.counters.connections.Set(channels_.size());
-  if (retired_.size() == 1) {
-    env_.executor.Post(lifetime_.Guard([this] { retired_.clear(); }));
-  }
+  if (retired_.size() == 1) env_.executor.Post(lifetime_.Guard([this] { DestroyRetired(); }));
+}
+
+// The reader of a lent channel may still be inside the handler of its last message.
+void Channels::DestroyRetired() {
+  constexpr Duration kAgainAfter = std::chrono::milliseconds(10);
+  std::erase_if(retired_, [](const std::unique_ptr<Channel>& channel) {
+    const HolderIfAny lock(channel->env().lock);
+    return !channel->IsBeingRead();
+  });
+  if (retired_.empty()) return;
+  env_.executor.PostAfter(kAgainAfter, lifetime_.Guard([this] { DestroyRetired(); }));
 }
 
 void Channels::Tick() {
@@ -106,10 +121,12 @@ void Channels::Tick() {
   const Duration rest =
       SaturatingMultiply(env_.local.idle_ping, std::ranges::count_if(channels, is_relaxed) / 2);
   for (Channel* channel : channels) {
+    const HolderIfAny lock(channel->env().lock);
     if (!channel->ended) channel->connection().Tick(now, is_relaxed(channel) ? rest : Duration());
   }
   large_.Tick(now);
   env_.local.buffers->Trim();
+  for (const NetworkContext* lent : env_.lent) lent->local.buffers->Trim();
 }
 
 StreamEvents* Channels::Accept(std::unique_ptr<Stream> stream) {
@@ -142,53 +159,37 @@ Channel* Channels::RouteOrDial(PeerQueue& queue, uint16_t lane) {
 }
 
 void Channels::FlushUser(PeerQueue& queue, LaneQueue& messages) {
+  if (messages.runs_at_origin()) return;
   const uint16_t lane = queue.LaneFor(messages);
   Channel* channel = queue.process != nullptr ? queue.process->lanes[lane].sending : nullptr;
-  if (!messages.empty()) channel = RouteOrDial(queue, lane);
+  if (channel == nullptr && !messages.empty()) channel = RouteOrDial(queue, lane);
   if (channel == nullptr) return messages.Commit(SendWindow::kUnlimited, queue.name);
+  if (channel->is_lent()) {
+    const HolderIfAny lock(channel->env().lock);
+    messages.Bind(*channel);
+    messages.Fetch();  // the set may have left these messages to the executor
+    messages.WriteToChannel();
+    return channel->env().requests.ArmDeadline();
+  }
   if (!messages.empty()) {
     messages.WriteTo(*channel);
-    large_.Serve(*channel);
+    channel->ServeChunks();
   }
   messages.Commit(channel->sender()->window().bytes(), queue.name);
 }
 
-void Channels::SendReplies(Outbox::Taken& taken) {
+void Channels::SendReplies(std::vector<OutboundSystemReply>& replies) {
   absl::InlinedVector<Channel*, 64> touched;
-  const auto touch = [&](uint64_t id) {
-    Channel* const channel = Find(id);
-    if (channel != nullptr && !std::exchange(channel->flush_queued, true))
-      touched.push_back(channel);
-    return channel;
-  };
-  const Time now = env_.clock.Now();
-  while (!taken.replies.empty()) {
-    const QueuedMessage reply = taken.replies.Front();
-    if (Channel* const channel = touch(reply.channel)) {
-      channel->receiver()->OnAnswered(reply.encoded.request_id);
-      channel->sender()->Send(reply, {}, taken.replies.LargeBody(reply), now);
-      if (reply.is_large) large_.Serve(*channel);
-    }
-    taken.replies.Pop(reply);
-  }
-  for (OutboundSystemReply& reply : taken.system_replies) {
-    if (Channel* const channel = touch(reply.channel)) channel->AddReply(reply);
+  for (OutboundSystemReply& reply : replies) {
+    Channel* const channel = Find(reply.channel);
+    if (channel == nullptr) continue;
+    if (!std::exchange(channel->flush_queued, true)) touched.push_back(channel);
+    channel->AddReply(reply);
   }
   for (Channel* channel : touched) {
     channel->flush_queued = false;
     channel->connection().Flush();
   }
-}
-
-void Channels::CancelAsks(const std::vector<uint64_t>& numbers) {
-  std::vector<Channel*> touched;
-  for (const uint64_t number : numbers) {
-    Channel* const channel = Find(env_.requests.asks().Forget(number));
-    if (channel == nullptr) continue;
-    channel->connection().encoder().AddCancel(PendingRequests::Asks::IdOf(number));
-    touched.push_back(channel);
-  }
-  for (Channel* channel : touched) channel->connection().Flush();
 }
 
 void Channels::KeepSession(PeerQueue& queue) {
@@ -215,22 +216,27 @@ void Channels::ClosePeer(const ProcessId& process, CloseReason reason) {
   }
   std::vector<Channel*> doomed = InOrder();
   std::erase_if(doomed, [&](const Channel* channel) {
+    const HolderIfAny lock(channel->env().lock);
     return channel->connection().open()
                ? channel->connection().peer().identity.process_id != process
                : channel->dialled.process_id != process;
   });
   for (Channel* channel : doomed) CloseInOrder(*channel, reason);
+  lent_.RunErrands();
 }
 
 void Channels::Stop() {
   stopped_ = true;
   for (Channel* channel : InOrder()) CloseInOrder(*channel, CloseReason::kShutdown);
+  lent_.Stop();
+  lent_.RunErrands();
 }
 
 // The last report lets the peer know exactly which of its messages have arrived.
 void Channels::CloseInOrder(Channel& channel, CloseReason reason) {
   if (channel.ended) return;
-  if (channel.sender() != nullptr) {
+  const HolderIfAny lock(channel.env().lock);
+  if (channel.sender() != nullptr && channel.connection().open()) {
     if (stopped_) channel.sender()->SendHeld();
     channel.receiver()->Report(&credits_);
   }
@@ -274,11 +280,7 @@ CloseReason Channels::OnFrame(Channel& channel, FrameType type, std::string_view
     case FrameType::kChunk:
       return large_.OnChunk(channel, body);
     case FrameType::kCredits:
-      if (!ReadCredits(body, &credits_) || !channel.sender()->window().OnCredits(credits_)) {
-        return CloseReason::kMalformedFrame;
-      }
-      OnWritable(channel);
-      return CloseReason::kNone;
+      return channel.set().OnCredits(channel, body);
     case FrameType::kHello:
     case FrameType::kClose:
     case FrameType::kPing:
@@ -338,9 +340,13 @@ void Channels::OnOpenEnd(Channel& channel, StreamEnd how, CloseReason reason) {
   const std::string lost = "the connection to " + end.peer.node_id +
                            (end.peer.datacenter.empty() ? "" : " in " + end.peer.datacenter) +
                            " was lost";
-  if (channel.sender() != nullptr) channel.sender()->End(lost);
+  if (channel.sender() != nullptr) {
+    const HolderIfAny lock(channel.env().lock);
+    channel.sender()->End(lost);
+    for (LaneQueue* bound : std::exchange(channel.bound, {})) bound->Unbind(env_);
+  }
   large_.Continue();
-  env_.requests.EndChannel(
+  channel.env().requests.EndChannel(
       channel.id, absl::UnavailableError(lost + " before the message was read"),
       absl::DeadlineExceededError(lost + " before the reply arrived: outcome unknown"),
       channel.connection().read_by_peer());

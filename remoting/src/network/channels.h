@@ -2,9 +2,8 @@
 //
 //   channels.Flush(queue);         // writes what is queued, or dials
 //   channels.KeepSession(queue);   // dials the system lane again whenever it is lost
-//   channels.SendReplies(taken);
 //
-// Executor only. Channel calls the On.. functions.
+// Executor only. Channel calls the On.. functions; the reader of a lent one calls OnFrame().
 
 #ifndef QUERN_REMOTING_SRC_NETWORK_CHANNELS_H_
 #define QUERN_REMOTING_SRC_NETWORK_CHANNELS_H_
@@ -19,8 +18,9 @@
 #include <absl/container/flat_hash_map.h>
 
 #include "network/channel.h"
-#include "network/credit_reports.h"
+#include "network/lane_set.h"
 #include "network/large_lanes.h"
+#include "network/lent_sets.h"
 #include "network/link_table.h"
 #include "network/network_context.h"
 #include "network/peers.h"
@@ -30,7 +30,7 @@ namespace quern::remoting {
 
 class Channels {
  public:
-  Channels(NetworkContext& env, Peers& peers);
+  Channels(NetworkContext& env, Peers& peers, LentSets& lent);
 
   // Handles a connection that a peer has dialled. Returns nullptr if a limit is reached.
   StreamEvents* Accept(std::unique_ptr<Stream> stream);
@@ -44,17 +44,18 @@ class Channels {
   // Returns true if a channel has messages that its peer has not confirmed.
   bool HasUnconfirmedMessages() const;
 
-  CreditReports& reports() { return reports_; }
+  LaneSet& home_set() { return home_set_; }
+  LaneSet& LentSetOf(const ProcessId& process, uint16_t lane) {
+    return *lent_.all()[env_.LentIndexOf(process, lane)];
+  }
+  LargeLanes& large() { return large_; }
   Links& links() { return links_; }
 
   // Writes the messages of a queue. Dials if there is no channel for them.
   void Flush(PeerQueue& queue);
 
-  // Sends replies on the channels that carried the requests. Replies for ended ones are dropped.
-  void SendReplies(Outbox::Taken& taken);
-
-  // Ends asks by their UserMessage::number, and cancels those that have been sent.
-  void CancelAsks(const std::vector<uint64_t>& numbers);
+  // Sends replies on the channels that carried the calls. Replies for ended ones are dropped.
+  void SendReplies(std::vector<OutboundSystemReply>& replies);
 
   void KeepSession(PeerQueue& queue);
   void RelaxSession(const ProcessId& process);
@@ -77,6 +78,7 @@ class Channels {
   Channel& New(bool dialler, uint16_t lane, const PeerAddress& peer);
   std::vector<Channel*> InOrder() const;
   void Retire(Channel& channel);
+  void DestroyRetired();
   void Tick();
 
   Channel* RouteOrDial(PeerQueue& queue, uint16_t lane);
@@ -93,6 +95,7 @@ class Channels {
 
   NetworkContext& env_;
   Peers& peers_;
+  LentSets& lent_;
   absl::flat_hash_map<uint64_t, std::unique_ptr<Channel>> channels_;
   std::vector<std::unique_ptr<Channel>> retired_;
   uint64_t last_id_ = 0;
@@ -103,7 +106,7 @@ class Channels {
   uint64_t view_told_ = 0;        // the highest version reported to the handler
   Time view_told_at_{};
   Credits credits_;  // kept for its memory
-  CreditReports reports_{env_, *this};
+  LaneSet home_set_{env_};
   LargeLanes large_{env_, *this};
   LinkTable links_{env_, *this};
   support::Lifetime lifetime_;

@@ -2,14 +2,19 @@
 
 #include <utility>
 
-#include "network/channels.h"
+#include "network/channel.h"
+#include "network/lane_set.h"
 
 namespace quern::remoting {
+
+CreditReports::~CreditReports() {
+  if (timer_ != 0) env_.executor.Cancel(timer_);
+}
 
 void CreditReports::Schedule(Channel& channel) {
   if (std::exchange(channel.report_queued, true)) return;
   due_.push_back(channel.id);
-  alarm_.SetIfIdle(limits::kReportPeriod);
+  if (timer_ == 0) timer_ = env_.executor.PostAfter(limits::kReportPeriod, [this] { OnTimer(); });
 }
 
 void CreditReports::SendNow(uint64_t id) {
@@ -18,6 +23,8 @@ void CreditReports::SendNow(uint64_t id) {
 }
 
 void CreditReports::OnTimer() {
+  const HolderIfAny lock(env_.lock);
+  timer_ = 0;
   reporting_.swap(due_);
   for (const uint64_t id : reporting_) {
     if (Channel* const channel = channels_.Find(id)) channel->report_queued = false;

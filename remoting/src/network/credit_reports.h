@@ -1,5 +1,5 @@
-// Decides when the channels of a node report their credits. One timer serves all of them, and runs
-// only while a channel has unreported or unhandled messages. Executor only.
+// Decides when the channels of a LaneSet report their credits. One timer of the executor serves all of
+// them, and runs only while a channel has unreported or unhandled messages. Hold the lock of the set.
 
 #ifndef QUERN_REMOTING_SRC_NETWORK_CREDIT_REPORTS_H_
 #define QUERN_REMOTING_SRC_NETWORK_CREDIT_REPORTS_H_
@@ -8,16 +8,18 @@
 #include <vector>
 
 #include "network/network_context.h"
-#include "quern/support/alarm.h"
 
 namespace quern::remoting {
 
 class Channel;
-class Channels;
+class LaneSet;
 
 class CreditReports {
  public:
-  CreditReports(NetworkContext& env, Channels& channels) : env_(env), channels_(channels) {}
+  CreditReports(NetworkContext& env, LaneSet& channels) : env_(env), channels_(channels) {}
+  ~CreditReports();
+  CreditReports(const CreditReports&) = delete;
+  CreditReports& operator=(const CreditReports&) = delete;
 
   // Has a channel of a user lane report within limits::kReportPeriod.
   void Schedule(Channel& channel);
@@ -29,11 +31,11 @@ class CreditReports {
   void OnTimer();
 
   NetworkContext& env_;
-  Channels& channels_;
+  LaneSet& channels_;
   std::vector<uint64_t> due_;
   std::vector<uint64_t> reporting_;  // this and credits_ are kept for their memory
   Credits credits_;
-  support::Alarm alarm_{env_.executor, [this] { OnTimer(); }};
+  Executor::TimerId timer_ = 0;
 };
 
 }  // namespace quern::remoting

@@ -5,7 +5,8 @@
 //   queue.WriteTo(channel);           // or: queue.Fail(status)
 //   queue.Commit(window_bytes, peer);
 //
-// Executor only.
+// Its messages come from the outbox of its origin. It belongs to the executor's LaneSet, unless it is
+// bound to a lent channel. Hold the lock of env(), except where noted.
 
 #ifndef QUERN_REMOTING_SRC_NETWORK_LANE_QUEUE_H_
 #define QUERN_REMOTING_SRC_NETWORK_LANE_QUEUE_H_
@@ -24,10 +25,26 @@ class Channel;
 
 class LaneQueue final : public MessageSource {
  public:
-  LaneQueue(NetworkContext& env, Outbox::Entry* entry, uint16_t lane)
-      : env_(env), entry_(entry), lane_(lane), messages_(*env.local.buffers) {}
+  // `entry` belongs to the outbox of `origin`.
+  LaneQueue(NetworkContext& env, NetworkContext& origin, Outbox::Entry* entry, uint16_t lane)
+      : env_(&env), origin_(origin), entry_(entry), lane_(lane), messages_(*origin.local.buffers) {}
 
+  // These three never change.
   uint16_t lane() const { return lane_; }
+  NetworkContext& origin() const { return origin_; }
+  Outbox::Entry* entry() const { return entry_; }
+
+  // The executor may call these two without a lock.
+  NetworkContext& env() const { return *env_; }
+  // Returns true if it is bound to a channel of its origin, whose lock suffices for this call.
+  bool runs_at_origin() const { return runs_at_origin_; }
+
+  // Moves it to the set of a lent channel, and back to `home`. Executor only, under that set's lock.
+  void Bind(Channel& channel);
+  void Unbind(NetworkContext& home);
+  // Calls WriteTo() and Commit() for the channel to which it is bound.
+  void WriteToChannel();
+
   bool empty() const { return messages_.empty(); }
 
   // Takes over accepted messages. From here on each ask is pending and ends exactly once.
@@ -46,8 +63,12 @@ class LaneQueue final : public MessageSource {
 
  private:
   QueuedMessage Next();
+  void MoveTo(NetworkContext& env);
 
-  NetworkContext& env_;
+  NetworkContext* env_;
+  NetworkContext& origin_;
+  Channel* channel_ = nullptr;
+  bool runs_at_origin_ = false;
   Outbox::Entry* const entry_;
   const uint16_t lane_;
   MessageQueue messages_;

@@ -25,7 +25,10 @@ LaneReceiver::LaneReceiver(NetworkContext& env, Connection& connection, uint64_t
           {.window_bytes = window_bytes,
            .report_messages = connection.peer().credits.report_messages,
            .report_bytes = connection.peer().credits.report_bytes},
-          [outbox = env.outbox.get(), id = connection.generation()] { outbox->ReportCredits(id); }),
+          [outbox = env.outbox.get(), id = connection.generation()] { outbox->ReportCredits(id); },
+          [loop = env.loop] {
+            if (loop != nullptr) loop->OnHandled();
+          }),
       // More than a sender begins, because the messages of earlier bodies may be on their way.
       bodies_(env.wire.connection_bytes_max + 2 * limits::kTransferBytesMax) {}
 
@@ -56,15 +59,28 @@ void LaneReceiver::OnUser(const Arrival& arrival, UserMessage& message, const St
   quern::internal::MarkForeign(foreign_mark_, &message.sender.epoch);
   std::weak_ptr<RemoteAsker> asker;
   message.asker = &asker;
-  env_.handler->OnBorrowedMessage(connection_.peer().identity, message, std::move(credit),
-                                  std::move(replier));
+  delivering_ = arrival.request_id;
+  Deliver(message, std::move(credit), std::move(replier));
   message.asker = nullptr;
-  if (!asker.expired()) askers_.insert_or_assign(arrival.request_id, std::move(asker));
+  if (std::exchange(delivering_, 0) != 0 && !asker.expired()) {
+    askers_.insert_or_assign(arrival.request_id, std::move(asker));
+  }
+}
+
+void LaneReceiver::Deliver(UserMessage& message, Credit credit, Replier replier) {
+  const NodeIdentity& from = connection_.peer().identity;
+  if (env_.lane_handler == nullptr) {
+    return env_.handler->OnBorrowedMessage(from, message, std::move(credit), std::move(replier));
+  }
+  const ReleaserIfAny unlocked(env_.lock);
+  env_.lane_handler->OnLaneMessage(env_.reader, from, message, std::move(credit),
+                                   std::move(replier));
 }
 
 void LaneReceiver::Refuse(const Status& why, Replier replier) {
   UserReply reply{.status = why};
   if (replier) return std::move(replier).Send(reply);
+  const ReleaserIfAny unlocked(env_.lock);
   env_.logger.Log(LogLevel::kWarn, "a message from a peer was refused",
                   {{"peer", connection_.peer().identity.node_id}, {"why", why.ToString()}});
 }
@@ -80,9 +96,10 @@ void LaneReceiver::OnReply(const Arrival& arrival, UserReply& reply) {
 void LaneReceiver::OnCancel(uint64_t request_id) {
   const auto found = askers_.find(request_id);
   if (found == askers_.end()) return;
-  const std::shared_ptr<RemoteAsker> asker = found->second.lock();
+  const std::weak_ptr<RemoteAsker> weak = std::move(found->second);
   askers_.erase(found);
-  if (asker != nullptr) asker->GiveUp();
+  const ReleaserIfAny unlocked(env_.lock);
+  if (const std::shared_ptr<RemoteAsker> asker = weak.lock()) asker->GiveUp();
 }
 
 void LaneReceiver::OnChunk(const Chunk& chunk) {
@@ -107,6 +124,7 @@ void LaneReceiver::OnAnswered(uint64_t request_id) {
   QUERN_DCHECK(asks_open_ > 0);
   --asks_open_;
   askers_.erase(request_id);
+  if (delivering_ == request_id) delivering_ = 0;
 }
 
 bool LaneReceiver::Report(Credits* credits) {

@@ -2,7 +2,7 @@
 // their credits, and passes them to the handler. At most limits::kRequestsInFlightMax asks await a
 // reply; further ones are refused.
 //
-// Executor only. A peer that breaks a rule makes it close the connection.
+// Hold the lock of its LaneSet, which is given up while the handler runs. A peer that breaks a rule makes it close the connection.
 
 #ifndef QUERN_REMOTING_SRC_NETWORK_LANE_RECEIVER_H_
 #define QUERN_REMOTING_SRC_NETWORK_LANE_RECEIVER_H_
@@ -41,6 +41,7 @@ class LaneReceiver {
 
  private:
   bool TakeBody(uint64_t transfer, std::string* body);
+  void Deliver(UserMessage& message, Credit credit, Replier replier);
   void Refuse(const Status& why, Replier replier);
 
   NetworkContext& env_;
@@ -50,6 +51,7 @@ class LaneReceiver {
   ReceiveWindow window_;
   ChunkAssembler bodies_;
   uint32_t asks_open_ = 0;
+  uint64_t delivering_ = 0;  // the ask that the handler has now, until it is answered
   absl::flat_hash_map<uint64_t, std::weak_ptr<RemoteAsker>> askers_;  // by request id
 };
 

@@ -100,7 +100,7 @@ bool LaneSender::Write(const QueuedMessage& message, Origin origin, Time now) {
          absl::UnavailableError("the deadline passed before the message could be sent"));
     return false;
   }
-  if (env_.fence.ClosedAt(now)) {
+  if (env_.fence->ClosedAt(now)) {
     env_.counters.user_messages_fenced.Add(1);
     Drop(message, origin,
          absl::UnavailableError("cannot send to " + connection_.peer().identity.node_id +
@@ -124,7 +124,7 @@ bool LaneSender::Write(const QueuedMessage& message, Origin origin, Time now) {
 // Returns false if an error was written instead.
 bool LaneSender::WriteReply(const QueuedMessage& reply, Time now) {
   UserReply instead;
-  if (!reply.is_error && env_.fence.ClosedAt(now)) {
+  if (!reply.is_error && env_.fence->ClosedAt(now)) {
     // The handler ran, but its result no longer counts.
     env_.counters.user_messages_fenced.Add(1);
     instead.status = absl::DeadlineExceededError(

@@ -5,7 +5,7 @@
 // the body, and so are the later messages of the same sender to the same receiver. Order therefore
 // depends on this connection alone, and all other messages pass.
 //
-// Executor only.
+// Hold the lock of its LaneSet.
 
 #ifndef QUERN_REMOTING_SRC_NETWORK_LANE_SENDER_H_
 #define QUERN_REMOTING_SRC_NETWORK_LANE_SENDER_H_

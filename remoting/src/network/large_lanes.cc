@@ -17,10 +17,14 @@ Channel* NewestLargeLane(const Process& process) {
   return nullptr;
 }
 
+bool HasChunks(Channel& user) {
+  const HolderIfAny lock(user.env().lock);
+  return !user.sender()->chunks().empty();
+}
+
 }  // namespace
 
 void LargeLanes::Serve(Channel& user) {
-  if (user.sender()->chunks().empty()) return;
   routes_.try_emplace(user.id);
   Continue();
 }
@@ -38,7 +42,7 @@ void LargeLanes::SendAll() {
   for (size_t left = routes_.size(); left > 0; --left) {
     if (route == routes_.end()) route = routes_.begin();
     Channel* const user = channels_.Find(route->first);
-    if (user == nullptr || user->sender()->chunks().empty()) {
+    if (user == nullptr || !HasChunks(*user)) {
       route = routes_.erase(route);
       continue;
     }
@@ -53,10 +57,17 @@ void LargeLanes::SendAll() {
 // Returns true if it has sent a chunk.
 bool LargeLanes::SendOne(Channel& user, Route& route) {
   Channel* const carrier = CarrierOf(user, route);
-  if (carrier == nullptr || carrier->HasUnsent(4 * limits::kChunkBytes)) return false;
+  if (carrier == nullptr) return false;
+  const HolderIfAny lock(user.env().lock);
+  if (carrier->HasUnsent(4 * limits::kChunkBytes)) return false;
   std::optional<Chunk> chunk = user.sender()->chunks().Next();
   if (!chunk.has_value()) return false;
   chunk->connection = user.connection().peer().generation;
+  // The small messages of a lent channel do not wait for this write. Its reader may end the transfer
+  // meanwhile, hence the copy.
+  const bool apart = user.is_lent() && carrier != &user;
+  if (apart) chunk->data = copy_.assign(chunk->data);
+  const ReleaserIfAny unlocked(apart ? user.env().lock : nullptr);
   Connection& connection = carrier->connection();
   SendChunk(*chunk, connection.encoder().compress(), connection.writer());
   env_.counters.chunks_sent.Add(1);
@@ -66,7 +77,10 @@ bool LargeLanes::SendOne(Channel& user, Route& route) {
 
 Channel* LargeLanes::CarrierOf(Channel& user, Route& route) {
   if (Channel* const carrier = channels_.Find(route.carrier)) return carrier;
-  if (std::exchange(route.carrier, 0) != 0) user.sender()->chunks().Restart();
+  if (std::exchange(route.carrier, 0) != 0) {
+    const HolderIfAny lock(user.env().lock);
+    user.sender()->chunks().Restart();
+  }
   const Time now = env_.clock.Now();
   Channel* carrier = NewestLargeLane(*user.process);
   if (carrier == nullptr && route.wanted_since == kNever) {
@@ -82,6 +96,7 @@ Channel* LargeLanes::CarrierOf(Channel& user, Route& route) {
 // The side that has dialled the user lane dials again, because it is known to reach the other.
 void LargeLanes::Open(Channel& user) {
   if (user.dialled.address.empty()) {
+    const HolderIfAny lock(user.env().lock);
     return SendChunk({.kind = Chunk::Kind::kOpenLane}, false, user.connection().writer());
   }
   Process& process = *user.process;
@@ -93,17 +108,21 @@ void LargeLanes::Open(Channel& user) {
 CloseReason LargeLanes::OnChunk(Channel& channel, std::string_view body) {
   const std::optional<Chunk> chunk = ReadChunk(body);
   if (!chunk.has_value()) return CloseReason::kMalformedFrame;
-  if (chunk->kind == Chunk::Kind::kData) return OnData(channel, *chunk);
-  if (channel.sender() == nullptr) return CloseReason::kUnexpectedFrame;
-  if (chunk->kind == Chunk::Kind::kDiscard) {
+  const bool is_data = chunk->kind == Chunk::Kind::kData;
+  if (is_data && !channel.is_lent()) return OnData(channel, *chunk);
+  // A user lane carries no chunks but its own.
+  if (channel.sender() == nullptr || (is_data && chunk->connection != channel.id)) {
+    return CloseReason::kUnexpectedFrame;
+  }
+  if (is_data || chunk->kind == Chunk::Kind::kDiscard) {
     channel.receiver()->OnChunk(*chunk);
   } else if (chunk->kind == Chunk::Kind::kOpenLane) {
     if (channel.dialled.address.empty()) return CloseReason::kUnexpectedFrame;
-    Open(channel);
+    channel.OnExecutor([this](Channel& user) { Open(user); });
   } else {
     if (!channel.sender()->OnArrived(chunk->transfer)) return CloseReason::kMalformedFrame;
     channel.connection().Flush();
-    channels_.OnWritable(channel);
+    channel.Continue();
   }
   return CloseReason::kNone;
 }
@@ -116,6 +135,7 @@ CloseReason LargeLanes::OnData(Channel& carrier, const Chunk& chunk) {
   if (user->process != carrier.process || user->receiver() == nullptr) {
     return CloseReason::kUnexpectedFrame;
   }
+  const HolderIfAny lock(user->env().lock);
   user->receiver()->OnChunk(chunk);
   return CloseReason::kNone;
 }

@@ -5,13 +5,14 @@
 // If none can be had within limits::kLargeLanePatience, chunks take turns with the messages of their
 // own lane.
 //
-// Executor only.
+// Executor only, but the reader of a lent channel calls OnChunk().
 
 #ifndef QUERN_REMOTING_SRC_NETWORK_LARGE_LANES_H_
 #define QUERN_REMOTING_SRC_NETWORK_LARGE_LANES_H_
 
 #include <cstdint>
 #include <map>
+#include <string>
 #include <string_view>
 
 #include "chunk/chunk.h"
@@ -27,7 +28,7 @@ class LargeLanes {
  public:
   LargeLanes(NetworkContext& env, Channels& channels) : env_(env), channels_(channels) {}
 
-  // Sends the chunks of a channel of a user lane, if it has any.
+  // Sends the chunks of a channel of a user lane.
   void Serve(Channel& user);
 
   // Continues, because a channel has opened, has ended or is writable again.
@@ -57,6 +58,7 @@ class LargeLanes {
   std::map<uint64_t, Route> routes_;  // by user channel, while it has large bodies
   std::map<uint64_t, Time> used_at_;  // by large channel
   uint64_t served_last_ = 0;          // the user channel that has sent the last chunk
+  std::string copy_;                  // of the chunk that is being sent
   bool posted_ = false;
   support::Lifetime lifetime_;
 };

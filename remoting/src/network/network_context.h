@@ -1,15 +1,17 @@
 // The objects that all parts of a Network use. NetworkImpl owns it, and creates it first.
 //
 // Any thread may use the clock, the executor, the outbox, the fence and the counters. All other
-// members are for the executor only.
+// members are for the executor only. Each lent LaneSet has a context of its own, which `lock` guards.
 
 #ifndef QUERN_REMOTING_SRC_NETWORK_NETWORK_CONTEXT_H_
 #define QUERN_REMOTING_SRC_NETWORK_NETWORK_CONTEXT_H_
 
 #include <algorithm>
 #include <atomic>
+#include <cstring>
 #include <map>
 #include <memory>
+#include <vector>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
@@ -18,6 +20,7 @@
 #include "flow/receive_window.h"
 #include "network/outbox.h"
 #include "network/pending_requests.h"
+#include "quern/remoting/internal/worker_lanes.h"
 #include "quern/remoting/network.h"
 #include "quern/support/lifetime.h"
 
@@ -43,7 +46,7 @@ class SendFence {
   std::atomic<Duration::rep> end_{kNever.time_since_epoch().count()};
 };
 
-// A counter that only the executor writes and any thread may read. Relaxed is enough: there is one
+// A counter that one thread at a time writes and any thread may read. Relaxed is enough: there is one
 // writer, and readers need no order between counters.
 class Counter {
  public:
@@ -61,7 +64,7 @@ class Counter {
 //   counters.CountClosed(CloseReason::kIdle);
 //   NetworkStats stats = counters.Read();
 //
-// Only the executor counts. Read() is thread-safe.
+// One thread at a time counts. Read() is thread-safe.
 class NetworkCounters {
  public:
   Counter user_messages_sent;
@@ -82,17 +85,21 @@ class NetworkCounters {
     ++closed_[reason];
   }
 
+  // Adds the counts of traffic to `stats`.
+  void AddTo(NetworkStats* stats) const {
+    stats->user_messages_sent += user_messages_sent.Get();
+    stats->user_messages_received += user_messages_received.Get();
+    stats->user_messages_fenced += user_messages_fenced.Get();
+    stats->frames_sent += frames_sent.Get();
+    stats->frames_received += frames_received.Get();
+    stats->bytes_sent += bytes_sent.Get();
+    stats->bytes_received += bytes_received.Get();
+    stats->user_messages_unsure += user_messages_unsure.Get();
+  }
+
   NetworkStats Read() const {
-    NetworkStats stats{.user_messages_sent = user_messages_sent.Get(),
-                       .user_messages_received = user_messages_received.Get(),
-                       .user_messages_fenced = user_messages_fenced.Get(),
-                       .frames_sent = frames_sent.Get(),
-                       .frames_received = frames_received.Get(),
-                       .bytes_sent = bytes_sent.Get(),
-                       .bytes_received = bytes_received.Get(),
-                       .user_messages_unsure = user_messages_unsure.Get(),
-                       .chunks_sent = chunks_sent.Get(),
-                       .connections = connections.Get()};
+    NetworkStats stats{.chunks_sent = chunks_sent.Get(), .connections = connections.Get()};
+    AddTo(&stats);
     absl::MutexLock lock(&mutex_);
     stats.closed = closed_;
     return stats;
@@ -123,6 +130,21 @@ struct NetworkContext {
             .compressors = local.compressors->names()};
   }
 
+  // Returns the position in `lent`, which is not empty, of the set for a lane to a process.
+  size_t LentIndexOf(const ProcessId& process, uint16_t lane) const {
+    uint64_t bits = 0;
+    std::memcpy(&bits, process.data(), sizeof bits);
+    return (bits + lane) & (lent.size() - 1);
+  }
+
+  // Returns the context whose outbox takes the messages of a lane. It is that of the lane's channel,
+  // if the address tells so much. Thread-safe.
+  NetworkContext& OriginOf(const PeerAddress& peer, uint16_t lane) {
+    const bool is_websocket = peer.address.starts_with("ws:/") || peer.address.starts_with("wss:/");
+    if (lent.empty() || IsZero(peer.process_id) || is_websocket) return *this;
+    return *lent[LentIndexOf(peer.process_id, lane)];
+  }
+
   Transport* transport;
   Executor& executor;
   Clock& clock;
@@ -135,9 +157,17 @@ struct NetworkContext {
   const WireOptions& wire = outbox->options();
   const std::shared_ptr<ReceiveBudget> budget =
       std::make_shared<ReceiveBudget>(wire.connection_bytes_max, wire.node_bytes_max);
-  SendFence fence{};
+  const std::shared_ptr<SendFence> fence = std::make_shared<SendFence>();
+
+  // These four are set for a lent set.
+  LaneLoop* const loop = nullptr;
+  ShortLock* const lock = nullptr;
+  LaneHandler* const lane_handler = nullptr;
+  const size_t reader = 0;
+
+  std::vector<NetworkContext*> lent{};  // set before the first message
   NetworkCounters counters{};
-  PendingRequests requests{executor, clock};
+  PendingRequests requests{executor, clock, lock};
   support::Lifetime lifetime{};
 };
 

@@ -1,7 +1,9 @@
 #include "network/network_impl.h"
 
 #include <algorithm>
+#include <bit>
 #include <ostream>
+#include <typeinfo>
 #include <utility>
 
 #include <absl/strings/escaping.h>
@@ -51,7 +53,7 @@ NetworkImpl::NetworkImpl(const Options& options, Transport& transport, Executor&
                                               options.idle_ping / 2, options.idle_timeout / 4}),
                      .compressors = CompressorsOf(options.wire)}},
       peers_(env_),
-      channels_(env_, peers_),
+      channels_(env_, peers_, lent_),
       probes_(env_),
       taken_(*env_.outbox->buffers()) {
   env_.local.buffers = env_.outbox->buffers();
@@ -101,11 +103,29 @@ Status NetworkImpl::Listen(const std::string& address) {
   return absl::OkStatus();
 }
 
+// A node on a WebSocket has few sockets to lend, and its replies would take a detour.
+Status NetworkImpl::LendLanes(size_t readers, LaneHandler* handler) {
+  QUERN_DCHECK(env_.executor.IsCallerSerialized() && std::has_single_bit(readers));
+  if (Address::SchemeOf(bound_address_) != Address::Scheme::kNone) return absl::OkStatus();
+  return lent_.Start(readers, handler, [this](const PeerAddress& peer) {
+    if (channels_.stopped()) return;
+    Flush(env_.outbox->Ensure(peer));
+    env_.requests.ArmDeadline();
+  });
+}
+
+Outbox::Push NetworkImpl::Push(const PeerAddress& peer, UserMessage& message, OnReply* done,
+                               bool direct) {
+  const uint64_t receiver = ReceiverOf(message);
+  const auto lane = static_cast<uint16_t>(kUserLane + LaneOf(receiver, env_.outbox->LanesTo(peer)));
+  return env_.OriginOf(peer, lane).outbox->PushUser(peer, message, receiver, done, direct);
+}
+
 TellResult NetworkImpl::TellBorrowed(const PeerAddress& peer, UserMessage& message) {
-  if (env_.fence.IsClosed(env_.clock) || !CheckUserMessage(message, message_bytes_max()).ok()) {
+  if (env_.fence->IsClosed(env_.clock) || !CheckUserMessage(message, message_bytes_max()).ok()) {
     return TellResult::kUnreachable;
   }
-  const Outbox::Push push = env_.outbox->PushUser(peer, message, nullptr);
+  const Outbox::Push push = Push(peer, message, nullptr, /*direct=*/false);
   if (push == Outbox::Push::kAccepted) return TellResult::kAccepted;
   return push == Outbox::Push::kFull ? TellResult::kFull : TellResult::kUnreachable;
 }
@@ -117,11 +137,12 @@ void NetworkImpl::Ask(const PeerAddress& peer, UserMessage message,
   });
 }
 
-void NetworkImpl::AskBorrowed(const PeerAddress& peer, UserMessage& message, OnReply done) {
-  Status status = env_.fence.IsClosed(env_.clock) ? Fenced(peer)
-                                                  : CheckUserMessage(message, message_bytes_max());
+void NetworkImpl::Request(const PeerAddress& peer, UserMessage& message, OnReply done,
+                          bool direct) {
+  Status status = env_.fence->IsClosed(env_.clock) ? Fenced(peer)
+                                                   : CheckUserMessage(message, message_bytes_max());
   if (status.ok()) {
-    const Outbox::Push push = env_.outbox->PushUser(peer, message, &done);
+    const Outbox::Push push = Push(peer, message, &done, direct);
     if (push == Outbox::Push::kAccepted) return;
     status = env_.outbox->Refusal(push, peer);
   }
@@ -151,30 +172,53 @@ void NetworkImpl::CallSystem(const PeerAddress& peer, SystemBody body, Duration 
                                                                 : valid] { done(status); });
 }
 
-// No callback runs in here, so it is never entered twice.
+// No callback runs while `taken_` is in use.
 void NetworkImpl::Drain() {
   if (channels_.stopped()) return;
   QUERN_DCHECK(env_.executor.IsCallerSerialized());
   env_.outbox->Take(&taken_);
   pacer_.OnTaken(taken_);
-  for (const uint64_t channel : taken_.reporting) channels_.reports().SendNow(channel);
-  if (!taken_.replies.empty() || !taken_.system_replies.empty()) channels_.SendReplies(taken_);
-  for (Outbox::Entry* entry : taken_.peers) {
-    PeerQueue& queue = peers_.QueueOf(entry);
-    queue.Fetch();
-    channels_.Flush(queue);
-  }
-  channels_.CancelAsks(taken_.cancelled);
+  LaneSet& set = channels_.home_set();
+  for (const uint64_t channel : taken_.reporting) set.reports().SendNow(channel);
+  set.SendReplies(taken_.replies);
+  channels_.SendReplies(taken_.system_replies);
+  for (Outbox::Entry* entry : taken_.peers) Flush(entry);
   env_.requests.ArmDeadline();
+  if (taken_.cancelled.empty()) return;
+  const std::vector<uint64_t> cancelled = std::exchange(taken_.cancelled, {});
+  lent_.Drain();  // an ask may still be in another outbox
+  set.CancelAsks(cancelled);
+  for (const std::unique_ptr<LaneSet>& lent : lent_.all()) lent->CancelAsks(cancelled);
+}
+
+void NetworkImpl::DrainAll() {
+  Drain();
+  if (!channels_.stopped()) lent_.Drain();
+}
+
+void NetworkImpl::Flush(Outbox::Entry* entry) {
+  PeerQueue& queue = peers_.QueueOf(entry);
+  queue.Fetch();
+  channels_.Flush(queue);
+}
+
+void NetworkImpl::SetViewVersion(uint64_t version) {
+  QUERN_DCHECK(env_.executor.IsCallerSerialized());
+  env_.local.view_version = version;
+  for (NetworkContext* lent : env_.lent) {
+    const HolderIfAny lock(lent->lock);
+    lent->local.view_version = version;
+  }
 }
 
 bool NetworkImpl::HasUndeliveredMessages() {
-  Drain();
+  DrainAll();
   return !channels_.stopped() && (peers_.HasQueuedMessages() || channels_.HasUnconfirmedMessages());
 }
 
 NetworkStats NetworkImpl::stats() const {
   NetworkStats stats = env_.counters.Read();
+  for (const NetworkContext* lent : env_.lent) lent->counters.AddTo(&stats);
   stats.bytes_saved = env_.local.compressors->bytes_saved();
   stats.bytes_unhandled = env_.budget->used;
   return stats;
@@ -188,24 +232,56 @@ void NetworkImpl::KeepSession(const PeerAddress& peer) {
 
 void NetworkImpl::ClosePeer(const ProcessId& process, CloseReason reason) {
   if (channels_.stopped() || IsZero(process)) return;
-  Drain();
+  DrainAll();
   channels_.ClosePeer(process, reason);
 }
 
 void NetworkImpl::Stop() {
   if (channels_.stopped()) return;
   env_.outbox->Close();
-  Drain();
+  for (const NetworkContext* lent : env_.lent) lent->outbox->Close();
+  DrainAll();
   channels_.Stop();
   probes_.Stop();
   listener_.reset();
-  env_.requests.EndAll();
+  EndAllRequests();
 }
 
 void NetworkImpl::EndRequests() {
   if (channels_.stopped()) return;
-  Drain();
+  DrainAll();
+  EndAllRequests();
+}
+
+void NetworkImpl::EndAllRequests() {
   env_.requests.EndAll();
+  for (NetworkContext* lent : env_.lent) lent->requests.EndAll();
+}
+
+size_t LaneReadersFor(int workers) {
+  return std::bit_ceil(static_cast<size_t>(std::clamp(workers, 2, 32)));
+}
+
+Status RunLanesOnWorkers(Network& network, size_t readers, LaneHandler* handler) {
+  return dynamic_cast<NetworkImpl&>(network).LendLanes(readers, handler);
+}
+
+void AskDirectly(Network& network, const PeerAddress& peer, UserMessage& message,
+                 Network::OnReply done) {
+  if (typeid(network) != typeid(NetworkImpl)) {
+    return network.AskBorrowed(peer, message, std::move(done));
+  }
+  static_cast<NetworkImpl&>(network).Request(peer, message, std::move(done), /*direct=*/true);
+}
+
+bool RunBesideExecutor(Network& network, std::function<void()> work) {
+  auto* const own = dynamic_cast<NetworkImpl*>(&network);
+  return own != nullptr && own->lent().Post(std::move(work));
+}
+
+size_t LaneOfGrain(Network& network, const GrainId& grain) {
+  const auto* const own = dynamic_cast<NetworkImpl*>(&network);
+  return own == nullptr ? 0 : LaneOf(StableHash(grain, 0), own->user_lanes());
 }
 
 void EndRequests(Network& network) { dynamic_cast<NetworkImpl&>(network).EndRequests(); }

@@ -14,9 +14,11 @@
 //         Connection        its protocol, as a state machine without I/O
 //         LaneSender        on a user lane: its window, and messages that wait for their large body
 //         LaneReceiver      on a user lane: credits, large bodies, asks that await a reply
-//       CreditReports       when channels report their credits
+//       LaneSet             the channels of user lanes that stay on the executor
+//         CreditReports     when they report their credits
 //       LargeLanes          connections for the chunks of large bodies
 //       LinkTable           connections for streams
+//     LentSets              further LaneSets, which workers run, each with its Outbox and its asks
 //     Probes                dials that only find out which process answers
 //     SecureTransport       keys and certificates, between the streams and the sockets
 //
@@ -24,7 +26,7 @@
 // during which a process has an open channel on the system lane: its end means that the peer may be
 // gone.
 //
-// Other threads only reach the Outbox; everything else runs on the executor.
+// Other threads only reach the outboxes and the lent sets; everything else runs on the executor.
 
 #ifndef QUERN_REMOTING_SRC_NETWORK_NETWORK_IMPL_H_
 #define QUERN_REMOTING_SRC_NETWORK_NETWORK_IMPL_H_
@@ -32,6 +34,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "network/channels.h"
 #include "network/network_context.h"
@@ -62,7 +65,9 @@ class NetworkImpl final : public Network {
   void Ask(const PeerAddress& peer, UserMessage message,
            std::function<void(UserReply)> done) override;
   TellResult TellBorrowed(const PeerAddress& peer, UserMessage& message) override;
-  void AskBorrowed(const PeerAddress& peer, UserMessage& message, OnReply done) override;
+  void AskBorrowed(const PeerAddress& peer, UserMessage& message, OnReply done) override {
+    Request(peer, message, std::move(done), /*direct=*/false);
+  }
   size_t message_bytes_max() const override { return env_.wire.message_bytes_max; }
   Links* links() override { return &channels_.links(); }
   bool HasUndeliveredMessages() override;
@@ -77,26 +82,34 @@ class NetworkImpl final : public Network {
              std::function<void(ProbeResult)> done) override {
     probes_.Start(peer, timeout, std::move(done));
   }
-  void SetViewVersion(uint64_t version) override {
-    QUERN_DCHECK(env_.executor.IsCallerSerialized());
-    env_.local.view_version = version;
-  }
+  void SetViewVersion(uint64_t version) override;
   void SetIncarnation(uint64_t incarnation) override {
     QUERN_DCHECK(env_.executor.IsCallerSerialized());
     env_.local.identity.incarnation = incarnation;
   }
-  void SetSendingUntil(Time until) override { env_.fence.SetEnd(until); }
+  void SetSendingUntil(Time until) override { env_.fence->SetEnd(until); }
   const NodeIdentity& identity() const override { return env_.local.identity; }
   std::string bound_address() const override { return bound_address_; }
   NetworkStats stats() const override;
   void Stop() override;
   void EndRequests();  // internal/end_requests.h
 
+  // These implement internal/worker_lanes.h.
+  Status LendLanes(size_t readers, LaneHandler* handler);
+  void Request(const PeerAddress& peer, UserMessage& message, OnReply done, bool direct);
+  LentSets& lent() { return lent_; }
+  size_t user_lanes() const { return static_cast<size_t>(env_.wire.user_lanes); }
+
  private:
+  Outbox::Push Push(const PeerAddress& peer, UserMessage& message, OnReply* done, bool direct);
   void Drain();
+  void DrainAll();
+  void Flush(Outbox::Entry* entry);
+  void EndAllRequests();
 
   NetworkContext env_;
   std::unique_ptr<Transport> secure_;  // null without keys and certificates
+  LentSets lent_{env_};
   Peers peers_;
   Channels channels_;
   Probes probes_;

@@ -74,6 +74,12 @@ std::shared_ptr<Compressors> CompressorsOf(const WireOptions& options) {
     const auto same = std::ranges::find(all, own->name(), &Compressor::name);
     (same == all.end() ? all.emplace_back() : *same) = own;
   }
+  // Snappy came last, so it leaves its place to a program that has used all others.
+  if (all.size() == limits::kCompressorsMax + 1 && CompressionOf(options) != "snappy") {
+    std::erase_if(all, [&](const std::shared_ptr<const Compressor>& one) {
+      return one->name() == "snappy" && std::ranges::count(options.compressors, one) == 0;
+    });
+  }
   return std::make_shared<Compressors>(std::move(all));
 }
 

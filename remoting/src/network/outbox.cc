@@ -8,6 +8,7 @@
 
 #include "connection/wire_convert.h"
 #include "quern/remoting/limits.h"
+#include "quern/runtime/internal/wake_batch.h"
 
 namespace quern::remoting {
 namespace {
@@ -16,7 +17,16 @@ using quern::internal::WakeBatch;
 
 constexpr uint64_t kGoldenRatio = 0x9E3779B97F4A7C15;  // spreads consecutive numbers
 
-WakeBatch* BatchOfWorker() { return WakeBatch::OfThread(WakeBatch::Lasts::kUntilIdle); }
+// So many asks or replies leave without waiting for more, so that both nodes work at the same time.
+constexpr size_t kAwaitedPerWrite = 16;
+
+// The activations of a grain are one sender.
+uint64_t SenderOf(const UserMessage& message) {
+  const SenderStamp& sender = message.sender;
+  return sender.grain.kind.empty() ? sender.actor_id : StableHash(sender.grain, 0);
+}
+
+}  // namespace
 
 // An actor is named with a kind and an id that depend on the Ref, so only its path counts.
 uint64_t ReceiverOf(const UserMessage& message) {
@@ -27,27 +37,40 @@ uint64_t ReceiverOf(const UserMessage& message) {
   return XXH3_64bits(path.data(), path.size());
 }
 
-// The activations of a grain are one sender.
-uint64_t SenderOf(const UserMessage& message) {
-  const SenderStamp& sender = message.sender;
-  return sender.grain.kind.empty() ? sender.actor_id : StableHash(sender.grain, 0);
-}
-
-}  // namespace
-
 size_t PeerAddressHash::operator()(const PeerAddress& peer) const {
   uint64_t half = 0;
   std::memcpy(&half, peer.process_id.data(), sizeof half);
   return XXH3_64bits_withSeed(peer.address.data(), peer.address.size(), half);
 }
 
-Outbox::Entry* Outbox::FindLocked(const PeerAddress& peer) {
+std::shared_ptr<Outbox> Outbox::NewSibling(std::shared_ptr<LaneLoop> loop) {
+  if (node_bytes_ == nullptr) node_bytes_ = std::make_shared<std::atomic<uint64_t>>(0);
+  auto sibling = std::make_shared<Outbox>(executor_, nullptr, options_);
+  sibling->loop_ = std::move(loop);
+  sibling->node_bytes_ = node_bytes_;
+  sibling->entries_made_ = ++siblings_ << 32;  // entries of two siblings may share a connection
+  return sibling;
+}
+
+// Learns the unhandled bytes of the siblings, and adds its own to them. Unless `exactly` is set, it adds
+// only larger amounts, so that senders seldom write a cache line that all of them read.
+void Outbox::ShareBudget(bool exactly) {
+  if (node_bytes_ == nullptr) return;
+  const uint64_t own = unhandled_bytes_ - shared_bytes_;  // modulo 2^64
+  if (exactly || own > options_.node_bytes_max / 4096) {
+    unhandled_bytes_ = shared_bytes_ = node_bytes_->fetch_add(own, std::memory_order_relaxed) + own;
+    return;
+  }
+  shared_bytes_ = node_bytes_->load(std::memory_order_relaxed);
+  unhandled_bytes_ = shared_bytes_ + own;
+}
+
+Outbox::Entry* Outbox::FindLocked(const PeerAddress& peer, size_t peers_max) {
   if (last_found_ != nullptr && last_found_->address == peer) return last_found_;
   auto found = peers_.find(peer);
   if (found == peers_.end()) {
-    if (peers_.size() >= limits::kPeersMax) return nullptr;
-    // A client cannot be dialled, and keeps only the first lane open.
-    const size_t lanes = peer.address.empty() ? 1 : options_.user_lanes;
+    if (peers_.size() >= peers_max) return nullptr;
+    const size_t lanes = LanesTo(peer);
     auto entry = std::make_unique<Entry>(
         Entry{.address = peer, .user_lanes = lanes, .salt = ++entries_made_ * kGoldenRatio});
     for (size_t i = 0; i < lanes; ++i) {
@@ -60,13 +83,35 @@ Outbox::Entry* Outbox::FindLocked(const PeerAddress& peer) {
 
 Outbox::Entry* Outbox::Find(const PeerAddress& peer) {
   const ShortLock::Holder lock(lock_);
-  return FindLocked(peer);
+  return FindLocked(peer, limits::kPeersMax);
+}
+
+Outbox::Entry* Outbox::Ensure(const PeerAddress& peer) {
+  const ShortLock::Holder lock(lock_);
+  return FindLocked(peer, SIZE_MAX);
+}
+
+template <typename Add>
+Outbox::Push Outbox::AddForLoop(Add add, Queued what) {
+  {
+    const ShortLock::Holder lock(lock_);
+    const Push push = closed_ ? Push::kClosed : add();
+    if (push != Push::kAccepted) return push;
+    const bool is_full = queued_.bytes >= limits::kBatchBytesSoft ||
+                         (what == Queued::kAwaited && queued_.messages >= kAwaitedPerWrite);
+    if (what != Queued::kNotice && is_full) what = Queued::kFull;
+  }
+  loop_->OnQueued(what);
+  return Push::kAccepted;
 }
 
 // Calls `add` under the lock, and wakes the executor if it returns kAccepted: at once, or when
-// `batch` ends.
+// the calling worker is idle.
 template <typename Add>
-Outbox::Push Outbox::AddAndWake(Add add, WakeBatch* batch) {
+Outbox::Push Outbox::AddAndWake(Add add, Queued what) {
+  if (loop_ != nullptr) return AddForLoop(add, what);
+  WakeBatch* batch =
+      what == Queued::kNotice ? nullptr : WakeBatch::OfThread(WakeBatch::Lasts::kUntilIdle);
   {
     const ShortLock::Holder lock(lock_);
     const Push push = closed_ ? Push::kClosed : add();
@@ -105,10 +150,10 @@ void Outbox::SetBatching(bool on) {
 
 // `add` gets the peer's entry, and returns false if that is full.
 template <typename Add>
-Outbox::Push Outbox::AddToPeer(const PeerAddress& peer, Add add, WakeBatch* batch) {
+Outbox::Push Outbox::AddToPeer(const PeerAddress& peer, Add add, Queued what) {
   const auto add_to_peer = [&] {
     if (peer.address.empty() && !connected_.contains(peer.process_id)) return Push::kDown;
-    Entry* const entry = FindLocked(peer);
+    Entry* const entry = FindLocked(peer, limits::kPeersMax);
     if (entry == nullptr) return Push::kFull;
     if (entry->closed) return Push::kClosed;
     if (entry->down) return Push::kDown;
@@ -116,13 +161,12 @@ Outbox::Push Outbox::AddToPeer(const PeerAddress& peer, Add add, WakeBatch* batc
     if (!std::exchange(entry->dirty, true)) queued_.peers.push_back(entry);
     return Push::kAccepted;
   };
-  return AddAndWake(add_to_peer, batch);
+  return AddAndWake(add_to_peer, what);
 }
 
-Outbox::Push Outbox::PushUser(const PeerAddress& peer, UserMessage& message,
-                              Network::OnReply* done) {
+Outbox::Push Outbox::PushUser(const PeerAddress& peer, UserMessage& message, uint64_t receiver,
+                              Network::OnReply* done, bool direct) {
   const EnvelopeFields fields(message);
-  const uint64_t receiver = ReceiverOf(message);
   QueuedMessage queued{.encoded = {.type_name = message.type_name,
                                    .fields = fields.bytes(),
                                    .deadline = message.deadline,
@@ -132,14 +176,19 @@ Outbox::Push Outbox::PushUser(const PeerAddress& peer, UserMessage& message,
                        .is_ask = done != nullptr,
                        .is_large = message.body.size() > options_.large_above_bytes};
   const auto add = [&](Entry& entry) {
-    Entry::Lane& lane = entry.lanes[((receiver >> 32) * entry.user_lanes) >> 32];
+    Entry::Lane& lane = entry.lanes[LaneOf(receiver, entry.user_lanes)];
     queued.encoded.flow = (receiver ^ entry.salt) | 1;  // never 0
+    ShareBudget(/*exactly=*/false);
     if (!lane.admission.Admit(queued.encoded.flow, queued.cost)) return false;
+    ShareBudget(/*exactly=*/false);
+    ++queued_.messages;
+    queued_.bytes += fields.bytes().size() + message.body.size();
     lane.messages.Push(queued, message.body);
-    if (done != nullptr) lane.asks.push_back({std::move(*done), message.deadline, message.number});
+    if (done != nullptr)
+      lane.asks.push_back({std::move(*done), message.deadline, message.number, direct});
     return true;
   };
-  return AddToPeer(peer, add, BatchOfWorker());
+  return AddToPeer(peer, add, done == nullptr ? Queued::kTell : Queued::kAwaited);
 }
 
 Outbox::Push Outbox::PushSystem(const PeerAddress& peer, OutboundSystem& item) {
@@ -162,6 +211,8 @@ void Outbox::Reply(uint64_t channel, uint64_t request_id, UserReply& reply) {
   }
   const EnvelopeFields fields(reply);
   const auto add = [&] {
+    ++queued_.messages;
+    queued_.bytes += fields.bytes().size() + reply.body.size();
     queued_.replies.Push({.encoded = {.fields = fields.bytes(), .request_id = request_id},
                           .channel = channel,
                           .is_error = !reply.status.ok(),
@@ -169,7 +220,7 @@ void Outbox::Reply(uint64_t channel, uint64_t request_id, UserReply& reply) {
                          reply.body);
     return Push::kAccepted;
   };
-  AddAndWake(add, BatchOfWorker());
+  AddAndWake(add, Queued::kAwaited);
 }
 
 void Outbox::Reply(OutboundSystemReply reply) {
@@ -221,7 +272,7 @@ void Outbox::Take(Taken* taken) {
   taken->system_replies.clear();
   taken->cancelled.clear();
   taken->reporting.clear();
-  taken->of_workers = 0;
+  taken->of_workers = taken->messages = taken->bytes = 0;
   const ShortLock::Holder lock(lock_);
   std::swap(*taken, queued_);
   for (Entry* entry : taken->peers) entry->dirty = false;
@@ -232,6 +283,11 @@ void Outbox::TakeUser(Entry* entry, size_t lane, MessageQueue* messages,
   const ShortLock::Holder lock(lock_);
   messages->Splice(entry->lanes[lane].messages);
   asks->swap(entry->lanes[lane].asks);
+}
+
+bool Outbox::HasUser(Entry* entry, size_t lane) {
+  const ShortLock::Holder lock(lock_);
+  return !entry->lanes[lane].messages.empty();
 }
 
 std::vector<OutboundSystem> Outbox::TakeSystem(Entry* entry) {
@@ -245,6 +301,7 @@ void Outbox::Release(Entry* entry, size_t lane, std::span<const FlowAmount> ende
   Admission& admission = entry->lanes[lane].admission;
   for (const FlowAmount& amount : ended) admission.Release(amount);
   admission.SetWindow(window_bytes);
+  ShareBudget(/*exactly=*/true);
 }
 
 void Outbox::ReleaseSystem(Entry* entry, size_t bytes) {

@@ -7,12 +7,15 @@
 //                for (Entry* entry : taken.peers) outbox->TakeUser(entry, lane, &messages, &asks);
 //                outbox->Release(entry, lane, handled, window);
 //
+// The outbox of a lent LaneSet has a LaneLoop in the place of the executor.
+//
 // Push*, Reply, Cancel and ReportCredits are thread-safe; all other methods are for the executor.
 // Shared, because a Replier may outlive its Network; after Close() it has no effect.
 
 #ifndef QUERN_REMOTING_SRC_NETWORK_OUTBOX_H_
 #define QUERN_REMOTING_SRC_NETWORK_OUTBOX_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -26,9 +29,9 @@
 
 #include "base/short_lock.h"
 #include "flow/admission.h"
+#include "lanes/lane_loop.h"
 #include "network/message_queue.h"
 #include "quern/remoting/network.h"
-#include "quern/runtime/internal/wake_batch.h"
 
 namespace quern::remoting {
 
@@ -36,6 +39,7 @@ struct OutboundAsk {
   Network::OnReply done{};
   Time deadline = kNever;
   uint64_t number = 0;  // UserMessage::number
+  bool direct = false;  // AskDirectly()
 };
 
 struct OutboundSystem {
@@ -59,6 +63,10 @@ class PeerQueue;
 struct PeerAddressHash {
   size_t operator()(const PeerAddress& peer) const;
 };
+
+// Returns the hash of a message's receiver, and the lane for that, counted from 0.
+uint64_t ReceiverOf(const UserMessage& message);
+inline size_t LaneOf(uint64_t receiver, size_t lanes) { return ((receiver >> 32) * lanes) >> 32; }
 
 class Outbox : public std::enable_shared_from_this<Outbox> {
  public:
@@ -96,18 +104,33 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
     std::vector<uint64_t> cancelled;  // numbers of asks, which may have ended
     std::vector<uint64_t> reporting;  // channels whose credits are due
     uint64_t of_workers = 0;          // the number of messages and replies that could be batched
+    size_t messages = 0;              // user messages and replies
+    size_t bytes = 0;                 // their bodies and fields
   };
 
   // `drain` runs on `executor` after a push, once for everything queued since the last Take().
   Outbox(Executor& executor, std::function<void()> drain, WireOptions options = {})
       : options_(std::move(options)), executor_(executor), drain_(std::move(drain)) {}
 
+  // Returns an outbox that `loop` drains, and that shares the budget of the node with this one. Call it
+  // before the first message.
+  std::shared_ptr<Outbox> NewSibling(std::shared_ptr<LaneLoop> loop);
+
+  // A client cannot be dialled, and keeps only the first lane open.
+  size_t LanesTo(const PeerAddress& peer) const {
+    return peer.address.empty() ? 1 : static_cast<size_t>(options_.user_lanes);
+  }
+
   const WireOptions& options() const { return options_; }
   const std::shared_ptr<BufferPool>& buffers() const { return buffers_; }
 
   // Queue a valid message. Unless the result is kAccepted, the arguments are unchanged. `done` is
   // null for a tell.
-  Push PushUser(const PeerAddress& peer, UserMessage& message, Network::OnReply* done);
+  Push PushUser(const PeerAddress& peer, UserMessage& message, Network::OnReply* done) {
+    return PushUser(peer, message, ReceiverOf(message), done, /*direct=*/false);
+  }
+  Push PushUser(const PeerAddress& peer, UserMessage& message, uint64_t receiver,
+                Network::OnReply* done, bool direct);
   Push PushSystem(const PeerAddress& peer, OutboundSystem& item);
   void Reply(uint64_t channel, uint64_t request_id, UserReply& reply);
   void Reply(OutboundSystemReply reply);
@@ -125,10 +148,13 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   void Take(Taken* taken);
   // Appends the messages of a lane, counted from 0, and replaces `asks`, which is empty.
   void TakeUser(Entry* entry, size_t lane, MessageQueue* messages, std::vector<OutboundAsk>* asks);
+  bool HasUser(Entry* entry, size_t lane);
   std::vector<OutboundSystem> TakeSystem(Entry* entry);
 
   // Returns the peer's entry, and creates it if necessary. nullptr if limits::kPeersMax is reached.
   Entry* Find(const PeerAddress& peer);
+  // As Find(), beyond the limit: for a peer that a sibling has accepted.
+  Entry* Ensure(const PeerAddress& peer);
 
   // Report that messages have ended, which makes room for others.
   void Release(Entry* entry, size_t lane, std::span<const FlowAmount> ended, uint64_t window_bytes);
@@ -151,11 +177,14 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
 
  private:
   template <typename Add>
-  Push AddAndWake(Add add, quern::internal::WakeBatch* batch = nullptr);
+  Push AddAndWake(Add add, Queued what = Queued::kNotice);
   template <typename Add>
-  Push AddToPeer(const PeerAddress& peer, Add add, quern::internal::WakeBatch* batch = nullptr);
+  Push AddForLoop(Add add, Queued what);
+  template <typename Add>
+  Push AddToPeer(const PeerAddress& peer, Add add, Queued what = Queued::kNotice);
   void WakeForPostponed();
-  Entry* FindLocked(const PeerAddress& peer);
+  Entry* FindLocked(const PeerAddress& peer, size_t peers_max);
+  void ShareBudget(bool exactly);
   void Wake();
   void OnWoken();
 
@@ -163,6 +192,10 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   const std::shared_ptr<BufferPool> buffers_ = std::make_shared<BufferPool>();
   Executor& executor_;
   std::function<void()> drain_;  // executor only
+  std::shared_ptr<LaneLoop> loop_;
+  // The unhandled bytes of all siblings, as far as they have added them. Null without siblings.
+  std::shared_ptr<std::atomic<uint64_t>> node_bytes_;
+  uint64_t siblings_ = 0;
 
   // Guards the members below it, which all threads fill and the executor empties.
   ShortLock lock_;
@@ -173,7 +206,8 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   absl::flat_hash_set<ProcessId> connected_;
   Entry* last_found_ = nullptr;
   uint64_t entries_made_ = 0;
-  uint64_t unhandled_bytes_ = 0;  // of all lanes
+  uint64_t unhandled_bytes_ = 0;  // of all lanes of the node
+  uint64_t shared_bytes_ = 0;     // the part of them that is from node_bytes_
   Taken queued_{*buffers_};
 
   // Held while posting, so that no thread still uses the executor once Close() has returned. It is

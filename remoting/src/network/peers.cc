@@ -10,12 +10,41 @@ namespace quern::remoting {
 
 PeerQueue::PeerQueue(NetworkContext& env, Outbox::Entry* entry)
     : peer(entry->address), env_(env), entry_(entry) {
-  for (size_t lane = kUserLane; lane <= entry->user_lanes; ++lane)
-    user_.emplace_back(env, entry, static_cast<uint16_t>(lane));
+  AddLanes();
+}
+
+// Other threads find the lanes through the entries, so these learn of them last.
+void PeerQueue::AddLanes() {
+  for (uint16_t lane = kUserLane; lane <= entry_->user_lanes; ++lane) {
+    NetworkContext& origin = env_.OriginOf(peer, lane);
+    user_.emplace_back(env_, origin, origin.outbox->Ensure(peer), lane);
+  }
+  for (const LaneQueue& lane : user_) {
+    const HolderIfAny lock(lane.origin().lock);
+    lane.entry()->queue = this;
+  }
+}
+
+bool PeerQueue::Retire() {
+  NetworkContext& origin = user_.front().origin();
+  if (&origin == &env_) return env_.outbox->Remove(entry_);
+  {
+    const HolderIfAny lock(origin.lock);
+    if (!origin.outbox->Remove(user_.front().entry())) return false;
+  }
+  if (env_.outbox->Remove(entry_)) return true;
+  user_.clear();
+  AddLanes();
+  return false;
 }
 
 void PeerQueue::Fetch() {
-  for (LaneQueue& queue : user_) queue.Fetch();
+  for (LaneQueue& queue : user_) {
+    if (queue.runs_at_origin()) continue;
+    const HolderIfAny lock(queue.env().lock);
+    queue.Fetch();
+    if (&queue.env() != &env_) queue.env().requests.ArmDeadline();
+  }
   for (OutboundSystem& item : env_.outbox->TakeSystem(entry_)) {
     env_.requests.Add(item);
     system_.Push(std::move(item));
@@ -55,19 +84,23 @@ void PeerQueue::Fail(uint16_t lane, const Status& status) {
     env_.requests.FailCall(PopSystem().request_id, status);
   for (LaneQueue& queue : user_) {
     if (LaneFor(queue) != lane) continue;
+    const HolderIfAny lock(queue.env().lock);
     queue.Fail(status);
     queue.Commit(SendWindow::kUnlimited, name);
   }
 }
 
 void PeerQueue::SetDown(bool down) {
-  if (std::exchange(down_, down) != down) env_.outbox->SetDown(entry_, down);
+  if (std::exchange(down_, down) == down) return;
+  env_.outbox->SetDown(entry_, down);
+  for (const LaneQueue& lane : user_) lane.origin().outbox->SetDown(lane.entry(), down);
 }
 
 void PeerQueue::Close() {
   closed_ = true;
   keep_session = false;
   env_.outbox->SetClosed(entry_);
+  for (const LaneQueue& lane : user_) lane.origin().outbox->SetClosed(lane.entry());
 }
 
 Channel* Process::Route(uint16_t lane) {
@@ -109,10 +142,20 @@ Process& Peers::Join(Channel& channel, const NodeIdentity& peer) {
   Process& process = processes_[peer.process_id];
   process.identity = peer;
   for (PeerQueue* queue : process.queues) queue->name = peer.node_id;
-  if (process.channels.empty()) env_.outbox->SetConnected(peer.process_id, true);
+  if (process.channels.empty()) SetConnected(peer.process_id, true);
   process.channels.push_back(&channel);
   channel.process = &process;
+  if (const uint16_t lane = channel.connection().lane(); lane < kLanes) {
+    std::shared_ptr<ArrivalOrder>& order = process.lanes[lane].order;
+    if (order == nullptr) order = std::make_shared<ArrivalOrder>();
+    channel.order = order;
+  }
   return process;
+}
+
+void Peers::SetConnected(const ProcessId& process, bool connected) {
+  env_.outbox->SetConnected(process, connected);
+  env_.OriginOf({"", process}, kUserLane).outbox->SetConnected(process, connected);
 }
 
 // When the last channel of a process ends, queues without a process id forget the process, because
@@ -126,7 +169,7 @@ std::vector<PeerQueue*> Peers::Leave(Channel& channel) {
   std::erase(process.channels, &channel);
   std::vector<PeerQueue*> queues = process.queues;
   if (!process.channels.empty()) return queues;
-  env_.outbox->SetConnected(process.identity.process_id, false);
+  SetConnected(process.identity.process_id, false);
   std::erase_if(process.queues, [](PeerQueue* queue) {
     if (!IsZero(queue->peer.process_id)) return false;
     queue->process = nullptr;
@@ -153,7 +196,10 @@ std::vector<PeerQueue*> Peers::Refuse(const ProcessId& process) {
 
 bool Peers::HasQueuedMessages() const {
   return std::ranges::any_of(queues_, [](const std::unique_ptr<PeerQueue>& queue) {
-    return !std::ranges::all_of(queue->user(), &LaneQueue::empty);
+    return std::ranges::any_of(queue->user(), [](const LaneQueue& lane) {
+      const HolderIfAny lock(lane.env().lock);
+      return !lane.empty();
+    });
   });
 }
 

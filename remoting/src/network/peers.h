@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "network/arrival_order.h"
 #include "network/lane_queue.h"
 #include "network/network_context.h"
 
@@ -35,6 +36,7 @@ class PeerQueue {
  public:
   PeerQueue(NetworkContext& env, Outbox::Entry* entry);
 
+  // Takes the messages for which the executor is responsible.
   void Fetch();
 
   std::vector<LaneQueue>& user() { return user_; }
@@ -60,8 +62,8 @@ class PeerQueue {
   bool closed() const { return closed_; }
 
   // Removes the queue's entry from the outbox, before the queue is destroyed. Returns false if
-  // messages wait.
-  bool Retire() { return env_.outbox->Remove(entry_); }
+  // messages wait. Only for a client that is not connected.
+  bool Retire();
 
   const PeerAddress peer;
   Process* process = nullptr;  // known from the start, or after a handshake
@@ -74,6 +76,7 @@ class PeerQueue {
   bool keep_session = false;
 
  private:
+  void AddLanes();
   OutboundSystem PopSystem();
 
   NetworkContext& env_;
@@ -87,9 +90,10 @@ class PeerQueue {
 // A peer process. Created by the first queue that names its id, or by the first handshake.
 struct Process {
   struct Lane {
-    Channel* sending = nullptr;        // the channel for requests and messages
-    uint64_t sent_generation = 0;      // highest generation that we have sent on
-    uint64_t received_generation = 0;  // highest generation that we have received on
+    Channel* sending = nullptr;    // the channel for requests and messages
+    uint64_t sent_generation = 0;  // highest generation that we have sent on
+    std::shared_ptr<ArrivalOrder>
+        order;  // shared with its channels, whose readers may outlive this
   };
 
   // Returns the channel on which to send: one per lane. If it is gone, the next newer one replaces
@@ -135,6 +139,8 @@ class Peers {
   void ForgetClients();
 
  private:
+  void SetConnected(const ProcessId& process, bool connected);
+
   NetworkContext& env_;
   std::vector<std::unique_ptr<PeerQueue>> queues_;
   std::map<ProcessId, Process> processes_;

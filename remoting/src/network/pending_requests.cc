@@ -1,6 +1,7 @@
 #include "network/pending_requests.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "quern/remoting/limits.h"
@@ -9,6 +10,13 @@ namespace quern::remoting {
 namespace {
 
 constexpr char kStoppedBeforeSending[] = "this node stopped before it sent the message";
+
+// Returns the result of `take`, which runs under the lock.
+template <typename Take>
+auto Locked(ShortLock* lock, Take take) {
+  const HolderIfAny holder(lock);
+  return take();
+}
 
 template <typename Reply, typename Ended>
 void EndEach(std::vector<Ended> ended, const Status& unsent, const Status& unknown) {
@@ -22,7 +30,8 @@ void EndEach(std::vector<Ended> ended, const Status& unsent, const Status& unkno
 
 uint64_t PendingRequests::Add(OutboundAsk ask) {
   const Time latest = clock_.Now() + limits::kDeadlineMax;
-  const uint64_t id = asks_.Add(std::min(ask.deadline, latest), std::move(ask.done), ask.number);
+  const uint64_t id =
+      asks_.Add(std::min(ask.deadline, latest), {std::move(ask.done), ask.direct}, ask.number);
   if (refuses_asks_) {
     FailAsk(id, absl::UnavailableError(kStoppedBeforeSending));
   } else if (asks_.size() > limits::kRequestsOutstandingMax) {
@@ -55,7 +64,8 @@ void PendingRequests::EndSoon(absl::AnyInvocable<void()> end) {
 }
 
 void PendingRequests::EndFailed() {
-  for (auto& end : std::exchange(failed_, {})) end();
+  auto failed = Locked(lock_, [this] { return std::exchange(failed_, {}); });
+  for (auto& end : failed) end();
 }
 
 // One timer serves the earliest of all deadlines. It is only set again when an earlier one is
@@ -70,12 +80,14 @@ void PendingRequests::ArmDeadline() {
 }
 
 void PendingRequests::EndExpired() {
-  deadline_timer_ = 0;
-  deadline_armed_ = kNever;
   const Time now = clock_.Now();
-  auto asks = asks_.TakeExpired(now);
-  auto calls = calls_.TakeExpired(now);
-  ArmDeadline();
+  auto [asks, calls] = Locked(lock_, [&] {
+    deadline_timer_ = 0;
+    deadline_armed_ = kNever;
+    std::pair expired(asks_.TakeExpired(now), calls_.TakeExpired(now));
+    ArmDeadline();
+    return expired;
+  });
   const Status unsent =
       absl::UnavailableError("the deadline passed before the message could be sent");
   const Status unknown =
@@ -85,7 +97,15 @@ void PendingRequests::EndExpired() {
 }
 
 void PendingRequests::OnReply(uint64_t channel, uint64_t request_id, UserReply& reply) {
-  if (auto done = asks_.Take(request_id, channel)) (*done)(reply);
+  std::optional<AskDone> done = asks_.Take(request_id, channel);
+  if (!done.has_value()) return;
+  if (lock_ != nullptr && !(done->direct && reply.status.ok())) {
+    return EndSoon(
+        [done = *std::move(done), reply = std::exchange(reply, {})]() mutable { done(reply); });
+  }
+  const ReleaserIfAny unlocked(lock_);
+  (*done)(reply);
+  done.reset();
 }
 
 void PendingRequests::OnReply(uint64_t channel, uint64_t request_id, StatusOr<SystemBody> reply) {
@@ -94,7 +114,8 @@ void PendingRequests::OnReply(uint64_t channel, uint64_t request_id, StatusOr<Sy
 
 void PendingRequests::EndChannel(uint64_t channel, const Status& unsent, const Status& unknown,
                                  uint64_t read) {
-  EndEach<UserReply>(asks_.TakeChannel(channel, read), unsent, unknown);
+  EndEach<UserReply>(Locked(lock_, [&] { return asks_.TakeChannel(channel, read); }), unsent,
+                     unknown);
   EndEach<StatusOr<SystemBody>>(calls_.TakeChannel(channel), unsent, unknown);
 }
 
@@ -102,9 +123,9 @@ void PendingRequests::EndAll() {
   const Status unsent = absl::UnavailableError(kStoppedBeforeSending);
   const Status unknown =
       absl::DeadlineExceededError("this node stopped before the reply arrived: outcome unknown");
-  refuses_asks_ = true;
+  Locked(lock_, [this] { refuses_asks_ = true; });
   EndFailed();
-  EndEach<UserReply>(asks_.TakeAll(), unsent, unknown);
+  EndEach<UserReply>(Locked(lock_, [this] { return asks_.TakeAll(); }), unsent, unknown);
   EndEach<StatusOr<SystemBody>>(calls_.TakeAll(), unsent, unknown);
 }
 

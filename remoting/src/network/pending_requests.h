@@ -7,7 +7,9 @@
 //   requests.asks().MarkSent(id, channel.id);           // after it was written
 //   requests.OnReply(channel.id, id, reply);
 //
-// Executor only. Callbacks run inside the calls that end their requests, and may use this object.
+// Callbacks run inside the calls that end their requests, and may use this object. Without a lock it is
+// for the executor only. With one, hold that for all methods but EndChannel() and EndAll(). Callbacks
+// then run without it: on the executor, or for a successful reply to a direct ask in OnReply().
 
 #ifndef QUERN_REMOTING_SRC_NETWORK_PENDING_REQUESTS_H_
 #define QUERN_REMOTING_SRC_NETWORK_PENDING_REQUESTS_H_
@@ -22,12 +24,20 @@
 
 namespace quern::remoting {
 
+struct AskDone {
+  void operator()(UserReply& reply) { call(reply); }
+
+  Network::OnReply call{};
+  bool direct = false;  // AskDirectly()
+};
+
 class PendingRequests {
  public:
-  using Asks = RequestTable<UserReply, Network::OnReply>;
+  using Asks = RequestTable<UserReply, AskDone>;
   using Calls = RequestTable<StatusOr<SystemBody>>;
 
-  PendingRequests(Executor& executor, Clock& clock) : executor_(executor), clock_(clock) {}
+  PendingRequests(Executor& executor, Clock& clock, ShortLock* lock = nullptr)
+      : executor_(executor), clock_(clock), lock_(lock) {}
 
   // Returns the request id. An ask above limits::kRequestsOutstandingMax fails, and is not pending.
   uint64_t Add(OutboundAsk ask);
@@ -62,6 +72,7 @@ class PendingRequests {
 
   Executor& executor_;
   Clock& clock_;
+  ShortLock* const lock_;
   Asks asks_;
   Calls calls_;
   std::vector<absl::AnyInvocable<void()>> failed_;

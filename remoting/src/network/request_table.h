@@ -66,13 +66,22 @@ class RequestTable {
   static uint64_t IdOf(uint64_t number) { return 2 * number; }
 
   // Ends a request without its callback. Returns the channel that carried it, or 0 if it was not
-  // sent or has ended.
-  uint64_t Forget(uint64_t number) {
+  // sent or has ended. The callback is destroyed, or moved to `done`.
+  uint64_t Forget(uint64_t number, Done* done = nullptr) {
     const auto found = requests_.find(IdOf(number));
     if (found == requests_.end()) return 0;
-    const Request request = std::move(found->second);  // destroyed last: its callback owns objects
+    Request request = std::move(found->second);  // destroyed last: its callback owns objects
     requests_.erase(found);
+    if (done != nullptr) *done = std::move(request.done);
     return request.channel;
+  }
+
+  // Moves a request that was not sent to another table. Returns its id there; 0 if it has ended.
+  uint64_t MoveTo(RequestTable& other, uint64_t id) {
+    auto moved = requests_.extract(id);
+    if (moved.empty()) return 0;
+    return other.Add(moved.mapped().deadline, std::move(moved.mapped().done),
+                     id % 2 == 0 ? id / 2 : 0);
   }
 
   // Returns the callback for a reply. A reply counts only on the channel that carried the

@@ -61,6 +61,16 @@ void SecureConnection::Drop() {
   stream_.reset();
 }
 
+std::optional<DetachedSocket> SecureConnection::Detach() {
+  if (offloaded_ || session_->failed()) return std::nullopt;
+  std::optional<DetachedSocket> socket = remoting::Detach(stream_.get());
+  if (!socket.has_value()) return std::nullopt;
+  socket->cipher = session_;
+  socket->unread = session_->unread();
+  Drop();
+  return socket;
+}
+
 void SecureConnection::OnBytes(std::string_view bytes) {
   const auto self = shared_from_this();  // a callback may release the last other reference
   if (session_ == nullptr) {

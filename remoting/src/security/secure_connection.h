@@ -50,6 +50,7 @@ class SecureConnection final : public StreamEvents,
   void Close();
   // Closes without further callbacks. May be called in one.
   void Drop();
+  std::optional<DetachedSocket> Detach();
 
   const PeerIdentity& peer() const { return peer_; }
   std::string peer_address() const { return peer_address_; }
@@ -86,7 +87,7 @@ class SecureConnection final : public StreamEvents,
 };
 
 // The Stream that a user of a SecureTransport gets.
-class SecureStream final : public Stream {
+class SecureStream final : public Stream, public Detachable {
  public:
   explicit SecureStream(std::shared_ptr<SecureConnection> connection)
       : connection_(std::move(connection)) {}
@@ -113,6 +114,7 @@ class SecureStream final : public Stream {
   std::string local_address() const override { return connection_->local_address(); }
   const PeerIdentity* peer_identity() const override { return &connection_->peer(); }
   std::string end_reason() const override { return connection_->end_reason(); }
+  std::optional<DetachedSocket> Detach() override { return connection_->Detach(); }
 
  private:
   const std::shared_ptr<SecureConnection> connection_;

@@ -4,13 +4,17 @@
 #define QUERN_REMOTING_SRC_SECURITY_SOCKET_STREAM_H_
 
 #include <cstddef>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include <absl/functional/function_ref.h>
 
 #include "quern/remoting/transport.h"
+#include "quern/runtime/internal/fd.h"
 
 namespace quern::remoting {
 
@@ -35,6 +39,32 @@ class StreamCipher {
   // Tells the peer that nothing follows, or what has failed.
   virtual void Finish(Send send) = 0;
 };
+
+// The parts of a stream with which other threads can continue it.
+struct DetachedSocket {
+  quern::internal::Fd fd;
+  std::string unsent{};                    // encrypted already
+  std::shared_ptr<StreamCipher> cipher{};  // null: plain text
+  std::string unread{};                    // received, and not yet given to the cipher
+  // Gives the socket back to the executor, which acts as Stream::Close(). Thread-safe.
+  std::function<void(quern::internal::Fd, std::string unsent)> close{};
+};
+
+// A Stream that may consist of a socket of the executor and a cipher.
+class Detachable {
+ public:
+  // Ends the stream without further callbacks and returns its parts, or returns nothing and leaves it
+  // as it is. May be called in OnBytes(). Executor only.
+  virtual std::optional<DetachedSocket> Detach() = 0;
+
+ protected:
+  ~Detachable() = default;
+};
+
+inline std::optional<DetachedSocket> Detach(Stream* stream) {
+  auto* const detachable = dynamic_cast<Detachable*>(stream);
+  return detachable == nullptr ? std::nullopt : detachable->Detach();
+}
 
 // A Stream that occupies a file descriptor. Executor only.
 class SocketStream : public Stream {

@@ -174,6 +174,22 @@ TEST(BuiltInCompressorsTest, SnappyIsUsedOnlyIfWantedAndKnownToThePeer) {
   EXPECT_EQ(chosen("zstd", {"gzip", "snappy"}), "gzip");
 }
 
+TEST(BuiltInCompressorsTest, SnappyLeavesItsPlaceToAProgramThatUsesAllOthers) {
+  struct Numbered : RunLengthCompressor {
+    explicit Numbered(size_t number) : text("own-" + std::to_string(number)) {}
+    std::string_view name() const override { return text; }
+    std::string text;
+  };
+  WireOptions wire;
+  for (size_t i = BuiltInCompressors().size() - 1; i < limits::kCompressorsMax; ++i) {
+    wire.compressors.push_back(std::make_shared<Numbered>(i));
+  }
+
+  EXPECT_EQ(wire.Validate(), absl::OkStatus());
+  wire.compression = "snappy";
+  EXPECT_TRUE(absl::IsInvalidArgument(wire.Validate()));
+}
+
 TEST(BuiltInCompressorsTest, SnappyReadsOnlyARawBlockThatStaysInItsText) {
   const auto snappy = Named("snappy");
 
