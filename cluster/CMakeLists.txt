@@ -175,6 +175,7 @@ quern_cc_library(
     src/node/actor_requests.cc
     src/node/actor_spawner.cc
     src/node/call_sender.cc
+    src/node/caller_shards.cc
     src/node/client_rules.cc
     src/node/actor_watchers.cc
     src/node/actor_watches.cc

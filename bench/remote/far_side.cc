@@ -22,7 +22,7 @@ constexpr size_t kStreamPieceBytes = 256 << 10;
 
 std::atomic<int64_t> g_empties = 0;
 
-// The I/O thread is called NAME-io, so the names of nodes and clients must be short enough for the
+// The threads are called NAME-io and NAME-lane0, so the names of nodes and clients must be short enough for the
 // kernel's 15 bytes. schedstat begins with nanoseconds on a CPU (Linux: scheduler/sched-stats.rst).
 double IoThreadSeconds() {
   double nanoseconds = 0;
@@ -30,7 +30,8 @@ double IoThreadSeconds() {
     std::string name;
     std::getline(std::ifstream(thread.path() / "comm"), name);
     double own = 0;
-    if (name.ends_with("-io")) std::ifstream(thread.path() / "schedstat") >> own;
+    const bool is_io = name.ends_with("-io") || name.find("-lane") != std::string::npos;
+    if (is_io) std::ifstream(thread.path() / "schedstat") >> own;
     nanoseconds += own;
   }
   return nanoseconds / 1e9;

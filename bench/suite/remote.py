@@ -174,6 +174,6 @@ def tables_of(results: Results) -> list[Table]:
     method = f"Both processes share the cores, and use loopback TCP; without TLS, unless a row says so. {side_by_side.method_line(results)}"
     found = (Table("Targets between two processes", method + side_by_side.peers_line(results), _rows(results, TARGETS)),
              Table("TLS, connections and threads", method, _rows(results, FURTHER)),
-             Table("CPU time, and its serial share", "The serial share is the CPU time of the one I/O thread over that of its process. "
+             Table("CPU time, and its serial share", "The serial share is the CPU time of the I/O and lane threads over that of the process. "
                    f"More cores cannot spread that part. {method}", _rows(results, CPU)))
     return [table for table in found if table.rows]

@@ -50,36 +50,24 @@ Answer AnswerOf(size_t target, const GrainId& asked, remoting::UserReply reply, 
 }  // namespace
 
 void BatchReceiver::Receive(const remoting::UserMessage& wire, Credit credit,
-                            remoting::Replier replier) {
+                            remoting::Replier replier, OnExecutor on_executor, Deliver deliver) {
   if (!replier) return;
   v1::AskBatch request;
   if (!request.ParseFromString(wire.body) || wire.grain.kind.empty() ||
       static_cast<size_t>(request.targets_size()) > kBatchTargetsMax) {
     return Refuse(std::move(replier), absl::DataLossError("malformed " + wire.type_name));
   }
-  if (request.rest() == 0) {
-    return Begin(wire, std::move(request), std::move(credit), std::move(replier));
+  if (request.rest() != 0) {
+    return on_executor([this, id = request.rest(), replier = std::move(replier)]() mutable {
+      SendRest(id, std::move(replier));
+    });
   }
-  const auto found = batches_.find(request.rest());
-  if (found == batches_.end()) {
-    return Refuse(std::move(replier), absl::NotFoundError("its answers were not fetched in time"));
-  }
-  Batch& batch = found->second;
-  CancelTimer(batch);
-  batch.replier = std::move(replier);
-  batch.ready.empty() ? ReplyIfDue(found->first, batch) : Reply(found->first, batch);
-}
-
-void BatchReceiver::Begin(const remoting::UserMessage& wire, v1::AskBatch request, Credit credit,
-                          remoting::Replier replier) {
-  uint64_t id = 0;
-  while (id == 0 || batches_.contains(id)) id = random_.Next();
-  Batch& batch = batches_[id];
-  batch.credit = std::move(credit);
-  batch.replier = std::move(replier);
-  batch.unanswered = static_cast<size_t>(request.targets_size());
-  const Time now = clock_.Now();
-  batch.linger = std::min((std::max(wire.deadline, now) - now) / 10, kLingerMax);
+  const auto id = std::make_shared<uint64_t>(0);  // executor only
+  on_executor([this, id, targets = static_cast<size_t>(request.targets_size()),
+               deadline = wire.deadline, credit = std::move(credit),
+               replier = std::move(replier)]() mutable {
+    *id = Begin(targets, deadline, std::move(credit), std::move(replier));
+  });
   remoting::UserMessage ask{.grain = wire.grain,
                             .type_name = request.type_name(),
                             .body = std::move(*request.mutable_body()),
@@ -91,12 +79,36 @@ void BatchReceiver::Begin(const remoting::UserMessage& wire, v1::AskBatch reques
   for (int target = 0; target < request.targets_size(); ++target) {
     ask.grain.key = request.targets(target).key();
     ask.target_epoch = FromProto(request.targets(target).epoch());
-    deliver_(ask, [this, id, target, asked = ask.grain](remoting::UserReply reply) {
-      Add(id, {asked,
-               AnswerOf(static_cast<size_t>(target), asked, std::move(reply), message_bytes_max_)});
+    deliver(ask, [this, id, target, asked = ask.grain](remoting::UserReply reply) {
+      Add(*id, {asked, AnswerOf(static_cast<size_t>(target), asked, std::move(reply),
+                                message_bytes_max_)});
     });
   }
+}
+
+uint64_t BatchReceiver::Begin(size_t targets, Time deadline, Credit credit,
+                              remoting::Replier replier) {
+  uint64_t id = 0;
+  while (id == 0 || batches_.contains(id)) id = random_.Next();
+  Batch& batch = batches_[id];
+  batch.credit = std::move(credit);
+  batch.replier = std::move(replier);
+  batch.unanswered = targets;
+  const Time now = clock_.Now();
+  batch.linger = std::min((std::max(deadline, now) - now) / 10, kLingerMax);
   ReplyIfDue(id, batch);
+  return id;
+}
+
+void BatchReceiver::SendRest(uint64_t id, remoting::Replier replier) {
+  const auto found = batches_.find(id);
+  if (found == batches_.end()) {
+    return Refuse(std::move(replier), absl::NotFoundError("its answers were not fetched in time"));
+  }
+  Batch& batch = found->second;
+  CancelTimer(batch);
+  batch.replier = std::move(replier);
+  batch.ready.empty() ? ReplyIfDue(id, batch) : Reply(id, batch);
 }
 
 void BatchReceiver::Add(uint64_t id, Ready ready) {

@@ -4,7 +4,7 @@
 // answer. In the last two cases the sender asks for the rest. So a slow grain delays no other for
 // long, and the answers together may be larger than a message.
 //
-// Executor only.
+// Executor only, except Receive().
 
 #ifndef QUERN_CLUSTER_SRC_BATCH_BATCH_RECEIVER_H_
 #define QUERN_CLUSTER_SRC_BATCH_BATCH_RECEIVER_H_
@@ -16,6 +16,9 @@
 #include <map>
 #include <memory>
 #include <utility>
+
+#include <absl/functional/any_invocable.h>
+#include <absl/functional/function_ref.h>
 
 #include "quern/cluster/v1/ask_batch.pb.h"
 #include "quern/remoting/network.h"
@@ -29,20 +32,21 @@ class BatchReceiver {
  public:
   using OnAnswer = std::function<void(remoting::UserReply)>;
   // Delivers one ask. It calls `on_answer` once, on the executor, and never within this call.
-  using Deliver = std::function<void(const remoting::UserMessage& ask, OnAnswer on_answer)>;
+  using Deliver = absl::FunctionRef<void(const remoting::UserMessage& ask, OnAnswer on_answer)>;
+  // Runs work on the executor, before any `on_answer` of a later delivery.
+  using OnExecutor = absl::FunctionRef<void(absl::AnyInvocable<void()>)>;
 
   // The executor must stop before this object is destroyed.
-  BatchReceiver(Executor& executor, Clock& clock, Random& random, size_t message_bytes_max,
-                Deliver deliver)
+  BatchReceiver(Executor& executor, Clock& clock, Random& random, size_t message_bytes_max)
       : executor_(executor),
         clock_(clock),
         random_(random),
-        message_bytes_max_(message_bytes_max),
-        deliver_(std::move(deliver)) {}
+        message_bytes_max_(message_bytes_max) {}
 
   // Takes a message of kAskBatchType. `credit` is returned with the first reply, because the
-  // request for the rest needs credit, too.
-  void Receive(const remoting::UserMessage& wire, Credit credit, remoting::Replier replier);
+  // request for the rest needs credit, too. Thread-safe.
+  void Receive(const remoting::UserMessage& wire, Credit credit, remoting::Replier replier,
+               OnExecutor on_executor, Deliver deliver);
 
   // Takes the epoch off the answers of this activation that are not sent yet. They may arrive after
   // the sender has heard of the next activation, and it would refuse them as stale.
@@ -64,8 +68,9 @@ class BatchReceiver {
     Executor::TimerId timer = 0;  // ends the linger, or without a replier the batch
   };
 
-  void Begin(const remoting::UserMessage& wire, v1::AskBatch request, Credit credit,
-             remoting::Replier replier);
+  // Returns the number of the new batch.
+  uint64_t Begin(size_t targets, Time deadline, Credit credit, remoting::Replier replier);
+  void SendRest(uint64_t id, remoting::Replier replier);
   void Add(uint64_t id, Ready ready);
   void ReplyIfDue(uint64_t id, Batch& batch);
   void Reply(uint64_t id, Batch& batch);
@@ -75,7 +80,6 @@ class BatchReceiver {
   Clock& clock_;
   Random& random_;
   const size_t message_bytes_max_;
-  const Deliver deliver_;
   std::map<uint64_t, Batch> batches_;  // by a random number, which only the sender learns
 };
 

@@ -6,6 +6,7 @@
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/ask_batch.pb.h"
 #include "quern/cluster/wire_convert.h"
+#include "quern/remoting/internal/worker_lanes.h"
 #include "quern/runtime/activation_outcome.h"
 
 namespace quern::cluster {
@@ -34,9 +35,9 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
  private:
   void Ask(const v1::AskBatch& request) {
     batch_.ask.body = request.SerializeAsString();
-    network_.AskBorrowed(batch_.peer, batch_.ask,
-                         [self = shared_from_this(), first = request.rest() == 0](
-                             remoting::UserReply& reply) { self->OnReply(reply, first); });
+    remoting::AskDirectly(network_, batch_.peer, batch_.ask,
+                          [self = shared_from_this(), first = request.rest() == 0](
+                              remoting::UserReply& reply) { self->OnReply(reply, first); });
   }
 
   void OnReply(const remoting::UserReply& reply, bool first) {

@@ -121,7 +121,7 @@ Status ClientImpl::StartNetwork() {
   network.security = client_options_.security;
   network.logger = client_options_.logger;
   network.wire = client_options_.wire;
-  auto io = StartIoFor(network);
+  auto io = StartIoForLanes(network);
   if (!io.ok()) return io.status();
   context_.io = *std::move(io);
   context_.scoped_io = std::make_shared<support::ScopedExecutor>(*context_.io);
@@ -131,13 +131,13 @@ Status ClientImpl::StartNetwork() {
         remoting::Network::Start(std::move(network), context_.io->transport(), *context_.io,
                                  *client_options_.clock, *client_options_.random, this);
     status = started.status();
-    if (started.ok()) ConnectNetwork(*std::move(started));
+    if (started.ok()) status = ConnectNetwork(*std::move(started));
   });
   return status;
 }
 
 // The address of a client has no host, because nodes reach it over the connections that it opens.
-void ClientImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
+Status ClientImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
   context_.network = std::move(network);
   context_.port.SetProcessAddress(ActorAddress{{"", context_.process_id}, ""}.ToString());
   Locator& locator = *this;
@@ -151,6 +151,7 @@ void ClientImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
     contacts_.Call(NameRequestFor(id), deadline,
                    [id, done](const auto& answer) { done(ReadNameReply(id, answer)); });
   });
+  return receiver_->StartLanes(system_.workers(), this);
 }
 
 // ---- Members
@@ -193,7 +194,7 @@ void ClientImpl::Poll() {
 
 void ClientImpl::OnMembers(const ViewPtr& view) {
   if (contacts_.stopped()) return;
-  const ViewPtr previous = std::exchange(context_.view, view);
+  const ViewPtr previous = context_.ExchangeView(view);
   if (previous != nullptr) {
     // The seed also changes if all nodes were replaced.
     const bool stays = previous->hash_seed == view->hash_seed;

@@ -24,7 +24,10 @@
 
 namespace quern::cluster {
 
-class ClientImpl : public Client, private Locator, private remoting::NetworkHandler {
+class ClientImpl : public Client,
+                   private Locator,
+                   private remoting::NetworkHandler,
+                   private remoting::LaneHandler {
  public:
   ClientImpl(System& system, ClientOptions options);
   ~ClientImpl() override;
@@ -44,8 +47,7 @@ class ClientImpl : public Client, private Locator, private remoting::NetworkHand
 
   // Locator
   bool IsMemberSince(const remoting::ProcessId& process, uint64_t view_version) override {
-    const View* const view = context_.view.get();
-    return view != nullptr && view->version >= view_version && view->Find(process) != nullptr;
+    return context_.IsMemberSince(process, view_version);
   }
   void Locate(const GrainId& id, const Epoch& stale, Time deadline,
               std::function<void(StatusOr<Location>)> done) override;
@@ -64,8 +66,16 @@ class ClientImpl : public Client, private Locator, private remoting::NetworkHand
   }  // members are polled
   Status AdmitPeer(const remoting::NodeIdentity&) override { return absl::OkStatus(); }
 
+  // LaneHandler, on any thread
+  void OnLaneMessage(size_t reader, const remoting::NodeIdentity& from,
+                     remoting::UserMessage& message, Credit credit,
+                     remoting::Replier replier) override {
+    receiver_->ReceiveOnLane(reader, from, message, std::move(credit), std::move(replier));
+  }
+  std::shared_ptr<void> OnLaneThread() override { return receiver_->OnLaneThread(); }
+
   Status StartNetwork();
-  void ConnectNetwork(std::unique_ptr<remoting::Network> network);
+  Status ConnectNetwork(std::unique_ptr<remoting::Network> network);
   Status AwaitMembers();
   void FetchMembers(Duration patience, std::function<void(const Status&)> done);
   void Poll();

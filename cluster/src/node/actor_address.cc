@@ -5,6 +5,7 @@
 
 #include "node/actor_wire.h"
 #include "node/outgoing_message.h"
+#include "quern/remoting/internal/worker_lanes.h"
 
 namespace quern::cluster {
 namespace {
@@ -134,12 +135,12 @@ TellResult SendToActor(remoting::Network& network, const ActorAddress& address,
     std::move(message).Fail(out.encoded());
     return TellResult::kUnreachable;
   }
-  network.AskBorrowed(address.peer, out.wire(),
-                      [held = std::move(message)](remoting::UserReply& reply) mutable {
-                        if (reply.status.ok())
-                          return std::move(held).Complete(reply.body, reply.sender);
-                        std::move(held).Fail(reply.status);
-                      });
+  remoting::AskDirectly(network, address.peer, out.wire(),
+                        [held = std::move(message)](remoting::UserReply& reply) mutable {
+                          if (reply.status.ok())
+                            return std::move(held).Complete(reply.body, reply.sender);
+                          std::move(held).Fail(reply.status);
+                        });
   return TellResult::kAccepted;
 }
 

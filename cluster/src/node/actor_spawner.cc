@@ -8,6 +8,7 @@
 
 #include "quern/cluster/process_id.h"
 #include "quern/cluster/protocol_message.h"
+#include "quern/remoting/internal/worker_lanes.h"
 #include "quern/runtime/check.h"
 
 namespace quern::cluster {
@@ -18,6 +19,22 @@ constexpr Duration kForwardTimeout = std::chrono::seconds(5);
 bool IsNamedBy(const v1::SpawnRequest& request, const Member& member) {
   return (request.node_id().empty() || member.node_id == request.node_id()) &&
          (request.role().empty() || member.HasRole(request.role()));
+}
+
+StatusOr<remoting::SystemBody> SpawnAt(NetworkPort& port, const SpawnOrder& order,
+                                       const remoting::NodeIdentity& self) {
+  const StatusOr<LocalActor> actor = port.SpawnActor({.kind = order.request.kind(),
+                                                      .name = order.request.name(),
+                                                      .arguments = order.request.arguments(),
+                                                      .options = &order.options});
+  if (!actor.ok()) return actor.status();
+  v1::SpawnReply reply;
+  reply.set_path(order.request.kind() + "@" + actor->path);
+  reply.set_node_id(self.node_id);
+  reply.set_address(self.advertised_address);
+  reply.set_process_id(ToBytes(self.process_id));
+  reply.set_actor_id(actor->id);
+  return Pack(reply);
 }
 
 }  // namespace
@@ -80,21 +97,16 @@ void ActorSpawner::Spawn(const remoting::SystemBody& request, Duration timeout, 
                                });
 }
 
+// The arguments have a codec, so a real node spawns beside its executor.
 void ActorSpawner::SpawnHere(const SpawnOrder& order, const Done& done) {
-  const StatusOr<LocalActor> actor =
-      context_.port.SpawnActor({.kind = order.request.kind(),
-                                .name = order.request.name(),
-                                .arguments = order.request.arguments(),
-                                .options = &order.options});
-  if (!actor.ok()) return done(actor.status());
-  const remoting::NodeIdentity& self = context_.network->identity();
-  v1::SpawnReply reply;
-  reply.set_path(order.request.kind() + "@" + actor->path);
-  reply.set_node_id(self.node_id);
-  reply.set_address(self.advertised_address);
-  reply.set_process_id(ToBytes(self.process_id));
-  reply.set_actor_id(actor->id);
-  done(Pack(reply));
+  const auto spawn = [&port = context_.port, order, self = context_.network->identity()] {
+    return SpawnAt(port, order, self);
+  };
+  const bool is_beside =
+      remoting::RunBesideExecutor(*context_.network, [spawn, done, io = context_.scoped_io] {
+        io->Post([done, reply = spawn()] { done(reply); });
+      });
+  if (!is_beside) done(spawn());
 }
 
 }  // namespace quern::cluster

@@ -6,6 +6,7 @@
 #include "batch/batch_sender.h"
 #include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
+#include "quern/remoting/internal/worker_lanes.h"
 #include "quern/runtime/internal/returned_messages.h"
 #include "quern/runtime/limits.h"
 
@@ -28,9 +29,14 @@ std::optional<TellResult> CallSender::DeliverHere(const GrainId& id, const Locat
 TellResult CallSender::TellThere(const GrainId& id, RemoteMessage& message,
                                  const Location& location, IfFull if_full, bool unfenced) {
   OutgoingMessage out(parts_.network, message);
+  if (unfenced) out.wire().sender.epoch = {};
+  return TellThere(out, id, message, location, if_full);
+}
+
+TellResult CallSender::TellThere(OutgoingMessage& out, const GrainId& id, RemoteMessage& message,
+                                 const Location& location, IfFull if_full) {
   out.wire().grain = id;
   out.wire().target_epoch = location.epoch;
-  if (unfenced) out.wire().sender.epoch = {};
   const TellResult sent = out.Tell(location.peer, message, if_full);
   if (sent == TellResult::kUnreachable &&
       out.wire().body.size() <= parts_.network.message_bytes_max()) {
@@ -41,6 +47,10 @@ TellResult CallSender::TellThere(const GrainId& id, RemoteMessage& message,
 
 void CallSender::AskThere(GrainCallPtr call, const Location& location) {
   OutgoingMessage out(parts_.network, call->message);
+  AskThere(out, std::move(call), location);
+}
+
+void CallSender::AskThere(OutgoingMessage& out, GrainCallPtr call, const Location& location) {
   out.wire().grain = call->id;
   out.wire().target_epoch = location.epoch;
   // The message may have waited for its location in vain. An asker that gives up later cancels the
@@ -54,12 +64,12 @@ void CallSender::AskThere(GrainCallPtr call, const Location& location) {
   call->asked = location.epoch;
   call->asked_at = location.peer.process_id;
   call->caller = weak_from_this();
-  parts_.network.AskBorrowed(location.peer, out.wire(),
-                             [call = std::move(call)](remoting::UserReply& reply) {
-                               const std::shared_ptr<void> self = call->caller.lock();
-                               if (self != nullptr)
-                                 static_cast<CallSender*>(self.get())->OnReply(call, reply);
-                             });
+  remoting::AskDirectly(parts_.network, location.peer, out.wire(),
+                        [call = std::move(call)](remoting::UserReply& reply) {
+                          const std::shared_ptr<void> self = call->caller.lock();
+                          if (self != nullptr)
+                            static_cast<CallSender*>(self.get())->OnReply(call, reply);
+                        });
 }
 
 void CallSender::AskTogether(remoting::PeerAddress peer, std::vector<GrainCallPtr> together) {
@@ -172,15 +182,12 @@ std::optional<Duration> CallSender::FollowEnded(GrainCall& call, const Epoch& en
   return std::nullopt;
 }
 
-Status CallSender::CheckSize(const GrainId& id, const RemoteMessage& message) const {
-  const bool may_be_here = parts_.local != nullptr && parts_.local->Hosts(id.kind);
-  if (message.expects_reply() || may_be_here) return {};
-  std::string body;
-  if (Status encoded = EncodeBody(message, &body); !encoded.ok()) return encoded;
+Status CallSender::CheckSize(const GrainId& id, OutgoingMessage& out) const {
+  const size_t bytes = out.wire().body.size();
   const size_t bytes_max = parts_.network.message_bytes_max();
-  if (body.size() <= bytes_max) return {};
-  const std::string what = "tell " + id.ToString() + " " + std::string(message.type_name());
-  return WhyNotSent(what, body.size(), TellResult::kUnreachable, {}, bytes_max);
+  if (!out.encoded().ok() || bytes <= bytes_max) return out.encoded();
+  const std::string what = "tell " + id.ToString() + " " + out.wire().type_name;
+  return WhyNotSent(what, bytes, TellResult::kUnreachable, {}, bytes_max);
 }
 
 // The last reply of an activation may arrive after its successor has begun. If its host was still a
@@ -195,7 +202,7 @@ void CallSender::Complete(GrainCall& call, const remoting::UserReply& reply) con
   quern::internal::CompleteAsk(std::move(call.message), reply.body, reply.sender, ended_in_order);
 }
 
-// Executor only.
+// Runs on the executor, or on the thread that has read the reply.
 void CallSender::OnReply(const GrainCallPtr& call, const remoting::UserReply& reply) {
   const Epoch asked = call->asked;
   if (reply.status.ok()) return Complete(*call, reply);

@@ -29,7 +29,7 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
     NetworkPort* local;  // null in a program that hosts no grains
     Executor& executor;
     Clock& clock;
-    // Called on the executor for an ask that is guaranteed not to have run, and must be sent again.
+    // Called on any thread for an ask that is guaranteed not to have run, and must be sent again.
     std::function<void(const GrainCallPtr&)> again;
   };
 
@@ -46,6 +46,10 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
   TellResult TellThere(const GrainId& id, RemoteMessage& message, const Location& location,
                        IfFull if_full = IfFull::kFail, bool unfenced = false);
   void AskThere(GrainCallPtr call, const Location& location);
+  // The same for a message that is encoded already.
+  TellResult TellThere(OutgoingMessage& out, const GrainId& id, RemoteMessage& message,
+                       const Location& location, IfFull if_full = IfFull::kFail);
+  void AskThere(OutgoingMessage& out, GrainCallPtr call, const Location& location);
 
   // Sends copies of one ask to grains of one kind on one node, as one message.
   void AskTogether(remoting::PeerAddress peer, std::vector<GrainCallPtr> together);
@@ -57,9 +61,13 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
   // after which the grain must be located again.
   std::optional<Duration> SendLine(WaitingLine& line);
 
-  // Checks a tell whose grain is not located yet, but certain to be on another node, because its kind
-  // is not hosted here. The sender would otherwise not learn that it is too large.
-  Status CheckSize(const GrainId& id, const RemoteMessage& message) const;
+  // Returns true if the grain is certain to be on another node, because its kind is not hosted here.
+  bool IsElsewhere(const GrainId& id) const {
+    return parts_.local == nullptr || !parts_.local->Hosts(id.kind);
+  }
+  // Checks a tell to such a grain that is not located yet. The sender would otherwise not learn that it
+  // is too large.
+  Status CheckSize(const GrainId& id, OutgoingMessage& out) const;
 
   std::optional<Duration> NextPause(GrainCall& call) const {
     return call.NextPause(options_, parts_.clock.Now());

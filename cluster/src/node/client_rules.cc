@@ -1,6 +1,7 @@
 #include "node/client_rules.h"
 
 #include <string>
+#include <utility>
 
 #include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
@@ -48,6 +49,24 @@ Status ClientRules::CheckUser(const remoting::NodeIdentity& from,
       message.grain.kind.empty() ? SplitActorPath(message.actor_path).kind : message.grain.kind;
   if (message.type_name == kFlushType && Check(from, "tell", ActorKindOf(kind)).ok()) return {};
   return Check(from, OperationOf(message.type_name, is_ask), ActorKindOf(kind));
+}
+
+bool ClientRules::Admit(const remoting::NodeIdentity& from, remoting::UserMessage& message,
+                        remoting::Replier& replier, Logger& logger) const {
+  if (Status allowed = CheckUser(from, message, static_cast<bool>(replier)); !allowed.ok()) {
+    LogRefusal(logger, from, allowed);
+    remoting::UserReply refusal{.status = allowed};
+    std::move(replier).Send(refusal);
+    return false;
+  }
+  // A client hosts no grains, so it cannot be the sender of their messages.
+  if (from.role == remoting::NodeRole::kClient) message.sender.grain.kind.clear();
+  return true;
+}
+
+void LogRefusal(Logger& logger, const remoting::NodeIdentity& client, const Status& why) {
+  logger.Log(LogLevel::kDebug, "a client was refused",
+             {{"client", client.node_id}, {"why", std::string(why.message())}});
 }
 
 Status ClientRules::CheckSystem(const remoting::NodeIdentity& from,

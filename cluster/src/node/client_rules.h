@@ -35,6 +35,11 @@ class ClientRules {
                    bool is_ask) const;
   Status CheckSystem(const remoting::NodeIdentity& from, const remoting::SystemBody& body) const;
 
+  // Returns true if a message may be delivered, and takes out what a client cannot claim. Otherwise
+  // logs the refusal, and answers with it.
+  bool Admit(const remoting::NodeIdentity& from, remoting::UserMessage& message,
+             remoting::Replier& replier, Logger& logger) const;
+
   // Refuses a client that names the process id of a member. `view` may be null.
   static Status CheckId(const remoting::NodeIdentity& peer, const View* view);
 
@@ -42,6 +47,8 @@ class ClientRules {
   const bool enforced_;
   const std::vector<remoting::ClientRule> rules_;
 };
+
+void LogRefusal(Logger& logger, const remoting::NodeIdentity& client, const Status& why);
 
 }  // namespace quern::cluster
 

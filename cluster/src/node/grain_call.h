@@ -53,6 +53,7 @@ struct GrainCall {
   std::weak_ptr<void> caller;  // for the reply, whose callback has room for one pointer only
   int redirects = 0;
   bool forwarded = false;  // it came from a peer, and has passed the check of its sender's epoch
+  bool encoded = false;    // in advance, as far as its Codec can
   int64_t retries = 0;
   Time given_up = kNever;          // when to stop trying
   std::shared_ptr<const int> era;  // kept alive by all calls that began in the same era

@@ -3,13 +3,15 @@
 #include <algorithm>
 #include <map>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "batch/batch_protocol.h"
 #include "node/call_sender.h"
+#include "node/caller_shards.h"
 #include "node/grain_call.h"
-#include "node/recent_tells.h"
+#include "node/line_encoder.h"
 #include "node/route_flush.h"
 #include "node/waiting_line.h"
 #include "quern/runtime/activation_outcome.h"
@@ -22,7 +24,6 @@ namespace quern::cluster {
 
 // A search that fails so close to its deadline has run out of time.
 constexpr Duration kLateWithin = std::chrono::milliseconds(400);
-constexpr size_t kCallerShards = 64;
 
 // Replies and timers hold weak pointers, because they may arrive after the caller was destroyed.
 class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl> {
@@ -31,6 +32,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
        Executor& executor, Clock& clock)
       : options_(options),
         locator_(locator),
+        network_(network),
         local_(local),
         executor_(executor),
         clock_(clock),
@@ -39,58 +41,21 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
                                        [this](const GrainCallPtr& call) { GetInLine(call); }})),
         flusher_(std::make_shared<RouteFlusher>(network, executor, clock)) {}
 
+  // The executor takes the locks of the shards, too, so no codec runs under one.
   TellResult Route(const GrainId& id, RemoteMessage message) {
     GrainCallPtr first;
-    const TellResult result = SendOrQueue(id, std::move(message), &first);
+    std::optional<TellResult> told;
+    if (local_ != nullptr) told = SendOrQueue(id, message, nullptr, &first);
+    if (!told.has_value()) {
+      OutgoingMessage out(network_, message);
+      told = SendOrQueue(id, message, &out, &first);
+    }
     if (first != nullptr) ActivateOrLocate(first->id, first->given_up);
-    return result;
-  }
-
-  // Sets `first` if the message begins a line, whose grain must then be located.
-  TellResult SendOrQueue(const GrainId& id, RemoteMessage message, GrainCallPtr* first) {
-    Shard& shard = ShardOf(id);
-    DeadLetterHold hold;
-    absl::MutexLock lock(&shard.mutex);
-    if (shard.stopped) return FailStopped(id, std::move(message));
-    if (const Epoch returned_by = quern::internal::ReturnedMessages::From(id);
-        !returned_by.IsZero()) {
-      PassOn(shard, NewCall(shard, id, std::move(message)), {returned_by, /*returned=*/true});
-      return TellResult::kAccepted;
-    }
-    const bool can_be_overtaken = CanBeOvertaken(message);
-    Epoch ended;
-    if (const auto waiting = shard.waiting.find(id); waiting != shard.waiting.end()) {
-      if (Status room = waiting->second.CheckRoom(id, options_.waiting_per_grain_max); !room.ok()) {
-        std::move(message).Fail(std::move(room));
-        return TellResult::kFull;
-      }
-    } else if (const quern::internal::Scratch<Location> location;
-               locations_.Find(id, &*location, /*tells=*/can_be_overtaken)) {
-      // No message is waiting, so one that goes straight to the activation cannot overtake another.
-      if (!location->is_local) {
-        if (can_be_overtaken) NoteTell(shard, message.sender().grain, id);
-        if (!message.expects_reply()) return sender_->TellThere(id, message, *location);
-        sender_->AskThere(NewCall(shard, id, std::move(message)), *location);
-        return TellResult::kAccepted;
-      }
-      if (auto told = sender_->DeliverHere(id, *location, message, DirectDelivery::kAllowed)) {
-        return *told;
-      }
-      ended = location->epoch;
-    }
-    if (Status fits = sender_->CheckSize(id, message); !fits.ok()) {
-      std::move(message).Fail(std::move(fits));
-      return TellResult::kUnreachable;
-    }
-    if (can_be_overtaken) NoteTell(shard, message.sender().grain, id);
-    GrainCallPtr call = NewCall(shard, id, std::move(message));
-    call->rank.addressed = ended;
-    Wait(shard, std::move(call), first);
-    return TellResult::kAccepted;
+    return told.value_or(TellResult::kUnreachable);
   }
 
   void Forward(const GrainId& id, const Epoch& addressed, RemoteMessage message) {
-    Shard& shard = ShardOf(id);
+    Shard& shard = shards_.Of(id);
     DeadLetterHold hold;
     absl::MutexLock lock(&shard.mutex);
     if (shard.stopped) return (void)FailStopped(id, std::move(message));
@@ -100,7 +65,9 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
   }
 
   void RouteBatch(std::vector<GrainAsk> asks) {
-    std::map<std::pair<remoting::PeerAddress, std::string>, std::vector<GrainCallPtr>> groups;
+    // By lane as well, because a batch must not overtake the earlier tells to any of its grains.
+    std::map<std::tuple<remoting::PeerAddress, std::string, size_t>, std::vector<GrainCallPtr>>
+        groups;
     for (GrainAsk& ask : asks) {
       Location location;
       GrainCallPtr call = CallIfElsewhere(ask, &location);
@@ -108,19 +75,20 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
         Route(ask.target, std::move(ask.message));
         continue;
       }
-      std::vector<GrainCallPtr>& calls = groups[{location.peer, ask.target.kind}];
+      std::vector<GrainCallPtr>& calls =
+          groups[{location.peer, ask.target.kind, remoting::LaneOfGrain(network_, ask.target)}];
       calls.push_back(std::move(call));
       if (calls.size() < kBatchTargetsMax) continue;
       sender_->AskTogether(location.peer, std::exchange(calls, {}));
     }
     for (auto& [place, calls] : groups) {
-      if (!calls.empty()) sender_->AskTogether(place.first, std::move(calls));
+      if (!calls.empty()) sender_->AskTogether(std::get<0>(place), std::move(calls));
     }
   }
 
   void Flush(const GrainId& id, const Epoch& addressed, Flushed done) {
     QUERN_DCHECK(executor_.IsCallerSerialized());
-    Shard& shard = ShardOf(id);
+    Shard& shard = shards_.Of(id);
     absl::MutexLock lock(&shard.mutex);
     WaitingLine::Marker marker{.addressed = addressed, .done = std::move(done)};
     if (const auto waiting = shard.waiting.find(id); waiting != shard.waiting.end()) {
@@ -132,13 +100,13 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
   }
 
   void NoteTellToActor(const GrainId& sender, const GrainId& target) {
-    Shard& shard = ShardOf(target);
+    Shard& shard = shards_.Of(target);
     absl::MutexLock lock(&shard.mutex);
     NoteTell(shard, sender, target);
   }
 
   void FlushTellsOf(const GrainId& sender, const Epoch& epoch, std::function<void()> done) {
-    const std::vector<GrainId> receivers = TakeReceivers(sender, epoch);
+    const std::vector<GrainId> receivers = shards_.TakeReceivers(sender, epoch);
     if (receivers.empty()) return done();
     const auto left = std::make_shared<size_t>(receivers.size());
     const Executor::TimerId timer =
@@ -156,12 +124,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     }
   }
 
-  bool HasWaiting(const GrainId& id) {
-    Shard& shard = ShardOf(id);
-    absl::MutexLock lock(&shard.mutex);
-    return shard.waiting.contains(id);
-  }
-
+  CallerShards& shards() { return shards_; }
   LocationCache& locations() { return locations_; }
 
   // Once the process has had time to pass on what it was sent, a flush would only find it gone.
@@ -170,47 +133,69 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     Later(options_.tell_patience, [process](Impl& self) { self.locations_.EraseRetired(process); });
   }
 
-  // Begins a new era. The old one is over when every call that holds its pointer has ended.
-  std::function<bool()> EarlierCallsHaveEnded() {
-    std::vector<std::weak_ptr<const int>> eras;
-    for (Shard& shard : shards_) {
-      absl::MutexLock lock(&shard.mutex);
-      eras.push_back(std::exchange(shard.era, std::make_shared<const int>(0)));
-    }
-    return [eras = std::move(eras)] {
-      return std::ranges::all_of(eras, [](const auto& era) { return era.expired(); });
-    };
-  }
-
   void Stop() {
-    for (Shard& shard : shards_) {
-      std::unordered_map<GrainId, WaitingLine, GrainIdHash> waiting;
-      {
-        absl::MutexLock lock(&shard.mutex);
-        shard.stopped = true;
-        waiting.swap(shard.waiting);
-      }
-      for (auto& [id, line] : waiting) {
-        FailAll(line.TakeAll(),
-                absl::UnavailableError("call " + id.ToString() + ": this node stops"));
-      }
-    }
+    encoder_.Stop();
+    shards_.Stop();
   }
 
  private:
-  // Each grain belongs to one shard. Messages are queued and sent while its lock is held, so that
-  // none can overtake those that wait. Some are refused there, so a DeadLetterHold surrounds the
-  // lock: a subscriber to dead letters may send to a grain of the same shard.
-  struct Shard {
-    absl::Mutex mutex;
-    std::unordered_map<GrainId, WaitingLine, GrainIdHash> waiting ABSL_GUARDED_BY(mutex);
-    RecentTells recent ABSL_GUARDED_BY(mutex){kRecentTellsMax / kCallerShards};
-    bool recent_ages ABSL_GUARDED_BY(mutex) = false;  // a timer is set
-    bool stopped ABSL_GUARDED_BY(mutex) = false;
-    std::shared_ptr<const int> era ABSL_GUARDED_BY(mutex) = std::make_shared<const int>(0);
-  };
+  using Shard = CallerShards::Shard;
 
-  Shard& ShardOf(const GrainId& id) { return shards_[GrainIdHash()(id) % shards_.size()]; }
+  // Returns nothing, and leaves the message untouched, if that goes to another node and `out` is null.
+  // Sets `first` if the message begins a line, whose grain must then be located.
+  std::optional<TellResult> SendOrQueue(const GrainId& id, RemoteMessage& message,
+                                        OutgoingMessage* out, GrainCallPtr* first) {
+    Shard& shard = shards_.Of(id);
+    DeadLetterHold hold;
+    absl::MutexLock lock(&shard.mutex);
+    if (shard.stopped) return FailStopped(id, std::move(message));
+    if (const Epoch returned_by = quern::internal::ReturnedMessages::From(id);
+        !returned_by.IsZero()) {
+      PassOn(shard, NewCall(shard, id, std::move(message)), {returned_by, /*returned=*/true});
+      return TellResult::kAccepted;
+    }
+    const bool can_be_overtaken = CanBeOvertaken(message);
+    Epoch ended;
+    if (const auto waiting = shard.waiting.find(id); waiting != shard.waiting.end()) {
+      if (Status room = waiting->second.CheckRoom(id, options_.waiting_per_grain_max); !room.ok()) {
+        std::move(message).Fail(std::move(room));
+        return TellResult::kFull;
+      }
+      // Otherwise a line with a busy sender would always have calls to encode.
+      const Location* const location = waiting->second.location();
+      if (out == nullptr && location != nullptr && !location->is_local) return std::nullopt;
+    } else if (const quern::internal::Scratch<Location> location;
+               locations_.Find(id, &*location, /*tells=*/can_be_overtaken)) {
+      if (!location->is_local && out == nullptr) return std::nullopt;
+      // No message is waiting, so one that goes straight to the activation cannot overtake another.
+      if (!location->is_local) {
+        if (can_be_overtaken) NoteTell(shard, message.sender().grain, id);
+        if (!message.expects_reply()) return sender_->TellThere(*out, id, message, *location);
+        sender_->AskThere(*out, NewCall(shard, id, std::move(message)), *location);
+        return TellResult::kAccepted;
+      }
+      if (auto told = sender_->DeliverHere(id, *location, message, DirectDelivery::kAllowed)) {
+        return told;
+      }
+      ended = location->epoch;
+    }
+    if (!message.expects_reply() && sender_->IsElsewhere(id)) {
+      if (out == nullptr) return std::nullopt;
+      if (Status fits = sender_->CheckSize(id, *out); !fits.ok()) {
+        std::move(message).Fail(std::move(fits));
+        return TellResult::kUnreachable;
+      }
+    }
+    if (can_be_overtaken) NoteTell(shard, message.sender().grain, id);
+    GrainCallPtr call = NewCall(shard, id, std::move(message));
+    call->rank.addressed = ended;
+    call->encoded = out != nullptr;
+    if (out != nullptr && out->encoded().ok()) {
+      quern::internal::KeepEncoded(call->message, out->wire().body);
+    }
+    Wait(shard, std::move(call), first);
+    return TellResult::kAccepted;
+  }
 
   // Runs `work` on the executor after `pause`, unless this object is gone.
   void Later(Duration pause, std::function<void(Impl&)> work) {
@@ -232,7 +217,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
 
   // Takes the message if it can be sent to another node now. Otherwise returns null.
   GrainCallPtr CallIfElsewhere(GrainAsk& ask, Location* location) {
-    Shard& shard = ShardOf(ask.target);
+    Shard& shard = shards_.Of(ask.target);
     absl::MutexLock lock(&shard.mutex);
     if (shard.stopped || shard.waiting.contains(ask.target) ||
         !locations_.Find(ask.target, location) || location->is_local) {
@@ -258,7 +243,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
   }
 
   void GetInLine(const GrainCallPtr& call) {
-    Shard& shard = ShardOf(call->id);
+    Shard& shard = shards_.Of(call->id);
     DeadLetterHold hold;
     absl::MutexLock lock(&shard.mutex);
     if (!shard.stopped) return Wait(shard, call);
@@ -320,7 +305,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     Time until;
     Epoch stale;
     {
-      Shard& shard = ShardOf(id);
+      Shard& shard = shards_.Of(id);
       absl::MutexLock lock(&shard.mutex);
       const auto waiting = shard.waiting.find(id);
       if (waiting == shard.waiting.end()) return;
@@ -333,7 +318,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
   // it for a line that has no route to flush, but leaves markers to the executor.
   void WithLine(const GrainId& id, absl::FunctionRef<void(WaitingLine&)> change,
                 bool on_executor = true) {
-    Shard& shard = ShardOf(id);
+    Shard& shard = shards_.Of(id);
     DeadLetterHold hold;
     absl::MutexLock lock(&shard.mutex);
     const auto waiting = shard.waiting.find(id);
@@ -347,12 +332,24 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
           WithLine(id, [&](WaitingLine& same) { same.OnFlushed(epoch, reached); });
         });
       }
-      if (const auto pause = sender_->SendLine(line)) LocateAfter(*pause, id, line);
+      SendLine(id, line);
     }
     ReleaseMarkers(id, line);
-    if (line.location() == nullptr || line.OldestRoute() != nullptr) return;
+    if (line.location() == nullptr || line.OldestRoute() != nullptr || line.is_encoding()) return;
     locations_.Put(id, *line.location(), line.told());
     shard.waiting.erase(waiting);
+  }
+
+  void SendLine(const GrainId& id, WaitingLine& line) {
+    if (line.is_encoding()) return;
+    const auto resume = [id](Impl& self) {
+      self.WithLine(id, [](WaitingLine& same) { same.SetEncoding(false); });
+    };
+    if (!line.location()->is_local &&
+        encoder_.Begin(line, [this, resume] { Later(Duration::zero(), resume); })) {
+      return;
+    }
+    if (const auto pause = sender_->SendLine(line)) LocateAfter(*pause, id, line);
   }
 
   // If the store is away or busy, or the search has ended with the time of earlier calls, asks fail.
@@ -363,11 +360,14 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     const Time kept_after = lacks_store ? Time::min() : is_late ? until : kNever;
     WaitingLine::Calls failing;
     {
-      Shard& shard = ShardOf(id);
+      Shard& shard = shards_.Of(id);
       absl::MutexLock lock(&shard.mutex);
       const auto waiting = shard.waiting.find(id);
       if (waiting == shard.waiting.end()) return;
       WaitingLine& line = waiting->second;
+      if (line.is_encoding()) {
+        return Later(options_.retry_first, [=](Impl& self) { self.OnNotLocated(id, why, until); });
+      }
       for (GrainCallPtr& call : line.TakeAll()) {
         const std::optional<Duration> pause = sender_->NextPause(*call);
         if (!pause || call->message.expects_reply() || call->given_up <= kept_after) {
@@ -426,31 +426,18 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     });
   }
 
-  // The result is sorted, so that a simulation repeats.
-  std::vector<GrainId> TakeReceivers(const GrainId& sender, const Epoch& epoch) {
-    std::vector<GrainId> receivers;
-    for (Shard& shard : shards_) {
-      absl::MutexLock lock(&shard.mutex);
-      size_t next = receivers.size();
-      for (shard.recent.Take(sender, &receivers); next < receivers.size(); ++next) {
-        const auto waiting = shard.waiting.find(receivers[next]);
-        if (waiting != shard.waiting.end()) waiting->second.NoteEnded(sender, epoch);
-      }
-    }
-    std::ranges::sort(receivers);
-    return receivers;
-  }
-
   const Options options_;
   Locator& locator_;
+  remoting::Network& network_;
   NetworkPort* const local_;
   Executor& executor_;
   Clock& clock_;
   // This object is their only lasting owner, so their callbacks cannot outlive it.
   const std::shared_ptr<CallSender> sender_;
   const std::shared_ptr<RouteFlusher> flusher_;
+  LineEncoder encoder_{network_};
   LocationCache& locations_ = sender_->locations();
-  std::array<Shard, kCallerShards> shards_;
+  CallerShards shards_;
 };
 
 GrainCaller::GrainCaller(Options options, Locator& locator, remoting::Network& network,
@@ -476,7 +463,7 @@ void GrainCaller::FlushTellsOf(const GrainId& sender, const Epoch& epoch,
                                std::function<void()> done) {
   impl_->FlushTellsOf(sender, epoch, std::move(done));
 }
-bool GrainCaller::HasWaiting(const GrainId& id) { return impl_->HasWaiting(id); }
+bool GrainCaller::HasWaiting(const GrainId& id) { return impl_->shards().HasWaiting(id); }
 void GrainCaller::Forget(const GrainId& id, const Epoch& epoch) {
   impl_->locations().Erase(id, epoch);
 }
@@ -485,7 +472,7 @@ void GrainCaller::ForgetProcess(const remoting::ProcessId& process) {
 }
 void GrainCaller::OnGrainsGone(const remoting::ProcessId& process) { impl_->OnGrainsGone(process); }
 std::function<bool()> GrainCaller::EarlierCallsHaveEnded() {
-  return impl_->EarlierCallsHaveEnded();
+  return impl_->shards().EarlierCallsHaveEnded();
 }
 void GrainCaller::Stop() { impl_->Stop(); }
 

@@ -10,6 +10,7 @@
 #include "node/member_router.h"
 #include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
+#include "quern/cluster/network_host.h"
 #include "quern/cluster/node_extension.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/named_kind.h"
@@ -79,40 +80,152 @@ Status Named(const std::string& node, const Status& status) {
 
 // A forwarded tell loses its epoch, and the node that forwards it may never have heard from the sender's
 // successor. So a tell from a former holder of a home is refused by its term alone.
-bool IsFromFormerHolder(const NodeOptions& own, const remoting::NodeIdentity& from,
-                        const Epoch& sender) {
-  return sender.home_term != 0 && own.extension != nullptr && from.datacenter != own.datacenter &&
-         own.extension->IsSuperseded(sender.home_term);
+bool MayBeFromFormerHolder(const NodeOptions& own, const remoting::NodeIdentity& from,
+                           const remoting::UserMessage& wire, const RemoteMessage& message) {
+  return wire.sender.epoch.home_term != 0 && own.extension != nullptr && !message.expects_reply() &&
+         from.datacenter != own.datacenter;
+}
+
+// Returns true if the asker continues, and takes the marks of other processes out of the chain.
+bool ReadCallChain(remoting::UserMessage& wire, const remoting::ProcessId& self) {
+  const bool continues = !wire.call_chain.empty() && wire.call_chain.back() == kAskerContinues;
+  if (continues) wire.call_chain.pop_back();
+  if (!wire.call_chain.empty())
+    wire.call_chain = AskersFromOthers(std::move(wire.call_chain), self);
+  return continues;
+}
+
+// Returns the fields that say where a decoded message goes.
+remoting::UserMessage AddressOf(const remoting::UserMessage& wire) {
+  return {.grain = wire.grain,
+          .actor_path = wire.actor_path,
+          .sender = {.grain = {}, .epoch = wire.sender.epoch},
+          .target_epoch = wire.target_epoch};
 }
 
 }  // namespace
+
+StatusOr<std::unique_ptr<remoting::AsioIo>> StartIoForLanes(remoting::Network::Options options) {
+  options.wire.io_threads = 1;
+  return StartIoFor(options);
+}
 
 InboundMessages::InboundMessages(NodeContext& context, GrainCaller& caller, Locator& locator)
     : context_(context),
       caller_(caller),
       locator_(locator),
-      batches_(std::make_unique<BatchReceiver>(
-          *context.io, *context.options.clock, *context.options.random,
-          context.network->message_bytes_max(), [this](const auto& ask, auto on_answer) {
-            DeliverFromBatch(ask, std::move(on_answer));
-          })) {}
+      batches_(std::make_unique<BatchReceiver>(*context.io, *context.options.clock,
+                                               *context.options.random,
+                                               context.network->message_bytes_max())) {}
 
 InboundMessages::~InboundMessages() = default;
+
+Status InboundMessages::StartLanes(int workers, remoting::LaneHandler* handler) {
+  if (context_.simulated) return absl::OkStatus();
+  readers_ = std::vector<Reader>(remoting::LaneReadersFor(workers));
+  for (Reader& reader : readers_) reader.inbox = NetworkInbox::For(context_.port);
+  return remoting::RunLanesOnWorkers(*context_.network, readers_.size(), handler);
+}
+
+void InboundMessages::SetDrained() {
+  for (Reader& reader : readers_) reader.delivering.Lock();
+  drained_ = true;
+  for (Reader& reader : readers_) reader.delivering.Unlock();
+}
 
 void InboundMessages::Receive(const remoting::NodeIdentity& from, remoting::UserMessage& wire,
                               Credit credit, remoting::Replier replier) {
   if (replier && wire.type_name == kFlushType) return OnFlush(wire, std::move(replier));
-  const bool continues = !wire.call_chain.empty() && wire.call_chain.back() == kAskerContinues;
-  if (continues) wire.call_chain.pop_back();
-  if (!wire.call_chain.empty()) {
-    wire.call_chain = AskersFromOthers(std::move(wire.call_chain), context_.process_id);
+  if (wire.type_name == kAskBatchType) {
+    ReadCallChain(wire, context_.process_id);
+    return batches_->Receive(
+        wire, std::move(credit), std::move(replier),
+        [](absl::AnyInvocable<void()> work) { work(); },
+        [&](const remoting::UserMessage& ask, BatchReceiver::OnAnswer on_answer) {
+          auto message = DecodeFromBatch(*inbox_, ask, std::move(on_answer));
+          if (message.has_value()) Deliver(from, ask, *std::move(message));
+        });
+  }
+  if (auto message = Decode(*inbox_, wire, std::move(credit), std::move(replier))) {
+    Deliver(from, wire, *std::move(message));
+  }
+}
+
+void InboundMessages::ReceiveOnLane(size_t reader, const remoting::NodeIdentity& from,
+                                    remoting::UserMessage& wire, Credit credit,
+                                    remoting::Replier replier) {
+  Reader& own = readers_[reader];
+  if (replier && wire.type_name == kFlushType) {
+    return PostInOrder(own, [this, to = AddressOf(wire), replier = std::move(replier)]() mutable {
+      OnFlush(to, std::move(replier));
+    });
   }
   if (wire.type_name == kAskBatchType) {
-    return batches_->Receive(wire, std::move(credit), std::move(replier));
+    ReadCallChain(wire, context_.process_id);
+    return batches_->Receive(
+        wire, std::move(credit), std::move(replier),
+        [this](absl::AnyInvocable<void()> work) { Post(std::move(work)); },
+        [&](const remoting::UserMessage& ask, BatchReceiver::OnAnswer on_answer) {
+          auto message = DecodeFromBatch(*own.inbox, ask, std::move(on_answer));
+          if (message.has_value()) DeliverOnLane(own, from, ask, *std::move(message));
+        });
   }
-  const ActorPath actor = SplitActorPath(wire.actor_path);
-  const bool is_stale = !replier && IsFromFormerHolder(context_.options, from, wire.sender.epoch);
-  ArrivedMessage arrived = Arrived(wire, wire.grain.kind.empty() ? actor.kind : wire.grain.kind);
+  if (auto message = Decode(*own.inbox, wire, std::move(credit), std::move(replier))) {
+    DeliverOnLane(own, from, wire, *std::move(message));
+  }
+}
+
+void InboundMessages::DeliverOnLane(Reader& reader, const remoting::NodeIdentity& from,
+                                    const remoting::UserMessage& wire, RemoteMessage message) {
+  const bool is_for_grain = !wire.grain.kind.empty();
+  const bool needs_check = MayBeFromFormerHolder(context_.options, from, wire, message);
+  // Acquire: the deliveries of the executor come before those that follow here.
+  if (needs_check || reader.posted.load(std::memory_order_acquire) != 0) {
+    if (is_for_grain && !needs_check) EncodeInAdvance(message);  // it may be forwarded as well
+    return PostInOrder(reader,
+                       [this, from, to = AddressOf(wire), message = std::move(message)]() mutable {
+                         Deliver(from, to, std::move(message));
+                       });
+  }
+  if (!is_for_grain) {
+    reader.inbox->DeliverToActor(SplitActorPath(wire.actor_path).path, std::move(message));
+    return;
+  }
+  std::optional<Epoch> last;
+  {
+    const absl::MutexLock lock(&reader.delivering);
+    last = Offer(wire, message);
+  }
+  if (!last.has_value()) return;
+  if (CanBeOvertaken(message)) EncodeInAdvance(message);
+  PostInOrder(reader, [this, from, to = AddressOf(wire), message = std::move(message),
+                       last = *last]() mutable {
+    if (PassOn(to, std::move(message), last)) Notify(from, to);
+  });
+}
+
+// The work is shared, because a closure has to be copyable.
+void InboundMessages::Post(absl::AnyInvocable<void()> work) const {
+  // If it is refused, it ends here and not under the executor's lock: its message then fails.
+  const auto shared = std::make_shared<absl::AnyInvocable<void()>>(std::move(work));
+  context_.scoped_io->Post([shared] { (*shared)(); });
+}
+
+void InboundMessages::PostInOrder(Reader& reader, absl::AnyInvocable<void()> work) const {
+  reader.posted.fetch_add(1, std::memory_order_relaxed);
+  Post([&reader, work = std::move(work)]() mutable {
+    work();
+    reader.posted.fetch_sub(1, std::memory_order_release);
+  });
+}
+
+// Returns nothing if the message was refused.
+std::optional<RemoteMessage> InboundMessages::Decode(NetworkInbox& inbox,
+                                                     remoting::UserMessage& wire, Credit credit,
+                                                     remoting::Replier replier) const {
+  const bool continues = ReadCallChain(wire, context_.process_id);
+  ArrivedMessage arrived = Arrived(
+      wire, wire.grain.kind.empty() ? SplitActorPath(wire.actor_path).kind : wire.grain.kind);
   arrived.credit = std::move(credit);
   WayBack* back = nullptr;
   if (replier) {
@@ -120,21 +233,28 @@ void InboundMessages::Receive(const remoting::NodeIdentity& from, remoting::User
     back = owned.get();
     arrived.on_reply = [owned = std::move(owned)](EncodedReply& answer) { owned->Send(answer); };
   }
-  StatusOr<RemoteMessage> message = inbox_->Decode(arrived);
-  if (!message.ok()) {
-    if (back == nullptr) return;
-    remoting::UserReply refusal{.status = Named(context_.options.node_id, message.status())};
-    return std::move(back->replier).Send(refusal);
+  StatusOr<RemoteMessage> message = inbox.Decode(arrived);
+  if (message.ok()) {
+    if (continues) quern::internal::SetAskerContinues(*message);
+    return *std::move(message);
   }
-  if (is_stale) {
-    return std::move(*message).Fail(WithReason(
+  if (back == nullptr) return std::nullopt;
+  remoting::UserReply refusal{.status = Named(context_.options.node_id, message.status())};
+  std::move(back->replier).Send(refusal);
+  return std::nullopt;
+}
+
+void InboundMessages::Deliver(const remoting::NodeIdentity& from, const remoting::UserMessage& wire,
+                              RemoteMessage message) {
+  if (MayBeFromFormerHolder(context_.options, from, wire, message) &&
+      context_.options.extension->IsSuperseded(wire.sender.epoch.home_term)) {
+    return std::move(message).Fail(WithReason(
         absl::AbortedError("the home of its sender has moved since"), Reason::kStaleEpoch));
   }
-  if (continues) quern::internal::SetAskerContinues(*message);
   if (wire.grain.kind.empty()) {
-    inbox_->DeliverToActor(actor.path, *std::move(message));
-  } else if (DeliverToGrain(wire, *std::move(message))) {
-    Notify(from, wire);
+    inbox_->DeliverToActor(SplitActorPath(wire.actor_path).path, std::move(message));
+  } else if (const std::optional<Epoch> last = Offer(wire, message)) {
+    if (PassOn(wire, std::move(message), *last)) Notify(from, wire);
   }
 }
 
@@ -160,8 +280,9 @@ void InboundMessages::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   batches_->OnDeactivated(id, epoch);
 }
 
-void InboundMessages::DeliverFromBatch(const remoting::UserMessage& ask,
-                                       std::function<void(remoting::UserReply)> on_answer) {
+std::optional<RemoteMessage> InboundMessages::DecodeFromBatch(
+    NetworkInbox& inbox, const remoting::UserMessage& ask,
+    std::function<void(remoting::UserReply)> on_answer) const {
   ArrivedMessage arrived = Arrived(ask, ask.grain.kind);
   arrived.on_reply = [io = context_.scoped_io, asked = ask.grain,
                       on_answer = std::move(on_answer)](EncodedReply& answer) {
@@ -177,30 +298,35 @@ void InboundMessages::DeliverFromBatch(const remoting::UserMessage& ask,
                        ? absl::InvalidArgumentError(ask.type_name + " cannot be sent in a batch")
                        : ask.grain.Validate();
   if (refused.ok()) {
-    StatusOr<RemoteMessage> message = inbox_->Decode(arrived);
-    if (message.ok()) return (void)DeliverToGrain(ask, *std::move(message));
+    StatusOr<RemoteMessage> message = inbox.Decode(arrived);
+    if (message.ok()) return *std::move(message);
     refused = message.status();
   }
   EncodedReply refusal{
       .status = Named(context_.options.node_id, refused), .body = {}, .sender = {}};
   arrived.on_reply(refusal);
+  return std::nullopt;
 }
 
-bool InboundMessages::DeliverToGrain(const remoting::UserMessage& wire, RemoteMessage message) {
+std::optional<Epoch> InboundMessages::Offer(const remoting::UserMessage& wire,
+                                            RemoteMessage& message) const {
   if (wire.target_epoch == kIfActive) {
     DeliverIfActive(context_.port, wire.grain, std::move(message));
-    return false;
+    return std::nullopt;
   }
+  if (drained_) return wire.target_epoch;
   std::optional<Epoch> expected;
   if (!wire.target_epoch.IsZero()) expected = wire.target_epoch;
-  GrainDelivery delivery{GrainDelivery::Outcome::kNotHere, expected.value_or(Epoch())};
-  if (!drained_) delivery = context_.port.DeliverToGrain(wire.grain, expected, message);
-  if (delivery.outcome == GrainDelivery::Outcome::kAccepted ||
-      delivery.outcome == GrainDelivery::Outcome::kRefused) {
-    return false;
-  }
+  const GrainDelivery delivery = context_.port.DeliverToGrain(wire.grain, expected, message);
+  const bool is_taken = delivery.outcome == GrainDelivery::Outcome::kAccepted ||
+                        delivery.outcome == GrainDelivery::Outcome::kRefused;
+  return is_taken ? std::nullopt : std::optional(delivery.epoch);
+}
+
+bool InboundMessages::PassOn(const remoting::UserMessage& wire, RemoteMessage message,
+                             const Epoch& last) {
   if (message.expects_reply() && !(forwards_asks_ && CanBeOvertaken(message))) {
-    std::move(message).Fail(NotHere(wire.grain, delivery.epoch));
+    std::move(message).Fail(NotHere(wire.grain, last));
     return false;
   }
   last_forwarded_ = context_.options.clock->Now();

@@ -1,24 +1,38 @@
-// Delivers the messages that peers send to grains and actors of this node. Executor only.
+// Delivers the messages that peers send to grains and actors of this node. The reader of a lane
+// decodes them, and delivers those whose receiver is here. It leaves the others to the executor, and
+// with them all later ones until that has caught up, which keeps their order.
 //
 // A message for a grain that is not here any more is forwarded, also while this node leaves and for a
 // moment after that, and its sender is notified. Only an ask whose asker waits, and so cannot overtake
 // it, is answered with the reason `moved` instead; its sender locates the grain again.
+//
+// Executor only, except where noted.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_INBOUND_MESSAGES_H_
 #define QUERN_CLUSTER_SRC_NODE_INBOUND_MESSAGES_H_
 
+#include <atomic>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <tuple>
+#include <vector>
+
+#include <absl/functional/any_invocable.h>
+#include <absl/synchronization/mutex.h>
 
 #include "node/node_context.h"
 #include "quern/cluster/grain_caller.h"
+#include "quern/remoting/internal/worker_lanes.h"
 #include "quern/runtime/network_inbox.h"
 
 namespace quern::cluster {
 
 class BatchReceiver;
+
+// Acts as StartIoFor(), with one thread. StartLanes() starts those that the options ask for.
+StatusOr<std::unique_ptr<remoting::AsioIo>> StartIoForLanes(remoting::Network::Options options);
 
 class InboundMessages {
  public:
@@ -30,12 +44,20 @@ class InboundMessages {
   void Receive(const remoting::NodeIdentity& from, remoting::UserMessage& wire, Credit credit,
                remoting::Replier replier);
 
+  // Has the workers run the lanes of the network, unless this node is simulated. `handler` passes its
+  // calls on to the next two methods. Fails as RunLanesOnWorkers().
+  Status StartLanes(int workers, remoting::LaneHandler* handler);
+  // Act as the methods of LaneHandler, on its threads.
+  void ReceiveOnLane(size_t reader, const remoting::NodeIdentity& from, remoting::UserMessage& wire,
+                     Credit credit, remoting::Replier replier);
+  std::shared_ptr<void> OnLaneThread() const { return NetworkInbox::For(context_.port); }
+
   // Notes the end of an activation, whose answers to batches may not have been sent yet.
   void OnDeactivated(const GrainId& id, const Epoch& epoch);
 
   // Records that all activations here have ended. From now on messages to grains are not delivered
   // here, because this node is fenced and would refuse them.
-  void SetDrained() { drained_ = true; }
+  void SetDrained();
   bool drained() const { return drained_; }
 
   // Forwards no more asks, because this node may be gone before their replies come.
@@ -45,10 +67,27 @@ class InboundMessages {
   Time last_forwarded() const { return last_forwarded_; }
 
  private:
-  void DeliverFromBatch(const remoting::UserMessage& ask,
-                        std::function<void(remoting::UserReply)> on_answer);
-  // Returns true if the message was forwarded.
-  bool DeliverToGrain(const remoting::UserMessage& wire, RemoteMessage message);
+  struct alignas(64) Reader {
+    std::unique_ptr<NetworkInbox> inbox;
+    std::atomic<size_t> posted = 0;  // messages that the executor has not delivered yet
+    absl::Mutex delivering;          // to a grain; `drained_` does not change meanwhile
+  };
+
+  void Post(absl::AnyInvocable<void()> work) const;
+  void PostInOrder(Reader& reader, absl::AnyInvocable<void()> work) const;
+  std::optional<RemoteMessage> Decode(NetworkInbox& inbox, remoting::UserMessage& wire,
+                                      Credit credit, remoting::Replier replier) const;
+  void Deliver(const remoting::NodeIdentity& from, const remoting::UserMessage& wire,
+               RemoteMessage message);
+  void DeliverOnLane(Reader& reader, const remoting::NodeIdentity& from,
+                     const remoting::UserMessage& wire, RemoteMessage message);
+  std::optional<RemoteMessage> DecodeFromBatch(
+      NetworkInbox& inbox, const remoting::UserMessage& ask,
+      std::function<void(remoting::UserReply)> on_answer) const;
+  // Takes the message, or returns the last epoch of a grain that is not here.
+  std::optional<Epoch> Offer(const remoting::UserMessage& wire, RemoteMessage& message) const;
+  // Returns true if the message was forwarded, and false if it has failed.
+  bool PassOn(const remoting::UserMessage& wire, RemoteMessage message, const Epoch& last);
   void OnFlush(const remoting::UserMessage& wire, remoting::Replier replier);
   void Notify(const remoting::NodeIdentity& sender, const remoting::UserMessage& wire);
 
@@ -57,7 +96,8 @@ class InboundMessages {
   Locator& locator_;
   const std::unique_ptr<NetworkInbox> inbox_ = NetworkInbox::For(context_.port);
   const std::unique_ptr<BatchReceiver> batches_;
-  bool drained_ = false;
+  std::vector<Reader> readers_;
+  bool drained_ = false;  // written under the locks of all readers
   bool forwards_asks_ = true;
   Time last_forwarded_ = Time::min();
   // The senders that were notified. A notice may be lost or ignored, so they are forgotten soon.

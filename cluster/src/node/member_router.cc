@@ -6,6 +6,7 @@
 
 #include "node/outgoing_message.h"
 #include "quern/cluster/node_extension.h"
+#include "quern/remoting/internal/worker_lanes.h"
 #include "quern/runtime/internal/cause.h"
 
 namespace quern::cluster {
@@ -65,11 +66,11 @@ void MemberRouter::Send(const GrainId& id, const Location& where, RemoteMessage 
     return;
   }
   if (!out.encoded().ok()) return std::move(message).Fail(out.encoded());
-  node_.network->AskBorrowed(
-      where.peer, out.wire(), [held = std::move(message)](remoting::UserReply& reply) mutable {
-        reply.status.ok() ? std::move(held).Complete(reply.body, reply.sender)
-                          : std::move(held).Fail(reply.status);
-      });
+  remoting::AskDirectly(*node_.network, where.peer, out.wire(),
+                        [held = std::move(message)](remoting::UserReply& reply) mutable {
+                          reply.status.ok() ? std::move(held).Complete(reply.body, reply.sender)
+                                            : std::move(held).Fail(reply.status);
+                        });
 }
 
 void MemberRouter::Explain(const GrainId& target, Duration timeout, Explained done) {

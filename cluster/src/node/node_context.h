@@ -1,13 +1,16 @@
 // The objects that all parts of a Node use. NodeImpl owns it, and creates it first.
 //
 // Any thread may use the options, the fence, the executor and the network. The view is for the
-// executor only.
+// executor only, except through IsMemberSince().
 
 #ifndef QUERN_CLUSTER_SRC_NODE_NODE_CONTEXT_H_
 #define QUERN_CLUSTER_SRC_NODE_NODE_CONTEXT_H_
 
 #include <memory>
 #include <set>
+#include <utility>
+
+#include <absl/synchronization/mutex.h>
 
 #include "node/exit_lock.h"
 #include "node/node_fence.h"
@@ -20,6 +23,18 @@
 namespace quern::cluster {
 
 struct NodeContext {
+  // Returns the previous view.
+  ViewPtr ExchangeView(ViewPtr next) {
+    const absl::MutexLock lock(&view_mutex);
+    return std::exchange(view, std::move(next));
+  }
+
+  // Acts as Locator::IsMemberSince(). Thread-safe, because the reader of a reply calls it.
+  bool IsMemberSince(const remoting::ProcessId& member, uint64_t view_version) {
+    const absl::MutexLock lock(&view_mutex);
+    return view != nullptr && view->version >= view_version && view->Find(member) != nullptr;
+  }
+
   const NodeOptions options;
   NetworkPort& port;             // to the System; for the holder of its NetworkSeat
   const bool simulated = false;  // quern/cluster/simulated_node.h
@@ -33,6 +48,7 @@ struct NodeContext {
   std::shared_ptr<support::ScopedExecutor> scoped_io{};  // for callbacks that may outlive `io`
   std::unique_ptr<remoting::Network> network{};
   ViewPtr view{};                               // the latest; null before the first
+  absl::Mutex view_mutex{};                     // held for writing `view`
   std::set<remoting::PeerAddress> outsiders{};  // connected clients, and nodes of other datacenters
 };
 

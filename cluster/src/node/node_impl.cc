@@ -114,7 +114,7 @@ Status NodeImpl::Start() {
 Status NodeImpl::StartNetwork() {
   remoting::Network::Options network = NetworkOptionsFrom(options_, context_.process_id);
   if (!context_.simulated) {
-    auto io = StartIoFor(network);
+    auto io = StartIoForLanes(network);
     if (!io.ok()) return io.status();
     context_.io = *std::move(io);
   }
@@ -125,12 +125,12 @@ Status NodeImpl::StartNetwork() {
                                             *context_.io, *options_.clock, *options_.random, this);
     status = started.status();
     // Connected before this closure ends, because the first message may arrive right after it.
-    if (started.ok()) ConnectNetwork(*std::move(started));
+    if (started.ok()) status = ConnectNetwork(*std::move(started));
   });
   return status;
 }
 
-void NodeImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
+Status NodeImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
   context_.network = std::move(network);
   const std::string& address = context_.network->identity().advertised_address;
   context_.port.SetProcessAddress(ActorAddress{{address, context_.process_id}, ""}.ToString());
@@ -141,7 +141,9 @@ void NodeImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
   actors_ = std::make_unique<RemoteActors>(context_);
   router_ = std::make_unique<MemberRouter>(
       context_, *caller_, *actors_, std::bind_front(&NodeImpl::OnDeactivated, this), directory_);
+  Status lanes = receiver_->StartLanes(system_.workers(), this);
   if (options_.extension != nullptr) options_.extension->Attach(*this);
+  return lanes;
 }
 
 Status NodeImpl::Join() {
@@ -297,7 +299,7 @@ void NodeImpl::ObserveViews(std::function<void(const ViewInfo&)> on_view) {
 }
 
 void NodeImpl::OnView(const ViewPtr& view, bool continuous) {
-  const ViewPtr previous = std::exchange(context_.view, view);
+  const ViewPtr previous = context_.ExchangeView(view);
   QUERN_DCHECK(previous == nullptr || previous->version < view->version);
   seat_->SetKindsElsewhere(kinds_of_others_.In(
       *view, context_.process_id,
@@ -420,24 +422,19 @@ void NodeImpl::OnDeactivated(const GrainId& id, const Epoch& epoch) {
 
 void NodeImpl::OnBorrowedMessage(const remoting::NodeIdentity& from, remoting::UserMessage& message,
                                  Credit credit, remoting::Replier replier) {
-  if (Status allowed = client_rules_.CheckUser(from, message, static_cast<bool>(replier));
-      !allowed.ok()) {
-    LogRefusal(from, allowed);
-    remoting::UserReply refusal{.status = allowed};
-    return std::move(replier).Send(refusal);
-  }
-  // A client hosts no grains, so it cannot be the sender of their messages.
-  if (from.role == remoting::NodeRole::kClient) message.sender.grain.kind.clear();
+  if (!client_rules_.Admit(from, message, replier, *options_.logger)) return;
   receiver_->Receive(from, message, std::move(credit), std::move(replier));
+}
+
+void NodeImpl::OnLaneMessage(size_t reader, const remoting::NodeIdentity& from,
+                             remoting::UserMessage& message, Credit credit,
+                             remoting::Replier replier) {
+  if (!client_rules_.Admit(from, message, replier, *options_.logger)) return;
+  receiver_->ReceiveOnLane(reader, from, message, std::move(credit), std::move(replier));
 }
 
 void NodeImpl::OnUnsure(const remoting::UnsureMessages& messages) {
   PublishUnsure(messages, system_, *options_.logger);
-}
-
-void NodeImpl::LogRefusal(const remoting::NodeIdentity& client, const Status& why) {
-  options_.logger->Log(LogLevel::kDebug, "a client was refused",
-                       {{"client", client.node_id}, {"why", std::string(why.message())}});
 }
 
 void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::SystemBody body,
@@ -448,7 +445,7 @@ void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::Sys
     return;
   }
   if (Status allowed = client_rules_.CheckSystem(from, body); !allowed.ok()) {
-    LogRefusal(from, allowed);
+    LogRefusal(*options_.logger, from, allowed);
     if (reply) reply(allowed);
     return;
   }

@@ -37,6 +37,7 @@ class NodeImpl : public Node,
                  private Locator,
                  private NodeInterior,
                  private remoting::NetworkHandler,
+                 private remoting::LaneHandler,
                  private MembershipObserver {
  public:
   NodeImpl(System& system, NodeOptions options, std::unique_ptr<SimulatedIo> io = nullptr);
@@ -77,8 +78,7 @@ class NodeImpl : public Node,
   void Locate(const GrainId& id, const Epoch& stale, Time deadline,
               std::function<void(StatusOr<Location>)> done) override;
   bool IsMemberSince(const remoting::ProcessId& process, uint64_t view_version) override {
-    const View* const view = context_.view.get();
-    return view != nullptr && view->version >= view_version && view->Find(process) != nullptr;
+    return context_.IsMemberSince(process, view_version);
   }
   Epoch HostedHere(const GrainId& id) override {
     return directory_ == nullptr ? Epoch() : directory_->HostedEpoch(id);
@@ -123,6 +123,12 @@ class NodeImpl : public Node,
     return ClientRules::CheckId(peer, context_.view.get());
   }
 
+  // LaneHandler, on any thread
+  void OnLaneMessage(size_t reader, const remoting::NodeIdentity& from,
+                     remoting::UserMessage& message, Credit credit,
+                     remoting::Replier replier) override;
+  std::shared_ptr<void> OnLaneThread() override { return receiver_->OnLaneThread(); }
+
   // MembershipObserver
   void OnView(const ViewPtr& view, bool continuous) override;
   void OnServingUntil(Time until) override;
@@ -134,7 +140,6 @@ class NodeImpl : public Node,
   void OnOutsiderMessage(const remoting::NodeIdentity& from, const remoting::SystemBody& body,
                          const ReplySystem& reply);
   void OnDeactivated(const GrainId& id, const Epoch& epoch);
-  void LogRefusal(const remoting::NodeIdentity& client, const Status& why);
   bool IsMember(const remoting::NodeIdentity& peer) const {
     return peer.role == remoting::NodeRole::kNode && peer.datacenter == options_.datacenter;
   }
@@ -145,7 +150,7 @@ class NodeImpl : public Node,
   MembershipObserver& observer() { return *this; }
   Status TakeSeat();
   Status StartNetwork();
-  void ConnectNetwork(std::unique_ptr<remoting::Network> network);
+  Status ConnectNetwork(std::unique_ptr<remoting::Network> network);
   Status Join();
   void BeginJoin(const Membership::Done& done);
   void StartProtocols(const StoreIdentity& store);

@@ -5,6 +5,7 @@
 
 #include "quern/cluster/actor_address.h"
 #include "quern/runtime/internal/guarded_call.h"
+#include "quern/runtime/internal/returned_messages.h"
 
 namespace quern::cluster {
 
@@ -13,6 +14,11 @@ Status EncodeBody(const RemoteMessage& message, std::string* body) {
   if (!thrown.has_value()) return absl::OkStatus();
   return absl::InvalidArgumentError("the Codec of " + std::string(message.type_name()) +
                                     " threw: " + *thrown);
+}
+
+void EncodeInAdvance(RemoteMessage& message) {
+  std::string body;
+  if (EncodeBody(message, &body).ok()) quern::internal::KeepEncoded(message, std::move(body));
 }
 
 OutgoingMessage::OutgoingMessage(remoting::Network& network, const RemoteMessage& message)

@@ -15,9 +15,12 @@
 namespace quern::cluster {
 
 // Encodes the message into `body`. A message that has waited for the location of its grain is encoded
-// on the I/O thread, so no exception may escape.
+// on a thread of the network, so no exception may escape.
 //   INVALID_ARGUMENT  The message's Codec has thrown.
 Status EncodeBody(const RemoteMessage& message, std::string* body);
+
+// Encodes the message in advance, so that the executor need not call its Codec. No effect if that throws.
+void EncodeInAdvance(RemoteMessage& message);
 
 class OutgoingMessage {
  public:

@@ -63,6 +63,16 @@ std::pair<Time, Epoch> WaitingLine::Search() const {
   return {deadline, stale};
 }
 
+std::vector<GrainCallPtr> WaitingLine::TakeForEncoding() {
+  std::vector<GrainCallPtr> taken;
+  for (const auto& [rank, calls] : calls_) {
+    for (const GrainCallPtr& call : calls) {
+      if (!std::exchange(call->encoded, true)) taken.push_back(call);
+    }
+  }
+  return taken;
+}
+
 void WaitingLine::AddRoute(const Location& location) {
   if (!location.is_local) routes_.try_emplace(location.epoch, Route{location});
 }

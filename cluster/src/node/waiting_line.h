@@ -51,6 +51,12 @@ class WaitingLine {
   // Returns the latest time at which a call is given up, and the highest epoch that proved wrong.
   std::pair<Time, Epoch> Search() const;
 
+  // Returns the calls that are not encoded yet, and counts them as encoded from now on.
+  std::vector<GrainCallPtr> TakeForEncoding();
+  // True while another thread encodes calls of the line. None is sent or failed meanwhile.
+  bool is_encoding() const { return is_encoding_; }
+  void SetEncoding(bool on) { is_encoding_ = on; }
+
   // Notes that a sender has ended in order, so that its epoch must not fence its waiting tells.
   void NoteEnded(const GrainId& sender, const Epoch& epoch) { ended_.emplace(sender, epoch); }
   bool HasEnded(const SenderStamp& sender) const {
@@ -109,6 +115,7 @@ class WaitingLine {
   std::vector<Marker> markers_;
   bool told_ = false;
   bool lacks_room_ = false;
+  bool is_encoding_ = false;
 };
 
 void FailAll(const WaitingLine::Calls& calls, const Status& status);

@@ -1,0 +1,56 @@
+// The state that a GrainCaller keeps per grain, spread over shards with a lock each. Thread-safe.
+
+#ifndef QUERN_CLUSTER_SRC_NODE_CALLER_SHARDS_H_
+#define QUERN_CLUSTER_SRC_NODE_CALLER_SHARDS_H_
+
+#include <array>
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <unordered_map>
+#include <vector>
+
+#include <absl/base/thread_annotations.h>
+#include <absl/synchronization/mutex.h>
+
+#include "node/recent_tells.h"
+#include "node/waiting_line.h"
+
+namespace quern::cluster {
+
+class CallerShards {
+ public:
+  static constexpr size_t kCount = 64;
+
+  // Each grain belongs to one shard. Messages are queued and sent while its lock is held, so that
+  // none can overtake those that wait. Some are refused there, so a DeadLetterHold surrounds the
+  // lock: a subscriber to dead letters may send to a grain of the same shard.
+  struct Shard {
+    absl::Mutex mutex;
+    std::unordered_map<GrainId, WaitingLine, GrainIdHash> waiting ABSL_GUARDED_BY(mutex);
+    RecentTells recent ABSL_GUARDED_BY(mutex){kRecentTellsMax / kCount};
+    bool recent_ages ABSL_GUARDED_BY(mutex) = false;  // a timer is set
+    bool stopped ABSL_GUARDED_BY(mutex) = false;
+    std::shared_ptr<const int> era ABSL_GUARDED_BY(mutex) = std::make_shared<const int>(0);
+  };
+
+  Shard& Of(const GrainId& id) { return shards_[GrainIdHash()(id) % kCount]; }
+
+  // These two act as those of GrainCaller.
+  bool HasWaiting(const GrainId& id);
+  std::function<bool()> EarlierCallsHaveEnded();
+
+  // Returns the receivers of the recent tells of an activation that has ended. They are sorted, so that
+  // a simulation repeats.
+  std::vector<GrainId> TakeReceivers(const GrainId& sender, const Epoch& epoch);
+
+  // Fails the calls that wait, and marks each shard as stopped.
+  void Stop();
+
+ private:
+  std::array<Shard, kCount> shards_;
+};
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_NODE_CALLER_SHARDS_H_
