@@ -256,7 +256,8 @@ TurnResult Activation::OnSignals(Turn& turn, uint32_t bits) {
       return End(turn, absl::UnavailableError(Path() + " moves to another node"));
     }
   }
-  const bool idle = (bits & kIdleSignal) != 0 && idleness_.IsIdle(turn.worker->now());
+  // The timer may have fired on another worker, whose last reading of the clock is later than this one's.
+  const bool idle = (bits & kIdleSignal) != 0 && idleness_.IsIdle(turn.worker->ReadClock());
   return idle ? EndIdle(turn) : TurnResult::kContinue;
 }
 
