@@ -66,7 +66,7 @@ class DriversTest(Machine):
     def test_a_wrong_argument_of_a_benchmark_builds_nothing(self) -> None:
         self.write(**{"cmake.log": ""})
 
-        self.assertIn("no such measurement", self.call("./dev bench cluster aks --no-install", code=2))
+        self.assertIn("no such measurement", self.call("./dev bench cluster aks --no-install", code=2))  # codespell:ignore aks
         self.assertEqual(self.lines("cmake.log"), [])
 
     def test_a_benchmark_passes_its_exit_code_on_and_holds_no_lock(self) -> None:
