@@ -127,7 +127,8 @@ Status InboundMessages::StartLanes(int workers, remoting::LaneHandler* handler) 
   return remoting::RunLanesOnWorkers(*context_.network, readers_.size(), handler);
 }
 
-void InboundMessages::SetDrained() {
+// The analysis cannot follow locks that a loop takes.
+void InboundMessages::SetDrained() ABSL_NO_THREAD_SAFETY_ANALYSIS {
   for (Reader& reader : readers_) reader.delivering.Lock();
   drained_ = true;
   for (Reader& reader : readers_) reader.delivering.Unlock();

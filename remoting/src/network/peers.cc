@@ -15,7 +15,8 @@ PeerQueue::PeerQueue(NetworkContext& env, Outbox::Entry* entry)
 
 // Other threads find the lanes through the entries, so these learn of them last.
 void PeerQueue::AddLanes() {
-  for (uint16_t lane = kUserLane; lane <= entry_->user_lanes; ++lane) {
+  for (size_t i = 0; i < entry_->user_lanes; ++i) {
+    const auto lane = static_cast<uint16_t>(kUserLane + i);
     NetworkContext& origin = env_.OriginOf(peer, lane);
     user_.emplace_back(env_, origin, origin.outbox->Ensure(peer), lane);
   }

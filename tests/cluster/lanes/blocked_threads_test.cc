@@ -2,11 +2,10 @@
 
 #include <atomic>
 #include <chrono>
+#include <latch>
 #include <string>
 #include <thread>
 #include <vector>
-
-#include <absl/synchronization/blocking_counter.h>
 
 #include "lanes_test_kit.h"
 #include "quern/ask_many.h"
@@ -188,14 +187,14 @@ TEST_F(BlockedThreadsTest, ASlowEncoderHoldsNoLockOfItsGrain) {
 
 TEST_F(BlockedThreadsTest, AsksNeedNeitherExecutor) {
   Converse();
-  absl::BlockingCounter blocking(2);
+  std::latch blocking(2);
   for (const auto& one : peers_) {
     one->node->executor().Post([&] {
-      blocking.DecrementCount();
+      blocking.count_down();
       released_.WaitForNotification();
     });
   }
-  blocking.Wait();
+  blocking.wait();
 
   Converse();
   EXPECT_THAT(located_[0].Ask(Slow(), kPatience), IsOk());

@@ -1,11 +1,10 @@
 // Many senders at once, on each kind of connection.
 
 #include <atomic>
+#include <latch>
 #include <memory>
 #include <string>
 #include <vector>
-
-#include <absl/synchronization/blocking_counter.h>
 
 #include "lanes_test_kit.h"
 #include "quern/ask_many.h"
@@ -103,17 +102,17 @@ TEST_P(LaneTrafficTest, EachSenderKeepsItsOrder) {
   for (const char* key : {"a", "b", "c", "d", "e", "f"}) {
     tracks.push_back(near().Grain<TrackApi>(key));
   }
-  absl::BlockingCounter sending(kSenders - 1);
+  std::latch sending(kSenders - 1);
 
   for (uint32_t sender = 1; sender < kSenders; ++sender) {
     RunIn(near(), [&, sender] {
       SendSteps(tracks, sender);
-      sending.DecrementCount();
+      sending.count_down();
     });
   }
   SendSteps(tracks, 0);  // a thread that is no worker
 
-  sending.Wait();
+  sending.wait();
 }
 
 TEST_P(LaneTrafficTest, AnAskThatCrossesAStopSaysWhetherItMayHaveRun) {
@@ -122,23 +121,23 @@ TEST_P(LaneTrafficTest, AnAskThatCrossesAStopSaysWhetherItMayHaveRun) {
   ASSERT_THAT(far().Spawn<Once>("once", &runs), IsOk());
   const Ref<OnceApi> once = near().Find<OnceApi>("//node-1/once", kPatience).value();
   std::vector<std::pair<size_t, Status>> failures(kSenders);
-  absl::BlockingCounter warming(kSenders);
-  absl::BlockingCounter asking(kSenders);
+  std::latch warming(kSenders);
+  std::latch asking(kSenders);
   for (size_t sender = 0; sender < kSenders; ++sender) {
     RunIn(near(), [&, sender] {
       auto& [ask, status] = failures[sender];
       for (size_t i = 0; i < kAsksEach && status.ok(); ++i) {
         ask = sender * kAsksEach + i;
         status = once.Ask(static_cast<int64_t>(ask), kPatience).status();
-        if (i == 50 || (i < 50 && !status.ok())) warming.DecrementCount();
+        if (i == 50 || (i < 50 && !status.ok())) warming.count_down();
       }
-      asking.DecrementCount();
+      asking.count_down();
     });
   }
-  warming.Wait();
+  warming.wait();
 
   peer(1).node.reset();
-  asking.Wait();
+  asking.wait();
   far().WaitUntilQuiet();
 
   for (const auto& [ask, status] : failures) {

@@ -22,6 +22,10 @@ class CustomResolverTest : public ::testing::Test {
   using Query = Resolver::Query;
 
   struct Scripted : NameResolver {
+    Scripted() = default;
+    Scripted(const Scripted&) = delete;
+    Scripted& operator=(const Scripted&) = delete;
+
     void LookUpAddresses(const std::string& /*name*/, Done done) override { script(done); }
     void LookUpService(const std::string& /*name*/, Done done) override { script(done); }
     std::function<void(const Done&)> script = [this](const Done& done) { held.push_back(done); };
