@@ -52,7 +52,8 @@ class Locator {
   // the directory; otherwise zero. Executor only.
   virtual Epoch HostedHere(const GrainId& /*id*/) { return {}; }
 
-  // Returns true if the process is a member in a view that is at least that new. Executor only.
+  // Returns true if the process is a member in a view that is at least that new. A node or client calls
+  // it on the thread that reads a reply.
   virtual bool IsMemberSince(const remoting::ProcessId& /*process*/, uint64_t /*view_version*/) {
     return false;
   }

@@ -1,4 +1,4 @@
-// A compression algorithm for the frames between two nodes. Quern has zstd, brotli and gzip;
+// A compression algorithm for the frames between two nodes. Quern has zstd, brotli, gzip and snappy;
 // WireOptions::compressors adds others.
 //
 // Thread-safe: several connections and threads use one object at the same time.

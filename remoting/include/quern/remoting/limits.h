@@ -79,7 +79,7 @@ inline constexpr Duration kDeadlineMax = std::chrono::hours(24);  // longer ones
 // Queues and tables.
 inline constexpr size_t kQueuedMessagesMax = 1u << 17;       // unwritten system messages per peer
 inline constexpr size_t kQueuedBytesMax = 64u << 20;         // and their bytes
-inline constexpr size_t kRequestsOutstandingMax = 1u << 20;  // per Network, over all peers
+inline constexpr size_t kRequestsOutstandingMax = 1u << 20;  // per set of lanes, over all peers
 inline constexpr size_t kUnsentBytesHigh = 1u << 20;         // then a stream gets no more messages
 inline constexpr uint32_t kRequestsInFlightMax = 65536;      // per connection and direction
 

@@ -23,9 +23,9 @@ namespace quern::remoting {
 class Compressor;
 
 struct WireOptions {
-  // The algorithm with which this node compresses: "zstd", "brotli", "gzip", "none", or the name of
-  // one of `compressors`. "auto" is zstd between datacenters, and none inside one. A peer that lacks
-  // the algorithm gets the first one that both have, or none.
+  // The algorithm with which this node compresses: "zstd", "brotli", "gzip", "snappy", "none", or the
+  // name of one of `compressors`. "auto" is zstd between datacenters, and none inside one. A peer that
+  // lacks the algorithm gets the first one that both have, or none.
   std::string compression = "auto";
   size_t compress_above_bytes = 1024;  // smaller frames are sent as they are
   std::vector<std::shared_ptr<const Compressor>> compressors{};  // besides the built-in ones
@@ -33,7 +33,7 @@ struct WireOptions {
   // Connections per peer for ordinary messages, 1 to 16. All messages to one actor use the same.
   int user_lanes = 1;
 
-  // While this node sends more than about 80,000 messages a second, those of a worker that has more
+  // While this node sends more than about 10,000 messages a second, those of a worker that has more
   // to do wait up to 0.2 ms per peer, 1 ms at most, so that one write carries many.
   bool batching = true;
 
@@ -51,8 +51,9 @@ struct WireOptions {
   size_t connection_bytes_max = 256 << 20;
   size_t node_bytes_max = 1 << 30;
 
+  // The threads of a node or client that serve its connections where no worker does, 1 to 64.
+  int io_threads = 1;
   // Nodes and clients pass the remaining options to their AsioIo; a Network ignores them.
-  int io_threads = 1;  // 1 to 64; see AsioIo::Options
   SocketOptions sockets{};
   WebSocketOptions websocket{};
 
