@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-import { PATIENCE_MS, start } from './processes.js';
+import { PATIENCE_MS, eventually, start } from './processes.js';
 
 export const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 export const OUTPUT = join(ROOT, 'build/dashboard'); // `./dev dashboard` installs playwright-core here
@@ -58,7 +58,8 @@ export async function launchUndriven() {
     activate: (id) => command(`activate/${id}`),
     close: async () => {
       await stop();
-      rmSync(profile, { recursive: true, force: true, maxRetries: 20 });
+      // Chromium's child processes still write for a moment, and the retries of rmSync() do not list a folder again.
+      await eventually(() => rmSync(profile, { recursive: true, force: true }));
     },
   };
 }
