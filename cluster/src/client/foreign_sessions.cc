@@ -2,6 +2,8 @@
 
 #include <tuple>
 
+#include <xxhash.h>
+
 #include "quern/cluster/actor_address.h"
 #include "quern/runtime/check.h"
 
@@ -34,19 +36,21 @@ void ForeignSessions::Keep(const remoting::PeerAddress& node) {
 
 void ForeignSessions::OnMessageTo(std::string_view actor_address) {
   const std::string_view process = ProcessOf(actor_address);
-  {
-    absl::ReaderMutexLock lock(&mutex_);
-    if (noted_.contains(process)) return;
-  }
+  const uint64_t hash = XXH3_64bits(process.data(), process.size()) | uint64_t{1} << 63;
+  std::atomic<uint64_t>& slot = noted_hashes_[hash % noted_hashes_.size()];
+  if (slot.load(std::memory_order_relaxed) == hash) return;
   {
     absl::MutexLock lock(&mutex_);
-    if (!noted_.emplace(process).second) return;
+    slot.store(hash, std::memory_order_relaxed);
+    if (noted_.contains(process)) return;
+    noted_.emplace(process);
   }
-  context_.io->Post([this, text = std::string(process)] {
+  context_.io->Post([this, &slot, text = std::string(process)] {
     if (const auto address = ActorAddress::Parse(text); address.ok()) Keep(address->peer);
-    context_.io->PostAfter(kNotedFor, [this, text] {
+    context_.io->PostAfter(kNotedFor, [this, &slot, text] {
       absl::MutexLock lock(&mutex_);
       noted_.erase(text);
+      slot.store(0, std::memory_order_relaxed);
     });
   });
 }

@@ -10,6 +10,9 @@
 #ifndef QUERN_CLUSTER_SRC_CLIENT_FOREIGN_SESSIONS_H_
 #define QUERN_CLUSTER_SRC_CLIENT_FOREIGN_SESSIONS_H_
 
+#include <array>
+#include <atomic>
+#include <cstdint>
 #include <functional>
 #include <set>
 #include <string>
@@ -49,6 +52,8 @@ class ForeignSessions {
   absl::Mutex mutex_;
   // The processes that OnMessageTo() has lately passed on, so that most messages post nothing.
   std::set<std::string, std::less<>> noted_ ABSL_GUARDED_BY(mutex_);
+  // The hashes of most of them, so that senders share no lock. Written under the mutex; 0 is none.
+  std::array<std::atomic<uint64_t>, 1024> noted_hashes_{};
 };
 
 }  // namespace quern::cluster

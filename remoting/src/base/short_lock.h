@@ -32,13 +32,18 @@ class ABSL_LOCKABLE ShortLock {
 
   void Lock() {
     int free = kFree;
-    if (state_.compare_exchange_strong(free, kHeld, std::memory_order_acquire)) return;
-    while (state_.exchange(kAwaited) != kFree) state_.wait(kAwaited);
+    if (!state_.compare_exchange_strong(free, kHeld, std::memory_order_acquire)) Wait();
   }
   void Unlock() {
     // Sequentially consistent, so that notify_one() sees a thread that is about to sleep.
-    if (state_.exchange(kFree) == kAwaited) state_.notify_one();
+    if (state_.exchange(kFree) == kAwaited) Notify();
   }
+
+  // These stand apart, because GCC does not inline a function that contains them.
+  [[gnu::noinline]] void Wait() {
+    while (state_.exchange(kAwaited) != kFree) state_.wait(kAwaited);
+  }
+  [[gnu::noinline]] void Notify() { state_.notify_one(); }
 
   static constexpr int kFree = 0;
   static constexpr int kHeld = 1;
