@@ -21,9 +21,8 @@
 // An acknowledged write always survives the death of the server. To survive a power failure or a
 // kernel crash it needs nats-server 2.15.2 or later. From 2.10 on every write is synced first, but
 // servers before 2.15.2 can lose records, because they compact blocks without a sync
-// (docs/operate/nats.md). Debian's 2.9.10 always syncs every two minutes. On a virtual disk, syncing
-// raises the time of a save from 0.14 to 0.5 ms and lowers a store's throughput from 50,000 to about
-// 1,000 saves per second. `sync_always = false` switches it off.
+// (docs/operate/nats.md). Debian's 2.9.10 always syncs every two minutes. Syncing makes saves much
+// slower (bench/saves/RESULTS.md). `sync_always = false` switches it off.
 //
 // Runs options.program, or else the program named by QUERN_NATS_SERVER, or else nats-server from
 // PATH.
