@@ -12,7 +12,7 @@ import time
 from cases import case
 from disks import own_disks, stalled
 from processes import free_port
-from stage import Stage, expect
+from stage import Stage, expect, let_pass
 from whole_cluster import NAMES, PATIENCE, WholeCluster, free_port_pairs, need_current_server
 
 LEAVES = "a node leaves in order"
@@ -86,11 +86,14 @@ def own_servers_get_new_disks(stage: Stage) -> None:
 
 @case(quick=False)
 def own_servers_all_stop(stage: Stage) -> None:
-    """members://: all three nodes stop at once and start again; then all are killed, and only two return"""
+    """members://: all three nodes stop together, one of them late, and start again; then all are killed, and only two return"""
     cluster = start(stage)
     begin = time.monotonic()
-    for node in cluster.nodes.values():
+    *early, late = cluster.nodes.values()
+    for node in early:
         node.signal(signal.SIGTERM)
+    let_pass(stage, 1, "two nodes leave before the third has announced its leave")
+    late.signal(signal.SIGTERM)
     for node in cluster.nodes.values():
         node.wait_for("left OK", PATIENCE, LEAVES)
         node.end(PATIENCE)

@@ -351,7 +351,11 @@ void MembershipKeeper::AwaitView(const std::function<bool()>& done, Duration tim
 }
 
 void MembershipKeeper::AwaitOtherLeaves(Time deadline) const {
+  // A node that stops at the same time may not have won its write of the view yet.
+  constexpr Duration kTimeToAnnounce = std::chrono::seconds(2);
   absl::MutexLock lock(&mutex_);
+  AwaitView([this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return members_.empty(); },
+            std::min(kTimeToAnnounce, deadline - SystemClock().Now()));
   AwaitView([this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return !others_leave_; },
             deadline - SystemClock().Now());
 }

@@ -61,7 +61,8 @@ class MembershipKeeper {
   // Returns true if the view shows that this node is leaving.
   bool Departs() const;
 
-  // Blocks until no other member is leaving, or until the deadline. Call it after the leave.
+  // Gives the other members a moment to begin their leave, and then blocks until none is leaving, or
+  // until the deadline. Call it after the leave.
   void AwaitOtherLeaves(Time deadline) const;
 
   // Returns why the process has to end, with AfterEviction::kExit; OK if it does not.
