@@ -52,8 +52,9 @@ def grains_outlive_the_broker(stage: Stage) -> None:
     divide = 10
     broker = stage.broker()
     broker.start()
-    nodes = stage.nodes(broker.url(), 3, divide)
-    client = stage.client(broker.url(), "reads_only=yes", divide=divide)
+    outage_max = "outage_leases=30"  # the default covers three
+    nodes = stage.nodes(broker.url(), 3, divide, [outage_max])
+    client = stage.client(broker.url(), "reads_only=yes", outage_max, divide=divide)
     outage = int(client.command("now", "now", START, STARTS).split()[1])
     broker.stop()
     for process in [*nodes, client]:

@@ -38,6 +38,11 @@ StatusOr<std::unique_ptr<Member>> Member::Connect(const Options& options) {
   member->listen_ = options.Text("listen");
   member->exit_locks_ = options.Text("exit_locks");
   member->lease_ = cluster::LeaseTimes().DividedBy(options.Number("divide", 1));
+#ifndef QUERN_FAULTS_OLD_NODE
+  if (const int64_t leases = options.Number("outage_leases", 0); leases != 0) {
+    member->lease_.outage_max = member->lease_.length * leases;
+  }
+#endif
   member->logger_ = StderrLogger(member->id_, LogLevel::kWarn, LogFormat::kText, SystemClock());
   for (auto* plane : {&member->records_, &member->leases_, &member->states_}) {
     auto connected =

@@ -59,8 +59,8 @@ class Stage:
     def node(self, name: str, url: str, *options: str | bytes, divide: int = DIVIDE) -> Process:
         return self.role("node", name, f"url={url}", f"divide={divide}", *options)
 
-    def nodes(self, url: str, count: int, divide: int = DIVIDE) -> list[Process]:
-        nodes = [self.node(f"n{i}", url, divide=divide) for i in range(1, count + 1)]
+    def nodes(self, url: str, count: int, divide: int = DIVIDE, options: collections.abc.Sequence[str] = ()) -> list[Process]:
+        nodes = [self.node(f"n{i}", url, *options, divide=divide) for i in range(1, count + 1)]
         for node in nodes:
             node.wait_for("joined", START, STARTS)
         return nodes
