@@ -142,4 +142,19 @@ TEST_F(HandlerErrorTest, AnAskerCanTellAHandlersErrorFromTheRuntimes) {
   EXPECT_FALSE(IsHandlerError(stopped_.Ask(Act{}, marked)));
 }
 
+TEST_F(HandlerErrorTest, AFullStoreAfterAnEffectIsTheHandlersError) {
+  const AskOptions marked{.mark_handler_errors = true};
+  const Step save_to_full_store = [this](Scripted& grain, Context&) {
+    store_.FailNext(absl::ResourceExhaustedError("the store is full"));
+    return grain.state.Save();
+  };
+
+  const Status after_a_tell = Handle(tell_, save_to_full_store, marked);
+
+  EXPECT_THAT(after_a_tell, StatusIs(Code::kResourceExhausted));
+  EXPECT_TRUE(IsHandlerError(after_a_tell));
+  EXPECT_FALSE(IsHandlerError(Handle(nothing_, save_to_full_store, marked)));
+  EXPECT_FALSE(IsHandlerError(Handle(tell_, save_to_full_store)));
+}
+
 }  // namespace quern::testing::handler_error_test

@@ -74,9 +74,9 @@ bool ClaimUnless(Envelope* envelope, uint32_t taken, uint32_t bits) {
 // Answers with an error. The caller has claimed the reply.
 void AnswerError(Envelope* envelope, Status why) {
   if (!envelope->ask().completion->ReadsCauses()) why = WithoutReceiverCauses(std::move(why));
-  // Only the owner of an envelope answers UNAVAILABLE, so it may read the flags.
-  if (absl::IsUnavailable(why) && (envelope->flags & Envelope::kActed) != 0)
-    why = AfterEffects(why);
+  // Only the owner of an envelope answers with these codes, so it may read the flags.
+  const bool invites_retry = absl::IsUnavailable(why) || absl::IsResourceExhausted(why);
+  if (invites_retry && (envelope->flags & Envelope::kActed) != 0) why = AfterEffects(why);
   envelope->signature->construct_error(envelope->ask().slot, ForAsker(*envelope, std::move(why)));
   MarkAskFailed(*envelope);
   FinishReply(envelope);

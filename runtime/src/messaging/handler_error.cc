@@ -13,6 +13,7 @@
 namespace quern::internal {
 
 Status AfterEffects(const Status& error) {
+  if (absl::IsResourceExhausted(error)) return AsHandlerError(error);
   if (!absl::IsUnavailable(error)) return error;
   Status unsafe = absl::DeadlineExceededError(
       std::string(error.message()) +

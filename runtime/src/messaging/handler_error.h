@@ -10,6 +10,7 @@
 namespace quern::internal {
 
 // Returns `error` for an ask whose handler has had an effect: UNAVAILABLE becomes DEADLINE_EXCEEDED.
+// RESOURCE_EXHAUSTED becomes the handler's error, because clients repeat a call after the runtime's.
 Status AfterEffects(const Status& error);
 
 // Returns `error` with the mark that IsHandlerError() looks for.

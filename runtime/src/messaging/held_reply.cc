@@ -13,7 +13,7 @@ namespace {
 void ReplaceReply(Envelope* ask, Status why) {
   if (!ask->ask().completion->ReadsCauses()) why = WithoutReceiverCauses(std::move(why));
   ask->signature->destroy_slot(ask->ask().slot);
-  ask->signature->construct_error(ask->ask().slot, std::move(why));
+  ask->signature->construct_error(ask->ask().slot, ForAsker(*ask, std::move(why)));
   MarkAskFailed(*ask);
 }
 
