@@ -3,6 +3,7 @@ list(APPEND hdrs
     include/quern/gossip/filter.h
     include/quern/gossip/internal/json_depth.h
     include/quern/gossip/internal/msgpack_check.h
+    include/quern/gossip/internal/number_check.h
     include/quern/gossip/internal/typed_handler.h
     include/quern/gossip/json.h
     include/quern/gossip/message.h
