@@ -185,7 +185,8 @@ GracefulLeave::Awaits GracefulLeave::WhatKeepsItHere() {
     context_.options.logger->Log(
         LogLevel::kWarn,
         "the node leaves although other nodes have not answered all its calls or taken all its "
-        "grains; they may be cut off or stop as well, or hold an ask that it has passed on",
+        "grains; they may be cut off or stop as well, or hold an ask that it has passed on, or no "
+        "other node hosts the kind of a waiting message",
         {{"calls", sent_on_() ? "ended" : "open"}, {"grains", moving}});
   }
   return parts_.relocator.FlushLists() ? Awaits::kLocks : Awaits::kControlPlane;
