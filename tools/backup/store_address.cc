@@ -75,7 +75,8 @@ StatusOr<StoreAddress> StoreAddress::Parse(const std::string& text, const std::s
   if (scheme == "members") {
     return absl::InvalidArgumentError(
         "this command cannot reach the servers of members://: stop the nodes, and copy their data "
-        "folders (docs/operate/backup.md)");
+        "folders. With datacenters, those lack the global grains, which need --global "
+        "(docs/operate/backup.md)");
   }
   if (trimmed == "local") return LocalAddress(data, cluster);
   if (scheme == "local" || trimmed.starts_with("local:")) {

@@ -182,6 +182,20 @@ Git ignores it, and the secrets in `hosts/`.
 
 To add a node, repeat the command with a further host at the end of its datacenter. The servers' certificates and their authority
 are valid for ten years. Before then, delete each `nats.pem` and `nats-ca.pem`, repeat the command, and install the new ones.
+
+## Backups
+
+The state of global grains, which are the default, is in the global control plane. As root, in `/etc/@NAME@` on a node:
+
+```sh
+quern backup /var/backups/@NAME@.backup --cluster @NAME@ --global --ca-file nats-ca.pem --credentials-file nats.credentials \
+  --from @GLOBAL@
+```
+
+NATS has no snapshots, so this fails if a grain saves meanwhile: stop the nodes, or add `--allow-inconsistent`. Jobs and the grains of
+one datacenter (`kDatacenter`) are not in that file. For those, stop the datacenter's nodes and copy `/var/lib/@NAME@/` of each.
+
+To restore, stop all nodes, put those folders back, and run the same command with `restore` and `--to`.
 )file";
 
 std::string AnyAddress(const Host& host) {
@@ -243,8 +257,9 @@ std::string Deployment::Servers() const {
 }
 
 std::string Deployment::Instructions() const {
-  return absl::StrReplaceAll(kInstructions,
-                             {{"@NAME@", cluster}, {"@SERVERS@", EachServer(sites, "*", ", ")}});
+  return absl::StrReplaceAll(kInstructions, {{"@NAME@", cluster},
+                                             {"@SERVERS@", EachServer(sites, "*", ", ")},
+                                             {"@GLOBAL@", EachServer(sites, "tls://*:7200", ",")}});
 }
 
 }  // namespace quern::tools
