@@ -16,16 +16,16 @@ class Case:
     about: str
     quick: bool
     play: collections.abc.Callable[[Stage], None]
-    waits: bool = False  # it mostly waits, on machines of its own, so it may run beside others
+    alone: bool = False  # it fills the cores, so no other case may run beside it
 
 
 CASES: dict[str, Case] = {}
 
 
-def case(quick: bool, waits: bool = False) -> collections.abc.Callable[[collections.abc.Callable[[Stage], None]], None]:
+def case(quick: bool, alone: bool = False) -> collections.abc.Callable[[collections.abc.Callable[[Stage], None]], None]:
     def register(play: collections.abc.Callable[[Stage], None]) -> None:
         assert play.__doc__
-        CASES[play.__name__] = Case(play.__name__, play.__doc__.splitlines()[0].rstrip("."), quick, play, waits)
+        CASES[play.__name__] = Case(play.__name__, play.__doc__.splitlines()[0].rstrip("."), quick, play, alone)
     return register
 
 

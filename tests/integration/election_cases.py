@@ -82,7 +82,7 @@ def count_signs(nodes: list[Process]) -> dict[str, int]:
     return {sign: sum(len(node.said(words)) for node in nodes) for sign, words in SIGNS.items()}
 
 
-@case(quick=False)
+@case(quick=False, alone=True)
 def lease_outlasts_elections(stage: Stage) -> None:
     """Three servers under CPU load: the leader of the leases is killed 10 times or FAULTS_ROUNDS, and no node stops serving.
 

@@ -25,7 +25,7 @@ def main() -> int:
     parser.add_argument("--program", type=pathlib.Path, help="quern_faults, as it was built")
     parser.add_argument("--nats-server", default=find_nats_server(), help="the broker to use")
     parser.add_argument("--quick", action="store_true", help="only the cases that take a few seconds")
-    parser.add_argument("--jobs", type=int, default=1, metavar="N", help="run up to N of the cases that mostly wait side by side")
+    parser.add_argument("--jobs", type=int, default=1, metavar="N", help="run up to N cases side by side")
     parser.add_argument("--logs", type=pathlib.Path, metavar="FOLDER", help="keep the output of all processes in FOLDER/CASE")
     parser.add_argument("--list", action="store_true", help="name the cases and run none")
     parser.add_argument("cases", nargs="*", metavar="CASE")
@@ -48,7 +48,7 @@ def main() -> int:
 
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the namespaces of a case are removed
     names: dict[str, list[str]] = {"passed": [], "skipped": [], "failed": []}
-    waiting = [case for case in chosen if case.waits and min(options.jobs, len(chosen)) > 1]
+    waiting = [case for case in chosen if not case.alone and min(options.jobs, len(chosen)) > 1]
     for case, outcome in run_side_by_side(waiting, options):
         names[outcome].append(case.name)
     for case in chosen:

@@ -38,7 +38,7 @@ def fail_over_from_n1(cluster: DefaultCluster, begin: float) -> None:
     let_pass(cluster.stage, OVERLAP, "n1 still runs")
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def cut_reject(stage: Stage) -> None:
     """A firewall cuts off a live node, and answers with TCP resets in its place."""
     cluster = DefaultCluster(stage)
@@ -50,7 +50,7 @@ def cut_reject(stage: Stage) -> None:
     cluster.judge()
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def sidecar_ends(stage: Stage) -> None:
     """The proxy that carries all TCP connections of a live node is killed, and returns later."""
     cluster = DefaultCluster(stage)
@@ -63,7 +63,7 @@ def sidecar_ends(stage: Stage) -> None:
     cluster.judge()
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def pod_with_sidecar_deleted(stage: Stage) -> None:
     """A node gets SIGTERM and serves through its stop pause of 5 s, but its proxy ends just before that is over."""
     cluster = DefaultCluster(stage, "QUERN_STOP_PAUSE=5s", "QUERN_STOP_TIMEOUT=45s")
@@ -90,19 +90,19 @@ def reset_majority(stage: Stage, *variables: str) -> None:
     cluster.judge()
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def majority_behind_resets(stage: Stage) -> None:
     """Two of three nodes reach only each other and serve on a peer lease, while the third gets TCP resets from them."""
     reset_majority(stage)
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def majority_behind_trusted_resets(stage: Stage) -> None:
     """The same with trust in resets, which never overrides a peer lease."""
     reset_majority(stage, TRUST)
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def pods_deleted_by_force(stage: Stage) -> None:
     """Two of three nodes reach only each other, and are replaced elsewhere under the same names of node and host."""
     cluster = DefaultCluster(stage, spare=["n4", "n5"])
@@ -132,19 +132,19 @@ def reset_for_a_moment(stage: Stage, *variables: str) -> None:
     cluster.judge()
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def resets_long_ago(stage: Stage) -> None:
     """The connections to one node are reset for the first 3 s of 30 in which the store is paused."""
     reset_for_a_moment(stage)
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def trusted_resets_long_ago(stage: Stage) -> None:
     """The same with trust in resets, whose evidence a new session withdraws."""
     reset_for_a_moment(stage, TRUST)
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def trusted_resets_shorten_the_lease(stage: Stage) -> None:
     """With trust in resets, the grains of a killed node move at once, although no successor proves its exit."""
     cluster = DefaultCluster(stage, TRUST)

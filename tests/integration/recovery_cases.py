@@ -25,7 +25,7 @@ JOINS = 'event="joined"'
 EVICTIONS_WAITING = "quern_cluster_evictions_waiting"
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def most_vanish(stage: Stage) -> None:
     """Two of three machines vanish, and two new nodes join under other names."""
     cluster = DefaultCluster(stage, spare=NEW[:2])
@@ -40,7 +40,7 @@ def most_vanish(stage: Stage) -> None:
     cluster.judge()
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def all_replaced(stage: Stage) -> None:
     """All three machines vanish, and three new nodes start under other names."""
     cluster = DefaultCluster(stage, spare=NEW)
@@ -53,7 +53,7 @@ def all_replaced(stage: Stage) -> None:
     cluster.judge("n4")
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def backup_on_new_machines(stage: Stage) -> None:
     """The store's folder is copied while three nodes are members; a new store and three new nodes start from the copy."""
     cluster = DefaultCluster(stage, spare=[*NEW, "new-store"])
@@ -93,7 +93,7 @@ def await_return(cluster: DefaultCluster, machine: str) -> None:
     cluster.judge()
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def cut_drop_peers(stage: Stage) -> None:
     """A node reaches the store and no peer. It loses its grains within two leases, is not ready, and returns after the heal."""
     cluster = DefaultCluster(stage)
@@ -108,7 +108,7 @@ def cut_drop_peers(stage: Stage) -> None:
     await_return(cluster, "n1")
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def joiner_unreachable(stage: Stage) -> None:
     """A new node reaches the store and its peers, but its firewall lets no peer reach it. It gets no grain until that is opened."""
     cluster = DefaultCluster(stage, spare=["n4"])
@@ -120,7 +120,7 @@ def joiner_unreachable(stage: Stage) -> None:
     await_return(cluster, "n4")
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def one_way_partition(stage: Stage) -> None:
     """The packets from n1 to n2 are lost, and n3 reaches both. Only one of the two is removed, and it stays outside."""
     cluster = DefaultCluster(stage)
@@ -183,7 +183,7 @@ def down(cluster: DefaultCluster, *arguments: str) -> str:
     return said
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def down_exited(stage: Stage) -> None:
     """Two of three machines vanish. `quern check` names the command that ends the wait, and that command does."""
     cluster = DefaultCluster(stage, WRITABLE)
@@ -205,7 +205,7 @@ def down_exited(stage: Stage) -> None:
     cluster.judge()
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def down_live_node(stage: Stage) -> None:
     """`quern down` removes a node that runs, without a second owner. The node then joins again."""
     cluster = DefaultCluster(stage, WRITABLE)
@@ -217,7 +217,7 @@ def down_live_node(stage: Stage) -> None:
     cluster.judge()
 
 
-@case(quick=False, waits=True)
+@case(quick=False)
 def down_waits_for_peer_lease(stage: Stage) -> None:
     """Two of three nodes reach only each other. `quern down` without --exited waits until their peer lease has ended."""
     cluster = DefaultCluster(stage, WRITABLE)

@@ -30,7 +30,7 @@ def watches(stage: Stage) -> None:
     watch(stage, 10, 1000)
 
 
-@case(quick=False)
+@case(quick=False, alone=True)
 def many_watches(stage: Stage) -> None:
     """Fifty watches over 10,000 records, while the broker restarts."""
     watch(stage, 50, 10_000)
