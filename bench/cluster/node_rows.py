@@ -104,6 +104,7 @@ def activate(programs: Programs, count: int) -> tuple[float, int]:
     """Returns the activations per second of a new cluster of so many nodes, and its writes besides renewals."""
     with programs.stage() as stage:
         nodes = Nodes(programs, stage, count)
+        time.sleep(2.5)  # a new cluster writes once more in its first two seconds, even without grains
         before = nodes.writes()
         nanoseconds = run(nodes.all[0], f"activate plain {NEW_GRAINS}")[0]
         writes = nodes.writes() - before

@@ -47,6 +47,13 @@ class Askers {
     });
   }
 
+  void Rest(Duration time) {
+    senders_.Run([time](int sender, int64_t, Context& context) {
+      if (sender == 0) Must(context.Sleep(time));
+      return false;
+    });
+  }
+
   void Stop() {
     stopped_ = true;
     senders_.Wait();
@@ -124,6 +131,23 @@ Outcome AskAllocations(const Setup& setup, Shape shape) {
   FarSide far(setup, shape);
   Askers<SinkApi> askers(far, shape.senders, far.NewSinks(1));
   return far.MeasureAllocations([&] { return askers.Run(setup.size); });
+}
+
+Outcome RestAfterAsks(const Setup& setup, Shape shape) {
+  FarSide far(setup, shape);
+  Askers<SinkApi> askers(far, 64, far.NewSinks(1));
+  askers.Run(kIdleAsksMax);
+  askers.Rest(std::chrono::milliseconds(100));
+  Outcome outcome = far.Measure([&] {
+    askers.Rest(std::chrono::milliseconds(setup.size));
+    return setup.size;
+  });
+  for (auto& [name, value] : outcome.figures) {
+    if (!name.ends_with("_cpu_ns")) continue;
+    name.replace(name.size() - 2, 2, "percent");
+    value /= 10'000;  // from nanoseconds per millisecond
+  }
+  return outcome;
 }
 
 Outcome StreamAlone(const Setup& setup, Shape shape) {

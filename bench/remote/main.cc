@@ -46,6 +46,7 @@ std::vector<Workload> Workloads() {
       Row<AskBesideStream>("remote-beside-stream", 1024),
       Row<AskBesideLargeMessages>("remote-beside-large", 512),
       Row<AskBesideSlowConnections, kTls>("remote-beside-slow", 10'000),
+      Row<RestAfterAsks>("remote-at-rest", 1000),
 #ifdef QUERN_COUNT_ALLOCATIONS
       Row<TellAllocations>("remote-allocations-tell", 200'000),
       Row<AskAllocations>("remote-allocations-ask", 10'000),

@@ -44,6 +44,9 @@ Outcome AskBesideSlowConnections(const Setup& setup, Shape shape);
 // Sends `size` MiB through a stream.
 Outcome StreamAlone(const Setup& setup, Shape shape);
 
+// Leaves both processes alone for `size` milliseconds, after asks have made their lanes busy.
+Outcome RestAfterAsks(const Setup& setup, Shape shape);
+
 // Count the allocations of both processes. The teller waits for its sink after each batch, because
 // a queue that grows is no steady state.
 Outcome TellAllocations(const Setup& setup, Shape shape);

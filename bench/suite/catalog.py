@@ -19,7 +19,7 @@ QUICK_DIVIDES = 4   # --quick and --short divide the usual size by this
 QUICK_ROUNDS = 3
 # The sizes of these workloads are in the names of their rows, or smaller ones would measure something else.
 FIXED_SIZES = ("timer-memory", "idle-actors", "idle-passivated", "at-rest", "remote-beside-stream", "remote-beside-slow",
-               "remote-allocations-tell", "remote-allocations-ask")
+               "remote-at-rest", "remote-allocations-tell", "remote-allocations-ask")
 
 # Peers that distribute their actors over the workers by themselves.
 SPREADING = ("caf", "goakt", "erlang", "pekko", "pekko-64", "proto-actor", "ergo", "kameo", "ractor", "sobjectizer")

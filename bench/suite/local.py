@@ -1,8 +1,8 @@
 """Quern, its peers and the floor of the machine, in one process each.
 
     ./dev bench                          everything: at most 40 minutes
-    ./dev bench --short                  the rows that have targets, at a quarter of their sizes
-    ./dev bench --quick                  three runs of those, beside a few peers: at most 3 minutes
+    ./dev bench --short                  the same at a quarter of the sizes
+    ./dev bench --quick                  three runs of the rows with targets, beside a few peers: at most 3 minutes
     ./dev bench ping-pong features       these workloads alone
     ./dev bench --workers 1,2,4,8        how Quern scales
     ./dev bench --soak [MINUTES]         everything at once for 10 minutes: does memory grow?
@@ -64,9 +64,9 @@ def measure(arguments: argparse.Namespace, results: Results) -> None:
     is_sweep = len(arguments.workers) > 1
     micro_cases = [] if is_sweep else micro.cases(arguments.build / "bench")
     chosen = side_by_side.choose(arguments.filters, [*own.sizes, *(name for _, names in micro_cases for name in names)])
-    is_all = not (arguments.filters or arguments.quick or arguments.short or is_sweep)
+    is_all = not (arguments.filters or arguments.quick or is_sweep)
     if not arguments.filters and not is_all:
-        chosen = catalog.workloads_with_rows() if arguments.short and not is_sweep else catalog.target_workloads()
+        chosen = catalog.target_workloads()
     runner = side_by_side.new_runner()
     usual = catalog.QUICK_PEERS if arguments.quick else [peer.name for peer in systems.LOCAL.peers]
     at_hand = side_by_side.find_systems(arguments, results, systems.LOCAL, usual)
@@ -146,7 +146,7 @@ def tables_of(results: Results) -> list[Table]:
         Table("Latency under load", f"Asks follow a schedule, and count from the moment at which they were due. {method}", _latency_rows(results)),
         Table("Further workloads", f"The names are those of bench/workloads, and of the Savina suite where it has them. {method}",
               _other_rows(results, "quern", set(catalog.workloads_with_rows()))),
-        Table("The floor of the machine", "The operations of bench/floor run without Quern.",
+        Table("The floor of the machine", "The operations of bench/floor run without Quern." + side_by_side.sizes_line(results),
               _other_rows(results, "floor", {catalog.PAUSES, *(name for spec in catalog.SPECS for name in spec.floor)}), "The machine"),
         Table("Micro cases", "Google Benchmark times one operation.", _micro_rows(results)))
     return [table for table in found if table.rows]

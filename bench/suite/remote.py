@@ -74,6 +74,7 @@ TARGETS = (
     _against_idle("10,000 slow connections", "remote-beside-slow", at_most(2)),
     *_on_each_side("CPU time per GB of a stream with TLS", "s", "remote-stream-tls", "cpu_ns", at_most(1)),
     *_on_each_side("further memory during a stream of 1 GiB", "MiB", "remote-beside-stream", "more_mib", at_most(16)),
+    *_on_each_side("idle, 100 ms after the last ask", "% of a core", "remote-at-rest", "cpu_percent", at_most(1)),
     *_on_each_side("allocations per tell", "", "remote-allocations-tell", "allocations", NO_ALLOCATIONS),
     *_on_each_side("allocations per ask", "", "remote-allocations-ask", "allocations", NO_ALLOCATIONS),
 )
