@@ -422,7 +422,7 @@ Outcome AskLoad80(const Setup& setup) { return AskAt(setup, 0.8); }
 }  // namespace
 
 int main(int argc, char** argv) {
-#if CAF_VERSION >= 10000
+#if CAF_VERSION >= 10000 || CAF_VERSION_MAJOR >= 1
   caf::core::init_global_meta_objects();
 #endif
   return quern::bench::RunProgram(argc, argv, "caf",

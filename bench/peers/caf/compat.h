@@ -8,7 +8,8 @@
 #include <cstddef>
 #include <utility>
 
-#if CAF_VERSION >= 10000
+// A build of CAF 1.1.0 can have the CAF_VERSION 0100.
+#if CAF_VERSION >= 10000 || CAF_VERSION_MAJOR >= 1
 
 template <typename Self, typename M>
 void Send(Self* self, const caf::actor& to, M message) {
