@@ -81,6 +81,8 @@ class Gossip {
   //   INVALID_ARGUMENT     The list is empty, or a seed is malformed.
   //   UNAVAILABLE          No other seed was reached, or none has this cluster's name and key. The
   //                        message has the reasons.
+  //   NOT_FOUND            No seed's name has an address.
+  //   DEADLINE_EXCEEDED    The lookups of all seeds have timed out.
   //   FAILED_PRECONDITION  A version, name, id or address is refused. The message says why.
   StatusOr<size_t> Join(std::vector<std::string> seeds);
 

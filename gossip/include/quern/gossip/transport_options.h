@@ -85,7 +85,7 @@ struct TransportStats {
   uint64_t datagrams_sent = 0;
   uint64_t datagrams_received = 0;
   uint64_t datagram_bytes_sent = 0;  // without the headers of IP and UDP
-  uint64_t stream_bytes_sent = 0;    // without TLS
+  uint64_t stream_bytes_sent = 0;    // before compression and TLS
   uint64_t connections = 0;          // at present
   // Dropped packets and refused connections by reason, such as "replayed" or "unknown_key".
   std::map<std::string, uint64_t> dropped{};
