@@ -33,7 +33,7 @@ struct WireOptions {
   // Connections per peer for ordinary messages, 1 to 16. All messages to one actor use the same.
   int user_lanes = 1;
 
-  // While this node sends more than about 10,000 messages a second, those of a worker that has more
+  // From about 16,000 messages a second on a worker's connections, those of a worker that has more
   // to do wait up to 0.2 ms per peer, 1 ms at most, so that one write carries many.
   bool batching = true;
 

@@ -101,7 +101,7 @@ class Ref {
   // the handler returned.
   //   NOT_FOUND            The Ref is empty, or the kind, the actor or its handler does not exist.
   //   INVALID_ARGUMENT     The timeout is zero or less; nothing was sent.
-  //   UNAVAILABLE          Guaranteed not to have run.
+  //   UNAVAILABLE          The handler has not run, or has saved and sent nothing.
   //   RESOURCE_EXHAUSTED   The mailbox is full, kCallChainMax asks wait on one another, the asker
   //                        has too many asks in flight, or too many handlers wait on its worker.
   //   DEADLINE_EXCEEDED    The outcome is unknown; the message says which actor waited for which.

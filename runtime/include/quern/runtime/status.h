@@ -8,7 +8,7 @@
 // Each code has one meaning, for local and remote calls alike:
 //
 //   NOT_FOUND            There is no such actor or kind.
-//   UNAVAILABLE          Guaranteed not to have run; retry elsewhere.
+//   UNAVAILABLE          The handler has saved and sent nothing; retry elsewhere.
 //   DEADLINE_EXCEEDED    The outcome is unknown.
 //   RESOURCE_EXHAUSTED   A mailbox or quota is full; back off.
 //   ABORTED              The caller lost a race or has an old epoch; resolve the target again.
@@ -67,7 +67,8 @@ Status WithReason(Status status, Reason reason);
 Reason ReasonOf(const Status& status);
 
 // Returns true if a handler has returned or thrown this error, and false if it is the runtime's. Only
-// the result of an ask with AskOptions::mark_handler_errors says so.
+// the result of an ask with AskOptions::mark_handler_errors says so. A full outbox or store counts as
+// the handler's error if the handler had saved or sent something before.
 bool IsHandlerError(const Status& status);
 
 }  // namespace quern
