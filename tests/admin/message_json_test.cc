@@ -31,6 +31,13 @@ struct Limits {
   std::map<std::string, std::chrono::milliseconds> by_name;
   std::vector<std::chrono::milliseconds> steps;
 };
+struct Offer {
+  using Time = std::chrono::sys_time<std::chrono::nanoseconds>;
+  std::optional<Time> until;
+  std::vector<Time> reminders;
+  std::map<std::string, Time> by_shop;
+  std::chrono::sys_seconds archived{};
+};
 struct Money {
   std::string text;
 };
@@ -144,6 +151,28 @@ TEST(MessageJsonTest, ValuesWithoutJsonAreShownAsNearlyAsPossible) {
   EXPECT_THAT(ToJson(order),
               AllOf(HasSubstr(R"("item":"a?!")"), HasSubstr(R"("within":"315576000000)"),
                     HasSubstr(R"("due":"9999-12-31T)")));
+}
+
+TEST(MessageJsonTest, ATimeBeyondItsTypeIsRefused) {
+  for (const char* json :
+       {R"({"until": "9999-12-31T00:00:00Z"})", R"({"until": "2263-01-01T00:00:00\u002B01:00"})",
+        R"({"reminders": ["2030-01-01T00:00:00Z", "0001-01-01T00:00:00Z"]})",
+        R"({"by_shop": {"a": "2263-01-01 00:00 UTC"}})"}) {
+    EXPECT_THAT(JsonOf<shop::Offer>()->Encode(json).status().ToString(),
+                HasSubstr("is beyond the times of its type"))
+        << json;
+  }
+}
+
+TEST(MessageJsonTest, TheFirstAndLastTimesOfATypeAreRead) {
+  shop::Offer offer;
+  offer.reminders = {shop::Offer::Time::min(), shop::Offer::Time::max()};
+  offer.archived = std::chrono::sys_days(std::chrono::year(9999) / 12 / 31);
+
+  const auto read = FromJson<shop::Offer>(ToJson(offer));
+
+  EXPECT_EQ(read.reminders, offer.reminders);
+  EXPECT_EQ(read.archived, offer.archived);
 }
 
 TEST(MessageJsonTest, ElementsThatProtobufWouldDropOrJoinAreRefused) {

@@ -256,10 +256,10 @@ StatusOr<std::unique_ptr<MessageJson>> MessageJson::For(const internal::WireForm
   std::unique_ptr<MessageJson> json(new MessageJson(form.kind));
   switch (form.kind) {
     case Kind::kSchema: {
-      const StatusOr<const pb::Descriptor*> type =
-          DescribeSchema(*form.schema, *json->pool_, names);
+      StatusOr<DescribedSchema> type = DescribeSchema(*form.schema, *json->pool_, names);
       if (!type.ok()) return type.status();
-      json->type_ = *type;
+      json->type_ = type->message;
+      json->times_ = std::move(type->times);
       json->is_wrapped_ = form.schema->names == nullptr && form.schema->count == 1;
       break;
     }
@@ -287,7 +287,7 @@ StatusOr<std::string> MessageJson::ToProtobuf(const std::string& json) const {
   const auto refusal = [this](absl::string_view why) {
     return absl::InvalidArgumentError(absl::StrCat(why, "; a body looks like ", Example()));
   };
-  const StatusOr<std::string> body = NormalizeBody(json, *type_);
+  const StatusOr<std::string> body = NormalizeBody(json, *type_, times_);
   if (!body.ok()) return refusal(body.status().message());
   std::string bytes;
   pb::util::JsonParseOptions options;

@@ -45,6 +45,7 @@ class MessageJson {
 
   const Kind kind_;
   const std::unique_ptr<google::protobuf::DescriptorPool> pool_;
+  TimeFields times_;
   const google::protobuf::Descriptor* type_ =
       nullptr;               // for a bare value, protobuf's wrapper of it
   bool is_wrapped_ = false;  // the type is no struct, and is sent as the one field of a message

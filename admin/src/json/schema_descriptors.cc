@@ -79,6 +79,7 @@ class FileWriter {
   }
 
   const pb::FileDescriptorProto& file() const { return file_; }
+  const TimeFields& times() const { return times_; }
 
   // Returns the full name of the message for a struct, tuple, variant or Ref, which it adds if necessary.
   std::string MessageFor(const Schema& schema) {
@@ -128,7 +129,7 @@ class FileWriter {
       if (IsMap(part)) {
         SetMapType(*part.element, message, field);
       } else {
-        SetType(part.kind >= kOptional ? *part.element : part, field);
+        SetType(part.kind >= kOptional ? *part.element : part, message.name(), field);
       }
     }
   }
@@ -144,15 +145,17 @@ class FileWriter {
     pb::DescriptorProto& entry = *message.add_nested_type();
     entry.set_name(name + "Entry");
     entry.mutable_options()->set_map_entry(true);
-    SetType(*pair.fields[0].schema, NewField(entry, "key"));
-    SetType(*pair.fields[1].schema, NewField(entry, "value"));
+    const std::string full_name = message.name() + "." + entry.name();
+    SetType(*pair.fields[0].schema, full_name, NewField(entry, "key"));
+    SetType(*pair.fields[1].schema, full_name, NewField(entry, "value"));
     field.set_type(FieldProto::TYPE_MESSAGE);
-    field.set_type_name("." + message.name() + "." + entry.name());
+    field.set_type_name("." + full_name);
   }
 
-  void SetType(const Schema& schema, FieldProto& field) {
+  void SetType(const Schema& schema, const std::string& message, FieldProto& field) {
     field.set_type(TypeOf(schema));
     if (field.type() != FieldProto::TYPE_MESSAGE) return;
+    if (schema.kind == kTimePoint) times_[message + "." + field.name()] = &schema;
     field.set_type_name(schema.kind == kDuration    ? ".google.protobuf.Duration"
                         : schema.kind == kTimePoint ? ".google.protobuf.Timestamp"
                                                     : MessageFor(schema));
@@ -194,20 +197,21 @@ class FileWriter {
 
   const NamesOfStructs& given_;
   pb::FileDescriptorProto file_;
+  TimeFields times_;
   std::map<const Schema*, std::string> names_;
   std::set<std::string> taken_ = {"google"};
 };
 
 }  // namespace
 
-StatusOr<const pb::Descriptor*> DescribeSchema(const Schema& schema, pb::DescriptorPool& pool,
-                                               const NamesOfStructs& given) {
+StatusOr<DescribedSchema> DescribeSchema(const Schema& schema, pb::DescriptorPool& pool,
+                                         const NamesOfStructs& given) {
   FileWriter writer(given);
   writer.MessageFor(schema);
   FirstDescriptorError error;
   const pb::FileDescriptor* const file = pool.BuildFileCollectingErrors(writer.file(), &error);
   if (file == nullptr) return absl::InternalError("describe a struct: " + error.text());
-  return file->message_type(0);
+  return DescribedSchema{file->message_type(0), writer.times()};
 }
 
 }  // namespace quern::admin

@@ -22,12 +22,20 @@ struct StructNames {
 // The names for schemas that no compiler has made. They take the place of Schema::names.
 using NamesOfStructs = std::map<const internal::Schema*, StructNames>;
 
+// The type of each field that is described as a Timestamp, by the full name of the field.
+using TimeFields = std::map<std::string, const internal::Schema*>;
+
+struct DescribedSchema {
+  const google::protobuf::Descriptor* message = nullptr;
+  TimeFields times = {};
+};
+
 // Adds the message for `schema`, a kMessage, and those of its fields to `pool`, which must have no other
 // struct, and must know protobuf's Duration and Timestamp.
 //   INTERNAL  Protobuf has refused the description.
-StatusOr<const google::protobuf::Descriptor*> DescribeSchema(const internal::Schema& schema,
-                                                             google::protobuf::DescriptorPool& pool,
-                                                             const NamesOfStructs& given);
+StatusOr<DescribedSchema> DescribeSchema(const internal::Schema& schema,
+                                         google::protobuf::DescriptorPool& pool,
+                                         const NamesOfStructs& given);
 
 }  // namespace quern::admin
 

@@ -38,13 +38,6 @@ std::optional<size_t> FindName(const Items& items, NameOf name_of, std::string_v
   return found;
 }
 
-bool FitsTicks(const internal::Schema& time, absl::Duration span) {
-  const IntegerRange ticks = RangeOf(time.element->kind);
-  const absl::Duration tick = absl::Seconds(int64_t{time.count}) / int64_t{time.parts};
-  return span >= tick * ticks.min &&
-         span <= tick * static_cast<int64_t>(std::min<uint64_t>(ticks.max, INT64_MAX));
-}
-
 // Writes protobuf's wire format. Each function returns false after an error, and its callers add their
 // part of the path.
 class StructReader {
@@ -282,9 +275,10 @@ class StructReader {
       Fixed(number, absl::ToDoubleSeconds(*span));
       return true;
     }
-    // The codec would take the nearest time that the type has. For a duration that means "never".
-    if (shape.form == Form::kTime && !FitsTicks(*shape.schema, *span)) {
-      return Fail(node, "is beyond the times of its type; one in nanoseconds has 1678 to 2261");
+    // A duration that is too long becomes the longest of its type, which means "never".
+    if (shape.form == Form::kTime) {
+      const Status fits = CheckTimeFits(*shape.schema, *at);
+      if (!fits.ok()) return Fail(node, fits.message());
     }
     // The nanoseconds of a time are never negative; those of a duration have its sign.
     const int64_t seconds =

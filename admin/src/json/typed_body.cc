@@ -7,6 +7,7 @@
 #include <vector>
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_format.h>
 #include <google/protobuf/descriptor.h>
@@ -135,8 +136,25 @@ std::string QuotedIfLong(const std::string& number) {
   return '"' + (is_digits ? number : absl::StrFormat("%.0f", real)) + '"';
 }
 
+StatusOr<std::string> NormalizeTime(std::string_view text, const Scope& scope,
+                                    const TimeFields& times) {
+  // Some writers of JSON escape the plus of a zone.
+  std::string plain;
+  if (!absl::CUnescape({text.data(), text.size()}, &plain)) return std::string(text);
+  const StatusOr<absl::Time> time = ParseTypedTime(plain);
+  if (!time.ok()) return std::string(text);
+  const auto type =
+      scope.field == nullptr ? times.end() : times.find(std::string(scope.field->full_name()));
+  if (type != times.end()) {
+    const Status fits = CheckTimeFits(*type->second, *time);
+    if (!fits.ok()) return Refusal(scope, text, std::string(fits.message()));
+  }
+  return absl::FormatTime("%E4Y-%m-%dT%H:%M:%E9SZ", *time, absl::UTCTimeZone());
+}
+
 // Returns the text of a string value as protobuf reads it.
-StatusOr<std::string> NormalizeString(std::string_view text, const Scope& scope) {
+StatusOr<std::string> NormalizeString(std::string_view text, const Scope& scope,
+                                      const TimeFields& times) {
   if (IsWholeNumber(scope.field) && !text.empty() && absl::ascii_isalpha(text.front())) {
     return Refusal(scope, text, "is no whole number");
   }
@@ -144,9 +162,7 @@ StatusOr<std::string> NormalizeString(std::string_view text, const Scope& scope)
     return Refusal(scope, text, kWouldBeRounded);
   }
   if (scope.value != nullptr && scope.value->well_known_type() == Type::WELLKNOWNTYPE_TIMESTAMP) {
-    const StatusOr<absl::Time> time = ParseTypedTime(text);
-    if (!time.ok()) return std::string(text);
-    return absl::FormatTime("%E4Y-%m-%dT%H:%M:%E9SZ", *time, absl::UTCTimeZone());
+    return NormalizeTime(text, scope, times);
   }
   const bool is_duration =
       scope.value != nullptr && scope.value->well_known_type() == Type::WELLKNOWNTYPE_DURATION;
@@ -182,7 +198,8 @@ bool HasUnknownEscape(std::string_view json) {
   return false;
 }
 
-StatusOr<std::string> NormalizeBody(std::string_view json, const Type& type) {
+StatusOr<std::string> NormalizeBody(std::string_view json, const Type& type,
+                                    const TimeFields& times) {
   std::string out;
   std::vector<Scope> scopes = {{.value = &type}};
   while (!json.empty()) {
@@ -222,7 +239,7 @@ StatusOr<std::string> NormalizeBody(std::string_view json, const Type& type) {
     if (scopes.back().expects_key) {
       scopes.back().TakeKey(*text);
     } else {
-      text = NormalizeString(*text, scopes.back());
+      text = NormalizeString(*text, scopes.back(), times);
       if (!text.ok()) return text;
     }
     out += next + *text + next;

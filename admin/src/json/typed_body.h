@@ -6,20 +6,17 @@
 #include <string>
 #include <string_view>
 
+#include "json/schema_descriptors.h"
 #include "quern/runtime/status.h"
-
-namespace google::protobuf {
-class Descriptor;
-}  // namespace google::protobuf
 
 namespace quern::admin {
 
 // Returns `json` with each duration such as "500ms" or "2 minutes" in seconds. All other bytes stay as they
 // are, also those that are no JSON or do not fit `type`. Pure.
-//   INVALID_ARGUMENT  A duration cannot be read, a word stands for a whole number, or protobuf would
-//                     round a whole number.
-StatusOr<std::string> NormalizeBody(std::string_view json,
-                                    const google::protobuf::Descriptor& type);
+//   INVALID_ARGUMENT  A duration cannot be read, a word stands for a whole number, protobuf would
+//                     round a whole number, or a time does not fit its type in `times`.
+StatusOr<std::string> NormalizeBody(std::string_view json, const google::protobuf::Descriptor& type,
+                                    const TimeFields& times);
 
 // Returns true for an escape that JSON does not have. Protobuf would drop its backslash.
 bool HasUnknownEscape(std::string_view json);

@@ -93,6 +93,16 @@ StatusOr<absl::Time> ParseTypedTime(std::string_view text) {
   return absl::InvalidArgumentError("is no time: write one such as 2026-03-04T09:30:00Z");
 }
 
+Status CheckTimeFits(const internal::Schema& type, absl::Time time) {
+  const IntegerRange ticks = RangeOf(type.element->kind);
+  const auto ticks_max = static_cast<int64_t>(std::min<uint64_t>(ticks.max, INT64_MAX));
+  const absl::Duration tick = absl::Seconds(int64_t{type.count}) / int64_t{type.parts};
+  const absl::Duration span = time - absl::UnixEpoch();
+  if (span >= tick * ticks.min && span <= tick * ticks_max) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "is beyond the times of its type; one in nanoseconds has 1678 to 2261");
+}
+
 StatusOr<absl::Duration> ParseTypedDuration(std::string_view text) {
   absl::Duration seconds;
   if (text.size() > 1 && text.ends_with('s') &&

@@ -26,6 +26,9 @@ StatusOr<uint64_t> ParseWholeNumber(std::string_view text, IntegerRange range);
 // Reads RFC 3339, also with a blank for the T, without seconds, and with +01, +0100 or UTC as its zone.
 StatusOr<absl::Time> ParseTypedTime(std::string_view text);
 
+// Refuses a time that `type`, a kTimePoint of whole ticks, cannot hold. The codec would take the nearest one.
+Status CheckTimeFits(const internal::Schema& type, absl::Time time);
+
 // Reads protobuf's "-1.5s", and all that the settings of a node take, such as "2 minutes".
 StatusOr<absl::Duration> ParseTypedDuration(std::string_view text);
 
