@@ -284,7 +284,13 @@ StatusOr<std::string> OneOf(std::string_view word, const std::vector<std::string
 }
 
 int Fail(const Status& status) {
-  std::cerr << "quern: " << PrintableLines(std::string(status.message())) << "\n";
+  // A control plane names its own options, which the commands take as flags.
+  const std::string text = absl::StrReplaceAll(
+      status.message(), {{"the control plane's ca_file", "--ca-file"},
+                         {"the control plane's credentials_file", "--credentials-file"},
+                         {"the control plane's certificate_file", "--certificate-file"},
+                         {"the control plane's private_key_file", "--private-key-file"}});
+  std::cerr << "quern: " << PrintableLines(text) << "\n";
   return kExitFailure;
 }
 

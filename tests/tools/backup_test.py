@@ -243,6 +243,21 @@ class StoresTest(BackupTest):
         self.assertEqual(states_in(self.data("last.db")), states)
         self.assertEqual([self.total(store, 300) for store in stores[1:-1]], [300_000] * 4)
 
+    def test_an_error_names_the_flag_of_a_missing_file(self):
+        nats = SERVERS.nats().replace(f"bank:{PASSWORD}@", "")  # a password in the URL would replace the file
+        for flag in ("--ca-file", "--credentials-file"):
+            self.refused(f"{flag}: cannot read", "backup", self.file, "--from", nats, flag, self.data("missing"))
+
+    def test_a_list_of_nats_servers_is_one_store(self):
+        nats = SERVERS.nats()
+        with self.bank(nats) as bank:
+            bank.do("open", ACCOUNTS)
+
+        self.quern("backup", self.file, "--from", ",".join([nats] * 3))
+        self.quern("restore", self.file, "--to", self.data())
+
+        self.assertEqual(sum(state[0] == "account" for state in states_in(self.data("data/state.db"))), ACCOUNTS)
+
     def test_histories_move_between_sqlite_and_postgres_and_other_stores_refuse_them(self):
         def diary(store, events):
             with self.bank(store, BANK_DIARY="1") as bank:

@@ -308,5 +308,6 @@ EXCEPTIONS = (
     Exception_("error text", "admin/src/cluster/peer_calls.cc", "it shortens the text for display"),
     Exception_("error text", "gossip/src/carrier/network_carrier.cc", "it respells the name of an option for display"),
     Exception_("error text", "node/src/options/option_errors.cc", "the same"),
+    Exception_("error text", "tools/command_line.cc", "the same"),
     Exception_("error text", "node/src/options/origins.cc", "it hides a secret in the text, and adds where the option was set"),
 )
