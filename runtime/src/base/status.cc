@@ -15,7 +15,7 @@ namespace {
 constexpr char kReasonPayload[] = "quern.reason";
 constexpr char kOutcomePayload[] = "quern.activation_outcome";
 
-constexpr std::array<std::pair<Reason, std::string_view>, 12> kNames{{
+constexpr std::array<std::pair<Reason, std::string_view>, 12> kReasonNames{{
     {Reason::kNone, ""},
     {Reason::kAskCycle, "ask_cycle"},
     {Reason::kMessageTooLarge, "message_too_large"},
@@ -33,14 +33,14 @@ constexpr std::array<std::pair<Reason, std::string_view>, 12> kNames{{
 }  // namespace
 
 std::string_view ReasonName(Reason reason) {
-  for (const auto& [value, name] : kNames) {
+  for (const auto& [value, name] : kReasonNames) {
     if (value == reason) return name;
   }
   return "";
 }
 
 Reason ReasonFromName(std::string_view name) {
-  for (const auto& [value, known] : kNames) {
+  for (const auto& [value, known] : kReasonNames) {
     if (known == name) return value;
   }
   return Reason::kNone;

@@ -13,13 +13,13 @@ struct Held {
   Magazine magazines[kBlockClasses];
   bool ending = false;
 };
-constinit thread_local Held held;
+constinit thread_local Held own_blocks;
 
 // Frees the blocks when the thread ends.
 struct FreesAtEnd {
   ~FreesAtEnd() {
-    held.ending = true;
-    for (Magazine& magazine : held.magazines) FreeAll(std::exchange(magazine, {}));
+    own_blocks.ending = true;
+    for (Magazine& magazine : own_blocks.magazines) FreeAll(std::exchange(magazine, {}));
   }
 };
 
@@ -33,21 +33,21 @@ void MakeRoom(Magazine* magazine) {
 }  // namespace
 
 void* ThreadBlocks::Allocate(uint8_t block_class) {
-  Magazine& magazine = held.magazines[block_class];
+  Magazine& magazine = own_blocks.magazines[block_class];
   return magazine.empty() ? MallocOrThrow(BlockBytes(block_class)) : magazine.Pop();
 }
 
 void ThreadBlocks::Free(void* memory, uint8_t block_class) {
-  Magazine& magazine = held.magazines[block_class];
-  if (held.ending || magazine.count() >= kMagazineEnvelopes) return std::free(memory);
+  Magazine& magazine = own_blocks.magazines[block_class];
+  if (own_blocks.ending || magazine.count() >= kMagazineEnvelopes) return std::free(memory);
   MakeRoom(&magazine);
   magazine.Push(memory);
 }
 
 void ThreadBlocks::Refill(MagazineDepot& depot) {
-  if (held.ending) return;
+  if (own_blocks.ending) return;
   for (uint8_t i = 0; i < kBlockClasses; ++i) {
-    Magazine& magazine = held.magazines[i];
+    Magazine& magazine = own_blocks.magazines[i];
     if (magazine.count() >= kBlocksOfAnAsk || !depot.Has(i)) continue;
     MakeRoom(&magazine);
     Magazine full = depot.TakeFull(i, {});
@@ -56,6 +56,8 @@ void ThreadBlocks::Refill(MagazineDepot& depot) {
   }
 }
 
-size_t ThreadBlocks::Count(uint8_t block_class) { return held.magazines[block_class].count(); }
+size_t ThreadBlocks::Count(uint8_t block_class) {
+  return own_blocks.magazines[block_class].count();
+}
 
 }  // namespace quern::internal
