@@ -334,7 +334,8 @@ TEST(AsioTest, ANodeThatDialsItselfIsRefused) {
   const UserReply reply = AskAndWait(a, a.address(), "x");
 
   EXPECT_TRUE(absl::IsUnavailable(reply.status)) << reply.status;
-  EXPECT_THAT(std::string(reply.status.message()), HasSubstr("self_connection"));
+  EXPECT_THAT(std::string(reply.status.message()),
+              HasSubstr("self_connection; this node listens there itself"));
 }
 
 TEST(AsioTest, TheOldestStrangerGoesAtTheHandshakeLimit) {

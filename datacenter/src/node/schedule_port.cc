@@ -35,8 +35,8 @@ void SchedulePort::Update() {
   const bool lacks_hosts = !held.empty() && without_shards_.contains(context_.datacenter);
   if (!std::exchange(lacks_hosts_, lacks_hosts) && lacks_hosts) {
     context_.logger.Log(LogLevel::kWarn,
-                        "any schedules of a home wait, because its holder hosts none; add "
-                        "SchedulesKind() to a node of this datacenter",
+                        "no node of this datacenter hosts SchedulesKind(), so schedules of this "
+                        "home would wait; add that kind to a node if the program uses schedules",
                         {{"home", held.front()}});
   }
   const absl::MutexLock lock(&mutex_);

@@ -25,6 +25,10 @@ std::string AdviceFor(CloseReason reason) {
     return "; the process there has restarted: the new one is known within seconds, then look up "
            "its actors, or its member id, again";
   }
+  if (reason == CloseReason::kSelfConnection) {
+    return "; this node listens there itself: after a restart or a restore that passes, and if it "
+           "lasts, give each node its own advertised address";
+  }
   if (reason == CloseReason::kBadMagic) {
     return "; the peer speaks another protocol: check the port, and write ws:// for a WebSocket";
   }
