@@ -87,20 +87,18 @@ TEST_F(NodeLeavingTest, ALateTellToALeavingNodeIsForwarded) {
     if (node == "node-0") key = name;
   }
   const auto leaving = std::make_shared<absl::Notification>();
-  const auto left = std::make_shared<absl::Notification>();
-  peer(1).node->ObserveViews([leaving, left](const ViewInfo& view) {
+  const auto told = std::make_shared<absl::Notification>();
+  peer(1).node->ObserveViews([leaving, told](const ViewInfo& view) {
     if (leaving->HasBeenNotified() || view.members.at(0).active) return;
     leaving->Notify();
-    left->WaitForNotification();  // blocks all messages to and from node-1
+    told->WaitForNotification();  // node-1 reads no further view, but its tells still leave
   });
 
-  std::thread leave([&] {
-    EXPECT_EQ(peer(0).node->Leave(), absl::OkStatus());
-    left->Notify();
-  });
+  // An earlier tell would make the leave wait for node-1 to activate the grain.
+  EXPECT_EQ(peer(0).node->Leave(), absl::OkStatus());
   leaving->WaitForNotification();
   EXPECT_EQ(peer(1).Counter(key).Tell(int64_t{1}), TellResult::kAccepted);
-  leave.join();
+  told->Notify();
 
   int64_t total = 0;
   while (total != 2 && peer(0).system->dead_letters() + peer(1).system->dead_letters() == 0) {
