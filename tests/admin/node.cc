@@ -188,6 +188,7 @@ int main() {
     std::cout << "failed: " << node.status() << "\n";
     return 1;
   }
+  quern::System::CatchSignals();  // one may follow the next line at once
   std::cout << "serving: " << (*node)->admin_address() << "\n" << std::flush;
   return (*node)->RunUntilSignal().ok() ? 0 : 1;
 }

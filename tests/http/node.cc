@@ -151,6 +151,7 @@ int main(int argc, char**) {
     std::cout << "failed: " << node.status() << "\n";
     return 1;
   }
+  quern::System::CatchSignals();  // one may follow the next line at once
   std::cout << "serving: " << (*node)->http_address() << " " << (*node)->admin_address() << "\n"
             << std::flush;
   return (*node)->RunUntilSignal().ok() ? 0 : 1;

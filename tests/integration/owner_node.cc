@@ -215,6 +215,7 @@ int Run(const Options& arguments) {
     Say("spawned " + OneLine(SpawnSingleton<SingletonApi>(node->system(), "main", 0).status()));
   }
   OwnerProbe probe(*node, arguments);
+  System::CatchSignals();  // one may follow the next line at once
   Say("started");
   std::thread signals([&] {
     const Status left = node->RunUntilSignal();

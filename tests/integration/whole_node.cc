@@ -67,6 +67,7 @@ int Run(const Options& arguments) {
     std::cout << "refused " << node.status() << std::endl;
     return 1;
   }
+  if (history.empty()) System::CatchSignals();  // one may follow the next line at once
   std::cout << "joined" << std::endl;
   if (!history.empty()) FollowCommands(**node, history, arguments.Text("bursts") == "yes");
   const Status left = history.empty() ? (*node)->RunUntilSignal() : (*node)->Stop();

@@ -228,6 +228,7 @@ int main() {
   }
   std::optional<zoo::Debts> debts;
   if (std::getenv("QUERN_ZOO_DEBTS") != nullptr) debts.emplace((*node)->system());
+  quern::System::CatchSignals();  // one may follow the next line at once
   std::cout << "ready " << (*node)->admin_address() << std::endl;
   return (*node)->RunUntilSignal().ok() ? 0 : 1;
 }
