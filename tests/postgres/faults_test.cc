@@ -141,7 +141,7 @@ TEST(PostgresFaultsTest, ACommitThatNoStandbyHasConfirmedIsNotAcknowledged) {
 
 TEST(PostgresFaultsTest, ASilentServerCostsOneTimeoutAndTheWriteMayStillLand) {
   Server server;
-  const auto store = server.Open();
+  const auto store = server.Open("?connections=1");  // a second one would answer instead
   const StateClaim claim = Claim(*store, "a").claim;
   const StateClaim other = Claim(*store, "b").claim;
   const pid_t backend = std::stoi(
