@@ -21,7 +21,7 @@ class Error(Exception):
 
 
 class NotRun(Error):
-    """The handler is guaranteed not to have run, in any attempt of this call."""
+    """The handler has saved and sent nothing, in any attempt of this call."""
 
 
 class OutcomeUnknown(Error):
