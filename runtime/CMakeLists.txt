@@ -1,4 +1,5 @@
 include(src/state/files.cmake)
+include(src/record/files.cmake)
 include(src/metrics/files.cmake)
 
 # runtime_base: value types and the interfaces that the outside world is reached through; no scheduler, no actors.
@@ -72,6 +73,7 @@ quern_cc_library(
     include/quern/runtime/status.h
     include/quern/runtime/telemetry_limits.h
     include/quern/runtime/tell_result.h
+    ${format_hdrs}
     ${state_hdrs}
   SRCS
     src/base/cause.cc
@@ -107,6 +109,7 @@ quern_cc_library(
     src/logger/line_writer.cc
     src/logger/log_levels.cc
     src/logger/logger.cc
+    ${format_srcs}
     ${state_srcs}
   DEPS absl::status absl::statusor
   PRIVATE_DEPS absl::strings absl::synchronization absl::time PkgConfig::XXHASH)

@@ -35,17 +35,23 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "quern/runtime/clock.h"
 #include "quern/runtime/epoch.h"
 #include "quern/runtime/grain_id.h"
+#include "quern/runtime/internal/row_write.h"
 #include "quern/runtime/status.h"
 
 namespace quern {
 
 class HistoryStore;
+
+namespace internal {
+class RowStore;
+}
 
 // An event in the history of a grain (history.h).
 struct StoredEvent {
@@ -66,6 +72,10 @@ struct StateSnapshot {
   std::string json = {};                 // the value; empty: the record has none from now on
   std::vector<StoredEvent> events = {};  // to append
   uint64_t delete_events_to = 0;         // the number of the last event to delete
+
+  // Only Quern's own stores get these (internal/row_store.h), and Claim() does not return them.
+  std::optional<internal::RowWrite> rows = {};
+  std::optional<WallTime> wake_at = {};
 };
 
 // The right to write a record: its revision after the owner's last write. Claim returns the first
@@ -80,6 +90,7 @@ struct ClaimedState {
   StateClaim claim;
   bool exists = false;  // false: never saved, or cleared
   StateSnapshot snapshot;
+  bool keeps_rows = false;  // set only by Quern's own stores (internal/row_store.h)
 };
 
 class StateStore {
@@ -121,6 +132,9 @@ class StateStore {
   // Returns the part of this store that keeps events and JSON (history_store.h), or null if it cannot
   // write them in the commit of a state. It lives as long as the store.
   virtual HistoryStore* history() { return nullptr; }
+
+  // For Quern's own stores. Any other one gets all parts of a grain within its snapshot.
+  virtual internal::RowStore* row_store() { return nullptr; }
 };
 
 }  // namespace quern

@@ -90,6 +90,9 @@ struct SystemOptions {
   int start_tries = kStartTriesDefault;
   Duration start_timeout = kStartTimeoutDefault;
   EvictionOptions eviction = {};
+  // For a System outside a cluster. With 5, a database of an older version of Quern gets the present
+  // format, and that version refuses it from then on (docs/operate/upgrade.md).
+  int final_level = 0;
 
   // Checks the options.
   //   INVALID_ARGUMENT  An option is wrong; the message names it and its valid values.
