@@ -5,8 +5,7 @@ set(srcs)
 set(private_deps)
 set(actor_hdrs)
 set(actor_srcs)
-set(actor_private_deps)
-foreach(part wait local wire stream durable hub topic system delivery schedule outbox projection)
+foreach(part wait local wire stream durable hub topic system)
   include(src/${part}/files.cmake)
 endforeach()
 
@@ -20,15 +19,13 @@ quern_cc_library(
 quern_unit(quern_channel wire src/wire src/stream src/hub)
 quern_unit(quern_channel topic src/topic)
 
-# channel_actors: the channels and topics of a System, and reliable delivery between actors.
+# channel_system: the channels and topics of a System. It is a part of channel_actors (durable/CMakeLists.txt).
 quern_cc_library(
-  NAME channel_actors
+  NAME channel_system
   HDRS ${actor_hdrs}
   SRCS ${actor_srcs}
   DEPS quern::channel quern::runtime
-  PRIVATE_DEPS quern::support absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization ${actor_private_deps})
-quern_unit(quern_channel_actors schedule src/schedule src/outbox)
-quern_unit(quern_channel_actors projection src/projection COLD)
+  PRIVATE_DEPS quern::support absl::flat_hash_map absl::flat_hash_set absl::strings absl::synchronization absl::time)
 
 add_subdirectory(providers/nats)
 if(QUERN_BUILD_FUZZ)

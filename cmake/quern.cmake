@@ -88,7 +88,7 @@ include(units)
 
 # quern_share_optimised_headers(target dependency..). The runtime itself shares none: it is built the same with and without protobuf.
 function(quern_share_optimised_headers target)
-  list(FILTER ARGN INCLUDE REGEX "^quern::(runtime|cluster|channel_actors|datacenter|admin|node|quern)$")
+  list(FILTER ARGN INCLUDE REGEX "^quern::(runtime|cluster|channel_actors|durable|datacenter|admin|node|quern)$")
   if(ARGN)
     quern_share_headers(${target} runtime)
   elseif(NOT target MATCHES "^quern_(runtime|runtime_base|support)$")
@@ -142,6 +142,15 @@ function(quern_cc_library)
   quern_install(${A_NAME} HEADERS DEPS ${A_DEPS} ${A_PRIVATE_DEPS})
   if(NOT A_NAME MATCHES "_testing$")
     set_property(GLOBAL APPEND PROPERTY QUERN_MODULES ${A_NAME})
+  endif()
+endfunction()
+
+# quern_include_sources(target module..): lets the target include the private headers of these modules.
+function(quern_include_sources target)
+  if(TARGET ${target})
+    foreach(module ${ARGN})
+      target_include_directories(${target} PRIVATE ${PROJECT_SOURCE_DIR}/${module}/src)
+    endforeach()
   endif()
 endfunction()
 

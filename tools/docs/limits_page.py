@@ -11,7 +11,8 @@ import tree
 from declarations import Declaration
 
 MODULES = {"runtime": "Actors and grains", "remoting": "Messages between nodes", "gossip": "Gossip", "cluster": "Clusters",
-           "channel": "Channels", "datacenter": "Datacenters", "admin": "Admin port and HTTP port", "node": "Nodes",
+           "channel": "Channels", "durable": "Delivery, schedules and the outbox",
+           "datacenter": "Datacenters", "admin": "Admin port and HTTP port", "node": "Nodes",
            "tools": "The program quern"}
 CAPTION_WORDS_MAX = 4  # a comment that begins with so short a sentence, such as "Frames.", is the caption of a table
 SHARED_ROW_MAX = 3  # so many constants under one comment share a row, if none has a comment of its own

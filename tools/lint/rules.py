@@ -6,7 +6,7 @@ Everything that a person may want to change is a table here; tidy.py only applie
 from dataclasses import dataclass
 
 # Arrows run one way: a module includes itself and those before it. The target runtime_base lies below all of them.
-MODULES = ("support", "runtime", "remoting", "gossip", "cluster", "channel", "datacenter", "admin", "node")
+MODULES = ("support", "runtime", "remoting", "gossip", "cluster", "channel", "durable", "datacenter", "admin", "node")
 
 # Sorts the public headers by their readers.
 HEADER_LIST = "tools/lint/headers.toml"

@@ -20,7 +20,7 @@
 
 namespace quern::admin {
 
-// The first fields of the record of a StateWithOutbox, as in channel/src/outbox/record.h.
+// The first fields of the record of a StateWithOutbox, as in durable/src/outbox/record.h.
 namespace outbox_head {
 struct Value {
   bool exists = false;

@@ -12,7 +12,6 @@
 #include "local/channel_core.h"
 #include "local/loss_log.h"
 #include "local/passing_errors.h"
-#include "quern/channel/delivery/limits.h"
 #include "quern/channel/internal/parking.h"
 #include "quern/channel/limits.h"
 #include "quern/runtime/death_watch.h"

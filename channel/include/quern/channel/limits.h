@@ -43,6 +43,9 @@ inline constexpr Duration kFeedFinishTimeout = std::chrono::seconds(5);
 // The pause of a Feed after its actor has refused a value.
 inline constexpr Duration kFeedPause = std::chrono::milliseconds(10);
 
+// The time without progress after which a Feed, a producer or an outbox counts as stalled.
+inline constexpr Duration kStalledWarningAfter = std::chrono::seconds(10);
+
 // How often a Select looks at a quern::StopToken, which cannot wake it.
 inline constexpr Duration kSelectPollEvery = std::chrono::milliseconds(20);
 

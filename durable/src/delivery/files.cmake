@@ -1,0 +1,30 @@
+# Reliable delivery and work pulling. They need actors, and no Gossip.
+list(
+  APPEND
+  hdrs
+  include/quern/delivery.h
+  include/quern/channel/delivery/batch.h
+  include/quern/channel/delivery/internal/producer_core.h
+  include/quern/channel/delivery/internal/work_pool_core.h
+  include/quern/channel/delivery/limits.h
+  include/quern/channel/delivery/marks.h
+  include/quern/channel/delivery/metric_names.h
+  include/quern/channel/delivery/producer_options.h
+  include/quern/channel/delivery/reliable_producer.h
+  include/quern/channel/delivery/work_pool.h
+  include/quern/channel/delivery/work_pool_options.h)
+list(
+  APPEND
+  srcs
+  src/delivery/census.cc
+  src/delivery/job_board.cc
+  src/delivery/marks.cc
+  src/delivery/parked.cc
+  src/delivery/pool_actor.cc
+  src/delivery/producer_actor.cc
+  src/delivery/producer_core.cc
+  src/delivery/producer_queue.cc
+  src/delivery/send_window.cc
+  src/delivery/stored_window.cc
+  src/delivery/work_pool_core.cc)
+list(APPEND private_deps absl::cleanup absl::function_ref)

@@ -1,0 +1,24 @@
+// Checks the options of a query against the struct of the state, and turns them into what a store takes.
+// Pure functions.
+
+#ifndef QUERN_DURABLE_SRC_PROJECTION_QUERY_PLAN_H_
+#define QUERN_DURABLE_SRC_PROJECTION_QUERY_PLAN_H_
+
+#include <string>
+#include <string_view>
+
+#include "quern/query.h"
+#include "quern/runtime/internal/json_query.h"
+
+namespace quern::projection {
+
+// INVALID_ARGUMENT names the field or the option that is wrong.
+StatusOr<internal::JsonQuery> PlanQuery(std::string_view kind, const internal::Schema& schema,
+                                        const QueryOptions& options);
+
+// Returns the token of the page that follows `last`.
+std::string PageToken(const internal::JsonQuery& query, const internal::JsonPlace& last);
+
+}  // namespace quern::projection
+
+#endif  // QUERN_DURABLE_SRC_PROJECTION_QUERY_PLAN_H_

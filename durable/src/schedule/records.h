@@ -1,0 +1,68 @@
+// The stored records of schedules. The fields are numbered by their order, so new ones go to the end.
+
+#ifndef QUERN_DURABLE_SRC_SCHEDULE_RECORDS_H_
+#define QUERN_DURABLE_SRC_SCHEDULE_RECORDS_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "quern/channel/schedule/when.h"
+#include "quern/runtime/grain_id.h"
+#include "quern/schedules.h"
+
+namespace quern::schedule {
+
+inline constexpr std::string_view kShardKind = "quern.schedules";      // the key is its number
+inline constexpr std::string_view kPageKind = "quern.schedules.page";  // the key is "SHARD.PAGE"
+inline constexpr uint32_t kPageVersion = 1;
+
+// Identifies a schedule. The wake-up entry of an outbox has an empty name.
+struct ScheduleId {
+  std::string kind = {};  // of the receiver
+  std::string key = {};
+  std::string name = {};
+
+  GrainId receiver() const { return {kind, key}; }
+  bool is_wake_up() const { return name.empty(); }
+  auto operator<=>(const ScheduleId&) const = default;
+};
+
+// All that the caller of SetSchedule() chooses.
+struct Definition {
+  Timing timing = {};
+  std::string data = {};
+  MissedTicks missed = MissedTicks::kDeliverLatest;
+  int64_t timeout = 0;                     // nanoseconds
+  std::optional<int64_t> park_after = {};  // likewise; absent: never
+
+  bool operator==(const Definition&) const = default;
+};
+
+struct Entry {
+  ScheduleId id = {};
+  Definition definition = {};
+  int64_t next = 0;  // the oldest tick that is not confirmed, in nanoseconds since 1970
+  bool paused = false;
+  std::optional<int64_t> parks =
+      {};  // the due time of a tick that may be parked, and must not be sent
+};
+
+struct Page {
+  std::vector<Entry> entries = {};
+  int64_t latest_sent = 0;  // the due time of the shard's latest tick
+};
+
+// The State of a shard.
+struct ShardRecord {
+  uint32_t pages = 0;  // they are numbered from 0
+};
+
+inline int64_t Nanoseconds(WallTime time) { return time.time_since_epoch().count(); }
+inline WallTime WallTimeOf(int64_t nanoseconds) { return WallTime(Duration(nanoseconds)); }
+
+}  // namespace quern::schedule
+
+#endif  // QUERN_DURABLE_SRC_SCHEDULE_RECORDS_H_

@@ -1,0 +1,159 @@
+// A ScheduleTable holds the schedules of one shard, as a state machine without I/O. It assigns them to
+// pages, says which pages have to be written, and which tick to send when.
+//
+//   Status set = table.Set(id, definition, now.wall);
+//   Write(table.TakeChanges());
+//   table.OnStored(now.steady);
+//   while (auto delivery = table.Next(now)) Ask(*delivery);
+//   table.OnAnswer(number, answer, later);  // once for each delivery
+//
+// A schedule sends nothing while a change of its due time is not stored. Owner only.
+
+#ifndef QUERN_DURABLE_SRC_SCHEDULE_SCHEDULE_TABLE_H_
+#define QUERN_DURABLE_SRC_SCHEDULE_SCHEDULE_TABLE_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include <absl/container/flat_hash_map.h>
+
+#include "schedule/due_queue.h"
+#include "schedule/records.h"
+#include "schedule/recurrence.h"
+#include "schedule/settled_ticks.h"
+
+namespace quern::schedule {
+
+// A tick that has failed so often in a row is reported, even if its error may pass.
+inline constexpr uint32_t kFailuresBeforeWarning = 5;
+
+// Return INVALID_ARGUMENT with the value that is wrong.
+Status CheckId(const ScheduleId& id);
+StatusOr<Recurrence> CheckDefinition(const Definition& definition);
+
+class ScheduleTable {
+ public:
+  struct Delivery {
+    uint64_t number = 0;
+    GrainId receiver;
+    ScheduleTick tick;  // without a name for a wake-up entry
+    Duration timeout{};
+    Status park_for = {};  // unless it is OK, the tick is parked instead of sent
+    uint32_t failures = 0;
+  };
+
+  struct Row {
+    Entry entry;
+    Status last_error;
+  };
+
+  // Adds the next stored page. A schedule that this node cannot calculate is kept, and sends nothing.
+  //   DATA_LOSS  The page is malformed.
+  Status Load(Page page, WallTime now);
+
+  // Have the contracts of the functions in quern/schedules.h. Set() of a wake-up entry ignores the
+  // definition, and makes the answer to a wake-up that is under way void.
+  Status Set(const ScheduleId& id, const Definition& definition, WallTime now);
+  void Cancel(const ScheduleId& id);
+  Status SetPaused(const ScheduleId& id, bool paused, WallTime now);
+
+  // Returns as many schedules of the receiver as a page holds, with its wake-up entry.
+  Page PageOf(const GrainId& receiver) const;
+  std::optional<GrainId> ReceiverAfter(const GrainId& receiver) const;
+
+  // Adds schedules of another table, with their due times and pauses. One that exists here stays.
+  // After an error none is added.
+  //   INVALID_ARGUMENT    The page is malformed.
+  //   RESOURCE_EXHAUSTED  They may not fit.
+  Status Adopt(Page page, WallTime now);
+
+  // Returns the schedules after `after` in order, without wake-up entries. With `same_receiver`, it
+  // returns only those of its receiver.
+  std::vector<Row> List(const ScheduleId& after, bool same_receiver, size_t limit) const;
+
+  // Returns the pages that have changed, by number. No other method may be called until OnStored().
+  std::map<uint32_t, Page> TakeChanges();
+  void OnStored(Time now);
+
+  // Returns a tick to send now, if there is one.
+  std::optional<Delivery> Next(Moment now);
+
+  // Takes the answer to a delivery. False means that the grain needs further wake-ups. Returns how
+  // often in a row the schedule has failed.
+  uint32_t OnAnswer(uint64_t number, const StatusOr<bool>& answer, Time now);
+
+  bool has_changes() const { return !changed_pages_.empty(); }
+  Time NextEvent(Moment now) const { return queue_.NextEvent(now); }
+  size_t size() const { return slots_.size(); }
+  // Return the number of loaded schedules that this node cannot calculate, and one of them.
+  size_t stalled() const { return stalled_.size(); }
+  std::optional<Row> FirstStalled() const;
+  // Returns the number of schedules that have reached kFailuresBeforeWarning, and are not paused.
+  size_t failing() const { return failing_.size(); }
+  // Returns the number of the last page with a schedule, plus one.
+  uint32_t pages_in_use() const;
+
+ private:
+  // The refusals of a schedule's present tick, if it may be parked.
+  struct Blame {
+    Time since = kNever;
+    Status to_park = {};         // the last one, if parking is the next step
+    bool may_be_parked = false;  // so the receiver must not get the tick before its replay
+    bool unstored = false;       // the retry after a failure waits until `to_park` is stored
+  };
+
+  struct Slot {
+    Definition definition;
+    StatusOr<Recurrence> rule;
+    WallTime next = {};
+    WallTime sent = {};   // the tick that is under way
+    uint64_t number = 0;  // a new one makes the answer to that tick void
+    uint32_t page = 0;
+    uint32_t failures = 0;
+    uint16_t repeats = 0;    // of a single tick, because of `set_again`
+    bool set_again = false;  // since its single tick was last sent
+    bool paused = false;
+    Status last_error = {};
+    Blame blame = {};
+  };
+  using Slots = std::map<ScheduleId, Slot>;
+  using Place = Slots::iterator;
+
+  static Entry EntryOf(const Slots::value_type& slot);
+  static void NoteFailure(Slot& slot, const Status& error, Time now);
+
+  void Restore(Place place, Entry entry, uint32_t page);
+  void NoteLatestSent(const Page& page, WallTime now);
+  void AddToPage(Place place, uint32_t page);
+  uint32_t PageWithRoom();
+  void Renumber(Place place);
+  void Erase(Place place);
+  // Moves on to the first tick after `time`, or ends the schedule.
+  void Advance(Place place, WallTime time);
+  // Takes the schedule out of the queue until its page is stored.
+  void NoteChange(Place place);
+  // Returns true if the receiver has no other schedule. Its wake-up entry does not count.
+  bool IsOnlyOne(Place place) const;
+  // Returns the due time of the latest tick, unless the clock has since been set far back.
+  WallTime LatestSent(WallTime now) const;
+
+  Slots slots_;
+  absl::flat_hash_map<uint64_t, Place> by_number_;
+  uint64_t last_number_ = 0;
+  std::vector<std::vector<Place>> pages_;
+  std::set<uint32_t> pages_with_room_;
+  std::set<uint32_t> changed_pages_;
+  std::set<uint64_t> unstored_;  // numbers that enter the queue in OnStored()
+  std::set<uint64_t> stalled_;   // numbers of schedules without a rule
+  std::set<uint64_t> failing_;   // numbers that failing() counts
+  WallTime latest_sent_;
+  DueQueue queue_;
+  SettledTicks settled_;
+};
+
+}  // namespace quern::schedule
+
+#endif  // QUERN_DURABLE_SRC_SCHEDULE_SCHEDULE_TABLE_H_

@@ -1,0 +1,73 @@
+// The messages of the grains that hold the schedules. The fields are numbered by their order, so new
+// ones go to the end.
+
+#ifndef QUERN_DURABLE_SRC_SCHEDULE_SHARD_PROTOCOL_H_
+#define QUERN_DURABLE_SRC_SCHEDULE_SHARD_PROTOCOL_H_
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "quern/runtime/internal/schedule_homes.h"
+#include "quern/runtime/protocol.h"
+#include "quern/runtime/system.h"
+#include "schedule/records.h"
+
+namespace quern::schedule {
+
+inline constexpr size_t kRowsPerAnswer = 128;
+
+struct SetRequest {
+  ScheduleId id = {};
+  Definition definition = {};
+};
+struct CancelRequest {
+  ScheduleId id = {};
+};
+struct PauseRequest {
+  ScheduleId id = {};
+  bool paused = false;
+};
+struct ListRequest {
+  ScheduleId after = {};
+  bool same_receiver = false;
+  std::string home = {};  // lists the shard of this home that has the same number
+};
+struct ListedEntry {
+  Entry entry = {};
+  int32_t error_code = 0;  // an absl::StatusCode
+  std::string error = {};
+};
+struct Listing {
+  std::vector<ListedEntry> rows = {};   // fewer than kRowsPerAnswer at the end
+  std::vector<std::string> homes = {};  // that the datacenter holds; without `same_receiver`
+};
+// Hands schedules over to the shard of their home.
+struct AdoptRequest {
+  Page page = {};
+};
+// Makes a shard do all work that is due.
+struct Poll {};
+
+struct ShardApi : Protocol<void(SetRequest), void(CancelRequest), void(PauseRequest),
+                           Listing(ListRequest), void(Poll), void(AdoptRequest)> {
+  static constexpr std::string_view kKind = kShardKind;
+};
+
+inline Ref<ShardApi> ShardAt(System& system, size_t number) {
+  return system.Grain<ShardApi>(std::to_string(number));
+}
+
+inline Ref<ShardApi> HomeShardAt(System& system, std::string_view home, std::string_view number) {
+  return system.Grain<ShardApi>(internal::HomeShardKey(home, number), internal::kHomeShardKind);
+}
+
+// The seed differs from that of DueQueue's receivers, and must never change.
+inline size_t ShardNumberOf(const GrainId& receiver) {
+  return StableHash(receiver, /*seed=*/1) % kScheduleShards;
+}
+
+}  // namespace quern::schedule
+
+#endif  // QUERN_DURABLE_SRC_SCHEDULE_SHARD_PROTOCOL_H_
