@@ -54,6 +54,9 @@ class NetworkSeat {
   // Says whether grains call StateStore::Retire(). For a holder with a lease, they do not at first.
   void SetRetiresRecords(bool retires);
 
+  // Gives the present format to all stores of the System that have an older one. It cannot be undone.
+  void UpgradeStores();
+
   // Does what the destructor does, but earlier. Idempotent.
   void Leave();
 

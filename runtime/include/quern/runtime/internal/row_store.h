@@ -72,6 +72,10 @@ class RowStore {
   // refuses it from then on. Idempotent.
   //   PERMISSION_DENIED  The message names the statement that an administrator has to run.
   virtual void BeginRows(Duration timeout, std::function<void(Status)> done) = 0;
+
+  // Returns true if the database still needed BeginRows() when this process last saw its format: at the
+  // opening, a claim or BeginRows().
+  virtual bool has_older_format() const { return false; }
 };
 
 }  // namespace quern::internal
