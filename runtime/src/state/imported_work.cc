@@ -1,0 +1,82 @@
+#include "quern/runtime/internal/imported_work.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include <absl/synchronization/notification.h>
+
+#include "quern/runtime/codec.h"
+
+namespace quern::internal {
+namespace {
+
+constexpr size_t kGrainsPerWorkList = 256;
+// A shard that claims a record between the steps of a change makes that change begin again.
+constexpr int kWorkListTriesMax = 10;
+
+// Returns true if it has changed the record.
+using WorkChange = std::function<bool(ImportedWork&)>;
+
+template <typename T, typename Start>
+StatusOr<T> BlockForAnswer(Start start) {
+  StatusOr<T> answer;
+  absl::Notification answered;
+  start([&](StatusOr<T> result) {
+    answer = std::move(result);
+    answered.Notify();
+  });
+  answered.WaitForNotification();
+  return answer;
+}
+
+Status TryWorkChange(StateCatalog& to, const GrainId& id, Duration timeout,
+                     const WorkChange& change) {
+  const auto found = BlockForAnswer<StoredState>([&](auto done) { to.Find(id, timeout, done); });
+  if (!found.ok()) return found.status();
+  const auto claimed = BlockForAnswer<ClaimedState>(
+      [&](auto done) { to.store().Claim(id, found->epoch, timeout, done); });
+  if (!claimed.ok()) return claimed.status();
+  ImportedWork work;
+  Status read = DerivedCodec<ImportedWork>::Decode(claimed->snapshot.data, &work);
+  if (!read.ok() || !change(work)) return read;
+  StateSnapshot snapshot;
+  snapshot.schema_version = 1;
+  DerivedCodec<ImportedWork>::Encode(work, &snapshot.data);
+  const auto save = [&](auto done) { to.store().Save(claimed->claim, snapshot, timeout, done); };
+  return BlockForAnswer<StateClaim>(save).status();
+}
+
+Status ChangeWork(StateCatalog& to, uint32_t number, Duration timeout, const WorkChange& change) {
+  for (int tries = 1;; ++tries) {
+    Status changed = TryWorkChange(to, ImportedWorkId(number), timeout, change);
+    if (!absl::IsAborted(changed) || tries == kWorkListTriesMax) return changed;
+  }
+}
+
+}  // namespace
+
+Status NoteImportedWork(StateCatalog& to, std::span<const GrainId> grains, Duration timeout) {
+  if (grains.empty()) return absl::OkStatus();
+  uint32_t last = 0;
+  Status status = ChangeWork(to, 0, timeout, [&](const ImportedWork& head) {
+    last = head.lists;
+    return false;
+  });
+  while (status.ok() && !grains.empty()) {
+    size_t taken = 0;
+    status = ChangeWork(to, ++last, timeout, [&](ImportedWork& list) {
+      taken = list.grains.empty() ? std::min(grains.size(), kGrainsPerWorkList) : 0;
+      for (const GrainId& id : grains.first(taken)) list.grains.push_back({id.kind, id.key});
+      return taken != 0;
+    });
+    grains = grains.subspan(taken);
+  }
+  if (!status.ok()) return status;
+  return ChangeWork(to, 0, timeout, [&](ImportedWork& head) {
+    head.lists = std::max(head.lists, last);
+    return true;
+  });
+}
+
+}  // namespace quern::internal
