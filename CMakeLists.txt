@@ -35,10 +35,10 @@ include(quern)
 include(fibers)
 
 # Arrows run one way: proto, runtime_base <- support <- runtime <- remoting <- gossip <- cluster <- channel <- durable
-# <- datacenter <- admin <- node.
+# <- web <- http <- datacenter <- admin <- node.
 set(modules support runtime)
 if(QUERN_BUILD_CLUSTER)
-  set(modules proto support runtime remoting gossip cluster channel durable datacenter admin node)
+  set(modules proto support runtime remoting gossip cluster channel durable web http datacenter admin node)
 endif()
 foreach(module ${modules})
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${module}/CMakeLists.txt)

@@ -6,12 +6,12 @@
 #include <google/protobuf/descriptor.pb.h>
 #include <google/protobuf/util/json_util.h>
 
-#include "admin/src/base/protobuf_versions.h"
 #include "quern/admin/v1/admin.pb.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/utf8.h"
 #include "tools/client/http.h"
 #include "tools/output/text.h"
+#include "web/src/base/protobuf_versions.h"
 
 namespace quern::tools {
 namespace {

@@ -12,7 +12,7 @@ from declarations import Declaration
 
 MODULES = {"runtime": "Actors and grains", "remoting": "Messages between nodes", "gossip": "Gossip", "cluster": "Clusters",
            "channel": "Channels", "durable": "Delivery, schedules and the outbox",
-           "datacenter": "Datacenters", "admin": "Admin port and HTTP port", "node": "Nodes",
+           "datacenter": "Datacenters", "web": "Admin port and HTTP port", "admin": "Export of spans", "node": "Nodes",
            "tools": "The program quern"}
 CAPTION_WORDS_MAX = 4  # a comment that begins with so short a sentence, such as "Frames.", is the caption of a table
 SHARED_ROW_MAX = 3  # so many constants under one comment share a row, if none has a comment of its own

@@ -6,7 +6,7 @@ Everything that a person may want to change is a table here; tidy.py only applie
 from dataclasses import dataclass
 
 # Arrows run one way: a module includes itself and those before it. The target runtime_base lies below all of them.
-MODULES = ("support", "runtime", "remoting", "gossip", "cluster", "channel", "durable", "datacenter", "admin", "node")
+MODULES = ("support", "runtime", "remoting", "gossip", "cluster", "channel", "durable", "web", "http", "datacenter", "admin", "node")
 
 # Sorts the public headers by their readers.
 HEADER_LIST = "tools/lint/headers.toml"
@@ -35,7 +35,7 @@ class Fence:
 FENCES = (
     Fence("Boost.Fiber and Boost.Context", r"^boost/(fiber|context)/", ("runtime/src/",)),
     Fence("Asio and Beast", r"^boost/(asio|beast)\b",
-          ("remoting/src/asio/", "admin/src/http/", "support/src/http_client.cc",
+          ("remoting/src/asio/", "web/src/http/", "support/src/http_client.cc",
            "remoting/include/quern/remoting/asio_", "tests/remoting/asio_bridge_test.cc", "tests/remoting/stream/",
            "tests/remoting/transport/")),
     Fence("zstd", r"^zstd(_errors)?\.h$", ("samples/", "remoting/src/compression/")),
@@ -43,7 +43,7 @@ FENCES = (
     Fence("snappy", r"^snappy", ("remoting/src/compression/",)),
     Fence("OpenSSL", r"^openssl/",
           ("remoting/src/security/", "remoting/src/asio/websocket/", "tools/secrets/", "cluster/providers/nats/src/", "tests/remoting/security/",
-           "admin/src/http/tls_stream.cc", "gossip/src/seal/",
+           "web/src/http/tls_stream.cc", "gossip/src/seal/",
            "cluster/providers/etcd/src/tls_client.cc", "tests/cluster/nats/openssl_exit_test.cc", "support/src/nats/tls_watch.cc",
            "support/include/quern/support/openssl.h", "support/src/openssl.cc", "support/src/tls.cc", "support/src/x509.cc")),
     Fence("nghttp2", r"^nghttp2/", ("cluster/providers/etcd/src/grpc_connection.cc",)),
@@ -220,10 +220,10 @@ EXCEPTIONS = (
     Exception_("clock", "runtime/src/scheduler/idle_loop.cc", "limits that Boost's own primitives set"),
     Exception_("throw", "runtime/src/memory/magazine.cc", "out of memory, as operator new says it"),
     Exception_("throw", "runtime/src/memory/fiber_stack.cc", "no memory for a stack, as Boost.Context wants it; caught in runner_pool.cc"),
-    Exception_("thread", "admin/src/base/", "requests block, and must be answered while the workers are held"),
-    Exception_("thread", "admin/src/service/event_streams.h", "it reads a subscription of any type, without a worker"),
-    Exception_("spread class", "admin/src/json/without_json.cc", "it is built instead of json_tree.cc"),
-    Exception_("thread", "admin/src/http/http_server.cc", "probes must be answered while every other thread is busy"),
+    Exception_("thread", "web/src/base/", "requests block, and must be answered while the workers are held"),
+    Exception_("thread", "http/src/service/event_streams.h", "it reads a subscription of any type, without a worker"),
+    Exception_("spread class", "web/src/json/without_json.cc", "it is built instead of json_tree.cc"),
+    Exception_("thread", "web/src/http/http_server.cc", "probes must be answered while every other thread is busy"),
     Exception_("clock", "admin/src/base/process_usage.cc", "it reads CPU time, which no Clock has"),
     Exception_("thread", "runtime/providers/postgres/", "blocking calls of the library"),
     Exception_("environment", "runtime/providers/postgres/src/address.cc", "libpq reads these variables, too"),
@@ -303,7 +303,7 @@ EXCEPTIONS = (
     Exception_("callback guard", "gossip/src/messaging/callback_gate.h", "it schedules a handler, and a public header names the class"),
     Exception_("JSON escaping", "node/src/options/shown_text.cc", "escapes for a terminal and for TOML"),
     Exception_("JSON escaping", "tools/output/text.cc", "it escapes the characters that control a terminal"),
-    Exception_("error text", "admin/src/base/protobuf_versions.h", "protobuf's texts enter here"),
+    Exception_("error text", "web/src/base/protobuf_versions.h", "protobuf's texts enter here"),
     Exception_("error text", "cluster/providers/etcd/src/etcd_error.cc", "etcd's texts enter here"),
     Exception_("error text", "admin/src/cluster/peer_calls.cc", "it shortens the text for display"),
     Exception_("error text", "gossip/src/carrier/network_carrier.cc", "it respells the name of an option for display"),

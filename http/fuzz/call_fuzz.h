@@ -1,0 +1,17 @@
+// Passes any bytes along the way from a request of the HTTP port to its message. The first lines are the
+// path, the query, the idempotency key and the timeout; the rest is the body, as JSON and as protobuf.
+// Terminates the program if a refusal is not valid, or an accepted message changes in a round trip.
+
+#ifndef QUERN_HTTP_FUZZ_CALL_FUZZ_H_
+#define QUERN_HTTP_FUZZ_CALL_FUZZ_H_
+
+#include <string_view>
+
+namespace quern::admin {
+
+// Returns true if the JSON was accepted.
+bool FuzzCall(std::string_view input);
+
+}  // namespace quern::admin
+
+#endif  // QUERN_HTTP_FUZZ_CALL_FUZZ_H_

@@ -1,0 +1,28 @@
+// The responses of the HTTP port. Pure functions.
+
+#ifndef QUERN_HTTP_SRC_SERVICE_ANSWERS_H_
+#define QUERN_HTTP_SRC_SERVICE_ANSWERS_H_
+
+#include <string>
+
+#include "http/http.h"
+#include "service/exposed_api.h"
+
+namespace quern::admin {
+
+inline constexpr char kJsonType[] = "application/json";
+inline constexpr char kProtobufType[] = "application/x-protobuf";
+
+// Returns an error as JSON. `status` replaces the one that its code has, unless it is 0.
+HttpResponse ErrorAnswer(const Status& error, unsigned status = 0);
+
+// Implements HttpServerOptions::refusal.
+HttpResponse RefusalAnswer(unsigned status, const std::string& why);
+
+HttpResponse JsonAnswer(std::string json);
+HttpResponse ReplyAnswer(const ExposedMessage& message, bool as_protobuf, std::string bytes);
+HttpResponse FileAnswer(const internal::ExposedPart& file);
+
+}  // namespace quern::admin
+
+#endif  // QUERN_HTTP_SRC_SERVICE_ANSWERS_H_

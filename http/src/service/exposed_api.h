@@ -1,0 +1,54 @@
+// The messages, topics and files that the HTTP port serves, by their names. It is immutable, but its
+// converters are for one thread at a time.
+
+#ifndef QUERN_HTTP_SRC_SERVICE_EXPOSED_API_H_
+#define QUERN_HTTP_SRC_SERVICE_EXPOSED_API_H_
+
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "json/plain_json.h"
+#include "quern/http.h"
+
+namespace quern::admin {
+
+struct ExposedMessage {
+  std::string name;  // in the path
+  const internal::WireTable* table;
+  const internal::WireEntry* entry;
+  PlainJson request;
+  PlainJson reply;
+};
+
+class ExposedApi {
+ public:
+  using Kinds = std::map<std::string, std::vector<ExposedMessage>, std::less<>>;
+
+  //   INVALID_ARGUMENT  Something is exposed twice, has an invalid name, or must not be exposed.
+  static StatusOr<ExposedApi> Of(const std::vector<Exposed>& parts);
+
+  const Kinds& kinds() const { return kinds_; }
+  const std::vector<Exposed>& topics() const { return topics_; }
+
+  // Return NOT_FOUND with the names that there are.
+  StatusOr<const ExposedMessage*> FindMessage(std::string_view kind, std::string_view name) const;
+  // Returns the index of the first pattern that is `topic`, or that selects it.
+  StatusOr<size_t> FindTopic(const std::string& topic) const;
+
+  // Returns null if there is none.
+  const internal::ExposedPart* FindFile(std::string_view path) const;
+
+ private:
+  Status AddProtocol(const internal::ExposedPart& part);
+
+  Kinds kinds_;
+  std::vector<Exposed> topics_;
+  std::map<std::string, Exposed, std::less<>> files_;
+};
+
+}  // namespace quern::admin
+
+#endif  // QUERN_HTTP_SRC_SERVICE_EXPOSED_API_H_

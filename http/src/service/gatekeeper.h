@@ -1,0 +1,53 @@
+// Decides who may use the HTTP port: by tokens, certificates and the origins of pages. Used on the thread of
+// the server only.
+
+#ifndef QUERN_HTTP_SRC_SERVICE_GATEKEEPER_H_
+#define QUERN_HTTP_SRC_SERVICE_GATEKEEPER_H_
+
+#include <string>
+#include <vector>
+
+#include "http/http.h"
+#include "quern/admin/http_options.h"
+#include "quern/remoting/internal/bearer_tokens.h"
+#include "quern/remoting/internal/reloaded.h"
+
+namespace quern::admin {
+
+class Gatekeeper {
+ public:
+  // `options` must outlive it.
+  explicit Gatekeeper(const HttpOptions& options);
+
+  // Reads the tokens and the origins.
+  //   INVALID_ARGUMENT  The file has no token, or an origin is malformed.
+  Status Load();
+
+  // Returns true if the options say who may use a port beyond this machine.
+  bool has_policy() const;
+
+  //   UNAUTHENTICATED    The token or certificate is missing or wrong.
+  //   PERMISSION_DENIED  No credentials would help.
+  Status Check(const HttpRequest& request, Time now);
+
+  // Returns the headers that let the page of the request read the response; none if it may not.
+  std::vector<std::pair<std::string, std::string>> CorsHeaders(const HttpRequest& request) const;
+  // Answers the question of a browser whether a page may send a request
+  // (https://fetch.spec.whatwg.org/#cors-preflight-request).
+  HttpResponse Preflight(const HttpRequest& request) const;
+
+ private:
+  bool HasToken(const HttpRequest& request) const;
+  bool Lists(const std::string& origin) const;
+
+  const HttpOptions& options_;
+  remoting::Reloaded<remoting::BearerTokens> tokens_;
+  bool has_lost_tokens_ = false;
+  Time next_refresh_ = Time::min();
+  std::vector<std::string> origins_;
+  std::string own_host_;  // the last header Host that has named this machine
+};
+
+}  // namespace quern::admin
+
+#endif  // QUERN_HTTP_SRC_SERVICE_GATEKEEPER_H_

@@ -1,0 +1,58 @@
+# What the admin port and the HTTP port of a service share.
+if(QUERN_BUILD_TLS)
+  set(tls_source src/http/tls_stream.cc)
+  set(tls_deps quern::support_tls OpenSSL::Crypto OpenSSL::SSL)
+else()
+  set(tls_source src/http/without_tls.cc)
+endif()
+
+if(QUERN_JSON_INCLUDE_DIR)
+  set(json_source src/json/json_tree.cc)
+else()
+  set(json_source src/json/without_json.cc)
+endif()
+
+# json: messages and states to and from JSON.
+quern_cc_library(
+  NAME json
+  HDRS
+    include/quern/admin/http_limits.h
+    include/quern/json.h
+  SRCS
+    src/base/text.cc
+    src/json/message_json.cc
+    src/json/plain_json.cc
+    src/json/schema_descriptors.cc
+    src/json/struct_reader.cc
+    src/json/typed_body.cc
+    src/json/typed_values.cc
+    ${json_source}
+  DEPS quern::runtime
+  PRIVATE_DEPS quern::support absl::str_format absl::strings absl::synchronization absl::time protobuf::libprotobuf)
+quern_unit(quern_json descriptors COLD src/json/message_json src/json/schema_descriptors src/json/typed_body)
+if(TARGET quern_json AND QUERN_JSON_INCLUDE_DIR)
+  target_include_directories(quern_json SYSTEM PRIVATE ${QUERN_JSON_INCLUDE_DIR})
+endif()
+
+# http_server: the server under both ports. Its options and limits are those of the admin port.
+quern_cc_library(
+  NAME http_server
+  HDRS
+    include/quern/admin/limits.h
+    include/quern/admin/options.h
+  SRCS
+    src/base/thread_pool.cc
+    src/http/connection_set.cc
+    src/http/http_connection.cc
+    src/http/http_rules.cc
+    src/http/http_server.cc
+    ${tls_source}
+  DEPS quern::runtime
+  PRIVATE_DEPS quern::json quern::remoting quern::cluster quern::support absl::strings absl::synchronization absl::time Boost::headers
+               Threads::Threads ${tls_deps})
+
+if(QUERN_BUILD_FUZZ)
+  # The fuzzer needs coverage information from the code that it tests.
+  target_compile_options(quern_json PRIVATE -fsanitize=fuzzer-no-link)
+  target_compile_options(quern_http_server PRIVATE -fsanitize=fuzzer-no-link)
+endif()

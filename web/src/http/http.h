@@ -1,0 +1,95 @@
+// The requests and responses of the HTTP server, without the types of a library. Plain values.
+
+#ifndef QUERN_WEB_SRC_HTTP_HTTP_H_
+#define QUERN_WEB_SRC_HTTP_HTTP_H_
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace quern::admin {
+
+// The facts about the other end of a connection.
+struct HttpClient {
+  enum class Listener : uint8_t { kLocalSocket, kSocketFile, kLoopback, kNetwork };
+
+  Listener listener = Listener::kNetwork;
+  std::string address{};           // "10.0.0.7:51234", or "user 1000" on a Unix socket
+  std::optional<uint32_t> user{};  // on a Unix socket
+  bool has_certificate = false;    // that was verified
+};
+
+struct HttpRequest {
+  HttpClient client{};
+  std::string method{};  // "GET" for HEAD, too
+  std::string path{};    // as it was sent
+  std::string query{};
+  std::string body{};
+  // The headers of these names.
+  std::string host{};
+  std::string origin{};
+  std::string authorization{};
+  std::string content_type{};
+  std::string upgrade{};
+  std::vector<std::pair<std::string, std::string>> headers{};  // the others; names in lower case
+
+  // Returns the first of `headers` with this name, or null.
+  const std::string* Find(std::string_view name) const {
+    for (const auto& header : headers) {
+      if (header.first == name) return &header.second;
+    }
+    return nullptr;
+  }
+};
+
+// A response whose body has no end. Used on the thread of the server only.
+class HttpStream {
+ public:
+  virtual ~HttpStream() = default;
+
+  // Closes the connection instead if its client is too far behind.
+  virtual void Send(std::string_view bytes) = 0;
+};
+
+struct HttpResponse {
+  unsigned status = 200;
+  std::string content_type = "text/plain; charset=utf-8";
+  std::string body{};
+  std::vector<std::pair<std::string, std::string>> headers{};
+  // If it is set, `body` is the beginning of a stream. The connection keeps the result until it ends,
+  // and the stream is valid for that long.
+  std::function<std::shared_ptr<void>(HttpStream&)> on_stream{};
+};
+
+// The name and the limits of a server.
+struct HttpServerOptions {
+  std::string name;    // in logs and errors: "the admin port"
+  std::string prefix;  // of its options and its thread: "admin"
+  size_t body_bytes_max = 0;
+  size_t connections_max = 0;  // per listener
+  // Bounds all requests that are being read and responses that are being written, beyond 4 KiB each.
+  size_t buffered_bytes_max = SIZE_MAX;
+  std::chrono::nanoseconds idle_timeout{};  // between requests
+  // Returns the response to a request that the server refuses by itself. Null: plain text. If it is set,
+  // an idle connection also gets one before it is closed. A client whose request crosses that response
+  // then knows that it has not run.
+  HttpResponse (*refusal)(unsigned status, const std::string& why) = nullptr;
+  std::function<void(unsigned status)> on_response = nullptr;  // is called for each request
+};
+
+// May be called on any thread, once, and not after the server has been destroyed.
+using Respond = std::function<void(HttpResponse)>;
+
+// Runs on the thread of the server, and must not block.
+using HttpHandler = std::function<void(HttpRequest, Respond)>;
+
+}  // namespace quern::admin
+
+#endif  // QUERN_WEB_SRC_HTTP_HTTP_H_

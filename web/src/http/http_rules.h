@@ -1,0 +1,27 @@
+// The rules that the admin port and the HTTP port share. Pure functions.
+
+#ifndef QUERN_WEB_SRC_HTTP_HTTP_RULES_H_
+#define QUERN_WEB_SRC_HTTP_HTTP_RULES_H_
+
+#include <string>
+
+#include "http/http.h"
+#include "quern/admin/options.h"
+#include "quern/runtime/status.h"
+
+namespace quern::admin {
+
+// Returns true if the header Host is empty, or names a loopback address.
+bool NamesThisMachine(const std::string& host);
+
+// Returns true if a page of another origin has made the request.
+bool IsCrossOrigin(const HttpRequest& request);
+
+unsigned HttpStatusOf(absl::StatusCode code);
+
+// Returns INVALID_ARGUMENT if a certificate or its key is missing. `prefix` is that of the options.
+Status CheckTlsFiles(const std::string& prefix, const Options& options);
+
+}  // namespace quern::admin
+
+#endif  // QUERN_WEB_SRC_HTTP_HTTP_RULES_H_

@@ -1,0 +1,61 @@
+// An HTTP/1.1 server on a thread of its own. Owner only, except for Post().
+
+#ifndef QUERN_WEB_SRC_HTTP_HTTP_SERVER_H_
+#define QUERN_WEB_SRC_HTTP_HTTP_SERVER_H_
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "http/http.h"
+#include "quern/admin/options.h"
+#include "quern/runtime/clock.h"
+#include "quern/runtime/logger.h"
+#include "quern/runtime/status.h"
+
+namespace quern::admin {
+
+class HttpServer {
+ public:
+  // `logger` must outlive the server.
+  HttpServer(HttpServerOptions options, Logger& logger, HttpHandler handler);
+  ~HttpServer();
+  HttpServer(const HttpServer&) = delete;
+  HttpServer& operator=(const HttpServer&) = delete;
+
+  // Listens on Options::listen, with TLS if there is a certificate, and returns the address that it has
+  // got. Call it before Start(). The errors are those of Server::Start().
+  StatusOr<std::string> Listen(const Options& options);
+
+  // Listens on an abstract Unix socket (unix(7)). Call it before Start().
+  //   ALREADY_EXISTS  The name is taken.
+  //   UNAVAILABLE     There is no descriptor, or no permission.
+  Status ListenLocally(const std::string& name);
+
+  //   RESOURCE_EXHAUSTED  There is no thread.
+  Status Start();
+
+  // Runs `work` on the thread of the server, unless that stops first. Thread-safe.
+  void Post(std::function<void()> work);
+  // The same after a delay. Call it on that thread.
+  void After(Duration delay, std::function<void()> work);
+
+  // Returns true if a listener can be reached from other machines.
+  bool is_on_network() const;
+
+  // Closes the listeners, the streams and the idle connections, and refuses further requests with 503. Then
+  // waits until the running ones are answered, for at most `timeout`. Blocks the thread.
+  void Drain(Duration timeout);
+
+  // Ends the thread and closes the listeners. Connections end with this object. Idempotent.
+  void Stop();
+
+ private:
+  class Impl;
+
+  const std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace quern::admin
+
+#endif  // QUERN_WEB_SRC_HTTP_HTTP_SERVER_H_

@@ -1,0 +1,54 @@
+// The bytes of one accepted connection, plain or encrypted. It keeps Asio's TLS, which is slow to compile
+// and optional, in one source. Used on the thread of the server only.
+
+#ifndef QUERN_WEB_SRC_HTTP_SOCKET_STREAM_H_
+#define QUERN_WEB_SRC_HTTP_SOCKET_STREAM_H_
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include <boost/asio/basic_stream_socket.hpp>
+#include <boost/asio/generic/stream_protocol.hpp>
+#include <boost/asio/io_context.hpp>
+
+#include "http/http.h"
+#include "quern/admin/options.h"
+#include "quern/runtime/logger.h"
+#include "quern/runtime/status.h"
+
+namespace quern::admin {
+
+using Socket = boost::asio::basic_stream_socket<boost::asio::generic::stream_protocol,
+                                                boost::asio::io_context::executor_type>;
+
+class SocketStream {
+ public:
+  // Gets the number of bytes; 0 after the end or a failure.
+  using Done = std::function<void(size_t)>;
+
+  virtual ~SocketStream() = default;
+
+  virtual void ReadSome(std::span<char> buffer, Done done) = 0;
+  virtual void Write(std::string_view bytes, Done done) = 0;
+  // Ends the encryption, if there is any, and calls `done`. Only lowest_layer() may be used afterwards.
+  virtual void Finish(std::function<void()> done) { done(); }
+  virtual Socket& lowest_layer() = 0;
+  // Returns true if the client has shown a certificate of the trusted authority.
+  virtual bool has_certificate() { return false; }
+};
+
+using StreamMaker = std::function<std::unique_ptr<SocketStream>(Socket)>;
+
+// Returns a maker of TLS streams. It reads the files of `options` again when they change, and
+// warns of those that it cannot use and of a certificate that has expired.
+//   INVALID_ARGUMENT  A file cannot be used, or this build has no TLS.
+StatusOr<StreamMaker> TlsStreams(const Options& options, const HttpServerOptions& server,
+                                 Logger& logger);
+
+}  // namespace quern::admin
+
+#endif  // QUERN_WEB_SRC_HTTP_SOCKET_STREAM_H_

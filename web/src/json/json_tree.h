@@ -1,0 +1,56 @@
+// A JSON text as a flat tree. Numbers keep their digits, so none is rounded, and objects keep repeated keys.
+// A value type.
+
+#ifndef QUERN_WEB_SRC_JSON_JSON_TREE_H_
+#define QUERN_WEB_SRC_JSON_JSON_TREE_H_
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "quern/runtime/status.h"
+
+namespace quern::admin {
+
+class JsonTree {
+ public:
+  enum class Type : uint8_t { kNull, kBool, kNumber, kString, kList, kObject };
+
+  // The children of a node follow it, each with its own children.
+  struct Node {
+    const Node* begin() const { return this + 1; }
+    const Node* end() const { return this + size; }  // also its next sibling
+
+    Type type;
+    uint32_t size;  // of the subtree, in nodes
+    // The key is between the first two of these offsets, and the text between the last two.
+    uint32_t key;
+    uint32_t text;
+    uint32_t text_end;
+  };
+
+  // Parses a text of less than 2 GiB. It may begin with a byte order mark.
+  //   INVALID_ARGUMENT  It is no JSON in UTF-8, or nested deeper than kJsonDepthMax.
+  //   UNIMPLEMENTED     This build has no parser.
+  static StatusOr<JsonTree> Parse(std::string_view json);
+
+  const Node& root() const { return nodes_.front(); }
+  std::string_view KeyOf(const Node& node) const {
+    return std::string_view(texts_).substr(node.key, node.text - node.key);
+  }
+  // Returns the content of a string, or a number or bool as it is written.
+  std::string_view TextOf(const Node& node) const {
+    return std::string_view(texts_).substr(node.text, node.text_end - node.text);
+  }
+
+ private:
+  class Builder;
+
+  std::vector<Node> nodes_;
+  std::string texts_;
+};
+
+}  // namespace quern::admin
+
+#endif  // QUERN_WEB_SRC_JSON_JSON_TREE_H_

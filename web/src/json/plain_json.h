@@ -1,0 +1,46 @@
+// Converts the bytes of one type to the JSON of the HTTP port and back (docs/reference/json.md). Messages
+// that protobuf has generated keep protobuf's mapping. Owner only.
+
+#ifndef QUERN_WEB_SRC_JSON_PLAIN_JSON_H_
+#define QUERN_WEB_SRC_JSON_PLAIN_JSON_H_
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "json/struct_reader.h"
+#include "quern/runtime/internal/json_shape.h"
+#include "quern/runtime/internal/wire_table.h"
+#include "quern/runtime/status.h"
+
+namespace quern::admin {
+
+class MessageJson;
+
+class PlainJson {
+ public:
+  // Fails as MessageJson::For().
+  static StatusOr<PlainJson> For(const internal::WireForm& form);
+
+  const internal::WireForm& form() const { return form_; }
+  // Returns null for a message of protobuf, and for void.
+  const internal::JsonShape* shape() const { return shape_; }
+
+  // Fails as JsonTree::Parse() and ReadStruct(). An empty text stands for an object without fields.
+  StatusOr<EncodedBody> Read(std::string_view json) const;
+
+  //   DATA_LOSS  The bytes do not fit the type.
+  StatusOr<std::string> Write(const std::string& bytes) const;
+
+ private:
+  internal::WireForm form_;
+  const internal::JsonShape* shape_ = nullptr;
+  std::shared_ptr<const MessageJson> protobuf_;
+};
+
+// Encodes the body that a person has given to the admin port: in the form above, or in protobuf's.
+StatusOr<std::string> EncodeTypedBody(const internal::WireForm& form, std::string_view json);
+
+}  // namespace quern::admin
+
+#endif  // QUERN_WEB_SRC_JSON_PLAIN_JSON_H_
