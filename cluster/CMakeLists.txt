@@ -210,6 +210,7 @@ quern_cc_library(
     src/node/node_options.cc
     src/node/relocator.cc
     src/node/retirement.cc
+    src/node/upgrade_step.cc
     src/node/self_description.cc
     src/relocation/eager_list.cc
     src/relocation/eager_lists.cc

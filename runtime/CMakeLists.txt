@@ -275,6 +275,7 @@ quern_cc_library(
     src/grain/services.cc
     src/grain/state.cc
     src/grain/store_run.cc
+    src/grain/store_upgrade.cc
     src/grain/stored_replies.cc
     src/grain/wake_state.cc
     src/grain/worker_pools.cc

@@ -305,7 +305,7 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
   if (!options_.data.empty() && url_.kind != ControlPlaneUrl::Kind::kEmbedded) {
     options.cluster.exit_lock_folder = options_.data + "/processes";
   }
-  if (!options_.state_store.empty()) {  // no older version can be a member
+  if (!options_.state_store.empty()) {  // no version below that level can be a member
     options.final_level = options.cluster.final_level =
         std::max<uint32_t>(options.final_level, cluster::kRetirementLevel);
   }

@@ -194,6 +194,7 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
   report_.Attach(this, {&records_, &leases_, options_.states});
   StartLocks(store);
   retirement_.emplace(context_, records_, *directory_, *locks_, *seat_);
+  upgrade_step_.emplace(context_, *seat_);
   membership_ = std::make_unique<Membership>(membership, records_, leases_, executor(),
                                              *options_.clock, *options_.random, *options_.logger,
                                              protocol_port_.get(), &observer());
@@ -321,6 +322,7 @@ void NodeImpl::OnView(const ViewPtr& view, bool continuous) {
     }
   }
   gossip_.OnView();
+  upgrade_step_->OnView();  // before grains are activated
   directory_->OnView(view, continuous);
   relocator_->OnView(previous.get());
   locks_->OnView(view);

@@ -22,6 +22,7 @@
 #include "node/protocol_port.h"
 #include "node/remote_actors.h"
 #include "node/retirement.h"
+#include "node/upgrade_step.h"
 #include "node/view_publisher.h"
 #include "quern/cluster/delete_in_process.h"
 #include "quern/cluster/scoped_control_plane.h"
@@ -105,6 +106,7 @@ class NodeImpl : public Node,
   void RestartGlobalLocks(std::optional<uint64_t> incarnation) override;
   void OnFinalLevel(uint32_t level) override {
     if (retirement_) retirement_->OnFinalLevel(level);
+    if (upgrade_step_) upgrade_step_->OnFinalLevel(level);
   }
 
   // NetworkHandler
@@ -185,6 +187,7 @@ class NodeImpl : public Node,
   std::unique_ptr<Relocator> relocator_;
   std::unique_ptr<NodeLocks> locks_;
   std::optional<Retirement> retirement_;
+  std::optional<UpgradeStep> upgrade_step_;
   std::unique_ptr<Membership> membership_;
   std::unique_ptr<GracefulLeave> leave_;
   Membership::Done end_join_;  // only its first call counts

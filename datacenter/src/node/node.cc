@@ -300,6 +300,7 @@ StatusOr<std::shared_ptr<Extension>> Prepare(System& system, NodeOptions& option
   if (options.cluster.logger == nullptr) options.cluster.logger = &system.logger();
   auto extension = std::make_shared<Extension>(options.cluster.datacenter, *options.global);
   options.cluster.extension = extension;
+  options.cluster.final_level = options.final_level;
   quern::internal::RequireHomeLeases(system);
   return extension;
 }

@@ -52,6 +52,11 @@ Status CheckDatacenter(const ClusterNodeOptions& options) {
   }
   if (options.gateway_weight < 0) return Invalid("gateway_weight", "it is negative");
   if (options.failover_after < Duration::zero()) return Invalid("failover_after", "it is negative");
+  if (options.system.final_level > options.final_level && options.final_level >= 0) {
+    return Invalid(
+        "final_level",
+        "set it instead of system.final_level, which is only for a System outside a cluster");
+  }
   if (options.final_level < 0 ||
       std::cmp_greater(options.final_level, cluster::kProtocolLevelMax)) {
     return Invalid("final_level", "this version speaks the protocol levels up to " +

@@ -9,6 +9,7 @@
 #include "grain/grain_proxy.h"
 #include "grain/lowest_grains.h"
 #include "grain/services.h"
+#include "grain/store_upgrade.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/internal/cause.h"
@@ -96,7 +97,10 @@ Status GrainHost::Host(const GrainType& type, GrainOptions options) {
   StateStore* own_store = kind->options.state_store;
   kind->state_store = own_store != nullptr ? own_store : services_.options().state_store;
   if (Status able = kind->CheckStore(); !able.ok()) return able;
-  return services_.grain_kinds().Add(std::move(kind));
+  StateStore* const used = kind->options.stateless_workers == 0 ? kind->state_store : nullptr;
+  Status added = services_.grain_kinds().Add(std::move(kind));
+  if (added.ok() && used != nullptr) services_.store_upgrade().Add(*used);
+  return added;
 }
 
 Epoch GrainHost::NextLocalEpoch() {

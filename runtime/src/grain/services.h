@@ -13,6 +13,7 @@
 namespace quern::internal {
 
 class GrainHost;
+class StoreUpgrade;
 
 class GrainServices : public NetworkServices {
  public:
@@ -20,6 +21,7 @@ class GrainServices : public NetworkServices {
   const GrainKinds& grain_kinds() const { return grain_kinds_; }
   StoreCounts& store_counts() const { return store_counts_; }
   GrainHost& grain_host() const { return *grain_host_; }
+  StoreUpgrade& store_upgrade() const { return *store_upgrade_; }
 
  protected:
   using NetworkServices::NetworkServices;
@@ -32,6 +34,7 @@ class GrainServices : public NetworkServices {
   GrainKinds grain_kinds_;
   mutable StoreCounts store_counts_;
   std::unique_ptr<GrainHost> grain_host_;
+  std::shared_ptr<StoreUpgrade> store_upgrade_;  // shared with its callbacks
 };
 
 }  // namespace quern::internal

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "cell/dead_letters.h"
+#include "grain/store_upgrade.h"
 #include "metrics/ask_counts.h"
 #include "metrics/call_series.h"
 #include "quern/runtime/metric_names.h"
@@ -100,6 +101,9 @@ class Collector {
     }
     Add(names::kStoreSeconds, kCounter, counts.seconds());
     Add(names::kStoreCallsInFlight, kGauge, counts.in_flight());
+    Add("quern_state_stores_older_format", kGauge, core_.store_upgrade().CountOlderStores());
+    snapshot_.metrics.back().help =
+        "State stores that keep an older format until the upgrade is final.";
   }
 
   void OfAllWorkers() {

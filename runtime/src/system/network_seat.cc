@@ -24,6 +24,8 @@ void NetworkSeat::SetKindsElsewhere(std::set<std::string, std::less<>> kinds) {
   port_->SetKindsElsewhere(number_, std::move(kinds));
 }
 
+void NetworkSeat::UpgradeStores() { port_->UpgradeStores(); }
+
 void NetworkSeat::Leave() { port_->LeaveSeat(number_); }
 
 }  // namespace quern

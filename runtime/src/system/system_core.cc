@@ -7,6 +7,7 @@
 #include "actor/context_logger.h"
 #include "cell/message_faults.h"
 #include "grain/grain_host.h"
+#include "grain/store_upgrade.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/event_stream.h"
 #include "quern/runtime/log_levels.h"
@@ -170,6 +171,7 @@ Status SystemCore::StopBy(Time deadline) {
   RequestStop();
   shutdown_->Run(ShutdownPhase::kBeforeStop, deadline);
   SetStopping();
+  store_upgrade().Stop();
   grain_host().StopBy(deadline);
   shutdown_->Run(ShutdownPhase::kBeforeActorsStop, deadline);
   root_->RequestStop();

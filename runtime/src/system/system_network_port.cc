@@ -6,6 +6,7 @@
 #include "actor/actor_cell.h"
 #include "base/describe_exception.h"
 #include "grain/grain_host.h"
+#include "grain/store_upgrade.h"
 #include "network/codec_scope.h"
 #include "network/hosted_options.h"
 #include "quern/runtime/internal/cause.h"
@@ -195,6 +196,11 @@ void SystemNetworkPort::LeaveSeat(uint64_t number) {
 void SystemNetworkPort::SetRetiresRecords(uint64_t number, bool retires) {
   absl::MutexLock lock(&seat_mutex_);
   if (number == seat_number_) core_.retires_records() = retires;
+}
+
+void SystemNetworkPort::UpgradeStores() {
+  core_.store_upgrade().Begin();
+  core_.store_upgrade().Add(*core_.options().state_store);  // even if this node hosts no kind
 }
 
 void SystemNetworkPort::SetKindsElsewhere(uint64_t number,

@@ -7,6 +7,8 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_cat.h>
 
+#include "quern/runtime/internal/row_store.h"
+
 namespace quern {
 namespace {
 
@@ -104,6 +106,7 @@ Status SystemOptions::Validate() const {
            ValidSupervisor(supervisor),
            NotNegative("start_timeout", start_timeout),
            NotNegative("eviction.every", eviction.every),
+           InRange("final_level", final_level, 0, internal::kRowsLevel),
        }) {
     if (!status.ok()) return status;
   }
