@@ -63,16 +63,19 @@ quern_cc_library(
     src/router/home_finder.cc
     src/router/home_locator.cc
     src/router/kind_scopes.cc
+    src/state/former_wake_ups.cc
     src/state/global_state_catalog.cc
     src/state/home_claim.cc
     src/state/home_lookup.cc
     src/state/home_record.cc
+    src/state/home_rows.cc
     src/state/home_state_store.cc
     src/state/mirror.cc
     src/state/mirror_metrics.cc
     src/state/mirror_queue.cc
     src/state/mirror_repair.cc
     src/state/reconciliation.cc
+    src/state/record_rows.cc
   DEPS quern::cluster
   PRIVATE_DEPS quern::support quern::datacenter_proto quern::cluster_proto)
 quern_unit(quern_datacenter records COLD src/registry src/relay src/home src/node)

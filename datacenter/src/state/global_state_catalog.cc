@@ -109,7 +109,7 @@ class GlobalStateCatalog::Store final : public StateStore, public quern::interna
       if (!state.ok()) return done(state.status());
       HomeRecord record = HomeRecord::Decode(state->exists, std::move(state->snapshot));
       if (!record.version.has_value() || !datacenters_.empty()) {
-        return done(std::move(record).Granted(state->claim));
+        return done(std::move(record).Granted(state->claim, state->keeps_rows));
       }
       done(absl::FailedPreconditionError(
           "change the state of " + id.ToString() +
@@ -135,6 +135,7 @@ class GlobalStateCatalog::Store final : public StateStore, public quern::interna
   }
 
   uint64_t refused_writes() const override { return global_.refused_writes(); }
+  quern::internal::RowStore* row_store() override { return global_.row_store(); }
 
  private:
   void Write(const StateClaim& claim, HomeRecord record, Duration timeout, Saved done) {

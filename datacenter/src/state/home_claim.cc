@@ -1,7 +1,8 @@
 #include "state/home_claim.h"
 
 #include "quern/runtime/check.h"
-#include "quern/runtime/internal/record_marks.h"
+#include "quern/runtime/internal/record_format.h"
+#include "state/record_rows.h"
 
 namespace quern::datacenter {
 namespace {
@@ -21,6 +22,13 @@ Status EventsStayBehind(const GrainId& id) {
       "its "
       "former home, or stop the nodes and call CopyStates(own, global, {.kind = \"" +
       id.kind + "\"}) (docs/use/history.md)");
+}
+
+Status RowsStayBehind(const GrainId& id, size_t bytes) {
+  return absl::FailedPreconditionError(
+      "claim " + id.ToString() + ": with its rows the state has " + std::to_string(bytes) +
+      " bytes, which is too much for one record of the global store: give the kind its former "
+      "placement, or use kGlobalStore with a global_state_store that keeps rows");
 }
 
 // A global control plane that has lost writes gives out terms below those of the working copies.
@@ -51,13 +59,16 @@ Mirror::Done HomeClaim::IfOk(Step next) {
 }
 
 void HomeClaim::StartGlobal() {
-  const Step grant = [this] { request_.done(std::move(record_).Granted(global_claim_)); };
+  const Step grant = [this] {
+    request_.done(std::move(record_).Granted(global_claim_, global_keeps_rows_));
+  };
   const Step save = [this, grant] { SaveGlobal(grant); };
   const Step adopt = [this, save] { Adopt(save); };
   ClaimGlobal([this, adopt] { LeaveMirror(adopt); });
 }
 
 void HomeClaim::StartMirrored() {
+  is_mirrored_ = true;
   const auto claimed = [this](HomeRecord working) {
     if (working.term == request_.epoch.home_term) return GrantWorkingCopy(std::move(working));
     // The working copy of an earlier term may never have been copied. Another datacenter may have
@@ -79,13 +90,18 @@ void HomeClaim::ClaimGlobal(Step next) {
                         Then<ClaimedState>([this, next](const ClaimedState& state) {
                           global_claim_ = state.claim;
                           record_ = HomeRecord::Decode(state.exists, state.snapshot);
-                          next();
+                          global_keeps_rows_ = KeepsRows(context_.global, state);
+                          is_mirrored_ ? TakeRows(context_.global, state, next) : next();
                         }));
 }
 
+// For a mirrored grain the wake-up lasts until the copy of its first save.
 void HomeClaim::SaveGlobal(Step next) {
   if (!std::exchange(changed_, false)) return next();
-  context_.global.Save(global_claim_, record_.Encode(), Left(),
+  StateSnapshot stored = record_.Encode();
+  stored.rows = std::exchange(rows_, std::nullopt);
+  if (global_keeps_rows_) stored.wake_at = quern::internal::WakeUpOf(record_.snapshot);
+  context_.global.Save(global_claim_, std::move(stored), Left(),
                        Then<StateClaim>([this, next](const StateClaim& claim) {
                          global_claim_ = claim;
                          next();
@@ -130,19 +146,49 @@ void HomeClaim::Adopt(Step next) {
   if (record_.content != HomeRecord::Content::kNeverSaved) return next();
   const auto claimed = [this, next](const ClaimedState& state) {
     HomeRecord former = HomeRecord::Decode(state.exists, state.snapshot);
-    if (former.snapshot.marks.contains(std::string(quern::internal::kLastEventMark))) {
+    if (quern::internal::HasEvents(former.snapshot))
       return request_.done(EventsStayBehind(request_.id));
-    }
     if (former.content == HomeRecord::Content::kState) {
       record_.content = former.content;
-      record_.snapshot = former.snapshot;
+      record_.snapshot = std::move(former.snapshot);
       changed_ = true;
     }
-    if (std::exchange(former.moved, true)) return next();
-    own().Save(state.claim, std::move(former).Encode(), Left(),
-               Then<StateClaim>([next](const StateClaim&) { next(); }));
+    TakeRows(own(), state, [this, state, next] { MarkAsMoved(state, next); });
   };
   own().Claim(request_.id, WithoutTerm(request_.epoch), Left(), Then<ClaimedState>(claimed));
+}
+
+// The record keeps its rows, and its wake-up until FormerWakeUps deletes that.
+void HomeClaim::MarkAsMoved(const ClaimedState& state, const Step& next) {
+  HomeRecord former = HomeRecord::Decode(state.exists, state.snapshot);
+  if (std::exchange(former.moved, true)) return next();
+  if (KeepsRows(own(), state)) {
+    former.snapshot.rows.emplace();
+    former.snapshot.wake_at = quern::internal::WakeUpOf(former.snapshot);
+  }
+  own().Save(state.claim, std::move(former).Encode(), Left(),
+             Then<StateClaim>([next](const StateClaim&) { next(); }));
+}
+
+void HomeClaim::TakeRows(StateStore& store, const ClaimedState& state, const Step& next) {
+  if (!quern::internal::HasRows(record_.snapshot)) return next();
+  changed_ = true;
+  const auto took = [this, then = IfOk(next)](StatusOr<RecordRows> rows) {
+    if (!rows.ok()) return then(rows.status());
+    if (global_keeps_rows_ &&
+        !is_mirrored_) {  // a record that was never saved has no rows to delete
+      rows_.emplace().changes = *std::move(rows);
+      return then(absl::OkStatus());
+    }
+    StatusOr<StateSnapshot> whole =
+        quern::internal::FoldRows(std::move(record_.snapshot), *std::move(rows));
+    if (!whole.ok()) return then(whole.status());
+    record_.snapshot = *std::move(whole);
+    then(record_.bytes() + cluster::kStateClaimBytes > context_.GlobalBytesMax()
+             ? RowsStayBehind(request_.id, record_.bytes())
+             : absl::OkStatus());
+  };
+  ReadRecordRows(context_, store, state, request_.deadline, took);
 }
 
 // The global record needs a version below those of this activation's saves. After a failover it has

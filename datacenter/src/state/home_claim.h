@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "state/home_record.h"
@@ -44,6 +45,10 @@ class HomeClaim : public std::enable_shared_from_this<HomeClaim> {
   void LeaveMirror(Step next);
   // Takes the state that the grain had before it became global, if it has never been saved since.
   void Adopt(Step next);
+  void MarkAsMoved(const ClaimedState& state, const Step& next);
+  // Takes the rows of `state`, whose snapshot `record_` has: into `rows_` if the grain will keep rows, and
+  // otherwise into `record_`.
+  void TakeRows(StateStore& store, const ClaimedState& state, const Step& next);
   // Makes the working copy for this term from the global record.
   void TakeOver();
   void GrantWorkingCopy(HomeRecord record);
@@ -62,6 +67,9 @@ class HomeClaim : public std::enable_shared_from_this<HomeClaim> {
   StateClaim global_claim_;
   StateClaim working_claim_;
   HomeRecord record_;
+  std::optional<quern::internal::RowWrite> rows_;  // to be written with `record_`
+  bool is_mirrored_ = false;
+  bool global_keeps_rows_ = false;
   bool changed_ = false;  // `record_` differs from the global record
 };
 

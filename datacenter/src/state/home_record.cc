@@ -69,8 +69,8 @@ StateSnapshot HomeRecord::Encode() && {
   return stored;
 }
 
-ClaimedState HomeRecord::Granted(StateClaim claim) && {
-  return {std::move(claim), content == Content::kState, std::move(snapshot)};
+ClaimedState HomeRecord::Granted(StateClaim claim, bool keeps_rows) && {
+  return {std::move(claim), content == Content::kState, std::move(snapshot), keeps_rows};
 }
 
 size_t HomeRecord::bytes() const {

@@ -33,7 +33,7 @@ struct HomeRecord {
   StateSnapshot Encode() &&;
 
   // Returns what the grain sees.
-  ClaimedState Granted(StateClaim claim) &&;
+  ClaimedState Granted(StateClaim claim, bool keeps_rows = false) &&;
 
   // Returns an upper bound of the encoded size.
   size_t bytes() const;

@@ -6,8 +6,11 @@
 
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/history_tables.h"
+#include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/internal/system_access.h"
+#include "state/former_wake_ups.h"
 #include "state/home_claim.h"
+#include "state/home_rows.h"
 #include "state/mirror.h"
 #include "state/mirror_metrics.h"
 #include "state/reconciliation.h"
@@ -37,6 +40,8 @@ class HomeStateStore::Impl final : public HistoryStore {
     QUERN_CHECK(options_.own_plane != nullptr || options_.list_own != nullptr);
     context_.emplace(executor, options_);
     mirror_.emplace(*context_);
+    rows_.emplace(*context_);
+    former_wake_ups_.emplace(*context_);
   }
   ~Impl() override {
     if (metrics_ != nullptr) metrics_->Set(nullptr);
@@ -65,6 +70,10 @@ class HomeStateStore::Impl final : public HistoryStore {
   StateStore& own() const { return *options_.own; }
   uint64_t refused_globally() const { return context_ ? context_->global.refused_writes() : 0; }
   MirrorStats stats() const { return mirror_ ? mirror_->queue().stats() : MirrorStats(); }
+  quern::internal::RowStore* rows() {
+    if (!rows_.has_value()) return own().row_store();
+    return rows_->has_store() ? &*rows_ : nullptr;
+  }
 
   Status Admits(const GrainPlacement& placement) const override;
   void ReadEvents(const StateClaim& claim, EventRange range, Duration timeout,
@@ -78,6 +87,7 @@ class HomeStateStore::Impl final : public HistoryStore {
  private:
   Status AdmittedBy(StateStore& store, const GrainPlacement& placement) const;
   bool IsMirrored(std::string_view kind) const;
+  void WriteChecked(const StateClaim& claim, HomeRecord record, Duration timeout, Saved done);
   void ClaimOwn(const GrainId& id, const Epoch& epoch, Duration timeout, Claimed done);
   void ComeBack(const ClaimedState& state, Time deadline, const Claimed& done);
   void GrantUnlessLost(const ClaimedState& state, Time deadline, const Claimed& done) const;
@@ -87,6 +97,8 @@ class HomeStateStore::Impl final : public HistoryStore {
   std::shared_ptr<MirrorMetrics> metrics_;  // shared with the System, which may end before or after
   std::optional<StateContext> context_;
   std::optional<Mirror> mirror_;
+  std::optional<HomeRows> rows_;
+  std::optional<FormerWakeUps> former_wake_ups_;
 };
 
 Status HomeStateStore::Impl::AdmittedBy(StateStore& store, const GrainPlacement& placement) const {
@@ -136,9 +148,13 @@ void HomeStateStore::Impl::Claim(const GrainId& id, const Epoch& epoch, Duration
                                  Claimed done) {
   if (!context_.has_value()) return own().Claim(id, WithoutTerm(epoch), timeout, std::move(done));
   if (epoch.home_term == 0) return ClaimOwn(id, epoch, timeout, std::move(done));
+  auto granted = [this, done = std::move(done)](StatusOr<ClaimedState> state) {
+    if (state.ok()) former_wake_ups_->OnClaimed(*state);
+    done(std::move(state));
+  };
   const auto claim = std::make_shared<HomeClaim>(
       *context_, *mirror_,
-      HomeClaim::Request{id, epoch, TimeAfter(context_->Now(), timeout), std::move(done)});
+      HomeClaim::Request{id, epoch, TimeAfter(context_->Now(), timeout), std::move(granted)});
   context_->executor->Post([claim, mirrored = IsMirrored(id.kind)] {
     mirrored ? claim->StartMirrored() : claim->StartGlobal();
   });
@@ -149,7 +165,9 @@ void HomeStateStore::Impl::ClaimOwn(const GrainId& id, const Epoch& epoch, Durat
                                     Claimed done) {
   own().Claim(id, epoch, timeout,
               [this, executor = context_->executor, deadline = TimeAfter(context_->Now(), timeout),
+               reads_rows = own().row_store() != nullptr,
                done = std::move(done)](StatusOr<ClaimedState> state) {
+                if (state.ok() && !reads_rows) state->keeps_rows = false;
                 if (!state.ok() || !HasMoved(state->snapshot)) return done(std::move(state));
                 executor->Post([this, state, deadline, done] { ComeBack(*state, deadline, done); });
               });
@@ -169,7 +187,9 @@ void HomeStateStore::Impl::ComeBack(const ClaimedState& state, Time deadline, co
       case HomeRecord::Content::kState:
         return done(MovedAway(state.claim.id));
       case HomeRecord::Content::kCleared:
-        return done(HomeRecord().Granted(state.claim));
+        // Only a save without rows is certain to delete those of the former state.
+        return done(HomeRecord().Granted(
+            state.claim, state.keeps_rows && !quern::internal::HasRows(state.snapshot)));
       case HomeRecord::Content::kNeverSaved:
         return GrantUnlessLost(state, deadline, done);
     }
@@ -183,7 +203,7 @@ void HomeStateStore::Impl::GrantUnlessLost(const ClaimedState& state, Time deadl
                                            const Claimed& done) const {
   const auto grant = [state, done](const Status& verdict) {
     if (!verdict.ok()) return done(verdict);
-    done(HomeRecord::Decode(state.exists, state.snapshot).Granted(state.claim));
+    done(HomeRecord::Decode(state.exists, state.snapshot).Granted(state.claim, state.keeps_rows));
   };
   if (options_.global_guard == nullptr) return grant(absl::OkStatus());
   options_.global_guard->Verify(deadline - context_->Now(), grant);
@@ -198,6 +218,25 @@ void HomeStateStore::Impl::Write(const StateClaim& claim, HomeRecord record, Dur
         "save " + claim.id.ToString() +
         ": it is mirrored, or the global store keeps no events and JSON"));
   }
+  if ((record.snapshot.rows.has_value() || record.snapshot.wake_at.has_value()) &&
+      (context_->global.row_store() == nullptr || IsMirrored(claim.id.kind))) {
+    return done(absl::FailedPreconditionError(
+        "save " + claim.id.ToString() +
+        ": it is mirrored, or the global store keeps no rows and wake-ups"));
+  }
+  if (!former_wake_ups_->IsNoted(claim.id))
+    return WriteChecked(claim, std::move(record), timeout, std::move(done));
+  // Most of the time is left for the write, which does not depend on the own store.
+  former_wake_ups_->Delete(
+      claim, timeout / 4,
+      [this, claim, record = std::make_shared<HomeRecord>(std::move(record)),
+       deadline = TimeAfter(context_->Now(), timeout), done = std::move(done)] {
+        WriteChecked(claim, std::move(*record), deadline - context_->Now(), done);
+      });
+}
+
+void HomeStateStore::Impl::WriteChecked(const StateClaim& claim, HomeRecord record,
+                                        Duration timeout, Saved done) {
   if (!IsMirrored(claim.id.kind)) {
     return context_->global.Save(claim, std::move(record).Encode(), timeout, std::move(done));
   }
@@ -252,6 +291,8 @@ bool HomeStateStore::seen_by_other_processes() const {
 }
 
 HistoryStore* HomeStateStore::history() { return impl_.get(); }
+
+quern::internal::RowStore* HomeStateStore::row_store() { return impl_->rows(); }
 
 void HomeStateStore::Flush(uint64_t term, Done done) {
   impl_->WithQueue(std::move(done), [term](StateContext&, MirrorQueue& queue, Done flushed) {

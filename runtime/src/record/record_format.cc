@@ -39,6 +39,8 @@ constexpr std::pair<const char*, uint64_t EventNumbers::*> kMarksOfEvents[] = {
     {"quern.events.replay", &EventNumbers::replay}};
 constexpr std::string_view kMarkOfReplies = "quern.replies,";  // the name continues with them
 constexpr std::string_view kMarksOfHomes = "quern.home.";      // a HomeStateStore adds these
+// A record with one of these is a working copy or a former record, and is not the one that its id wakes.
+constexpr const char* kMarksOfCopies[] = {"quern.home.term", "quern.home.moved"};
 
 // Numbers of fields in LanesRecord, LaneRecord and Parcel of the outbox.
 constexpr uint32_t kLanesField = 3;
@@ -199,6 +201,9 @@ bool HasRows(const StateSnapshot& snapshot) {
 std::optional<WallTime> WakeUpOf(const StateSnapshot& snapshot) {
   const uint32_t form = snapshot.schema_version;
   if (form != kOutboxForm && form != kPartsForm) return std::nullopt;
+  for (const char* mark : kMarksOfCopies) {
+    if (snapshot.marks.contains(mark)) return std::nullopt;
+  }
   const StatusOr<RecordContent> content = DecodeRecord({snapshot.data, form, {}});
   return content.ok() ? content->wake_at : std::nullopt;
 }

@@ -31,6 +31,10 @@ inline constexpr size_t kMirrorShards = 32;
 // The time for listing one of those parts.
 inline constexpr Duration kMirrorListTimeout = std::chrono::seconds(30);
 
+// Global grains of one node that have begun with waiting work and not written since. Beyond that, a wake-up
+// from before a grain became global may stay in the own store.
+inline constexpr size_t kFormerWakeUpsMax = 100'000;
+
 }  // namespace quern::datacenter
 
 #endif  // QUERN_DATACENTER_HOME_STATE_LIMITS_H_

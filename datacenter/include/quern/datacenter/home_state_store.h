@@ -119,6 +119,8 @@ class HomeStateStore final : public StateStore, public HomeMirror {
   bool seen_by_other_processes() const override;
   // Events and JSON are in the store that has the grain's state. Mirrored kinds are refused.
   HistoryStore* history() override;
+  // So are rows and wake-ups. A mirrored grain has neither, so its record is whole.
+  quern::internal::RowStore* row_store() override;
 
   // As in HomeMirror. Each fails as soon as one of its copies does; that copy is still repeated.
   void Flush(uint64_t term, Done done) override;
