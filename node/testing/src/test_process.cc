@@ -39,6 +39,9 @@ TestProcess::TestProcess(TestWorld& world, const TestStores& stores, Clock& cloc
                .random = random_.get()}),
       global_(stores.global == nullptr ? nullptr
                                        : stores.global->Connect(options_.node, *executor_)),
+      database_(Connect(options_.state_store, stores.own)),
+      global_database_(Connect(options_.global_state_store,
+                               stores.global == nullptr ? nullptr : &stores.global->store())),
       home_states_(NewHomeStates()),
       system_(std::make_unique<System>(OptionsOfSystem())) {
   quern::internal::PrepareSystem(*system_, options_, queues_, home_states_ != nullptr);
@@ -48,12 +51,23 @@ TestProcess::TestProcess(TestWorld& world, const TestStores& stores, Clock& cloc
   if (failure_.ok()) Join();
 }
 
+std::unique_ptr<DatabaseConnection> TestProcess::Connect(const std::string& url,
+                                                         const cluster::EmbeddedStore* beside) {
+  if (url.empty() || beside == nullptr) return nullptr;
+  return std::make_unique<DatabaseConnection>(world_.DatabaseOf(*beside), *executor_);
+}
+
 std::unique_ptr<datacenter::HomeStateStore> TestProcess::NewHomeStates() {
   if (global_ == nullptr || options_.system.state_store != nullptr) return nullptr;
   auto homes = quern::internal::HomeStateOptionsFrom(options_, logger_);
   homes.own = &states_;
   homes.own_plane = records_.get();
+  if (database_ != nullptr) {
+    homes.own = database_.get();
+    homes.list_own = std::bind_front(&DatabaseConnection::List, database_.get());
+  }
   homes.global = global_.get();
+  homes.global_store = global_database_.get();
   homes.clock = &clock_;
   homes.random = random_.get();
   return std::make_unique<datacenter::HomeStateStore>(*executor_, std::move(homes));
@@ -67,6 +81,7 @@ SystemOptions TestProcess::OptionsOfSystem() {
   system.random = random_.get();
   system.logger = &logger_;
   if (system.state_store == nullptr) system.state_store = home_states_.get();
+  if (system.state_store == nullptr) system.state_store = database_.get();
   if (system.state_store == nullptr) system.state_store = &states_;
   system.step_driver = &world_.driver();
   return system;

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "database_connection.h"
 #include "global_store.h"
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/cluster/embedded_control_plane.h"
@@ -83,6 +84,8 @@ class TestProcess {
     Logger* logger_;
   };
 
+  std::unique_ptr<DatabaseConnection> Connect(const std::string& url,
+                                              const cluster::EmbeddedStore* beside);
   std::unique_ptr<datacenter::HomeStateStore> NewHomeStates();
   SystemOptions OptionsOfSystem();
   datacenter::NodeOptions OptionsOfNode();
@@ -109,6 +112,8 @@ class TestProcess {
   cluster::ControlPlaneStateStore states_;
   const std::unique_ptr<cluster::ControlPlane> global_;  // null without datacenters
   // Null without datacenters, and if the options have a store.
+  const std::unique_ptr<DatabaseConnection> database_;         // null without its option
+  const std::unique_ptr<DatabaseConnection> global_database_;  // likewise
   const std::unique_ptr<datacenter::HomeStateStore> home_states_;
   const std::unique_ptr<System> system_;
   // One of these two owns node_, depending on whether there are datacenters.

@@ -15,6 +15,7 @@
 #include "quern/channel/memory_durable_store.h"
 #include "quern/cluster/embedded_store.h"
 #include "quern/cluster/view.h"
+#include "quern/runtime/memory_state_catalog.h"
 #include "quern/testing/fake_clock.h"
 #include "quern/testing/sim_transport.h"
 #include "quern/testing/virtual_time.h"
@@ -57,6 +58,9 @@ class TestWorld final : private quern::internal::StepWorld {
     return *queues;
   }
 
+  // Returns the database beside a control plane.
+  StateCatalog& DatabaseOf(const cluster::EmbeddedStore& store) { return databases_[&store]; }
+
   // Records that a process has ended. All nodes can prove that, as on one machine, unless it was isolated;
   // then only its successor can.
   void AddExit(const remoting::ProcessId& process, bool was_isolated) {
@@ -90,6 +94,7 @@ class TestWorld final : private quern::internal::StepWorld {
   cluster::EmbeddedStore store_;
   std::vector<std::unique_ptr<cluster::EmbeddedStore>> further_stores_;
   std::map<const cluster::EmbeddedStore*, std::shared_ptr<DurableStore>> queues_;
+  std::map<const cluster::EmbeddedStore*, MemoryStateCatalog> databases_;
   std::map<remoting::ProcessId, bool> exits_;  // true: it was isolated
   quern::internal::StepDriver driver_;
 };
