@@ -5,6 +5,7 @@ quern_cc_library(
     include/quern/testing/event_probe.h
     include/quern/testing/fake_clock.h
     include/quern/testing/internal/probe_log.h
+    include/quern/testing/internal/row_store_cases.h
     include/quern/testing/internal/test_failure.h
     include/quern/testing/mailbox_matchers.h
     include/quern/testing/probe.h

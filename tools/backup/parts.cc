@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "quern/runtime/internal/history_archive.h"
+#include "quern/runtime/internal/record_format.h"
+#include "quern/runtime/internal/row_archive.h"
 #include "quern/runtime/internal/state_row.h"
 #include "state/export_format.h"
 #include "state/home_record.h"
@@ -39,8 +41,9 @@ bool IsState(const StoredState& record) {
          !record.id.kind.starts_with(quern::internal::kPartPrefix);
 }
 
-bool IsStateOrHistory(const StoredState& record) {
-  return IsState(record) || quern::internal::IsHistoryPart(record);
+bool IsOfGrains(const StoredState& record) {
+  return IsState(record) || quern::internal::IsHistoryPart(record) ||
+         record.id.kind == quern::internal::kRowsPart;
 }
 
 size_t BytesOf(const StoredState& state) {
@@ -57,6 +60,7 @@ Status BackupContents::Add(const StoredState& record) {
     const HomeRecord home = HomeRecord::Decode(true, {.data = {}, .marks = record.snapshot.marks});
     if (home.content == HomeRecord::Content::kState) ++states;
     if (!record.snapshot.json.empty()) kind_with_history = kind;
+    if (quern::internal::HasRows(record.snapshot)) state_with_rows = record.id;
     if (BytesOf(record) <= largest_state_bytes) return absl::OkStatus();
     largest_state = record.id;
     largest_state_bytes = BytesOf(record);
@@ -75,7 +79,7 @@ Status BackupContents::Add(const StoredState& record) {
     owner = StoreOwner{record.id.key, record.snapshot.data, HasMark(record, "global")};
     one_moment = HasMark(record, "one_moment");
     has_all_queues = HasMark(record, "has_all_queues");
-  } else if (kind != quern::internal::kStoreKind) {
+  } else if (kind != quern::internal::kStoreKind && kind != quern::internal::kRowsPart) {
     return absl::InvalidArgumentError("its part " + kind + " needs a newer version of Quern");
   }
   return absl::OkStatus();

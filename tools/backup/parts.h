@@ -6,7 +6,7 @@
 //   job      the stream             the payload of a job or of a dead letter
 //   about    the cluster            the datacenter; the marks `global`, `one_moment` and `has_all_queues` are 0 or 1
 //
-// Events and offsets are parts, too (quern/runtime/internal/history_archive.h).
+// Events, offsets and rows are parts, too (history_archive.h and row_archive.h in quern/runtime/internal).
 //
 // Plain values.
 
@@ -33,8 +33,8 @@ StoredState AboutPart(const StoreOwner& owner, bool one_moment, bool has_all_que
 
 // Returns false for a part, and for a record that a store keeps about itself.
 bool IsState(const StoredState& record);
-// Returns true for a state, and for a part of a history.
-bool IsStateOrHistory(const StoredState& record);
+// Returns true for a state, and for a part with its history or rows.
+bool IsOfGrains(const StoredState& record);
 
 // Returns the size of a state with its marks and JSON. No store counts more.
 size_t BytesOf(const StoredState& state);
@@ -56,6 +56,7 @@ struct BackupContents {
   size_t events = 0;
   size_t offsets = 0;
   std::string kind_with_history = {};  // one of the kinds that have events, offsets or JSON
+  std::optional<GrainId> state_with_rows = {};  // one of those that are not folded
   GrainId largest_state = {};
   size_t largest_state_bytes = 0;
   size_t largest_job_bytes = 0;

@@ -4,6 +4,7 @@
 #include "quern/cluster/internal/restore_note.h"
 #include "quern/runtime/internal/history_archive.h"
 #include "quern/runtime/internal/restore_target.h"
+#include "quern/runtime/internal/row_store.h"
 
 namespace quern::tools {
 namespace {
@@ -25,6 +26,11 @@ Status Store::KeepsHistory() {
   const auto* const archive = quern::internal::HistoryArchive::Of(catalog().store());
   if (archive != nullptr) return archive->KeepsHistory();
   return absl::FailedPreconditionError("only SQLite and PostgreSQL keep those");
+}
+
+bool Store::KeepsRows() {
+  const quern::internal::RowStore* const rows = catalog().store().row_store();
+  return rows != nullptr && !rows->has_older_format();
 }
 
 // It deletes all states first, because finding those that `states` lacks would need all ids in memory.

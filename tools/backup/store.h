@@ -53,9 +53,11 @@ class Store {
 
   // Returns an error unless it takes events and JSON. It must have been opened for writes.
   Status KeepsHistory();
+  // Returns true if it takes rows and wake-ups. It must have been opened for writes.
+  bool KeepsRows();
 
   // Leaves exactly `states`, with their histories, and makes nodes accept the store. It writes to
-  // `through`, which is catalog() or wraps that.
+  // `through`, which is catalog() or wraps that. The records have passed JoinRows().
   // After an error it may have any part of the old states or of the new ones, unless
   // replaces_atomically().
   virtual Status Replace(StateCatalog& through, const RecordSource& states);

@@ -7,6 +7,7 @@
 #include "quern/cluster/internal/restore_note.h"
 #include "quern/datacenter/global_state_catalog.h"
 #include "quern/runtime/internal/history_archive.h"
+#include "quern/runtime/internal/row_archive.h"
 #include "state/home_record.h"
 #include "tools/backup/plane_store.h"
 #include "tools/backup/progress.h"
@@ -74,7 +75,7 @@ Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agre
           return Incomplete(from.states(), state.snapshot.data,
                             "save what it has with quern backup --allow-inconsistent");
         }
-        if (!IsState(state)) return IsStateOrHistory(state) ? visit(state) : absl::OkStatus();
+        if (!IsState(state)) return IsOfGrains(state) ? visit(state) : absl::OkStatus();
         return owner.global ? VisitGlobal(state, visit) : visit(state);
       });
   status = one_moment.status();
@@ -93,6 +94,9 @@ Status CheckKindHolds(const ClusterData& to, const BackupContents& contents) {
     return CannotHold(to.states.ToString(), "the events or JSON of the kind " +
                                                 contents.kind_with_history +
                                                 ": restore into SQLite or PostgreSQL");
+  }
+  if (contents.state_with_rows.has_value() && to.states.is_control_plane()) {
+    return quern::internal::CannotImportRows(*contents.state_with_rows);
   }
   const StoreAddress plane = to.plane.value_or(to.states);
   const bool lacks_homes = contents.homes > 0 && !plane.is_control_plane();
@@ -164,7 +168,8 @@ class Restoration {
           if (!is_wanted(record)) return absl::OkStatus();
           const std::string& kind = record.id.kind;
           const bool counts = kind != kQueuePart && kind != quern::internal::kFeedPart &&
-                              kind != quern::internal::kOffsetPart;
+                              kind != quern::internal::kOffsetPart &&
+                              kind != quern::internal::kRowsPart;
           if (counts) progress.Add(record.snapshot.data.size());
           return visit(record);
         });
@@ -181,16 +186,22 @@ class Restoration {
           records([](const StoredState& record) { return record.id.kind == kHomePart; }));
     }
     if (!status.ok()) return status;
+    const RecordSource states = [&](const RecordVisitor& save) {
+      return records(IsOfGrains)(quern::internal::JoinRows(save));
+    };
     Store& store = to_.states();
-    if (!global_) return store.Replace(store.catalog(), records(IsStateOrHistory));
+    if (!global_) return store.Replace(store.catalog(), states);
     std::vector<StateCatalog*> catalogs;
     catalogs.reserve(datacenters_.size());
     for (const OpenData& own : datacenters_) catalogs.push_back(&own.states().catalog());
     datacenter::GlobalStateCatalog global(store.catalog(), std::move(catalogs));
-    return store.Replace(global, records(IsStateOrHistory));
+    return store.Replace(global, states);
   }
 
   Status CheckSizes() const {
+    if (contents_.state_with_rows.has_value() && !to_.states().KeepsRows()) {
+      return quern::internal::CannotImportRows(*contents_.state_with_rows);
+    }
     const size_t added = global_ ? HomeRecord{}.bytes() : 0;
     const size_t limit = to_.states().state_bytes_max();
     if (contents_.largest_state_bytes + added > limit) {

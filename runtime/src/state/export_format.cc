@@ -10,6 +10,8 @@
 #include <xxhash.h>
 
 #include "quern/runtime/internal/history_archive.h"
+#include "quern/runtime/internal/record_format.h"
+#include "quern/runtime/internal/row_archive.h"
 
 namespace quern::internal {
 namespace {
@@ -17,6 +19,7 @@ namespace {
 constexpr std::string_view kVersion = "1\n";
 constexpr std::string_view kVersionWithParts = "2\n";
 constexpr std::string_view kJsonPart = "quern.store.json";
+constexpr uint64_t kRowsBarrier = UINT64_MAX;
 constexpr size_t kNumberBytes = 8;
 // A frame is read in such pieces, so that a damaged length allocates no more than the stream has.
 constexpr size_t kPieceBytes = 1 << 20;
@@ -73,6 +76,13 @@ Status WriteFrame(const std::string& body, std::ostream& out) {
   return Checked(out << frame);
 }
 
+Status WriteEndFrame(uint64_t number, std::ostream& out) {
+  std::string body;
+  PutText("", body);
+  PutNumber(number, body);
+  return WriteFrame(body, out);
+}
+
 // Returns fewer bytes at the end of the stream, which has then failed.
 std::string ReadBytes(std::istream& in, uint64_t count) {
   std::string bytes;
@@ -99,6 +109,13 @@ ExportWriter::ExportWriter(std::ostream& out, bool has_parts) : out_(out) {
 }
 
 Status ExportWriter::Add(const StoredState& state) {
+  const bool is_rows = state.id.kind == kRowsPart;
+  const bool follows_rows = std::exchange(follows_rows_, is_rows);
+  if (HasRows(state.snapshot)) {
+    if (!follows_rows) return LacksRows(state.id);
+    ++frames_;
+    if (Status written = WriteEndFrame(kRowsBarrier, out_); !written.ok()) return written;
+  }
   std::string body;
   if (!state.snapshot.json.empty()) {
     for (const std::string_view text :
@@ -117,15 +134,12 @@ Status ExportWriter::Add(const StoredState& state) {
     PutNumber(sequence, body);
   }
   ++frames_;
-  if (!IsHistoryPart(state)) ++count_;
+  if (!is_rows && !IsHistoryPart(state)) ++count_;
   return WriteFrame(body, out_);
 }
 
 StatusOr<size_t> ExportWriter::Finish() {
-  std::string body;
-  PutText("", body);
-  PutNumber(frames_, body);
-  Status written = WriteFrame(body, out_);
+  Status written = WriteEndFrame(frames_, out_);
   written.Update(Checked(out_.flush()));
   if (!written.ok()) return written;
   return count_;
@@ -150,7 +164,9 @@ Status ReadExport(std::istream& in, const StateCatalog::Visitor& visit) {
     StoredState state{.id = {}, .exists = true};
     state.id.kind = fields.Text();
     if (state.id.kind.empty()) {
-      return fields.Number() == count ? absl::OkStatus() : Damaged("has a wrong count", count);
+      const uint64_t number = fields.Number();
+      if (number == kRowsBarrier) continue;
+      return number == count ? absl::OkStatus() : Damaged("has a wrong count", count);
     }
     state.id.key = fields.Text();
     state.snapshot.data = fields.Text();
@@ -212,6 +228,36 @@ StatusOr<HistoryPart> PartOfRecord(const StoredState& record) {
   }
   if (in.ok()) return part;
   return absl::DataLossError("import states: the history of " + part.kind + " is damaged");
+}
+
+StoredState RecordOfRows(const StoredState& state, const std::vector<StoredRow>& rows) {
+  StoredState record{.id = {kRowsPart, state.id.kind}, .exists = true};
+  record.snapshot.marks = state.snapshot.marks;
+  std::string& out = record.snapshot.data;
+  PutText(state.id.key, out);
+  for (const StoredRow& row : rows) {
+    for (const std::string* text : {&row.part, &row.key, &*row.data}) PutText(*text, out);
+    PutNumber(uint64_t{row.due.has_value()}, out);
+    if (row.due) PutNumber(static_cast<uint64_t>(row.due->time_since_epoch().count()), out);
+  }
+  return record;
+}
+
+StatusOr<GrainId> AppendRowsOfRecord(const StoredState& record, std::vector<StoredRow>& rows) {
+  Fields in(record.snapshot.data);
+  GrainId id(record.id.key, in.Text());
+  while (!in.empty()) {
+    StoredRow& row = rows.emplace_back(StoredRow{in.Text(), in.Text(), in.Text()});
+    if (in.Number() != 0) row.due = WallTime(Duration(static_cast<int64_t>(in.Number())));
+  }
+  if (in.ok() && !id.kind.empty()) return id;
+  return absl::DataLossError("import states: the rows of " + id.ToString() + " are damaged");
+}
+
+Status LacksRows(const GrainId& id) {
+  return absl::FailedPreconditionError(
+      "the state of " + id.ToString() +
+      " has rows that its catalog does not show: export it from the catalog of the store itself");
 }
 
 }  // namespace quern::internal

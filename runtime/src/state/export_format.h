@@ -16,6 +16,13 @@
 //   event   key, type, data and JSON; position, number, nanoseconds since 1970, and 1 if it is deleted
 //   json    the JSON of the state in the next frame; only the writer and the reader see this part
 //
+// A state with many rows follows parts that have those (quern/runtime/internal/row_archive.h):
+//
+//   rows    the grain's key; then each row: part, key and data; 0, or 1 and its due time in nanoseconds
+//
+// An older ImportStates() skips unknown parts. So a barrier stands between the rows and their state: an end
+// frame with the number 2^64 - 1, which that version refuses.
+//
 // For a single thread.
 
 #ifndef QUERN_RUNTIME_SRC_STATE_EXPORT_FORMAT_H_
@@ -24,6 +31,7 @@
 #include <cstddef>
 #include <iosfwd>
 #include <string_view>
+#include <vector>
 
 #include "quern/runtime/state_catalog.h"
 
@@ -37,6 +45,7 @@ class ExportWriter {
  public:
   explicit ExportWriter(std::ostream& out, bool has_parts = false);
 
+  // Also fails as LacksRows().
   Status Add(const StoredState& state);
   // Writes the end, flushes, and returns the number of states.
   StatusOr<size_t> Finish();
@@ -44,11 +53,20 @@ class ExportWriter {
  private:
   std::ostream& out_;
   size_t frames_ = 0;
-  size_t count_ = 0;  // without the parts of histories
+  size_t count_ = 0;  // without the parts of histories and rows
+  bool follows_rows_ = false;
 };
 
 // Calls `visit` for each state and part, and returns its first error, or one of those of ImportStates().
 Status ReadExport(std::istream& in, const StateCatalog::Visitor& visit);
+
+// The part has the marks of its state, by which a catalog in front of the target may ignore both.
+StoredState RecordOfRows(const StoredState& state, const std::vector<StoredRow>& rows);
+// Returns the grain of the rows. DATA_LOSS if the record is malformed.
+StatusOr<GrainId> AppendRowsOfRecord(const StoredState& record, std::vector<StoredRow>& rows);
+
+// Returns FAILED_PRECONDITION, for a state that has come without its rows.
+Status LacksRows(const GrainId& id);
 
 }  // namespace quern::internal
 

@@ -5,6 +5,7 @@ set(state_hdrs
     include/quern/runtime/internal/history_tables.h
     include/quern/runtime/internal/imported_work.h
     include/quern/runtime/internal/json_query.h
+    include/quern/runtime/internal/row_archive.h
     include/quern/runtime/sql.h)
 set(state_srcs
     src/state/export_format.cc
@@ -13,6 +14,8 @@ set(state_srcs
     src/state/json_query.cc
     src/state/memory_history.cc
     src/state/memory_records.cc
+    src/state/memory_rows.cc
     src/state/memory_state_catalog.cc
     src/state/memory_state_store.cc
+    src/state/row_archive.cc
     src/state/state_transfer.cc)

@@ -4,21 +4,17 @@
 #include <string>
 #include <utility>
 
+#include "quern/runtime/internal/state_row.h"
+
 namespace quern::internal {
 namespace {
 
 constexpr size_t kRetiredKept = 64;
 
-Status Refusal(const char* operation, const GrainId& id, const Epoch& epoch, const Epoch& stored) {
-  return WithReason(
-      absl::AbortedError(std::string(operation) + " " + id.ToString() + " at epoch " +
-                         epoch.ToString() + ": claimed by epoch " + stored.ToString()),
-      Reason::kStaleEpoch);
-}
-
 }  // namespace
 
-StatusOr<ClaimedState> MemoryRecords::Claim(const GrainId& id, const Epoch& epoch) {
+StatusOr<ClaimedState> MemoryRecords::Claim(const GrainId& id, const Epoch& epoch,
+                                            bool keeps_rows) {
   absl::MutexLock lock(&mutex_);
   Record& record = by_id_[id];
   if (epoch < record.epoch) {
@@ -27,7 +23,7 @@ StatusOr<ClaimedState> MemoryRecords::Claim(const GrainId& id, const Epoch& epoc
   }
   record.epoch = epoch;
   record.revision = ++last_revision_;
-  return ClaimedState{{id, epoch, record.revision}, record.exists, record.snapshot};
+  return ClaimedState{{id, epoch, record.revision}, record.exists, record.snapshot, keeps_rows};
 }
 
 StatusOr<StateClaim> MemoryRecords::Write(const StateClaim& claim, StateSnapshot* snapshot) {
@@ -42,6 +38,8 @@ StatusOr<StateClaim> MemoryRecords::Write(const StateClaim& claim, StateSnapshot
   WriteHistory(claim.id, snapshot);
   record.exists = snapshot != nullptr;
   record.snapshot = snapshot != nullptr ? std::move(*snapshot) : StateSnapshot{};
+  rows_.Write(claim.id, std::exchange(record.snapshot.rows, {}),
+              std::exchange(record.snapshot.wake_at, {}));
   record.revision = ++last_revision_;
   return StateClaim{claim.id, claim.epoch, record.revision};
 }
@@ -78,7 +76,9 @@ StoredState MemoryRecords::Find(const GrainId& id) const {
   absl::MutexLock lock(&mutex_);
   const auto found = by_id_.find(id);
   if (found == by_id_.end()) return {.id = id};
-  return {id, found->second.epoch, found->second.exists, found->second.snapshot};
+  StoredState state{id, found->second.epoch, found->second.exists, found->second.snapshot};
+  FoldSmallRows(state, rows_.SourceOf(id)).IgnoreError();  // this source never fails
+  return state;
 }
 
 std::vector<GrainId> MemoryRecords::Ids(std::string_view kind) const {
@@ -149,14 +149,41 @@ StatusOr<JsonRows> MemoryRecords::Scan(const JsonQuery& query) const {
   });
 }
 
+void MemoryRecords::ReadRows(const StateClaim& claim, RowRange range, Duration /*timeout*/,
+                             std::function<void(StatusOr<RowPage>)> done) {
+  done(RowsOf(claim, range));
+}
+
+StatusOr<RowPage> MemoryRecords::RowsOf(const StateClaim& claim, const RowRange& range) const {
+  absl::MutexLock lock(&mutex_);
+  const auto found = by_id_.find(claim.id);
+  if (found != by_id_.end() && found->second.revision == claim.revision) {
+    return rows_.Read(claim.id, range);
+  }
+  return Refusal("read", claim.id, claim.epoch,
+                 found == by_id_.end() ? Epoch{} : found->second.epoch);
+}
+
+void MemoryRecords::ReadWakeUps(WakeUpRange range, Duration /*timeout*/,
+                                std::function<void(StatusOr<std::vector<WakeUp>>)> done) {
+  absl::ReleasableMutexLock lock(&mutex_);
+  std::vector<WakeUp> page = rows_.ReadWakeUps(range);
+  lock.Release();
+  done(std::move(page));
+}
+
 Status MemoryRecords::ExportAll(std::string_view kind, Duration /*timeout*/,
                                 const StateCatalog::Visitor& visit) {
-  std::vector<StoredState> feeds;
-  std::vector<StoredState> states;
+  std::vector<StoredState> first;
   std::vector<StoredState> rest;
+  const auto add = [&first](const StoredState& record) {
+    first.push_back(record);
+    return absl::OkStatus();
+  };
   {
     absl::MutexLock lock(&mutex_);
-    history_.Export(kind, feeds, rest);
+    history_.Export(kind, first, rest);
+    std::vector<StoredState> states;
     for (const auto& [id, record] : by_id_) {
       if (!record.exists || (!kind.empty() && id.kind != kind)) continue;
       states.push_back({id, record.epoch, true, record.snapshot});
@@ -165,9 +192,13 @@ Status MemoryRecords::ExportAll(std::string_view kind, Duration /*timeout*/,
         states.back().snapshot.json = texts->second.at(id.key);
       }
     }
+    std::ranges::sort(states, {}, &StoredState::id);
+    for (StoredState& state : states) {
+      const RowSource rows = rows_.SourceOf(state.id);
+      if (Status added = ExportWithRows(std::move(state), rows, add); !added.ok()) return added;
+    }
   }
-  std::ranges::sort(states, {}, &StoredState::id);
-  for (const std::vector<StoredState>* records : {&feeds, &states, &rest}) {
+  for (const std::vector<StoredState>* records : {&first, &rest}) {
     for (const StoredState& record : *records) {
       if (Status visited = visit(record); !visited.ok()) return visited;
     }

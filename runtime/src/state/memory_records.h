@@ -17,12 +17,13 @@
 
 #include "quern/runtime/state_catalog.h"
 #include "state/memory_history.h"
+#include "state/memory_rows.h"
 
 namespace quern::internal {
 
-class MemoryRecords : public HistoryTables, public HistoryArchive {
+class MemoryRecords : public HistoryTables, public HistoryArchive, public RowStore {
  public:
-  StatusOr<ClaimedState> Claim(const GrainId& id, const Epoch& epoch);
+  StatusOr<ClaimedState> Claim(const GrainId& id, const Epoch& epoch, bool keeps_rows);
   // Writes `snapshot`. If it is null, leaves a tombstone that keeps the epoch, so that stale owners
   // are still rejected.
   StatusOr<StateClaim> Write(const StateClaim& claim, StateSnapshot* snapshot);
@@ -46,6 +47,11 @@ class MemoryRecords : public HistoryTables, public HistoryArchive {
                   std::function<void(StatusOr<bool>)> done) override;
   void FindStates(JsonQuery query, Duration timeout,
                   std::function<void(StatusOr<JsonRows>)> done) override;
+  void ReadRows(const StateClaim& claim, RowRange range, Duration timeout,
+                std::function<void(StatusOr<RowPage>)> done) override;
+  void ReadWakeUps(WakeUpRange range, Duration timeout,
+                   std::function<void(StatusOr<std::vector<WakeUp>>)> done) override;
+  void BeginRows(Duration /*timeout*/, std::function<void(Status)> done) override { done({}); }
 
   Status ExportAll(std::string_view kind, Duration timeout,
                    const StateCatalog::Visitor& visit) override;
@@ -63,9 +69,11 @@ class MemoryRecords : public HistoryTables, public HistoryArchive {
   void WriteHistory(const GrainId& id, StateSnapshot* snapshot)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   StatusOr<JsonRows> Scan(const JsonQuery& query) const;
+  StatusOr<RowPage> RowsOf(const StateClaim& claim, const RowRange& range) const;
 
   mutable absl::Mutex mutex_;
   MemoryHistory history_ ABSL_GUARDED_BY(mutex_);
+  MemoryRows rows_ ABSL_GUARDED_BY(mutex_);
   // By kind and key.
   std::map<std::string, std::map<std::string, std::string>> json_ ABSL_GUARDED_BY(mutex_);
   std::unordered_map<GrainId, Record, GrainIdHash> by_id_ ABSL_GUARDED_BY(mutex_);

@@ -8,7 +8,7 @@ class MemoryStateCatalog::Store : public StateStore {
  public:
   void Claim(const GrainId& id, const Epoch& epoch, Duration,
              std::function<void(StatusOr<ClaimedState>)> done) override {
-    done(records_.Claim(id, epoch));
+    done(records_.Claim(id, epoch, /*keeps_rows=*/true));
   }
   void Save(const StateClaim& claim, StateSnapshot snapshot, Duration,
             std::function<void(StatusOr<StateClaim>)> done) override {
@@ -25,6 +25,7 @@ class MemoryStateCatalog::Store : public StateStore {
   uint64_t refused_writes() const override { return records_.refused(); }
   bool seen_by_other_processes() const override { return false; }
   HistoryStore* history() override { return &records_; }
+  internal::RowStore* row_store() override { return &records_; }
 
   const internal::MemoryRecords& records() const { return records_; }
 

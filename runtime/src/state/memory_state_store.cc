@@ -1,5 +1,6 @@
 #include "quern/runtime/memory_state_store.h"
 
+#include <typeinfo>
 #include <utility>
 
 #include "state/memory_records.h"
@@ -23,7 +24,9 @@ void MemoryStateStore::Run(std::function<void()> operation) {
 
 void MemoryStateStore::Claim(const GrainId& id, const Epoch& epoch, Duration /*timeout*/,
                              std::function<void(StatusOr<ClaimedState>)> done) {
-  Run([records = records_, id, epoch, done = std::move(done)] { done(records->Claim(id, epoch)); });
+  Run([records = records_, id, epoch, keeps_rows = row_store() != nullptr, done = std::move(done)] {
+    done(records->Claim(id, epoch, keeps_rows));
+  });
 }
 
 void MemoryStateStore::Save(const StateClaim& claim, StateSnapshot snapshot, Duration /*timeout*/,
@@ -51,6 +54,12 @@ void MemoryStateStore::Retire(const StateClaim& claim) {
 uint64_t MemoryStateStore::refused_writes() const { return records_->refused(); }
 
 HistoryStore* MemoryStateStore::history() { return records_.get(); }
+
+internal::RowStore* MemoryStateStore::row_store() {
+  return typeid(*this) == typeid(MemoryStateStore) ? own_row_store() : nullptr;
+}
+
+internal::RowStore* MemoryStateStore::own_row_store() { return records_.get(); }
 
 size_t MemoryStateStore::size() const { return records_->size(); }
 

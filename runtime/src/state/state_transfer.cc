@@ -9,7 +9,9 @@
 #include <absl/synchronization/mutex.h>
 
 #include "quern/runtime/internal/history_archive.h"
+#include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/internal/restore_target.h"
+#include "quern/runtime/internal/row_archive.h"
 #include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/logger.h"
 #include "state/export_format.h"
@@ -57,6 +59,14 @@ Status ForEachRecord(StateCatalog& catalog, const StateTransferOptions& options,
   });
 }
 
+// A state keeps its version in a list when its parts grow.
+uint32_t ListedVersion(const StateSnapshot& snapshot) {
+  StatusOr<internal::RecordContent> content = internal::DecodeRecord(snapshot);
+  if (!content.ok() || content->parts.empty()) return snapshot.schema_version;
+  content->parts.clear();
+  return internal::EncodeRecord(*content).schema_version;
+}
+
 // Writes states into a store. Each is a read, a claim at the epoch that it has found, and a save.
 // That epoch never exceeds the one of the grain's next activation.
 class StateWriter {
@@ -70,10 +80,15 @@ class StateWriter {
     if (!state.snapshot.json.empty()) {
       if (Status keeps = CheckKeepsHistory(state.id.kind); !keeps.ok()) return keeps;
     }
-    return AddState(state);
+    return state.snapshot.rows.has_value() ? AddWithRows(state) : AddState(state);
   }
 
-  // The same for a record that is known to be a state.
+  // Returns a visitor that adds the records of an export.
+  StateCatalog::Visitor Importer() {
+    return internal::JoinRows([this](const StoredState& state) { return Add(state); });
+  }
+
+  // As Add(), for a record that is known to be a state.
   Status AddState(const StoredState& state) {
     {
       absl::MutexLock lock(&mutex_);
@@ -119,6 +134,18 @@ class StateWriter {
     return absl::FailedPreconditionError("import states: the kind " + kind +
                                          " has events or JSON, which the target cannot keep: "
                                          "import into SQLite or PostgreSQL");
+  }
+
+  // Such saves are large, and those of one grain have an order, so each waits for all earlier ones.
+  Status AddWithRows(const StoredState& state) {
+    const bool continues = internal::ContinuesImport(state.snapshot);
+    {
+      absl::MutexLock lock(&mutex_);
+      AwaitFewerThan(1);
+      if (continues && unfinished_.empty()) return status_;  // the target has kept its state
+      if (!continues) unfinished_.clear();
+    }
+    return AddState(state);
   }
 
   Status AddPart(const StoredState& record) {
@@ -174,39 +201,61 @@ class StateWriter {
   // A deletion is not repeated, because it would remove what the new owner has saved.
   void EndOrRepeat(const Next& next, const Status& status, bool written) {
     if (absl::IsAborted(status) && next->exists && next->tries < kTriesMax) return Begin(next);
-    End(status, written);
+    End(*next, status, written);
   }
 
-  bool Keeps(const StoredState& next, bool exists) const {
-    return next.exists ? exists && !options_.replace : !exists;
+  bool Keeps(const StoredState& next, bool exists, const StateSnapshot& stored) const {
+    if (!next.exists) return !exists;
+    return exists && !options_.replace && !internal::ContinuesImport(next.snapshot) &&
+           !internal::IsUnfinishedImport(stored);
   }
 
   void OnFound(const Next& next, const StatusOr<StoredState>& found) {
-    if (found.ok() && found->exists && Keeps(*next, true) && next->id.kind == kSchedulePageKind &&
+    const bool keeps = found.ok() && Keeps(*next, found->exists, found->snapshot);
+    if (keeps && next->id.kind == kSchedulePageKind &&
         found->snapshot.data != next->snapshot.data) {
       absl::MutexLock lock(&mutex_);
       ++pages_left_out_;
     }
-    if (!found.ok() || Keeps(*next, found->exists)) return End(found.status(), false);
+    if (!found.ok() || keeps) return End(*next, found.status(), false);
     to_.store().Claim(next->id, found->epoch, options_.timeout,
                       [this, next](const StatusOr<ClaimedState>& c) { OnClaimed(next, c); });
   }
 
   void OnClaimed(const Next& next, const StatusOr<ClaimedState>& claimed) {
-    if (!claimed.ok() || Keeps(*next, claimed->exists)) {
+    if (!claimed.ok() || Keeps(*next, claimed->exists, claimed->snapshot)) {
       return EndOrRepeat(next, claimed.status(), false);
     }
-    const auto done = [this, next](const StatusOr<StateClaim>& saved) {
+    if (Status ready = Prepare(*next, *claimed); !ready.ok()) return End(*next, ready, false);
+    const auto done = [this, next,
+                       before = claimed->claim.revision](const StatusOr<StateClaim>& saved) {
+      // A catalog that ignores a state returns the same claim.
+      if (next->snapshot.rows.has_value() && saved.ok() && saved->revision != before) {
+        absl::MutexLock lock(&mutex_);
+        unfinished_ = next->snapshot.data;
+      }
       EndOrRepeat(next, saved.status(), true);
     };
     if (!next->exists) return to_.store().Clear(claimed->claim, options_.timeout, done);
     to_.store().Save(claimed->claim, next->snapshot, options_.timeout, done);
   }
 
-  void End(const Status& status, bool written) {
+  Status Prepare(Write& next, const ClaimedState& claimed) {
+    if (internal::ContinuesImport(next.snapshot)) {
+      absl::MutexLock lock(&mutex_);
+      if (claimed.snapshot.data != unfinished_) {
+        return absl::AbortedError("import states: the state of " + next.id.ToString() +
+                                  " was changed during its import: import it again");
+      }
+    }
+    const bool keeps_rows = claimed.keeps_rows && to_.store().row_store() != nullptr;
+    return internal::PrepareImport(next.id, keeps_rows, next.snapshot);
+  }
+
+  void End(const Write& write, const Status& status, bool written) {
     absl::MutexLock lock(&mutex_);
     status_.Update(status);
-    ++(written ? counts_.written : counts_.kept);
+    if (!internal::ContinuesImport(write.snapshot)) ++(written ? counts_.written : counts_.kept);
     --running_;
   }
 
@@ -222,6 +271,7 @@ class StateWriter {
   absl::Mutex mutex_;
   size_t running_ ABSL_GUARDED_BY(mutex_) = 0;
   size_t pages_left_out_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::string unfinished_ ABSL_GUARDED_BY(mutex_);  // the data of the last save with rows
   ImportedStates counts_ ABSL_GUARDED_BY(mutex_);
   Status status_ ABSL_GUARDED_BY(mutex_);
 };
@@ -232,7 +282,7 @@ StatusOr<std::vector<StateSummary>> ListStates(StateCatalog& catalog,
                                                const StateTransferOptions& options) {
   std::vector<StateSummary> states;
   Status listed = ForEachGrain(catalog, options, [&](const StoredState& state) {
-    states.push_back({state.id, state.snapshot.data.size(), state.snapshot.schema_version});
+    states.push_back({state.id, state.snapshot.data.size(), ListedVersion(state.snapshot)});
     return absl::OkStatus();
   });
   if (!listed.ok()) return listed;
@@ -259,20 +309,21 @@ StatusOr<size_t> ExportStates(StateCatalog& from, std::ostream& out,
 StatusOr<ImportedStates> ImportStates(std::istream& in, StateCatalog& to,
                                       const StateTransferOptions& options) {
   StateWriter writer(to, options);
+  const StateCatalog::Visitor add = writer.Importer();
   return writer.FinishImport(internal::ReadExport(in, [&](const StoredState& state) {
-    const bool is_history = internal::IsHistoryPart(state);
-    if (!is_history && state.id.kind.starts_with(internal::kPartPrefix)) return absl::OkStatus();
+    const bool is_of_grains =
+        internal::IsHistoryPart(state) || state.id.kind == internal::kRowsPart;
+    if (!is_of_grains && state.id.kind.starts_with(internal::kPartPrefix)) return absl::OkStatus();
     const bool wanted =
-        options.kind.empty() || (is_history ? state.id.key : state.id.kind) == options.kind;
-    return wanted ? writer.Add(state) : absl::OkStatus();
+        options.kind.empty() || (is_of_grains ? state.id.key : state.id.kind) == options.kind;
+    return wanted ? add(state) : absl::OkStatus();
   }));
 }
 
 StatusOr<ImportedStates> CopyStates(StateCatalog& from, StateCatalog& to,
                                     const StateTransferOptions& options) {
   StateWriter writer(to, options);
-  return writer.FinishImport(
-      ForEachRecord(from, options, [&](const StoredState& state) { return writer.Add(state); }));
+  return writer.FinishImport(ForEachRecord(from, options, writer.Importer()));
 }
 
 Status internal::WriteRecords(const std::function<Status(const StateCatalog::Visitor&)>& source,

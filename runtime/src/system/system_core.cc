@@ -48,6 +48,8 @@ class UnsharedStateStore final : public MemoryStateStore {
         "SystemOptions::state_store; set it to one that all nodes of the cluster share, for "
         "example a quern::cluster::ControlPlaneStateStore"));
   }
+
+  internal::RowStore* row_store() override { return own_row_store(); }
 };
 
 }  // namespace

@@ -44,9 +44,15 @@ class MemoryStateStore : public StateStore {
   uint64_t refused_writes() const override;
   bool seen_by_other_processes() const override { return false; }
   HistoryStore* history() override;  // its reads do not use the executor
+  // Returns null for a subclass, which is a store of its own and sees whole records in Save().
+  internal::RowStore* row_store() override;
 
   // Returns the number of grains with a record, tombstones included. Thread-safe.
   size_t size() const;
+
+ protected:
+  // For the row_store() of Quern's own subclasses. Its reads do not use the executor.
+  internal::RowStore* own_row_store();
 
  private:
   struct Records;

@@ -10,6 +10,8 @@
 // cluster numbers its own. Deleting or replacing a state fences the grain's activation, as another
 // owner would: it keeps its value until its next save, which fails and ends it.
 //
+// Stored replies, outboxes and maps travel with their state. If they have more than 4 MiB, the target must keep rows.
+//
 // JSON, events and the offsets of projections travel too (docs/use/history.md). A kind with events is
 // imported as a whole: with `replace`, its other states in the target are deleted. Run no grain of it then.
 //
@@ -39,7 +41,7 @@ struct StateTransferOptions {
 
 struct StateSummary {
   GrainId id;
-  size_t bytes = 0;
+  size_t bytes = 0;  // with its rows, unless those have more than 4 MiB
   uint32_t schema_version = 0;
 };
 
@@ -77,8 +79,8 @@ StatusOr<size_t> ExportStates(StateCatalog& from, std::ostream& out,
 // may be run again.
 //   INVALID_ARGUMENT     `in` is not an export, or a state is too large for the target.
 //   DATA_LOSS            `in` is damaged or incomplete. No damaged state is saved.
-//   FAILED_PRECONDITION  The target keeps no events or JSON; or it has states of a kind with events, and
-//                        `replace` is not set.
+//   FAILED_PRECONDITION  The target keeps no events, JSON or rows; or it has states of a kind with events,
+//                        and `replace` is not set.
 StatusOr<ImportedStates> ImportStates(std::istream& in, StateCatalog& to,
                                       const StateTransferOptions& options = {});
 

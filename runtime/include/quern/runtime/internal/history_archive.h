@@ -55,7 +55,7 @@ class HistoryArchive {
   virtual Status KeepsHistory() const { return {}; }
 
   // Visits the records of one moment: first the feeds, then the states with their JSON, then the offsets
-  // and events. An empty `kind` means all.
+  // and events. An empty `kind` means all. Each state passes through ExportWithRows() of row_archive.h.
   virtual Status ExportAll(std::string_view kind, Duration timeout,
                            const StateCatalog::Visitor& visit) = 0;
 
@@ -64,7 +64,7 @@ class HistoryArchive {
 };
 
 // Saves each state of `source` that exists, deletes the others, and imports its parts, as ImportStates()
-// does with `replace`. It does not mark the target as restored.
+// does with `replace`. It does not mark the target as restored. The records have passed JoinRows().
 Status WriteRecords(const std::function<Status(const StateCatalog::Visitor&)>& source,
                     StateCatalog& to, Duration timeout);
 

@@ -28,6 +28,7 @@
 
 #include "quern/runtime/random.h"
 #include "quern/runtime/state_store.h"
+#include "quern/testing/internal/row_store_cases.h"
 
 namespace quern::testing {
 
@@ -71,6 +72,10 @@ class StateStoreConformance : public ::testing::Test {
     if (result.ok()) return "ok";
     return absl::StatusCodeToString(result.status().code()) + " " +
            std::string(ReasonName(ReasonOf(result.status())));
+  }
+
+  void RunOnRows(void (quern::internal::RowStoreCases::*test)()) {
+    quern::internal::RowStoreCases::Run(harness_.first(), harness_.second(), test);
   }
 
   Harness harness_;
@@ -419,6 +424,35 @@ TYPED_TEST_P(StateStoreConformance, ANewControlPlaneTakesOverFromAnOldOneThatHas
             "ABORTED stale_epoch");
 }
 
+// These demand nothing of a store of your own, which keeps all parts in the record.
+TYPED_TEST_P(StateStoreConformance, ASaveChangesOnlyTheRowsThatItNames) {
+  this->RunOnRows(&quern::internal::RowStoreCases::Changes);
+}
+
+TYPED_TEST_P(StateStoreConformance, AStaleOwnerNeitherReadsNorWritesRows) {
+  this->RunOnRows(&quern::internal::RowStoreCases::Fence);
+}
+
+TYPED_TEST_P(StateStoreConformance, AConcurrentClaimSeesTheRowsOfItsRecord) {
+  this->RunOnRows(&quern::internal::RowStoreCases::Atomicity);
+}
+
+TYPED_TEST_P(StateStoreConformance, APlainSaveOrAClearDeletesRowsAndWakeUp) {
+  this->RunOnRows(&quern::internal::RowStoreCases::Deletion);
+}
+
+TYPED_TEST_P(StateStoreConformance, SweepsDeleteTheEarliestRowsBeforeTheChanges) {
+  this->RunOnRows(&quern::internal::RowStoreCases::Sweeps);
+}
+
+TYPED_TEST_P(StateStoreConformance, RowsAreReadInPagesInTheOrderOfBytes) {
+  this->RunOnRows(&quern::internal::RowStoreCases::Paging);
+}
+
+TYPED_TEST_P(StateStoreConformance, DueWakeUpsAreReadInOrder) {
+  this->RunOnRows(&quern::internal::RowStoreCases::WakeUps);
+}
+
 REGISTER_TYPED_TEST_SUITE_P(
     StateStoreConformance, TheFirstClaimOfAGrainReturnsNoState, TheNextOwnerReadsAllThatWasSaved,
     EachSaveNeedsTheClaimThatThePreviousOneReturned, AClaimChangesOnlyTheRevision,
@@ -430,7 +464,10 @@ REGISTER_TYPED_TEST_SUITE_P(
     TheHighestOfConcurrentEpochsOwnsTheRecord, RunNumbersAreUniqueAndIncrease,
     AStaleOwnerCannotWriteAfterARetirement, ALateRetirementSparesTheNextOwnerAndItsState,
     RandomWritesAgreeWithAModel, ItKeepsTheRecordOfItsCluster,
-    ANewControlPlaneTakesOverFromAnOldOneThatHasRunLong);
+    ANewControlPlaneTakesOverFromAnOldOneThatHasRunLong, ASaveChangesOnlyTheRowsThatItNames,
+    AStaleOwnerNeitherReadsNorWritesRows, AConcurrentClaimSeesTheRowsOfItsRecord,
+    APlainSaveOrAClearDeletesRowsAndWakeUp, SweepsDeleteTheEarliestRowsBeforeTheChanges,
+    RowsAreReadInPagesInTheOrderOfBytes, DueWakeUpsAreReadInOrder);
 
 }  // namespace quern::testing
 
