@@ -181,14 +181,14 @@ TEST(PostgresHistoryTest, AnOlderSchemaOpensAndGetsTheTablesIfTheUserMayCreateTh
 TEST(SqliteHistoryTest, AFileKeepsItsFormatAndAnOlderProgramLeavesNoOutdatedJson) {
   Database database("Sqlite");
   ASSERT_THAT(postgres::Save(database.store(), database.Claim("plain").claim, "plain"), IsOk());
-  EXPECT_EQ(database.Sql("SELECT count(*) FROM sqlite_schema WHERE type = 'table'"), "2");
+  EXPECT_EQ(database.Sql("SELECT count(*) FROM sqlite_schema WHERE type = 'table'"), "3");
   ASSERT_THAT(database.Save(database.Claim("a").claim, WithEvent(1, "{}")), IsOk());
   ASSERT_EQ(database.Sql("SELECT count(*) FROM grain_json"), "1");
 
   ASSERT_EQ(database.Sql("UPDATE grain_state SET data = 'newer'"), "");
 
   EXPECT_EQ(database.Sql("SELECT count(*) FROM grain_json"), "0");
-  EXPECT_EQ(database.Sql("PRAGMA user_version"), "1");
+  EXPECT_EQ(database.Sql("PRAGMA user_version"), "2");
 }
 
 }  // namespace

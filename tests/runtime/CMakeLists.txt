@@ -83,6 +83,11 @@ quern_runtime_test(
 if(TARGET quern_sqlite_state_store)
   target_sources(quern_runtime_grain_test PRIVATE sqlite_state_store_test.cc)
   target_link_libraries(quern_runtime_grain_test PRIVATE quern::sqlite_state_store PkgConfig::SQLITE3)
+  # The rows of stores, and their export.
+  quern_runtime_test(
+    NAME quern_runtime_row_store_test
+    SRCS row_archive_test.cc sqlite_rows_test.cc
+    DEPS quern::sqlite_state_store PkgConfig::SQLITE3)
 endif()
 
 # Further features of grains: activation, idleness, listing, filters, stateless workers.

@@ -15,10 +15,10 @@
 #include <string>
 #include <utility>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "quern/quern.h"
-#include "quern/testing/state_store_conformance.h"
 #include "temp_folder.h"
 #include "thread_limit.h"
 
@@ -32,16 +32,6 @@ std::unique_ptr<SqliteStateStore> OpenStore(const std::string& path) {
   EXPECT_TRUE(store.ok()) << store.status();
   return store.ok() ? *std::move(store) : nullptr;
 }
-
-// One process has the file, so both sides hold the same store.
-struct SqliteHarness {
-  StateStore& first() { return *store; }
-  StateStore& second() { return *store; }
-  const TempFolder folder;
-  const std::unique_ptr<SqliteStateStore> store = OpenStore(folder.path() + "/state.db");
-};
-
-INSTANTIATE_TYPED_TEST_SUITE_P(Sqlite, StateStoreConformance, SqliteHarness);
 
 struct CounterApi : Protocol<int64_t(int64_t)> {
   static constexpr std::string_view kKind = "counter";
@@ -270,12 +260,12 @@ TEST_F(SqliteStateStoreTest, TheErrorForACopyWithoutMarksHasTheStatementsThatMen
 
 TEST_F(SqliteStateStoreTest, AFileOfANewerVersionIsRefused) {
   OpenStore(file());
-  Execute("PRAGMA user_version = 2");
+  Execute("PRAGMA user_version = 3");
 
   EXPECT_EQ(OpenError(), absl::FailedPreconditionError(
                              "state store: " + file() +
-                             " was written by a newer version of Quern (format 2, this program "
-                             "reads up to 1): start the newer program, or name another file"));
+                             " was written by a newer version of Quern (format 3, this program "
+                             "reads up to 2): start the newer program, or name another file"));
 }
 
 TEST_F(SqliteStateStoreTest, TheErrorNamesAFolderThatCannotBeWritten) {

@@ -3,7 +3,9 @@ quern_cc_library(
   NAME sqlite_state_store
   HDRS include/quern/runtime/internal/sqlite_state_file.h include/quern/runtime/sqlite_state_store.h
   SRCS
+    src/file_format.cc
     src/file_lock.cc
+    src/grain_rows.cc
     src/history_rows.cc
     src/log_guard.cc
     src/own_file.cc

@@ -63,17 +63,7 @@ template <typename... Values>
 Status HistoryRows::Read(const char* sql, const std::function<bool(Row)>& visit,
                          const Values&... values) {
   if (const StatusOr<bool> exist = Exist(); !exist.value_or(false)) return exist.status();
-  auto known = prepared_.find(sql);
-  if (known == prepared_.end()) {
-    StatusOr<SqliteStatement> prepared = database_.Prepare(sql);
-    if (!prepared.ok()) return prepared.status();
-    known = prepared_.emplace(sql, *std::move(prepared)).first;
-  }
-  SqliteStatement& statement = known->second;
-  StatusOr<bool> more = statement.Start(values...);
-  while (more.value_or(false) && visit(statement)) more = statement.Step();
-  statement.Finish();
-  return more.status();
+  return database_.Read(sql, visit, values...);
 }
 
 template <typename... Values>

@@ -10,7 +10,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -66,7 +65,6 @@ class HistoryRows {
 
   SqliteDatabase& database_;
   std::optional<bool> exist_;
-  std::map<const char*, SqliteStatement> prepared_;
 };
 
 }  // namespace quern::internal

@@ -122,6 +122,11 @@ void SqliteStatement::Bind(int index, int64_t number) {
   bind_error_ |= sqlite3_bind_int64(statement_.get(), index, number);
 }
 
+void SqliteStatement::Bind(int index, std::optional<WallTime> time) {
+  if (time.has_value()) return Bind(index, int64_t{time->time_since_epoch().count()});
+  bind_error_ |= sqlite3_bind_null(statement_.get(), index);
+}
+
 void SqliteStatement::Bind(int index, double number) {
   bind_error_ |= sqlite3_bind_double(statement_.get(), index, number);
 }
@@ -170,6 +175,13 @@ StatusOr<SqliteStatement> SqliteDatabase::Prepare(std::string_view sql) {
                                       SQLITE_PREPARE_PERSISTENT, &statement, nullptr);
   if (code != SQLITE_OK) return Explain(connection_.get(), path_);
   return SqliteStatement(statement, &path_);
+}
+
+StatusOr<SqliteStatement*> SqliteDatabase::PrepareOnce(const char* sql) {
+  if (const auto known = prepared_.find(sql); known != prepared_.end()) return &known->second;
+  StatusOr<SqliteStatement> prepared = Prepare(sql);
+  if (!prepared.ok()) return prepared.status();
+  return &prepared_.emplace(sql, *std::move(prepared)).first->second;
 }
 
 Status SqliteDatabase::Execute(const std::string& sql) {

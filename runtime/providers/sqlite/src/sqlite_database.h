@@ -14,6 +14,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,6 +22,7 @@
 #include <utility>
 
 #include "log_guard.h"
+#include "quern/runtime/clock.h"
 #include "quern/runtime/sql.h"
 #include "quern/runtime/status.h"
 
@@ -75,6 +77,7 @@ class SqliteStatement {
   void Bind(int index, std::string_view text);
   void Bind(int index, Blob blob);
   void Bind(int index, int64_t number);
+  void Bind(int index, std::optional<WallTime> time);  // nanoseconds since 1970, or NULL
   void Bind(int index, double number);
   void Bind(int /*index*/, std::monostate /*null*/) {}
 
@@ -96,6 +99,22 @@ class SqliteDatabase {
   Status GuardLog();
 
   StatusOr<SqliteStatement> Prepare(std::string_view sql);
+  // Run a literal, which is prepared at its first use. Read() calls `visit` with the statement for each
+  // row, until that returns false.
+  template <typename Visit, typename... Values>
+  Status Read(const char* sql, const Visit& visit, const Values&... values) {
+    const StatusOr<SqliteStatement*> statement = PrepareOnce(sql);
+    if (!statement.ok()) return statement.status();
+    StatusOr<bool> more = (*statement)->Start(values...);
+    while (more.value_or(false) && visit(**statement)) more = (*statement)->Step();
+    (*statement)->Finish();
+    return more.status();
+  }
+  template <typename... Values>
+  Status Run(const char* sql, const Values&... values) {
+    const StatusOr<SqliteStatement*> statement = PrepareOnce(sql);
+    return statement.ok() ? (*statement)->Run(values...) : statement.status();
+  }
   // Runs one or more statements without arguments.
   Status Execute(const std::string& sql);
   // Runs one statement of a projection, whose parameters are named $1, $2 and so on.
@@ -124,9 +143,12 @@ class SqliteDatabase {
   SqliteDatabase(std::string path, sqlite3* connection)
       : path_(std::move(path)), connection_(connection) {}
 
+  StatusOr<SqliteStatement*> PrepareOnce(const char* sql);
+
   const std::string path_;
   std::optional<LogGuard> guard_;  // destroyed after the connection
   const std::unique_ptr<sqlite3, Close> connection_;
+  std::map<const char*, SqliteStatement> prepared_;  // destroyed before the connection
 };
 
 }  // namespace quern::internal

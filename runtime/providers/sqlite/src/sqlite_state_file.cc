@@ -28,8 +28,11 @@ Status ReplaceSqliteStates(const std::string& path,
         const StatusOr<HistoryPart> part = PartOfRecord(state);
         return part.ok() ? table.history().Import(*part) : part.status();
       }
+      StateSnapshot snapshot = state.snapshot;
+      if (Status fits = PrepareImport(state.id, table.keeps_rows(), snapshot); !fits.ok())
+        return fits;
       const StatusOr<ClaimedState> claimed = table.Claim(state.id, {});
-      return claimed.ok() ? table.Save(claimed->claim, state.snapshot).status() : claimed.status();
+      return claimed.ok() ? table.Save(claimed->claim, snapshot).status() : claimed.status();
     });
   }
   if (status.ok()) return table.Commit();

@@ -72,7 +72,7 @@ Status CheckNotMountedAlone(const std::string& path) {
       "it into that folder before you remove the container");
 }
 
-// The result of a durable call on histories.
+// The result of a durable call on histories or on the format.
 struct Changed {
   bool has_changed = false;
 };
@@ -93,6 +93,8 @@ class Call {
   // Returns true if the record must survive a power failure. A claim need not: the process that
   // made it would be gone, too.
   virtual bool durable() const = 0;
+  // Returns true for a read that depends on no queued write, and so need not wait for a commit.
+  virtual bool overtakes() const = 0;
 
   const Time deadline;
   std::optional<OutsideWork> outside{std::in_place};  // until it has been answered
@@ -120,6 +122,9 @@ class CallFor : public Call {
     return std::is_same_v<T, StateClaim> || std::is_same_v<T, uint64_t> ||
            std::is_same_v<T, Changed>;
   }
+  bool overtakes() const override {
+    return std::is_same_v<T, internal::RowPage> || std::is_same_v<T, std::vector<internal::WakeUp>>;
+  }
 
  private:
   const Work work_;
@@ -138,7 +143,8 @@ class SqliteStateStore::Writer {
         table_(std::move(table)),
         path_(table_->path()),
         clock_(clock),
-        value_bytes_max_(table_->value_bytes_max()) {}
+        value_bytes_max_(table_->value_bytes_max()),
+        keeps_rows_(table_->keeps_rows()) {}
 
   Status Start() {
     return internal::StartThread("the state store", thread_, [this] { Run(); });
@@ -178,6 +184,7 @@ class SqliteStateStore::Writer {
   const std::string& path() const { return path_; }
   size_t value_bytes_max() const { return value_bytes_max_; }
   uint64_t refused() const { return refused_; }
+  bool keeps_rows() const { return keeps_rows_; }
 
  private:
   using Calls = std::vector<std::unique_ptr<Call>>;
@@ -185,6 +192,8 @@ class SqliteStateStore::Writer {
   void Run() {
     const internal::NoSizeSignal no_size_signal;
     for (Calls calls = Take(); !calls.empty(); calls = Take()) {
+      AnswerReads(calls);
+      if (calls.empty()) continue;
       const Status stored = Transact(calls);
       if (stored.ok() || calls.size() == 1) {
         Answer(calls, stored);
@@ -216,6 +225,17 @@ class SqliteStateStore::Writer {
     return calls;
   }
 
+  // Runs the calls that overtake, and removes them.
+  void AnswerReads(Calls& calls) {
+    for (std::unique_ptr<Call>& call : calls) {
+      if (!call->overtakes()) continue;
+      const Status read = call->Run(*table_);
+      call->Answer(read.ok() ? read : NotStored(read));
+      call.reset();
+    }
+    std::erase(calls, nullptr);
+  }
+
   Status Transact(std::span<std::unique_ptr<Call>> calls) {
     const Time now = clock_.Now();
     const bool late =
@@ -227,7 +247,10 @@ class SqliteStateStore::Writer {
     Status status = table_->Begin(durable);
     for (size_t i = 0; status.ok() && i < calls.size(); ++i) status = calls[i]->Run(*table_);
     if (status.ok()) status = table_->Commit();
-    if (status.ok()) return status;
+    if (status.ok()) {
+      if (!keeps_rows_) keeps_rows_ = table_->keeps_rows();
+      return status;
+    }
     table_->Rollback();
     return NotStored(status);
   }
@@ -245,6 +268,7 @@ class SqliteStateStore::Writer {
   const std::string path_;
   const Clock& clock_;
   const size_t value_bytes_max_;
+  std::atomic<bool> keeps_rows_;
   std::atomic<uint64_t> refused_{0};
   absl::Mutex mutex_;
   Calls queue_ ABSL_GUARDED_BY(mutex_);
@@ -300,10 +324,10 @@ class SqliteStateStore::Histories final : public internal::HistoryTables,
 
   // A second connection shows one moment, while saves continue.
   Status ExportAll(std::string_view kind, Duration timeout, const Visitor& visit) override {
-    const StatusOr<bool> has_history =
-        writer_.Await<bool>(timeout, [](StateTable& table) { return table.history().Exist(); });
-    if (!has_history.ok()) return has_history.status();
-    if (!*has_history) return store_.ForEach(kind, timeout, visit);
+    const StatusOr<bool> from_snapshot =
+        writer_.Await<bool>(timeout, [](StateTable& table) { return table.ExportsFromSnapshot(); });
+    if (!from_snapshot.ok()) return from_snapshot.status();
+    if (!*from_snapshot) return store_.ForEach(kind, timeout, visit);
     const auto snapshot = StateTable::OpenSnapshot(writer_.path());
     return snapshot.ok() ? (*snapshot)->ExportAll(kind, visit) : snapshot.status();
   }
@@ -320,6 +344,38 @@ class SqliteStateStore::Histories final : public internal::HistoryTables,
 
  private:
   SqliteStateStore& store_;
+  Writer& writer_;
+};
+
+// Passes the calls on rows and wake-ups to the writer's thread.
+class SqliteStateStore::Rows final : public internal::RowStore {
+ public:
+  explicit Rows(Writer& writer) : writer_(writer) {}
+
+  void ReadRows(const StateClaim& claim, internal::RowRange range, Duration timeout,
+                std::function<void(StatusOr<internal::RowPage>)> done) override {
+    writer_.Add<internal::RowPage>(
+        timeout, [claim, range](StateTable& table) { return table.ReadRows(claim, range); },
+        std::move(done));
+  }
+
+  void ReadWakeUps(internal::WakeUpRange range, Duration timeout,
+                   std::function<void(StatusOr<std::vector<internal::WakeUp>>)> done) override {
+    writer_.Add<std::vector<internal::WakeUp>>(
+        timeout, [range](StateTable& table) { return table.ReadWakeUps(range); }, std::move(done));
+  }
+
+  bool has_older_format() const override { return !writer_.keeps_rows(); }
+
+  void BeginRows(Duration timeout, std::function<void(Status)> done) override {
+    const auto begin = [](StateTable& table) {
+      const Status begun = table.BeginRows();
+      return begun.ok() ? StatusOr<Changed>(Changed{true}) : begun;
+    };
+    writer_.Add<Changed>(timeout, begin, [done](const auto& begun) { done(begun.status()); });
+  }
+
+ private:
   Writer& writer_;
 };
 
@@ -350,6 +406,7 @@ StatusOr<std::unique_ptr<SqliteStateStore>> SqliteStateStore::Open(
 SqliteStateStore::SqliteStateStore(std::unique_ptr<Writer> writer)
     : writer_(std::move(writer)),
       histories_(std::make_unique<Histories>(*this)),
+      rows_(std::make_unique<Rows>(*writer_)),
       process_(getpid()) {}
 
 SqliteStateStore::~SqliteStateStore() {
@@ -364,6 +421,11 @@ void SqliteStateStore::Claim(const GrainId& id, const Epoch& epoch, Duration tim
 
 void SqliteStateStore::Save(const StateClaim& claim, StateSnapshot snapshot, Duration timeout,
                             std::function<void(StatusOr<StateClaim>)> done) {
+  if ((snapshot.rows.has_value() || snapshot.wake_at.has_value()) && !writer_->keeps_rows()) {
+    return done(absl::FailedPreconditionError("save " + claim.id.ToString() + ": " +
+                                              writer_->path() +
+                                              " keeps no rows yet: set QUERN_FINAL_LEVEL=5"));
+  }
   const size_t bytes = StateTable::RowBytes(claim.id, snapshot);
   if (bytes > writer_->value_bytes_max()) {
     return done(absl::InvalidArgumentError(
@@ -407,7 +469,7 @@ void SqliteStateStore::Find(const GrainId& id, Duration timeout,
 Status SqliteStateStore::ForEach(std::string_view kind, Duration timeout, const Visitor& visit) {
   for (GrainId after(kind, "");;) {
     const auto page = writer_->Await<std::vector<StoredState>>(
-        timeout, [&after](StateTable& table) { return table.Page(after); });
+        timeout, [&after](StateTable& table) { return table.Page(after, /*folds=*/true); });
     if (!page.ok() || page->empty()) return page.status();
     for (const StoredState& state : *page) {
       if (!kind.empty() && state.id.kind != kind) return absl::OkStatus();
@@ -418,6 +480,8 @@ Status SqliteStateStore::ForEach(std::string_view kind, Duration timeout, const 
 }
 
 HistoryStore* SqliteStateStore::history() { return histories_.get(); }
+
+internal::RowStore* SqliteStateStore::row_store() { return rows_.get(); }
 
 uint64_t SqliteStateStore::refused_writes() const { return writer_->refused(); }
 

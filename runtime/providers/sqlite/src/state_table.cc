@@ -1,64 +1,25 @@
 #include "state_table.h"
 
 #include <algorithm>
-#include <iterator>
 #include <optional>
 #include <utility>
 
+#include "quern/runtime/check.h"
 #include "quern/runtime/internal/state_row.h"
 
 namespace quern::internal {
 namespace {
 
-constexpr int64_t kApplicationId = 0x5175726E;  // "Qurn"; identifies our files, also to file(1)
-
 // A page of states ends when it has reached one of these.
 constexpr size_t kPageStatesMax = 256;
 constexpr size_t kPageBytesMax = 4 << 20;
 
-// The header of a row and its seven numbers take less than this.
+// The header of a row and its nine numbers take less than this.
 constexpr size_t kRowOverheadBytes = 128;
 
 // A long reader makes the write-ahead log grow. Afterwards it is cut to this size, twice the one at
 // which SQLite makes a checkpoint.
 constexpr int64_t kIdleLogBytesMax = 8 << 20;
-
-// Entry N turns a file of format N into one of format N + 1. A change of the tables is a new entry.
-//
-// A row without a schema version has no state: it was claimed but never saved, or it was cleared.
-constexpr const char* kMigrations[] = {R"(
-CREATE TABLE grain_state (
-  kind TEXT NOT NULL,
-  key TEXT NOT NULL,
-  revision INTEGER NOT NULL,
-  opening INTEGER NOT NULL,
-  home_term INTEGER NOT NULL,
-  incarnation INTEGER NOT NULL,
-  view_version INTEGER NOT NULL,
-  counter INTEGER NOT NULL,
-  schema_version INTEGER,
-  data BLOB,
-  marks BLOB,
-  PRIMARY KEY (kind, key));
-CREATE INDEX grain_state_empty ON grain_state (opening) WHERE schema_version IS NULL;
-CREATE TABLE runs (last INTEGER NOT NULL);
-INSERT INTO runs VALUES (0);
-)"};
-constexpr int64_t kFormat = std::ssize(kMigrations);
-
-// Returns the statements that mark a file as ours, of the present format.
-std::string FormatPragmas() {
-  return "PRAGMA application_id = " + std::to_string(kApplicationId) +
-         "; PRAGMA user_version = " + std::to_string(kFormat);
-}
-
-// Brings a file to the present format, in one transaction.
-Status Migrate(SqliteDatabase& database, int64_t format) {
-  if (format == kFormat) return absl::OkStatus();
-  std::string statements = "BEGIN IMMEDIATE; " + FormatPragmas() + ";";
-  for (; format < kFormat; ++format) statements += kMigrations[format];
-  return database.Execute(statements + "COMMIT");
-}
 
 int64_t Signed(uint64_t number) { return static_cast<int64_t>(number); }
 uint64_t Unsigned(int64_t number) { return static_cast<uint64_t>(number); }
@@ -87,14 +48,14 @@ StatusOr<std::unique_ptr<StateTable>> StateTable::OpenSnapshot(const std::string
   if (!database.ok()) return database.status();
   std::unique_ptr<StateTable> table(new StateTable(*std::move(database)));
   Status ready = table->database_->Execute("BEGIN");
-  if (ready.ok()) ready = table->CheckFormat(/*migrates=*/false);
+  if (ready.ok()) ready = table->CheckFormat(/*creates=*/false);
   if (ready.ok()) ready = table->PrepareAll();
   if (!ready.ok()) return ready;
   return table;
 }
 
 Status StateTable::SetUp(Logger& logger) {
-  if (Status known = CheckFormat(/*migrates=*/true); !known.ok()) return known;
+  if (Status known = CheckFormat(/*creates=*/true); !known.ok()) return known;
   const StatusOr<std::string> journal = database_->ReadText("PRAGMA journal_mode = WAL");
   if (!journal.ok()) return journal.status();
   write_ahead_ = *journal == "wal";
@@ -124,35 +85,15 @@ Status StateTable::BeginOpening() {
   return cleaned.ok() ? Commit() : cleaned;
 }
 
-Status StateTable::CheckFormat(bool migrates) {
-  const StatusOr<int64_t> tables = database_->ReadNumber("SELECT count(*) FROM sqlite_schema");
-  if (!tables.ok()) return tables.status();
-  const StatusOr<int64_t> application = database_->ReadNumber("PRAGMA application_id");
-  if (!application.ok()) return application.status();
-  if (*tables == 0 && *application == 0) {
-    return migrates ? Migrate(*database_, 0)
-                    : absl::NotFoundError("state store: " + database_->path() + " is empty");
-  }
-  const StatusOr<int64_t> format = database_->ReadNumber("PRAGMA user_version");
-  if (!format.ok()) return format.status();
-  const std::string file = "state store: " + database_->path();
-  if (*application == 0 &&
-      database_->ReadNumber("SELECT count(home_term) FROM grain_state WHERE 0").ok()) {
-    return absl::FailedPreconditionError(file +
-                                         " has lost its marks, as a copy by .dump does: run \"" +
-                                         FormatPragmas() + "\" on it");
-  }
-  if (*application != kApplicationId) {
-    return absl::FailedPreconditionError(file + " belongs to another program: name another file");
-  }
-  if (*format > kFormat) {
-    return absl::FailedPreconditionError(
-        file + " was written by a newer version of Quern (format " + std::to_string(*format) +
-        ", this program reads up to " + std::to_string(kFormat) +
-        "): start the newer program, or name another file");
-  }
-  if (!migrates) return absl::OkStatus();
-  return Migrate(*database_, std::max<int64_t>(*format, 1));  // the first tables exist
+Status StateTable::CheckFormat(bool creates) {
+  const StatusOr<int64_t> format = OpenFileFormat(*database_, creates);
+  format_ = committed_format_ = format.value_or(0);
+  return format.status();
+}
+
+Status StateTable::BeginRows() {
+  if (keeps_rows()) return absl::OkStatus();
+  return MigrateFile(*database_, std::exchange(format_, kFormatWithRows), kFormatWithRows);
 }
 
 Status StateTable::PrepareAll() {
@@ -170,12 +111,6 @@ Status StateTable::PrepareAll() {
        "SET revision = revision + 1, opening = excluded.opening, home_term = excluded.home_term, "
        "incarnation = excluded.incarnation, view_version = excluded.view_version, counter = "
        "excluded.counter"},
-      {&save_,
-       "UPDATE grain_state SET revision = revision + 1, schema_version = ?, data = ?, marks = ? "
-       "WHERE kind = ? AND key = ? AND revision = ?"},
-      {&clear_,
-       "UPDATE grain_state SET revision = revision + 1, schema_version = NULL, data = NULL, "
-       "marks = NULL WHERE kind = ? AND key = ? AND revision = ?"},
       {&retire_,
        "DELETE FROM grain_state WHERE kind = ? AND key = ? AND revision = ? AND schema_version IS "
        "NULL"},
@@ -216,7 +151,10 @@ Status StateTable::Commit() {
         " was deleted, moved or replaced while it was open: restart the program");
   }
   const Status committed = database_->Execute("COMMIT");
-  if (committed.ok()) return committed;
+  if (committed.ok()) {
+    committed_format_ = format_;
+    return committed;
+  }
   Rollback();
   // The records may already be in the log although syncing failed, so the outcome is unknown.
   return absl::IsUnavailable(committed) ? absl::DeadlineExceededError(committed.message())
@@ -224,6 +162,7 @@ Status StateTable::Commit() {
 }
 
 void StateTable::Rollback() {
+  format_ = committed_format_;
   history_.OnRollback();
   if (database_->in_transaction()) database_->Execute("ROLLBACK").IgnoreError();
 }
@@ -240,7 +179,13 @@ StatusOr<StoredState> StateTable::StateIn(const SqliteStatement& row, GrainId id
   return state;
 }
 
-StatusOr<StoredState> StateTable::Find(const GrainId& id) {
+StatusOr<StoredState> StateTable::Folded(StatusOr<StoredState> state) {
+  if (!state.ok() || !keeps_rows()) return state;
+  if (Status read = FoldSmallRows(*state, rows_.SourceOf(state->id)); !read.ok()) return read;
+  return state;
+}
+
+StatusOr<StoredState> StateTable::FindRecord(const GrainId& id) {
   const StatusOr<bool> found = find_->Start(id.kind, id.key);
   if (!found.ok()) return found.status();
   StatusOr<StoredState> state = *found ? StateIn(*find_, id) : StoredState{.id = id};
@@ -248,15 +193,16 @@ StatusOr<StoredState> StateTable::Find(const GrainId& id) {
   return state;
 }
 
-StatusOr<std::vector<StoredState>> StateTable::Page(const GrainId& after) {
+StatusOr<std::vector<StoredState>> StateTable::Page(const GrainId& after, bool folds) {
   std::vector<StoredState> page;
   size_t bytes = 0;
   StatusOr<bool> more = page_->Start(after.kind, after.key);
   while (more.value_or(false) && page.size() < kPageStatesMax && bytes < kPageBytesMax) {
     StatusOr<StoredState> state = StateIn(*page_, GrainId(page_->Text(9), page_->Text(10)));
+    if (folds) state = Folded(std::move(state));
     more = state.ok() ? page_->Step() : state.status();
     if (!state.ok()) break;
-    bytes += state->snapshot.data.size();
+    bytes += RowBytes(state->id, state->snapshot);
     page.push_back(*std::move(state));
   }
   page_->Finish();
@@ -268,7 +214,7 @@ StatusOr<JsonRows> StateTable::FindStates(const JsonQuery& query) {
   JsonScan scan(query);
   if (Status scanned = history_.Scan(query, scan); !scanned.ok()) return scanned;
   return scan.Finish(kHistoryPageBytes, [&](const std::string& key) -> StatusOr<StateSnapshot> {
-    StatusOr<StoredState> state = Find({query.kind, key});
+    StatusOr<StoredState> state = FindRecord({query.kind, key});
     if (!state.ok()) return state.status();
     return std::move(state->snapshot);
   });
@@ -277,7 +223,7 @@ StatusOr<JsonRows> StateTable::FindStates(const JsonQuery& query) {
 Status StateTable::ExportAll(std::string_view kind, const StateCatalog::Visitor& visit) {
   if (Status feeds = history_.ExportFeeds(kind, visit); !feeds.ok()) return feeds;
   for (GrainId after(kind, "");;) {
-    StatusOr<std::vector<StoredState>> page = Page(after);
+    StatusOr<std::vector<StoredState>> page = Page(after, /*folds=*/false);
     if (!page.ok()) return page.status();
     std::erase_if(*page, [kind](const auto& s) { return !kind.empty() && s.id.kind != kind; });
     if (page->empty()) return history_.ExportOffsetsAndEvents(kind, visit);
@@ -285,12 +231,38 @@ Status StateTable::ExportAll(std::string_view kind, const StateCatalog::Visitor&
       StatusOr<std::string> json = history_.JsonOf(state.id);
       if (!json.ok()) return json.status();
       state.snapshot.json = *std::move(json);
-      if (Status visited = visit(state); !visited.ok()) return visited;
+      Status visited = ExportWithRows(state, rows_.SourceOf(state.id), visit);
+      if (!visited.ok()) return visited;
     }
     after = page->back().id;
   }
 }
 
+StatusOr<bool> StateTable::ExportsFromSnapshot() {
+  StatusOr<bool> has_history = history_.Exist();
+  if (has_history.value_or(true) || !keeps_rows()) return has_history;
+  if (write_ahead_ && !database_->HasMoved() && database_->MovedLogFile().empty()) return true;
+  const StatusOr<int64_t> has_rows = database_->ReadNumber("SELECT 1 FROM grain_row LIMIT 1");
+  if (!has_rows.ok()) return has_rows.status();
+  return *has_rows != 0 && !write_ahead_;
+}
+
+StatusOr<RowPage> StateTable::ReadRows(const StateClaim& claim, const RowRange& range) {
+  bool is_owner = false;
+  const Status read = database_->Read(
+      "SELECT 1 FROM grain_state WHERE kind = ? AND key = ? AND revision = ?",
+      [&](const SqliteStatement&) { return is_owner = true; }, claim.id.kind, claim.id.key,
+      Signed(claim.revision));
+  if (!read.ok()) return read;
+  if (!is_owner) return Refuse("read", claim);
+  return keeps_rows() ? rows_.Read(claim.id, range) : RowPage();
+}
+
+StatusOr<std::vector<WakeUp>> StateTable::ReadWakeUps(const WakeUpRange& range) {
+  return keeps_rows() ? rows_.ReadWakeUps(range) : std::vector<WakeUp>();
+}
+
+// A trigger deletes the rows.
 Status StateTable::DeleteAll() {
   const Status deleted = database_->Execute("DELETE FROM grain_state");
   return deleted.ok() ? history_.Import({}) : deleted;
@@ -301,6 +273,7 @@ StatusOr<ClaimedState> StateTable::Claim(const GrainId& id, const Epoch& epoch) 
   if (!found.ok()) return found.status();
   ClaimedState claimed;
   claimed.claim = {id, epoch, retired_revision_ + 1};
+  claimed.keeps_rows = keeps_rows();
   if (*found) {
     StatusOr<StoredState> stored = StateIn(*find_, id);
     claimed.claim.revision = Unsigned(find_->Number(0)) + 1;
@@ -322,26 +295,70 @@ size_t StateTable::RowBytes(const GrainId& id, const StateSnapshot& snapshot) {
   size_t bytes = kRowOverheadBytes + id.kind.size() + id.key.size() + snapshot.data.size();
   for (const auto& [source, sequence] : snapshot.marks)
     bytes += 2 * sizeof sequence + source.size();
-  return bytes + HistoryBytes(snapshot);
+  size_t largest = 0;
+  if (snapshot.rows.has_value()) {
+    for (const StoredRow& row : snapshot.rows->changes) {
+      largest = std::max(largest, row.part.size() + BytesOfRow(row));
+    }
+  }
+  return bytes + largest + HistoryBytes(snapshot);
+}
+
+StatusOr<bool> StateTable::WriteRecord(const StateClaim& claim, const StateSnapshot& snapshot) {
+  const std::string marks = EncodeMarks(snapshot.marks);
+  const auto update = [&](const char* sql, const auto&... more) -> StatusOr<bool> {
+    const Status written =
+        database_->Run(sql, int64_t{snapshot.schema_version}, Blob{snapshot.data}, Blob{marks},
+                       claim.id.kind, claim.id.key, Signed(claim.revision), more...);
+    if (!written.ok()) return written;
+    return database_->changes() == 1;
+  };
+  if (!keeps_rows()) {
+    return update(
+        "UPDATE grain_state SET revision = revision + 1, schema_version = ?, data = ?, marks = ? "
+        "WHERE kind = ? AND key = ? AND revision = ?");
+  }
+  // Most saves change neither column, so one statement suffices, and it writes no index of wake-ups.
+  const int64_t has_rows{snapshot.rows.has_value()};
+  StatusOr<bool> passed = update(
+      "UPDATE grain_state SET revision = revision + 1, schema_version = ?, data = ?, marks = ? "
+      "WHERE kind = ? AND key = ? AND revision = ? AND has_rows = ? AND wake_ns IS ?",
+      has_rows, snapshot.wake_at);
+  if (passed.value_or(true)) return passed;
+  passed = update(
+      "UPDATE grain_state SET revision = revision + 1, schema_version = ?1, data = ?2, marks = ?3, "
+      "has_rows = ?7, wake_ns = ?8 WHERE kind = ?4 AND key = ?5 AND revision = ?6",
+      has_rows, snapshot.wake_at);
+  if (!passed.value_or(false) || snapshot.rows.has_value()) return passed;
+  if (Status swept = rows_.Sweep(claim.id, {}); !swept.ok()) return swept;
+  return true;
 }
 
 StatusOr<StateClaim> StateTable::Save(const StateClaim& claim, const StateSnapshot& snapshot) {
-  const std::string marks = EncodeMarks(snapshot.marks);
-  const Status written =
-      save_->Run(int64_t{snapshot.schema_version}, Blob{snapshot.data}, Blob{marks}, claim.id.kind,
-                 claim.id.key, Signed(claim.revision));
-  if (!written.ok()) return written;
-  StatusOr<StateClaim> next = Wrote("save", claim);
-  const Status added = next.ok() ? history_.OnSaved(claim.id, snapshot) : absl::OkStatus();
-  return added.ok() ? next : added;
+  QUERN_DCHECK(keeps_rows() || (!snapshot.rows.has_value() && !snapshot.wake_at.has_value()));
+  const StatusOr<bool> passed = WriteRecord(claim, snapshot);
+  if (!passed.ok()) return passed.status();
+  if (!*passed) return Refuse("save", claim);
+  Status added = history_.OnSaved(claim.id, snapshot);
+  if (added.ok() && snapshot.rows.has_value()) added = rows_.Write(claim.id, *snapshot.rows);
+  if (!added.ok()) return added;
+  return StateClaim{claim.id, claim.epoch, claim.revision + 1};
 }
 
 StatusOr<StateClaim> StateTable::Clear(const StateClaim& claim) {
-  const Status written = clear_->Run(claim.id.kind, claim.id.key, Signed(claim.revision));
-  if (!written.ok()) return written;
-  StatusOr<StateClaim> next = Wrote("clear", claim);
-  const Status deleted = next.ok() ? history_.OnCleared(claim.id) : absl::OkStatus();
-  return deleted.ok() ? next : deleted;
+  const char* const sql =
+      keeps_rows()
+          ? "UPDATE grain_state SET revision = revision + 1, schema_version = NULL, data = NULL, "
+            "marks = NULL, has_rows = 0, wake_ns = NULL WHERE kind = ? AND key = ? AND revision = ?"
+          : "UPDATE grain_state SET revision = revision + 1, schema_version = NULL, data = NULL, "
+            "marks = NULL WHERE kind = ? AND key = ? AND revision = ?";
+  Status status = database_->Run(sql, claim.id.kind, claim.id.key, Signed(claim.revision));
+  if (!status.ok()) return status;
+  if (database_->changes() == 0) return Refuse("clear", claim);
+  status = history_.OnCleared(claim.id);
+  if (status.ok() && keeps_rows()) status = rows_.Sweep(claim.id, {});
+  if (!status.ok()) return status;
+  return StateClaim{claim.id, claim.epoch, claim.revision + 1};
 }
 
 StatusOr<bool> StateTable::Retire(const StateClaim& claim) {
@@ -352,8 +369,7 @@ StatusOr<bool> StateTable::Retire(const StateClaim& claim) {
   return true;
 }
 
-StatusOr<StateClaim> StateTable::Wrote(const char* operation, const StateClaim& claim) {
-  if (database_->changes() == 1) return StateClaim{claim.id, claim.epoch, claim.revision + 1};
+Status StateTable::Refuse(const char* operation, const StateClaim& claim) {
   const StatusOr<bool> found = find_->Start(claim.id.kind, claim.id.key);
   if (!found.ok()) return found.status();
   const Epoch stored = *found ? StoredEpoch(*find_) : Epoch{};

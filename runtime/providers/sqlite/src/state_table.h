@@ -20,6 +20,8 @@
 #include <utility>
 #include <vector>
 
+#include "file_format.h"
+#include "grain_rows.h"
 #include "history_rows.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/state_catalog.h"
@@ -53,19 +55,28 @@ class StateTable {
   StatusOr<StateClaim> Save(const StateClaim& claim, const StateSnapshot& snapshot);
   StatusOr<StateClaim> Clear(const StateClaim& claim);
   StatusOr<bool> Retire(const StateClaim& claim);  // returns true if it has deleted the row
+  Status BeginRows();
   Status DeleteAll();
   StatusOr<uint64_t> NextRun();
-  StatusOr<StoredState> Find(const GrainId& id);
+  StatusOr<StoredState> Find(const GrainId& id) { return Folded(FindRecord(id)); }
   // Returns some of the states that exist and whose id follows `after`, in order; none at the end.
-  StatusOr<std::vector<StoredState>> Page(const GrainId& after);
+  StatusOr<std::vector<StoredState>> Page(const GrainId& after, bool folds);
   StatusOr<JsonRows> FindStates(const JsonQuery& query);
   // As HistoryArchive::ExportAll(), for a snapshot.
   Status ExportAll(std::string_view kind, const StateCatalog::Visitor& visit);
+  // Returns false if an export should use Page() instead: the file has only records, or a second
+  // connection would not see it, or would block its saves without need.
+  StatusOr<bool> ExportsFromSnapshot();
 
+  // As in RowStore. They need no transaction, because no other connection saves.
+  StatusOr<RowPage> ReadRows(const StateClaim& claim, const RowRange& range);
+  StatusOr<std::vector<WakeUp>> ReadWakeUps(const WakeUpRange& range);
+
+  bool keeps_rows() const { return format_ >= kFormatWithRows; }
   HistoryRows& history() { return history_; }
   const std::string& path() const { return database_->path(); }
 
-  // Returns an upper bound of the size of a row with its JSON and events, to which value_bytes_max() applies.
+  // Returns an upper bound of the size of any row that a save writes, to which value_bytes_max() applies.
   static size_t RowBytes(const GrainId& id, const StateSnapshot& snapshot);
   size_t value_bytes_max() const { return database_->value_bytes_max(); }
 
@@ -73,19 +84,26 @@ class StateTable {
   explicit StateTable(std::unique_ptr<SqliteDatabase> database) : database_(std::move(database)) {}
 
   Status SetUp(Logger& logger);
-  Status CheckFormat(bool migrates);
+  Status CheckFormat(bool creates);
   Status PrepareAll();
   Status BeginOpening();
   StatusOr<StoredState> StateIn(const SqliteStatement& row, GrainId id) const;
-  StatusOr<StateClaim> Wrote(const char* operation, const StateClaim& claim);
+  StatusOr<StoredState> FindRecord(const GrainId& id);
+  StatusOr<StoredState> Folded(StatusOr<StoredState> state);
+  // Returns false if the claim is stale. It deletes the grain's rows if the snapshot has none.
+  StatusOr<bool> WriteRecord(const StateClaim& claim, const StateSnapshot& snapshot);
+  Status Refuse(const char* operation, const StateClaim& claim);
 
   const std::unique_ptr<SqliteDatabase> database_;
   HistoryRows history_{*database_};
+  GrainRows rows_{*database_};
+  int64_t format_ = 0;  // as the open transaction sees it
+  int64_t committed_format_ = 0;
   uint64_t opening_ = 0;
   uint64_t retired_revision_ = 0;  // the highest of this opening; new rows begin above it
   bool write_ahead_ = false;
   bool synced_ = true;  // the current setting of the connection
-  std::optional<SqliteStatement> find_, page_, claim_, save_, clear_, retire_, next_run_;
+  std::optional<SqliteStatement> find_, page_, claim_, retire_, next_run_;
 };
 
 }  // namespace quern::internal

@@ -93,6 +93,7 @@ class SqliteStateStore : public StateStore, public StateCatalog {
   uint64_t refused_writes() const override;
   bool seen_by_other_processes() const override { return false; }
   HistoryStore* history() override;
+  internal::RowStore* row_store() override;
 
   StateStore& store() override { return *this; }
   void Find(const GrainId& id, Duration timeout,
@@ -102,11 +103,13 @@ class SqliteStateStore : public StateStore, public StateCatalog {
  private:
   class Writer;
   class Histories;
+  class Rows;
 
   explicit SqliteStateStore(std::unique_ptr<Writer> writer);
 
   std::unique_ptr<Writer> writer_;
   const std::unique_ptr<Histories> histories_;
+  const std::unique_ptr<Rows> rows_;
   const int process_;  // the process that opened the file
 };
 
