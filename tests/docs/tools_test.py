@@ -219,7 +219,7 @@ class FrontPageTest(unittest.TestCase):
 class SpanAttributesTest(unittest.TestCase):
     def test_the_table_names_exactly_the_attributes_of_the_header(self) -> None:
         header = (tree.ROOT / "runtime/include/quern/runtime/internal/span_attributes.h").read_text()
-        page = (tree.ROOT / "docs/internals/edge-cases/operation.md").read_text()
+        page = (tree.ROOT / "docs/reference/tracing.md").read_text()
 
         rows = page.partition("| Attribute | Value |\n")[2].partition("\n\n")[0].splitlines()
         listed = [name for row in rows for name in re.findall(r"`(.+?)`", row.split("|")[1])]

@@ -22,9 +22,9 @@ NAVIGATION = {
     "Use": ("docs/use/http.md", "python/README.md", "docs/use/history.md", "samples/shop/README.md", "docs/use/*.md",
             "docs/use/*/README.md"),
     "Operate": ("docs/operate/checklist.md", "docs/operate/troubleshooting.md", "deploy/README.md", "docs/operate/*.md"),
-    "Reference": ("docs/reference/*.md", "docs/*.md", "CHANGELOG.md"),
+    "Reference": ("docs/reference/*.md", "docs/reference/*/README.md", "docs/*.md", "CHANGELOG.md"),
     "Coming from": ("docs/from/*.md",),
-    "Project": ("ARCHITECTURE.md", "docs/internals/*/README.md", "runtime/FIBERS.md", "bench/README.md", "proto/README.md",
+    "Project": ("ARCHITECTURE.md", "runtime/FIBERS.md", "bench/README.md", "proto/README.md",
                 "samples/flights/README.md", "CONTRIBUTING.md"),
 }
 CHILDREN = {"ARCHITECTURE.md": "docs/internals/*.md"}

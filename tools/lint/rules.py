@@ -156,7 +156,7 @@ PAGES_WITH_CODE = {
     "docs/use/schedules.md": ShownCode(("samples/schedules/", "tests/examples/"), whole=False),
     "docs/use/outbox.md": ShownCode(("samples/schedules/",), whole=False),
     "docs/use/named-actors.md": ShownCode(("tests/examples/",), whole=False),
-    "docs/internals/edge-cases/state.md": ShownCode(("tests/examples/",), whole=False),
+    "docs/operate/copying-state.md": ShownCode(("tests/examples/",), whole=False),
     "docs/use/state-stores.md": ShownCode(("tests/examples/",), whole=False),
     "docs/use/channels/topics.md": ShownCode(("tests/examples/",), whole=False),
     "docs/use/channels/delivery.md": ShownCode(("samples/channels/",), whole=False),
@@ -167,6 +167,10 @@ PAGES_WITH_CODE = {
     "docs/use/gossip/clusters.md": ShownCode(("tests/examples/",), whole=False),
     "docs/use/gossip/README.md": ShownCode(("samples/gossip/",), whole=False),
 }
+
+# The words of one page of the manual. Pages for look-up and designs have no limit.
+PAGE_WORDS_MAX = 3000
+MANUAL_PAGES = r"README\.md|deploy/README\.md|docs/(?!reference/|internals/).*\.md"
 
 LINES_WARN = 500
 LINES_MAX = 800

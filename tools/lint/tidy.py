@@ -400,6 +400,13 @@ def check_links(files):
         yield Finding("links", path, line, text)
 
 
+def check_page_lengths(documents: dict[str, str]) -> Iterator[Finding]:
+    """A page of the manual has one topic."""
+    for path, text in documents.items():
+        if re.fullmatch(rules.MANUAL_PAGES, path) and (words := len(text.split())) > rules.PAGE_WORDS_MAX:
+            yield Finding("page length", path, 1, f"{words} words, more than {rules.PAGE_WORDS_MAX}: give a topic a page of its own")
+
+
 def check_names(documents, sources):
     """The names that some pages give to Quern's classes, functions and options exist."""
     api = names.Api("\n".join(source.code) for source in sources if source.is_installed and "/internal/" not in source.path)
@@ -437,6 +444,7 @@ def check_tree(files, exceptions=rules.EXCEPTIONS):
     findings += check_proofs(documents, sources)
     findings += check_code_blocks(documents, sources)
     findings += check_links(files)
+    findings += check_page_lengths(documents)
     findings += check_merge_markers(files)
     findings += check_names(documents, sources)
     return sorted(excuse(findings, exceptions), key=lambda f: (f.warning, f.path, f.line))

@@ -16,6 +16,13 @@ def findings(files, exceptions=()):
     return [f"{f.rule} {f.path}:{f.line}" for f in tidy.check_tree(files, exceptions) if f.rule != "dead header"]
 
 
+class PageLengthTest(unittest.TestCase):
+    def test_a_page_of_the_manual_has_a_limit_and_the_reference_has_none(self) -> None:
+        full = "word " * rules.PAGE_WORDS_MAX
+        pages = {"docs/use/a.md": full, "docs/use/b.md": full + "more", "docs/reference/c.md": full + "more"}
+        self.assertEqual(findings(pages), ["page length docs/use/b.md:1"])
+
+
 class LayersTest(unittest.TestCase):
     def test_a_lower_module_may_not_include_a_higher_one(self):
         self.assertEqual(findings({"runtime/src/a.cc": '#include "quern/cluster/view.h"\n'}), ["layers runtime/src/a.cc:1"])

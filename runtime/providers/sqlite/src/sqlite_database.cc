@@ -40,7 +40,7 @@ Status Explain(sqlite3* connection, const std::string& path) {
           file + " is damaged (" + sqlite3_errmsg(connection) +
           "), or its disk fails. If this remains after a restart on a disk that works, move it "
           "away with its -wal and -shm files and restore a "
-          "backup, or save what can be read (docs/internals/edge-cases/backup.md)");
+          "backup, or save what can be read (docs/operate/backup.md)");
     case SQLITE_BUSY:
     case SQLITE_LOCKED:
       return absl::UnavailableError(file +
