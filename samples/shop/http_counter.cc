@@ -14,10 +14,14 @@ struct CounterApi : quern::Protocol<int64_t(Add)> {
   static constexpr std::string_view kKind = "counter";
 };
 
+struct Sum {
+  int64_t value = 0;
+};
+
 // There is one grain per key. It answers when its state is on disk.
 struct Counter : quern::Grain<CounterApi> {
-  quern::StatusOr<int64_t> On(const Add& add) { return sum.SaveThen(*sum += add.amount); }
-  quern::State<int64_t> sum{this};
+  quern::StatusOr<int64_t> On(const Add& add) { return sum.SaveThen(sum->value += add.amount); }
+  quern::State<Sum> sum{this};
 };
 
 int main(int argc, char** argv) {
