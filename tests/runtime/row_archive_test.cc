@@ -9,6 +9,7 @@
 #include <gmock/gmock.h>
 
 #include "quern/runtime/internal/history_archive.h"
+#include "quern/runtime/internal/imported_work.h"
 #include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/memory_state_catalog.h"
 #include "quern/runtime/memory_state_store.h"
@@ -137,6 +138,7 @@ TEST_F(RowArchiveTest, AnOlderFileTakesOnlyFoldedStatesAndKeepsItsFormat) {
 
   EXPECT_EQ(Describe(*file_.store), "x: 0 rows, 3 inline");
   EXPECT_EQ(file_.Sql("PRAGMA user_version"), "1");
+  EXPECT_THAT(RowOwner(*file_.store, ImportedWorkId(1)).claimed.snapshot.data, HasSubstr(id_.kind));
 }
 
 TEST_F(RowArchiveTest, AStateThatLacksRowsFailsAnExportAndCanBeDeleted) {

@@ -7,7 +7,10 @@
 #include "quern/cluster/internal/restore_note.h"
 #include "quern/datacenter/global_state_catalog.h"
 #include "quern/runtime/internal/history_archive.h"
+#include "quern/runtime/internal/imported_work.h"
+#include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/internal/row_archive.h"
+#include "quern/runtime/memory_state_catalog.h"
 #include "state/home_record.h"
 #include "tools/backup/plane_store.h"
 #include "tools/backup/progress.h"
@@ -110,6 +113,21 @@ Status CheckKindHolds(const ClusterData& to, const BackupContents& contents) {
                         " add --states-only");
 }
 
+// Appends the records that have waiting outboxes sent in a database without wake-ups. So they are written
+// in the transaction of the states.
+RecordSource WithImportedWork(RecordSource states) {
+  return [states = std::move(states)](const RecordVisitor& save) {
+    std::vector<GrainId> waiting;
+    Status status = states([&](const StoredState& state) {
+      if (quern::internal::WakeUpOf(state.snapshot).has_value()) waiting.push_back(state.id);
+      return save(state);
+    });
+    MemoryStateCatalog lists;
+    if (status.ok()) status = quern::internal::NoteImportedWork(lists, waiting, kStoreCallTimeout);
+    return status.ok() ? lists.ForEach("", kStoreCallTimeout, save) : status;
+  };
+}
+
 // Restores one file into stores that are open.
 class Restoration {
  public:
@@ -186,10 +204,11 @@ class Restoration {
           records([](const StoredState& record) { return record.id.kind == kHomePart; }));
     }
     if (!status.ok()) return status;
-    const RecordSource states = [&](const RecordVisitor& save) {
+    RecordSource states = [&](const RecordVisitor& save) {
       return records(IsOfGrains)(quern::internal::JoinRows(save));
     };
     Store& store = to_.states();
+    if (store.replaces_atomically() && !store.KeepsRows()) states = WithImportedWork(states);
     if (!global_) return store.Replace(store.catalog(), states);
     std::vector<StateCatalog*> catalogs;
     catalogs.reserve(datacenters_.size());

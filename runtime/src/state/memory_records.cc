@@ -38,8 +38,7 @@ StatusOr<StateClaim> MemoryRecords::Write(const StateClaim& claim, StateSnapshot
   WriteHistory(claim.id, snapshot);
   record.exists = snapshot != nullptr;
   record.snapshot = snapshot != nullptr ? std::move(*snapshot) : StateSnapshot{};
-  rows_.Write(claim.id, std::exchange(record.snapshot.rows, {}),
-              std::exchange(record.snapshot.wake_at, {}));
+  rows_.Write(claim.id, record.snapshot);
   record.revision = ++last_revision_;
   return StateClaim{claim.id, claim.epoch, record.revision};
 }

@@ -28,9 +28,8 @@ void MemoryRows::Part::Sweep(std::optional<WallTime> due_before) {
   }
 }
 
-void MemoryRows::Write(const GrainId& id, std::optional<RowWrite> rows,
+void MemoryRows::Apply(const GrainId& id, std::optional<RowWrite> rows,
                        std::optional<WallTime> wake_at) {
-  if (!rows && !wake_at && (by_id_.empty() || !by_id_.contains(id))) return;
   Entry& entry = by_id_[id];
   if (entry.wake_at != wake_at) {
     if (entry.wake_at.has_value()) wake_ups_.erase({*entry.wake_at, id});

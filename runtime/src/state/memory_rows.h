@@ -18,8 +18,11 @@ namespace quern::internal {
 
 class MemoryRows {
  public:
-  // Applies the fields of a save that has passed the fence.
-  void Write(const GrainId& id, std::optional<RowWrite> rows, std::optional<WallTime> wake_at);
+  // Moves `rows` and `wake_at` out of a save that has passed the fence.
+  void Write(const GrainId& id, StateSnapshot& saved) {
+    if (!saved.rows && !saved.wake_at && (by_id_.empty() || !by_id_.contains(id))) return;
+    Apply(id, std::exchange(saved.rows, {}), std::exchange(saved.wake_at, {}));
+  }
 
   // As in RowStore.
   RowPage Read(const GrainId& id, const RowRange& range) const;
@@ -44,6 +47,8 @@ class MemoryRows {
     std::map<std::string, Part> parts;
     std::optional<WallTime> wake_at;
   };
+
+  void Apply(const GrainId& id, std::optional<RowWrite> rows, std::optional<WallTime> wake_at);
 
   std::unordered_map<GrainId, Entry, GrainIdHash> by_id_;  // only grains with rows or a wake-up
   std::set<WakeUp> wake_ups_;

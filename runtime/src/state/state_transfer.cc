@@ -9,9 +9,11 @@
 #include <absl/synchronization/mutex.h>
 
 #include "quern/runtime/internal/history_archive.h"
+#include "quern/runtime/internal/imported_work.h"
 #include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/internal/restore_target.h"
 #include "quern/runtime/internal/row_archive.h"
+#include "quern/runtime/internal/row_store.h"
 #include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/logger.h"
 #include "state/export_format.h"
@@ -104,9 +106,10 @@ class StateWriter {
   // Waits for all writes. `source` is the result of the reader that has called Add().
   StatusOr<ImportedStates> Finish(const Status& source) {
     const Status flushed = source.ok() ? FlushParts() : source;
+    const Status noted = NoteWaitingWork();
     absl::MutexLock lock(&mutex_);
-    AwaitFewerThan(1);
     status_.Update(flushed);
+    status_.Update(noted);
     if (!status_.ok()) return status_;
     if (pages_left_out_ != 0) WarnOfSchedules(pages_left_out_);
     return counts_;
@@ -178,6 +181,22 @@ class StateWriter {
     AwaitFewerThan(1);
     if (status.ok() && status_.ok()) counts_.written -= std::min(counts_.written, ids.size());
     return status;
+  }
+
+  // Waits for all writes, and has the grains woken whose records have got no wake-up.
+  Status NoteWaitingWork() {
+    absl::ReleasableMutexLock lock(&mutex_);
+    AwaitFewerThan(1);
+    const std::vector<GrainId> grains = std::exchange(waiting_, {});
+    lock.Release();
+    return internal::NoteImportedWork(to_, grains, options_.timeout);
+  }
+
+  // A state that is kept may be that of an interrupted import, which has not noted it.
+  bool MayLackWakeUp(const Write& write, bool written) const {
+    if (write.snapshot.wake_at || !internal::WakeUpOf(write.snapshot)) return false;
+    const internal::RowStore* const rows = to_.store().row_store();
+    return written || rows == nullptr || rows->has_older_format();
   }
 
   Status FlushParts() {
@@ -253,7 +272,9 @@ class StateWriter {
   }
 
   void End(const Write& write, const Status& status, bool written) {
+    const bool waits = MayLackWakeUp(write, written);
     absl::MutexLock lock(&mutex_);
+    if (waits) waiting_.push_back(write.id);
     status_.Update(status);
     if (!internal::ContinuesImport(write.snapshot)) ++(written ? counts_.written : counts_.kept);
     --running_;
@@ -272,6 +293,7 @@ class StateWriter {
   size_t running_ ABSL_GUARDED_BY(mutex_) = 0;
   size_t pages_left_out_ ABSL_GUARDED_BY(mutex_) = 0;
   std::string unfinished_ ABSL_GUARDED_BY(mutex_);  // the data of the last save with rows
+  std::vector<GrainId> waiting_ ABSL_GUARDED_BY(mutex_);
   ImportedStates counts_ ABSL_GUARDED_BY(mutex_);
   Status status_ ABSL_GUARDED_BY(mutex_);
 };
