@@ -157,12 +157,10 @@ TEST(PostgresHistoryTest, AProcessThatWritesNoJsonRemovesThatOfAnother) {
 
 TEST(PostgresHistoryTest, AnOlderSchemaOpensAndGetsTheTablesIfTheUserMayCreateThem) {
   postgres::Server server;
-  server.Open();
-  ASSERT_EQ(server.Sql(
-                "SET search_path = quern; DROP TABLE grain_event, grain_json, event_feed, "
-                "projection_offset; DROP FUNCTION write_all, number_events, purge_events, "
-                "delete_events; CREATE USER app PASSWORD 'pw'; GRANT USAGE ON SCHEMA quern TO app; "
-                "GRANT ALL ON store, grain_state TO app"),
+  server.CreateOlderSchema(postgres::StateTablesScript());
+  ASSERT_EQ(server.Sql("SET search_path = quern; CREATE USER app PASSWORD 'pw'; GRANT USAGE ON "
+                       "SCHEMA quern TO app; "
+                       "GRANT ALL ON store, grain_state TO app"),
             "");
   const auto open = [&] {
     return PostgresStateStore::Open({.url = "postgres://app:pw@" + server.address() + "/postgres"})

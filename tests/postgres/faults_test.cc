@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "../cluster/nats/nats_proxy.h"
+#include "quern/testing/internal/row_store_cases.h"
 #include "server.h"
 
 namespace quern::postgres::faults_test {
@@ -137,6 +138,33 @@ TEST(PostgresFaultsTest, ACommitThatNoStandbyHasConfirmedIsNotAcknowledged) {
   EXPECT_EQ(saving.wait_for(0s), std::future_status::timeout);
   RequireStandby(server, "");
   EXPECT_THAT(saving.get(), IsOk());
+}
+
+TEST(PostgresFaultsTest, ARepeatedSaveChangesRowsAndEventsOnce) {
+  Server server({"client_min_messages=error", "synchronous_commit=off"});
+  const auto store = server.Open("?connections=1");
+  internal::RowOwner owner(*store, {"k", "a"});
+  std::vector<internal::StoredRow> rows(internal::kRowsPerSweep + 1);
+  for (size_t i = 0; i < rows.size(); ++i)
+    rows[i] = {"p", std::to_string(i), "", WallTime(Duration(i))};
+  owner.Change(rows);
+  const StateSnapshot next{.data = "",
+                           .marks = {},
+                           .events = {{.number = 1}},
+                           .rows = internal::RowWrite{.sweeps = {{"p", WallTime(1h)}}},
+                           .wake_at = WallTime(1ms)};
+  RequireStandby(server, "absent");
+  auto saving = Begin<StateClaim>(
+      [&](auto done) { store->Save(owner.claimed.claim, next, kPatience, done); });
+  const std::string first = AwaitWaitingCommit(server);
+
+  ASSERT_EQ(server.Sql("SELECT pg_cancel_backend(" + first + ")"), "t");
+  AwaitWaitingCommit(server, first);
+  RequireStandby(server, "");
+
+  owner.claimed.claim = saving.get().value();
+  EXPECT_EQ(owner.Text() + owner.WakeUps(), "1000= k/a@1 ");
+  EXPECT_EQ(server.Sql("SELECT max(id) FROM quern.grain_event"), "1");
 }
 
 TEST(PostgresFaultsTest, ASilentServerCostsOneTimeoutAndTheWriteMayStillLand) {

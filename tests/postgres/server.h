@@ -21,6 +21,7 @@
 #include "local_postgres.h"
 #include "quern/runtime/postgres_state_store.h"
 #include "quern/testing/status_matchers.h"
+#include "tables.h"
 
 namespace quern::postgres {
 
@@ -82,6 +83,11 @@ class Server {
     return Connection::Open(Address::Parse({.url = url}).value()).value();
   }
   std::string Sql(const std::string& sql) { return RunSql(*Connect(), sql); }
+
+  // Creates the schema with the migrations that an older version has.
+  void CreateOlderSchema(const std::string& scripts) {
+    EXPECT_EQ(Sql(InSchema("CREATE SCHEMA {schema};" + scripts, "quern")), "");
+  }
 
   // Repeats the query until it has that result.
   void Await(const std::string& sql, const std::string& result) {

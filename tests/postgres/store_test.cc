@@ -214,7 +214,7 @@ TEST(PostgresStoreTest, WhatItCannotUseIsRefusedWithItsCause) {
   EXPECT_THAT(open("?connections=many"), StatusIs(Code::kInvalidArgument, HasSubstr("1 to 64")));
   EXPECT_THAT(open("?schema=a%22;DROP"), StatusIs(Code::kInvalidArgument, HasSubstr("`schema`")));
   ASSERT_THAT(open(""), IsOk());
-  ASSERT_EQ(server.Sql("UPDATE quern.store SET format = 2"), "");
+  ASSERT_EQ(server.Sql("UPDATE quern.store SET format = 3"), "");
   EXPECT_THAT(open(""), StatusIs(Code::kFailedPrecondition, HasSubstr("newer version")));
 }
 
@@ -255,6 +255,9 @@ TEST(PostgresStoreTest, ItWorksBehindPgBouncerInTransactionMode) {
 
   EXPECT_THAT(SaveAll(*store, ClaimMany(*store, 5000)), ::testing::Each(IsOk()));
   EXPECT_THAT(ListStates(*store), IsOkAndHolds(::testing::SizeIs(5000)));
+  internal::RowOwner owner(*store, {"k", "a"});
+  owner.Save(internal::RowWrite{.changes = {{"p", "a", "1"}}}, WallTime(1ms));
+  EXPECT_EQ(owner.Text() + owner.WakeUps(), "a=1 k/a@1 ");
 }
 
 }  // namespace quern::postgres::store_test

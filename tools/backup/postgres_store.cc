@@ -1,4 +1,4 @@
-// The Store in PostgreSQL, where one statement shows one moment.
+// The Store in PostgreSQL, where one transaction shows one moment.
 
 #include <chrono>
 #include <iostream>

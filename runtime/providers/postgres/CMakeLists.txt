@@ -5,19 +5,27 @@ quern_cc_library(
   SRCS
     src/address.cc
     src/batch.cc
+    src/batch_runner.cc
     src/call_queue.cc
     src/connection.cc
     src/histories.cc
     src/history_schema.cc
     src/history_sql.cc
+    src/known_records.cc
+    src/migrations.cc
+    src/moment.cc
+    src/postgres_rows.cc
     src/postgres_state_store.cc
     src/postgres_transaction.cc
     src/query_sql.cc
+    src/row_schema.cc
+    src/row_sql.cc
     src/sender.cc
     src/session.cc
     src/tables.cc
+    src/write_lists.cc
   DEPS quern::runtime_base
-  PRIVATE_DEPS PkgConfig::QUERN_PQ quern::support absl::strings absl::synchronization absl::time)
+  PRIVATE_DEPS PkgConfig::QUERN_PQ PkgConfig::XXHASH quern::support absl::strings absl::synchronization absl::time)
 
 # A server on this machine, for `quern dev`, benchmarks and tests.
 quern_cc_library(

@@ -3,12 +3,16 @@
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_ARRAY_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_ARRAY_H_
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
+#include "quern/runtime/clock.h"
 #include "quern/runtime/epoch.h"
 
 namespace quern::postgres {
@@ -26,42 +30,107 @@ inline void AppendBig(uint64_t number, int bytes, std::string& out) {
   out.append(digits, static_cast<size_t>(bytes));
 }
 
+inline uint64_t NanosOf(WallTime time) {
+  return static_cast<uint64_t>(time.time_since_epoch().count());
+}
+
 // An array of one dimension in the binary format: array_recv() in src/backend/utils/adt/arrayfuncs.c.
 class Array {
  public:
-  Array(uint32_t type, size_t count) {
-    for (const uint64_t word : {size_t{1}, size_t{0}, size_t{type}, count, size_t{1}}) {
-      AppendBig(word, 4, bytes_);  // dimensions, has nulls, type, length, first index
-    }
-  }
+  explicit Array(uint32_t type) : type_(type) {}
 
   void Add(std::string_view element) {
-    AppendBig(element.size(), 4, bytes_);
+    BeginElement(element.size());
     bytes_.append(element);
   }
   void Add(uint64_t number) {
-    AppendBig(sizeof number, 4, bytes_);
+    BeginElement(sizeof number);
     AppendBig(number, sizeof number, bytes_);
+  }
+  void Add(const std::optional<WallTime>& time) {
+    has_nulls_ |= !time.has_value();
+    time.has_value() ? Add(NanosOf(*time)) : BeginElement(kNullLength);
   }
   // The bytes of two epochs compare as the epochs do.
   void Add(const Epoch& epoch) {
-    AppendBig(kEpochBytes, 4, bytes_);
+    BeginElement(kEpochBytes);
     for (const uint64_t part :
          {epoch.home_term, epoch.incarnation, epoch.view_version, epoch.counter}) {
       AppendBig(part, sizeof part, bytes_);
     }
   }
 
-  std::string Take() { return std::move(bytes_); }
+  bool empty() const { return count_ == 0; }
+
+  std::string Take() {
+    std::string head;
+    for (const uint32_t word : {1U, uint32_t{has_nulls_}, type_, count_, 1U}) {
+      AppendBig(word, 4, head);  // dimensions, has nulls, type, length, first index
+    }
+    return std::move(bytes_.replace(0, kHeadBytes, head));
+  }
 
  private:
+  static constexpr size_t kHeadBytes = 20;
+  static constexpr size_t kNullLength = UINT32_MAX;
+
+  void BeginElement(size_t length) {
+    if (count_++ == 0) bytes_.resize(kHeadBytes);
+    AppendBig(length, 4, bytes_);
+  }
+
+  uint32_t type_;
+  uint32_t count_ = 0;
+  bool has_nulls_ = false;
   std::string bytes_;
+};
+
+// The arguments of a function: their text in the statement, and the parameters that it names.
+class Arguments {
+ public:
+  explicit Arguments(std::string first) { values_.push_back(std::move(first)); }
+
+  void Add(std::string value) {
+    values_.push_back(std::move(value));
+    text_.append(",$").append(std::to_string(values_.size()));
+  }
+  void AddLiteral(const char* sql) { text_.append(",").append(sql); }
+
+  const std::string& text_after_first() const { return text_; }
+  const std::vector<std::string>& values() const { return values_; }
+
+ private:
+  std::string text_;
+  std::vector<std::string> values_;
+};
+
+// A list that is passed as one array per column, or as nulls if it is empty.
+template <uint32_t... kTypes>
+class Columns {
+ public:
+  template <typename... Fields>
+  void Add(const Fields&... fields) {
+    static_assert(sizeof...(Fields) == sizeof...(kTypes));
+    size_t column = 0;
+    (arrays_[column++].Add(fields), ...);
+  }
+
+  bool empty() const { return arrays_.front().empty(); }
+
+  void MoveTo(Arguments& arguments) {
+    for (Array& array : arrays_) {
+      array.empty() ? arguments.AddLiteral("NULL") : arguments.Add(array.Take());
+    }
+  }
+
+ private:
+  std::array<Array, sizeof...(kTypes)> arrays_ = {Array(kTypes)...};
 };
 
 // Returns the array of `element_of` for each of `items`.
 template <typename Items, typename F>
 std::string ArrayOf(uint32_t type, const Items& items, const F& element_of) {
-  Array array(type, items.size());
+  Array array(type);
   for (const auto& item : items) array.Add(element_of(item));
   return array.Take();
 }

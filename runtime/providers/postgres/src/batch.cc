@@ -10,9 +10,6 @@
 namespace quern::postgres {
 namespace {
 
-// The columns of apply().
-enum Column : uint8_t { kNumber, kOk, kRevision, kEpoch };
-
 Epoch DecodeEpoch(std::string_view bytes) {
   uint64_t parts[4] = {};
   for (size_t i = 0; i < std::min(bytes.size(), kEpochBytes); ++i) {
@@ -50,6 +47,7 @@ StatusOr<Row> ResultOf(const Call& call, const Rows& rows, int row) {
 }  // namespace
 
 Calls OrderBatch(Calls& calls) {
+  if (calls.front()->operation == Operation::kReadRows) return {};
   std::ranges::stable_sort(calls,
                            [](const auto& a, const auto& b) { return a->claim.id < b->claim.id; });
   Calls later;
@@ -60,27 +58,18 @@ Calls OrderBatch(Calls& calls) {
   return later;
 }
 
-std::vector<std::string> EncodeBatch(const std::string& cluster, const Calls& calls) {
-  std::vector<std::string> arguments = {cluster, ""};
-  AppendBig(static_cast<uint64_t>(calls.front()->operation), sizeof(uint64_t), arguments.back());
-  const auto add = [&](uint32_t type, const auto& element_of) {
-    arguments.push_back(ArrayOf(type, calls, [&](const auto& call) { return element_of(*call); }));
-  };
-  using View = std::string_view;
-  add(kText, [](const Call& call) { return View(call.claim.id.kind); });
-  add(kText, [](const Call& call) { return View(call.claim.id.key); });
-  add(kBytea, [](const Call& call) { return call.claim.epoch; });
-  add(kBigint, [](const Call& call) { return call.claim.revision; });
-  add(kBigint, [](const Call& call) { return call.nonce; });
-  add(kBigint, [](const Call& call) {
-    return call.schema_version.has_value() ? uint64_t{*call.schema_version} : UINT64_MAX;
-  });
-  add(kBytea, [](const Call& call) { return View(call.marks); });
-  add(kBytea, [](const Call& call) { return View(call.data); });
-  return arguments;
+void AppendRecords(const Calls& calls, Arguments& arguments) {
+  Columns<kText, kText, kBytea, kBigint, kBigint, kBigint, kBytea, kBytea> records;
+  for (const auto& call : calls) {
+    const StateClaim& claim = call->claim;
+    const std::optional<uint64_t> version = call->schema_version;
+    records.Add(claim.id.kind, claim.id.key, claim.epoch, claim.revision, call->nonce,
+                version.value_or(UINT64_MAX), call->marks, call->data);
+  }
+  records.MoveTo(arguments);
 }
 
-void AppendHistories(const Calls& calls, std::vector<std::string>& arguments) {
+void AppendHistories(const Calls& calls, Arguments& arguments) {
   using View = std::string_view;
   using Item = std::pair<uint64_t, const StoredEvent*>;  // with the number of its call
   std::vector<Item> events;
@@ -88,7 +77,7 @@ void AppendHistories(const Calls& calls, std::vector<std::string>& arguments) {
     for (const StoredEvent& event : calls[i]->events) events.emplace_back(i + 1, &event);
   }
   const auto add = [&](uint32_t type, const auto& items, const auto& element_of) {
-    arguments.push_back(ArrayOf(type, items, element_of));
+    arguments.Add(ArrayOf(type, items, element_of));
   };
   add(kText, calls, [](const auto& call) { return View(call->json); });
   add(kBigint, calls,
@@ -117,7 +106,8 @@ std::vector<StatusOr<Row>> DecodeBatch(const Calls& calls, const Rows& rows) {
   }
   for (int row = 0; row < rows.size(); ++row) {
     const uint64_t index = rows.Number(row, kNumber) - 1;
-    if (index < calls.size()) results[index] = ResultOf(*calls[index], rows, row);
+    if (index >= calls.size() || rows.IsNull(row, kOk)) continue;
+    results[index] = ResultOf(*calls[index], rows, row);
   }
   return results;
 }

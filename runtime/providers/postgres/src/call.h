@@ -17,22 +17,37 @@
 #include <vector>
 
 #include "quern/runtime/internal/history_tables.h"
+#include "quern/runtime/internal/row_archive.h"
+#include "quern/runtime/internal/row_store.h"
 #include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/outside_work.h"
 #include "quern/runtime/state_catalog.h"
+#include "session.h"
 
 namespace quern::postgres {
 
 inline constexpr size_t kBatchCallsMax = 512;
 inline constexpr size_t kBatchBytesMax = 4 << 20;  // a larger state travels alone
+// The rows of one save. The server takes no message of 1 GiB.
+inline constexpr size_t kSaveRowBytesMax = 512 << 20;
 
-// The function in the database has these numbers, too.
-enum class Operation : uint8_t { kWrite = 1, kClaim = 2, kRetire = 3, kFind = 4, kBeginRun = 5 };
+// The function apply() has the first five numbers, too.
+enum class Operation : uint8_t {
+  kWrite = 1,
+  kClaim = 2,
+  kRetire = 3,
+  kFind = 4,
+  kBeginRun = 5,
+  kReadRows = 6,
+  kJob = 7
+};
 
 // The record after a call. A write has only its revision, and a run has its number there.
 struct Row {
   uint64_t revision = 0;
   StoredState state = {};
+  internal::RowPage page = {};
+  std::vector<internal::WakeUp> wake_ups = {};
 };
 
 struct Call {
@@ -43,11 +58,14 @@ struct Call {
 
   // Answers with the code that says whether it may have been applied.
   void Fail(const std::string& why) {
-    Answer(may_have_run ? absl::DeadlineExceededError("the outcome is unknown: " + why)
-                        : WithReason(absl::UnavailableError(why), Reason::kStorageUnavailable));
+    Answer(may_have_run && operation != Operation::kReadRows
+               ? absl::DeadlineExceededError("the outcome is unknown: " + why)
+               : WithReason(absl::UnavailableError(why), Reason::kStorageUnavailable));
   }
 
-  size_t bytes() const { return data.size() + marks.size() + history_bytes; }
+  size_t state_bytes() const { return data.size() + marks.size() + history_bytes; }
+  size_t bytes() const { return state_bytes() + row_bytes; }
+  bool needs_rows() const { return rows.has_value() || wake_at.has_value(); }
 
   Operation operation = Operation::kFind;
   StateClaim claim = {};
@@ -58,6 +76,12 @@ struct Call {
   std::vector<StoredEvent> events = {};
   uint64_t delete_events_to = 0;
   size_t history_bytes = 0;
+  std::optional<internal::RowWrite> rows = {};
+  size_t row_bytes = 0;
+  std::optional<WallTime> wake_at = {};
+  std::unique_ptr<internal::RowRange> range = nullptr;
+  // A job runs by itself, and again if it loses its connection.
+  std::function<StatusOr<Row>(Session&)> job = nullptr;
   std::function<void(StatusOr<Row>)> done = nullptr;
 
   uint64_t nonce = 0;  // below 2^63
@@ -67,9 +91,18 @@ struct Call {
   OutsideWork outside = {};
 };
 
+inline size_t BytesOf(const internal::RowWrite& rows) {
+  size_t bytes = rows.sweeps.size() * internal::kBytesPerRow;
+  for (const internal::StoredRow& row : rows.changes) {
+    bytes += row.part.size() + internal::BytesOfRow(row);
+  }
+  return bytes;
+}
+
 // Returns the write of a state.
 inline Call WriteOf(StateClaim claim, StateSnapshot snapshot) {
   const size_t history_bytes = internal::HistoryBytes(snapshot);
+  const size_t row_bytes = snapshot.rows.has_value() ? BytesOf(*snapshot.rows) : 0;
   return {.claim = std::move(claim),
           .schema_version = snapshot.schema_version,
           .data = std::move(snapshot.data),
@@ -77,7 +110,10 @@ inline Call WriteOf(StateClaim claim, StateSnapshot snapshot) {
           .json = std::move(snapshot.json),
           .events = std::move(snapshot.events),
           .delete_events_to = std::min(snapshot.delete_events_to, internal::kEventNumberMax),
-          .history_bytes = history_bytes};
+          .history_bytes = history_bytes,
+          .rows = std::move(snapshot.rows),
+          .row_bytes = row_bytes,
+          .wake_at = snapshot.wake_at};
 }
 
 using Calls = std::vector<std::unique_ptr<Call>>;

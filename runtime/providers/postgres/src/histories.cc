@@ -51,27 +51,16 @@ void Histories::FindStates(internal::JsonQuery query, Duration timeout,
       std::move(done));
 }
 
-Status Histories::Alone(Duration timeout, const std::function<Status(Session&)>& work) const {
-  const StatusOr<std::unique_ptr<Connection>> connection = Connection::Open(database_.address);
-  if (!connection.ok()) {
-    return absl::UnavailableError(database_.name + ": " +
-                                  std::string(connection.status().message()));
-  }
-  Session session(**connection, database_.address, timeout);
-  return work(session);
-}
-
 Status Histories::ExportAll(std::string_view kind, Duration timeout,
                             const StateCatalog::Visitor& visit) {
-  if (!database_.history.exist) return states_.ForEach(kind, timeout, visit);
-  if (Status usable = KeepsHistory(); !usable.ok()) return usable;
-  return Alone(timeout, [&](Session& session) {
+  if (database_.batches.facts().history.exist && !KeepsHistory().ok()) return KeepsHistory();
+  return database_.Alone(timeout, [&](Session& session) {
     return postgres::ExportAll(session, database_.cluster, kind, visit);
   });
 }
 
 Status Histories::ImportParts(const std::vector<internal::HistoryPart>& parts, Duration timeout) {
-  return Alone(timeout, [&](Session& session) {
+  return database_.Alone(timeout, [&](Session& session) {
     const Status begun = session.Begin();
     return session.End(begun.ok() ? postgres::ImportParts(session, database_.cluster, parts)
                                   : begun);

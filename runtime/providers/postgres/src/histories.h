@@ -16,9 +16,8 @@ namespace quern::postgres {
 
 class Histories final : public internal::HistoryTables, public internal::HistoryArchive {
  public:
-  // Both must outlive this object.
-  Histories(const Database& database, StateCatalog& states)
-      : database_(database), states_(states) {}
+  // `database` must outlive this object.
+  explicit Histories(const Database& database) : database_(database) {}
 
   Status Admits(const GrainPlacement& /*placement*/) const override { return KeepsHistory(); }
   void ReadEvents(const StateClaim& claim, EventRange range, Duration timeout,
@@ -33,17 +32,13 @@ class Histories final : public internal::HistoryTables, public internal::History
   void FindStates(internal::JsonQuery query, Duration timeout,
                   std::function<void(StatusOr<internal::JsonRows>)> done) override;
 
-  Status KeepsHistory() const override { return database_.history.usable; }
+  Status KeepsHistory() const override { return database_.batches.facts().history.usable; }
   Status ExportAll(std::string_view kind, Duration timeout,
                    const StateCatalog::Visitor& visit) override;
   Status ImportParts(const std::vector<internal::HistoryPart>& parts, Duration timeout) override;
 
  private:
-  // Runs `work` on this thread, with a new connection.
-  Status Alone(Duration timeout, const std::function<Status(Session&)>& work) const;
-
   const Database& database_;
-  StateCatalog& states_;
   Lane replays_{database_.address};
   Lane projections_{database_.address};
   Lane queries_{database_.address};

@@ -1,7 +1,5 @@
 #include "history_schema.h"
 
-#include "tables.h"
-
 namespace quern::postgres {
 namespace {
 
@@ -149,47 +147,10 @@ BEGIN
 END $$;
 )";
 
-constexpr char kHistoryTableNames[] =
-    "{schema}.grain_event, {schema}.grain_json, {schema}.event_feed, {schema}.projection_offset";
-
-constexpr char kInspectHistory[] = R"(
-SELECT bool_and(to_regclass(t) IS NOT NULL), bool_and(has_table_privilege(to_regclass(t), p)),
-       quote_ident(current_user)
-FROM unnest(string_to_array($1::text, ', ')) t, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) p)";
-
 }  // namespace
 
-StatusOr<HistoryFacts> PrepareHistory(Connection& connection, const std::string& schema,
-                                      bool creates, Time deadline) {
-  const auto patience = [deadline] { return deadline - SystemClock().Now(); };
-  const std::string names = InSchema(kHistoryTableNames, schema);
-  Answer seen = connection.Run(kInspectHistory, {&names, 1}, patience);
-  std::string why = "creates_tables is off";
-  if (seen.outcome == Answer::Outcome::kCommitted && seen.rows.Number(0, 0) == 0 && creates) {
-    // It also fails if another process has created them meanwhile.
-    const std::string script =
-        std::string(kCreateHistoryTables) + kCreateFeedFunctions + kCreateWriteFunction;
-    const Answer made = connection.RunScript(InSchema(script, schema), patience);
-    if (made.outcome == Answer::Outcome::kUnknown) return absl::UnavailableError(made.error);
-    why = made.error;
-    seen = connection.Run(kInspectHistory, {&names, 1}, patience);
-  }
-  if (seen.outcome != Answer::Outcome::kCommitted) return absl::UnavailableError(seen.error);
-  const std::string user(seen.rows.Bytes(0, 2));
-  if (seen.rows.Number(0, 0) == 0) {
-    return HistoryFacts{
-        false,
-        absl::FailedPreconditionError(
-            "the database lacks the tables for events and JSON (" + why +
-            InSchema("); let an administrator run: GRANT CREATE ON SCHEMA {schema} TO ", schema) +
-            user)};
-  }
-  if (seen.rows.Number(0, 1) != 0) return HistoryFacts{.exist = true};
-  return HistoryFacts{
-      true, absl::FailedPreconditionError("the user may not use the tables for events and JSON; "
-                                          "let an administrator run: GRANT SELECT, "
-                                          "INSERT, UPDATE, DELETE ON " +
-                                          names + " TO " + user)};
+std::string HistoryTablesScript() {
+  return std::string(kCreateHistoryTables) + kCreateFeedFunctions + kCreateWriteFunction;
 }
 
 }  // namespace quern::postgres

@@ -6,20 +6,10 @@
 
 #include <string>
 
-#include "connection.h"
-
 namespace quern::postgres {
 
-struct HistoryFacts {
-  bool exist = false;
-  Status usable =
-      {};  // FAILED_PRECONDITION with the way out, if they are missing or closed to this user
-};
-
-// Checks these tables, and tries to create them if `creates` is set. Blocks the thread.
-//   UNAVAILABLE  The connection has failed.
-StatusOr<HistoryFacts> PrepareHistory(Connection& connection, const std::string& schema,
-                                      bool creates, Time deadline);
+// Returns the second migration (migrations.h).
+std::string HistoryTablesScript();
 
 }  // namespace quern::postgres
 

@@ -5,6 +5,7 @@
 
 #include "array.h"
 #include "batch.h"
+#include "moment.h"
 
 namespace quern::postgres {
 namespace {
@@ -53,9 +54,7 @@ constexpr char kDeleteOffset[] =
     "DELETE FROM {schema}.projection_offset WHERE cluster = $1 AND kind = $2 AND name = $3 AND "
     "revision = $4 RETURNING 1";
 
-constexpr char kBeginExport[] =
-    "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL statement_timeout = 0; SET LOCAL "
-    "idle_in_transaction_session_timeout = 0; SET LOCAL jit = off";
+constexpr char kHasHistoryTables[] = "SELECT to_regclass('{schema}.grain_event') IS NOT NULL";
 // An export gives the events without a position those that number_events() would give.
 constexpr char kExportFeeds[] = R"(
 SELECT kind, sum(last)::bigint FROM (
@@ -63,12 +62,6 @@ SELECT kind, sum(last)::bigint FROM (
   UNION ALL SELECT cluster, kind, 1 FROM {schema}.grain_event WHERE position IS NULL
   UNION ALL SELECT cluster, kind, 0 FROM {schema}.projection_offset) f
 WHERE cluster = $1 AND ($2 = '' OR kind = $2) GROUP BY kind ORDER BY kind)";
-constexpr char kExportStates[] = R"(
-SELECT kind, key, epoch, schema_version, marks, data,
-  (SELECT json::text FROM {schema}.grain_json j
-   WHERE j.cluster = s.cluster AND j.kind = s.kind AND j.key = s.key)
-FROM {schema}.grain_state s
-WHERE cluster = $1 AND schema_version IS NOT NULL AND ($2 = '' OR kind = $2) ORDER BY kind, key)";
 constexpr char kExportOffsets[] = R"(
 SELECT revision, position, stream, paused, restored, kind, name FROM {schema}.projection_offset
 WHERE cluster = $1 AND ($2 = '' OR kind = $2) ORDER BY kind, name)";
@@ -227,11 +220,11 @@ Status ExportAll(Session& session, const std::string& cluster, std::string_view 
   const auto feed = [&](const Rows& row) {
     return visit(internal::RecordOfPart({text(row, 0), internal::ArchivedFeed{row.Number(0, 1)}}));
   };
-  const auto state = [&](const Rows& row) {
-    StatusOr<StoredState> stored = DecodeState({row.Bytes(0, 0), row.Bytes(0, 1)}, row, 0, 2);
-    if (!stored.ok()) return stored.status();
-    stored->snapshot.json = CompactJson(row.Bytes(0, 6));
-    return visit(*stored);
+  Moment moment(session, cluster);
+  const auto state = [&](StoredState stored) {
+    stored.snapshot.json = CompactJson(stored.snapshot.json);
+    const internal::RowSource rows = moment.RowsOf(stored.id);
+    return internal::ExportWithRows(std::move(stored), rows, visit);
   };
   const auto offset = [&](const Rows& row) {
     return visit(internal::RecordOfPart(
@@ -243,14 +236,16 @@ Status ExportAll(Session& session, const std::string& cluster, std::string_view 
     return visit(internal::RecordOfPart({text(row, 8), std::move(archived)}));
   };
   const std::vector<std::string> values = {cluster, std::string(kind)};
-  Status status = session.RunScript(kBeginExport);
-  if (status.ok()) status = session.Stream(kExportFeeds, values, feed);
-  // The first row must not wait for a sort of all others.
-  if (status.ok()) status = session.RunScript("SET LOCAL enable_sort = off");
-  if (status.ok()) status = session.Stream(kExportStates, values, state);
+  if (Status begun = moment.Begin(); !begun.ok()) return moment.End(begun);
+  const StatusOr<Rows> tables = session.Run(kHasHistoryTables, {});
+  if (!tables.ok()) return moment.End(tables.status());
+  if (tables->Number(0, 0) == 0)
+    return moment.End(moment.ForEach(kind, /*with_json=*/false, state));
+  Status status = session.Stream(kExportFeeds, values, feed);
+  if (status.ok()) status = moment.ForEach(kind, /*with_json=*/true, state);
   if (status.ok()) status = session.Stream(kExportOffsets, values, offset);
   if (status.ok()) status = session.Stream(kExportEvents, values, event);
-  return session.End(status);
+  return moment.End(status);
 }
 
 Status ImportParts(Session& session, const std::string& cluster,

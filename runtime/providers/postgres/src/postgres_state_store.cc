@@ -2,25 +2,28 @@
 
 #include <unistd.h>
 
+#include <atomic>
 #include <future>
-#include <optional>
 #include <thread>
+#include <typeinfo>
 #include <utility>
 #include <vector>
 
 #include <absl/strings/str_cat.h>
 
-#include "batch.h"
 #include "histories.h"
+#include "moment.h"
+#include "postgres_rows.h"
+#include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/internal/start_thread.h"
 #include "quern/runtime/internal/state_row.h"
+#include "quern/support/futex.h"
 #include "sender.h"
-#include "tables.h"
 
 namespace quern {
 namespace {
 
-using postgres::Answer;
+using postgres::At;
 using postgres::Call;
 using postgres::Connection;
 using postgres::Operation;
@@ -29,31 +32,62 @@ using postgres::Row;
 constexpr Duration kRetireTimeout = std::chrono::minutes(1);
 constexpr Duration kOpenPause = std::chrono::milliseconds(200);
 
-// One statement sees one moment. Its first row must not wait for a sort of all others.
-constexpr char kBeginListing[] =
-    "BEGIN READ ONLY; SET LOCAL enable_sort = off; SET LOCAL statement_timeout = 0; SET LOCAL jit "
-    "= off";
-constexpr char kList[] =
-    "SELECT kind, key, epoch, schema_version, marks, data FROM {schema}.grain_state "
-    "WHERE cluster = $1 AND schema_version IS NOT NULL AND ($2 = '' OR kind = $2) ORDER BY kind, "
-    "key";
+StatusOr<Row> FindWithRows(postgres::Session& session, const std::string& cluster,
+                           const GrainId& id) {
+  postgres::Moment moment(session, cluster);
+  if (Status begun = moment.Begin(); !begun.ok()) return moment.End(begun);
+  StatusOr<StoredState> state = moment.Find(id, /*with_json=*/false);
+  if (!state.ok()) return moment.End(state.status());
+  const Status folded = internal::FoldSmallRows(*state, moment.RowsOf(id));
+  if (Status ended = moment.End(folded); !ended.ok()) return ended;
+  return Row{.state = *std::move(state)};
+}
 
-Status At(const std::string& name, const Status& error) {
-  return {error.code(), name + ": " + std::string(error.message())};
+struct Opened {
+  std::unique_ptr<Connection> connection;
+  postgres::DatabaseFacts facts;
+};
+
+StatusOr<Opened> TryToOpen(const postgres::Address& address,
+                           const PostgresStateStoreOptions& options, Time deadline) {
+  StatusOr<std::unique_ptr<Connection>> connection = Connection::Open(address);
+  if (!connection.ok()) return connection.status();
+  postgres::Session session(**connection, address, deadline - SystemClock().Now());
+  auto facts = PrepareTables(session, options.cluster, options.creates_tables);
+  if (!facts.ok()) return facts.status();
+  return Opened{*std::move(connection), *std::move(facts)};
+}
+
+// The server may still be starting. libpq gives no code for the failure of a connection.
+StatusOr<Opened> AwaitOpening(const postgres::Address& address,
+                              const PostgresStateStoreOptions& options) {
+  const Time deadline = TimeAfter(SystemClock().Now(), options.timeout);
+  for (bool has_warned = false;; has_warned = true) {
+    StatusOr<Opened> opened = TryToOpen(address, options, deadline);
+    if (!absl::IsUnavailable(opened.status()) || SystemClock().Now() + kOpenPause >= deadline) {
+      return opened;
+    }
+    if (!has_warned) {
+      options.logger->Log(
+          LogLevel::kWarn, "waiting for the state store",
+          {{"store", address.ToString()}, {"why", std::string(opened.status().message())}});
+    }
+    std::atomic<uint32_t> never = 0;
+    support::FutexWait(never, 0, kOpenPause);
+  }
 }
 
 }  // namespace
 
 class PostgresStateStore::Impl {
  public:
-  Impl(const postgres::Address& address, const PostgresStateStoreOptions& options)
+  Impl(const postgres::Address& address, const PostgresStateStoreOptions& options,
+       const postgres::DatabaseFacts& facts)
       : database_{.address = address,
                   .name = address.ToString(),
                   .cluster = options.cluster,
-                  .apply = postgres::InSchema(postgres::kApply, address.schema),
-                  .apply_and_probe = postgres::InSchema(postgres::kApplyAndProbe, address.schema),
-                  .write_all = postgres::InSchema(postgres::kWriteAll, address.schema),
-                  .logger = *options.logger} {}
+                  .logger = *options.logger,
+                  .batches = {address.schema, options.cluster, facts}} {}
   ~Impl() {
     database_.queue.Close();
     for (std::thread& thread : threads_) {
@@ -63,26 +97,17 @@ class PostgresStateStore::Impl {
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
 
-  // The server may still be starting. libpq gives no code for the failure of a connection.
-  Status Start(const PostgresStateStoreOptions& options) {
-    const Time deadline = TimeAfter(SystemClock().Now(), options.timeout);
-    for (bool has_warned = false;; has_warned = true) {
-      Status started = TryToStart(options.creates_tables, deadline);
-      if (!absl::IsUnavailable(started) || SystemClock().Now() + kOpenPause >= deadline)
-        return started;
-      if (!has_warned) {
-        database_.logger.Log(LogLevel::kWarn, "waiting for the state store",
-                             {{"store", database_.name}, {"why", std::string(started.message())}});
-      }
-      database_.queue.Pause(kOpenPause);
+  Status Start(std::unique_ptr<Connection> first) {
+    Status started = StartThread([this] { database_.queue.WatchDeadlines(); });
+    for (int i = 0; started.ok() && i < database_.address.connections; ++i) {
+      started = StartThread([this, i, connection = std::exchange(first, nullptr)]() mutable {
+        postgres::Sender(database_, i, std::move(connection)).Run();
+      });
     }
+    return started;
   }
 
-  void Add(Call call, Duration timeout) {
-    call.nonce = SystemRandom().Next() >> 1;
-    call.deadline = TimeAfter(SystemClock().Now(), timeout);
-    database_.queue.Add(std::make_unique<Call>(std::move(call)));
-  }
+  void Add(Call call, Duration timeout) { database_.Add(std::move(call), timeout); }
 
   void Write(Call call, Duration timeout, std::function<void(StatusOr<StateClaim>)> done) {
     call.operation = Operation::kWrite;
@@ -92,46 +117,19 @@ class PostgresStateStore::Impl {
     Add(std::move(call), timeout);
   }
 
-  // Call it before the first write with JSON or events.
-  Status UseHistory() {
-    if (database_.history.usable.ok()) database_.has_history = true;
-    return database_.history.usable;
-  }
-
-  void AddHistories(StateCatalog& states) { histories_.emplace(database_, states); }
-  HistoryStore* histories() { return histories_.has_value() ? &*histories_ : nullptr; }
-  const postgres::Database& database() const { return database_; }
-  bool syncs() const { return syncs_; }
+  HistoryStore* histories() { return &histories_; }
+  postgres::Database& database() { return database_; }
+  postgres::PostgresRows& rows() { return rows_; }
 
  private:
-  Status TryToStart(bool creates_tables, Time deadline) {
-    StatusOr<std::unique_ptr<Connection>> first = Connection::Open(database_.address);
-    if (!first.ok()) return first.status();
-    const StatusOr<postgres::ServerFacts> server =
-        PrepareTables(**first, database_.address.schema, creates_tables, deadline);
-    if (!server.ok()) return server.status();
-    syncs_ = server->syncs;
-    const StatusOr<postgres::HistoryFacts> history =
-        PrepareHistory(**first, database_.address.schema, creates_tables, deadline);
-    if (!history.ok()) return history.status();
-    database_.history = *history;
-    Status started = StartThread([this] { database_.queue.WatchDeadlines(); });
-    for (int i = 0; started.ok() && i < database_.address.connections; ++i) {
-      started = StartThread([this, i, connection = std::exchange(*first, nullptr)]() mutable {
-        postgres::Sender(database_, i, std::move(connection)).Run();
-      });
-    }
-    return started;
-  }
-
   template <typename Body>
   Status StartThread(Body body) {
     return internal::StartThread("the state store", threads_.emplace_back(), std::move(body));
   }
 
   postgres::Database database_;
-  std::optional<postgres::Histories> histories_;
-  bool syncs_ = true;
+  postgres::Histories histories_{database_};
+  postgres::PostgresRows rows_{database_};
   std::vector<std::thread> threads_;
 };
 
@@ -139,17 +137,17 @@ StatusOr<std::unique_ptr<PostgresStateStore>> PostgresStateStore::Open(
     PostgresStateStoreOptions options) {
   const StatusOr<postgres::Address> address = postgres::Address::Parse(options);
   if (!address.ok()) return address.status();
-  auto impl = std::make_unique<Impl>(*address, options);
-  if (const Status started = impl->Start(options); !started.ok()) {
+  StatusOr<Opened> opened = AwaitOpening(*address, options);
+  if (!opened.ok()) return At(address->ToString(), opened.status());
+  auto impl = std::make_unique<Impl>(*address, options, opened->facts);
+  if (const Status started = impl->Start(std::move(opened->connection)); !started.ok()) {
     return At(impl->database().name, started);
   }
   return std::unique_ptr<PostgresStateStore>(new PostgresStateStore(std::move(impl)));
 }
 
 PostgresStateStore::PostgresStateStore(std::unique_ptr<Impl> impl)
-    : impl_(std::move(impl)), process_(getpid()) {
-  impl_->AddHistories(*this);
-}
+    : impl_(std::move(impl)), process_(getpid()) {}
 
 PostgresStateStore::~PostgresStateStore() {
   if (process_ != getpid()) (void)impl_.release();
@@ -157,12 +155,13 @@ PostgresStateStore::~PostgresStateStore() {
 
 void PostgresStateStore::Claim(const GrainId& id, const Epoch& epoch, Duration timeout,
                                std::function<void(StatusOr<ClaimedState>)> done) {
-  const auto answer = [done = std::move(done)](StatusOr<Row> row) {
+  const auto answer = [rows = row_store(), done = std::move(done)](StatusOr<Row> row) {
     if (!row.ok()) return done(row.status());
     StoredState& state = row->state;
     done(ClaimedState{{std::move(state.id), state.epoch, row->revision},
                       state.exists,
-                      std::move(state.snapshot)});
+                      std::move(state.snapshot),
+                      rows != nullptr && !rows->has_older_format()});
   };
   impl_->Add({.operation = Operation::kClaim, .claim = {id, epoch}, .done = answer}, timeout);
 }
@@ -170,13 +169,18 @@ void PostgresStateStore::Claim(const GrainId& id, const Epoch& epoch, Duration t
 void PostgresStateStore::Save(const StateClaim& claim, StateSnapshot snapshot, Duration timeout,
                               std::function<void(StatusOr<StateClaim>)> done) {
   if (internal::HasHistory(snapshot)) {
-    if (Status usable = impl_->UseHistory(); !usable.ok()) return done(usable);
+    if (Status usable = impl_->database().batches.UseHistory(); !usable.ok()) return done(usable);
   }
   Call call = postgres::WriteOf(claim, std::move(snapshot));
-  if (call.bytes() <= kPostgresStateBytesMax)
+  if (call.row_bytes > postgres::kSaveRowBytesMax) {
+    return done(absl::InvalidArgumentError(
+        absl::StrCat("save ", claim.id.ToString(), ": its changed rows have ", call.row_bytes,
+                     " bytes, and one save takes ", postgres::kSaveRowBytesMax)));
+  }
+  if (call.state_bytes() <= kPostgresStateBytesMax)
     return impl_->Write(std::move(call), timeout, std::move(done));
   done(absl::InvalidArgumentError(absl::StrCat("save ", claim.id.ToString(), ": its state has ",
-                                               call.bytes(), " bytes, and the store takes ",
+                                               call.state_bytes(), " bytes, and the store takes ",
                                                kPostgresStateBytesMax)));
 }
 
@@ -203,35 +207,28 @@ void PostgresStateStore::Find(const GrainId& id, Duration timeout,
   const auto answer = [done = std::move(done)](StatusOr<Row> row) {
     row.ok() ? done(std::move(row->state)) : done(row.status());
   };
-  impl_->Add({.operation = Operation::kFind, .claim = {id, {}}, .done = answer}, timeout);
+  // A record with rows is read again, together with them.
+  const auto on_record = [&database = impl_->database(), answer, timeout](StatusOr<Row> row) {
+    if (!row.ok() || !internal::HasRows(row->state.snapshot)) return answer(std::move(row));
+    const auto find = [&database, found = row->state.id](postgres::Session& session) {
+      return FindWithRows(session, database.cluster, found);
+    };
+    database.Add({.operation = Operation::kJob, .job = find, .done = answer}, timeout);
+  };
+  impl_->Add({.operation = Operation::kFind, .claim = {id, {}}, .done = on_record}, timeout);
 }
 
 Status PostgresStateStore::ForEach(std::string_view kind, Duration timeout, const Visitor& visit) {
   const postgres::Database& database = impl_->database();
-  const StatusOr<std::unique_ptr<Connection>> connection = Connection::Open(database.address);
-  if (!connection.ok()) return At(database.name, connection.status());
-  Time deadline = TimeAfter(SystemClock().Now(), timeout);
-  const auto patience = [&] { return deadline - SystemClock().Now(); };
-  Status visited;
-  const auto handle = [&](const postgres::Rows& row) {
-    const StatusOr<StoredState> state = DecodeState({row.Bytes(0, 0), row.Bytes(0, 1)}, row, 0, 2);
-    visited = state.ok() ? visit(*state) : state.status();
-    deadline = TimeAfter(SystemClock().Now(), timeout);
-    return visited.ok();
-  };
-  const std::string arguments[] = {database.cluster, std::string(kind)};
-  Answer answer = (*connection)->RunScript(kBeginListing, patience);
-  if (answer.outcome == Answer::Outcome::kCommitted) {
-    answer = (*connection)
-                 ->Stream(postgres::InSchema(kList, database.address.schema), arguments, patience,
-                          handle);
-  }
-  if (answer.outcome == Answer::Outcome::kCommitted) {
-    (*connection)->RunScript("COMMIT", patience);  // so that a pooler can keep its connection
-  } else if (visited.ok()) {
-    return At(database.name, absl::UnavailableError(answer.error));
-  }
-  return visited;
+  return database.Alone(timeout, [&](postgres::Session& session) {
+    postgres::Moment moment(session, database.cluster);
+    const auto fold = [&](StoredState state) {
+      const Status folded = internal::FoldSmallRows(state, moment.RowsOf(state.id));
+      return folded.ok() ? visit(state) : folded;
+    };
+    const Status begun = moment.Begin();
+    return moment.End(begun.ok() ? moment.ForEach(kind, /*with_json=*/false, fold) : begun);
+  });
 }
 
 Status PostgresStateStore::OnRestored(Duration timeout) {
@@ -246,9 +243,14 @@ Status PostgresStateStore::OnRestored(Duration timeout) {
   return result.get();
 }
 
+// A subclass is a store of its own, which gets all parts of a grain within its snapshot.
+internal::RowStore* PostgresStateStore::row_store() {
+  return typeid(*this) == typeid(PostgresStateStore) ? &impl_->rows() : nullptr;
+}
+
 uint64_t PostgresStateStore::refused_writes() const { return impl_->database().refused_writes; }
 HistoryStore* PostgresStateStore::history() { return impl_->histories(); }
-bool PostgresStateStore::syncs() const { return impl_->syncs(); }
+bool PostgresStateStore::syncs() const { return impl_->database().batches.facts().syncs; }
 const std::string& PostgresStateStore::name() const { return impl_->database().name; }
 
 }  // namespace quern

@@ -6,11 +6,11 @@
 #include <vector>
 
 #include "batch.h"
-#include "history_schema.h"
+#include "batch_runner.h"
 #include "history_sql.h"
+#include "quern/runtime/internal/row_archive.h"
 #include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/random.h"
-#include "tables.h"
 
 namespace quern::postgres {
 namespace {
@@ -20,12 +20,12 @@ namespace {
 class StateTransaction {
  public:
   StateTransaction(Connection& connection, const Address& address, std::string cluster,
-                   Status has_history, Duration timeout)
+                   const DatabaseFacts& facts, Duration timeout)
       : connection_(connection),
         address_(address),
-        has_history_(std::move(has_history)),
+        batches_(address.schema, cluster, facts),
+        has_history_(batches_.UseHistory()),
         name_(address.ToString()),
-        apply_(InSchema(kApply, address.schema)),
         cluster_(std::move(cluster)),
         timeout_(timeout) {}
 
@@ -34,8 +34,13 @@ class StateTransaction {
   Status Add(const StoredState& state) {
     if (internal::IsHistoryPart(state)) return AddPart(state);
     if (!state.snapshot.json.empty() && !has_history_.ok()) return has_history_;
-    auto write = std::make_unique<Call>(state.exists ? WriteOf({state.id, {}}, state.snapshot)
-                                                     : Call{.claim = {state.id, {}}});
+    auto write = std::make_unique<Call>(Call{.claim = {state.id, {}}});
+    if (state.exists) {
+      StateSnapshot snapshot = state.snapshot;
+      Status prepared = internal::PrepareImport(state.id, batches_.keeps_rows(), snapshot);
+      if (!prepared.ok()) return prepared;
+      *write = WriteOf({state.id, {}}, std::move(snapshot));
+    }
     bytes_ += write->bytes();
     writes_.push_back(std::move(write));
     return writes_.size() < kBatchCallsMax && bytes_ < kBatchBytesMax ? absl::OkStatus() : Flush();
@@ -82,14 +87,9 @@ class StateTransaction {
       calls.back()->nonce = SystemRandom().Next() >> 1;
     }
     const Time deadline = TimeAfter(SystemClock().Now(), timeout_);
-    const bool writes_json = step == Operation::kWrite && has_history_.ok();
-    std::vector<std::string> arguments = EncodeBatch(cluster_, calls);
-    if (writes_json) AppendHistories(calls, arguments);
-    const Answer answer =
-        connection_.Run(writes_json ? InSchema(kWriteAll, address_.schema) : apply_, arguments,
-                        [&] { return deadline - SystemClock().Now(); });
+    const auto [answer, rows] =
+        batches_.Run(connection_, calls, [&] { return deadline - SystemClock().Now(); });
     if (Status failed = ErrorOf(answer); !failed.ok()) return failed;
-    const std::vector<StatusOr<Row>> rows = DecodeBatch(calls, answer.rows);
     for (size_t i = 0; i < rows.size(); ++i) {
       if (!rows[i].ok()) return rows[i].status();
       writes_[i]->claim.epoch = rows[i]->state.epoch;
@@ -112,9 +112,9 @@ class StateTransaction {
 
   Connection& connection_;
   const Address& address_;
+  BatchRunner batches_;
   const Status has_history_;
   const std::string name_;
-  const std::string apply_;
   const std::string cluster_;
   const Duration timeout_;
   Calls writes_;
@@ -133,12 +133,11 @@ Status WritePostgresStates(const PostgresStateStoreOptions& options, Duration ti
   if (!address.ok()) return address.status();
   const auto connection = postgres::Connection::Open(*address);
   if (!connection.ok()) return connection.status();
-  const StatusOr<postgres::HistoryFacts> history = PrepareHistory(
-      **connection, address->schema, /*creates=*/false, TimeAfter(SystemClock().Now(), timeout));
-  if (!history.ok()) return history.status();
-  if (history->exist && !history->usable.ok()) return history->usable;
-  postgres::StateTransaction transaction(**connection, *address, options.cluster, history->usable,
-                                         timeout);
+  postgres::Session session(**connection, *address, timeout);
+  const auto facts = PrepareTables(session, options.cluster, /*creates=*/false);
+  if (!facts.ok()) return facts.status();
+  if (facts->history.exist && !facts->history.usable.ok()) return facts->history.usable;
+  postgres::StateTransaction transaction(**connection, *address, options.cluster, *facts, timeout);
   Status status = transaction.Begin();
   if (status.ok())
     status = source([&](const StoredState& state) { return transaction.Add(state); });

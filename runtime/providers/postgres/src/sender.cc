@@ -4,12 +4,14 @@
 #include <vector>
 
 #include "batch.h"
+#include "quern/runtime/check.h"
 
 namespace quern::postgres {
 namespace {
 
 // A statement that takes longer counts as lost, whatever the timeouts of its calls are.
 constexpr Duration kStatementMax = std::chrono::seconds(30);
+constexpr Duration kStatementMaxPerRowByte = std::chrono::microseconds(2);  // in addition
 
 // The classes of errors are in appendix A of PostgreSQL's manual.
 bool IsReadOnly(const Answer& answer) { return answer.state == "25006"; }
@@ -28,6 +30,21 @@ bool ConcernsAll(const Answer& answer) {
 }
 
 }  // namespace
+
+void Database::Add(Call call, Duration timeout) {
+  call.nonce = SystemRandom().Next() >> 1;
+  call.deadline = TimeAfter(SystemClock().Now(), timeout);
+  const bool may_be_refused = call.needs_rows() && !batches.keeps_rows();
+  if (may_be_refused || call.operation == Operation::kJob) call.batch_max = 1;
+  queue.Add(std::make_unique<Call>(std::move(call)));
+}
+
+Status Database::Alone(Duration timeout, const std::function<Status(Session&)>& work) const {
+  const StatusOr<std::unique_ptr<Connection>> connection = Connection::Open(address);
+  if (!connection.ok()) return At(name, connection.status());
+  Session session(**connection, address, timeout);
+  return work(session);
+}
 
 // It connects before it takes calls, so that they can time out, or take another connection.
 void Sender::Run() {
@@ -55,8 +72,10 @@ bool Sender::Connect() {
 
 void Sender::Send(Calls calls) {
   if (calls.empty()) return;
+  if (calls.front()->operation == Operation::kJob) return RunJob(std::move(calls));
   if (Calls later = OrderBatch(calls); !later.empty()) database_.queue.PutBack(std::move(later));
-  const Time end = SystemClock().Now() + kStatementMax;
+  const Time end = SystemClock().Now() + kStatementMax +
+                   kStatementMaxPerRowByte * static_cast<int64_t>(calls.front()->row_bytes);
   const auto patience = [&] {
     const Time now = SystemClock().Now();
     Time next = kNever;
@@ -70,43 +89,44 @@ void Sender::Send(Calls calls) {
     }
     return next == kNever ? Duration::zero() : std::min(next, end) - now;
   };
-  const Answer answer = Apply(calls, patience);
-  if (answer.outcome == Answer::Outcome::kCommitted) return OnCommitted(calls, answer.rows);
+  BatchResult result = database_.batches.Run(*connection_, calls, patience);
+  if (result.is_committed()) return OnCommitted(calls, std::move(result.rows));
+  const Answer& answer = result.answer;
   if (answer.outcome == Answer::Outcome::kRolledBack && !IsReadOnly(answer)) {
     return OnRolledBack(std::move(calls), answer);
   }
-  connection_.reset();
-  if (losses_before_ == database_.losses) ++database_.losses;
+  OnLost();
   for (const auto& call : calls) call->may_have_run |= answer.outcome == Answer::Outcome::kUnknown;
   Retry(std::move(calls), answer.error);
 }
 
-// A write follows a claim of this process, which shows whether another one has left JSON to remove.
-Answer Sender::Apply(const Calls& calls, Connection::Patience patience) {
-  std::vector<std::string> arguments = EncodeBatch(database_.cluster, calls);
-  const Operation operation = calls.front()->operation;
-  if (operation == Operation::kWrite && database_.has_history) {
-    AppendHistories(calls, arguments);
-    return connection_->Run(database_.write_all, arguments, patience);
-  }
-  if (operation != Operation::kClaim || database_.has_history || !database_.history.usable.ok()) {
-    return connection_->Run(database_.apply, arguments, patience);
-  }
-  Answer answer = connection_->Run(database_.apply_and_probe, arguments, patience);
-  if (answer.rows.size() > 0 && answer.rows.Number(0, kProbeColumn) != 0)
-    database_.has_history = true;
-  return answer;
+void Sender::RunJob(Calls calls) {
+  QUERN_DCHECK(calls.size() == 1);
+  Call& call = *calls.front();
+  const Duration left = call.deadline - SystemClock().Now();
+  if (left <= Duration::zero()) return call.Fail(database_.name + " has not answered");
+  Session session(*connection_, database_.address, std::min(left, kStatementMax));
+  StatusOr<Row> result = call.job(session);
+  if (!session.is_lost()) return call.Answer(std::move(result));
+  OnLost();
+  Retry(std::move(calls), "the connection is lost");
 }
 
-void Sender::OnCommitted(const Calls& calls, const Rows& rows) {
+void Sender::OnLost() {
+  connection_.reset();
+  if (losses_before_ == database_.losses) ++database_.losses;
+}
+
+void Sender::OnCommitted(const Calls& calls, std::vector<StatusOr<Row>> results) {
+  QUERN_DCHECK(results.size() == calls.size());
   backoff_.Reset();
   if (!database_.queue.SetTrouble("").empty()) {
     database_.logger.Log(LogLevel::kInfo, "the state store answers again",
                          {{"store", database_.name}});
   }
-  std::vector<StatusOr<Row>> results = DecodeBatch(calls, rows);
+  const bool writes = calls.front()->operation != Operation::kReadRows;
   for (size_t i = 0; i < calls.size(); ++i) {
-    if (absl::IsAborted(results[i].status())) ++database_.refused_writes;
+    if (writes && absl::IsAborted(results[i].status())) ++database_.refused_writes;
     calls[i]->Answer(std::move(results[i]));
   }
 }

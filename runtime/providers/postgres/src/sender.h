@@ -7,30 +7,36 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
 
+#include "batch_runner.h"
 #include "call_queue.h"
 #include "connection.h"
-#include "history_schema.h"
 #include "quern/runtime/logger.h"
 #include "quern/support/backoff.h"
 
 namespace quern::postgres {
 
+// Returns the error with the name of its database.
+inline Status At(const std::string& name, const Status& error) {
+  return {error.code(), name + ": " + std::string(error.message())};
+}
+
 // The senders of one store share this. Thread-safe.
 struct Database {
+  // Gives the call its nonce and deadline, and queues it.
+  void Add(Call call, Duration timeout);
+  // Runs `work` on this thread, with a new connection.
+  Status Alone(Duration timeout, const std::function<Status(Session&)>& work) const;
+
   const Address address;
   const std::string name;
   const std::string cluster;
-  const std::string apply;  // the statements of batch.h
-  const std::string apply_and_probe;
-  const std::string write_all;
   Logger& logger;
-  HistoryFacts history = {};  // set before the senders start
-  // Until the cluster is known to have JSON or events, writes need not look at their tables.
-  std::atomic<bool> has_history = false;
+  BatchRunner batches;
   CallQueue queue = {};
   std::atomic<uint64_t> refused_writes = 0;
   // The number of connections that were lost. Older ones probably lead to the same silent server.
@@ -49,8 +55,9 @@ class Sender {
  private:
   bool Connect();
   void Send(Calls calls);
-  Answer Apply(const Calls& calls, Connection::Patience patience);
-  void OnCommitted(const Calls& calls, const Rows& rows);
+  void RunJob(Calls calls);
+  void OnLost();
+  void OnCommitted(const Calls& calls, std::vector<StatusOr<Row>> results);
   void OnRolledBack(Calls calls, const Answer& answer);
   // Queues the calls again, and pauses.
   void Retry(Calls calls, const std::string& why);

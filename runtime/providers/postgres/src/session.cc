@@ -48,8 +48,7 @@ Status Session::ErrorOf(const Answer& answer) {
 }
 
 StatusOr<Rows> Session::Run(const std::string& sql, const std::vector<std::string>& parameters) {
-  Answer answer =
-      connection_.Run(InSchema(sql, address_.schema), parameters, [this] { return Left(); });
+  Answer answer = Try(sql, parameters);
   if (Status failed = ErrorOf(answer); !failed.ok()) return failed;
   return std::move(answer.rows);
 }
@@ -59,7 +58,7 @@ Status Session::Stream(const std::string& sql, const std::vector<std::string>& p
   Status visited;
   const auto handle = [&](const Rows& row) {
     visited = visit(row);
-    deadline_ = TimeAfter(SystemClock().Now(), timeout_);
+    RenewTimeout();
     return visited.ok();
   };
   const Status read = ErrorOf(connection_.Stream(
@@ -69,6 +68,18 @@ Status Session::Stream(const std::string& sql, const std::vector<std::string>& p
 
 Status Session::RunScript(const std::string& sql) {
   return ErrorOf(connection_.RunScript(sql, [this] { return Left(); }));
+}
+
+Answer Session::Try(const std::string& sql, const std::vector<std::string>& parameters) {
+  Answer answer = connection_.Run(InSchema(sql, schema()), parameters, [this] { return Left(); });
+  is_lost_ |= answer.outcome == Answer::Outcome::kUnknown;
+  return answer;
+}
+
+Answer Session::TryScript(const std::string& sql) {
+  Answer answer = connection_.RunScript(InSchema(sql, schema()), [this] { return Left(); });
+  is_lost_ |= answer.outcome == Answer::Outcome::kUnknown;
+  return answer;
 }
 
 Status Session::RunOfProgram(const SqlStatement& statement) {

@@ -40,6 +40,9 @@ class Session {
   Status Stream(const std::string& sql, const std::vector<std::string>& parameters,
                 absl::FunctionRef<Status(const Rows&)> visit);
   Status RunScript(const std::string& sql);
+  // As Run() and RunScript(), for a caller that decides by the code of an error.
+  Answer Try(const std::string& sql, const std::vector<std::string>& parameters);
+  Answer TryScript(const std::string& sql);
   // Runs a statement of a projection, as it is.
   Status RunOfProgram(const SqlStatement& statement);
 
@@ -48,6 +51,9 @@ class Session {
   // Commits it if `status` is OK. Otherwise rolls back, and returns `status`.
   Status End(const Status& status);
 
+  void RenewTimeout() { deadline_ = TimeAfter(SystemClock().Now(), timeout_); }
+
+  const std::string& schema() const { return address_.schema; }
   bool is_lost() const { return is_lost_; }  // then the connection must be closed
 
  private:

@@ -1,12 +1,9 @@
 #include "tables.h"
 
-#include <absl/strings/str_cat.h>
 #include <absl/strings/str_replace.h>
 
 namespace quern::postgres {
 namespace {
-
-constexpr uint64_t kFormat = 1;
 
 // A row without a schema version has no state: it was claimed but never saved, or it was cleared. The
 // free space lets an update stay on its page, so that it does not change the index.
@@ -101,87 +98,12 @@ BEGIN
 END $$;
 )";
 
-// The catalogs are read, and not the tables, because that needs no privilege.
-constexpr char kInspect[] = R"(
-SELECT current_setting('server_encoding'), current_setting('fsync') = 'on', quote_ident(current_user),
-  EXISTS (SELECT FROM pg_namespace WHERE nspname = $1::text),
-  EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-          WHERE nspname = $1::text AND relname = 'grain_state'))";
-
-constexpr char kReadFormat[] = R"(
-SELECT format, bool_and(has_table_privilege(t, p))
-FROM {schema}.store, unnest(ARRAY['{schema}.grain_state']) t,
-     unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) p
-GROUP BY format)";
-
-constexpr char kInsufficientPrivilege[] = "42501";
-
-// Another process has created the same object: unique_violation, duplicate_schema or duplicate_table.
-bool HasLostRace(const Answer& answer) {
-  return answer.state == "23505" || answer.state == "42P06" || answer.state == "42P07";
-}
-
-Status CheckFormat(const Answer& read, const std::string& schema, const std::string& user) {
-  const bool has_format = read.outcome == Answer::Outcome::kCommitted && read.rows.size() == 1;
-  if (read.state == kInsufficientPrivilege || (has_format && read.rows.Number(0, 1) == 0)) {
-    return absl::PermissionDeniedError(
-        InSchema("the user may not use the tables; let an administrator run: GRANT USAGE ON SCHEMA "
-                 "{schema} TO ",
-                 schema) +
-        user +
-        InSchema(
-            "; GRANT SELECT, INSERT, UPDATE, DELETE ON {schema}.store, {schema}.grain_state TO ",
-            schema) +
-        user);
-  }
-  if (read.outcome == Answer::Outcome::kUnknown) return absl::UnavailableError(read.error);
-  if (!has_format) {
-    return absl::FailedPreconditionError(
-        "the schema has a table grain_state, but no valid table `store`: restore all of it, or "
-        "name another with ?schema=NAME");
-  }
-  if (read.rows.Number(0, 0) == kFormat) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(
-      "the tables have format ", read.rows.Number(0, 0), ", which needs a newer version of Quern"));
-}
-
 }  // namespace
 
 std::string InSchema(const std::string& sql, const std::string& schema) {
   return absl::StrReplaceAll(sql, {{"{schema}", "\"" + schema + "\""}});
 }
 
-StatusOr<ServerFacts> PrepareTables(Connection& connection, const std::string& schema, bool creates,
-                                    Time deadline) {
-  const auto patience = [deadline] { return deadline - SystemClock().Now(); };
-  const Answer seen = connection.Run(kInspect, {&schema, 1}, patience);
-  if (seen.outcome != Answer::Outcome::kCommitted) return absl::UnavailableError(seen.error);
-  const std::string encoding(seen.rows.Bytes(0, 0));
-  if (encoding != "UTF8" && encoding != "SQL_ASCII") {
-    return absl::FailedPreconditionError(
-        "the database has the encoding " + encoding +
-        ", which cannot hold every key: create one with ENCODING 'UTF8'");
-  }
-  const std::string user(seen.rows.Bytes(0, 2));
-  if (seen.rows.Number(0, 4) == 0) {
-    if (!creates) return absl::NotFoundError("it has no tables of Quern");
-    const std::string first = seen.rows.Number(0, 3) == 0 ? "CREATE SCHEMA {schema};" : "";
-    const Answer made = connection.RunScript(InSchema(first + kCreateTables, schema), patience);
-    if (made.state == kInsufficientPrivilege) {
-      return absl::PermissionDeniedError(
-          "the user may not create the tables; let an administrator run: " +
-          InSchema(first.empty() ? "GRANT USAGE, CREATE ON SCHEMA {schema} TO "
-                                 : "CREATE SCHEMA {schema} AUTHORIZATION ",
-                   schema) +
-          user);
-    }
-    if (made.outcome != Answer::Outcome::kCommitted && !HasLostRace(made)) {
-      return absl::UnavailableError("cannot create the tables: " + made.error);
-    }
-  }
-  const Answer read = connection.Run(InSchema(kReadFormat, schema), {}, patience);
-  if (Status known = CheckFormat(read, schema, user); !known.ok()) return known;
-  return ServerFacts{.syncs = seen.rows.Number(0, 1) != 0};
-}
+std::string StateTablesScript() { return kCreateTables; }
 
 }  // namespace quern::postgres

@@ -5,21 +5,13 @@
 
 #include <string>
 
-#include "connection.h"
-
 namespace quern::postgres {
 
 // Replaces each {schema} in `sql` by the quoted name, which Address::Parse() has checked.
 std::string InSchema(const std::string& sql, const std::string& schema);
 
-struct ServerFacts {
-  bool syncs = true;
-};
-
-// Checks the database and the tables, and creates those if that is needed and allowed. Any number of
-// processes may do so at once. Blocks the thread. Fails as PostgresStateStore::Open().
-StatusOr<ServerFacts> PrepareTables(Connection& connection, const std::string& schema, bool creates,
-                                    Time deadline);
+// Returns the first migration (migrations.h).
+std::string StateTablesScript();
 
 }  // namespace quern::postgres
 

@@ -80,11 +80,12 @@ class PostgresStateStore : public StateStore, public StateCatalog, public intern
   uint64_t refused_writes() const override;
   // Replays, projections and queries each open one more connection, with a thread, at their first use.
   HistoryStore* history() override;
+  internal::RowStore* row_store() override;
 
   StateStore& store() override { return *this; }
   void Find(const GrainId& id, Duration timeout,
             std::function<void(StatusOr<StoredState>)> done) override;
-  // Shows the states of one moment, and holds one at a time in memory.
+  // Shows the states of one moment, and holds a few MiB of them at a time, or one larger state.
   Status ForEach(std::string_view kind, Duration timeout, const Visitor& visit) override;
 
   // Notes that an import has filled the store, so that a cluster accepts it in place of its former one.

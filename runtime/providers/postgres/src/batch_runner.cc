@@ -1,0 +1,179 @@
+#include "batch_runner.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <absl/strings/str_cat.h>
+
+#include "batch.h"
+#include "row_sql.h"
+#include "tables.h"
+#include "write_lists.h"
+
+namespace quern::postgres {
+namespace {
+
+// The server compresses the values of a row of about 2,000 bytes, and jsonb can be larger than its text.
+constexpr size_t kCompressedFromBytes = 1000;
+// This takes the place of the first argument, so that it runs before the function.
+constexpr char kClusterWithLz4[] =
+    "CASE WHEN set_config('default_toast_compression', 'lz4', true) <> '' THEN $1::text END";
+
+constexpr char kHasHistory[] =
+    "(SELECT true FROM {schema}.grain_json WHERE cluster = $1 ORDER BY kind LIMIT 1) OR "
+    "(SELECT true FROM {schema}.grain_event WHERE cluster = $1 ORDER BY kind LIMIT 1)";
+
+BatchResult ResultsOf(const Calls& calls, Answer answer) {
+  BatchResult result{std::move(answer)};
+  if (result.is_committed()) result.rows = DecodeBatch(calls, result.answer.rows);
+  return result;
+}
+
+}  // namespace
+
+BatchResult BatchRunner::Run(Connection& connection, const Calls& calls,
+                             Connection::Patience patience) {
+  const Batch batch{connection, calls, patience};
+  const Operation operation = calls.front()->operation;
+  if (operation == Operation::kWrite) return Write(batch);
+  if (operation == Operation::kClaim) return keeps_rows_ ? Claim(batch) : ClaimWithoutRows(batch);
+  if (operation == Operation::kReadRows) return ReadRows(batch);
+  if (operation != Operation::kRetire || !keeps_rows_) return Apply(batch);
+  Columns<kText, kText, kBigint> records;
+  for (const auto& call : calls) {
+    records.Add(call->claim.id.kind, call->claim.id.key, call->claim.revision);
+  }
+  Arguments arguments(cluster_);
+  records.MoveTo(arguments);
+  return ResultsOf(calls, Invoke(batch, "apply_retirements", arguments));
+}
+
+Status BatchRunner::UseHistory() {
+  if (facts_.history.usable.ok()) has_history_ = true;
+  return facts_.history.usable;
+}
+
+Answer BatchRunner::Invoke(const Batch& batch, const char* function,
+                           const Arguments& arguments) const {
+  const bool compresses = facts_.has_lz4 && std::ranges::any_of(batch.calls, [](const auto& call) {
+                            return call->bytes() >= kCompressedFromBytes;
+                          });
+  return batch.connection.Run(
+      absl::StrCat("SELECT * FROM \"", schema_, "\".", function, "(",
+                   compresses ? kClusterWithLz4 : "$1", arguments.text_after_first(), ")"),
+      arguments.values(), batch.patience);
+}
+
+BatchResult BatchRunner::Apply(const Batch& batch, bool with_histories) const {
+  Arguments arguments(cluster_);
+  arguments.Add(Bigint(static_cast<uint64_t>(batch.calls.front()->operation)));
+  AppendRecords(batch.calls, arguments);
+  if (with_histories) AppendHistories(batch.calls, arguments);
+  return ResultsOf(batch.calls, Invoke(batch, with_histories ? "write_all" : "apply", arguments));
+}
+
+BatchResult BatchRunner::Probe(const Batch& batch) {
+  const std::string sql =
+      absl::StrCat("SELECT ", kKeepsRows, ", ", probes_history() ? kHasHistory : "false");
+  BatchResult probe{batch.connection.Run(InSchema(sql, schema_), {&cluster_, 1}, batch.patience)};
+  if (!probe.is_committed()) return probe;
+  if (probe.answer.rows.Number(0, 0) != 0) keeps_rows_ = true;
+  if (probe.answer.rows.Number(0, 1) != 0) has_history_ = true;
+  return probe;
+}
+
+BatchResult BatchRunner::Claim(const Batch& batch) {
+  Columns<kText, kText, kBytea, kBigint> claims;
+  for (const auto& call : batch.calls) {
+    claims.Add(call->claim.id.kind, call->claim.id.key, call->claim.epoch, call->nonce);
+  }
+  Arguments arguments(cluster_);
+  claims.MoveTo(arguments);
+  arguments.AddLiteral(probes_history() ? "true" : "false");
+  BatchResult result = ResultsOf(batch.calls, Invoke(batch, "apply_claims", arguments));
+  if (!result.is_committed()) return result;
+  std::vector<KnownRecord> records(batch.calls.size());
+  const Rows& rows = result.answer.rows;
+  for (int row = 0; row < rows.size(); ++row) {
+    if (!rows.IsNull(row, kOk)) continue;
+    const uint64_t number = rows.Number(row, kNumber);
+    if (number == 0) {
+      has_history_ = true;
+    } else if (number <= records.size()) {
+      records[number - 1] = {.wake_at = TimeAt(rows, row, kWakeAt),
+                             .may_have_rows = rows.Number(row, kHasRows) != 0};
+    }
+  }
+  Note(batch, result, std::move(records));
+  return result;
+}
+
+// The probe follows the claims, so it sees a step after which an earlier owner has written rows.
+BatchResult BatchRunner::ClaimWithoutRows(const Batch& batch) {
+  BatchResult result = Apply(batch);
+  if (!result.is_committed()) return result;
+  if (BatchResult probe = Probe(batch); !probe.is_committed()) {
+    probe.answer.outcome = Answer::Outcome::kUnknown;  // the claims have not been rolled back
+    return probe;
+  }
+  if (!keeps_rows_) Note(batch, result, std::vector<KnownRecord>(batch.calls.size()));
+  return result;
+}
+
+BatchResult BatchRunner::Write(const Batch& batch) {
+  if (keeps_rows_) return WriteWithRows(batch);
+  const auto needs_rows = [](const auto& call) { return call->needs_rows(); };
+  // An unknown revision may be that of a process that has seen the step.
+  const auto is_unknown = [&](const auto& call) { return !known_.Find(call->claim).has_value(); };
+  const bool is_refused = std::ranges::any_of(batch.calls, needs_rows);
+  if (is_refused || std::ranges::any_of(batch.calls, is_unknown)) {
+    if (BatchResult probe = Probe(batch); !probe.is_committed()) return probe;
+    if (keeps_rows_) return WriteWithRows(batch);
+  }
+  if (is_refused) return {.rows = {batch.calls.size(), KeepsNoRows()}};
+  BatchResult result = Apply(batch, has_history_);
+  Note(batch, result, std::vector<KnownRecord>(batch.calls.size()));
+  return result;
+}
+
+BatchResult BatchRunner::WriteWithRows(const Batch& batch) {
+  WriteLists lists(has_history_, seed_);
+  std::vector<KnownRecord> records;
+  records.reserve(batch.calls.size());
+  for (const auto& call : batch.calls)
+    records.push_back(lists.Add(*call, known_.Find(call->claim)));
+  BatchResult result;
+  if (lists.empty()) {
+    result = Apply(batch);
+  } else {
+    Arguments arguments(cluster_);
+    AppendRecords(batch.calls, arguments);
+    lists.MoveTo(arguments);
+    result = ResultsOf(batch.calls, Invoke(batch, "apply_writes", arguments));
+  }
+  Note(batch, result, std::move(records));
+  return result;
+}
+
+BatchResult BatchRunner::ReadRows(const Batch& batch) {
+  if (!keeps_rows_) {
+    if (BatchResult probe = Probe(batch); !probe.is_committed()) return probe;
+    if (!keeps_rows_) return {.rows = {batch.calls.size(), KeepsNoRows()}};
+  }
+  Arguments arguments(cluster_);
+  AppendRanges(batch.calls, arguments);
+  BatchResult result{Invoke(batch, "read_rows", arguments)};
+  if (result.is_committed()) result.rows = DecodePages(batch.calls, result.answer.rows);
+  return result;
+}
+
+void BatchRunner::Note(const Batch& batch, const BatchResult& result,
+                       std::vector<KnownRecord> records) {
+  for (size_t i = 0; i < result.rows.size(); ++i) {
+    if (!result.rows[i].ok()) continue;
+    records[i].revision = result.rows[i]->revision;
+    known_.Note(batch.calls[i]->claim.id, records[i]);
+  }
+}
+
+}  // namespace quern::postgres

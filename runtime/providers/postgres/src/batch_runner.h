@@ -1,0 +1,78 @@
+// A BatchRunner runs batches of one cluster with the cheapest function that its database has. It notices when
+// another process has begun to keep rows, JSON or events there. Thread-safe.
+
+#ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_BATCH_RUNNER_H_
+#define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_BATCH_RUNNER_H_
+
+#include <atomic>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "array.h"
+#include "call.h"
+#include "connection.h"
+#include "known_records.h"
+#include "migrations.h"
+#include "quern/runtime/random.h"
+
+namespace quern::postgres {
+
+struct BatchResult {
+  bool is_committed() const { return answer.outcome == Answer::Outcome::kCommitted; }
+
+  Answer answer = {};
+  std::vector<StatusOr<Row>> rows = {};  // one per call if it is committed
+};
+
+class BatchRunner {
+ public:
+  BatchRunner(std::string schema, std::string cluster, DatabaseFacts facts)
+      : schema_(std::move(schema)), cluster_(std::move(cluster)), facts_(std::move(facts)) {}
+
+  // Runs calls of one operation, as OrderBatch() leaves them. If the database keeps no rows, a write that needs
+  // them fails its whole batch. Blocks the thread.
+  BatchResult Run(Connection& connection, const Calls& calls, Connection::Patience patience);
+
+  // Must precede the first write with JSON or events. Fails as HistoryFacts::usable.
+  Status UseHistory();
+  // Notes that the cluster has begun to keep rows.
+  void UseRows() { keeps_rows_ = true; }
+
+  bool keeps_rows() const { return keeps_rows_; }
+  const DatabaseFacts& facts() const { return facts_; }  // at the opening
+
+ private:
+  struct Batch {
+    Connection& connection;
+    const Calls& calls;
+    Connection::Patience patience;
+  };
+
+  Answer Invoke(const Batch& batch, const char* function, const Arguments& arguments) const;
+  BatchResult Apply(const Batch& batch, bool with_histories = false) const;
+  // Updates the two flags from the database.
+  BatchResult Probe(const Batch& batch);
+  BatchResult Claim(const Batch& batch);
+  BatchResult ClaimWithoutRows(const Batch& batch);
+  BatchResult Write(const Batch& batch);
+  BatchResult WriteWithRows(const Batch& batch);
+  BatchResult ReadRows(const Batch& batch);
+  // Caches the records of the calls that have succeeded.
+  void Note(const Batch& batch, const BatchResult& result, std::vector<KnownRecord> records);
+  bool probes_history() const { return !has_history_ && facts_.history.usable.ok(); }
+
+  const std::string schema_;
+  const std::string cluster_;
+  const DatabaseFacts facts_;
+  const uint64_t seed_ = SystemRandom().Next();
+  std::atomic<bool> keeps_rows_ = facts_.keeps_rows;
+  // Until a claim shows that the cluster has JSON or events, writes need not look at their tables.
+  std::atomic<bool> has_history_ = false;
+  KnownRecords known_;
+};
+
+}  // namespace quern::postgres
+
+#endif  // QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_BATCH_RUNNER_H_
