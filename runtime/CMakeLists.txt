@@ -40,7 +40,6 @@ quern_cc_library(
     include/quern/runtime/internal/json_shape.h
     include/quern/runtime/internal/json_text.h
     include/quern/runtime/internal/json_writer.h
-    include/quern/runtime/internal/record_marks.h
     include/quern/runtime/internal/layout.h
     include/quern/runtime/internal/log_health.h
     include/quern/runtime/internal/runtime_waits.h
@@ -178,7 +177,6 @@ quern_cc_library(
     include/quern/runtime/internal/signature.h
     include/quern/runtime/internal/spawn.h
     include/quern/runtime/internal/state_table.h
-    include/quern/runtime/internal/state_versions.h
     include/quern/runtime/internal/grain_access.h
     include/quern/runtime/internal/system_access.h
     include/quern/runtime/internal/wire_table.h
@@ -212,6 +210,7 @@ quern_cc_library(
     include/quern/runtime/timer.h
     include/quern/runtime/tracing.h
     ${metrics_hdrs}
+    ${record_hdrs}
   SRCS
     src/actor/actor_cell.cc
     src/actor/actor_node.cc
@@ -256,7 +255,6 @@ quern_cc_library(
     src/grain/ask_batch.cc
     src/grain/deactivation.cc
     src/grain/direct_route.cc
-    src/grain/event_log.cc
     src/grain/filtered_call.cc
     src/grain/grain.cc
     src/grain/grain_host.cc
@@ -264,19 +262,15 @@ quern_cc_library(
     src/grain/grain_object.cc
     src/grain/grain_proxy.cc
     src/grain/grain_stop.cc
-    src/grain/held_saves.cc
     src/grain/idle_ends.cc
     src/grain/idleness.cc
     src/grain/keyed_call.cc
     src/grain/leaving_waits.cc
     src/grain/live_cells.cc
-    src/grain/record_parts.cc
     src/grain/record_write.cc
     src/grain/services.cc
-    src/grain/state.cc
     src/grain/store_run.cc
     src/grain/store_upgrade.cc
-    src/grain/stored_replies.cc
     src/grain/wake_state.cc
     src/grain/worker_pools.cc
     src/inspection/actor_queries.cc
@@ -296,6 +290,7 @@ quern_cc_library(
     src/messaging/held_reply.cc
     src/messaging/route_load.cc
     ${metrics_srcs}
+    ${record_srcs}
     src/named/name_grain.cc
     src/named/named_actors.cc
     src/named/named_kinds.cc
@@ -395,6 +390,7 @@ target_compile_options(quern_runtime PRIVATE $<$<CXX_COMPILER_ID:GNU>:--param=as
 quern_unit(quern_runtime scheduler src/scheduler src/memory src/metrics src/threading src/timer src/sync)
 quern_unit(quern_runtime cell src/cell src/ask src/mailbox src/messaging src/trace)
 quern_unit(quern_runtime actor src/actor src/event src/routing src/resilience)
+quern_unit(quern_runtime record src/record)
 quern_unit(quern_runtime grain src/grain src/named src/network)
 # A frame that is larger than the guard below a handler's stack would step across it, into the stack of another handler. With this option
 # the compiler touches each page of a large frame. Quern's own frames are small, so a developer's build only exports the option.

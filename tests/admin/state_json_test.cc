@@ -18,6 +18,7 @@
 #include "quern/admin/limits.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/internal/layout.h"
+#include "quern/runtime/internal/record_format.h"
 
 namespace depot {
 
@@ -85,13 +86,15 @@ v1::StateResponse Shown(const T& value) {
   return ShowState(RecordWith(StoredBytes(value))).value();
 }
 
-StoredState OutboxRecordWith(outbox::ValueRecord value, size_t messages) {
-  outbox::Record record{.value = std::move(value)};
+StoredState OutboxRecordWith(internal::StoredValue value, size_t messages) {
+  outbox::LanesRecord record;
   for (size_t i = 0; i < messages; ++i)
-    record.outbox.lanes.push_back({.to = {"crate", "b", "M"}, .unconfirmed = {.messages = {"m"}}});
+    record.lanes.push_back({.to = {"crate", "b", "M"}, .unconfirmed = {.messages = {"m"}}});
   std::string bytes;
-  DerivedCodec<outbox::Record>::Encode(record, &bytes);
-  return RecordWith(bytes, outbox::kRecordVersion);
+  DerivedCodec<outbox::LanesRecord>::Encode(record, &bytes);
+  StoredState stored = RecordWith("", 0);
+  stored.snapshot = internal::EncodeRecord({.value = std::move(value), .outbox = bytes});
+  return stored;
 }
 
 TEST(StateJsonTest, EveryKindOfFieldIsShownByItsStoredName) {

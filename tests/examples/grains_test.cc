@@ -36,10 +36,13 @@ struct Add {
 struct CounterApi : quern::Protocol<int64_t(Get), int64_t(Add)> {
   static constexpr std::string_view kKind = "counter";
 };
+struct Count {
+  int64_t count = 0;
+};
 struct Counter : quern::Grain<CounterApi> {
-  int64_t On(const Get&) { return *count; }
-  quern::StatusOr<int64_t> On(const Add& m) { return count.SaveThen(*count += m.amount); }
-  quern::State<int64_t> count{this};
+  int64_t On(const Get&) { return tally->count; }
+  quern::StatusOr<int64_t> On(const Add& m) { return tally.SaveThen(tally->count += m.amount); }
+  quern::State<Count> tally{this};
 };
 
 TEST(GrainExample, CountsInItsState) {

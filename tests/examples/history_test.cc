@@ -87,9 +87,9 @@ struct Withdrawn {
 struct Wallet : quern::Grain<WalletApi> {  // hosted with {.keep_events = true}
   quern::StatusOr<int64_t> On(const Deposit& m) {
     history.Record(Deposited{m.cents});
-    return cents.SaveThen(*cents += m.cents);
+    return balance.SaveThen(balance->cents += m.cents);
   }
-  quern::State<int64_t> cents{this};
+  quern::State<Balance> balance{this};
   quern::History<Deposited, Withdrawn> history{this};
 };
 

@@ -2,7 +2,6 @@
 
 #include <sstream>
 
-#include "quern/runtime/internal/record_marks.h"
 #include "quern/runtime/state_transfer.h"
 #include "stores.h"
 
@@ -73,7 +72,7 @@ TEST_P(TransferTest, AKindWithEventsIsReplacedAsAWholeOrRefused) {
 }
 
 TEST_P(TransferTest, AMarkWithANameOfHalfAMegabyteSurvives) {
-  std::string name(internal::kRepliesMarkPrefix);
+  std::string name = "quern.replies,";
   for (size_t i = 0; name.size() < 512 << 10; ++i) name += static_cast<char>(i);
   const StateSnapshot state{"value", 1, {{name, 7}}};
   Database source("Memory");

@@ -8,6 +8,7 @@
 
 #include "grain_test_kit.h"
 #include "quern/runtime/internal/grain_access.h"
+#include "quern/runtime/internal/record_part.h"
 #include "quern/runtime/metrics.h"
 
 namespace quern::testing {
@@ -112,22 +113,20 @@ TEST_F(StateTest, TheErrorOfATooLargeStateNamesTheShareOfItsMarks) {
       << refused;
 }
 
-// A state whose own work is a save, as that of an outbox.
-struct SavesOnWake : quern::internal::WakeableState {
-  explicit SavesOnWake(GrainBase* grain) : WakeableState(grain, 1) {}
-  StatusOr<bool> OnWake(const quern::internal::WakeState&) override {
-    if (Status saved = Save(); !saved.ok()) return saved;
-    return true;
+// A part whose own work is a write, as that of an outbox.
+struct SavesOnWake : quern::internal::RecordPart {
+  explicit SavesOnWake(GrainBase* grain) : RecordPart(grain, "woken") {}
+  Status Load() override { return absl::OkStatus(); }
+  Status OnWake(bool) override {
+    return Commit({[this] { set_head("yes"); }});
   }
-  Status EncodeValue(std::string*) const override { return absl::OkStatus(); }
-  Status DecodeValue(uint32_t, std::string_view) override { return absl::OkStatus(); }
-  bool ResetValue() override { return false; }
 };
 
 TEST_F(StateTest, AWakeUpWhoseSaveFailsIsNoDeadLetter) {
   struct Woken : Grain<MarkedApi> {
     void On(const Add&) {}
-    SavesOnWake state{this};
+    State<int> state{this};
+    SavesOnWake part{this};
   };
   ASSERT_TRUE(system_.Host<Woken>().ok());
   const auto woken = system_.Grain<quern::internal::WakeStateApi>("a", "marked");

@@ -3,9 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "grain/stored_replies.h"
 #include "json/state_json.h"
-#include "quern/runtime/internal/record_marks.h"
+#include "quern/runtime/internal/record_format.h"
 
 namespace quern::admin {
 namespace {
@@ -15,13 +14,10 @@ using ::testing::HasSubstr;
 
 TEST(StateMarksTest, TheMarksOfTheRuntimeBecomeNumbers) {
   StoredState stored{.id = {"order", "a"}, .exists = true, .snapshot = {"text", 1, {{"bank", 7}}}};
-  stored.snapshot.marks.emplace(internal::kLastEventMark, 12);
-  stored.snapshot.marks.emplace(internal::kDeletedEventsMark, 4);
-  stored.snapshot.marks.emplace(internal::kReplayMark, 3);
-  internal::StoredReplies replies;
-  for (const char* key : {"a,b", "c"})
-    replies.Begin(nullptr, {.id = internal::StoredReplies::IdOf("", "Pay", key), .expires = {}});
-  replies.AddTo(stored.snapshot);
+  stored.snapshot.marks.insert({{"quern.events.last", 12},
+                                {"quern.events.deleted", 4},
+                                {"quern.events.replay", 3},
+                                {"quern.replies,first,second,", 1}});
 
   const v1::StateResponse shown = ShowState(stored).value();
 
@@ -34,13 +30,27 @@ TEST(StateMarksTest, TheMarksOfTheRuntimeBecomeNumbers) {
 }
 
 TEST(StateMarksTest, ARecordWithOnlyEventsIsShownWithoutAValue) {
-  StoredState stored{.id = {"order", "a"}, .exists = true, .snapshot = {}};
-  internal::MarkAsCleared(stored.snapshot);
+  StoredState stored{.id = {"order", "a"}, .exists = true, .snapshot = internal::EncodeRecord({})};
   EXPECT_TRUE(absl::IsNotFound(ShowState(stored).status()));
 
-  stored.snapshot.marks.emplace(internal::kLastEventMark, 2);
+  stored.snapshot.marks.emplace("quern.events.last", 2);
 
   EXPECT_EQ(ShowState(stored).value().form(), "none");
+}
+
+TEST(StateMarksTest, RowsAreCounted) {
+  const internal::RecordContent record{
+      .parts = {{"map.shelves", {.count = 7, .has_rows = true}},
+                {"outbox", {.head = "40", .count = 41, .has_rows = true}},
+                {"replies", {.count = 900, .has_rows = true}}}};
+
+  const v1::StateResponse shown =
+      ShowState({.id = {"order", "a"}, .exists = true, .snapshot = internal::EncodeRecord(record)})
+          .value();
+
+  EXPECT_EQ(shown.outbox_messages(), 40);
+  EXPECT_EQ(shown.stored_replies(), 900);
+  EXPECT_THAT(shown.notes(), Contains("The StoredMap \"shelves\" has 7 entries."));
 }
 
 }  // namespace

@@ -15,73 +15,52 @@
 #include "quern/runtime/codec.h"
 #include "quern/runtime/internal/json_text.h"
 #include "quern/runtime/internal/layout.h"
-#include "quern/runtime/internal/record_marks.h"
-#include "quern/runtime/internal/state_versions.h"
+#include "quern/runtime/internal/record_format.h"
 
 namespace quern::admin {
-
-// The first fields of the record of a StateWithOutbox, as in durable/src/outbox/record.h.
-namespace outbox_head {
-struct Value {
-  bool exists = false;
-  uint32_t version = 0;
-  std::string bytes = {};
-};
-struct Parcel {
-  uint64_t stream = 0;
-  uint64_t first = 0;
-  std::vector<std::string> messages = {};
-};
-struct Lane {
-  std::string to = {};  // an encoded struct
-  Parcel unconfirmed = {};
-};
-struct Lanes {
-  uint64_t stream = 0;
-  uint64_t last = 0;
-  std::vector<Lane> lanes = {};
-};
-struct Record {
-  Value value = {};
-  Lanes outbox = {};
-};
-}  // namespace outbox_head
-
 namespace {
 
-// Returns true for a mark of the runtime, and adds what it says to `shown`.
-bool TakeRuntimeMark(const std::string& name, uint64_t number, v1::StateResponse& shown) {
-  if (name == internal::kLastEventMark) {
-    shown.set_last_event(static_cast<double>(number));
-    shown.set_events(shown.events() + static_cast<double>(number));
-  } else if (name == internal::kDeletedEventsMark) {
-    shown.set_events(shown.events() - static_cast<double>(number));
-  } else if (name == internal::kReplayMark) {
-    shown.add_notes(absl::StrCat("The value is the last snapshot of a Journal. It lacks the last ",
-                                 number == 1 ? "event" : absl::StrCat(number, " events"),
-                                 ", which the grain applies when it is activated."));
-  } else if (name.starts_with(internal::kRepliesMarkPrefix)) {
-    // A comma ends the prefix and each reply.
-    shown.set_stored_replies(static_cast<double>(std::ranges::count(name, ',') - 1));
-  } else {
-    return name == internal::kClearedMark;
+// Adds the numbers of the parts beside the value.
+void ShowParts(const internal::RecordContent& record, v1::StateResponse& shown) {
+  const internal::EventNumbers& events = record.events;
+  shown.set_last_event(static_cast<double>(events.last));
+  shown.set_events(static_cast<double>(events.last) - static_cast<double>(events.deleted));
+  if (events.replay != 0) {
+    shown.add_notes(
+        absl::StrCat("The value is the last snapshot of a Journal. It lacks the last ",
+                     events.replay == 1 ? "event" : absl::StrCat(events.replay, " events"),
+                     ", which the grain applies when it is activated."));
   }
-  return true;
+  shown.set_stored_replies(static_cast<double>(std::ranges::count(record.replies, ',')));
+  shown.set_outbox_messages(static_cast<double>(internal::CountOutboxMessages(record)));
+  for (const auto& [source, sequence] : record.marks) {
+    if (sequence == 0) continue;
+    shown.set_marks_total(shown.marks_total() + 1);
+    if (std::cmp_greater_equal(shown.marks_size(), kRowsMax)) continue;
+    v1::StateMark& mark = *shown.add_marks();
+    mark.set_source(source);
+    mark.set_sequence(sequence);
+  }
 }
 
-// Returns the value in the record. For that of an outbox, it also counts the messages.
-outbox_head::Value ValueOfRecord(const StateSnapshot& snapshot, v1::StateResponse& shown) {
-  if (snapshot.schema_version == internal::kOutboxRecordVersion) {
-    outbox_head::Record record;
-    if (DerivedCodec<outbox_head::Record>::Decode(snapshot.data, &record).ok()) {
-      size_t messages = 0;
-      for (const auto& lane : record.outbox.lanes) messages += lane.unconfirmed.messages.size();
-      shown.set_outbox_messages(static_cast<double>(messages));
-      return std::move(record.value);
-    }
-    shown.add_notes("The record of the StateWithOutbox is malformed, so all of it is shown.");
+// Counts the rows. Marks and replies are apart from the record only if the grain has very many.
+void ShowRows(const std::string& name, const internal::StoredPart& part, v1::StateResponse& shown) {
+  const auto count = static_cast<double>(part.count);
+  if (name == internal::kRepliesPart) {
+    shown.set_stored_replies(shown.stored_replies() + count);
+    shown.add_notes("The number of stored replies may include expired ones.");
+  } else if (name == internal::kMarksPart) {
+    shown.set_marks_total(shown.marks_total() + count);
+  } else if (name == internal::kSendersPart) {
+    shown.add_notes(
+        absl::StrCat("The value is shown without the ", part.count, " entries of its Marks."));
+  } else if (name != internal::kOutboxPart) {
+    const bool is_map = name.starts_with(internal::kMapPartPrefix);
+    shown.add_notes(
+        absl::StrCat(is_map ? "The StoredMap \"" : "The part \"",
+                     absl::CHexEscape(name.substr(is_map ? internal::kMapPartPrefix.size() : 0)),
+                     "\" has ", part.count, part.count == 1 ? " entry." : " entries."));
   }
-  return {!internal::IsClearedValue(snapshot), snapshot.schema_version, snapshot.data};
 }
 
 Status ShowFields(const internal::DescribedValue& value, v1::StateResponse& shown) {
@@ -135,18 +114,18 @@ StatusOr<v1::StateResponse> ShowState(const StoredState& stored) {
   if (!stored.exists) return missing;
   v1::StateResponse shown;
   shown.set_target(target);
-  for (const auto& [source, sequence] : stored.snapshot.marks) {
-    if (sequence == 0 || TakeRuntimeMark(source, sequence, shown)) continue;
-    shown.set_marks_total(shown.marks_total() + 1);
-    if (std::cmp_greater_equal(shown.marks_size(), kRowsMax)) continue;
-    v1::StateMark& mark = *shown.add_marks();
-    mark.set_source(source);
-    mark.set_sequence(sequence);
+  StatusOr<internal::RecordContent> record = internal::DecodeRecord(stored.snapshot);
+  if (!record.ok()) {
+    shown.add_notes("The record is malformed, so all of it is shown.");
+    record = internal::RecordContent{{true, stored.snapshot.schema_version, stored.snapshot.data},
+                                     stored.snapshot.marks};
   }
-  const outbox_head::Value value = ValueOfRecord(stored.snapshot, shown);
+  ShowParts(*record, shown);
+  for (const auto& [name, part] : record->parts) ShowRows(name, part, shown);
+  const internal::StoredValue& value = record->value;
   if (!value.exists) {
-    const bool has_parts =
-        shown.outbox_messages() != 0 || shown.last_event() != 0 || shown.stored_replies() != 0;
+    const bool has_parts = shown.outbox_messages() != 0 || shown.last_event() != 0 ||
+                           shown.stored_replies() != 0 || !record->parts.empty();
     if (!has_parts && shown.marks().empty()) return missing;
     shown.set_form("none");
     shown.set_value_json("null");

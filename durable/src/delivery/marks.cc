@@ -16,23 +16,6 @@
 namespace quern {
 namespace delivery {
 
-struct MarkLives {
-  uint64_t closed_through = 0;
-  uint64_t expired_through = 0;
-  // Per stream: its Life in the lowest two bits. Above them is 0 without a ticket, and otherwise 1 plus
-  // the distance from the mark to the ticket, which is short for an outbox.
-  std::vector<uint64_t> words = {};
-};
-
-// The stored form of Marks: a protobuf message.
-struct MarksRecord {
-  uint32_t version = 0;
-  uint64_t forgotten = 0;
-  std::vector<uint64_t> streams;  // the most recent one last
-  std::vector<uint64_t> marks;
-  std::optional<MarkLives> lives = {};  // a version that drops it treats all marks as counted
-};
-
 void EncodeParcel(const Parcel& parcel, std::string* out) {
   DerivedCodec<Parcel>::Encode(parcel, out);
 }
@@ -44,8 +27,6 @@ Status DecodeParcel(std::string_view bytes, Parcel* parcel) {
 }  // namespace delivery
 
 namespace {
-
-constexpr uint32_t kMarksVersion = 1;
 
 void Refuse(const Status& why, Confirmation* confirmation) {
   const std::string_view text(why.message().data(), why.message().size());
@@ -59,6 +40,22 @@ void Refuse(const Status& why, Confirmation* confirmation) {
 
 Confirmation Marks::ApplyEncoded(const delivery::Parcel& parcel,
                                  const std::function<Status(std::string_view)>& handle) {
+  Confirmation confirmation = ApplyOwnStream(parcel, handle);
+  // A consumer need not save after a batch that has changed nothing.
+  if (parcel.closes.empty() || confirmation.refusal_code != 0 || confirmation.duplicates != 0) {
+    return confirmation;
+  }
+  bool has_closed = true;
+  for (size_t i = 0; i + 1 < parcel.closes.size(); i += 2) {
+    const uint64_t ticket = parcel.closes[i + 1];
+    has_closed &= ticket != 0 && ticket <= delivery::kTicketMax && Close(parcel.closes[i], ticket);
+  }
+  confirmation.has_closed = has_closed;
+  return confirmation;
+}
+
+Confirmation Marks::ApplyOwnStream(const delivery::Parcel& parcel,
+                                   const std::function<Status(std::string_view)>& handle) {
   Confirmation confirmation;
   const uint64_t ticket = parcel.ticket.value_or(0);
   if ((parcel.first == 0 && (ticket == 0 || !parcel.messages.empty())) ||
@@ -92,7 +89,7 @@ Status Marks::ApplyTick(const ScheduleTick& tick, const std::function<Status()>&
   const uint64_t stream = delivery::StreamOfSchedule(tick.name, tick.was_parked ? due : 0);
   const delivery::Parcel parcel{stream, due, {std::string()}};
   if (tick.settled.has_value() && !only_counts_) {
-    for (Entry& entry : entries_) {
+    for (Entry& entry : table_.entries) {
       if (entry.life != Life::kOpen || entry.ticket != 0 || entry.stream == parcel.stream) continue;
       const auto ends_it = [&](const schedule::TickId& settled) {
         return settled.stream == entry.stream && settled.due >= entry.mark;
@@ -149,15 +146,15 @@ Confirmation Marks::ApplyMessages(const delivery::Parcel& parcel,
 
 Status Marks::Admit(const delivery::Parcel& parcel, Confirmation* confirmation) {
   if (Status room = MakeRoom(*parcel.ticket); !room.ok()) return room;
-  if (expired_through_ != 0 && parcel.since.value_or(0) <= expired_through_) {
+  if (table_.expired_through != 0 && parcel.since.value_or(0) <= table_.expired_through) {
     return absl::FailedPreconditionError(
         "the consumer may have applied this message, and has forgotten its sender after a week of "
         "silence: park it, and replay it if its effect is missing");
   }
-  if (*parcel.ticket > closed_through_) return absl::OkStatus();
+  if (*parcel.ticket > table_.closed_through) return absl::OkStatus();
   // This ticket stays valid until all closed entries have left, so the sender does not starve.
-  uint64_t highest = closed_through_;
-  for (const Entry& entry : entries_) {
+  uint64_t highest = table_.closed_through;
+  for (const Entry& entry : table_.entries) {
     if (entry.life == Life::kClosed) highest = std::max(highest, entry.ticket);
   }
   confirmation->ticket_needed = highest + 1;
@@ -167,10 +164,10 @@ Status Marks::Admit(const delivery::Parcel& parcel, Confirmation* confirmation) 
 Status Marks::MakeRoom(uint64_t now) {
   if (CountOpen() <= kMarksDefault) return absl::OkStatus();
   constexpr auto kSilence = static_cast<uint64_t>(kMarkSilenceMax / std::chrono::microseconds(1));
-  forgotten_ += std::erase_if(entries_, [&](const Entry& entry) {
+  table_.forgotten += std::erase_if(table_.entries, [&](const Entry& entry) {
     const uint64_t heard = entry.ticket != 0 ? entry.ticket : entry.mark / 1000;  // a due time
     if (entry.life != Life::kOpen || entry.applying || heard + kSilence >= now) return false;
-    expired_through_ = std::max(expired_through_, entry.ticket);
+    table_.expired_through = std::max(table_.expired_through, entry.ticket);
     return true;
   });
   if (CountOpen() < kMarksOpenMax) return absl::OkStatus();
@@ -179,92 +176,64 @@ Status Marks::MakeRoom(uint64_t now) {
 }
 
 // An entry with a higher ticket belongs to messages that were sent after the close.
-void Marks::Close(uint64_t stream, uint64_t ticket) {
+bool Marks::Close(uint64_t stream, uint64_t ticket) {
   Entry* const entry = Find(stream);
-  if (entry == nullptr || entry->ticket > ticket || only_counts_) return;
+  if (entry == nullptr || entry->ticket > ticket || only_counts_) return entry != nullptr;
   entry->ticket = ticket;
   entry->life = Life::kClosed;
   Trim(producers_max_);
+  return true;
 }
 
 Marks::Entry& Marks::Touch(uint64_t stream, Life life_if_new) {
   if (Entry* const found = Find(stream)) {
-    std::rotate(found, found + 1, entries_.data() + entries_.size());
-    return entries_.back();
+    std::rotate(found, found + 1, table_.entries.data() + table_.entries.size());
+    return table_.entries.back();
   }
   if (life_if_new != Life::kOpen) Trim(std::max<size_t>(producers_max_, 1) - 1);
-  return entries_.emplace_back(Entry{.stream = stream, .life = life_if_new});
+  return table_.entries.emplace_back(Entry{.stream = stream, .life = life_if_new});
 }
 
 Marks::Entry* Marks::Find(uint64_t stream) {
-  const auto found = std::ranges::find(entries_.rbegin(), entries_.rend(), stream, &Entry::stream);
-  return found == entries_.rend() ? nullptr : &*found;
+  const auto found =
+      std::ranges::find(table_.entries.rbegin(), table_.entries.rend(), stream, &Entry::stream);
+  return found == table_.entries.rend() ? nullptr : &*found;
 }
 
 size_t Marks::CountOpen() const {
-  return static_cast<size_t>(std::ranges::count(entries_, Life::kOpen, &Entry::life));
+  return static_cast<size_t>(std::ranges::count(table_.entries, Life::kOpen, &Entry::life));
 }
 
 void Marks::Trim(size_t kept) {
-  size_t count = entries_.size() - CountOpen();
+  size_t count = table_.entries.size() - CountOpen();
   if (count <= kept) return;
-  std::erase_if(entries_, [&](const Entry& entry) {
+  std::erase_if(table_.entries, [&](const Entry& entry) {
     if (count <= kept || entry.life == Life::kOpen || entry.applying) return false;
     --count;
-    if (entry.life == Life::kCounted) ++forgotten_;
-    closed_through_ = std::max(closed_through_, entry.ticket);
+    if (entry.life == Life::kCounted) ++table_.forgotten;
+    table_.closed_through = std::max(table_.closed_through, entry.ticket);
     return true;
   });
 }
 
 bool Codec<Marks>::OutlivesClear(const Marks& marks) {
-  return std::ranges::any_of(
-      marks.entries_, [](const Marks::Entry& entry) { return entry.life != Marks::Life::kClosed; });
+  return std::ranges::any_of(marks.table_.entries, [](const Marks::Entry& entry) {
+    return entry.life != Marks::Life::kClosed;
+  });
 }
 
 void Codec<Marks>::Encode(const Marks& marks, std::string* out) {
-  delivery::MarksRecord record{kMarksVersion, marks.forgotten_, {}, {}};
-  delivery::MarkLives lives{marks.closed_through_, marks.expired_through_};
-  bool has_lives = lives.closed_through != 0 || lives.expired_through != 0;
-  for (const Marks::Entry& entry : marks.entries_) {
-    record.streams.push_back(entry.stream);
-    record.marks.push_back(entry.mark);
-    const uint64_t distance = entry.ticket - std::min(entry.ticket, entry.mark);
-    lives.words.push_back((entry.ticket == 0 ? 0 : distance + 1) << 2 |
-                          static_cast<uint64_t>(entry.life));
-    has_lives |= lives.words.back() != 0;
-  }
-  if (has_lives) record.lives = std::move(lives);
-  DerivedCodec<delivery::MarksRecord>::Encode(record, out);
+  internal::EncodeMarkTable(marks.table_, out);
 }
 
 Status Codec<Marks>::Decode(std::string_view bytes, Marks* marks) {
-  delivery::MarksRecord record;
-  Status read = DerivedCodec<delivery::MarksRecord>::Decode(bytes, &record);
-  if (!read.ok()) return read;
-  if (record.version > kMarksVersion) {
-    return absl::FailedPreconditionError("the marks have format " + std::to_string(record.version) +
-                                         ", which needs a newer version of Quern");
+  StatusOr<internal::MarkTable> table = internal::DecodeMarkTable(bytes);
+  if (!table.ok()) return table.status();
+  if (marks->only_counts_) {
+    table->closed_through = table->expired_through = 0;
+    for (Marks::Entry& entry : table->entries) entry = {entry.stream, entry.mark};
   }
-  if (!record.lives.has_value() || marks->only_counts_) {
-    record.lives.emplace().words.resize(record.streams.size());
-  }
-  const std::vector<uint64_t>& words = record.lives->words;
-  if (record.streams.size() != record.marks.size() || record.streams.size() != words.size()) {
-    return absl::DataLossError("malformed marks: not every producer has exactly one");
-  }
-  marks->forgotten_ = record.forgotten;
-  marks->closed_through_ = record.lives->closed_through;
-  marks->expired_through_ = record.lives->expired_through;
-  marks->entries_.clear();
-  for (size_t i = 0; i < record.streams.size(); ++i) {
-    const uint64_t distance = words[i] >> 2;
-    marks->entries_.push_back(
-        {.stream = record.streams[i],
-         .mark = record.marks[i],
-         .ticket = distance == 0 ? 0 : record.marks[i] + distance - 1,
-         .life = std::min(static_cast<Marks::Life>(words[i] & 3), Marks::Life::kClosed)});
-  }
+  marks->table_ = *std::move(table);
   return absl::OkStatus();
 }
 

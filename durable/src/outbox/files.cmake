@@ -2,4 +2,4 @@
 list(APPEND hdrs include/quern/outbox.h include/quern/channel/outbox/outbox_state.h
      include/quern/channel/outbox/outbox_stats.h)
 list(APPEND srcs src/outbox/batch_slots.cc src/outbox/closings.cc src/outbox/lanes.cc src/outbox/outbox_state.cc
-     src/outbox/relay.cc)
+     src/outbox/lane_rows.cc src/outbox/outbox_part.cc src/outbox/relay.cc)

@@ -1,5 +1,5 @@
-// The stored record of a StateWithOutbox. The fields are numbered by their order, so new ones go to the
-// end.
+// The stored lanes of an outbox. The fields are numbered by their order, so new ones go to the end. The
+// runtime counts lanes, messages and closings by those numbers (record_format.cc).
 
 #ifndef QUERN_DURABLE_SRC_OUTBOX_RECORD_H_
 #define QUERN_DURABLE_SRC_OUTBOX_RECORD_H_
@@ -13,10 +13,6 @@
 #include "quern/runtime/grain_id.h"
 
 namespace quern::outbox {
-
-// The schema version of these records. Any lower one is that of a plain State<T>, which in turn refuses
-// this one as too new, and so cannot drop the messages.
-inline constexpr uint32_t kRecordVersion = 1'000'000'001;
 
 struct Address {
   std::string kind = {};  // of the receiver
@@ -66,19 +62,6 @@ struct LanesRecord {
   std::vector<ClosingRecord> closings = {};
 
   bool has_work() const { return !lanes.empty() || !closings.empty(); }
-};
-
-struct ValueRecord {
-  bool exists = false;
-  uint32_t version = 0;    // the schema version of the grain's program
-  std::string bytes = {};  // without `exists`: the Marks of a cleared value, if it has kept any
-
-  bool has_bytes() const { return exists || !bytes.empty(); }
-};
-
-struct Record {
-  ValueRecord value = {};
-  LanesRecord outbox = {};
 };
 
 }  // namespace quern::outbox

@@ -7,6 +7,7 @@
 
 #include "delivery/parked.h"
 #include "outbox/batch_slots.h"
+#include "outbox/waiting_closes.h"
 #include "quern/channel/schedule/limits.h"
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/helper_actor.h"
@@ -51,12 +52,19 @@ struct SlotTaken {
   BatchSlots::Slot slot;
 };
 struct Alarm {};
+// A close has waited for a batch in vain, or that batch has not delivered it.
+struct CloseAlone {
+  uint64_t lane = 0;
+  bool was_taken = false;
+};
+
+constexpr Duration kCloseWaitsForBatch = std::chrono::milliseconds(50);
 
 // A letter names its receiver, so all outboxes share the route of a type.
 std::string OutboxRoute(const std::string& type) { return "outbox\n" + type; }
 
-class RelayActor
-    : public Actor<RelayApi, void(Replied), void(LaneParked), void(SlotTaken), void(Alarm)> {
+class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(SlotTaken),
+                                void(Alarm), void(CloseAlone)> {
  public:
   RelayActor(System* system, GrainId grain, std::vector<MessageType> types,
              std::shared_ptr<SharedLanes> shared)
@@ -64,22 +72,22 @@ class RelayActor
         grain_(std::move(grain)),
         types_(std::move(types)),
         shared_(std::move(shared)),
+        closes_(system->Service<WaitingCloses>()),
         unconfirmed_(system->Service<schedule::Counters>().outbox_unconfirmed),
         stalled_(system->Service<schedule::Counters>().outboxes_stalled) {}
 
   ~RelayActor() {
     lifetime_.End();
-    for (const auto& [lane, batch] : batches_) batch.ask.Cancel();
+    for (const auto& [lane, batch] : batches_) {
+      batch.ask.Cancel();
+      closes_.Withdraw(batch.send.to, &batch);
+      for (const WaitingCloses::Close& close : batch.closes) close.done(false);
+    }
   }
 
   void OnStart(Context& context) { context.PausePassivation(); }
 
-  void On(const Advance& advance) {
-    absl::ReleasableMutexLock lock(&shared_->mutex);
-    shared_->lanes.OnWritten(advance.written);
-    lock.Release();
-    SendWhatIsDue();
-  }
+  void On(const Advance&) { SendWhatIsDue(); }
 
   void On(const Alarm&) {
     alarm_at_ = kNever;
@@ -95,7 +103,11 @@ class RelayActor
   }
 
   void On(const Replied& replied) {
-    batches_.erase(replied.lane);
+    const bool has_closed = replied.answer.ok() && replied.answer->has_closed.value_or(false);
+    if (const auto batch = batches_.extract(replied.lane)) {
+      if (batch.mapped().timer != 0) Cancel(batch.mapped().timer);
+      for (const WaitingCloses::Close& close : batch.mapped().closes) close.done(has_closed);
+    }
     absl::ReleasableMutexLock lock(&shared_->mutex);
     const Lanes::Event event =
         shared_->lanes.OnAnswer(replied.to, replied.lane, replied.answer, system_.clock().Now());
@@ -122,12 +134,22 @@ class RelayActor
     Ask(batch);
   }
 
+  void On(const CloseAlone& alone) {
+    const HeaderScope no_headers{Headers()};
+    const auto found = batches_.find(alone.lane);
+    if (found == batches_.end()) return;
+    Shipment& close = found->second;
+    if (alone.was_taken || closes_.Withdraw(close.send.to, &close)) Ask(close);
+  }
+
  private:
   // A batch that waits for a slot, or is under way.
   struct Shipment {
     Lanes::Send send;
     BatchSlots::Slot slot = nullptr;
-    PendingAsk ask = {};  // it would delay the leave of the node
+    PendingAsk ask = {};                            // it would delay the leave of the node
+    std::vector<WaitingCloses::Close> closes = {};  // of other grains, which it carries
+    TimerId timer = 0;                              // of a close that waits for a batch
   };
 
   void SendWhatIsDue() {
@@ -163,6 +185,7 @@ class RelayActor
   void Enqueue(Lanes::Send send) {
     const uint64_t lane = send.lane;
     Shipment& batch = batches_[lane] = {std::move(send)};
+    if (batch.send.parcel.first == 0 && WaitForBatch(batch)) return;
     if (batch.send.urgent) return Ask(batch);
     const auto later = lifetime_.Guard([self = Self(), lane](BatchSlots::Slot slot) {
       self.Tell(SlotTaken{lane, std::move(slot)});
@@ -171,8 +194,30 @@ class RelayActor
     if (batch.slot != nullptr) Ask(batch);
   }
 
+  // Returns false if the close has to be sent now.
+  bool WaitForBatch(Shipment& close) {
+    const Lanes::Send& send = close.send;
+    const auto done =
+        lifetime_.Guard([self = Self(), to = send.to, lane = send.lane](bool arrived) {
+          if (arrived) {
+            self.Tell(Replied{to, lane, Confirmation()});
+          } else {
+            self.Tell(CloseAlone{lane, /*was_taken=*/true});
+          }
+        });
+    if (!closes_.Add(send.to, {&close, send.parcel.stream, *send.parcel.ticket, done}))
+      return false;
+    close.timer = After(kCloseWaitsForBatch, CloseAlone{send.lane});
+    return true;
+  }
+
   void Ask(Shipment& batch) {
     Lanes::Send& send = batch.send;
+    const bool is_probe = send.parcel.first != 0 && send.parcel.messages.empty();
+    if (!is_probe) batch.closes = closes_.Take(send.to);
+    for (const WaitingCloses::Close& close : batch.closes) {
+      send.parcel.closes.insert(send.parcel.closes.end(), {close.stream, close.ticket});
+    }
     // It may run on any thread, since it uses no member. The guard only avoids dead letters.
     const auto done = lifetime_.Guard(
         [self = Self(), to = send.to, lane = send.lane](StatusOr<Confirmation> answer) {
@@ -212,6 +257,7 @@ class RelayActor
   const GrainId grain_;
   const std::vector<MessageType> types_;
   const std::shared_ptr<SharedLanes> shared_;
+  WaitingCloses& closes_;
   schedule::GaugeShare unconfirmed_;
   schedule::GaugeShare stalled_;
   Deferred<void> waiter_;                 // the grain has one write at a time
@@ -230,14 +276,26 @@ Relay::Relay(System& system, GrainId grain, const Epoch& epoch, std::vector<Mess
       shared_(
           std::make_shared<SharedLanes>(NewStream(system, grain_), EraOf(system, grain_, epoch))) {}
 
-bool Relay::Notify(uint64_t written) {
+bool Relay::Start() {
   if (!actor_) {
     const auto spawned = system_.SpawnUnnamed<RelayActor>(quern::internal::HelperOptions(),
                                                           &system_, grain_, types_, shared_);
     if (!spawned.ok()) return false;
     actor_ = *spawned;
   }
-  return actor_.Tell(Advance{written}) == TellResult::kAccepted;
+  return true;
+}
+
+bool Relay::Notify() { return Start() && actor_.Tell(Advance{}) == TellResult::kAccepted; }
+
+std::function<void()> Relay::ReleaseOf(uint64_t write) {
+  Start();
+  return [shared = shared_, actor = actor_, write] {
+    absl::ReleasableMutexLock lock(&shared->mutex);
+    shared->lanes.OnWritten(write);
+    lock.Release();
+    if (actor) actor.Tell(Advance{});
+  };
 }
 
 Status Relay::AwaitRoom(const std::vector<Outgoing>& messages,

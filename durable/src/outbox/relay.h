@@ -28,9 +28,7 @@ struct SharedLanes {
   uint64_t answers ABSL_GUARDED_BY(mutex) = 0;  // that the lanes have taken
 };
 
-struct Advance {
-  uint64_t written = 0;  // for Lanes::OnWritten()
-};
+struct Advance {};
 struct AwaitAnswer {
   uint64_t seen = 0;  // SharedLanes::answers
 };
@@ -50,9 +48,12 @@ class Relay {
     return function(shared_->lanes);
   }
 
-  // Makes the actor look at the lanes, whose write `written` is stored. The first call starts it. Returns false if the program or the
+  // Makes the actor look at the lanes. The first call starts it. Returns false if the program or the
   // system has stopped it; the messages then wait for the wake-up entry. Never suspends.
-  bool Notify(uint64_t written = 0);
+  bool Notify();
+
+  // Returns a function that lets the messages of a write be sent. Call it on any thread once that is stored.
+  std::function<void()> ReleaseOf(uint64_t write);
 
   // Waits for room, at most for kOutboxRoomTimeout. Calls `write` if a lane cannot drain without a
   // write of the record. Fails as that call or Lanes::Fits() does. Suspends.
@@ -64,6 +65,9 @@ class Relay {
   bool Sends(const std::string& type) const;
 
  private:
+  // Returns false if the actor could not be spawned.
+  bool Start();
+
   System& system_;
   const GrainId grain_;
   const std::vector<MessageType> types_;

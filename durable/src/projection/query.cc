@@ -4,10 +4,9 @@
 #include <iterator>
 
 #include "delivery/retry.h"
-#include "outbox/record.h"
 #include "projection/history_calls.h"
 #include "projection/query_plan.h"
-#include "quern/runtime/internal/record_marks.h"
+#include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/internal/system_access.h"
 
 namespace quern::projection {
@@ -43,16 +42,11 @@ StatusOr<JsonRows> FindInAll(System& system, const internal::JsonQuery& query,
 }
 
 Status PassRow(const JsonRow& row, const AddRow& add) {
-  const StateSnapshot& state = row.state;
+  const StatusOr<internal::RecordContent> record = internal::DecodeRecord(row.state);
+  if (!record.ok()) return record.status();
   // A Journal has not saved its value since its kind got keep_json.
-  if (state.marks.contains(std::string(internal::kReplayMark))) return absl::OkStatus();
-  if (state.schema_version != outbox::kRecordVersion) {
-    return add(row.place.key, state.schema_version, state.data);
-  }
-  outbox::Record record;
-  if (Status read = DerivedCodec<outbox::Record>::Decode(state.data, &record); !read.ok())
-    return read;
-  return add(row.place.key, record.value.version, record.value.bytes);
+  if (record->events.replay != 0) return absl::OkStatus();
+  return add(row.place.key, record->value.version, record->value.bytes);
 }
 
 StatusOr<std::string> FindAndPass(System& system, const StatusOr<internal::JsonQuery>& query,

@@ -344,7 +344,7 @@ void Activation::Reject(Turn& turn, Envelope* envelope, bool fenced) {
                                                              Thunk thunk, CountedCall call,
                                                              bool for_state) {
   const bool tick = IsTick(*envelope);
-  WorkerAsk ask{thunk, for_state ? object_.state() : object_.self(), acceptance_};
+  WorkerAsk ask{thunk, for_state ? object_.record() : object_.self(), acceptance_};
   Failed why;
   if (!tick && !for_state && IsFiltered(*kind_, *envelope)) {
     KeyedCall keyed(*this, thunk);

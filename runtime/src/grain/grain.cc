@@ -2,6 +2,8 @@
 
 #include "grain/activation.h"
 #include "grain/grain_proxy.h"
+#include "quern/runtime/internal/event_log.h"
+#include "record/record.h"
 
 namespace quern {
 
@@ -35,6 +37,14 @@ CellPtr<Cell> GrainSelf(const Activation* activation, const WireTable& wire) {
 }
 
 Cell* CellOf(Activation* activation) { return activation; }
+
+StateStore* HostedStoreOf(const Cell& any_grain, std::string_view kind) {
+  const auto* const proxy = dynamic_cast<const ProxyCell*>(&any_grain);
+  if (proxy == nullptr) return nullptr;
+  const GrainKind* const hosted =
+      static_cast<GrainServices&>(proxy->services()).grain_kinds().Find(kind);
+  return hosted == nullptr ? nullptr : hosted->state_store;
+}
 
 }  // namespace internal
 }  // namespace quern

@@ -7,11 +7,13 @@
 #include <absl/strings/str_cat.h>
 
 #include "grain/activation.h"
+#include "grain/record_write.h"
 #include "grain/store_call.h"
 #include "messaging/handler_error.h"
 #include "quern/runtime/limits.h"
-#include "quern/runtime/state.h"
+#include "quern/runtime/logger.h"
 #include "quern/support/backoff.h"
+#include "record/record.h"
 #include "scheduler/timer_wheel.h"
 #include "scheduler/waiter.h"
 #include "scheduler/worker.h"
@@ -100,7 +102,7 @@ Status GrainObject::TryToActivate(Turn& turn, Time until) {
   refused_ = false;
   if (!activation_.MayServe()) return activation_.FencedError(activation_.Path());
   if (Status made = Construct(turn); !made.ok()) return made;
-  if (instance_.grain->state_ != nullptr) {
+  if (record() != nullptr) {
     Status claimed =
         activation_.RunGuarded(turn, "its State", [&](Context&) { return ClaimState(); });
     if (!claimed.ok()) return claimed;
@@ -125,10 +127,9 @@ Status GrainObject::Construct(Turn& turn) {
   });
   turn.constructing = nullptr;
   if (!made.ok()) return made;
-  if (instance_.grain->second_state_) {
-    return absl::FailedPreconditionError("its class has more than one State, and a grain has one");
-  }
-  if (instance_.grain->state_ != nullptr && kind.options.stateless_workers > 0) {
+  if (record() == nullptr) return made;
+  if (Status fit = record()->CheckMembers(); !fit.ok()) return fit;
+  if (kind.options.stateless_workers > 0) {
     return absl::FailedPreconditionError(
         "its class has a State, and a kind with stateless_workers keeps none: host it as an "
         "ordinary grain");
@@ -148,7 +149,9 @@ Status GrainObject::ClaimState() {
     kind.state_store->Claim(id, *epoch, timeout, std::move(done));
   });
   if (!claimed.ok()) return claimed.status();
-  return instance_.grain->state_->Load(&activation_, *std::move(claimed));
+  // A program's store may pass on the answer of one of Quern's.
+  claimed->keeps_rows = claimed->keeps_rows && kind.state_store->row_store() != nullptr;
+  return record()->Load(*this, *std::move(claimed));
 }
 
 Status GrainObject::Deactivate(Turn& turn, const Status& why) {
@@ -159,10 +162,10 @@ Status GrainObject::Deactivate(Turn& turn, const Status& why) {
 }
 
 void GrainObject::Destroy() {
-  const StateBase* const held = instance_.grain == nullptr ? nullptr : state();
-  if (held != nullptr && held->activation_ != nullptr && !held->has_data_ &&
+  Record* const held = instance_.grain == nullptr ? nullptr : record();
+  if (held != nullptr && held->is_blank() &&
       activation_.services().retires_records().load(std::memory_order_relaxed)) {
-    activation_.kind().state_store->Retire(held->claim_);
+    activation_.kind().state_store->Retire(held->queue().claim());
   }
   instance_ = {};
   timers_.reset();
@@ -174,9 +177,38 @@ ActorTimers* GrainObject::Timers(bool make) {
   return timers_.get();
 }
 
+MailboxCell& GrainObject::cell() const { return activation_; }
+const GrainOptions& GrainObject::options() const { return activation_.kind().options; }
+WallTime GrainObject::WallNow() const { return activation_.services().clock().WallNow(); }
+
+StatusOr<StateClaim> GrainObject::Write(const StateClaim& claim, StateSnapshot* snapshot) {
+  return RecordWrite(activation_, claim, snapshot).Await();
+}
+
+StatusOr<RowPage> GrainObject::ReadRows(const StateClaim& claim, const RowRange& range) {
+  const Duration timeout = options().state_timeout;
+  return AwaitStore<RowPage>(activation_, timeout, [&](auto done) {
+    activation_.kind().state_store->row_store()->ReadRows(claim, range, timeout, std::move(done));
+  });
+}
+
+StatusOr<std::vector<StoredEvent>> GrainObject::ReadEvents(const StateClaim& claim,
+                                                           EventRange range) {
+  const Duration timeout = options().state_timeout;
+  return AwaitStore<std::vector<StoredEvent>>(activation_, timeout, [&](auto done) {
+    activation_.kind().state_store->history()->ReadEvents(claim, range, timeout, std::move(done));
+  });
+}
+
+void GrainObject::OnHeldSaveFailed(const Status& why) {
+  activation_.services().logger().Log(LogLevel::kWarn, "a save failed; the grain is deactivated",
+                                      {{"grain", activation_.grain_id()}, {"why", why.ToString()}});
+  activation_.NoteSaveFailed();
+}
+
 HeldSaves& GrainObject::MakeHeldSaves() {
   if (held_saves_ == nullptr) {
-    held_saves_ = std::make_unique<HeldSaves>(activation_);
+    held_saves_ = std::make_unique<HeldSaves>(*this);
     output_.store(&held_saves_->gate(), std::memory_order_release);
   }
   return *held_saves_;

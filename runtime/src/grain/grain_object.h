@@ -16,17 +16,18 @@
 #include <memory>
 
 #include "cell/actor_timers.h"
-#include "grain/held_saves.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/grain.h"
 #include "quern/runtime/status.h"
+#include "record/held_saves.h"
+#include "record/record_host.h"
 
 namespace quern::internal {
 
 class Activation;
 struct Turn;
 
-class GrainObject {
+class GrainObject final : public RecordHost {
  public:
   explicit GrainObject(Activation& activation) : activation_(activation) {}
 
@@ -46,22 +47,27 @@ class GrainObject {
 
   // Returns the object in the form that its handlers expect.
   void* self() const { return instance_.self; }
-  // Returns the State of the object, or null.
-  StateBase* state() const { return instance_.grain->state_; }
+  // Returns the record of the object, or null.
+  Record* record() const { return instance_.grain->record_.get(); }
   // Returns the timers, which are created with the first one. Returns null if there are none and
   // `make` is false.
   ActorTimers* Timers(bool make);
 
-  // Notes that the object no longer owns its stored state. Afterwards no handler begins, and the
-  // asks being handled are answered with `why`.
-  void LoseState(const Status& why);
-  const Status& state_lost() const { return state_lost_; }
-
-  // Returns the saves for which handlers do not wait. The first call creates them, with their gate.
-  HeldSaves& MakeHeldSaves();
+  // Holds the gate of the HeldSaves once they exist.
   const std::atomic<OutputGate*>& output() const { return output_; }
-  // Waits for these saves, and loses the state if one has failed. Returns state_lost(). Suspends.
-  Status AwaitHeldSaves();
+
+  // RecordHost:
+  MailboxCell& cell() const override;
+  const GrainOptions& options() const override;
+  WallTime WallNow() const override;
+  StatusOr<StateClaim> Write(const StateClaim& claim, StateSnapshot* snapshot) override;
+  StatusOr<RowPage> ReadRows(const StateClaim& claim, const RowRange& range) override;
+  StatusOr<std::vector<StoredEvent>> ReadEvents(const StateClaim& claim, EventRange range) override;
+  void LoseState(const Status& why) override;
+  const Status& state_lost() const override { return state_lost_; }
+  HeldSaves& MakeHeldSaves() override;
+  Status AwaitHeldSaves() override;
+  void OnHeldSaveFailed(const Status& why) override;
 
   // Notes whether the object is waiting for its state store, for diagnostics and for an EndPacer.
   void NoteInStore(bool in_store) { in_store_.store(in_store, std::memory_order_relaxed); }

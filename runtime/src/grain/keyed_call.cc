@@ -12,12 +12,12 @@
 #include "base/describe_exception.h"
 #include "codec/own_layout.h"
 #include "grain/activation.h"
-#include "grain/record_parts.h"
 #include "messaging/handler_error.h"
 #include "quern/runtime/context.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/utf8.h"
 #include "quern/runtime/state.h"
+#include "record/record.h"
 
 namespace quern::internal {
 namespace {
@@ -84,8 +84,8 @@ WallTime WallTimeAfter(WallTime now, Duration time) {
 bool KeyedCall::HasHeldSave() {
   const Turn* const turn = CurrentTurn();
   if (ClosedGateOf(turn) == nullptr) return false;
-  StateBase* const state = static_cast<Activation*>(turn->cell)->object().state();  // it has a gate
-  return state->HoldsSaves() && state->parts().replies().WasWritten(turn->envelope);
+  Record& record = *static_cast<Activation*>(turn->cell)->object().record();  // it has a gate
+  return record.HoldsSaves() && record.parts().replies().WasWritten(turn->envelope);
 }
 
 Status KeyedCall::CheckKind(const Envelope& envelope) const {
@@ -97,7 +97,9 @@ Status KeyedCall::CheckKind(const Envelope& envelope) const {
   if (kind.options.keep_replies == Duration::zero()) {
     return refuse(" keeps no replies: host it with the option keep_replies, or send no key");
   }
-  if (activation_.object().state() == nullptr) return refuse(" has no State for its replies");
+  const Record* const record = activation_.object().record();
+  if (record == nullptr || record->host() == nullptr)
+    return refuse(" has no State for its replies");
   const HandlerTable& table = *kind.type.handlers;
   for (uint16_t i = 0; table.defers != nullptr && i < table.count; ++i) {
     if (table.signatures[i] == envelope.signature && !table.defers[i]) return absl::OkStatus();
@@ -119,8 +121,7 @@ void KeyedCall::RunOnce(Envelope& envelope, Context& context) {
       .digest = XXH3_64bits(message.data(), message.size()),
       .expires = WallTimeAfter(clock.WallNow(), options.keep_replies)};
 
-  StateBase& state = *activation_.object().state();
-  StoredReplies& replies = state.parts().replies();
+  StoredReplies& replies = activation_.object().record()->parts().replies();
   const Time patience = TimeAfter(clock.Now(), options.state_timeout);
   if (!replies.AwaitEnd(request.id, std::min(envelope.deadline(), patience))) {
     return Answer(envelope, absl::DeadlineExceededError("the first call with this key still runs"));
@@ -128,23 +129,15 @@ void KeyedCall::RunOnce(Envelope& envelope, Context& context) {
   if (const Status& lost = activation_.object().state_lost(); !lost.ok()) {
     return Answer(envelope, AfterEffects(lost));
   }
-  replies.Expire(clock.WallNow());
-  if (std::optional<StoredReply> stored = replies.Find(request.id)) {
-    return Answer(envelope, Repeat(*std::move(stored), request));
-  }
-  if (replies.bytes() >= kStoredRepliesBytesMax) {
-    return Answer(envelope, absl::ResourceExhaustedError(absl::StrCat(
-                                activation_.Path(), " keeps ", replies.bytes(),
-                                " bytes of replies: try again later, or lower keep_replies")));
-  }
+  StatusOr<std::optional<StoredReply>> stored = replies.FindOrBegin(&envelope, request);
+  if (!stored.ok()) return Answer(envelope, stored.status());
+  if (stored->has_value()) return Answer(envelope, Repeat(**std::move(stored), request));
 
-  replies.Begin(&envelope, request);
-  absl::Cleanup without_reply = [&] { replies.End(&envelope, std::nullopt, ""); };
+  const absl::Cleanup without_reply = [&] { replies.Forget(&envelope); };
   const std::optional<StatusOr<std::string>> reply = Handle(message, envelope, context);
   if (!reply.has_value()) return;
   if (!InvitesRetry(reply->status()) || context.turn().effects.any() ||
       replies.WasWritten(&envelope)) {
-    std::move(without_reply).Cancel();
     const std::string bytes =
         reply->ok() ? **reply
                     : std::string(Utf8Prefix(std::string(reply->status().message()), 1024));
@@ -152,7 +145,6 @@ void KeyedCall::RunOnce(Envelope& envelope, Context& context) {
     replies.End(&envelope,
                 fits ? static_cast<uint8_t>(reply->status().code()) : StoredReply::kTooLarge,
                 fits ? std::string_view(bytes) : "");
-    state.SaveReplies();
   }
   Answer(envelope, *reply);
 }

@@ -10,10 +10,10 @@
 #include <optional>
 #include <string>
 
-#include "grain/stored_replies.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/call_headers.h"
 #include "quern/runtime/internal/handler_table.h"
+#include "record/stored_replies.h"
 
 namespace quern::internal {
 

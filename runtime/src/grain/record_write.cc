@@ -22,48 +22,38 @@ Status CheckMirroredInTime(const Activation& activation, const StateClaim& writt
       ": the lease has ended, so its home may have moved without this write");
 }
 
-// The part of a snapshot that its marks take. The value does not show it, so the error of a state
-// that is too large names it.
-class MarksShare {
- public:
-  explicit MarksShare(const std::optional<StateSnapshot>& snapshot) {
-    if (!snapshot.has_value()) return;
-    count_ = snapshot->marks.size();
-    for (const auto& [source, sequence] : snapshot->marks) bytes_ += source.size() + kMarkBytes;
-  }
-
-  // Returns the error of a store, with this share if it may be the cause.
-  Status AddTo(const Status& error) const {
-    if (!absl::IsInvalidArgument(error) || bytes_ < kNotableBytes) return error;
-    return Reworded(error, absl::StrCat(error.message(), "; its ", count_, " marks take about ",
-                                        bytes_, " bytes, and set_mark(source, 0) removes one"));
-  }
-
- private:
-  static constexpr size_t kMarkBytes = 16;  // of an encoded mark, without its source
-  static constexpr size_t kNotableBytes = 1024;
-
-  size_t count_ = 0;
-  size_t bytes_ = 0;
-};
+constexpr size_t kEncodedMarkBytes = 16;  // without its source
+constexpr size_t kNotableMarksBytes = 1024;
 
 }  // namespace
 
-StatusOr<StateClaim> WriteRecord(Activation& activation, const StateClaim& claim,
-                                 std::optional<StateSnapshot> snapshot) {
-  if (activation.abandoned()) return activation.FencedError("save " + claim.id.ToString());
+RecordWrite::RecordWrite(Activation& activation, const StateClaim& claim, StateSnapshot* snapshot)
+    : activation_(activation) {
+  if (activation.abandoned()) {
+    refused_ = activation.FencedError("save " + claim.id.ToString());
+    return;
+  }
   StateStore& store = *activation.kind().state_store;
   const Duration timeout = activation.kind().options.state_timeout;
-  const MarksShare marks(snapshot);
-  StatusOr<StateClaim> written = AwaitStore<StateClaim>(activation, timeout, [&](auto done) {
-    if (snapshot.has_value()) {
-      store.Save(claim, *std::move(snapshot), timeout, std::move(done));
-    } else {
-      store.Clear(claim, timeout, std::move(done));
-    }
+  call_.emplace(activation, timeout, [&](auto done) {
+    if (snapshot == nullptr) return store.Clear(claim, timeout, std::move(done));
+    marks_ = snapshot->marks.size();
+    for (const auto& mark : snapshot->marks) marks_bytes_ += mark.first.size() + kEncodedMarkBytes;
+    store.Save(claim, std::move(*snapshot), timeout, std::move(done));
   });
-  if (!written.ok()) return marks.AddTo(written.status());
-  if (Status in_time = CheckMirroredInTime(activation, *written); !in_time.ok()) return in_time;
+}
+
+StatusOr<StateClaim> RecordWrite::Await() {
+  if (!call_.has_value()) return refused_;
+  StatusOr<StateClaim> written = call_->Await();
+  if (written.ok()) {
+    if (Status in_time = CheckMirroredInTime(activation_, *written); !in_time.ok()) return in_time;
+  } else if (const Status& error = written.status();
+             absl::IsInvalidArgument(error) && marks_bytes_ >= kNotableMarksBytes) {
+    return Reworded(
+        error, absl::StrCat(error.message(), "; its ", marks_, " marks take about ", marks_bytes_,
+                            " bytes, and set_mark(source, 0) removes one"));
+  }
   return written;
 }
 

@@ -17,26 +17,45 @@ namespace quern::internal {
 // How long after its timeout a store may still answer before it counts as unresponsive.
 inline constexpr Duration kStoreGrace = std::chrono::seconds(1);
 
-// Calls `start` with the callback and waits for the answer. Cannot be cancelled, because the
-// outcome of a request that was sent must be known. Suspends.
-//   DEADLINE_EXCEEDED  the store did not answer
+// One call of a store. A fiber may start several before it awaits each of them.
+template <typename T>
+class StoreCall {
+ public:
+  // Calls `start` with the callback.
+  template <typename Start>
+  StoreCall(Activation& activation, Duration timeout, const Start& start)
+      : activation_(activation), timeout_(timeout) {
+    start(answer_.callback());
+    begun_ = activation.services().clock().Now();
+    activation.services().store_counts().Begin();
+  }
+
+  // Waits for the answer; call it once. Cannot be cancelled, because the outcome of a request that was sent
+  // must be known. Suspends.
+  //   DEADLINE_EXCEEDED  the store did not answer
+  StatusOr<T> Await() {
+    activation_.object().NoteInStore(true);
+    const auto outcome = answer_.Wait(TimeAfter(TimeAfter(begun_, timeout_), kStoreGrace));
+    activation_.object().NoteInStore(false);
+    StatusOr<T> result =
+        outcome == Waiter::Outcome::kWoken
+            ? answer_.Take()
+            : StatusOr<T>(absl::DeadlineExceededError("the state store has not answered"));
+    GrainServices& services = activation_.services();
+    services.store_counts().End(result.status(), services.clock().Now() - begun_);
+    return result;
+  }
+
+ private:
+  Activation& activation_;
+  const Duration timeout_;
+  Time begun_;
+  CallbackWait<T> answer_;
+};
+
 template <typename T, typename Start>
-StatusOr<T> AwaitStore(Activation& activation, Duration timeout, Start start) {
-  CallbackWait<T> answer;
-  start(answer.callback());
-  const Time now = activation.services().clock().Now();
-  StoreCounts& counts = activation.services().store_counts();
-  counts.Begin();
-  const Time deadline = TimeAfter(TimeAfter(now, timeout), kStoreGrace);
-  activation.object().NoteInStore(true);
-  const Waiter::Outcome outcome = answer.Wait(deadline);
-  activation.object().NoteInStore(false);
-  StatusOr<T> result =
-      outcome == Waiter::Outcome::kWoken
-          ? answer.Take()
-          : StatusOr<T>(absl::DeadlineExceededError("the state store has not answered"));
-  counts.End(result.status(), activation.services().clock().Now() - now);
-  return result;
+StatusOr<T> AwaitStore(Activation& activation, Duration timeout, const Start& start) {
+  return StoreCall<T>(activation, timeout, start).Await();
 }
 
 }  // namespace quern::internal

@@ -5,14 +5,15 @@
 #include "quern/runtime/context.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/logger.h"
+#include "record/record.h"
 
 namespace quern::internal {
 namespace {
 
-void RunWake(void* state, Envelope* envelope, Context& context) {
-  auto* const wakeable = dynamic_cast<WakeableState*>(static_cast<StateBase*>(state));
+void RunWake(void* record, Envelope* envelope, Context& context) {
   const auto& wake = *static_cast<const WakeState*>(envelope->message());
-  StatusOr<bool> done = wakeable == nullptr ? StatusOr<bool>(true) : wakeable->OnWake(wake);
+  StatusOr<bool> done =
+      record == nullptr ? StatusOr<bool>(true) : static_cast<Record*>(record)->OnWake(wake);
   if (envelope->is_ask()) return AnswerWith<bool>(envelope, std::move(done));
   if (done.ok()) return;
   // This is no dead letter: the program has not sent the tell, and the wake-up entry repeats it.
@@ -21,9 +22,9 @@ void RunWake(void* state, Envelope* envelope, Context& context) {
                        {{"why", done.status().ToString()}});
 }
 
-void RunAddLayout(void* state, Envelope* envelope, Context&) {
-  AnswerWith<bool>(envelope, state == nullptr ? StatusOr<bool>(false)
-                                              : static_cast<StateBase*>(state)->AddLayout());
+void RunAddLayout(void* record, Envelope* envelope, Context&) {
+  AnswerWith<bool>(envelope, record == nullptr ? StatusOr<bool>(false)
+                                               : static_cast<Record*>(record)->AddLayout());
 }
 
 }  // namespace

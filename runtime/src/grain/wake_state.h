@@ -12,7 +12,7 @@ namespace quern::internal {
 // Returns the table of WakeStateApi.
 const WireTable& WakeStateWire();
 
-// Returns null for any other message. The first argument of the handler is the StateBase of the
+// Returns null for any other message. The first argument of the handler is the Record of the
 // grain, or null.
 Thunk WakeStateHandler(const Envelope& envelope);
 

@@ -1,8 +1,9 @@
 #include "quern/runtime/internal/grain_access.h"
 
-#include <absl/synchronization/mutex.h>
+#include <deque>
 
 #include "grain/grain_proxy.h"
+#include "grain/record_write.h"
 #include "grain/store_call.h"
 #include "grain/store_run.h"
 #include "quern/runtime/internal/sender_epochs.h"
@@ -13,33 +14,12 @@
 namespace quern::internal {
 namespace {
 
-// Calls `start(index, callback)` for each of `count` calls of a store, and waits for all of them.
-template <typename T, typename Start>
-std::vector<StatusOr<T>> AwaitStoreCalls(Activation& activation, size_t count, Start start) {
-  // Shared, because a store may answer after the wait has ended.
-  struct Answers {
-    absl::Mutex mutex;
-    std::vector<StatusOr<T>> results;
-    size_t open = 0;
-  };
-  if (count == 0) return {};
-  const auto answers = std::make_shared<Answers>();
-  answers->results.assign(count, absl::DeadlineExceededError("the state store has not answered"));
-  answers->open = count;
-  const auto start_all = [&](auto done) {
-    for (size_t i = 0; i < count; ++i) {
-      start(i, [answers, done, i](StatusOr<T> result) {
-        absl::ReleasableMutexLock lock(&answers->mutex);
-        answers->results[i] = std::move(result);
-        if (--answers->open != 0) return;
-        lock.Release();
-        done(true);
-      });
-    }
-  };
-  AwaitStore<bool>(activation, activation.kind().options.state_timeout, start_all).IgnoreError();
-  const absl::MutexLock lock(&answers->mutex);
-  return answers->results;
+template <typename Call>
+auto AwaitEachCall(std::deque<Call>& calls) {
+  std::vector<decltype(calls.front().Await())> results;
+  results.reserve(calls.size());
+  for (Call& call : calls) results.push_back(call.Await());
+  return results;
 }
 
 }  // namespace
@@ -99,19 +79,21 @@ std::vector<StatusOr<ClaimedState>> OwnActivation::ClaimAll(const std::vector<Gr
   const GrainKind& kind = activation_->kind();
   const Duration timeout = kind.options.state_timeout;
   const StatusOr<Epoch> epoch = kind.store_run->ClaimEpoch(*activation_, timeout);
-  return AwaitStoreCalls<ClaimedState>(*activation_, ids.size(), [&](size_t i, auto done) {
-    if (!epoch.ok()) return done(epoch.status());
-    kind.state_store->Claim(ids[i], *epoch, timeout, std::move(done));
-  });
+  std::deque<StoreCall<ClaimedState>> calls;
+  for (const GrainId& id : ids) {
+    calls.emplace_back(*activation_, timeout, [&](auto done) {
+      if (!epoch.ok()) return done(epoch.status());
+      kind.state_store->Claim(id, *epoch, timeout, std::move(done));
+    });
+  }
+  return AwaitEachCall(calls);
 }
 
 std::vector<StatusOr<StateClaim>> OwnActivation::SaveAll(
     std::vector<std::pair<StateClaim, StateSnapshot>> writes) const {
-  const GrainKind& kind = activation_->kind();
-  return AwaitStoreCalls<StateClaim>(*activation_, writes.size(), [&](size_t i, auto done) {
-    kind.state_store->Save(writes[i].first, std::move(writes[i].second), kind.options.state_timeout,
-                           std::move(done));
-  });
+  std::deque<RecordWrite> calls;
+  for (auto& [claim, snapshot] : writes) calls.emplace_back(*activation_, claim, &snapshot);
+  return AwaitEachCall(calls);
 }
 
 }  // namespace quern::internal

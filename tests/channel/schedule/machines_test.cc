@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "outbox/lanes.h"
+#include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/random.h"
 #include "quern/testing/status_matchers.h"
 #include "schedule/page_store.h"
@@ -212,7 +213,7 @@ const Page kPage{{{{"k", "a", "x"},
                    true},
                   {{"k", "a", "y"}, Defined(When::Cron("0 * * * * *")), 5, false}},
                  6};
-const outbox::Record kRecord{{true, 1, "v"}, {2, 9, {{{"k", "a", "t"}, {3, 4, {"m", "n"}}}}}};
+const outbox::LanesRecord kLanes{2, 9, {{{"k", "a", "t"}, {3, 4, {"m", "n"}}}}};
 
 template <typename T>
 std::string BytesOf(const T& value) {
@@ -231,7 +232,7 @@ TEST(ScheduleFormatTest, StoredAndSentBytesDoNotChange) {
             "0a290a090a016b1201611a017812180a0f0804108084af5f18022201632a017a12016418022003180420"
             "010a310a090a016b1201611a017912200a18080510001800220b30202a202a202a202a202a2a03555443"
             "120018002001180520001006");
-  EXPECT_EQ(hex(kRecord),
+  EXPECT_EQ(hex(internal::EncodeRecord({.value = {true, 1, "v"}, .outbox = BytesOf(kLanes)}).data),
             "0a07080110011a0176121d080210091a170a090a016b1201611a0174120a080310041a016d1a016e");
   EXPECT_EQ(hex(tick), "0a0178120208021a016422020801");
   EXPECT_EQ(hex(marks), "080110001a098ba19f86c5a1cc8748220580a8d6b907");
@@ -255,9 +256,9 @@ TEST(ScheduleFormatTest, DamagedRecordsAreRefusedOrRunSafely) {
       while (const auto sent = table.Next(kNow)) table.OnAnswer(sent->number, true, kNow.steady);
     }
     outbox::Lanes lanes(1);
-    outbox::Record record;
-    if (Codec<outbox::Record>::Decode(damaged(BytesOf(kRecord)), &record).ok() &&
-        lanes.Load(record.outbox).ok()) {
+    outbox::LanesRecord record;
+    if (Codec<outbox::LanesRecord>::Decode(damaged(BytesOf(kLanes)), &record).ok() &&
+        lanes.Load(record).ok()) {
       for (const auto& send : lanes.Next(kNow.steady)) {
         lanes.OnAnswer(send.to, send.lane, Confirmation{.mark = 5}, kNow.steady);
       }

@@ -13,7 +13,7 @@
 //
 //   ALREADY_EXISTS      The key was used for a message with other values.
 //   INVALID_ARGUMENT    The kind keeps no replies, the grain has no State, or the handler takes a Deferred.
-//   RESOURCE_EXHAUSTED  The replies of the grain fill kStoredRepliesBytesMax until some expire.
+//   RESOURCE_EXHAUSTED  The store keeps no rows, and the replies of the grain fill kStoredRepliesBytesMax.
 //   UNKNOWN             The first call has had effects, but no reply is stored: its handler threw, it
 //                       waited after a save and its node crashed, or the reply was too large.
 //
@@ -32,7 +32,8 @@ inline constexpr std::string_view kIdempotencyKeyHeader = "quern-idempotency-key
 // The name that HttpOptions::authenticate has returned. Clients of the HTTP port cannot set it.
 inline constexpr std::string_view kCallerHeader = "quern-caller";
 
-// The stored replies of one grain. Each takes about 45 bytes, and four thirds of its own size.
+// The stored replies of one grain, unless its store keeps rows (docs/use/state-stores.md).
+// Each takes about 45 bytes, and four thirds of its own size.
 inline constexpr size_t kStoredRepliesBytesMax = 512 << 10;
 inline constexpr size_t kStoredReplyBytesMax = 64 << 10;
 

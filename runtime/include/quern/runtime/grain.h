@@ -6,10 +6,13 @@
 //   struct CounterApi : quern::Protocol<int64_t(Get), int64_t(Add)> {
 //     static constexpr std::string_view kKind = "counter";
 //   };
+//   struct Count {
+//     int64_t count = 0;
+//   };
 //   struct Counter : quern::Grain<CounterApi> {
-//     int64_t On(const Get&) { return *count; }
-//     quern::StatusOr<int64_t> On(const Add& m) { return count.SaveThen(*count += m.amount); }
-//     quern::State<int64_t> count{this};
+//     int64_t On(const Get&) { return tally->count; }
+//     quern::StatusOr<int64_t> On(const Add& m) { return tally.SaveThen(tally->count += m.amount); }
+//     quern::State<Count> tally{this};
 //   };
 //
 //   quern::Status hosted = system.Host<Counter>({.idle_timeout = 5min});  // where it may live
@@ -69,7 +72,7 @@ class StateStore;
 namespace internal {
 class Activation;
 class GrainObject;
-class StateBase;
+class Record;
 }  // namespace internal
 
 // The options of a grain kind, given where it is hosted.
@@ -163,7 +166,7 @@ class GrainBase {
 
  private:
   friend class internal::GrainObject;
-  friend class internal::StateBase;
+  friend class internal::Record;
 
   template <typename Api>
   friend class Grain;
@@ -171,8 +174,7 @@ class GrainBase {
   GrainId id_;
   Epoch epoch_;
   internal::Activation* activation_ = nullptr;
-  internal::StateBase* state_ = nullptr;
-  bool second_state_ = false;
+  std::unique_ptr<internal::Record> record_;  // null if no member is stored
 };
 
 namespace internal {

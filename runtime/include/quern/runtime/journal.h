@@ -89,6 +89,19 @@ class Journal final : private internal::StateBase {
     return reply;
   }
 
+  // Like those of a State<T>, but `change` gets a const T&, and calls Record(). If it fails, its events and
+  // their effects on the value are dropped.
+  template <typename F>
+  auto Update(F&& change) {
+    const auto read_only = [&change](const T& value) { return change(value); };
+    return RunUpdate(value_, read_only, [this] { return Save(); });
+  }
+  template <typename F>
+  auto UpdateSoon(F&& change) {
+    const auto read_only = [&change](const T& value) { return change(value); };
+    return RunUpdate(value_, read_only, [this] { return SaveSoon(); });
+  }
+
   // As for a History. The save that deletes events has a snapshot.
   uint64_t last() const { return history_.last(); }
   StatusOr<std::vector<Recorded<Event>>> Read(EventRange range = {}) const {
@@ -149,7 +162,7 @@ class Journal final : private internal::StateBase {
     return ApplyStored(last() - count + 1, value_);
   }
   bool ResetValue() override { return false; }
-  ValueView View() const override { return {internal::LayoutSchema<T>(), &value_}; }
+  ValueView View() override { return {internal::LayoutSchema<T>(), &value_}; }
 
   const uint64_t snapshot_every_;
   History<Events...> history_;

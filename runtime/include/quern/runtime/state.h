@@ -61,7 +61,10 @@
 // While a handler runs for a call with an idempotency key (call_headers.h), each Save() and Clear() is a
 // SaveSoon(), so that the reply is stored in the same write.
 //
-// A grain has one State. Owner only: from the grain's own handlers. In a grain that was constructed
+// A grain has one State. Its saves and updates also cover the members beside it: a History, an Outbox
+// and each StoredMap, which Clear() empties.
+//
+// Owner only: from the grain's own handlers. In a grain that was constructed
 // outside a System, as in a unit test, Save and Clear succeed and store nothing.
 
 #ifndef QUERN_RUNTIME_STATE_H_
@@ -75,6 +78,7 @@
 #include <string_view>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "quern/runtime/codec.h"
 #include "quern/runtime/fiber_sync.h"
@@ -91,34 +95,57 @@ class GrainBase;
 
 namespace internal {
 
-class Activation;
-class EventLog;
-class GrainObject;
-class KeyedCall;
-class RecordParts;
+class Record;
+
+// The typed value of a state, as its record uses it.
+class TypedValue {
+ public:
+  // Fails as UnknownFields::Encode() does.
+  virtual Status EncodeValue(std::string* out) const = 0;
+  // `from` is the schema version of the bytes, at most the program's own.
+  virtual Status DecodeValue(uint32_t from, std::string_view bytes) = 0;
+  // Returns true if the value has kept marks (cleared_value.h).
+  virtual bool ResetValue() = 0;
+  // Returns the schema that reads a value of the version `from`; null if other code reads it.
+  virtual const Schema* SchemaOfStored(uint32_t /*from*/) const { return nullptr; }
+
+  // Returns the value in memory. The schema is null unless it is a struct or a container.
+  struct ValueView {
+    const Schema* schema = nullptr;
+    const void* value = nullptr;
+    std::vector<MarkField> marks = {};
+  };
+  virtual ValueView View() = 0;
+  // Applies the last `count` stored events to the value that DecodeValue() has read. Suspends.
+  virtual Status Replay(uint64_t count);
+
+ protected:
+  virtual ~TypedValue() = default;
+};
 
 // The part of State<T> that does not depend on T.
-class StateBase {
+class StateBase : protected TypedValue {
  public:
   StateBase(const StateBase&) = delete;
   StateBase& operator=(const StateBase&) = delete;
 
   // Returns true if the store holds a value of this grain: one was saved and has not been cleared
   // since.
-  bool exists() const { return exists_; }
+  bool exists() const;
 
   // Returns the schema version of the stored value; 0 if nothing is stored. OnActivate may use it
   // to bring an older value up to date. A version above `schema_version` fails the activation with
   // FAILED_PRECONDITION; a migration that fails or throws fails it with that error.
-  uint32_t stored_schema_version() const { return stored_schema_version_; }
+  uint32_t stored_schema_version() const;
 
   // Return and set the last sequence number that was applied from this source; 0 for none. Marks
   // are saved together with the value. They do not remember numbers that were left out. A mark
-  // counts towards the size of the state until set_mark(source, 0) or Clear() removes it.
+  // counts towards the size of the state until set_mark(source, 0) or Clear() removes it. If the
+  // source is one of the runtime's own, which begin with "quern.", the next save fails with INVALID_ARGUMENT.
   uint64_t mark(std::string_view source) const;
   void set_mark(std::string_view source, uint64_t sequence);
   // Returns all marks by their source. set_mark() and Clear() invalidate its iterators.
-  const std::map<std::string, uint64_t, std::less<>>& marks() const { return marks_; }
+  const std::map<std::string, uint64_t, std::less<>>& marks() const;
 
   // Writes the value and the marks in one compare-and-set. FAILED_PRECONDITION in the grain's
   // constructor, where nothing is claimed yet; other codes as above. Suspends.
@@ -141,43 +168,13 @@ class StateBase {
 
   // For the runtime itself: adds the layout to the stored value if that has none, and returns whether
   // it has written. Unsaved changes stay unsaved. Fails as Save() does. Suspends.
-  virtual StatusOr<bool> AddLayout();
+  StatusOr<bool> AddLayout();
 
  protected:
   StateBase(GrainBase* grain, uint32_t schema_version);
-  virtual ~StateBase();
+  ~StateBase() override;
 
-  uint32_t schema_version() const { return schema_version_; }
-
-  // Fails as UnknownFields::Encode() does.
-  virtual Status EncodeValue(std::string* out) const = 0;
-  // `from` is the schema version of the bytes, at most the program's own.
-  virtual Status DecodeValue(uint32_t from, std::string_view bytes) = 0;
-  // Returns true if the value has kept marks (cleared_value.h).
-  virtual bool ResetValue() = 0;
-  // Returns the schema that reads a value of the version `from`; null if other code reads it.
-  virtual const Schema* SchemaOfStored(uint32_t /*from*/) const { return nullptr; }
-
-  // Returns the value in memory, for its JSON. The schema is null unless it is a struct or a container.
-  struct ValueView {
-    const Schema* schema = nullptr;
-    const void* value = nullptr;
-  };
-  virtual ValueView View() const { return {}; }
-  // Applies the last `count` stored events to the value that DecodeValue() has read. Suspends.
-  virtual Status Replay(uint64_t count);
-
-  // A derived class that also writes its stored value again on its own takes the JSON and the new
-  // events together with each new value, and passes them on before that is written.
-  StatusOr<StateSnapshot> TakeChanges(bool has_value);
-  void UseChanges(StateSnapshot changes);
-  // Returns true if Save() and Clear() would not wait, because the call has an idempotency key.
-  bool HoldsSaves() const;
-  // Like Save(), and waits in such a call, too.
-  Status SaveNow() { return Write(Operation::kSave); }
-
-  // Puts the layout in front of a stored value of that version. Returns false if it needs none.
-  bool PrependLayout(uint32_t from, std::string* bytes) const;
+  uint32_t schema_version() const;
 
   // Implements Update() for `value`. `save` writes the state.
   template <typename T, typename F, typename Write>
@@ -204,19 +201,7 @@ class StateBase {
     return result;
   }
 
-  // Note and undo what a derived class has collected for the next write.
-  virtual void BeginUndo() {}
-  virtual void Undo() {}
-
-  // Returns FAILED_PRECONDITION while the function of an Update() runs, whose changes a write would
-  // store.
-  Status CheckNoUpdate() const;
-
  private:
-  friend class EventLog;
-  friend class GrainObject;
-  friend class KeyedCall;
-
   // Ends an update, and unless it is cancelled restores the state, even during an exception.
   template <typename T>
   class Rollback {
@@ -240,43 +225,13 @@ class StateBase {
     T* value_ = nullptr;
     std::unique_ptr<T> former_;
   };
-  struct Updates;
 
   // Waits for an update of another fiber. Suspends.
   //   FAILED_PRECONDITION  The caller is within an update.
   Status BeginUpdate();
   void EndUpdate(bool undo);
 
-  // Takes over what the store holds, before OnActivate.
-  Status Load(Activation* activation, ClaimedState claimed);
-
-  // Returns the State of a grain, or null.
-  static StateBase* Of(const GrainBase& grain);
-  RecordParts& parts();
-
-  // Writes the last value again, with the present replies. Does not wait for the write.
-  void SaveReplies();
-
-  enum class Operation : uint8_t { kSave, kClear, kClearExceptMarks };
-
-  // Writes run one at a time; a second one waits. Suspends.
-  Status Write(Operation operation, bool waits = true);
-  // Returns the record that `operation` writes.
-  StatusOr<StateSnapshot> Encode(Operation operation);
-  // Notes the result of a successful write in the fields below.
-  void Settle(Operation operation);
-
-  const uint32_t schema_version_;
-  const bool in_system_;
-  Activation* activation_ = nullptr;  // null until the claim has been won
-  FiberMutex writing_;
-  StateClaim claim_;
-  bool exists_ = false;
-  bool has_data_ = false;  // the record has a value, or the Marks of a cleared one
-  uint32_t stored_schema_version_ = 0;
-  std::map<std::string, uint64_t, std::less<>> marks_;
-  std::unique_ptr<Updates> updates_;    // null until the first Update()
-  std::unique_ptr<RecordParts> parts_;  // null without replies, events and JSON
+  Record& record_;
 };
 
 }  // namespace internal
@@ -355,7 +310,11 @@ class State : public internal::StateBase {
   const internal::Schema* SchemaOfStored(uint32_t from) const override {
     return Migrates(from) ? nullptr : internal::LayoutSchema<T>();
   }
-  ValueView View() const override { return {internal::LayoutSchema<T>(), &value_}; }
+  ValueView View() override {
+    ValueView view{internal::LayoutSchema<T>(), &value_};
+    if constexpr (internal::HasMarks<T>()) internal::FindMarks(value_, "", view.marks);
+    return view;
+  }
   bool Migrates(uint32_t from) const { return migrate_ != nullptr && from < schema_version(); }
 
   mutable internal::UnknownFields unknown_;  // follows the bytes of each save

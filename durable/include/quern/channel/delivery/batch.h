@@ -38,6 +38,8 @@ struct Parcel {
   std::optional<uint64_t> since = {};  // no batch with a lower ticket had one of these messages
   // Only in the stored record of a sender: the first message may be parked, so it must not be sent.
   std::optional<bool> parks = {};
+  // Closes of other producers that travel along, each as its stream and its ticket.
+  std::vector<uint64_t> closes = {};
 };
 
 void EncodeParcel(const Parcel& parcel, std::string* out);
@@ -79,6 +81,7 @@ struct [[nodiscard]] Confirmation {
       {};  // the consumer has many marks, and wants to retire this one
   // The batch may be a late copy from a retired stream. Its sender repeats it with this ticket.
   std::optional<uint64_t> ticket_needed = {};
+  std::optional<bool> has_closed = {};  // all of Parcel::closes; otherwise each is sent by itself
 };
 
 template <typename T>

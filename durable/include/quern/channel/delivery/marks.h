@@ -20,6 +20,7 @@
 //
 // A mark stays for as long as its sender may repeat a message, however many senders there are. Senders
 // close their streams when the consumer has many, so the marks stay small. State::Clear() keeps open marks,
+// and a store with rows writes only those that have changed,
 // unless they lie in a container or the state has a Codec of its own.
 //
 // A value type with a Codec. Owner only.
@@ -40,6 +41,7 @@
 #include "quern/channel/delivery/batch.h"
 #include "quern/channel/delivery/limits.h"
 #include "quern/runtime/codec.h"
+#include "quern/runtime/internal/mark_table.h"
 #include "quern/runtime/status.h"
 
 namespace quern {
@@ -82,31 +84,21 @@ class Marks {
                             const std::function<Status(std::string_view)>& handle);
 
   // Return how many producers are remembered, and how many were forgotten before they had closed.
-  size_t size() const { return entries_.size(); }
-  uint64_t forgotten() const { return forgotten_; }
+  size_t size() const { return table_.entries.size(); }
+  uint64_t forgotten() const { return table_.forgotten; }
 
  private:
   friend struct Codec<Marks>;
   friend struct ScheduleTick;
 
-  // Stored as numbers.
-  enum class Life : uint8_t {
-    kCounted,  // its sender never closes a stream, so later senders push it out
-    kOpen,
-    kClosed,  // kept while there is room, for a sender whose store loses writes
-  };
-
-  struct Entry {
-    uint64_t stream = 0;
-    uint64_t mark = 0;
-    uint64_t ticket = 0;  // the highest of its batches; schedules have none
-    Life life = Life::kCounted;
-    bool applying = false;  // a handler of a reentrant consumer waits inside Apply()
-  };
+  using Life = internal::MarkLife;
+  using Entry = internal::MarkEntry;
 
   // Implements ScheduleTick::ApplyOnce().
   Status ApplyTick(const ScheduleTick& tick, const std::function<Status()>& handle);
 
+  Confirmation ApplyOwnStream(const delivery::Parcel& parcel,
+                              const std::function<Status(std::string_view)>& handle);
   Confirmation ApplyMessages(const delivery::Parcel& parcel,
                              const std::function<Status(std::string_view)>& handle);
 
@@ -114,7 +106,8 @@ class Marks {
   Status Admit(const delivery::Parcel& parcel, Confirmation* confirmation);
   // Lets open marks expire if there are many. `now` is in microseconds of a sender's wall clock.
   Status MakeRoom(uint64_t now);
-  void Close(uint64_t stream, uint64_t ticket);
+  // Returns false if the stream is unknown.
+  bool Close(uint64_t stream, uint64_t ticket);
 
   // Returns the entry of a producer, which is the most recent one from now on. Valid until the next
   // call.
@@ -126,11 +119,7 @@ class Marks {
 
   size_t producers_max_ = kMarksDefault;
   bool only_counts_ = false;
-  uint64_t forgotten_ = 0;
-  // The highest tickets of the entries that were removed after a close, and without one.
-  uint64_t closed_through_ = 0;
-  uint64_t expired_through_ = 0;
-  std::vector<Entry> entries_;  // the most recent one last
+  internal::MarkTable table_;
 };
 
 template <>
@@ -143,6 +132,10 @@ struct Codec<Marks> {
   static Status Decode(std::string_view bytes, Marks* marks);
   // Returns true if a sender may still repeat a message.
   static bool OutlivesClear(const Marks& marks);
+
+  // For the runtime, which stores a large table as rows.
+  using WithTable = Marks;
+  static internal::MarkTable& TableOf(Marks& marks) { return marks.table_; }
 };
 
 }  // namespace quern

@@ -1,4 +1,4 @@
-// The part of StateWithOutbox that does not depend on its types. Its methods have the contracts of that
+// The part of Outbox that does not depend on its types. Its methods have the contracts of that
 // class. Users never include this header. Owner only.
 
 #ifndef QUERN_CHANNEL_OUTBOX_OUTBOX_STATE_H_
@@ -46,44 +46,21 @@ MessageType TypeOf() {
           }};
 }
 
-class OutboxState : public internal::WakeableState {
- protected:
-  OutboxState(GrainBase* grain, uint32_t value_version, std::vector<MessageType> types);
-  ~OutboxState() override;
+class OutboxPart;
+
+class OutboxState {
+ public:
+  OutboxState(GrainBase* grain, std::vector<MessageType> types);
+  ~OutboxState();
 
   void Stage(const internal::Cell* receiver, std::string type, std::string bytes,
              const Status& encoded);
-  Status Write(bool has_value, bool waits = true);
-  size_t DiscardFor(const GrainId& receiver);
-  void SetParkAfter(Duration time);
-  OutboxStats Stats() const;
-
-  uint32_t value_version() const { return value_version_; }
-  bool has_stored_value() const;
-  uint32_t stored_value_version() const;
-
-  // Have the contracts of the like functions of StateBase, for the grain's value alone.
-  virtual Status EncodeOwnValue(std::string* out) = 0;
-  virtual Status DecodeOwnValue(uint32_t from, std::string_view bytes) = 0;
-  virtual bool ResetOwnValue() = 0;
+  size_t Discard(const GrainId& receiver);
+  void ParkAfter(Duration time);
+  OutboxStats stats() const;
 
  private:
-  struct Parts;
-
-  // These concern the whole record.
-  Status EncodeValue(std::string* out) const final;
-  Status DecodeValue(uint32_t from, std::string_view bytes) final;
-  bool ResetValue() final { return false; }
-  StatusOr<bool> AddLayout() final;
-  void BeginUndo() final;
-  void Undo() final;
-
-  StatusOr<bool> OnWake(const internal::WakeState& wake) final;
-
-  Status WriteRecord(bool waits = true);
-
-  const uint32_t value_version_;
-  const std::unique_ptr<Parts> parts_;
+  std::unique_ptr<OutboxPart> part_;  // null outside a System
 };
 
 }  // namespace quern::outbox

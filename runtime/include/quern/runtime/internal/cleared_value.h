@@ -1,6 +1,7 @@
 // Clear() of a state resets its value, except for the Marks that remember a sender: without them, a
 // repeated message would be applied again. The runtime does not know that class. It recognises such a
 // field by the function Codec<F>::OutlivesClear(const F&), in the value itself and in nested structs.
+// The same fields may be stored as rows.
 //
 // Users never include this header.
 
@@ -8,10 +9,13 @@
 #define QUERN_RUNTIME_INTERNAL_CLEARED_VALUE_H_
 
 #include <memory>
+#include <string>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "quern/runtime/codec.h"
+#include "quern/runtime/internal/mark_table.h"
 
 namespace quern::internal {
 
@@ -60,6 +64,21 @@ bool MoveMarks([[maybe_unused]] T& from, [[maybe_unused]] T& to) {
     });
   } else {
     return false;
+  }
+}
+
+// Adds the tables of those fields to `found`. `path` leads to `value`.
+template <typename T>
+void FindMarks([[maybe_unused]] T& value, [[maybe_unused]] const std::string& path,
+               [[maybe_unused]] std::vector<MarkField>& found) {
+  if constexpr (requires { requires std::is_same_v<T, typename Codec<T>::WithTable>; }) {
+    found.push_back({path, &Codec<T>::TableOf(value)});
+  } else if constexpr (!IsMarks<T> && HasMarks<T>() && IsReadBySchema<T>) {
+    VisitFields<static_cast<unsigned>(Compound<T>::kFieldCount)>(value, [&](auto&... fields) {
+      [[maybe_unused]] char number = 0;
+      (FindMarks(fields, path + ++number, found), ...);
+      return true;
+    });
   }
 }
 

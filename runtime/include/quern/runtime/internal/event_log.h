@@ -42,7 +42,7 @@ class EventLog {
   void SetAfterSnapshot(uint64_t count) const;
 
  private:
-  StateBase& state() const;
+  Record& record() const;
   NewEvents& events() const;
 
   GrainBase& grain_;

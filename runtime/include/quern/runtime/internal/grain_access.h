@@ -84,7 +84,7 @@ class HarmlessCalls {
   bool asked_ = false;
 };
 
-// A message that every grain takes, whatever its Api. The State of the grain handles it, and the
+// A message that every grain takes, whatever its Api. The record of the grain handles it, and the
 // filters of its kind do not see it. This struct is the format on the wire.
 struct WakeState {
   static constexpr std::string_view kQuernName = "quern.WakeState";
@@ -96,16 +96,6 @@ struct AddLayout {
 };
 struct WakeStateApi : Protocol<bool(WakeState), bool(AddLayout)> {
   static constexpr std::string_view kKind = "quern.wake";  // never used: each grain has its own
-};
-
-// The base class of a State that has work of its own. Any other grain answers true.
-class WakeableState : public StateBase {
- public:
-  // Returns true if no work is left. Runs on the grain's turn, and may suspend.
-  virtual StatusOr<bool> OnWake(const WakeState& wake) = 0;
-
- protected:
-  using StateBase::StateBase;
 };
 
 }  // namespace quern::internal

@@ -39,6 +39,7 @@ class UnknownFields {
     return encoded;
   }
 
+  bool empty() const { return stored_ == nullptr; }
   void Forget() { stored_.reset(); }
 
  private:

@@ -4,8 +4,8 @@
 //
 // Add() is for the activation's turns; the gate is thread-safe.
 
-#ifndef QUERN_RUNTIME_SRC_GRAIN_HELD_SAVES_H_
-#define QUERN_RUNTIME_SRC_GRAIN_HELD_SAVES_H_
+#ifndef QUERN_RUNTIME_SRC_RECORD_HELD_SAVES_H_
+#define QUERN_RUNTIME_SRC_RECORD_HELD_SAVES_H_
 
 #include <cstdint>
 #include <optional>
@@ -15,20 +15,20 @@
 
 #include "cell/turn.h"
 #include "quern/runtime/state_store.h"
+#include "record/write_queue.h"
 #include "scheduler/output_gate.h"
 
 namespace quern::internal {
 
-class Activation;
-
 class HeldSaves {
  public:
-  explicit HeldSaves(Activation& activation) : activation_(activation) {}
+  explicit HeldSaves(RecordHost& host) : host_(host) {}
 
-  // Closes the gate, and has `snapshot` or a later one written. Each write replaces `*claim`, which the
-  // caller must not use until it has awaited the gate. Suspends only if no fiber can be started.
+  // Closes the gate, and has `snapshot` or a later one written. `write` is its number in `queue`,
+  // which must live until the gate has opened. Suspends only if no fiber can be started.
   // If `reply_follows`, the write begins only when the handler suspends, or with the next Add().
-  void Add(Turn& turn, StateSnapshot snapshot, StateClaim* claim, bool reply_follows);
+  void Add(Turn& turn, WriteQueue& queue, uint64_t write, StateSnapshot&& snapshot,
+           bool reply_follows);
 
   OutputGate& gate() { return gate_; }
 
@@ -36,7 +36,8 @@ class HeldSaves {
   struct Save {
     uint64_t number;
     StateSnapshot snapshot;
-    StateClaim* claim;
+    WriteQueue* queue;
+    uint64_t write;
     bool is_released;  // it may be written
   };
 
@@ -48,7 +49,7 @@ class HeldSaves {
   std::optional<Save> TakeNext();
   void WriteAll();
 
-  Activation& activation_;
+  RecordHost& host_;
   OutputGate gate_;
   absl::Mutex mutex_;
   std::optional<Save> next_ ABSL_GUARDED_BY(mutex_);
@@ -57,4 +58,4 @@ class HeldSaves {
 
 }  // namespace quern::internal
 
-#endif  // QUERN_RUNTIME_SRC_GRAIN_HELD_SAVES_H_
+#endif  // QUERN_RUNTIME_SRC_RECORD_HELD_SAVES_H_

@@ -1,41 +1,23 @@
-#include "grain/held_saves.h"
+#include "record/held_saves.h"
 
-#include <algorithm>
-#include <iterator>
 #include <memory>
 #include <utility>
 
-#include "grain/activation.h"
-#include "grain/record_write.h"
-#include "quern/runtime/logger.h"
+#include "record/merged_saves.h"
 #include "scheduler/worker.h"
 
 namespace quern::internal {
 
-namespace {
-
-// A later value replaces an earlier one, but the events of both are written.
-void InheritEvents(StateSnapshot& earlier, StateSnapshot& later) {
-  if (earlier.events.empty()) return;
-  std::ranges::move(later.events, std::back_inserter(earlier.events));
-  later.events = std::move(earlier.events);
-}
-
-}  // namespace
-
-void HeldSaves::Add(Turn& turn, StateSnapshot snapshot, StateClaim* claim, bool reply_follows) {
+void HeldSaves::Add(Turn& turn, WriteQueue& queue, uint64_t write, StateSnapshot&& snapshot,
+                    bool reply_follows) {
   turn.worker->tells().End();  // earlier tells must not stay behind those that the gate holds
   const uint64_t number = gate_.Close();
   if (!turn.effects.any()) turn.first_held_save = number;
   turn.effects.NoteAction();
   {
     const absl::MutexLock lock(&mutex_);
-    if (next_.has_value()) {
-      InheritEvents(next_->snapshot, snapshot);
-      snapshot.delete_events_to =
-          std::max(snapshot.delete_events_to, next_->snapshot.delete_events_to);
-    }
-    next_ = Save{number, std::move(snapshot), claim, !reply_follows};
+    if (next_.has_value()) MergeSaves(next_->snapshot, snapshot);
+    next_ = Save{number, std::move(snapshot), &queue, write, !reply_follows};
     if (!reply_follows && std::exchange(writes_, true)) return;
   }
   if (StartFiber(*turn.worker, reply_follows ? number : 0)) return;
@@ -52,9 +34,9 @@ bool HeldSaves::Release(uint64_t number) {
 // The fiber runs when the present turn has ended, so the messages that wait now share its first write.
 // It has a turn of the activation, which puts the epoch on what it sends.
 bool HeldSaves::StartFiber(Worker& worker, uint64_t released) {
-  const auto turn = std::make_shared<Turn>(activation_, worker);
+  const auto turn = std::make_shared<Turn>(host_.cell(), worker);
   turn->in_group = turn->piped = true;
-  const auto write = [this, turn, released, alive = CellPtr<Activation>::Share(&activation_)] {
+  const auto write = [this, turn, released, alive = CellPtr<Cell>::Share(&host_.cell())] {
     if (released == 0 || Release(released)) WriteAll();
     turn->worker->tells().End();
     turn->worker->SetTurn(nullptr);
@@ -70,17 +52,12 @@ std::optional<HeldSaves::Save> HeldSaves::TakeNext() {
 
 void HeldSaves::WriteAll() {
   while (std::optional<Save> save = TakeNext()) {
-    StatusOr<StateClaim> written =
-        WriteRecord(activation_, *save->claim, std::move(save->snapshot));
-    if (!written.ok()) {
-      activation_.services().logger().Log(
-          LogLevel::kWarn, "a save failed; the grain is deactivated",
-          {{"grain", activation_.grain_id()}, {"why", written.status().ToString()}});
+    if (save->snapshot.rows.has_value()) KeepLastChanges(*save->snapshot.rows);
+    if (const Status stored = save->queue->Store(save->write, &save->snapshot); !stored.ok()) {
       // The signal comes first: a caller that repeats its ask must reach the next activation.
-      activation_.NoteSaveFailed();
-      return gate_.Fail(written.status());
+      host_.OnHeldSaveFailed(stored);
+      return gate_.Fail(stored);
     }
-    *save->claim = *std::move(written);
     gate_.Confirm(save->number);
   }
 }

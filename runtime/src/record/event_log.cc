@@ -6,14 +6,10 @@
 
 #include <absl/strings/str_cat.h>
 
-#include "grain/activation.h"
-#include "grain/record_parts.h"
-#include "grain/services.h"
-#include "grain/store_call.h"
-#include "network/proxy_cell.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/history.h"
 #include "quern/runtime/internal/cause.h"
+#include "record/record.h"
 
 namespace quern::internal {
 namespace {
@@ -27,20 +23,20 @@ Status KeepsNoEvents() {
 
 }  // namespace
 
-StateBase& EventLog::state() const {
-  StateBase* const state = StateBase::Of(grain_);
-  QUERN_CHECK(state != nullptr && "a grain with a History needs a State");
-  return *state;
+Record& EventLog::record() const {
+  Record& record = Record::Of(grain_);
+  QUERN_CHECK(record.has_value() && "a grain with a History needs a State");
+  return record;
 }
 
-NewEvents& EventLog::events() const { return state().parts().events(); }
+NewEvents& EventLog::events() const { return record().parts().events(); }
 
-const std::string& EventLog::key() const { return state().claim_.id.key; }
+const std::string& EventLog::key() const { return record().queue().id().key; }
 uint64_t EventLog::last() const { return events().last(); }
 uint64_t EventLog::deleted() const { return events().deleted(); }
 bool EventLog::has_unsaved() const { return events().last() != events().saved(); }
 bool EventLog::keeps_json() const {
-  return state().activation_ != nullptr && state().activation_->kind().options.keep_json;
+  return record().host() != nullptr && record().host()->options().keep_json;
 }
 void EventLog::Fail(const Status& why) { events().Fail(why); }
 void EventLog::DeleteUpTo(uint64_t number) { events().DeleteUpTo(number); }
@@ -48,7 +44,7 @@ void EventLog::SetAfterSnapshot(uint64_t count) const { events().SetAfterSnapsho
 
 void EventLog::Append(std::string_view type, const Schema* schema, std::string data,
                       const Status& encoded) {
-  const Activation* const activation = state().activation_;
+  const RecordHost* const host = record().host();
   StoredEvent event{.type = std::string(type), .data = std::move(data)};
   if (!encoded.ok()) return Fail(CannotStore("its event " + event.type, encoded));
   if (event.data.size() > kEventBytesMax) {
@@ -56,13 +52,13 @@ void EventLog::Append(std::string_view type, const Schema* schema, std::string d
                                                         event.data.size(), " bytes; the limit is ",
                                                         kEventBytesMax)));
   }
-  if (state().in_system_ && activation == nullptr) {
+  if (record().in_system() && host == nullptr) {
     return Fail(absl::FailedPreconditionError("an event cannot be recorded before OnActivate"));
   }
-  if (activation != nullptr) {
-    if (!activation->kind().options.keep_events) return Fail(KeepsNoEvents());
-    event.time = activation->services().clock().WallNow();
-    StatusOr<std::string> json = state().parts().JsonOf(schema, event.data);
+  if (host != nullptr) {
+    if (!host->options().keep_events) return Fail(KeepsNoEvents());
+    event.time = host->WallNow();
+    StatusOr<std::string> json = record().value().JsonOf(schema, event.data);
     if (!json.ok()) return Fail(json.status());
     event.json = *std::move(json);
   }
@@ -71,26 +67,22 @@ void EventLog::Append(std::string_view type, const Schema* schema, std::string d
 
 Status EventLog::Read(EventRange range,
                       const std::function<Status(const StoredEvent&)>& visit) const {
-  Activation* const activation = state().activation_;
-  if (activation == nullptr) return absl::OkStatus();
-  const GrainKind& kind = activation->kind();
-  if (!kind.options.keep_events) return KeepsNoEvents();
+  RecordHost* const host = record().host();
+  if (host == nullptr) return absl::OkStatus();
+  if (!host->options().keep_events) return KeepsNoEvents();
   range.to = std::min(range.to, events().saved());
   StateClaim claim;
   {
-    const FiberMutexLock lock(state().writing_);  // the write of another handler may be under way
-    if (Status saved = state().AwaitSaved(); !saved.ok()) return saved;
-    claim = state().claim_;
+    const WriteQueue::Front front(
+        record().queue());  // the write of another handler may be under way
+    if (Status saved = host->AwaitHeldSaves(); !saved.ok()) return saved;
+    claim = record().queue().claim();
   }
-  const Duration timeout = kind.options.state_timeout;
   for (;;) {
     range.from = std::max(range.from, deleted() + 1);
     if (range.from > range.to || range.count_max == 0) return absl::OkStatus();
-    const auto page = AwaitStore<std::vector<StoredEvent>>(*activation, timeout, [&](auto done) {
-      kind.state_store->history()->ReadEvents(
-          claim, {range.from, range.to, std::min(range.count_max, kEventsPerRead)}, timeout,
-          std::move(done));
-    });
+    const auto page =
+        host->ReadEvents(claim, {range.from, range.to, std::min(range.count_max, kEventsPerRead)});
     if (!page.ok()) return page.status();
     if (range.from <= deleted()) continue;  // another handler has deleted some during the read
     for (size_t i = 0; i < std::max<size_t>(page->size(), 1);
@@ -103,14 +95,6 @@ Status EventLog::Read(EventRange range,
       if (Status visited = visit((*page)[i]); !visited.ok()) return visited;
     }
   }
-}
-
-StateStore* HostedStoreOf(const Cell& any_grain, std::string_view kind) {
-  const auto* const proxy = dynamic_cast<const ProxyCell*>(&any_grain);
-  if (proxy == nullptr) return nullptr;
-  const GrainKind* const hosted =
-      static_cast<GrainServices&>(proxy->services()).grain_kinds().Find(kind);
-  return hosted == nullptr ? nullptr : hosted->state_store;
 }
 
 Status UnknownEvent(const StoredEvent& event) {

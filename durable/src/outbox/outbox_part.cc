@@ -1,0 +1,132 @@
+#include "outbox/outbox_part.h"
+
+#include <string>
+#include <utility>
+
+#include "delivery/retry.h"
+#include "quern/runtime/internal/record_format.h"
+#include "schedule/wake_up.h"
+
+namespace quern::outbox {
+
+OutboxPart::OutboxPart(GrainBase* grain, internal::OwnActivation own,
+                       std::vector<MessageType> types)
+    : RecordPart(grain, internal::kOutboxPart),
+      grain_(own),
+      relay_(own.system(), own.id(), own.epoch(), std::move(types)) {}
+
+void OutboxPart::Stage(StatusOr<Outgoing> message) {
+  mistake_.Update(message.status());
+  if (message.ok()) staged_.push_back(*std::move(message));
+}
+
+size_t OutboxPart::Discard(const GrainId& receiver) {
+  const Time now = grain_.system().clock().Now();
+  const size_t count = relay_.WithLanes([&](Lanes& lanes) { return lanes.Discard(receiver, now); });
+  if (count != 0) relay_.Notify();
+  return count;
+}
+
+void OutboxPart::BeginUpdate() {
+  staged_before_ = staged_.size();
+  mistake_before_ = mistake_;
+}
+
+void OutboxPart::EndUpdate(bool undo) {
+  if (!undo) return;
+  staged_.resize(staged_before_);
+  mistake_ = mistake_before_;
+}
+
+Status OutboxPart::Load() {
+  is_in_record_ = content().outbox.has_value();
+  if (!is_in_record_) return absl::OkStatus();
+  StatusOr<std::vector<internal::StoredRow>> rows = ReadAllRows();
+  if (!rows.ok()) return rows.status();
+  LanesRecord stored;
+  Status read = DerivedCodec<LanesRecord>::Decode(*content().outbox, &stored);
+  if (read.ok()) read = rows_.Load(*std::move(rows), stored);
+  if (!read.ok()) return delivery::Prefixed("its outbox does not parse", read);
+  for (const LaneRecord& lane : stored.lanes) {
+    if (relay_.Sends(lane.to.type)) continue;
+    return absl::FailedPreconditionError("its outbox has messages of the type " + lane.to.type +
+                                         ": list that type in its StateWithOutbox or Outbox");
+  }
+  std::erase_if(stored.closings,
+                [&](const ClosingRecord& closing) { return !relay_.Sends(closing.to.type); });
+  NoteWork(stored.has_work());
+  read = relay_.WithLanes([&](Lanes& lanes) { return lanes.Load(std::move(stored)); });
+  if (!read.ok()) return delivery::Prefixed("its outbox does not parse", read);
+  if (due_.has_value()) relay_.Notify();
+  return read;
+}
+
+Status OutboxPart::SaveError(const Status& why) const {
+  if (why.ok() || !grain_.state_lost().ok()) return why;
+  return delivery::Prefixed("save " + grain_.id().ToString(), why);
+}
+
+StatusOr<internal::PartChange> OutboxPart::Collect(bool /*clears*/) {
+  if (!mistake_.ok()) return SaveError(mistake_);
+  is_in_record_ = true;
+  if (staged_.empty()) return internal::PartChange();
+  // Shared by the two steps.
+  const auto messages = std::make_shared<std::vector<Outgoing>>(std::exchange(staged_, {}));
+  const auto push = [this, messages] {
+    const WallTime now = grain_.system().clock().WallNow();
+    relay_.WithLanes([&](Lanes& lanes) { lanes.Push(std::move(*messages), now); });
+  };
+  const auto await_room = [this, messages] {
+    return SaveError(relay_.AwaitRoom(*messages, [this] { return CommitWhileAdmitting(); }));
+  };
+  return internal::PartChange{.apply = push, .admit = await_room, .adds_work = true};
+}
+
+StatusOr<bool> OutboxPart::ArrangeWakeUp(bool /*in_commit*/) {
+  const Status set = schedule::SetWakeUp(grain_.system(), grain_.id());
+  StatusOr<bool> arranged = set.ok() ? StatusOr<bool>(false) : set;
+  if (arranged.ok()) return arranged;
+  const Status& why = arranged.status();
+  if (absl::IsFailedPrecondition(why) || absl::IsResourceExhausted(why)) return SaveError(why);
+  return SaveError(absl::UnavailableError("no wake-up entry was stored: " + why.ToString()));
+}
+
+void OutboxPart::NoteWork(bool has_work) {
+  if (has_work == due_.has_value()) return;
+  active_ = has_work ? grain_.KeepActive() : nullptr;
+  due_.reset();
+  if (has_work) due_ = grain_.system().clock().WallNow() + kOutboxWakeEvery;
+}
+
+internal::RecordPart::OnStored OutboxPart::BeforeWrite() {
+  if (!is_in_record_) return nullptr;
+  LanesRecord written;
+  const uint64_t write = relay_.WithLanes([&](Lanes& lanes) {
+    written = lanes.BeginWrite();
+    return lanes.last_write();
+  });
+  NoteWork(written.has_work());
+  std::vector<LaneRows::Change> changes = rows_.Take(written, keeps_rows());
+  for (LaneRows::Change& change : changes) {
+    if (change.data.has_value()) {
+      PutRow(std::move(change.key), *std::move(change.data), change.is_new);
+    } else {
+      EraseRow(std::move(change.key));
+    }
+  }
+  if (!changes.empty()) set_head(row_count() == 0 ? "" : std::to_string(rows_.messages()));
+  DerivedCodec<LanesRecord>::Encode(written, &content().outbox.emplace());
+  return due_.has_value() ? relay_.ReleaseOf(write) : nullptr;
+}
+
+Status OutboxPart::OnWake(bool is_busy) {
+  if (due_.has_value() && !relay_.Notify() && !internal::IsStopping(grain_.system())) {
+    // A new activation gets a new relay.
+    grain_.LoseState(absl::UnavailableError("the actor of its outbox has been stopped"));
+    return grain_.state_lost();
+  }
+  const bool is_outdated = relay_.WithLanes([](const Lanes& lanes) { return lanes.outdated(); });
+  return is_outdated && !is_busy ? Commit() : absl::OkStatus();
+}
+
+}  // namespace quern::outbox

@@ -1,0 +1,60 @@
+// The outbox as a part of its grain's record: it passes saved messages to the Relay, and puts the lanes
+// into each write. Owner only.
+
+#ifndef QUERN_DURABLE_SRC_OUTBOX_OUTBOX_PART_H_
+#define QUERN_DURABLE_SRC_OUTBOX_OUTBOX_PART_H_
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "outbox/lane_rows.h"
+#include "outbox/relay.h"
+#include "quern/runtime/internal/record_part.h"
+
+namespace quern::outbox {
+
+class OutboxPart final : public internal::RecordPart {
+ public:
+  OutboxPart(GrainBase* grain, internal::OwnActivation own, std::vector<MessageType> types);
+
+  // Adds a message to the next save, or makes that save fail.
+  void Stage(StatusOr<Outgoing> message);
+  size_t Discard(const GrainId& receiver);
+  Relay& relay() { return relay_; }
+
+  Status Load() override;
+  StatusOr<internal::PartChange> Collect(bool clears) override;
+  void BeginUpdate() override;
+  void EndUpdate(bool undo) override;
+  OnStored BeforeWrite() override;
+  std::optional<WallTime> HasWork() const override { return due_; }
+  StatusOr<bool> ArrangeWakeUp(bool in_commit) override;
+  Status OnWake(bool is_busy) override;
+
+ private:
+  void NoteWork(bool has_work);
+  Status SaveError(const Status& why) const;
+
+  const internal::OwnActivation grain_;
+  Relay relay_;
+  LaneRows rows_;
+  bool is_in_record_ =
+      false;  // a program without an outbox can read the record until its first save
+
+  // The messages for the next save, and the first mistake in them.
+  std::vector<Outgoing> staged_;
+  Status mistake_;
+  // Both as they were when the running Update() began.
+  size_t staged_before_ = 0;
+  Status mistake_before_;
+
+  // Both are set while the record has messages or closings. The time stays, so that no save rewrites it.
+  std::optional<WallTime> due_;
+  std::shared_ptr<void> active_;
+};
+
+}  // namespace quern::outbox
+
+#endif  // QUERN_DURABLE_SRC_OUTBOX_OUTBOX_PART_H_

@@ -1,0 +1,82 @@
+// The numbers of a grain's events, and the events that wait for its next save, as a part of its record.
+// Owner only.
+
+#ifndef QUERN_RUNTIME_SRC_RECORD_NEW_EVENTS_H_
+#define QUERN_RUNTIME_SRC_RECORD_NEW_EVENTS_H_
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "quern/runtime/internal/record_part.h"
+#include "record/record_image.h"
+
+namespace quern::internal {
+
+class NewEvents final : public RecordPart {
+ public:
+  NewEvents(Record& record, RecordImage& image)
+      : RecordPart(record, "events"), image_(image), saved_(image.content().events) {}
+
+  uint64_t saved() const { return saved_.last; }
+  uint64_t last() const { return saved_.last + events_.size(); }
+  uint64_t deleted() const { return saved_.deleted; }
+
+  void Add(StoredEvent event) {
+    event.number = last() + 1;
+    events_.push_back(std::move(event));
+  }
+  void Fail(const Status& why) { next_.mistake.Update(why); }
+  void DeleteUpTo(uint64_t number) {
+    next_.delete_to = std::max(next_.delete_to, std::min(number, last()));
+  }
+  void SetAfterSnapshot(uint64_t count) { saved_.replay = count; }
+
+  Status Load() override {
+    saved_ = content().events;
+    return absl::OkStatus();
+  }
+
+  void BeginUpdate() override {
+    count_before_ = events_.size();
+    before_ = next_;
+  }
+  void EndUpdate(bool undo) override {
+    if (!undo) return;
+    events_.resize(count_before_);
+    next_ = before_;
+  }
+
+  // From now on the new events count as saved.
+  StatusOr<PartChange> Collect(bool /*clears*/) override {
+    if (!next_.mistake.ok()) return next_.mistake;
+    const uint64_t delete_to = next_.delete_to > saved_.deleted ? next_.delete_to : 0;
+    saved_.last = last();
+    saved_.deleted = std::max(saved_.deleted, delete_to);
+    return PartChange{
+        [this, numbers = saved_, events = std::exchange(events_, {}), delete_to]() mutable {
+          content().events = numbers;
+          image_.SetNewEvents(std::move(events), delete_to);
+        }};
+  }
+
+ private:
+  struct Next {
+    uint64_t delete_to = 0;
+    Status mistake;
+  };
+
+  RecordImage& image_;
+  EventNumbers saved_;
+  std::vector<StoredEvent> events_;
+  Next next_;
+  // Both as they were when the running Update() began.
+  size_t count_before_ = 0;
+  Next before_;
+};
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_SRC_RECORD_NEW_EVENTS_H_

@@ -1,0 +1,78 @@
+// The parts of one record: the members of its grain, and those that the record creates at their first use.
+// It also runs Update() over them. Owner only.
+
+#ifndef QUERN_RUNTIME_SRC_RECORD_PART_SET_H_
+#define QUERN_RUNTIME_SRC_RECORD_PART_SET_H_
+
+#include <memory>
+#include <vector>
+
+#include "cell/turn.h"
+#include "quern/runtime/fiber_sync.h"
+#include "record/new_events.h"
+#include "record/sender_rows.h"
+#include "record/source_marks.h"
+#include "record/stored_replies.h"
+
+namespace quern::internal {
+
+class PartSet {
+ public:
+  explicit PartSet(Record& record) : record_(record) {}
+
+  void AddMember(RecordPart& part);
+  void RemoveMember(RecordPart& part);
+  bool has_members() const { return has_members_; }
+  // Returns what is wrong with the members.
+  const Status& mistake() const { return mistake_; }
+
+  // The list may grow while the caller is suspended, or while code of the grain runs.
+  const std::vector<RecordPart*>& all() const { return all_; }
+
+  SourceMarks& marks() { return Own(marks_); }
+  SenderRows& senders() { return Own(senders_); }
+  StoredReplies& replies() { return Own(replies_); }
+  NewEvents& events();
+  bool IsInKeyedCall(const Envelope* envelope) const {
+    return replies_ != nullptr && replies_->IsRunning(envelope);
+  }
+
+  // Loads all parts from the image of the record. Suspends.
+  //   FAILED_PRECONDITION  The record has a part that the grain lacks, or rows that the store lacks.
+  Status Load();
+
+  // As those of StateBase.
+  Status BeginUpdate();
+  void EndUpdate(bool undo);
+  // Returns FAILED_PRECONDITION while the function of an Update() runs, whose changes a save would store.
+  Status CheckNoUpdate() const;
+
+ private:
+  template <typename Part, typename... Arguments>
+  Part& Own(std::unique_ptr<Part>& part, Arguments&... arguments) {
+    if (part == nullptr) {
+      part = std::make_unique<Part>(record_, arguments...);
+      all_.push_back(part.get());
+      if (updates_) part->BeginUpdate();
+    }
+    return *part;
+  }
+
+  bool Has(std::string_view name) const;
+
+  Record& record_;
+  std::vector<RecordPart*> all_;
+  std::unique_ptr<SourceMarks> marks_;
+  std::unique_ptr<SenderRows> senders_;
+  std::unique_ptr<StoredReplies> replies_;
+  std::unique_ptr<NewEvents> events_;
+  Status mistake_;
+  bool has_members_ = false;
+  bool updates_ = false;
+  const Turn* update_turn_ = nullptr;
+  FiberMutex one_update_;
+};
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_SRC_RECORD_PART_SET_H_

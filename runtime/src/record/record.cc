@@ -1,0 +1,195 @@
+#include "record/record.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include <absl/cleanup/cleanup.h>
+
+namespace quern::internal {
+namespace {
+
+Status NotClaimedYet() {
+  return absl::FailedPreconditionError(
+      "the state cannot be written before OnActivate, because it has not been claimed yet");
+}
+
+}  // namespace
+
+Record& Record::Of(GrainBase& grain) {
+  if (grain.record_ == nullptr) {
+    grain.record_ = std::make_unique<Record>(/*in_system=*/grain.activation_ != nullptr);
+  }
+  return *grain.record_;
+}
+
+void Record::AddValue(TypedValue& typed, uint32_t version) {
+  has_second_value_ = has_value();
+  if (!has_second_value_) value_.emplace(*this, typed, version);
+}
+
+Status Record::CheckMembers() const {
+  if (has_second_value_) {
+    return absl::FailedPreconditionError("its class has more than one State, and a grain has one");
+  }
+  if (has_value()) return parts_.mistake();
+  return absl::FailedPreconditionError(
+      "its class has a StoredMap or an Outbox, but no State or Journal that saves it: add one");
+}
+
+Status Record::Load(RecordHost& host, ClaimedState claimed) {
+  RecordContent& content = image_.content();
+  if (claimed.exists) {
+    StatusOr<RecordContent> decoded = DecodeRecord(std::move(claimed.snapshot));
+    if (!decoded.ok()) return decoded.status();
+    content = *std::move(decoded);
+  }
+  is_blank_ = !claimed.exists;
+  keeps_value_ = parts_.has_members() || host.options().keep_replies != Duration::zero();
+  may_lack_wake_up_ = !claimed.keeps_rows && claimed.claim.epoch.home_term != 0;
+  image_.set_keeps_rows(claimed.keeps_rows);
+  queue_.Open(host, std::move(claimed.claim), content.events.last);
+  Status loaded = value_->Check();
+  if (loaded.ok()) loaded = parts_.Load();
+  if (loaded.ok()) loaded = value_->Load();
+  if (!keeps_value_ && !value_->LacksLayout(content.value)) std::exchange(content.value, {});
+  return loaded;
+}
+
+bool Record::HoldsSaves() const {
+  const Turn* const turn = keeps_value_ ? CurrentTurn() : nullptr;
+  return turn != nullptr && turn->output != nullptr && parts_.IsInKeyedCall(turn->envelope);
+}
+
+Status Record::Fail(Status why) {
+  if (host() != nullptr) host()->LoseState(why);
+  return why;
+}
+
+Status Record::Save(bool clears, WriteMode mode) {
+  if (in_system_ && host() == nullptr) return NotClaimedYet();
+  if (Status idle = parts_.CheckNoUpdate(); !idle.ok()) return Fail(std::move(idle));
+  // Everything is collected before the first wait. Changes that other handlers or fibers make during a
+  // wait belong to their own saves, which follow in the order of their calls.
+  RecordValue::Encoded value;
+  std::vector<Collected> changes;
+  Status saved = value_->Collect(clears, value);
+  if (!parts_.all().empty()) saved.Update(CollectParts(clears, changes));
+  if (has_second_value_ || !parts_.mistake().ok()) saved.Update(CheckMembers());
+  if (HoldsSaves()) mode = WriteMode::kHoldForReply;
+  saved = in_system_ ? Apply(&value, changes, saved, mode) : absl::OkStatus();
+  if (saved.ok()) value_->OnSaved(clears);
+  return saved;
+}
+
+Status Record::CollectParts(bool clears, std::vector<Collected>& changes) {
+  // The changes that earlier parts have given away must not be missing from a later save.
+  absl::Cleanup after_exception = [this] {
+    Fail(absl::InvalidArgumentError("a Codec has thrown during a save")).IgnoreError();
+  };
+  Status collected;
+  for (RecordPart* part : parts_.all()) {
+    StatusOr<PartChange> change = part->Collect(clears);
+    collected.Update(change.status());
+    if (change.ok() && (change->apply || change->admit)) {
+      changes.push_back({part, *std::move(change)});
+    }
+  }
+  std::move(after_exception).Cancel();
+  return collected;
+}
+
+Status Record::Commit(RecordPart& part, PartChange change, WriteMode mode) {
+  if (host() == nullptr) return in_system_ ? NotClaimedYet() : absl::OkStatus();
+  QUERN_CHECK(keeps_value_ || !parts_.mistake().ok());
+  const Collected changes[] = {{&part, std::move(change)}};
+  return Apply(nullptr, changes, parts_.mistake(), mode);
+}
+
+Status Record::Apply(RecordValue::Encoded* value, std::span<const Collected> changes,
+                     const Status& collected, WriteMode mode) {
+  const WriteQueue::Front front(queue_);
+  if (const Status& lost = host()->state_lost(); !lost.ok()) return Fail(lost);
+  if (!collected.ok()) return Fail(collected);
+  for (const Collected& one : changes) {
+    if (Status admitted = Admit(one); !admitted.ok()) return Fail(std::move(admitted));
+  }
+  if (value != nullptr) {
+    image_.content().value = std::move(value->stored);
+    image_.set_json(std::move(value->json));
+  }
+  for (const Collected& one : changes) {
+    if (one.change.apply) one.change.apply();
+  }
+  return WriteImage(mode);
+}
+
+// A wake-up ends only at the front of the queue, so it cannot end between this check and the write.
+Status Record::Admit(const Collected& collected) {
+  const PartChange& change = collected.change;
+  const HarmlessCalls harmless;
+  Status admitted = change.admit ? change.admit() : absl::OkStatus();
+  if (!admitted.ok() || !change.adds_work) return admitted;
+  has_new_work_ = true;
+  may_lack_wake_up_ = false;
+  if (std::exchange(has_wake_up_, true)) return admitted;
+  return collected.part->ArrangeWakeUp(image_.keeps_rows()).status();
+}
+
+std::optional<WallTime> Record::FirstDue() const {
+  std::optional<WallTime> first;
+  for (const RecordPart* part : parts_.all()) {
+    const std::optional<WallTime> due = part->HasWork();
+    if (due.has_value() && (!first.has_value() || due < first)) first = due;
+  }
+  return first;
+}
+
+Status Record::WriteImage(WriteMode mode) {
+  if (const Status& lost = host()->state_lost(); !lost.ok()) return Fail(lost);
+  WriteQueue::Write write;
+  for (RecordPart* part : parts_.all()) {
+    if (auto on_stored = part->BeforeWrite()) write.on_stored.push_back(std::move(on_stored));
+  }
+  image_.content().wake_at = FirstDue();
+  if (image_.content().wake_at.has_value() && may_lack_wake_up_) {
+    const auto has_work = [](const RecordPart* part) { return part->HasWork().has_value(); };
+    Status arranged = Admit({*std::ranges::find_if(parts_.all(), has_work), {.adds_work = true}});
+    if (!arranged.ok()) return Fail(std::move(arranged));
+  }
+  const StatusOr<bool> is_empty = image_.TakeWrite(keeps_value_, write.snapshot);
+  if (!is_empty.ok()) return Fail(is_empty.status());
+  write.is_empty = *is_empty;
+  if (Status written = queue_.Push(write, mode); !written.ok()) return Fail(std::move(written));
+  is_blank_ = *is_empty;
+  return absl::OkStatus();
+}
+
+StatusOr<bool> Record::AddLayout() {
+  if (host() == nullptr) return false;
+  const WriteQueue::Front front(queue_);
+  if (!value_->LacksLayout(image_.content().value)) return false;
+  value_->AddLayout(image_.content().value);
+  if (Status written = WriteImage(WriteMode::kWait); !written.ok()) return written;
+  return true;
+}
+
+StatusOr<bool> Record::OnWake(const WakeState& wake) {
+  if (!parts_.has_members() || host() == nullptr) return true;
+  // The wake-up of a grain that keeps adding work stays, so that its saves need no further write.
+  const bool is_busy = wake.may_end && std::exchange(has_new_work_, false);
+  for (RecordPart* part : std::vector(parts_.all())) {
+    if (Status woken = part->OnWake(is_busy); !woken.ok()) return woken;
+  }
+  if (!wake.may_end || is_busy) return false;
+  const WriteQueue::Front front(queue_);
+  if (Status lost = host()->state_lost(); !lost.ok()) return lost;
+  if (FirstDue().has_value()) return false;
+  if (image_.content().wake_at.has_value()) {  // this program has dropped work that it has loaded
+    if (Status written = WriteImage(WriteMode::kWait); !written.ok()) return written;
+  }
+  has_wake_up_ = false;
+  return true;
+}
+
+}  // namespace quern::internal

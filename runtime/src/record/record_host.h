@@ -1,0 +1,50 @@
+// A RecordHost gives a record its store, and ends the activation after a failure. It outlives the record.
+// Its functions run on the turns of the grain, or on the fiber of its HeldSaves.
+
+#ifndef QUERN_RUNTIME_SRC_RECORD_RECORD_HOST_H_
+#define QUERN_RUNTIME_SRC_RECORD_RECORD_HOST_H_
+
+#include <vector>
+
+#include "cell/mailbox_cell.h"
+#include "quern/runtime/grain.h"
+#include "quern/runtime/history_store.h"
+#include "quern/runtime/internal/row_store.h"
+
+namespace quern::internal {
+
+class HeldSaves;
+
+class RecordHost {
+ public:
+  virtual MailboxCell& cell() const = 0;
+  virtual const GrainOptions& options() const = 0;
+  virtual WallTime WallNow() const = 0;
+
+  // Moves the snapshot to the store, or clears the record if it is null. Fails as State::Save() does.
+  // Suspends.
+  virtual StatusOr<StateClaim> Write(const StateClaim& claim, StateSnapshot* snapshot) = 0;
+  // Have the contracts of the stores' functions. Suspend.
+  virtual StatusOr<RowPage> ReadRows(const StateClaim& claim, const RowRange& range) = 0;
+  virtual StatusOr<std::vector<StoredEvent>> ReadEvents(const StateClaim& claim,
+                                                        EventRange range) = 0;
+
+  // Notes that the grain no longer owns its stored state. Afterwards no handler begins, and the
+  // asks being handled are answered with `why`.
+  virtual void LoseState(const Status& why) = 0;
+  virtual const Status& state_lost() const = 0;
+
+  // Returns the saves for which handlers do not wait. The first call creates them, with their gate.
+  virtual HeldSaves& MakeHeldSaves() = 0;
+  // Waits for these saves, and loses the state if one has failed. Returns state_lost(). Suspends.
+  virtual Status AwaitHeldSaves() = 0;
+  // Ends the activation. Thread-safe.
+  virtual void OnHeldSaveFailed(const Status& why) = 0;
+
+ protected:
+  ~RecordHost() = default;
+};
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_SRC_RECORD_RECORD_HOST_H_

@@ -1,0 +1,61 @@
+// The value of a record between its typed and its stored form, with its JSON. Owner only.
+
+#ifndef QUERN_RUNTIME_SRC_RECORD_RECORD_VALUE_H_
+#define QUERN_RUNTIME_SRC_RECORD_RECORD_VALUE_H_
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "quern/runtime/internal/record_format.h"
+#include "quern/runtime/state.h"
+
+namespace quern::internal {
+
+class RecordValue {
+ public:
+  struct Encoded {
+    StoredValue stored;
+    std::string json;
+  };
+
+  RecordValue(Record& record, TypedValue& typed, uint32_t version)
+      : record_(record), typed_(typed), version_(version) {}
+
+  // As those of StateBase.
+  uint32_t version() const { return version_; }
+  bool exists() const { return exists_; }
+  uint32_t stored_version() const { return stored_version_; }
+
+  // Returns FAILED_PRECONDITION if this program cannot use the image of the record.
+  Status Check() const;
+  // Decodes the value of that image, after the parts have loaded. Suspends.
+  Status Load();
+
+  // Encodes the value for a Save(), or resets it for a Clear(). Call it before the parts collect.
+  Status Collect(bool clears, Encoded& encoded);
+  void OnSaved(bool clears);
+
+  bool LacksLayout(const StoredValue& stored) const;
+  void AddLayout(StoredValue& stored) const;
+
+  // Returns the JSON of a value or an event, or "" if the kind keeps none or `schema` is null.
+  StatusOr<std::string> JsonOf(const Schema* schema, std::string_view bytes) const;
+
+ private:
+  // Returns the view with only those marks that are stored as rows.
+  TypedValue::ValueView View() const;
+  Status WriteJson(const TypedValue::ValueView& view, std::string& json) const;
+  Status Decode(const StoredValue& stored);
+
+  Record& record_;
+  TypedValue& typed_;
+  const uint32_t version_;
+  uint32_t stored_version_ = 0;
+  bool exists_ = false;
+  bool keeps_json_ = false;
+};
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_SRC_RECORD_RECORD_VALUE_H_

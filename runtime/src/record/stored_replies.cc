@@ -1,0 +1,216 @@
+#include "record/stored_replies.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include <absl/strings/escaping.h>
+#include <absl/strings/str_cat.h>
+
+#include "quern/runtime/call_headers.h"
+#include "record/record.h"
+#include "record/row_formats.h"
+
+namespace quern::internal {
+namespace {
+
+constexpr size_t kRepliesInRecordBytesMax = 1024;  // with a store that keeps rows
+constexpr size_t kReplyHeadLetters = (sizeof(ReplyHead) + 2) / 3 * 4;
+// An activation that gets more calls than this reads the ids of all its rows, a page per call.
+constexpr int kLookupsWithoutFilter = 8;
+
+std::string EntryOfReply(const KeyedRequest& request, uint8_t outcome, std::string_view reply) {
+  const ReplyHead head{request.expires.time_since_epoch().count(), request.digest, outcome};
+  std::string data(reinterpret_cast<const char*>(&head), sizeof head);
+  return ReplyEntry(request.id, data.append(reply));
+}
+
+// Decodes at most `letters_max` behind the id of the first entry. Returns "" if they are damaged.
+std::string DataOfFirstReply(std::string_view text, size_t letters_max = SIZE_MAX) {
+  text = text.substr(0, kReplyIdLetters + std::min(letters_max, text.size()));
+  text = text.substr(0, text.find(','));
+  text.remove_prefix(std::min(kReplyIdLetters, text.size()));
+  std::string data;
+  if (!absl::WebSafeBase64Unescape({text.data(), text.size()}, &data)) data.clear();
+  return data;
+}
+
+// A damaged reply counts as interrupted.
+ReplyHead HeadOfReply(std::string_view data) {
+  ReplyHead head{0, 0, StoredReply::kInterrupted};
+  if (data.size() >= sizeof head) std::memcpy(&head, data.data(), sizeof head);
+  return head;
+}
+
+WallTime ExpiryOfReply(std::string_view data) {
+  return WallTime(Duration(int64_t{HeadOfReply(data).expires}));
+}
+
+StoredReply ReplyOfData(std::string data) {
+  const ReplyHead head = HeadOfReply(data);
+  data.erase(0, sizeof head);
+  return {head.digest, head.outcome, std::move(data)};
+}
+
+}  // namespace
+
+std::string StoredReplies::IdOf(std::string_view caller, std::string_view type,
+                                std::string_view key) {
+  std::string all = absl::StrCat(caller.size(), ",", type.size(), ",");
+  all.append(caller).append(type).append(key);
+  XXH128_canonical_t hash;
+  XXH128_canonicalFromHash(&hash, XXH3_128bits(all.data(), all.size()));
+  return absl::WebSafeBase64Escape({reinterpret_cast<const char*>(hash.digest), kReplyIdBytes});
+}
+
+Status StoredReplies::Load() {
+  text_ = std::exchange(content().replies, {});
+  if (row_count() != 0) {
+    unknown_from_.emplace();
+    first_due_ = WallTime::min();
+  }
+  return absl::OkStatus();
+}
+
+// The value that is saved now may have the changes of each running call, even if that ends before the write.
+StatusOr<PartChange> StoredReplies::Collect(bool /*clears*/) {
+  for (Running& call : running_) call.was_written = call.has_begun;
+  return PartChange();
+}
+
+RecordPart::OnStored StoredReplies::BeforeWrite() {
+  const WallTime now = record().host()->WallNow();
+  Expire(now);
+  const bool moves = text_.size() > kRepliesInRecordBytesMax && keeps_rows();
+  RecordImage& image = record().image();
+  if (row_count() != 0 && (moves ? first_due_ < now : image.part(name()).last_due < now)) {
+    image.ExpireRows(name(), now);
+  }
+  if (moves) MoveToRows();
+  std::string& written = content().replies = text_;
+  for (Running& call : running_) {
+    call.was_written = call.has_begun;
+    if (call.has_begun) written += EntryOfReply(call.request, StoredReply::kInterrupted, "");
+  }
+  return nullptr;
+}
+
+void StoredReplies::MoveToRows() {
+  const std::string text = std::exchange(text_, {});
+  for (std::string_view rest = text; !rest.empty(); rest.remove_prefix(rest.find(',') + 1)) {
+    std::string data = DataOfFirstReply(rest);
+    if (data.empty()) continue;
+    const WallTime expires = ExpiryOfReply(data);
+    const std::string_view id = rest.substr(0, kReplyIdLetters);
+    filter_.Add(id, expires);
+    first_due_ = std::min(first_due_, expires);
+    record().image().PutRow({name(), std::string(id), std::move(data), expires}, /*is_new=*/true);
+  }
+}
+
+void StoredReplies::Expire(WallTime now) {
+  std::string_view rest = text_;
+  while (!rest.empty() && ExpiryOfReply(DataOfFirstReply(rest, kReplyHeadLetters)) < now) {
+    rest.remove_prefix(rest.find(',') + 1);
+  }
+  text_.erase(0, text_.size() - rest.size());
+  filter_.Expire(now);
+}
+
+std::optional<StoredReply> StoredReplies::FindInText(const std::string& id) const {
+  const char* at = text_.data();
+  if (!text_.starts_with(id)) {
+    const std::string wanted = "," + id;
+    at = static_cast<const char*>(memmem(at, text_.size(), wanted.data(), wanted.size()));
+    if (at == nullptr) return std::nullopt;
+    ++at;
+  }
+  return ReplyOfData(DataOfFirstReply({at, text_.data() + text_.size()}));
+}
+
+Status StoredReplies::LearnRows() {
+  const StatusOr<RowPage> page = ReadRows({.from = *unknown_from_});
+  if (!page.ok()) return page.status();
+  for (const StoredRow& row : page->rows) filter_.Add(row.key, ExpiryOfReply(*row.data));
+  unknown_from_.reset();
+  if (page->has_more) unknown_from_ = page->rows.back().key + '\0';
+  return absl::OkStatus();
+}
+
+StatusOr<std::optional<StoredReply>> StoredReplies::FindInRows(const std::string& id,
+                                                               WallTime now) {
+  if (record().image().part(name()).last_due < now) return std::nullopt;
+  if (unknown_from_.has_value() && ++lookups_ > kLookupsWithoutFilter) {
+    if (Status learned = LearnRows(); !learned.ok()) return learned;
+  }
+  const bool is_unknown = unknown_from_.has_value() && id >= *unknown_from_;
+  if (!is_unknown && !filter_.MayContain(id)) return std::nullopt;
+  const StatusOr<std::optional<StoredRow>> row = FindRow(id);
+  if (!row.ok()) return row.status();
+  if (!row->has_value() || ExpiryOfReply(*(*row)->data) < now) return std::nullopt;
+  return ReplyOfData(*(*row)->data);
+}
+
+StatusOr<std::optional<StoredReply>> StoredReplies::FindOrBegin(const Envelope* envelope,
+                                                                const KeyedRequest& request) {
+  const WallTime now = record().host()->WallNow();
+  Expire(now);
+  if (std::optional<StoredReply> stored = FindInText(request.id)) return stored;
+  running_.push_back({envelope, request});  // a duplicate waits for it during the read
+  StatusOr<std::optional<StoredReply>> stored = FindInRows(request.id, now);
+  if (stored.ok() && !stored->has_value()) {
+    if (text_.size() < kStoredRepliesBytesMax || keeps_rows()) {
+      std::ranges::find(running_, envelope, &Running::envelope)->has_begun = true;
+      return stored;
+    }
+    stored = absl::ResourceExhaustedError(absl::StrCat(
+        record().queue().id().ToString(), " keeps ", text_.size(),
+        " bytes of replies: try again later, or lower keep_replies; a store with rows has no such "
+        "limit"));
+  }
+  Forget(envelope);
+  return stored;
+}
+
+bool StoredReplies::WasWritten(const Envelope* envelope) const {
+  return std::ranges::find(running_, envelope, &Running::envelope)->was_written;
+}
+
+// The reply may reflect saves that still wait for their turn, so it waits behind them. A failure reaches the
+// caller through the host.
+void StoredReplies::End(const Envelope* envelope, uint8_t outcome, std::string_view bytes) {
+  const auto add_reply = [&] { Remove(envelope, outcome, bytes); };
+  record().Commit(*this, {std::cref(add_reply)}, WriteMode::kHold).IgnoreError();
+}
+
+void StoredReplies::Forget(const Envelope* envelope) { Remove(envelope, std::nullopt, ""); }
+
+void StoredReplies::Remove(const Envelope* envelope, std::optional<uint8_t> outcome,
+                           std::string_view bytes) {
+  const auto call = std::ranges::find(running_, envelope, &Running::envelope);
+  if (call == running_.end()) return;
+  if (outcome.has_value() || call->was_written) {
+    text_ += EntryOfReply(call->request, outcome.value_or(StoredReply::kInterrupted), bytes);
+  }
+  running_.erase(call);
+  ended_.NotifyAll();
+}
+
+bool StoredReplies::IsRunning(const Envelope* envelope) const {
+  return std::ranges::find(running_, envelope, &Running::envelope) != running_.end();
+}
+
+// The handlers of a grain that wait at the same time run on one worker, so no notification is missed.
+bool StoredReplies::AwaitEnd(const std::string& id, Time deadline) {
+  const auto has_id = [&id](const Running& call) { return call.request.id == id; };
+  if (std::ranges::none_of(running_, has_id)) return true;
+  const FiberMutexLock lock(mutex_);
+  while (std::ranges::any_of(running_, has_id)) {
+    if (!ended_.WaitUntil(mutex_, deadline)) return false;
+  }
+  return true;
+}
+
+}  // namespace quern::internal

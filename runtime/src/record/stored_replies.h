@@ -1,0 +1,96 @@
+// The replies that a grain keeps for idempotency keys, and the calls with a key that run now. The latest
+// replies are one text in the record. A store with rows gets the others, and they leave memory
+// (docs/internals/record-parts.md). Owner only.
+
+#ifndef QUERN_RUNTIME_SRC_RECORD_STORED_REPLIES_H_
+#define QUERN_RUNTIME_SRC_RECORD_STORED_REPLIES_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "quern/runtime/clock.h"
+#include "quern/runtime/fiber_sync.h"
+#include "quern/runtime/internal/record_format.h"
+#include "quern/runtime/internal/record_part.h"
+#include "record/reply_filter.h"
+
+namespace quern::internal {
+
+class Envelope;
+
+struct KeyedRequest {
+  std::string id;       // from StoredReplies::IdOf()
+  uint64_t digest = 0;  // of the message
+  WallTime expires;
+};
+
+struct StoredReply {
+  // These are stored as numbers. A lower one is the absl::StatusCode of the reply.
+  static constexpr uint8_t kInterrupted = 100;
+  static constexpr uint8_t kTooLarge = 101;
+
+  uint64_t digest = 0;
+  uint8_t outcome = 0;
+  std::string bytes;  // the reply, or the message of the error
+};
+
+class StoredReplies final : public RecordPart {
+ public:
+  explicit StoredReplies(Record& record) : RecordPart(record, kRepliesPart) {}
+
+  static std::string IdOf(std::string_view caller, std::string_view type, std::string_view key);
+
+  // Waits until no call with this id runs. Returns false after the deadline. Suspends.
+  bool AwaitEnd(const std::string& id, Time deadline);
+
+  // Returns the stored reply. If there is none, the call runs from now on, until End() or Forget(). Suspends.
+  //   RESOURCE_EXHAUSTED  The record is full of replies.
+  //   UNAVAILABLE         The store does not answer.
+  StatusOr<std::optional<StoredReply>> FindOrBegin(const Envelope* envelope,
+                                                   const KeyedRequest& request);
+  bool IsRunning(const Envelope* envelope) const;
+  // Returns true if the record has been saved while the call ran. It counts as interrupted there.
+  bool WasWritten(const Envelope* envelope) const;
+
+  // Ends a call, and saves its reply without waiting for the write. Suspends.
+  void End(const Envelope* envelope, uint8_t outcome, std::string_view bytes);
+  // Ends a call without a reply, if it still runs. It is forgotten, unless it was written.
+  void Forget(const Envelope* envelope);
+
+  Status Load() override;
+  StatusOr<PartChange> Collect(bool clears) override;
+  OnStored BeforeWrite() override;
+
+ private:
+  struct Running {
+    const Envelope* envelope;
+    KeyedRequest request;
+    bool has_begun = false;  // false while its id is looked up
+    bool was_written = false;
+  };
+
+  void Remove(const Envelope* envelope, std::optional<uint8_t> outcome, std::string_view bytes);
+  void Expire(WallTime now);
+  void MoveToRows();
+  std::optional<StoredReply> FindInText(const std::string& id) const;
+  StatusOr<std::optional<StoredReply>> FindInRows(const std::string& id, WallTime now);
+  // Adds a page of the rows of earlier activations to the filter.
+  Status LearnRows();
+
+  std::string text_;  // the entries from the oldest on, each followed by a comma
+  ReplyFilter filter_;
+  std::optional<std::string> unknown_from_;  // the filter may lack the ids from this one on
+  int lookups_ = 0;
+  WallTime first_due_ = WallTime::max();  // no row expires earlier
+  std::vector<Running> running_;
+  FiberMutex mutex_;  // only for the wait
+  FiberCondVar ended_;
+};
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_SRC_RECORD_STORED_REPLIES_H_
