@@ -64,3 +64,4 @@ if(TARGET quern_compat_records_test)
 endif()
 
 add_subdirectory(ffa97f91)
+add_subdirectory(0d90d340)
