@@ -42,6 +42,8 @@ MECHANISMS = (
               (*support("scoped_executor"), *support("lifetime"), "runtime/include/quern/runtime/internal/callback_gate.h")),
     Mechanism("descriptor class", r"(?:class|struct) (?:\w*Fd|(?:File|Owned|Unique|Scoped)Descriptor)(?: final)? \{",
               ("support/include/quern/support/fd.h", "runtime/include/quern/runtime/internal/fd.h")),
+    Mechanism("record format", r"""\b1'?000'?000'?00[12](?!['\d])|"quern\.(?:cleared|events\.|replies,)""",
+              ("runtime/include/quern/runtime/internal/record_format.h", "runtime/src/record/record_format.cc")),
     Mechanism("JSON escaping", r'"\\\\u(?:00|%04[xX])?"', ("runtime/include/quern/runtime/internal/json_text.h", "runtime/src/base/json_text.cc")),
 )
 

@@ -87,6 +87,7 @@ class CopiesTest(unittest.TestCase):
                     "return kPauseMin * (1 << tries);", "return std::min(kFirst * (1 << tries), kLast);"),
         "callback guard": ("class CallbackGate : public Base {};", "std::weak_ptr<const int> alive;"),
         "descriptor class": ("class UniqueFd {};",),
+        "record format": ("version == 1'000'000'001;", "version = 1000000002;", 'marks.erase("quern.events.last");'),
         "JSON escaping": (r'Format("\\u%04x", c);',),
     }
 
