@@ -165,6 +165,10 @@ class NodeImpl : public Node {
   // Executor only.
   void ConnectSchedules() {
     auto& slot = system_.Service<quern::internal::ScheduleHomesSlot>();
+    slot.SetTies([rule = options_.home](const GrainId& grain) {
+      const StatusOr<std::string> home = HomeByRule(rule, grain);
+      return !home.ok() || !home->empty();
+    });
     if (!slot.enabled()) return;
     schedules_ = std::make_shared<SchedulePort>(slot, *finder_, homes_->context());
     homes_->table().Observe([this](const HomeInfo*, const HomeInfo&) { schedules_->Update(); });

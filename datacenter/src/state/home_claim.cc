@@ -2,6 +2,7 @@
 
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/record_format.h"
+#include "quern/runtime/internal/state_row.h"
 #include "state/record_rows.h"
 
 namespace quern::datacenter {
@@ -144,6 +145,7 @@ void HomeClaim::LeaveMirror(Step next) {
 // global record is never kNeverSaved again, not even by a Clear.
 void HomeClaim::Adopt(Step next) {
   if (record_.content != HomeRecord::Content::kNeverSaved) return next();
+  if (request_.id.kind == quern::internal::kStoreKind) return next();  // each store has its own
   const auto claimed = [this, next](const ClaimedState& state) {
     HomeRecord former = HomeRecord::Decode(state.exists, state.snapshot);
     if (quern::internal::HasEvents(former.snapshot))

@@ -1,4 +1,4 @@
-// Implements the calls of quern/schedules.h and wake_up.h, as asks of the shards.
+// Implements the calls of quern/schedules.h and SetWakeUp(), as asks of the shards.
 
 #include "quern/schedules.h"
 

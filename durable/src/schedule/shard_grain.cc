@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <list>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -16,10 +17,12 @@
 #include "schedule/answer_box.h"
 #include "schedule/counters.h"
 #include "schedule/forwarder.h"
+#include "schedule/import_reader.h"
 #include "schedule/page_store.h"
 #include "schedule/parked_ticks.h"
 #include "schedule/schedule_table.h"
 #include "schedule/shard_protocol.h"
+#include "schedule/wake_up_poller.h"
 
 namespace quern::schedule {
 namespace {
@@ -27,7 +30,6 @@ namespace {
 constexpr uint32_t kPagesMax = kSchedulesPerShardMax / kSchedulesPerPage;
 constexpr Duration kLoadTimeout = std::chrono::minutes(5);
 constexpr Duration kWarnEvery = std::chrono::seconds(10);
-constexpr Duration kImportCheckEvery = std::chrono::seconds(30);
 // A shard waits so long for its node to learn the homes, and at its end for forwarded requests.
 constexpr Duration kHomesPatience = std::chrono::seconds(3);
 constexpr Duration kHomesLookEvery = std::chrono::milliseconds(5);
@@ -61,6 +63,7 @@ class ShardGrain : public Grain<ShardApi> {
       if (Status loaded = table_.Load(std::move(page), Now().wall); !loaded.ok()) return loaded;
     }
     ReportStalled();
+    BeginWaking();
     // A page is emptied before it is given up, because it is not read when it is used again.
     if (Status stored = Store(); !stored.ok()) return stored;
     PollBy(Now().steady);
@@ -119,6 +122,8 @@ class ShardGrain : public Grain<ShardApi> {
       if (forwarder_->Sweep(Now().steady)) PollBy(Now().steady);
     }
     while (auto delivery = table_.Next(Now())) Send(*std::move(delivery));
+    if (poller_.has_value()) PollBy(poller_->Advance());
+    for (ImportReader& reader : import_readers_) PollBy(reader.Advance());
     PollBy(table_.has_changes() ? Now().steady
                                 : std::min(table_.NextEvent(Now()), import_check_at_));
   }
@@ -130,6 +135,14 @@ class ShardGrain : public Grain<ShardApi> {
   }
 
   bool is_of_a_home() const { return self_.id().kind == internal::kHomeShardKind; }
+
+  void BeginWaking() {
+    if (is_of_a_home() || key() != std::to_string(kWakingShard)) return;
+    poller_.emplace(self_.system());
+    import_readers_.emplace_back(self_.system(), ImportReader::Source::kOwnStore);
+    if (!forwarder_.has_value()) return;
+    import_readers_.emplace_back(self_.system(), ImportReader::Source::kGlobalStore);
+  }
 
   // A shard that does not know the homes would miss the schedules that have moved there.
   Status ConnectHomes() {
@@ -318,6 +331,8 @@ class ShardGrain : public Grain<ShardApi> {
   PageStore pages_{self_};
   ScheduleTable table_;
   std::optional<Forwarder> forwarder_;  // in the shard of a datacenter
+  std::optional<WakeUpPoller> poller_;
+  std::list<ImportReader> import_readers_;
   const std::shared_ptr<AnswerBox<Answer>> answers_ = std::make_shared<AnswerBox<Answer>>(Self());
   std::vector<Deferred<void>> waiting_;
   TimerId timer_ = 0;

@@ -4,6 +4,7 @@
 #ifndef QUERN_DURABLE_SRC_SCHEDULE_SHARD_PROTOCOL_H_
 #define QUERN_DURABLE_SRC_SCHEDULE_SHARD_PROTOCOL_H_
 
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -17,6 +18,8 @@
 namespace quern::schedule {
 
 inline constexpr size_t kRowsPerAnswer = 128;
+inline constexpr size_t kWakingShard = 0;  // it reads the wake-ups of the stores
+inline constexpr Duration kImportCheckEvery = std::chrono::seconds(30);
 
 struct SetRequest {
   ScheduleId id = {};

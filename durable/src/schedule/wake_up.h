@@ -1,4 +1,8 @@
-// The wake-up entry of a grain is a schedule without a name. It sends WakeState every
+// A grain with waiting work is woken in one of two ways.
+//
+// A store with rows keeps a wake-up in the grain's own commit, and a WakeUpPoller reads it.
+//
+// Otherwise the grain has a wake-up entry, which is a schedule without a name. It sends WakeState every
 // kOutboxWakeEvery, and ends when the grain answers true to one that was sent after the last call of
 // SetWakeUp(). It cannot be cancelled: a late cancellation could delete the entry of a later save.
 
@@ -16,6 +20,11 @@ namespace quern::schedule {
 
 // Stores the entry. Fails as SetSchedule() does. Suspends; no further handler of the caller begins.
 Status SetWakeUp(System& system, const GrainId& grain);
+
+// Prepares the first save with work. `in_commit` says that the save has a wake-up. Returns true if that
+// suffices; only the first calls in a System ask a shard for this. Otherwise it is SetWakeUp(), and returns
+// false.
+StatusOr<bool> ArrangeWakeUp(System& system, const GrainId& grain, bool in_commit);
 
 }  // namespace quern::schedule
 

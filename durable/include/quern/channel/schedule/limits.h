@@ -49,6 +49,12 @@ inline constexpr size_t kOutboxBatchesPerReceiverMax = 256;
 // would only wait behind the first one.
 inline constexpr Duration kOutboxConfirmTimeout = std::chrono::hours(1);
 inline constexpr Duration kOutboxWakeEvery = std::chrono::seconds(10);
+// A store with rows is asked this often for the wake-ups that are nearly due, and for so many at a time.
+inline constexpr Duration kWakeUpReadEvery = std::chrono::seconds(5);
+inline constexpr size_t kWakeUpsPerRead = 256;
+// So many first wake-ups are under way, and as many repeated ones. kTickSlowAfter applies to them.
+inline constexpr size_t kWakeUpsUnderWayMax = 256;
+inline constexpr size_t kWakeUpsFailingMax = 1024;  // grains whose failures are counted
 
 }  // namespace quern
 

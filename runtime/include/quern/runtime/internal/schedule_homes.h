@@ -84,10 +84,21 @@ class ScheduleHomesSlot final : public SystemService {
     return homes_;
   }
 
+  // Set and ask whether the home rule names a datacenter for a grain. They need no Enable().
+  void SetTies(std::function<bool(const GrainId&)> is_tied) {
+    const absl::MutexLock lock(&mutex_);
+    is_tied_ = std::move(is_tied);
+  }
+  bool IsTied(const GrainId& grain) const {
+    const absl::ReaderMutexLock lock(&mutex_);
+    return is_tied_ != nullptr && is_tied_(grain);
+  }
+
  private:
   std::atomic<bool> enabled_{false};
   mutable absl::Mutex mutex_;
   std::shared_ptr<ScheduleHomes> homes_ ABSL_GUARDED_BY(mutex_);  // shards may outlive the node
+  std::function<bool(const GrainId&)> is_tied_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quern::internal

@@ -1,0 +1,52 @@
+#include "schedule/wake_up.h"
+
+#include <atomic>
+#include <string>
+
+#include "quern/runtime/internal/event_log.h"
+#include "quern/runtime/internal/grain_access.h"
+#include "quern/runtime/internal/system_access.h"
+#include "schedule/shard_protocol.h"
+
+namespace quern::schedule {
+namespace {
+
+// Whether a System has found that the shard with the WakeUpPoller is hosted.
+struct PollerContact final : SystemService {
+  explicit PollerContact(System& /*system*/) {}
+  void Stop() override {}
+
+  std::atomic<bool> made{false};
+};
+
+// In a cluster the shard may run on a node that knows only the common store, and a home rule may tie it
+// to another datacenter, or to one that is lost.
+bool SeesStoreOf(System& system, const Ref<ShardApi>& shard, const GrainId& grain) {
+  if (!internal::HasRouter(system)) return true;
+  const StateStore& common = internal::StateStoreOf(system);
+  return internal::HostedStoreOf(*shard.cell(), grain.kind) == &common &&
+         (common.seen_by_other_processes() ||
+          internal::PlacementOf(system, kShardKind) != nullptr) &&
+         !system.Service<internal::ScheduleHomesSlot>().IsTied(
+             {kShardKind, std::to_string(kWakingShard)});
+}
+
+bool IsPolled(System& system, const GrainId& grain) {
+  const Ref<ShardApi> shard = ShardAt(system, kWakingShard);
+  if (!SeesStoreOf(system, shard, grain)) return false;
+  std::atomic<bool>& made = system.Service<PollerContact>().made;
+  if (made) return true;
+  const AskOptions in_a_save{.reentrancy = Reentrancy::kStash, .uninterruptible = true};
+  if (shard.Ask(Poll{}, in_a_save).ok()) made = true;
+  return made;
+}
+
+}  // namespace
+
+StatusOr<bool> ArrangeWakeUp(System& system, const GrainId& grain, bool in_commit) {
+  if (in_commit && IsPolled(system, grain)) return true;
+  if (Status set = SetWakeUp(system, grain); !set.ok()) return set;
+  return false;
+}
+
+}  // namespace quern::schedule
