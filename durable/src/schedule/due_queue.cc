@@ -67,6 +67,11 @@ void DueQueue::Finish(uint64_t schedule) {
   Unpark(item.receiver);
 }
 
+bool DueQueue::IsUnderWay(uint64_t schedule) const {
+  const auto found = items_.find(schedule);
+  return found != items_.end() && found->second.phase == Phase::kUnderWay;
+}
+
 void DueQueue::Unpark(uint64_t receiver) {
   const auto found = receivers_.find(receiver);
   if (found == receivers_.end()) return;

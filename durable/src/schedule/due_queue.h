@@ -35,6 +35,7 @@ class DueQueue {
   // Returns a schedule that may send now, if there is one. It is under way until Finish().
   std::optional<uint64_t> Take(Moment now);
   void Finish(uint64_t schedule);
+  bool IsUnderWay(uint64_t schedule) const;
 
   // Returns when Take() may have a result without a further event, or kNever.
   Time NextEvent(Moment now) const;

@@ -10,11 +10,13 @@ list(
 list(
   APPEND
   srcs
+  src/schedule/cold_pages.cc
   src/schedule/due_queue.cc
   src/schedule/forwarder.cc
   src/schedule/hosting.cc
   src/schedule/import_reader.cc
   src/schedule/page_store.cc
+  src/schedule/pager.cc
   src/schedule/parked_ticks.cc
   src/schedule/recurrence.cc
   src/schedule/schedule_table.cc
@@ -24,4 +26,4 @@ list(
   src/schedule/wake_up.cc
   src/schedule/wake_up_poller.cc
   src/schedule/wake_up_scan.cc)
-list(APPEND private_deps absl::time)
+list(APPEND private_deps absl::btree absl::time)

@@ -2,7 +2,7 @@
 // shards of their homes: each request, and the schedules that the shard still holds itself. A request
 // waits until those of its receiver have moved, so a cancellation cannot overtake them.
 //
-// Owner only: the turn of the shard. Never suspends.
+// Owner only: the turn of the shard. Only a `then` may suspend.
 
 #ifndef QUERN_DURABLE_SRC_SCHEDULE_FORWARDER_H_
 #define QUERN_DURABLE_SRC_SCHEDULE_FORWARDER_H_
@@ -59,6 +59,11 @@ class Forwarder {
 
   // Continues the search for schedules that should move. Returns true if it can continue at once.
   bool Sweep(Time now);
+
+  // Returns true if it may need the schedules of the receiver in the table.
+  bool Concerns(const GrainId& receiver) const {
+    return jobs_.contains(receiver) || homes_->MayFollow(receiver);
+  }
 
   // Returns true while a request has no answer.
   bool has_requests() const;

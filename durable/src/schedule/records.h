@@ -18,6 +18,7 @@ namespace quern::schedule {
 inline constexpr std::string_view kShardKind = "quern.schedules";      // the key is its number
 inline constexpr std::string_view kPageKind = "quern.schedules.page";  // the key is "SHARD.PAGE"
 inline constexpr uint32_t kPageVersion = 1;
+inline constexpr uint32_t kPagesMax = kSchedulesPerShardMax / kSchedulesPerPage;
 
 // Identifies a schedule. The wake-up entry of an outbox has an empty name.
 struct ScheduleId {
@@ -53,6 +54,14 @@ struct Entry {
 struct Page {
   std::vector<Entry> entries = {};
   int64_t latest_sent = 0;  // the due time of the shard's latest tick
+};
+
+// All that a shard knows of a page that is not in memory. It is a row of the shard's first page.
+struct PageSummary {
+  int64_t due = 0;                          // of its earliest schedule that is not paused
+  std::vector<uint64_t> fingerprints = {};  // one per schedule
+  std::vector<ScheduleId> kinds = {};       // one receiver of each kind
+  std::vector<Timing> zones = {};           // one timing of each time zone
 };
 
 // The State of a shard.

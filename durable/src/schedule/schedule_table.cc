@@ -8,6 +8,7 @@
 
 #include "delivery/retry.h"
 #include "delivery/tickets.h"
+#include "quern/runtime/check.h"
 
 namespace quern::schedule {
 namespace {
@@ -58,15 +59,19 @@ StatusOr<Recurrence> CheckDefinition(const Definition& definition) {
   return Recurrence::Of(definition.timing);
 }
 
-Status ScheduleTable::Load(Page page, WallTime now) {
-  const auto number = static_cast<uint32_t>(pages_.size());
-  pages_.emplace_back();
+Status ScheduleTable::Load(uint32_t number, Page page, WallTime now) {
+  const auto lacks_time = [](const Entry& entry) {
+    return entry.next <= 0 && !entry.id.is_wake_up();
+  };
+  if (std::ranges::any_of(page.entries, lacks_time)) {
+    return absl::DataLossError("a schedule has no due time");
+  }
+  if (number >= pages_.size()) pages_.resize(number + 1);
+  QUERN_DCHECK(pages_[number].empty());
+  cold_.Remove(number);
   pages_with_room_.insert(number);
   NoteLatestSent(page, now);
   for (Entry& entry : page.entries) {
-    if (entry.next <= 0 && !entry.id.is_wake_up()) {
-      return absl::DataLossError("a schedule has no due time");
-    }
     const auto [place, is_new] = slots_.try_emplace(entry.id);
     if (!is_new) {
       // It was cancelled and set again, and only one of the two pages was written before a crash.
@@ -84,8 +89,49 @@ Status ScheduleTable::Load(Page page, WallTime now) {
   return absl::OkStatus();
 }
 
+std::optional<Page> ScheduleTable::IdlePage(uint32_t number, WallTime until) const {
+  const auto only_waits = [&](Place place) {
+    const Slot& slot = place->second;
+    return slot.rule.ok() && (slot.paused || slot.next > until) && slot.last_error.ok() &&
+           !queue_.IsUnderWay(slot.number);
+  };
+  if (pages_[number].empty() || changed_pages_.contains(number) ||
+      !std::ranges::all_of(pages_[number], only_waits)) {
+    return std::nullopt;
+  }
+  Page page{.latest_sent = Nanoseconds(latest_sent_)};
+  for (const Place place : pages_[number]) page.entries.push_back(EntryOf(*place));
+  return page;
+}
+
+void ScheduleTable::Unload(uint32_t number, PageSummary summary) {
+  QUERN_DCHECK(!changed_pages_.contains(number));
+  if (number >= pages_.size()) pages_.resize(number + 1);
+  for (const Place place : std::exchange(pages_[number], {})) {
+    ForgetNumber(place->second.number);
+    slots_.erase(place);
+  }
+  pages_with_room_.erase(number);
+  cold_.Add(number, std::move(summary));
+}
+
+// While pages can be added, a load is only worth half a page of room.
+std::optional<uint32_t> ScheduleTable::PageToReuse(size_t count) const {
+  size_t room = 0;
+  for (auto it = pages_with_room_.begin(); it != pages_with_room_.end() && room < count; ++it) {
+    room += kSchedulesPerPage - pages_[*it].size();
+  }
+  if (room >= count) return std::nullopt;
+  const bool can_grow = room + (kPagesMax - pages_.size()) * kSchedulesPerPage >= count;
+  const size_t used_max = can_grow ? kSchedulesPerPage / 2 : kSchedulesPerPage - 1;
+  for (const auto& [number, summary] : cold_.summaries()) {
+    if (summary.fingerprints.size() <= used_max) return number;
+  }
+  return std::nullopt;
+}
+
 Status ScheduleTable::Adopt(Page page, WallTime now) {
-  if (slots_.size() + page.entries.size() > kSchedulesPerShardMax) return ShardIsFull();
+  if (size() + page.entries.size() > kSchedulesPerShardMax) return ShardIsFull();
   for (const Entry& entry : page.entries) {
     if (Status valid = CheckId(entry.id); !valid.ok()) return valid;
     if (entry.next <= 0 && !entry.id.is_wake_up()) {
@@ -123,7 +169,7 @@ Status ScheduleTable::Set(const ScheduleId& id, const Definition& definition, Wa
   }
   auto place = slots_.find(id);
   if (place == slots_.end()) {
-    if (slots_.size() >= kSchedulesPerShardMax) return ShardIsFull();
+    if (size() >= kSchedulesPerShardMax) return ShardIsFull();
     place = slots_.try_emplace(id).first;
     AddToPage(place, PageWithRoom());
   }
@@ -169,6 +215,17 @@ std::vector<ScheduleTable::Row> ScheduleTable::List(const ScheduleId& after, boo
   for (auto it = slots_.upper_bound(after); it != slots_.end() && rows.size() < limit; ++it) {
     if (same_receiver && (it->first.kind != after.kind || it->first.key != after.key)) break;
     if (!it->first.is_wake_up()) rows.push_back({EntryOf(*it), it->second.last_error});
+  }
+  return rows;
+}
+
+std::vector<ScheduleTable::Row> ScheduleTable::List(const PageNumbers& pages) const {
+  std::vector<Row> rows;
+  for (const uint32_t number : pages) {
+    QUERN_DCHECK(!cold_.contains(number));
+    for (const Place place : pages_[number]) {
+      if (!place->first.is_wake_up()) rows.push_back({EntryOf(*place), place->second.last_error});
+    }
   }
   return rows;
 }
@@ -308,9 +365,9 @@ std::optional<ScheduleTable::Row> ScheduleTable::FirstStalled() const {
 }
 
 uint32_t ScheduleTable::pages_in_use() const {
-  size_t count = pages_.size();
-  while (count > 0 && pages_[count - 1].empty()) --count;
-  return static_cast<uint32_t>(count);
+  uint32_t count = page_count();
+  while (count > 0 && pages_[count - 1].empty() && !cold_.contains(count - 1)) --count;
+  return count;
 }
 
 Entry ScheduleTable::EntryOf(const Slots::value_type& slot) {
@@ -358,23 +415,22 @@ uint32_t ScheduleTable::PageWithRoom() {
 }
 
 void ScheduleTable::Renumber(Place place) {
-  const uint64_t former = std::exchange(place->second.number, ++last_number_);
-  queue_.Remove(former);
-  unstored_.erase(former);
-  stalled_.erase(former);
-  failing_.erase(former);
-  by_number_.erase(former);
+  ForgetNumber(std::exchange(place->second.number, ++last_number_));
   by_number_.emplace(last_number_, place);
+}
+
+void ScheduleTable::ForgetNumber(uint64_t number) {
+  queue_.Remove(number);
+  unstored_.erase(number);
+  stalled_.erase(number);
+  failing_.erase(number);
+  by_number_.erase(number);
 }
 
 void ScheduleTable::Erase(Place place) {
   const Slot& slot = place->second;
   if (IsOnlyOne(place)) settled_.Forget(ReceiverNumber(place->first));
-  queue_.Remove(slot.number);
-  unstored_.erase(slot.number);
-  stalled_.erase(slot.number);
-  failing_.erase(slot.number);
-  by_number_.erase(slot.number);
+  ForgetNumber(slot.number);
   std::erase(pages_[slot.page], place);
   pages_with_room_.insert(slot.page);
   changed_pages_.insert(slot.page);
@@ -403,7 +459,8 @@ bool ScheduleTable::IsOnlyOne(Place place) const {
            other->first.key == place->first.key && other->first.kind == place->first.kind;
   };
   return !is_sibling(std::next(place)) &&
-         (place == slots_.begin() || !is_sibling(std::prev(place)));
+         (place == slots_.begin() || !is_sibling(std::prev(place))) &&
+         cold_.WithReceiver(place->first.receiver(), 1).empty();
 }
 
 WallTime ScheduleTable::LatestSent(WallTime now) const {

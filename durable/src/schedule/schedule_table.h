@@ -7,7 +7,8 @@
 //   while (auto delivery = table.Next(now)) Ask(*delivery);
 //   table.OnAnswer(number, answer, later);  // once for each delivery
 //
-// A schedule sends nothing while a change of its due time is not stored. Owner only.
+// A schedule sends nothing while a change of its due time is not stored. Changes and listings see only
+// the pages in memory, so the caller first loads those that cold() names. Owner only.
 
 #ifndef QUERN_DURABLE_SRC_SCHEDULE_SCHEDULE_TABLE_H_
 #define QUERN_DURABLE_SRC_SCHEDULE_SCHEDULE_TABLE_H_
@@ -16,10 +17,12 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include <absl/container/flat_hash_map.h>
 
+#include "schedule/cold_pages.h"
 #include "schedule/due_queue.h"
 #include "schedule/records.h"
 #include "schedule/recurrence.h"
@@ -52,7 +55,23 @@ class ScheduleTable {
 
   // Adds the next stored page. A schedule that this node cannot calculate is kept, and sends nothing.
   //   DATA_LOSS  The page is malformed.
-  Status Load(Page page, WallTime now);
+  Status Load(Page page, WallTime now) { return Load(page_count(), std::move(page), now); }
+  // The same for a page with this number that is not in memory.
+  Status Load(uint32_t number, Page page, WallTime now);
+
+  // Returns the page if it may leave memory: it is stored, and has schedules, which only wait for a time
+  // after `until`.
+  std::optional<Page> IdlePage(uint32_t number, WallTime until) const;
+  // Makes such a page cold, or one that was never loaded.
+  void Unload(uint32_t number, PageSummary summary);
+  // Returns a cold page that has to be loaded before so many schedules are added, if there is one.
+  std::optional<uint32_t> PageToReuse(size_t count) const;
+  // Returns true for the page that takes the next new schedule.
+  bool IsBeingFilled(uint32_t number) const {
+    return !pages_with_room_.empty() && *pages_with_room_.begin() == number;
+  }
+  const ColdPages& cold() const { return cold_; }
+  uint32_t page_count() const { return static_cast<uint32_t>(pages_.size()); }
 
   // Have the contracts of the functions in quern/schedules.h. Set() of a wake-up entry ignores the
   // definition, and makes the answer to a wake-up that is under way void.
@@ -73,6 +92,8 @@ class ScheduleTable {
   // Returns the schedules after `after` in order, without wake-up entries. With `same_receiver`, it
   // returns only those of its receiver.
   std::vector<Row> List(const ScheduleId& after, bool same_receiver, size_t limit) const;
+  // Returns those of some pages, in no order.
+  std::vector<Row> List(const PageNumbers& pages) const;
 
   // Returns the pages that have changed, by number. No other method may be called until OnStored().
   std::map<uint32_t, Page> TakeChanges();
@@ -87,7 +108,7 @@ class ScheduleTable {
 
   bool has_changes() const { return !changed_pages_.empty(); }
   Time NextEvent(Moment now) const { return queue_.NextEvent(now); }
-  size_t size() const { return slots_.size(); }
+  size_t size() const { return slots_.size() + cold_.schedules(); }
   // Return the number of loaded schedules that this node cannot calculate, and one of them.
   size_t stalled() const { return stalled_.size(); }
   std::optional<Row> FirstStalled() const;
@@ -130,6 +151,7 @@ class ScheduleTable {
   void AddToPage(Place place, uint32_t page);
   uint32_t PageWithRoom();
   void Renumber(Place place);
+  void ForgetNumber(uint64_t number);
   void Erase(Place place);
   // Moves on to the first tick after `time`, or ends the schedule.
   void Advance(Place place, WallTime time);
@@ -144,7 +166,8 @@ class ScheduleTable {
   absl::flat_hash_map<uint64_t, Place> by_number_;
   uint64_t last_number_ = 0;
   std::vector<std::vector<Place>> pages_;
-  std::set<uint32_t> pages_with_room_;
+  std::set<uint32_t> pages_with_room_;  // in memory
+  ColdPages cold_;
   std::set<uint32_t> changed_pages_;
   std::set<uint64_t> unstored_;  // numbers that enter the queue in OnStored()
   std::set<uint64_t> stalled_;   // numbers of schedules without a rule

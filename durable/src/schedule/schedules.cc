@@ -106,6 +106,9 @@ StatusOr<bool> VisitShard(const Ref<ShardApi>& shard, ListRequest request, const
       if (!visit(InfoOf(row))) return false;
     }
     if (homes != nullptr) *homes = listing->homes;
+    request.page = listing->next_page;
+    if (request.page == 0U) return true;
+    if (request.page.has_value()) continue;
     if (listing->rows.size() < kRowsPerAnswer) return true;
     request.after = listing->rows.back().entry.id;
   }
@@ -172,9 +175,10 @@ Status ForEachSchedule(System& system, const std::function<bool(const ScheduleIn
   for (size_t number = 0; number < kScheduleShards; ++number) {
     const Ref<schedule::ShardApi> shard = schedule::ShardAt(system, number);
     std::vector<std::string> homes;
-    StatusOr<bool> more = schedule::VisitShard(shard, {}, visit, &homes);
+    StatusOr<bool> more = schedule::VisitShard(shard, {.page = 0}, visit, &homes);
     for (const std::string& home : homes) {
-      if (more.value_or(false)) more = schedule::VisitShard(shard, {.home = home}, visit);
+      if (more.value_or(false))
+        more = schedule::VisitShard(shard, {.home = home, .page = 0}, visit);
     }
     if (!more.value_or(false)) return more.status();
   }

@@ -5,6 +5,8 @@
 #include <list>
 #include <memory>
 #include <optional>
+#include <set>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -19,6 +21,7 @@
 #include "schedule/forwarder.h"
 #include "schedule/import_reader.h"
 #include "schedule/page_store.h"
+#include "schedule/pager.h"
 #include "schedule/parked_ticks.h"
 #include "schedule/schedule_table.h"
 #include "schedule/shard_protocol.h"
@@ -27,7 +30,6 @@
 namespace quern::schedule {
 namespace {
 
-constexpr uint32_t kPagesMax = kSchedulesPerShardMax / kSchedulesPerPage;
 constexpr Duration kLoadTimeout = std::chrono::minutes(5);
 constexpr Duration kWarnEvery = std::chrono::seconds(10);
 // A shard waits so long for its node to learn the homes, and at its end for forwarded requests.
@@ -40,6 +42,18 @@ struct Answer {
   std::string name;
   StatusOr<bool> result = false;
 };
+
+const ScheduleId& SubjectOf(const ListRequest& request) { return request.after; }
+const ScheduleId& SubjectOf(const auto& change) { return change.id; }
+
+Listing ListingOf(std::vector<ScheduleTable::Row> rows) {
+  Listing listing;
+  for (auto& [entry, error] : rows) {
+    listing.rows.push_back({std::move(entry), static_cast<int32_t>(error.code()),
+                            std::string(error.message().substr(0, kRefusalBytesMax))});
+  }
+  return listing;
+}
 
 // Handlers of changes only change the table, and leave their replies for the next Poll. So all changes
 // that wait in the mailbox share one round of writes: a group commit.
@@ -57,11 +71,8 @@ class ShardGrain : public Grain<ShardApi> {
     }
     if (Status connected = ConnectHomes(); !connected.ok()) return connected;
     if (record_->pages > kPagesMax) return absl::DataLossError("it has too many pages");
-    StatusOr<std::vector<Page>> pages = pages_.ClaimUpTo(record_->pages);
-    if (!pages.ok()) return pages.status();
-    for (Page& page : *pages) {
-      if (Status loaded = table_.Load(std::move(page), Now().wall); !loaded.ok()) return loaded;
-    }
+    const Forwarder* const forwarder = forwarder_.has_value() ? &*forwarder_ : nullptr;
+    if (Status opened = pager_.Open(record_->pages, forwarder); !opened.ok()) return opened;
     ReportStalled();
     BeginWaking();
     // A page is emptied before it is given up, because it is not read when it is used again.
@@ -77,6 +88,7 @@ class ShardGrain : public Grain<ShardApi> {
   void OnDeactivate(const Status& /*why*/) override {
     if (!self_.state_lost().ok()) return;
     TakeAnswers();
+    ServeDelayed().IgnoreError();
     // After a failure the next activation repeats those ticks.
     const Time deadline = TimeAfter(Now().steady, kHomesPatience);
     while (Commit().ok() && forwarder_.has_value() && forwarder_->has_requests()) {
@@ -86,27 +98,35 @@ class ShardGrain : public Grain<ShardApi> {
   }
 
   void On(const SetRequest& request, Deferred<void> reply) {
-    Route(request.id, /*may_claim=*/true, request, std::move(reply));
+    RouteWhenLoaded(PagesFor(request.id), request, std::move(reply));
   }
 
   void On(const CancelRequest& request, Deferred<void> reply) {
-    Route(request.id, /*may_claim=*/true, request, std::move(reply));
+    RouteWhenLoaded(PagesFor(request.id), request, std::move(reply));
   }
 
   void On(const PauseRequest& request, Deferred<void> reply) {
-    Route(request.id, /*may_claim=*/true, request, std::move(reply));
+    RouteWhenLoaded(PagesFor(request.id), request, std::move(reply));
   }
 
   void On(const ListRequest& request, Deferred<Listing> reply) {
     if (request.same_receiver) {
-      return Route(request.after, /*may_claim=*/false, request, std::move(reply));
+      return RouteWhenLoaded(table_.cold().WithReceiver(request.after.receiver()), request,
+                             std::move(reply));
     }
-    if (request.home.empty() || !forwarder_.has_value()) return Serve(request, std::move(reply));
+    if (request.home.empty() || !forwarder_.has_value()) return ListAll(request, std::move(reply));
     forwarder_->Forward(request.home, request, std::move(reply));
   }
 
   void On(const AdoptRequest& request, Deferred<void> reply) {
-    AnswerWhenStored(table_.Adopt(request.page, Now().wall), std::move(reply));
+    PageNumbers pages;
+    for (const Entry& entry : request.page.entries) {
+      for (const uint32_t page : table_.cold().With(entry.id)) pages.push_back(page);
+    }
+    Status status = pager_.Load(std::move(pages));
+    if (status.ok()) status = pager_.MakeRoom(request.page.entries.size());
+    if (status.ok()) status = table_.Adopt(request.page, Now().wall);
+    AnswerWhenStored(status, std::move(reply));
   }
 
   void On(const Poll&) {
@@ -115,7 +135,11 @@ class ShardGrain : public Grain<ShardApi> {
     Cancel(timer_);
     timer_at_ = kNever;
     TakeAnswers();
+    Status paged = ServeDelayed();
+    if (paged.ok()) paged = pager_.LoadDue();
     if (!Commit().ok() || internal::IsStopping(self_.system())) return;
+    if (paged.ok()) paged = pager_.UnloadIdle();
+    if (!paged.ok()) return self_.LoseState(paged);
     if (EndsForAnImport()) return;
     if (forwarder_.has_value()) {
       forwarder_->Advance();
@@ -124,8 +148,9 @@ class ShardGrain : public Grain<ShardApi> {
     while (auto delivery = table_.Next(Now())) Send(*std::move(delivery));
     if (poller_.has_value()) PollBy(poller_->Advance());
     for (ImportReader& reader : import_readers_) PollBy(reader.Advance());
-    PollBy(table_.has_changes() ? Now().steady
-                                : std::min(table_.NextEvent(Now()), import_check_at_));
+    PollBy(table_.has_changes() || pager_.has_work()
+               ? Now().steady
+               : std::min(table_.NextEvent(Now()), import_check_at_));
   }
 
  private:
@@ -164,10 +189,38 @@ class ShardGrain : public Grain<ShardApi> {
         "this node has not read the records of the global control plane yet");
   }
 
+  // A Forwarder moves all schedules of a receiver before its request.
+  PageNumbers PagesFor(const ScheduleId& id) const {
+    return forwarder_.has_value() ? table_.cold().WithReceiver(id.receiver())
+                                  : table_.cold().With(id);
+  }
+
+  // Requests for cold pages wait for the next Poll, which loads all of those at once. Later requests wait
+  // behind them, so that the order stays.
+  template <typename Request, typename Reply>
+  void RouteWhenLoaded(const PageNumbers& pages, const Request& request, Deferred<Reply> reply) {
+    if (pages.empty() && delayed_.empty()) return Route(request, std::move(reply));
+    wanted_.insert(pages.begin(), pages.end());
+    delayed_.emplace_back([this, request, reply = std::move(reply)](const Status& loaded) mutable {
+      if (loaded.ok()) return Route(request, std::move(reply));
+      reply.Answer(loaded);
+    });
+    const internal::HarmlessCalls harmless;
+    if (delayed_.size() == 1) Self().Tell(Poll{});
+  }
+
+  Status ServeDelayed() {
+    Status loaded = pager_.Load(PageNumbers(wanted_.begin(), wanted_.end()));
+    wanted_.clear();
+    for (auto& serve : std::exchange(delayed_, {})) serve(loaded);
+    return loaded;
+  }
+
   // Serves a request here, or in the shard of its receiver's home. A change claims a home, because a
   // read that finds none may be stale.
   template <typename Request, typename Reply>
-  void Route(const ScheduleId& id, bool may_claim, const Request& request, Deferred<Reply> reply) {
+  void Route(const Request& request, Deferred<Reply> reply) {
+    const ScheduleId& id = SubjectOf(request);
     if (!forwarder_.has_value() || !CheckId(id).ok() ||
         !forwarder_->homes().MayFollow(id.receiver())) {
       return Serve(request, std::move(reply));
@@ -182,11 +235,14 @@ class ShardGrain : public Grain<ShardApi> {
         forwarder_->Forward(*home, request, std::move(reply));
       }
     };
-    forwarder_->FindHome(id.receiver(), may_claim, std::move(then));
+    forwarder_->FindHome(id.receiver(), /*may_claim=*/!std::is_same_v<Request, ListRequest>,
+                         std::move(then));
   }
 
   void Serve(const SetRequest& request, Deferred<void> reply) {
-    AnswerWhenStored(table_.Set(request.id, request.definition, Now().wall), std::move(reply));
+    Status status = pager_.MakeRoom(1);
+    if (status.ok()) status = table_.Set(request.id, request.definition, Now().wall);
+    AnswerWhenStored(status, std::move(reply));
   }
 
   void Serve(const CancelRequest& request, Deferred<void> reply) {
@@ -199,14 +255,29 @@ class ShardGrain : public Grain<ShardApi> {
   }
 
   void Serve(const ListRequest& request, Deferred<Listing> reply) const {
-    Listing listing;
-    for (auto& [entry, error] : table_.List(request.after, request.same_receiver, kRowsPerAnswer)) {
-      listing.rows.push_back({std::move(entry), static_cast<int32_t>(error.code()),
-                              std::string(error.message().substr(0, kRefusalBytesMax))});
+    reply.Answer(ListingOf(table_.List(request.after, /*same_receiver=*/true, kRowsPerAnswer)));
+  }
+
+  // A listing in order needs all pages in memory. Older versions know no other.
+  void ListAll(const ListRequest& request, Deferred<Listing> reply) {
+    const bool by_pages =
+        request.page.has_value() && (*request.page > 0 || table_.cold().schedules() > 0);
+    const size_t count = by_pages ? kRowsPerAnswer / kSchedulesPerPage : kPagesMax;
+    PageNumbers pages;
+    uint32_t next = request.page.value_or(0);
+    while (next < table_.page_count() && pages.size() < count) pages.push_back(next++);
+    const Status loaded = pager_.Load(pages, by_pages ? Duration::zero() : kSchedulePageStay);
+    if (!loaded.ok()) {
+      reply.Answer(loaded);
+      return;
     }
-    if (forwarder_.has_value() && !request.same_receiver)
-      listing.homes = forwarder_->homes().Held();
+    Listing listing =
+        ListingOf(by_pages ? table_.List(pages)
+                           : table_.List(request.after, /*same_receiver=*/false, kRowsPerAnswer));
+    if (by_pages) listing.next_page = next < table_.page_count() ? next : 0;
+    if (forwarder_.has_value()) listing.homes = forwarder_->homes().Held();
     reply.Answer(std::move(listing));
+    if (pager_.has_work()) Self().Tell(Poll{});
   }
 
   // A restart is needed, because absl::LoadTimeZone() remembers that a zone is missing.
@@ -265,6 +336,7 @@ class ShardGrain : public Grain<ShardApi> {
                           Reason::kStorageUnavailable);
       }
       if (Status written = pages_.Write(changes); !written.ok()) return written;
+      for (const auto& [number, page] : changes) pager_.OnChanged(number);
     }
     table_.OnStored(Now().steady);
     schedules_.Set(table_.size());
@@ -278,7 +350,7 @@ class ShardGrain : public Grain<ShardApi> {
     if (count <= record_->pages) return absl::OkStatus();
     record_->pages = count;
     const Status saved = record_.Save();
-    return saved.ok() ? pages_.ClaimUpTo(count).status() : saved;
+    return saved.ok() ? pages_.GrowTo(count) : saved;
   }
 
   void Send(ScheduleTable::Delivery delivery) {
@@ -331,6 +403,9 @@ class ShardGrain : public Grain<ShardApi> {
   PageStore pages_{self_};
   ScheduleTable table_;
   std::optional<Forwarder> forwarder_;  // in the shard of a datacenter
+  Pager pager_{self_.system().clock(), pages_, table_};
+  std::set<uint32_t> wanted_;  // the cold pages that the delayed requests need
+  std::vector<absl::AnyInvocable<void(const Status& loaded)>> delayed_;
   std::optional<WakeUpPoller> poller_;
   std::list<ImportReader> import_readers_;
   const std::shared_ptr<AnswerBox<Answer>> answers_ = std::make_shared<AnswerBox<Answer>>(Self());

@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -36,6 +37,8 @@ struct ListRequest {
   ScheduleId after = {};
   bool same_receiver = false;
   std::string home = {};  // lists the shard of this home that has the same number
+  // Lets a shard with cold pages list by pages, from this one on, in place of `after`.
+  std::optional<uint32_t> page = {};
 };
 struct ListedEntry {
   Entry entry = {};
@@ -43,8 +46,9 @@ struct ListedEntry {
   std::string error = {};
 };
 struct Listing {
-  std::vector<ListedEntry> rows = {};   // fewer than kRowsPerAnswer at the end
-  std::vector<std::string> homes = {};  // that the datacenter holds; without `same_receiver`
+  std::vector<ListedEntry> rows = {};      // fewer than kRowsPerAnswer at the end
+  std::vector<std::string> homes = {};     // that the datacenter holds; without `same_receiver`
+  std::optional<uint32_t> next_page = {};  // if it lists by pages; only 0 is the end then
 };
 // Hands schedules over to the shard of their home.
 struct AdoptRequest {

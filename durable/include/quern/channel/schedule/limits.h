@@ -22,6 +22,11 @@ inline constexpr Duration kScheduleDelayMax = std::chrono::hours(24 * 365 * 100)
 inline constexpr size_t kScheduleShards = 16;
 inline constexpr size_t kSchedulesPerPage = 64;  // a page is one record of the state store
 inline constexpr size_t kSchedulesPerShardMax = 131'072;
+// On a store with rows, a page leaves memory if nothing in it is due within the first of these times. It is
+// loaded the second one before its next tick, and stays for the third one after a load or a change of it.
+inline constexpr Duration kScheduleUnloadAhead = std::chrono::minutes(10);
+inline constexpr Duration kScheduleLoadAhead = std::chrono::minutes(2);
+inline constexpr Duration kSchedulePageStay = std::chrono::minutes(1);
 // Each node calls each shard this often. That activates it, and makes it read the wall clock.
 inline constexpr Duration kScheduleShardCallEvery = std::chrono::seconds(5);
 // A new schedule begins after the ticks that were sent, if the clock is behind them by at most this.
