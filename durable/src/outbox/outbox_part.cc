@@ -82,9 +82,8 @@ StatusOr<internal::PartChange> OutboxPart::Collect(bool /*clears*/) {
   return internal::PartChange{.apply = push, .admit = await_room, .adds_work = true};
 }
 
-StatusOr<bool> OutboxPart::ArrangeWakeUp(bool /*in_commit*/) {
-  const Status set = schedule::SetWakeUp(grain_.system(), grain_.id());
-  StatusOr<bool> arranged = set.ok() ? StatusOr<bool>(false) : set;
+StatusOr<bool> OutboxPart::ArrangeWakeUp(bool in_commit) {
+  StatusOr<bool> arranged = schedule::ArrangeWakeUp(grain_.system(), grain_.id(), in_commit);
   if (arranged.ok()) return arranged;
   const Status& why = arranged.status();
   if (absl::IsFailedPrecondition(why) || absl::IsResourceExhausted(why)) return SaveError(why);

@@ -1,4 +1,4 @@
-// Continuations bring the answers of stores and grains back to the turn of a shard. Those that arrive after
+// Continuations bring the answers of stores and grains back to the turn of a shard. Answers that arrive after
 // the end of this object are dropped. Owner only; the callbacks are thread-safe.
 
 #ifndef QUERN_DURABLE_SRC_SCHEDULE_CONTINUATIONS_H_

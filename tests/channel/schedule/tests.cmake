@@ -1,3 +1,8 @@
+quern_cc_test(
+  NAME quern_schedule_rows_test
+  SRCS schedule/pager_test.cc schedule/wake_up_scan_test.cc schedule/wake_up_test.cc
+  DEPS quern::channel_actors quern::runtime_testing absl::flat_hash_map absl::strings
+  TIMEOUT 120)
 if(NOT TARGET quern_node_testing)
   return()
 endif()
@@ -9,5 +14,5 @@ quern_cc_test(
        schedule/schedules_test.cc schedule/storm_test.cc ../examples/schedules_test.cc
   DEPS quern::channel_actors quern::node_testing absl::flat_hash_map absl::strings
   TIMEOUT 120)
-quern_cc_test(NAME quern_home_schedule_test SRCS schedule/home_schedules_test.cc
+quern_cc_test(NAME quern_home_schedule_test SRCS schedule/databases_test.cc schedule/home_schedules_test.cc
               DEPS quern::channel_actors quern::node_testing quern::datacenter_proto TIMEOUT 120)
