@@ -57,7 +57,7 @@ Status OutboxPart::Load() {
   NoteWork(stored.has_work());
   read = relay_.WithLanes([&](Lanes& lanes) { return lanes.Load(std::move(stored)); });
   if (!read.ok()) return delivery::Prefixed("its outbox does not parse", read);
-  if (due_.has_value()) relay_.Notify();
+  if (active_ != nullptr) relay_.Notify();
   return read;
 }
 
@@ -91,10 +91,12 @@ StatusOr<bool> OutboxPart::ArrangeWakeUp(bool in_commit) {
 }
 
 void OutboxPart::NoteWork(bool has_work) {
-  if (has_work == due_.has_value()) return;
-  active_ = has_work ? grain_.KeepActive() : nullptr;
-  due_.reset();
-  if (has_work) due_ = grain_.system().clock().WallNow() + kOutboxWakeEvery;
+  if (has_work != (active_ != nullptr)) active_ = has_work ? grain_.KeepActive() : nullptr;
+}
+
+// Messages are due at once. A time of this node's clock would delay them after that clock was set back.
+std::optional<WallTime> OutboxPart::HasWork() const {
+  return active_ == nullptr ? std::nullopt : std::optional(WallTime());
 }
 
 internal::RecordPart::OnStored OutboxPart::BeforeWrite() {
@@ -115,11 +117,11 @@ internal::RecordPart::OnStored OutboxPart::BeforeWrite() {
   }
   if (!changes.empty()) set_head(row_count() == 0 ? "" : std::to_string(rows_.messages()));
   DerivedCodec<LanesRecord>::Encode(written, &content().outbox.emplace());
-  return due_.has_value() ? relay_.ReleaseOf(write) : nullptr;
+  return active_ != nullptr ? relay_.ReleaseOf(write) : nullptr;
 }
 
 Status OutboxPart::OnWake(bool is_busy) {
-  if (due_.has_value() && !relay_.Notify() && !internal::IsStopping(grain_.system())) {
+  if (active_ != nullptr && !relay_.Notify() && !internal::IsStopping(grain_.system())) {
     // A new activation gets a new relay.
     grain_.LoseState(absl::UnavailableError("the actor of its outbox has been stopped"));
     return grain_.state_lost();

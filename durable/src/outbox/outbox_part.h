@@ -29,7 +29,7 @@ class OutboxPart final : public internal::RecordPart {
   void BeginUpdate() override;
   void EndUpdate(bool undo) override;
   OnStored BeforeWrite() override;
-  std::optional<WallTime> HasWork() const override { return due_; }
+  std::optional<WallTime> HasWork() const override;
   StatusOr<bool> ArrangeWakeUp(bool in_commit) override;
   Status OnWake(bool is_busy) override;
 
@@ -50,9 +50,7 @@ class OutboxPart final : public internal::RecordPart {
   size_t staged_before_ = 0;
   Status mistake_before_;
 
-  // Both are set while the record has messages or closings. The time stays, so that no save rewrites it.
-  std::optional<WallTime> due_;
-  std::shared_ptr<void> active_;
+  std::shared_ptr<void> active_;  // while the record has messages or closings
 };
 
 }  // namespace quern::outbox
