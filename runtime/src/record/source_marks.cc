@@ -55,7 +55,8 @@ StatusOr<PartChange> SourceMarks::Collect(bool clears) {
       EraseAllRows();
     }};
   }
-  if (changes_.empty()) return PartChange();
+  const bool has_grown = content().marks.size() > kMarksInRecordMax && keeps_rows();
+  if (changes_.empty() && !has_grown) return PartChange();
   for (const auto& [source, change] : changes_) {
     if (change.sequence == 0 || !IsReservedMark(source)) continue;
     return absl::InvalidArgumentError("the source \"" + absl::CHexEscape(source.substr(0, 64)) +
