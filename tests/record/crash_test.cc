@@ -55,15 +55,15 @@ class RecordCrashTest : public Rig {
       Start<Members>(options);
       SetHandler<Members>(variant);
       int crashes = 0;
-      for (bool has_crashed = true; has_crashed && !HasFailure(); ++crashes) {
-        SCOPED_TRACE(::testing::Message() << "key " << variant.has_key << ", held "
-                                          << variant.is_held << ", crash " << crashes);
+      for (bool has_crashed = true; has_crashed; ++crashes) {
         key_ = std::to_string(starts_);
         store_.CrashAt(crashes / 2 + 1, /*is_applied=*/crashes % 2 == 1);
         const int64_t answered = CallUntilCrash(variant);
         has_crashed = store_.has_crashed();
         Start<Members>(options);
         ExpectRecovery<Members>(variant, answered);
+        ASSERT_FALSE(HasFailure())
+            << "key " << variant.has_key << ", held " << variant.is_held << ", crash " << crashes;
       }
       EXPECT_GT(crashes, 2 * kCalls);
     }

@@ -1,4 +1,5 @@
 #include "quern/runtime/end_by_force.h"
+#include "quern/runtime/fiber_group.h"
 #include "quern/runtime/journal.h"
 #include "rig.h"
 
