@@ -236,6 +236,21 @@ TEST(PostgresStoreTest, NoErrorHasThePassword) {
   }
 }
 
+TEST(PostgresStoreTest, AStatementIsPreparedOnceAndSurvivesTheLossOfItsSession) {
+  Server server;
+  const auto connection = server.Connect();
+  const auto count_prepared = [&] {
+    const Answer answer = connection->RunOften("SELECT count(*)::text FROM pg_prepared_statements",
+                                               {}, [] { return kPatience; });
+    return answer.rows.size() == 1 ? std::string(answer.rows.Bytes(0, 0)) : answer.error;
+  };
+  EXPECT_EQ(count_prepared() + count_prepared(), "11");
+
+  ASSERT_EQ(RunSql(*connection, "DISCARD ALL"), "");
+
+  EXPECT_EQ(count_prepared() + count_prepared(), "00");
+}
+
 TEST(PostgresStoreTest, ItWorksBehindPgBouncerInTransactionMode) {
   Server server;
   const std::string port = std::to_string(LocalPostgres::FreePort());

@@ -85,24 +85,8 @@ class Array {
   std::string bytes_;
 };
 
-// The arguments of a function: their text in the statement, and the parameters that it names.
-class Arguments {
- public:
-  explicit Arguments(std::string first) { values_.push_back(std::move(first)); }
-
-  void Add(std::string value) {
-    values_.push_back(std::move(value));
-    text_.append(",$").append(std::to_string(values_.size()));
-  }
-  void AddLiteral(const char* sql) { text_.append(",").append(sql); }
-
-  const std::string& text_after_first() const { return text_; }
-  const std::vector<std::string>& values() const { return values_; }
-
- private:
-  std::string text_;
-  std::vector<std::string> values_;
-};
+// The arguments of a function. An absent one is null.
+using Arguments = std::vector<std::optional<std::string>>;
 
 // A list that is passed as one array per column, or as nulls if it is empty.
 template <uint32_t... kTypes>
@@ -119,7 +103,7 @@ class Columns {
 
   void MoveTo(Arguments& arguments) {
     for (Array& array : arrays_) {
-      array.empty() ? arguments.AddLiteral("NULL") : arguments.Add(array.Take());
+      array.empty() ? arguments.emplace_back() : arguments.emplace_back(array.Take());
     }
   }
 
@@ -134,6 +118,8 @@ std::string ArrayOf(uint32_t type, const Items& items, const F& element_of) {
   for (const auto& item : items) array.Add(element_of(item));
   return array.Take();
 }
+
+inline std::string Boolean(bool value) { return {value ? '\1' : '\0'}; }
 
 inline std::string Bigint(uint64_t number) {
   std::string bytes;

@@ -77,7 +77,7 @@ void AppendHistories(const Calls& calls, Arguments& arguments) {
     for (const StoredEvent& event : calls[i]->events) events.emplace_back(i + 1, &event);
   }
   const auto add = [&](uint32_t type, const auto& items, const auto& element_of) {
-    arguments.Add(ArrayOf(type, items, element_of));
+    arguments.emplace_back(ArrayOf(type, items, element_of));
   };
   add(kText, calls, [](const auto& call) { return View(call->json); });
   add(kBigint, calls,

@@ -43,7 +43,7 @@ BatchResult BatchRunner::Run(Connection& connection, const Calls& calls,
   for (const auto& call : calls) {
     records.Add(call->claim.id.kind, call->claim.id.key, call->claim.revision);
   }
-  Arguments arguments(cluster_);
+  Arguments arguments = {cluster_};
   records.MoveTo(arguments);
   return ResultsOf(calls, Invoke(batch, "apply_retirements", arguments));
 }
@@ -58,15 +58,15 @@ Answer BatchRunner::Invoke(const Batch& batch, const char* function,
   const bool compresses = facts_.has_lz4 && std::ranges::any_of(batch.calls, [](const auto& call) {
                             return call->bytes() >= kCompressedFromBytes;
                           });
-  return batch.connection.Run(
-      absl::StrCat("SELECT * FROM \"", schema_, "\".", function, "(",
-                   compresses ? kClusterWithLz4 : "$1", arguments.text_after_first(), ")"),
-      arguments.values(), batch.patience);
+  std::string sql = absl::StrCat("SELECT * FROM \"", schema_, "\".", function, "(",
+                                 compresses ? kClusterWithLz4 : "$1");
+  for (size_t i = 2; i <= arguments.size(); ++i) absl::StrAppend(&sql, ",$", i);
+  return batch.connection.RunOften(sql + ")", arguments, batch.patience);
 }
 
 BatchResult BatchRunner::Apply(const Batch& batch, bool with_histories) const {
-  Arguments arguments(cluster_);
-  arguments.Add(Bigint(static_cast<uint64_t>(batch.calls.front()->operation)));
+  Arguments arguments = {cluster_};
+  arguments.emplace_back(Bigint(static_cast<uint64_t>(batch.calls.front()->operation)));
   AppendRecords(batch.calls, arguments);
   if (with_histories) AppendHistories(batch.calls, arguments);
   return ResultsOf(batch.calls, Invoke(batch, with_histories ? "write_all" : "apply", arguments));
@@ -87,9 +87,9 @@ BatchResult BatchRunner::Claim(const Batch& batch) {
   for (const auto& call : batch.calls) {
     claims.Add(call->claim.id.kind, call->claim.id.key, call->claim.epoch, call->nonce);
   }
-  Arguments arguments(cluster_);
+  Arguments arguments = {cluster_};
   claims.MoveTo(arguments);
-  arguments.AddLiteral(probes_history() ? "true" : "false");
+  arguments.emplace_back(Boolean(probes_history()));
   BatchResult result = ResultsOf(batch.calls, Invoke(batch, "apply_claims", arguments));
   if (!result.is_committed()) return result;
   std::vector<KnownRecord> records(batch.calls.size());
@@ -146,7 +146,7 @@ BatchResult BatchRunner::WriteWithRows(const Batch& batch) {
   if (lists.empty()) {
     result = Apply(batch);
   } else {
-    Arguments arguments(cluster_);
+    Arguments arguments = {cluster_};
     AppendRecords(batch.calls, arguments);
     lists.MoveTo(arguments);
     result = ResultsOf(batch.calls, Invoke(batch, "apply_writes", arguments));
@@ -160,7 +160,7 @@ BatchResult BatchRunner::ReadRows(const Batch& batch) {
     if (BatchResult probe = Probe(batch); !probe.is_committed()) return probe;
     if (!keeps_rows_) return {.rows = {batch.calls.size(), KeepsNoRows()}};
   }
-  Arguments arguments(cluster_);
+  Arguments arguments = {cluster_};
   AppendRanges(batch.calls, arguments);
   BatchResult result{Invoke(batch, "read_rows", arguments)};
   if (result.is_committed()) result.rows = DecodePages(batch.calls, result.answer.rows);

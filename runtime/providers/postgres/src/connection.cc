@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -34,6 +35,12 @@ void NoteError(const PGresult* result, Answer& answer) {
       FieldOf(result, PG_DIAG_SEVERITY_NONLOCALIZED) == "ERROR" && !answer.state.starts_with("08");
   answer.outcome = std::max(answer.outcome,
                             is_aborted ? Answer::Outcome::kRolledBack : Answer::Outcome::kUnknown);
+}
+
+// The codes are invalid_sql_statement_name and duplicate_prepared_statement.
+bool ShowsAnotherSession(const Answer& answer) {
+  return answer.outcome == Answer::Outcome::kRolledBack &&
+         (answer.state == "26000" || answer.state == "42P05");
 }
 
 bool NoRow(const Rows& /*row*/) { return false; }
@@ -107,6 +114,46 @@ Answer Connection::RunWithTexts(const std::string& sql,
   for (const auto& text : parameters) values.push_back(text.has_value() ? text->c_str() : nullptr);
   const int sent = PQsendQueryParams(connection_, sql.c_str(), static_cast<int>(values.size()),
                                      nullptr, values.data(), nullptr, nullptr, kBinary);
+  return sent != 0 ? Receive(patience, NoRow) : Lost();
+}
+
+// A pooler greets its client with a process id of its own invention.
+Answer Connection::Prepare(const std::string& name, const std::string& sql, Patience patience) {
+  if (!has_pooler_.has_value()) {
+    Answer process = Run("SELECT pg_backend_pid()", {}, patience);
+    if (process.outcome != Answer::Outcome::kCommitted) return process;
+    has_pooler_ = std::cmp_not_equal(process.rows.Number(0, 0), PQbackendPID(connection_));
+  }
+  if (*has_pooler_ || prepared_.contains(name)) return {};
+  if (PQsendPrepare(connection_, name.c_str(), sql.c_str(), 0, nullptr) == 0) return Lost();
+  Answer answer = Receive(patience, NoRow);
+  if (answer.outcome == Answer::Outcome::kCommitted) prepared_.insert(name);
+  return answer;
+}
+
+// The name follows from the text, so it means the same in a session that another client has used.
+Answer Connection::RunOften(const std::string& sql,
+                            std::span<const std::optional<std::string>> parameters,
+                            Patience patience) {
+  std::vector<const char*> values;
+  std::vector<int> lengths;
+  for (const std::optional<std::string>& parameter : parameters) {
+    values.push_back(parameter.has_value() ? parameter->data() : nullptr);
+    lengths.push_back(parameter.has_value() ? static_cast<int>(parameter->size()) : 0);
+  }
+  const std::vector<int> formats(parameters.size(), kBinary);
+  const int count = static_cast<int>(parameters.size());
+  const std::string name = "quern_" + std::to_string(std::hash<std::string>()(sql));
+  Answer answer = Prepare(name, sql, patience);
+  if (has_pooler_ == false && answer.outcome == Answer::Outcome::kCommitted) {
+    const int sent = PQsendQueryPrepared(connection_, name.c_str(), count, values.data(),
+                                         lengths.data(), formats.data(), kBinary);
+    answer = sent != 0 ? Receive(patience, NoRow) : Lost();
+  }
+  if (ShowsAnotherSession(answer)) has_pooler_ = true;
+  if (has_pooler_ != true) return answer;
+  const int sent = PQsendQueryParams(connection_, sql.c_str(), count, nullptr, values.data(),
+                                     lengths.data(), formats.data(), kBinary);
   return sent != 0 ? Receive(patience, NoRow) : Lost();
 }
 

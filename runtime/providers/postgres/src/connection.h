@@ -1,5 +1,5 @@
-// A Connection to PostgreSQL, on which every wait has a deadline. It keeps nothing in its session, so
-// that a pooler may give each statement to another server process.
+// A Connection to PostgreSQL, on which every wait has a deadline. It relies on nothing in its session,
+// so that a pooler may give each statement to another server process.
 //
 // For a single thread. All functions block it.
 
@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -73,6 +74,10 @@ class Connection {
   // The same with parameters as texts, whose types the server infers. An absent one is null.
   Answer RunWithTexts(const std::string& sql,
                       std::span<const std::optional<std::string>> parameters, Patience patience);
+  // As Run(), for one of a few statements that are run often. Without a pooler, the server parses and plans it
+  // only once. An absent parameter is null.
+  Answer RunOften(const std::string& sql, std::span<const std::optional<std::string>> parameters,
+                  Patience patience);
   // As Run(), but the answer has no rows: each goes to `handle` as it arrives.
   Answer Stream(const std::string& sql, std::span<const std::string> parameters, Patience patience,
                 RowHandler handle);
@@ -85,12 +90,16 @@ class Connection {
   static void OnNotice(void* self, const PGresult* notice);
 
   bool Send(const std::string& sql, std::span<const std::string> parameters);
+  // Prepares the statement, unless that has happened or there is a pooler.
+  Answer Prepare(const std::string& name, const std::string& sql, Patience patience);
   Answer Receive(Patience patience, RowHandler handle);
   // Returns false if the connection or the patience has ended before the next result.
   bool AwaitResult(Patience patience);
   Answer Lost() const;
 
   PGconn* const connection_;
+  std::optional<bool> has_pooler_;  // none: not known yet
+  std::set<std::string> prepared_;  // the names
   bool is_unreplicated_ =
       false;  // the commit of the running statement has not waited for a standby
 };

@@ -42,7 +42,7 @@ void AppendRanges(const Calls& reads, Arguments& arguments) {
   }
   starts.MoveTo(arguments);
   ends.MoveTo(arguments);
-  arguments.Add(Bigint(page_bytes));
+  arguments.emplace_back(Bigint(page_bytes));
 }
 
 std::vector<StatusOr<Row>> DecodePages(const Calls& reads, const Rows& rows) {

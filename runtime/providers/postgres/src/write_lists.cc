@@ -73,9 +73,9 @@ void WriteLists::MoveTo(Arguments& arguments) {
   const auto move = [&](auto&... lists) { (lists.MoveTo(arguments), ...); };
   move(json_deleted_, json_changed_, json_added_, wake_deleted_, wake_added_, events_, trimmed_,
        emptied_, sweeps_);
-  arguments.Add(Bigint(internal::kRowsPerSweep));
+  arguments.emplace_back(Bigint(internal::kRowsPerSweep));
   move(rows_deleted_, rows_);
-  arguments.AddLiteral(rows_are_new_ ? "true" : "false");
+  arguments.emplace_back(Boolean(rows_are_new_));
 }
 
 }  // namespace quern::postgres
