@@ -2,6 +2,7 @@
 
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/record_format.h"
+#include "quern/runtime/internal/row_archive.h"
 #include "quern/runtime/internal/state_row.h"
 #include "state/record_rows.h"
 
@@ -182,6 +183,10 @@ void HomeClaim::TakeRows(StateStore& store, const ClaimedState& state, const Ste
       rows_.emplace().changes = *std::move(rows);
       return then(absl::OkStatus());
     }
+    size_t bytes = 0;
+    for (const auto& row : *rows) bytes += quern::internal::BytesOfRow(row);
+    if (bytes > quern::internal::kFoldedRowBytesMax)
+      return then(RowsStayBehind(request_.id, record_.bytes() + bytes));
     StatusOr<StateSnapshot> whole =
         quern::internal::FoldRows(std::move(record_.snapshot), *std::move(rows));
     if (!whole.ok()) return then(whole.status());
