@@ -33,7 +33,7 @@ class StateWorld {
           own(*own_plane, *executor,
               {.cluster = "c", .clock = &world.time, .random = world.random.get()}) {
       options.cluster = "c";
-      options.own = &own;
+      if (options.own == nullptr) options.own = &own;
       options.own_plane = own_plane.get();
       options.global = global_plane.get();
       options.home_state = [&world](std::string_view) { return world.home_state; };
