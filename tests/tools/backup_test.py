@@ -12,6 +12,7 @@ import signal
 import socket
 import sqlite3
 import subprocess
+import tarfile
 import tempfile
 import unittest
 
@@ -169,6 +170,16 @@ class BackupTest(CommandTest):
     def data(self, name="data"):
         return str(self.folder / name)
 
+    def older_data(self, name="data"):
+        """Returns a folder with the file of a version without rows, and no states."""
+        folder = self.folder / name
+        folder.mkdir()
+        with tarfile.open(OLD_EXPORT.with_name("sqlite.tar.xz")) as archive:
+            (folder / "state.db").write_bytes(archive.extractfile("sqlite/state.db").read())
+        with contextlib.closing(sqlite3.connect(folder / "state.db")) as database, database:
+            database.execute("DELETE FROM grain_state")
+        return str(folder)
+
     def filled(self, store, accounts=10, jobs=0, **variables):
         with self.bank(store, **variables) as bank:
             bank.do("open", accounts)
@@ -229,7 +240,7 @@ class LiveTest(BackupTest):
 
 class StoresTest(BackupTest):
     def test_states_migrate_through_each_store_unchanged(self):
-        with self.bank(self.data()) as bank:
+        with self.bank(self.older_data()) as bank:
             bank.do("open", 300)
             bank.do("run", 300)
             bank.do("more", 100)

@@ -13,6 +13,12 @@
 //   cart N     adds N to a global cart and to a mirrored one, and prints both
 //   diary N    records N events, and prints the numbers of replayed and of projected events, and of diaries
 //              that a query finds; it needs QUERN_BANK_DIARY
+//   pay N      makes N transfers from the account 0 to 1; with QUERN_BANK_CLOSED they stay in the outbox
+//   balance N  prints that of one account, and calls no other
+//   stock N    adds a cent to each of N boxes of the vault
+//   keyed N    does so for one box with each of N idempotency keys, and prints the sum of the replies
+//   churn N    keeps adding to 200 of N boxes at a time, which counts as a transfer
+//   count 0    prints the numbers of boxes and of marks, the cents in the boxes, and those in the state
 
 #include <atomic>
 #include <chrono>
@@ -32,9 +38,12 @@
 #include "quern/projection.h"
 #include "quern/quern.h"
 #include "quern/query.h"
+#include "quern/runtime/call_headers.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/header_scope.h"
 #include "quern/runtime/journal.h"
 #include "quern/runtime/memory_state_store.h"
+#include "quern/runtime/stored_map.h"
 
 namespace bank {
 
@@ -75,6 +84,7 @@ struct Account : quern::Grain<AccountApi> {
     });
   }
   quern::StatusOr<quern::Confirmation> On(const quern::Batch<Credit>& batch) {
+    if (std::getenv("QUERN_BANK_CLOSED") != nullptr) return absl::UnavailableError("closed");
     return funds.SaveThen(
         funds->marks.Apply(batch, [&](const Credit& credit) { funds->cents += credit.cents; }));
   }
@@ -100,6 +110,36 @@ struct Cart : quern::Grain<Api> {
     return sum.Update([&](Deposit& changed) { return changed.cents += m.cents; });
   }
   quern::State<Deposit> sum{this};
+};
+
+struct Stock {
+  int first = 0;
+  int boxes = 0;
+};
+struct VaultApi : quern::Protocol<int64_t(Stock), std::string(Balance)> {
+  static constexpr std::string_view kKind = "vault";
+};
+struct Box {
+  int64_t cents = 0;
+  std::string label;
+};
+struct Vault : quern::Grain<VaultApi> {
+  quern::StatusOr<int64_t> On(const Stock& m) {
+    for (int i = m.first; i < m.first + m.boxes; ++i) {
+      Box& box = boxes.Edit(i);
+      box = {box.cents + 1, std::string(200, 'x')};
+    }
+    total.set_mark("box " + std::to_string(m.first), static_cast<uint64_t>(total->cents) + 1);
+    return total.SaveThen(total->cents += m.boxes);
+  }
+  std::string On(const Balance&) {
+    int64_t cents = 0;
+    for (const auto& [number, box] : boxes) cents += box.cents;
+    return std::to_string(boxes.size()) + " " + std::to_string(total.marks().size()) + " " +
+           std::to_string(cents) + " " + std::to_string(total->cents);
+  }
+  quern::State<Deposit> total{this};
+  quern::StoredMap<int, Box> boxes{this, "boxes"};
 };
 
 struct DiaryApi : quern::Protocol<int64_t(Deposit)> {
@@ -151,6 +191,17 @@ class Bank {
     if (command == "take") return Take(n);
     if (command == "cart") return Add<CartApi>(n) + " " + Add<MirroredCartApi>(n);
     if (command == "diary") return Write(n);
+    if (command == "balance") return std::to_string(At(n).Ask(Balance{}, kPatience).value());
+    if (command == "stock") return vault().Ask(Stock{0, n}, kPatience).status().ToString();
+    if (command == "keyed") return std::to_string(StockWithKeys(n));
+    if (command == "count") {
+      const quern::StatusOr<std::string> counts = vault().Ask(Balance{}, kPatience);
+      return counts.value_or(counts.status().ToString());
+    }
+    if (command == "churn") tellers_.emplace_back([this, n] { KeepStocking(n); });
+    for (int i = 0; command == "pay" && i < n; ++i) {
+      QUERN_CHECK(At(0).Ask(Transfer{"1"}, kPatience).ok());
+    }
     if (command == "pad") return At(0).Ask(Pad{n}, kPatience).ToString();
     for (int i = 0; command == "open" && i < n; ++i) {
       QUERN_CHECK(At(i).Ask(Deposit{1000}, kPatience).ok());
@@ -171,6 +222,26 @@ class Bank {
  private:
   quern::Ref<AccountApi> At(int number) {
     return system_.Grain<AccountApi>(std::to_string(number));
+  }
+
+  quern::Ref<VaultApi> vault() { return system_.Grain<VaultApi>("v"); }
+
+  int64_t StockWithKeys(int count) {
+    int64_t sum = 0;
+    for (int i = 0; i < count; ++i) {
+      const std::string key = std::to_string(i);
+      const quern::HeaderScope scope({{quern::kIdempotencyKeyHeader, key}});
+      sum += vault().Ask(Stock{i, 1}, kPatience).value();
+    }
+    return sum;
+  }
+
+  void KeepStocking(int boxes) {
+    constexpr int kAtOnce = 200;
+    for (int first = 0; !stops_; first = (first + 7919) % (boxes - kAtOnce)) {
+      if (vault().Ask(Stock{first, kAtOnce}, kPatience).ok()) ++transfers_;
+      transferred_.Signal();
+    }
   }
 
   // The two accounts of a transfer are far apart in the order of the keys, so in different pages of a read.
@@ -234,6 +305,7 @@ int main() {
   quern::MemoryStateStore own_store;
   quern::ClusterNodeOptions options = {
       .kinds = {quern::KindOf<bank::Account>(), quern::SchedulesKind(),
+                quern::KindOf<bank::Vault>({.keep_replies = std::chrono::hours(1)}),
                 quern::KindOf<bank::Cart<bank::CartApi>>(),
                 quern::KindOf<bank::Cart<bank::MirroredCartApi>>(
                     {.placement = {.home_state = quern::HomeState::kMirrored}})}};
