@@ -132,7 +132,7 @@ Status StateTable::Begin(bool durable) {
     if (!set.ok()) return set;
     synced_ = synced;
   }
-  return database_->Execute("BEGIN IMMEDIATE");
+  return database_->Run("BEGIN IMMEDIATE");
 }
 
 Status StateTable::Commit() {
@@ -150,7 +150,7 @@ Status StateTable::Commit() {
         "state store: " + moved +
         " was deleted, moved or replaced while it was open: restart the program");
   }
-  const Status committed = database_->Execute("COMMIT");
+  const Status committed = database_->Run("COMMIT");
   if (committed.ok()) {
     committed_format_ = format_;
     return committed;
