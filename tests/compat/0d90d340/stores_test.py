@@ -10,9 +10,14 @@ from contents import FAR_REMINDERS, KEYS, ODD, QUICK, SLOW, STAMPS
 from world import TOOL
 
 
+def has_rows(database: str) -> bool:
+    tables = "SELECT tablename FROM pg_tables" if database.startswith("postgres") else "SELECT name FROM sqlite_master"
+    return "grain_row" in sql(database, tables)
+
+
 class StoresTest(unittest.TestCase):
     maxDiff = None
-    levels: tuple[int, ...] = (0, 4)  # the final level of each start
+    levels: tuple[int, ...] = (0, 4, 5, 5, 0)  # the final level of each start; 5 gives a database rows
 
     def setUp(self) -> None:
         self.world = self.enterContext(BankWorld())
@@ -81,7 +86,10 @@ class StoresTest(unittest.TestCase):
                 bank.ask("auditor/main", "Steer", action="Rebuild" if restored else "Resume")
             if database:
                 self.check_books(bank, payments, database)
+                await_value(lambda: has_rows(database), restored or 5 in self.levels[:start])
             bank.stop()
+        if database:
+            self.assertNotEqual(sql(database, "SELECT count(*) FROM grain_row WHERE kind = 'account'"), ["0"])
 
     def test_sqlite(self) -> None:
         self.unpack("sqlite")
@@ -108,6 +116,28 @@ class StoresTest(unittest.TestCase):
         url = self.world.postgres()
         self.world.run(TOOL, "restore", self.expand("bank.backup"), "--cluster=bank", f"--to={url}")
         self.check(url, f"--state-store={url}", restored=True)
+
+
+class EarlyStepTest(StoresTest):
+    """The upgrade becomes final while all work still waits. The receivers and half of the senders then save, and the node is killed."""
+
+    levels = (5, 5)
+
+    def check(self, database: str, *flags: str, restored: bool = False) -> None:
+        stalled = ("--stalled", "--log=error", "--final-level=5", "--lease=3s", "--outage-max=0", *flags)
+        bank = self.world.bank(*stalled)
+        if database:
+            await_value(lambda: has_rows(database), True)
+        bank.stop()
+
+        bank = self.world.bank(*stalled)
+        for grain in ("till/main", "till/closed", "account/slow-closed", *(f"account/slow-{number}" for number in SLOW[::2])):
+            bank.ask(grain, "Look", "a key causes a save")
+        self.assertGreaterEqual(bank.ask("till/main", "Look")["senders"], len(SLOW))
+        bank.process.kill()
+        bank.process.wait()
+
+        super().check(database, *flags, restored=restored)
 
 
 if __name__ == "__main__":
