@@ -14,6 +14,7 @@ import signal
 import sys
 import tempfile
 import time
+import traceback
 
 import cases
 from processes import Failure, Process, Skipped, find_nats_server
@@ -97,6 +98,9 @@ def run(case: cases.Case, program: pathlib.Path, nats_server: str, logs: pathlib
             say(f"BROKEN: {failure}")
             for line in failure.shown:
                 print(f"           {line}", flush=True)
+            return "failed"
+        except AssertionError as failure:
+            say(f"BROKEN: {failure}\n{traceback.format_exc()}")
             return "failed"
         except Skipped as missing:
             say(f"SKIPPED: {missing}")

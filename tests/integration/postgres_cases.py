@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import collections.abc
+import contextlib
 import os
 import pathlib
 
 from cases import case
-from processes import Skipped
+from processes import Process, Skipped
 from stage import Stage, let_pass
 from whole_cluster import NAMES, PATIENCE, WholeCluster
 
 
-def kill_nodes_and_database(stage: Stage, saves: str) -> None:
+@contextlib.contextmanager
+def postgres_pair(stage: Stage) -> collections.abc.Iterator[tuple[Process, str]]:
+    """Yields the process that runs a server and its standby, and their URL."""
     program = pathlib.Path(stage.program).with_name("quern_postgres_pair")
     if not program.exists():
         raise Skipped("this build has no PostgreSQL")
@@ -21,9 +25,16 @@ def kill_nodes_and_database(stage: Stage, saves: str) -> None:
     if "NOT_FOUND" in first:
         raise Skipped(first)
     try:
+        yield database, first.split()[1]
+    finally:
+        database.end()
+
+
+def kill_nodes_and_database(stage: Stage, saves: str) -> None:
+    with postgres_pair(stage) as (database, url):
         broker = stage.broker()
         broker.start()
-        cluster = WholeCluster(stage, broker.url(), f"QUERN_STATE_STORE={first.split()[1]}", "QUERN_LEASE=5s",
+        cluster = WholeCluster(stage, broker.url(), f"QUERN_STATE_STORE={url}", "QUERN_LEASE=5s",
                                arguments=(f"saves={saves}", "bursts=yes"))
         cluster.start_all()
         for name in NAMES[:2]:
@@ -43,8 +54,6 @@ def kill_nodes_and_database(stage: Stage, saves: str) -> None:
         cluster.start(*NAMES)
         cluster.serves()
         stage.judge_history(cluster.history())
-    finally:
-        database.end()
 
 
 @case(quick=False)
