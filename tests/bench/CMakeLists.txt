@@ -23,6 +23,10 @@ if(TARGET quern_node AND QUERN_BUILD_TLS AND QUERN_BUILD_ZSTD)
   set_tests_properties(bench.quern_remote_workloads bench.quern_remote_floor bench.allocations
                        PROPERTIES LABELS integration TIMEOUT 300)
 endif()
+if(TARGET quern_local_postgres AND TARGET quern_control_plane_nats AND TARGET quern_sqlite_state_store)
+  add_test(NAME bench.service COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/service_test.py ${PROJECT_BINARY_DIR})
+  set_tests_properties(bench.service PROPERTIES LABELS integration TIMEOUT 400)
+endif()
 # Runs alone: beside other tests, a worker that lacks CPU time spins, and its instructions would count.
 add_test(NAME bench.instructions COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/instructions_test.py
                                          $<TARGET_FILE:quern_workloads>)

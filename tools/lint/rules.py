@@ -194,6 +194,7 @@ EXCEPTIONS = (
     Exception_("thread", "cluster/testing/include/quern/testing/control_plane_conformance.h", "it tests a destructor that waits"),
     Exception_("public", "remoting/include/quern/remoting/asio_bridge.h", "its users bring their own Asio objects"),
     Exception_("public", "remoting/include/quern/remoting/asio_byte_stream.h", "its users bring their own Asio objects"),
+    Exception_("sleep", "bench/service/timed_run.cc", "its customers poll, as those of a shop do"),
     Exception_("clock", "runtime/src/base/clock.cc", "the production Clock"),
     Exception_("clock", "runtime/src/system/signals.cc", "a signal handler may call only async-signal-safe functions"),
     Exception_("clock", "samples/flights/interrupt.cc", "a signal handler may call only async-signal-safe functions"),

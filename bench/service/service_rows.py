@@ -1,0 +1,124 @@
+"""The shop's checkout beside plain SQL, one durable call, and saves of grains that have grown: about 100 minutes.
+
+    ./dev bench service --quick                                               every cell once, briefly: 5 minutes
+    ./dev bench service checkout --store postgres --nodes 1 --caller cpp      the checkouts that have targets: 14 minutes
+
+The databases are below TMPDIR, or /var/tmp. PostgreSQL must be 15 or later. --write replaces only the tables that were measured.
+"""
+
+import argparse
+import itertools
+
+from service_runs import Cell, CellRuns
+
+from results import Failed, Results, WrongUsage
+from row import Figure, Row, Table, at_least, at_most
+
+PARTS = ("checkout", "call", "keys", "large", "map")
+STORES = {"postgres": "PostgreSQL", "sqlite": "SQLite"}
+CALLERS = {"cpp": "from C++", "http": "through HTTP"}
+COSTS = (("p99", "p99_ms", "ms"), ("rows written per {}", "rows", ""), ("log per {}", "kib", "KiB"), ("commits per {}", "commits", ""))
+BRIEF_SECONDS = 10  # of plain SQL and of the call
+SERIAL_SECONDS = 3  # of large and map
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("parts", nargs="*", metavar="PART", help=f"{', '.join(PARTS)}; by default all")
+    parser.add_argument("--store", choices=STORES, help="only this store; large always compares both")
+    parser.add_argument("--nodes", type=int, choices=(1, 3), help="only the checkouts on so many nodes")
+    parser.add_argument("--caller", choices=CALLERS, help="only the checkouts from C++, or through HTTP")
+    parser.add_argument("--products", type=int, choices=(1000, 3), help="only the checkouts with so many products")
+    parser.add_argument("--seconds", type=float, help=f"of a checkout: 60, with --short 10, with --quick 3. Plain SQL and call run for at most "
+                        f"{BRIEF_SECONDS}, large and map for at most {SERIAL_SECONDS}")
+    parser.add_argument("--trials", type=int, help="runs per cell: 5, with --quick 1")
+    parser.add_argument("--entries", type=int, help="the keys of keys, and the entries of map: 100,000, with --quick 10,000")
+
+
+def check(arguments: argparse.Namespace) -> None:
+    """Also fills in the defaults that depend on --quick and --short."""
+    defaults = (3, 1, 10_000) if arguments.quick else (10 if arguments.short else 60, 5, 100_000)
+    for name, default, least, most in zip(("seconds", "trials", "entries"), defaults, (0.1, 1, 100), (600, 100, 10_000_000), strict=True):
+        if getattr(arguments, name) is None:
+            setattr(arguments, name, default)
+        if not least <= getattr(arguments, name) <= most:
+            raise WrongUsage(f"--{name} takes a number from {least} to {most:,}")
+    if unknown := set(arguments.parts) - set(PARTS):
+        raise WrongUsage(f"no such part: {', '.join(sorted(unknown))}. There are: {', '.join(PARTS)}")
+    if arguments.store == "sqlite" and arguments.nodes == 3:
+        raise WrongUsage("a SQLite file belongs to one node; three nodes need --store postgres")
+    if arguments.products and arguments.write:
+        raise WrongUsage("a published table has both numbers of products, so --write does not go with --products")
+
+
+def _checkout_rows(runs: CellRuns, cell: Cell) -> list[Row]:
+    sql = Cell("sql", cell.store, cell.size, min(cell.seconds, BRIEF_SECONDS))
+
+    def beside_sql(what: str, key: str, unit: str) -> Row:
+        return Row(f"{cell.size:,} products: {what.format('order')}", unit, runs.figure(cell, key), None, "plain SQL", runs.figure(sql, key))
+
+    rate = beside_sql("rate", "rate", "orders/s")
+    last = Row(f"{cell.size:,} products: last rate", "orders/s", runs.figure(cell, "last"), None, "first rate", runs.figure(cell, "first"))
+    rows = [rate, last, *itertools.starmap(beside_sql, COSTS)]
+    if (cell.store, cell.nodes, cell.load) == ("postgres", 1, "cpp"):
+        rate.target = at_least(0.6)
+        if cell.size == 3:
+            last.target = at_least(0.9)
+            rows.append(Row("3 products: log per order, against its limit", "KiB", runs.figure(cell, "kib"), at_most(12)))
+    return rows
+
+
+def _checkout(runs: CellRuns, store: str, arguments: argparse.Namespace) -> list[Table]:
+    seconds = arguments.seconds
+    method = (f"A run lasts {seconds:g} s, and one of plain SQL {min(seconds, BRIEF_SECONDS):g} s. "
+              f"The first and the last rate are those of {seconds / 12:.2g} s.")
+    return [Table(f"Checkout on {STORES[store]}, {'one node' if nodes == 1 else 'three nodes'}, {CALLERS[caller]}", method,
+                  [row for products in (1000, 3) if arguments.products in (None, products)
+                   for row in _checkout_rows(runs, Cell(caller, store, products, seconds, nodes))])
+            for nodes, caller in itertools.product((1, 3) if store == "postgres" else (1,), CALLERS)
+            if arguments.nodes in (None, nodes) and arguments.caller in (None, caller)]
+
+
+def _call(runs: CellRuns, store: str, arguments: argparse.Namespace) -> list[Table]:
+    seconds = min(arguments.seconds, BRIEF_SECONDS)
+    rows = [Row(f"{name}: {what.format('call')}", unit, runs.figure(Cell("call", store, grains, seconds), key))
+            for name, grains in (("1,000 active grains", 1000), ("a new grain per call", 0))
+            for what, key, unit in (("rate", "rate", "calls/s"), *COSTS)]
+    return [Table(f"One durable call on {STORES[store]}", f"A run lasts {seconds:g} s.", rows)]
+
+
+def _keys(runs: CellRuns, store: str, arguments: argparse.Namespace) -> list[Table]:
+    cell = Cell("keys", store, arguments.entries, arguments.seconds)
+    row = Row(f"{cell.size:,} keys: last rate", "calls/s", runs.figure(cell, "last"), at_least(0.8), "first rate", runs.figure(cell, "first"))
+    return [Table(f"Idempotency keys on {STORES[store]}", f"Each rate is that of {cell.size // 100:,} calls. A refusal fails the run.", [row])]
+
+
+def _map(runs: CellRuns, store: str, arguments: argparse.Namespace) -> list[Table]:
+    cell = Cell("map", store, arguments.entries, min(arguments.seconds, SERIAL_SECONDS))
+    row = Row(f"one changed entry of {cell.size:,}", "saves/s", runs.figure(cell, "rate"), at_least(0.5), "an empty state", runs.figure(cell, "empty"))
+    return [Table(f"A StoredMap on {STORES[store]}", f"The two grains take turns for {cell.seconds:g} s.", [row])]
+
+
+def _large(runs: CellRuns, arguments: argparse.Namespace) -> Table:
+    seconds = min(arguments.seconds, SERIAL_SECONDS)
+    postgres, sqlite = (Cell("large", store, 10_000, seconds) for store in STORES)
+    rows = [Row(f"{name} on PostgreSQL", "saves/s", runs.figure(postgres, key), target, "SQLite", runs.figure(sqlite, key))
+            for name, key, target in (("a state of 10,000 entries", "rate", at_least(0.4)), ("an empty state", "empty", None))]
+    return Table("A large state", f"The two grains take turns for {seconds:g} s.", rows)
+
+
+def measure(arguments: argparse.Namespace, results: Results) -> None:
+    program = arguments.build / "bench/service/quern_service_bench"
+    if not program.exists():
+        raise Failed(f"{program} is missing; ./dev build {program.name}")
+    runs = CellRuns()
+    parts = arguments.parts or PARTS
+    for part, tables_of in (("checkout", _checkout), ("call", _call), ("keys", _keys), ("map", _map)):
+        for store in STORES:
+            if part in parts and arguments.store in (None, store):
+                results.tables += tables_of(runs, store, arguments)
+    if "large" in parts:
+        results.tables.append(_large(runs, arguments))
+    runs.run(program, arguments.trials)
+    for row in results.rows():
+        if row.other.trouble and not row.figure.trouble:
+            row.figure = Figure(row.figure.values, trouble=f"of {row.against} has failed")
