@@ -49,6 +49,10 @@ if(QUERN_SANITIZE)
                          -fno-omit-frame-pointer ${QUERN_SANITIZER_LIMITS})
   target_link_options(quern_options INTERFACE -fsanitize=${QUERN_SANITIZE})
 endif()
+if(QUERN_SANITIZE MATCHES "address" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_FLAGS_RELEASE MATCHES "-Og")
+  # The same checks as calls instead of inline code, which compiles faster at the -Og of the preset and the -O0 of the tests.
+  target_compile_options(quern_options INTERFACE --param=asan-instrumentation-with-call-threshold=0)
+endif()
 # An abseil that is a part of the same build gets that project's sanitizer options.
 get_target_property(absl_is_prebuilt absl::config IMPORTED)
 if(QUERN_SANITIZE MATCHES "address" AND absl_is_prebuilt AND absl_VERSION VERSION_GREATER_EQUAL 20230125)

@@ -13,6 +13,8 @@ check_cxx_compiler_flag(-munroll-only-small-loops QUERN_HAS_SMALL_LOOPS_OPTION)
 set(QUERN_O1 -O1)
 if(QUERN_HAS_SMALL_LOOPS_OPTION AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT QUERN_SANITIZE)
   list(APPEND QUERN_O1 -munroll-only-small-loops -mvzeroupper)
+elseif(CMAKE_CXX_FLAGS_RELEASE MATCHES "-Og")
+  set(QUERN_O1 -Og)  # as the precompiled headers of the preset asan
 endif()
 
 # Code whose own speed matters little: it runs rarely, or waits for a server. -O1 generates it in half the time of -O2.

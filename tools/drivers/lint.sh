@@ -1,11 +1,11 @@
 # ./dev lint: checks the tracked files.
 
-# changed_sources all|COMMIT|"": without a commit what the branch has changed
+# changed_sources all|COMMIT|"": without a commit what the branch has changed. A source that has only moved is unchanged
 changed_sources() {
   local since=$1
   if [[ $since == all ]]; then git ls-files '*.cc'; return; fi
   [[ -n $since ]] || since=$(git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)
-  git diff --name-only --diff-filter=d "$since" -- '*.cc'
+  git diff --name-only --find-renames=100% --diff-filter=dr "$since" -- '*.cc'
 }
 
 # check_sources NAME all|COMMIT|"" SCRIPT ARGS..: runs a script of tools/lint on the changed sources

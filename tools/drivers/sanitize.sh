@@ -1,11 +1,13 @@
 # ./dev sanitize: runs test programs under sanitizers.
 
-# Test programs that ./dev sanitize runs when none is named: where a mistake is a wrong access to memory.
-readonly kSanitized=(quern_remoting_test quern_remoting_io_test quern_stream_test)
+# Test programs that ./dev sanitize runs when none is named, as in each run of CI: grains with their records, the codec, JSON, and both
+# SQL stores. All code of Quern that they link is instrumented.
+readonly kSanitized=(quern_runtime_grain_test quern_runtime_grains_test quern_record_test quern_runtime_codec_test quern_http_test
+  quern_runtime_row_store_test quern_postgres_test quern_history_test)
 
 cmd_sanitize() {
   [[ $preset == tsan ]] || preset=asan
-  if (($#)); then install_packages test; else install_packages; fi
+  install_packages test
   if [[ ${1:-} == --since ]]; then
     git rev-parse --quiet --verify "${2:-}^{commit}" >/dev/null || usage_error "--since needs a commit"
     preset=changed
