@@ -184,7 +184,14 @@ StatusOr<bool> Record::OnWake(const WakeState& wake) {
   if (!wake.may_end || is_busy) return false;
   const WriteQueue::Front front(queue_);
   if (Status lost = host()->state_lost(); !lost.ok()) return lost;
-  if (FirstDue().has_value()) return false;
+  for (RecordPart* part : parts_.all()) {
+    if (!part->HasWork().has_value()) continue;
+    // This wake-up may come from the store of one datacenter, which the grain can outlive.
+    const HarmlessCalls harmless;
+    if (may_lack_wake_up_ && part->ArrangeWakeUp(/*in_commit=*/false).ok())
+      may_lack_wake_up_ = false;
+    return false;
+  }
   if (image_.content().wake_at.has_value()) {  // this program has dropped work that it has loaded
     if (Status written = WriteImage(WriteMode::kWait); !written.ok()) return written;
   }

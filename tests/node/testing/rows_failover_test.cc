@@ -143,4 +143,12 @@ TEST_F(RowsFailoverTest, AGrainKeepsAllThroughEachChangeOfItsPlacement) {
   ExpectAllToSurviveItsHost();
 }
 
+TEST_F(RowsFailoverTest, AGrainKeepsAllWhenItMovesIntoAGlobalControlPlane) {
+  placement_.scope = GrainScope::kDatacenter;
+  global_url_.clear();
+  Start();
+  ChangeTo({.scope = GrainScope::kGlobal});
+  ExpectAllToSurviveItsHost();
+}
+
 }  // namespace quern::testing::rows_failover_test
