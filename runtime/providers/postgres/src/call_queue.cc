@@ -13,6 +13,13 @@ namespace {
 constexpr Duration kDeadlineCheckEvery = std::chrono::milliseconds(50);
 constexpr ptrdiff_t kLookAhead = 2 * kBatchCallsMax;
 
+constexpr size_t kCallsWorthACommit = 32;
+constexpr Duration kGatherTime = std::chrono::microseconds(200);
+// After this time a write counts as slow or distant, and the next one does not wait for it.
+constexpr Duration kQuickWriteTime = std::chrono::milliseconds(5);
+
+bool IsNoWrite(const std::unique_ptr<Call>& call) { return call->operation != Operation::kWrite; }
+
 }  // namespace
 
 void CallQueue::Add(std::unique_ptr<Call> call) {
@@ -36,16 +43,43 @@ void CallQueue::PutBack(Calls calls) {
   for (const auto& call : calls) call->Fail("the state store is closed");
 }
 
-bool CallQueue::AwaitTurn(int sender) {
+bool CallQueue::AwaitTurn(int sender, bool gathers) {
   const uint64_t own = uint64_t{1} << sender;
   const auto has_turn = [this, own]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
     return closed_ != 0 || (!calls_.empty() && (idle_senders_ & (own - 1)) == 0);
   };
+  const auto is_full = [this]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    return closed_ != 0 || calls_.size() >= kCallsWorthACommit;
+  };
+  const auto may_start = [&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    return has_turn() && (writers_ == 0 || is_full() || std::ranges::any_of(calls_, IsNoWrite));
+  };
   const absl::MutexLock lock(&mutex_);
+  if ((writers_ & own) != 0 && gathers) {
+    mutex_.AwaitWithTimeout(absl::Condition(&is_full), absl::FromChrono(kGatherTime));
+  }
+  writers_ &= ~own;
   idle_senders_ |= own;
-  mutex_.Await(absl::Condition(&has_turn));
+  for (mutex_.Await(absl::Condition(&has_turn)); !may_start();
+       mutex_.Await(absl::Condition(&has_turn))) {
+    const Duration left = write_began_ + kQuickWriteTime - SystemClock().Now();
+    if (left <= Duration::zero()) break;
+    mutex_.AwaitWithTimeout(absl::Condition(&may_start), absl::FromChrono(left));
+  }
+  const Time now = SystemClock().Now();
+  if (writers_ != 0 && !is_full() && now < write_began_ + kQuickWriteTime) {
+    std::ranges::stable_partition(calls_, IsNoWrite);
+  } else if (!calls_.empty() && !IsNoWrite(calls_.front())) {
+    writers_ |= own;
+    write_began_ = now;
+  }
   idle_senders_ &= ~own;
   return closed_ == 0;
+}
+
+bool CallQueue::empty() {
+  const absl::MutexLock lock(&mutex_);
+  return calls_.empty();
 }
 
 Calls CallQueue::Take() {

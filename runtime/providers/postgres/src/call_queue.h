@@ -1,5 +1,5 @@
-// The calls that wait for a connection. A sender takes all of them at once, so batches grow with the load
-// and need no timer. The queue is bounded because each grain has at most one call in progress.
+// The calls that wait for a connection. A sender takes all of them at once, so batches grow with the load.
+// The queue is bounded because each grain has at most one call in progress.
 //
 // Thread-safe.
 
@@ -27,7 +27,11 @@ class CallQueue {
 
   // Waits until there are calls and all senders with a lower number are busy, so that a quiet store uses
   // one connection. The sender is busy until it calls this again. Returns false after Close().
-  bool AwaitTurn(int sender);
+  //
+  // A commit costs the server as much as many rows, so a few writes wait for the one that is under way. With
+  // `gathers`, a sender that has just written also waits briefly for the next saves of those grains.
+  bool AwaitTurn(int sender, bool gathers);
+  bool empty();
   // Removes and returns the oldest call, with others of its operation. There may be none.
   Calls Take();
 
@@ -47,6 +51,8 @@ class CallQueue {
   absl::Mutex mutex_;
   std::deque<std::unique_ptr<Call>> calls_ ABSL_GUARDED_BY(mutex_);
   uint64_t idle_senders_ ABSL_GUARDED_BY(mutex_) = 0;  // one bit each
+  uint64_t writers_ ABSL_GUARDED_BY(mutex_) = 0;       // likewise
+  Time write_began_ ABSL_GUARDED_BY(mutex_);
   std::string trouble_ ABSL_GUARDED_BY(mutex_);
   std::atomic<uint32_t> closed_ = 0;  // set under the mutex; Pause() waits for it without that
 };

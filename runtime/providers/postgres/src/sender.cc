@@ -48,7 +48,7 @@ Status Database::Alone(Duration timeout, const std::function<Status(Session&)>& 
 
 // It connects before it takes calls, so that they can time out, or take another connection.
 void Sender::Run() {
-  while (database_.queue.AwaitTurn(number_)) {
+  while (database_.queue.AwaitTurn(number_, std::exchange(gathers_, false))) {
     if (Connect()) Send(database_.queue.Take());
   }
 }
@@ -124,6 +124,7 @@ void Sender::OnCommitted(const Calls& calls, std::vector<StatusOr<Row>> results)
     database_.logger.Log(LogLevel::kInfo, "the state store answers again",
                          {{"store", database_.name}});
   }
+  gathers_ = !database_.queue.empty();  // before the answers, so that a single caller never waits
   const bool writes = calls.front()->operation != Operation::kReadRows;
   for (size_t i = 0; i < calls.size(); ++i) {
     if (writes && absl::IsAborted(results[i].status())) ++database_.refused_writes;

@@ -66,6 +66,7 @@ class Sender {
   const int number_;
   std::unique_ptr<Connection> connection_;
   uint64_t losses_before_ = 0;  // when it was opened
+  bool gathers_ = false;        // other calls have waited during its last commit
   support::Backoff backoff_{std::chrono::milliseconds(5), std::chrono::milliseconds(250)};
 };
 
