@@ -128,6 +128,8 @@ Status Lanes::Fits(const std::vector<Outgoing>& messages) const {
 void Lanes::Push(std::vector<Outgoing> messages, WallTime now) {
   last_ = std::max(last_, delivery::TicketAt(now));
   const uint64_t first = last_ + 1;
+  // The next save of a grain that sends every few seconds does the work of a trim.
+  if (std::exchange(has_trimmed_, false)) trim_delay_ = kOutboxWakeEvery;
   for (auto& [to, message] : messages) {
     const auto found = lanes_.find(to);
     Lane& lane = found != lanes_.end() ? found->second : Begin(to, {{StreamOf(to), first}});
@@ -243,7 +245,7 @@ Lanes::Event Lanes::OnAnswer(const Address& to, uint64_t lane_id,
     return Event::kRenumbered;
   }
   if (lane.window.awaits_store()) Outdate(now);
-  if (outcome.confirmed != 0) Outdate(TimeAfter(now, kOutboxTrimDelay));
+  if (outcome.confirmed != 0) Outdate(TimeAfter(now, trim_delay_));
   if (lane.window.empty()) {
     EndStream(to, lane, now);
     return Event::kNone;
@@ -316,6 +318,7 @@ size_t Lanes::Discard(const GrainId& receiver, Time now) {
 bool Lanes::TakeTrim(Time now) {
   if (now < trim_at_) return false;
   trim_at_ = kNever;
+  has_trimmed_ = true;
   return true;
 }
 

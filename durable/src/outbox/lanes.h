@@ -27,6 +27,7 @@
 #include "outbox/closings.h"
 #include "outbox/record.h"
 #include "quern/channel/outbox/outbox_stats.h"
+#include "quern/channel/schedule/limits.h"
 
 namespace quern::outbox {
 
@@ -170,6 +171,8 @@ class Lanes {
   Closings closings_;
   bool outdated_ = false;
   Time trim_at_ = kNever;
+  bool has_trimmed_ = false;
+  Duration trim_delay_ = kOutboxTrimDelay;
 };
 
 }  // namespace quern::outbox

@@ -46,7 +46,8 @@ inline constexpr Duration kTickSlowAfter = std::chrono::milliseconds(250);
 // Receivers for which one outbox has unconfirmed messages. Each type of message counts by itself.
 inline constexpr size_t kOutboxReceiversMax = 1024;
 inline constexpr Duration kOutboxRoomTimeout = std::chrono::seconds(1);  // of a save, if it is full
-// Confirmed messages stay in the grain's record for this long, unless the grain saves.
+// Confirmed messages stay in the grain's record for this long, unless the grain saves. Once it has sent
+// again after such a write, they stay for kOutboxWakeEvery.
 inline constexpr Duration kOutboxTrimDelay = std::chrono::seconds(1);
 // The batches that all outboxes of a node have under way to one receiver. Further ones wait in the node.
 inline constexpr size_t kOutboxBatchesPerReceiverMax = 256;
