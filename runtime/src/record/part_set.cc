@@ -22,11 +22,6 @@ std::string DescribePart(const std::string& name) {
          "\"";
 }
 
-Status NeedsOtherProgram(const std::string& cause) {
-  return absl::FailedPreconditionError(
-      cause + ": host the grain where the newer program runs; the stored record is unchanged");
-}
-
 }  // namespace
 
 bool PartSet::Has(std::string_view name) const {
@@ -59,12 +54,15 @@ Status PartSet::Load() {
   if (!content.replies.empty() || content.parts.contains(kRepliesPart)) replies();
   if (content.parts.contains(kSendersPart)) senders();
   if (content.outbox.has_value() && !Has(kOutboxPart)) {
-    return NeedsOtherProgram(
-        "its state was saved by a StateWithOutbox, and this program has a State without an Outbox");
+    return absl::FailedPreconditionError(
+        "its state was saved by a StateWithOutbox, and this program has a State without an Outbox: "
+        "host the grain where the newer program runs; the stored record is unchanged");
   }
   for (const auto& [name, part] : content.parts) {
     if (!Has(name)) {
-      return NeedsOtherProgram("its record has " + DescribePart(name) + ", which its class lacks");
+      return absl::FailedPreconditionError("its record has " + DescribePart(name) +
+                                           ", which its class lacks: only a program with that "
+                                           "member can open it; the stored record is unchanged");
     }
     if (part.has_rows && !record_.image().keeps_rows()) {
       return absl::FailedPreconditionError(
