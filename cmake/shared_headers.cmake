@@ -23,6 +23,7 @@ function(quern_header_set set)
   target_include_directories(${target} PRIVATE ${PROJECT_SOURCE_DIR}/runtime/include)
   target_compile_options(${target} PRIVATE ${A_OPTIONS})
   target_precompile_headers(${target} PRIVATE ${A_HEADERS})
+  set_property(TARGET ${target} PROPERTY CXX_COMPILER_LAUNCHER sh ${PROJECT_SOURCE_DIR}/cmake/without_old_output.sh ${CMAKE_CXX_COMPILER_LAUNCHER})
 endfunction()
 
 set(common_headers
