@@ -25,6 +25,7 @@ bool IsNoWrite(const std::unique_ptr<Call>& call) { return call->operation != Op
 void CallQueue::Add(std::unique_ptr<Call> call) {
   {
     const absl::MutexLock lock(&mutex_);
+    if (IsNoWrite(call) || calls_.size() + 1 >= kCallsWorthACommit) EndNaps();
     if (closed_ == 0) return calls_.push_back(std::move(call));
   }
   call->Answer(absl::CancelledError("the state store is closed"));
@@ -52,20 +53,19 @@ bool CallQueue::AwaitTurn(int sender, bool gathers) {
     return closed_ != 0 || calls_.size() >= kCallsWorthACommit;
   };
   const auto may_start = [&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
-    return has_turn() && (writers_ == 0 || is_full() || std::ranges::any_of(calls_, IsNoWrite));
+    return writers_ == 0 || is_full() || std::ranges::any_of(calls_, IsNoWrite);
   };
   const absl::MutexLock lock(&mutex_);
-  if ((writers_ & own) != 0 && gathers) {
-    mutex_.AwaitWithTimeout(absl::Condition(&is_full), absl::FromChrono(kGatherTime));
+  if ((writers_ & own) != 0) {
+    const Time gathered = SystemClock().Now() + kGatherTime;
+    while (gathers && !is_full()) gathers = Nap(gathered);
+    writers_ &= ~own;
+    EndNaps();
   }
-  writers_ &= ~own;
   idle_senders_ |= own;
-  for (mutex_.Await(absl::Condition(&has_turn)); !may_start();
-       mutex_.Await(absl::Condition(&has_turn))) {
-    const Duration left = write_began_ + kQuickWriteTime - SystemClock().Now();
-    if (left <= Duration::zero()) break;
-    mutex_.AwaitWithTimeout(absl::Condition(&may_start), absl::FromChrono(left));
-  }
+  do {
+    mutex_.Await(absl::Condition(&has_turn));
+  } while (!may_start() && Nap(write_began_ + kQuickWriteTime));
   const Time now = SystemClock().Now();
   if (writers_ != 0 && !is_full() && now < write_began_ + kQuickWriteTime) {
     std::ranges::stable_partition(calls_, IsNoWrite);
@@ -75,6 +75,23 @@ bool CallQueue::AwaitTurn(int sender, bool gathers) {
   }
   idle_senders_ &= ~own;
   return closed_ == 0;
+}
+
+bool CallQueue::Nap(Time until) {
+  const Duration left = until - SystemClock().Now();
+  if (left <= Duration::zero()) return false;
+  const uint32_t seen = naps_ended_;
+  has_naps_ = true;
+  mutex_.Unlock();
+  support::FutexWait(naps_ended_, seen, left);
+  mutex_.Lock();
+  return true;
+}
+
+void CallQueue::EndNaps() {
+  if (!std::exchange(has_naps_, false)) return;
+  ++naps_ended_;
+  support::FutexWakeAll(&naps_ended_);
 }
 
 bool CallQueue::empty() {

@@ -46,6 +46,9 @@ class CallQueue {
   std::string SetTrouble(std::string trouble);
 
  private:
+  // Releases the mutex until that time or EndNaps(). Returns false at once if the time has passed.
+  bool Nap(Time until) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void EndNaps() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   Calls TakeExpired(Time now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   absl::Mutex mutex_;
@@ -53,6 +56,8 @@ class CallQueue {
   uint64_t idle_senders_ ABSL_GUARDED_BY(mutex_) = 0;  // one bit each
   uint64_t writers_ ABSL_GUARDED_BY(mutex_) = 0;       // likewise
   Time write_began_ ABSL_GUARDED_BY(mutex_);
+  bool has_naps_ ABSL_GUARDED_BY(mutex_) = false;
+  std::atomic<uint32_t> naps_ended_ = 0;  // a futex; changed under the mutex
   std::string trouble_ ABSL_GUARDED_BY(mutex_);
   std::atomic<uint32_t> closed_ = 0;  // set under the mutex; Pause() waits for it without that
 };
