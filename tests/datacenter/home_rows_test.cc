@@ -51,7 +51,7 @@ class HomeRowsTest : public ::testing::Test {
     std::string text;
     for (const auto& [key, row] : content.parts["map.m"].recent) text += row.data.value();
     if (!state->keeps_rows) return text;
-    text += "|";
+    text += '|';
     for (const char* from : {"a", "c"}) {
       const auto page = world_.Await<StatusOr<RowPage>>(
           [&](auto done) { rows().ReadRows(state->claim, {"map.m", from}, 1s, done); });

@@ -6,6 +6,8 @@
 
 #include <absl/cleanup/cleanup.h>
 
+#include "quern/runtime/check.h"
+
 namespace quern::internal {
 namespace {
 

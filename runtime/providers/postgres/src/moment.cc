@@ -74,7 +74,7 @@ Status Moment::ForEach(std::string_view kind, bool with_json,
       const GrainId id(page->Bytes(row, 5), page->Bytes(row, 6));
       StatusOr<StoredState> state =
           page->IsNull(row, 3) ? Find(id, with_json) : StateAt(id, *page, row);
-      status = state.ok() ? visit(*std::move(state)) : state.status();
+      status = state.ok() ? visit(*state) : state.status();
     }
   }
   return status;
