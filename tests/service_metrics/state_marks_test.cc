@@ -53,5 +53,17 @@ TEST(StateMarksTest, RowsAreCounted) {
   EXPECT_THAT(shown.notes(), Contains("The StoredMap \"shelves\" has 7 entries."));
 }
 
+TEST(StateMarksTest, EntriesOfAMapAreShown) {
+  const internal::RecordContent record{
+      .parts = {{"map.names", {.count = 1, .recent = {{"a\n", {"Ann"}}}}}}};
+
+  const v1::StateResponse shown =
+      ShowState({.id = {"order", "a"}, .exists = true, .snapshot = internal::EncodeRecord(record)})
+          .value();
+
+  EXPECT_THAT(shown.notes(), Contains(R"(  "a\n": "Ann")"));
+  EXPECT_THAT(shown.notes(), Contains(HasSubstr("take 5 bytes")));
+}
+
 }  // namespace
 }  // namespace quern::admin

@@ -105,6 +105,30 @@ void ShowValue(const std::string& bytes, v1::StateResponse& shown) {
     ShowBytes(bytes, absl::StrCat("its fields have no JSON: ", fields.message()), shown);
 }
 
+// Adds the size and some entries of a map that the catalog has given whole.
+void ShowEntries(const internal::StoredPart& map, v1::StateResponse& shown) {
+  constexpr size_t kShownEntriesMax = 20;
+  constexpr size_t kShownEntryBytesMax = 1024;
+  size_t count = 0;
+  size_t bytes = 0;
+  for (const auto& [key, row] : map.recent) {
+    if (!row.data.has_value()) continue;
+    bytes += key.size() + row.data->size();
+    if (++count > kShownEntriesMax) continue;
+    v1::StateResponse value;
+    value.set_value_json(absl::StrCat(row.data->size(), " bytes"));
+    if (row.data->size() <= kShownEntryBytesMax) {
+      value.Clear();
+      ShowValue(*row.data, value);
+    }
+    const std::string text =
+        IsReadableText(key) ? absl::Utf8SafeCHexEscape(key) : absl::CHexEscape(key);
+    shown.add_notes(absl::StrCat("  \"", text, "\": ", value.value_json(),
+                                 value.form() == "base64" ? " (base64)" : ""));
+  }
+  shown.add_notes(absl::StrCat("  All its keys and values take ", bytes, " bytes."));
+}
+
 }  // namespace
 
 StatusOr<v1::StateResponse> ShowState(const StoredState& stored) {
@@ -121,7 +145,10 @@ StatusOr<v1::StateResponse> ShowState(const StoredState& stored) {
                                      stored.snapshot.marks};
   }
   ShowParts(*record, shown);
-  for (const auto& [name, part] : record->parts) ShowRows(name, part, shown);
+  for (const auto& [name, part] : record->parts) {
+    ShowRows(name, part, shown);
+    if (name.starts_with(internal::kMapPartPrefix) && !part.has_rows) ShowEntries(part, shown);
+  }
   const internal::StoredValue& value = record->value;
   if (!value.exists) {
     const bool has_parts = shown.outbox_messages() != 0 || shown.last_event() != 0 ||
