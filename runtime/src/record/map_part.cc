@@ -8,6 +8,7 @@
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/stored_map.h"
+#include "record/record.h"
 
 namespace quern::internal {
 
@@ -54,7 +55,10 @@ StatusOr<PartChange> MapPart::Collect(bool clears) {
   if (clears) return PartChange{[this] { EraseAllRows(); }};
   if (changes.empty()) return PartChange();
   for (const ChangedEntry& entry : changes) {
-    if (Status fits = Check(entry); !fits.ok()) return fits;
+    if (Status fits = Check(entry); !fits.ok()) {
+      return Reworded(
+          fits, absl::StrCat("save ", record().queue().id().ToString(), ": ", fits.message()));
+    }
   }
   return PartChange{[this, entries = std::move(changes)]() mutable {
     for (ChangedEntry& entry : entries) {

@@ -160,7 +160,10 @@ Status Record::WriteImage(WriteMode mode) {
     if (!arranged.ok()) return Fail(std::move(arranged));
   }
   const StatusOr<bool> is_empty = image_.TakeWrite(keeps_value_, write.snapshot);
-  if (!is_empty.ok()) return Fail(is_empty.status());
+  if (!is_empty.ok()) {
+    const Status& why = is_empty.status();
+    return Fail({why.code(), "save " + queue_.id().ToString() + ": " + std::string(why.message())});
+  }
   write.is_empty = *is_empty;
   if (Status written = queue_.Push(write, mode); !written.ok()) return Fail(std::move(written));
   is_blank_ = *is_empty;
