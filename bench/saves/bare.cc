@@ -13,7 +13,6 @@
 
 #include "batch.h"
 #include "connection.h"
-#include "tables.h"
 
 namespace quern::bench {
 namespace {
@@ -76,8 +75,11 @@ class StatementWriter {
  private:
   void Send(const postgres::Calls& calls) {
     for (const auto& call : calls) call->nonce = ++nonce_;
-    const postgres::Answer answer = connection_->Run(
-        statement_, postgres::EncodeBatch(cluster_, calls), []() -> Duration { return 1min; });
+    postgres::Arguments arguments = {
+        cluster_, postgres::Bigint(static_cast<uint64_t>(calls.front()->operation))};
+    postgres::AppendRecords(calls, arguments);
+    const postgres::Answer answer =
+        connection_->RunOften(statement_, arguments, []() -> Duration { return 1min; });
     Require(answer.outcome == postgres::Answer::Outcome::kCommitted,
             "the statement " + answer.error);
     const std::vector<StatusOr<postgres::Row>> rows = postgres::DecodeBatch(calls, answer.rows);
@@ -90,7 +92,7 @@ class StatementWriter {
     }
   }
 
-  const std::string statement_ = postgres::InSchema(postgres::kApply, "quern");
+  const std::string statement_ = "SELECT * FROM quern.apply($1,$2,$3,$4,$5,$6,$7,$8,$9,$10)";
   const std::string cluster_;
   const std::unique_ptr<postgres::Connection> connection_;
   std::vector<postgres::Calls> batches_;
