@@ -128,8 +128,6 @@ Status Lanes::Fits(const std::vector<Outgoing>& messages) const {
 void Lanes::Push(std::vector<Outgoing> messages, WallTime now) {
   last_ = std::max(last_, delivery::TicketAt(now));
   const uint64_t first = last_ + 1;
-  // The next save of a grain that sends every few seconds does the work of a trim.
-  if (std::exchange(has_trimmed_, false)) trim_delay_ = kOutboxWakeEvery;
   for (auto& [to, message] : messages) {
     const auto found = lanes_.find(to);
     Lane& lane = found != lanes_.end() ? found->second : Begin(to, {{StreamOf(to), first}});

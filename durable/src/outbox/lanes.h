@@ -101,6 +101,12 @@ class Lanes {
   // Returns true, once, when a record that is outdated() has waited long enough for a write.
   bool TakeTrim(Time now);
 
+  // Makes later trims wait longer, if there has been one. The next save of a grain that sends every few
+  // seconds does their work, and its wake-up stays.
+  void DelayTrims() {
+    if (has_trimmed_) trim_delay_ = kOutboxWakeEvery;
+  }
+
   // Returns, once, the receivers whose batches have been unanswered for long.
   std::vector<Address> TakeSlow(Time now);
 

@@ -74,7 +74,10 @@ StatusOr<internal::PartChange> OutboxPart::Collect(bool /*clears*/) {
   const auto messages = std::make_shared<std::vector<Outgoing>>(std::exchange(staged_, {}));
   const auto push = [this, messages] {
     const WallTime now = grain_.system().clock().WallNow();
-    relay_.WithLanes([&](Lanes& lanes) { lanes.Push(std::move(*messages), now); });
+    relay_.WithLanes([&](Lanes& lanes) {
+      lanes.Push(std::move(*messages), now);
+      if (keeps_rows()) lanes.DelayTrims();
+    });
   };
   const auto await_room = [this, messages] {
     return SaveError(relay_.AwaitRoom(*messages, [this] { return CommitWhileAdmitting(); }));
