@@ -116,7 +116,7 @@ TEST_F(SeparateStoreTest, StatesAndOutboxesAreInTheDatabaseAndMoveWithTheirGrain
   EXPECT_THAT(Add(*second, 0), IsOkAndHolds(42));
   EXPECT_EQ(
       server.Sql("SELECT count(DISTINCT kind) FROM quern.grain_state WHERE cluster = 'shop' AND "
-                 "kind IN ('sum', 'payer', 'quern.schedules.page')"),
+                 "kind IN ('sum', 'payer', 'quern.schedules')"),
       "3");
 }
 
