@@ -38,7 +38,7 @@ class CiTest(unittest.TestCase):
     def test_a_changed_header_chooses_further_programs(self) -> None:
         self.shell("echo >>a/src/a.h")
 
-        self.assertIn("quern_test_cluster_test", " ".join(self.steps()))
+        self.assertIn("quern_schedule_test", " ".join(self.steps()))
 
     def test_a_failure_of_the_build_in_the_background_fails_the_run(self) -> None:
         self.assertNotIn("test", self.steps(failing="build --no-install"))
