@@ -58,6 +58,32 @@ struct Shipment : Grain<ShipmentApi> {
   History<Paid> history{this};
 };
 
+struct Till {
+  Marks marks = Marks(2000);
+};
+struct Senders {
+  uint64_t count = 0;
+};
+struct TillApi : Protocol<std::string(Senders)> {
+  static constexpr std::string_view kKind = "till";
+};
+std::string BytesOf(const Till& till) {
+  std::string bytes;
+  Codec<Till>::Encode(till, &bytes);
+  return bytes;
+}
+struct TillGrain : Grain<TillApi> {
+  StatusOr<std::string> On(const Senders& senders) {
+    for (uint64_t stream = 1; stream <= senders.count; ++stream) {
+      (void)till->marks.ApplyEncoded({stream, 1, {""}, 1},
+                                     [](std::string_view) { return Status(); });
+    }
+    return till.SaveThen(BytesOf(*till));
+  }
+
+  State<Till> till{this};
+};
+
 constexpr WallTime kMidnight = std::chrono::sys_days(std::chrono::year(2026) / 3 / 4);
 constexpr char kOddCity[] = "O'Hare \"x\", {y}: \\ \n\x01 \xC3\xBC";
 
@@ -91,6 +117,18 @@ class QueryTest : public StoreTest {
   std::string Where(const Condition& condition) { return Keys({.where = {condition}}); }
 };
 INSTANTIATE_TEST_SUITE_P(Stores, QueryTest, kAllStores, NameOfStore);
+
+TEST_P(QueryTest, AResultHasEachEntryOfMarksThatAreRows) {
+  ASSERT_THAT(system_->Host<TillGrain>({.keep_json = true}), IsOk());
+  for (const uint64_t count : {17U, 1500U, 1501U}) {
+    const std::string saved = system_->Grain<TillApi>("a").Ask(Senders{count}, kPatience).value();
+
+    const Till found = Query<TillApi, Till>(*system_, {}).value().rows.at(0).value;
+
+    EXPECT_EQ(found.marks.size(), count);
+    EXPECT_TRUE(BytesOf(found) == saved);
+  }
+}
 
 TEST_P(QueryTest, ConditionsCompareEachTypeAsCppDoes) {
   EXPECT_EQ(Where({"id", Is::kEqual, UINT64_MAX}), "a");

@@ -144,7 +144,8 @@ StatusOr<JsonRows> MemoryRecords::Scan(const JsonQuery& query) const {
   query.descending ? add(texts.rbegin(), texts.rend()) : add(texts.begin(), texts.end());
   return scan.Finish(kHistoryPageBytes, [&](const std::string& key) {
     mutex_.AssertHeld();
-    return by_id_.at(GrainId(query.kind, key)).snapshot;
+    const GrainId id(query.kind, key);
+    return FoldSenders(by_id_.at(id).snapshot, std::bind_front(&MemoryRows::Read, &rows_, id));
   });
 }
 

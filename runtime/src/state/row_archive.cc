@@ -117,6 +117,23 @@ Status FoldSmallRows(StoredState& state, const RowSource& rows) {
   return absl::OkStatus();
 }
 
+StatusOr<StateSnapshot> FoldSenders(StateSnapshot snapshot,
+                                    const std::function<StatusOr<RowPage>(const RowRange&)>& read) {
+  StatusOr<RecordContent> content = DecodeRecord(snapshot);
+  if (!content.ok() || !content->parts.contains(kSendersPart)) return snapshot;
+  std::erase_if(content->parts, [](const auto& part) { return part.first != kSendersPart; });
+  std::vector<StoredRow> rows;
+  RowRange range{.part = std::string(kSendersPart)};
+  for (bool has_more = content->parts.begin()->second.has_rows; has_more;) {
+    StatusOr<RowPage> page = read(range);
+    if (!page.ok()) return page.status();
+    for (StoredRow& row : page->rows) rows.push_back(std::move(row));
+    has_more = page->has_more;
+    if (has_more) range.from = rows.back().key + '\0';
+  }
+  return FoldRows(EncodeRecord(*content), std::move(rows));
+}
+
 Status ExportWithRows(StoredState state, const RowSource& rows,
                       const StateCatalog::Visitor& visit) {
   if (!HasRows(state.snapshot)) return visit(state);

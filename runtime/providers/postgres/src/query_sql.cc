@@ -84,24 +84,54 @@ class QueryText {
   std::string sql_;
 };
 
+// The number of senders is bounded, so they are one page.
+StatusOr<internal::RowPage> ReadPart(Session& session, const std::string& cluster,
+                                     const GrainId& id, const std::string& part) {
+  const StatusOr<Rows> rows = session.Run(
+      "SELECT row_key, data FROM {schema}.grain_row WHERE (cluster, kind, key, part) = ($1, $2, "
+      "$3, $4)",
+      {cluster, id.kind, id.key, part});
+  if (!rows.ok()) return rows.status();
+  internal::RowPage page;
+  for (int row = 0; row < rows->size(); ++row) {
+    page.rows.push_back({part, std::string(rows->Bytes(row, 0)), std::string(rows->Bytes(row, 1))});
+  }
+  return page;
+}
+
+StatusOr<internal::JsonRows> FindPage(Session& session, const std::string& cluster,
+                                      const internal::JsonQuery& query) {
+  const QueryText text(cluster, query);
+  const StatusOr<Rows> rows = session.Run(text.sql(), text.values());
+  if (!rows.ok()) return rows.status();
+  internal::JsonRows found;
+  size_t bytes = 0;
+  for (int row = 0; row < rows->size(); ++row) {
+    found.has_more = found.rows.size() == query.limit || rows->IsNull(row, 5) ||
+                     bytes >= internal::kHistoryPageBytes;
+    if (found.has_more) break;
+    StatusOr<StoredState> state = DecodeState({query.kind, rows->Bytes(row, 0)}, *rows, row, 2);
+    if (!state.ok()) return state.status();
+    StatusOr<StateSnapshot> whole =
+        internal::FoldSenders(std::move(state->snapshot), [&](const internal::RowRange& range) {
+          return ReadPart(session, cluster, state->id, range.part);
+        });
+    if (!whole.ok()) return whole.status();
+    bytes += whole->data.size();
+    internal::JsonPlace place{.key = std::move(state->id.key)};
+    if (!rows->IsNull(row, 1)) place.value.emplace(rows->Bytes(row, 1));
+    found.rows.push_back({std::move(place), *std::move(whole)});
+  }
+  return found;
+}
+
 }  // namespace
 
 StatusOr<internal::JsonRows> FindStates(Session& session, const std::string& cluster,
                                         const internal::JsonQuery& query) {
-  const QueryText text(cluster, query);
-  if (Status begun = session.Begin(); !begun.ok()) return session.End(begun);
-  const StatusOr<Rows> rows = session.Run(text.sql(), text.values());
-  if (Status ended = session.End(rows.status()); !ended.ok()) return ended;
-  internal::JsonRows found;
-  for (int row = 0; row < rows->size(); ++row) {
-    found.has_more = found.rows.size() == query.limit || rows->IsNull(row, 5);
-    if (found.has_more) break;
-    StatusOr<StoredState> state = DecodeState({query.kind, rows->Bytes(row, 0)}, *rows, row, 2);
-    if (!state.ok()) return state.status();
-    internal::JsonPlace place{.key = std::move(state->id.key)};
-    if (!rows->IsNull(row, 1)) place.value.emplace(rows->Bytes(row, 1));
-    found.rows.push_back({std::move(place), std::move(state->snapshot)});
-  }
+  if (Status begun = session.Begin("REPEATABLE READ"); !begun.ok()) return session.End(begun);
+  StatusOr<internal::JsonRows> found = FindPage(session, cluster, query);
+  if (Status ended = session.End(found.status()); !ended.ok()) return ended;
   return found;
 }
 

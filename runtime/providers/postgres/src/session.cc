@@ -89,11 +89,11 @@ Status Session::RunOfProgram(const SqlStatement& statement) {
   return ErrorOf(connection_.RunWithTexts(statement.text, texts, [this] { return Left(); }));
 }
 
-Status Session::Begin() {
+Status Session::Begin(const char* isolation) {
   const int64_t limit = std::clamp<int64_t>(timeout_ / std::chrono::milliseconds(1), 1, INT32_MAX);
-  return RunScript(absl::StrCat(
-      "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL jit = off; SET LOCAL statement_timeout = ",
-      limit, "; SET LOCAL idle_in_transaction_session_timeout = ", limit));
+  return RunScript(absl::StrCat("BEGIN ISOLATION LEVEL ", isolation,
+                                "; SET LOCAL jit = off; SET LOCAL statement_timeout = ", limit,
+                                "; SET LOCAL idle_in_transaction_session_timeout = ", limit));
 }
 
 Status Session::End(const Status& status) {

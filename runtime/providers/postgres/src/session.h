@@ -47,7 +47,7 @@ class Session {
   Status RunOfProgram(const SqlStatement& statement);
 
   // Begins a transaction that the server ends by itself if this process is silent for the timeout.
-  Status Begin();
+  Status Begin(const char* isolation = "READ COMMITTED");
   // Commits it if `status` is OK. Otherwise rolls back, and returns `status`.
   Status End(const Status& status);
 

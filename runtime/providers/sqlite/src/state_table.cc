@@ -216,7 +216,8 @@ StatusOr<JsonRows> StateTable::FindStates(const JsonQuery& query) {
   return scan.Finish(kHistoryPageBytes, [&](const std::string& key) -> StatusOr<StateSnapshot> {
     StatusOr<StoredState> state = FindRecord({query.kind, key});
     if (!state.ok()) return state.status();
-    return std::move(state->snapshot);
+    return FoldSenders(std::move(state->snapshot),
+                       std::bind_front(&GrainRows::Read, &rows_, state->id));
   });
 }
 

@@ -10,6 +10,7 @@
 #include <functional>
 #include <string_view>
 
+#include "quern/runtime/internal/row_store.h"
 #include "quern/runtime/state_catalog.h"
 
 namespace quern::internal {
@@ -33,6 +34,11 @@ using RowSource = std::function<Status(const std::function<bool(StoredRow)>&)>;
 // Gives `state` the form that Find() and ForEach() return. It calls `rows` only if the record has any, and
 // fails only if that does. A damaged record stays as it is, so that it can be deleted or replaced.
 Status FoldSmallRows(StoredState& state, const RowSource& rows);
+
+// Returns the record for a query: its value has all entries of its Marks. `read` gives rows of the same revision.
+//   DATA_LOSS  Rows are missing.
+StatusOr<StateSnapshot> FoldSenders(StateSnapshot snapshot,
+                                    const std::function<StatusOr<RowPage>(const RowRange&)>& read);
 
 // Visits the records that ExportAll() gives for one state. It calls `rows` at most once.
 //   DATA_LOSS  Rows are missing.
