@@ -1,6 +1,7 @@
 // A schema of an older version, before and after BeginRows(). That version opens only format 1.
 
 #include "history_schema.h"
+#include "quern/runtime/internal/state_row.h"
 #include "quern/testing/internal/row_store_cases.h"
 #include "server.h"
 
@@ -114,6 +115,23 @@ TEST_F(PostgresMigrationsTest, TheFormatRisesWithTheStepOfTheLastCluster) {
 
   ASSERT_THAT(Step(*other), IsOk());
   EXPECT_EQ(Format(), "2");
+}
+
+TEST_F(PostgresMigrationsTest, AnOlderVersionCannotListAClusterThatHasTakenTheStep) {
+  Claim(*OpenAsApp("other"), "a");
+  const auto store = server_.Open();
+
+  ASSERT_THAT(Step(*store), IsOk());
+
+  // That version lists these records, and ends with DATA_LOSS at marks that do not decode.
+  EXPECT_EQ(
+      server_.Sql(
+          "SELECT encode(marks, 'escape') FROM quern.grain_state WHERE schema_version IS NOT NULL"),
+      "rows");
+  EXPECT_FALSE(internal::DecodeMarks("rows").has_value());
+  EXPECT_THAT(store->ForEach("", kPatience,
+                             [](const StoredState&) { return absl::InternalError("listed"); }),
+              IsOk());
 }
 
 }  // namespace quern::postgres::migrations_test

@@ -52,10 +52,11 @@ SELECT quote_ident(current_user), n.oid IS NOT NULL,
 FROM unnest($2::text[], $3::text[]) WITH ORDINALITY AS m (sign, tables, number)
 LEFT JOIN pg_namespace n ON n.nspname = $1::text ORDER BY m.number)";
 
-// The mark has no state, so it is neither listed nor exported.
+// Listings skip the mark. Older versions would omit rows, and fail at its malformed marks.
 constexpr char kMarkCluster[] = R"(
-INSERT INTO {schema}.grain_state (cluster, kind, key, revision, nonce, epoch)
-VALUES ($1, 'quern.store', 'rows', 1, 0, decode(repeat('00', 32), 'hex')) ON CONFLICT DO NOTHING
+INSERT INTO {schema}.grain_state (cluster, kind, key, revision, nonce, epoch, schema_version, marks)
+VALUES ($1, 'quern.store', 'rows', 1, 0, decode(repeat('00', 32), 'hex'), 0, 'rows')
+ON CONFLICT (cluster, kind, key) DO UPDATE SET schema_version = 0, marks = excluded.marks
 RETURNING CASE WHEN current_setting('synchronous_commit') = 'off'
                THEN set_config('synchronous_commit', 'on', true) END)";
 // It skips through the index from one cluster to the next.

@@ -64,7 +64,8 @@ Status Moment::ForEach(std::string_view kind, bool with_json,
       "DECLARE states NO SCROLL CURSOR FOR SELECT epoch, schema_version", kIfSmall, "marks END",
       kIfSmall, "data END", kIfSmall, with_json ? kJsonOfState : "''",
       " END, kind, key FROM {schema}.grain_state s WHERE cluster = $1 AND schema_version IS NOT "
-      "NULL AND ($2 = '' OR kind = $2) ORDER BY kind, key");
+      "NULL AND (kind, key) <> ('quern.store', 'rows') AND ($2 = '' OR kind = $2) ORDER BY kind, "
+      "key");
   Status status = session_.Run(declare, {cluster_, std::string(kind)}).status();
   while (status.ok()) {
     session_.RenewTimeout();
