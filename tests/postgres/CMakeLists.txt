@@ -4,7 +4,7 @@ if(NOT TARGET quern_postgres_state_store OR NOT TARGET quern_sqlite_state_store)
 endif()
 quern_cc_test(
   NAME quern_postgres_test
-  SRCS faults_test.cc migrations_test.cc node_test.cc rows_test.cc store_test.cc ../cluster/nats/nats_proxy.cc ../examples/postgres_state_store_test.cc
+  SRCS faults_test.cc migrations_test.cc node_test.cc patch_test.cc rows_test.cc store_test.cc ../cluster/nats/nats_proxy.cc ../examples/postgres_state_store_test.cc
   DEPS quern::postgres_state_store quern::local_postgres quern::node quern::datacenter quern::control_plane_nats quern::sqlite_state_store
        quern::runtime_testing PkgConfig::QUERN_PQ absl::strings absl::synchronization
   LABELS integration)

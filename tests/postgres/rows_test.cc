@@ -42,16 +42,6 @@ std::string Counts(Server& server) {
       "grain_event))");
 }
 
-// Runs `start` on the thread of a store with one connection, so that its calls form one batch.
-void InOneBatch(PostgresStateStore& store, const std::function<void()>& start) {
-  internal::AwaitCallback<bool>([&](auto done) {
-    store.Find({"k", "none"}, kPatience, [&start, done](const StatusOr<StoredState>&) {
-      start();
-      done(true);
-    });
-  });
-}
-
 TEST(PostgresRowsTest, OneSaveWritesAHundredThousandRows) {
   Server server;
   const auto store = server.Open();

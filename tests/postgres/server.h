@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <filesystem>
+#include <functional>
 #include <future>
 #include <memory>
 #include <string>
@@ -138,6 +139,16 @@ inline std::future<StatusOr<StateClaim>> BeginSave(StateStore& store, const Stat
 inline StatusOr<StateClaim> Save(StateStore& store, const StateClaim& claim,
                                  const std::string& data, Duration timeout = kPatience) {
   return BeginSave(store, claim, data, timeout).get();
+}
+
+// Runs `start` on the thread of a store with one connection, so that its calls form one batch.
+inline void InOneBatch(PostgresStateStore& store, const std::function<void()>& start) {
+  Begin<bool>([&](auto done) {
+    store.Find({"k", "none"}, kPatience, [&start, done](const StatusOr<StoredState>&) {
+      start();
+      done(true);
+    });
+  }).wait();
 }
 
 }  // namespace quern::postgres

@@ -14,6 +14,8 @@ quern_cc_library(
     src/known_records.cc
     src/migrations.cc
     src/moment.cc
+    src/patch.cc
+    src/patch_bases.cc
     src/postgres_rows.cc
     src/postgres_state_store.cc
     src/postgres_transaction.cc

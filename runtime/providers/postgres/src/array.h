@@ -43,6 +43,10 @@ class Array {
     BeginElement(element.size());
     bytes_.append(element);
   }
+  void Add(const std::string* element) {
+    has_nulls_ |= element == nullptr;
+    element != nullptr ? Add(*element) : BeginElement(kNullLength);
+  }
   void Add(uint64_t number) {
     BeginElement(sizeof number);
     AppendBig(number, sizeof number, bytes_);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "array.h"
+#include "patch.h"
 #include "quern/runtime/internal/state_row.h"
 
 namespace quern::postgres {
@@ -64,7 +65,7 @@ void AppendRecords(const Calls& calls, Arguments& arguments) {
     const StateClaim& claim = call->claim;
     const std::optional<uint64_t> version = call->schema_version;
     records.Add(claim.id.kind, claim.id.key, claim.epoch, claim.revision, call->nonce,
-                version.value_or(UINT64_MAX), call->marks, call->data);
+                version.value_or(UINT64_MAX), call->marks, call->is_patch ? nullptr : &call->data);
   }
   records.MoveTo(arguments);
 }
@@ -113,15 +114,17 @@ std::vector<StatusOr<Row>> DecodeBatch(const Calls& calls, const Rows& rows) {
 }
 
 StatusOr<StoredState> DecodeState(GrainId id, const Rows& rows, int row, int column) {
-  auto marks = internal::DecodeMarks(rows.Bytes(row, column + 2));
-  if (!marks.has_value() || rows.Bytes(row, column).size() != kEpochBytes) {
+  std::string_view mark_bytes = rows.Bytes(row, column + 2);
+  std::optional<std::string> data = ApplyPatch(rows.Bytes(row, column + 3), mark_bytes);
+  auto marks = internal::DecodeMarks(mark_bytes);
+  if (!data.has_value() || !marks.has_value() || rows.Bytes(row, column).size() != kEpochBytes) {
     return absl::DataLossError("the row of " + id.ToString() + " in PostgreSQL is malformed");
   }
   return StoredState{
       .id = std::move(id),
       .epoch = DecodeEpoch(rows.Bytes(row, column)),
       .exists = !rows.IsNull(row, column + 1),
-      .snapshot = {.data = std::string(rows.Bytes(row, column + 3)),
+      .snapshot = {.data = *std::move(data),
                    .schema_version = static_cast<uint32_t>(rows.Number(row, column + 1)),
                    .marks = *std::move(marks)}};
 }

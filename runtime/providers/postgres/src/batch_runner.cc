@@ -74,11 +74,13 @@ BatchResult BatchRunner::Apply(const Batch& batch, bool with_histories) const {
 
 BatchResult BatchRunner::Probe(const Batch& batch) {
   const std::string sql =
-      absl::StrCat("SELECT ", kKeepsRows, ", ", probes_history() ? kHasHistory : "false");
+      absl::StrCat("SELECT ", kKeepsRows, ", ", probes_history() ? kHasHistory : "false",
+                   ", to_regproc('{schema}.patch_writes') IS NOT NULL");
   BatchResult probe{batch.connection.Run(InSchema(sql, schema_), {&cluster_, 1}, batch.patience)};
   if (!probe.is_committed()) return probe;
   if (probe.answer.rows.Number(0, 0) != 0) keeps_rows_ = true;
   if (probe.answer.rows.Number(0, 1) != 0) has_history_ = true;
+  if (probe.answer.rows.Number(0, 2) != 0) takes_patches_ = true;
   return probe;
 }
 
@@ -137,19 +139,25 @@ BatchResult BatchRunner::Write(const Batch& batch) {
 }
 
 BatchResult BatchRunner::WriteWithRows(const Batch& batch) {
+  const auto is_large = [](const auto& call) { return call->data.size() >= kPatchedBytesMin; };
+  if (!takes_patches_ && std::ranges::any_of(batch.calls, is_large)) {
+    if (BatchResult probe = Probe(batch); !probe.is_committed()) return probe;
+  }
   WriteLists lists(has_history_, seed_);
   std::vector<KnownRecord> records;
   records.reserve(batch.calls.size());
   for (const auto& call : batch.calls)
     records.push_back(lists.Add(*call, known_.Find(call->claim)));
   BatchResult result;
-  if (lists.empty()) {
+  const bool patches = std::ranges::any_of(batch.calls, &Call::is_patch);
+  if (lists.empty() && !patches) {
     result = Apply(batch);
   } else {
     Arguments arguments = {cluster_};
     AppendRecords(batch.calls, arguments);
     lists.MoveTo(arguments);
-    result = ResultsOf(batch.calls, Invoke(batch, "apply_writes", arguments));
+    result =
+        ResultsOf(batch.calls, Invoke(batch, patches ? "patch_writes" : "apply_writes", arguments));
   }
   Note(batch, result, std::move(records));
   return result;
@@ -173,6 +181,7 @@ void BatchRunner::Note(const Batch& batch, const BatchResult& result,
     if (!result.rows[i].ok()) continue;
     records[i].revision = result.rows[i]->revision;
     known_.Note(batch.calls[i]->claim.id, records[i]);
+    if (keeps_rows_ && takes_patches_) bases_.Note(*batch.calls[i], records[i].revision);
   }
 }
 

@@ -15,6 +15,7 @@
 #include "connection.h"
 #include "known_records.h"
 #include "migrations.h"
+#include "patch_bases.h"
 #include "quern/runtime/random.h"
 
 namespace quern::postgres {
@@ -39,6 +40,8 @@ class BatchRunner {
   Status UseHistory();
   // Notes that the cluster has begun to keep rows.
   void UseRows() { keeps_rows_ = true; }
+  // As PatchBases::Shorten().
+  void Shorten(Call& call) { bases_.Shorten(call); }
 
   bool keeps_rows() const { return keeps_rows_; }
   const DatabaseFacts& facts() const { return facts_; }  // at the opening
@@ -52,7 +55,7 @@ class BatchRunner {
 
   Answer Invoke(const Batch& batch, const char* function, const Arguments& arguments) const;
   BatchResult Apply(const Batch& batch, bool with_histories = false) const;
-  // Updates the two flags from the database.
+  // Updates the three flags from the database.
   BatchResult Probe(const Batch& batch);
   BatchResult Claim(const Batch& batch);
   BatchResult ClaimWithoutRows(const Batch& batch);
@@ -68,9 +71,11 @@ class BatchRunner {
   const DatabaseFacts facts_;
   const uint64_t seed_ = SystemRandom().Next();
   std::atomic<bool> keeps_rows_ = facts_.keeps_rows;
+  std::atomic<bool> takes_patches_ = false;
   // Until a claim shows that the cluster has JSON or events, writes need not look at their tables.
   std::atomic<bool> has_history_ = false;
   KnownRecords known_;
+  PatchBases bases_;
 };
 
 }  // namespace quern::postgres

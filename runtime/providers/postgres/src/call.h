@@ -63,7 +63,7 @@ struct Call {
                : WithReason(absl::UnavailableError(why), Reason::kStorageUnavailable));
   }
 
-  size_t state_bytes() const { return data.size() + marks.size() + history_bytes; }
+  size_t state_bytes() const { return (is_patch ? 0 : data.size()) + marks.size() + history_bytes; }
   size_t bytes() const { return state_bytes() + row_bytes; }
   bool needs_rows() const { return rows.has_value() || wake_at.has_value(); }
 
@@ -87,6 +87,7 @@ struct Call {
   uint64_t nonce = 0;  // below 2^63
   Time deadline = {};
   bool may_have_run = false;
+  bool is_patch = false;  // the server has `data` already, and `marks` begin with a patch
   size_t batch_max = kBatchCallsMax;  // it falls while a failing batch is divided
   OutsideWork outside = {};
 };

@@ -30,9 +30,11 @@ constexpr std::array kMigrations = {
     Migration{"grain_event", "grain_event grain_json event_feed projection_offset",
               HistoryTablesScript},
     Migration{"grain_row", "grain_row grain_wake_up", RowTablesScript},
+    Migration{"patch_writes", "", PatchFunctionsScript},
 };
 constexpr size_t kStateMigration = 0;
 constexpr size_t kHistoryMigration = 1;
+constexpr size_t kRowsMigration = 2;
 
 // With this format all clusters of the schema keep rows. Older versions accept only 1.
 constexpr uint64_t kRowsFormat = 2;
@@ -123,9 +125,11 @@ class Migrator {
     return absl::OkStatus();
   }
 
-  // Creates and checks all that a cluster with rows needs. It works without the rights on histories.
+  // Creates and checks all that a cluster with rows needs. It works without patches, and without the rights on
+  // histories.
   Status MigrateAll(bool creates) {
-    if (Status made = Migrate(kMigrations.size(), creates); !made.ok()) return made;
+    Status made = Migrate(kMigrations.size(), creates);
+    if (!has_[kRowsMigration] || absl::IsUnavailable(made)) return made;
     const auto later = std::span(may_use_).subspan(kHistoryMigration + 1);
     return std::ranges::count(later, false) == 0 ? absl::OkStatus() : UseDenied();
   }

@@ -3,6 +3,8 @@
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_replace.h>
 
+#include "tables.h"
+
 namespace quern::postgres {
 namespace {
 
@@ -288,14 +290,28 @@ BEGIN
 END $$;
 )";
 
-}  // namespace
-
-std::string RowTablesScript() {
-  return absl::StrReplaceAll(absl::StrCat(kCreateRowTables, kCreateClaimFunctions,
-                                          kCreateApplyWrites, kCreateReadFunctions),
+std::string Expanded(const std::string& script) {
+  return absl::StrReplaceAll(script,
                              {{"{plans}", kRowPlans},
                               {"{grain}", "cluster = place AND kind = kinds[i] AND key = keys[i]"},
                               {"{insert_rows}", kInsertRows}});
+}
+
+}  // namespace
+
+std::string RowTablesScript() {
+  return Expanded(absl::StrCat(kCreateRowTables, kCreateClaimFunctions, kCreateApplyWrites,
+                               kCreateReadFunctions));
+}
+
+// patch() and patch_writes() equal apply() and apply_writes(), except that a null leaves `data` as it is.
+std::string PatchFunctionsScript() {
+  const std::string first = StateTablesScript();
+  return absl::StrReplaceAll(
+      Expanded(first.substr(first.find("CREATE FUNCTION")) + kCreateApplyWrites),
+      {{"{schema}.apply", "{schema}.patch"},
+       {"data = g.data", "data = coalesce(g.data, s.data)"},
+       {"data = all_data[i]", "data = coalesce(all_data[i], data)"}});
 }
 
 }  // namespace quern::postgres

@@ -7,8 +7,9 @@
 
 namespace quern::postgres {
 
-// Returns the third migration (migrations.h).
+// Return the third and the fourth migration (migrations.h).
 std::string RowTablesScript();
+std::string PatchFunctionsScript();
 
 }  // namespace quern::postgres
 

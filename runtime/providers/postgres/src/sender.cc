@@ -36,6 +36,7 @@ void Database::Add(Call call, Duration timeout) {
   call.deadline = TimeAfter(SystemClock().Now(), timeout);
   const bool may_be_refused = call.needs_rows() && !batches.keeps_rows();
   if (may_be_refused || call.operation == Operation::kJob) call.batch_max = 1;
+  batches.Shorten(call);
   queue.Add(std::make_unique<Call>(std::move(call)));
 }
 
