@@ -18,7 +18,7 @@ namespace quern::schedule {
 template <typename T>
 class AnswerBox {
  public:
-  explicit AnswerBox(Ref<ShardApi> shard) : shard_(std::move(shard)) {}
+  explicit AnswerBox(Ref<PolledApi> shard) : shard_(std::move(shard)) {}
 
   void Put(T answer) {
     absl::ReleasableMutexLock lock(&mutex_);
@@ -40,7 +40,7 @@ class AnswerBox {
   }
 
  private:
-  const Ref<ShardApi> shard_;
+  const Ref<PolledApi> shard_;
   absl::Mutex mutex_;
   std::vector<T> answers_ ABSL_GUARDED_BY(mutex_);
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;

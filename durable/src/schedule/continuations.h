@@ -14,7 +14,7 @@ namespace quern::schedule {
 
 class Continuations {
  public:
-  explicit Continuations(Ref<ShardApi> shard) : box_(std::make_shared<Box>(std::move(shard))) {}
+  explicit Continuations(Ref<PolledApi> shard) : box_(std::make_shared<Box>(std::move(shard))) {}
   ~Continuations() { box_->Close(); }
   Continuations(const Continuations&) = delete;
   Continuations& operator=(const Continuations&) = delete;

@@ -3,6 +3,7 @@ list(
   APPEND
   hdrs
   include/quern/schedules.h
+  include/quern/channel/schedule/internal/wake_ups.h
   include/quern/channel/schedule/limits.h
   include/quern/channel/schedule/metric_names.h
   include/quern/channel/schedule/schedule_tick.h
@@ -15,6 +16,7 @@ list(
   src/schedule/forwarder.cc
   src/schedule/hosting.cc
   src/schedule/import_reader.cc
+  src/schedule/own_stores.cc
   src/schedule/page_store.cc
   src/schedule/pager.cc
   src/schedule/parked_ticks.cc

@@ -16,18 +16,37 @@ ImportReader::ImportReader(System& system, Source source)
       epoch_{.home_term = source == Source::kGlobalStore ? 1U : 0U, .counter = 1},
       answers_(ShardAt(system, kWakingShard)) {}
 
+ImportReader::ImportReader(System& system, StateStore& store, Ref<PolledApi> owner)
+    : system_(system),
+      store_(store),
+      catalog_(dynamic_cast<StateCatalog*>(&store)),
+      epoch_{.counter = 1},
+      answers_(std::move(owner)) {}
+
 Time ImportReader::Advance() {
   answers_.Run();
   const Time now = system_.clock().Now();
   if (now < look_at_) return look_at_;
   look_at_ = TimeAfter(now, kImportCheckEvery);
   if (std::exchange(looking_, true)) return look_at_;
+  if (catalog_ == nullptr) {
+    ClaimHead();
+    return look_at_;
+  }
+  const auto take = [this](const StatusOr<StoredState>& head) {
+    head.ok() && head->exists ? ClaimHead() : NextList();
+  };
+  catalog_->Find(internal::ImportedWorkId(0), kScheduleShardCallEvery,
+                 answers_.Then<StatusOr<StoredState>>(take));
+  return look_at_;
+}
+
+void ImportReader::ClaimHead() {
   Claim(0, [this](const StateClaim& head, const internal::ImportedWork& work) {
     head_ = head;
     lists_left_ = work.lists;
     NextList();
   });
-  return look_at_;
 }
 
 void ImportReader::Claim(uint32_t number, Use use) {

@@ -1,7 +1,7 @@
 // An ImportReader makes wake-up entries of the lists that imports leave in a store
 // (quern/runtime/internal/imported_work.h). A list is cleared only when all its entries are stored.
 //
-// Owner only: the turn of the first shard. Never suspends.
+// Owner only: the turn of the first shard, or of `owner`. Never suspends.
 
 #ifndef QUERN_DURABLE_SRC_SCHEDULE_IMPORT_READER_H_
 #define QUERN_DURABLE_SRC_SCHEDULE_IMPORT_READER_H_
@@ -20,6 +20,10 @@ class ImportReader {
   enum class Source : uint8_t { kOwnStore, kGlobalStore };
 
   ImportReader(System& system, Source source);
+  // Reads the store of a kind. `owner` gets a Poll when Advance() has a step to take.
+  ImportReader(System& system, StateStore& store, Ref<PolledApi> owner);
+
+  StateStore* store() const { return &store_; }
 
   // Takes the steps whose answers have arrived, and looks for lists if that is due. Returns the time
   // of the next look.
@@ -30,11 +34,13 @@ class ImportReader {
 
   // Calls `use`, or continues with the next list if the record is empty or cannot be read.
   void Claim(uint32_t number, Use use);
+  void ClaimHead();
   void NextList();
   void SetEntries(const StateClaim& list, const internal::ImportedWork& work);
 
   System& system_;
   StateStore& store_;
+  StateCatalog* const catalog_ = nullptr;  // with it, a look that finds nothing writes nothing
   const Epoch epoch_;
   Continuations answers_;
   Time look_at_ = Time::min();

@@ -56,6 +56,7 @@ struct AdoptRequest {
 };
 // Makes a shard do all work that is due.
 struct Poll {};
+using PolledApi = Protocol<void(Poll)>;
 
 struct ShardApi : Protocol<void(SetRequest), void(CancelRequest), void(PauseRequest),
                            Listing(ListRequest), void(Poll), void(AdoptRequest)> {

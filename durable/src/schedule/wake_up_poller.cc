@@ -4,6 +4,7 @@
 #include <string>
 
 #include "delivery/retry.h"
+#include "quern/channel/schedule/internal/wake_ups.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/internal/event_log.h"
 #include "quern/runtime/internal/grain_access.h"
@@ -37,6 +38,7 @@ Time WakeUpPoller::Advance() {
 void WakeUpPoller::FindStores() {
   if (Now().steady < find_stores_at_) return;
   find_stores_at_ = TimeAfter(Now().steady, kOutboxWakeEvery);
+  WatchOwnStores(system_, internal::HasRouter(system_));
   for (const std::string& kind : system_.network_port().HostedKinds()) {
     StateStore* const store = internal::HostedStoreOf(*shard_.cell(), kind);
     if (store == nullptr || store->row_store() == nullptr) continue;

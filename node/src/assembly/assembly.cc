@@ -4,6 +4,7 @@
 
 #include "options/settings.h"
 #include "quern/channel/limits.h"
+#include "quern/channel/schedule/internal/wake_ups.h"
 #include "quern/channel/schedule/metric_names.h"
 #include "quern/channel/system_channels.h"
 #include "quern/channel/system_topics.h"
@@ -60,6 +61,7 @@ Status HostKinds(System& system, const ClusterNodeOptions& options) {
   for (const HostedKind& kind : options.kinds) {
     if (Status hosted = kind(system); !hosted.ok()) return hosted;
   }
+  schedule::WatchOwnStores(system, /*in_cluster=*/true);
   return absl::OkStatus();
 }
 

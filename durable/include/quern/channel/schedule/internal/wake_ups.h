@@ -1,0 +1,19 @@
+// The calls by which other parts of Quern have grains woken (docs/internals/schedules.md). Users never include
+// this header. Thread-safe. Nothing suspends.
+
+#ifndef QUERN_CHANNEL_SCHEDULE_INTERNAL_WAKE_UPS_H_
+#define QUERN_CHANNEL_SCHEDULE_INTERNAL_WAKE_UPS_H_
+
+namespace quern {
+class System;
+}
+
+namespace quern::schedule {
+
+// Has this process look for imported work in the stores that single kinds have of their own, if there
+// are any. With `in_cluster` that begins after the join. Idempotent.
+void WatchOwnStores(System& system, bool in_cluster);
+
+}  // namespace quern::schedule
+
+#endif  // QUERN_CHANNEL_SCHEDULE_INTERNAL_WAKE_UPS_H_

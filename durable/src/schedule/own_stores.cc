@@ -1,0 +1,86 @@
+// Implements WatchOwnStores(). Only the hosts of a kind know its store, and they need not host a shard.
+
+#include <algorithm>
+#include <atomic>
+#include <list>
+#include <string>
+#include <vector>
+
+#include "quern/channel/schedule/internal/wake_ups.h"
+#include "quern/runtime/internal/encoded_target.h"
+#include "quern/runtime/internal/grain_access.h"
+#include "quern/runtime/internal/helper_actor.h"
+#include "quern/runtime/internal/system_access.h"
+#include "quern/runtime/network_port.h"
+#include "schedule/import_reader.h"
+
+namespace quern::schedule {
+namespace {
+
+struct OwnStoresWatched final : SystemService {
+  explicit OwnStoresWatched(System& /*system*/) {}
+  void Stop() override {}
+
+  std::atomic<bool> begun{false};
+};
+
+// A database with rows may still have the lists of its older format; a store in memory has none.
+std::vector<StateStore*> OwnStoresOf(System& system) {
+  std::vector<StateStore*> stores;
+  for (const std::string& kind : system.network_port().HostedKinds()) {
+    StateStore* const store = internal::EncodedTarget::StoreOfKind(system, kind);
+    if (store == nullptr || store == &internal::StateStoreOf(system)) continue;
+    if (store->row_store() == nullptr || dynamic_cast<StateCatalog*>(store) != nullptr)
+      stores.push_back(store);
+  }
+  return stores;
+}
+
+struct LookForImports {};
+
+class OwnStoresWatch : public Actor<PolledApi, void(LookForImports)> {
+ public:
+  explicit OwnStoresWatch(bool in_cluster) : in_cluster_(in_cluster) {}
+
+  void OnStart(Context& context) {
+    context.PausePassivation();
+    Self().Tell(LookForImports{});
+  }
+
+  void On(const LookForImports&, Context& context) {
+    System& system = context.system();
+    if (internal::IsStopping(system)) return;
+    if (in_cluster_ && !internal::HasRouter(system)) {
+      After(kScheduleShardCallEvery, LookForImports{});
+      return;
+    }
+    // The stores of a program without schedules get no call.
+    if (!readers_.empty() || ShardAt(system, kWakingShard).Ask(Poll{}).ok()) {
+      for (StateStore* store : OwnStoresOf(system)) {
+        if (std::ranges::count(readers_, store, &ImportReader::store) == 0)
+          readers_.emplace_back(system, *store, Self());
+      }
+      On(Poll{});
+    }
+    After(kImportCheckEvery, LookForImports{});
+  }
+
+  void On(const Poll&) {
+    for (ImportReader& reader : readers_) reader.Advance();
+  }
+
+ private:
+  const bool in_cluster_;
+  std::list<ImportReader> readers_;
+};
+
+}  // namespace
+
+void WatchOwnStores(System& system, bool in_cluster) {
+  if (OwnStoresOf(system).empty() || system.Service<OwnStoresWatched>().begun.exchange(true))
+    return;
+  // It fails only if the system stops.
+  system.SpawnUnnamed<OwnStoresWatch>(internal::HelperOptions(), in_cluster).IgnoreError();
+}
+
+}  // namespace quern::schedule
