@@ -160,6 +160,38 @@ def own_server_cannot_start(stage: Stage) -> None:
 
 
 @case(quick=False)
+def own_server_hears_no_other(stage: Stage) -> None:
+    """members://: the server of one node runs while the other two are silent, and `quern check` names it"""
+    need_current_server(stage)
+    keys(stage, "faults.keys")
+    cluster = WholeCluster(stage, members(free_port_pairs(3)), f"QUERN_KEY_FILE={stage.folder}/faults.keys")
+    admin = f"127.0.0.1:{free_port()}"
+    cluster.nodes["n1"] = cluster.launch("n1", f"QUERN_ADMIN_LISTEN={admin}")
+    cluster.start("n2", "n3")
+    cluster.nodes["n1"].wait_for("joined the cluster", PATIENCE, "a node starts")
+
+    def await_report(wanted: bool, promise: str) -> None:
+        end = time.monotonic() + PATIENCE
+        while True:
+            said = subprocess.run([tool(stage), "check", "--admin", admin], capture_output=True, text=True, check=False).stdout
+            if said and ("n1: its server of the control plane has no leader" in said) == wanted:
+                return
+            expect(promise, time.monotonic() < end, said)
+            time.sleep(0.5)
+
+    await_report(False, "nothing is reported while the servers reach each other")
+    silent = [pid for name in ("n2", "n3") for pid in (cluster.nodes[name].pid, server_of(cluster, name))]
+    try:
+        for pid in silent:
+            os.kill(pid, signal.SIGSTOP)
+        await_report(True, "quern check names the node whose server has no leader")
+    finally:
+        for pid in reversed(silent):
+            os.kill(pid, signal.SIGCONT)
+    await_report(False, "the report ends with its cause")
+
+
+@case(quick=False)
 def own_servers_get_a_new_key(stage: Stage) -> None:
     """members://: the key is replaced under load, and then the nodes restart one by one"""
     cluster = start(stage)

@@ -97,6 +97,10 @@ void CheckMembership(LocalNode& node, const MetricsSnapshot& metrics, const Prob
     problems.Add(
         kWarning, "servers_missing", "its server of the control plane does not run",
         "Its log says why. If another of the three fails, the control plane loses its quorum.");
+  } else if (const Status contact = node.host.CheckServerContact(); !contact.ok()) {
+    problems.Add(kWarning, "server_partitioned",
+                 StrCat("its server of the control plane has no leader; ", contact.message()),
+                 "Check that the servers reach each other on PORT + 1. Until then stop no other.");
   }
   const cluster::ViewInfo view = node.host.membership().view;
   if (view.is_coordinator && view.members.size() < node.facts.expected_members) {

@@ -97,6 +97,9 @@ class ControlPlaneSource {
   // Returns true while that server does not run.
   virtual bool ServerIsDown() const { return false; }
 
+  // Returns why that server has no contact with the others, or OK. Never waits.
+  virtual Status CheckServerContact() const { return absl::OkStatus(); }
+
   // Returns its address without credentials, for logs.
   virtual std::string ToString() const = 0;
 };

@@ -85,6 +85,7 @@ class MembersSource : public ControlPlaneSource {
 
   bool ServesOthers() const override { return members_->has_server(); }
   bool ServerIsDown() const override { return members_->has_server() && members_->pid() == 0; }
+  Status CheckServerContact() const override { return members_->CheckContact(); }
 
   std::string ToString() const override { return "members://" + list_; }
 

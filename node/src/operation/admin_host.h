@@ -30,6 +30,7 @@ class AdminHost final : public admin::Host {
 
   admin::Membership membership() override { return keeper_.Describe(); }
   bool ServerIsDown() override { return source_.ServerIsDown(); }
+  Status CheckServerContact() override { return source_.CheckServerContact(); }
   remoting::NetworkStats network_stats() override { return wire_.stats(); }
   Status Drain(Duration timeout) override { return keeper_.Drain(timeout); }
   Status Undrain() override { return keeper_.Undrain(); }

@@ -62,6 +62,9 @@ class Host {
   // Returns true if the node has a server of members:// and that does not run.
   virtual bool ServerIsDown() { return false; }
 
+  // Returns why that server has no contact with the others, or OK. Never waits.
+  virtual Status CheckServerContact() { return absl::OkStatus(); }
+
   // These are as in ClusterNode.
   virtual remoting::NetworkStats network_stats() = 0;
   virtual Status Drain(Duration timeout) = 0;

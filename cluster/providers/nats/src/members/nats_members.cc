@@ -49,12 +49,12 @@ class NatsMembers::Impl {
 
   Status AwaitCopy(Duration timeout) const {
     if (own_ == nullptr) return absl::OkStatus();
-    return AwaitCurrentServer(
-        {.url = "nats://system:" + system_password_ + "@" + own_->address.HostAndPort(),
-         .security = security(),
-         .logger = &NullLogger()},
-        own_->Name(), timeout);
+    Status current = AwaitCurrentServer(SystemLogin(), own_->Name(), timeout);
+    if (current.ok()) contact_->Note("");
+    return current;
   }
+
+  Status CheckContact() const { return contact_ == nullptr ? absl::OkStatus() : contact_->Check(); }
 
   Status Diagnose() const {
     const StatusOr<std::string> missing = CheckOthers();
@@ -84,6 +84,12 @@ class NatsMembers::Impl {
   const NatsServer* server() const { return server_.get(); }
 
  private:
+  NatsClient::Options SystemLogin() const {
+    return {.url = "nats://system:" + system_password_ + "@" + own_->address.HostAndPort(),
+            .security = security(),
+            .logger = &NullLogger()};
+  }
+
   Status OpenKeys() {
     if (options_.key_file.empty()) {
       const bool stays_here =
@@ -150,6 +156,9 @@ class NatsMembers::Impl {
                                       .cluster = Routes()});
     if (!started.ok()) return Blaming("members", started.status());
     server_ = *std::move(started);
+    auto contact = ServerContact::Start(SystemLogin(), own_->Name());
+    if (!contact.ok()) return Blaming("members", contact.status());
+    contact_ = *std::move(contact);
     return absl::OkStatus();
   }
 
@@ -174,6 +183,7 @@ class NatsMembers::Impl {
       absl::StrCat("p", absl::Hex(SystemRandom().Next()), absl::Hex(SystemRandom().Next()));
   std::unique_ptr<KeyCertificates> certificates_;  // null without a key file
   std::unique_ptr<NatsServer> server_;
+  std::unique_ptr<ServerContact> contact_;  // null without a server
 };
 
 StatusOr<std::unique_ptr<NatsMembers>> NatsMembers::Start(NatsMembersOptions options) {
@@ -200,6 +210,7 @@ NatsSecurity NatsMembers::security() const { return impl_->security(); }
 bool NatsMembers::has_server() const { return impl_->server() != nullptr; }
 int NatsMembers::pid() const { return has_server() ? impl_->server()->pid() : 0; }
 Status NatsMembers::AwaitCopy(Duration timeout) const { return impl_->AwaitCopy(timeout); }
+Status NatsMembers::CheckContact() const { return impl_->CheckContact(); }
 Status NatsMembers::Diagnose() const { return impl_->Diagnose(); }
 
 }  // namespace quern::cluster

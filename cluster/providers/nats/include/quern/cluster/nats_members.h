@@ -17,7 +17,7 @@
 // Each key of the file yields a certificate authority, and each node issues its own certificate with
 // the first key. These exist only in memory, and follow the file when it changes.
 //
-// Thread-safe. Each object has up to two threads: one supervises, one reads the key file.
+// Thread-safe. Each object has up to four threads: one supervises, two check the server, one reads the key file.
 
 #ifndef QUERN_CLUSTER_NATS_MEMBERS_H_
 #define QUERN_CLUSTER_NATS_MEMBERS_H_
@@ -84,6 +84,10 @@ class NatsMembers {
   //   DEADLINE_EXCEEDED  The copy is not current after `timeout`.
   //   UNAVAILABLE        The server has not answered for five seconds.
   Status AwaitCopy(Duration timeout) const;
+
+  // Returns OK if the server of this node is in contact with a leader, or the node has no server. Never waits.
+  //   UNAVAILABLE  It has had no contact for five seconds, as in a network partition.
+  Status CheckContact() const;
 
   // Asks each server, and returns why JetStream does not answer: an error as from Start(), or
   // UNAVAILABLE, which names the servers that are missing. Blocks the thread.
