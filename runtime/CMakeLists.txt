@@ -262,14 +262,17 @@ quern_cc_library(
     src/grain/grain_object.cc
     src/grain/grain_proxy.cc
     src/grain/grain_stop.cc
-    src/grain/idle_ends.cc
     src/grain/idleness.cc
     src/grain/keyed_call.cc
     src/grain/leaving_waits.cc
     src/grain/live_cells.cc
+    src/grain/mass_end.cc
     src/grain/record_write.cc
     src/grain/services.cc
+    src/grain/store_pacer.cc
     src/grain/store_run.cc
+    src/grain/store_turn.cc
+    src/grain/store_window.cc
     src/grain/store_upgrade.cc
     src/grain/wake_state.cc
     src/grain/worker_pools.cc

@@ -22,7 +22,10 @@ StatusOr<StateStore*> ServerStates::Open(ControlPlaneSource& source,
   states_ = std::make_unique<cluster::ControlPlaneStateStore>(
       *plane_, *io_,
       cluster::ControlPlaneStateStoreOptions{
-          .cluster = options.cluster, .writer = options.node, .guard = *std::move(guard)});
+          .cluster = options.cluster,
+          .writer = options.node,
+          .claims_max = SIZE_MAX,  // the System paces all calls of its grains
+          .guard = *std::move(guard)});
   return states_.get();
 }
 

@@ -33,6 +33,8 @@ std::string_view CauseName(ErrorCause cause) {
       return "no_network";
     case ErrorCause::kFromHandler:
       return "from_handler";
+    case ErrorCause::kStoreBusy:
+      return "store_busy";
     case ErrorCause::kOption:
       return "option";
     case ErrorCause::kNeedsKey:

@@ -14,6 +14,7 @@
 #include "grain/hazard_pointers.h"
 #include "grain/keyed_call.h"
 #include "grain/leaving_waits.h"
+#include "grain/unhandled_message.h"
 #include "grain/wake_state.h"
 #include "grain/worker_ask.h"
 #include "messaging/call_chain.h"
@@ -44,29 +45,6 @@ bool IsFiltered(const GrainKind& kind, const Envelope& envelope) {
   return !kind.options.filters.empty() || HasIdempotencyKey(envelope);
 }
 
-// Adds what a network RemoteMessage needs to an envelope that `activation` has not handled. Returns
-// false if the grain has no handler for it; the message has then been refused.
-//
-// A message that took the direct route may have no stamp. Its sender is known only by its cell id.
-// That is enough: a message takes the direct route without a stamp only if no other node has to
-// check its epoch.
-bool Label(Activation& activation, Envelope* envelope) {
-  if (const EnvelopeExtra* extra = FindExtra(*envelope); extra != nullptr && extra->stamped()) {
-    return true;
-  }
-  const GrainKind& kind = activation.kind();
-  const WireEntry* wire = kind.type.wire->Find(*envelope);
-  if (wire == nullptr) wire = WakeStateWire().Find(*envelope);
-  if (wire == nullptr) {
-    Refuse(activation, envelope, DeadLetterReason::kUnhandled, kind.NoHandlerFor(*envelope));
-    return false;
-  }
-  EnvelopeExtra& extra = ExtraOf(*envelope);
-  extra.wire = wire;
-  extra.target = CellPtr<Cell>::Share(&activation);
-  return true;
-}
-
 // Logs that a handler has thrown, as LogVerdict() does for actors. The next message activates the
 // grain again.
 void LogFailure(const Activation& activation, const Status& why) {
@@ -85,7 +63,8 @@ Activation::Activation(ActivationOwner* owner, GrainServices* services, const Gr
       epoch_(epoch),
       home_lease_(services->home_leases().Of(epoch.home_term)),
       object_(*this),
-      idleness_(kind->options.idle_timeout) {
+      idleness_(kind->options.idle_timeout),
+      store_turn_(*this, kind->PacerAt(epoch), kStoreSignal) {
   services->AddRef();
   const GrainOptions& options = kind_->options;
   if (options.mailbox_capacity != 0) {
@@ -94,8 +73,7 @@ Activation::Activation(ActivationOwner* owner, GrainServices* services, const Gr
   SetScheduler(*kind_->scheduler);
   if (options.reentrancy != Reentrancy::kOff || options.asks_in_flight_max != 0) {
     SetReentrancy(std::make_unique<ReentrancyState>(options.reentrancy, options.asks_in_flight_max,
-                                                    kTimerSignal | kEndSignal | kSaveFailedSignal,
-                                                    park_));
+                                                    kSignalsAtOnce, park_));
   }
 }
 
@@ -240,8 +218,11 @@ MailboxCell::TurnEnd Activation::RunMessages(Turn& turn, int clock_mask) {
 }
 
 TurnResult Activation::OnSignals(Turn& turn, uint32_t bits) {
-  const bool begins = state() == ActivationState::kActivating;
-  if (begins && Activate(turn) == TurnResult::kStopped) return TurnResult::kStopped;
+  const bool waited = store_turn_.Resume();
+  if (state() == ActivationState::kActivating) {
+    const bool may_wait = (bits & ~(kBeginSignal | kStoreSignal)) == 0;
+    if (Activate(turn, may_wait) == TurnResult::kStopped) return TurnResult::kStopped;
+  }
   if ((bits & kSaveFailedSignal) != 0) return EndAlone(turn, object_.AwaitHeldSaves());
   if ((bits & (kEndSignal | kStopSignal)) != 0) return EndOnRequest(turn);
   if ((bits & kTimerSignal) != 0) {
@@ -256,21 +237,22 @@ TurnResult Activation::OnSignals(Turn& turn, uint32_t bits) {
       return End(turn, absl::UnavailableError(Path() + " moves to another node"));
     }
   }
+  if ((bits & kIdleSignal) == 0) return TurnResult::kContinue;
   // The timer may have fired on another worker, whose last reading of the clock is later than this one's.
-  const bool idle = (bits & kIdleSignal) != 0 && idleness_.IsIdle(turn.worker->ReadClock());
-  return idle ? EndIdle(turn) : TurnResult::kContinue;
+  const bool idle = !waited && idleness_.IsIdle(turn.worker->ReadClock());
+  return store_turn_.MayEnd(idle, kIdleSignal) ? End(turn, Status()) : TurnResult::kContinue;
 }
 
-TurnResult Activation::EndIdle(Turn& turn) {
-  ends_idle_ =
-      services().grain_host().idle_ends().Begin(*this, kIdleSignal, services().store_counts());
-  return *ends_idle_ ? End(turn, absl::OkStatus()) : TurnResult::kContinue;
-}
-
-TurnResult Activation::Activate(Turn& turn) {
+TurnResult Activation::Activate(Turn& turn, bool may_wait) {
+  const auto verdict = may_wait ? store_turn_.BeforeActivation(turn) : StoreTurn::Verdict::kBegin;
+  if (verdict == StoreTurn::Verdict::kWait) return TurnResult::kContinue;
+  if (verdict == StoreTurn::Verdict::kGiveWay) {
+    return End(turn, store_turn_.pacer().Refusal("activate " + Path()), /*gives_way=*/true);
+  }
   const Status activated = object_.Activate(turn);
   if (!activated.ok()) return End(turn, Tried("activate " + id_.ToString(), activated));
   idleness_.Watch(*turn.worker, *this, kIdleSignal);
+  store_turn_.OnActivated(turn.worker->now());
   active_since_.store(idleness_.last_active().time_since_epoch().count(),
                       std::memory_order_relaxed);
   state_.store(ActivationState::kActive, std::memory_order_release);
@@ -282,7 +264,7 @@ TurnResult Activation::Activate(Turn& turn) {
 
 // If the mailbox has a capacity, messages that were set aside still count against it.
 QUERN_ALWAYS_INLINE bool Activation::Accepting() const {
-  if (!object_.state_lost().ok()) return false;
+  if (!object_.state_lost().ok() || store_turn_.waits()) return false;
   if (!deactivation_.sets_aside()) [[likely]]
     return true;
   const size_t capacity = kind_->options.mailbox_capacity;
@@ -300,6 +282,11 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
   const Thunk thunk = for_state ? WakeStateHandler(*envelope) : table.thunks[message];
   if (const bool fenced = !MayServe(); fenced || thunk == nullptr) [[unlikely]] {
     Reject(turn, envelope, fenced);
+    return TurnResult::kContinue;
+  }
+  if (store_turn_.paces_messages() && !deactivation_.begun() &&
+      !store_turn_.MayHandle(turn, *envelope, message)) {
+    PushFront(Detach(turn, envelope));
     return TurnResult::kContinue;
   }
   turn.output = &object_.output();
@@ -382,6 +369,7 @@ void Activation::OnReturnedError(Turn& turn, const Status& /*status*/) {
 }
 
 void Activation::OnTurnEnd(Turn& turn) {
+  if (store_turn_.paces_messages()) store_turn_.OnTurnEnd();
   if (deactivation_.drains() && !DeferUntilAlone(kEndSignal)) Signal(kEndSignal);
   if (wants_to_move_ && !deactivation_.begun() && IsQuiet(turn.worker->now())) Signal(kMoveSignal);
   if (idleness_.ran_message()) idleness_.EndTurn(turn.worker->ReadClock());
@@ -471,7 +459,7 @@ void Activation::Deactivate(Turn& turn, Status* why) {
 
 // The order matters: first stop accepting messages, then end the grain, then hand back what is left
 // in the mailbox.
-TurnResult Activation::End(Turn& turn, Status why) {
+TurnResult Activation::End(Turn& turn, Status why, bool gives_way) {
   ActivationEnd end{.why = std::move(why),
                     .was_active = active_since_.load(std::memory_order_relaxed) != kNotYet};
   state_.store(ActivationState::kDeactivating, std::memory_order_release);
@@ -482,19 +470,23 @@ TurnResult Activation::End(Turn& turn, Status why) {
   const auto now = [&] { return services().clock().Now(); };
   if (end.was_active) Deactivate(turn, &end.why);
   object_.Destroy();
-  if (ends_idle_.has_value()) services().grain_host().idle_ends().End(*this, *ends_idle_);
+  store_turn_.Cancel();
   if (end.was_active) {
     services().events().PublishWith([&] { return GrainDeactivated{id_, epoch_, end.why, now()}; });
-  } else {
+  } else if (!gives_way) {
     services().events().PublishWith([&] { return GrainActivationFailed{id_, end.why, now()}; });
   }
   end.refused_by_grain = object_.refused();
+  end.gave_way = gives_way;
   Close(turn, [&](Envelope* envelope) {
     // A tick belongs to this activation only. Routing it again would reactivate the grain.
     if (IsTick(*envelope)) {
       DropEnvelope(envelope, absl::OkStatus());
-    } else if (Label(*this, envelope)) {
-      if (!end.was_active && !StopRequested()) CountRefused(*envelope);
+    } else if (gives_way && envelope->is_ask() && envelope->ask_state != 0) {
+      CountRefused(*envelope);
+      DropEnvelope(envelope, end.why);
+    } else if (LabelUnhandled(*this, envelope)) {
+      if (!end.was_active && !gives_way && !StopRequested()) CountRefused(*envelope);
       end.unhandled.push_back(envelope);
     }
   });

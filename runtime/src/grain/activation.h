@@ -9,7 +9,7 @@
 //                 that are still queued go back to the owner
 //
 // The parts with a state of their own are the object of the grain class (GrainObject), the accepted
-// messages (AcceptanceGate), a requested end (Deactivation) and Idleness.
+// messages (AcceptanceGate), a requested end (Deactivation), Idleness and the StoreTurn.
 //
 // The owner (the grain host) holds a reference to the cell from Begin() until OnEnded(). Offer(),
 // RequestEnd() and the accessors are thread-safe. Everything else may be called only on the
@@ -35,6 +35,7 @@
 #include "grain/grain_object.h"
 #include "grain/idleness.h"
 #include "grain/services.h"
+#include "grain/store_turn.h"
 #include "quern/runtime/grain_info.h"
 #include "quern/runtime/network_port.h"
 
@@ -48,6 +49,7 @@ struct ActivationEnd {
   Status why;                             // OK for idleness and for a request without a reason
   bool was_active = false;                // OnActivate has returned OK
   bool refused_by_grain = false;          // OnActivate has returned an error or thrown
+  bool gave_way = false;                  // it got no turn at its store, and has run nothing
   std::vector<Envelope*> unhandled = {};  // the messages that it did not handle, in order
 };
 
@@ -108,6 +110,7 @@ class Activation final : public MailboxCell {
   ActivationState state() const { return state_.load(std::memory_order_acquire); }
   GrainInfo Info() const;
   AcceptanceGate& acceptance() { return acceptance_; }
+  StoreTurn& store_turn() { return store_turn_; }
 
   // Returns true while the lease of the node is valid, and that of the grain's home if it has one,
   // unless it is abandoned. Thread-safe.
@@ -132,7 +135,7 @@ class Activation final : public MailboxCell {
   OutputGate* output_gate() const override {
     return object_.output().load(std::memory_order_acquire);
   }
-  bool in_store() const override { return object_.in_store(); }
+  bool in_store() const override { return object_.in_store() || store_turn_.waits(); }
   void OnReturnedError(Turn& turn, const Status& status) override;
   GrainServices& services() const override { return static_cast<GrainServices&>(environment()); }
   // Senders do not check their asks: they count a message as accepted before they read the gate.
@@ -165,12 +168,17 @@ class Activation final : public MailboxCell {
   static constexpr uint32_t kIdleSignal = kOwnSignals << 2;
   static constexpr uint32_t kMoveSignal = kOwnSignals << 3;
   static constexpr uint32_t kSaveFailedSignal = kOwnSignals << 4;
+  static constexpr uint32_t kStoreSignal = kOwnSignals << 5;
+  // A reentrant grain takes these while handlers are suspended.
+  static constexpr uint32_t kSignalsAtOnce =
+      kTimerSignal | kEndSignal | kSaveFailedSignal | kStoreSignal;
 
   ~Activation() override;
   void Dispose() noexcept override;
   MailboxExtras* mailbox_extras(bool make) override;
 
-  TurnResult Activate(Turn& turn);
+  // `may_wait`: for its turn at a busy store.
+  TurnResult Activate(Turn& turn, bool may_wait);
   // Returns true if an end would neither make messages wait for a handler nor fail an ask.
   bool IsQuiet(Time now) { return !HasAwayTurns() && !idleness_.open_work().IsOpen(now); }
   // Ends a message that is not handled, because it has no handler or the activation is fenced.
@@ -188,9 +196,7 @@ class Activation final : public MailboxCell {
   TurnResult EndOnRequest(Turn& turn);
   // Ends the activation after a failure. Suspended handlers are cancelled.
   TurnResult EndAlone(Turn& turn, Status why);
-  // Ends an idle activation, unless IdleEnds makes it wait.
-  TurnResult EndIdle(Turn& turn);
-  TurnResult End(Turn& turn, Status why);
+  TurnResult End(Turn& turn, Status why, bool gives_way = false);
   // Waits for the last saves of the handlers, and runs OnDeactivate. A failed save replaces `*why`.
   void Deactivate(Turn& turn, Status* why);
 
@@ -202,6 +208,7 @@ class Activation final : public MailboxCell {
   GrainObject object_;
   Deactivation deactivation_;
   Idleness idleness_;
+  StoreTurn store_turn_;
   AcceptanceGate acceptance_;
 
   static constexpr int64_t kNotYet = INT64_MIN;
@@ -209,7 +216,6 @@ class Activation final : public MailboxCell {
   std::atomic<ActivationState> state_{ActivationState::kActivating};
   std::atomic<bool> abandoned_{false};
   bool wants_to_move_ = false;
-  std::optional<bool> ends_idle_;  // the last result of IdleEnds::Begin()
   Lazy<const std::string> path_;
   std::unique_ptr<MailboxExtras> mailbox_extras_;
 };

@@ -19,6 +19,7 @@ bool DrawsCall(Activation& activation, uint32_t weight) {
 }  // namespace
 
 void StampArrival(Activation& activation, Envelope& ask) {
+  activation.store_turn().NoteAsk(ask.ask().deadline);
   const GrainKind& kind = activation.kind();
   const size_t message = HandlerIndex(*kind.type.handlers, ask);
   if (message == kind.type.handlers->count) return;

@@ -32,7 +32,7 @@ class Activation;
   return index;
 }
 
-// Decides whether an ask is timed, and notes its arrival if so. Thread-safe.
+// Notes the deadline of an ask, decides whether it is timed, and notes its arrival if so. Thread-safe.
 void StampArrival(Activation& activation, Envelope& ask);
 
 class CountedCall {

@@ -98,6 +98,7 @@ Status GrainHost::Host(const GrainType& type, GrainOptions options) {
   kind->state_store = own_store != nullptr ? own_store : services_.options().state_store;
   if (Status able = kind->CheckStore(); !able.ok()) return able;
   StateStore* const used = kind->options.stateless_workers == 0 ? kind->state_store : nullptr;
+  kind->pacers = &services_.grain_kinds().PacersOf(kind->state_store, services_);
   Status added = services_.grain_kinds().Add(std::move(kind));
   if (added.ok() && used != nullptr) services_.store_upgrade().Add(*used);
   return added;
@@ -307,7 +308,7 @@ bool GrainHost::Replace(Activation& activation, ActivationEnd& end, bool abandon
     if (ended.next != nullptr) next = std::move(*ended.next);
     // If the activation failed to start, or the message is older than the system's stop, it fails.
     // The others are routed again, in order and before newer ones.
-    if (end.was_active || interrupted) {
+    if (end.was_active || end.gave_way || interrupted) {
       const size_t old = std::min(activation.acceptance().old_waiting(), end.unhandled.size());
       const auto later = end.unhandled.begin() + static_cast<std::ptrdiff_t>(old);
       next.messages.insert(next.messages.begin(), later, end.unhandled.end());
@@ -382,9 +383,9 @@ Status GrainHost::Deactivate(const GrainId& id, Status why) {
 }
 
 void GrainHost::CancelAll() {
-  end_pace_.cancels = true;
+  mass_ends_.cancels = true;
   for (const CellPtr<Activation>& activation : Living()) {
-    if (!end_pace_.holds_back || activation->has_reason_to_end()) activation->RequestStop();
+    if (mass_ends_.waiting == 0 || activation->has_reason_to_end()) activation->RequestStop();
   }
 }
 
@@ -462,6 +463,7 @@ Status GrainHost::CloseBy(Time deadline) {
     stop_.Run(deadline);
     phase_.store(Phase::kClosed, std::memory_order_seq_cst);
     pools_.Close();
+    services_.grain_kinds().StopPacers();
   }
   return stop_.EndAll(deadline);
 }

@@ -16,13 +16,12 @@
 
 #include "grain/activation.h"
 #include "grain/activation_table.h"
-#include "grain/end_pacer.h"
 #include "grain/grain_stop.h"
 #include "grain/hazard_pointers.h"
-#include "grain/idle_ends.h"
 #include "grain/last_saves.h"
 #include "grain/leaving_waits.h"
 #include "grain/live_cells.h"
+#include "grain/mass_end.h"
 #include "grain/worker_pools.h"
 #include "network/epoch_guard.h"
 
@@ -51,8 +50,7 @@ class GrainHost final : private ActivationOwner {
   HazardPointers& hazard_pointers() { return hazard_pointers_; }
   // The waits between activations that are ending.
   LeavingWaits& leaving_waits() { return leaving_waits_; }
-  EndPace& end_pace() { return end_pace_; }
-  IdleEnds& idle_ends() { return idle_ends_; }
+  MassEndState& mass_ends() { return mass_ends_; }
   LastSaves& last_saves() { return last_saves_; }
 
   void Activate(const GrainId& id, const Epoch& epoch,
@@ -63,7 +61,7 @@ class GrainHost final : private ActivationOwner {
   // Ends the activation of a grain once its current handlers have returned.
   //   NOT_FOUND  the grain is not active here
   Status Deactivate(const GrainId& id, Status why);
-  // Ends all activations, and cancels the waits of their handlers. An EndPacer keeps its pace.
+  // Ends all activations, and cancels the waits of their handlers. A MassEnd keeps its pace.
   void CancelAll();
   // Fences an activation that does not end, and lets its successor begin. Returns false if it has ended
   // or was abandoned meanwhile.
@@ -143,8 +141,7 @@ class GrainHost final : private ActivationOwner {
   std::atomic<Phase> phase_{Phase::kServing};
   GrainStop stop_;
   LeavingWaits leaving_waits_;
-  EndPace end_pace_;
-  IdleEnds idle_ends_;
+  MassEndState mass_ends_;
   LastSaves last_saves_;
 };
 

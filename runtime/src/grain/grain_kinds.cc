@@ -97,6 +97,19 @@ Status GrainKinds::Add(std::unique_ptr<GrainKind> kind) {
   return absl::OkStatus();
 }
 
+StorePacers& GrainKinds::PacersOf(StateStore* store, Environment& environment) {
+  absl::MutexLock lock(&mutex_);
+  return pacers_.try_emplace(store, environment).first->second;
+}
+
+void GrainKinds::StopPacers() {
+  for (const std::string& name : Names()) {
+    StorePacers& pacers = *Find(name)->pacers;
+    pacers.local.Stop();
+    pacers.global.Stop();
+  }
+}
+
 const GrainKind* GrainKinds::Find(std::string_view kind) const {
   absl::MutexLock lock(&mutex_);
   const auto found = kinds_.find(kind);

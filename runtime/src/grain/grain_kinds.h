@@ -16,6 +16,7 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "grain/store_pacer.h"
 #include "grain/store_run.h"
 #include "metrics/call_counts.h"
 #include "quern/runtime/grain.h"
@@ -43,7 +44,7 @@ class KindCallers {
   std::atomic<uint64_t> bits_{0};
 };
 
-// Immutable once it is hosted, except for its last two fields.
+// Immutable once it is hosted, except for its mutable fields.
 struct GrainKind {
   // Returns INVALID_ARGUMENT with the name of the kind and the option if one is out of range.
   Status Check() const;
@@ -57,15 +58,22 @@ struct GrainKind {
   // Returns NOT_FOUND for a message that the grain class does not handle.
   Status NoHandlerFor(const Envelope& envelope) const;
 
+  StorePacer& PacerAt(const Epoch& epoch) const {
+    return epoch.home_term == 0 ? pacers->local : pacers->global;
+  }
+
   std::string kind;
   GrainType type;
   GrainOptions options;
   Scheduler* scheduler = nullptr;
   StateStore* state_store = nullptr;
   std::shared_ptr<StoreRun> store_run;
+  StorePacers* pacers = nullptr;
   std::unique_ptr<CallCounts> calls;
   uint32_t number = 0;  // in the order in which kinds were hosted, from 0
   mutable KindCallers callers;
+  mutable std::atomic<uint64_t> store_users{
+      0};                                     // the handlers that have used the store (StoreTurn)
   mutable std::atomic<bool> fits_node{true};  // this node has its role and labels
 };
 
@@ -75,6 +83,10 @@ class GrainKinds {
   // Numbers the kind and, unless it is stateless, prepares its state store.
   //   ALREADY_EXISTS  the kind is already hosted
   Status Add(std::unique_ptr<GrainKind> kind);
+  // Returns the pacers that the kinds of a store share. They live as long as this object.
+  StorePacers& PacersOf(StateStore* store, Environment& environment);
+  // Calls StorePacer::Stop() for all stores.
+  void StopPacers();
 
   // Returns null if the kind is not hosted. The result is valid as long as this object.
   const GrainKind* Find(std::string_view kind) const;
@@ -89,6 +101,7 @@ class GrainKinds {
   mutable absl::Mutex mutex_;
   std::map<std::string, std::unique_ptr<GrainKind>, std::less<>> kinds_ ABSL_GUARDED_BY(mutex_);
   std::map<StateStore*, std::shared_ptr<StoreRun>> store_runs_ ABSL_GUARDED_BY(mutex_);
+  std::map<StateStore*, StorePacers> pacers_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quern::internal

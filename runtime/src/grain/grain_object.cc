@@ -207,6 +207,7 @@ void GrainObject::OnHeldSaveFailed(const Status& why) {
 }
 
 HeldSaves& GrainObject::MakeHeldSaves() {
+  activation_.store_turn().NoteUse();
   if (held_saves_ == nullptr) {
     held_saves_ = std::make_unique<HeldSaves>(*this);
     output_.store(&held_saves_->gate(), std::memory_order_release);

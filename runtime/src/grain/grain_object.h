@@ -69,7 +69,7 @@ class GrainObject final : public RecordHost {
   Status AwaitHeldSaves() override;
   void OnHeldSaveFailed(const Status& why) override;
 
-  // Notes whether the object is waiting for its state store, for diagnostics and for an EndPacer.
+  // Notes whether the object is waiting for its state store.
   void NoteInStore(bool in_store) { in_store_.store(in_store, std::memory_order_relaxed); }
   bool in_store() const { return in_store_.load(std::memory_order_relaxed); }
 

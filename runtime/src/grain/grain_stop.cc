@@ -6,7 +6,7 @@
 
 #include <absl/strings/str_cat.h>
 
-#include "grain/end_pacer.h"
+#include "grain/mass_end.h"
 #include "metrics/store_counts.h"
 #include "quern/runtime/limits.h"
 #include "quern/runtime/logger.h"
@@ -15,8 +15,10 @@ namespace quern::internal {
 namespace {
 
 constexpr int kRoundsInOneKind = 4;
-// With a store that is gone, each of these rounds waits for a timeout, and saves nothing.
-constexpr uint64_t kFailuresInARowMax = 4 * kEndsAtOnce;
+// With a store that is gone, each turn waits for a timeout and saves nothing. After so many timeouts
+// without a success, all grains end at once.
+constexpr int kSilentTimeoutsMax = 4;
+constexpr Duration kLookAtEndsEvery = std::chrono::milliseconds(50);
 
 Status SystemStops() {
   return WithReason(absl::CancelledError("the system is stopping"), Reason::kCancelled);
@@ -58,21 +60,17 @@ Time GrainStop::PatienceUntil(Time deadline, size_t groups_left) const {
 }
 
 void GrainStop::Pace(const Group& group, Time deadline) {
-  if (group.members.size() <= kEndsAtOnce) return;
+  if (group.members.size() <= kStoreWindowFirst) return;
   const Clock& clock = services_.clock();
   const StoreCounts& store = services_.store_counts();
-  EndPace pace;
-  EndPacer pacer(clock, pace, group.members, SystemStops(), Deactivation::Cause::kSystemStop);
+  const MassEnd ends(group.members, SystemStops(), Deactivation::Cause::kSystemStop, nullptr);
   uint64_t succeeded = store.succeeded();
-  uint64_t failed_before = store.failed();
-  while (clock.Now() < deadline && store.failed() - failed_before < kFailuresInARowMax) {
-    const int64_t half_gone = live_.count() - int64_t{kEndsAtOnce / 2};
-    if (pacer.EndMore() == 0) return;
-    (void)live_.Await(std::min(deadline, TimeAfter(clock.Now(), EndPacer::kPatience)),
-                      [&] { return live_.count() <= half_gone; });
-    if (std::exchange(succeeded, store.succeeded()) != store.succeeded()) {
-      failed_before = store.failed();
-    }
+  Time succeeded_at = clock.Now();
+  for (Time now = succeeded_at; now < deadline && ends.left() != 0; now = clock.Now()) {
+    if (std::exchange(succeeded, store.succeeded()) != store.succeeded()) succeeded_at = now;
+    if ((now - succeeded_at) / kSilentTimeoutsMax > group.kind->options.state_timeout) return;
+    (void)live_.Await(std::min(deadline, TimeAfter(now, kLookAtEndsEvery)),
+                      [&] { return ends.left() == 0; });
   }
 }
 

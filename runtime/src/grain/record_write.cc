@@ -27,7 +27,8 @@ constexpr size_t kNotableMarksBytes = 1024;
 
 }  // namespace
 
-RecordWrite::RecordWrite(Activation& activation, const StateClaim& claim, StateSnapshot* snapshot)
+RecordWrite::RecordWrite(Activation& activation, const StateClaim& claim, StateSnapshot* snapshot,
+                         bool joins)
     : activation_(activation) {
   if (activation.abandoned()) {
     refused_ = activation.FencedError("save " + claim.id.ToString());
@@ -35,12 +36,15 @@ RecordWrite::RecordWrite(Activation& activation, const StateClaim& claim, StateS
   }
   StateStore& store = *activation.kind().state_store;
   const Duration timeout = activation.kind().options.state_timeout;
-  call_.emplace(activation, timeout, [&](auto done) {
+  const auto start = [&](auto done) {
+    // It may have been abandoned while it waited for room.
+    if (activation.abandoned()) return done(activation.FencedError("save " + claim.id.ToString()));
     if (snapshot == nullptr) return store.Clear(claim, timeout, std::move(done));
     marks_ = snapshot->marks.size();
     for (const auto& mark : snapshot->marks) marks_bytes_ += mark.first.size() + kEncodedMarkBytes;
     store.Save(claim, std::move(*snapshot), timeout, std::move(done));
-  });
+  };
+  call_.emplace(activation, timeout, start, joins);
 }
 
 StatusOr<StateClaim> RecordWrite::Await() {

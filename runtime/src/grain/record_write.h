@@ -14,8 +14,9 @@ namespace quern::internal {
 
 class RecordWrite {
  public:
-  // Moves the snapshot to the store, or clears the record if it is null.
-  RecordWrite(Activation& activation, const StateClaim& claim, StateSnapshot* snapshot);
+  // Moves the snapshot to the store, or clears the record if it is null. Suspends as a StoreCall does.
+  RecordWrite(Activation& activation, const StateClaim& claim, StateSnapshot* snapshot,
+              bool joins = false);
 
   // Call it once. Fails with the codes of State::Save(). Suspends.
   StatusOr<StateClaim> Await();

@@ -8,6 +8,10 @@
 #ifndef QUERN_RUNTIME_SRC_GRAIN_STORE_CALL_H_
 #define QUERN_RUNTIME_SRC_GRAIN_STORE_CALL_H_
 
+#include <utility>
+
+#include <absl/cleanup/cleanup.h>
+
 #include "grain/activation.h"
 #include "quern/runtime/status.h"
 #include "scheduler/callback_wait.h"
@@ -17,39 +21,72 @@ namespace quern::internal {
 // How long after its timeout a store may still answer before it counts as unresponsive.
 inline constexpr Duration kStoreGrace = std::chrono::seconds(1);
 
-// One call of a store. A fiber may start several before it awaits each of them.
+// One call of a store, within the limit of its StorePacer. A fiber may start several before it awaits each.
 template <typename T>
 class StoreCall {
  public:
-  // Calls `start` with the callback.
+  // Calls `start` with the callback when there is room; the timeout begins then. Suspends, unless it
+  // `joins` earlier calls that this fiber has not awaited.
   template <typename Start>
-  StoreCall(Activation& activation, Duration timeout, const Start& start)
-      : activation_(activation), timeout_(timeout) {
-    start(answer_.callback());
-    begun_ = activation.services().clock().Now();
-    activation.services().store_counts().Begin();
+  StoreCall(Activation& activation, Duration timeout, const Start& start, bool joins = false)
+      : activation_(activation),
+        timeout_(timeout),
+        begun_(activation.services().clock().Now()),
+        sent_(Enter(joins)) {
+    absl::Cleanup after_exception = [this] { End(absl::UnavailableError("the store has thrown")); };
+    if (sent_.ok()) start(answer_.callback());
+    std::move(after_exception).Cancel();
+  }
+  ~StoreCall() {
+    if (!has_ended_) End(absl::DeadlineExceededError("an exception has ended the wait"));
   }
 
   // Waits for the answer; call it once. Cannot be cancelled, because the outcome of a request that was sent
   // must be known. Suspends.
+  //   UNAVAILABLE        it was not sent, because the store answers no calls
   //   DEADLINE_EXCEEDED  the store did not answer
   StatusOr<T> Await() {
-    activation_.object().NoteInStore(true);
-    const auto outcome = answer_.Wait(TimeAfter(TimeAfter(begun_, timeout_), kStoreGrace));
-    activation_.object().NoteInStore(false);
-    StatusOr<T> result =
-        outcome == Waiter::Outcome::kWoken
-            ? answer_.Take()
-            : StatusOr<T>(absl::DeadlineExceededError("the state store has not answered"));
-    GrainServices& services = activation_.services();
-    services.store_counts().End(result.status(), services.clock().Now() - begun_);
+    StatusOr<T> result = sent_.ok() ? AwaitAnswer() : StatusOr<T>(sent_.status());
+    End(result.status());
     return result;
   }
 
  private:
+  void End(const Status& status) {
+    has_ended_ = true;
+    const Time now = activation_.services().clock().Now();
+    activation_.object().NoteInStore(false);
+    activation_.services().store_counts().End(status, now - begun_);
+    activation_.store_turn().NoteCall(now - begun_);
+    if (!sent_.ok()) return;
+    const bool answered =
+        status.ok() || !(absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status));
+    activation_.store_turn().pacer().Leave({begun_, *sent_, now, timeout_, answered});
+  }
+
+  StatusOr<Time> Enter(bool joins) {
+    StoreTurn& turn = activation_.store_turn();
+    turn.NoteUse();
+    activation_.services().store_counts().Begin();
+    activation_.object().NoteInStore(true);
+    if (!joins)
+      return turn.pacer().Enter(turn.SwapPlace(StorePacer::Place::kNone), begun_, timeout_);
+    turn.pacer().Join();
+    return begun_;
+  }
+
+  StatusOr<T> AwaitAnswer() {
+    activation_.object().NoteInStore(true);
+    const auto outcome = answer_.Wait(TimeAfter(TimeAfter(*sent_, timeout_), kStoreGrace));
+    if (outcome == Waiter::Outcome::kWoken) return answer_.Take();
+    return absl::DeadlineExceededError("the state store has not answered");
+  }
+
   Activation& activation_;
   const Duration timeout_;
-  Time begun_;
+  const Time begun_;
+  const StatusOr<Time> sent_;
+  bool has_ended_ = false;
   CallbackWait<T> answer_;
 };
 

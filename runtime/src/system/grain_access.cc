@@ -14,11 +14,21 @@
 namespace quern::internal {
 namespace {
 
-template <typename Call>
-auto AwaitEachCall(std::deque<Call>& calls) {
+// Calls `start` to add a call for each item, and returns their results. At a busy store, the calls wait for
+// room in small groups.
+template <typename Call, typename Items, typename Start>
+auto CallForEach(Activation& activation, Items& items, const Start& start) {
+  std::deque<Call> calls;
   std::vector<decltype(calls.front().Await())> results;
-  results.reserve(calls.size());
-  for (Call& call : calls) results.push_back(call.Await());
+  results.reserve(items.size());
+  const auto await_all = [&] {
+    for (; !calls.empty(); calls.pop_front()) results.push_back(calls.front().Await());
+  };
+  for (auto& item : items) {
+    if (calls.size() >= kStoreCallsPerTurn && activation.store_turn().pacer().busy()) await_all();
+    start(calls, item);
+  }
+  await_all();
   return results;
 }
 
@@ -79,21 +89,21 @@ std::vector<StatusOr<ClaimedState>> OwnActivation::ClaimAll(const std::vector<Gr
   const GrainKind& kind = activation_->kind();
   const Duration timeout = kind.options.state_timeout;
   const StatusOr<Epoch> epoch = kind.store_run->ClaimEpoch(*activation_, timeout);
-  std::deque<StoreCall<ClaimedState>> calls;
-  for (const GrainId& id : ids) {
-    calls.emplace_back(*activation_, timeout, [&](auto done) {
-      if (!epoch.ok()) return done(epoch.status());
-      kind.state_store->Claim(id, *epoch, timeout, std::move(done));
-    });
-  }
-  return AwaitEachCall(calls);
+  return CallForEach<StoreCall<ClaimedState>>(
+      *activation_, ids, [&](auto& calls, const GrainId& id) {
+        const auto claim = [&](auto done) {
+          if (!epoch.ok()) return done(epoch.status());
+          kind.state_store->Claim(id, *epoch, timeout, std::move(done));
+        };
+        calls.emplace_back(*activation_, timeout, claim, /*joins=*/!calls.empty());
+      });
 }
 
 std::vector<StatusOr<StateClaim>> OwnActivation::SaveAll(
     std::vector<std::pair<StateClaim, StateSnapshot>> writes) const {
-  std::deque<RecordWrite> calls;
-  for (auto& [claim, snapshot] : writes) calls.emplace_back(*activation_, claim, &snapshot);
-  return AwaitEachCall(calls);
+  return CallForEach<RecordWrite>(*activation_, writes, [&](auto& calls, auto& write) {
+    calls.emplace_back(*activation_, write.first, &write.second, /*joins=*/!calls.empty());
+  });
 }
 
 }  // namespace quern::internal

@@ -4,8 +4,8 @@
 #include <memory>
 #include <utility>
 
-#include "grain/end_pacer.h"
 #include "grain/grain_host.h"
+#include "grain/mass_end.h"
 #include "quern/runtime/end_by_force.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
@@ -48,9 +48,9 @@ void CancelGrain(System& system, const GrainId& id) {
 
 std::function<size_t()> DeactivateAtPace(System& system, Status why) {
   GrainHost& host = system.core()->grain_host();
-  const auto pacer =
-      std::make_shared<EndPacer>(system.clock(), host.end_pace(), host.Current(), std::move(why));
-  return [pacer] { return pacer->EndMore(); };
+  const auto ends = std::make_shared<MassEnd>(host.Current(), std::move(why),
+                                              Deactivation::Cause::kRequest, &host.mass_ends());
+  return [ends] { return ends->left(); };
 }
 
 void MoveGrainWhenQuiet(const System& system, const GrainId& id) {

@@ -314,6 +314,8 @@ struct PageApi : Protocol<void(Wait), int64_t(Hit)> {
   static constexpr std::string_view kKind = "page";
 };
 
+constexpr int kSavesAtOnceMax = 1'000;  // the window of a store that answers in 500 ms is 800
+
 struct Saves {
   int running = 0;
   int most = 0;
@@ -369,7 +371,7 @@ TEST(PacedLeaveTest, ASlowStoreGetsFewSavesAtOnceAndAllGrainsAnswerMeanwhile) {
   };
   for (int key = 0; key < kPages; ++key) page(0, key).Tell(Hit{});
   cluster.RunFor(5s);
-  cluster.store().SetLatency(125ms, 125ms);  // the leave takes longer than a lease
+  cluster.store().SetLatency(300ms, 300ms);  // the leave takes longer than a lease
   std::vector<StatusOr<int64_t>> answers;
   for (int key = 0; key < kPages; key += 200) {
     AskThen(page(1, key), Hit{}, 5s, [&](StatusOr<int64_t> hits) { answers.push_back(hits); });
@@ -378,7 +380,7 @@ TEST(PacedLeaveTest, ASlowStoreGetsFewSavesAtOnceAndAllGrainsAnswerMeanwhile) {
   ASSERT_THAT(cluster.Stop(0), IsOk());
 
   EXPECT_EQ(saves.succeeded, kPages);
-  EXPECT_LE(saves.most, 128);
+  EXPECT_LE(saves.most, kSavesAtOnceMax);
   EXPECT_THAT(answers, ::testing::AllOf(::testing::SizeIs(30), ::testing::Each(IsOkAndHolds(2))));
 }
 
@@ -399,12 +401,12 @@ class PacedStopTest : public ::testing::Test {
 };
 
 TEST_F(PacedStopTest, ASlowStoreGetsFewSavesAtOnce) {
-  cluster_.store().SetLatency(125ms, 125ms);
+  cluster_.store().SetLatency(250ms, 250ms);
 
   cluster_.system(0).Stop();
 
   EXPECT_EQ(saves_.succeeded, kPages);
-  EXPECT_LE(saves_.most, 128);
+  EXPECT_LE(saves_.most, kSavesAtOnceMax);
 }
 
 TEST_F(PacedStopTest, AStoreThatOnlyFailsDoesNotHoldUpTheStop) {
@@ -424,14 +426,14 @@ TEST(PacedIdleEndTest, ASlowStoreGetsFewSavesAtOnceAndAWaitingGrainAnswers) {
   const auto page = [&](int key) { return cluster.system(0).Grain<PageApi>(std::to_string(key)); };
   for (int key = 0; key < kPages; ++key) page(key).Tell(Hit{});
   cluster.RunFor(5s);
-  cluster.store().SetLatency(125ms, 125ms);
+  cluster.store().SetLatency(250ms, 250ms);
 
   cluster.RunFor(6s);
   EXPECT_THAT(page(kPages - 1).Ask(Hit{}, 5s), IsOkAndHolds(2));
   cluster.RunFor(30s);
 
   EXPECT_GE(saves.succeeded, kPages);
-  EXPECT_LE(saves.most, 128);
+  EXPECT_LE(saves.most, kSavesAtOnceMax);
   EXPECT_EQ(cluster.system(0).CountGrains("page"), 0U);
 }
 

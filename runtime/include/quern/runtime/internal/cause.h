@@ -30,6 +30,8 @@ enum class ErrorCause {
   kThrewAtAStop,    // A handler took the value() of a call that a stop had cancelled.
   kNoNetwork,       // The System is in no cluster.
   kFromHandler,     // The handler has returned or thrown it. Only some askers want this cause.
+  // The state store answers, but had no room. Detail: the milliseconds that another attempt needs.
+  kStoreBusy,
 
   // The causes that select the advice when a node cannot start.
   kOption,    // Detail: the option of the node that is at fault; empty if no option is.

@@ -57,8 +57,8 @@ void DecodeFor(const System& system, absl::FunctionRef<void()> decode);
 void CancelGrains(System& system);
 void CancelGrain(System& system, const GrainId& id);
 
-// Returns a function that asks the present activations to end, some at each call, so that their last
-// saves do not overload the store. It returns how many are still to be asked. One thread calls it.
+// Asks the present activations to end, each in its turn at its store, for as long as the result exists.
+// That returns how many are still to be asked.
 std::function<size_t()> DeactivateAtPace(System& system, Status why);
 
 // Ends an activation once no handler of it is suspended and it has no open work, such as a Deferred.
