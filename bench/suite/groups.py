@@ -48,6 +48,7 @@ GROUPS = {group.name: group for group in (
     Group("saves", "Saves", "saves/saves_rows.py", "bench/saves/RESULTS.md", "test", "quern_saves_bench", "current_nats_server"),
     Group("http", "The HTTP port", "http/measure_http.py", "bench/http/RESULTS.md", "bench", "quern_http_bench_node quern_http_bare_server"),
     Group("service", "A whole service", "service/service_rows.py", "bench/service/RESULTS.md", "test", "quern_service_bench"),
+    Group("overload", "An overloaded store", "overload/overload_rows.py", "bench/overload/RESULTS.md", "test", "quern_overload_bench"),
     Group("admin", "The admin port", "admin/measure_costs.py", "bench/admin/RESULTS.md", "build", "quern_admin_node quern_admin_tells quern_tool"),
     Group("channels", "Channels between two processes", "channels/channels_rows.py", "bench/channels/RESULTS.md", "build", "quern_channels_bench"),
     Group("channels-local", "Channels in one process", "channels_local/local_channels_rows.py", "bench/channels_local/RESULTS.md", "bench",

@@ -246,6 +246,8 @@ EXCEPTIONS = (
     Exception_("layers", "channel/fuzz/wire_fuzz.cc", "a fuzz target is a test, and runs in virtual time"),
     Exception_("thread_local", "gossip/src/messaging/handler_queue.cc", "its own threads, which run no fibers"),
     Exception_("sleep", "bench/gossip_hosts/nodes_at_rest.cc", "it counts what happens in a span of real time"),
+    Exception_("sleep", "bench/overload/main.cc", "it asks at a fixed rate"),
+    Exception_("sleep", "bench/overload/slow_link.cc", "it limits a rate in real time"),
     Exception_("sleep", "bench/channels/main.cc", "it paces a sender and a slow receiver in real time"),
     Exception_("mutex", "samples/guide/handlers.cc", "it shows what goes wrong with one"),
     Exception_("thread_local", "samples/guide/handlers.cc", "it shows what goes wrong with one"),
