@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include <absl/base/thread_annotations.h>
@@ -34,11 +35,23 @@ class CallerShards {
     std::shared_ptr<const int> era ABSL_GUARDED_BY(mutex) = std::make_shared<const int>(0);
   };
 
+  // `later` runs a closure when recent tells have aged by one step, unless this object is gone.
+  explicit CallerShards(std::function<void(std::function<void()>)> later)
+      : later_(std::move(later)) {}
+
   Shard& Of(const GrainId& id) { return shards_[GrainIdHash()(id) % kCount]; }
 
   // These two act as those of GrainCaller.
   bool HasWaiting(const GrainId& id);
   std::function<bool()> EarlierCallsHaveEnded();
+
+  // Notes a tell, if its sender is a grain. `shard` is that of the receiver.
+  void NoteTell(Shard& shard, const GrainId& sender, const GrainId& receiver)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
+    if (sender.kind.empty()) return;
+    shard.recent.Add(sender, receiver);
+    if (!std::exchange(shard.recent_ages, true)) AgeLater(shard);
+  }
 
   // Returns the receivers of the recent tells of an activation that has ended. They are sorted, so that
   // a simulation repeats.
@@ -48,6 +61,16 @@ class CallerShards {
   void Stop();
 
  private:
+  void AgeLater(Shard& shard) {
+    later_([this, &shard] {
+      absl::MutexLock lock(&shard.mutex);
+      shard.recent.Age();
+      shard.recent_ages = !shard.recent.empty();
+      if (shard.recent_ages) AgeLater(shard);
+    });
+  }
+
+  const std::function<void(std::function<void()>)> later_;
   std::array<Shard, kCount> shards_;
 };
 

@@ -1,18 +1,16 @@
 #include "quern/cluster/grain_caller.h"
 
 #include <algorithm>
-#include <map>
-#include <string>
 #include <tuple>
 #include <utility>
 #include <vector>
 
-#include "batch/batch_protocol.h"
+#include "node/ask_groups.h"
 #include "node/call_sender.h"
 #include "node/caller_shards.h"
 #include "node/grain_call.h"
 #include "node/line_encoder.h"
-#include "node/route_flush.h"
+#include "node/line_flushes.h"
 #include "node/waiting_line.h"
 #include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/check.h"
@@ -65,25 +63,16 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
   }
 
   void RouteBatch(std::vector<GrainAsk> asks) {
-    // By lane as well, because a batch must not overtake the earlier tells to any of its grains.
-    std::map<std::tuple<remoting::PeerAddress, std::string, size_t>, std::vector<GrainCallPtr>>
-        groups;
+    AskGroups groups(*sender_, network_);
     for (GrainAsk& ask : asks) {
       Location location;
-      GrainCallPtr call = CallIfElsewhere(ask, &location);
-      if (call == nullptr) {
+      if (GrainCallPtr call = CallIfElsewhere(ask, &location)) {
+        groups.Add(std::move(call), location);
+      } else {
         Route(ask.target, std::move(ask.message));
-        continue;
       }
-      std::vector<GrainCallPtr>& calls =
-          groups[{location.peer, ask.target.kind, remoting::LaneOfGrain(network_, ask.target)}];
-      calls.push_back(std::move(call));
-      if (calls.size() < kBatchTargetsMax) continue;
-      sender_->AskTogether(location.peer, std::exchange(calls, {}));
     }
-    for (auto& [place, calls] : groups) {
-      if (!calls.empty()) sender_->AskTogether(std::get<0>(place), std::move(calls));
-    }
+    groups.SendRest();
   }
 
   void Flush(const GrainId& id, const Epoch& addressed, Flushed done) {
@@ -93,16 +82,16 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     WaitingLine::Marker marker{.addressed = addressed, .done = std::move(done)};
     if (const auto waiting = shard.waiting.find(id); waiting != shard.waiting.end()) {
       waiting->second.AddMarker(std::move(marker));
-      return ReleaseMarkers(id, waiting->second);
+      return flushes_.ReleaseMarkers(id, waiting->second);
     }
     const std::optional<Location> route = locations_.LastRoute(id);
-    SendOn(id, std::move(marker), route ? &*route : nullptr);
+    flushes_.SendOn(id, std::move(marker), route ? &*route : nullptr);
   }
 
   void NoteTellToActor(const GrainId& sender, const GrainId& target) {
     Shard& shard = shards_.Of(target);
     absl::MutexLock lock(&shard.mutex);
-    NoteTell(shard, sender, target);
+    shards_.NoteTell(shard, sender, target);
   }
 
   void FlushTellsOf(const GrainId& sender, const Epoch& epoch, std::function<void()> done) {
@@ -169,7 +158,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
       if (!location->is_local && out == nullptr) return std::nullopt;
       // No message is waiting, so one that goes straight to the activation cannot overtake another.
       if (!location->is_local) {
-        if (can_be_overtaken) NoteTell(shard, message.sender().grain, id);
+        if (can_be_overtaken) shards_.NoteTell(shard, message.sender().grain, id);
         if (!message.expects_reply()) return sender_->TellThere(*out, id, message, *location);
         sender_->AskThere(*out, NewCall(shard, id, std::move(message)), *location);
         return TellResult::kAccepted;
@@ -186,7 +175,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
         return TellResult::kUnreachable;
       }
     }
-    if (can_be_overtaken) NoteTell(shard, message.sender().grain, id);
+    if (can_be_overtaken) shards_.NoteTell(shard, message.sender().grain, id);
     GrainCallPtr call = NewCall(shard, id, std::move(message));
     call->rank.addressed = ended;
     call->encoded = out != nullptr;
@@ -223,10 +212,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
         !locations_.Find(ask.target, location) || location->is_local) {
       return nullptr;
     }
-    GrainCallPtr call = NewCall(shard, ask.target, std::move(ask.message));
-    call->asked = location->epoch;
-    call->asked_at = location->peer.process_id;
-    return call;
+    return NewCall(shard, ask.target, std::move(ask.message));
   }
 
   // Sends a message after the activation that it was meant for. It was accepted before, so no limit
@@ -327,14 +313,10 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     change(line);
     if (!on_executor && line.has_markers()) return SendLater(id);
     if (line.location() != nullptr) {
-      for (const Location& route : line.BeginFlushes()) {
-        flusher_->FlushGrain(id, route, [this, id, epoch = route.epoch](const Location& reached) {
-          WithLine(id, [&](WaitingLine& same) { same.OnFlushed(epoch, reached); });
-        });
-      }
+      flushes_.Begin(id, line.BeginFlushes());
       SendLine(id, line);
     }
-    ReleaseMarkers(id, line);
+    flushes_.ReleaseMarkers(id, line);
     if (line.location() == nullptr || line.OldestRoute() != nullptr || line.is_encoding()) return;
     locations_.Put(id, *line.location(), line.told());
     shard.waiting.erase(waiting);
@@ -377,53 +359,11 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
         if (line.size() == 0) LocateAfter(*pause, id, line);
         line.Add(std::move(call));
       }
-      ReleaseMarkers(id, line);
-      if (line.size() == 0) {
-        const Location* const route = line.OldestRoute();
-        if (route != nullptr) locations_.PutRetired(id, *route);
-        for (auto& marker : line.TakeAllMarkers()) SendOn(id, std::move(marker), route);
-        shard.waiting.erase(waiting);
-      }
+      if (flushes_.CloseIfEmpty(id, line)) shard.waiting.erase(waiting);
     }
     FailAll(failing,
             quern::internal::WithCause(WithoutOutcomeMark(why),
                                        quern::internal::ErrorCause::kNotStarted, id.ToString()));
-  }
-
-  void ReleaseMarkers(const GrainId& id, WaitingLine& line) {
-    if (!line.has_markers()) return;
-    for (WaitingLine::Marker& marker : line.TakeMarkers(locator_.HostedHere(id))) {
-      const Location* const route = marker.passes_on ? line.location() : nullptr;
-      SendOn(id, std::move(marker), route);
-    }
-  }
-
-  // Sends a marker after the messages that have taken `route`, which may be null.
-  void SendOn(const GrainId& id, WaitingLine::Marker marker, const Location* route) {
-    const bool leads_on = route != nullptr && route->epoch > marker.addressed;
-    if (leads_on && !route->is_local) {
-      return flusher_->FlushGrain(id, *route, std::move(marker.done));
-    }
-    Later(Duration::zero(), [done = std::move(marker.done),
-                             reached = leads_on ? *route : Location()](Impl&) { done(reached); });
-  }
-
-  // ---- The recent tells of this node's grains
-
-  void NoteTell(Shard& shard, const GrainId& sender, const GrainId& receiver)
-      ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
-    if (sender.kind.empty()) return;
-    shard.recent.Add(sender, receiver);
-    if (!std::exchange(shard.recent_ages, true)) AgeLater(shard);
-  }
-
-  void AgeLater(Shard& shard) {
-    Later(options_.tell_patience, [&shard](Impl& self) {
-      absl::MutexLock lock(&shard.mutex);
-      shard.recent.Age();
-      shard.recent_ages = !shard.recent.empty();
-      if (shard.recent_ages) self.AgeLater(shard);
-    });
   }
 
   const Options options_;
@@ -437,7 +377,14 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
   const std::shared_ptr<RouteFlusher> flusher_;
   LineEncoder encoder_{network_};
   LocationCache& locations_ = sender_->locations();
-  CallerShards shards_;
+  const LineFlushes flushes_{
+      {locator_, locations_, *flusher_,
+       [this](const auto& work) { Later(Duration::zero(), [work](Impl&) { work(); }); },
+       [this](const GrainId& id, const Epoch& route, const Location& reached) {
+         WithLine(id, [&](WaitingLine& line) { line.OnFlushed(route, reached); });
+       }}};
+  CallerShards shards_{
+      [this](const auto& work) { Later(options_.tell_patience, [work](Impl&) { work(); }); }};
 };
 
 GrainCaller::GrainCaller(Options options, Locator& locator, remoting::Network& network,
