@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "directory/located.h"
 #include "quern/cluster/process_id.h"
 #include "quern/cluster/wire_convert.h"
 
@@ -58,10 +59,7 @@ void Inspector::OnReply(const std::shared_ptr<Search>& search,
   if (!reply->has_activation()) {
     return search->Finish(absl::NotFoundError(search->id.ToString() + " is not active"));
   }
-  const v1::Activation& activation = reply->activation();
-  const remoting::ProcessId process = ProcessIdFromBytes(activation.process_id());
-  search->Finish(Location{
-      {activation.address(), process}, FromProto(activation.epoch()), process == core_.self});
+  search->Finish(LocationIn(*reply, core_.self));
 }
 
 const Member* Inspector::NextHost(const GrainId& id, const PlacementRule& rule) const {

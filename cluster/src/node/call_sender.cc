@@ -16,6 +16,12 @@ bool CanBeOvertaken(const RemoteMessage& message) {
   return !message.expects_reply() || quern::internal::AskerContinues(message);
 }
 
+void DeliverIfActive(NetworkPort& port, const GrainId& id, RemoteMessage message) {
+  if (port.DeliverToGrain(id, std::nullopt, message).outcome == GrainDelivery::Outcome::kNotHere) {
+    std::move(message).Fail(absl::NotFoundError(id.ToString() + " is not active"));
+  }
+}
+
 std::optional<TellResult> CallSender::DeliverHere(const GrainId& id, const Location& location,
                                                   RemoteMessage& message, DirectDelivery direct) {
   if (parts_.local == nullptr) return std::nullopt;
@@ -122,6 +128,40 @@ std::optional<Duration> CallSender::SendLine(WaitingLine& line) {
   return location.is_local ? DeliverLineHere(line, location) : SendLineThere(line, location);
 }
 
+// A host that has lost the grain refuses an ask whose asker waits, which then comes back to the line.
+// But it would forward other messages, and so activate the grain.
+std::optional<TellResult> CallSender::TryIfActive(const GrainCallPtr& call) {
+  Location location;
+  if (!locations_.Find(call->id, &location)) return std::nullopt;
+  if (location.is_local) {
+    call->rank.addressed = location.epoch;
+    return DeliverHere(call->id, location, call->message, DirectDelivery::kNotAllowed);
+  }
+  call->asked = location.epoch;
+  if (CanBeOvertaken(call->message)) return std::nullopt;
+  AskThere(call, location);
+  return TellResult::kAccepted;
+}
+
+void CallSender::SendInspected(WaitingLine& line, const StatusOr<Location>& found) {
+  for (const GrainCallPtr& call : line.TakeInspected(found)) {
+    RemoteMessage& message = call->message;
+    if (!found.ok()) {
+      std::move(message).Fail(found.status());
+    } else if (found->is_local) {
+      DeliverIfActive(*parts_.local, call->id, std::move(message));
+    } else {
+      if (CanBeOvertaken(message)) line.AddRoute({.peer = found->peer, .epoch = found->epoch});
+      const Location whichever{.peer = found->peer, .epoch = kIfActive};
+      if (message.expects_reply()) {
+        AskThere(call, whichever);
+      } else {
+        TellThere(call->id, message, whichever, IfFull::kFail, line.HasEnded(message.sender()));
+      }
+    }
+  }
+}
+
 // More tells may have been accepted than the grain has room for. Their senders cannot try again, so
 // the rest stays in the line for as long as the grain makes progress.
 std::optional<Duration> CallSender::PauseForRoom(GrainCall& call, bool progress) const {
@@ -130,15 +170,17 @@ std::optional<Duration> CallSender::PauseForRoom(GrainCall& call, bool progress)
 }
 
 std::optional<Duration> CallSender::SendLineThere(WaitingLine& line, const Location& location) {
+  const Location whichever{.peer = location.peer, .epoch = kIfActive};
   for (bool progress = false; const GrainCallPtr call = line.Next(); line.PopNext()) {
     if (CanBeOvertaken(call->message)) line.NoteTold();
+    const Location& there = call->if_active == nullptr ? location : whichever;
     if (call->message.expects_reply()) {
-      AskThere(call, location);
+      AskThere(call, there);
       continue;
     }
     const std::optional<Duration> pause = PauseForRoom(*call, progress);
     const TellResult sent =
-        TellThere(call->id, call->message, location, pause ? IfFull::kKeep : IfFull::kFail,
+        TellThere(call->id, call->message, there, pause ? IfFull::kKeep : IfFull::kFail,
                   call->forwarded || line.HasEnded(call->message.sender()));
     progress = progress || sent == TellResult::kAccepted;
     if (sent != TellResult::kFull || !pause) continue;

@@ -61,6 +61,12 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
   // after which the grain must be located again.
   std::optional<Duration> SendLine(WaitingLine& line);
 
+  // Sends a call that must not activate its grain, if the cached location suffices for that. Otherwise
+  // returns nothing. The grain must have no line.
+  std::optional<TellResult> TryIfActive(const GrainCallPtr& call);
+  // Sends or fails the calls of WaitingLine::TakeInspected().
+  void SendInspected(WaitingLine& line, const StatusOr<Location>& found);
+
   // Returns true if the grain is certain to be on another node, because its kind is not hosted here.
   bool IsElsewhere(const GrainId& id) const {
     return parts_.local == nullptr || !parts_.local->Hosts(id.kind);
@@ -90,6 +96,9 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
 
 // Returns true if the sender may send more before the message is answered.
 bool CanBeOvertaken(const RemoteMessage& message);
+
+// Delivers a message to a grain if it is active in this process, and fails it otherwise.
+void DeliverIfActive(NetworkPort& port, const GrainId& id, RemoteMessage message);
 
 }  // namespace quern::cluster
 

@@ -18,6 +18,9 @@
 
 namespace quern::cluster {
 
+// The target epoch of a message for whichever activation there is, and for no later one.
+inline constexpr Epoch kIfActive{.counter = UINT64_MAX};
+
 struct GrainCall {
   // How far a message has come. A WaitingLine sends higher ranks first.
   struct Rank {
@@ -54,6 +57,8 @@ struct GrainCall {
   int redirects = 0;
   bool forwarded = false;  // it came from a peer, and has passed the check of its sender's epoch
   bool encoded = false;    // in advance, as far as its Codec can
+  bool inspected = false;  // it was in its line when the latest inspection began
+  const GrainCaller::Inspect* if_active = nullptr;  // set if it must not activate its grain
   int64_t retries = 0;
   Time given_up = kNever;          // when to stop trying
   std::shared_ptr<const int> era;  // kept alive by all calls that began in the same era

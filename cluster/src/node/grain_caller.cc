@@ -52,6 +52,26 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     return told.value_or(TellResult::kUnreachable);
   }
 
+  TellResult RouteIfActive(const GrainId& id, RemoteMessage message, const Inspect* inspect) {
+    EncodeInAdvance(message);
+    Shard& shard = shards_.Of(id);
+    DeadLetterHold hold;
+    absl::MutexLock lock(&shard.mutex);
+    if (shard.stopped) return FailStopped(id, std::move(message));
+    const GrainCallPtr call = NewCall(shard, id, std::move(message));
+    call->if_active = inspect;
+    call->encoded = true;
+    if (const auto line = shard.waiting.find(id); line == shard.waiting.end()) {
+      if (const std::optional<TellResult> told = sender_->TryIfActive(call)) return *told;
+    } else if (auto room = line->second.CheckRoom(id, options_.waiting_per_grain_max); !room.ok()) {
+      std::move(call->message).Fail(std::move(room));
+      return TellResult::kFull;
+    }
+    if (CanBeOvertaken(call->message)) shards_.NoteTell(shard, call->message.sender().grain, id);
+    Wait(shard, call);
+    return TellResult::kAccepted;
+  }
+
   void Forward(const GrainId& id, const Epoch& addressed, RemoteMessage message) {
     Shard& shard = shards_.Of(id);
     DeadLetterHold hold;
@@ -248,11 +268,13 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     if (is_first) waiting = shard.waiting.emplace(id, locations_.TakeTold(id)).first;
     WaitingLine& line = waiting->second;
     const bool was_held = line.Next() == nullptr;
+    const bool ends_pause = line.is_paused() && !call->rank.addressed.IsZero();
     line.Add(std::move(call));
     if (is_first && local_ != nullptr) local_->RevokeDirect(id);
     if (is_first && first != nullptr && line.OldestRoute() == nullptr) {
       *first = line.Next();
-    } else if (is_first || (line.location() != nullptr && stale >= line.location()->epoch)) {
+    } else if (is_first || ends_pause ||
+               (line.location() != nullptr && stale >= line.location()->epoch)) {
       LocateAfter(Duration::zero(), id, line);
     } else if (line.location() != nullptr && was_held && line.Next() != nullptr) {
       SendLater(id);
@@ -290,14 +312,29 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     QUERN_DCHECK(executor_.IsCallerSerialized());
     Time until;
     Epoch stale;
+    const Inspect* inspect = nullptr;
     {
       Shard& shard = shards_.Of(id);
       absl::MutexLock lock(&shard.mutex);
       const auto waiting = shard.waiting.find(id);
       if (waiting == shard.waiting.end()) return;
       std::tie(until, stale) = waiting->second.Search();
+      inspect = waiting->second.BeginInspection(&until);
     }
-    locator_.Locate(id, stale, SearchDeadline(until, clock_.Now()), OnLocated(id, until, true));
+    const Time deadline = SearchDeadline(until, clock_.Now());
+    if (inspect == nullptr) return locator_.Locate(id, stale, deadline, OnLocated(id, until, true));
+    (*inspect)(id, deadline, [weak = weak_from_this(), id](const StatusOr<Location>& found) {
+      if (const auto self = weak.lock()) self->OnInspected(id, found);
+    });
+  }
+
+  void OnInspected(const GrainId& id, const StatusOr<Location>& found) {
+    WithLine(id, [&](WaitingLine& line) {
+      if (line.IsConfirmedBy(found)) return line.SetLocation(*found);
+      flushes_.Begin(id, line.BeginFlushesBefore(found));
+      sender_->SendInspected(line, found);
+      if (line.size() != 0 && !line.is_paused()) LocateAfter(Duration::zero(), id, line);
+    });
   }
 
   // Changes the line of a grain, if it has one, and then sends what need not wait. Another thread may call
@@ -315,6 +352,8 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     if (line.location() != nullptr) {
       flushes_.Begin(id, line.BeginFlushes());
       SendLine(id, line);
+    } else if (flushes_.CloseIfEmpty(id, line)) {
+      return (void)shard.waiting.erase(waiting);
     }
     flushes_.ReleaseMarkers(id, line);
     if (line.location() == nullptr || line.OldestRoute() != nullptr || line.is_encoding()) return;
@@ -352,7 +391,8 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
       }
       for (GrainCallPtr& call : line.TakeAll()) {
         const std::optional<Duration> pause = sender_->NextPause(*call);
-        if (!pause || call->message.expects_reply() || call->given_up <= kept_after) {
+        const bool fails = call->message.expects_reply() || call->given_up <= kept_after;
+        if (!pause || (fails && call->if_active == nullptr)) {
           failing.push_back(std::move(call));
           continue;
         }
@@ -381,7 +421,10 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
       {locator_, locations_, *flusher_,
        [this](const auto& work) { Later(Duration::zero(), [work](Impl&) { work(); }); },
        [this](const GrainId& id, const Epoch& route, const Location& reached) {
-         WithLine(id, [&](WaitingLine& line) { line.OnFlushed(route, reached); });
+         WithLine(id, [&](WaitingLine& line) {
+           line.OnFlushed(route, reached);
+           if (line.is_paused()) LocateAfter(Duration::zero(), id, line);
+         });
        }}};
   CallerShards shards_{
       [this](const auto& work) { Later(options_.tell_patience, [work](Impl&) { work(); }); }};
@@ -395,6 +438,10 @@ GrainCaller::~GrainCaller() { impl_->Stop(); }
 
 TellResult GrainCaller::Route(const GrainId& id, RemoteMessage message) {
   return impl_->Route(id, std::move(message));
+}
+TellResult GrainCaller::RouteIfActive(const GrainId& id, RemoteMessage message,
+                                      const Inspect* inspect) {
+  return impl_->RouteIfActive(id, std::move(message), inspect);
 }
 void GrainCaller::RouteBatch(std::vector<GrainAsk> asks) { impl_->RouteBatch(std::move(asks)); }
 void GrainCaller::Forward(const GrainId& id, const Epoch& addressed, RemoteMessage message) {

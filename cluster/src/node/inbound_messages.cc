@@ -7,7 +7,6 @@
 #include "batch/batch_protocol.h"
 #include "batch/batch_receiver.h"
 #include "node/call_sender.h"
-#include "node/member_router.h"
 #include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/network_host.h"

@@ -4,9 +4,7 @@
 #include <functional>
 #include <utility>
 
-#include "node/outgoing_message.h"
 #include "quern/cluster/node_extension.h"
-#include "quern/remoting/internal/worker_lanes.h"
 #include "quern/runtime/internal/cause.h"
 
 namespace quern::cluster {
@@ -16,18 +14,17 @@ constexpr Duration kInspectTimeoutMax = std::chrono::seconds(30);
 
 }  // namespace
 
-void DeliverIfActive(NetworkPort& port, const GrainId& id, RemoteMessage message) {
-  if (port.DeliverToGrain(id, std::nullopt, message).outcome == GrainDelivery::Outcome::kNotHere) {
-    std::move(message).Fail(absl::NotFoundError(id.ToString() + " is not active"));
-  }
-}
-
 MemberRouter::MemberRouter(NodeContext& context, GrainCaller& caller, RemoteActors& actors,
                            EndOfActivation on_deactivated,
                            const std::unique_ptr<GrainDirectory>& directory)
     : NodeRouter(context, caller, actors, std::move(on_deactivated)),
       node_(context),
-      directory_(directory) {
+      directory_(directory),
+      grains_(caller),
+      inspect_([this](const GrainId& id, Time deadline, const GrainDirectory::LocateDone& done) {
+        if (node_.options.extension == nullptr) return InspectInCluster(id, deadline, done);
+        node_.options.extension->Inspect(id, deadline, done);
+      }) {
   NodeExtension* const extension = context.options.extension.get();
   if (extension != nullptr) SetNameCheck(std::bind_front(&NodeExtension::CheckName, extension));
 }
@@ -43,34 +40,7 @@ TellResult MemberRouter::RouteIfActive(const GrainId& target, RemoteMessage mess
     std::move(message).Fail(node_.fence.Why("look for " + target.ToString()));
     return TellResult::kUnreachable;
   }
-  const Time deadline =
-      std::min(message.deadline(), node_.options.clock->Now() + kInspectTimeoutMax);
-  const auto held = std::make_shared<RemoteMessage>(std::move(message));
-  const auto found = [this, target, held](const StatusOr<Location>& where) {
-    where.ok() ? Send(target, *where, std::move(*held)) : std::move(*held).Fail(where.status());
-  };
-  node_.io->Post([this, target, deadline, found] {
-    if (node_.options.extension == nullptr) return InspectInCluster(target, deadline, found);
-    node_.options.extension->Inspect(target, deadline, found);
-  });
-  return TellResult::kAccepted;
-}
-
-void MemberRouter::Send(const GrainId& id, const Location& where, RemoteMessage message) {
-  if (where.is_local) return DeliverIfActive(node_.port, id, std::move(message));
-  OutgoingMessage out(*node_.network, message);
-  out.wire().grain = id;
-  out.wire().target_epoch = kIfActive;
-  if (!message.expects_reply()) {
-    out.Tell(where.peer, message);
-    return;
-  }
-  if (!out.encoded().ok()) return std::move(message).Fail(out.encoded());
-  remoting::AskDirectly(*node_.network, where.peer, out.wire(),
-                        [held = std::move(message)](remoting::UserReply& reply) mutable {
-                          reply.status.ok() ? std::move(held).Complete(reply.body, reply.sender)
-                                            : std::move(held).Fail(reply.status);
-                        });
+  return grains_.RouteIfActive(target, std::move(message), &inspect_);
 }
 
 void MemberRouter::Explain(const GrainId& target, Duration timeout, Explained done) {

@@ -4,7 +4,6 @@
 #ifndef QUERN_CLUSTER_SRC_NODE_MEMBER_ROUTER_H_
 #define QUERN_CLUSTER_SRC_NODE_MEMBER_ROUTER_H_
 
-#include <cstdint>
 #include <memory>
 
 #include "node/node_router.h"
@@ -12,9 +11,6 @@
 #include "quern/runtime/grain_finder.h"
 
 namespace quern::cluster {
-
-// The target epoch of a message for whichever activation there is, and for no later one.
-inline constexpr Epoch kIfActive{.counter = UINT64_MAX};
 
 class MemberRouter final : public NodeRouter, public GrainFinder {
  public:
@@ -29,14 +25,11 @@ class MemberRouter final : public NodeRouter, public GrainFinder {
   void InspectInCluster(const GrainId& id, Time deadline, GrainDirectory::LocateDone done);
 
  private:
-  void Send(const GrainId& id, const Location& where, RemoteMessage message);
-
   NodeContext& node_;
   const std::unique_ptr<GrainDirectory>& directory_;
+  GrainCaller& grains_;
+  const GrainCaller::Inspect inspect_;
 };
-
-// Delivers a message to a grain if it is active in this process, and fails it otherwise.
-void DeliverIfActive(NetworkPort& port, const GrainId& id, RemoteMessage message);
 
 }  // namespace quern::cluster
 

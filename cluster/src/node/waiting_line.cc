@@ -5,6 +5,13 @@
 #include <string>
 
 namespace quern::cluster {
+namespace {
+
+bool ShowsEndOf(const StatusOr<Location>& found, const Epoch& activation) {
+  return found.ok() ? activation < found->epoch : absl::IsNotFound(found.status());
+}
+
+}  // namespace
 
 WaitingLine::WaitingLine(std::optional<Location> told) {
   if (told.has_value()) AddRoute(*told);
@@ -90,6 +97,7 @@ void WaitingLine::SetLocation(Location location) {
 void WaitingLine::Dislocate() {
   if (std::exchange(told_, false) && location_.has_value()) AddRoute(*location_);
   location_.reset();
+  is_paused_ = false;
 }
 
 std::vector<Location> WaitingLine::BeginFlushes() {
@@ -128,6 +136,49 @@ void WaitingLine::RaiseRanks() {
 
 const Location* WaitingLine::OldestRoute() const {
   return routes_.empty() ? nullptr : &routes_.begin()->second.location;
+}
+
+const GrainCaller::Inspect* WaitingLine::BeginInspection(Time* until) {
+  const GrainCaller::Inspect* inspect = nullptr;
+  if (calls_.empty()) return inspect;
+  for (const GrainCallPtr& call : calls_.begin()->second) {
+    if (call->if_active == nullptr) break;
+    *until = inspect == nullptr ? call->given_up : std::max(*until, call->given_up);
+    inspect = call->if_active;
+    call->inspected = true;
+  }
+  return inspect;
+}
+
+bool WaitingLine::IsConfirmedBy(const StatusOr<Location>& found) const {
+  return found.ok() && !calls_.empty() && calls_.begin()->second.front()->asked == found->epoch &&
+         Search().second < found->epoch;
+}
+
+std::vector<Location> WaitingLine::BeginFlushesBefore(const StatusOr<Location>& found) {
+  const Location* const previous = found.ok() ? found->previous.get() : nullptr;
+  if (previous != nullptr && previous->epoch > flushed_) AddRoute(*previous);
+  std::vector<Location> begun;
+  for (auto& [epoch, route] : routes_) {
+    if (!ShowsEndOf(found, epoch)) break;
+    if (!std::exchange(route.is_flushing, true)) begun.push_back(route.location);
+  }
+  return begun;
+}
+
+// The messages on an old route may activate the grain, so NOT_FOUND waits for their flush, too. No
+// failure applies to a call that is younger than the inspection.
+WaitingLine::Calls WaitingLine::TakeInspected(const StatusOr<Location>& found) {
+  Calls taken;
+  for (; !calls_.empty(); PopNext()) {
+    const GrainCallPtr& call = calls_.begin()->second.front();
+    if (call->if_active == nullptr || (!found.ok() && !call->inspected)) break;
+    const auto route = routes_.upper_bound(call->rank.addressed);
+    is_paused_ = route != routes_.end() && ShowsEndOf(found, route->first);
+    if (is_paused_) break;
+    taken.push_back(call);
+  }
+  return taken;
 }
 
 std::vector<WaitingLine::Marker> WaitingLine::TakeMarkers(const Epoch& hosted) {

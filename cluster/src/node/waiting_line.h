@@ -74,6 +74,9 @@ class WaitingLine {
   void NoteTold() { told_ = true; }
   bool told() const { return told_; }
 
+  // Notes that such a message was sent there, while the line has no location.
+  void AddRoute(const Location& location);
+
   // Returns the routes whose flush must begin now.
   std::vector<Location> BeginFlushes();
   // `reached` is where the messages of that route have arrived. It replaces an older location().
@@ -84,6 +87,22 @@ class WaitingLine {
   // True while the first call is a tell that was accepted, and waits until its grain has room.
   bool lacks_room() const { return lacks_room_; }
   void SetLacksRoom(bool lacks) { lacks_room_ = lacks; }
+
+  // ---- Inspections
+  //
+  // If the first calls must not activate the grain, it is inspected instead of located. The activation
+  // that is `found` may not have begun yet, so it serves only these calls.
+
+  // Returns the function that inspects the grain, and sets `until`; or null if it must be located.
+  const GrainCaller::Inspect* BeginInspection(Time* until);
+  // Returns true if `found` is the location that was cached, which therefore serves all calls.
+  bool IsConfirmedBy(const StatusOr<Location>& found) const;
+  // Acts as BeginFlushes() for the routes to activations that have ended.
+  std::vector<Location> BeginFlushesBefore(const StatusOr<Location>& found);
+  // Returns the first calls that `found` decides. Pauses the line if the next one waits for a flush.
+  Calls TakeInspected(const StatusOr<Location>& found);
+  // Returns true while no search runs. Dislocate() ends the pause.
+  bool is_paused() const { return is_paused_; }
 
   // ---- Markers
 
@@ -101,7 +120,6 @@ class WaitingLine {
     bool is_flushing = false;
   };
 
-  void AddRoute(const Location& location);
   void RaiseRanks();
   Epoch NewestRoute() const { return routes_.empty() ? Epoch() : routes_.rbegin()->first; }
 
@@ -116,6 +134,7 @@ class WaitingLine {
   bool told_ = false;
   bool lacks_room_ = false;
   bool is_encoding_ = false;
+  bool is_paused_ = false;
 };
 
 void FailAll(const WaitingLine::Calls& calls, const Status& status);

@@ -24,6 +24,12 @@ Location LocationIn(const v1::InspectGrainReply::Activation& activation) {
           .epoch = cluster::FromProto(activation.epoch())};
 }
 
+void ToProto(const Location& location, v1::InspectGrainReply::Activation* activation) {
+  activation->set_address(location.peer.address);
+  activation->set_process_id(cluster::ToBytes(location.peer.process_id));
+  cluster::ToProto(location.epoch, activation->mutable_epoch());
+}
+
 Explanation ExplanationIn(const GrainId& id, const v1::InspectGrainReply& reply) {
   const v1::InspectGrainReply::Placement& placement = reply.placement();
   return {.target = id.ToString(),
@@ -150,6 +156,9 @@ void GrainInspector::Look(const GrainId& id, const GrainHome& place, bool explai
     if (!reply.ok()) return done(WhyNotAnswered(id, datacenter, reply.status()));
     Finding finding{.explanation = ExplanationIn(id, *reply)};
     if (reply->has_activation()) finding.where = LocationIn(reply->activation());
+    if (reply->has_activation() && reply->has_previous()) {
+      finding.where->previous = std::make_shared<const Location>(LocationIn(reply->previous()));
+    }
     done(finding);
   };
   gateways_.Call(place.datacenter, cluster::Pack(request), deadline, answered,
@@ -174,10 +183,8 @@ void GrainInspector::OnRequest(const GrainId& id, bool explain, const MessageTab
     if (!finding.ok()) return reply(finding.status());
     v1::InspectGrainReply answer;
     if (const std::optional<Location>& where = finding->where) {
-      v1::InspectGrainReply::Activation& activation = *answer.mutable_activation();
-      activation.set_address(where->peer.address);
-      activation.set_process_id(cluster::ToBytes(where->peer.process_id));
-      cluster::ToProto(where->epoch, activation.mutable_epoch());
+      ToProto(*where, answer.mutable_activation());
+      if (where->previous != nullptr) ToProto(*where->previous, answer.mutable_previous());
     }
     if (explain) ToProto(finding->explanation, answer.mutable_placement());
     reply(cluster::Pack(answer));

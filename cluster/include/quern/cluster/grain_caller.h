@@ -92,6 +92,12 @@ class GrainCaller {
   //   kStopped  Stop() was called.
   TellResult Route(const GrainId& id, RemoteMessage message);
 
+  // Like Route(), and in the same order, but fails the message with NOT_FOUND if the grain is not active.
+  // `inspect` acts as GrainDirectory::Inspect(), and must stay valid until Stop(). Thread-safe.
+  using Inspect =
+      std::function<void(const GrainId&, Time, std::function<void(StatusOr<Location>)>)>;
+  TellResult RouteIfActive(const GrainId& id, RemoteMessage message, const Inspect* inspect);
+
   // Like Route() for copies of one ask. Asks for grains of one kind that are known to be on the same
   // other node travel as one message. Thread-safe.
   void RouteBatch(std::vector<GrainAsk> asks);

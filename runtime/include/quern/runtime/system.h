@@ -136,8 +136,8 @@ class System : public Spawner<System> {
   }
 
   // Like Ref::Ask() and Ref::Tell(), but they reach a grain only if it is active, on any node, and
-  // never activate it. Otherwise the ask fails with NOT_FOUND, and the tell is a dead letter. In a
-  // cluster each call asks the directory first, so it may be overtaken by later ones. Thread-safe.
+  // never activate it. Otherwise the ask fails with NOT_FOUND, and the tell is a dead letter. They
+  // keep their place among the sender's other messages to the grain. Thread-safe.
   template <typename Api, typename M, typename... Options>
   auto AskIfActive(const Ref<Api>& grain, M&& message, const Options&... options) const {
     return Ref<Api>::FromCell(internal::IfActive(grain.cell()))
