@@ -281,6 +281,7 @@ void ClientImpl::OnSessionUp(const remoting::NodeIdentity& peer) {
   }
   contacts_.SetConnected(peer.process_id, true);
   foreign_->OnSessionUp(peer);
+  actors_->requests().OnSessionUp(peer);
   actors_->OnSessionUp(peer.process_id);
   // The node may have forgotten the watches, for example while this process was paused.
   actors_->watches().Renew(peer.process_id);
@@ -289,6 +290,7 @@ void ClientImpl::OnSessionUp(const remoting::NodeIdentity& peer) {
 void ClientImpl::OnSessionDown(const remoting::SessionEnd& end) {
   contacts_.SetConnected(end.peer.process_id, false);
   foreign_->OnSessionDown(end.peer.process_id);
+  actors_->requests().OnSessionDown(end.peer.process_id);
   actors_->OnSessionDown(end.peer.process_id);
 }
 

@@ -15,18 +15,6 @@ namespace {
 
 constexpr std::string_view kNodeMark = "//";
 
-// Answers a NameRequest().
-StatusOr<FoundActor> NameOf(const View& view, std::string_view address_text) {
-  const StatusOr<ActorAddress> address = ActorAddress::Parse(address_text);
-  if (!address.ok()) return address.status();
-  const Member* const member = view.Find(address->peer.process_id);
-  const std::optional<LocalActor> actor = LocalActor::Parse(SplitActorPath(address->path).path);
-  if (member == nullptr || !actor.has_value()) {
-    return absl::NotFoundError(std::string(address_text) + " is not on a member of this cluster");
-  }
-  return FoundActor{.actor = std::string(kNodeMark) + member->node_id + actor->path};
-}
-
 }  // namespace
 
 // A node's name may contain a slash. Among several names that fit, the longest one is meant.
@@ -53,14 +41,30 @@ StatusOr<ActorAddress> FindByNode(const View& view, std::string_view text) {
   return absl::NotFoundError(what + "there is no node \"" + node + "\"; members: " + members);
 }
 
+void ActorRequests::OnSessionUp(const remoting::NodeIdentity& node) {
+  if (!node.datacenter.empty()) names_[node.process_id] = node.datacenter + "/" + node.node_id;
+}
+
+StatusOr<FoundActor> ActorRequests::NameOf(std::string_view address_text) const {
+  const StatusOr<ActorAddress> address = ActorAddress::Parse(address_text);
+  if (!address.ok()) return address.status();
+  const Member* const member = context_.view->Find(address->peer.process_id);
+  const auto foreign = names_.find(address->peer.process_id);
+  const std::optional<LocalActor> actor = LocalActor::Parse(SplitActorPath(address->path).path);
+  if ((member == nullptr && foreign == names_.end()) || !actor.has_value()) {
+    return absl::NotFoundError(std::string(address_text) + " is not on a known node");
+  }
+  const std::string& node = member != nullptr ? member->node_id : foreign->second;
+  return FoundActor{.actor = std::string(kNodeMark) + node + actor->path};
+}
+
 void ActorRequests::Send(ActorRequest request, Duration timeout, ActorRouter::FoundDone done) {
   QUERN_DCHECK(context_.io->IsCallerSerialized());
   if (context_.fence.evicted() || context_.view == nullptr) {
     return done(context_.fence.Why("reach " + request.actor));
   }
   if (request.actor.starts_with(quern::internal::kNameRequestMark) && request.messages.empty()) {
-    return done(
-        NameOf(*context_.view, request.actor.substr(quern::internal::kNameRequestMark.size())));
+    return done(NameOf(request.actor.substr(quern::internal::kNameRequestMark.size())));
   }
   const StatusOr<ActorAddress> address = request.actor.starts_with(kNodeMark)
                                              ? FindByNode(*context_.view, request.actor)

@@ -5,6 +5,8 @@
 #ifndef QUERN_CLUSTER_SRC_NODE_ACTOR_REQUESTS_H_
 #define QUERN_CLUSTER_SRC_NODE_ACTOR_REQUESTS_H_
 
+#include <map>
+#include <string>
 #include <string_view>
 
 #include "node/node_context.h"
@@ -31,12 +33,20 @@ class ActorRequests {
   void OnRequest(const remoting::SystemBody& body,
                  const remoting::NetworkHandler::ReplySystem& reply);
 
+  // Report the sessions with nodes that may be of another datacenter. No view here has their names.
+  void OnSessionUp(const remoting::NodeIdentity& node);
+  void OnSessionDown(const remoting::ProcessId& process) { names_.erase(process); }
+
  private:
+  // Answers a NameRequest().
+  StatusOr<FoundActor> NameOf(std::string_view address_text) const;
+
   // Takes the first name in "//../path" for that of a datacenter. Fails with `unknown` if it is none.
   void SendToDatacenter(ActorRequest request, const Status& unknown, Duration timeout,
                         ActorRouter::FoundDone done);
 
   NodeContext& context_;
+  std::map<remoting::ProcessId, std::string> names_;  // "DATACENTER/NODE"
 };
 
 }  // namespace quern::cluster

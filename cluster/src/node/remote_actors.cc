@@ -111,11 +111,13 @@ void RemoteActors::OnSessionDown(const remoting::ProcessId& process) {
 
 void RemoteActors::OnOutsiderUp(const remoting::NodeIdentity& peer) {
   if (peer.role == remoting::NodeRole::kClient) return OnSessionUp(peer.process_id);
+  requests_.OnSessionUp(peer);
   foreign_.OnSessionUp(peer);
 }
 
 void RemoteActors::OnOutsiderDown(const remoting::NodeIdentity& peer) {
   if (peer.role == remoting::NodeRole::kClient) return OnSessionDown(peer.process_id);
+  requests_.OnSessionDown(peer.process_id);
   foreign_.OnSessionDown(peer.process_id);
 }
 

@@ -10,7 +10,9 @@ std::shared_ptr<RouteeWatch> RouteeWatch::Start(CellPtr<RemoteActorCell> actor, 
   const auto enter = [weak = self->weak_from_this()](State state) {
     if (const auto alive = weak.lock()) alive->state_.store(state, std::memory_order_relaxed);
   };
-  self->watch_->on_begun = [enter](const Status& begun) {
+  self->watch_->on_begun = [enter, weak = self->weak_from_this()](const Status& begun) {
+    // The name of a node in another datacenter is known only once there is a connection to it.
+    if (const auto alive = weak.lock(); alive && begun.ok()) alive->LearnName();
     if (absl::IsUnavailable(begun)) enter(State::kLost);  // this node is between two memberships
   };
   self->watch_->on_ended = [enter](bool lost) { enter(lost ? State::kLost : State::kEnded); };
@@ -25,16 +27,20 @@ RouteeWatch::~RouteeWatch() {
 }
 
 void RouteeWatch::Watch() {
+  LearnName();
   const RouterSlot::Use router = network().router().Enter();
   if (!router) return state_.store(State::kLost, std::memory_order_relaxed);
-  if (name().empty()) {
-    router->RequestActor(NameRequest(actor_->Path()), kLookUpEvery,
-                         [weak = weak_from_this()](const StatusOr<FoundActor>& named) {
-                           if (const auto self = weak.lock(); self && named.ok())
-                             self->OnName(named->actor);
-                         });
-  }
   router->WatchActor(actor_->Path(), watch_);
+}
+
+void RouteeWatch::LearnName() {
+  const RouterSlot::Use router = network().router().Enter();
+  if (!router || !name().empty()) return;
+  router->RequestActor(NameRequest(actor_->Path()), kLookUpEvery,
+                       [weak = weak_from_this()](const StatusOr<FoundActor>& named) {
+                         if (const auto self = weak.lock(); self && named.ok())
+                           self->OnName(named->actor);
+                       });
 }
 
 std::string RouteeWatch::name() {

@@ -47,7 +47,7 @@ class RouteeWatch : public std::enable_shared_from_this<RouteeWatch> {
   // Returns true once its node has reported that the actor has stopped.
   bool ended() const { return state_.load(std::memory_order_relaxed) == State::kEnded; }
   bool lost() const { return state_.load(std::memory_order_relaxed) == State::kLost; }
-  // Returns "//NODE/path", or "" if it is not known, as for a node of another datacenter.
+  // Returns "//NODE/path" or "//DATACENTER/NODE/path", or "" if it is not known yet.
   std::string name();
 
   // Returns true, at most once within kLookUpEvery, if the caller is to call LookUp().
@@ -60,6 +60,7 @@ class RouteeWatch : public std::enable_shared_from_this<RouteeWatch> {
 
   NetworkServices& network() const { return static_cast<NetworkServices&>(actor_->services()); }
   void Watch();
+  void LearnName();
   void OnName(std::string name);
   void OnFound(const FoundActor& found, const OnSuccessor& on_successor);
 

@@ -1,7 +1,8 @@
 // The request by which a router learns the name of an actor on another node, "//NODE/path". Unlike
 // the address, the name stays the same when the node joins again or restarts.
 //
-// The own node answers from its view, with the name in FoundActor::actor. A MessageRouter that does
+// The own node answers from its view, with the name in FoundActor::actor. For a connected node of
+// another datacenter that is "//DATACENTER/NODE/path". A MessageRouter that does
 // not know this request refuses it, because it names no node.
 
 #ifndef QUERN_RUNTIME_INTERNAL_NAME_REQUEST_H_
