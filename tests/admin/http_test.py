@@ -1,19 +1,17 @@
 """Sends the admin port of a real node what HTTP clients should not, and checks who may see what."""
 
-import contextlib
 import http.client
 import json
 import os
 import pathlib
 import re
 import resource
-import signal
 import socket
 import ssl
 import subprocess
 import unittest
 
-from nodes import PATIENCE, NodeTest, UnixConnection, until
+from nodes import PATIENCE, NodeTest, UnixConnection
 
 OVERVIEW = "/api/v1/overview"
 
@@ -34,22 +32,6 @@ def statuses(node, request):
     connection.sendall(request)
     connection.shutdown(socket.SHUT_WR)
     return [int(status) for status in re.findall(rb"HTTP/1\.1 (\d+)", read_all(connection))]
-
-
-class BlockedLogTest(NodeTest):
-    def test_a_node_whose_log_blocks_is_not_alive(self):
-        os.mkfifo(self.folder / "log")
-        log = os.open(self.folder / "log", os.O_RDWR | os.O_NONBLOCK)
-        self.addCleanup(os.close, log)
-        node = self.start("a", before=["sh", "-c", 'exec "$@" 2>"$0"', f"{self.folder}/log"], stop_timeout="1h").serving()
-        with contextlib.suppress(BlockingIOError):
-            while os.write(log, b"."):
-                pass
-
-        node.signal(signal.SIGTERM)  # the stop logs its phases
-
-        until(lambda: node.fetch("/alive")[0] == 503, "the check to fail")
-        self.assertEqual([check["name"] for check in json.loads(node.fetch("/alive")[1])["checks"] if not check["ok"]], ["log"])
 
 
 class BadRequestTest(NodeTest):

@@ -143,15 +143,15 @@ class StopTest(NodeCase):
         self.stop(node, 1)
         self.assertTrue(node.said("the process ends now phase=close"), node.lines)
 
-    def test_a_log_that_blocks_ends_with_the_process(self):
+    def test_a_log_that_is_not_read_does_not_hold_up_the_stop(self):
         os.mkfifo(self.folder / "log")
         log = os.open(self.folder / "log", os.O_RDWR | os.O_NONBLOCK)
         self.addCleanup(os.close, log)
-        node = self.start("--stop-timeout=1s", before=["sh", "-c", 'exec "$@" 2>"$0"', f"{self.folder}/log"])
+        node = self.start(before=["sh", "-c", 'exec "$@" 2>"$0"', f"{self.folder}/log"])
         with contextlib.suppress(BlockingIOError):
             while os.write(log, b"."):
                 pass
-        self.stop(node, 1)
+        self.stop(node, 0)
 
     def test_a_frozen_control_plane_leaves_time_for_the_later_phases(self):
         broker = self.start_broker()

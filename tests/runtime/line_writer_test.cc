@@ -68,7 +68,6 @@ TEST_F(LineWriterTest, ALaggingReaderOfANonBlockingPipeGetsAllLines) {
 }
 
 TEST_F(LineWriterTest, AStalledReaderGetsWholeLinesAndTheNumberOfDroppedOnes) {
-  fcntl(in(), F_SETFL, O_NONBLOCK);
   LineWriter writer(in(), 1ms, clock_);
 
   writer.Write(LongLine(), Report);

@@ -3,9 +3,11 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <climits>
 #include <csignal>
 #include <ctime>
 #include <string_view>
@@ -38,16 +40,25 @@ ssize_t WriteWithoutSigpipe(int fd, std::string_view bytes) {
   return written;
 }
 
-// Returns false if the descriptor is still full after `patience`.
-bool AwaitRoom(int fd, std::chrono::milliseconds patience) {
+// Returns as poll(2): 0 if the descriptor is still full after `patience`.
+int AwaitRoom(int fd, std::chrono::milliseconds patience) {
   const Time deadline = TimeAfter(SystemClock().Now(), patience);
   pollfd wanted{.fd = fd, .events = POLLOUT, .revents = 0};
-  while (patience.count() > 0) {
+  while (patience.count() >= 0) {
     const int ready = poll(&wanted, 1, static_cast<int>(patience.count()));
-    if (ready >= 0 || errno != EINTR) return ready > 0;
+    if (ready >= 0 || errno != EINTR) return ready;
     patience = std::chrono::ceil<std::chrono::milliseconds>(deadline - SystemClock().Now());
   }
-  return false;
+  return 0;
+}
+
+// Returns the bytes for one write. A pipe with room takes PIPE_BUF without blocking. A file gets all,
+// so that the lines of several processes do not mix.
+std::string_view PieceFor(int fd, std::string_view bytes) {
+  struct stat about{};
+  const bool is_whole =
+      bytes.size() <= PIPE_BUF || (fstat(fd, &about) == 0 && S_ISREG(about.st_mode));
+  return is_whole ? bytes : bytes.substr(0, PIPE_BUF);
 }
 
 // The program may open a file before it creates a logger.
@@ -95,15 +106,18 @@ void LineWriter::Write(std::string line, absl::FunctionRef<std::string(uint64_t)
 
 bool LineWriter::Flush(std::chrono::milliseconds patience) {
   std::string_view rest = unwritten_;
+  if (rest.empty()) return true;
+  writing_since_.store(clock_.Now(), std::memory_order_relaxed);
   while (!rest.empty()) {
-    writing_since_.store(clock_.Now(), std::memory_order_relaxed);
-    const ssize_t written = WriteWithoutSigpipe(fd_, rest);
+    // O_NONBLOCK would spare the poll, but would change the descriptor for other processes, too.
+    const int ready = AwaitRoom(fd_, patience);
+    if (ready == 0) break;
+    const ssize_t written = WriteWithoutSigpipe(fd_, PieceFor(fd_, rest));
     if (written > 0) {
       rest.remove_prefix(static_cast<size_t>(written));
       continue;
     }
-    const bool retries =
-        written < 0 && (errno == EINTR || (errno == EAGAIN && AwaitRoom(fd_, patience)));
+    const bool retries = written < 0 && (errno == EINTR || (errno == EAGAIN && ready > 0));
     if (!retries) break;
   }
   writing_since_.store(kIdle, std::memory_order_relaxed);

@@ -1,8 +1,8 @@
 // Writes whole lines to a descriptor that may accept them in pieces, late, or not at all.
 //
-// A blocking descriptor blocks the caller. For a non-blocking one the caller waits while the reader
-// makes progress. If the reader stalls or a write fails, the writer keeps the unwritten part of that
-// line, and drops and counts further lines without waiting, until the part has been written.
+// The caller waits while the reader makes progress. If the reader stalls or a write fails, the writer
+// keeps the unwritten part of that line, and drops and counts further lines without waiting, until the
+// part has been written. Only a stall that poll(2) does not show, as of a disk, blocks the caller.
 //
 // Thread-safe.
 
@@ -28,7 +28,7 @@ class LineWriter {
   // Check() fails once a write has been blocked for this time.
   static constexpr Duration kBlockedAfter = std::chrono::seconds(10);
 
-  // `patience` is how long the reader of a non-blocking descriptor may take to make room.
+  // `patience` is how long the reader may take to make room.
   LineWriter(int fd, std::chrono::milliseconds patience, const Clock& clock)
       : fd_(fd), patience_(patience), clock_(clock) {}
 
