@@ -92,18 +92,20 @@ bool LaneLoop::WriteIfWoken() {
 template <typename Change>
 bool LaneLoop::ChangeWatch(Change change) {
   bool result = false;
-  bool became_busy = false;
+  bool begins_ticks = false;
   {
     const ShortLock::Holder lock(watch_lock_);
     if (stopped_.load()) return false;
     result = change();
     if (watch_.wants_thread() != thread_waits_) {
-      thread_waits_ = !thread_waits_;
-      SetThreadWaits(*thread_, EPOLL_CTL_MOD, *this, thread_waits_);
+      // If the kernel refuses to end the wait, the thread only wakes once in vain.
+      const bool waits = !thread_waits_;
+      thread_waits_ = SetThreadWaits(*thread_, EPOLL_CTL_MOD, *this, waits) && waits;
+      if (thread_waits_ != waits) begins_ticks = !unwatched_.exchange(true);
     }
-    if (watch_.busy() != busy()) became_busy = !busy_.exchange(watch_.busy());
+    if (watch_.busy() != busy()) begins_ticks |= !busy_.exchange(watch_.busy());
   }
-  if (became_busy) thread_->poller->Wake();
+  if (begins_ticks) thread_->poller->Wake();
   return result;
 }
 
@@ -143,6 +145,11 @@ void LaneLoop::Leave(const void* worker) {
 }
 
 void LaneLoop::OnTick() {
+  if (unwatched_.load() && unwatched_.exchange(false) && BeginReadOnThread()) {
+    ReadySockets sockets;
+    Poll(&sockets);
+    Read(sockets);  // its end asks the kernel again
+  }
   if (!busy()) return;
   ChangeWatch([&] { return watch_.OnTick(), true; });
   Write();

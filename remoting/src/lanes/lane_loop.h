@@ -86,7 +86,8 @@ class LaneLoop : public std::enable_shared_from_this<LaneLoop> {
   // Serves each of them once.
   void Read(const ReadySockets& ready);
 
-  // Called by the LaneThread: whenever it is awake, and every LaneWatch::kTick while busy().
+  // Called by the LaneThread: whenever it is awake, and every LaneWatch::kTick while needs_ticks().
+  bool needs_ticks() const { return busy() || unwatched_.load(); }
   bool WriteIfWoken();
   void OnTick();
 
@@ -131,7 +132,8 @@ class LaneLoop : public std::enable_shared_from_this<LaneLoop> {
   std::atomic<bool> busy_ = false;
   std::atomic<bool> wanted_ = false;
   std::atomic<bool> writing_ = false;
-  std::atomic<bool> woken_ = false;  // the LaneThread is to write
+  std::atomic<bool> woken_ = false;      // the LaneThread is to write
+  std::atomic<bool> unwatched_ = false;  // the kernel has refused its wait, so it is to poll
 };
 
 }  // namespace quern::remoting

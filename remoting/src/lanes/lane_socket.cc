@@ -105,8 +105,16 @@ void LaneSocket::SendUnsent() {
   }
 }
 
+// If the kernel refuses to report room, the unsent bytes would wait for ever. So the reader is made to
+// find the end of the connection. A refusal to end the reports is tried again at the next one.
 void LaneSocket::WatchWrites(bool on) {
-  if (std::exchange(watches_writes_, on) != on) loop_.Watch(*this, EPOLLIN | (on ? EPOLLOUT : 0U));
+  if (watches_writes_ == on) return;
+  if (loop_.Watch(*this, EPOLLIN | (on ? EPOLLOUT : 0U))) {
+    watches_writes_ = on;
+  } else if (on) {
+    write_error_ = errno;
+    ::shutdown(descriptor(), SHUT_RDWR);
+  }
 }
 
 // The executor lingers for the rest, but it may be stopped before, so the kernel gets what it takes.

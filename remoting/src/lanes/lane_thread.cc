@@ -72,7 +72,7 @@ void LaneThread::Run() {
       for (const std::shared_ptr<LaneLoop>& loop : loops_) loop->OnTick();
       tick_at.reset();
     }
-    if (!tick_at.has_value() && std::ranges::any_of(loops_, &LaneLoop::busy)) {
+    if (!tick_at.has_value() && std::ranges::any_of(loops_, &LaneLoop::needs_ticks)) {
       tick_at = now + LaneWatch::kTick;
     }
     wanted = {{.fd = port_->epoll.get(), .events = POLLIN, .revents = 0}};
