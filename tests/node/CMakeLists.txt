@@ -31,7 +31,7 @@ if(TARGET quern_node)
   target_include_directories(quern_cluster_node_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
   quern_cc_test(
     NAME quern_datacenters_test
-    SRCS datacenter_client_test.cc datacenters_test.cc
+    SRCS datacenter_client_test.cc datacenters_test.cc forwarded_codec_test.cc
     DEPS quern::node quern::support quern::control_plane_embedded absl::synchronization
     LABELS integration
     TIMEOUT 240)

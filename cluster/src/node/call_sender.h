@@ -67,6 +67,12 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
   // Sends or fails the calls of WaitingLine::TakeInspected().
   void SendInspected(WaitingLine& line, const StatusOr<Location>& found);
 
+  // Returns true if a successor of the activation `ended` is known to be on another node.
+  bool HasMovedAway(const GrainId& id, const Epoch& ended) {
+    const std::optional<Location> next = locations_.Find(id);
+    return next.has_value() && !next->is_local && next->epoch > ended;
+  }
+
   // Returns true if the grain is certain to be on another node, because its kind is not hosted here.
   bool IsElsewhere(const GrainId& id) const {
     return parts_.local == nullptr || !parts_.local->Hosts(id.kind);

@@ -160,6 +160,8 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     if (shard.stopped) return FailStopped(id, std::move(message));
     if (const Epoch returned_by = quern::internal::ReturnedMessages::From(id);
         !returned_by.IsZero()) {
+      if (out == nullptr && sender_->HasMovedAway(id, returned_by)) return std::nullopt;
+      if (out != nullptr) out->KeepIn(message);
       PassOn(shard, NewCall(shard, id, std::move(message)), {returned_by, /*returned=*/true});
       return TellResult::kAccepted;
     }
@@ -199,9 +201,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     GrainCallPtr call = NewCall(shard, id, std::move(message));
     call->rank.addressed = ended;
     call->encoded = out != nullptr;
-    if (out != nullptr && out->encoded().ok()) {
-      quern::internal::KeepEncoded(call->message, out->wire().body);
-    }
+    if (out != nullptr) out->KeepIn(call->message);
     Wait(shard, std::move(call), first);
     return TellResult::kAccepted;
   }

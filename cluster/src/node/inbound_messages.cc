@@ -181,7 +181,7 @@ void InboundMessages::DeliverOnLane(Reader& reader, const remoting::NodeIdentity
   const bool needs_check = MayBeFromFormerHolder(context_.options, from, wire, message);
   // Acquire: the deliveries of the executor come before those that follow here.
   if (needs_check || reader.posted.load(std::memory_order_acquire) != 0) {
-    if (is_for_grain && !needs_check) EncodeInAdvance(message);  // it may be forwarded as well
+    if (is_for_grain) EncodeInAdvance(message);  // it may be forwarded as well
     return PostInOrder(reader,
                        [this, from, to = AddressOf(wire), message = std::move(message)]() mutable {
                          Deliver(from, to, std::move(message));

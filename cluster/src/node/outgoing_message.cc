@@ -44,6 +44,10 @@ OutgoingMessage::~OutgoingMessage() {
   if (wire_.body.capacity() > quern::internal::kScratchBytesKept) std::string().swap(wire_.body);
 }
 
+void OutgoingMessage::KeepIn(RemoteMessage& message) const {
+  if (encoded_.ok()) quern::internal::KeepEncoded(message, wire_.body);
+}
+
 TellResult OutgoingMessage::Tell(const remoting::PeerAddress& peer, RemoteMessage& message,
                                  IfFull if_full) {
   if (!encoded_.ok()) {

@@ -39,6 +39,9 @@ class OutgoingMessage {
   TellResult Tell(const remoting::PeerAddress& peer, RemoteMessage& message,
                   IfFull if_full = IfFull::kFail);
 
+  // Leaves the body with `message`, so that its Codec is not called again.
+  void KeepIn(RemoteMessage& message) const;
+
  private:
   // Asks have memory of their own, because a tell would free the strings of the call chain.
   struct Memory {

@@ -22,6 +22,10 @@ inline constexpr int kTurnAccepts = 4;
 inline constexpr size_t kReadAheadBytesMin = 4096;
 inline constexpr size_t kReadAheadBytesMax = 512u << 10;
 
+// Received bytes of a WebSocket that wait for a slow codec, beyond `connection_bytes_max`. Then the
+// connection is closed.
+inline constexpr size_t kRelayedBytesMax = 128u << 20;
+
 // Pooled buffers that were not needed for this long are freed.
 inline constexpr Duration kTrimPeriod = std::chrono::seconds(1);
 

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "asio/io_limits.h"
-#include "lanes/lane_socket.h"
+#include "lanes/lane_stream.h"
 #include "lanes/worker_sockets.h"
 #include "quern/runtime/internal/wake_batch.h"
 
@@ -157,7 +157,7 @@ void LaneLoop::OnTick() {
 
 // ---- Reading
 
-bool LaneLoop::Watch(LaneSocket& socket, uint32_t events) {
+bool LaneLoop::Watch(LaneStream& socket, uint32_t events) {
   const int fd = socket.descriptor();
   epoll_event event{.events = events, .data = {.fd = fd}};
   if (events == 0) {
@@ -186,7 +186,7 @@ void LaneLoop::Read(const ReadySockets& ready) {
     const auto found = sockets_.find(int{event.data.fd});
     if (found == sockets_.end() || stopped_.load()) continue;
     buffer_.resize(limits::kTurnBytes);
-    LaneSocket* const socket = found->second;
+    LaneStream* const socket = found->second;
     serving_ = socket;
     bytes += socket->Serve(event.events, buffer_);
     serving_ = nullptr;

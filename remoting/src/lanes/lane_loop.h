@@ -30,7 +30,7 @@
 
 namespace quern::remoting {
 
-class LaneSocket;
+class LaneStream;
 
 // The descriptors by which loops reach their LaneThread.
 struct LaneThreadPort {
@@ -97,7 +97,7 @@ class LaneLoop : public std::enable_shared_from_this<LaneLoop> {
   // ---- Under the lock
 
   // Sets the events that a socket waits for; 0 removes it. Returns false if the kernel refuses.
-  bool Watch(LaneSocket& socket, uint32_t events);
+  bool Watch(LaneStream& socket, uint32_t events);
   // Returns true while a reader is inside the socket's callbacks.
   bool IsServing(const void* socket) const { return serving_ == socket; }
 
@@ -114,8 +114,8 @@ class LaneLoop : public std::enable_shared_from_this<LaneLoop> {
   std::atomic<bool> stopped_ = false;
 
   ShortLock lock_;
-  absl::flat_hash_map<int, LaneSocket*> sockets_;  // by descriptor
-  const LaneSocket* serving_ = nullptr;
+  absl::flat_hash_map<int, LaneStream*> sockets_;  // by descriptor
+  const LaneStream* serving_ = nullptr;
 
   ShortLock read_lock_;       // only Stop() waits for it
   std::vector<char> buffer_;  // of the reader

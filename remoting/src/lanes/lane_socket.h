@@ -1,8 +1,4 @@
-// A connected socket in a LaneLoop, with its encryption. It continues a stream of the executor whose
-// handshakes are complete.
-//
-// All methods and events run under the loop's lock. An event may give the lock up for a while, so the
-// socket may be written or closed meanwhile. It must not be destroyed while LaneLoop::IsServing().
+// A connected socket in a LaneLoop, with its encryption. It has the thread contract of a LaneStream.
 
 #ifndef QUERN_REMOTING_SRC_LANES_LANE_SOCKET_H_
 #define QUERN_REMOTING_SRC_LANES_LANE_SOCKET_H_
@@ -16,11 +12,12 @@
 
 #include "base/buffer_pool.h"
 #include "lanes/lane_loop.h"
+#include "lanes/lane_stream.h"
 #include "security/socket_stream.h"
 
 namespace quern::remoting {
 
-class LaneSocket final : public Stream {
+class LaneSocket final : public LaneStream {
  public:
   LaneSocket(LaneLoop& loop, BufferPool& buffers, DetachedSocket socket, std::string peer_address);
 
@@ -28,10 +25,8 @@ class LaneSocket final : public Stream {
   // has no room for another socket.
   bool Start(StreamEvents* events, std::string_view received);
 
-  // Writes and reads once. `ready` has the events of epoll(7). Returns the bytes that it has read.
-  size_t Serve(uint32_t ready, std::span<char> buffer);
-
-  int descriptor() const { return socket_.fd.get(); }
+  size_t Serve(uint32_t ready, std::span<char> buffer) override;
+  int descriptor() const override { return socket_.fd.get(); }
 
   void Write(std::string bytes) override;
   void WriteGathered(std::span<const std::string_view> parts) override;

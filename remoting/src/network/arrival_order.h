@@ -1,7 +1,7 @@
 // Keeps the messages of one lane of a peer in order, although they may arrive on several connections.
 // Once a connection has delivered, those of lower generations may not.
 //
-// Thread-safe. The connections of a lane have one reader, unless only some of them are WebSockets.
+// Thread-safe. The connections of a lane have one reader.
 
 #ifndef QUERN_REMOTING_SRC_NETWORK_ARRIVAL_ORDER_H_
 #define QUERN_REMOTING_SRC_NETWORK_ARRIVAL_ORDER_H_

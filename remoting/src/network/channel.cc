@@ -3,7 +3,9 @@
 #include <atomic>
 #include <utility>
 
+#include "asio/io_limits.h"
 #include "connection/wire_convert.h"
+#include "lanes/lane_relay.h"
 #include "lanes/lane_socket.h"
 #include "network/channels.h"
 #include "network/options.h"
@@ -74,7 +76,7 @@ std::string Channel::peer_address() const {
 }
 
 void Channel::OnBytes(std::string_view bytes) {
-  if (is_lent()) return Feed(bytes);
+  if (is_lent()) return relay_ == nullptr ? Feed(bytes) : Relay(bytes);
   QUERN_DCHECK(env_->executor.IsCallerSerialized());
   const quern::internal::WakeBatch wake_ups(quern::internal::WakeBatch::Lasts::kBriefly);
   connection_.in_handshake() && !env_->lent.empty() ? FeedHello(bytes) : Feed(bytes);
@@ -95,7 +97,7 @@ void Channel::FeedHello(std::string_view bytes) {
     bytes.remove_prefix(piece.size());
     Feed(piece);
   }
-  if (detached_.has_value()) return Lend(bytes);
+  if (std::exchange(is_to_lend_, false)) return Lend(bytes);
   if (!bytes.empty()) Feed(bytes);
 }
 
@@ -103,6 +105,7 @@ void Channel::Lend(std::string_view received) {
   set_ = &channels_.LentSetOf(connection_.peer().identity.process_id, connection_.lane());
   env_ = &set_->env();
   connection_.MoveTo(env_->local);
+  if (!detached_.has_value()) return LendRelay(received);
   auto socket = std::make_unique<LaneSocket>(*env_->loop, *env_->local.buffers,
                                              *std::exchange(detached_, {}), peer_address());
   LaneSocket& lent = *socket;
@@ -110,6 +113,33 @@ void Channel::Lend(std::string_view received) {
   Open();
   const HolderIfAny lock(env_->lock);
   if (!lent.Start(this, received)) connection_.Close(CloseReason::kLimit, "too many sockets");
+}
+
+void Channel::LendRelay(std::string_view received) {
+  LaneRelay::Events events{
+      .on_bytes = [this](std::string_view bytes) { Feed(bytes); },
+      .on_writable = [this] { Continue(); },
+      .on_end =
+          [this](StreamEnd how) {
+            connection_.Abandon();
+            End(how, CloseReason::kNone);
+          },
+      .wants_pump = [this] { OnExecutor([](Channel& self) { self.relay_->Pump(); }); }};
+  auto relay = std::make_unique<LaneRelay>(*env_->loop, std::move(stream_), std::move(events));
+  relay_ = relay.get();
+  stream_ = std::move(relay);
+  Open();
+  const HolderIfAny lock(env_->lock);
+  if (!relay_->Start()) return connection_.Close(CloseReason::kLimit, "too many sockets");
+  relay_->OnInnerBytes(received);
+}
+
+// A Stream cannot stop reading, and credits do not limit replies.
+void Channel::Relay(std::string_view bytes) {
+  const HolderIfAny lock(env_->lock);
+  if (relay_->OnInnerBytes(bytes) > env_->wire.connection_bytes_max + limits::kRelayedBytesMax) {
+    connection_.Close(CloseReason::kLimit, "its messages arrive faster than they are decoded");
+  }
 }
 
 bool Channel::IsBeingRead() const { return is_lent() && env_->loop->IsServing(stream_.get()); }
@@ -122,7 +152,7 @@ void Channel::OnExecutor(std::function<void(Channel&)> work) {
 }
 
 void Channel::OnWritable() {
-  if (!ended) Continue();
+  if (!ended) relay_ == nullptr ? Continue() : relay_->Pump();
 }
 
 void Channel::Continue() {
@@ -144,6 +174,10 @@ void Channel::ServeChunks() {
 
 void Channel::OnEnd(StreamEnd end) {
   if (ended) return;
+  if (relay_ != nullptr) {
+    const HolderIfAny lock(env_->lock);
+    return relay_->OnInnerEnd(end);
+  }
   connection_.Abandon();
   // A LaneSocket closes itself only if its cipher fails.
   End(end, is_lent() && end == StreamEnd::kLocal ? CloseReason::kTls : CloseReason::kNone);
@@ -191,8 +225,9 @@ CloseReason Channel::Admit(PeerHello& peer) {
 
 void Channel::OnOpen(const PeerHello& peer) {
   ChooseCompression(peer);
-  if (IsUserLane(connection_.lane()) && !env_->lent.empty()) detached_ = Detach(stream_.get());
-  if (!detached_.has_value()) Open();
+  is_to_lend_ = IsUserLane(connection_.lane()) && !env_->lent.empty();
+  if (!is_to_lend_) return Open();
+  detached_ = Detach(stream_.get());
 }
 
 void Channel::Open() {

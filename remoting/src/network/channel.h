@@ -29,6 +29,7 @@ namespace quern::remoting {
 
 class Channels;
 class LaneQueue;
+class LaneRelay;
 class LaneSet;
 class PeerQueue;
 struct Process;
@@ -110,6 +111,8 @@ class Channel final : public StreamEvents, private ConnectionActions {
   void Feed(std::string_view bytes);
   void FeedHello(std::string_view bytes);
   void Lend(std::string_view received);
+  void LendRelay(std::string_view received);
+  void Relay(std::string_view bytes);
   void Open();
   void End(StreamEnd how, CloseReason reason);
   void ChooseCompression(const PeerHello& peer);
@@ -119,7 +122,9 @@ class Channel final : public StreamEvents, private ConnectionActions {
   NetworkContext* env_;
   LaneSet* set_;
   std::unique_ptr<Stream> stream_;
-  std::optional<DetachedSocket> detached_;     // from the end of the handshake until Lend()
+  bool is_to_lend_ = false;                 // from the end of the handshake until Lend()
+  std::optional<DetachedSocket> detached_;  // during that time, if the stream has a socket to give
+  LaneRelay* relay_ = nullptr;  // or else `stream_`, which gets the former stream's events
   const std::shared_ptr<FrameFilter> filter_;  // shared with the stream's thread
   bool offloaded_ = false;                     // the stream runs the filter
   size_t unsent_at_most_ = 0;

@@ -140,10 +140,7 @@ struct NetworkContext {
   // Returns the context whose outbox takes the messages of a lane. It is that of the lane's channel,
   // if the address tells so much. Thread-safe.
   NetworkContext& OriginOf(const PeerAddress& peer, uint16_t lane) {
-    const std::string_view address = peer.address;
-    const bool is_websocket =  // the first test spares most messages two calls of memcmp
-        address.starts_with('w') && (address.starts_with("ws:/") || address.starts_with("wss:/"));
-    if (lent.empty() || IsZero(peer.process_id) || is_websocket) return *this;
+    if (lent.empty() || IsZero(peer.process_id)) return *this;
     return *lent[LentIndexOf(peer.process_id, lane)];
   }
 

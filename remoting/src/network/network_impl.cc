@@ -106,7 +106,6 @@ Status NetworkImpl::Listen(const std::string& address) {
 // A node on a WebSocket has few sockets to lend, and its replies would take a detour.
 Status NetworkImpl::LendLanes(size_t readers, LaneHandler* handler) {
   QUERN_DCHECK(env_.executor.IsCallerSerialized() && std::has_single_bit(readers));
-  if (Address::SchemeOf(bound_address_) != Address::Scheme::kNone) return absl::OkStatus();
   return lent_.Start(readers, handler, [this](const PeerAddress& peer) {
     if (channels_.stopped()) return;
     Flush(env_.outbox->Ensure(peer));

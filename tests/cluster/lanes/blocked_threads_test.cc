@@ -9,6 +9,7 @@
 
 #include "lanes_test_kit.h"
 #include "quern/ask_many.h"
+#include "quern/runtime/internal/returned_messages.h"
 
 namespace quern::cluster::lanes_test {
 
@@ -167,6 +168,47 @@ TEST_F(BlockedThreadsTest, TheExecutorDoesNotDecodeTheArgumentsOfASpawn) {
   ExpectExecutorsToRunDuring([&] {
     return near().OnNode("node-1").Spawn<SpawnedApi>("spawned", Slow{Slow::kDecode}).status();
   });
+}
+
+TEST_F(BlockedThreadsTest, TheExecutorDoesNotEncodeACallForAnActiveGrain) {
+  ExpectExecutorsToRunDuring(
+      [&] { return near().AskIfActive(located_[0], Slow{Slow::kEncode}, 3 * kPatience).status(); });
+}
+
+// The thread acts as the worker of an old activation on the near node, whose successor is known.
+TEST_F(BlockedThreadsTest, AnUnhandledMessageIsEncodedWithoutTheLockOfItsGrain) {
+  absl::Notification done;
+  std::thread worker([&] {
+    const GrainId id{"slow", "a"};
+    const quern::internal::ReturnedMessages returned(id, Epoch{.counter = 1});
+    located_[0].Tell(Slow{Slow::kEncode});
+  });
+  EXPECT_TRUE(Happens(TheGate()->entered));
+
+  peer(0).node->executor().Post([&] {
+    located_[0].Tell(Slow());
+    done.Notify();
+  });
+
+  EXPECT_TRUE(Happens(done));
+  TheGate()->opened.Notify();
+  worker.join();
+  done.WaitForNotification();
+}
+
+class BlockedWebSocketTest : public BlockedThreadsTest {
+ protected:
+  BlockedWebSocketTest() { websocket_node_ = 1; }
+};
+
+TEST_F(BlockedWebSocketTest, TheExecutorDoesNotDecodeARequest) {
+  ExpectExecutorsToRunDuring(
+      [&] { return located_[0].Ask(Slow{Slow::kDecode}, 3 * kPatience).status(); });
+}
+
+TEST_F(BlockedWebSocketTest, TheExecutorDoesNotDecodeAReply) {
+  ExpectExecutorsToRunDuring(
+      [&] { return located_[0].Ask(int{Slow::kDecode}, 3 * kPatience).status(); });
 }
 
 TEST_F(BlockedThreadsTest, ASlowEncoderHoldsNoLockOfItsGrain) {

@@ -13,8 +13,7 @@
 
 namespace quern::remoting {
 
-// Receives the user messages of plain and encrypted sockets. The messages of other streams still reach the
-// NetworkHandler.
+// Receives the user messages in place of the NetworkHandler.
 class LaneHandler {
  public:
   // Acts as NetworkHandler::OnBorrowedMessage(), on any thread. The calls for one `reader` follow each
@@ -33,8 +32,7 @@ class LaneHandler {
 size_t LaneReadersFor(int workers);
 
 // Starts WireOptions::io_threads threads. Call it in the closure that calls Network::Start(), which
-// has made `network`. Network::Stop() waits for the calls of `handler`. No effect on a Network that
-// listens on a WebSocket.
+// has made `network`. Network::Stop() waits for the calls of `handler`.
 //   RESOURCE_EXHAUSTED  No thread or no file descriptor is available.
 Status RunLanesOnWorkers(Network& network, size_t readers, LaneHandler* handler);
 
