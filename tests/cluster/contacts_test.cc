@@ -61,7 +61,8 @@ class ContactsTest : public ::testing::Test {
       } else if (const auto error = errors_.find(to.address); error != errors_.end()) {
         done(error->second);
       } else if (IsMembersRequest(body.type)) {
-        done(AnswerMembersRequest(body, views_.at(to.address)));
+        done(AnswerMembersRequest(body, views_.at(to.address),
+                                  lacking_.contains(to.address) ? 12s : 0s));
       } else {
         done(remoting::SystemBody{.type = "test.There", .bytes = to.address});
       }
@@ -98,11 +99,30 @@ class ContactsTest : public ::testing::Test {
   ClientOptions options_;
   std::map<std::string, Status> errors_;
   std::set<std::string> silent_;
+  std::set<std::string> lacking_;      // the global control plane
   std::map<std::string, View> views_;  // by the address that is dialled
   uint64_t views_made_ = 0;
   std::vector<std::string> asked_;  // without requests for the view
   std::optional<Contacts> contacts_;
 };
+
+TEST_F(ContactsTest, ADatacenterIsLeftOnlyWhileItAloneLacksTheGlobalControlPlane) {
+  SetView(1, {"a:1"});
+  SetView(2, {"b:1", "c:1"});
+  Make();
+  const auto used_after_poll = [&](std::set<std::string> lacking) {
+    lacking_ = std::move(lacking);
+    EXPECT_EQ(Poll(), Status());
+    return *NodesInUse().begin();
+  };
+
+  EXPECT_EQ(used_after_poll({"a:1"}), "a:1") << "the other may not have noticed an outage yet";
+  EXPECT_EQ(used_after_poll({"a:1", "b:1", "c:1"}), "a:1");
+  EXPECT_EQ(used_after_poll({"a:1"}), "a:1");
+  EXPECT_EQ(used_after_poll({"a:1"}), "b:1");
+  EXPECT_EQ(used_after_poll({"a:1"}), "b:1");
+  EXPECT_EQ(used_after_poll({}), "a:1");
+}
 
 TEST_F(ContactsTest, NodesAreAskedByTurns) {
   Contacts& contacts = Make();

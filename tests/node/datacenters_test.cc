@@ -13,6 +13,7 @@
 #include "control_plane/embedded_cluster.h"
 #include "operation/datacenter_map.h"
 #include "quern/cluster/wake_event.h"
+#include "quern/cluster_client.h"
 #include "quern/cluster_node.h"
 #include "quern/quern.h"
 
@@ -195,6 +196,25 @@ TEST_F(DatacentersTest, WrongRequestsAreRefusedAndChangeNothing) {
             absl::FailedPreconditionError(
                 "drain us: no other datacenter can hold its homes: eu is drained"));
   EXPECT_EQ(all.WaitFor({"eu"}, 0s), absl::DeadlineExceededError("wait for eu: it is drained"));
+}
+
+TEST_F(DatacentersTest, AClientLeavesADatacenterThatHasLostTheGlobalControlPlane) {
+  const auto eu = Start(Options("eu"));
+  const auto us = Start(Options("us"));
+  ASSERT_EQ(us->datacenters().WaitFor({"eu", "us"}, kPatience), absl::OkStatus());
+  const auto client =
+      ClusterClient::Connect(
+          {.cluster = Cluster(), .nodes = {eu->Members()[0].address, us->Members()[0].address}})
+          .value();
+  const Ref<CounterApi> counter = client->Grain<CounterApi>("a");
+  ASSERT_EQ(counter.Ask(int64_t{5}, kPatience).value(), 5);
+  ASSERT_EQ(client->Members()[0].address, eu->Members()[0].address);
+
+  CutOff("eu-n1", "", true);
+
+  EXPECT_TRUE(Eventually([&] { return Holders(*us) == "eu:us us:us"; }));
+  EXPECT_TRUE(Eventually([&] { return counter.Ask(int64_t{0}, 1s).value_or(0) == 5; }));
+  CutOff("eu-n1", "", false);
 }
 
 TEST_F(DatacentersTest, AClusterThatIsNoDatacenterSaysSo) {

@@ -135,12 +135,14 @@ void Contacts::OnAnswer(const std::shared_ptr<Attempt>& attempt, const ContactPt
 }
 
 void Contacts::FetchView(Duration patience, std::function<void(const Status&)> done) {
-  const auto any = [](const auto&) { return true; };
+  const auto any = [](const auto&...) { return true; };
   if (view_ == nullptr) return AskForView(any, any, patience, std::move(done));
   const auto is_own = [this](const Contact& contact) { return IsOwn(contact); };
-  const auto stays = [this](const View& view) { return view.hash_seed == view_->hash_seed; };
+  const auto stays = [this](const Contact&, const View& view) {
+    return view.hash_seed == view_->hash_seed;
+  };
   AskForView(is_own, stays, patience, [=, this, done = std::move(done)](const Status& own) {
-    if (own.ok()) ProbeOthers();
+    if (own.ok()) change_after_ == Duration::zero() ? ProbeOthers() : SeekGlobalPlane();
     if (!absl::IsUnavailable(own)) return done(own);
     AskForView(std::not_fn(is_own), any, patience,
                [own, done](const Status& others) { done(others.ok() ? others : own); });
@@ -153,11 +155,25 @@ void Contacts::ProbeOthers() {
   const auto is_of_interest = [this](const Contact& contact) {
     return !IsOwn(contact) && (contact.was_in_first || !contact.seed.has_value());
   };
-  const auto is_first = [this](const View& view) { return view.hash_seed == first_seed_; };
+  const auto is_first = [this](const Contact& contact, const View& view) {
+    return view.hash_seed == first_seed_ && contact.change_after == Duration::zero();
+  };
   AskForView(is_of_interest, is_first, options_.node_timeout, [](const Status&) {});
 }
 
-void Contacts::AskForView(Filter among, std::function<bool(const View&)> wanted, Duration patience,
+void Contacts::SeekGlobalPlane() {
+  const auto is_other = [this](const Contact& contact) { return !IsOwn(contact); };
+  const auto is_better = [this](Contact& contact, const View&) {
+    const Time now = options_.clock->Now();
+    const bool differs =
+        contact.change_after == Duration::zero() && change_after_ > Duration::zero();
+    contact.better_since = differs ? std::min(contact.better_since, now) : kNever;
+    return differs && now - contact.better_since >= change_after_;
+  };
+  AskForView(is_other, is_better, options_.node_timeout, [](const Status&) {});
+}
+
+void Contacts::AskForView(Filter among, Wanted wanted, Duration patience,
                           std::function<void(const Status&)> done) {
   auto check = [this, known = view_, wanted = std::move(wanted)](
                    Contact& contact, const remoting::SystemBody& answer) {
@@ -165,15 +181,20 @@ void Contacts::AskForView(Filter among, std::function<bool(const View&)> wanted,
     if (!read.ok()) return read.status();
     const ViewPtr& view = *read != nullptr ? *read : known;
     if (view == nullptr) return absl::DataLossError("the answer of a node has no members");
+    contact.change_after = ReadChangeAfter(answer);
     if (view_ == nullptr) {
       first_seed_ = view->hash_seed;
     } else if (contact.was_in_first && view->hash_seed != view_->hash_seed) {
       // The first datacenter may have begun again. While the client can still use it, this is rather
       // the address of a load balancer for several.
-      if (view_->hash_seed != first_seed_ || wanted(*view)) first_seed_ = view->hash_seed;
+      if (view_->hash_seed != first_seed_ || wanted(contact, *view)) first_seed_ = view->hash_seed;
     }
     NoteSeed(contact, view->hash_seed);
-    if (!wanted(*view)) return absl::UnavailableError("it has other members than before");
+    if (!wanted(contact, *view)) return absl::UnavailableError("it has other members than before");
+    change_after_ = contact.change_after;
+    if (change_after_ == Duration::zero()) {
+      for (const ContactPtr& other : contacts_) other->better_since = kNever;
+    }
     Learn(view);
     return absl::OkStatus();
   };

@@ -12,6 +12,9 @@
 // when that answers again. A view's hash_seed identifies its datacenter, until that begins
 // again on an empty control plane. Then the first one is recognised by its named nodes.
 //
+// A datacenter that lacks the global control plane counts as one that does not answer, unless all others
+// lack it too.
+//
 // Requests may arrive more than once, so they must be repeatable. Executor only.
 
 #ifndef QUERN_CLUSTER_SRC_CLIENT_CONTACTS_H_
@@ -78,9 +81,12 @@ class Contacts {
     uint64_t last_turn = 0;
     Time left_out_until = Time::min();
     std::optional<uint64_t> seed;  // of its datacenter's view; nothing until that is known
+    Duration change_after{};       // as ReadChangeAfter() of its last answer
+    Time better_since = kNever;  // it has the global control plane, and the own datacenter has not
   };
   using ContactPtr = std::shared_ptr<Contact>;  // shared with requests that outlive its membership
   using Filter = std::function<bool(const Contact&)>;
+  using Wanted = std::function<bool(Contact&, const View&)>;
   struct Attempt;
 
   using Rank = std::tuple<bool, bool, uint64_t, uint64_t>;  // the lowest one is asked
@@ -92,9 +98,10 @@ class Contacts {
   void OnAnswer(const std::shared_ptr<Attempt>& attempt, const ContactPtr& contact,
                 StatusOr<remoting::SystemBody> answer);
   // Asks the contacts that pass `among` for their views, until one has a view that `wanted` accepts.
-  void AskForView(Filter among, std::function<bool(const View&)> wanted, Duration patience,
+  void AskForView(Filter among, Wanted wanted, Duration patience,
                   std::function<void(const Status&)> done);
   void ProbeOthers();
+  void SeekGlobalPlane();
   void NoteSeed(Contact& contact, uint64_t seed) const;
   void Learn(const ViewPtr& view);
 
@@ -104,6 +111,7 @@ class Contacts {
   std::set<remoting::ProcessId> connected_;
   ViewPtr view_;
   uint64_t first_seed_ = 0;  // of the datacenter that answered first
+  Duration change_after_{};  // of the latest answer of the own datacenter
   uint64_t turns_ = 0;
   bool stopped_ = false;
 };

@@ -20,10 +20,11 @@ bool IsMembersRequest(const std::string& type) {
 }
 
 StatusOr<remoting::SystemBody> AnswerMembersRequest(const remoting::SystemBody& request,
-                                                    const View& view) {
+                                                    const View& view, Duration change_after) {
   const StatusOr<v1::MembersRequest> parsed = Unpack<v1::MembersRequest>(request);
   if (!parsed.ok()) return parsed.status();
   v1::MembersReply reply;
+  reply.set_change_after_ms(static_cast<uint32_t>(change_after / std::chrono::milliseconds(1)));
   if (parsed->known_view() == view.id && view.id != 0) return Pack(reply);
   v1::View* const record = reply.mutable_view();
   record->set_version(view.version);
@@ -35,6 +36,11 @@ StatusOr<remoting::SystemBody> AnswerMembersRequest(const remoting::SystemBody& 
     internal::FillMember(ForClients(member), record->add_members());
   }
   return Pack(reply);
+}
+
+Duration ReadChangeAfter(const remoting::SystemBody& answer) {
+  const StatusOr<v1::MembersReply> reply = Unpack<v1::MembersReply>(answer);
+  return std::chrono::milliseconds(reply.ok() ? reply->change_after_ms() : 0);
 }
 
 StatusOr<ViewPtr> ReadMembers(const StatusOr<remoting::SystemBody>& answer) {

@@ -24,7 +24,11 @@ bool IsMembersRequest(const std::string& type);
 // Returns a node's answer. It has the view only if the client has another one.
 //   DATA_LOSS  The request cannot be parsed.
 StatusOr<remoting::SystemBody> AnswerMembersRequest(const remoting::SystemBody& request,
-                                                    const View& view);
+                                                    const View& view, Duration change_after = {});
+
+// Returns MembersReply.change_after_ms of an answer: zero, unless its datacenter lacks the global
+// control plane.
+Duration ReadChangeAfter(const remoting::SystemBody& answer);
 
 // Returns the view in the answer, or null if the client has it already.
 //   DATA_LOSS      The answer cannot be parsed, or is no view.

@@ -45,6 +45,13 @@ void LocateForOutsider(const LocateFunction& locate, Clock& clock, const remotin
          });
 }
 
+// Datacenters notice an outage of the global control plane up to half a lease apart. Clients wait longer
+// than that, so an outage for all moves none.
+Duration ChangeAfter(const NodeOptions& options) {
+  const bool lacks = options.extension != nullptr && options.extension->LacksGlobalPlane();
+  return lacks ? options.lease.length / 5 * 3 : Duration::zero();
+}
+
 }  // namespace
 
 void AnswerOutsider(NodeContext& node, const LocateFunction& locate,
@@ -57,7 +64,9 @@ void AnswerOutsider(NodeContext& node, const LocateFunction& locate,
   const bool is_lookup = options.extension != nullptr && IsLookupRequest(body.type);
   if ((is_lookup || IsMembersRequest(body.type)) && reply) {
     if (node.view != nullptr && is_lookup) return AnswerLookupRequest(node, body, reply);
-    if (node.view != nullptr) return reply(AnswerMembersRequest(body, *node.view));
+    if (node.view != nullptr) {
+      return reply(AnswerMembersRequest(body, *node.view, ChangeAfter(options)));
+    }
     return reply(absl::UnavailableError("node " + options.node_id + " has not joined yet"));
   }
   if (options.extension != nullptr && options.extension->OnMessage(from, body, reply)) return;

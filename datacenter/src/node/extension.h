@@ -14,6 +14,7 @@
 #include "base/message_table.h"
 #include "home/home_table.h"
 #include "quern/cluster/node_extension.h"
+#include "quern/datacenter/global_plane_health.h"
 #include "router/datacenter_ranking.h"
 #include "router/grain_inspector.h"
 #include "router/home_locator.h"
@@ -29,7 +30,9 @@ class Extension final : public cluster::NodeExtension {
   MessageTable& messages() { return messages_; }
 
   // Supplies the parts that look into other datacenters. Call it before Open().
-  void Connect(GrainInspector& inspector, Gateways& gateways, const Registry& registry) {
+  void Connect(GrainInspector& inspector, Gateways& gateways, const Registry& registry,
+               const GlobalPlaneHealth& health) {
+    health_ = &health;
     inspector_ = &inspector;
     gateways_ = &gateways;
     registry_ = &registry;
@@ -49,6 +52,10 @@ class Extension final : public cluster::NodeExtension {
   // NodeExtension
   void Attach(cluster::NodeInterior& node) override { node_ = &node; }
   cluster::ControlPlane& global_plane() override { return global_; }
+  bool LacksGlobalPlane() override {
+    return closed_ || health_ == nullptr || health_->state() == GlobalPlaneHealth::State::kAway ||
+           health_->homes() == GlobalPlaneHealth::Homes::kUnknown;
+  }
   void Locate(const GrainId& id, const Epoch& stale, Time deadline,
               std::function<void(StatusOr<cluster::Location>)> done) override {
     if (closed_)
@@ -139,6 +146,7 @@ class Extension final : public cluster::NodeExtension {
   GrainInspector* inspector_ = nullptr;
   Gateways* gateways_ = nullptr;
   const Registry* registry_ = nullptr;
+  const GlobalPlaneHealth* health_ = nullptr;
   std::vector<std::function<void()>> waiting_;
   bool closed_ = false;
 };

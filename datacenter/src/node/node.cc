@@ -101,7 +101,7 @@ class NodeImpl : public Node {
     finder_.emplace(options_.home, router_.scopes(), registry_, *homes_);
     locator_.emplace(*finder_, *homes_, registry_, router_.gateways(), extension_->node());
     inspector_.emplace(*finder_, *homes_, registry_, router_.gateways(), extension_->node());
-    extension_->Connect(*inspector_, router_.gateways(), registry_);
+    extension_->Connect(*inspector_, router_.gateways(), registry_, *health);
     port_.ReportHomes(homes_->context(), extension_->node());
     ConnectSchedules();
     if (options_.topics)

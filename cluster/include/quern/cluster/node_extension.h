@@ -79,6 +79,9 @@ class NodeExtension : public Locator {
   // Returns the control plane of all datacenters, which decides global locks. Any thread.
   virtual ControlPlane& global_plane() = 0;
 
+  // Returns true while this datacenter cannot reach that control plane.
+  virtual bool LacksGlobalPlane() { return false; }
+
   // Act as the functions of DirectoryPort.
   virtual bool NeedsTerm(const GrainId& id) = 0;
   virtual void FindTerm(const GrainId& id, std::function<void(StatusOr<uint64_t>)> done) = 0;
