@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <future>
+#include <latch>
 #include <memory>
 #include <string>
 #include <utility>
@@ -79,6 +80,23 @@ TEST_F(DatacenterMapTest, ADrainNeedsAnotherDatacenterThatCanHoldHomes) {
   EXPECT_THAT(Refusal(nullptr), HasSubstr("can hold its homes: us has not renewed its record"));
   map_.datacenters.pop_back();
   EXPECT_THAT(Refusal(nullptr), HasSubstr("there is no other datacenter"));
+}
+
+TEST_F(DatacenterMapTest, ADrainChecksTheKindsThatMoveByDefault) {
+  eu().kinds = {"cache", "quern.schedules"};
+  eu().automatic_kinds = {"quern.schedules", "cart"};
+  EXPECT_EQ(Refusal(nullptr), "OK");
+
+  eu().kinds.emplace_back("cart");
+  EXPECT_THAT(Refusal(nullptr), HasSubstr("us does not host the kind cart"));
+  EXPECT_THAT(Refusal(&us()), HasSubstr("us does not host the kind cart"));
+
+  map_.datacenters.emplace_back(DatacenterInfo(eu())).id = "asia";
+  map_.homes.push_back({.name = "asia", .holder = "asia", .generation = 1});
+  EXPECT_THAT(Refusal(nullptr), HasSubstr("name a recipient, such as asia"));
+
+  map_.rule = [](const GrainId&) { return "eu"; };
+  EXPECT_EQ(Refusal(&us()), "OK");
 }
 
 TEST_F(DatacenterMapTest, ADrainRefusesAnUnreachableRecipient) {
@@ -215,6 +233,48 @@ TEST_F(DatacentersTest, AClientLeavesADatacenterThatHasLostTheGlobalControlPlane
   EXPECT_TRUE(Eventually([&] { return Holders(*us) == "eu:us us:us"; }));
   EXPECT_TRUE(Eventually([&] { return counter.Ask(int64_t{0}, 1s).value_or(0) == 5; }));
   CutOff("eu-n1", "", false);
+}
+
+struct KilnApi : Protocol<int(int)> {
+  static constexpr std::string_view kKind = "kiln";
+  using Arguments = int;
+};
+struct Kiln : Actor<KilnApi> {
+  explicit Kiln(int /*size*/) {}
+  int On(const int& heat) const { return heat; }
+};
+
+TEST_F(DatacentersTest, ARecipientMustHostTheGrainsButNotTheActors) {
+  ClusterNodeOptions only_actors = Options("us");
+  only_actors.kinds = {KindOf<Kiln>()};
+  const auto us = Start(only_actors);
+  const auto eu = Start(Options("eu"));
+  ASSERT_EQ(us->datacenters().WaitFor({"eu", "us"}, kPatience), absl::OkStatus());
+
+  EXPECT_THAT(us->datacenters().Drain("eu").ToString(),
+              HasSubstr("us does not host the kind counter"));
+  EXPECT_EQ(us->datacenters().Drain("us"), absl::OkStatus());
+}
+
+TEST_F(DatacentersTest, TwoSimultaneousDrainsLeaveADatacenterActive) {
+  const auto eu = Start(Options("eu"));
+  const auto us = Start(Options("us"));
+  for (int round = 0; round < 10; ++round) {
+    std::latch ready(2);
+    const auto is_refused = [&](ClusterNode* node, const char* name) {
+      EXPECT_EQ(node->datacenters().WaitFor({"eu", "us"}, kPatience), absl::OkStatus());
+      ready.arrive_and_wait();
+      return absl::IsFailedPrecondition(node->datacenters().Drain(name, {.timeout = 0s}));
+    };
+
+    auto other = std::async(std::launch::async, is_refused, eu.get(), "eu");
+    const bool us_stays = is_refused(us.get(), "us");
+    const bool eu_stays = other.get();
+
+    ASSERT_TRUE(eu_stays || us_stays);
+    if (eu_stays && us_stays) continue;
+    ASSERT_EQ(us->datacenters().Undrain(eu_stays ? "us" : "eu"), absl::OkStatus());
+  }
 }
 
 TEST_F(DatacentersTest, AClusterThatIsNoDatacenterSaysSo) {

@@ -11,7 +11,10 @@ namespace {
 // Each member applies the role and the labels of a kind to itself, so they also hold for owners that
 // do not know them. `placement` is null for a kind of actors.
 void AddKind(const std::string& kind, const GrainPlacement* placement, Member* self) {
-  if (placement == nullptr) return self->kinds.push_back(kind);
+  if (placement == nullptr) {
+    self->placements.push_back({.kind = kind, .is_actor = true});
+    return self->kinds.push_back(kind);
+  }
   KindPlacement announced{.kind = kind,
                           .strategy = placement->strategy,
                           .chooses = placement->choose != nullptr,

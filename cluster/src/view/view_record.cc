@@ -54,9 +54,10 @@ Member ToMember(const v1::Member& record) {
   member.labels.assign(record.labels().begin(), record.labels().end());
   member.drained = record.drained();
   for (const v1::KindPlacement& placement : record.placements()) {
-    member.placements.push_back(
-        {placement.kind(), FromStored<PlacementStrategy>(placement.strategy()), placement.chooses(),
-         placement.needs(), placement.eager(), FromStored<GrainScope>(placement.scope())});
+    member.placements.push_back({placement.kind(),
+                                 FromStored<PlacementStrategy>(placement.strategy()),
+                                 placement.chooses(), placement.needs(), placement.eager(),
+                                 FromStored<GrainScope>(placement.scope()), placement.is_actor()});
   }
   member.knows_homes = record.knows_homes();
   if (record.has_gateway_weight()) member.gateway_weight = record.gateway_weight();
@@ -147,6 +148,7 @@ void FillMember(const Member& member, v1::Member* record) {
     added.set_needs(placement.needs);
     added.set_eager(placement.eager);
     added.set_scope(static_cast<uint32_t>(placement.scope));
+    added.set_is_actor(placement.is_actor);
   }
   record->set_knows_homes(member.knows_homes);
   record->clear_gateway_weight();

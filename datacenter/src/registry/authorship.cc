@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -38,14 +39,18 @@ void AddGateways(const cluster::ViewInfo& view, Authorship& author) {
   }
 }
 
+constexpr uint32_t kActorKindsLevel = 5;  // from which members set KindPlacement::is_actor
+
 // Where members disagree about a scope, the highest one counts, as in KindScopes.
 void AddKinds(const std::vector<const MemberInfo*>& members, DatacenterInfo& info) {
   std::map<std::string, GrainScope> scopes;
+  std::set<std::string> actors;
   for (const MemberInfo* member : members) {
     for (const std::string& kind : member->kinds) {
       if (scopes.try_emplace(kind, GrainScope::kAutomatic).second) info.kinds.push_back(kind);
     }
     for (const cluster::KindPlacement& placement : member->placements) {
+      if (placement.is_actor) actors.insert(placement.kind);
       const auto found = scopes.find(placement.kind);
       if (found != scopes.end()) found->second = std::max(found->second, placement.scope);
     }
@@ -59,6 +64,7 @@ void AddKinds(const std::vector<const MemberInfo*>& members, DatacenterInfo& inf
         info.local_kinds.push_back(kind);
         break;
       case GrainScope::kAutomatic:
+        if (!actors.contains(kind)) info.automatic_kinds.push_back(kind);
         break;
     }
   }
@@ -89,6 +95,7 @@ Authorship AuthorshipOf(const NodeOptions& options, const cluster::ViewInfo& vie
   info.claims_homes =
       options.homes.claims && std::ranges::all_of(view.members, &MemberInfo::knows_homes);
   AddKinds(active, info);
+  if (view.level < kActorKindsLevel) info.automatic_kinds.clear();
   AddGateways(view, author);
   return author;
 }

@@ -56,6 +56,11 @@ void RecordEditor::SetLabels(const std::string& id, std::vector<std::string> lab
          valid);
 }
 
+void RecordEditor::Refresh(const std::string& id, Done done) {
+  Submit({.id = id, .heir = {}, .change = [](v1::Datacenter&) {}, .done = std::move(done)},
+         absl::OkStatus());
+}
+
 void RecordEditor::Submit(Edit edit, Status valid) {
   if (valid.ok()) valid = cluster::CheckName("the name of the datacenter", edit.id);
   if (valid.ok() && edit.id.empty()) {

@@ -2,7 +2,7 @@
 // changes it, and writes it back by compare-and-set, until that succeeds or the time is up. It never
 // touches the lease counter, so a stale record stays stale.
 //
-// SetDrained() and SetLabels() are thread-safe.
+// SetDrained(), SetLabels() and Refresh() are thread-safe.
 
 #ifndef QUERN_DATACENTER_SRC_REGISTRY_RECORD_EDITOR_H_
 #define QUERN_DATACENTER_SRC_REGISTRY_RECORD_EDITOR_H_
@@ -29,6 +29,7 @@ class RecordEditor {
   // Act as the functions of Registry.
   void SetDrained(const std::string& id, bool drained, const std::string& to, Done done);
   void SetLabels(const std::string& id, std::vector<std::string> labels, Done done);
+  void Refresh(const std::string& id, Done done);
 
   // Ends all unfinished edits with CANCELLED. The executor must have stopped.
   void Cancel();

@@ -73,6 +73,7 @@ DatacenterInfo InfoFromProto(const v1::Datacenter& record) {
   info.kinds.assign(record.kinds().begin(), record.kinds().end());
   info.global_kinds.assign(record.global_kinds().begin(), record.global_kinds().end());
   info.local_kinds.assign(record.local_kinds().begin(), record.local_kinds().end());
+  info.automatic_kinds.assign(record.automatic_kinds().begin(), record.automatic_kinds().end());
   info.claims_homes = record.claims_homes();
   info.drained = record.drained();
   info.drain_to = record.drain_to();
@@ -102,6 +103,8 @@ void ApplyAuthorship(const Authorship& author, v1::Datacenter& record) {
   record.mutable_kinds()->Assign(info.kinds.begin(), info.kinds.end());
   record.mutable_global_kinds()->Assign(info.global_kinds.begin(), info.global_kinds.end());
   record.mutable_local_kinds()->Assign(info.local_kinds.begin(), info.local_kinds.end());
+  record.mutable_automatic_kinds()->Assign(info.automatic_kinds.begin(),
+                                           info.automatic_kinds.end());
   record.set_claims_homes(info.claims_homes);
   if (std::ranges::count(info.kinds, quern::internal::kHomeShardKind) > 0) {
     record.set_has_hosted_schedules(true);

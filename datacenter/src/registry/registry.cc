@@ -72,6 +72,10 @@ void Registry::SetLabels(std::string_view id, std::vector<std::string> labels,
   parts_->editor.SetLabels(std::string(id), std::move(labels), std::move(done));
 }
 
+void Registry::Refresh(std::string_view id, std::function<void(Status)> done) {
+  parts_->editor.Refresh(std::string(id), std::move(done));
+}
+
 StatusOr<DatacenterInfo> Registry::Find(std::string_view id, Purpose purpose) const {
   return parts_->context.table.Find(id, purpose);
 }

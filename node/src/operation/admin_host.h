@@ -57,7 +57,7 @@ class AdminHost final : public admin::Host {
   const ControlPlaneSource& source_;
   MembershipKeeper& keeper_;
   NodeWire& wire_;
-  NodeDatacenters datacenters_{keeper_, !options_.datacenter.empty()};
+  NodeDatacenters datacenters_{keeper_, !options_.datacenter.empty(), options_.home};
 };
 
 }  // namespace quern::internal

@@ -7,6 +7,9 @@
 #include <absl/strings/match.h>
 #include <absl/strings/str_join.h>
 
+#include "quern/runtime/internal/guarded_call.h"
+#include "quern/runtime/internal/named_kind.h"
+
 namespace quern::internal {
 namespace {
 
@@ -46,24 +49,51 @@ std::string WhyNoOtherCanHold(const DatacenterMap& map, const Info& from) {
   return reasons.empty() ? "there is no other datacenter" : absl::StrJoin(reasons, ", ");
 }
 
-// Returns a global kind of `from` that `to` does not host, or "".
-std::string MissingKind(const Info& from, const Info& to) {
-  const auto missing = std::ranges::find_if(from.global_kinds, [&](const std::string& kind) {
-    return std::ranges::count(to.kinds, kind) == 0;
-  });
-  return missing == from.global_kinds.end() ? "" : *missing;
+// Returns true if grains of a kind with the default scope move with their home. They do unless the rule
+// fixes their datacenter, for which one key has to stand.
+bool MovesByDefault(const DatacenterMap& map, const Info& from, const std::string& kind) {
+  const bool is_built_in = ActorKindOf(kind).starts_with("quern.");
+  if (!from.claims_homes || is_built_in || std::ranges::count(from.automatic_kinds, kind) == 0) {
+    return false;
+  }
+  std::string home;
+  return !map.rule ||
+         (!ThrownBy([&] { home = map.rule({kind, "0"}); }).has_value() && home.empty());
 }
 
-// Returns why the global grains of `from` could run in no other datacenter, or "" if they could.
-std::string WhyNoOtherHosts(const DatacenterMap& map, const Info& from) {
+// Returns a kind whose grains would move from `from`, but which `to` does not host; or "".
+std::string MissingKind(const DatacenterMap& map, const Info& from, const Info& to) {
+  const auto lacks = [&](const std::string& kind) {
+    return std::ranges::count(to.kinds, kind) == 0;
+  };
+  for (const std::string& kind : from.global_kinds) {
+    if (lacks(kind)) return kind;
+  }
+  if (IsGone(from) || from.unreachable) return "";  // a manual failover must stay possible
+  for (const std::string& kind : from.kinds) {
+    if (lacks(kind) && MovesByDefault(map, from, kind)) return kind;
+  }
+  return "";
+}
+
+// Checks a drain without a recipient, which may give the homes to any datacenter that can hold them.
+Status CheckAllOthersHost(const DatacenterMap& map, const Info& from) {
   std::vector<std::string> reasons;
+  std::string fitting;
   for (const Info& other : map.datacenters) {
     if (other.id == from.id || !WhyCannotHold(map, other).empty()) continue;
-    const std::string kind = MissingKind(from, other);
-    if (kind.empty()) return "";
-    reasons.push_back(other.id + " does not host the kind " + kind);
+    if (const std::string kind = MissingKind(map, from, other); !kind.empty()) {
+      reasons.push_back(other.id + " does not host the kind " + kind);
+    } else {
+      fitting = other.id;
+    }
   }
-  return absl::StrJoin(reasons, ", ");
+  if (reasons.empty()) return absl::OkStatus();
+  const std::string why = absl::StrJoin(reasons, ", ");
+  return absl::FailedPreconditionError(fitting.empty()
+                                           ? "no other datacenter can hold its homes: " + why +
+                                                 "; start a host of the kind there first"
+                                           : why + "; name a recipient, such as " + fitting);
 }
 
 }  // namespace
@@ -95,11 +125,12 @@ std::string DatacenterMap::WhyNotActive(const Info& info) const {
 
 Status DatacenterMap::CheckDrain(const Info& from, const Info* to) const {
   if (to == nullptr) {
-    std::string why = WhyNoOtherCanHold(*this, from);
+    if (from.drained) return absl::OkStatus();
+    if (const std::string why = WhyNoOtherCanHold(*this, from); !why.empty()) {
+      return absl::FailedPreconditionError("no other datacenter can hold its homes: " + why);
+    }
     // The grains of a datacenter that is down do not run anyway, so its drain can only help.
-    if (why.empty() && !IsGone(from) && !from.unreachable) why = WhyNoOtherHosts(*this, from);
-    if (why.empty() || from.drained) return absl::OkStatus();
-    return absl::FailedPreconditionError("no other datacenter can hold its homes: " + why);
+    return IsGone(from) || from.unreachable ? absl::OkStatus() : CheckAllOthersHost(*this, from);
   }
   if (to->id == from.id) {
     return absl::InvalidArgumentError("it cannot be its own recipient; name another, or none");
@@ -107,7 +138,7 @@ Status DatacenterMap::CheckDrain(const Info& from, const Info* to) const {
   if (const std::string why = WhyCannotHold(*this, *to); !why.empty()) {
     return absl::FailedPreconditionError("the recipient " + to->id + " " + why);
   }
-  if (const std::string kind = MissingKind(from, *to); !kind.empty()) {
+  if (const std::string kind = MissingKind(*this, from, *to); !kind.empty()) {
     return absl::FailedPreconditionError("the recipient " + to->id + " does not host the kind " +
                                          kind + ", so those grains could not run");
   }

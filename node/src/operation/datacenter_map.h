@@ -4,18 +4,21 @@
 #ifndef QUERN_NODE_SRC_OPERATION_DATACENTER_MAP_H_
 #define QUERN_NODE_SRC_OPERATION_DATACENTER_MAP_H_
 
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "quern/datacenter/homes.h"
 #include "quern/datacenter/registry.h"
+#include "quern/runtime/grain_id.h"
 #include "quern/runtime/status.h"
 
 namespace quern::internal {
 
 struct DatacenterMap {
   using Info = datacenter::DatacenterInfo;
+  using HomeRule = std::function<std::string(const GrainId&)>;
 
   // Returns the datacenter with this name, or else the only one with it in another letter case.
   //   NOT_FOUND  The message lists the names that exist.
@@ -33,6 +36,7 @@ struct DatacenterMap {
 
   std::vector<Info> datacenters{};  // empty while the node is evicted
   std::vector<datacenter::HomeInfo> homes{};
+  HomeRule rule{};  // as ClusterNodeOptions::home
 };
 
 }  // namespace quern::internal

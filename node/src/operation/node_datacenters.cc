@@ -56,6 +56,7 @@ DatacenterMap NodeDatacenters::Map() const {
   DatacenterMap map;
   keeper_.WithDatacenter([&](datacenter::Node& node) { map = {node.Datacenters(), node.Homes()}; });
   std::ranges::sort(map.datacenters, {}, &Info::id);
+  map.rule = rule_;
   return map;
 }
 
@@ -141,10 +142,38 @@ Status NodeDatacenters::CheckAndDrain(std::string_view name,
   const std::string recipient = *to != nullptr     ? (*to)->id
                                 : (*from)->drained ? (*from)->drain_to
                                                    : "";
-  return Change(name,
-                [recipient](datacenter::Registry& registry, const std::string& id, Done done) {
-                  registry.SetDrained(id, true, recipient, std::move(done));
-                });
+  if (Status written = SetDrained(name, true, recipient); !written.ok()) return written;
+  return (*from)->drained ? absl::OkStatus() : ConfirmDrain(**from, recipient);
+}
+
+Status NodeDatacenters::SetDrained(std::string_view name, bool drained, const std::string& to) {
+  return Change(name, [&](datacenter::Registry& registry, const std::string& id, Done done) {
+    registry.SetDrained(id, drained, to, std::move(done));
+  });
+}
+
+// Each drain writes its own record before it refreshes the others. So of two simultaneous drains at
+// least one sees the other, as in Dekker's algorithm.
+Status NodeDatacenters::ConfirmDrain(const Info& from, const std::string& to) {
+  const auto unconfirmed = [](const Status& why) {
+    return absl::DeadlineExceededError(
+        "it has begun, but see that another datacenter is still active: " +
+        std::string(why.message()));
+  };
+  StatusOr<DatacenterMap> map = AwaitMap(Within(kChangeTimeout));
+  if (!map.ok()) return unconfirmed(map.status());
+  for (const Info& other : map->datacenters) {
+    if (!map->WhyNotActive(other).empty() || (!to.empty() && other.id != to)) continue;
+    const Status fresh = Change(other.id, &datacenter::Registry::Refresh);
+    if (!fresh.ok()) return unconfirmed(fresh);
+  }
+  map = AwaitMap(Within(kChangeTimeout));
+  if (!map.ok()) return unconfirmed(map.status());
+  Status allowed = map->CheckDrain(from, map->Find(to).value_or(nullptr));
+  if (allowed.ok()) return allowed;
+  if (Status undone = SetDrained(from.id, false, ""); !undone.ok()) return unconfirmed(undone);
+  return absl::FailedPreconditionError("it was undone after a simultaneous change: " +
+                                       std::string(allowed.message()));
 }
 
 Status NodeDatacenters::BeginDrain(std::string_view name, const DatacenterDrainOptions& options) {
@@ -174,10 +203,7 @@ Status NodeDatacenters::AwaitHomes(std::string_view name, Time deadline) const {
 }
 
 Status NodeDatacenters::Undrain(std::string_view name) {
-  const auto write = [](datacenter::Registry& registry, const std::string& id, Done done) {
-    registry.SetDrained(id, false, "", std::move(done));
-  };
-  return Tried("undrain", name, Change(name, write));
+  return Tried("undrain", name, SetDrained(name, false, ""));
 }
 
 Status NodeDatacenters::SetLabels(std::string_view name, const std::vector<std::string>& labels) {

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "membership/membership_keeper.h"
@@ -19,8 +20,8 @@ namespace quern::internal {
 class NodeDatacenters final : public Datacenters {
  public:
   // The keeper must outlive it.
-  NodeDatacenters(MembershipKeeper& keeper, bool is_datacenter)
-      : keeper_(keeper), is_datacenter_(is_datacenter) {}
+  NodeDatacenters(MembershipKeeper& keeper, bool is_datacenter, DatacenterMap::HomeRule rule)
+      : keeper_(keeper), is_datacenter_(is_datacenter), rule_(std::move(rule)) {}
 
   std::vector<datacenter::DatacenterInfo> List() const override { return Map().datacenters; }
   std::vector<datacenter::HomeInfo> Homes() const override { return Map().homes; }
@@ -52,9 +53,13 @@ class NodeDatacenters final : public Datacenters {
 
   Status AwaitHomes(std::string_view name, Time deadline) const;
   Status CheckAndDrain(std::string_view name, const DatacenterDrainOptions& options);
+  Status SetDrained(std::string_view name, bool drained, const std::string& to);
+  // Checks a drain again that has been written, and undoes it if it fails. `from` is the former record.
+  Status ConfirmDrain(const DatacenterMap::Info& from, const std::string& to);
 
   MembershipKeeper& keeper_;
   const bool is_datacenter_;
+  const DatacenterMap::HomeRule rule_;
 };
 
 }  // namespace quern::internal

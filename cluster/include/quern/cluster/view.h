@@ -38,6 +38,7 @@ struct KindPlacement {
   std::string needs{};   // "role render, label gpu=yes": the filter of its hosts, for messages
   bool eager = false;    // Relocation::kEager
   GrainScope scope = GrainScope::kAutomatic;
+  bool is_actor = false;  // the kind is spawned, and has no grains
 
   bool operator==(const KindPlacement&) const = default;
 };

@@ -61,6 +61,8 @@ struct DatacenterInfo {
   uint32_t accepted_level = 0;
   uint32_t final_level = 0;
   bool has_hosted_schedules = false;  // so its home holds the schedules of its global grains
+  // The `kinds` that are grains with GrainScope::kAutomatic. Older versions do not report them.
+  std::vector<std::string> automatic_kinds{};
 
   bool operator==(const DatacenterInfo&) const = default;
 };
@@ -131,6 +133,10 @@ class Registry {
   //   INVALID_ARGUMENT  A label is malformed, or there are too many (registry_limits.h).
   void SetLabels(std::string_view id, std::vector<std::string> labels,
                  std::function<void(Status)> done);
+
+  // Makes Find() and All() show every earlier change of a record. It writes the record unchanged, because
+  // a read may be out of date. Otherwise acts as SetDrained(). Thread-safe.
+  void Refresh(std::string_view id, std::function<void(Status)> done);
 
   // Returns a datacenter that can be used. Thread-safe.
   //   NOT_FOUND    There is no such record.
