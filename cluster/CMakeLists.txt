@@ -199,6 +199,7 @@ quern_cc_library(
     src/node/node_impl.cc
     src/node/node_router.cc
     src/node/option_text.cc
+    src/node/parked_lines.cc
     src/node/process_identity.cc
     src/node/remote_actors.cc
     src/node/run_and_wait.cc

@@ -259,7 +259,9 @@ void CallSender::OnReply(const GrainCallPtr& call, const remoting::UserReply& re
   }
   // The node cannot be reached, or has no lease. The next call locates the grain again.
   const bool is_network = !reply.from_peer && ReasonOf(reply.status) != Reason::kMessageTooLarge;
-  if (is_network || absl::IsUnavailable(reply.status)) locations_.Erase(call->id, asked);
+  const bool is_busy = HasCause(reply.status, quern::internal::ErrorCause::kStoreBusy);
+  if (is_network || (absl::IsUnavailable(reply.status) && !is_busy))
+    locations_.Erase(call->id, asked);
   if (!reply.from_peer && absl::IsUnavailable(reply.status)) return RetryLater(call, reply.status);
   std::move(call->message).Fail(reply.status);
 }

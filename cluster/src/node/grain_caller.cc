@@ -11,6 +11,7 @@
 #include "node/grain_call.h"
 #include "node/line_encoder.h"
 #include "node/line_flushes.h"
+#include "node/parked_lines.h"
 #include "node/waiting_line.h"
 #include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/check.h"
@@ -268,7 +269,8 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     if (is_first) waiting = shard.waiting.emplace(id, locations_.TakeTold(id)).first;
     WaitingLine& line = waiting->second;
     const bool was_held = line.Next() == nullptr;
-    const bool ends_pause = line.is_paused() && !call->rank.addressed.IsZero();
+    const bool ends_pause = (line.is_paused() && !call->rank.addressed.IsZero()) ||
+                            (call->message.expects_reply() && parked_.Unpark(line));
     line.Add(std::move(call));
     if (is_first && local_ != nullptr) local_->RevokeDirect(id);
     if (is_first && first != nullptr && line.OldestRoute() == nullptr) {
@@ -302,6 +304,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
       const auto self = weak.lock();
       if (self == nullptr) return;
       if (!location.ok()) return self->OnNotLocated(id, location.status(), until);
+      if (on_executor) self->parked_.OnLocated();
       self->WithLine(id, [&](WaitingLine& line) { line.SetLocation(*location); }, on_executor);
     };
   }
@@ -373,9 +376,10 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     if (const auto pause = sender_->SendLine(line)) LocateAfter(*pause, id, line);
   }
 
-  // If the store is away or busy, or the search has ended with the time of earlier calls, asks fail.
+  // If the store is unavailable, or the search has ended with the time of earlier calls, asks fail.
   // But the senders of tells cannot try again, so those that have time left stay in the line.
   void OnNotLocated(const GrainId& id, const Status& why, Time until) {
+    if (parked_.Park(id, why)) return;
     const bool lacks_store = ReasonOf(why) == Reason::kStorageUnavailable;
     const bool is_late = absl::IsUnavailable(why) && until < clock_.Now() + kLateWithin;
     const Time kept_after = lacks_store ? Time::min() : is_late ? until : kNever;
@@ -428,6 +432,11 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
        }}};
   CallerShards shards_{
       [this](const auto& work) { Later(options_.tell_patience, [work](Impl&) { work(); }); }};
+  ParkedLines parked_{
+      {shards_, clock_, options_.tell_patience,
+       [this](Duration pause, const auto& work) { Later(pause, [work](Impl&) { work(); }); },
+       [this](const GrainId& id) { Resolve(id); },
+       [this](const GrainId& id, const Status& why) { OnNotLocated(id, why, kNever); }}};
 };
 
 GrainCaller::GrainCaller(Options options, Locator& locator, remoting::Network& network,

@@ -11,6 +11,7 @@
 #define QUERN_CLUSTER_SRC_NODE_WAITING_LINE_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <list>
 #include <map>
@@ -88,6 +89,10 @@ class WaitingLine {
   bool lacks_room() const { return lacks_room_; }
   void SetLacksRoom(bool lacks) { lacks_room_ = lacks; }
 
+  // Returns its number in ParkedLines, or 0. No search runs for a parked line.
+  uint64_t parked_as() const { return parked_as_; }
+  void SetParkedAs(uint64_t number) { parked_as_ = number; }
+
   // ---- Inspections
   //
   // If the first calls must not activate the grain, it is inspected instead of located. The activation
@@ -131,6 +136,7 @@ class WaitingLine {
   std::map<Epoch, Route> routes_;    // that are not flushed
   Epoch flushed_;                    // the highest epoch of a route that was flushed
   std::vector<Marker> markers_;
+  uint64_t parked_as_ = 0;
   bool told_ = false;
   bool lacks_room_ = false;
   bool is_encoding_ = false;
