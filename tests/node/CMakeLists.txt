@@ -54,6 +54,10 @@ if(TARGET quern_node AND QUERN_BUILD_TOML)
 endif()
 if(TARGET quern_node_testing)
   quern_cc_test(
+    NAME quern_failure_rule_test
+    SRCS testing/failure_rule_test.cc
+    DEPS quern::node_testing)
+  quern_cc_test(
     NAME quern_test_cluster_test
     SRCS testing/activation_end_test.cc testing/assembly_test.cc testing/changed_message_test.cc
          testing/failing_consumer_test.cc testing/parking_test.cc testing/home_move_test.cc testing/stateless_test.cc

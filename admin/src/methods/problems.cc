@@ -177,7 +177,7 @@ void CheckDeliveries(const MetricsSnapshot& metrics, const Problems& problems) {
       count > 0) {
     problems.Add(kWarning, "deliveries_blocked",
                  StrCat("a receiver keeps failing on a message of ", Counted(count, "sender"),
-                        " (producers, pools, durable subscriptions or feeds)"),
+                        " (producers, pools, durable channels, subscriptions or feeds)"),
                  kAdvice);
   }
 }

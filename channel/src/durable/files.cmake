@@ -9,6 +9,7 @@ list(APPEND hdrs
 list(APPEND srcs
      src/durable/durable_checks.cc
      src/durable/durable_queue.cc
+     src/durable/job_history.cc
      src/durable/job_taker.cc
      src/durable/job_writer.cc
      src/durable/memory_durable_store.cc

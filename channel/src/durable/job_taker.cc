@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "local/passing_errors.h"
 #include "quern/channel/internal/durable_checks.h"
 
 namespace quern::durable {
@@ -53,11 +54,70 @@ void JobTaker::SettleHandled() {
     if (status.ok()) {
       Settle(held.mapped(), {.kind = kDone});
     } else if (link().Now() < held.mapped().hidden_until) {
-      if (held.mapped().job.tries >= queue_.tries_max) LogDeadLetter(held.mapped(), status);
-      Settle(held.mapped(),
-             {.kind = kRetry, .delay = inlet_->options().retry_delay, .reason = status.ToString()});
+      Fail(ticket, std::move(held.mapped()), status);
     }
   }
+}
+
+int JobTaker::TriesOf(const Held& held) const {
+  return automatic() ? held.history.tries + held.history.OwnTries(held.job) : held.job.tries;
+}
+
+void JobTaker::Fail(uint64_t ticket, Held held, const Status& why) {
+  if (automatic() && held.history.Excuse(why, link().WallNow())) return Postpone(ticket, held, why);
+  if (TriesOf(held) >= (automatic() ? kDurableTriesDefault : queue_.tries_max)) {
+    return Bury(std::move(held), why.ToString());
+  }
+  Settle(held, {.kind = kRetry, .delay = inlet_->options().retry_delay, .reason = why.ToString()});
+}
+
+void JobTaker::Postpone(uint64_t ticket, const Held& held, const Status& why) {
+  Replace(held, ticket);
+  const Duration delay = held.history.Delay(inlet_->options().retry_delay);
+  if (delay < durable_limits::kPostponementMax) return;
+  if (on_stalled_ != nullptr) on_stalled_(queue_.name, delay + kStalledWarningAfter);
+  if (link().Now() < next_warning_) return;
+  next_warning_ = TimeAfter(link().Now(), durable_limits::kParkedLogInterval);
+  logger_.Log(LogLevel::kWarn, "a durable channel repeats a job until its error passes",
+              {{"channel", queue_.name}, {"sequence", held.history.first_sequence}, {"why", why}});
+}
+
+// The job stays hidden, and is offered again under a new ticket. A verdict would cost it a try.
+void JobTaker::Rest(uint64_t ticket, Held held) {
+  const Duration delay =
+      std::min(held.history.Delay(inlet_->options().retry_delay), queue_.visibility / 3);
+  held.read = true;
+  if (link().Now() >= held.hidden_until) return;
+  ExtendOne(ticket, held.job, TimeAfter(link().Now(), queue_.visibility));
+  held_[ticket] = std::move(held);
+  ++resting_;
+  link().After(delay, Then([this, ticket] {
+                 --resting_;
+                 auto rested = held_.extract(ticket);
+                 if (rested.empty() || link().Now() >= rested.mapped().hidden_until) return;
+                 rested.key() = ++last_ticket_;
+                 rested.mapped().taken = link().Now();
+                 rested.mapped().read = false;
+                 held_.insert(std::move(rested));
+               }));
+}
+
+// The delay of a copy runs in the store, so that it survives this process and takes no room here.
+bool JobTaker::Screen(const Held& held) {
+  const int own_tries = held.history.OwnTries(held.job);
+  if (own_tries == 0) {
+    const Duration delay = held.history.Delay(inlet_->options().retry_delay);
+    const Duration waited = std::clamp<Duration>(link().WallNow() - held.job.stored_at, {}, delay);
+    Settle(held, {.kind = kRetry, .delay = delay - waited});
+    return false;
+  }
+  if (own_tries <= kDurableTriesDefault && TriesOf(held) <= durable_limits::kJobTriesUnsettledMax) {
+    return true;
+  }
+  Held spent = held;
+  --spent.job.tries;
+  Bury(std::move(spent), std::string(kNotSettled));
+  return false;
 }
 
 void JobTaker::Offer() {
@@ -66,7 +126,8 @@ void JobTaker::Offer() {
     const StoredRecord& job = held.job;
     const channel::Incoming value{
         .bytes = job.record.bytes,
-        .origin = {.sequence = job.sequence, .redelivered = job.tries > 1},
+        .origin = {.sequence = held.history.first_sequence,
+                   .redelivered = job.tries > 1 || held.history.postponements > 0},
         .ticket = ticket};
     channel::Inlet::Offered offered;
     if (job.record.type == queue_.type) {
@@ -75,8 +136,12 @@ void JobTaker::Offer() {
       offered.status = absl::DataLossError("the job has the type " + Quote(job.record.type));
     }
     if (absl::IsDataLoss(offered.status)) {
-      LogDeadLetter(held, offered.status);
-      Settle(held, {.kind = kDead, .reason = offered.status.ToString()});
+      last_offered_ = ticket;
+      if (automatic() && channel::NeedsNewerProgram(offered.status)) {
+        Fail(ticket, held, offered.status);
+      } else {
+        Bury(held, offered.status.ToString());
+      }
       next = held_.erase(next);
     } else if (offered.taken == 1) {
       last_offered_ = (next++)->first;
@@ -90,8 +155,10 @@ void JobTaker::Take() {
   if (settles_late_ && writes_ > 0) return;
   settles_late_ = false;
   if (take_ != 0 || pausing_ || held_.upper_bound(last_offered_) != held_.end()) return;
+  const size_t slots =
+      inlet_->options().prefetch + std::min(resting_, durable_limits::kRestingJobsMax);
   const size_t count =
-      std::min(inlet_->options().prefetch - held_.size(), inlet_->Room(/*wake_after=*/1));
+      std::min(slots - std::min(slots, held_.size() + copying_), inlet_->Room(/*wake_after=*/1));
   if (count == 0 || (on_demand_ && !inlet_->TakeDemand())) return;
   // A store may keep the first jobs of a batch until the wait ends, as JetStream does at a consumer's
   // max_ack_pending. Their visibility must outlast that.
@@ -116,7 +183,9 @@ void JobTaker::Took(StatusOr<std::vector<StoredRecord>> jobs) {
   }
   const Time now = link().Now();
   for (StoredRecord& job : *jobs) {
-    held_[++last_ticket_] = {std::move(job), now, TimeAfter(now, queue_.visibility)};
+    const JobHistory history = JobHistory::Of(job);
+    Held held{std::move(job), history, now, TimeAfter(now, queue_.visibility)};
+    if (!automatic() || Screen(held)) held_[++last_ticket_] = std::move(held);
   }
 }
 
@@ -187,27 +256,41 @@ void JobTaker::ExtendOne(uint64_t ticket, const StoredRecord& job, Time until) {
   });
 }
 
-void JobTaker::LogDeadLetter(const Held& held, const Status& why) {
+void JobTaker::Bury(Held held, const std::string& why) {
+  held.job.tries = TriesOf(held);
   logger_.Log(LogLevel::kWarn, "a job of a durable channel becomes a dead letter",
               {{"channel", queue_.name},
-               {"sequence", held.job.sequence},
+               {"sequence", held.history.first_sequence},
                {"tries", held.job.tries},
                {"why", why}});
+  Settle(held, {.kind = kDead, .reason = why});
 }
 
 // A job that no handler has seen must not become a dead letter. In its last two tries, a copy replaces
 // it: nats-server 2.9 counts one more for the pull that was just cancelled (loopAndGatherMsgs).
 void JobTaker::GiveBack(const Held& held) {
   if (link().Now() >= held.hidden_until) return;
-  if (held.job.tries + 1 < queue_.tries_max) return Settle(held, {.kind = kRetry});
+  if (held.job.tries + 1 < (automatic() ? kDurableTriesDefault : queue_.tries_max)) {
+    return Settle(held, {.kind = kRetry});
+  }
+  Replace(held, /*ticket=*/0);
+}
+
+// The copy is stored before the job is removed, so a crash between the two loses nothing.
+void JobTaker::Replace(const Held& held, uint64_t ticket) {
+  JobHistory history = held.history;
+  history.tries = TriesOf(held) - 1;
   DurableRecord copy = held.job.record;
-  copy.id.clear();
+  copy.id = automatic() ? history.IdOfCopy(held.job) : std::string();
   ++writes_;
+  ++copying_;
   link().With([&](DurableStore& store) {
     store.Enqueue(queue_, std::move(copy), kCallTimeout,
-                  Then([this, held](const StatusOr<DurableWrite>& written) {
+                  Then([this, held, ticket](const StatusOr<DurableWrite>& written) {
                     --writes_;
-                    if (written.ok()) Settle(held, {.kind = kDone});
+                    --copying_;
+                    if (written.ok()) return Settle(held, {.kind = kDone});
+                    if (ticket != 0) Rest(ticket, held);
                   }));
   });
 }

@@ -1,5 +1,6 @@
 #include "durable/parked_queues.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "quern/channel/internal/durable_checks.h"
@@ -109,6 +110,19 @@ void ParkedQueues::NoteRemoval(const std::string& name) {
   uint64_t& parked = queues_.at(name).depth.dead_letters;
   if (parked > 0) --parked;
   next_count_ = Time::min();
+}
+
+void ParkedQueues::NoteStalled(std::string_view name, Duration lasting) {
+  const absl::MutexLock lock(&mutex_);
+  const auto queue = queues_.find(std::string(name));
+  if (queue != queues_.end()) queue->second.stalled_until = context_.DeadlineAfter(lasting);
+}
+
+int64_t ParkedQueues::CountStalled() const {
+  const Time now = context_.Now();
+  const absl::MutexLock lock(&mutex_);
+  return std::ranges::count_if(
+      queues_, [now](const auto& entry) { return now < entry.second.stalled_until; });
 }
 
 void ParkedQueues::Add(const ParkedLetter& letter, int tries, const Status& why,

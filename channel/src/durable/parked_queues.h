@@ -51,10 +51,14 @@ class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
 
   void NoteRemoval(const std::string& name);
 
+  void NoteStalled(std::string_view name, Duration lasting);
+  int64_t CountStalled() const;
+
  private:
   struct Queue {
     std::string type;
     QueueDepth depth;
+    Time stalled_until = Time::min();
   };
   // Limits the rate of one kind of log line.
   struct Throttle {

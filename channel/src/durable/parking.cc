@@ -77,6 +77,10 @@ void Parking::NoteQueue(std::string_view name, std::string_view type) {
   if (name != kParkedQueue) queues_->Watch(name, type);
 }
 
+void Parking::NoteStalled(std::string_view name, Duration lasting) {
+  queues_->NoteStalled(name, lasting);
+}
+
 RoutePtr Parking::Offer(Route route) {
   queues_->Watch(kParkedQueue, kParkedType);
   RoutePtr offer = std::make_shared<const Route>(std::move(route));
@@ -212,8 +216,8 @@ void Parking::AddMetrics(MetricsSnapshot& snapshot) const {
   snapshot.metrics.push_back(
       {.name = metric_names::kDeliveryBlocked,
        .kind = MetricKind::kGauge,
-       .value = static_cast<double>(blocked_.load()),
-       .help = "Producers, pools, durable subscriptions and feeds whose receiver keeps failing."});
+       .value = static_cast<double>(blocked_.load() + queues_->CountStalled()),
+       .help = "Producers, pools, queues, subscriptions and feeds whose receiver keeps failing."});
 }
 
 bool Blockage::Set(System& system, bool blocked) {

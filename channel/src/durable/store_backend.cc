@@ -13,8 +13,11 @@ namespace {
 class StoreBackend final : public channel::DurableBackend {
  public:
   StoreBackend(std::shared_ptr<DurableStore> store, const channel::WaitContext& context,
-               Logger& logger)
-      : context_(context), logger_(logger), tasks_(std::move(store), context) {}
+               Logger& logger, OnStalled on_stalled)
+      : context_(context),
+        logger_(logger),
+        on_stalled_(std::move(on_stalled)),
+        tasks_(std::move(store), context) {}
 
   Status AddOutlet(std::shared_ptr<channel::Outlet> outlet) override {
     const QueueSpec queue{.name = outlet->name(), .type = outlet->type_name()};
@@ -28,18 +31,21 @@ class StoreBackend final : public channel::DurableBackend {
 
   Status AddInlet(std::shared_ptr<channel::Inlet> inlet) override {
     const ReceiveOptions& options = inlet->options();
+    // By default the taker counts the tries, and a copy has one delivery more (job_history.h).
     const QueueSpec queue{.name = inlet->name(),
                           .type = inlet->type_name(),
                           .visibility = options.visibility,
-                          .tries_max = options.tries_max == kTriesAutomatic ? kDurableTriesDefault
-                                                                            : options.tries_max};
+                          .tries_max = options.tries_max == kTriesAutomatic
+                                           ? kDurableTriesDefault + 1
+                                           : options.tries_max};
     if (options.prefetch == 0 || options.prefetch > durable_limits::kPrefetchMax) {
       return Refuse(queue, "prefetch is not between 1 and 1024");
     }
     if (options.retry_delay > durable_limits::kVisibilityMax) {
       return Refuse(queue, "retry_delay is longer than 24 h");
     }
-    return Start(queue, *inlet, std::make_shared<JobTaker>(tasks_.link(), queue, inlet, logger_));
+    return Start(queue, *inlet,
+                 std::make_shared<JobTaker>(tasks_.link(), queue, inlet, logger_, on_stalled_));
   }
 
   void Stop() override { tasks_.Stop(); }
@@ -62,6 +68,7 @@ class StoreBackend final : public channel::DurableBackend {
 
   const channel::WaitContext context_;
   Logger& logger_;
+  const OnStalled on_stalled_;
   StoreTasks tasks_;
 };
 
@@ -69,8 +76,8 @@ class StoreBackend final : public channel::DurableBackend {
 
 std::shared_ptr<channel::DurableBackend> MakeStoreBackend(std::shared_ptr<DurableStore> store,
                                                           const channel::WaitContext& context,
-                                                          Logger& logger) {
-  return std::make_shared<StoreBackend>(std::move(store), context, logger);
+                                                          Logger& logger, OnStalled on_stalled) {
+  return std::make_shared<StoreBackend>(std::move(store), context, logger, std::move(on_stalled));
 }
 
 }  // namespace quern::durable

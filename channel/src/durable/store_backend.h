@@ -3,7 +3,9 @@
 #ifndef QUERN_CHANNEL_SRC_DURABLE_STORE_BACKEND_H_
 #define QUERN_CHANNEL_SRC_DURABLE_STORE_BACKEND_H_
 
+#include <functional>
 #include <memory>
+#include <string_view>
 
 #include "local/durable_backend.h"
 #include "quern/channel/durable_store.h"
@@ -12,9 +14,12 @@
 
 namespace quern::durable {
 
+// The type of HubHooks::on_stalled.
+using OnStalled = std::function<void(std::string_view queue, Duration lasting)>;
+
 std::shared_ptr<channel::DurableBackend> MakeStoreBackend(std::shared_ptr<DurableStore> store,
                                                           const channel::WaitContext& context,
-                                                          Logger& logger);
+                                                          Logger& logger, OnStalled on_stalled);
 
 }  // namespace quern::durable
 

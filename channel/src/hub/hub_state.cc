@@ -77,9 +77,8 @@ void AddNetwork(const WireSnapshot& wire, ChannelsStats* stats) {
 }  // namespace
 
 HubState::HubState(const ChannelsOptions& options, HubHooks hooks)
-    : context_{&ClockOf(options), std::move(hooks.simulated_wait)},
-      decode_scope_(std::move(hooks.decode_scope)),
-      on_queue_(std::move(hooks.on_queue)),
+    : context_{&ClockOf(options), hooks.simulated_wait},
+      hooks_(std::move(hooks)),
       own_logger_(options.logger != nullptr ? nullptr
                                             : StderrLogger("channels", LogLevel::kWarn,
                                                            LogFormat::kText, ClockOf(options))),
@@ -89,7 +88,7 @@ HubState::HubState(const ChannelsOptions& options, HubHooks hooks)
 template <typename Handle, typename Options>
 StatusOr<Handle> HubState::OpenEnd(std::string_view name, const ValueType& type,
                                    const Options& options) {
-  const Identity identity{type, std::string(name), context_, decode_scope_};
+  const Identity identity{type, std::string(name), context_, hooks_.decode_scope};
   if (Status valid = Check(identity, options); !valid.ok()) return valid;
   const bool durable = options.delivery == DeliveryMode::kDurable;
 
@@ -124,7 +123,7 @@ StatusOr<Handle> HubState::OpenEnd(std::string_view name, const ValueType& type,
   Status served;
   if (durable) {
     served = Serve(*backend, *end);
-    if (served.ok() && on_queue_ != nullptr) on_queue_(name, type.wire_name());
+    if (served.ok() && hooks_.on_queue != nullptr) hooks_.on_queue(name, type.wire_name());
   } else if (wire != nullptr && type.wire_name != nullptr) {
     served = Serve(*wire, *end);
   } else if (wire != nullptr && entry->is_new) {

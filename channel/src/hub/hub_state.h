@@ -39,6 +39,7 @@ class HubState : public std::enable_shared_from_this<HubState> {
 
   gossip::Gossip* gossip() const;
   const WaitContext& context() const { return context_; }
+  const HubHooks& hooks() const { return hooks_; }
   Logger& logger() const { return logger_; }
   void SetDurableBackend(std::shared_ptr<DurableBackend> backend);
 
@@ -57,8 +58,7 @@ class HubState : public std::enable_shared_from_this<HubState> {
   void OnWireStopped();
 
   const WaitContext context_;
-  const DecodeScope decode_scope_;
-  const decltype(HubHooks::on_queue) on_queue_;
+  const HubHooks hooks_;
   const std::unique_ptr<Logger> own_logger_;
   Logger& logger_;
   EventCount changed_;  // gossip_ has become null, or wire_ was set

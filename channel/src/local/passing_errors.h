@@ -1,10 +1,14 @@
 // Tells the errors that a later try of the same message may not meet from those that the message
-// causes. Feeds, subscriptions, producers and work pools share these rules. Thread-safe.
+// causes. Durable channels, feeds, subscriptions, producers and work pools share these rules.
+// Thread-safe.
 
 #ifndef QUERN_CHANNEL_SRC_LOCAL_PASSING_ERRORS_H_
 #define QUERN_CHANNEL_SRC_LOCAL_PASSING_ERRORS_H_
 
+#include <string_view>
+
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/status.h"
 
 namespace quern::channel {
@@ -26,6 +30,15 @@ inline bool MayPass(const Status& error) {
   return absl::IsUnavailable(error) || absl::IsDeadlineExceeded(error) ||
          absl::IsResourceExhausted(error) || absl::IsAborted(error) || absl::IsCancelled(error) ||
          NeedsNewerProgram(error) || ThrewAtAStop(error);
+}
+
+// Returns true if the grain with the path `target` has no host or no activation, or the name no actor.
+// The code may be any.
+inline bool HasNotStarted(const Status& error, std::string_view target) {
+  const std::string_view key = target.substr(target.find('/') + 1);
+  return internal::HasCause(error, internal::ErrorCause::kNotStarted, target) ||
+         (internal::IsNamedKind(target) &&
+          internal::HasCause(error, internal::ErrorCause::kNoNamedActor, key));
 }
 
 }  // namespace quern::channel

@@ -32,6 +32,13 @@ namespace {
   return absl::OkStatus();
 }
 
+// Returns a failure for which the program has given no error. It must count as a try of a durable
+// job, which ABORTED does not.
+Status UnexplainedFailure(const ReceiveEnd& end, const char* text) {
+  return end.options.delivery == DeliveryMode::kDurable ? absl::UnknownError(text)
+                                                        : absl::AbortedError(text);
+}
+
 // Closes a handle. `reason` is null for its destructor. Returns how many unread values are lost.
 size_t GiveUpReference(ReceiveEnd& end, HandleState& handle, const Status* reason) {
   ChannelCore& core = *end.core;
@@ -46,7 +53,7 @@ size_t GiveUpReference(ReceiveEnd& end, HandleState& handle, const Status* reaso
   } else if (handle.ticket != 0 &&
              (end.handles > 1 || end.options.delivery == DeliveryMode::kDurable)) {
     // With the last handle, the network sends the value elsewhere. Here it would never learn of it.
-    end.inbox.Confirm(handle, absl::AbortedError("the receiver was destroyed before Ack()"),
+    end.inbox.Confirm(handle, UnexplainedFailure(end, "the receiver was destroyed before Ack()"),
                       locked);
   }
   if (--end.handles > 0) return 0;
@@ -93,6 +100,11 @@ void ReceiveHandle::Confirm(const Status& status) const {
   const Status verdict = AfterSaves(status);
   Locked locked(*end_->core);
   end_->inbox.Confirm(state_, verdict, locked);
+}
+
+void ReceiveHandle::Refuse(const Status& why) const {
+  if (end_ == nullptr) return;
+  Confirm(why.ok() ? UnexplainedFailure(*end_, "the receiver has refused the value") : why);
 }
 
 bool ReceiveHandle::owes_confirmation() const {

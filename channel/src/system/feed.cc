@@ -245,12 +245,21 @@ class FeedLoop {
     if (gate_.Enter()) {
       status = Deliver();
       const bool unread = HasStopped(status) && PutBack();  // then there is nothing to confirm
-      gate_.Leave([&] { handle.Confirm(internal::WithoutReceiverCauses(status)); });
+      gate_.Leave([&] { handle.Confirm(VerdictOf(status)); });
       if (unread) return false;
     }
     if (!gate_.closed()) return MayGoOn(status);
     handle.Disown();
     return false;
+  }
+
+  // A receiver that has not started says nothing against a durable job, whatever the code is.
+  Status VerdictOf(const Status& delivered) const {
+    const Status verdict = internal::WithoutReceiverCauses(delivered);
+    const bool waits = !verdict.ok() && !MayPass(verdict) &&
+                       courier_->handle().end()->options.delivery == DeliveryMode::kDurable &&
+                       HasNotStarted(delivered, state_->target);
+    return waits ? absl::UnavailableError(verdict.ToString()) : verdict;
   }
 
   // A stop must not take the value out of a local mailbox, nor wait for another node.
@@ -277,7 +286,8 @@ class FeedLoop {
   Duration PatienceWhileFull() const {
     const ReceiveOptions& options = courier_->handle().end()->options;
     if (options.delivery != DeliveryMode::kDurable) return Duration::max();
-    return options.visibility / 2;
+    const bool is_free = options.tries_max == kTriesAutomatic;  // the failure costs no try
+    return std::min(options.visibility / 2, is_free ? options.retry_delay : Duration::max());
   }
 
   // Calls `deliver`, and lets the watch warn if that takes long.

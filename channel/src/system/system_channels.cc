@@ -49,6 +49,10 @@ SystemChannels::SystemChannels(System& system)
            .on_queue =
                [&system](std::string_view name, std::string_view type) {
                  system.Service<durable::Parking>().NoteQueue(name, type);
+               },
+           .on_stalled =
+               [&system](std::string_view name, Duration lasting) {
+                 system.Service<durable::Parking>().NoteStalled(name, lasting);
                }}),
       system_(system) {}
 

@@ -50,7 +50,8 @@ void AddPerPattern(MetricsSnapshot& snapshot, const TopicStats& stats, std::stri
 // is parked.
 struct DurableRedelivery {
   channel::NextTry operator()(const channel::FailedDelivery& failed) {
-    const bool uses_a_try = !channel::MayPass(failed.error) && !HasNotStarted(failed.error);
+    const bool uses_a_try =
+        !channel::MayPass(failed.error) && !channel::HasNotStarted(failed.error, target);
     const bool is_spent = uses_a_try && tries > 0 && std::cmp_greater_equal(failed.tries, tries);
     if (failed.courier == nullptr || is_spent) {
       count_loss();
@@ -81,14 +82,6 @@ struct DurableRedelivery {
                                                failed.error, done);
     };
     return durable::AwaitStore<Status>({}, park).ok();
-  }
-
-  // Returns true if the grain has no host or no activation, or the name no actor. The code may be any.
-  bool HasNotStarted(const Status& error) const {
-    const std::string key = target.substr(target.find('/') + 1);
-    return internal::HasCause(error, internal::ErrorCause::kNotStarted, target) ||
-           (internal::IsNamedKind(target) &&
-            internal::HasCause(error, internal::ErrorCause::kNoNamedActor, key));
   }
 
   void Log(LogLevel level, std::string_view text, const channel::FailedDelivery& failed) const {

@@ -190,6 +190,18 @@ TEST_F(DurableChannelTest, AJobThatFailsIsRetriedAfterADelayAndThenDeadLettered)
   EXPECT_EQ(log_.Count("becomes a dead letter channel=jobs"), 2);
 }
 
+TEST_F(DurableChannelTest, AJobOfANewerProgramWaitsForANewerWorker) {
+  const auto upgraded = NewProcess();
+  ASSERT_TRUE(
+      upgraded->Send<NewEvent>("events", {.delivery = kDurable})->Send({"refund"}).accepted());
+  const auto old = process_->Receive<OldEvent>("events", {.delivery = kDurable}).value();
+
+  EXPECT_THAT(old.Receive(1min), StatusIs(Code::kDeadlineExceeded));
+  old.Close();
+
+  EXPECT_THAT(upgraded->Receive<NewEvent>("events", {.delivery = kDurable})->Receive(1min), IsOk());
+}
+
 TEST_F(DurableChannelTest, AJobWhoseExceptionLeavesTheLoopComesAgain) {
   Send({"bad"});
   const auto worker = Worker({.retry_delay = 1s});

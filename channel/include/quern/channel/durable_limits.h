@@ -35,6 +35,16 @@ inline constexpr Duration kFailurePause = std::chrono::milliseconds(250);
 // The time limit of the calls that a receiver or a subscriber makes by itself.
 inline constexpr Duration kCallTimeout = std::chrono::seconds(5);
 
+// A job that fails with a transient error is postponed, with exponential backoff from its retry_delay
+// up to this delay. A receiver logs that at most once per kParkedLogInterval.
+inline constexpr Duration kPostponementMax = std::chrono::seconds(10);
+// The timeouts of a job count as tries once it has done nothing else for this long.
+inline constexpr Duration kJobTimeoutsFreeFor = std::chrono::hours(1);
+// The tries of a job whose deliveries alternate between transient errors and no result, as in a crash.
+inline constexpr int kJobTriesUnsettledMax = 10;
+// Postponed jobs that a receiver holds beyond its prefetch, because their queue takes no copy.
+inline constexpr size_t kRestingJobsMax = 64;
+
 // A System counts its parked messages, and logs that it parks one or fails to, at most this often.
 inline constexpr Duration kParkedCountInterval = std::chrono::seconds(5);
 inline constexpr Duration kParkedLogInterval = std::chrono::minutes(1);

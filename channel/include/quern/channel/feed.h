@@ -11,7 +11,7 @@
 //
 // The Api must accept T, or each alternative of a std::variant. If it accepts ChannelClosed, that
 // message follows the last value. A value is acknowledged when its handler has returned without an
-// error. After RESOURCE_EXHAUSTED, a copy is offered again; a durable job for half its visibility.
+// error. After RESOURCE_EXHAUSTED, a copy is offered again; a durable job for a limited time.
 // After other errors, a value of this process is repeated if its sender has chosen a mode beyond at
 // most once; a value that is given up is logged (docs/use/channels/README.md). A value that is stashed
 // or deferred has no answer yet and holds back all later ones, of which the log warns.

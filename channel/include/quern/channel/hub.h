@@ -56,6 +56,8 @@ struct HubHooks {
   std::function<void(absl::FunctionRef<void()>)> decode_scope{};
   // Gets the name and the type of the queue of each durable end that has been opened.
   std::function<void(std::string_view name, std::string_view type)> on_queue{};
+  // Gets the name of a queue with a job that keeps being postponed, and for how long that holds.
+  std::function<void(std::string_view name, Duration lasting)> on_stalled{};
 };
 }  // namespace channel
 

@@ -34,8 +34,8 @@ inline constexpr std::string_view kChannelInFlight = "quern_channel_in_flight";
 // so they lag by one reading.
 inline constexpr std::string_view kDurableJobs = "quern_durable_jobs";
 inline constexpr std::string_view kParkedMessages = "quern_parked_messages";
-// A gauge without a label: the producers, pools, durable subscriptions and feeds that have retried a
-// message for kStalledWarningAfter.
+// A gauge without a label: the producers, pools, durable channels and subscriptions, and feeds that
+// have retried a message for kStalledWarningAfter.
 inline constexpr std::string_view kDeliveryBlocked = "quern_delivery_blocked";
 
 }  // namespace quern::metric_names

@@ -55,9 +55,9 @@ struct ReceiveOptions {
   // With kDurable, the values come from the DurableStore. Among the other modes the sender decides.
   DeliveryMode delivery = DeliveryMode::kAtMostOnce;
   // For kDurable: a value that is not acknowledged within `visibility` is delivered again, and
-  // becomes a dead letter after `tries_max` deliveries, by default kDurableTriesDefault. A Feed
-  // repeats a value of this process with pauses of up to `retry_delay`, and discards it only after
-  // a `tries_max` that is set.
+  // becomes a dead letter after `tries_max` deliveries; by default after kDurableTriesDefault, not
+  // counting those that fail with a transient error. A Feed repeats a value of this process with
+  // pauses of up to `retry_delay`, and discards it only after a `tries_max` that is set.
   Duration visibility = std::chrono::seconds(30);
   int tries_max = kTriesAutomatic;
   // For kDurable: the values that this receiver holds unacknowledged, the pause after a failed try,

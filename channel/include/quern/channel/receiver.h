@@ -88,9 +88,7 @@ class Receiver {
   // reports a failure instead, and so does a Close() with an error: the sender's receipt is then
   // rejected, and a durable job or topic message comes again. Each thread needs its own handle.
   void Ack() const { handle_.Confirm(absl::OkStatus()); }
-  void Nack(const Status& why) const {
-    handle_.Confirm(why.ok() ? absl::AbortedError("the receiver has refused the value") : why);
-  }
+  void Nack(const Status& why) const { handle_.Refuse(why); }
 
   // Gives up this reference. After the last one the buffer takes no more values; those in it can
   // still be received, unless they will be delivered again. When no receiver is left, sends are

@@ -90,6 +90,7 @@ class ReceiveHandle {
   bool TryReceive(void* slot) const;
 
   void Confirm(const Status& status) const;
+  void Refuse(const Status& why) const;
   // Returns true if the value that was received last comes again unless it is confirmed.
   bool owes_confirmation() const;
   // Makes that value count as unread: it comes again once the buffer has closed.

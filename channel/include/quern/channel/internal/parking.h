@@ -77,6 +77,8 @@ class Parking final : public SystemService {
   void SetStore(const std::shared_ptr<DurableStore>& store);
   // Adds the queue of a durable channel to Queues(), up to kChannelsMax of them.
   void NoteQueue(std::string_view name, std::string_view type);
+  // Counts one of these queues in the gauge kDeliveryBlocked, for the time `lasting`.
+  void NoteStalled(std::string_view name, Duration lasting);
 
   // ---- For sources of messages
 

@@ -1,0 +1,201 @@
+// Durable channels, feeds, topics and routers outlast failures with their default options.
+
+#include <functional>
+#include <numeric>
+#include <stdexcept>
+#include <string>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "quern/channel/durable_queue.h"
+#include "quern/channel/internal/parking.h"
+#include "quern/channel/metric_names.h"
+#include "quern/channels.h"
+#include "quern/runtime/metrics.h"
+#include "quern/runtime/router.h"
+#include "quern/testing/status_matchers.h"
+#include "quern/testing/step_system.h"
+#include "quern/testing/test_cluster.h"
+#include "quern/topics.h"
+
+namespace quern::testing::failure_rule_test {
+
+using namespace std::chrono_literals;
+using Code = absl::StatusCode;
+using ::testing::ElementsAre, ::testing::HasSubstr, ::testing::IsEmpty, ::testing::SizeIs;
+using ::testing::UnorderedElementsAreArray;
+
+constexpr DeliveryMode kDurable = DeliveryMode::kDurable;
+constexpr int kClosed = -1;
+
+std::vector<int> UpTo(int last) {
+  std::vector<int> numbers(last);
+  std::iota(numbers.begin(), numbers.end(), 1);
+  return numbers;
+}
+
+struct Job {
+  static constexpr std::string_view kQuernName = "job";
+  int number = 0;
+};
+
+// The behaviour of all workers of a test, and what they have done.
+struct Script {
+  Status Run(const Job& job) {
+    ++runs;
+    Status result = handle ? handle(job.number) : Status();
+    if (result.ok()) done.push_back(job.number);
+    return result;
+  }
+
+  ReceiveOptions options{.delivery = kDurable};
+  bool receives = true;
+  std::function<Status(int)> handle{};
+  int runs = 0;
+  std::vector<int> done{};
+};
+
+struct WorkerApi : Protocol<void(Job), void(ChannelClosed)> {};
+struct Worker : Actor<WorkerApi> {
+  explicit Worker(Script* given) : script(given) {}
+  void OnStart(Context& context) {
+    if (!script->receives) return;
+    feed =
+        context.system().Receive<Job>("jobs", script->options).value().ReceiveInto(Self()).value();
+  }
+  Status On(const Job& job) const { return script->Run(job); }
+  void On(const ChannelClosed& /*closed*/) const { script->done.push_back(kClosed); }
+
+  Script* script;
+  Feed feed;
+};
+
+struct UnhostedApi : Protocol<void(Job)> {
+  static constexpr std::string_view kKind = "unhosted";
+};
+
+class DurableJobTest : public ::testing::Test {
+ protected:
+  System& system() { return cluster_.system(0); }
+  std::shared_ptr<DurableStore> store() {
+    return system().Service<SystemChannels>().durable_store();
+  }
+  Ref<WorkerApi> Spawn(const SpawnOptions& options = {}) {
+    return system().SpawnUnnamed<Worker>(options, &script_).value();
+  }
+  Receiver<Job> Open() { return system().Receive<Job>("jobs", script_.options).value(); }
+  void Add(const std::vector<int>& numbers) {
+    for (const int number : numbers)
+      ASSERT_THAT(DurableQueue<Job>(store(), "jobs").Add({number}), IsOk());
+  }
+  QueueDepth Depth() { return DurableQueue<Job>(store(), "jobs").Depth().value(); }
+  double Blocked() { return system().Metrics().Value(metric_names::kDeliveryBlocked); }
+
+  Script script_;
+  TestCluster cluster_{{.nodes = 1}};
+};
+
+TEST_F(DurableJobTest, JobsOutlastAnOutageOfTheirHandlerAndACrash) {
+  script_.handle = [](int) { return absl::UnavailableError("the database restarts"); };
+  Add(UpTo(20));
+  Spawn();
+  cluster_.RunFor(2min);
+  EXPECT_EQ(Blocked(), 1);
+  EXPECT_LT(script_.runs, 20 * 20);
+
+  cluster_.Restart(0);
+  cluster_.RunFor(1min);
+  script_.handle = nullptr;
+  Spawn();
+  cluster_.RunFor(1min);
+
+  EXPECT_THAT(script_.done, UnorderedElementsAreArray(UpTo(20)));
+  EXPECT_EQ(Depth().jobs + Depth().dead_letters, 0);
+}
+
+TEST_F(DurableJobTest, AFullQueueOutlastsAnOutage) {
+  constexpr int kJobs = 100;  // more than may rest in a worker
+  store()->Depth({.name = "jobs", .type = "job", .jobs_max = kJobs}, 1s, [](const auto&) {});
+  script_.handle = [](int) { return absl::UnavailableError("the database restarts"); };
+  Add(UpTo(kJobs));
+  Spawn();
+  cluster_.RunFor(3min);
+
+  script_.handle = nullptr;
+  cluster_.RunFor(1min);
+
+  EXPECT_THAT(script_.done, UnorderedElementsAreArray(UpTo(kJobs)));
+  EXPECT_EQ(Blocked(), 0);
+}
+
+TEST_F(DurableJobTest, AJobWaitsForAGrainWithoutAHost) {
+  Add({1});
+  const Feed feed = Open().ReceiveInto(system().Grain<UnhostedApi>("a")).value();
+
+  cluster_.RunFor(5min);
+
+  EXPECT_EQ(Depth().dead_letters, 0);
+}
+
+TEST_F(DurableJobTest, APostponedJobKeepsItsSequenceAndItsTries) {
+  Add({1});
+  const Receiver<Job> jobs = Open();
+
+  for (int i = 0; i < 6; ++i) {
+    ASSERT_EQ(jobs.ReceiveWithOrigin(1min).value().origin,
+              (Origin{.sequence = 1, .redelivered = i > 0}));
+    jobs.Nack(i % 2 == 0 ? absl::UnavailableError("later") : Status());
+  }
+
+  EXPECT_THAT(jobs.Receive(1min), StatusIs(Code::kDeadlineExceeded));
+  EXPECT_EQ(Depth().dead_letters, 1);
+}
+
+TEST_F(DurableJobTest, AJobThatTimesOutForAnHourIsParked) {
+  script_.handle = [](int) { return absl::DeadlineExceededError("too large"); };
+  Add({1});
+  Spawn();
+
+  cluster_.RunFor(59min);
+  EXPECT_EQ(Depth().dead_letters, 0);
+  cluster_.RunFor(2min);
+  EXPECT_EQ(Depth().dead_letters, 1);
+}
+
+TEST_F(DurableJobTest, AJobThatKillsItsProcessIsParked) {
+  for (const bool alternates : {false, true}) {
+    Add({1});
+    int crashes = 0;
+
+    for (std::vector<Receiver<Job>> ends{Open()}; ends.back().Receive(1min).ok();
+         ends.push_back(Open())) {
+      if (alternates) {
+        ends.back().Nack(absl::UnavailableError("later"));
+        ASSERT_THAT(ends.back().Receive(1min), IsOk());
+      }
+      ASSERT_LT(++crashes, 20);
+      cluster_.Restart(0);
+      cluster_.RunFor(1min);
+    }
+
+    cluster_.RunFor(1s);
+    EXPECT_EQ(crashes, alternates ? 10 : 3);
+  }
+  EXPECT_EQ(Depth().dead_letters, 2);
+}
+
+TEST_F(DurableJobTest, ALimitOfTriesThatIsSetCountsEveryDelivery) {
+  script_.options.tries_max = 3;
+  script_.handle = [](int) { return absl::UnavailableError("the database restarts"); };
+  Add({1});
+  Spawn();
+
+  cluster_.RunFor(1min);
+
+  EXPECT_EQ(script_.runs, 3);
+  EXPECT_EQ(Depth().dead_letters, 1);
+}
+
+}  // namespace quern::testing::failure_rule_test
