@@ -87,6 +87,7 @@ struct FakeOutlet final : FakeEnd<Outlet, kOutletId> {
 };
 
 struct FakeInlet final : FakeEnd<Inlet, kInletId> {
+  size_t Unread() const override { return 0; }
   const ReceiveOptions& options() const override { return receive_options; }
   size_t Room(size_t) override { return kBuffer - buffer.size(); }
   size_t RoomBytes() const override { return 1000; }

@@ -1,6 +1,7 @@
 #include "durable/job_taker.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "local/passing_errors.h"
 #include "quern/channel/internal/durable_checks.h"
@@ -47,7 +48,7 @@ void JobTaker::SettleHandled() {
           LogLevel::kWarn, "a job has outlasted its visibility, and may run again",
           {{"channel", queue_.name},
            {"advice",
-            inlet_->options().extend_up_to > Duration::zero()
+            ExtensionLimit() > Duration::zero()
                 ? "It ran beyond extend_up_to, or the store was away: raise that, or visibility."
                 : "Raise visibility, or set extend_up_to."}});
     }
@@ -227,20 +228,44 @@ void JobTaker::GiveBackUnread() {
   }
 }
 
-// Three extensions fit into one visibility, so one of them may fail.
+Duration JobTaker::ExtensionLimit() const {
+  const Duration chosen = inlet_->options().extend_up_to;
+  if (chosen != kExtensionAutomatic) return chosen;
+  return queue_.visibility == kDurableVisibilityDefault ? kDurableExtensionDefault
+                                                        : Duration::zero();
+}
+
+bool JobTaker::MayExtend(const Held& held) {
+  const Time now = link().Now();
+  return now < held.hidden_until && now < TimeAfter(held.taken, ExtensionLimit());
+}
+
+// The buffer keeps the order, so the unread jobs are those that were offered last.
+void JobTaker::NoteRead() {
+  size_t unread = inlet_->Unread();
+  for (auto& [ticket, held] : std::views::reverse(held_)) {
+    if (ticket > last_offered_ || held.read) continue;
+    held.read = unread == 0;
+    if (unread > 0) --unread;
+  }
+}
+
+// Three extensions fit into one visibility, so one of them may fail. By default, unread jobs are not
+// extended, so that a long job does not keep them from other workers. One may then be read with a
+// quarter of its visibility left, which needs a shorter interval.
 void JobTaker::Extend() {
-  const Duration longest = inlet_->options().extend_up_to;
-  const auto due = [this, longest](const auto& entry) {
-    const Time now = link().Now();
-    return now < entry.second.hidden_until && now < TimeAfter(entry.second.taken, longest);
-  };
-  if (extending_ || std::ranges::none_of(held_, due)) return;
+  const auto may_extend = [this](const auto& entry) { return MayExtend(entry.second); };
+  if (extending_ || std::ranges::none_of(held_, may_extend)) return;
   extending_ = true;
-  link().After(queue_.visibility / 3, Then([this, due] {
+  const bool all = inlet_->options().extend_up_to != kExtensionAutomatic;
+  const Duration interval = queue_.visibility / (all ? 3 : 6);
+  link().After(interval, Then([this, all, interval] {
                  extending_ = false;
+                 if (!all) NoteRead();
                  const Time until = TimeAfter(link().Now(), queue_.visibility);
-                 for (const auto& entry : held_) {
-                   if (due(entry)) ExtendOne(entry.first, entry.second.job, until);
+                 for (const auto& [ticket, held] : held_) {
+                   const bool is_long = held.read && until - held.hidden_until >= interval;
+                   if ((all || is_long) && MayExtend(held)) ExtendOne(ticket, held.job, until);
                  }
                }));
 }

@@ -64,6 +64,9 @@ class JobTaker final : public StoreTask {
   Time NextReview() const;
   void ScheduleReview();
   void GiveBackUnread();
+  Duration ExtensionLimit() const;
+  bool MayExtend(const Held& held);
+  void NoteRead();
   void Extend();
   void ExtendOne(uint64_t ticket, const StoredRecord& job, Time until);
   void Bury(Held held, const std::string& why);

@@ -163,6 +163,11 @@ class InletAdapter final : public EndAdapter<Inlet, ReceiveEnd> {
     core_.queue().Pump(locked);
   }
 
+  size_t Unread() const override {
+    const Locked locked(core_);
+    return end_->inbox.size();
+  }
+
   size_t RoomBytes() const override {
     const Locked locked(core_);
     return end_->inbox.NetworkRoomBytes();

@@ -162,6 +162,9 @@ class Inlet : public NetworkEnd {
   // Returns how many more encoded bytes it would take. One value may exceed that.
   virtual size_t RoomBytes() const = 0;
 
+  // Returns how many values wait in the buffer.
+  virtual size_t Unread() const = 0;
+
   // Appends the values that were handled since the last call. The next one wakes the network. Call
   // it once more after state() has reported the close.
   virtual void TakeHandled(std::vector<Handled>* out) = 0;

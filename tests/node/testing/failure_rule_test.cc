@@ -13,6 +13,7 @@
 #include "quern/channel/internal/parking.h"
 #include "quern/channel/metric_names.h"
 #include "quern/channels.h"
+#include "quern/runtime/fiber_group.h"
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/router.h"
 #include "quern/testing/status_matchers.h"
@@ -196,6 +197,30 @@ TEST_F(DurableJobTest, ALimitOfTriesThatIsSetCountsEveryDelivery) {
 
   EXPECT_EQ(script_.runs, 3);
   EXPECT_EQ(Depth().dead_letters, 1);
+}
+
+TEST_F(DurableJobTest, ALongJobRunsOnceAndHoldsBackNoOther) {
+  script_.options.prefetch = 2;
+  script_.handle = [](int number) { return number == 1 ? SleepFor(10min) : Status(); };
+  Add({1, 2});
+  Spawn();
+  cluster_.RunFor(1s);
+  Spawn();
+
+  cluster_.RunFor(11min);
+
+  EXPECT_THAT(script_.done, ElementsAre(2, 1));
+  EXPECT_EQ(script_.runs, 2);
+}
+
+TEST_F(DurableJobTest, AJobThatHangsForAnHourGoesToAnotherWorker) {
+  Add({1});
+  const Receiver<Job> hangs = Open();
+  ASSERT_THAT(hangs.Receive(1s), IsOk());
+  const Receiver<Job> other = Open();
+
+  EXPECT_THAT(other.Receive(59min), StatusIs(Code::kDeadlineExceeded));
+  EXPECT_THAT(other.Receive(2min), IsOk());
 }
 
 }  // namespace quern::testing::failure_rule_test

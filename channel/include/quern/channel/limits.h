@@ -15,6 +15,9 @@ namespace quern {
 inline constexpr int kTriesAutomatic = 2'147'483'647;  // the largest int
 // The tries of a durable job by default.
 inline constexpr int kDurableTriesDefault = 3;
+// The visibility of a durable job by default, and for how long it is then extended while the job runs.
+inline constexpr Duration kDurableVisibilityDefault = std::chrono::seconds(30);
+inline constexpr Duration kDurableExtensionDefault = std::chrono::hours(1);
 
 inline constexpr size_t kChannelNameBytesMax = 255;
 inline constexpr size_t kChannelsMax = 4096;     // names that are open in one hub

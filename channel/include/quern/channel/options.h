@@ -45,6 +45,10 @@ struct SendOptions {
   bool stay_open = false;
 };
 
+// The default of ReceiveOptions::extend_up_to. It means kDurableExtensionDefault for a job that has
+// been received, and no extension if the program has chosen another visibility.
+inline constexpr Duration kExtensionAutomatic = Duration::min();
+
 struct ReceiveOptions {
   // Values that wait to be received. With 0, a send waits for a receive: a rendezvous.
   size_t buffer = kChannelBufferDefault;
@@ -58,13 +62,13 @@ struct ReceiveOptions {
   // becomes a dead letter after `tries_max` deliveries; by default after kDurableTriesDefault, not
   // counting those that fail with a transient error. A Feed repeats a value of this process with
   // pauses of up to `retry_delay`, and discards it only after a `tries_max` that is set.
-  Duration visibility = std::chrono::seconds(30);
+  Duration visibility = kDurableVisibilityDefault;
   int tries_max = kTriesAutomatic;
   // For kDurable: the values that this receiver holds unacknowledged, the pause after a failed try,
   // and for how long the visibility of a value is extended while this process runs.
   size_t prefetch = 1;
   Duration retry_delay = std::chrono::seconds(1);
-  Duration extend_up_to{};
+  Duration extend_up_to = kExtensionAutomatic;
 };
 
 // The options of one send. If both times are given, the earlier one counts.
