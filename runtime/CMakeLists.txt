@@ -171,6 +171,7 @@ quern_cc_library(
     include/quern/runtime/internal/ref_codec.h
     include/quern/runtime/internal/result_of.h
     include/quern/runtime/internal/reused_memory.h
+    include/quern/runtime/internal/restarts.h
     include/quern/runtime/internal/routing.h
     include/quern/runtime/internal/named_kind.h
     include/quern/runtime/internal/returned_messages.h
@@ -227,6 +228,7 @@ quern_cc_library(
     src/actor/passivation.cc
     src/actor/pipes.cc
     src/actor/restart_budget.cc
+    src/actor/restarts.cc
     src/actor/supervision.cc
     src/actor/terminated.cc
     src/ask/answer_wait.cc

@@ -17,6 +17,7 @@
 #include "quern/runtime/death_watch.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/helper_actor.h"
+#include "quern/runtime/internal/restarts.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/system.h"
@@ -419,6 +420,11 @@ StatusOr<Feed> Feed::Start(std::unique_ptr<channel::Courier> courier,
   }
   auto& gate = system->Service<channel::FeedGate>();
   gate.CloseWithTheSystem();
+  const channel::ReceiveEnd* const end = courier->handle().end();
+  if (redelivery != nullptr ||
+      (end != nullptr && end->options.delivery == DeliveryMode::kDurable)) {
+    internal::KeepRunning(*target);
+  }
   auto state = std::make_shared<channel::FeedState>();
   state->channel = courier->handle().name();
   state->target = target->Path();

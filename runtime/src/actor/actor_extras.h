@@ -54,6 +54,7 @@ struct ActorExtras {
   Lazy<Watchers> watchers;
   Lazy<const std::string> path;
   std::atomic<bool> to_be_suspended{false};
+  std::atomic<bool> keeps_running{false};  // KeepRunning()
 
   // Constant after the spawn. The system's values hold for what is not set.
   int start_tries = 0;

@@ -286,7 +286,8 @@ void ActorNode::EndWork() {
 RestartLimits ActorNode::restart_limits() const {
   const ActorExtras& own = extras();
   const SystemOptions& general = services().options();
-  return {.supervisor = own.supervisor.is_default() ? general.supervisor : own.supervisor,
+  const Supervisor& chosen = own.supervisor.is_default() ? general.supervisor : own.supervisor;
+  return {.supervisor = own.keeps_running && chosen.is_default() ? WorkerSupervisor() : chosen,
           .start_tries = own.start_tries > 0 ? own.start_tries : general.start_tries,
           .start_timeout =
               own.start_timeout > Duration::zero() ? own.start_timeout : general.start_timeout,

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <limits>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -23,6 +24,16 @@ std::string Count(int count, std::string_view what) {
 }
 
 }  // namespace
+
+const Supervisor& WorkerSupervisor() {
+  constexpr Duration kPauseMax = std::chrono::seconds(2);
+  // Never freed, because actors may still fail while static destructors run.
+  static const auto* const kSupervisor =
+      new Supervisor(Supervisor()
+                         .Restarts(std::numeric_limits<int>::max(), kRestartWindow)
+                         .Backoff({.max = kPauseMax}));
+  return *kSupervisor;
+}
 
 void RestartBudget::CountFailedStart(const RestartLimits& limits, Time now) {
   if (++failed_starts_ == 1) start_deadline_ = TimeAfter(now, limits.start_timeout);

@@ -25,6 +25,9 @@ struct RestartLimits {
   bool repeatable;  // false: the arguments of the constructor cannot be copied
 };
 
+// Returns the supervisor that replaces the default after KeepRunning() of a worker.
+const Supervisor& WorkerSupervisor();
+
 class RestartBudget {
  public:
   // Counts a failed start. Call it while the actor has never run.

@@ -2,30 +2,14 @@
 
 #include <algorithm>
 #include <chrono>
-#include <limits>
 #include <string>
 #include <utility>
 
 #include "actor/actor_cell.h"
 #include "network/hosted_options.h"
+#include "quern/runtime/internal/restarts.h"
 
 namespace quern::internal {
-namespace {
-
-// Lifts the limits of starts and restarts that the program has left at their defaults.
-void KeepRunning(const SystemOptions& system, SpawnOptions* options) {
-  constexpr int kNoLimit = std::numeric_limits<int>::max();
-  if (!options->supervisor.is_default() || !system.supervisor.is_default()) return;
-  options->supervisor = Supervisor().Restarts(kNoLimit, kRestartWindow);
-  const bool limits_start = options->start_tries > 0 || options->start_timeout > Duration::zero() ||
-                            system.start_tries != kStartTriesDefault ||
-                            system.start_timeout != kStartTimeoutDefault;
-  if (limits_start) return;
-  options->start_tries = kNoLimit;
-  options->start_timeout = Duration::max();
-}
-
-}  // namespace
 
 StatusOr<std::shared_ptr<Tenancy>> Tenancy::Begin(Activation& activation,
                                                   const HostedActorKind& kind,

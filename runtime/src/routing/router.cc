@@ -14,6 +14,7 @@
 #include "actor/eviction_exemption.h"
 #include "quern/runtime/actor.h"
 #include "quern/runtime/extensions.h"
+#include "quern/runtime/internal/restarts.h"
 #include "quern/runtime/limits.h"
 #include "routing/router_cell.h"
 
@@ -92,8 +93,10 @@ StatusOr<CellPtr<Cell>> NewRouter(SystemCore* core, Cell* parent, const RouterRe
   const SpawnOptions kept{.dependencies = std::move(dependencies)};
   StatusOr<Ref<PoolApi>> pool = Spawn<Pool>({core, parent}, &kept, request.name, seat);
   if (!pool.ok()) return pool.status();
-  auto* router = new RouterCell(pool->cell()->services(), pool->cell(), pool->path(),
-                                request.options, request.type, std::move(spawner));
+  RouterOptions options = request.options;
+  KeepRunning(pool->cell()->services().options(), &options.routee);
+  auto* router = new RouterCell(pool->cell()->services(), pool->cell(), pool->path(), options,
+                                request.type, std::move(spawner));
   auto cell = CellPtr<Cell>::Adopt(router);
   seat->Set(cell);
   Status added =

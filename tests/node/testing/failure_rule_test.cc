@@ -223,4 +223,44 @@ TEST_F(DurableJobTest, AJobThatHangsForAnHourGoesToAnotherWorker) {
   EXPECT_THAT(other.Receive(2min), IsOk());
 }
 
+Status ThrowOnZero(int number) {
+  if (number == 0) throw std::invalid_argument("bad job");
+  return absl::OkStatus();
+}
+
+TEST_F(DurableJobTest, JobsThatThrowAreParkedAndDoNotStopTheirWorker) {
+  script_.handle = ThrowOnZero;
+  Add(std::vector<int>(8, 0));
+  Spawn();
+  cluster_.RunFor(65s);
+
+  Add(UpTo(20));
+  cluster_.RunFor(5s);
+
+  EXPECT_THAT(script_.done, UnorderedElementsAreArray(UpTo(20)));
+  EXPECT_EQ(Depth().dead_letters, 8);
+}
+
+TEST_F(DurableJobTest, ASupervisorThatIsSetStillStopsAWorker) {
+  script_.handle = ThrowOnZero;
+  Add({0});
+  const Ref<WorkerApi> worker = Spawn({.supervisor = Supervisor().Restarts(1, 1min)});
+
+  cluster_.RunFor(1min);
+
+  EXPECT_THAT(worker.Ask(Job{1}), StatusIs(Code::kUnavailable));
+}
+
+TEST(FailingRouteeTest, ARouterKeepsItsSizeThroughTwoMinutesOfExceptions) {
+  Script script{.receives = false, .handle = ThrowOnZero};
+  StepSystem system({.system = {.logger = &NullLogger()}});
+  const auto router = system.SpawnRouter<Worker>("pool", {.size = 3}, &script).value();
+
+  for (int i = 0; i < 13; ++i) router.Broadcast(Job{0});
+  system.RunFor(3min);
+
+  EXPECT_THAT(router.Routees(), SizeIs(3));
+  EXPECT_THAT(router.Ask(Job{1}), IsOk());
+}
+
 }  // namespace quern::testing::failure_rule_test

@@ -63,7 +63,7 @@ enum class Routing : uint8_t {
 struct RouterOptions {
   Routing strategy = Routing::kRoundRobin;
   size_t size = 0;           // routees to spawn, 1 to kRouteesMax
-  SpawnOptions routee = {};  // of each, its supervisor included
+  SpawnOptions routee = {};  // of each; by default it restarts without a limit
   RouteKey key = {};         // for kConsistentHash; messages without a key go round robin
   int virtual_nodes = 128;   // of each routee, on the hash ring
   Duration interval = std::chrono::milliseconds(100);  // for kTailChopping
