@@ -27,7 +27,15 @@ void Channels::SetDurableStore(std::shared_ptr<DurableStore> store) {
 StatusOr<channel::ReceiveHandle> Channels::OpenReceiver(std::string_view name,
                                                         const channel::ValueType& type,
                                                         const ReceiveOptions& options) {
-  return state_->Open(name, type, options);
+  const auto reopen = state_->hooks().reopen;
+  if (reopen == nullptr || options.delivery == DeliveryMode::kDurable) {
+    return state_->Open(name, type, options);
+  }
+  if (channel::ReceiveHandle kept = reopen(this, name, type, options); kept.end() != nullptr)
+    return kept;
+  StatusOr<channel::ReceiveHandle> opened = state_->Open(name, type, options);
+  if (opened.ok()) opened->end()->reopened_by = this;
+  return opened;
 }
 
 StatusOr<channel::SendHandle> Channels::OpenSender(std::string_view name,

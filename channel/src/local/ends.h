@@ -40,6 +40,8 @@ struct ReceiveEnd {
   std::optional<CloseReason> senders_reason{};  // given since the last sender has opened
   size_t copies_waiting = 0;                    // of broadcasts, in the SendQueue
   std::shared_ptr<InletMemory> memory{};        // between two networks
+  // The hub, if it can return this buffer to an actor that restarts. Constant once the end is open.
+  const void* reopened_by = nullptr;
 };
 
 // A value that waits for a receiver. It is on the stack of its sender, or else part of a Parcel.

@@ -23,8 +23,8 @@
 #include "quern/runtime/system.h"
 #include "quern/support/backoff.h"
 #include "system/feed_gate.h"
-#include "system/feed_phase.h"
-#include "wait/event_count.h"
+#include "system/feed_restart.h"
+#include "system/feed_state.h"
 
 namespace quern {
 namespace channel {
@@ -42,31 +42,6 @@ constexpr Duration kPatienceMax = std::chrono::hours(1);
 
 // A feed warns once when a value has failed this often.
 constexpr int64_t kTriesQuiet = 10;
-
-}  // namespace
-
-struct FeedState {
-  void Stop(internal::Cell& feed) {
-    if (phase.Stop()) feed.RequestStop();
-  }
-
-  static bool IsDelivery(uint64_t step) { return step % 2 != 0; }
-
-  internal::CellPtr<internal::Cell> actor;
-  std::string channel;
-  std::string target;  // its path
-  // The feed raises `step` before and after each delivery, and then starts the timer of the watch
-  // unless `timed` is set. The watch clears `timed` and then loads `step`. Both use seq_cst, so a
-  // delivery that begins while the timer ends is seen by at least one of them.
-  std::atomic<uint64_t> step{0};
-  std::atomic<bool> timed{false};
-  FeedPhase phase;
-  std::atomic<bool> ended{false};
-  bool completed = false;  // read after `ended`
-  EventCount on_end;
-};
-
-namespace {
 
 // The failures of one value. The feed counts as blocked once they have lasted long.
 class Retries {
@@ -92,7 +67,10 @@ class FeedLoop {
         redelivery_(std::move(redelivery)),
         target_(std::move(target)),
         state_(std::move(state)),
-        gate_(gate) {}
+        gate_(gate) {
+    const absl::MutexLock lock(&state_->mutex);
+    state_->handle = &courier_->handle();
+  }
   ~FeedLoop() { End(); }
   FeedLoop(const FeedLoop&) = delete;
   FeedLoop& operator=(const FeedLoop&) = delete;
@@ -116,7 +94,7 @@ class FeedLoop {
   // Delivers values. Returns true if the feed rests until the next RunFeed, and false if it must end.
   bool Run() {
     FeedPhase& phase = state_->phase;
-    if (!phase.Run()) return false;
+    if (!phase.Run() || !AwaitPredecessors()) return false;
     while (!phase.stopped()) {
       if (courier_->handle().size() == 0) {
         if (!phase.Rest()) return false;
@@ -136,6 +114,7 @@ class FeedLoop {
     state_->phase.Stop();
     if (courier_ != nullptr && wake_ != nullptr) core().ForgetWake(courier_->handle(), wake_);
     wake_ = nullptr;
+    state_->WithdrawHandle();
     courier_.reset();
     watch_ = {};
     losses_.Close();
@@ -144,6 +123,15 @@ class FeedLoop {
   }
 
  private:
+  // The feed from before a restart may still return its value. Returns false if this one must end.
+  bool AwaitPredecessors() const {
+    return std::ranges::all_of(state_->predecessors, [](const std::weak_ptr<FeedState>& weak) {
+      const std::shared_ptr<FeedState> earlier = weak.lock();
+      const auto ended = [&] { return earlier->ended.load(std::memory_order_acquire); };
+      return earlier == nullptr || earlier->on_end.Await({}, kNever, ended) == WaitEnd::kWoken;
+    });
+  }
+
   // Passes on the value that was taken. This and the three ways to do it return false if the feed must end.
   bool Forward() {
     if (redelivery_ != nullptr) return DeliverUntilSettled();
@@ -318,6 +306,7 @@ class FeedLoop {
   }
 
   void Complete() {
+    if (!state_->WithdrawHandle()) return;
     const ReceiveHandle& handle = courier_->handle();
     const CloseReason reason = handle.close_reason().value_or(CloseReason{CloseCause::kSenders});
     courier_->Announce({std::string(handle.name()), reason.ToString(), !reason.status.ok()});
@@ -428,6 +417,7 @@ StatusOr<Feed> Feed::Start(std::unique_ptr<channel::Courier> courier,
   auto state = std::make_shared<channel::FeedState>();
   state->channel = courier->handle().name();
   state->target = target->Path();
+  state->predecessors = channel::PredecessorsAt(end);
   const auto actor = system->SpawnUnnamed<channel::ChannelFeed>(
       quern::internal::CauseReaderOptions(),
       std::make_shared<channel::FeedLoop>(std::move(courier), target, state, gate,
@@ -438,7 +428,9 @@ StatusOr<Feed> Feed::Start(std::unique_ptr<channel::Courier> courier,
 }
 
 void Feed::Stop() const {
-  if (state_ != nullptr) state_->Stop(*state_->actor);
+  if (state_ == nullptr) return;
+  channel::KeepOverRestart(state_);
+  state_->Stop(*state_->actor);
 }
 
 bool Feed::ended() const {

@@ -9,6 +9,7 @@
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/system.h"
 #include "system/feed_gate.h"
+#include "system/feed_restart.h"
 
 namespace quern {
 namespace {
@@ -53,7 +54,8 @@ SystemChannels::SystemChannels(System& system)
            .on_stalled =
                [&system](std::string_view name, Duration lasting) {
                  system.Service<durable::Parking>().NoteStalled(name, lasting);
-               }}),
+               },
+           .reopen = &channel::ReopenAfterRestart}),
       system_(system) {}
 
 void SystemChannels::SetDurableStore(const std::shared_ptr<DurableStore>& store) {

@@ -262,7 +262,7 @@ TurnResult ActorCell::Construct(Turn& turn) {
   Status status = ConstructObject(turn);
   if (status.ok()) status = RunOnStart(turn);
   if (!status.ok()) return Fail(turn, status);
-  const bool restarted = again && failures().budget().Started();
+  const bool restarted = again && failures().Started();
   if (restarted) {
     ClassMetrics::AddOne(turn.worker->class_metrics().EntryOf(ClassName()).restarts);
     Publish<ActorRestarted>(*this, turn);
@@ -291,6 +291,7 @@ Status ActorCell::RunOnStart(Turn& turn) {
 
 TurnResult ActorCell::BeginStop(Turn& turn) {
   if (owned_) NoteStop();
+  if (state_ == ActorState::kRestarting) failures().kept().reset();
   state_.store(ActorState::kStopping, std::memory_order_relaxed);
   EndWork();
   return StopChildren() ? FinishStop(turn) : TurnResult::kContinue;

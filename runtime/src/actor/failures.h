@@ -6,6 +6,7 @@
 #define QUERN_RUNTIME_SRC_ACTOR_FAILURES_H_
 
 #include <exception>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -59,6 +60,14 @@ class Failures {
 
   RestartBudget& budget() { return budget_; }
 
+  // Returns the place of KeptOverRestart().
+  std::shared_ptr<void>& kept() { return kept_; }
+  // Empties that place, and does what RestartBudget::Started() does.
+  bool Started() {
+    kept_.reset();
+    return budget_.Started();
+  }
+
   // The failure that has ended the actor, for callers; empty if it ended otherwise.
   const std::string& end_cause() const { return end_cause_; }
   void SetEndCause(std::string cause) { end_cause_ = std::move(cause); }
@@ -70,6 +79,7 @@ class Failures {
   Status deferred_;
   Duration pause_{};
   CellTimerPtr pause_timer_;
+  std::shared_ptr<void> kept_;  // a shared_ptr, because that erases the type
   std::string end_cause_;
 };
 

@@ -25,4 +25,11 @@ void KeepRunning(Cell& worker) {
   if (ActorCell* const actor = AsActor(&worker)) actor->MakeExtras().keeps_running = true;
 }
 
+std::shared_ptr<void>* KeptOverRestart() {
+  const Turn* const turn = CurrentTurn();
+  const ActorCell* const actor = turn == nullptr ? nullptr : AsActor(turn->cell);
+  if (actor == nullptr || actor->state() != ActorState::kRestarting) return nullptr;
+  return &actor->extras().failures->kept();
+}
+
 }  // namespace quern::internal

@@ -263,4 +263,63 @@ TEST(FailingRouteeTest, ARouterKeepsItsSizeThroughTwoMinutesOfExceptions) {
   EXPECT_THAT(router.Ask(Job{1}), IsOk());
 }
 
+// Returns a handler that throws on the first try of every seventh job.
+std::function<Status(int)> ThrowAtTimes() {
+  return [last = 0](int number) mutable {
+    return ThrowOnZero(number % 7 == 0 && std::exchange(last, number) != number ? 0 : number);
+  };
+}
+
+TEST(RestartedFeedTest, ValuesAndTheCloseKeepTheirOrder) {
+  std::vector<int> expected = UpTo(30);
+  expected.push_back(kClosed);
+  for (uint64_t seed = 1; seed <= 200; ++seed) {
+    Script script{.options = {.buffer = seed % 5 * 8}, .handle = ThrowAtTimes()};
+    StepSystem system({.seed = seed, .system = {.logger = &NullLogger()}});
+    const Supervisor supervisor = Supervisor().Backoff({.min = seed % 2 * 50ms});
+    const auto worker = system.Spawn<Worker>({.supervisor = supervisor}, "w", &script).value();
+    system.RunUntilIdle();
+    const auto jobs = system.Send<Job>("jobs", {.delivery = DeliveryMode::kAtLeastOnce}).value();
+
+    for (const int number : UpTo(30)) {
+      ASSERT_TRUE(jobs.Send({number}).accepted());
+      if (number % 4 == 0) worker.Restart().IgnoreError();
+    }
+    ASSERT_THAT(jobs.Close(), IsOk());
+    system.RunFor(1min);
+
+    ASSERT_EQ(script.done, expected);
+  }
+}
+
+TEST(RestartedFeedTest, ValuesAndTheCloseFromAnotherNodeSurvive) {
+  Script script{.options = {}, .handle = ThrowOnZero};
+  TestCluster cluster({.nodes = 2});
+  ASSERT_THAT(cluster.system(0).Spawn<Worker>("w", &script), IsOk());
+  const auto jobs = cluster.system(1).Send<Job>("jobs", {.buffer = 9}).value();
+
+  for (const int number : {1, 0, 2, 0, 3}) jobs.Send({number});
+  ASSERT_THAT(jobs.Close(), IsOk());
+  cluster.RunFor(1min);
+
+  EXPECT_THAT(script.done, ElementsAre(1, 2, 3, kClosed));
+}
+
+TEST(RestartedFeedTest, ABufferThatIsNotOpenedAgainGoesToTheNextReceiver) {
+  for (const bool stops : {false, true}) {
+    Script script{.options = {}, .handle = ThrowOnZero};
+    StepSystem system({.system = {.logger = &NullLogger()}});
+    const auto worker = system.Spawn<Worker>("w", &script).value();
+    for (const int number : {0, 1, 2})
+      ASSERT_TRUE(system.Send<Job>("jobs")->Send({number}).accepted());
+    system.RunFor(1ms);
+
+    script.receives = false;
+    if (stops) worker.Stop();
+    system.RunFor(1s);
+
+    EXPECT_EQ(system.Receive<Job>("jobs")->size(), 2);
+  }
+}
+
 }  // namespace quern::testing::failure_rule_test

@@ -23,7 +23,8 @@
 // The feed has its own reference to the receive buffer. It ends when this object is destroyed, the
 // channel is closed, or the actor has stopped. Values that it has not taken stay in the buffer, and
 // one that was still in the mailbox of the stopped actor returns there if it can be copied.
-// If that was the last reference to a named buffer, they go to the next receiver.
+// If that was the last reference to a named buffer, they go to the next receiver. An actor that
+// restarts and opens the channel again in OnStart keeps its buffer, and so the order and a close.
 //
 // Thread-safe, except for assignment.
 
@@ -188,7 +189,7 @@ class [[nodiscard]] Feed {
   ~Feed() { Stop(); }
 
   // Asks the feed to end. A value that it has taken is still delivered, and a feed that starts before
-  // this one has ended may overtake it. Idempotent. Never waits.
+  // this one has ended may overtake it, except in a restart. Idempotent. Never waits.
   void Stop() const;
 
   // Returns true if the feed has ended. Never waits.

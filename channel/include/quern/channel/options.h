@@ -69,6 +69,8 @@ struct ReceiveOptions {
   size_t prefetch = 1;
   Duration retry_delay = std::chrono::seconds(1);
   Duration extend_up_to = kExtensionAutomatic;
+
+  bool operator==(const ReceiveOptions&) const = default;
 };
 
 // The options of one send. If both times are given, the earlier one counts.

@@ -4,6 +4,8 @@
 #ifndef QUERN_RUNTIME_INTERNAL_RESTARTS_H_
 #define QUERN_RUNTIME_INTERNAL_RESTARTS_H_
 
+#include <memory>
+
 namespace quern {
 struct SpawnOptions;
 struct SystemOptions;
@@ -20,6 +22,10 @@ void KeepRunning(const SystemOptions& system, SpawnOptions* options);
 // Lifts the default limit of restarts for an actor of this process that works off stored messages, and
 // shortens its backoff, so that a few bad messages do not delay all others. Ignores other cells.
 void KeepRunning(Cell& worker);
+
+// Returns the place in which the old object of the calling actor leaves its feeds to the new one, or
+// null unless the caller is an actor that restarts. It is emptied when the actor runs again or ends.
+std::shared_ptr<void>* KeptOverRestart();
 
 }  // namespace quern::internal
 
