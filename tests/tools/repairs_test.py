@@ -58,6 +58,20 @@ class ParkedTest(CommandTest):
         until("the end of the problems", lambda: not {"messages_parked", "deliveries_blocked"} & set(self.problems()))
 
 
+class TopicLogTest(CommandTest):
+    def test_check_names_the_subscriptions_that_lag_by_the_whole_log(self) -> None:
+        with contextlib.closing(Cluster()) as cluster:
+            cluster.start("a", ZOO_FULL_LOG="yes")
+
+            def problems() -> dict[str, str]:
+                report = json.loads(run("check", "--json", env={"QUERN_CLUSTER": cluster.name}).stdout)
+                return {problem["id"]: problem["text"] for problem in report["problems"]}
+
+            until("both problems", lambda: {"topic_log_full", "subscription_overtaken"} <= set(problems()))
+            self.assertIn('"slow"', problems()["topic_log_full"])
+            self.assertIn('"gone"', problems()["subscription_overtaken"])
+
+
 class AddLayoutsTest(CommandTest):
     def test_old_states_can_then_be_read_with_an_inserted_field(self):
         for store in ("nats", "sqlite"):

@@ -14,6 +14,7 @@
 #include "quern/delivery.h"
 #include "quern/named_actors.h"
 #include "quern/quern.h"
+#include "quern/runtime/check.h"
 #include "quern/topics.h"
 #include "zoo.pb.h"
 
@@ -172,6 +173,21 @@ class Debts {
   quern::Feed feed_;
 };
 
+// Overtakes the abandoned name "gone" in a short log of topics, and fills the log for the name "slow".
+void FillTopicLog(quern::System& system) {
+  const auto store = system.Service<quern::SystemChannels>().durable_store();
+  const quern::LogSpec log{.name = "short", .records_max = 8};
+  quern::Topics& topics = system.topics();
+  const auto publish = [&](const char* topic) {
+    return topics.Publish(topic, "news", {.durable = true}).status();
+  };
+  QUERN_CHECK(topics.SetDurableStore(store, log).ok());
+  store->SavePosition(log, "gone", 1, std::chrono::seconds(60), [](const quern::Status&) {});
+  topics.Subscribe<std::string>("quiet", {.name = "slow"}).value().Close();
+  for (int i = 0; i < 20; ++i) QUERN_CHECK(publish("busy").ok());
+  for (int i = 0; i < 6; ++i) QUERN_CHECK(publish(i == 0 ? "quiet" : "busy").ok());
+}
+
 // Three releases of one state. The first is stored as earlier versions of Quern did, without a layout.
 struct Coins {
   int32_t cents = 0;
@@ -228,6 +244,7 @@ int main() {
   }
   std::optional<zoo::Debts> debts;
   if (std::getenv("QUERN_ZOO_DEBTS") != nullptr) debts.emplace((*node)->system());
+  if (std::getenv("QUERN_ZOO_FULL_LOG") != nullptr) zoo::FillTopicLog((*node)->system());
   quern::System::CatchSignals();  // one may follow the next line at once
   std::cout << "ready " << (*node)->admin_address() << std::endl;
   return (*node)->RunUntilSignal().ok() ? 0 : 1;

@@ -19,5 +19,6 @@ set(method_srcs
     src/methods/state.cc
     src/methods/steering.cc
     src/methods/store_loss.cc
+    src/methods/topic_problems.cc
     src/methods/targets.cc
     src/methods/wait_graph.cc)

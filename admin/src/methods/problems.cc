@@ -18,6 +18,7 @@
 #include "methods/parked.h"
 #include "methods/store_loss.h"
 #include "methods/store_risks.h"
+#include "methods/topic_problems.h"
 #include "methods/wait_graph.h"
 #include "quern/channel/metric_names.h"
 #include "quern/cluster/events.h"
@@ -446,6 +447,7 @@ void AddProblemsOfNode(LocalNode& node, const MetricsSnapshot& metrics,
   CheckSchedulesLeft(node, metrics, problems);
   CheckDeliveries(metrics, problems);
   AddParkedProblems(node, overview);
+  AddTopicProblems(node, overview);
   CheckDescriptors(problems);
   CheckHandlers(node, waits, problems);
   CheckDeadLetters(node, problems);

@@ -10,6 +10,7 @@ quern_cc_library(
   SRCS
     src/jetstream_calls.cc
     src/jetstream_format.cc
+    src/jetstream_listing.cc
     src/jetstream_pulls.cc
     src/jetstream_reads.cc
     src/jetstream_store.cc

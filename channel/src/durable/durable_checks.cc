@@ -42,7 +42,8 @@ Status CheckLog(const LogSpec& log) {
   return FirstError(
       {CheckName("name", log.name),
        Require(log.retention >= durable_limits::kRetentionMin, "retention is less than 100 ms"),
-       Require(log.records_max >= 1, "records_max is 0")});
+       Require(log.records_max >= 1, "records_max is 0"),
+       Require(log.protect_names_for >= Duration::zero(), "protect_names_for is negative")});
 }
 
 Status CheckRecord(const DurableRecord& record) {
@@ -82,6 +83,12 @@ Status Explain(const Status& status, std::string_view what, std::string_view nam
                    absl::StrCat(std::string(what), " ", Quote(name), ": ", status.message()));
   const Reason reason = ReasonOf(status);
   return reason == Reason::kNone ? explained : WithReason(explained, reason);
+}
+
+bool NeedsUnread(const ListQuery& query, const StoreListing& listing, const LogPosition& position) {
+  return !position.pattern.empty() && position.saved_at > query.saved_after &&
+         listing.records_max != 0 && position.next < listing.end &&
+         listing.end - position.next > listing.records_max / 2;
 }
 
 }  // namespace quern::durable

@@ -206,18 +206,28 @@ class Store final : public DurableStore {
     Answer(log, {}, done, [=](MemoryLog& found) { return found.Seek(time); });
   }
 
-  void SavePosition(const LogSpec& log, std::string subscriber, uint64_t next, Duration,
+  void SavePosition(const LogSpec& log, std::string subscriber, uint64_t next, Duration timeout,
                     StatusDone done) override {
-    Answer(log, CheckName("name of the subscriber", subscriber), done, [=](MemoryLog& found) {
-      found.position(subscriber) = next;
-      return absl::OkStatus();
-    });
+    SaveSubscriber(log, {.subscriber = std::move(subscriber), .next = next}, timeout, done);
+  }
+
+  void SaveSubscriber(const LogSpec& log, const LogPosition& position, Duration,
+                      const StatusDone& done) override {
+    Answer(log, CheckName("name of the subscriber", position.subscriber), done,
+           [=](MemoryLog& found) {
+             found.SaveSubscriber(position);
+             return absl::OkStatus();
+           });
   }
 
   void LoadPosition(const LogSpec& log, std::string subscriber, Duration,
                     Done<uint64_t> done) override {
     Answer(log, CheckName("name of the subscriber", subscriber), done,
-           [=](MemoryLog& found) { return found.position(subscriber); });
+           [=](MemoryLog& found) { return found.LoadPosition(subscriber); });
+  }
+
+  void List(const ListQuery& query, Duration, const Done<StoreListing>& done) override {
+    Answer(query.log, {}, done, [=](MemoryLog& found) { return found.List(query); });
   }
 
   void Cancel(CallId call) override {

@@ -15,6 +15,7 @@
 
 #include "durable/recent_ids.h"
 #include "quern/channel/durable_store.h"
+#include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/topic_name.h"
 
 namespace quern::durable {
@@ -55,7 +56,30 @@ class MemoryLog {
     return found == records_.end() ? end() : found->sequence;
   }
 
-  uint64_t& position(const std::string& subscriber) { return positions_[subscriber]; }
+  void SaveSubscriber(const LogPosition& position) {
+    LogPosition& saved = positions_[position.subscriber] = position;
+    saved.saved_at = clock_.WallNow();
+    saved.unread = saved.next;
+  }
+
+  uint64_t LoadPosition(const std::string& subscriber) const {
+    const auto found = positions_.find(subscriber);
+    return found == positions_.end() ? 0 : found->second.next;
+  }
+
+  StoreListing List(const ListQuery& query) {
+    Expire();
+    StoreListing listing{.first = first_, .end = end(), .records_max = spec_.records_max};
+    for (auto& [name, position] : positions_) {
+      if (NeedsUnread(query, listing, position)) {
+        const LogBatch match =
+            Read({.pattern = position.pattern, .from = position.unread, .count = 1});
+        position.unread = match.next - match.records.size();
+      }
+      listing.positions.push_back(position);
+    }
+    return listing;
+  }
 
  private:
   uint64_t end() const { return first_ + records_.size(); }
@@ -74,7 +98,7 @@ class MemoryLog {
   RecentIds ids_;
   std::deque<StoredRecord> records_;
   uint64_t first_ = 1;  // the sequence of records_.front()
-  std::map<std::string, uint64_t> positions_;
+  std::map<std::string, LogPosition> positions_;
 };
 
 }  // namespace quern::durable

@@ -10,6 +10,7 @@ list(APPEND srcs
      src/topic/datacenter_links.cc
      src/topic/in_streams.cc
      src/topic/interests.cc
+     src/topic/log_guard.cc
      src/topic/log_reader.cc
      src/topic/out_stream.cc
      src/topic/routes.cc
@@ -19,6 +20,6 @@ list(APPEND srcs
      src/topic/topic_network.cc
      src/topic/topic_stats.cc
      src/topic/topics.cc)
-list(APPEND private_deps quern::topic_proto)
+list(APPEND private_deps quern::topic_proto absl::time)
 list(APPEND actor_hdrs include/quern/channel/system_topics.h include/quern/topics.h)
 list(APPEND actor_srcs src/topic/system_topics.cc)

@@ -31,6 +31,7 @@ bool LogReader::Step() {
     Feed();
     Read();
     if (!pausing_) Save();
+    ScheduleRefresh();
     return false;
   }
   if (reading_ != 0) link().With([&](DurableStore& store) { store.Cancel(reading_); });
@@ -38,7 +39,8 @@ bool LogReader::Step() {
   return reading_ == 0 && !saving_;
 }
 
-// A message that an actor or grain has given up comes again at the next start, unless a later one is handled.
+// A message that an actor or grain has given up comes again at the next start, unless a later one is
+// handled or the position is refreshed.
 void LogReader::NoteHandled() {
   std::vector<channel::Handled> handled;
   subscription_->inlet().TakeHandled(&handled);
@@ -146,6 +148,7 @@ void LogReader::Took(StatusOr<LogBatch> batch) {
   if (!batch.ok()) return Fail(batch.status());
   if (std::exchange(failing_, false)) SetTrouble({});
   subscription_->Lose(batch->expired);
+  if (batch->expired > 0) overtaken_at_ = link().Now();
   if (batch->next < next_) Rewind(batch->next);
   next_ = batch->next;
   read_.assign(std::move_iterator(batch->records.begin()),
@@ -165,18 +168,34 @@ void LogReader::Rewind(uint64_t next) {
 void LogReader::Save() {
   if (name_.empty() || saving_ || position_ == saved_) return;
   saving_ = true;
+  saved_at_ = link().Now();
   link().With([&](DurableStore& store) {
-    store.SavePosition(log_, name_, position_, kCallTimeout,
-                       Then([this, position = position_](const Status& result) {
-                         saving_ = false;
-                         if (result.ok()) {
-                           saved_ = position;
-                         } else {
-                           gave_up_ = subscription_->ended();
-                           Fail(result);
-                         }
-                       }));
+    store.SaveSubscriber(log_, {name_, position_, subscription_->interest().pattern}, kCallTimeout,
+                         Then([this, position = position_](const Status& result) {
+                           saving_ = false;
+                           if (result.ok()) {
+                             saved_ = position;
+                           } else {
+                             gave_up_ = subscription_->ended();
+                             Fail(result);
+                           }
+                         }));
   });
+}
+
+// The time of a position shows publishers that its name is in use. A message that was given up must
+// not hold the log, so the position then passes it. The timer keeps the reader alive, so it is short.
+void LogReader::ScheduleRefresh() {
+  if (name_.empty() || log_.protect_names_for == Duration::zero() || refreshing_) return;
+  refreshing_ = true;
+  const Duration interval = std::clamp(log_.protect_names_for / 4, durable_limits::kFailurePause,
+                                       topic_limits::kPositionRefreshInterval);
+  link().After(std::min(interval, durable_limits::kPollWait), Then([this, interval] {
+                 refreshing_ = false;
+                 if (subscription_->ended() || link().Now() - saved_at_ < interval) return;
+                 saved_ = 0;
+                 last_has_failed_ = false;
+               }));
 }
 
 void LogReader::Fail(const Status& why) {

@@ -4,6 +4,7 @@
 #ifndef QUERN_CHANNEL_SRC_TOPIC_LOG_READER_H_
 #define QUERN_CHANNEL_SRC_TOPIC_LOG_READER_H_
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -38,13 +39,14 @@ class LogReader final : public durable::StoreTask {
         name_(std::move(start.name)),
         start_time_(start.time),
         next_(start.from),
-        position_(start.from),
-        saved_(start.from) {}
+        position_(start.from) {}
 
   // These are thread-safe.
   const std::string& name() const { return name_; }
   Subscription& subscription() { return *subscription_; }
   TopicStats::Subscription Stats() const;
+  // Returns when the limits of the log last removed records that the reader had not come to.
+  Time overtaken_at() const { return overtaken_at_; }
 
  private:
   enum class Fate : uint8_t { kOpen, kHandled, kFailed };
@@ -68,6 +70,7 @@ class LogReader final : public durable::StoreTask {
   void Took(StatusOr<LogBatch> batch);
   void Rewind(uint64_t next);
   void Save();
+  void ScheduleRefresh();
   void Fail(const Status& why);
   void Pause(Duration pause);
   void SetTrouble(std::string text);
@@ -85,13 +88,16 @@ class LogReader final : public durable::StoreTask {
   bool last_has_failed_ = false;     // of the messages that have left fates_
   uint64_t next_;                    // of the next Read()
   uint64_t position_;
-  uint64_t saved_;
+  uint64_t saved_ = 0;  // 0: the position must be saved, even if it has not changed
+  Time saved_at_{};
+  std::atomic<Time> overtaken_at_{Time::min()};
   // A ticket is a sequence plus this. Tickets up to it are of messages that the log has lost.
   uint64_t ticket_base_ = 0;
   uint64_t rewinds_ = 0;
   DurableStore::CallId reading_ = 0;
   bool seeking_ = false;
   bool saving_ = false;
+  bool refreshing_ = false;
   bool pausing_ = false;
   bool failing_ = false;  // trouble_ is an error of the store
   bool gave_up_ = false;  // a save has failed after the subscription had ended

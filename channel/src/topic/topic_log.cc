@@ -36,12 +36,16 @@ StatusOr<DurableWrite> TopicLog::Append(const Publication& publication,
   if (Status valid = durable::CheckRecord({.id = std::string(options.id)}); !valid.ok()) {
     return durable::Explain(valid, "topic", publication.topic);
   }
-  return tasks_.Call<StatusOr<DurableWrite>>([&](DurableStore& store, auto done) {
+  const StatusOr<Duration> timeout = guard_->Enter(options.timeout);
+  if (!timeout.ok()) return timeout.status();
+  auto written = tasks_.Call<StatusOr<DurableWrite>>([&](DurableStore& store, auto done) {
     store.Append(log_,
                  {std::string(publication.type), std::string(publication.value),
                   IdInLog(publication, options.id), std::string(publication.topic)},
-                 options.timeout, std::move(done));
+                 *timeout, std::move(done));
   });
+  guard_->Leave(written);
+  return written;
 }
 
 Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
@@ -53,8 +57,9 @@ Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
     if (!before->subscription().ended()) return NameTaken(options.name);
     tasks_.AwaitEnd(*before, 2 * kCallTimeout);
   }
-  const StatusOr<LogReader::Start> start = FindStart(options);
+  const StatusOr<LogReader::Start> start = FindStart(options, subscription->interest().pattern);
   if (!start.ok()) return start.status();
+  if (!options.name.empty()) guard_->NoteSubscription();
   const auto reader = std::make_shared<LogReader>(tasks_.link(), std::move(subscription), *start);
   reader->subscription().inlet().Bind(reader->Waker());
   const absl::MutexLock lock(&adding_);
@@ -89,7 +94,8 @@ bool TopicLog::IsFuture(WallTime time) {
 
 // A new name is saved at once, so that it misses nothing even if its first run handles no message.
 // A time in the future has no sequence yet, so the reader looks it up and saves it when it has come.
-StatusOr<LogReader::Start> TopicLog::FindStart(const SubscriptionOptions& options) {
+StatusOr<LogReader::Start> TopicLog::FindStart(const SubscriptionOptions& options,
+                                               const std::string& pattern) {
   const auto start_at = [&](const StatusOr<uint64_t>& from) -> StatusOr<LogReader::Start> {
     if (!from.ok()) return from.status();
     return LogReader::Start{.log = log_, .name = options.name, .from = *from};
@@ -113,14 +119,23 @@ StatusOr<LogReader::Start> TopicLog::FindStart(const SubscriptionOptions& option
   if (!replay.time.has_value()) from = std::max<uint64_t>(replay.sequence, 1);
   if (options.name.empty()) return start_at(from);
   const auto saved = tasks_.Call<Status>([&](DurableStore& store, auto done) {
-    store.SavePosition(log_, options.name, *from, kCallTimeout, std::move(done));
+    store.SaveSubscriber(log_, {options.name, *from, pattern}, kCallTimeout, std::move(done));
   });
   return saved.ok() ? start_at(from) : saved;
 }
 
 void TopicLog::AddTo(TopicStats* stats) {
+  guard_->AddTo(stats);
+  Time now{};
+  tasks_.link()->With([&](DurableStore& store) { now = store.clock().Now(); });
   for (const auto& reader : Readers()) {
-    if (!reader->subscription().ended()) stats->subscriptions.push_back(reader->Stats());
+    if (reader->subscription().ended()) continue;
+    const TopicStats::Subscription& one = stats->subscriptions.emplace_back(reader->Stats());
+    const std::string& name = one.name.empty() ? one.pattern : one.name;
+    if (reader->overtaken_at() > now - topic_limits::kOvertakenReportTime &&
+        std::ranges::count(stats->overtaken, name) == 0) {
+      stats->overtaken.push_back(name);
+    }
   }
 }
 

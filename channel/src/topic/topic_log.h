@@ -13,6 +13,7 @@
 #include <absl/synchronization/mutex.h>
 
 #include "durable/store_task.h"
+#include "topic/log_guard.h"
 #include "topic/log_reader.h"
 
 namespace quern::topic {
@@ -20,7 +21,9 @@ namespace quern::topic {
 class TopicLog {
  public:
   TopicLog(std::shared_ptr<DurableStore> store, LogSpec log, const channel::WaitContext& context)
-      : log_(std::move(log)), tasks_(std::move(store), context) {}
+      : log_(std::move(log)),
+        tasks_(std::move(store), context),
+        guard_(std::make_shared<LogGuard>(tasks_.link(), log_, context)) {}
 
   // These wait.
   StatusOr<DurableWrite> Append(const Publication& publication, const PublishOptions& options);
@@ -35,10 +38,12 @@ class TopicLog {
   std::shared_ptr<LogReader> Named(const std::string& name);
   StatusOr<uint64_t> Resume(uint64_t saved, const SubscriptionOptions& options);
   bool IsFuture(WallTime time);
-  StatusOr<LogReader::Start> FindStart(const SubscriptionOptions& options);
+  StatusOr<LogReader::Start> FindStart(const SubscriptionOptions& options,
+                                       const std::string& pattern);
 
   const LogSpec log_;
   durable::StoreTasks tasks_;
+  const std::shared_ptr<LogGuard> guard_;
   absl::Mutex adding_;  // makes the check of a name and the addition of its reader one step
 };
 

@@ -76,6 +76,13 @@ class QueueConnection final : public DurableStore,
                     Done<uint64_t> done) override {
     if (Admit(done)) store_.LoadPosition(log, subscriber, timeout, Relayed(done));
   }
+  void SaveSubscriber(const LogSpec& log, const LogPosition& position, Duration timeout,
+                      const StatusDone& done) override {
+    if (Admit(done)) store_.SaveSubscriber(log, position, timeout, Relayed(done));
+  }
+  void List(const ListQuery& query, Duration timeout, const Done<StoreListing>& done) override {
+    if (Admit(done)) store_.List(query, timeout, Relayed(done));
+  }
   void Cancel(CallId call) override { store_.Cancel(call); }
   void After(Duration delay, std::function<void()> closure) override {
     executor_.PostAfter(delay, std::move(closure));

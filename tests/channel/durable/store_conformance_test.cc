@@ -271,5 +271,33 @@ TEST_P(DurableStoreTest, AReaderLearnsWhatTheLimitsOfALogHaveRemoved) {
   EXPECT_EQ(none.next, 2);
 }
 
+TEST_P(DurableStoreTest, AListingHasThePositionsAndTheirFirstUnreadRecords) {
+  const auto list = [&] {
+    return Call<StatusOr<StoreListing>>(&DurableStore::List, ListQuery{log_}, kPatience).value();
+  };
+  const auto save = [&](const LogPosition& position) {
+    ASSERT_THAT(Call<Status>(&DurableStore::SaveSubscriber, log_, position, kPatience), IsOk());
+  };
+  log_.records_max = 4;
+  EXPECT_THAT(list().positions, IsEmpty());
+  log_.records_max = 1000;  // the log keeps its limit
+  for (const char* topic : {"eu.oil", "us", "us", "eu.gold", "us"})
+    ASSERT_THAT(Append(topic, "x"), IsOk());
+  save({"é 100%.", 1, "eu.*"});
+  save({"plain", 2});
+  for (int i = 0; i < 40; ++i) save({std::to_string(i), 1, "asia.>"});
+
+  const StoreListing listing = list();
+
+  EXPECT_THAT((std::vector{listing.first, listing.end, listing.records_max}), ElementsAre(2, 6, 4));
+  Strings lines;
+  for (const LogPosition& one : listing.positions) {
+    lines.push_back(one.subscriber + "|" + one.pattern + "|" + std::to_string(one.unread));
+    EXPECT_LT(store_->clock().WallNow() - one.saved_at, 10min);
+  }
+  EXPECT_EQ(lines.size(), 42);
+  EXPECT_THAT(lines, ::testing::IsSupersetOf({"é 100%.|eu.*|4", "plain||2", "39|asia.>|6"}));
+}
+
 }  // namespace
 }  // namespace quern::durable

@@ -439,12 +439,33 @@ TEST_F(DurableTopicTest, ANamedSubscriberLeavesAMessageOfANewerProgramToItsSucce
 TEST_F(DurableTopicTest, ASubscriberThatTheRetentionOvertakesIsTold) {
   Topics& topics = NewProcess({.name = "short", .records_max = 2});
   topics.Subscribe<Text>("t", {.name = "late"})->Close();
+  Run(61min);
   Publish(topics, {"a", "b", "c", "d", "e"});
 
   const auto late = topics.Subscribe<Text>("t", {.name = "late"}).value();
   Run(1s);
 
   EXPECT_THAT(Drain(late), ElementsAre("t=d (lost 3)", "t=e (lost 3)"));
+}
+
+TEST_F(DurableTopicTest, TheStatsNameWhatHoldsTheLogAndWhatItHasOvertaken) {
+  Topics& topics = NewProcess({.name = "short", .records_max = 2});
+  const auto stats_after = [&](Duration time) {
+    Run(time);
+    topics.Stats();
+    Run(1s);
+    return topics.Stats();
+  };
+  topics.Subscribe<Text>("t", {.name = "late"})->Close();
+  Publish(topics, {"a", "b"});
+
+  EXPECT_EQ(stats_after(1min).log_held_by, "late");
+  EXPECT_EQ(stats_after(1h).log_held_by, "");
+  Publish(topics, {"c"});
+  EXPECT_THAT(stats_after(1min).overtaken, ElementsAre("late"));
+  const auto late = topics.Subscribe<Text>("t", {.name = "late"}).value();
+  EXPECT_THAT(stats_after(1min).overtaken, ElementsAre("late"));
+  EXPECT_THAT(stats_after(1h).overtaken, IsEmpty());
 }
 
 }  // namespace

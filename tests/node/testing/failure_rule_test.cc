@@ -322,4 +322,53 @@ TEST(RestartedFeedTest, ABufferThatIsNotOpenedAgainGoesToTheNextReceiver) {
   }
 }
 
+class FullLogTest : public DurableJobTest {
+ protected:
+  FullLogTest() {
+    EXPECT_THAT(topics().SetDurableStore(store(), log_), IsOk());
+    EXPECT_THAT(other_.SetDurableStore(store(), log_), IsOk());
+  }
+
+  SystemTopics& topics() { return system().topics(); }
+  Subscriber<Job> Audit() { return topics().Subscribe<Job>("quiet", {.name = "audit"}).value(); }
+  void PublishQuiet(int number) {
+    ASSERT_THAT(topics().Publish("quiet", Job{number}, {.durable = true}), IsOk());
+  }
+  // Lets two hubs publish three times what the log holds. Returns the first error.
+  Status Flood() {
+    Status result;
+    for (int i = 0; i < 60 && result.ok(); ++i) {
+      result = (i % 3 == 0 ? topics() : other_).Publish("busy", Job{i}, {.durable = true}).status();
+    }
+    return result;
+  }
+
+  const LogSpec log_{.name = "short", .records_max = 20};
+  Topics other_{{.clock = &system().clock()}};
+};
+
+TEST_F(FullLogTest, ABusyTopicCostsAnotherNoMessage) {
+  Audit().Close();
+  PublishQuiet(7);
+
+  EXPECT_THAT(Flood(), StatusIs(Code::kResourceExhausted, HasSubstr("audit")));
+
+  const Subscriber<Job> audit = Audit();
+  EXPECT_EQ(audit.Receive(1s).value().value.number, 7);
+  audit.Close();
+  EXPECT_THAT(Flood(), IsOk());
+}
+
+TEST_F(FullLogTest, ANameHoldsTheLogWhileItIsOpenAndForAnHourAfterwards) {
+  const Subscriber<Job> audit = Audit();
+  PublishQuiet(7);
+  cluster_.RunFor(70min);
+  EXPECT_THAT(Flood(), StatusIs(Code::kResourceExhausted));
+
+  audit.Close();
+  cluster_.RunFor(61min);
+
+  EXPECT_THAT(Flood(), IsOk());
+}
+
 }  // namespace quern::testing::failure_rule_test

@@ -93,6 +93,33 @@ struct LogSpec {
   std::string name;  // any bytes
   Duration retention = std::chrono::hours(7 * 24);
   size_t records_max = 1'000'000;
+  // For hubs of topics, which should all agree: a publish is refused if it would remove an unread
+  // message of a subscription whose name has been in use within this time. 0: never.
+  Duration protect_names_for = std::chrono::hours(1);
+};
+
+// The place of a named subscriber in a log.
+struct LogPosition {
+  std::string subscriber;
+  uint64_t next = 0;
+  std::string pattern = {};  // empty if SavePosition() has written it
+  // List() sets these two. No record from `next` up to before `unread` matches the pattern.
+  WallTime saved_at{};
+  uint64_t unread = 0;
+};
+
+struct ListQuery {
+  LogSpec log;
+  // LogPosition::unread must be the first matching record, or the end of the log, if the position has a
+  // pattern, was saved after this time, and lags by more than half of the log's records_max.
+  WallTime saved_after{};
+};
+
+struct StoreListing {
+  uint64_t first = 1;        // the sequence of the log's oldest record, or `end`
+  uint64_t end = 1;          // the sequence that the next record will get
+  uint64_t records_max = 0;  // that the log really has; 0: no limit
+  std::vector<LogPosition> positions = {};
 };
 
 struct LogQuery {
@@ -173,7 +200,21 @@ class DurableStore {
   virtual void LoadPosition(const LogSpec& log, std::string subscriber, Duration timeout,
                             Done<uint64_t> done) = 0;
 
+  // Acts as SavePosition(), and keeps the pattern for List().
+  virtual void SaveSubscriber(const LogSpec& log, const LogPosition& position, Duration timeout,
+                              const StatusDone& done) {
+    SavePosition(log, position.subscriber, position.next, timeout, done);
+  }
+
   // ---- For the callers of both
+
+  // Lists what a process cannot know by itself. Without overrides of this and SaveSubscriber(),
+  // publishers may overtake any subscription.
+  //   UNIMPLEMENTED  The store has no override.
+  virtual void List(const ListQuery& /*query*/, Duration /*timeout*/,
+                    const Done<StoreListing>& done) {
+    After({}, [done] { done(absl::UnimplementedError("the store has no List()")); });
+  }
 
   // Ends the wait of a Take() or a Read(), which then returns what it has. Idempotent.
   virtual void Cancel(CallId call) = 0;

@@ -25,6 +25,17 @@ inline constexpr Duration kRedeliveryPauseMin = std::chrono::milliseconds(10);
 inline constexpr Duration kRedeliveryPauseMax = std::chrono::seconds(2);
 inline constexpr size_t kRedeliveryTriesQuiet = 10;
 
+// Publishers stop this many records before they would remove an unread message of a name, or a quarter
+// of the log if that is less. The rest is for the writes that other hubs have begun.
+inline constexpr size_t kLogReserveMax = 1024;
+// A hub that uses the log lists the names this often, and while a publisher waits, that often.
+inline constexpr Duration kLogSurveyInterval = std::chrono::seconds(10);
+inline constexpr Duration kLogSurveyPause = std::chrono::milliseconds(250);
+// An open subscription saves its position at least this often, to show that its name is in use.
+inline constexpr Duration kPositionRefreshInterval = std::chrono::minutes(1);
+// An open subscription that the log's limits have overtaken is reported for this long.
+inline constexpr Duration kOvertakenReportTime = std::chrono::hours(1);
+
 // The patterns in a member's metadata. Beyond these limits it announces fewer and wider ones.
 inline constexpr size_t kInterestsMax = 128;
 inline constexpr size_t kInterestBytesMax = 16u << 10;

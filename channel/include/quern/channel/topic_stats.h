@@ -49,6 +49,11 @@ struct TopicStats {
   uint64_t dropped = 0;      // for members that were not reachable, or datacenters too far behind
   uint64_t resent = 0;       // to members, after a connection had lost them
   uint64_t unconfirmed = 0;  // on their way to a member that is gone for good
+
+  // The durable log, as of this hub's last survey: the name whose unread messages make publishers wait,
+  // if any, and the subscriptions that the limits of the log have overtaken.
+  std::string log_held_by{};
+  std::vector<std::string> overtaken{};
 };
 
 }  // namespace quern

@@ -76,9 +76,9 @@ class Topics {
   //   FAILED_PRECONDITION  A store has been used already.
   Status SetDurableStore(std::shared_ptr<DurableStore> store, LogSpec log = {.name = "topics"});
 
-  // Gives a message to all subscriptions that this process knows. It waits only for the store, for a
-  // subscriber with SlowSubscriber::kBlock, and for a member that is kStreamBytesMax behind. If it fails,
-  // no subscriber gets the message, unless the code says otherwise.
+  // Gives a message to all subscriptions that this process knows. It waits only for the store, for room
+  // in its log, for a subscriber with SlowSubscriber::kBlock, and for a member that is kStreamBytesMax
+  // behind. If it fails, no subscriber gets the message, unless the code says otherwise.
   //   INVALID_ARGUMENT     The topic is malformed, the value is too large, or the only subscriptions
   //                        to this topic have another type. The message names both.
   //   RESOURCE_EXHAUSTED   There was no room within the timeout. The message says where.

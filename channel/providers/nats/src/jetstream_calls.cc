@@ -188,6 +188,28 @@ void Calls::Ask(const CallPtr& call, Request request, OnAnswer then) {
        });
 }
 
+// An attempt may fail only once, so an error waits for the other answers.
+void Calls::AskAll(const CallPtr& call, const std::vector<Request>& reads,
+                   const std::function<void(const std::vector<Answer>&)>& then) {
+  if (reads.empty()) return then({});
+  struct Gathered {
+    std::vector<Answer> answers;
+    size_t count = 0;
+    Status error;
+  };
+  const auto all = std::make_shared<Gathered>();
+  all->answers.resize(reads.size());
+  for (size_t i = 0; i < reads.size(); ++i) {
+    Send(reads[i], std::min(kRequestTimeout, call->deadline - clock_.Now()),
+         [=, this, expected = reads[i].expected](const Answer& answer) {
+           all->answers[i] = answer;
+           if (!expected.contains(answer.error_code)) all->error.Update(answer.error);
+           if (++all->count < all->answers.size() || call->finished) return;
+           all->error.ok() ? then(all->answers) : Failed(call, all->error);
+         });
+  }
+}
+
 // A full server refuses a record before it stores it (server/stream.go, processJetStreamMsg). That
 // decides the outcome only if the stream has no other replica.
 Status Calls::FailureOf(const Call& call, const Answer& answer) const {

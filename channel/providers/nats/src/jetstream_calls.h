@@ -74,6 +74,10 @@ class Calls {
   // Sends a request. Unless the call has ended, the answer goes to `then`, or the error to Failed().
   void Ask(const CallPtr& call, Request request, OnAnswer then);
 
+  // Acts as Ask() for several reads at once. The answers have the order of the requests.
+  void AskAll(const CallPtr& call, const std::vector<Request>& reads,
+              const std::function<void(const std::vector<Answer>&)>& then);
+
   // Ends a call, whose result the caller then passes on.
   void Finish(const CallPtr& call);
 

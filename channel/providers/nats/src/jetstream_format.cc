@@ -104,7 +104,7 @@ Status ErrorOf(int code, const std::string& description) {
   const std::string text = absl::StrCat("JetStream says: ", description, " (", code, ")");
   switch (code) {
     case 10014:  // no such consumer
-    case 10059:  // no such stream
+    case kNoStreamFound:
       return absl::NotFoundError(text);
     case 10008:  // temporarily unavailable
     case 10009:  // not the leader
@@ -407,6 +407,10 @@ Answer ParseAnswer(std::string_view text) {
   answer.first_sequence = Number(Field(Field(root, "state"), "first_seq"));
   answer.last_sequence = Number(Field(Field(root, "state"), "last_seq"));
   answer.last_stored_at = TimeOf(Field(Field(root, "state"), "last_ts"));
+  answer.messages_max = Number(Field(Field(root, "config"), "max_msgs"));
+  if (const json::object* subjects = Field(Field(root, "state"), "subjects").if_object()) {
+    for (const auto& entry : *subjects) answer.subjects.emplace_back(entry.key_c_str());
+  }
   answer.batch_max = Number(Field(Field(root, "config"), "max_batch"));
   answer.consumer = Text(Field(root, "name"));
   if (!answer.consumer.empty()) answer.unfit_setting = UnfitSetting(Field(root, "config"));

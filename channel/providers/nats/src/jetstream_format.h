@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "quern/channel/durable_store.h"
 #include "quern/cluster/internal/stream_settings.h"
@@ -87,6 +88,7 @@ std::optional<JobLease> ParseLease(std::string_view lease);
 // Error codes of nats-server (server/errors.json) that callers branch on.
 inline constexpr int kStoreFull = 10023;
 inline constexpr int kNoMessageFound = 10037;
+inline constexpr int kNoStreamFound = 10059;
 inline constexpr int kMaxBytesRequired = 10113;
 
 // The fields that Quern reads in any answer of the server. Missing ones are 0 or empty.
@@ -96,7 +98,7 @@ struct Answer {
   Status error;
   int error_code = 0;
   DurableWrite write;       // of a publish
-  std::string description;  // of a stream, as the next seven
+  std::string description;  // of a stream, as all up to `subjects`
   std::string config;       // JSON
   WallTime created{};
   uint64_t replicas = 0;
@@ -105,7 +107,9 @@ struct Answer {
   uint64_t first_sequence = 0;
   uint64_t last_sequence = 0;
   WallTime last_stored_at{};
-  std::string consumer;  // its name, and what it has delivered or skipped
+  uint64_t messages_max = 0;          // 0: no limit
+  std::vector<std::string> subjects;  // that the subjects_filter of the request selects
+  std::string consumer;               // its name, and what it has delivered or skipped
   uint64_t delivered_sequence = 0;
   uint64_t deliveries = 0;
   uint64_t acknowledged_sequence = 0;  // all messages up to this one

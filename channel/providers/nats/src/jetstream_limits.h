@@ -60,6 +60,9 @@ inline constexpr Duration kPullerIdleTime = std::chrono::seconds(10);
 // The server removes the consumer of a log's reader that was not used for this long.
 inline constexpr Duration kReaderInactiveTime = std::chrono::seconds(30);
 
+// The positions that a listing reads at a time. The search for each may return a whole record.
+inline constexpr size_t kListingBatch = 16;
+
 inline constexpr int kWaitingPullsMax = 16'384;  // of all takers of one queue
 inline constexpr size_t kPreparedMax = 4096;     // streams and consumers that are known to exist
 inline constexpr size_t kBookmarksMax = 4096;    // of readers that are between two reads

@@ -11,6 +11,7 @@
 #include "jetstream_calls.h"
 #include "jetstream_format.h"
 #include "jetstream_limits.h"
+#include "jetstream_listing.h"
 #include "jetstream_pulls.h"
 #include "jetstream_reads.h"
 #include "jetstream_sweeper.h"
@@ -224,13 +225,19 @@ class Store final : public DurableStore {
 
   void SavePosition(const LogSpec& log, std::string subscriber, uint64_t next, Duration timeout,
                     StatusDone done) override {
+    SaveSubscriber(log, {.subscriber = std::move(subscriber), .next = next}, timeout, done);
+  }
+
+  void SaveSubscriber(const LogSpec& log, const LogPosition& position, Duration timeout,
+                      const StatusDone& done) override {
     const CallPtr first = NewCall(log, timeout, done);
     first->needs = {layout_.Positions(log)};
-    const Request write{.subject = first->needs[0].name + "." + Token(subscriber),
-                        .payload = EncodeRecord({.bytes = std::to_string(next)}),
+    const Request write{.subject = first->needs[0].name + "." + Token(position.subscriber),
+                        .payload = EncodeRecord(
+                            {.bytes = std::to_string(position.next), .topic = position.pattern}),
                         .writes = true};
     first->attempt = [=, this](const CallPtr& call) { Last(call, write, done, Succeeded); };
-    Start(first, CheckSubscriber(log, subscriber));
+    Start(first, CheckSubscriber(log, position.subscriber));
   }
 
   void LoadPosition(const LogSpec& log, std::string subscriber, Duration timeout,
@@ -249,6 +256,14 @@ class Store final : public DurableStore {
       });
     };
     Start(first, CheckSubscriber(log, subscriber));
+  }
+
+  void List(const ListQuery& query, Duration timeout, const Done<StoreListing>& done) override {
+    const CallPtr first = NewCall(query.log, timeout, done);
+    first->attempt = [=, this](const CallPtr& call) {
+      AttemptListing(*calls_, call, layout_.Positions(query.log), query, done);
+    };
+    Start(first, durable::CheckLog(query.log));
   }
 
   void Cancel(CallId id) override {

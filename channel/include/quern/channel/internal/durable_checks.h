@@ -36,6 +36,9 @@ Status Explain(const Status& status, std::string_view what, std::string_view nam
 inline constexpr std::string_view kNotSettled =
     "the last try was not settled within the visibility, or tries_max was lowered";
 
+// Returns true if a store has to search for LogPosition::unread (ListQuery).
+bool NeedsUnread(const ListQuery& query, const StoreListing& listing, const LogPosition& position);
+
 }  // namespace quern::durable
 
 #endif  // QUERN_CHANNEL_INTERNAL_DURABLE_CHECKS_H_

@@ -1,0 +1,118 @@
+#include "jetstream_listing.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <absl/strings/numbers.h>
+#include <absl/strings/str_cat.h>
+
+#include "jetstream_limits.h"
+#include "quern/channel/internal/durable_checks.h"
+#include "quern/channel/topic_name.h"
+#include "quern/support/url.h"
+
+namespace quern::jetstream {
+namespace {
+
+// One attempt. Its requests share it.
+class Listing : public std::enable_shared_from_this<Listing> {
+ public:
+  Listing(Calls& calls, CallPtr call, Resource positions, ListQuery query,
+          DurableStore::Done<StoreListing> done)
+      : calls_(calls),
+        call_(std::move(call)),
+        positions_(std::move(positions)),
+        query_(std::move(query)),
+        done_(std::move(done)) {}
+
+  // The end of the log is read first, so that a name which is missed begins at or behind it.
+  void Start() {
+    calls_.Ask(call_, StreamInfo(call_->needs[0]), [self = shared_from_this()](const Answer& log) {
+      const uint64_t end = log.last_sequence + 1;
+      self->result_ = {log.messages == 0 ? end : log.first_sequence, end, log.messages_max};
+      self->ReadNames();
+    });
+  }
+
+ private:
+  void ReadNames() {
+    const Request names{.subject = positions_.info,
+                        .payload = R"({"subjects_filter":">"})",
+                        .expected = {kNoStreamFound}};
+    calls_.Ask(call_, names, [self = shared_from_this()](const Answer& info) {
+      for (const std::string& subject : info.subjects) {
+        self->names_.push_back(support::PercentDecoded(subject.substr(subject.find('.') + 1)));
+      }
+      self->ReadPositions();
+    });
+  }
+
+  void ReadPositions() {
+    if (read_ == names_.size()) {
+      calls_.Finish(call_);
+      return done_(std::move(result_));
+    }
+    std::vector<Request> reads;
+    for (size_t i = read_; i < std::min(names_.size(), read_ + kListingBatch); ++i) {
+      reads.push_back(GetMessage(positions_, absl::StrCat(R"("last_by_subj":")", positions_.name,
+                                                          ".", Token(names_[i]), "\"")));
+    }
+    calls_.AskAll(call_, reads, [self = shared_from_this()](const std::vector<Answer>& found) {
+      const size_t from = self->result_.positions.size();
+      for (const Answer& one : found) self->Add(self->names_[self->read_++], one.message);
+      self->FindUnread(from);
+    });
+  }
+
+  // Leaves out a position that has been purged or is malformed.
+  void Add(const std::string& name, const StoredRecord& stored) {
+    LogPosition position{.subscriber = name, .saved_at = stored.stored_at};
+    if (!absl::SimpleAtoi(stored.record.bytes, &position.next)) return;
+    if (ValidateTopicPattern(stored.record.topic).ok()) position.pattern = stored.record.topic;
+    position.unread = position.next;
+    result_.positions.push_back(std::move(position));
+  }
+
+  // next_by_subj takes wildcards (nats-server, server/jetstream_api.go, jsMsgGetRequest).
+  void FindUnread(size_t from) {
+    const Resource& log = call_->needs[0];
+    std::vector<Request> reads;
+    std::vector<size_t> lagging;
+    for (size_t i = from; i < result_.positions.size(); ++i) {
+      const LogPosition& position = result_.positions[i];
+      if (!durable::NeedsUnread(query_, result_, position)) continue;
+      lagging.push_back(i);
+      reads.push_back(GetMessage(
+          log,
+          absl::StrCat(R"("seq":)", std::max(position.next, result_.first), R"(,"next_by_subj":")",
+                       log.name, ".", Tokens(position.pattern, /*wildcards=*/true), "\"")));
+    }
+    calls_.AskAll(call_, reads,
+                  [self = shared_from_this(), lagging](const std::vector<Answer>& found) {
+                    StoreListing& result = self->result_;
+                    for (size_t i = 0; i < found.size(); ++i) {
+                      result.positions[lagging[i]].unread =
+                          found[i].error.ok() ? found[i].message.sequence : result.end;
+                    }
+                    self->ReadPositions();
+                  });
+  }
+
+  Calls& calls_;
+  const CallPtr call_;
+  const Resource positions_;
+  const ListQuery query_;
+  const DurableStore::Done<StoreListing> done_;
+  std::vector<std::string> names_;
+  size_t read_ = 0;  // of names_
+  StoreListing result_;
+};
+
+}  // namespace
+
+void AttemptListing(Calls& calls, const CallPtr& call, const Resource& positions,
+                    const ListQuery& query, const DurableStore::Done<StoreListing>& done) {
+  std::make_shared<Listing>(calls, call, positions, query, done)->Start();
+}
+
+}  // namespace quern::jetstream

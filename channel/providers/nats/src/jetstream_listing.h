@@ -1,0 +1,18 @@
+// DurableStore::List() on JetStream.
+//
+// For the client's loop.
+
+#ifndef QUERN_CHANNEL_SRC_JETSTREAM_LISTING_H_
+#define QUERN_CHANNEL_SRC_JETSTREAM_LISTING_H_
+
+#include "jetstream_calls.h"
+
+namespace quern::jetstream {
+
+// Makes one attempt of a call that needs the stream of a log. It does not create `positions`.
+void AttemptListing(Calls& calls, const CallPtr& call, const Resource& positions,
+                    const ListQuery& query, const DurableStore::Done<StoreListing>& done);
+
+}  // namespace quern::jetstream
+
+#endif  // QUERN_CHANNEL_SRC_JETSTREAM_LISTING_H_
