@@ -25,8 +25,6 @@
 
 namespace quern::durable {
 
-inline constexpr std::string_view kParkedType = "quern.ParkedLetter";
-
 class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
  public:
   // The clock and the logger are used until Stop().

@@ -74,7 +74,7 @@ Parking::Parking(System& system)
 void Parking::SetStore(const std::shared_ptr<DurableStore>& store) { queues_->SetStore(store); }
 
 void Parking::NoteQueue(std::string_view name, std::string_view type) {
-  if (name != kParkedQueue) queues_->Watch(name, type);
+  if (name != kParkedQueue || type == kParkedType) queues_->Watch(name, type);
 }
 
 void Parking::NoteStalled(std::string_view name, Duration lasting) {

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <vector>
 
+#include "local/passing_errors.h"
 #include "quern/channel/internal/durable_checks.h"
+#include "quern/channel/internal/parking.h"
 #include "quern/channel/topic_limits.h"
 
 namespace quern::topic {
@@ -28,7 +30,8 @@ bool LogReader::Step() {
   NoteHandled();
   if (!ended) {
     Repeat();
-    Feed();
+    if (!letter_.has_value()) Feed();
+    Park();
     Read();
     if (!pausing_) Save();
     ScheduleRefresh();
@@ -36,7 +39,7 @@ bool LogReader::Step() {
   }
   if (reading_ != 0) link().With([&](DurableStore& store) { store.Cancel(reading_); });
   if (!gave_up_) Save();
-  return reading_ == 0 && !saving_;
+  return reading_ == 0 && !saving_ && !parking_;
 }
 
 // A message that an actor or grain has given up comes again at the next start, unless a later one is
@@ -95,8 +98,13 @@ void LogReader::Feed() {
     if (type != interest.type) {
       ++subscription_->totals().other_type;
       if (topic != interest.pattern) continue;
+      const std::string why = "a message has the type " + durable::Quote(type);
+      SetTrouble(why);
+      if (subscription_->parks()) {
+        letter_ = subscription_->LetterOf(read_.front(), absl::DataLossError(why));
+        return;
+      }
       subscription_->Lose(1);
-      SetTrouble("a message has the type " + durable::Quote(type));
       continue;
     }
     if (subscription_->inlet().Room(/*wake_after=*/1) == 0) return;
@@ -104,11 +112,32 @@ void LogReader::Feed() {
       return;
     const uint64_t ticket = name_.empty() ? 0 : ticket_base_ + sequence;
     const bool delivered = Deliver(read_.front(), ticket);
+    if (const Status why = subscription_->TakeMalformed(); !why.ok()) {
+      letter_ = subscription_->LetterOf(read_.front(), why);
+      return;
+    }
     if (!delivered && subscription_->ended()) return;
     if (!delivered || ticket == 0) continue;
     fates_[sequence] = Fate::kOpen;
     if (subscription_->needs_copies()) copies_[ticket].stored = std::move(read_.front());
   }
+}
+
+// A store that can never take the letter must not stop the subscription for good.
+void LogReader::Park() {
+  if (!letter_.has_value() || parking_ || pausing_) return;
+  parking_ = true;
+  const QueueSpec queue{std::string(durable::kParkedQueue), std::string(durable::kParkedType)};
+  link().With([&](DurableStore& store) {
+    store.AddDeadLetter(queue, *letter_, kCallTimeout,
+                        Then([this](const StatusOr<DurableWrite>& written) {
+                          parking_ = false;
+                          if (channel::MayPass(written.status())) return Fail(written.status());
+                          subscription_->NoteParked(*letter_, written.status());
+                          letter_.reset();
+                          read_.pop_front();
+                        }));
+  });
 }
 
 // The wait has several steps, because the wall clock may be set, and because a timer keeps the

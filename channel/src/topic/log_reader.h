@@ -65,6 +65,7 @@ class LogReader final : public durable::StoreTask {
   void Repeat();
   void Feed();
   bool Deliver(const StoredRecord& stored, uint64_t ticket);
+  void Park();
   void SeekStart();
   void Read();
   void Took(StatusOr<LogBatch> batch);
@@ -91,12 +92,15 @@ class LogReader final : public durable::StoreTask {
   uint64_t saved_ = 0;  // 0: the position must be saved, even if it has not changed
   Time saved_at_{};
   std::atomic<Time> overtaken_at_{Time::min()};
+  // The dead letter of read_.front(), which stays there until this is stored.
+  std::optional<StoredRecord> letter_;
   // A ticket is a sequence plus this. Tickets up to it are of messages that the log has lost.
   uint64_t ticket_base_ = 0;
   uint64_t rewinds_ = 0;
   DurableStore::CallId reading_ = 0;
   bool seeking_ = false;
   bool saving_ = false;
+  bool parking_ = false;
   bool refreshing_ = false;
   bool pausing_ = false;
   bool failing_ = false;  // trouble_ is an error of the store

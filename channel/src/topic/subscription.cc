@@ -4,10 +4,12 @@
 #include <utility>
 
 #include <absl/strings/str_cat.h>
+#include <xxhash.h>
 
 #include "local/channel_core.h"
 #include "local/network_ends.h"
 #include "local/passing_errors.h"
+#include "quern/channel/internal/parking.h"
 #include "quern/channel/topic_limits.h"
 #include "quern/support/backoff.h"
 
@@ -18,12 +20,18 @@ Duration RedeliveryPause(uint64_t tries) {
       .At(static_cast<int64_t>(tries - 1));
 }
 
+std::string RouteNameOf(const std::string& type, bool named, const std::string& subscriber) {
+  return absl::StrCat(named ? "subscription\n" : "subscriber\n", type, "\n", subscriber);
+}
+
 Subscription::Subscription(Setup setup, channel::ReceiveHandle* handle)
     : type_(setup.type),
       interest_{setup.identity.name, type_.message.wire_name()},
       name_(std::move(setup.name)),
       when_full_(setup.options.when_full),
       durable_(IsDurable(setup.options)),
+      named_(!setup.options.name.empty()),
+      on_queue_(std::move(setup.on_queue)),
       logger_(setup.logger),
       totals_(std::move(setup.totals)),
       slots_(type_.message, 2) {
@@ -75,6 +83,10 @@ bool Subscription::Deliver(const Publication& publication, uint64_t interruption
 
 bool Subscription::HoldOrLose(const Publication& publication, uint64_t ticket, const Status& why) {
   holding_ = ticket != 0 && channel::NeedsNewerProgram(why);
+  if (!holding_ && parks()) {
+    malformed_ = why;
+    return false;
+  }
   if (!holding_) Lose(1);
   if (durable_) {
     logger_.Log(holding_ ? LogLevel::kWarn : LogLevel::kError,
@@ -86,6 +98,45 @@ bool Subscription::HoldOrLose(const Publication& publication, uint64_t ticket, c
                  {"why", why}});
   }
   return holding_;
+}
+
+// The id makes one letter of a message that is read again after a crash.
+StoredRecord Subscription::LetterOf(const StoredRecord& message, const Status& why) const {
+  const auto& [type, bytes, id, topic] = message.record;
+  durable::ParkedLetter letter{
+      .source = absl::StrCat("subscription of ", name_, " to ", interest_.pattern),
+      .receiver = name_,
+      .type = type_.has_header ? MessageNameOf(type) : type};
+  letter.route = RouteNameOf(letter.type, named_, name_);
+  if (type_.has_header) {
+    Codec<TravellingMessage>::Encode({{.topic = topic, .sequence = message.sequence}, bytes},
+                                     &letter.bytes);
+  } else {
+    letter.bytes = bytes;
+  }
+  StoredRecord stored{.record = {.type = std::string(durable::kParkedType)},
+                      .sequence = message.sequence,
+                      .tries = 1,
+                      .reason = why.ToString(absl::StatusToStringMode::kWithNoExtraData)};
+  stored.record.id =
+      absl::StrCat(XXH3_64bits(letter.source.data(), letter.source.size()), ".", message.sequence,
+                   ".", message.stored_at.time_since_epoch().count());
+  DerivedCodec<durable::ParkedLetter>::Encode(letter, &stored.record.bytes);
+  return stored;
+}
+
+void Subscription::NoteParked(const StoredRecord& letter, const Status& written) {
+  if (!written.ok()) Lose(1);
+  if (written.ok() && on_queue_ != nullptr) on_queue_(durable::kParkedQueue, durable::kParkedType);
+  logger_.Log(written.ok() ? LogLevel::kWarn : LogLevel::kError,
+              written.ok() ? "a durable subscription parks a message"
+                           : "a durable subscription loses a message",
+              {{"pattern", interest_.pattern},
+               {"subscriber", name_},
+               {"sequence", letter.sequence},
+               {"why", letter.reason},
+               {written.ok() ? "advice" : "store",
+                written.ok() ? std::string("See it with: quern parked") : written.ToString()}});
 }
 
 void Subscription::Lose(uint64_t count) {

@@ -11,10 +11,13 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
+#include <utility>
 
 #include "local/identity.h"
 #include "local/seam.h"
 #include "local/value_ring.h"
+#include "quern/channel/durable_store.h"
 #include "quern/channel/internal/handles.h"
 #include "quern/channel/internal/topic_type.h"
 #include "quern/channel/topic_stats.h"
@@ -38,6 +41,10 @@ inline bool IsDurable(const SubscriptionOptions& options) {
 // Returns the pause before a durable message is repeated that has failed `tries` times, from 1.
 Duration RedeliveryPause(uint64_t tries);
 
+// Returns the name of the route that replays parked messages. `subscriber` is the name of the
+// subscription if it is `named`, and else the path of its actor or grain.
+std::string RouteNameOf(const std::string& type, bool named, const std::string& subscriber);
+
 class Subscription {
  public:
   struct Setup {
@@ -46,7 +53,8 @@ class Subscription {
     const SubscriptionOptions& options;
     std::string name;  // for the stats
     std::shared_ptr<Totals> totals;
-    Logger& logger;  // used only by Deliver() and WarnOfRefusals()
+    Logger& logger;  // not used after the hub has stopped
+    std::function<void(std::string_view, std::string_view)> on_queue{};  // as in HubHooks
   };
 
   // Writes the subscriber's handle to `handle`.
@@ -73,6 +81,16 @@ class Subscription {
   bool needs_copies() const { return !has_loss_counter_ && !holding_; }
   void WarnOfRefusals(uint64_t sequence, const Status& why);
 
+  // Returns true if messages that cannot be read are parked. A reader that has neither a name nor an
+  // actor would park them at each replay.
+  bool parks() const { return durable_ && !name_.empty(); }
+  // Returns, once, why the last Deliver() has left a message to be parked; else OK.
+  Status TakeMalformed() { return std::exchange(malformed_, Status()); }
+  // Returns the dead letter for such a message.
+  StoredRecord LetterOf(const StoredRecord& message, const Status& why) const;
+  // Logs the result of its write, and counts the message as lost if that has failed.
+  void NoteParked(const StoredRecord& letter, const Status& written);
+
   // Closes the buffer for the subscriber, after the messages in it.
   void End(const CloseReason& reason);
   bool ended() const { return ended_ || inlet_->state().closed; }
@@ -92,6 +110,8 @@ class Subscription {
   const std::string name_;
   const SlowSubscriber when_full_;
   const bool durable_;
+  const bool named_;  // else name_ is the path of its actor, or empty
+  const decltype(Setup::on_queue) on_queue_;
   Logger& logger_;
   const std::shared_ptr<Totals> totals_;  // a reader of the log may outlive its hub
   std::shared_ptr<channel::ReceiveEnd> end_;
@@ -100,6 +120,7 @@ class Subscription {
   std::atomic<uint64_t> delivered_{0};
   // It is shared with the results of LossCounter().
   const std::shared_ptr<std::atomic<uint64_t>> lost_ = std::make_shared<std::atomic<uint64_t>>(0);
+  Status malformed_;
   bool holding_ = false;
   bool has_loss_counter_ = false;
   std::atomic<bool> ended_{false};

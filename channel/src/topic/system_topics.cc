@@ -107,15 +107,14 @@ struct DurableRedelivery {
 template <typename MakeCourier>
 durable::Route SubscriptionRoute(System& system, const std::string& type, const std::string& name,
                                  const std::string& target, const MakeCourier& make_courier) {
-  return {
-      name.empty() ? "subscriber\n" + type + "\n" + target : "subscription\n" + type + "\n" + name,
-      [&system, make_courier](const durable::ParkedLetter& letter, Duration timeout,
-                              const durable::Route::Done& done) {
-        const std::unique_ptr<channel::Courier> courier = make_courier({});
-        Status read;
-        internal::DecodeFor(system, [&] { read = courier->Decode(letter.bytes); });
-        done(read.ok() ? courier->Deliver({.timeout = timeout}) : read);
-      }};
+  return {topic::RouteNameOf(type, !name.empty(), name.empty() ? target : name),
+          [&system, make_courier](const durable::ParkedLetter& letter, Duration timeout,
+                                  const durable::Route::Done& done) {
+            const std::unique_ptr<channel::Courier> courier = make_courier({});
+            Status read;
+            internal::DecodeFor(system, [&] { read = courier->Decode(letter.bytes); });
+            done(read.ok() ? courier->Deliver({.timeout = timeout}) : read);
+          }};
 }
 
 }  // namespace
@@ -162,11 +161,14 @@ class SystemTopics::Listeners {
 };
 
 SystemTopics::SystemTopics(System& system)
-    : Topics({.clock = &system.clock(), .logger = &system.logger()},
-             {.decode_scope =
-                  [&system](absl::FunctionRef<void()> decode) {
-                    internal::DecodeFor(system, decode);
-                  }}),
+    : Topics(
+          {.clock = &system.clock(), .logger = &system.logger()},
+          {.decode_scope =
+               [&system](absl::FunctionRef<void()> decode) { internal::DecodeFor(system, decode); },
+           .on_queue =
+               [&system](std::string_view name, std::string_view type) {
+                 system.Service<durable::Parking>().NoteQueue(name, type);
+               }}),
       system_(system),
       listeners_(std::make_unique<Listeners>()) {}
 

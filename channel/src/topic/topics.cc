@@ -181,7 +181,8 @@ StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
                                  options,
                                  std::move(listener),
                                  state_->broker->totals(),
-                                 state_->logger},
+                                 state_->logger,
+                                 state_->hooks.on_queue},
       &handle);
   if (count_loss != nullptr) *count_loss = subscription->LossCounter();
   Status added;

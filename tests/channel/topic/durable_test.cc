@@ -432,7 +432,7 @@ TEST_F(DurableTopicTest, ANamedSubscriberLeavesAMessageOfANewerProgramToItsSucce
   EXPECT_EQ(second.Receive(1s).value().sequence, 3);
   EXPECT_EQ(second.Receive(1s).value().sequence, 4);
   EXPECT_THAT(log.lines(),
-              ElementsAre(HasSubstr("loses a message pattern=t subscriber=audit sequence=1"),
+              ElementsAre(HasSubstr("parks a message pattern=t subscriber=audit sequence=1"),
                           HasSubstr("a newer program pattern=t subscriber=audit sequence=3")));
 }
 

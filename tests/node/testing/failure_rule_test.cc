@@ -371,4 +371,46 @@ TEST_F(FullLogTest, ANameHoldsTheLogWhileItIsOpenAndForAnHourAfterwards) {
   EXPECT_THAT(Flood(), IsOk());
 }
 
+using UnreadableMessageTest = FullLogTest;
+
+TEST_F(UnreadableMessageTest, AMalformedMessageIsParkedOnce) {
+  auto& parking = system().Service<durable::Parking>();
+  const Subscriber<Job> audit = Audit();
+  store()->Append(log_, {.type = "job", .bytes = "\xff", .topic = "quiet"}, 1s, [](const auto&) {});
+  PublishQuiet(7);
+
+  EXPECT_EQ(audit.Receive(1s).value().value.number, 7);
+  audit.Close(absl::CancelledError("stop"));
+  EXPECT_EQ(Audit().Receive(1s).value().value.number, 7);
+
+  EXPECT_EQ(parking.Count(1s).at("quern.parked"), 1);
+  const auto parked = parking.List("quern.parked", 1, 10, 1s).value();
+  ASSERT_THAT(parked, SizeIs(1));
+  EXPECT_EQ(parked[0].source, "subscription of audit to quiet");
+  EXPECT_THAT(parked[0].why, HasSubstr("DATA_LOSS"));
+}
+
+struct ReaderApi : Protocol<void(TopicMessage<Job>)> {};
+struct Reader : Actor<ReaderApi> {
+  explicit Reader(Script* given) : script(given) {}
+  Status On(const TopicMessage<Job>& message) const { return script->Run(message.value); }
+  Script* script;
+};
+
+TEST_F(UnreadableMessageTest, ACorrectedSubscriberGetsItByAReplay) {
+  const auto wrong = topics().Subscribe<std::string>("quiet", {.name = "audit"}).value();
+  PublishQuiet(7);
+  cluster_.RunFor(1s);
+  wrong.Close();
+  const auto reader = system().Spawn<Reader>("reader", &script_).value();
+  ASSERT_THAT(topics().Subscribe<Job>("quiet", reader, {.name = "audit", .park_after = 1h}),
+              IsOk());
+  cluster_.RunFor(5s);
+  ASSERT_THAT(script_.done, IsEmpty());
+
+  EXPECT_THAT(system().Service<durable::Parking>().Replay("quern.parked", 1, 5s), IsOk());
+
+  EXPECT_THAT(script_.done, ElementsAre(7));
+}
+
 }  // namespace quern::testing::failure_rule_test

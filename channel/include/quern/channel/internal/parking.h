@@ -34,6 +34,7 @@ namespace quern::durable {
 class ParkedQueues;
 
 inline constexpr std::string_view kParkedQueue = "quern.parked";
+inline constexpr std::string_view kParkedType = "quern.ParkedLetter";
 
 // The value of a dead letter in kParkedQueue. This struct is a stored format: add fields only at its end.
 struct ParkedLetter {

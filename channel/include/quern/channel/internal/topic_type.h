@@ -16,6 +16,7 @@ namespace quern::topic {
 struct TopicType {
   channel::ValueType message;             // its name and its decoder are those of T
   TopicHeader* (*header)(void* message);  // returns null if the message is a bare T
+  bool has_header = true;
 };
 
 template <typename T>
@@ -43,7 +44,8 @@ template <typename T>
 inline constexpr TopicType kTopicType = MakeTopicType<T>();
 template <typename T>
 inline constexpr TopicType kBareTopicType{channel::NamedValueType<T>(),
-                                          [](void*) -> TopicHeader* { return nullptr; }};
+                                          [](void*) -> TopicHeader* { return nullptr; },
+                                          /*has_header=*/false};
 
 // A TopicMessage on its way to an actor or grain on another node.
 struct TravellingMessage {
@@ -51,12 +53,16 @@ struct TravellingMessage {
   std::string value;
 };
 
+// Returns the name of the TopicMessage of a type.
+inline std::string MessageNameOf(const std::string& type) {
+  return "quern.TopicMessage<" + type + ">";
+}
+
 // A name that is made at its first use, because that of T may not exist before main().
 template <typename T>
 struct MessageName {
   operator std::string_view() const {  // NOLINT: it stands for a constant
-    static const std::string* const kName =
-        new std::string("quern.TopicMessage<" + TypeNameOf<T>() + ">");
+    static const std::string* const kName = new std::string(MessageNameOf(TypeNameOf<T>()));
     return *kName;
   }
 };
