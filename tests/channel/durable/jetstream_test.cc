@@ -27,14 +27,19 @@ class JetStreamStoreTest : public ::testing::Test, public StoreWorld {
  protected:
   ~JetStreamStoreTest() override { store_.reset(); }
 
-  // Kills the server, which returns without its streams.
-  static void LoseData(cluster::NatsTestServer& server) {
+  // Kills the server, which returns without its streams, or with those in the folder `older`.
+  static void LoseData(cluster::NatsTestServer& server, const std::string& older = {}) {
+    Freeze(server);
+    std::filesystem::remove_all(server.folder() + "/jetstream");
+    if (!older.empty()) std::filesystem::rename(older, server.folder() + "/jetstream");
+    server.KillAndAwaitRestart();
+  }
+
+  static void Freeze(cluster::NatsTestServer& server) {
     const int pid = server.server().pid();
     kill(pid, SIGSTOP);
     siginfo_t stopped{};
     waitid(P_PID, pid, &stopped, WSTOPPED | WNOWAIT);
-    std::filesystem::remove_all(server.folder() + "/jetstream");
-    server.KillAndAwaitRestart();
   }
 
   // Uses a server with these settings of JetStream.
@@ -262,6 +267,37 @@ TEST_F(JetStreamStoreTest, ChannelsAndTopicsSurviveARestartAndSayWhenTheServerIs
   EXPECT_THAT(receipt.status(), StatusIs(Code::kUnavailable, HasSubstr("cannot reach")));
   EXPECT_THAT(topics.Publish("news.c", 3, {.timeout = 100ms, .durable = true}),
               StatusIs(Code::kUnavailable, HasSubstr("cannot reach")));
+}
+
+TEST_F(JetStreamStoreTest, AnOpenChannelRecoversAfterItsStoreHasLostWrites) {
+  cluster::NatsTestServer server;
+  UseJetStream(server.url());
+  Channels channels;
+  channels.SetDurableStore(store_);
+  const auto jobs = channels.Send<int>("jobs", {.delivery = DeliveryMode::kDurable}).value();
+  const auto worker = channels.Receive<int>("jobs", {.delivery = DeliveryMode::kDurable}).value();
+  int last = 0;
+  const auto run_new_jobs = [&] {
+    std::set<int> open;
+    while (open.size() < 20) {
+      ASSERT_TRUE(jobs.Send(++last).accepted());
+      open.insert(last);
+    }
+    while (!open.empty()) open.erase(worker.Receive(2 * kPatience).value());  // old ones may return
+    worker.Ack();
+  };
+  const std::string older = server.folder() + "/older";
+  run_new_jobs();
+  Freeze(server);
+  std::filesystem::copy(server.folder() + "/jetstream", older,
+                        std::filesystem::copy_options::recursive);
+  kill(server.server().pid(), SIGCONT);
+  run_new_jobs();
+
+  LoseData(server, older);
+  run_new_jobs();
+  LoseData(server);
+  run_new_jobs();
 }
 
 TEST_F(JetStreamStoreTest, AReaderGoesBackOnlyIfTheLogHasLostItsRecords) {
