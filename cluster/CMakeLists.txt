@@ -131,6 +131,7 @@ quern_cc_library(
     include/quern/cluster/delete_in_process.h
     include/quern/cluster/events.h
     include/quern/cluster/grain_caller.h
+    include/quern/cluster/internal/departure.h
     include/quern/cluster/internal/load_meter.h
     include/quern/cluster/internal/store_guards.h
     include/quern/cluster/locate_request.h
@@ -181,6 +182,7 @@ quern_cc_library(
     src/node/actor_watches.cc
     src/node/actor_wire.cc
     src/node/datacenter_lookup.cc
+    src/node/departure.cc
     src/node/exit_lock.cc
     src/node/foreign_peers.cc
     src/node/graceful_leave.cc

@@ -85,6 +85,7 @@ quern_cc_library(
     src/state_store/store_choice.cc
     src/state_store/store_lease.cc
     src/state_store/store_user.cc
+    src/stop/accepted_work.cc
     src/stop/hand_over.cc
     src/stop/orderly_stop.cc
     src/stop/stop_phases.cc

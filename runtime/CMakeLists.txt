@@ -54,6 +54,7 @@ quern_cc_library(
     include/quern/runtime/internal/span_attributes.h
     include/quern/runtime/internal/start_thread.h
     include/quern/runtime/internal/stop_signals.h
+    include/quern/runtime/internal/unfinished_work.h
     include/quern/runtime/internal/struct_fields.h
     include/quern/runtime/internal/topic_bridge.h
     include/quern/runtime/internal/wake_batch.h
@@ -375,6 +376,7 @@ quern_cc_library(
     src/system/system_network_port.cc
     src/system/system_options.cc
     src/system/tracing.cc
+    src/system/unfinished_work.cc
     src/threading/available_cpus.cc
     src/threading/biased_lock.cc
     src/threading/futex_poller.cc

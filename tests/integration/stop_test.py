@@ -88,6 +88,24 @@ class StopTest(NodeCase):
             self.assertEqual(order[:7], ["phase=unready", "answers the hook", "phase=hooks", "phase=flush",
                                          "the grain ends", "the grain ends", "phase=leave"])
 
+    def test_nodes_that_stop_together_handle_their_tells(self) -> None:
+        plane = f"--control-plane={self.start_broker().url()}"
+        nodes = [self.start(plane), self.start(plane), self.start(plane, "--grain=works", "--tells=200")]
+        end = time.monotonic() + PATIENCE
+        while not any(node.said("the grain works") for node in nodes):
+            self.assertLess(time.monotonic(), end)
+            time.sleep(0.05)
+        for node in nodes:
+            node.signal(signal.SIGTERM)
+        for node in nodes:
+            self.assert_ends(node, 0)
+        self.assertEqual(sum(len(node.said("the grain works")) for node in nodes), 200)
+
+    def test_tells_beyond_the_budget_are_counted_and_the_status_is_1(self) -> None:
+        node = self.start("--grain=works", "--tells=1000", "--stop-timeout=12s", until="the grain works")
+        self.stop(node, 1)
+        self.assertTrue(node.said(f"has dropped {1000 - len(node.said('the grain works'))} of"), node.lines[-20:])
+
     def test_a_node_is_unready_but_alive_during_the_pause(self):
         node = self.start("--admin-listen=0", "--stop-pause=20min", "--stop-timeout=1h")
         self.assertEqual(get(node, "/ready")[0], 200)

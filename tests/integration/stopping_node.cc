@@ -34,6 +34,7 @@ struct Work : quern::Grain<WorkApi> {
       state.Send(context.Grain<AbsentApi>("a"), what);
       if (!state.Save().ok()) return;
     }
+    if (what == "works" && !context.Sleep(20ms).ok()) return;
     Say("the grain " + what);
     if (what == "blocks") BlockTheThread();
     if (what == "sleeps" || what == "naps") {
@@ -59,10 +60,12 @@ int main(int argc, char** argv) {
   std::string grain;
   std::string hook;
   std::string last_hook;
+  int tells = 1;
   bool watches = false;
   quern::ClusterNodeOptions options = quern::Configure(
       argc, argv, {.cluster = "stops"},
-      {.flags = {{"grain", &grain, "answers, naps, sleeps, blocks or sends"},
+      {.flags = {{"grain", &grain, "answers, works, naps, sleeps, blocks or sends"},
+                 {"tells", &tells, "How often the grain is told so"},
                  {"hook", &hook, "asks, fails or blocks"},
                  {"last-hook", &last_hook, "blocks"},
                  {"watches", &watches, "Hosts nothing, and reports the first node that leaves"}}});
@@ -87,7 +90,7 @@ int main(int argc, char** argv) {
   auto leaves = node.system().events().Subscribe<quern::cluster::MemberLeft>().value();
   Say(std::string("started; children ") + (getenv("NOTIFY_SOCKET") ? "would" : "cannot") +
       " notify");
-  if (!grain.empty()) (void)node.Grain<WorkApi>("a").Tell(grain);
+  for (int i = 0; !grain.empty() && i < tells; ++i) (void)node.Grain<WorkApi>("a").Tell(grain);
   if (watches) Say(leaves.Next().value().node + " has left");
   status.Update(node.RunUntilSignal());
   Say("result: " + status.ToString());

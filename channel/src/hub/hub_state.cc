@@ -60,6 +60,7 @@ void AddStats(const ChannelStats& from, ChannelStats* into) {
   into->unknown += from.unknown;
   into->received += from.received;
   into->lost += from.lost;
+  into->unsettled += from.unsettled;
 }
 
 void AddNetwork(const WireSnapshot& wire, ChannelsStats* stats) {

@@ -104,12 +104,14 @@ ChannelStats ChannelCore::Stats() {
   for (const auto& end : roster_.senders()) {
     stats.senders += end->handles;
     if (end->remote()) stats.waiting_sends += end->held;
+    if (end->options.delivery != DeliveryMode::kAtMostOnce) stats.unsettled += end->unsettled;
   }
   for (const auto& end : roster_.receivers()) {
     Inbox& inbox = end->inbox;
     stats.receivers.push_back(
         {end->handles, inbox.size(), inbox.capacity(), inbox.waiting_receives()});
   }
+  if (repeats()) stats.unread = stats.depth() + returned_.waiting();
   // The queue gives a returned value a second outcome, which is not that of a send.
   const uint64_t passed_on = returned_.total() - returned_.waiting() - returned_in_vain_;
   stats.accepted = queue_.count(SendOutcome::kAccepted) - passed_on;

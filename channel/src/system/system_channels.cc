@@ -1,11 +1,13 @@
 #include "quern/channel/system_channels.h"
 
+#include <algorithm>
 #include <functional>
 #include <vector>
 
 #include "quern/channel/internal/parking.h"
 #include "quern/channel/metric_names.h"
 #include "quern/runtime/internal/system_access.h"
+#include "quern/runtime/internal/unfinished_work.h"
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/system.h"
 #include "system/feed_gate.h"
@@ -74,6 +76,18 @@ void SystemChannels::FinishFeeds() { system_.Service<channel::FeedGate>().Close(
 
 void SystemChannels::SetFeedFinishTimeout(Duration timeout) {
   system_.Service<channel::FeedGate>().set_timeout(timeout);
+}
+
+// Senders in other processes, and the store, deliver their unread values again.
+void SystemChannels::AddUnfinished(std::vector<internal::UnfinishedWork>& work) const {
+  for (const ChannelStats& one : Stats().channels) {
+    const size_t unread = one.durable || !one.remote_senders.empty() ? 0 : one.unread;
+    work.push_back(
+        {.place = internal::UnfinishedWork::Place::kChannel,
+         .name = "channel " + one.name,
+         .open = one.unsettled + unread,
+         .done = static_cast<uint32_t>(one.accepted - std::min<uint64_t>(unread, one.accepted))});
+  }
 }
 
 void SystemChannels::AddMetrics(MetricsSnapshot& snapshot) const {

@@ -146,7 +146,7 @@ void ActivationHost::OnActivate(const remoting::NodeIdentity& from,
   LocalActivations::Claim claim = core_.local->Take(*id);
   const Member* self = core_.self_member();
   if (core_.fenced() || core_.retired || self == nullptr ||
-      self->state != ServingState(*core_.view)) {
+      !TakesGrains(*core_.view, *self, id->kind)) {
     // The owner places the grain elsewhere, so a copy of this order must not start it later.
     if (!hosted_.contains(*id)) ended_.Add(*id, epoch);
     return reply(absl::UnavailableError(what() + "this member may not serve"));

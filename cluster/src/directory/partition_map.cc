@@ -38,6 +38,13 @@ MemberState ServingState(const View& view) {
   return any_active ? MemberState::kActive : MemberState::kLeaving;
 }
 
+bool TakesGrains(const View& view, const Member& member, std::string_view kind) {
+  if (member.state == MemberState::kActive || member.state == ServingState(view)) return true;
+  return member.departs() && std::ranges::none_of(view.members, [kind](const Member& other) {
+           return other.state == MemberState::kActive && other.Hosts(kind);
+         });
+}
+
 }  // namespace internal
 
 uint32_t PartitionOf(const GrainId& id, const View& view) {

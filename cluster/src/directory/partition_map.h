@@ -39,6 +39,10 @@ bool MayHost(const Member& member);
 // if no active member is left.
 MemberState ServingState(const View& view);
 
+// Returns true if `member` gets new activations of a kind that it hosts. The last hosts of a kind do so
+// while they leave, so that their grains and actors can finish their work.
+bool TakesGrains(const View& view, const Member& member, std::string_view kind);
+
 // Returns the score of a member for a partition. The member with the highest score owns it.
 uint64_t PartitionScore(uint32_t partition, uint64_t seed, std::string_view node_id);
 

@@ -14,12 +14,12 @@ namespace quern::cluster::internal {
 PlacementRule::PlacementRule(const DirectoryCore& core, std::string_view kind) {
   const auto& placement_of = core.options.placement_of;
   const Placement fixed = placement_of ? placement_of(kind) : Placement{};
-  const MemberState serving = ServingState(*core.view);
   const Member* latest = nullptr;
   for (const Member& member : core.view->members) {
     const KindPlacement* const announced = member.PlacementOf(kind);
     if (announced != nullptr) needs = announced->needs;
-    if (member.state != serving || !member.Hosts(kind) || !member.HasRole(fixed.role)) continue;
+    if (!member.Hosts(kind) || !member.HasRole(fixed.role)) continue;
+    if (!TakesGrains(*core.view, member, kind)) continue;
     candidates.push_back(&member);
     if (member.protocol_max > 0) latest = &member;
   }

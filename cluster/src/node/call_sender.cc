@@ -179,11 +179,14 @@ std::optional<Duration> CallSender::SendLineThere(WaitingLine& line, const Locat
       continue;
     }
     const std::optional<Duration> pause = PauseForRoom(*call, progress);
+    const bool counts = quern::internal::IsTellOfProgram(call->message);
     const TellResult sent =
         TellThere(call->id, call->message, there, pause ? IfFull::kKeep : IfFull::kFail,
                   call->forwarded || line.HasEnded(call->message.sender()));
     progress = progress || sent == TellResult::kAccepted;
-    if (sent != TellResult::kFull || !pause) continue;
+    const bool stays = sent == TellResult::kFull && pause;
+    if (counts && !stays && sent != TellResult::kAccepted) ++dropped_tells_;
+    if (!stays) continue;
     line.SetLacksRoom(true);
     return pause;
   }
@@ -201,8 +204,12 @@ std::optional<Duration> CallSender::DeliverLineHere(WaitingLine& line, const Loc
       line.SetLacksRoom(pause.has_value());
       if (pause) return pause;
     }
-    if (DeliverHere(call->id, location, call->message, DirectDelivery::kNotAllowed)) continue;
-    const std::optional<Duration> its_pause = FollowEnded(*call, location.epoch);
+    const bool counts = quern::internal::IsTellOfProgram(call->message);
+    const auto told = DeliverHere(call->id, location, call->message, DirectDelivery::kNotAllowed);
+    if (told == TellResult::kAccepted) continue;
+    const std::optional<Duration> its_pause =
+        told ? std::nullopt : FollowEnded(*call, location.epoch);
+    if (counts && !its_pause) ++dropped_tells_;
     if (its_pause) again.push_back(call);
     if (!pause) pause = its_pause;
   }

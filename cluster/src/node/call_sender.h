@@ -5,6 +5,8 @@
 #ifndef QUERN_CLUSTER_SRC_NODE_CALL_SENDER_H_
 #define QUERN_CLUSTER_SRC_NODE_CALL_SENDER_H_
 
+#include <atomic>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -37,6 +39,8 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
       : options_(options), parts_(std::move(parts)), locations_(options.locations_max) {}
 
   LocationCache& locations() { return locations_; }
+  // Returns the number of tells that SendLine() has failed.
+  uint64_t dropped_tells() const { return dropped_tells_; }
 
   // Returns nothing if the activation is no longer here; the message is then untouched.
   std::optional<TellResult> DeliverHere(const GrainId& id, const Location& location,
@@ -98,6 +102,7 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
   const GrainCaller::Options options_;
   const Parts parts_;
   LocationCache locations_;
+  std::atomic<uint64_t> dropped_tells_{0};
 };
 
 // Returns true if the sender may send more before the message is answered.

@@ -4,6 +4,46 @@
 #include <utility>
 
 namespace quern::cluster {
+namespace {
+
+using quern::internal::UnfinishedWork;
+
+size_t CountTells(const WaitingLine::Calls& calls) {
+  return static_cast<size_t>(std::ranges::count_if(calls, [](const GrainCallPtr& call) {
+    return quern::internal::IsTellOfProgram(call->message);
+  }));
+}
+
+size_t CountTells(const WaitingLine& line) {
+  size_t tells = 0;
+  for (const auto& [rank, calls] : line.calls_by_rank()) tells += CountTells(calls);
+  return tells;
+}
+
+}  // namespace
+
+std::vector<UnfinishedWork> CallerShards::WaitingTells() {
+  std::vector<UnfinishedWork> work = {{.place = UnfinishedWork::Place::kRoute}};
+  for (Shard& shard : shards_) {
+    absl::MutexLock lock(&shard.mutex);
+    work.front().dropped += shard.dropped_tells;
+    for (const auto& [id, line] : shard.waiting) {
+      const size_t tells = CountTells(line);
+      if (tells == 0) continue;
+      work.push_back({.place = UnfinishedWork::Place::kRoute,
+                      .name = id.ToString(),
+                      .grain = id,
+                      .open = tells});
+    }
+  }
+  return work;
+}
+
+void CallerShards::CountDropped(const GrainId& id, const WaitingLine::Calls& calls) {
+  Shard& shard = Of(id);
+  absl::MutexLock lock(&shard.mutex);
+  shard.dropped_tells += CountTells(calls);
+}
 
 bool CallerShards::HasWaiting(const GrainId& id) {
   Shard& shard = Of(id);
@@ -44,6 +84,7 @@ void CallerShards::Stop() {
       absl::MutexLock lock(&shard.mutex);
       shard.stopped = true;
       waiting.swap(shard.waiting);
+      for (const auto& [id, line] : waiting) shard.dropped_tells += CountTells(line);
     }
     for (auto& [id, line] : waiting) {
       FailAll(line.TakeAll(),

@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <unordered_map>
@@ -31,6 +32,7 @@ class CallerShards {
     std::unordered_map<GrainId, WaitingLine, GrainIdHash> waiting ABSL_GUARDED_BY(mutex);
     RecentTells recent ABSL_GUARDED_BY(mutex){kRecentTellsMax / kCount};
     bool recent_ages ABSL_GUARDED_BY(mutex) = false;  // a timer is set
+    uint64_t dropped_tells ABSL_GUARDED_BY(mutex) = 0;
     bool stopped ABSL_GUARDED_BY(mutex) = false;
     std::shared_ptr<const int> era ABSL_GUARDED_BY(mutex) = std::make_shared<const int>(0);
   };
@@ -41,9 +43,13 @@ class CallerShards {
 
   Shard& Of(const GrainId& id) { return shards_[GrainIdHash()(id) % kCount]; }
 
-  // These two act as those of GrainCaller.
+  // These three act as those of GrainCaller.
   bool HasWaiting(const GrainId& id);
   std::function<bool()> EarlierCallsHaveEnded();
+  std::vector<quern::internal::UnfinishedWork> WaitingTells();
+
+  // Counts the tells among calls that have left their line and are about to fail.
+  void CountDropped(const GrainId& id, const WaitingLine::Calls& calls);
 
   // Notes a tell, if its sender is a grain. `shard` is that of the receiver.
   void NoteTell(Shard& shard, const GrainId& sender, const GrainId& receiver)

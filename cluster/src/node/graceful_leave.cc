@@ -4,11 +4,13 @@
 #include <string>
 
 #include "coordination/node_locks.h"
+#include "node/remote_actors.h"
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/remoting/internal/end_requests.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/system_access.h"
+#include "quern/runtime/system.h"
 
 namespace quern::cluster {
 namespace {
@@ -20,8 +22,16 @@ constexpr Duration kLinger = std::chrono::milliseconds(200);
 constexpr Duration kLingerMax = std::chrono::milliseconds(800);
 // The time that is kept for the last change of the view and for lingering; at most half of the timeout.
 constexpr Duration kCloseReserveMax = kLingerMax + std::chrono::seconds(1);
+// Grains that call each other in OnDeactivate get this many further rounds, within this time.
+constexpr int kLateRoundsMax = 3;
+constexpr Duration kLateRoundsWithin = std::chrono::seconds(1);
 
 }  // namespace
+
+GracefulLeave::GracefulLeave(NodeContext& context, Parts parts)
+    : context_(context), parts_(parts), departure_(parts.system.Service<internal::Departure>()) {
+  departure_.Attach(context_, parts_.caller);
+}
 
 bool GracefulLeave::IsOut() const {
   const bool removed =
@@ -115,9 +125,60 @@ void GracefulLeave::OnDeactivated() {
   EndMore();
 }
 
-// Grains may still call others while they deactivate. If no other member is left, those are
-// activated here, until all grains that were here at the start have ended. After that nothing new
-// is activated, and the rest are deactivated as well.
+// Locks are given up first, because an actor or a hook may wait for a holder that runs until its loss.
+bool GracefulLeave::AwaitsActors() {
+  if (!departure_.holds()) return false;
+  const Time now = context_.options.clock->Now();
+  if (!actors_until_)
+    actors_until_ = TimeAfter(now, (std::min(*peers_until_, close_by_) - now) / 4 * 3);
+  if (now >= *actors_until_) return false;
+  if (!parts_.locks.GiveUp()) return true;
+  // The actors end with their node, which their watchers learn from the view, as `node_lost`.
+  parts_.actors.watchers().Stop();
+  departure_.Await(*actors_until_);
+  return true;
+}
+
+// A host that stops at the same moment may pass on a whole mailbox. The time is extended while that shrinks.
+bool GracefulLeave::HasTimeForLateGrains(const std::vector<ActivationInfo>& here) {
+  const Time now = context_.options.clock->Now();
+  if (!late_until_) late_until_ = std::min(now + kLateRoundsWithin, *peers_until_);
+  size_t backlog = 0;
+  for (const ActivationInfo& activation : here) {
+    const auto grain = quern::internal::PeekGrain(parts_.system.core(), activation.id);
+    if (grain.has_value()) backlog += grain->messages;
+  }
+  if (!late_extended_) late_backlog_ = std::max(late_backlog_, backlog);
+  if (now >= *late_until_ && backlog != 0 && backlog < late_backlog_) {
+    late_extended_ = true;
+    late_backlog_ = backlog;
+    late_until_ = std::min(now + kLateRoundsWithin, *actors_until_);
+  }
+  return now < *late_until_;
+}
+
+// Each round lets the grains handle their messages, and then ends them.
+bool GracefulLeave::AwaitsLateGrains(const std::vector<ActivationInfo>& here) {
+  if (!actors_until_ || !HasTimeForLateGrains(here)) return false;
+  const auto is_ending = [this](const ActivationInfo& grain) {
+    return late_grains_.contains({grain.id, grain.epoch});
+  };
+  const auto has_tells = [](const auto& line) { return line.open != 0; };
+  if (std::ranges::any_of(here, is_ending) ||
+      std::ranges::any_of(parts_.caller.WaitingTells(), has_tells) ||
+      quern::internal::HasBusyGrains(parts_.system)) {
+    return true;
+  }
+  if (here.empty() || late_rounds_++ == kLateRoundsMax) return false;
+  late_grains_.clear();
+  for (const ActivationInfo& grain : here) late_grains_.emplace(grain.id, grain.epoch);
+  DeactivateAll();
+  return true;
+}
+
+// Grains may still call others while they deactivate, and so may actors. Grains without another host are
+// activated here, until the grains that were here at the start and the actors have ended. After that
+// nothing new is activated, and the rest are deactivated as well.
 bool GracefulLeave::HasDrained() {
   EndMore();
   if (end_more_ || (workers_ended_ != nullptr && !*workers_ended_)) return false;
@@ -125,7 +186,9 @@ bool GracefulLeave::HasDrained() {
   const bool first_have_ended = std::ranges::none_of(
       here,
       [this](const ActivationInfo& activation) { return activation.epoch.view_version < since_; });
-  if (first_have_ended && !std::exchange(retired_, true)) {
+  if (first_have_ended && !retired_) {
+    if (AwaitsActors() || AwaitsLateGrains(here)) return false;
+    retired_ = true;
     parts_.directory.Retire();
     DeactivateAll();
   }

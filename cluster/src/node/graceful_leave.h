@@ -1,7 +1,8 @@
 // Takes a node out of its cluster without losing messages: its grains are deactivated first, and
 // messages that wait for them or arrive late are sent on. Executor only.
 //
-//   member is "leaving" --all activations have ended, at the pace of the store--> drained
+//   member is "leaving" --all activations have ended, at the pace of the store-->
+//   the actors stop, if the Departure holds the leave --grains that late calls activated have ended--> drained
 //   --peers send elsewhere, and earlier calls have ended-->
 //   holders of locks are told to stop --they have released them--> out of the view --no more tells arrive--> left
 
@@ -13,6 +14,8 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "node/inbound_messages.h"
@@ -21,11 +24,14 @@
 #include "node/relocator.h"
 #include "quern/cluster/grain_caller.h"
 #include "quern/cluster/grain_directory.h"
+#include "quern/cluster/internal/departure.h"
 #include "quern/runtime/network_seat.h"
 
 namespace quern::cluster {
 
 class NodeLocks;
+
+class RemoteActors;
 
 class GracefulLeave {
  public:
@@ -41,11 +47,12 @@ class GracefulLeave {
     Relocator& relocator;
     NodeLocks& locks;
     System& system;
+    RemoteActors& actors;
   };
 
   // All references must outlive this object, but `membership`, `directory`, `relocator` and `locks` only
   // until Stop(), and the executor must be stopped before this object is destroyed.
-  GracefulLeave(NodeContext& context, Parts parts) : context_(context), parts_(parts) {}
+  GracefulLeave(NodeContext& context, Parts parts);
 
   // Leaves. The first call starts the attempt, and all calls get its result. OK if the node is out
   // already. After a failure the next call tries again. Peers that do not answer are given up early
@@ -69,6 +76,7 @@ class GracefulLeave {
   // Takes no further steps, because the node is being destroyed.
   void Stop() {
     stopped_ = true;
+    departure_.Detach(context_);
     workers_ended_.reset();
     end_more_ = nullptr;
   }
@@ -82,6 +90,9 @@ class GracefulLeave {
   void EndMore();
   bool PeersSendElsewhere();
   void AwaitPresentCalls();
+  bool AwaitsActors();
+  bool HasTimeForLateGrains(const std::vector<ActivationInfo>& here);
+  bool AwaitsLateGrains(const std::vector<ActivationInfo>& here);
   bool HasDrained();
   Awaits WhatKeepsItHere();
   void CloseWhenDrained();
@@ -90,6 +101,14 @@ class GracefulLeave {
 
   NodeContext& context_;
   const Parts parts_;
+  internal::Departure& departure_;
+  std::optional<Time> actors_until_;  // set when the leave begins to wait for the actors
+  std::optional<Time> late_until_;    // set after that wait: when late calls are given up
+  size_t late_backlog_ = 0;  // the most messages before `late_until_` was extended, then the fewest
+  bool late_extended_ = false;
+  int late_rounds_ = 0;
+  std::set<std::pair<GrainId, Epoch>>
+      late_grains_;  // were asked to end in the last of these rounds
   std::vector<Done> waiting_;
   std::atomic<uint64_t> since_{0};  // the view in which this member started to leave
   std::atomic<Awaits> awaits_{Awaits::kControlPlane};

@@ -24,6 +24,12 @@ namespace quern::cluster {
 // A search that fails so close to its deadline has run out of time.
 constexpr Duration kLateWithin = std::chrono::milliseconds(400);
 
+// Other errors concern the grain itself, and would have ended its tells without a stop, too.
+static bool FoundNoHost(const Status& why) {
+  return absl::IsUnavailable(why) || absl::IsAborted(why) || absl::IsDeadlineExceeded(why) ||
+         absl::IsResourceExhausted(why);
+}
+
 // Replies and timers hold weak pointers, because they may arrive after the caller was destroyed.
 class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl> {
  public:
@@ -134,6 +140,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
     }
   }
 
+  const CallSender& sender() const { return *sender_; }
   CallerShards& shards() { return shards_; }
   LocationCache& locations() { return locations_; }
 
@@ -405,6 +412,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
       }
       if (flushes_.CloseIfEmpty(id, line)) shard.waiting.erase(waiting);
     }
+    if (FoundNoHost(why)) shards_.CountDropped(id, failing);
     FailAll(failing,
             quern::internal::WithCause(WithoutOutcomeMark(why),
                                        quern::internal::ErrorCause::kNotStarted, id.ToString()));
@@ -467,6 +475,11 @@ void GrainCaller::FlushTellsOf(const GrainId& sender, const Epoch& epoch,
   impl_->FlushTellsOf(sender, epoch, std::move(done));
 }
 bool GrainCaller::HasWaiting(const GrainId& id) { return impl_->shards().HasWaiting(id); }
+std::vector<quern::internal::UnfinishedWork> GrainCaller::WaitingTells() {
+  auto tells = impl_->shards().WaitingTells();
+  tells.front().dropped += impl_->sender().dropped_tells();
+  return tells;
+}
 void GrainCaller::Forget(const GrainId& id, const Epoch& epoch) {
   impl_->locations().Erase(id, epoch);
 }

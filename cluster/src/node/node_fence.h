@@ -49,6 +49,7 @@ class NodeFence {
 
   // Relaxed: the flag only makes calls fail early, and guards no other data. Thread-safe.
   bool IsUp() const { return up_.load(std::memory_order_relaxed); }
+  bool leaves() const { return leaves_; }
   bool evicted() const { return evicted_; }
 
   // Returns the error for a call while the fence is up. The text begins with `what`. An eviction is

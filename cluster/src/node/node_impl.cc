@@ -200,7 +200,7 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
                                              protocol_port_.get(), &observer());
   leave_ = std::make_unique<GracefulLeave>(
       context_, GracefulLeave::Parts{*membership_, *directory_, *caller_, *receiver_, *seat_,
-                                     gossip_, *relocator_, *locks_, system_});
+                                     gossip_, *relocator_, *locks_, system_, *actors_});
   on_system_end_.emplace(SystemEnd::Of(system_), [this, io = context_.scoped_io] {
     io->PostUnguarded([this] { leave_->OnSystemEnd(); });
   });

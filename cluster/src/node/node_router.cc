@@ -2,6 +2,7 @@
 
 #include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
+#include "quern/runtime/internal/returned_messages.h"
 #include "quern/runtime/internal/reused_memory.h"
 
 namespace quern::cluster {
@@ -21,10 +22,16 @@ struct LastAddress {
   GrainId target;  // for GrainCaller::NoteTellToActor()
 };
 
+// Returns true for the mailbox of a grain that ends late in a leave. The GrainCaller counts what it cannot
+// pass on.
+bool ReturnsInLeave(const NodeFence& fence, const GrainId& target) {
+  return fence.leaves() && !quern::internal::ReturnedMessages::From(target).IsZero();
+}
+
 }  // namespace
 
 TellResult NodeRouter::RouteGrain(const GrainId& target, RemoteMessage message) {
-  if (context_.fence.IsUp()) {
+  if (context_.fence.IsUp() && !ReturnsInLeave(context_.fence, target)) {
     std::move(message).Fail(context_.fence.Why("call " + target.ToString()));
     return TellResult::kUnreachable;
   }

@@ -23,6 +23,7 @@ class RemoteActors {
   ActorSpawner& spawner() { return spawner_; }
   ActorRequests& requests() { return requests_; }
   ActorWatches& watches() { return watches_; }
+  ActorWatchers& watchers() { return watchers_; }
 
   // Returns true for the system messages that OnMessage() takes.
   static bool Handles(const std::string& type) {

@@ -49,6 +49,7 @@ class WaitingLine {
   GrainCallPtr Next() const;
   void PopNext();
   Calls TakeAll();
+  const auto& calls_by_rank() const { return calls_; }
   // Returns the latest time at which a call is given up, and the highest epoch that proved wrong.
   std::pair<Time, Epoch> Search() const;
 

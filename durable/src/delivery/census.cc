@@ -6,6 +6,7 @@
 
 #include "quern/channel/delivery/limits.h"
 #include "quern/channel/delivery/metric_names.h"
+#include "quern/runtime/internal/unfinished_work.h"
 #include "quern/runtime/metrics.h"
 
 namespace quern::delivery {
@@ -15,6 +16,19 @@ namespace {
 std::string OneLine(std::string text) {
   std::ranges::replace_if(text, [](char c) { return static_cast<unsigned char>(c) < 0x20; }, ' ');
   return text;
+}
+
+using quern::internal::UnfinishedWork;
+
+UnfinishedWork UnfinishedIn(const Counted& member) {
+  Totals its;
+  if (!member.IsDurable()) member.AddTo(its);
+  return {.place = UnfinishedWork::Place::kDelivery,
+          .name = its.producers != 0 ? "a reliable producer" : "a work pool",
+          .instance = reinterpret_cast<uintptr_t>(&member),
+          .open = its.messages.unconfirmed + its.jobs.waiting + its.jobs.running,
+          .done = static_cast<uint32_t>(its.messages.confirmed + its.jobs.done),
+          .dropped = its.messages.given_up + its.jobs.given_up};
 }
 
 }  // namespace
@@ -45,6 +59,7 @@ void Census::Add(std::shared_ptr<Counted> member) {
 void Census::Remove(const std::shared_ptr<Counted>& member) {
   const absl::MutexLock lock(&mutex_);
   if (members_.erase(member) == 0) return;
+  dropped_ += UnfinishedIn(*member).dropped;
   member->AddTo(ended_);
   ended_.producers = ended_.messages.unconfirmed = 0;
   ended_.jobs.workers = ended_.jobs.waiting = ended_.jobs.running = 0;
@@ -91,6 +106,12 @@ void Census::AddMetrics(MetricsSnapshot& snapshot) const {
       "How often a job went to a worker again.");
   add(MetricKind::kCounter, metric_names::kWorkGivenUp, totals.jobs.given_up,
       "Jobs that their work pool has given up.");
+}
+
+void Census::AddUnfinished(std::vector<UnfinishedWork>& work) const {
+  const absl::MutexLock lock(&mutex_);
+  for (const auto& member : members_) work.push_back(UnfinishedIn(*member));
+  work.push_back({.place = UnfinishedWork::Place::kDelivery, .dropped = dropped_});
 }
 
 void Census::AddToDump(std::string& text) const {

@@ -7,6 +7,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <vector>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
@@ -36,6 +37,8 @@ class Counted {
   virtual ~Counted() = default;
 
   virtual void AddTo(Totals& totals) const = 0;
+  // Returns true if its accepted messages outlive the process.
+  virtual bool IsDurable() const { return false; }
   // Returns one line, without its end.
   virtual std::string Describe() const = 0;
   // Ends it, because the System has stopped before its actor could start.
@@ -54,11 +57,14 @@ class Census final : public SystemService {
   void Stop() override;
   void AddMetrics(MetricsSnapshot& snapshot) const override;
   void AddToDump(std::string& text) const override;
+  void AddUnfinished(std::vector<quern::internal::UnfinishedWork>& work) const override;
 
  private:
   mutable absl::Mutex mutex_;  // is locked before the mutex of a member
   std::set<std::shared_ptr<Counted>> members_ ABSL_GUARDED_BY(mutex_);
   Totals ended_ ABSL_GUARDED_BY(mutex_);
+  uint64_t dropped_ ABSL_GUARDED_BY(mutex_) =
+      0;  // given up by former members that were not durable
 };
 
 }  // namespace quern::delivery

@@ -86,6 +86,7 @@ class ProducerQueue final : public Counted {
   Gate& gate() { return gate_; }
 
   void AddTo(Totals& totals) const override { totals.Add(stats()); }
+  bool IsDurable() const override { return options_.durable; }
   std::string Describe() const override;
   void OnSystemStop() override { (void)End(absl::CancelledError("the system has stopped")); }
 

@@ -238,6 +238,7 @@ struct ClusterNodeOptions {
   Duration stop_pause = Duration::zero();
   // If no grain has ended for this long while the node hands them over, the stop cancels the asks and
   // sleeps of their handlers. Before that, running jobs of channels get this time, or 5 s if that is more.
+  // The stop also gives up mailboxes, producers, pools and channels that make no progress for this long.
   Duration stop_handler_timeout = std::chrono::seconds(5);
   // Reports to systemd if NOTIFY_SOCKET is set. False is for a program that does so itself.
   bool notify_systemd = true;
@@ -322,10 +323,11 @@ class ClusterNode {
   // process ends with status 1. Blocks the thread.
   Status RunUntilSignal();
 
-  // Leaves the cluster, so that the grains here move to other nodes in an orderly way, then stops
-  // the System within its stop_timeout (docs/operate/stopping.md has the phases). While the kBeforeStop hooks
-  // of system().shutdown() run, the node is still a member, unless they take two thirds of that time.
-  // The error counts grains that have not ended, or whose save in OnDeactivate has failed.
+  // Finishes the accepted work, moves the grains to other nodes, stops the actors and leaves the cluster,
+  // within the System's stop_timeout (docs/operate/stopping.md has the phases). The hooks of kBeforeStop
+  // and kBeforeActorsStop, and OnStop(), can still call grains, unless they exceed their budgets.
+  // The error counts accepted messages that were dropped, and grains that have not ended or whose save in
+  // OnDeactivate has failed.
   // A hook that does not return blocks this call. Idempotent. Blocks the thread.
   Status Stop();
 

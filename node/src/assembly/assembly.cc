@@ -5,12 +5,10 @@
 #include "options/settings.h"
 #include "quern/channel/limits.h"
 #include "quern/channel/schedule/internal/wake_ups.h"
-#include "quern/channel/schedule/metric_names.h"
 #include "quern/channel/system_channels.h"
 #include "quern/channel/system_topics.h"
 #include "quern/runtime/internal/schedule_homes.h"
 #include "quern/runtime/internal/topic_bridge.h"
-#include "quern/runtime/metrics.h"
 #include "quern/runtime/network_port.h"
 
 namespace quern::internal {
@@ -103,12 +101,6 @@ datacenter::NodeOptions NodeOptionsFrom(System& system, const ClusterNodeOptions
   node.homes.failover_after = options.failover_after;
   node.homes.recovers = options.recover_control_plane;
   return node;
-}
-
-void FinishChannelWork(System& system) { system.Service<SystemChannels>().FinishFeeds(); }
-
-int64_t CountUnconfirmed(System& system) {
-  return static_cast<int64_t>(system.Metrics().Value(metric_names::kOutboxUnconfirmed));
 }
 
 }  // namespace quern::internal

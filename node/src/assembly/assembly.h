@@ -41,12 +41,6 @@ Status HostKinds(System& system, const ClusterNodeOptions& options);
 datacenter::NodeOptions NodeOptionsFrom(System& system, const ClusterNodeOptions& options,
                                         const NodeStores& stores);
 
-// Lets the handlers of channel values finish before the node leaves. Blocks the thread.
-void FinishChannelWork(System& system);
-
-// Returns the number of messages in outboxes, for which a node waits a moment before it leaves.
-int64_t CountUnconfirmed(System& system);
-
 }  // namespace quern::internal
 
 #endif  // QUERN_NODE_SRC_ASSEMBLY_ASSEMBLY_H_

@@ -23,6 +23,8 @@ constexpr Duration kRejoinTimeout = seconds(5);
 // A start may meet a sealed view, then a closed store, and then succeed.
 constexpr int kJoinAttemptsMax = 3;
 constexpr Duration kDrainSlice = seconds(1);
+// A node that stops at the same time may not have won its write of the view yet.
+constexpr Duration kTimeToAnnounce = std::chrono::seconds(2);
 // The clock includes the time for which the machine is suspended, but the timeout of a sleeping
 // thread does not. Limiting each sleep bounds the difference.
 constexpr Duration kSleepMax = std::chrono::minutes(1);
@@ -132,7 +134,7 @@ void MembershipKeeper::OnView(const cluster::ViewInfo& view) {
   }
   absl::MutexLock lock(&mutex_);
   departs_ = departs;
-  others_leave_ = others_leave;
+  if (std::exchange(others_leave_, others_leave)) other_left_at_ = SystemClock().Now();
   members_ = std::move(members);
   view_ = view;
   first_joined_at_ = std::min(first_joined_at_, SystemClock().Now());
@@ -249,6 +251,11 @@ bool MembershipKeeper::Departs() const {
   return departs_;
 }
 
+bool MembershipKeeper::OthersLeave() const {
+  absl::MutexLock lock(&mutex_);
+  return others_leave_ || SystemClock().Now() - kTimeToAnnounce < other_left_at_;
+}
+
 Status MembershipKeeper::WithNode(const std::string& what,
                                   const std::function<Status(cluster::Node&)>& call) {
   Status status = absl::FailedPreconditionError(what + " " + options_.node.cluster.node_id +
@@ -351,8 +358,6 @@ void MembershipKeeper::AwaitView(const std::function<bool()>& done, Duration tim
 }
 
 void MembershipKeeper::AwaitOtherLeaves(Time deadline) const {
-  // A node that stops at the same time may not have won its write of the view yet.
-  constexpr Duration kTimeToAnnounce = std::chrono::seconds(2);
   absl::MutexLock lock(&mutex_);
   AwaitView([this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return members_.empty(); },
             std::min(kTimeToAnnounce, deadline - SystemClock().Now()));

@@ -60,6 +60,8 @@ class MembershipKeeper {
 
   // Returns true if the view shows that this node is leaving.
   bool Departs() const;
+  // Returns true if another member is leaving, or has left within the time that AwaitOtherLeaves() keeps it.
+  bool OthersLeave() const;
 
   // Gives the other members a moment to begin their leave, and then blocks until none is leaving, or
   // until the deadline. Call it after the leave.
@@ -123,6 +125,7 @@ class MembershipKeeper {
   mutable absl::Mutex mutex_;
   std::vector<cluster::MemberInfo> members_ ABSL_GUARDED_BY(mutex_);
   mutable std::vector<cluster::WakeEvent*> waiting_ ABSL_GUARDED_BY(mutex_);  // in AwaitView
+  Time other_left_at_ ABSL_GUARDED_BY(mutex_) = Time::min();
   bool others_leave_ ABSL_GUARDED_BY(mutex_) = false;
   bool departs_ ABSL_GUARDED_BY(mutex_) = false;
   std::optional<Status> left_ ABSL_GUARDED_BY(mutex_);

@@ -1,9 +1,8 @@
 #include "stop/hand_over.h"
 
 #include <algorithm>
+#include <utility>
 
-#include "assembly/assembly.h"
-#include "quern/channel/limits.h"
 #include "quern/cluster/wake_event.h"
 #include "quern/runtime/internal/system_access.h"
 #include "stop/stop_limits.h"
@@ -31,26 +30,39 @@ void CancelHandlers(System& system) {
 
 HandOver::HandOver(System& system, MembershipKeeper& membership, StopPhases& phases,
                    Options options)
-    : system_(system), membership_(membership), phases_(phases), options_(options) {}
+    : system_(system),
+      membership_(membership),
+      phases_(phases),
+      options_(options),
+      work_(system, {.clock = SystemClock(),
+                     .pause = [](Duration pause) { cluster::WakeEvent().Wait(pause); },
+                     .handler_timeout = options.handler_timeout,
+                     .must_leave = [this] { return MustLeave(); }}) {}
+
+// Members that run the control plane wait only for the leaves that they see in the view.
+bool HandOver::MustLeave() const {
+  return options_.needs_others && !membership_.Departs() && membership_.OthersLeave();
+}
 
 void HandOver::Run(StopPhase next) {
   absl::MutexLock lock(&mutex_);
-  if (!leave_ends_) {
-    Flush();
-    BeginLeave();
-    const Duration patience =
-        std::min(options_.handler_timeout, (*leave_ends_ - SystemClock().Now()) / 2);
-    AwaitLeave(patience);
-    if (!left_) {
-      CancelHandlers(system_);
-      // A handler that computes or offloads cannot be cancelled, but may still return in time.
-      AwaitLeave(std::max((*leave_ends_ - SystemClock().Now()) / 4 * 3, kCancelTimeMin));
-    }
-  }
+  if (leave_ends_) return (void)phases_.Enter(next);
+  work_.Finish(phases_.Enter(StopPhase::kFlush, options_.stop_timeout));
+  if (next == StopPhase::kActors) work_.HoldLeave();
+  BeginLeave();
+  AwaitGrains();
   phases_.Enter(next);
+  if (!left_ && work_.MayStopActors()) {
+    stops_actors_ = true;
+    work_.StopActors();
+    stops_actors_ = false;
+    AwaitGrains();
+  }
+  work_.EndLeave();
 }
 
 Status HandOver::Finish(StopPhase next) {
+  if (stops_actors_) return absl::OkStatus();
   absl::MutexLock lock(&mutex_);
   const bool begins = !leave_ends_;
   if (begins) BeginLeave();
@@ -59,23 +71,9 @@ Status HandOver::Finish(StopPhase next) {
   return *left_;
 }
 
-// Messages that stay in an outbox are saved. They are only late, until their grain is active again.
-void HandOver::Flush() {
-  const Duration for_feeds = std::clamp(options_.handler_timeout, kFeedFinishTimeout,
-                                        Duration::max() - kStopOutboxWaitMax);
-  const Duration budget = phases_.Enter(StopPhase::kFlush, for_feeds + kStopOutboxWaitMax);
-  const Time phase_ends = TimeAfter(SystemClock().Now(), budget);
-  FinishChannelWork(system_);
-  const Time ends = std::min(phase_ends, SystemClock().Now() + kStopOutboxWaitMax);
-  cluster::WakeEvent never;
-  while (const int64_t unconfirmed = CountUnconfirmed(system_)) {
-    if (SystemClock().Now() >= ends) {
-      return system_.logger().Log(LogLevel::kInfo,
-                                  "outboxes keep messages for the next activation of their grains",
-                                  {{"messages", unconfirmed}});
-    }
-    never.Wait(kLookEvery);
-  }
+Status HandOver::Report(Status stopped) {
+  absl::MutexLock lock(&mutex_);
+  return work_.Report(std::move(stopped));
 }
 
 void HandOver::BeginLeave() {
@@ -83,6 +81,14 @@ void HandOver::BeginLeave() {
   const Duration budget = phases_.Enter(StopPhase::kLeave, limit);
   leave_ends_ = TimeAfter(SystemClock().Now(), budget);
   membership_.BeginLeave(*leave_ends_);
+}
+
+void HandOver::AwaitGrains() {
+  AwaitLeave(std::min(options_.handler_timeout, (*leave_ends_ - SystemClock().Now()) / 2));
+  if (left_ || work_.MayStopActors()) return;
+  CancelHandlers(system_);
+  // A handler that computes or offloads cannot be cancelled, but may still return in time.
+  AwaitLeave(std::max((*leave_ends_ - SystemClock().Now()) / 4 * 3, kCancelTimeMin));
 }
 
 void HandOver::AwaitLeave(Duration patience) {
@@ -100,7 +106,7 @@ void HandOver::AwaitLeave(Duration patience) {
       fewest = grains;
       progressed = now;
     }
-    if (now - progressed > patience) return;
+    if (now - progressed > patience || work_.MayStopActors()) return;
   }
   if (left_->ok() && options_.serves_others) membership_.AwaitOtherLeaves(*leave_ends_);
 }

@@ -5,10 +5,7 @@
 #include <algorithm>
 #include <string>
 
-#include <absl/strings/str_cat.h>
-
 #include "quern/cluster/wake_event.h"
-#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/system_access.h"
 #include "stop/stop_limits.h"
 
@@ -69,10 +66,13 @@ OrderlyStop::~OrderlyStop() {
 }
 
 Status OrderlyStop::Joined(MembershipKeeper& membership, bool serves_others) {
-  hand_over_.emplace(parts_.system, membership, phases_,
-                     HandOver::Options{.lease = parts_.options.lease,
-                                       .handler_timeout = parts_.options.stop_handler_timeout,
-                                       .serves_others = serves_others});
+  hand_over_.emplace(
+      parts_.system, membership, phases_,
+      HandOver::Options{.lease = parts_.options.lease,
+                        .stop_timeout = parts_.options.system.stop_timeout,
+                        .handler_timeout = parts_.options.stop_handler_timeout,
+                        .serves_others = serves_others,
+                        .needs_others = parts_.options.control_plane.starts_with("members:")});
   // A program may stop the System directly. Its grains have been deactivated before this hook then.
   Shutdown& shutdown = parts_.system.shutdown();
   Status added = shutdown.On(
@@ -114,6 +114,8 @@ void OrderlyStop::LeaveWithTheSystem() {
   // If the stop has already begun, this fails, and the hook added in Joined() leaves the cluster.
   Add(parts_.system, ShutdownPhase::kBeforeStop,
       "quern: grains to end, or other nodes or datacenters to take their messages", [this] {
+        // Hooks that were added during RunUntilSignal() stand behind this one.
+        parts_.system.shutdown().Run(ShutdownPhase::kBeforeStop, StopDeadlineOf(parts_.system));
         overdue_.Close();
         hand_over_->Run(StopPhase::kActors);
       });
@@ -146,11 +148,7 @@ Status OrderlyStop::End(Status stopped) {
   // A hook that fails with HookFailure::kFail skips all later ones, including those that leave.
   overdue_.Close();
   stopped.Update(hand_over_->Finish(StopPhase::kClose));
-  if (const Status saved = FailedLastSaves(parts_.system); !saved.ok()) {
-    stopped = stopped.ok()
-                  ? saved
-                  : Reworded(stopped, absl::StrCat(stopped.message(), "; ", saved.message()));
-  }
+  stopped = hand_over_->Report(stopped);
   phases_.End(stopped);
   return stopped;
 }

@@ -2,8 +2,8 @@
 //
 //   kBeforeStop        first hook   unready, with the pause
 //                      program's    hooks
-//                      last hook    flush, leave
-//   kBeforeActorsStop  first hook   actors; it awaits a leave that grains have held up
+//                      last hook    flush, leave, actors; it runs the hooks of kBeforeActorsStop
+//   kBeforeActorsStop  first hook   otherwise: actors; it awaits a leave that grains have held up
 //   kAfterActorsStop   first hook   close
 //
 // The hooks of the admin port precede these. A hook that Joined() adds to kBeforeStop ends the

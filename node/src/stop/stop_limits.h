@@ -14,6 +14,14 @@ namespace quern::internal {
 
 // A stop waits at most this long for the receivers of outboxes to confirm their messages.
 inline constexpr Duration kStopOutboxWaitMax = std::chrono::seconds(1);
+// A stop waits this long for the mailboxes of a kind that another member hosts, and on its oldest host twice as long.
+inline constexpr Duration kStopMovableWait = std::chrono::milliseconds(500);
+// A stop waits at least this long for a handler without a message behind it, before the node begins to leave.
+inline constexpr Duration kStopLastHandlerWait = std::chrono::milliseconds(500);
+// A stop follows the messages that accepted work causes for this many rounds at a time.
+inline constexpr int kStopRoundsMax = 8;
+// Further rounds may begin within this time of the first.
+inline constexpr Duration kStopRoundsWithin = std::chrono::seconds(1);
 // The last tenth of stop_timeout, but at most this much, is kept for the program to report an error.
 inline constexpr Duration kStopReserveMax = std::chrono::seconds(1);
 // A stop never ends the process sooner than this, however short stop_timeout is.

@@ -1,5 +1,6 @@
 #include "test_io.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "quern/runtime/internal/await_call.h"
@@ -15,6 +16,20 @@ TestIo::TestIo(TestWorld& world, const std::string& node)
 void TestIo::EndExclusive() {
   exclusive_ = false;
   for (Closure& closure : std::exchange(*held_, {})) executor_->Post(std::move(closure));
+}
+
+void TestIo::SetInterlude(std::function<bool()> is_due, std::function<void()> work) {
+  interlude_is_due_ = std::move(is_due);
+  interlude_ = std::move(work);
+}
+
+bool TestIo::RunUntil(const std::function<bool()>& done, Duration limit) {
+  if (interlude_ == nullptr) return world_.RunUntil(done, limit);
+  const Time deadline = TimeAfter(world_.clock().Now(), limit);
+  if (!world_.RunUntil([&] { return done() || interlude_is_due_(); }, limit)) return false;
+  if (!done()) std::exchange(interlude_, nullptr)();
+  return done() ||
+         world_.RunUntil(done, std::max(deadline - world_.clock().Now(), Duration::zero()));
 }
 
 void TestIo::Post(Closure closure) {

@@ -26,6 +26,9 @@ class TestIo final : public cluster::SimulatedIo {
   void BeginExclusive() { exclusive_ = true; }
   void EndExclusive();
 
+  // Makes RunUntil() call `work` once, as soon as `is_due()`. That stands for a second thread of the process.
+  void SetInterlude(std::function<bool()> is_due, std::function<void()> work);
+
   void Post(Closure closure) override;
   TimerId PostAfter(Duration delay, Closure closure) override;
   bool Cancel(TimerId id) override { return executor_ != nullptr && executor_->Cancel(id); }
@@ -40,9 +43,7 @@ class TestIo final : public cluster::SimulatedIo {
     held_->clear();
   }
   remoting::Transport& transport() override { return *transport_; }
-  bool RunUntil(const std::function<bool()>& done, Duration limit) override {
-    return world_.RunUntil(done, limit);
-  }
+  bool RunUntil(const std::function<bool()>& done, Duration limit) override;
   remoting::Streams::Wait NewWait() override;
   bool HasExited(const cluster::Member& member) const override {
     return world_.CanProveExit(node_, member);
@@ -55,6 +56,8 @@ class TestIo final : public cluster::SimulatedIo {
   const std::unique_ptr<SimTransport> transport_;
   // The closures since BeginExclusive(). Shared with the waits, which may outlive this object.
   const std::shared_ptr<std::deque<Closure>> held_ = std::make_shared<std::deque<Closure>>();
+  std::function<bool()> interlude_is_due_;
+  std::function<void()> interlude_;
   bool exclusive_ = false;
   bool inside_ = false;
 };

@@ -16,7 +16,6 @@ namespace {
 
 constexpr int kWorkersDefault = 2;
 constexpr Duration kRejoinPause = std::chrono::seconds(1);
-constexpr Duration kOutboxLookEvery = std::chrono::milliseconds(20);
 
 }  // namespace
 
@@ -194,36 +193,49 @@ Status TestProcess::WithNode(const std::function<Status(cluster::Node&)>& call) 
 Status TestProcess::Stop() {
   if (!running_) return absl::OkStatus();
   SetPaused(false);
+  quern::internal::ForgetFailedLastSaves(*system_);
+  quern::internal::AcceptedWork work(
+      *system_, {.clock = clock_,
+                 .pause = [this](Duration pause) { world_.RunUntil([] { return false; }, pause); },
+                 .handler_timeout = options_.stop_handler_timeout});
   std::optional<Status> left;
   const auto leave = [&] {
-    left = Leave();
+    work.Finish(options_.system.stop_timeout / 3 * 2);
+    work.HoldLeave();
+    left = Leave(work);
+    work.EndLeave();
     running_ = false;
     return absl::OkStatus();
   };
   // The hooks of the program come first, and still reach the cluster.
   system_->shutdown().On(ShutdownPhase::kBeforeStop, "leave the cluster", leave).IgnoreError();
   system_->Stop();
-  if (!left) leave().IgnoreError();  // a hook has failed, or the System had stopped before
+  if (!left) left = Leave(work);  // a hook has failed, or the System had stopped before
+  running_ = false;
   if (home_states_ != nullptr) FlushMirror();
   DestroyNode();
-  return *left;
+  return work.Report(*left);
 }
 
-Status TestProcess::Leave() {
-  quern::internal::FinishChannelWork(*system_);
-  const Time flush_ends = clock_.Now() + quern::internal::kStopOutboxWaitMax;
-  while (quern::internal::CountUnconfirmed(*system_) > 0 && clock_.Now() < flush_ends) {
-    world_.RunUntil([] { return false; }, kOutboxLookEvery);
-  }
+Status TestProcess::Leave(quern::internal::AcceptedWork& work) {
   if (!joined_) return absl::OkStatus();
-  const auto cancel =
-      executor_->PostAfter(std::min(options_.stop_handler_timeout, options_.lease / 2),
-                           [this] { quern::internal::CancelGrains(*system_); });
+  const auto cancel_later = [this] {
+    return executor_->PostAfter(std::min(options_.stop_handler_timeout, options_.lease / 2),
+                                [this] { quern::internal::CancelGrains(*system_); });
+  };
+  auto cancel = cancel_later();
+  io_->SetInterlude([&] { return work.MayStopActors(); },
+                    [&] {
+                      executor_->Cancel(cancel);
+                      work.StopActors();
+                      cancel = cancel_later();
+                    });
   const Duration limit = quern::internal::LeaveLimit(options_.lease, system_->CountGrains());
   Status left = WithNode([this, limit](cluster::Node& node) {
     return datacenter_node_ != nullptr ? datacenter_node_->LeaveWithin(limit)
                                        : node.LeaveWithin(limit);
   });
+  io_->SetInterlude(nullptr, nullptr);
   executor_->Cancel(cancel);
   return left;
 }

@@ -18,6 +18,7 @@
 #include "quern/datacenter/home_state_store.h"
 #include "quern/datacenter/node.h"
 #include "queue_connection.h"
+#include "stop/accepted_work.h"
 #include "test_io.h"
 #include "test_world.h"
 
@@ -95,7 +96,7 @@ class TestProcess {
   void JoinAgain(Duration pause);
   void DestroyNode();
   void AddExit();
-  Status Leave();
+  Status Leave(quern::internal::AcceptedWork& work);
   void FlushMirror();
   void Freeze(bool frozen);
 

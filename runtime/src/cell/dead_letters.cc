@@ -110,16 +110,6 @@ bool IsEventOfTheStop(const DeadLetters::Letter& letter) {
          std::ranges::find(kEvents, letter.message) != std::end(kEvents);
 }
 
-// Returns true for the messages by which outboxes, schedules, feeds, producers and work pools drive
-// their own actors. One that is lost was for an actor that has ended, or is repeated. Each part
-// reports the loss of a program's data in its own way. An envelope has only the name of its type.
-bool IsHousekeeping(std::string_view message) {
-  constexpr std::string_view kNamespaces[] = {
-      "quern::channel::", "quern::delivery::", "quern::outbox::", "quern::schedule::"};
-  return message == TypeName<WakeState>() ||
-         std::ranges::any_of(kNamespaces, [&](auto prefix) { return message.starts_with(prefix); });
-}
-
 // Returns true if the sender is running now, during the system's stop, and so learns from Tell()
 // that the target has stopped. An actor's messages to itself do not count: they are found in its
 // own mailbox later.
@@ -143,6 +133,13 @@ bool ComesOfADeadLetter(const DeadLetter& letter) {
 }
 
 }  // namespace
+
+bool IsHousekeeping(std::string_view message) {
+  constexpr std::string_view kNamespaces[] = {
+      "quern::channel::", "quern::delivery::", "quern::outbox::", "quern::schedule::"};
+  return message == TypeName<WakeState>() ||
+         std::ranges::any_of(kNamespaces, [&](auto prefix) { return message.starts_with(prefix); });
+}
 
 void DeadLetters::Add(const Envelope& envelope, DeadLetterReason reason, std::string_view target,
                       std::string_view why) {

@@ -28,6 +28,11 @@ namespace quern::internal {
 class Envelope;
 class Environment;
 
+// Returns true for the messages by which outboxes, schedules, feeds, producers and work pools drive
+// their own actors. One that is lost was for an actor that has ended, or is repeated. Each part
+// reports the loss of a program's data in its own way. An envelope has only the name of its type.
+bool IsHousekeeping(std::string_view message);
+
 class DeadLetters {
  public:
   // Keeps the last `kept` letters.

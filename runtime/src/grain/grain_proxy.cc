@@ -8,6 +8,8 @@
 #include "messaging/call_chain.h"
 #include "quern/runtime/grain_finder.h"
 #include "quern/runtime/internal/cause.h"
+#include "scheduler/own_thread.h"
+#include "scheduler/worker.h"
 
 namespace quern::internal {
 namespace {
@@ -35,6 +37,11 @@ Status CheckAskers(Envelope& envelope, const GrainId& id) {
     }
   }
   return absl::OkStatus();
+}
+
+// Returns true in a shutdown hook of a node, whose router decides whether grains can still be called.
+bool IsHookOfNode(GrainServices& grains) {
+  return Worker::Current() == nullptr && OwnThread::Is(grains) && !grains.router().empty();
 }
 
 // The proxy for one call of System::AskIfActive() or TellIfActive().
@@ -142,7 +149,7 @@ TellResult GrainProxyCell::Route(RemoteMessage message) {
     return TellResult::kAccepted;
   }
   GrainHost& host = grains().grain_host();
-  if (grains().stopping() && !host.TakesWhileStopping(*message.get())) {
+  if (grains().stopping() && !host.TakesWhileStopping(*message.get()) && !IsHookOfNode(grains())) {
     std::move(message).Fail(StopError(Path() + ": the system is stopping"));
     return TellResult::kStopped;
   }

@@ -1,6 +1,9 @@
 #include "quern/runtime/shutdown.h"
 
+#include <algorithm>
 #include <array>
+#include <deque>
+#include <iterator>
 #include <optional>
 #include <string>
 #include <utility>
@@ -49,15 +52,18 @@ class ShutdownHooks {
     return absl::OkStatus();
   }
 
+  // A hook may call it for its own phase, to let the later hooks run first.
   void Run(ShutdownPhase phase, Time deadline) {
     std::optional<std::vector<Entry>> entries;
     {
       absl::MutexLock lock(&mutex_);
       entries = std::exchange(phases_[static_cast<size_t>(phase)], std::nullopt);
     }
-    if (!entries.has_value()) return;
-    for (const Entry& entry : *entries) {
-      if (chain_ended_) return;
+    if (entries.has_value()) std::ranges::move(*entries, std::back_inserter(due_));
+    while (!due_.empty()) {
+      const Entry entry = std::move(due_.front());
+      due_.pop_front();
+      if (chain_ended_) continue;
       if (Status status = RunOne(entry, deadline); !status.ok()) Note(phase, entry, status);
     }
   }
@@ -99,6 +105,7 @@ class ShutdownHooks {
 
   SystemCore* const core_;
   bool chain_ended_ = false;  // used only by the stopping thread
+  std::deque<Entry> due_;     // likewise: the rest of the present phase
   mutable absl::Mutex mutex_;
   // Empty once the phase has begun.
   std::array<std::optional<std::vector<Entry>>, 3> phases_ ABSL_GUARDED_BY(mutex_) = {

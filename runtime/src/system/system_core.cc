@@ -175,10 +175,7 @@ Status SystemCore::StopBy(Time deadline) {
   SetStopping();
   store_upgrade().Stop();
   grain_host().StopBy(deadline);
-  shutdown_->Run(ShutdownPhase::kBeforeActorsStop, deadline);
-  root_->RequestStop();
-  const auto root_is_gone = [this] { return live_root_.count() == 0; };
-  if (!live_root_.Await(deadline, root_is_gone)) return StillRunning();
+  if (!StopActors()) return StillRunning();
   if (Status left = grain_host().CloseBy(deadline); !left.ok()) return left;
   LogUnhandled();
   shutdown_->Run(ShutdownPhase::kAfterActorsStop, deadline);
@@ -191,6 +188,13 @@ Status SystemCore::StopBy(Time deadline) {
     root_ = {};
   }
   return Outcome();
+}
+
+bool SystemCore::StopActors() {
+  SetStopping();
+  shutdown_->Run(ShutdownPhase::kBeforeActorsStop, stop_deadline_);
+  root_->RequestStop();
+  return live_root_.Await(stop_deadline_, [this] { return live_root_.count() == 0; });
 }
 
 Status SystemCore::RootFailure() const {

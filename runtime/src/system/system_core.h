@@ -54,6 +54,9 @@ class SystemCore final : public GrainServices, private SystemHooks {
   Status StopBy(Time deadline);
   // Returns that deadline. Only for the thread in StopBy().
   Time stop_deadline() const { return stop_deadline_; }
+  // Runs the hooks of kBeforeActorsStop and stops the actors. Returns false if some still run at that
+  // deadline. Idempotent. Only for the thread in StopBy().
+  bool StopActors();
   // Implements System::RequestStop(). Thread-safe. Never suspends.
   void RequestStop();
   // Waits until a stop has begun or until a failure has stopped every actor, and returns that

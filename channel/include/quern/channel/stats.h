@@ -51,6 +51,10 @@ struct ChannelStats {
   uint64_t received = 0;
   // Accepted values that were left unread in this process, or that a Feed has given up.
   uint64_t lost = 0;
+  // Beyond at most once: the sends of this process that have no outcome yet, and the values in its
+  // receive buffers if it has had such a sender.
+  size_t unsettled = 0;
+  size_t unread = 0;
 
   // Returns the number of values in the receive buffers of this process.
   size_t depth() const;

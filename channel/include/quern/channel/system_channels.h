@@ -9,6 +9,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
@@ -39,6 +40,7 @@ class SystemChannels final : public SystemService, public Channels {
   void Stop() override { Channels::Stop(); }
   void AddMetrics(MetricsSnapshot& snapshot) const override;
   void AddToDump(std::string& text) const override { text += Stats().ToString(); }
+  void AddUnfinished(std::vector<internal::UnfinishedWork>& work) const override;
 
  private:
   System& system_;

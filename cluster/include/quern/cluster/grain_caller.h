@@ -34,6 +34,7 @@
 #include "quern/runtime/batch_router.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/executor.h"
+#include "quern/runtime/internal/unfinished_work.h"
 #include "quern/runtime/network_port.h"
 
 namespace quern::cluster {
@@ -121,6 +122,9 @@ class GrainCaller {
 
   // Returns true if messages for the grain wait here. Thread-safe.
   bool HasWaiting(const GrainId& id);
+
+  // Returns the tells that wait here, per grain, and counts those that found no host. Thread-safe.
+  std::vector<quern::internal::UnfinishedWork> WaitingTells();
 
   // Forgets the location, because the activation with this epoch has ended: the next call locates
   // the grain again. Thread-safe.

@@ -10,10 +10,14 @@
 #define QUERN_RUNTIME_SYSTEM_SERVICE_H_
 
 #include <string>
+#include <vector>
 
 namespace quern {
 
 class MetricsSnapshot;
+namespace internal {
+struct UnfinishedWork;
+}
 
 class SystemService {
  public:
@@ -32,6 +36,9 @@ class SystemService {
 
   // Appends whole lines to the result of DumpActors(). Never waits.
   virtual void AddToDump(std::string& /*text*/) const {}
+
+  // For Quern's own services: appends the work that the stop of a node waits for. Never waits.
+  virtual void AddUnfinished(std::vector<internal::UnfinishedWork>& /*work*/) const {}
 
  protected:
   SystemService() = default;

@@ -114,7 +114,8 @@ class TestCluster {
   void Restart(int node);
 
   // Leaves the cluster and stops the System, like ClusterNode::Stop(). A paused node resumes first.
-  // Waits. Fails as cluster::Node::Leave(), and stops the node nonetheless.
+  // Waits. Fails as cluster::Node::Leave(), or with the count of dropped messages and of failed saves in
+  // OnDeactivate, and stops the node nonetheless.
   Status Stop(int node);
 
   // Act as ClusterNode::Drain() and Undrain(), and fail as cluster::Node's. Wait.

@@ -1,0 +1,89 @@
+#include "quern/cluster/internal/departure.h"
+
+#include <algorithm>
+
+#include "node/node_context.h"
+#include "quern/cluster/grain_caller.h"
+
+namespace quern::cluster::internal {
+namespace {
+
+HostRanks::Rank RankAmongHosts(const View& view, const Member& self, std::string_view kind) {
+  HostRanks::Rank rank = HostRanks::Rank::kLast;
+  for (const Member& other : view.members) {
+    if (&other == &self || other.state != MemberState::kActive || !other.Hosts(kind)) continue;
+    if (other.incarnation < self.incarnation) return HostRanks::Rank::kYounger;
+    rank = HostRanks::Rank::kOldest;
+  }
+  return rank;
+}
+
+}  // namespace
+
+HostRanks Departure::Ranks() const {
+  const absl::MutexLock lock(&mutex_);
+  if (context_ == nullptr) return {};
+  const absl::MutexLock view_lock(&context_->view_mutex);
+  const View* const view = context_->view.get();
+  const Member* const self = view == nullptr ? nullptr : view->Find(context_->process_id);
+  if (self == nullptr) return {};
+  HostRanks ranks;
+  for (const std::string& kind : self->kinds) {
+    ranks.of_kind[kind] = RankAmongHosts(*view, *self, kind);
+  }
+  if (self->state != MemberState::kActive) return ranks;
+  const bool is_last = std::ranges::any_of(
+      ranks.of_kind, [](const auto& kind) { return kind.second == HostRanks::Rank::kLast; });
+  for (const Member& other : view->members) {
+    if (is_last && other.departs()) ranks.leaving.push_back(other.node_id);
+  }
+  return ranks;
+}
+
+void Departure::Hold() {
+  const absl::MutexLock lock(&mutex_);
+  holds_ = true;
+}
+
+void Departure::Release() {
+  const absl::MutexLock lock(&mutex_);
+  holds_ = false;
+}
+
+std::optional<Time> Departure::held_until() const {
+  const absl::MutexLock lock(&mutex_);
+  return holds_ ? held_until_ : std::nullopt;
+}
+
+void Departure::Attach(NodeContext& context, GrainCaller& caller) {
+  const absl::MutexLock lock(&mutex_);
+  context_ = &context;
+  caller_ = &caller;
+}
+
+void Departure::Detach(const NodeContext& context) {
+  const absl::MutexLock lock(&mutex_);
+  if (context_ != &context) return;
+  for (const auto& queue : caller_->WaitingTells()) dropped_ += queue.dropped + queue.open;
+  context_ = nullptr;
+  caller_ = nullptr;
+}
+
+bool Departure::holds() const {
+  const absl::MutexLock lock(&mutex_);
+  return holds_;
+}
+
+void Departure::Await(Time until) {
+  const absl::MutexLock lock(&mutex_);
+  held_until_ = until;
+}
+
+void Departure::AddUnfinished(std::vector<quern::internal::UnfinishedWork>& work) const {
+  const absl::MutexLock lock(&mutex_);
+  work.push_back({.place = quern::internal::UnfinishedWork::Place::kRoute, .dropped = dropped_});
+  if (caller_ == nullptr) return;
+  for (auto& queue : caller_->WaitingTells()) work.push_back(std::move(queue));
+}
+
+}  // namespace quern::cluster::internal
