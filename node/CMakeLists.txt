@@ -88,6 +88,7 @@ quern_cc_library(
     src/stop/accepted_work.cc
     src/stop/hand_over.cc
     src/stop/orderly_stop.cc
+    src/stop/signal_stop.cc
     src/stop/stop_phases.cc
     src/telemetry/node_log.cc
     src/telemetry/node_tracing.cc

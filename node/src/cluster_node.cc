@@ -179,6 +179,7 @@ Status ClusterNode::Impl::Start() {
   if (status.ok()) status = StartHttpPort();
   if (status.ok()) status = Join();
   if (status.ok()) {
+    stop_->Started();
     if (http_ != nullptr) http_->Open();
     // This reports the end of the start, and not the conditions of /ready: systemd cannot take READY=1
     // back, and would kill a node that waits for min_members or belongs to a drained datacenter.

@@ -116,6 +116,20 @@ class StopTest(NodeCase):
             time.sleep(0.05)
         self.assertEqual((get(node, "/alive")[0], phases(node)), (200, []))
 
+    def test_a_signal_shortly_before_the_wait_for_it_is_kept(self) -> None:
+        node = self.start("--grain=answers", "--loads=is-signalled")
+        self.assert_ends(node, 0)
+        self.assertTrue(node.said("the grain ends"), node.lines)
+
+    def test_a_program_that_never_waits_for_a_signal_leaves_and_ends_by_it(self) -> None:
+        node, watcher = self.start_with_watcher("--grain=answers", "--loads=for-ever", until="the grain answers")
+        self.stop(node, -signal.SIGTERM)
+        self.assertTrue(node.said("the grain ends"), node.lines)
+        self.expect(watcher, "stopped has left")
+
+    def test_a_program_that_never_waits_for_a_signal_ends_although_its_stop_hangs(self) -> None:
+        self.stop(self.start("--hook=blocks", "--loads=for-ever", "--stop-timeout=1s"), 1)
+
     def test_a_second_signal_ends_the_process_at_once(self):
         node = self.start("--hook=blocks", "--stop-timeout=1h")
         node.signal(signal.SIGTERM)

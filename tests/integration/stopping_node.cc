@@ -1,5 +1,6 @@
 // A node with parts that misbehave on request, for stop_test.py. It reports on standard output.
 
+#include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -60,6 +61,7 @@ int main(int argc, char** argv) {
   std::string grain;
   std::string hook;
   std::string last_hook;
+  std::string loads;
   int tells = 1;
   bool watches = false;
   quern::ClusterNodeOptions options = quern::Configure(
@@ -68,12 +70,13 @@ int main(int argc, char** argv) {
                  {"tells", &tells, "How often the grain is told so"},
                  {"hook", &hook, "asks, fails or blocks"},
                  {"last-hook", &last_hook, "blocks"},
+                 {"loads", &loads, "for-ever, or is-signalled on its way to RunUntilSignal()"},
                  {"watches", &watches, "Hosts nothing, and reports the first node that leaves"}}});
   if (!watches) options.kinds = {quern::KindOf<Work>()};
   if (grain == "sends") {
     options.kinds.emplace_back([](quern::System& system) { return quern::HostSchedules(system); });
   }
-  quern::System::CatchSignals();
+  if (loads.empty()) quern::System::CatchSignals();
   const auto started = quern::ClusterNode::Start(options);
   if (!started.ok()) return Say(started.status().ToString()), 3;
   quern::ClusterNode& node = **started;
@@ -92,6 +95,8 @@ int main(int argc, char** argv) {
       " notify");
   for (int i = 0; !grain.empty() && i < tells; ++i) (void)node.Grain<WorkApi>("a").Tell(grain);
   if (watches) Say(leaves.Next().value().node + " has left");
+  if (loads == "for-ever") BlockTheThread();
+  if (loads == "is-signalled") raise(SIGTERM);
   status.Update(node.RunUntilSignal());
   Say("result: " + status.ToString());
   return status.ok() ? 0 : 1;

@@ -321,6 +321,7 @@ class ClusterNode {
   // ends the process at once. Returns the error, if any; with AfterEviction::kExit, the reason of
   // the eviction. If this call, or the destructor after it, still blocks when stop_timeout is over, the
   // process ends with status 1. Blocks the thread.
+  // Outside this call, a signal without a handler stops the node as well, and then ends the process.
   Status RunUntilSignal();
 
   // Finishes the accepted work, moves the grains to other nodes, stops the actors and leaves the cluster,

@@ -54,6 +54,7 @@ OrderlyStop::OrderlyStop(Parts parts)
 }
 
 OrderlyStop::~OrderlyStop() {
+  signal_stop_.reset();
   if (const Duration rest = exit_rest_; rest != Duration::max()) {
     const std::string phase(StopPhaseName(phases_.present()));
     parts_.exit.Set(rest, parts_.system.logger(), [phase] { return phase; });
@@ -88,7 +89,7 @@ Status OrderlyStop::Joined(MembershipKeeper& membership, bool serves_others) {
 
 void OrderlyStop::Begin() {
   if (!hand_over_) return;  // the start has failed
-  if (waits_for_signal_) {
+  if (waits_for_signal_ || is_signalled_) {
     const Duration limit = std::max(parts_.options.system.stop_timeout, kStopExitAfterMin);
     exit_at_ = TimeAfter(SystemClock().Now(), limit);
     parts_.exit.Set(limit, parts_.system.logger(),
@@ -125,6 +126,7 @@ Status OrderlyStop::RunUntilSignal() {
   LeaveWithTheSystem();
   waits_for_signal_ = true;
   const Status stopped = End(parts_.system.RunUntilSignal());
+  ++waits_ended_;
   waits_for_signal_ = false;
   // The program's own time until the destructor does not count.
   if (const Time exit_at = exit_at_.exchange(kNever); exit_at != kNever) {
@@ -133,6 +135,12 @@ Status OrderlyStop::RunUntilSignal() {
         std::max(exit_at - SystemClock().Now(), ReserveOf(parts_.options.system.stop_timeout));
   }
   return stopped;
+}
+
+SignalStop::Outcome OrderlyStop::StopOnSignal() {
+  const int waits_before = waits_ended_;
+  is_signalled_ = true;
+  return {.stopped = Stop(), .is_awaited = waits_for_signal_ || waits_ended_ != waits_before};
 }
 
 Status OrderlyStop::Stop() {

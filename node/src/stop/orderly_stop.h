@@ -28,6 +28,7 @@
 #include "process/systemd_notifier.h"
 #include "quern/cluster_node.h"
 #include "stop/hand_over.h"
+#include "stop/signal_stop.h"
 #include "stop/stop_phases.h"
 #include "wire/node_wire.h"
 
@@ -56,11 +57,17 @@ class OrderlyStop {
   // Adds the hooks that leave the cluster. `membership` must outlive this object.
   Status Joined(MembershipKeeper& membership, bool serves_others);
 
+  // Lets signals stop the node from now on, even outside RunUntilSignal(). The last step of the start.
+  void Started() {
+    signal_stop_.emplace([this] { return StopOnSignal(); });
+  }
+
   // These are as in ClusterNode.
   Status RunUntilSignal();
   Status Stop();
 
  private:
+  SignalStop::Outcome StopOnSignal();
   void Begin();
   void OnHooksOverdue();
   // Adds the last hook of kBeforeStop, behind those of the program. Effective once.
@@ -74,9 +81,12 @@ class OrderlyStop {
   std::optional<HandOver> hand_over_;  // from Joined() on
   std::atomic<bool> leaves_{false};
   std::atomic<bool> waits_for_signal_{false};
+  std::atomic<int> waits_ended_{0};  // calls of RunUntilSignal()
+  std::atomic<bool> is_signalled_{false};
   std::atomic<Time> exit_at_{kNever};
   std::atomic<Duration> exit_rest_{Duration::max()};  // when RunUntilSignal() returned
   Alarm overdue_{"quern-hand-over"};
+  std::optional<SignalStop> signal_stop_;
 };
 
 }  // namespace quern::internal

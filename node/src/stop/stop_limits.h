@@ -24,6 +24,8 @@ inline constexpr int kStopRoundsMax = 8;
 inline constexpr Duration kStopRoundsWithin = std::chrono::seconds(1);
 // The last tenth of stop_timeout, but at most this much, is kept for the program to report an error.
 inline constexpr Duration kStopReserveMax = std::chrono::seconds(1);
+// A signal waits this long for the program to reach RunUntilSignal(). Then the node stops by itself.
+inline constexpr Duration kSignalGrace = std::chrono::seconds(1);
 // A stop never ends the process sooner than this, however short stop_timeout is.
 inline constexpr Duration kStopExitAfterMin = std::chrono::seconds(1);
 // Grains end as fast as their store saves. A leave may take this long per hundred, or else one lease.
