@@ -51,6 +51,13 @@ bool CallerShards::HasWaiting(const GrainId& id) {
   return shard.waiting.contains(id);
 }
 
+bool CallerShards::IsLocating(const GrainId& id) {
+  Shard& shard = Of(id);
+  absl::MutexLock lock(&shard.mutex);
+  const auto waiting = shard.waiting.find(id);
+  return waiting != shard.waiting.end() && waiting->second.location() == nullptr;
+}
+
 // Begins a new era. The old one is over when every call that holds its pointer has ended.
 std::function<bool()> CallerShards::EarlierCallsHaveEnded() {
   std::vector<std::weak_ptr<const int>> eras;

@@ -48,6 +48,9 @@ class CallerShards {
   std::function<bool()> EarlierCallsHaveEnded();
   std::vector<quern::internal::UnfinishedWork> WaitingTells();
 
+  // Returns true if calls wait until the grain is located.
+  bool IsLocating(const GrainId& id);
+
   // Counts the tells among calls that have left their line and are about to fail.
   void CountDropped(const GrainId& id, const WaitingLine::Calls& calls);
 

@@ -12,6 +12,7 @@
 #include "node/line_encoder.h"
 #include "node/line_flushes.h"
 #include "node/parked_lines.h"
+#include "node/sender_flush.h"
 #include "node/waiting_line.h"
 #include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/check.h"
@@ -124,17 +125,11 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
   void FlushTellsOf(const GrainId& sender, const Epoch& epoch, std::function<void()> done) {
     const std::vector<GrainId> receivers = shards_.TakeReceivers(sender, epoch);
     if (receivers.empty()) return done();
-    const auto left = std::make_shared<size_t>(receivers.size());
-    const Executor::TimerId timer =
-        executor_.PostAfter(kSenderFlushTimeout, [weak = weak_from_this(), left, done] {
-          if (!weak.expired() && std::exchange(*left, 0) != 0) done();
-        });
-    const Flushed count = [this, left, timer, done = std::move(done)](const Location&) {
-      if (*left == 0 || --*left != 0) return;
-      executor_.Cancel(timer);
-      done();
-    };
+    const auto flush = std::make_shared<SenderFlush>(executor_, receivers, std::move(done));
+    flush->Limit(options_.sender_flush,
+                 std::shared_ptr<CallerShards>(shared_from_this(), &shards_));
     for (const GrainId& receiver : receivers) {
+      const Flushed count = [flush, receiver](const Location&) { flush->OnFlushed(receiver); };
       receiver.kind.starts_with(kActorTargetMark) ? flusher_->FlushActor(receiver, count)
                                                   : Flush(receiver, Epoch(), count);
     }

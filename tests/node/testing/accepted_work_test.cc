@@ -1,6 +1,7 @@
 // A stop finishes the work that its node has accepted, or fails and counts the rest.
 
 #include <chrono>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -279,6 +280,53 @@ TEST_F(AcceptedWorkTest, TheNodeLeavesAlthoughAHookOfItsActorsHangs) {
   ASSERT_THAT(system(1).shutdown().On(ShutdownPhase::kBeforeActorsStop, "wait", hook), IsOk());
 
   EXPECT_THAT(Stop(1), IsOk());
+}
+
+struct Number {
+  std::string sender;
+  int64_t value = 0;
+};
+struct RelayApi : Protocol<void(Number)> {
+  static constexpr std::string_view kKind = "relay";
+};
+
+// Passes one number per activation to the grain "sink".
+struct Relay : Grain<RelayApi> {
+  explicit Relay(std::map<std::string, std::string>* all) : seen(all) {}
+
+  void On(const Number& number, Context& context) {
+    (*seen)[number.sender] += (key() == "sink" ? " got " : " sent ") + std::to_string(number.value);
+    if (key() == "sink") return;
+    context.Grain<RelayApi>("sink").Tell(number);
+    DeactivateSoon();
+  }
+
+  std::map<std::string, std::string>* seen;
+};
+
+TEST(SenderFlushTest, TheNextActivationWaitsForTellsThatTakeFiveSeconds) {
+  std::map<std::string, std::string> seen;
+  TestCluster cluster(
+      {.kinds = {KindOf<Relay>({.placement = {.strategy = PlacementStrategy::kLocal}}, &seen)}});
+  for (const int node : {2, 1, 0})
+    ASSERT_THAT(cluster.system(node).Grain<RelayApi>("sink").Ask(Number{}), IsOk());
+  cluster.Pause(2);
+  for (const std::string key : {"a", "b", "c", "d", "e", "f"})
+    cluster.system(0).Grain<RelayApi>(key).Tell(Number{key, 1});
+  cluster.RunFor(100ms);
+  seen.erase("");
+  const auto senders = seen;  // the paused node owns the entries of the others in the directory
+  ASSERT_FALSE(senders.empty());
+
+  for (const auto& [key, text] : senders)
+    cluster.system(1).Grain<RelayApi>(key).Tell(Number{key, 2});
+  cluster.RunFor(5s);
+  EXPECT_EQ(seen, senders);
+  cluster.Resume(2);
+  cluster.RunFor(2s);
+
+  for (const auto& [key, text] : senders)
+    EXPECT_THAT(seen[key], ::testing::ContainsRegex("got 1.* got 2"));
 }
 
 }  // namespace quern::accepted_work

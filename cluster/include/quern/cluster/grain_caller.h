@@ -77,6 +77,7 @@ class GrainCaller {
     size_t waiting_per_grain_max = kCallsWaitingPerGrainMax;
     size_t locations_max = kLocationsMax;
     Duration tell_patience = kTellPatience;
+    Duration sender_flush = kSenderFlushTimeout;  // a node passes its lease
   };
 
   // `local` delivers to the grains of this process; nullptr for a program that hosts none. All
@@ -114,7 +115,7 @@ class GrainCaller {
   void Flush(const GrainId& id, const Epoch& addressed, Flushed done);
 
   // Calls `done` once the tells of an activation that has ended here have reached their receivers, or
-  // after kSenderFlushTimeout. It may do so at once. Executor only.
+  // after `sender_flush`. It may do so at once. Executor only.
   void FlushTellsOf(const GrainId& sender, const Epoch& epoch, std::function<void()> done);
 
   // Includes a remote actor in that. `target` has "@" and the actor's kind, and its address. Thread-safe.
