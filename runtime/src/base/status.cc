@@ -78,3 +78,13 @@ std::string_view TellResultName(TellResult result) {
 }
 
 }  // namespace quern
+
+// Abseil calls this when an OK status becomes a StatusOr, as in `return state.Save();`. Its own definition
+// returns INTERNAL too, but aborts first if Abseil was built without NDEBUG, as Debian's is. This one replaces
+// that of a shared Abseil. It is weak, so that a static Abseil still links.
+[[gnu::weak]] void absl::internal_statusor::Helper::HandleInvalidStatusCtorArg(
+    absl::Status* status) {
+  *status = absl::InternalError(
+      "an OK Status was returned where a StatusOr needs a value: return the value, for example by "
+      "SaveThen(value) instead of Save()");
+}

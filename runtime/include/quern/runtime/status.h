@@ -18,7 +18,7 @@
 //   INVALID_ARGUMENT     An argument is wrong.
 //   DATA_LOSS            A frame or record is corrupt.
 //   UNKNOWN              A handler or callback threw an exception.
-//   INTERNAL             A bug in Quern.
+//   INTERNAL             A bug in Quern, or an OK Status in place of the value of a StatusOr.
 //
 // If a handler has saved or sent something, the UNAVAILABLE of a later ask or save reaches its caller
 // as DEADLINE_EXCEEDED. An error that a handler makes itself keeps its code (IsHandlerError()).
