@@ -9,6 +9,7 @@
 #include "coordination/system_end.h"
 #include "quern/cluster/lock_limits.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/runtime_waits.h"
 #include "quern/runtime/system.h"
 
 namespace quern::cluster {
@@ -116,6 +117,7 @@ StatusOr<LockGuard> AcquireLock(System& system, LockRequest::Terms terms,
   patience.stop = options.stop;
   terms.deadline = patience.deadline;
   StatusOr<LockGuard> guard = AcquireOnAnyNode(terms, patience, options.require_quorum);
+  quern::internal::NoteEffectIfOk(guard.status());
   if (!guard.ok()) return About(call, terms.name, guard.status());
   return guard;
 }

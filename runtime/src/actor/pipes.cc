@@ -167,7 +167,11 @@ Status StartPipe(Turn& turn, CellPtr<Cell> to, std::unique_ptr<PipeWork> work,
   }
   OpenWork* const open = actor->open_work();
   if (open != nullptr) open->Begin(deadline);
-  if (pipe->Start()) return absl::OkStatus();
+  if (pipe->Start()) {
+    turn.effects
+        .NoteAction();  // the handler that gets the result cannot know what the function has done
+    return absl::OkStatus();
+  }
   if (open != nullptr) open->End();
   pipes->Remove(pipe);
   return absl::ResourceExhaustedError(

@@ -58,11 +58,12 @@ void* DeferredReply::Claim() {
 void DeferredReply::Finish(bool is_error) {
   if (is_error) {
     const Turn* const turn = CurrentTurn();
-    const bool had_effects =
-        turn != nullptr && turn->envelope == envelope_
-            ? turn->effects.acted() && turn->effects.met_unavailable()
-            : (envelope_->ask_state.load(std::memory_order_relaxed) & Envelope::kEffects) != 0;
-    ReviseError(envelope_, had_effects);
+    const HandlerEffects* const own = EffectsOfCaller();
+    const bool passes_on = own != nullptr && own->acted() && own->met_unavailable();
+    const bool follows_effects =
+        (turn == nullptr || turn->envelope != envelope_) &&
+        (envelope_->ask_state.load(std::memory_order_relaxed) & Envelope::kEffects) != 0;
+    ReviseError(envelope_, passes_on || follows_effects);
   }
   if (Tracer::AnyRuns()) {
     EndDeferredSpan(cell_->services(), *envelope_, StatusInSlot(envelope_->ask().slot));

@@ -256,7 +256,9 @@ bool IsAnswered(PendingReply& ask) { return ask.answered(); }
 void LinkAwait(PendingReply& ask) { ask.Link(); }
 bool AwaitAsk(PendingReply& ask, Status* status) {
   const bool answered = ask.Await(status);
-  NoteFailedAsk(answered ? StatusInSlot(ask.slot()) : *status);
+  if (HandlerEffects* effects = EffectsOfCaller(); effects != nullptr) {
+    effects->NoteResult(answered ? StatusInSlot(ask.slot()) : *status);
+  }
   return answered;
 }
 void* SlotOfAsk(PendingReply& ask) { return ask.slot(); }

@@ -25,7 +25,7 @@ class HandlerEffects {
     asked_.store(asked, std::memory_order_relaxed);
   }
 
-  // Notes a save, a tell, or an ask that may have run.
+  // Notes a save, a tell, a spawn, a lock, or an ask that may have run.
   void NoteAction() { acted_.store(true, std::memory_order_relaxed); }
   // Notes an ask or a fiber whose result comes later.
   void NoteStart() { asked_.store(true, std::memory_order_relaxed); }

@@ -47,7 +47,7 @@ struct ScheduledTurn {
   bool in_group = false;           // part of another turn's FiberGroup, which cancels it
   bool over = false;               // the cell may be freed: POSIX signal handlers must not read it
   uint8_t ignored = 0;             // waits that were refused since it was cancelled (Waiter)
-  mutable HandlerEffects effects;  // valid while `envelope` is an ask
+  mutable HandlerEffects effects;  // during a tell, also of earlier messages of this turn
   Headers headers;                 // of what it sends: those of its message, as it has changed them
   // Where the gate of a grain is once it has one, while a handler runs. Null on other turns.
   const std::atomic<OutputGate*>* output = nullptr;

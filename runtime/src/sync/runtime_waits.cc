@@ -4,6 +4,7 @@
 #include <new>
 #include <utility>
 
+#include "cell/turn.h"
 #include "grain/keyed_call.h"
 #include "scheduler/environment.h"
 #include "scheduler/output_gate.h"
@@ -68,6 +69,12 @@ constexpr RuntimeWaits kOnFiber = Table(/*on_fiber=*/true);
 constexpr RuntimeWaits kOnSteppingThread = Table(/*on_fiber=*/false);
 
 }  // namespace
+
+void NoteEffectIfOk(const Status& result) {
+  HandlerEffects* const effects = EffectsOfCaller();
+  if (effects != nullptr && (result.ok() || absl::IsUnavailable(result)))
+    effects->NoteResult(result);
+}
 
 const RuntimeWaits* WaitsOfCaller() {
   if (Worker::Current() != nullptr) return &kOnFiber;

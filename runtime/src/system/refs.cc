@@ -15,6 +15,7 @@
 #include "quern/named_actors.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/helper_actor.h"
+#include "quern/runtime/internal/runtime_waits.h"
 #include "quern/runtime/internal/spawn.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
@@ -26,12 +27,16 @@
 namespace quern::internal {
 namespace {
 
+bool SpawnsHelper(const SpawnRequest& request) {
+  const Extensions* const marks =
+      request.options == nullptr ? nullptr : request.options->dependencies.get();
+  return marks != nullptr && marks->Find<HelperActor>() != nullptr;
+}
+
 // A helper of Quern shows nothing of a grain's state, and may be spawned under a lock.
 Status AwaitSavesBefore(const SpawnRequest& request) {
   if (ClosedGateOf(CurrentScheduledTurn()) == nullptr) return absl::OkStatus();
-  const Extensions* const marks =
-      request.options == nullptr ? nullptr : request.options->dependencies.get();
-  return marks != nullptr && marks->Find<HelperActor>() != nullptr ? Status() : AwaitOutputGate();
+  return SpawnsHelper(request) ? Status() : AwaitOutputGate();
 }
 
 // Returns the cell for a Ref with the `wanted` messages to an actor that was found. That is the
@@ -104,6 +109,7 @@ StatusOr<CellPtr<Cell>> SpawnActor(SystemCore* core, Cell* parent, const SpawnRe
   const CellPtr<ActorNode> root = actor != nullptr ? CellPtr<ActorNode>() : core->SharedRoot();
   if (actor == nullptr && !root) return StopError("spawn: the system has stopped");
   auto cell = ActorCell::Spawn(actor != nullptr ? *actor : *root, request);
+  if (!SpawnsHelper(request)) NoteEffectIfOk(cell.status());
   if (!cell.ok()) return WhyNotSpawned(*core, cell.status());
   return CellPtr<Cell>::Adopt(cell->release());
 }

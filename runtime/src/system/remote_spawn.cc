@@ -7,6 +7,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "actor/ended_actor.h"
+#include "cell/turn.h"
 #include "network/hosted_options.h"
 #include "network/proxy_cell.h"
 #include "network/router_call.h"
@@ -92,6 +93,8 @@ StatusOr<CellPtr<Cell>> SpawnRemote(SystemCore* core, const SpawnPlace& where,
       *core, what, RouterDeadline(*core, options.timeout), [&](MessageRouter& router, auto done) {
         router.SpawnActor(spawn, options.timeout, std::move(done));
       });
+  if (HandlerEffects* effects = EffectsOfCaller(); effects != nullptr)
+    effects->NoteResult(address.status());
   if (!address.ok()) return address.status();
   CellPtr<Cell> cell = ActorAt(*core, wire, std::string(wire.kind), *std::move(address));
   Remember(*core, *cell, spawn, std::move(*note));

@@ -12,7 +12,8 @@
 // asker has given up, is dropped and counted as a dead letter. A Deferred may outlive its actor and
 // its System. For a tell it is empty. If a handler throws after it has moved its Deferred
 // elsewhere, the ask is still answered from there. If the handler has saved, told or completed an
-// ask, an UNAVAILABLE that is answered outside of it becomes DEADLINE_EXCEEDED (status.h).
+// ask, an UNAVAILABLE that is answered outside of it becomes DEADLINE_EXCEEDED (status.h). So does one
+// that a later handler passes on after effects of its own.
 //
 // Any thread may use it, but only one at a time.
 

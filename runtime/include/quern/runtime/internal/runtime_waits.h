@@ -43,6 +43,10 @@ struct RuntimeWaits {
 // Returns the table on a worker and on the thread that drives a StepSystem, and null elsewhere.
 const RuntimeWaits* WaitsOfCaller();
 
+// Notes the result of an operation that has an effect only if it succeeds, such as a request for a lock.
+// After an effect, the caller of the running handler no longer gets UNAVAILABLE. It needs the runtime.
+void NoteEffectIfOk(const Status& result);
+
 }  // namespace quern::internal
 
 #endif  // QUERN_RUNTIME_INTERNAL_RUNTIME_WAITS_H_
