@@ -98,6 +98,7 @@ quern_cc_library(
     src/codec/schema_names.cc
     src/codec/translation.cc
     src/codec/unknown_fields.cc
+    src/codec/value_digest.cc
     src/codec/value_reader.cc
     src/codec/value_writer.cc
     src/codec/wire_name.cc
@@ -271,6 +272,7 @@ quern_cc_library(
     src/grain/live_cells.cc
     src/grain/mass_end.cc
     src/grain/record_write.cc
+    src/grain/request_digest.cc
     src/grain/services.cc
     src/grain/store_pacer.cc
     src/grain/store_run.cc

@@ -31,6 +31,8 @@ class OwnLayout {
   explicit OwnLayout(Layout layout) : layout_(std::move(layout)), bytes_(layout_.Encode()) {}
 
   std::string_view bytes() const { return bytes_; }
+  // Returns the slot for the ValueDigest of the struct, for MadeOnce().
+  const void*& digest_slot() const { return digest_; }
 
   // Return the translation from or to the layout with these bytes. Fail as Layout::Parse() and
   // Translation::Between() do.
@@ -48,6 +50,7 @@ class OwnLayout {
 
   const Layout layout_;
   const std::string bytes_;
+  mutable const void* digest_ = nullptr;
   mutable std::array<std::atomic<const Known*>, 16> known_ = {};  // each is set once
 };
 

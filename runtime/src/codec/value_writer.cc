@@ -27,6 +27,8 @@ class ValueWriter {
 
   // From now on types with a Codec are checked instead of written.
   void ReadBackInto(Status* first_error) { first_error_ = first_error; }
+  // From now on types with a Codec are written as empty values.
+  void SkipCodecs() { skips_codecs_ = true; }
 
   char* end() const { return end_; }
   size_t SizeFrom(const char* at) const { return static_cast<size_t>(end_ - at); }
@@ -197,6 +199,7 @@ class ValueWriter {
   char* end_;
   int depth_ = 0;
   bool too_deep_ = false;
+  bool skips_codecs_ = false;
   Status* first_error_ = nullptr;
   // Used while a container passes its elements to Element().
   char* at_ = nullptr;
@@ -262,7 +265,7 @@ char* ValueWriter::Compound(const Schema& schema, SchemaKind kind, const void* v
         return at;
       }
       at_ = at;
-      schema.write(value, *this);
+      if (!skips_codecs_) schema.write(value, *this);
       return Length(before, number, at_);
     case SchemaKind::kArray:
       return Repeated(*schema.element, value, schema.count, number, at);
@@ -355,6 +358,13 @@ bool WriteValue(const Schema& schema, const void* value, std::string* out) {
   const char* at = writer.Fields(schema, value, writer.end());
   out->append(at, writer.SizeFrom(at));
   return !writer.too_deep();
+}
+
+void WriteWithoutCodecs(const Schema& schema, const void* value, std::string* out) {
+  ValueWriter writer;
+  writer.SkipCodecs();
+  const char* at = writer.Fields(schema, value, writer.end());
+  out->append(at, writer.SizeFrom(at));
 }
 
 Status ReadBackParts(const Schema& schema, const void* value) {

@@ -1,7 +1,5 @@
 #include "grain/keyed_call.h"
 
-#include <xxhash.h>
-
 #include <exception>
 #include <memory>
 #include <utility>
@@ -110,16 +108,15 @@ Status KeyedCall::CheckKind(const Envelope& envelope) const {
 void KeyedCall::RunOnce(Envelope& envelope, Context& context) {
   if (Status able = CheckKind(envelope); !able.ok()) return Answer(envelope, able);
   wire_ = activation_.kind().type.wire->Find(envelope);
-  std::string message;
-  wire_->encode(envelope.message(), &message);
+  const RequestDigest digest(*wire_, envelope.message());
   const Headers& headers = envelope.extra->headers;
   Clock& clock = activation_.services().clock();
   const GrainOptions& options = activation_.kind().options;
   const KeyedRequest request{
       .id = StoredReplies::IdOf(headers.Find(kCallerHeader), wire_->type_name(),
                                 headers.Find(kIdempotencyKeyHeader)),
-      .digest = XXH3_64bits(message.data(), message.size()),
-      .expires = WallTimeAfter(clock.WallNow(), options.keep_replies)};
+      .digest = digest.OfBytes(),
+      .expires = digest.AddTo(WallTimeAfter(clock.WallNow(), options.keep_replies))};
 
   StoredReplies& replies = activation_.object().record()->parts().replies();
   const Time patience = TimeAfter(clock.Now(), options.state_timeout);
@@ -131,10 +128,10 @@ void KeyedCall::RunOnce(Envelope& envelope, Context& context) {
   }
   StatusOr<std::optional<StoredReply>> stored = replies.FindOrBegin(&envelope, request);
   if (!stored.ok()) return Answer(envelope, stored.status());
-  if (stored->has_value()) return Answer(envelope, Repeat(**std::move(stored), request));
+  if (stored->has_value()) return Answer(envelope, Repeat(**std::move(stored), digest));
 
   const absl::Cleanup without_reply = [&] { replies.Forget(&envelope); };
-  const std::optional<StatusOr<std::string>> reply = Handle(message, envelope, context);
+  const std::optional<StatusOr<std::string>> reply = Handle(digest.bytes(), envelope, context);
   if (!reply.has_value()) return;
   if (!InvitesRetry(reply->status()) || context.turn().effects.any() ||
       replies.WasWritten(&envelope)) {
@@ -164,10 +161,11 @@ std::optional<StatusOr<std::string>> KeyedCall::Handle(const std::string& messag
   return std::nullopt;
 }
 
-StatusOr<std::string> KeyedCall::Repeat(StoredReply stored, const KeyedRequest& request) const {
-  if (stored.digest != request.digest) {
+StatusOr<std::string> KeyedCall::Repeat(StoredReply stored, const RequestDigest& digest) const {
+  if (!digest.Matches(stored.digest, stored.expires)) {
     return absl::AlreadyExistsError(
-        "this idempotency key was used for a message with other values: choose a new key");
+        "a call with this idempotency key and other values has run: send its values to get its "
+        "reply");
   }
   if (stored.outcome == 0) return std::move(stored.bytes);
   if (stored.outcome < StoredReply::kInterrupted) {

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "grain/request_digest.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/call_headers.h"
 #include "quern/runtime/internal/handler_table.h"
@@ -43,7 +44,7 @@ class KeyedCall {
   // Returns nothing if the handler has put the message aside.
   std::optional<StatusOr<std::string>> Handle(const std::string& message, Envelope& envelope,
                                               Context& context);
-  StatusOr<std::string> Repeat(StoredReply stored, const KeyedRequest& request) const;
+  StatusOr<std::string> Repeat(StoredReply stored, const RequestDigest& digest) const;
   void Answer(Envelope& envelope, const StatusOr<std::string>& reply) const;
 
   Activation& activation_;

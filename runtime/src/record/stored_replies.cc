@@ -51,7 +51,7 @@ WallTime ExpiryOfReply(std::string_view data) {
 StoredReply ReplyOfData(std::string data) {
   const ReplyHead head = HeadOfReply(data);
   data.erase(0, sizeof head);
-  return {head.digest, head.outcome, std::move(data)};
+  return {head.digest, head.outcome, std::move(data), WallTime(Duration(int64_t{head.expires}))};
 }
 
 }  // namespace

@@ -36,6 +36,7 @@ struct StoredReply {
   uint64_t digest = 0;
   uint8_t outcome = 0;
   std::string bytes;  // the reply, or the message of the error
+  WallTime expires;
 };
 
 class StoredReplies final : public RecordPart {

@@ -63,12 +63,37 @@ struct HeldValues {
   size_t count;
 };
 
+// The type of a protobuf message, for code that does not link protobuf.
+struct ProtobufType {
+  const void* descriptor = nullptr;  // null: it is unknown, or no message
+  bool is_map_entry = false;
+  ProtobufType (*of_field)(const void* descriptor, int number) = nullptr;
+};
+
+template <typename Descriptor>
+ProtobufType DescribeProtobuf(const Descriptor* descriptor, bool is_map_entry = false) {
+  if constexpr (requires { descriptor->FindFieldByNumber(1)->is_map(); }) {
+    return {descriptor, is_map_entry, [](const void* outer, int number) {
+              const auto* field = static_cast<const Descriptor*>(outer)->FindFieldByNumber(number);
+              return field == nullptr ? ProtobufType()
+                                      : DescribeProtobuf(field->message_type(), field->is_map());
+            }};
+  } else {
+    return {};
+  }
+}
+template <typename Message>
+ProtobufType ProtobufTypeOf() {
+  return DescribeProtobuf(&*Message::descriptor());
+}
+
 struct Schema {
   SchemaKind kind = SchemaKind::kRefused;
   bool is_ref = false;             // a quern::Ref
   bool needs_read_back = false;    // its Codec may write what it refuses to read
   bool may_lack_function = false;  // a container that compares or hashes through a pointer
-  uint32_t size = 0;               // sizeof the type
+  bool is_unordered = false;  // a set or map: the order of its elements is no part of its value
+  uint32_t size = 0;          // sizeof the type
   // Fields of a message, alternatives of a variant, elements of an array. A tick of a duration
   // lasts count / parts seconds.
   uint32_t count = 0;
@@ -93,11 +118,14 @@ struct Schema {
   bool (*read)(void* value, ValueReader& reader) = nullptr;
   // If needs_read_back: encodes the value, and returns the error of ReadBack() in schema_of.h.
   Status (*read_back)(const void* value) = nullptr;
+  ProtobufType (*protobuf)() = nullptr;  // of a protobuf message
 };
 
 // Appends `value`, whose schema is a kMessage. Returns false if it is nested deeper than
 // kCodecDepthMax, so that no reader will accept the bytes.
 bool WriteValue(const Schema& schema, const void* value, std::string* out);
+// Does the same, but calls no Codec: the values that have one are empty.
+void WriteWithoutCodecs(const Schema& schema, const void* value, std::string* out);
 
 // Returns the first error of Schema::read_back within `value`, whose schema is a kMessage.
 Status ReadBackParts(const Schema& schema, const void* value);

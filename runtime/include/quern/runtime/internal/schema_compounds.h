@@ -234,6 +234,13 @@ bool LacksFunction(const T& container) {
   }
 }
 
+// Only sets and maps with unique keys have an insert_return_type.
+template <typename T>
+concept IsUnordered = requires { typename T::hasher; } || requires {
+  typename T::key_compare;
+  typename T::insert_return_type;
+};
+
 // Covers maps, sets, lists, queues and bit vectors.
 template <IsContainer T>
 struct Compound<T> : CompoundOf<kContainerKind<T>, typename ElementOf<T>::Type> {
@@ -241,6 +248,7 @@ struct Compound<T> : CompoundOf<kContainerKind<T>, typename ElementOf<T>::Type> 
   static constexpr void Fill(Schema& schema) {
     schema.element = ElementSchema<Element>();
     schema.may_lack_function = MayLackFunction<T>;
+    schema.is_unordered = IsUnordered<T>;
     schema.renew = [](void* value, size_t) -> void* {
       static_cast<T*>(value)->clear();
       return nullptr;

@@ -178,6 +178,7 @@ struct SchemaOf {
       schema.read = [](void* value, ValueReader& reader) {
         return HasRead(reader, Codec<T>::Decode(BytesToRead(reader), static_cast<T*>(value)));
       };
+      if constexpr (requires { Codec<T>::kIsProtobuf; }) schema.protobuf = &ProtobufTypeOf<T>;
       if constexpr (NeedsReadBack<T>) {
         schema.needs_read_back = true;
         schema.read_back = [](const void* value) {

@@ -33,6 +33,7 @@ struct WireForm {
   std::string_view (*protobuf_name)() = nullptr;  // with kProtobuf
   bool is_unsigned = false;                       // with kInteger
   bool has_layout = false;                        // with kSchema: it is read by that schema
+  ProtobufType (*protobuf)() = nullptr;           // with kProtobuf
 };
 
 template <typename T>
@@ -50,8 +51,9 @@ constexpr WireForm WireFormOf() {
   } else if constexpr (requires { Codec<T>::kIsDerived; }) {
     return {Kind::kSchema, &MessageSchema<T>(), nullptr, false, IsReadBySchema<T>};
   } else if constexpr (requires { Codec<T>::kIsProtobuf; }) {
-    return {Kind::kProtobuf, nullptr,
-            []() -> std::string_view { return T::descriptor()->full_name(); }};
+    return {
+        Kind::kProtobuf, nullptr, []() -> std::string_view { return T::descriptor()->full_name(); },
+        false,           false,   &ProtobufTypeOf<T>};
   } else {
     return {Kind::kOwn};
   }

@@ -1,0 +1,58 @@
+// A ValueDigest hashes the values of one struct, so that equal values have equal digests in all versions of a
+// program. Fields count by name, a field with the value of its initialiser counts as missing, and sets and
+// maps have no order. Digests are stored, so the function must not change. Thread-safe.
+
+#ifndef QUERN_RUNTIME_SRC_CODEC_VALUE_DIGEST_H_
+#define QUERN_RUNTIME_SRC_CODEC_VALUE_DIGEST_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "codec/wire_input.h"
+#include "quern/runtime/internal/schema.h"
+
+namespace quern::internal {
+
+class ValueDigest {
+ public:
+  // Decodes bytes as the struct, and returns those of WriteWithoutCodecs(); "" if that fails.
+  using Complete = std::function<std::string(std::string_view bytes)>;
+
+  // `schema` is a kMessage. `complete` reveals the initialisers, and is not kept.
+  ValueDigest(const Schema& schema, const Complete& complete);
+
+  // Both take the bytes of WriteValue().
+  uint64_t Of(std::string_view bytes) const { return OfMessage(schema_, bytes); }
+  // Returns DigestOfBytes() for the value in earlier versions of the struct: without its last fields, or with
+  // only one. No other value of the present struct has such bytes.
+  std::vector<uint64_t> OfEarlierForms(std::string_view bytes) const;
+
+ private:
+  struct Field {
+    uint64_t name = 0;     // a hash
+    uint64_t initial = 0;  // the digest of its initial value
+  };
+
+  // `path` has the numbers of the fields that lead to this struct or variant.
+  void Learn(const Schema& schema, std::vector<uint32_t>& path, const Complete& complete);
+  uint64_t OfMessage(const Schema& schema, std::string_view bytes) const;
+  // Takes the values of a field from the front of `input`. Returns 0 if there are none.
+  uint64_t TakeField(const Schema& message, uint32_t index, WireInput& input) const;
+  uint64_t OfBody(const Schema& schema, std::string_view body) const;
+
+  const Schema& schema_;
+  std::map<const Schema*, std::vector<Field>> fields_;
+};
+
+// Returns the digest of a protobuf message, whatever the order of its fields and of the entries of its maps.
+uint64_t DigestOfProtobuf(const ProtobufType& type, std::string_view bytes);
+
+uint64_t DigestOfBytes(std::string_view bytes);
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_SRC_CODEC_VALUE_DIGEST_H_

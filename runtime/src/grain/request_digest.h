@@ -1,0 +1,41 @@
+// A RequestDigest decides whether two messages with one idempotency key are the same request.
+//
+// A stored reply has the digest of the message's bytes, which older programs compare. But equal values can
+// have other bytes. So the low bits of its expiry hold a digest of the value, which costs no space, and which
+// older programs keep. A value type.
+
+#ifndef QUERN_RUNTIME_SRC_GRAIN_REQUEST_DIGEST_H_
+#define QUERN_RUNTIME_SRC_GRAIN_REQUEST_DIGEST_H_
+
+#include <cstdint>
+#include <string>
+
+#include "quern/runtime/clock.h"
+#include "quern/runtime/internal/wire_table.h"
+
+namespace quern::internal {
+
+class RequestDigest {
+ public:
+  // Throws what the Codec throws.
+  RequestDigest(const WireEntry& wire, const void* message) : wire_(&wire) {
+    wire.encode(message, &bytes_);
+  }
+
+  const std::string& bytes() const { return bytes_; }
+  uint64_t OfBytes() const;
+  uint64_t OfValue() const;
+
+  // Returns the expiry to store, which is at most 17 ms later.
+  WallTime AddTo(WallTime expires) const;
+  // Takes the two numbers of a stored reply. It mistakes one in 16 million other values for this one.
+  bool Matches(uint64_t of_bytes, WallTime expires) const;
+
+ private:
+  const WireEntry* wire_;
+  std::string bytes_;
+};
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_SRC_GRAIN_REQUEST_DIGEST_H_
