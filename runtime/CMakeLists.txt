@@ -258,6 +258,7 @@ quern_cc_library(
     src/grain/activation.cc
     src/grain/ask_batch.cc
     src/grain/deactivation.cc
+    src/grain/derived_key.cc
     src/grain/direct_route.cc
     src/grain/filtered_call.cc
     src/grain/grain.cc
@@ -271,6 +272,7 @@ quern_cc_library(
     src/grain/leaving_waits.cc
     src/grain/live_cells.cc
     src/grain/mass_end.cc
+    src/grain/nested_calls.cc
     src/grain/record_write.cc
     src/grain/request_digest.cc
     src/grain/services.cc

@@ -53,7 +53,9 @@ def failure_of_response(url: str, status: int, body: bytes) -> Failure:
         text = f"{url} has answered with status {status}, but not as Quern does: {body[:200].decode(errors='replace')!r}"
         return Failure(OutcomeUnknown("UNKNOWN", text, status=status), is_transient=status >= 500 or status in (408, 429))
     kind: type[Error]
-    if source == "handler":
+    if code == "DEADLINE_EXCEEDED" and said.get("reason") == "resumable":
+        kind, is_transient = OutcomeUnknown, True
+    elif source == "handler" or said.get("reason") == "final":
         kind, is_transient = HandlerError, False
     elif status in (408, 429, 503):
         kind, is_transient = NotRun, True

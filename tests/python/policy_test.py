@@ -9,8 +9,8 @@ from quern import HandlerError, NotRun, OutcomeUnknown
 from quern._policy import Retries, Rotation, failure_of_exception, failure_of_response
 
 
-def said(status, code, source="quern"):
-    return failure_of_response("a", status, json.dumps({"error": {"code": code, "message": "why", "source": source}}).encode())
+def said(status, code, source="quern", **more):
+    return failure_of_response("a", status, json.dumps({"error": {"code": code, "message": "why", "source": source, **more}}).encode())
 
 
 def raised(kind):
@@ -40,6 +40,11 @@ class RetriesTest(unittest.TestCase):
         lost = map(raised, (httpx.ReadError, httpx.WriteError, httpx.ReadTimeout, httpx.WriteTimeout, httpx.RemoteProtocolError))
         answers = [said(504, "DEADLINE_EXCEEDED"), said(409, "ABORTED"), said(500, "CANCELLED")]
         self.assert_ends([*lost, *answers], OutcomeUnknown, None)
+
+    def test_a_nested_timeout_is_retried_unless_it_is_final(self):
+        self.assert_ends([said(504, "DEADLINE_EXCEEDED", "handler", reason="resumable")], OutcomeUnknown, None)
+        final = [said(504, "DEADLINE_EXCEEDED", source, reason="final") for source in ("handler", "quern")]
+        self.assert_ends(final, HandlerError, HandlerError)
 
     def test_the_status_of_a_proxy_proves_nothing(self):
         bodies = (

@@ -14,6 +14,8 @@ static_assert(kImplicitFinalLevelMax < kStepLevel && kStepLevel <= kProtocolLeve
 }  // namespace
 
 void UpgradeStep::OnView() {
+  seat_.SetKnowsDerivedKeys(node_.view != nullptr && node_.view->Level() >= kStepLevel,
+                            !awaits_datacenters_);
   if (is_taken_ || node_.options.final_level < kStepLevel) return;
   if (node_.view == nullptr || node_.view->Find(node_.process_id) == nullptr) return;
   if (node_.view->Level() < kStepLevel) {

@@ -1,6 +1,6 @@
 // UpgradeStep decides when a node gives its state stores the present format (docs/operate/upgrade.md). That
 // needs the node's own `final_level`, because a cluster that is new may have a database that is not.
-// Executor only.
+// It also reports which nodes know derived idempotency keys, which came with the same level. Executor only.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_UPGRADE_STEP_H_
 #define QUERN_CLUSTER_SRC_NODE_UPGRADE_STEP_H_

@@ -27,7 +27,8 @@ std::string ErrorResponses() {
   return absl::StrCat(
       R"("503":{"description":"The handler has not run. Sending the request again is safe.",)",
       error,
-      R"(},"504":{"description":"The outcome is unknown. Repeat only with an Idempotency-Key.",)",
+      R"(},"504":{"description":"The outcome is unknown. Repeat only with an Idempotency-Key, )"
+      R"(and not if the reason is final.",)",
       error, R"(},"default":{"description":"An error of the handler or of Quern.",)", error, "}");
 }
 

@@ -197,8 +197,13 @@ Status PrepareAsk(Turn* turn, Cell& target, Envelope* envelope, Duration timeout
     }
   }
   envelope->ask().deadline = deadline;
-  if (deadline > *now) return absl::OkStatus();
+  if (deadline > *now) return DeriveKey(turn, target, *envelope);
   return NoTimeLeft(turn, target);
+}
+
+[[gnu::noinline]] void NoteKeyedResult(const Turn& turn, const Status& result) {
+  absl::IsUnavailable(result) ? turn.effects.NoteUnavailable() : turn.effects.NoteStart();
+  if (!result.ok()) turn.keys->OnFailedAsk(result);
 }
 
 TimeoutCause CauseOf(const AnswerWait& wait) {

@@ -9,6 +9,7 @@
 #include "base/always_inline.h"
 #include "cell/mailbox_cell.h"
 #include "quern/runtime/reentrancy.h"
+#include "scheduler/call_keys.h"
 #include "scheduler/waiter_inline.h"
 
 namespace quern::internal {
@@ -37,6 +38,24 @@ void RefuseAsk(Envelope* envelope);
 inline void NoteFailedAsk(const Status& result) {
   if (!absl::IsUnavailable(result)) return;
   if (HandlerEffects* effects = EffectsOfCaller(); effects != nullptr) effects->NoteUnavailable();
+}
+
+// Implements NoteAskResult() under an idempotency key.
+void NoteKeyedResult(const Turn& turn, const Status& result);
+
+// Notes the result of an ask for which `turn` has waited. Suspends.
+inline void NoteAskResult(const Turn& turn, const Status& result) {
+  if (turn.keys != nullptr) [[unlikely]]
+    return NoteKeyedResult(turn, result);
+  turn.effects.NoteResult(result);
+}
+
+// Calls CallKeys::BeforeSend() if the sender runs under an idempotency key. `turn` is null on a plain thread.
+inline Status DeriveKey(const Turn* turn, Cell& target, Envelope& envelope) {
+  if (turn == nullptr) turn = OffloadingTurn();
+  if (turn == nullptr || turn->keys == nullptr) [[likely]]
+    return absl::OkStatus();
+  return turn->keys->BeforeSend(target, envelope);
 }
 
 // Gives up an ask like AbandonAsk(). If it went to another node before its deadline, its handler

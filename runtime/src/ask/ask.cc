@@ -182,6 +182,16 @@ bool SendFromThread(Envelope* envelope, void* slot, const AnswerWait& wait, Stat
   return TellResult::kStopped;
 }
 
+// Returns false if the tell must not be sent, and has become a dead letter.
+bool DeriveKeyOfTell(const Turn& turn, Cell& cell, Envelope* envelope) {
+  const Status derived = DeriveKey(&turn, cell, *envelope);
+  if (derived.ok()) return true;
+  cell.services().dead_letters().Add(*envelope, DeadLetterReason::kFailed, cell.Path(),
+                                     std::string(derived.message()));
+  DropEnvelope(envelope, derived);
+  return false;
+}
+
 [[gnu::noinline]] TellResult TellFromThread(Cell* cell, Envelope* envelope) {
   if (cell == nullptr) return PostRareTell(cell, envelope);
   const CellServices& services = cell->services();
@@ -198,8 +208,10 @@ bool SendFromThread(Envelope* envelope, void* slot, const AnswerWait& wait, Stat
   if (const Headers* headers = ThreadHeaders::Get(); headers != nullptr) {
     SetHeaders(*envelope, *headers);
   }
-  if (const Turn* offloader = OffloadingTurn(); offloader != nullptr)
+  if (const Turn* offloader = OffloadingTurn(); offloader != nullptr) {
     offloader->effects.NoteAction();
+    if (!DeriveKeyOfTell(*offloader, *cell, envelope)) return TellResult::kUnreachable;
+  }
   const TellResult result = Tracer::AnyRuns() ? PostTraced(cell, envelope) : cell->Post(envelope);
   ThreadBlocks::Refill(services.scheduler().depot());
   return result;
@@ -209,6 +221,9 @@ bool SendFromThread(Envelope* envelope, void* slot, const AnswerWait& wait, Stat
 [[gnu::noinline]] TellResult TellWithHeadersOrGate(const Turn& turn, Cell* cell,
                                                    Envelope* envelope) {
   SetHeaders(*envelope, turn.headers);
+  turn.keys == nullptr ? turn.effects.NoteAction() : turn.effects.NoteStart();
+  if (turn.keys != nullptr && !DeriveKeyOfTell(turn, *cell, envelope))
+    return TellResult::kUnreachable;
   OutputGate* const gate = ClosedGateOf(&turn);
   if (gate == nullptr) return turn.worker->tells().Tell(cell, envelope);
   HoldMessage(*gate, *cell, envelope);
@@ -234,10 +249,13 @@ TellResult PostTell(Cell* cell, Envelope* envelope) {
     return PostRareTell(cell, envelope);
   }
   envelope->sender_id = turn->cell_id;
-  turn->effects.NoteAction();
-  if (!turn->headers.empty() || ClosedGateOf(turn) != nullptr) [[unlikely]] {
+  // Only a grain has an output, so an actor does not look for keys.
+  if (!turn->headers.empty() ||
+      (turn->output != nullptr && (turn->keys != nullptr || ClosedGateOf(turn) != nullptr)))
+      [[unlikely]] {
     return TellWithHeadersOrGate(*turn, cell, envelope);
   }
+  turn->effects.NoteAction();
   return worker->tells().Tell(cell, envelope);
 }
 
@@ -273,6 +291,7 @@ bool AskAndWait(Cell* cell, Envelope* envelope, void* slot, const AskOptions& op
   if (!ready.ok()) {
     if (turn != nullptr && turn->cancelled && turn->cancellable) Waiter::NoteRefused(*turn);
     NoteFailedAsk(ready);
+    if (turn != nullptr && turn->keys != nullptr) turn->keys->OnFailedAsk(ready);
     return refuse(std::move(ready));
   }
   if (turn == nullptr) {
@@ -287,7 +306,7 @@ bool AskAndWait(Cell* cell, Envelope* envelope, void* slot, const AskOptions& op
   counts.AskBegun();
   const bool answered = SendFromHandler(*turn, envelope, slot, wait, status);
   counts.AskEnded();
-  turn->effects.NoteResult(answered ? StatusInSlot(slot) : *status);
+  NoteAskResult(*turn, answered ? StatusInSlot(slot) : *status);
   if (!turn->piped) {
     if (ReentrancyState* counted = turn->cell->reentrancy(); counted != nullptr)
       counted->LeaveSlot();

@@ -86,6 +86,8 @@ void CallbackAsk::Post(void* slot, Time deadline) {
                                               ": the deadline has passed; it was not sent"));
   }
   const Turn* turn = CurrentTurn();
+  if (Status derived = DeriveKey(turn, *cell_, *envelope); !derived.ok())
+    return Refuse(std::move(derived));
   envelope->ask().deadline = deadline;
   envelope->ask().slot = slot;
   envelope->ask().completion = this;
@@ -94,8 +96,8 @@ void CallbackAsk::Post(void* slot, Time deadline) {
   if (turn != nullptr && turn->envelope != nullptr && turn->envelope->is_ask()) {
     // The callback may pass its result to a Deferred before the handler has ended.
     if (turn->effects.acted()) NoteEffectsForDeferred(turn->envelope);
-    turn->effects.NoteStart();
   }
+  if (turn != nullptr) turn->effects.NoteStart();
   const std::shared_ptr<CallbackAsk> keep = self_;  // Post() may call Done()
   if (turn != nullptr && !turn->piped && turn->cell->open_work() != nullptr) {
     self_ = {std::make_shared<AskerAtWork>(keep, *turn->cell, deadline), this};

@@ -59,7 +59,9 @@ void DeferredReply::Finish(bool is_error) {
   if (is_error) {
     const Turn* const turn = CurrentTurn();
     const HandlerEffects* const own = EffectsOfCaller();
-    const bool passes_on = own != nullptr && own->acted() && own->met_unavailable();
+    const bool has_key = turn != nullptr && turn->keys != nullptr;  // its calls count only as asked
+    const bool passes_on =
+        own != nullptr && (has_key ? own->any() : own->acted()) && own->met_unavailable();
     const bool follows_effects =
         (turn == nullptr || turn->envelope != envelope_) &&
         (envelope_->ask_state.load(std::memory_order_relaxed) & Envelope::kEffects) != 0;

@@ -256,8 +256,11 @@ bool IsAnswered(PendingReply& ask) { return ask.answered(); }
 void LinkAwait(PendingReply& ask) { ask.Link(); }
 bool AwaitAsk(PendingReply& ask, Status* status) {
   const bool answered = ask.Await(status);
-  if (HandlerEffects* effects = EffectsOfCaller(); effects != nullptr) {
-    effects->NoteResult(answered ? StatusInSlot(ask.slot()) : *status);
+  const Status& result = answered ? StatusInSlot(ask.slot()) : *status;
+  if (const Turn* turn = CurrentTurn(); turn != nullptr) {
+    NoteAskResult(*turn, result);
+  } else if (const Turn* offloader = OffloadingTurn(); offloader != nullptr) {
+    offloader->effects.NoteResult(result);
   }
   return answered;
 }

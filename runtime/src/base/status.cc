@@ -15,7 +15,7 @@ namespace {
 constexpr char kReasonPayload[] = "quern.reason";
 constexpr char kOutcomePayload[] = "quern.activation_outcome";
 
-constexpr std::array<std::pair<Reason, std::string_view>, 12> kReasonNames{{
+constexpr std::array<std::pair<Reason, std::string_view>, 14> kReasonNames{{
     {Reason::kNone, ""},
     {Reason::kAskCycle, "ask_cycle"},
     {Reason::kMessageTooLarge, "message_too_large"},
@@ -28,6 +28,8 @@ constexpr std::array<std::pair<Reason, std::string_view>, 12> kReasonNames{{
     {Reason::kStorageUnavailable, "storage_unavailable"},
     {Reason::kDenied, "denied"},
     {Reason::kCancelled, "cancelled"},
+    {Reason::kResumable, "resumable"},
+    {Reason::kFinal, "final"},
 }};
 
 }  // namespace

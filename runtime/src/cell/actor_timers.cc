@@ -9,6 +9,7 @@
 #include "cell/turn.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/limits.h"
+#include "scheduler/call_keys.h"
 #include "scheduler/worker.h"
 
 namespace quern::internal {
@@ -26,6 +27,7 @@ StatusOr<TimerId> ActorTimers::Start(Turn& turn, TimerKind kind, Duration delay,
   timer.kind = kind;
   // A repeating timer outlives the request in which it was started, and belongs to none.
   if (kind == TimerKind::kOnce) timer.headers = turn.headers;
+  if (turn.keys != nullptr) turn.keys->OnOtherWork();
   return Add(turn, std::move(timer));
 }
 

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "cell/turn.h"
 #include "grain/grain_proxy.h"
 #include "quern/ask_many.h"
 #include "quern/runtime/batch_router.h"
@@ -20,6 +21,9 @@ AskBatch::~AskBatch() = default;
 CellPtr<Cell> AskBatch::Through(const CellPtr<Cell>& target) {
   auto* const grain = dynamic_cast<GrainProxyCell*>(target.get());
   if (grain == nullptr) return target;
+  // The asks of a batch share their headers, but each needs a derived key of its own.
+  const Turn* const turn = CurrentTurn() != nullptr ? CurrentTurn() : OffloadingTurn();
+  if (turn != nullptr && turn->keys != nullptr) return target;
   auto& services = static_cast<GrainServices&>(grain->services());
   if (asks_->services == nullptr) asks_->services = &services;
   if (asks_->services != &services || services.stopping() ||

@@ -39,7 +39,9 @@ GrainCall Describe(const GrainId& grain, Envelope& envelope) {
 
 void FilteredCall::Run(Envelope* envelope, Context& context) {
   // An idempotency key is for this call alone, and not for those of its filters and its handler.
-  if (HasIdempotencyKey(*envelope)) context.SetHeader(kIdempotencyKeyHeader, "").IgnoreError();
+  for (const std::string_view name : {kIdempotencyKeyHeader, kDerivedKeyHeader}) {
+    if (!context.Header(name).empty()) context.SetHeader(name, "").IgnoreError();
+  }
   const GrainCall described = Describe(grain_, *envelope);
   envelope_ = envelope;
   context_ = &context;

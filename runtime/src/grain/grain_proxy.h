@@ -32,6 +32,7 @@ class GrainProxyCell : public ProxyCell {
   }
   CellPtr<Cell> Handler() override;
   const GrainId& grain_id() const { return id_; }
+  using ProxyCell::wire;
   DirectRoute& direct_route() { return direct_route_; }
   // Returns a proxy that never activates the grain.
   CellPtr<Cell> IfActive() const;

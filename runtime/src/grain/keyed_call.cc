@@ -1,15 +1,19 @@
 #include "grain/keyed_call.h"
 
+#include <algorithm>
+#include <chrono>
 #include <exception>
-#include <memory>
 #include <utility>
 
 #include <absl/cleanup/cleanup.h>
 #include <absl/strings/str_cat.h>
 
 #include "base/describe_exception.h"
-#include "codec/own_layout.h"
+#include "cell/disposition.h"
 #include "grain/activation.h"
+#include "grain/copied_ask.h"
+#include "grain/grain_proxy.h"
+#include "grain/nested_calls.h"
 #include "messaging/handler_error.h"
 #include "quern/runtime/context.h"
 #include "quern/runtime/internal/cause.h"
@@ -20,62 +24,8 @@
 namespace quern::internal {
 namespace {
 
-// An ask with a copy of a message, whose reply stays here.
-class CopiedAsk final : public Completion {
- public:
-  CopiedAsk(const WireEntry& wire, Envelope& original)
-      : wire_(wire),
-        slot_(std::make_unique<std::max_align_t[]>(
-            wire.signature->reply_slot_bytes / sizeof(std::max_align_t) + 1)),
-        envelope_(AllocateEnvelope(*wire.signature, original.index_hint,
-                                   ShapeOf(*wire.signature, /*ask=*/true))) {
-    envelope_->ask().slot = slot_.get();
-    envelope_->ask().completion = this;
-    envelope_->ask().deadline = original.deadline();
-  }
-  ~CopiedAsk() {
-    FinishEnvelope(envelope_);  // it answers the ask if the handler has thrown
-    wire_.signature->destroy_slot(slot_.get());
-    ReleaseAsker(envelope_);
-  }
-  CopiedAsk(const CopiedAsk&) = delete;
-  CopiedAsk& operator=(const CopiedAsk&) = delete;
-
-  Envelope* envelope() const { return envelope_; }
-
-  Status Decode(std::string_view message) {
-    envelope_->flags |= Envelope::kBuilt;
-    return wire_.decode(message, envelope_->message());
-  }
-
-  // Call it after the handler has returned.
-  StatusOr<std::string> Reply() const {
-    std::string bytes;
-    if (Status status = wire_.encode_reply(slot_.get(), &bytes); !status.ok()) return status;
-    const WireForm& form = wire_.reply_form;
-    if (!form.has_layout || form.schema->count == 0) return bytes;
-    return JoinLayout({.layout = OwnLayout::Of(*form.schema).bytes(), .value = bytes});
-  }
-
-  void Done() override {}
-  bool ReadsCauses() const override { return true; }
-  bool MarksHandlerErrors() const override { return true; }
-
- private:
-  const WireEntry& wire_;
-  const std::unique_ptr<std::max_align_t[]> slot_;
-  Envelope* const envelope_;
-};
-
-// Returns true for an error after which a caller tries again.
-bool InvitesRetry(const Status& error) {
-  return absl::IsUnavailable(error) || absl::IsResourceExhausted(error) ||
-         absl::IsDeadlineExceeded(error) || absl::IsCancelled(error);
-}
-
-WallTime WallTimeAfter(WallTime now, Duration time) {
-  return WallTime(TimeAfter(Time(now.time_since_epoch()), time).time_since_epoch());
-}
+// The clocks of the sender and the receiver of a derived key are assumed to differ by less.
+constexpr Duration kKeyClockSkewMax = std::chrono::seconds(5);
 
 }  // namespace
 
@@ -98,84 +48,198 @@ Status KeyedCall::CheckKind(const Envelope& envelope) const {
   const Record* const record = activation_.object().record();
   if (record == nullptr || record->host() == nullptr)
     return refuse(" has no State for its replies");
-  const HandlerTable& table = *kind.type.handlers;
-  for (uint16_t i = 0; table.defers != nullptr && i < table.count; ++i) {
-    if (table.signatures[i] == envelope.signature && !table.defers[i]) return absl::OkStatus();
-  }
+  if (ReturnsReply(kind, envelope.signature)) return absl::OkStatus();
   return refuse(" answers this message by a Deferred, whose reply cannot be stored");
 }
 
+StoredReplies& KeyedCall::replies() const {
+  return activation_.object().record()->parts().replies();
+}
+
 void KeyedCall::RunOnce(Envelope& envelope, Context& context) {
-  if (Status able = CheckKind(envelope); !able.ok()) return Answer(envelope, able);
+  const WallTime now = activation_.services().clock().WallNow();
   wire_ = activation_.kind().type.wire->Find(envelope);
-  const RequestDigest digest(*wire_, envelope.message());
+  if (!envelope.extra->headers.Find(kIdempotencyKeyHeader).empty()) {
+    if (Status able = CheckKind(envelope); !able.ok()) return Answer(envelope, able);
+    digest_.emplace(*wire_, envelope.message());
+  } else {
+    if (wire_ != nullptr)
+      derived_ = DerivedKey::Of(envelope, activation_.grain_id(), wire_->type_name());
+    if (!derived_ || derived_->expires < now || !CheckKind(envelope).ok()) {
+      if (derived_ && derived_->sent_since) return Answer(envelope, CannotRepeat());
+      return handler_(activation_.object().self(), &envelope, context);
+    }
+  }
+  const KeyedRequest request = RequestOf(envelope, now);
+  NestedCalls nested(activation_, envelope, request, now);
+  const absl::Cleanup without_reply = [&] { replies().Forget(&envelope); };
+  if (const auto answer = Begin(envelope, request, nested)) return Answer(envelope, *answer);
+  Handle(envelope, context, nested);
+}
+
+KeyedRequest KeyedCall::RequestOf(const Envelope& envelope, WallTime now) const {
+  const WallTime expires = WallTimeAfter(now, activation_.kind().options.keep_replies);
+  if (derived_) return {.id = derived_->id, .expires = std::min(expires, derived_->expires)};
   const Headers& headers = envelope.extra->headers;
-  Clock& clock = activation_.services().clock();
-  const GrainOptions& options = activation_.kind().options;
-  const KeyedRequest request{
-      .id = StoredReplies::IdOf(headers.Find(kCallerHeader), wire_->type_name(),
-                                headers.Find(kIdempotencyKeyHeader)),
-      .digest = digest.OfBytes(),
-      .expires = digest.AddTo(WallTimeAfter(clock.WallNow(), options.keep_replies))};
-
-  StoredReplies& replies = activation_.object().record()->parts().replies();
-  const Time patience = TimeAfter(clock.Now(), options.state_timeout);
-  if (!replies.AwaitEnd(request.id, std::min(envelope.deadline(), patience))) {
-    return Answer(envelope, absl::DeadlineExceededError("the first call with this key still runs"));
-  }
-  if (const Status& lost = activation_.object().state_lost(); !lost.ok()) {
-    return Answer(envelope, AfterEffects(lost));
-  }
-  StatusOr<std::optional<StoredReply>> stored = replies.FindOrBegin(&envelope, request);
-  if (!stored.ok()) return Answer(envelope, stored.status());
-  if (stored->has_value()) return Answer(envelope, Repeat(**std::move(stored), digest));
-
-  const absl::Cleanup without_reply = [&] { replies.Forget(&envelope); };
-  const std::optional<StatusOr<std::string>> reply = Handle(digest.bytes(), envelope, context);
-  if (!reply.has_value()) return;
-  if (!InvitesRetry(reply->status()) || context.turn().effects.any() ||
-      replies.WasWritten(&envelope)) {
-    const std::string bytes =
-        reply->ok() ? **reply
-                    : std::string(Utf8Prefix(std::string(reply->status().message()), 1024));
-    const bool fits = bytes.size() <= kStoredReplyBytesMax;
-    replies.End(&envelope,
-                fits ? static_cast<uint8_t>(reply->status().code()) : StoredReply::kTooLarge,
-                fits ? std::string_view(bytes) : "");
-  }
-  Answer(envelope, *reply);
+  return {.id = StoredReplies::IdOf(headers.Find(kCallerHeader), wire_->type_name(),
+                                    headers.Find(kIdempotencyKeyHeader)),
+          .digest = digest_->OfBytes(),
+          .expires = digest_->AddTo(expires)};
 }
 
-std::optional<StatusOr<std::string>> KeyedCall::Handle(const std::string& message,
-                                                       Envelope& envelope, Context& context) {
-  Turn& turn = context.turn();
-  const Headers arrived = envelope.extra->headers;
-  if (!envelope.is_ask()) turn.effects.Reset(false);
-  CopiedAsk copy(*wire_, envelope);
-  if (Status decoded = copy.Decode(message); !decoded.ok()) return decoded;
-  handler_(activation_.object().self(), copy.envelope(), context);
-  if (turn.disposition == Disposition::kFinish) return copy.Reply();
-  // The message has got the headers of the handler, and needs its key for the one that answers it.
-  const Header with_key[] = {{kIdempotencyKeyHeader, arrived.Find(kIdempotencyKeyHeader)}};
-  envelope.extra->headers = envelope.extra->headers.With(with_key).value_or(arrived);
-  return std::nullopt;
-}
-
-StatusOr<std::string> KeyedCall::Repeat(StoredReply stored, const RequestDigest& digest) const {
-  if (!digest.Matches(stored.digest, stored.expires)) {
+std::optional<StatusOr<std::string>> KeyedCall::Begin(Envelope& envelope,
+                                                      const KeyedRequest& request,
+                                                      NestedCalls& nested) {
+  const Time patience =
+      TimeAfter(activation_.services().clock().Now(), activation_.kind().options.state_timeout);
+  if (!replies().AwaitEnd(request.id, std::min(envelope.deadline(), patience))) {
+    return absl::DeadlineExceededError("the first call with this key still runs");
+  }
+  if (const Status& lost = activation_.object().state_lost(); !lost.ok()) return AfterEffects(lost);
+  StatusOr<std::optional<StoredReply>> found = replies().FindOrBegin(&envelope, request);
+  if (!found.ok()) return found.status();
+  if (!found->has_value()) {
+    if (MayHaveForgotten()) return CannotRepeat();
+    return std::nullopt;
+  }
+  StoredReply& stored = **found;
+  if (digest_ && !digest_->Matches(stored.digest, stored.expires)) {
     return absl::AlreadyExistsError(
         "a call with this idempotency key and other values has run: send its values to get its "
         "reply");
   }
+  if (stored.outcome != StoredReply::kResumable) return Repeat(std::move(stored));
+  if (!nested.Resume(stored.bytes)) return CannotRepeat();
+  replies().BeginAgain(&envelope, request);
+  return std::nullopt;
+}
+
+bool KeyedCall::MayHaveForgotten() const {
+  if (!derived_ || !derived_->sent_since) return false;
+  const Duration kept = activation_.kind().options.keep_replies;
+  const WallTime kept_until =
+      std::min(derived_->expires,
+               WallTimeAfter(*derived_->sent_since, kept - std::min(kept / 10, kKeyClockSkewMax)));
+  return kept_until <=
+         std::max(activation_.services().clock().WallNow(), replies().dropped_until());
+}
+
+// The sender of a derived key may pass the error on with other advice, so it gets only the reason.
+Status KeyedCall::WithRetryAdvice(const Status& error, Reason reason) const {
+  if (!absl::IsDeadlineExceeded(error)) return error;
+  if (derived_) return WithReason(error, reason);
+  const char* const advice = reason == Reason::kFinal
+                                 ? "the error is final: read the state to learn what was done"
+                                 : "a retry is safe, and continues the call";
+  return WithReason(
+      Reworded(error, absl::StrCat(error.message(), "; with this idempotency key ", advice)),
+      reason);
+}
+
+Status KeyedCall::CannotRepeat() const {
+  return WithRetryAdvice(
+      absl::DeadlineExceededError("an earlier attempt may have run at " + activation_.Path() +
+                                  ", and cannot be deduplicated"),
+      Reason::kFinal);
+}
+
+void KeyedCall::Handle(Envelope& envelope, Context& context, NestedCalls& nested) {
+  Turn& turn = context.turn();
+  const Headers arrived = envelope.extra->headers;
+  if (!envelope.is_ask()) turn.effects.Reset(false);
+  // Filters run for each retry anyway, so their effects do not keep the handler from running again.
+  turn.effects.Restore(/*acted=*/false, /*asked=*/turn.effects.any() || nested.has_sent());
+  CopiedAsk copy(*wire_, envelope);
+  if (derived_) {
+    copy.TakeMessage();
+    if (!activation_.kind().type.handlers->KeepsMessage(envelope))
+      envelope.flags |= Envelope::kTaken;
+  } else if (Status decoded = copy.Decode(digest_->bytes()); !decoded.ok()) {
+    return Answer(envelope, decoded);
+  }
+  turn.keys = &nested;
+  const std::exception_ptr thrown =
+      Caught([&] { handler_(activation_.object().self(), copy.envelope(), context); });
+  turn.keys = nullptr;
+  if (thrown != nullptr) {
+    End(envelope, turn, nullptr, nested).IgnoreError();
+    std::rethrow_exception(thrown);
+  }
+  if (turn.disposition != Disposition::kFinish) {
+    if (derived_) copy.ReturnMessage();
+    return PassOn(envelope, turn, arrived);
+  }
+  const Status result = End(envelope, turn, &copy, nested);
+  result.ok() ? copy.AnswerOriginal() : Answer(envelope, result);
+}
+
+// A forwarded message has got the headers of the handler, and needs its key for the one that answers it.
+void KeyedCall::PassOn(Envelope& envelope, Turn& turn, const Headers& arrived) {
+  if (turn.disposition != Disposition::kForward) return;
+  if (!derived_) {
+    const Header with_key[] = {{kIdempotencyKeyHeader, arrived.Find(kIdempotencyKeyHeader)}};
+    envelope.extra->headers = envelope.extra->headers.With(with_key).value_or(arrived);
+    return;
+  }
+  // It gets another id, because it may come back to a grain that has saved for it.
+  derived_->id = kDerivedIdMark + StoredReplies::IdOf("", "", derived_->id).substr(1);
+  const auto* const to = dynamic_cast<GrainProxyCell*>(turn.forward_to);
+  if (to != nullptr &&
+      derived_->AddTo(envelope, {activation_.grain_id(), to->grain_id(), wire_->type_name()}))
+    return;
+  if (!derived_->sent_since) return;
+  Undecide(turn, &envelope);
+  Answer(envelope, CannotRepeat());
+}
+
+Status KeyedCall::End(Envelope& envelope, const Turn& turn, const CopiedAsk* copy,
+                      const NestedCalls& nested) {
+  Status result = copy == nullptr ? Status() : copy->status();
+  const bool has_acted = turn.effects.acted() || replies().WasWritten(&envelope);
+  const bool has_effects = has_acted || (turn.effects.any() && nested.has_sent());
+  const bool is_transient = InvitesRetry(result);
+  // Without effects a retry runs the handler again. Only a caller that has chosen its key gets the same reply.
+  if (!has_effects && (is_transient || (!nested.has_other_work() && (copy == nullptr || derived_))))
+    return result;
+  if ((is_transient || copy == nullptr) && !has_acted && nested.MayResume()) {
+    replies().End(&envelope, StoredReply::kResumable, nested.Encode());
+    return WithRetryAdvice(result, Reason::kResumable);
+  }
+  if (copy == nullptr) {
+    replies().End(&envelope, StoredReply::kInterrupted, "");
+  } else if (result.ok()) {
+    StoreReply(envelope, *copy);
+  } else {
+    replies().End(&envelope, static_cast<uint8_t>(result.code()),
+                  Utf8Prefix(std::string(result.message()), 1024));
+  }
+  return WithRetryAdvice(result, Reason::kFinal);
+}
+
+void KeyedCall::StoreReply(const Envelope& envelope, const CopiedAsk& copy) {
+  std::string bytes;
+  if (Caught([&] { bytes = copy.EncodeReply(); }))
+    return replies().End(&envelope, StoredReply::kInterrupted, "");
+  if (bytes.size() > kStoredReplyBytesMax)
+    return replies().End(&envelope, StoredReply::kTooLarge, "");
+  replies().End(&envelope, 0, bytes);
+}
+
+StatusOr<std::string> KeyedCall::Repeat(StoredReply stored) const {
   if (stored.outcome == 0) return std::move(stored.bytes);
   if (stored.outcome < StoredReply::kInterrupted) {
-    return AsHandlerError(Status(static_cast<absl::StatusCode>(stored.outcome), stored.bytes));
+    const Status error(static_cast<absl::StatusCode>(stored.outcome), stored.bytes);
+    // The sender of a derived key would otherwise run again and again for this error.
+    if (derived_ && InvitesRetry(error))
+      return AsHandlerError(
+          WithRetryAdvice(absl::DeadlineExceededError(stored.bytes), Reason::kFinal));
+    return AsHandlerError(WithRetryAdvice(error, Reason::kFinal));
   }
   return absl::UnknownError(absl::StrCat(
       "the first call with this idempotency key ",
       stored.outcome == StoredReply::kTooLarge
           ? absl::StrCat("has run, but its reply was larger than ", kStoredReplyBytesMax, " bytes")
-          : "has saved some of its work, and was interrupted",
+          : "has done some of its work, and was interrupted",
       "; it is not run again: read the state of ", activation_.Path()));
 }
 

@@ -1,8 +1,8 @@
 // Runs a call that has an idempotency key (quern/runtime/call_headers.h): answers it with the stored reply,
 // or runs its handler and stores the reply. It takes the place of the handler, behind the filters.
 //
-// The handler answers a copy of the message. So its reply is known even if the asker has given up, which is
-// when a retry follows. It lives on the stack of the grain's turn.
+// The caller has chosen the key, or Quern has derived it. A derived key that cannot hold is ignored, and
+// changes nothing that the handler sees. It lives on the stack of the grain's turn.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_KEYED_CALL_H_
 #define QUERN_RUNTIME_SRC_GRAIN_KEYED_CALL_H_
@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "grain/derived_key.h"
 #include "grain/request_digest.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/call_headers.h"
@@ -19,11 +20,15 @@
 namespace quern::internal {
 
 class Activation;
+class CopiedAsk;
+class NestedCalls;
+struct Turn;
 
 inline bool HasIdempotencyKey(const Envelope& envelope) {
   const EnvelopeExtra* const extra = FindExtra(envelope);
   return extra != nullptr && !extra->headers.empty() &&
-         !extra->headers.Find(kIdempotencyKeyHeader).empty();
+         !(extra->headers.Find(kIdempotencyKeyHeader).empty() &&
+           extra->headers.Find(kDerivedKeyHeader).empty());
 }
 
 class KeyedCall {
@@ -41,15 +46,32 @@ class KeyedCall {
  private:
   void RunOnce(Envelope& envelope, Context& context);
   Status CheckKind(const Envelope& envelope) const;
-  // Returns nothing if the handler has put the message aside.
-  std::optional<StatusOr<std::string>> Handle(const std::string& message, Envelope& envelope,
-                                              Context& context);
-  StatusOr<std::string> Repeat(StoredReply stored, const RequestDigest& digest) const;
+  KeyedRequest RequestOf(const Envelope& envelope, WallTime now) const;
+  // Returns the answer if the handler must not run. Otherwise the call runs from now on. Suspends.
+  std::optional<StatusOr<std::string>> Begin(Envelope& envelope, const KeyedRequest& request,
+                                             NestedCalls& nested);
+  // Returns true if the call was sent before, and the grain may have lost its reply.
+  bool MayHaveForgotten() const;
+  void Handle(Envelope& envelope, Context& context, NestedCalls& nested);
+  // Gives its key back to a message that the handler has put aside.
+  void PassOn(Envelope& envelope, Turn& turn, const Headers& arrived);
+  // Stores the outcome if a retry needs it, and returns the error for the caller. `copy` is null after an
+  // exception. Suspends.
+  Status End(Envelope& envelope, const Turn& turn, const CopiedAsk* copy,
+             const NestedCalls& nested);
+  void StoreReply(const Envelope& envelope, const CopiedAsk& copy);
+  StatusOr<std::string> Repeat(StoredReply stored) const;
+  // Adds to a timeout what a retry does.
+  Status WithRetryAdvice(const Status& error, Reason reason) const;
+  Status CannotRepeat() const;
+  StoredReplies& replies() const;
   void Answer(Envelope& envelope, const StatusOr<std::string>& reply) const;
 
   Activation& activation_;
   const Thunk handler_;
   const WireEntry* wire_ = nullptr;
+  std::optional<RequestDigest> digest_;  // with a key of the caller
+  std::optional<DerivedKey> derived_;    // otherwise
 };
 
 }  // namespace quern::internal

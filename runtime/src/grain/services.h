@@ -4,6 +4,8 @@
 #ifndef QUERN_RUNTIME_SRC_GRAIN_SERVICES_H_
 #define QUERN_RUNTIME_SRC_GRAIN_SERVICES_H_
 
+#include <atomic>
+#include <cstdint>
 #include <memory>
 
 #include "grain/grain_kinds.h"
@@ -23,6 +25,10 @@ class GrainServices : public NetworkServices {
   GrainHost& grain_host() const { return *grain_host_; }
   StoreUpgrade& store_upgrade() const { return *store_upgrade_; }
 
+  // The nodes that are certain to know derived idempotency keys.
+  enum class KeyReach : uint8_t { kProcess, kCluster, kEverywhere };
+  std::atomic<KeyReach>& key_reach() { return key_reach_; }
+
  protected:
   using NetworkServices::NetworkServices;
   ~GrainServices();
@@ -32,6 +38,7 @@ class GrainServices : public NetworkServices {
 
  private:
   GrainKinds grain_kinds_;
+  std::atomic<KeyReach> key_reach_ = KeyReach::kProcess;
   mutable StoreCounts store_counts_;
   std::unique_ptr<GrainHost> grain_host_;
   std::shared_ptr<StoreUpgrade> store_upgrade_;  // shared with its callbacks

@@ -34,7 +34,7 @@ class PartSet {
   StoredReplies& replies() { return Own(replies_); }
   NewEvents& events();
   bool IsInKeyedCall(const Envelope* envelope) const {
-    return replies_ != nullptr && replies_->IsRunning(envelope);
+    return replies_ != nullptr && replies_->HoldsSavesOf(envelope);
   }
 
   // Loads all parts from the image of the record. Suspends.

@@ -20,6 +20,11 @@ constexpr size_t kRepliesInRecordBytesMax = 1024;  // with a store that keeps ro
 constexpr size_t kReplyHeadLetters = (sizeof(ReplyHead) + 2) / 3 * 4;
 // An activation that gets more calls than this reads the ids of all its rows, a page per call.
 constexpr int kLookupsWithoutFilter = 8;
+// Replies for derived keys let no record grow beyond this, so that they do not fail its saves on NATS.
+constexpr size_t kRecordWithDerivedBytesMax = 768 << 10;
+// The id of the entry that expires at dropped_until().
+constexpr std::string_view kIdOfDropped = "~~~~~~~~~~~~~~~~~~~~";
+static_assert(kIdOfDropped.size() == kReplyIdLetters);
 
 std::string EntryOfReply(const KeyedRequest& request, uint8_t outcome, std::string_view reply) {
   const ReplyHead head{request.expires.time_since_epoch().count(), request.digest, outcome};
@@ -54,6 +59,31 @@ StoredReply ReplyOfData(std::string data) {
   return {head.digest, head.outcome, std::move(data), WallTime(Duration(int64_t{head.expires}))};
 }
 
+WallTime ExpiryOfFirstReply(std::string_view text) {
+  return ExpiryOfReply(DataOfFirstReply(text, kReplyHeadLetters));
+}
+
+// Returns the place of the last entry with this id, or npos.
+size_t PlaceOfReply(std::string_view text, const std::string& id) {
+  size_t place = text.starts_with(id) ? 0 : std::string_view::npos;
+  const std::string wanted = "," + id;
+  for (size_t from = 0; const void* at = memmem(text.data() + from, text.size() - from,
+                                                wanted.data(), wanted.size());) {
+    from = place = static_cast<size_t>(static_cast<const char*>(at) - text.data()) + 1;
+  }
+  return place;
+}
+
+size_t BytesBesideReplies(const RecordContent& content) {
+  size_t bytes = content.value.bytes.size() + (content.outbox ? content.outbox->size() : 0);
+  for (const auto& [source, mark] : content.marks) bytes += source.size() + sizeof mark;
+  for (const auto& [name, part] : content.parts) {
+    for (const auto& [key, row] : part.recent)
+      bytes += key.size() + (row.data ? row.data->size() : 0);
+  }
+  return bytes;
+}
+
 }  // namespace
 
 std::string StoredReplies::IdOf(std::string_view caller, std::string_view type,
@@ -66,7 +96,14 @@ std::string StoredReplies::IdOf(std::string_view caller, std::string_view type,
 }
 
 Status StoredReplies::Load() {
-  text_ = std::exchange(content().replies, {});
+  const std::string all = std::exchange(content().replies, {});
+  for (std::string_view rest = all; !rest.empty(); rest.remove_prefix(rest.find(',') + 1)) {
+    if (rest.starts_with(kIdOfDropped)) {
+      dropped_until_ = std::max(dropped_until_, ExpiryOfFirstReply(rest));
+    } else {
+      (rest.starts_with(kDerivedIdMark) ? derived_ : text_) += rest.substr(0, rest.find(',') + 1);
+    }
+  }
   if (row_count() != 0) {
     unknown_from_.emplace();
     first_due_ = WallTime::min();
@@ -83,22 +120,39 @@ StatusOr<PartChange> StoredReplies::Collect(bool /*clears*/) {
 RecordPart::OnStored StoredReplies::BeforeWrite() {
   const WallTime now = record().host()->WallNow();
   Expire(now);
-  const bool moves = text_.size() > kRepliesInRecordBytesMax && keeps_rows();
+  const bool moves = text_.size() + derived_.size() > kRepliesInRecordBytesMax && keeps_rows();
   RecordImage& image = record().image();
   if (row_count() != 0 && (moves ? first_due_ < now : image.part(name()).last_due < now)) {
     image.ExpireRows(name(), now);
   }
   if (moves) MoveToRows();
+  if (!derived_.empty() && !keeps_rows()) TrimDerived();
   std::string& written = content().replies = text_;
-  for (Running& call : running_) {
-    call.was_written = call.has_begun;
-    if (call.has_begun) written += EntryOfReply(call.request, StoredReply::kInterrupted, "");
+  written += derived_;
+  if (dropped_until_ >= now) {
+    written +=
+        EntryOfReply({std::string(kIdOfDropped), 0, dropped_until_}, StoredReply::kInterrupted, "");
+  }
+  for (const Running& call : running_) {
+    if (call.was_written || call.is_marked)
+      written += EntryOfReply(call.request, StoredReply::kInterrupted, "");
   }
   return nullptr;
 }
 
+void StoredReplies::TrimDerived() {
+  const size_t taken = BytesBesideReplies(content()) + text_.size();
+  std::string_view rest = derived_;
+  while (!rest.empty() && (rest.size() > kDerivedRepliesBytesMax ||
+                           taken + rest.size() > kRecordWithDerivedBytesMax)) {
+    dropped_until_ = std::max(dropped_until_, ExpiryOfFirstReply(rest));
+    rest.remove_prefix(rest.find(',') + 1);
+  }
+  derived_.erase(0, derived_.size() - rest.size());
+}
+
 void StoredReplies::MoveToRows() {
-  const std::string text = std::exchange(text_, {});
+  const std::string text = std::exchange(text_, {}) + std::exchange(derived_, {});
   for (std::string_view rest = text; !rest.empty(); rest.remove_prefix(rest.find(',') + 1)) {
     std::string data = DataOfFirstReply(rest);
     if (data.empty()) continue;
@@ -111,23 +165,23 @@ void StoredReplies::MoveToRows() {
 }
 
 void StoredReplies::Expire(WallTime now) {
-  std::string_view rest = text_;
-  while (!rest.empty() && ExpiryOfReply(DataOfFirstReply(rest, kReplyHeadLetters)) < now) {
-    rest.remove_prefix(rest.find(',') + 1);
+  for (std::string* text : {&text_, &derived_}) {
+    std::string_view rest = *text;
+    while (!rest.empty() && ExpiryOfFirstReply(rest) < now) rest.remove_prefix(rest.find(',') + 1);
+    text->erase(0, text->size() - rest.size());
   }
-  text_.erase(0, text_.size() - rest.size());
   filter_.Expire(now);
 }
 
-std::optional<StoredReply> StoredReplies::FindInText(const std::string& id) const {
-  const char* at = text_.data();
-  if (!text_.starts_with(id)) {
-    const std::string wanted = "," + id;
-    at = static_cast<const char*>(memmem(at, text_.size(), wanted.data(), wanted.size()));
-    if (at == nullptr) return std::nullopt;
-    ++at;
-  }
-  return ReplyOfData(DataOfFirstReply({at, text_.data() + text_.size()}));
+std::optional<StoredReply> StoredReplies::FindInText(const KeyedRequest& request,
+                                                     WallTime now) const {
+  const std::string_view text = request.is_derived() ? derived_ : text_;
+  const size_t place = PlaceOfReply(text, request.id);
+  if (place == std::string_view::npos) return std::nullopt;
+  StoredReply stored = ReplyOfData(DataOfFirstReply(text.substr(place)));
+  // Derived keys expire with those of their senders, and so in any order.
+  if (request.is_derived() && stored.expires < now) return std::nullopt;
+  return stored;
 }
 
 Status StoredReplies::LearnRows() {
@@ -157,11 +211,11 @@ StatusOr<std::optional<StoredReply>> StoredReplies::FindOrBegin(const Envelope* 
                                                                 const KeyedRequest& request) {
   const WallTime now = record().host()->WallNow();
   Expire(now);
-  if (std::optional<StoredReply> stored = FindInText(request.id)) return stored;
+  if (std::optional<StoredReply> stored = FindInText(request, now)) return stored;
   running_.push_back({envelope, request});  // a duplicate waits for it during the read
   StatusOr<std::optional<StoredReply>> stored = FindInRows(request.id, now);
   if (stored.ok() && !stored->has_value()) {
-    if (text_.size() < kStoredRepliesBytesMax || keeps_rows()) {
+    if (text_.size() < kStoredRepliesBytesMax || keeps_rows() || request.is_derived()) {
       std::ranges::find(running_, envelope, &Running::envelope)->has_begun = true;
       return stored;
     }
@@ -172,6 +226,19 @@ StatusOr<std::optional<StoredReply>> StoredReplies::FindOrBegin(const Envelope* 
   }
   Forget(envelope);
   return stored;
+}
+
+void StoredReplies::BeginAgain(const Envelope* envelope, const KeyedRequest& request) {
+  running_.push_back(
+      {.envelope = envelope, .request = request, .has_begun = true, .replaces = true});
+}
+
+// A save has marked its call before it holds the front of the queue, so its own asks do not wait for that here.
+void StoredReplies::MarkInterrupted(const Envelope* envelope) {
+  Running& call = *std::ranges::find(running_, envelope, &Running::envelope);
+  if (call.was_written || std::exchange(call.is_marked, true)) return;
+  const HarmlessCalls harmless;
+  record().Commit(*this, {}, WriteMode::kHoldForReply).IgnoreError();
 }
 
 bool StoredReplies::WasWritten(const Envelope* envelope) const {
@@ -192,14 +259,18 @@ void StoredReplies::Remove(const Envelope* envelope, std::optional<uint8_t> outc
   const auto call = std::ranges::find(running_, envelope, &Running::envelope);
   if (call == running_.end()) return;
   if (outcome.has_value() || call->was_written) {
-    text_ += EntryOfReply(call->request, outcome.value_or(StoredReply::kInterrupted), bytes);
+    std::string& text = call->request.is_derived() ? derived_ : text_;
+    const size_t former = call->replaces ? PlaceOfReply(text, call->request.id) : std::string::npos;
+    if (former != std::string::npos) text.erase(former, text.find(',', former) + 1 - former);
+    text += EntryOfReply(call->request, outcome.value_or(StoredReply::kInterrupted), bytes);
   }
   running_.erase(call);
   ended_.NotifyAll();
 }
 
-bool StoredReplies::IsRunning(const Envelope* envelope) const {
-  return std::ranges::find(running_, envelope, &Running::envelope) != running_.end();
+bool StoredReplies::HoldsSavesOf(const Envelope* envelope) const {
+  const auto call = std::ranges::find(running_, envelope, &Running::envelope);
+  return call != running_.end() && !call->request.is_derived();
 }
 
 // The handlers of a grain that wait at the same time run on one worker, so no notification is missed.

@@ -22,7 +22,12 @@ namespace quern::internal {
 
 class Envelope;
 
+// The id of a derived key begins with this letter, which base64 lacks.
+inline constexpr char kDerivedIdMark = '~';
+
 struct KeyedRequest {
+  bool is_derived() const { return id.starts_with(kDerivedIdMark); }
+
   std::string id;       // from StoredReplies::IdOf()
   uint64_t digest = 0;  // of the message
   WallTime expires;
@@ -32,6 +37,7 @@ struct StoredReply {
   // These are stored as numbers. A lower one is the absl::StatusCode of the reply.
   static constexpr uint8_t kInterrupted = 100;
   static constexpr uint8_t kTooLarge = 101;
+  static constexpr uint8_t kResumable = 102;  // the bytes are those of NestedCalls::Encode()
 
   uint64_t digest = 0;
   uint8_t outcome = 0;
@@ -53,9 +59,16 @@ class StoredReplies final : public RecordPart {
   //   UNAVAILABLE         The store does not answer.
   StatusOr<std::optional<StoredReply>> FindOrBegin(const Envelope* envelope,
                                                    const KeyedRequest& request);
-  bool IsRunning(const Envelope* envelope) const;
+  // Begins a call whose reply will replace the one that FindOrBegin() has just returned.
+  void BeginAgain(const Envelope* envelope, const KeyedRequest& request);
+  // Returns true if the call runs, and its key is not derived.
+  bool HoldsSavesOf(const Envelope* envelope) const;
   // Returns true if the record has been saved while the call ran. It counts as interrupted there.
   bool WasWritten(const Envelope* envelope) const;
+  // Stores the call as interrupted, before anything leaves that its handler sends from now on. Suspends.
+  void MarkInterrupted(const Envelope* envelope);
+  // Returns the latest expiry of a reply for a derived key that was dropped for lack of room.
+  WallTime dropped_until() const { return dropped_until_; }
 
   // Ends a call, and saves its reply without waiting for the write. Suspends.
   void End(const Envelope* envelope, uint8_t outcome, std::string_view bytes);
@@ -72,17 +85,22 @@ class StoredReplies final : public RecordPart {
     KeyedRequest request;
     bool has_begun = false;  // false while its id is looked up
     bool was_written = false;
+    bool is_marked = false;
+    bool replaces = false;
   };
 
   void Remove(const Envelope* envelope, std::optional<uint8_t> outcome, std::string_view bytes);
   void Expire(WallTime now);
   void MoveToRows();
-  std::optional<StoredReply> FindInText(const std::string& id) const;
+  void TrimDerived();
+  std::optional<StoredReply> FindInText(const KeyedRequest& request, WallTime now) const;
   StatusOr<std::optional<StoredReply>> FindInRows(const std::string& id, WallTime now);
   // Adds a page of the rows of earlier activations to the filter.
   Status LearnRows();
 
-  std::string text_;  // the entries from the oldest on, each followed by a comma
+  std::string text_;     // the entries from the oldest on, each followed by a comma
+  std::string derived_;  // likewise, for derived keys
+  WallTime dropped_until_ = WallTime::min();
   ReplyFilter filter_;
   std::optional<std::string> unknown_from_;  // the filter may lack the ids from this one on
   int lookups_ = 0;

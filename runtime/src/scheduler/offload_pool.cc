@@ -10,6 +10,7 @@
 #include "quern/runtime/offload.h"
 #include "quern/runtime/outside_work.h"
 #include "scheduler/admission.h"
+#include "scheduler/call_keys.h"
 #include "scheduler/environment.h"
 #include "scheduler/output_gate.h"
 #include "scheduler/own_thread.h"
@@ -43,6 +44,8 @@ Status RunOffloaded(const std::function<void()>& body) {
   Worker* worker = Worker::Current();
   if (worker == nullptr) return RunHere(body);
   if (Status saved = AwaitOutputGate(); !saved.ok()) return saved;
+  if (const ScheduledTurn* turn = worker->turn(); turn != nullptr && turn->keys != nullptr)
+    turn->keys->OnOtherWork();
   return worker->scheduler().environment().schedulers().offload_pool().Run(body);
 }
 

@@ -26,6 +26,7 @@
 
 namespace quern::internal {
 
+class CallKeys;
 class Environment;
 class OutputGate;
 class Runnable;
@@ -54,6 +55,8 @@ struct ScheduledTurn {
   // The number of a save at that gate, before which the handler has had no effect; 0 if none is known.
   // The number of an earlier handler does no harm: all later effects wait for that save.
   uint64_t first_held_save = 0;
+  // Set while a handler runs under an idempotency key. Its calls then count as HandlerEffects::asked().
+  CallKeys* keys = nullptr;
 };
 
 // Returns the running turn, or null on a plain thread and on a worker outside of a turn.

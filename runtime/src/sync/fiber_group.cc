@@ -85,6 +85,7 @@ void FiberGroup::Go(std::function<void()> fn) {
   turn->piped = owner.piped;
   turn->headers = owner.headers;
   turn->output = owner.output;
+  turn->keys = owner.keys;
   // No fiber knows what the others have done.
   turn->effects.NoteAction();
   owner.effects.NoteAction();

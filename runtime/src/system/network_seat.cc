@@ -24,6 +24,10 @@ void NetworkSeat::SetKindsElsewhere(std::set<std::string, std::less<>> kinds) {
   port_->SetKindsElsewhere(number_, std::move(kinds));
 }
 
+void NetworkSeat::SetKnowsDerivedKeys(bool in_cluster, bool elsewhere) {
+  port_->SetKnowsDerivedKeys(number_, in_cluster, elsewhere);
+}
+
 void NetworkSeat::UpgradeStores() { port_->UpgradeStores(); }
 
 void NetworkSeat::Leave() { port_->LeaveSeat(number_); }

@@ -198,6 +198,13 @@ void SystemNetworkPort::SetRetiresRecords(uint64_t number, bool retires) {
   if (number == seat_number_) core_.retires_records() = retires;
 }
 
+void SystemNetworkPort::SetKnowsDerivedKeys(uint64_t number, bool in_cluster, bool elsewhere) {
+  using enum GrainServices::KeyReach;
+  absl::MutexLock lock(&seat_mutex_);
+  if (number != seat_number_) return;
+  core_.key_reach() = !in_cluster ? kProcess : elsewhere ? kEverywhere : kCluster;
+}
+
 void SystemNetworkPort::UpgradeStores() {
   core_.store_upgrade().Begin();
   core_.store_upgrade().Add(*core_.options().state_store);  // even if this node hosts no kind

@@ -65,6 +65,7 @@ class SystemNetworkPort final : public NetworkPort {
   void OfferSeat(uint64_t number);
   void LeaveSeat(uint64_t number);
   void SetRetiresRecords(uint64_t number, bool retires);
+  void SetKnowsDerivedKeys(uint64_t number, bool in_cluster, bool elsewhere);
   void UpgradeStores();
   void SetKindsElsewhere(uint64_t number, std::set<std::string, std::less<>> kinds);
 

@@ -6,12 +6,16 @@
 //
 // A call with an idempotency key runs at most once per grain, type of message and caller, for the time
 // GrainOptions::keep_replies. The reply, or the handler's error, is stored in the same write as the changes
-// of the handler: its saves do not wait, as State::SaveSoon() describes. The key is not passed on to the
-// calls that the handler makes, and those that precede its first save run again after a crash; use an
-// outbox for them. After a save, Publish() returns at once with empty counts, unless it is durable, and its
-// message follows the write. Such a call also fails with:
+// of the handler: its saves do not wait, as State::SaveSoon() describes. After a save, Publish() returns at
+// once with empty counts, unless it is durable, and its message follows the write.
+//
+// The handler's asks and tells to grains get keys that are derived from its own. So if it runs again after a
+// crash or a timeout, kinds with keep_replies do not repeat them (docs/use/http.md). Such a key is not among
+// the headers that a handler sees, and saves wait under it. A call with a key also fails with:
 //
 //   ALREADY_EXISTS      The key was used for a message with other values.
+//   DEADLINE_EXCEEDED   With Reason::kResumable a retry runs the handler again; with Reason::kFinal it does not.
+//   FAILED_PRECONDITION  The node of the grain runs a version of Quern that ignores keys.
 //   INVALID_ARGUMENT    The kind keeps no replies, the grain has no State, or the handler takes a Deferred.
 //   RESOURCE_EXHAUSTED  The store keeps no rows, and the replies of the grain fill kStoredRepliesBytesMax.
 //   UNKNOWN             The first call has had effects, but no reply is stored: its handler threw, it
@@ -36,6 +40,11 @@ inline constexpr std::string_view kCallerHeader = "quern-caller";
 // Each takes about 45 bytes, and four thirds of its own size.
 inline constexpr size_t kStoredRepliesBytesMax = 512 << 10;
 inline constexpr size_t kStoredReplyBytesMax = 64 << 10;
+
+// The replies of one grain for derived keys, unless its store keeps rows. Beyond that it forgets the oldest.
+inline constexpr size_t kDerivedRepliesBytesMax = 128 << 10;
+// A handler that has made more calls under one key does not run again after a timeout.
+inline constexpr size_t kResumableCallsMax = 1024;
 
 }  // namespace quern
 

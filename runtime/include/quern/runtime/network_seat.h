@@ -54,6 +54,10 @@ class NetworkSeat {
   // Says whether grains call StateStore::Retire(). For a holder with a lease, they do not at first.
   void SetRetiresRecords(bool retires);
 
+  // Says whether all nodes of this cluster, and those of all other datacenters, know derived idempotency keys.
+  // Only then may a handler that has called their grains run again after a timeout.
+  void SetKnowsDerivedKeys(bool in_cluster, bool elsewhere);
+
   // Gives the present format to all stores of the System that have an older one. It cannot be undone.
   void UpgradeStores();
 

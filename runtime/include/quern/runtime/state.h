@@ -59,7 +59,7 @@
 // AwaitSaved() before any other effect, such as on shared memory, a lock or a socket.
 //
 // While a handler runs for a call with an idempotency key (call_headers.h), each Save() and Clear() is a
-// SaveSoon(), so that the reply is stored in the same write.
+// SaveSoon(), so that the reply is stored in the same write. That does not apply to the grains that it calls.
 //
 // A grain has one State. Its saves and updates also cover the members beside it: a History, an Outbox
 // and each StoredMap, which Clear() empties.

@@ -52,6 +52,8 @@ enum class Reason {
   kStorageUnavailable,  // UNAVAILABLE
   kDenied,              // PERMISSION_DENIED
   kCancelled,           // CANCELLED
+  kResumable,           // DEADLINE_EXCEEDED
+  kFinal,               // DEADLINE_EXCEEDED
 };
 
 // Returns "ask_cycle", "moved" and so on; "" for kNone.

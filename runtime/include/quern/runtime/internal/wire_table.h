@@ -72,6 +72,9 @@ struct WireEntry {
   WireForm message_form;
   WireForm reply_form;
   const void** layouts;  // holds the result of LayoutsOf() from its first call on
+  // Construct a message or a reply slot at `to`.
+  void (*move_message)(void* from, void* to);
+  void (*move_reply)(void* from, void* to);
 };
 
 struct WireTable {
@@ -96,6 +99,11 @@ struct WireTable {
   }
 };
 
+template <typename T>
+void MoveConstruct(void* from, void* to) noexcept {
+  ::new (to) T(static_cast<T&&>(*static_cast<T*>(from)));
+}
+
 template <typename S>
 constexpr WireEntry MakeWireEntry() {
   using M = typename SignatureParts<S>::Message;
@@ -105,6 +113,8 @@ constexpr WireEntry MakeWireEntry() {
   entry.message_form = WireFormOf<M>();
   entry.reply_form = WireFormOf<R>();
   entry.layouts = &derived_from<S>;
+  entry.move_message = &MoveConstruct<M>;
+  entry.move_reply = &MoveConstruct<ReplySlot<R>>;
   entry.type_name = []() -> std::string_view { return Codec<M>::kName; };
   entry.encode = [](const void* message, std::string* out) {
     Codec<M>::Encode(*static_cast<const M*>(message), out);

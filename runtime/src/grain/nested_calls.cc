@@ -1,0 +1,170 @@
+#include "grain/nested_calls.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <absl/strings/str_cat.h>
+
+#include "base/describe_exception.h"
+#include "codec/value_digest.h"
+#include "grain/activation.h"
+#include "grain/grain_proxy.h"
+#include "grain/request_digest.h"
+#include "messaging/envelope_extra.h"
+#include "quern/runtime/call_headers.h"
+#include "quern/runtime/internal/named_kind.h"
+#include "record/record.h"
+
+namespace quern::internal {
+namespace {
+
+// Quern's own grains keep no replies, and Marks deduplicate batches.
+bool TakesNoDerivedKey(const GrainId& target, std::string_view type) {
+  return target.kind.starts_with("quern.") || IsNamedKind(target.kind) ||
+         type.starts_with("quern.Batch.");
+}
+
+}  // namespace
+
+bool InvitesRetry(const Status& error) {
+  return absl::IsUnavailable(error) || absl::IsResourceExhausted(error) ||
+         absl::IsDeadlineExceeded(error) || absl::IsCancelled(error);
+}
+
+bool ReturnsReply(const GrainKind& kind, const Signature* signature) {
+  const HandlerTable& table = *kind.type.handlers;
+  for (uint16_t i = 0; table.defers != nullptr && i < table.count; ++i) {
+    if (table.signatures[i] == signature) return !table.defers[i];
+  }
+  return false;
+}
+
+Status NestedCalls::BeforeSend(Cell& target, Envelope& envelope) {
+  const auto* const grain = target.is_proxy() ? dynamic_cast<GrainProxyCell*>(&target) : nullptr;
+  const WireEntry* const wire = grain == nullptr ? nullptr : grain->wire()->Find(envelope);
+  const absl::MutexLock lock(&mutex_);
+  ++sent_;
+  const StatusOr<bool> is_deduplicated =
+      wire == nullptr ? false : AddKey(grain->grain_id(), *wire, envelope);
+  is_repeatable_ = is_repeatable_ && is_deduplicated.value_or(false) && !may_undo_ &&
+                   &target.services() == &activation_.services() && TargetsKnowKeys();
+  return is_deduplicated.status();
+}
+
+StatusOr<bool> NestedCalls::AddKey(const GrainId& target, const WireEntry& wire,
+                                   Envelope& envelope) {
+  const DerivedKey::Call call{activation_.grain_id(), target, wire.type_name()};
+  if (TakesNoDerivedKey(target, call.type)) return false;
+  const GrainKind* const kind = activation_.services().grain_kinds().Find(target.kind);
+  // A resumed run also notes such a call, because the node of the first run may have had other options.
+  const bool ignores_keys = kind != nullptr && (kind->options.keep_replies == Duration::zero() ||
+                                                !ReturnsReply(*kind, envelope.signature));
+  if (ignores_keys && !is_resumed_) return false;
+  uint64_t digest = 0;
+  if (Caught([&] { digest = RequestDigest(wire, envelope.message()).OfValue(); })) return false;
+
+  const std::string own_key(HeadersOf(envelope).Find(kIdempotencyKeyHeader));
+  const std::string request =
+      StoredReplies::IdOf(target.ToString(), call.type, absl::StrCat(digest, ",", own_key));
+  DerivedKey key{.id = StoredReplies::IdOf(call.sender.ToString(), id_,
+                                           absl::StrCat(request, ordinals_[request]++)),
+                 .expires = expires_};
+  key.id[0] = kDerivedIdMark;
+  const StatusOr<bool> is_repeated = NoteCall(key.id, call);
+  if (!is_repeated.ok()) return is_repeated;
+  if (*is_repeated) key.sent_since = since_;
+  if ((own_key.empty() && !key.AddTo(envelope, call)) || kind == nullptr || ignores_keys)
+    return false;
+  may_leave_cluster_ |= kind->options.placement.scope != GrainScope::kDatacenter;
+  // The receiver of a key that the handler has chosen cannot know that it has forgotten it.
+  return own_key.empty() || kind->options.keep_replies >= activation_.kind().options.keep_replies;
+}
+
+StatusOr<bool> NestedCalls::NoteCall(const std::string& id, const DerivedKey::Call& call) {
+  const uint64_t number = DigestOfBytes(id);
+  if (const auto known = calls_.find(number); known != calls_.end()) {
+    return std::exchange(known->second.is_owed, false);
+  }
+  const uint64_t topic = DigestOfBytes(call.target.kind + "/" + std::string(call.type));
+  const auto is_replaced = [topic](const auto& other) {
+    return other.second.is_owed && other.second.topic == topic;
+  };
+  if (is_resumed_ && std::ranges::any_of(calls_, is_replaced)) {
+    return WithReason(
+        absl::DeadlineExceededError(absl::StrCat(
+            std::string(call.type), " was not sent to ", call.target.ToString(),
+            ", because it differs from the call that an earlier run of the handler has made")),
+        Reason::kFinal);
+  }
+  if (calls_.size() <= kResumableCallsMax) calls_[number] = {.topic = topic};
+  return false;
+}
+
+// After a failure a handler may undo or repeat its calls. A second run in which nothing fails would take the
+// undone ones for done, so none may follow a crash from here on.
+void NestedCalls::OnFailedAsk(const Status& error) {
+  {
+    const absl::MutexLock lock(&mutex_);
+    met_transient_error_ |= InvitesRetry(error);
+    is_repeatable_ &= ReasonOf(error) != Reason::kFinal;
+    if (!CurrentTurn()->effects.any()) {  // no call has run, so the next one is the first again
+      ordinals_.clear();
+      calls_.clear();
+      sent_ = 0;
+      return;
+    }
+    if (calls_.empty() || (sent_ < 2 && !InvitesRetry(error))) return;
+    may_undo_ = true;
+  }
+  activation_.object().record()->parts().replies().MarkInterrupted(&envelope_);
+}
+
+void NestedCalls::OnOtherWork() {
+  const absl::MutexLock lock(&mutex_);
+  has_other_work_ = true;
+}
+
+bool NestedCalls::TargetsKnowKeys() const {
+  using enum GrainServices::KeyReach;
+  GrainServices& services = activation_.services();
+  return services.key_reach().load() >= (may_leave_cluster_ ? kEverywhere : kCluster) ||
+         services.router().empty();
+}
+
+bool NestedCalls::MayResume() const {
+  return met_transient_error_ && is_repeatable_ && !has_other_work_ &&
+         calls_.size() <= kResumableCallsMax && TargetsKnowKeys();
+}
+
+// The bytes are varints: the two times, may_leave_cluster_, and the number and the topic of each call.
+std::string NestedCalls::Encode() const {
+  std::string bytes;
+  for (const WallTime time : {since_, expires_}) {
+    AppendVarint(static_cast<uint64_t>(time.time_since_epoch().count()), &bytes);
+  }
+  AppendVarint(may_leave_cluster_ ? 1 : 0, &bytes);
+  for (const auto& [number, call] : calls_) {
+    AppendVarint(number, &bytes);
+    AppendVarint(call.topic, &bytes);
+  }
+  return bytes;
+}
+
+bool NestedCalls::Resume(std::string_view bytes) {
+  const WallTime now = since_;
+  WireInput input(bytes);
+  uint64_t number = 0;
+  for (WallTime* time : {&since_, &expires_}) {
+    if (!input.Varint(&number)) return false;
+    *time = WallTime(Duration(number));
+  }
+  if (!input.Varint(&number)) return false;
+  may_leave_cluster_ = number != 0;
+  for (uint64_t topic = 0; !input.empty(); calls_[number] = {.topic = topic, .is_owed = true}) {
+    if (!input.Varint(&number) || !input.Varint(&topic)) return false;
+  }
+  is_resumed_ = true;
+  return now < expires_ && TargetsKnowKeys();
+}
+
+}  // namespace quern::internal
