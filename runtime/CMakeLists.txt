@@ -275,6 +275,7 @@ quern_cc_library(
     src/grain/nested_calls.cc
     src/grain/record_write.cc
     src/grain/request_digest.cc
+    src/grain/required_keys.cc
     src/grain/services.cc
     src/grain/store_pacer.cc
     src/grain/store_run.cc

@@ -114,6 +114,14 @@ class CallsTest(NodeTest):
         self.assertError(node.call("counter/b/Crash", Idempotency_Key="k"), 500, "interrupted")
         self.assertEqual(node.call("counter/b/Get"), (200, 1))
 
+    def test_a_kind_demands_a_key(self):
+        node = self.start().serving()
+        self.assertError(node.call("counter/a/Crash"), 400, "requires an idempotency key")
+        self.assertError(node.call("counter/a/Crash", Prefer="respond-async"), 400, "requires an idempotency key")
+        paths = json.loads(node.fetch("/openapi.json")[1])["paths"]
+        headers = [paths["/v1/counter/{key}/" + name]["post"]["parameters"][1] for name in ("Crash", "Add")]
+        self.assertEqual([header.get("required") for header in headers], [True, None])
+
     def test_topics_reach_the_streams_that_name_them(self):
         node = self.start().serving()
         one, every = open_stream(node, "totals.b"), open_stream(node, "totals.*")

@@ -137,7 +137,8 @@ quern::StatusOr<std::string> ByHeader(const quern::HttpCall& call) {
 int main(int argc, char**) {
   std::atomic<int> activations = 0;
   const auto node = quern::ClusterNode::Start(
-      {.kinds = {quern::KindOf<bank::Counter>({.keep_replies = std::chrono::minutes(10)}),
+      {.kinds = {quern::KindOf<bank::Counter>(
+                     {.keep_replies = std::chrono::minutes(10), .require_keys = {"Crash"}}),
                  quern::KindOf<bank::Probe>({.filters = {std::make_shared<bank::Watch>()}},
                                             &activations)},
        .http = {

@@ -38,8 +38,15 @@ Status Calls::Admit(const CallRequest& request, Time deadline) const {
     return absl::UnavailableError("the timeout has passed before the call was sent");
   }
   // The grain checks this, too, but it would be activated first, and nothing reports the failure of a tell.
-  if (request.headers.Find(kIdempotencyKeyHeader).empty()) return absl::OkStatus();
+  const bool has_key = !request.headers.Find(kIdempotencyKeyHeader).empty();
+  if (!has_key && !request.is_tell) return absl::OkStatus();
   const GrainOptions* const kind = EncodedTarget::OptionsOfKind(system_, request.grain.kind);
+  if (!has_key) {
+    if (!RequiresKey(kind, *request.message)) return absl::OkStatus();
+    return absl::InvalidArgumentError("grain kind " + request.grain.kind +
+                                      " requires an idempotency key for " + request.message->name +
+                                      ": send the header Idempotency-Key");
+  }
   if (kind == nullptr || kind->keep_replies != Duration::zero()) return absl::OkStatus();
   return absl::InvalidArgumentError(
       "the request has an Idempotency-Key, but grain kind " + request.grain.kind +

@@ -4,6 +4,7 @@
 #ifndef QUERN_HTTP_SRC_SERVICE_EXPOSED_API_H_
 #define QUERN_HTTP_SRC_SERVICE_EXPOSED_API_H_
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <string>
@@ -12,6 +13,7 @@
 
 #include "json/plain_json.h"
 #include "quern/http.h"
+#include "quern/runtime/grain.h"
 
 namespace quern::admin {
 
@@ -48,6 +50,11 @@ class ExposedApi {
   std::vector<Exposed> topics_;
   std::map<std::string, Exposed, std::less<>> files_;
 };
+
+// `kind` is null if this node does not host it.
+inline bool RequiresKey(const GrainOptions* kind, const ExposedMessage& message) {
+  return kind != nullptr && std::ranges::count(kind->require_keys, message.entry->type_name()) != 0;
+}
 
 }  // namespace quern::admin
 

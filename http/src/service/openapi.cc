@@ -32,7 +32,8 @@ std::string ErrorResponses() {
       error, R"(},"default":{"description":"An error of the handler or of Quern.",)", error, "}");
 }
 
-std::string Parameters(bool takes_keys) {
+std::string Parameters(const GrainOptions* kind, const ExposedMessage& message) {
+  const bool takes_keys = kind == nullptr || kind->keep_replies != Duration::zero();
   return absl::StrCat(
       R"([{"name":"key","in":"path","required":true,"description":"The key of the grain: at most 255 )"
       R"(bytes of UTF-8.","schema":{"type":"string","minLength":1,"maxLength":255,)"
@@ -42,12 +43,13 @@ std::string Parameters(bool takes_keys) {
           : absl::StrCat(
                 R"(,{"name":"Idempotency-Key","in":"header","description":"A repeated key )"
                 R"(gets the first reply.","schema":{"type":"string","minLength":1,"maxLength":)",
-                kIdempotencyKeyBytesMax, "}}"),
+                kIdempotencyKeyBytesMax,
+                RequiresKey(kind, message) ? R"(},"required":true})" : "}}"),
       "]");
 }
 
-std::string PathOf(const std::string& kind, const ExposedMessage& message, bool takes_keys,
-                   JsonSchemas& schemas) {
+std::string PathOf(const std::string& kind, const ExposedMessage& message,
+                   const GrainOptions* options, JsonSchemas& schemas) {
   const internal::JsonShape* const shape = message.request.shape();
   const bool needs_body = shape != nullptr && shape->form != internal::JsonShape::Form::kObject;
   const std::string request = JsonContent(schemas.Of(message.request));
@@ -57,9 +59,10 @@ std::string PathOf(const std::string& kind, const ExposedMessage& message, bool 
           : R"("200":{"description":"The reply.",)" + JsonContent(schemas.Of(message.reply)) + "}";
   return absl::StrCat(InQuotes("/v1/" + kind + "/{key}/" + message.name),
                       R"(:{"post":{"operationId":)", InQuotes(kind + "_" + message.name),
-                      R"(,"tags":[)", InQuotes(kind), R"(],"parameters":)", Parameters(takes_keys),
-                      R"(,"requestBody":{"required":)", needs_body ? "true," : "false,", request,
-                      R"(},"responses":{)", reply, ",", ErrorResponses(), "}}}");
+                      R"(,"tags":[)", InQuotes(kind), R"(],"parameters":)",
+                      Parameters(options, message), R"(,"requestBody":{"required":)",
+                      needs_body ? "true," : "false,", request, R"(},"responses":{)", reply, ",",
+                      ErrorResponses(), "}}}");
 }
 
 // OpenAPI 3.1 cannot describe a stream without an end, on which generated clients would hang.
@@ -79,7 +82,7 @@ std::string OpenApiOf(const ExposedApi& api, const OpenApiFacts& facts) {
   std::vector<std::string> paths;
   for (const auto& [kind, messages] : api.kinds()) {
     for (const ExposedMessage& message : messages) {
-      paths.push_back(PathOf(kind, message, facts.takes_keys(kind), schemas));
+      paths.push_back(PathOf(kind, message, facts.options_of(kind), schemas));
     }
   }
   const std::string topics = TopicsOf(api, schemas);

@@ -13,8 +13,8 @@ namespace quern::admin {
 struct OpenApiFacts {
   std::string title;
   bool needs_token = false;
-  // Returns false for a kind that is known to refuse idempotency keys.
-  std::function<bool(const std::string& kind)> takes_keys;
+  // Returns null for a kind that this node does not host.
+  std::function<const GrainOptions*(const std::string& kind)> options_of;
 };
 
 std::string OpenApiOf(const ExposedApi& api, const OpenApiFacts& facts);

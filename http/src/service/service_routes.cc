@@ -138,11 +138,10 @@ void ServiceRoutes::Authenticate(Admitted admitted) {
 
 void ServiceRoutes::Serve(Admitted admitted, const std::string& caller) {
   if (!admitted.route.has_value()) {
-    const auto takes_keys = [this](const std::string& kind) {
-      const GrainOptions* const hosted = internal::EncodedTarget::OptionsOfKind(system_, kind);
-      return hosted == nullptr || hosted->keep_replies != Duration::zero();
+    const auto options_of = [this](const std::string& kind) {
+      return internal::EncodedTarget::OptionsOfKind(system_, kind);
     };
-    const OpenApiFacts facts{system_.name(), !options_.token_file.empty(), takes_keys};
+    const OpenApiFacts facts{system_.name(), !options_.token_file.empty(), options_of};
     return admitted.respond({.content_type = kJsonType, .body = OpenApiOf(api_, facts)});
   }
   Route& route = *admitted.route;

@@ -6,6 +6,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "base/short_name.h"
+#include "grain/required_keys.h"
 #include "quern/runtime/history_store.h"
 #include "quern/runtime/limits.h"
 
@@ -74,6 +75,7 @@ Status GrainKind::NoHandlerFor(const Envelope& envelope) const {
 }
 
 Status GrainKinds::Add(std::unique_ptr<GrainKind> kind) {
+  if (Status required = RequireKeys(*kind); !required.ok()) return required;
   const GrainKind& added = *kind;
   const bool stateless = added.options.stateless_workers > 0;
   std::shared_ptr<StoreRun> new_run;

@@ -82,6 +82,7 @@ class GrainKinds {
  public:
   // Numbers the kind and, unless it is stateless, prepares its state store.
   //   ALREADY_EXISTS  the kind is already hosted
+  //   INVALID_ARGUMENT  its require_keys cannot hold
   Status Add(std::unique_ptr<GrainKind> kind);
   // Returns the pacers that the kinds of a store share. They live as long as this object.
   StorePacers& PacersOf(StateStore* store, Environment& environment);

@@ -48,6 +48,7 @@
 #include <tuple>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "quern/runtime/actor.h"
 #include "quern/runtime/clock.h"
@@ -125,6 +126,9 @@ struct GrainOptions {
   bool keep_events = false;
   // The State, which must be a struct, and its events are also stored as JSON, for SQL and for queries.
   bool keep_json = false;
+  // The names of the messages, such as "TopUp", that are refused with INVALID_ARGUMENT unless they have an
+  // idempotency key, or come from a handler that runs under one. It needs keep_replies.
+  std::vector<std::string> require_keys = {};
 };
 
 // The base of every grain class. A grain that is constructed outside a System, as in a unit test,
