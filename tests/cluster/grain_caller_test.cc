@@ -13,6 +13,8 @@
 
 #include "quern/quern.h"
 #include "quern/remoting/limits.h"
+#include "quern/runtime/call_headers.h"
+#include "quern/runtime/header_scope.h"
 #include "quern/testing/fake_clock.h"
 
 namespace {
@@ -152,6 +154,8 @@ class HeldLocator : public Locator {
     if (id.key != "a") return done(elsewhere_);
     held_.push_back(std::move(done));
   }
+  std::optional<uint32_t> LevelOf(const remoting::ProcessId&) override { return level_; }
+  void SetLevel(uint32_t level) { level_ = level; }
   void MoveTo(uint64_t counter) { here_.epoch.counter = counter; }
   void Fail(const Status& why) {
     for (const auto& done : std::exchange(held_, {})) done(why);
@@ -163,6 +167,7 @@ class HeldLocator : public Locator {
   }
 
  private:
+  uint32_t level_ = 4;
   Location here_;
   Location elsewhere_;
   std::vector<std::function<void(StatusOr<Location>)>> held_;
@@ -235,6 +240,21 @@ class GrainCallerTest : public ::testing::Test, public MessageRouter {
   Ref<DoerApi> doer_;
   Ref<LineApi> kept_ = system_.Grain<LineApi>("a");
 };
+
+TEST_F(GrainCallerTest, ACallWithAKeyIsNotSentToAHostThatIgnoresKeys) {
+  const auto far = system_.Grain<LineApi>("far");
+  locator_.SetLevel(2);
+  far.Tell(std::string("1"));
+  executor_.RunAll();
+  const HeaderScope key({{kIdempotencyKeyHeader, "k"}});
+
+  ASSERT_EQ(far.Tell(std::string("2")), TellResult::kUnreachable);
+  EXPECT_EQ(far.Ask(std::string("3")).code(), absl::StatusCode::kFailedPrecondition);
+  locator_.SetLevel(4);
+  far.Tell(std::string("4"));
+
+  EXPECT_EQ(network_.told, "14");
+}
 
 TEST_F(GrainCallerTest, TellsToALocalGrainBypassTheCaller) {
   Tell(kept_, "in line");

@@ -121,7 +121,7 @@ TEST(MemberListTest, EveryFieldOfAMemberIsStoredAndEitherShownOrWithheld) {
 
   EXPECT_EQ(FieldsMissingIn(stored), "");
   EXPECT_EQ(FieldsMissingIn(reply.value().view().members(0)),
-            "bound_address protocol_min protocol_max exit_provable pid pid_start_time boot_id "
+            "bound_address protocol_min exit_provable pid pid_start_time boot_id "
             "lease_length_us lease_id network_id secured gossips labels drained placements "
             "outage_max_us stored_lease_length_us host_name knows_homes gateway_weight ")
       << "decide in member_projections.h whether clients and programs see a new field";

@@ -46,6 +46,11 @@ class ClientImpl : public Client,
   // ---- Everything below, except StartNetwork() and AwaitMembers(): executor only
 
   // Locator
+  std::optional<uint32_t> LevelOf(const remoting::ProcessId& process) override {
+    const std::optional<uint32_t> level = context_.LevelOf(process);
+    return level == 0U ? std::nullopt
+                       : level;  // an older node lists the members without their levels
+  }
   bool IsMemberSince(const remoting::ProcessId& process, uint64_t view_version) override {
     return context_.IsMemberSince(process, view_version);
   }

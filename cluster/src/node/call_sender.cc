@@ -7,10 +7,30 @@
 #include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/remoting/internal/worker_lanes.h"
+#include "quern/runtime/call_headers.h"
 #include "quern/runtime/internal/returned_messages.h"
 #include "quern/runtime/limits.h"
 
 namespace quern::cluster {
+namespace {
+
+constexpr uint32_t kIdempotencyKeysLevel = 4;
+
+[[gnu::cold]] void FailForOlderHost(const GrainId& id, RemoteMessage& message) {
+  std::move(message).Fail(absl::FailedPreconditionError(
+      "the call has an idempotency key, but the node of " + id.ToString() +
+      " runs an older Quern, which would ignore it: finish the upgrade first"));
+}
+
+}  // namespace
+
+inline bool CallSender::WouldLoseKey(OutgoingMessage& out,
+                                     const remoting::PeerAddress& host) const {
+  const Headers& headers = out.wire().headers;
+  return !headers.empty() && !headers.Find(kIdempotencyKeyHeader).empty() &&
+         parts_.locator.LevelOf(host.process_id).value_or(kIdempotencyKeysLevel) <
+             kIdempotencyKeysLevel;
+}
 
 bool CanBeOvertaken(const RemoteMessage& message) {
   return !message.expects_reply() || quern::internal::AskerContinues(message);
@@ -43,6 +63,10 @@ TellResult CallSender::TellThere(OutgoingMessage& out, const GrainId& id, Remote
                                  const Location& location, IfFull if_full) {
   out.wire().grain = id;
   out.wire().target_epoch = location.epoch;
+  if (WouldLoseKey(out, location.peer)) {
+    FailForOlderHost(id, message);
+    return TellResult::kUnreachable;
+  }
   const TellResult sent = out.Tell(location.peer, message, if_full);
   if (sent == TellResult::kUnreachable &&
       out.wire().body.size() <= parts_.network.message_bytes_max()) {
@@ -63,6 +87,7 @@ void CallSender::AskThere(OutgoingMessage& out, GrainCallPtr call, const Locatio
   // ask by its number. If it does so at this very moment, the handler runs until the deadline.
   if (call->message.given_up()) return;
   if (!out.encoded().ok()) return std::move(call->message).Fail(out.encoded());
+  if (WouldLoseKey(out, location.peer)) return FailForOlderHost(call->id, call->message);
   std::vector<std::string>& chain = out.wire().call_chain;
   if (CanBeOvertaken(call->message) && std::cmp_less(chain.size(), kCallChainMax)) {
     chain.emplace_back(kAskerContinues);
@@ -83,6 +108,10 @@ void CallSender::AskTogether(remoting::PeerAddress peer, std::vector<GrainCallPt
   OutgoingMessage last(parts_.network, calls->back()->message);  // has the latest deadline
   if (!last.encoded().ok()) {
     for (const GrainCallPtr& call : *calls) std::move(call->message).Fail(last.encoded());
+    return;
+  }
+  if (WouldLoseKey(last, peer)) {
+    for (const GrainCallPtr& call : *calls) FailForOlderHost(call->id, call->message);
     return;
   }
   OutgoingBatch batch{

@@ -94,6 +94,8 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
   std::optional<Duration> DeliverLineHere(WaitingLine& line, const Location& location);
   std::optional<Duration> FollowEnded(GrainCall& call, const Epoch& ended);
   std::optional<Duration> PauseForRoom(GrainCall& call, bool progress) const;
+  // Returns true if the message has an idempotency key, which that host would ignore.
+  bool WouldLoseKey(OutgoingMessage& out, const remoting::PeerAddress& host) const;
   bool IsFullHere(const GrainId& id) const;
   void Complete(GrainCall& call, const remoting::UserReply& reply) const;
   void OnReply(const GrainCallPtr& call, const remoting::UserReply& reply);

@@ -18,6 +18,7 @@ inline Member ForClients(const Member& member) {
   shown.state = member.state;
   shown.roles = member.roles;
   shown.kinds = member.kinds;
+  shown.protocol_max = member.protocol_max;
   return shown;
 }
 

@@ -81,6 +81,9 @@ class NodeImpl : public Node,
   bool IsMemberSince(const remoting::ProcessId& process, uint64_t view_version) override {
     return context_.IsMemberSince(process, view_version);
   }
+  std::optional<uint32_t> LevelOf(const remoting::ProcessId& process) override {
+    return context_.LevelOf(process);
+  }
   Epoch HostedHere(const GrainId& id) override {
     return directory_ == nullptr ? Epoch() : directory_->HostedEpoch(id);
   }

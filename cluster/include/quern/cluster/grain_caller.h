@@ -59,6 +59,11 @@ class Locator {
     return false;
   }
 
+  // Returns the highest protocol level of a member, if it is known. Thread-safe.
+  virtual std::optional<uint32_t> LevelOf(const remoting::ProcessId& /*process*/) {
+    return std::nullopt;
+  }
+
   // Activates a grain in this process if that needs neither the executor nor another node. Otherwise returns
   // false, and Locate() is called. `done` is as there, but may get a local activation on any thread.
   // Thread-safe.
