@@ -196,7 +196,7 @@ TEST_F(EagerGrainsTest, AProcessWithoutALeaseWritesOnlyOnceItHasOneAgain) {
   EXPECT_EQ(Records(), 2);
 }
 
-TEST_F(EagerGrainsTest, AGrainWithoutAHostWaitsForOneAndAGrainThatFailsIsGivenUp) {
+TEST_F(EagerGrainsTest, AGrainWithoutAHostWaitsForOneAndAGrainThatFailsIsTriedAgain) {
   for (const size_t number : {1U, 2U}) Start(number);
   Add(2, {"fine", "homeless", "broken"});
   time_.RunFor(2s);
@@ -208,7 +208,7 @@ TEST_F(EagerGrainsTest, AGrainWithoutAHostWaitsForOneAndAGrainThatFailsIsGivenUp
   refusals_.clear();
   time_.RunFor(60s);
 
-  EXPECT_THAT(activated_, ElementsAre("fine", "homeless"));
+  EXPECT_THAT(activated_, ElementsAre("broken", "fine", "homeless"));
   EXPECT_EQ(Records(), 0);
 }
 

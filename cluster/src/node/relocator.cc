@@ -10,6 +10,7 @@
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/lifecycle_events.h"
+#include "quern/support/backoff.h"
 
 namespace quern::cluster {
 namespace {
@@ -184,26 +185,28 @@ void Relocator::WatchFailures() {
 }
 
 // A grain that is not restarted here stays in the list, from which the coordinator restores it.
-void Relocator::Restart(const GrainId& id, const Epoch& epoch) {
-  records_.After(kReviveEvery, [=, this] {
+void Relocator::Restart(const GrainId& id, const Epoch& epoch, int64_t failures) {
+  records_.After(support::Backoff(kReviveEvery, kEagerRetryPauseMax).At(failures), [=, this] {
     const uint64_t term = epoch.home_term;
     if (self() == nullptr || self()->departs() || context_.fence.evicted()) return;
     if (!lists_.Stays(term) || !lists_.Contains(term, id)) return;
-    if (context_.fence.IsUp() || !lists_.Serves(term)) return Restart(id, epoch);
+    if (context_.fence.IsUp() || !lists_.Serves(term)) return Restart(id, epoch, failures);
     Locate(id, epoch, [=, this](const StatusOr<Location>& location) {
       if (!location.ok()) Report(id, MoveCause::kLoss, location.status());
-      OnLocated(id, epoch, location);
+      OnLocated(id, epoch, location, failures);
     });
   });
 }
 
-void Relocator::OnLocated(const GrainId& id, const Epoch& ended,
-                          const StatusOr<Location>& location) {
-  const bool may_pass = EagerRestorer::MayPass(location.status());
-  if (location.ok() ? location->epoch <= ended : may_pass) return Restart(id, ended);
-  if (location.ok() && location->is_local) return;
+void Relocator::OnLocated(const GrainId& id, const Epoch& ended, const StatusOr<Location>& location,
+                          int64_t failures) {
+  if (!location.ok()) {
+    return Restart(id, ended, EagerRestorer::MayPass(location.status()) ? 0 : failures + 1);
+  }
+  if (location->epoch <= ended) return Restart(id, ended);
+  if (location->is_local) return;
   const std::optional<GrainInfo> here = quern::internal::PeekGrain(system_.core(), id);
-  const bool is_back = location.ok() && here.has_value() && location->epoch < here->epoch;
+  const bool is_back = here.has_value() && location->epoch < here->epoch;
   if (!is_back) lists_.Remove(ended.home_term, id);
 }
 

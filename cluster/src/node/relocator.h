@@ -82,9 +82,11 @@ class Relocator final : public HomeObserver {
   bool IsEager(const GrainId& id) const;
   void WatchFailures();
   // Activates an eager grain again that has failed here, or whose move has failed, after a pause.
-  void Restart(const GrainId& id, const Epoch& epoch);
-  // Unlists an eager grain that is active elsewhere or can never be, or tries again.
-  void OnLocated(const GrainId& id, const Epoch& ended, const StatusOr<Location>& location);
+  // The pause doubles with each of the `failures` that are not known to be transient.
+  void Restart(const GrainId& id, const Epoch& epoch, int64_t failures = 0);
+  // Unlists an eager grain that is active elsewhere, or tries again.
+  void OnLocated(const GrainId& id, const Epoch& ended, const StatusOr<Location>& location,
+                 int64_t failures = 0);
 
   const Member* self() const { return context_.view->Find(context_.process_id); }
   // Finds or activates a grain, in whichever datacenter it belongs to. `done` never runs within the

@@ -6,7 +6,6 @@
 #include "quern/cluster/limits.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/runtime/activation_outcome.h"
-#include "quern/runtime/internal/named_kind.h"
 
 namespace quern::cluster {
 namespace {
@@ -120,8 +119,7 @@ void EagerRestorer::Continue(const JobPtr& job) {
                    [this, job, next = job->waiting.front()](const Status& result) {
                      --job->activating;
                      port_.report(next.first, result);
-                     const bool is_name = quern::internal::IsNamedKind(next.first.kind);
-                     if (MayPass(result) || (is_name && !result.ok())) {
+                     if (!result.ok()) {
                        v1::EagerGrains::Grain& grain = *job->homeless[next.second].add_grains();
                        grain.set_kind(next.first.kind);
                        grain.set_key(next.first.key);

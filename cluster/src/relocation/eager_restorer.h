@@ -1,7 +1,6 @@
 // The EagerRestorer of the coordinator activates the eager grains of processes that are gone, and then
 // deletes their lists. Activating a grain twice does no harm, so the next coordinator simply starts
-// again. A grain that has no host at present stays in its list, and so does a named actor after any
-// failure.
+// again. A grain whose activation fails stays in its list, and is tried again.
 //
 // Executor only.
 

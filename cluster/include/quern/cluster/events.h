@@ -56,7 +56,7 @@ struct GrainMoved {
   MoveCause cause = MoveCause::kJoin;
 };
 
-// An eager grain could not be activated on another node. If no node could host it, that is tried again.
+// An eager grain could not be activated on another node. That is tried again.
 struct GrainMoveFailed {
   GrainId grain;
   MoveCause cause = MoveCause::kJoin;

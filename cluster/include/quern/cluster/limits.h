@@ -114,6 +114,9 @@ inline constexpr size_t kEagerRecordBytesMax = 256u << 10;
 // Eager grains of a lost node that are being activated at one time.
 inline constexpr size_t kEagerRestoresMax = 512;
 
+// The longest pause before an eager grain that keeps failing is activated again.
+inline constexpr Duration kEagerRetryPauseMax = std::chrono::seconds(30);
+
 // Kinds without a host that an owner remembers. Calls to others fail with NOT_FOUND.
 inline constexpr size_t kKnownKindsMax = 10'000;
 

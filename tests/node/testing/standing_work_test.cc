@@ -1,0 +1,146 @@
+// Work that has to continue without a call: subscriptions, singletons and eager grains.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <map>
+#include <stdexcept>
+#include <string>
+#include <vector>
+
+#include "quern/named_actors.h"
+#include "quern/testing/test_cluster.h"
+#include "quern/topics.h"
+
+namespace quern::standing_work_test {
+
+using namespace std::chrono_literals;
+using ::testing::Each;
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+using ::testing::Pair;
+using testing::TestCluster;
+
+struct Open {};
+struct Follow {};
+struct Price {
+  int number = 0;
+};
+
+struct Scene {
+  bool throws = false;
+  bool subscribes_at_activation = false;
+  SubscriptionOptions options;
+  int activations = 0;
+  std::map<std::string, std::vector<int>> prices;  // by key
+  uint64_t interruptions = 0;
+};
+
+struct CartApi : Protocol<void(Open), void(Follow), void(TopicMessage<Price>)> {
+  static constexpr std::string_view kKind = "cart";
+};
+struct Cart : Grain<CartApi> {
+  Cart(System* its_system, Scene* its_scene) : system(*its_system), scene(*its_scene) {}
+  Status OnActivate() override {
+    ++scene.activations;
+    if (scene.throws) throw std::runtime_error("the price list is unavailable");
+    return scene.subscribes_at_activation ? On(Follow{}) : absl::OkStatus();
+  }
+  void On(const Open&) { scene.prices[key()]; }
+  Status On(const Follow&) {
+    return system.topics().Subscribe<Price>("prices", Self(), scene.options);
+  }
+  void On(const TopicMessage<Price>& price) {
+    scene.prices[key()].push_back(price.value.number);
+    scene.interruptions = price.interruptions;
+  }
+  System& system;
+  Scene& scene;
+};
+
+struct PollerApi : Protocol<void(Open)> {
+  static constexpr std::string_view kKind = "poller";
+  using Arguments = std::string;
+};
+struct Poller : Actor<PollerApi> {
+  explicit Poller(const std::string& /*inbox*/) {}
+  void On(const Open&) {}
+};
+
+class StandingWorkTest : public ::testing::Test {
+ protected:
+  void Start(testing::TestClusterOptions options = {}) {
+    options.kinds = {[this](System& system) { return system.Host<Cart>(carts_, &system, &scene_); },
+                     NamedKindOf<Poller>()};
+    cluster_.emplace(options);
+  }
+  void MakeEager() {
+    carts_ = {.idle_timeout = kNeverIdle, .placement = {.relocation = Relocation::kEager}};
+  }
+
+  Ref<CartApi> cart(int node = 0, const std::string& key = "a") {
+    return cluster_->system(node).Grain<CartApi>(key);
+  }
+  int Host() { return cluster_->NodeOf({"cart", "a"}).value(); }
+  int Other() { return (Host() + 1) % 3; }
+  bool Returns(const GrainId& id = {"cart", "a"}) {
+    cluster_->RunFor(60s);
+    return cluster_->NodeOf(id).has_value();
+  }
+  void Publish(int node, int number, Duration pause = 5s) {
+    cluster_->RunFor(pause);
+    const auto sent =
+        cluster_->system(node).topics().Publish("prices", Price{number}, {.durable = true});
+    EXPECT_EQ(sent.status(), Status());
+    cluster_->RunFor(6s);
+  }
+  const std::vector<int>& prices() { return scene_.prices["a"]; }
+
+  Scene scene_;
+  GrainOptions carts_;
+  std::optional<TestCluster> cluster_;
+};
+
+// ---- Eager grains
+
+TEST_F(StandingWorkTest, AnEagerGrainThatThrowsAfterAMoveReturnsWithBackoff) {
+  MakeEager();
+  Start();
+  ASSERT_EQ(cart().Ask(Open{}), Status());
+  scene_.throws = true;
+
+  ASSERT_EQ(cluster_->Drain(Host()), Status());
+  cluster_->RunFor(60s);
+  scene_.throws = false;
+
+  EXPECT_LT(scene_.activations, 20);
+  EXPECT_TRUE(Returns());
+}
+
+TEST_F(StandingWorkTest, AnEagerGrainThatThrowsAfterACrashReturns) {
+  MakeEager();
+  Start();
+  ASSERT_EQ(cart().Ask(Open{}), Status());
+  cluster_->RunFor(2s);
+  scene_.throws = true;
+
+  cluster_->Crash(Host());
+  cluster_->RunFor(30s);
+  scene_.throws = false;
+
+  EXPECT_TRUE(Returns());
+}
+
+TEST_F(StandingWorkTest, AnEagerGrainThatWasNeverActiveIsNotTriedAgain) {
+  MakeEager();
+  Start();
+  scene_.throws = true;
+
+  ASSERT_FALSE(cart().Ask(Open{}).ok());
+  scene_.throws = false;
+  for (const int node : {0, 1, 2}) cluster_->Restart(node);
+
+  EXPECT_FALSE(Returns());
+}
+
+}  // namespace quern::standing_work_test
