@@ -273,6 +273,7 @@ quern_cc_library(
     src/grain/live_cells.cc
     src/grain/mass_end.cc
     src/grain/nested_calls.cc
+    src/grain/name_keeper.cc
     src/grain/record_write.cc
     src/grain/request_digest.cc
     src/grain/required_keys.cc

@@ -38,8 +38,10 @@ class Relocator::Keeper final : public quern::internal::NameKeeper {
   void Keep(const GrainId& id, const Epoch& epoch, bool is_new,
             std::function<void(bool)> done) override {
     if (is_new && !takes_new_) return done(false);
-    io_->PostUnguarded(
-        [&to = relocator_, id, epoch, done = std::move(done)] { to.KeepName(id, epoch, done); });
+    io_->PostUnguarded([&to = relocator_, id, epoch, done = std::move(done)] {
+      quern::internal::IsNamedKind(id.kind) ? to.KeepName(id, epoch, done)
+                                            : to.KeepGrain(id, epoch, done);
+    });
   }
   void Release(const GrainId& id) override {
     io_->PostUnguarded([&to = relocator_, id] { to.ReleaseName(id); });
@@ -164,6 +166,14 @@ bool Relocator::IsEager(const GrainId& id) const {
   const GrainPlacement* const placement = quern::internal::PlacementOf(system_, id.kind);
   return placement != nullptr && placement->relocation == Relocation::kEager &&
          !context_.options.disable_relocation && !RelocationIsDisabled(*placement, id);
+}
+
+void Relocator::KeepGrain(const GrainId& id, const Epoch& epoch,
+                          const std::function<void(bool)>& done) {
+  EagerList* const list = IsEager(id) ? lists_.Of(epoch.home_term) : nullptr;
+  if (list == nullptr) return done(false);
+  WatchFailures();
+  list->AddNow(id, [done] { done(true); });
 }
 
 void Relocator::OnHosted(const GrainId& id) {

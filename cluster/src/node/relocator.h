@@ -80,6 +80,7 @@ class Relocator final : public HomeObserver {
   void Revive(const GrainId& id, const Epoch& epoch, MoveCause cause);
 
   bool IsEager(const GrainId& id) const;
+  void KeepGrain(const GrainId& id, const Epoch& epoch, const std::function<void(bool)>& done);
   void WatchFailures();
   // Activates an eager grain again that has failed here, or whose move has failed, after a pause.
   // The pause doubles with each of the `failures` that are not known to be transient.

@@ -1,6 +1,6 @@
 // An EagerList keeps the eager grains of this process in the control plane, because after a crash no
-// other member knows all of them. It writes the parts that have changed, once per kEagerWriteEvery, so
-// the number of writes does not grow with the rate of activations.
+// other member knows all of them. It writes the parts that have changed, once per kEagerWriteEvery, or at
+// once for a caller that waits. Callers that arrive during a write share the next one (group commit).
 //
 // Executor only.
 

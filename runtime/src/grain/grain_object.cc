@@ -7,6 +7,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "grain/activation.h"
+#include "grain/name_keeper.h"
 #include "grain/record_write.h"
 #include "grain/store_call.h"
 #include "messaging/handler_error.h"
@@ -95,7 +96,19 @@ Status GrainObject::Activate(Turn& turn) {
     if (last) return activated;
   }
   turn.cancelled = activation_.StopRequested();  // a cancellation by the limit came too late
-  return absl::OkStatus();
+  if (options.placement.relocation != Relocation::kEager) return absl::OkStatus();
+  Status kept = activation_.RunGuarded(turn, "its listing", [&](Context&) { return KeepEager(); });
+  if (!kept.ok()) Deactivate(turn, kept).IgnoreError();
+  return kept;
+}
+
+// This follows OnActivate, because a grain that refuses its key must not be activated again and again.
+Status GrainObject::KeepEager() {
+  if (options().stateless_workers > 0 || !IsProgramKind(activation_.grain_id().kind) ||
+      activation_.services().stopping()) {
+    return absl::OkStatus();
+  }
+  return KeepOwnName("an eager grain", /*is_new=*/true).status();
 }
 
 Status GrainObject::TryToActivate(Turn& turn, Time until) {

@@ -81,6 +81,8 @@ class GrainObject final : public RecordHost {
   Status TryToActivate(Turn& turn, Time until);
   Status Construct(Turn& turn);
   Status ClaimState();
+  // Waits until the grain would return after a crash.
+  Status KeepEager();
 
   Activation& activation_;
   GrainInstance instance_;

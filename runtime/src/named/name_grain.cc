@@ -9,7 +9,7 @@
 #include "network/hosted_options.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/logger.h"
-#include "scheduler/callback_wait.h"
+#include "scheduler/waiter.h"
 
 namespace quern::internal {
 namespace {
@@ -29,7 +29,7 @@ std::string NameGrain::Title() const {
 // be freed, or given other arguments. The next activation tries again.
 Status NameGrain::OnActivate() {
   if (!record_.exists()) {
-    if (const auto keeper = kind_.keeper()) keeper->Release(id());
+    ReleaseOwnName();
     return absl::OkStatus();
   }
   restored_ = true;
@@ -152,23 +152,12 @@ Status NameGrain::Start(const NameRecord& record) {
   return absl::OkStatus();
 }
 
-StatusOr<bool> NameGrain::Keep() {
-  const std::shared_ptr<NameKeeper> keeper = kind_.keeper();
-  if (keeper == nullptr) return true;
-  CallbackWait<bool> kept(&activation_.services());
-  keeper->Keep(id(), epoch(), /*is_new=*/!record_.exists(), kept.callback());
-  const Time deadline =
-      TimeAfter(activation_.services().clock().Now(), activation_.kind().options.state_timeout);
-  if (kept.Wait(deadline, /*cancellable=*/true) == Waiter::Outcome::kWoken) return kept.Take();
-  return WithReason(
-      absl::UnavailableError("start " + Title() + ": the control plane has not stored its name"),
-      Reason::kStorageUnavailable);
-}
+StatusOr<bool> NameGrain::Keep() { return KeepOwnName(Title(), /*is_new=*/!record_.exists()); }
 
 Status NameGrain::CloseRecord() {
   if (!record_.exists()) return absl::OkStatus();
   if (Status cleared = record_.Clear(); !cleared.ok()) return cleared;
-  if (const auto keeper = kind_.keeper()) keeper->Release(id());
+  ReleaseOwnName();
   return absl::OkStatus();
 }
 

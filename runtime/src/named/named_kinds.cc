@@ -14,27 +14,13 @@ constexpr Duration kFreeNameIdle = std::chrono::seconds(30);
 
 }  // namespace
 
-void NameKeeperSlot::Set(std::shared_ptr<NameKeeper> keeper) {
-  absl::MutexLock lock(&mutex_);
-  keeper_.swap(keeper);
-}
-
-std::shared_ptr<NameKeeper> NameKeeperSlot::Get() const {
-  absl::MutexLock lock(&mutex_);
-  return keeper_;
-}
-
-void SetNameKeeper(System& system, std::shared_ptr<NameKeeper> keeper) {
-  system.Service<NameKeeperSlot>().Set(std::move(keeper));
-}
-
 Status NamedKind::Host(System& system, const HostedActorKind& actors, NamedKindOptions options) {
   const std::string what =
       "host the named actors of kind \"" + std::string(actors.wire->kind) + "\": ";
   if (options.move_timeout < Duration::zero()) {
     return absl::InvalidArgumentError(what + "move_timeout must not be negative");
   }
-  const auto kind = std::make_shared<NamedKind>(system, actors, std::move(options));
+  const auto kind = std::make_shared<NamedKind>(actors, std::move(options));
   if (actors.wire->kind.empty() || !GrainId(kind->kind_, "name").Validate().ok()) {
     return absl::InvalidArgumentError(what + "the kind needs 1 to 52 characters of a-z 0-9 . _ -");
   }
@@ -55,13 +41,12 @@ Status NamedKind::Host(System& system, const HostedActorKind& actors, NamedKindO
   return absl::AlreadyExistsError(what + "it is hosted already");
 }
 
-NamedKind::NamedKind(System& system, const HostedActorKind& actors, NamedKindOptions options)
+NamedKind::NamedKind(const HostedActorKind& actors, NamedKindOptions options)
     : kind_(std::string(kNamedKindPrefix) + std::string(actors.wire->kind)),
       actors_{actors.wire, actors.spawn,
               std::make_shared<const HostedActorOptions>(std::move(options.actor))},
       placement_(std::move(options.placement)),
-      move_timeout_(options.move_timeout),
-      keeper_(system.Service<NameKeeperSlot>()) {
+      move_timeout_(options.move_timeout) {
   for (const WireEntry& entry : std::span(actors.wire->entries, actors.wire->count)) {
     wire_entries_.push_back(entry);
     signatures_.push_back(entry.signature);

@@ -18,35 +18,18 @@
 
 #include "quern/named_actors.h"
 #include "quern/runtime/internal/named_kind.h"
-#include "quern/runtime/system_service.h"
 
 namespace quern::internal {
-
-// Holds the NameKeeper of a system.
-class NameKeeperSlot final : public SystemService {
- public:
-  explicit NameKeeperSlot(System& /*system*/) {}
-
-  void Set(std::shared_ptr<NameKeeper> keeper);
-  std::shared_ptr<NameKeeper> Get() const;
-  void Stop() override { Set(nullptr); }
-
- private:
-  mutable absl::Mutex mutex_;
-  std::shared_ptr<NameKeeper> keeper_ ABSL_GUARDED_BY(mutex_);
-};
 
 class NamedKind {
  public:
   // Implements HostNamed().
   static Status Host(System& system, const HostedActorKind& actors, NamedKindOptions options);
 
-  NamedKind(System& system, const HostedActorKind& actors, NamedKindOptions options);
+  NamedKind(const HostedActorKind& actors, NamedKindOptions options);
 
   const HostedActorKind& actors() const { return actors_; }
   Duration move_timeout() const { return move_timeout_; }
-  // Returns null outside a cluster.
-  std::shared_ptr<NameKeeper> keeper() const { return keeper_.Get(); }
 
   // Returns true if the actor with this name must not move, by its own option or by those of the kind.
   bool IsPinned(std::string_view name) const;
@@ -58,7 +41,6 @@ class NamedKind {
   const HostedActorKind actors_;
   const GrainPlacement placement_;
   const Duration move_timeout_;
-  const NameKeeperSlot& keeper_;
 
   // The actors' messages come first, so that their index in the Api is that in these tables.
   std::vector<const Signature*> signatures_;

@@ -143,4 +143,20 @@ TEST_F(StandingWorkTest, AnEagerGrainThatWasNeverActiveIsNotTriedAgain) {
   EXPECT_FALSE(Returns());
 }
 
+// ---- Crashes
+
+TEST_F(StandingWorkTest, AnEagerGrainThatHasJustAnsweredSurvivesACrash) {
+  MakeEager();
+  carts_.placement.strategy = PlacementStrategy::kLocal;
+  Start();
+
+  for (const int node : {0, 1}) {
+    const GrainId id("cart", std::to_string(node));
+    ASSERT_EQ(cart(node, id.key).Ask(Open{}), Status());
+    cluster_->Crash(node);
+
+    EXPECT_TRUE(Returns(id));
+  }
+}
+
 }  // namespace quern::standing_work_test

@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "quern/runtime/epoch.h"
@@ -41,7 +42,8 @@ class NameKeeper {
 
   // Keeps the name of the activation with this epoch. Calls `done` at most once, on any thread: with
   // true when that also holds after a crash of this process, with false if the name is new and this
-  // node has relocation disabled.
+  // node has relocation disabled. An eager grain is kept likewise, but only until it ends by itself,
+  // and with false if it must not move.
   virtual void Keep(const GrainId& id, const Epoch& epoch, bool is_new,
                     std::function<void(bool kept)> done) = 0;
 
@@ -50,6 +52,17 @@ class NameKeeper {
 
 // Replaces the keeper of a system. Without one, a name is activated by its next call.
 void SetNameKeeper(System& system, std::shared_ptr<NameKeeper> keeper);
+
+// Calls NameKeeper::Keep() for the calling grain, and returns its answer; true without a keeper. `title`
+// stands for the grain in the error. Suspends.
+//   UNAVAILABLE  There was no answer within the kind's state_timeout.
+StatusOr<bool> KeepOwnName(const std::string& title, bool is_new);
+
+// Calls NameKeeper::Release() for the calling grain.
+void ReleaseOwnName();
+
+// Returns false for Quern's own kinds, which have other ways to return than eager grains have.
+inline bool IsProgramKind(std::string_view kind) { return !kind.starts_with("quern."); }
 
 }  // namespace quern::internal
 
