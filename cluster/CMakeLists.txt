@@ -215,9 +215,11 @@ quern_cc_library(
     src/node/retirement.cc
     src/node/upgrade_step.cc
     src/node/self_description.cc
+    src/relocation/catalog_restorer.cc
     src/relocation/eager_list.cc
     src/relocation/eager_lists.cc
     src/relocation/eager_restorer.cc
+    src/relocation/stored_keys.cc
   DEPS quern::runtime quern::remoting quern::gossip quern::cluster_control_plane quern::cluster_protocol absl::synchronization
   PRIVATE_DEPS quern::support quern::cluster_proto quern::lock_proto absl::str_format)
 quern_unit(quern_cluster coordination COLD src/coordination src/relocation)

@@ -260,6 +260,7 @@ quern_cc_library(
     src/grain/deactivation.cc
     src/grain/derived_key.cc
     src/grain/direct_route.cc
+    src/grain/eager_note.cc
     src/grain/filtered_call.cc
     src/grain/grain.cc
     src/grain/grain_host.cc

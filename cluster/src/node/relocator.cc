@@ -33,6 +33,7 @@ class Relocator::Keeper final : public quern::internal::NameKeeper {
   explicit Keeper(Relocator& relocator)
       : relocator_(relocator),
         takes_new_(!relocator.context_.options.disable_relocation),
+        reads_state_store_(relocator.catalog_.has_stores()),
         io_(relocator.context_.scoped_io) {}
 
   void Keep(const GrainId& id, const Epoch& epoch, bool is_new,
@@ -46,10 +47,12 @@ class Relocator::Keeper final : public quern::internal::NameKeeper {
   void Release(const GrainId& id) override {
     io_->PostUnguarded([&to = relocator_, id] { to.ReleaseName(id); });
   }
+  bool ReadsStateStore() const override { return reads_state_store_; }
 
  private:
   Relocator& relocator_;
   const bool takes_new_;
+  const bool reads_state_store_;
   const std::shared_ptr<support::ScopedExecutor> io_;  // stops before the Relocator ends
 };
 
@@ -65,13 +68,19 @@ Relocator::Relocator(NodeContext& context, System& system, GrainDirectory& direc
              {.activate = [this](const GrainId& id, auto done) { Activate(id, std::move(done)); },
               .report = [this](const GrainId& id,
                                const Status& result) { Report(id, MoveCause::kLoss, result); }},
-             [this] { return !context_.fence.IsUp(); }) {
+             [this] { return !context_.fence.IsUp(); }),
+      catalog_({.self = context.process_id,
+                .stores = system.Service<StoredKeys>().Listers(context.simulated),
+                .activate = [this](const GrainId& id, auto done) { Activate(id, std::move(done)); },
+                .executor = context.scoped_io,
+                .logger = *context.options.logger}) {
   quern::internal::SetNameKeeper(system, std::make_shared<Keeper>(*this));
 }
 
 void Relocator::OnView(const View* before) {
   report_.OnView(before, *context_.view, context_.process_id);
   lists_.OnView(context_.view);  // also with disable_relocation: the lists are those of others
+  catalog_.OnView(*context_.view);
 }
 
 void Relocator::OnServingUntil(Time until) {

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "assembly/assembly.h"
+#include "quern/cluster/internal/stored_grains.h"
 #include "quern/datacenter/simulated_node.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/shutdown.h"
@@ -45,6 +46,11 @@ TestProcess::TestProcess(TestWorld& world, const TestStores& stores, Clock& cloc
       system_(std::make_unique<System>(OptionsOfSystem())) {
   quern::internal::PrepareSystem(*system_, options_, queues_, home_states_ != nullptr);
   if (home_states_ != nullptr) home_states_->Attach(*system_);
+  if (options_.system.state_store == nullptr) {
+    system_->Service<cluster::internal::StoredGrains>().Use(
+        {options_.cluster, database_.get(), records_.get(),
+         global_database_ == nullptr ? global_.get() : nullptr, global_database_.get()});
+  }
   failure_ = options_.wire.Validate();
   failure_.Update(quern::internal::HostKinds(*system_, options_));
   if (failure_.ok()) Join();

@@ -7,6 +7,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "grain/activation.h"
+#include "grain/eager_note.h"
 #include "grain/name_keeper.h"
 #include "grain/record_write.h"
 #include "grain/store_call.h"
@@ -108,7 +109,10 @@ Status GrainObject::KeepEager() {
       activation_.services().stopping()) {
     return absl::OkStatus();
   }
-  return KeepOwnName("an eager grain", /*is_new=*/true).status();
+  const StatusOr<bool> listed = KeepOwnName("an eager grain", /*is_new=*/true);
+  const std::shared_ptr<NameKeeper> keeper = KeeperOf(activation_);
+  has_eager_note_ = listed.value_or(false) && keeper != nullptr && keeper->ReadsStateStore();
+  return has_eager_note_ ? WriteEagerNote(activation_) : listed.status();
 }
 
 Status GrainObject::TryToActivate(Turn& turn, Time until) {
@@ -170,6 +174,7 @@ Status GrainObject::ClaimState() {
 Status GrainObject::Deactivate(Turn& turn, const Status& why) {
   return activation_.RunGuarded(turn, "OnDeactivate", [&](Context&) {
     instance_.grain->OnDeactivate(why);
+    if (has_eager_note_ && why.ok()) DeleteEagerNote(activation_);
     return absl::OkStatus();
   });
 }

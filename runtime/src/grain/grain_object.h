@@ -91,6 +91,7 @@ class GrainObject final : public RecordHost {
   std::atomic<OutputGate*> output_{nullptr};  // the gate of `held_saves_`
   Status state_lost_;
   bool refused_ = false;
+  bool has_eager_note_ = false;
   std::atomic<bool> in_store_{false};
 };
 

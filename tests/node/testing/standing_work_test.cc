@@ -159,4 +159,37 @@ TEST_F(StandingWorkTest, AnEagerGrainThatHasJustAnsweredSurvivesACrash) {
   }
 }
 
+// ---- Restores
+
+TEST_F(StandingWorkTest, WhatWasRunningReturnsWithoutItsList) {
+  MakeEager();
+  Start({.nodes = 1, .datacenters = {"west"}});
+  System& system = cluster_->system(0);
+  ASSERT_EQ(SpawnSingleton<PollerApi>(system, "runs").status(), Status());
+  ASSERT_EQ(SpawnSingleton<PollerApi>(system, "stopped")->StopAndWait(5s), Status());
+  for (const char* key : {"a", "ended"}) ASSERT_EQ(cart(0, key).Ask(Open{}), Status());
+  ASSERT_EQ(system.Deactivate(cart(0, "ended")), Status());
+  cluster_->RunFor(5s);
+
+  cluster_->CrashDatacenter("west");
+  cluster::ControlPlane& plane = cluster_->global_plane();
+  size_t lists = 0;
+  plane.List(cluster::Table::kControl, "test.eager", 1s, [&](const auto& records) {
+    for (const cluster::Record& list : records.value()) {
+      plane.Delete(cluster::Table::kControl, list.key, list.revision, 1s,
+                   [&lists](const auto&) { ++lists; });
+    }
+  });
+  cluster_->RunFor(2s);
+  ASSERT_GT(lists, 0);
+  cluster_->RestartDatacenter("west");
+
+  EXPECT_TRUE(cluster_->RunUntil(
+      [&] { return cluster_->NodeOf({"quern.named.poller", "runs"}).has_value(); }));
+  cluster_->RunFor(5s);
+  EXPECT_FALSE(cluster_->NodeOf({"quern.named.poller", "stopped"}).has_value());
+  EXPECT_TRUE(Returns());
+  EXPECT_FALSE(Returns({"cart", "ended"}));
+}
+
 }  // namespace quern::standing_work_test

@@ -36,6 +36,7 @@ class StoredGrains : public SystemService {
 
   explicit StoredGrains(System& /*system*/) {}
   void Use(Stores stores) { stores_ = std::move(stores); }
+  const Stores& stores() const { return stores_; }
   void Stop() override {}
 
   // Returns a page; the first `cursor` is empty. A grain may be in both stores, and one that saves

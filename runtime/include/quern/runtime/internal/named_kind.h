@@ -48,6 +48,9 @@ class NameKeeper {
                     std::function<void(bool kept)> done) = 0;
 
   virtual void Release(const GrainId& id) = 0;
+
+  // Returns true if it also finds names, and the notes of eager grains, in the system's state store.
+  virtual bool ReadsStateStore() const { return false; }
 };
 
 // Replaces the keeper of a system. Without one, a name is activated by its next call.
@@ -60,6 +63,17 @@ StatusOr<bool> KeepOwnName(const std::string& title, bool is_new);
 
 // Calls NameKeeper::Release() for the calling grain.
 void ReleaseOwnName();
+
+// While an eager grain has to return, the state store has a note with its key and this derived kind.
+inline constexpr std::string_view kEagerNotePrefix = "quern.eager.";
+
+// Returns `prefix` and `kind` as one kind. If that is too long, a hash stands for `kind`. The result is
+// stored, so this function must not change.
+inline std::string DerivedKind(std::string_view prefix, std::string_view kind) {
+  std::string derived = std::string(prefix).append(kind);
+  if (GrainId(derived, "key").Validate().ok()) return derived;
+  return std::string(prefix) + std::to_string(StableHash(GrainId(kind, ""), 0));
+}
 
 // Returns false for Quern's own kinds, which have other ways to return than eager grains have.
 inline bool IsProgramKind(std::string_view kind) { return !kind.starts_with("quern."); }
