@@ -21,5 +21,5 @@ list(APPEND srcs
      src/topic/topic_stats.cc
      src/topic/topics.cc)
 list(APPEND private_deps quern::topic_proto absl::time)
-list(APPEND actor_hdrs include/quern/channel/system_topics.h include/quern/topics.h)
-list(APPEND actor_srcs src/topic/system_topics.cc)
+list(APPEND actor_hdrs include/quern/channel/internal/grain_subscriptions.h include/quern/channel/system_topics.h include/quern/topics.h)
+list(APPEND actor_srcs src/topic/grain_feed.cc src/topic/subscription_grain.cc src/topic/subscription_kinds.cc src/topic/system_topics.cc)

@@ -19,6 +19,7 @@
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/system.h"
 #include "topic/subscription.h"
+#include "topic/subscription_kinds.h"
 
 namespace quern {
 namespace {
@@ -173,6 +174,26 @@ SystemTopics::SystemTopics(System& system)
       listeners_(std::make_unique<Listeners>()) {}
 
 SystemTopics::~SystemTopics() = default;
+
+Status SystemTopics::Add(std::string_view pattern, const topic::SubscriberType& type,
+                         const Target& target, const SubscriptionOptions& options) {
+  const auto& kinds = system_.Service<topic::SubscriptionKinds>();
+  if (target && kinds.Stores(*target, type)) return kinds.Add(*target, pattern, type, options);
+  return Listen(pattern, *type.values, target, options, type.delivered_name(),
+                [&type, target](channel::ReceiveHandle handle) {
+                  return type.make_courier(std::move(handle), target);
+                });
+}
+
+// The feed of a stored subscription must not end before its record is deleted.
+Status SystemTopics::Remove(std::string_view pattern, const std::string& type,
+                            const Target& target) {
+  if (!target) return Forget(pattern, type, target);
+  const auto& kinds = system_.Service<topic::SubscriptionKinds>();
+  if (!kinds.FeedsFromHere(*target) && Forget(pattern, type, target).ok()) return absl::OkStatus();
+  const StatusOr<bool> removed = kinds.Remove(*target, pattern, type);
+  return removed.value_or(true) ? removed.status() : Forget(pattern, type, target);
+}
 
 Status SystemTopics::Listen(std::string_view pattern, const topic::TopicType& type,
                             const Target& target, const SubscriptionOptions& options,

@@ -7,6 +7,7 @@
 #include "quern/channel/schedule/internal/wake_ups.h"
 #include "quern/channel/system_channels.h"
 #include "quern/channel/system_topics.h"
+#include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/schedule_homes.h"
 #include "quern/runtime/internal/topic_bridge.h"
 #include "quern/runtime/network_port.h"
@@ -32,6 +33,14 @@ cluster::NodeGossipOptions WithChannels(System& system, cluster::NodeGossipOptio
     if (programs) programs(gossip);
   };
   return options;
+}
+
+// Gives the subscriptions of a grain the home of that grain.
+datacenter::HomeRule WithSubscriptions(datacenter::HomeRule rule) {
+  if (rule == nullptr) return nullptr;
+  return [rule = std::move(rule)](const GrainId& id) {
+    return IsNamedKind(id.kind) ? rule(topic::SubscriberOf(id)) : rule(id);
+  };
 }
 
 }  // namespace
@@ -60,7 +69,7 @@ Status HostKinds(System& system, const ClusterNodeOptions& options) {
     if (Status hosted = kind(system); !hosted.ok()) return hosted;
   }
   schedule::WatchOwnStores(system, /*in_cluster=*/true);
-  return absl::OkStatus();
+  return topic::HostGrainSubscriptions(system);
 }
 
 datacenter::NodeOptions NodeOptionsFrom(System& system, const ClusterNodeOptions& options,
@@ -89,7 +98,7 @@ datacenter::NodeOptions NodeOptionsFrom(System& system, const ClusterNodeOptions
   node.topics = [&topics = system.topics()](BridgeHost host) {
     return topics.OpenBridge(std::move(host));
   };
-  node.home = options.home;
+  node.home = WithSubscriptions(options.home);
   node.homes.mirror = stores.mirror;
   node.region = options.region;
   node.zone = options.zone;

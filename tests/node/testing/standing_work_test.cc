@@ -192,4 +192,110 @@ TEST_F(StandingWorkTest, WhatWasRunningReturnsWithoutItsList) {
   EXPECT_FALSE(Returns({"cart", "ended"}));
 }
 
+// ---- Subscriptions of grains
+
+TEST_F(StandingWorkTest, GrainsThatSubscribeThemselvesGetEachMessageOnceAcrossMoves) {
+  scene_.subscribes_at_activation = true;
+  Start({.nodes = 1});
+  const auto open_all = [this] {
+    for (int key = 0; key < 20; ++key)
+      ASSERT_EQ(cart(0, std::to_string(key)).Ask(Open{}), Status());
+  };
+  open_all();
+  Publish(0, 1, 0s);
+
+  cluster_->Add();
+  cluster_->RunFor(20s);
+  open_all();
+  Publish(1, 2);
+  EXPECT_EQ(scene_.interruptions, 0);
+  ASSERT_EQ(cluster_->Stop(0), Status());
+  Publish(1, 3);
+
+  EXPECT_THAT(scene_.prices, Each(Pair(::testing::_, ElementsAre(1, 2, 3))));
+  EXPECT_EQ(scene_.interruptions, 1);
+  EXPECT_EQ(cluster_->Stop(1), Status());
+}
+
+TEST_F(StandingWorkTest, AMessageWakesAnIdleSubscriberAfterAllNodesHaveCrashed) {
+  carts_.idle_timeout = 1s;
+  Start();
+  ASSERT_EQ(cart().Ask(Follow{}), Status());
+
+  for (const int node : {0, 1, 2}) cluster_->Restart(node);
+  ASSERT_FALSE(Returns());
+  Publish(0, 1);
+
+  EXPECT_THAT(prices(), ElementsAre(1));
+}
+
+TEST_F(StandingWorkTest, ADurableSubscriptionOfAGrainContinuesAtItsPosition) {
+  for (const SubscriptionOptions& options : {SubscriptionOptions{.name = "audit"},
+                                             {.replay = Replay::FromStart()},
+                                             {.replay = Replay::FromNow()}}) {
+    scene_.options = options;
+    scene_.prices.clear();
+    Start();
+    ASSERT_EQ(cart().Ask(Follow{}), Status());
+    const int other = Other();
+    Publish(other, 1);
+
+    cluster_->Crash(Host());
+    Publish(other, 2, 0s);
+    Publish(other, 3, 30s);
+
+    EXPECT_THAT(prices(), ElementsAre(1, 2, 3));
+  }
+}
+
+TEST_F(StandingWorkTest, AnyHostEndsTheSubscriptionOfAGrainForGood) {
+  Start();
+  ASSERT_EQ(cart().Ask(Follow{}), Status());
+  const int other = Other();
+  SystemTopics& topics = cluster_->system(other).topics();
+
+  EXPECT_EQ(topics.Unsubscribe<Price>("prices", cart(other)), Status());
+  EXPECT_TRUE(absl::IsNotFound(topics.Unsubscribe<Price>("prices", cart(other))));
+  Publish(other, 1);
+  cluster_->Crash(Host());
+  Publish(other, 2, 30s);
+
+  EXPECT_THAT(prices(), IsEmpty());
+}
+
+TEST_F(StandingWorkTest, ANewProcessReplacesTheOptionsUnlessTheyAreRefused) {
+  Start({.nodes = 1});
+  ASSERT_EQ(cart().Ask(Follow{}), Status());
+  cluster_->Restart(0);
+  ASSERT_EQ(cluster_->Settle(), Status());
+
+  scene_.options.buffer = 0;
+  EXPECT_TRUE(absl::IsInvalidArgument(cart().Ask(Follow{})));
+  Publish(0, 1, 10s);
+  for (const size_t buffer : {7U, 8U}) {
+    scene_.options.buffer = buffer;
+    EXPECT_EQ(cart().Ask(Follow{}), Status());
+  }
+  Publish(0, 2);
+
+  EXPECT_THAT(prices(), ElementsAre(1, 2));
+  EXPECT_EQ(cluster_->system(0).topics().Stats().subscriptions.at(0).capacity, 7);
+}
+
+TEST_F(StandingWorkTest, TheSubscriptionOfAGlobalGrainFailsOverWithItsHome) {
+  carts_.placement.scope = GrainScope::kGlobal;
+  const auto rule = [](const GrainId& id) { return id.kind == "cart" ? "west" : "east"; };
+  Start({.nodes = 1,
+         .configure = [rule](int, ClusterNodeOptions& node) { node.home = rule; },
+         .datacenters = {"west", "east"}});
+  ASSERT_EQ(cart().Ask(Follow{}), Status());
+  Publish(1, 1);
+  EXPECT_EQ(cluster_->system(0).topics().Stats().subscriptions.size(), 1);
+
+  cluster_->CrashDatacenter("west");
+  Publish(1, 2, 90s);
+
+  EXPECT_THAT(prices(), ElementsAre(1, 2));
+}
+
 }  // namespace quern::standing_work_test

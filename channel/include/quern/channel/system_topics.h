@@ -20,12 +20,17 @@
 #include <utility>
 
 #include "quern/channel/feed.h"
+#include "quern/channel/internal/grain_subscriptions.h"
 #include "quern/channel/topics.h"
 #include "quern/runtime/system_service.h"
 
 namespace quern {
 
 class System;
+
+namespace topic {
+class GrainFeed;
+}
 
 class SystemTopics final : public SystemService, public Topics {
  public:
@@ -40,30 +45,27 @@ class SystemTopics final : public SystemService, public Topics {
   // subscription repeats a message while the target is away, or fails with an error that may pass
   // (docs/use/channels/topics.md).
   //
-  // The subscription belongs to this System. It ends with Unsubscribe(), or when the actor stops. For a
-  // grain it outlasts the activation, and a message activates the grain, on any node. Subscribing the
-  // same target to the same pattern and type again changes nothing. It fails as Topics::Subscribe(),
-  // or with:
+  // The subscription ends with Unsubscribe(), or when the actor stops. For a grain it outlasts the
+  // activation, and a message activates the grain, on any node. Subscribing the same target to the same
+  // pattern and type again changes nothing.
+  //
+  // If a grain on a node of a cluster subscribes itself, the subscription is stored, and outlives the node.
+  // The call then suspends, and may fail as an ask does. Any other subscription belongs to this System.
+  // It fails as Topics::Subscribe(), or with:
   //   NOT_FOUND  The Ref is empty.
   template <channel::CanTravel T, typename Api>
   Status Subscribe(std::string_view pattern, const Ref<Api>& target,
                    const SubscriptionOptions& options = {}) {
-    constexpr bool kWhole = Accepts<Api, TopicMessage<T>>;
-    using Delivered = std::conditional_t<kWhole, TopicMessage<T>, T>;
-    static_assert(channel::kTakesValues<Api, Delivered>,
-                  "the Api does not accept the values of this channel");
-    return Listen(pattern, kWhole ? topic::kTopicType<T> : topic::kBareTopicType<T>, target.cell(),
-                  options, topic::TypeNameOf<Delivered>(), [target](channel::ReceiveHandle handle) {
-                    return std::make_unique<channel::CourierOf<Delivered, Api, /*kEncodes=*/true>>(
-                        Receiver<Delivered>(std::move(handle)), target);
-                  });
+    if constexpr (internal::kCanBeRemote<Api>) (void)&topic::kKnownSubscriber<T, Api>;
+    return Add(pattern, topic::kSubscriberType<T, Api>, target.cell(), options);
   }
 
-  // Ends a subscription. A message that is on its way may still arrive. Never waits.
-  //   NOT_FOUND  This System has no such subscription.
+  // Ends a subscription. A message that is on its way may still arrive. One that a grain has made for
+  // itself can be ended on each node that hosts its kind; the search for it waits and fails as an ask does.
+  //   NOT_FOUND  There is no such subscription.
   template <channel::CanTravel T, typename Api>
   Status Unsubscribe(std::string_view pattern, const Ref<Api>& target) {
-    return Forget(pattern, topic::TypeNameOf<T>(), target.cell());
+    return Remove(pattern, topic::TypeNameOf<T>(), target.cell());
   }
 
   void Stop() override;
@@ -71,10 +73,16 @@ class SystemTopics final : public SystemService, public Topics {
   void AddToDump(std::string& text) const override { text += Stats().ToString(); }
 
  private:
+  friend class topic::GrainFeed;
   class Listeners;
   using Target = internal::CellPtr<internal::Cell>;
   using MakeCourier = std::function<std::unique_ptr<channel::Courier>(channel::ReceiveHandle)>;
 
+  Status Add(std::string_view pattern, const topic::SubscriberType& type, const Target& target,
+             const SubscriptionOptions& options);
+  Status Remove(std::string_view pattern, const std::string& type, const Target& target);
+
+  // These begin and end a feed in this System.
   Status Listen(std::string_view pattern, const topic::TopicType& type, const Target& target,
                 const SubscriptionOptions& options, const std::string& delivered_type,
                 const MakeCourier& make_courier);
