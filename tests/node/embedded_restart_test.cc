@@ -86,4 +86,17 @@ TEST_F(EmbeddedRestartTest, SingletonsAndEagerGrainsStartWithoutACallEvenFromACo
   }
 }
 
+TEST_F(EmbeddedRestartTest, FencingTokensRiseAtEachStart) {
+  FencingToken highest;
+  for (int start = 0; start < 3; ++start) {
+    const ClusterLock lock(Restart("/data"), "billing");
+
+    for (int grant = 0; grant < 5; ++grant) {
+      const FencingToken token = lock.Acquire().value().token();
+      EXPECT_GT(token, highest);
+      highest = token;
+    }
+  }
+}
+
 }  // namespace quern::embedded_restart_test
