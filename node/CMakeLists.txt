@@ -43,6 +43,7 @@ quern_cc_library(
     include/quern/datacenters.h
   SRCS
     src/assembly/assembly.cc
+    src/assembly/subscription_lock.cc
     src/cluster_client.cc
     src/cluster_node.cc
     src/config.cc

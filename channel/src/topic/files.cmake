@@ -1,4 +1,5 @@
 list(APPEND hdrs
+     include/quern/channel/internal/name_claim.h
      include/quern/channel/internal/topic_type.h
      include/quern/channel/topic_limits.h
      include/quern/channel/topic_options.h

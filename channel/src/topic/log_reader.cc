@@ -23,6 +23,65 @@ TopicStats::Subscription LogReader::Stats() const {
 bool LogReader::Step() {
   if (stopping()) End();
   const bool ended = subscription_->ended();
+  if (claim_ != nullptr && claim_->phase() == NameClaim::Phase::kLost) {
+    Resign();
+    if (claim_ != nullptr) return false;
+  }
+  const bool finished = role_ == Role::kReader ? StepAsReader(ended) : StepAsStandby(ended);
+  if (finished) claim_.reset();
+  return finished;
+}
+
+// The name is released after the last save, so that the next reader repeats as little as possible. If that
+// one has begun already, the save can only make messages come again.
+void LogReader::Resign() {
+  subscription_->inlet().TakeBack();
+  if (role_ == Role::kReader && !saving_) {
+    role_ = Role::kResigning;
+    if (reading_ != 0) link().With([&](DurableStore& store) { store.Cancel(reading_); });
+    NoteHandled();
+    if (!start_time_.has_value() && !failing_) Save();
+  }
+  if (reading_ != 0 || saving_ || seeking_ || parking_) return;
+  role_ = Role::kStandby;
+  claim_.reset();
+}
+
+bool LogReader::StepAsStandby(bool ended) {
+  if (ended) return !seeking_;
+  if (claim_ == nullptr) {
+    SetTrouble("it waits for its name as a standby");
+    claim_ = claim_name_(name_, Waker());
+  }
+  if (claim_->phase() != NameClaim::Phase::kHeld || seeking_ || pausing_) return false;
+  seeking_ = true;
+  link().With([&](DurableStore& store) {
+    store.LoadPosition(log_, name_, kCallTimeout, Then([this](const StatusOr<uint64_t>& position) {
+                         seeking_ = false;
+                         position.ok() ? TakeOver(*position) : Fail(position.status());
+                       }));
+  });
+  return false;
+}
+
+void LogReader::TakeOver(uint64_t position) {
+  role_ = Role::kReader;
+  ticket_base_ += next_;
+  if (position != 0) {
+    position_ = position;
+    start_time_.reset();
+  }
+  next_ = position_;
+  saved_ = refused_ = 0;
+  last_has_failed_ = failing_ = false;
+  read_.clear();
+  letter_.reset();
+  fates_.clear();
+  copies_.clear();
+  SetTrouble({});
+}
+
+bool LogReader::StepAsReader(bool ended) {
   if (start_time_.has_value()) {
     if (!ended) SeekStart();
     return ended && !seeking_;
@@ -79,7 +138,8 @@ bool LogReader::Settle(uint64_t ticket, const Status& result) {
 
 void LogReader::Repeat() {
   for (; !due_.empty() && subscription_->inlet().Room(/*wake_after=*/1) > 0; due_.pop_front()) {
-    Deliver(copies_.at(due_.front()).stored, due_.front());
+    const auto copy = copies_.find(due_.front());  // TakeOver() may have dropped it
+    if (copy != copies_.end()) Deliver(copy->second.stored, due_.front());
   }
 }
 

@@ -1,5 +1,6 @@
 // A LogReader feeds a durable subscription from the log, as fast as its subscriber reads. If the
-// subscription has a name, it saves the position behind the last message that was handled.
+// subscription has a name, it saves the position behind the last message that was handled. In a
+// cluster it does both only while it holds the claim of that name, and is a standby otherwise.
 
 #ifndef QUERN_CHANNEL_SRC_TOPIC_LOG_READER_H_
 #define QUERN_CHANNEL_SRC_TOPIC_LOG_READER_H_
@@ -17,6 +18,7 @@
 #include <absl/synchronization/mutex.h>
 
 #include "durable/store_task.h"
+#include "quern/channel/internal/name_claim.h"
 #include "topic/subscription.h"
 
 namespace quern::topic {
@@ -32,11 +34,13 @@ class LogReader final : public durable::StoreTask {
   };
 
   LogReader(std::shared_ptr<durable::StoreLink> link, std::unique_ptr<Subscription> subscription,
-            Start start)
+            Start start, ClaimName claim_name)
       : StoreTask(std::move(link)),
         subscription_(std::move(subscription)),
         log_(std::move(start.log)),
         name_(std::move(start.name)),
+        claim_name_(std::move(claim_name)),
+        role_(claim_name_ == nullptr ? Role::kReader : Role::kStandby),
         start_time_(start.time),
         next_(start.from),
         position_(start.from) {}
@@ -49,6 +53,7 @@ class LogReader final : public durable::StoreTask {
   Time overtaken_at() const { return overtaken_at_; }
 
  private:
+  enum class Role : uint8_t { kStandby, kReader, kResigning };
   enum class Fate : uint8_t { kOpen, kHandled, kFailed };
   // A message that is delivered again if its subscriber calls Nack().
   struct Copy {
@@ -57,7 +62,16 @@ class LogReader final : public durable::StoreTask {
   };
 
   bool Step() override;
-  void Abandon() override { End(); }
+  // These are the steps of the three roles. The first two return as Step().
+  bool StepAsReader(bool ended);
+  bool StepAsStandby(bool ended);
+  void Resign();
+  // Becomes the reader, at the saved position; 0 stands for none.
+  void TakeOver(uint64_t position);
+  void Abandon() override {
+    End();
+    claim_.reset();
+  }
   void End() { subscription_->End({.cause = CloseCause::kStopped}); }
   void NoteHandled();
   // Returns true if the message will be delivered again.
@@ -79,6 +93,9 @@ class LogReader final : public durable::StoreTask {
   const std::unique_ptr<Subscription> subscription_;
   const LogSpec log_;
   const std::string name_;
+  const ClaimName claim_name_;  // null: it is always the reader
+  std::unique_ptr<NameClaim> claim_;
+  Role role_;
   // Until this is cleared, the reader has no position, and neither reads nor saves.
   std::optional<WallTime> start_time_;
   std::deque<StoredRecord> read_;    // one batch, on its way into the buffer

@@ -49,7 +49,7 @@ StatusOr<DurableWrite> TopicLog::Append(const Publication& publication,
 }
 
 Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
-                           const SubscriptionOptions& options) {
+                           const SubscriptionOptions& options, ClaimName claim_name) {
   // A predecessor that was just closed saves its last position first.
   if (const auto before = Named(options.name)) {
     // The subscription of an actor ends a moment after Unsubscribe(), or after the actor's stop.
@@ -60,7 +60,8 @@ Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
   const StatusOr<LogReader::Start> start = FindStart(options, subscription->interest().pattern);
   if (!start.ok()) return start.status();
   if (!options.name.empty()) guard_->NoteSubscription();
-  const auto reader = std::make_shared<LogReader>(tasks_.link(), std::move(subscription), *start);
+  const auto reader = std::make_shared<LogReader>(tasks_.link(), std::move(subscription), *start,
+                                                  std::move(claim_name));
   reader->subscription().inlet().Bind(reader->Waker());
   const absl::MutexLock lock(&adding_);
   if (Named(options.name) != nullptr) return NameTaken(options.name);

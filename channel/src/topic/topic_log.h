@@ -27,7 +27,8 @@ class TopicLog {
 
   // These wait.
   StatusOr<DurableWrite> Append(const Publication& publication, const PublishOptions& options);
-  Status Subscribe(std::unique_ptr<Subscription> subscription, const SubscriptionOptions& options);
+  Status Subscribe(std::unique_ptr<Subscription> subscription, const SubscriptionOptions& options,
+                   ClaimName claim_name);
   void Stop() { tasks_.Stop(); }
 
   void AddTo(TopicStats* stats);

@@ -62,6 +62,11 @@ struct Topics::State {
     return log.get();
   }
 
+  topic::ClaimName ClaimOf(const SubscriptionOptions& options) {
+    const absl::MutexLock lock(&mutex);
+    return options.name.empty() ? nullptr : claim_name;
+  }
+
   void Unlink() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
     broker->signals().SetNetwork(nullptr);
     if (link != nullptr) std::exchange(link, nullptr)->Remove();
@@ -76,6 +81,7 @@ struct Topics::State {
   std::shared_ptr<gossip::ExtensionLink> link ABSL_GUARDED_BY(mutex);
   uint64_t attachment ABSL_GUARDED_BY(mutex) = 0;
   std::unique_ptr<topic::TopicLog> log ABSL_GUARDED_BY(mutex);
+  topic::ClaimName claim_name ABSL_GUARDED_BY(mutex);
   bool log_used ABSL_GUARDED_BY(mutex) = false;
   bool stopped ABSL_GUARDED_BY(mutex) = false;
 };
@@ -107,6 +113,11 @@ void Topics::Detach() {
 
 std::unique_ptr<internal::TopicBridge> Topics::OpenBridge(internal::BridgeHost host) {
   return std::make_unique<topic::BridgeNetwork>(state_->broker, std::move(host));
+}
+
+void Topics::SetNameClaims(topic::ClaimName claim) {
+  const absl::MutexLock lock(&state_->mutex);
+  state_->claim_name = std::move(claim);
 }
 
 Status Topics::SetDurableStore(std::shared_ptr<DurableStore> store, LogSpec log) {
@@ -189,7 +200,7 @@ StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
   if (topic::IsDurable(options)) {
     const StatusOr<topic::TopicLog*> log = state_->UseLog(pattern);
     if (!log.ok()) return log.status();
-    added = (*log)->Subscribe(std::move(subscription), options);
+    added = (*log)->Subscribe(std::move(subscription), options, state_->ClaimOf(options));
   } else {
     added = state_->broker->Subscribe(std::move(subscription));
   }

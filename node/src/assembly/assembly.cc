@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "assembly/subscription_lock.h"
 #include "options/settings.h"
 #include "quern/channel/limits.h"
 #include "quern/channel/schedule/internal/wake_ups.h"
@@ -58,6 +59,7 @@ void PrepareSystem(System& system, const ClusterNodeOptions& options,
   // With a lease that can end, the System activates no grain on its own while the node joins.
   system.network_port().SetServingUntil(kNever - Duration(1));
   UseDurableStore(system, queues);
+  system.topics().SetNameClaims(SubscriptionLocks(system));
   if (has_global_states) system.Service<ScheduleHomesSlot>().Enable();
   if (options.stop_handler_timeout > kFeedFinishTimeout) {
     system.Service<SystemChannels>().SetFeedFinishTimeout(options.stop_handler_timeout);

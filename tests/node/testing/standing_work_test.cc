@@ -298,4 +298,66 @@ TEST_F(StandingWorkTest, TheSubscriptionOfAGlobalGrainFailsOverWithItsHome) {
   EXPECT_THAT(prices(), ElementsAre(1, 2));
 }
 
+// ---- Names of durable subscriptions
+
+class StandbyTest : public StandingWorkTest {
+ protected:
+  void SetUp() override {
+    Start();
+    for (const int node : {0, 1}) {
+      subscribers_.push_back(
+          cluster_->system(node).topics().Subscribe<Price>("prices", {.name = "audit"}).value());
+      cluster_->RunFor(1s);
+    }
+    Publish(2, 1);
+    EXPECT_THAT(Read(0), ElementsAre(1));
+    EXPECT_THAT(Read(1), IsEmpty());
+    Publish(2, 2);
+  }
+
+  std::vector<int> Read(size_t node) {
+    std::vector<int> numbers;
+    while (subscribers_[node].size() > 0) {
+      numbers.push_back(subscribers_[node].Receive(1s).value().value.number);
+      subscribers_[node].Ack();
+    }
+    return numbers;
+  }
+
+  std::vector<Subscriber<Price>> subscribers_;
+};
+
+TEST_F(StandbyTest, TheSecondSubscriberContinuesAfterACrashOfTheFirst) {
+  cluster_->Crash(0);
+  Publish(2, 3, 30s);
+
+  EXPECT_THAT(Read(1), ElementsAre(2, 3));
+}
+
+TEST_F(StandbyTest, NeitherSubscriberHoldsUpAStop) {
+  const auto third = cluster_->system(2).topics().Subscribe<Price>("prices", {.name = "audit"});
+  const Time began = cluster_->clock().Now();
+
+  EXPECT_EQ(cluster_->Stop(2), Status());
+  EXPECT_EQ(cluster_->Stop(0), Status());
+  EXPECT_LT(cluster_->clock().Now() - began, 4s);
+  Publish(1, 3);
+
+  EXPECT_THAT(Read(1), ElementsAre(2, 3));
+}
+
+TEST_F(StandbyTest, ASubscriberThatLosesItsLeaseBecomesTheStandby) {
+  cluster_->Isolate(0);
+  cluster_->RunFor(60s);
+  cluster_->Heal();
+  Publish(2, 3, 30s);
+  EXPECT_THAT(Read(0), IsEmpty());
+  EXPECT_THAT(Read(1), ElementsAre(2, 3));
+
+  subscribers_.pop_back();
+  Publish(2, 4);
+
+  EXPECT_THAT(Read(0), ElementsAre(4));
+}
+
 }  // namespace quern::standing_work_test

@@ -29,6 +29,7 @@
 
 #include "quern/channel/durable_store.h"
 #include "quern/channel/hub.h"
+#include "quern/channel/internal/name_claim.h"
 #include "quern/channel/internal/topic_type.h"
 #include "quern/channel/receiver.h"
 #include "quern/channel/topic_limits.h"
@@ -71,6 +72,9 @@ class Topics {
   // For the node of a datacenter (runtime/internal/topic_bridge.h). A hub has one bridge at a time.
   std::unique_ptr<internal::TopicBridge> OpenBridge(internal::BridgeHost host);
 
+  // For the node of a cluster: later subscriptions with a name read only while they hold its claim.
+  void SetNameClaims(topic::ClaimName claim);
+
   // Sets the store of durable messages. All hubs of a cluster should name the same log. Never waits.
   //   INVALID_ARGUMENT     The store is null, or the log's name or limits are invalid.
   //   FAILED_PRECONDITION  A store has been used already.
@@ -101,6 +105,7 @@ class Topics {
 
   // Subscribes to the messages of type T on the topics that a pattern selects. Other members learn of
   // it within a round of gossip. Only a durable subscription waits, and fails as DurableStore does.
+  // While another node of the cluster reads under its name, it is a standby and gets no messages.
   //   INVALID_ARGUMENT     The pattern or an option is invalid, or a known subscription to exactly
   //                        this topic has another type. The message names both.
   //   RESOURCE_EXHAUSTED   The hub has too many subscriptions.
