@@ -255,6 +255,23 @@ class TroubleTest(NodeTest):
         self.start("scheduler", control_plane=url).serving()
         until(lambda: not a.problems("schedules_unhosted"), "the end of the problem")
 
+    def assert_critical_after_a_restart_without_schedules(self, target: str, message: str, text: str, **variables: object) -> None:
+        first = self.start("scheduler", **variables).serving()
+        first.ask(target, message, {})
+        first.end(PATIENCE)
+
+        second = self.start("payer", **variables).serving()
+
+        (problem,) = until(lambda: second.problems("schedules_unhosted"), "the problem")
+        self.assertEqual(problem["severity"], "CRITICAL")
+        self.assertIn(text, problem["text"])
+
+    def test_stored_schedules_without_a_host_are_critical(self) -> None:
+        self.assert_critical_after_a_restart_without_schedules("alarm/a", "Remind", "stored schedules", control_plane=self.broker().url())
+
+    def test_a_stored_wake_up_without_a_host_is_critical(self) -> None:
+        self.assert_critical_after_a_restart_without_schedules("payer/a", "Deposit", "stored outboxes", data=self.folder / "data")
+
     def test_a_tick_that_keeps_failing_is_a_problem(self):
         [node] = self.cluster("scheduler")
 

@@ -3,6 +3,7 @@
 
 #include <quern/cluster_node.h>
 #include <quern/named_actors.h>
+#include <quern/outbox.h>
 #include <quern/quern.h>
 #include <quern/schedules.h>
 
@@ -158,6 +159,22 @@ struct Alarm : quern::Grain<AlarmApi> {
   bool fails = false;
 };
 
+// No node hosts the receiver of a payer, so its message stays in the outbox.
+struct PayeeApi : quern::Protocol<quern::Confirmation(quern::Batch<Deposit>)> {
+  static constexpr std::string_view kKind = "payee";
+};
+struct PayerApi : quern::Protocol<void(Deposit)> {
+  static constexpr std::string_view kKind = "payer";
+};
+struct Payer : quern::Grain<PayerApi> {
+  quern::Status On(const Deposit& m, quern::Context& context) {
+    state.Send(context.Grain<PayeeApi>("a"), m);
+    return state.Save();
+  }
+
+  quern::StateWithOutbox<int64_t, Deposit> state{this};
+};
+
 struct Local : quern::Actor<quern::Protocol<void(Spin)>> {
   void On(const Spin& /*m*/) {}
 };
@@ -178,6 +195,9 @@ int main() {
   auto options = quern::ClusterNode::FromEnvironment({.kinds = {bank::Host}});
   if (options.ok() && !options->datacenter.empty()) {
     options->home = [](const quern::GrainId& id) { return id.key.starts_with("eu") ? "eu" : "us"; };
+  }
+  if (options.ok() && (options->node == "scheduler" || options->node == "payer")) {
+    options->kinds.push_back(quern::KindOf<bank::Payer>());
   }
   if (options.ok() && options->node == "scheduler") {
     options->kinds.push_back(quern::KindOf<bank::Alarm>());

@@ -8,6 +8,7 @@
 
 #include "local/health.h"
 #include "local/timeline.h"
+#include "local/waiting_work.h"
 #include "quern/admin/server.h"
 #include "quern/runtime/inspection.h"
 #include "quern/runtime/system.h"
@@ -26,6 +27,7 @@ struct LocalNode {
   Inspector& inspector = system.Service<Inspector>();
   Health health{system, host, facts};
   Timeline timeline{system, facts};
+  WaitingWork waiting_work{system, facts};
 };
 
 }  // namespace quern::admin

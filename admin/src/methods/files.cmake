@@ -3,6 +3,7 @@ set(method_srcs
     src/local/health.cc
     src/local/node_metrics.cc
     src/local/timeline.cc
+    src/local/waiting_work.cc
     src/methods/call_list.cc
     src/methods/datacenters.cc
     src/methods/down.cc

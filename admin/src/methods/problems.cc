@@ -133,14 +133,15 @@ void CheckSilentMembers(const LocalNode& node, const Problems& problems) {
 }
 
 void CheckSchedules(LocalNode& node, const MetricsSnapshot& metrics, const Problems& problems) {
-  // Only a host reads the stored schedules, so it is unknown whether there are any.
-  if (metrics.Value(kKindUnhosted, kSchedulesKind) > 0 && !node.health.stopping()) {
+  const bool runs = !node.health.stopping();
+  const std::string waiting = runs ? node.waiting_work.Find(node.host.membership()) : "";
+  if (!waiting.empty() || (runs && metrics.Value(kKindUnhosted, kSchedulesKind) > 0)) {
     const std::string& datacenter = node.facts.datacenter;
     Problems{problems.overview}.Add(
-        kWarning, "schedules_unhosted",
+        waiting.empty() ? kWarning : kCritical, "schedules_unhosted",
         StrCat("no active node", datacenter.empty() ? "" : " of ", datacenter,
-               " hosts the schedules any more, so stored ones send ticks only while a drained host "
-               "runs"),
+               " hosts the schedules, so stored ",
+               waiting.empty() ? "ones tick only while a drained host runs" : waiting + " wait"),
         "Start or undrain a node that has SchedulesKind() in its kinds. Outboxes need one, too.");
   }
   const double stalled = metrics.Value(kSchedulesStalled);
