@@ -311,7 +311,7 @@ uint32_t ScheduleTable::OnAnswer(uint64_t number, const StatusOr<bool>& answer, 
   if (!answer.ok()) {
     for (const auto& tick : taken) settled_.Add(ReceiverNumber(id), tick);
     const bool parked = !slot.blame.to_park.ok();
-    NoteFailure(slot, answer.status(), now);
+    slot.NoteFailure(answer.status(), now);
     // The page says whether the tick may be parked, so that the next activation does not send it.
     if (parked != !slot.blame.to_park.ok()) {
       slot.blame.unstored = true;
@@ -344,20 +344,6 @@ uint32_t ScheduleTable::OnAnswer(uint64_t number, const StatusOr<bool>& answer, 
   return 0;
 }
 
-void ScheduleTable::NoteFailure(Slot& slot, const Status& error, Time now) {
-  Blame& blame = slot.blame;
-  if (!blame.to_park.ok()) {
-    slot.last_error = delivery::Prefixed("park its tick", error);
-    blame.may_be_parked = delivery::MayBeParked(blame.may_be_parked, error);
-    if (!blame.may_be_parked) blame.to_park = absl::OkStatus();
-    return;
-  }
-  slot.last_error = error;
-  if (!slot.definition.park_after.has_value() || delivery::MayPass(error)) return;
-  blame.since = std::min(blame.since, now);
-  if (now - blame.since >= Duration(*slot.definition.park_after)) blame.to_park = error;
-}
-
 std::optional<ScheduleTable::Row> ScheduleTable::FirstStalled() const {
   if (stalled_.empty()) return std::nullopt;
   const Place place = by_number_.at(*stalled_.begin());
@@ -370,22 +356,9 @@ uint32_t ScheduleTable::pages_in_use() const {
   return count;
 }
 
-Entry ScheduleTable::EntryOf(const Slots::value_type& slot) {
-  Entry entry{slot.first, slot.second.definition, Nanoseconds(slot.second.next),
-              slot.second.paused};
-  if (!slot.second.blame.to_park.ok()) entry.parks = Nanoseconds(slot.second.sent);
-  return entry;
-}
-
 void ScheduleTable::Restore(Place place, Entry entry, uint32_t page) {
   Slot& slot = place->second;
-  slot.definition = std::move(entry.definition);
-  slot.next = WallTimeOf(entry.next);
-  slot.paused = entry.paused;
-  if (entry.parks.has_value()) {
-    slot.sent = WallTimeOf(*entry.parks);
-    slot.blame = {.to_park = delivery::ParkedByPredecessor(), .may_be_parked = true};
-  }
+  slot.Restore(std::move(entry));
   AddToPage(place, page);
   Renumber(place);
   if (place->first.is_wake_up()) return;

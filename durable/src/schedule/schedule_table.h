@@ -27,6 +27,7 @@
 #include "schedule/records.h"
 #include "schedule/recurrence.h"
 #include "schedule/settled_ticks.h"
+#include "schedule/slot.h"
 
 namespace quern::schedule {
 
@@ -118,33 +119,10 @@ class ScheduleTable {
   uint32_t pages_in_use() const;
 
  private:
-  // The refusals of a schedule's present tick, if it may be parked.
-  struct Blame {
-    Time since = kNever;
-    Status to_park = {};         // the last one, if parking is the next step
-    bool may_be_parked = false;  // so the receiver must not get the tick before its replay
-    bool unstored = false;       // the retry after a failure waits until `to_park` is stored
-  };
-
-  struct Slot {
-    Definition definition;
-    StatusOr<Recurrence> rule;
-    WallTime next = {};
-    WallTime sent = {};   // the tick that is under way
-    uint64_t number = 0;  // a new one makes the answer to that tick void
-    uint32_t page = 0;
-    uint32_t failures = 0;
-    uint16_t repeats = 0;    // of a single tick, because of `set_again`
-    bool set_again = false;  // since its single tick was last sent
-    bool paused = false;
-    Status last_error = {};
-    Blame blame = {};
-  };
   using Slots = std::map<ScheduleId, Slot>;
   using Place = Slots::iterator;
 
-  static Entry EntryOf(const Slots::value_type& slot);
-  static void NoteFailure(Slot& slot, const Status& error, Time now);
+  static Entry EntryOf(const Slots::value_type& slot) { return slot.second.ToEntry(slot.first); }
 
   void Restore(Place place, Entry entry, uint32_t page);
   void NoteLatestSent(const Page& page, WallTime now);

@@ -1,0 +1,45 @@
+// A Slot is one schedule in the memory of a ScheduleTable. A value type.
+
+#ifndef QUERN_DURABLE_SRC_SCHEDULE_SLOT_H_
+#define QUERN_DURABLE_SRC_SCHEDULE_SLOT_H_
+
+#include <cstdint>
+
+#include "schedule/records.h"
+#include "schedule/recurrence.h"
+
+namespace quern::schedule {
+
+// The refusals of a schedule's present tick, if it may be parked.
+struct Blame {
+  Time since = kNever;
+  Status to_park = {};         // the last one, if parking is the next step
+  bool may_be_parked = false;  // so the receiver must not get the tick before its replay
+  bool unstored = false;       // the retry after a failure waits until `to_park` is stored
+};
+
+struct Slot {
+  // Takes the stored fields. The rule is left to the caller.
+  void Restore(Entry entry);
+  Entry ToEntry(const ScheduleId& id) const;
+
+  // Takes the error of sending or parking the present tick.
+  void NoteFailure(const Status& error, Time now);
+
+  Definition definition;
+  StatusOr<Recurrence> rule;
+  WallTime next = {};
+  WallTime sent = {};   // the tick that is under way
+  uint64_t number = 0;  // a new one makes the answer to that tick void
+  uint32_t page = 0;
+  uint32_t failures = 0;
+  uint16_t repeats = 0;    // of a single tick, because of `set_again`
+  bool set_again = false;  // since its single tick was last sent
+  bool paused = false;
+  Status last_error = {};
+  Blame blame = {};
+};
+
+}  // namespace quern::schedule
+
+#endif  // QUERN_DURABLE_SRC_SCHEDULE_SLOT_H_
