@@ -85,8 +85,9 @@ std::function<Status(System&)> SchedulesKind();
 //
 // If the schedule exists with the same When, it keeps its next tick, so every node may set it at its
 // start. Only When::After() begins anew with each call. Another When drops the ticks that are not
-// confirmed yet, and so does After(): the handler of a tick should set its successor last. A paused
-// schedule stays paused. A single tick ends its schedule when it is confirmed.
+// confirmed yet, and so does After(). Only the tick whose own handler makes the call stays, and the new
+// schedule waits until it is confirmed. A paused schedule stays paused.
+// A single tick ends its schedule when it is confirmed.
 //   RESOURCE_EXHAUSTED  The receiver's shard has kSchedulesPerShardMax schedules.
 Status SetSchedule(const Ref<ScheduledApi>& receiver, std::string_view name, const When& when,
                    const ScheduleOptions& options = {});
@@ -95,7 +96,8 @@ Status SetSchedule(const Ref<ScheduledApi>& receiver, std::string_view name, con
 Status CancelSchedule(const Ref<ScheduledApi>& receiver, std::string_view name);
 
 // Stop and continue the ticks. A tick that is under way may still arrive. A repeating schedule continues
-// with its first tick after the pause; a single tick that is overdue is sent then. Idempotent.
+// with its first tick after the pause; with kDeliverAll, those that it owed before the pause come first.
+// A single tick that is overdue is sent at once. Idempotent.
 //   NOT_FOUND  There is no such schedule.
 Status PauseSchedule(const Ref<ScheduledApi>& receiver, std::string_view name);
 Status ResumeSchedule(const Ref<ScheduledApi>& receiver, std::string_view name);

@@ -26,7 +26,8 @@ uint64_t FingerprintOf(const ScheduleId& id) {
 PageSummary SummaryOf(const Page& page) {
   PageSummary summary{.due = Nanoseconds(WallTime::max())};
   for (const Entry& entry : page.entries) {
-    if (!entry.paused) summary.due = std::min(summary.due, entry.next);
+    const int64_t due = entry.owed.empty() ? entry.next : entry.owed.front().first;
+    if (!entry.paused) summary.due = std::min(summary.due, due);
     summary.fingerprints.push_back(FingerprintOf(entry.id));
     if (std::ranges::count(summary.kinds, entry.id.kind, &ScheduleId::kind) == 0) {
       summary.kinds.push_back({entry.id.kind, entry.id.key});

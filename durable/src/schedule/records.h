@@ -42,13 +42,29 @@ struct Definition {
   bool operator==(const Definition&) const = default;
 };
 
+// Ticks before Entry::next that are not confirmed. Older versions ignore them.
+struct OwedTicks {
+  int64_t first = 0;  // a due time
+  int64_t until = 0;
+  // With it, this is one tick, due at `until`, whose handler has replaced that definition. Without it, these
+  // are the ticks that were due when a pause began.
+  std::optional<Definition> replaced = {};
+};
+
 struct Entry {
   ScheduleId id = {};
   Definition definition = {};
-  int64_t next = 0;  // the oldest tick that is not confirmed, in nanoseconds since 1970
+  int64_t next = 0;  // the oldest unconfirmed tick after `owed`, in nanoseconds since 1970
   bool paused = false;
   std::optional<int64_t> parks =
       {};  // the due time of a tick that may be parked, and must not be sent
+  std::vector<OwedTicks> owed = {};  // the oldest first
+};
+
+// The times of a ScheduleTick that is being handled.
+struct RunningTick {
+  int64_t first_due = 0;
+  int64_t due = 0;
 };
 
 struct Page {

@@ -92,7 +92,7 @@ Status ScheduleTable::Load(uint32_t number, Page page, WallTime now) {
 std::optional<Page> ScheduleTable::IdlePage(uint32_t number, WallTime until) const {
   const auto only_waits = [&](Place place) {
     const Slot& slot = place->second;
-    return slot.rule.ok() && (slot.paused || slot.next > until) && slot.last_error.ok() &&
+    return slot.rule.ok() && (slot.paused || slot.oldest() > until) && slot.last_error.ok() &&
            !queue_.IsUnderWay(slot.number);
   };
   if (pages_[number].empty() || changed_pages_.contains(number) ||
@@ -149,7 +149,8 @@ Status ScheduleTable::Adopt(Page page, WallTime now) {
   return absl::OkStatus();
 }
 
-Status ScheduleTable::Set(const ScheduleId& id, const Definition& definition, WallTime now) {
+Status ScheduleTable::Set(const ScheduleId& id, const Definition& definition, WallTime now,
+                          const std::optional<RunningTick>& by) {
   if (Status valid = CheckId(id); !valid.ok()) return valid;
   Slot fresh;
   if (!id.is_wake_up()) {
@@ -178,8 +179,19 @@ Status ScheduleTable::Set(const ScheduleId& id, const Definition& definition, Wa
       definition.timing.kind != Timing::kAfter) {
     if (std::exchange(slot.definition, definition) != definition) NoteChange(place);
     // A receiver whose clock is behind finds its tick early, and asks for the same time again.
-    slot.set_again =
-        !slot.rule->repeats() && now <= WallTimeAfter(slot.next, kScheduleClockSkewMax);
+    slot.set_again = slot.owed.empty() && !slot.rule->repeats() &&
+                     now <= WallTimeAfter(slot.next, kScheduleClockSkewMax);
+    return absl::OkStatus();
+  }
+  // The running tick keeps its number and its failures, and the new schedule waits behind it.
+  if (by.has_value() && slot.rule.ok() && WallTimeOf(by->first_due) == slot.oldest() &&
+      by->due >= by->first_due) {
+    slot.owed = {OwedTicks{by->first_due, by->due, slot.present()}};
+    slot.definition = definition;
+    slot.rule = std::move(fresh.rule);
+    slot.next = fresh.next;
+    slot.set_again = false;
+    NoteChange(place);
     return absl::OkStatus();
   }
   fresh.number = slot.number;
@@ -201,11 +213,15 @@ Status ScheduleTable::SetPaused(const ScheduleId& id, bool paused, WallTime now)
   Slot& slot = place->second;
   if (std::exchange(slot.paused, paused) == paused) return absl::OkStatus();
   failing_.erase(slot.number);
-  if (!paused && slot.rule.ok() && slot.rule->repeats()) {
-    Advance(place, now);
-  } else {
-    NoteChange(place);
+  if (slot.rule.ok() && slot.rule->repeats()) {
+    if (paused) {
+      slot.KeepDueTicks(now);
+    } else {
+      slot.next = slot.rule->FirstAfter(slot.next, now);
+      if (slot.owed.empty()) slot.ForgetFailures();
+    }
   }
+  slot.oldest() == kNoTick ? Erase(place) : NoteChange(place);
   return absl::OkStatus();
 }
 
@@ -263,7 +279,7 @@ void ScheduleTable::OnStored(Time now) {
     } else if (id.is_wake_up()) {
       queue_.Add(number, ReceiverNumber(id), TimeAfter(now, kOutboxWakeEvery));
     } else if (!slot.paused && slot.rule.ok()) {
-      queue_.Add(number, ReceiverNumber(id), slot.next);
+      queue_.Add(number, ReceiverNumber(id), slot.oldest());
     }
   }
 }
@@ -273,30 +289,28 @@ std::optional<ScheduleTable::Delivery> ScheduleTable::Next(Moment now) {
     const Place place = by_number_.at(*number);
     auto& [id, slot] = *place;
     if (id.is_wake_up()) return Delivery{*number, id.receiver(), {}, kOutboxWakeEvery};
-    if (slot.next > now.wall) {  // the clock was set back during a pause after a failure
+    if (slot.oldest() > now.wall) {  // the clock was set back during a pause after a failure
       queue_.Finish(*number);
-      queue_.Add(*number, ReceiverNumber(id), slot.next);
+      queue_.Add(*number, ReceiverNumber(id), slot.oldest());
       continue;
     }
     slot.set_again = false;
     if (!slot.blame.to_park.ok()) {
-      const ScheduleTick tick{id.name, slot.sent, slot.definition.data, slot.next};
+      const ScheduleTick tick{id.name, slot.sent, slot.present().data, slot.oldest()};
       return Delivery{*number, id.receiver(), tick, {}, slot.blame.to_park, slot.failures};
     }
-    const MissedTicks missed = slot.definition.missed;
-    slot.sent =
-        missed == MissedTicks::kDeliverAll ? slot.next : slot.rule->Latest(slot.next, now.wall);
-    if (missed == MissedTicks::kSkip && now.wall - slot.sent > kTickLateMax) {
+    slot.sent = slot.DueAt(now.wall);
+    if (slot.present().missed == MissedTicks::kSkip && now.wall - slot.sent > kTickLateMax) {
       queue_.Finish(*number);
-      Advance(place, slot.sent);
+      Advance(place);
       continue;
     }
     latest_sent_ = std::max(LatestSent(now.wall), slot.sent);
     Settlement settled{settled_.Take(ReceiverNumber(id), *number), IsOnlyOne(place)};
     return Delivery{*number,
                     id.receiver(),
-                    {id.name, slot.sent, slot.definition.data, slot.next, std::move(settled)},
-                    Duration(slot.definition.timeout)};
+                    {id.name, slot.sent, slot.present().data, slot.oldest(), std::move(settled)},
+                    Duration(slot.present().timeout)};
   }
   return std::nullopt;
 }
@@ -333,7 +347,7 @@ uint32_t ScheduleTable::OnAnswer(uint64_t number, const StatusOr<bool>& answer, 
       const auto due = static_cast<uint64_t>(Nanoseconds(slot.sent));
       settled_.Add(ReceiverNumber(id), {delivery::StreamOfSchedule(id.name), due});
     }
-    Advance(place, slot.sent);
+    Advance(place);
   } else if (*answer) {
     Erase(place);
   } else {
@@ -410,14 +424,12 @@ void ScheduleTable::Erase(Place place) {
   slots_.erase(place);
 }
 
-void ScheduleTable::Advance(Place place, WallTime time) {
+void ScheduleTable::Advance(Place place) {
   Slot& slot = place->second;
-  slot.next = slot.rule->FirstAfter(slot.next, time);
-  slot.failures = 0;
-  slot.blame = {};
+  slot.PassSent();
+  slot.ForgetFailures();
   failing_.erase(slot.number);
-  slot.last_error = absl::OkStatus();
-  slot.next == kNoTick ? Erase(place) : NoteChange(place);
+  slot.oldest() == kNoTick ? Erase(place) : NoteChange(place);
 }
 
 void ScheduleTable::NoteChange(Place place) {

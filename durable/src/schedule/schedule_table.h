@@ -76,7 +76,8 @@ class ScheduleTable {
 
   // Have the contracts of the functions in quern/schedules.h. Set() of a wake-up entry ignores the
   // definition, and makes the answer to a wake-up that is under way void.
-  Status Set(const ScheduleId& id, const Definition& definition, WallTime now);
+  Status Set(const ScheduleId& id, const Definition& definition, WallTime now,
+             const std::optional<RunningTick>& by = std::nullopt);
   void Cancel(const ScheduleId& id);
   Status SetPaused(const ScheduleId& id, bool paused, WallTime now);
 
@@ -131,8 +132,8 @@ class ScheduleTable {
   void Renumber(Place place);
   void ForgetNumber(uint64_t number);
   void Erase(Place place);
-  // Moves on to the first tick after `time`, or ends the schedule.
-  void Advance(Place place, WallTime time);
+  // Moves on to the tick after the one that was sent, or ends the schedule.
+  void Advance(Place place);
   // Takes the schedule out of the queue until its page is stored.
   void NoteChange(Place place);
   // Returns true if the receiver has no other schedule. Its wake-up entry does not count.

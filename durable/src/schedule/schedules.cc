@@ -84,6 +84,25 @@ Status SetPaused(const Target& target, bool paused) {
   return absl::IsNotFound(listed) ? NotHosted() : status;
 }
 
+// Returns the tick of this schedule that the caller handles, if there is one. The shard compares its times,
+// which is all that identifies the tick of a named actor, or one that was moved into its handler.
+std::optional<RunningTick> TickOfCaller(const ScheduleId& id) {
+  const auto* const tick = static_cast<const ScheduleTick*>(
+      internal::MessageOfCaller(internal::kSignature<void(ScheduleTick)>));
+  if (tick == nullptr || (!tick->name.empty() && tick->name != id.name)) return std::nullopt;
+  const std::optional<internal::OwnActivation> grain = internal::OwnActivation::Get();
+  if (grain.has_value() && grain->id() != id.receiver()) return std::nullopt;
+  return RunningTick{Nanoseconds(tick->first_due), Nanoseconds(tick->due)};
+}
+
+// A handler that has set its successor sees that, unless its own tick has failed before.
+WallTime NextOf(const ListedEntry& row) {
+  const std::vector<OwedTicks>& owed = row.entry.owed;
+  const bool shows_owed =
+      !owed.empty() && (!owed.front().replaced.has_value() || row.error_code != 0);
+  return WallTimeOf(shows_owed ? owed.front().first : row.entry.next);
+}
+
 ScheduleInfo InfoOf(const ListedEntry& row) {
   const Definition& definition = row.entry.definition;
   return {.receiver = row.entry.id.receiver(),
@@ -91,7 +110,7 @@ ScheduleInfo InfoOf(const ListedEntry& row) {
           .when = When(definition.timing),
           .options = {definition.data, definition.missed, Duration(definition.timeout),
                       Duration(definition.park_after.value_or(Duration::max().count()))},
-          .next = WallTimeOf(row.entry.next),
+          .next = NextOf(row),
           .paused = row.entry.paused,
           .last_error = Status(static_cast<absl::StatusCode>(row.error_code), row.error)};
 }
@@ -130,6 +149,7 @@ Status SetSchedule(const Ref<ScheduledApi>& receiver, std::string_view name, con
   return schedule::Change("set", receiver, name, [&](const schedule::Target& target) {
     schedule::SetRequest request{
         target.id, {when.timing(), options.data, options.missed, options.timeout.count()}};
+    request.by = schedule::TickOfCaller(target.id);
     if (options.park_after != Duration::max()) {
       request.definition.park_after = options.park_after.count();
     }

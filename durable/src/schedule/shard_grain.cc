@@ -241,7 +241,7 @@ class ShardGrain : public Grain<ShardApi> {
 
   void Serve(const SetRequest& request, Deferred<void> reply) {
     Status status = pager_.MakeRoom(1);
-    if (status.ok()) status = table_.Set(request.id, request.definition, Now().wall);
+    if (status.ok()) status = table_.Set(request.id, request.definition, Now().wall, request.by);
     AnswerWhenStored(status, std::move(reply));
   }
 

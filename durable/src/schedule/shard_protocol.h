@@ -25,6 +25,7 @@ inline constexpr Duration kImportCheckEvery = std::chrono::seconds(30);
 struct SetRequest {
   ScheduleId id = {};
   Definition definition = {};
+  std::optional<RunningTick> by = {};  // if the handler of a tick of this schedule sets it
 };
 struct CancelRequest {
   ScheduleId id = {};

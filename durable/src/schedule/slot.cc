@@ -11,6 +11,8 @@ void Slot::Restore(Entry entry) {
   definition = std::move(entry.definition);
   next = WallTimeOf(entry.next);
   paused = entry.paused;
+  owed = std::move(entry.owed);
+  std::erase_if(owed, [](const OwedTicks& run) { return run.first <= 0 || run.until < run.first; });
   if (entry.parks.has_value()) {
     sent = WallTimeOf(*entry.parks);
     blame = {.to_park = delivery::ParkedByPredecessor(), .may_be_parked = true};
@@ -20,7 +22,31 @@ void Slot::Restore(Entry entry) {
 Entry Slot::ToEntry(const ScheduleId& id) const {
   Entry entry{id, definition, Nanoseconds(next), paused};
   if (!blame.to_park.ok()) entry.parks = Nanoseconds(sent);
+  entry.owed = owed;
   return entry;
+}
+
+WallTime Slot::DueAt(WallTime now) const {
+  if (is_replaced()) return WallTimeOf(owed.front().until);
+  if (!owed.empty() || definition.missed == MissedTicks::kDeliverAll) return oldest();
+  return rule->Latest(next, now);
+}
+
+void Slot::PassSent() {
+  if (owed.empty()) {
+    next = rule->FirstAfter(next, sent);
+    return;
+  }
+  OwedTicks& run = owed.front();
+  if (!is_replaced()) run.first = Nanoseconds(rule->FirstAfter(oldest(), sent));
+  if (is_replaced() || run.first > run.until) owed.erase(owed.begin());
+}
+
+void Slot::KeepDueTicks(WallTime now) {
+  if (definition.missed != MissedTicks::kDeliverAll || next > now) return;
+  if (owed.size() < kOwedPausesMax) owed.push_back({Nanoseconds(next)});
+  owed.back().until = Nanoseconds(now);
+  next = rule->FirstAfter(next, now);
 }
 
 void Slot::NoteFailure(const Status& error, Time now) {
@@ -31,9 +57,15 @@ void Slot::NoteFailure(const Status& error, Time now) {
     return;
   }
   last_error = error;
-  if (!definition.park_after.has_value() || delivery::MayPass(error)) return;
+  if (!present().park_after.has_value() || delivery::MayPass(error)) return;
   blame.since = std::min(blame.since, now);
-  if (now - blame.since >= Duration(*definition.park_after)) blame.to_park = error;
+  if (now - blame.since >= Duration(*present().park_after)) blame.to_park = error;
+}
+
+void Slot::ForgetFailures() {
+  failures = 0;
+  blame = {};
+  last_error = absl::OkStatus();
 }
 
 }  // namespace quern::schedule

@@ -4,6 +4,7 @@
 #define QUERN_DURABLE_SRC_SCHEDULE_SLOT_H_
 
 #include <cstdint>
+#include <vector>
 
 #include "schedule/records.h"
 #include "schedule/recurrence.h"
@@ -23,8 +24,21 @@ struct Slot {
   void Restore(Entry entry);
   Entry ToEntry(const ScheduleId& id) const;
 
+  // Return the oldest unconfirmed due time, and the definition of its tick.
+  WallTime oldest() const { return owed.empty() ? next : WallTimeOf(owed.front().first); }
+  const Definition& present() const { return is_replaced() ? *owed.front().replaced : definition; }
+  bool is_replaced() const { return !owed.empty() && owed.front().replaced.has_value(); }
+
+  // Returns the due time of the tick to send, where oldest() <= now. This and the next two need a rule.
+  WallTime DueAt(WallTime now) const;
+  // Moves on to the tick after `sent`.
+  void PassSent();
+  // Sets the ticks that are due aside, if the end of a pause must not skip them.
+  void KeepDueTicks(WallTime now);
+
   // Takes the error of sending or parking the present tick.
   void NoteFailure(const Status& error, Time now);
+  void ForgetFailures();
 
   Definition definition;
   StatusOr<Recurrence> rule;
@@ -38,6 +52,7 @@ struct Slot {
   bool paused = false;
   Status last_error = {};
   Blame blame = {};
+  std::vector<OwedTicks> owed = {};
 };
 
 }  // namespace quern::schedule

@@ -52,6 +52,14 @@ bool IsStopping(const System& system) { return system.core()->stopping(); }
 
 void ForgetSenderEpochs(System& system) { system.core()->sender_epochs().Clear(); }
 
+const void* MessageOfCaller(const Signature& signature) {
+  const Turn* turn = CurrentTurn();
+  if (turn == nullptr) turn = OffloadingTurn();
+  Envelope* const envelope = turn == nullptr ? nullptr : turn->envelope;
+  if (envelope == nullptr || (envelope->flags & Envelope::kBuilt) == 0) return nullptr;
+  return envelope->signature == &signature ? envelope->message() : nullptr;
+}
+
 std::optional<OwnActivation> OwnActivation::Get() {
   const Turn* const turn = CurrentTurn();
   auto* const activation = turn == nullptr ? nullptr : dynamic_cast<Activation*>(turn->cell);

@@ -186,11 +186,11 @@ TEST_F(SchedulesTest, AHandlerSetsAndCancelsItsOwnSchedules) {
   EXPECT_EQ(Metric(metric_names::kSchedules), 0);
 }
 
-TEST_F(SchedulesTest, ATickThatFailsAfterItHasSetItsSuccessorIsLoggedAsDropped) {
+TEST_F(SchedulesTest, ATickThatFailsAfterItsScheduleWasCancelledIsLoggedAsDropped) {
   logger_ = &log_;
   Start();
   witness_.handle = [](const std::string& key, const ScheduleTick& tick, Context& context) {
-    EXPECT_THAT(SetSchedule(context.Grain<BellApi>(key), tick.name, When::After(24h)), IsOk());
+    EXPECT_THAT(CancelSchedule(context.Grain<BellApi>(key), tick.name), IsOk());
     return absl::UnavailableError("no bank");
   };
   ASSERT_THAT(SetSchedule(bell(), "bill", When::After(1s)), IsOk());

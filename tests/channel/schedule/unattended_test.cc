@@ -59,4 +59,106 @@ TEST(OwnStoreImportTest, AnOutboxIsSentAlthoughNoHostOfSchedulesKnowsItsStore) {
   EXPECT_EQ(Booked(cluster.system(0)), UpTo(1));
 }
 
+// Runs a function of the test for each tick.
+struct Ringer : Grain<ScheduledApi> {
+  explicit Ringer(std::function<Status(const ScheduleTick&)> its_handle)
+      : handle(std::move(its_handle)) {}
+  Status On(const ScheduleTick& tick) const { return handle(tick); }
+
+  std::function<Status(const ScheduleTick&)> handle;
+};
+
+class OwedTicksTest : public OneProcess {
+ protected:
+  OwedTicksTest() { Start(); }
+  ~OwedTicksTest() override { Crash(); }
+
+  void Host() override {
+    ASSERT_THAT(system_->Host<Ringer>({}, std::bind_front(&OwedTicksTest::Handle, this)), IsOk());
+    ASSERT_THAT(system_->Host<Diary>(), IsOk());
+    ASSERT_THAT(HostSchedules(*system_), IsOk());
+  }
+
+  // A tick with data sets its successor first.
+  Status Handle(const ScheduleTick& tick) {
+    if (!tick.data.empty()) {
+      if (Status set = SetSchedule(ringer(), "x", successor_); !set.ok()) return set;
+    }
+    if (fails_) return absl::InternalError("no bank");
+    done_.push_back((tick.due - kStart) / 1min);
+    return absl::OkStatus();
+  }
+
+  Ref<ScheduledApi> ringer() { return system_->Grain<ScheduledApi>("a"); }
+
+  void PauseFor(Duration time) {
+    ASSERT_THAT(PauseSchedule(ringer(), "x"), IsOk());
+    Start(system_->clock().WallNow() + time);
+    ASSERT_THAT(ResumeSchedule(ringer(), "x"), IsOk());
+  }
+
+  When successor_ = When::At(kStart + 7min);
+  bool fails_ = true;
+  std::vector<int64_t> done_;  // in minutes since kStart
+};
+
+TEST_F(OwedTicksTest, ATickThatFailsAfterItHasSetItsSuccessorComesAgainEvenAfterACrash) {
+  for (const When& successor : {When::At(kStart + 7min), When::After(5min)}) {
+    StartOnAnEmptyStore();
+    successor_ = successor;
+    fails_ = true;
+    ASSERT_THAT(SetSchedule(ringer(), "x", When::After(1min), {.data = "first"}), IsOk());
+    system_->RunFor(2min);
+    EXPECT_EQ(ListSchedules(ringer()).value().at(0).next, kStart + 1min);
+
+    Start(kStart + 2min);
+    fails_ = false;
+    system_->RunFor(20min);
+
+    EXPECT_THAT(std::exchange(done_, {}), ElementsAre(1, 7));
+    EXPECT_EQ(Metric(metric_names::kSchedules), 0);
+  }
+}
+
+TEST_F(OwedTicksTest, AReplacementByAnotherCallerDropsTheTick) {
+  ASSERT_THAT(SetSchedule(ringer(), "x", When::After(1min), {.data = "first"}), IsOk());
+  system_->RunFor(2min);
+
+  ASSERT_THAT(SetSchedule(ringer(), "x", When::After(1min)), IsOk());
+  fails_ = false;
+  system_->RunFor(20min);
+
+  EXPECT_THAT(done_, ElementsAre(3));
+}
+
+TEST_F(OwedTicksTest, DeliverAllLeavesOutOnlyTheTicksWithinPauses) {
+  ASSERT_THAT(SetSchedule(ringer(), "x", When::Every(1min), {.missed = MissedTicks::kDeliverAll}),
+              IsOk());
+  system_->RunFor(150s);
+  PauseFor(2min);
+  system_->RunFor(1min);
+  PauseFor(3min);
+
+  fails_ = false;
+  system_->RunFor(2min);
+
+  EXPECT_THAT(done_, ElementsAre(1, 2, 5, 9, 10));
+}
+
+TEST_F(OwedTicksTest, TooManyPausesLoseNoTick) {
+  ASSERT_THAT(SetSchedule(ringer(), "x", When::Every(1min), {.missed = MissedTicks::kDeliverAll}),
+              IsOk());
+  system_->RunFor(1s);
+  for (int pause = 0; pause < 17; ++pause) {
+    system_->RunFor(1min);
+    PauseFor(1min);
+  }
+
+  fails_ = false;
+  system_->RunFor(30s);
+
+  EXPECT_THAT(done_,
+              ElementsAre(1, 3, 5, 7, 9, 11, 13, 15, 17, 19, 21, 23, 25, 27, 29, 31, 32, 33));
+}
+
 }  // namespace quern::schedule_test::unattended

@@ -38,6 +38,8 @@ inline constexpr Duration kTickLateMax = std::chrono::minutes(1);  // for Missed
 // The pause after a tick has failed doubles between these two.
 inline constexpr Duration kTickRetryMin = std::chrono::milliseconds(100);
 inline constexpr Duration kTickRetryMax = std::chrono::seconds(30);
+// A schedule that owes ticks from before more pauses than this also delivers those of the further pauses.
+inline constexpr size_t kOwedPausesMax = 16;
 inline constexpr size_t kTicksPerReceiverMax = 8;  // under way, each of another schedule
 // A shard has so many ticks under way. One that is unanswered for kTickSlowAfter no longer counts.
 inline constexpr size_t kTicksPerShardMax = 64;

@@ -24,6 +24,7 @@ namespace quern::internal {
 
 class Activation;
 class Cell;
+struct Signature;
 
 // Returns the grain or the named actor that a Ref leads to; nothing for other actors. Thread-safe.
 std::optional<GrainId> GrainIdOf(const Cell& cell);
@@ -36,6 +37,10 @@ bool IsSteppedAlone(const System& system);
 
 // Returns true once the system has begun to deactivate its grains. Thread-safe.
 bool IsStopping(const System& system);
+
+// Returns the message whose handler the calling code belongs to, if it has this signature, or null. A
+// handler that takes it by value has moved from it.
+const void* MessageOfCaller(const Signature& signature);
 
 // The activation of the calling grain. Owner only.
 class OwnActivation {
