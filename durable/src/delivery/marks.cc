@@ -86,7 +86,12 @@ Confirmation Marks::ApplyOwnStream(const delivery::Parcel& parcel,
 
 Status Marks::ApplyTick(const ScheduleTick& tick, const std::function<Status()>& handle) {
   const auto due = static_cast<uint64_t>(tick.due.time_since_epoch().count());
-  const uint64_t stream = delivery::StreamOfSchedule(tick.name, tick.was_parked ? due : 0);
+  uint64_t stream = delivery::StreamOfSchedule(tick.name, tick.was_parked ? due : 0);
+  if (tick.was_set_late.value_or(false)) {
+    const uint64_t own = delivery::StreamOfSchedule(tick.name, due);
+    const Entry* const of_name = Find(stream);
+    if (Find(own) != nullptr || (of_name != nullptr && of_name->mark > due)) stream = own;
+  }
   const delivery::Parcel parcel{stream, due, {std::string()}};
   if (tick.settled.has_value() && !only_counts_) {
     for (Entry& entry : table_.entries) {

@@ -33,7 +33,8 @@ inline Parcel CloseOf(uint64_t stream, uint64_t ticket) {
 }
 
 // A schedule is a stream whose messages are numbered by their due times. A parked tick is a stream of
-// its own, because the mark of its schedule has passed it. Stored marks depend on this hash.
+// its own, because the mark of its schedule has passed it; so is an At() below that mark.
+// Stored marks depend on this hash.
 inline uint64_t StreamOfSchedule(std::string_view name, uint64_t parked_due = 0) {
   return StableHash(GrainId("quern.schedule", name), parked_due);
 }

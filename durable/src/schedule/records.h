@@ -49,6 +49,7 @@ struct OwedTicks {
   // With it, this is one tick, due at `until`, whose handler has replaced that definition. Without it, these
   // are the ticks that were due when a pause began.
   std::optional<Definition> replaced = {};
+  bool was_set_late = false;
 };
 
 struct Entry {
@@ -58,7 +59,8 @@ struct Entry {
   bool paused = false;
   std::optional<int64_t> parks =
       {};  // the due time of a tick that may be parked, and must not be sent
-  std::vector<OwedTicks> owed = {};  // the oldest first
+  std::vector<OwedTicks> owed = {};       // the oldest first
+  std::optional<bool> was_set_late = {};  // as in ScheduleTick
 };
 
 // The times of a ScheduleTick that is being handled.

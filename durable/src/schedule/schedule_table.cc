@@ -163,6 +163,8 @@ Status ScheduleTable::Set(const ScheduleId& id, const Definition& definition, Wa
     fresh.rule = CheckDefinition(definition);
     if (!fresh.rule.ok()) return fresh.rule.status();
     fresh.next = fresh.rule->First(now, LatestSent(now));
+    fresh.was_set_late =
+        definition.timing.kind == Timing::kAt && fresh.next <= std::max(now, latest_sent_);
     // The day is for a delay of just 100 years on a clock that is behind.
     if (fresh.next > WallTimeAfter(now, kScheduleDelayMax + std::chrono::hours(24))) {
       return absl::InvalidArgumentError("its first tick is more than 100 years ahead");
@@ -186,10 +188,11 @@ Status ScheduleTable::Set(const ScheduleId& id, const Definition& definition, Wa
   // The running tick keeps its number and its failures, and the new schedule waits behind it.
   if (by.has_value() && slot.rule.ok() && WallTimeOf(by->first_due) == slot.oldest() &&
       by->due >= by->first_due) {
-    slot.owed = {OwedTicks{by->first_due, by->due, slot.present()}};
+    slot.owed = {OwedTicks{by->first_due, by->due, slot.present(), slot.present_was_set_late()}};
     slot.definition = definition;
     slot.rule = std::move(fresh.rule);
     slot.next = fresh.next;
+    slot.was_set_late = fresh.was_set_late;
     slot.set_again = false;
     NoteChange(place);
     return absl::OkStatus();
@@ -307,10 +310,9 @@ std::optional<ScheduleTable::Delivery> ScheduleTable::Next(Moment now) {
     }
     latest_sent_ = std::max(LatestSent(now.wall), slot.sent);
     Settlement settled{settled_.Take(ReceiverNumber(id), *number), IsOnlyOne(place)};
-    return Delivery{*number,
-                    id.receiver(),
-                    {id.name, slot.sent, slot.present().data, slot.oldest(), std::move(settled)},
-                    Duration(slot.present().timeout)};
+    ScheduleTick tick{id.name, slot.sent, slot.present().data, slot.oldest(), std::move(settled)};
+    if (slot.present_was_set_late()) tick.was_set_late = true;
+    return Delivery{*number, id.receiver(), std::move(tick), Duration(slot.present().timeout)};
   }
   return std::nullopt;
 }
@@ -346,6 +348,9 @@ uint32_t ScheduleTable::OnAnswer(uint64_t number, const StatusOr<bool>& answer, 
     if (!IsOnlyOne(place)) {
       const auto due = static_cast<uint64_t>(Nanoseconds(slot.sent));
       settled_.Add(ReceiverNumber(id), {delivery::StreamOfSchedule(id.name), due});
+      if (slot.present_was_set_late()) {
+        settled_.Add(ReceiverNumber(id), {delivery::StreamOfSchedule(id.name, due), due});
+      }
     }
     Advance(place);
   } else if (*answer) {

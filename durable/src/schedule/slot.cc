@@ -11,6 +11,7 @@ void Slot::Restore(Entry entry) {
   definition = std::move(entry.definition);
   next = WallTimeOf(entry.next);
   paused = entry.paused;
+  was_set_late = entry.was_set_late.value_or(false);
   owed = std::move(entry.owed);
   std::erase_if(owed, [](const OwedTicks& run) { return run.first <= 0 || run.until < run.first; });
   if (entry.parks.has_value()) {
@@ -23,6 +24,7 @@ Entry Slot::ToEntry(const ScheduleId& id) const {
   Entry entry{id, definition, Nanoseconds(next), paused};
   if (!blame.to_park.ok()) entry.parks = Nanoseconds(sent);
   entry.owed = owed;
+  if (was_set_late) entry.was_set_late = true;
   return entry;
 }
 

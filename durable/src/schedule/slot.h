@@ -27,6 +27,9 @@ struct Slot {
   // Return the oldest unconfirmed due time, and the definition of its tick.
   WallTime oldest() const { return owed.empty() ? next : WallTimeOf(owed.front().first); }
   const Definition& present() const { return is_replaced() ? *owed.front().replaced : definition; }
+  bool present_was_set_late() const {
+    return owed.empty() ? was_set_late : owed.front().was_set_late;
+  }
   bool is_replaced() const { return !owed.empty() && owed.front().replaced.has_value(); }
 
   // Returns the due time of the tick to send, where oldest() <= now. This and the next two need a rule.
@@ -50,6 +53,7 @@ struct Slot {
   uint16_t repeats = 0;    // of a single tick, because of `set_again`
   bool set_again = false;  // since its single tick was last sent
   bool paused = false;
+  bool was_set_late = false;
   Status last_error = {};
   Blame blame = {};
   std::vector<OwedTicks> owed = {};

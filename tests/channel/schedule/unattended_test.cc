@@ -161,4 +161,18 @@ TEST_F(OwedTicksTest, TooManyPausesLoseNoTick) {
               ElementsAre(1, 3, 5, 7, 9, 11, 13, 15, 17, 19, 21, 23, 25, 27, 29, 31, 32, 33));
 }
 
+TEST_F(OwedTicksTest, AnAtBeforeAnEarlierTickIsAppliedOnce) {
+  const auto diary = system_->Grain<DiaryApi>("d");
+  ASSERT_THAT(SetSchedule(diary, "x", When::At(kStart + 1min)), IsOk());
+  system_->RunFor(5min);
+
+  for (const WallTime time : {kStart + 1min, kStart, kStart, kStart + 1min}) {
+    ASSERT_THAT(SetSchedule(diary, "x", When::At(time)), IsOk());
+    system_->RunFor(1s);
+  }
+
+  EXPECT_EQ(Metric(metric_names::kTicksConfirmed), 5);
+  EXPECT_THAT(diary.Ask(GetDues{}).value()["x"], ElementsAre(kStart + 1min, kStart));
+}
+
 }  // namespace quern::schedule_test::unattended

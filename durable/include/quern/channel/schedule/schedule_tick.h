@@ -45,8 +45,10 @@ struct ScheduleTick {
   WallTime first_due = {};
   std::optional<schedule::Settlement> settled = {};  // for ApplyOnce()
   std::optional<bool> was_parked = {};               // later ticks may have arrived before it
+  std::optional<bool> was_set_late = {};             // likewise: its At() was set after its time
 
-  // Calls `handle()` unless `marks` have a tick with this name and this or a later due time.
+  // Calls `handle()` unless `marks` have a tick with this name and this or a later due time. A later
+  // one does not count for a tick that was parked or set late.
   // `handle` returns void or a Status. After an error the tick is not marked, so `handle` must not
   // have changed anything then. If the marks are saved with the effects, these happen exactly once.
   // Each name counts as one producer of the marks.
