@@ -96,7 +96,7 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
                                   ? DecodeQueue(claimed.state->snapshot, consumer_.type)
                                   : NewStream(context.system());
     if (!record.ok()) return End(record.status(), context);
-    queue_->Begin(*std::move(record), std::move(claimed.state->claim));
+    queue_->Begin(*std::move(record), std::move(claimed.state->claim), WallOffset(context.clock()));
     Advance(context);
   }
 

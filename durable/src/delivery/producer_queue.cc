@@ -13,9 +13,10 @@ namespace quern::delivery {
 ProducerQueue::ProducerQueue(ProducerOptions options, std::string consumer)
     : options_(std::move(options)), consumer_(std::move(consumer)) {}
 
-void ProducerQueue::Begin(Parcel record, std::optional<StateClaim> claim) {
+void ProducerQueue::Begin(Parcel record, std::optional<StateClaim> claim, WallOffset wall) {
   WindowOptions window{options_.window, options_.window_bytes, options_.confirm_timeout,
                        options_.tries,  options_.park_after,   options_.durable};
+  window.wall = wall;
   if (options_.durable) window.bytes_max = std::min(window.bytes_max, kDurableWindowBytesMax);
   const absl::MutexLock lock(&mutex_);
   window_.emplace(window, std::move(record));

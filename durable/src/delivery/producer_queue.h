@@ -49,7 +49,7 @@ class ProducerQueue final : public Counted {
 
   // Begins with `record`, which was read under `claim` if the producer is durable. Call it before
   // Push().
-  void Begin(Parcel record, std::optional<StateClaim> claim);
+  void Begin(Parcel record, std::optional<StateClaim> claim, WallOffset wall = {});
 
   // Takes `bytes` unless the window is full.
   //   FAILED_PRECONDITION  The producer is closed or has ended.

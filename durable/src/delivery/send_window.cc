@@ -34,6 +34,9 @@ SendWindow::SendWindow(const WindowOptions& options, Parcel record)
   for (std::string& message : record.messages) Push(std::move(message));
   released_ = last();
   sent_ = last();  // the former window may have sent them
+  if (record.refused_since.has_value() && !messages_.empty()) {
+    first_try_ = options_.wall.FromStored(*record.refused_since);
+  }
   if (!record.parks.value_or(false) || messages_.empty()) return;
   to_park_ = ParkedByPredecessor();
   may_be_parked_ = true;
@@ -43,6 +46,7 @@ SendWindow::SendWindow(const WindowOptions& options, Parcel record)
 Parcel SendWindow::Record() const {
   Parcel record = Slice(messages_.size());
   if (parks() != 0) record.parks = true;
+  if (refused() != 0) record.refused_since = options_.wall.ToStored(first_try_);
   return record;
 }
 
@@ -170,7 +174,8 @@ void SendWindow::OnError(const Status& error, Time now) {
 }
 
 void SendWindow::Blame(const Status& why, Time now, Outcome* outcome) {
-  if (tries_++ == 0) first_try_ = now;
+  ++tries_;
+  first_try_ = std::min(first_try_, now);
   if (options_.tries == 0 || tries_ < options_.tries) {
     if (now - first_try_ >= options_.park_after) to_park_ = why;
     return Pause(why, now);
@@ -215,6 +220,7 @@ void SendWindow::Pause(const Status& why, Time now) {
 
 void SendWindow::NoteProgress() {
   tries_ = 0;
+  first_try_ = kNever;
   failures_ = 0;
   paused_until_ = Time::min();
   stats_.last_error = absl::OkStatus();

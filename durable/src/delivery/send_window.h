@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "delivery/wall_offset.h"
 #include "quern/channel/delivery/batch.h"
 #include "quern/channel/delivery/limits.h"
 #include "quern/channel/delivery/producer_options.h"
@@ -35,6 +36,7 @@ struct WindowOptions {
   int tries = kMessageTriesDefault;
   Duration park_after = Duration::max();
   bool stored = false;  // another window may continue from its Record()
+  WallOffset wall = {};
 };
 
 // A message that its owner has to park.
@@ -88,6 +90,10 @@ class SendWindow {
   // A stored window parks a message only while its record says so, and sends only while it does not. So
   // its successor never sends what a replay would apply again. Returns the number of the message that is to be parked, or 0.
   uint64_t parks() const { return to_park_.ok() ? 0 : first_; }
+  // Returns the number of the message whose time until its parking runs, or 0. Record() has that time.
+  uint64_t refused() const {
+    return first_try_ != kNever && options_.park_after != Duration::max() ? first_ : 0;
+  }
   // Takes parks() as it was for a record that is now stored.
   void NoteStored(uint64_t parks) { stored_parks_ = parks; }
   // Returns true if nothing happens until a further record is stored.
@@ -161,7 +167,7 @@ class SendWindow {
   bool probing_ = false;
   Status suspicion_;
   int tries_ = 0;  // of the oldest message
-  Time first_try_;
+  Time first_try_ = kNever;
 
   Status to_park_;  // the error of the oldest message, if parking it is the next step
   // The store may have that message. A replay would apply it again if the consumer got it now.

@@ -49,11 +49,11 @@ StatusOr<Parcel> DecodeQueue(const StateSnapshot& snapshot, std::string_view typ
 }
 
 StoredWindow::StoredWindow(StateClaim claim, const SendWindow& window)
-    : claim_(std::move(claim)), stored_first_(window.first()) {}
+    : claim_(std::move(claim)), stored_first_(window.first()), written_refused_(window.refused()) {}
 
 bool StoredWindow::Holds(const SendWindow& window) const {
   return !saving_ && stored_first_ == window.first() && window.released() == window.last() &&
-         !window.awaits_store();
+         !window.awaits_store() && written_refused_ == window.refused() && failures_ == 0;
 }
 
 std::optional<Parcel> StoredWindow::Next(const SendWindow& window, Time now, bool hurry) {
@@ -67,6 +67,7 @@ std::optional<Parcel> StoredWindow::Next(const SendWindow& window, Time now, boo
   saving_first_ = window.first();
   saving_last_ = window.last();
   saving_parks_ = window.parks();
+  written_refused_ = window.refused();
   return window.Record();
 }
 

@@ -48,6 +48,7 @@ class StoredWindow {
  private:
   StateClaim claim_;
   uint64_t stored_first_;
+  uint64_t written_refused_;  // SendWindow::refused() in the last record
   bool saving_ = false;
   uint64_t saving_first_ = 0;
   uint64_t saving_last_ = 0;

@@ -44,21 +44,27 @@ std::vector<delivery::Parcel> SplitByStream(LaneRecord record, uint64_t last) {
     for (size_t m = begin; m < end; ++m) parcels.back().messages.push_back(std::move(messages[m]));
   }
   parcels.front().parks = record.unconfirmed.parks;
+  parcels.front().refused_since = record.unconfirmed.refused_since;
   return parcels;
 }
 
 }  // namespace
 
 // The window is never asked whether it is full, and never gives a message up.
-Lanes::Lane::Lane(uint64_t its_id, std::vector<delivery::Parcel> parcels)
+Lanes::Lane::Lane(uint64_t its_id, std::vector<delivery::Parcel> parcels, delivery::WallOffset wall)
     : id(its_id),
-      window({.tries = 0, .stored = true}, std::move(parcels.front())),
+      window({.tries = 0, .stored = true, .wall = wall}, std::move(parcels.front())),
       later(std::make_move_iterator(parcels.begin() + 1), std::make_move_iterator(parcels.end())) {}
 
 size_t Lanes::Lane::size() const {
   size_t count = window.stats().unconfirmed;
   for (const delivery::Parcel& parcel : later) count += parcel.messages.size();
   return count;
+}
+
+void Lanes::Lane::NoteProgress() {
+  failing_since = kNever;
+  failure_written = loaded = false;
 }
 
 Status Lanes::Load(LanesRecord record) {
@@ -76,11 +82,15 @@ Status Lanes::Load(LanesRecord record) {
   }
   for (LaneRecord& lane : record.lanes) {
     const Address to = lane.to;
+    const std::optional<int64_t> failing_since = lane.failing_since;
     std::vector<delivery::Parcel> parcels = SplitByStream(std::move(lane), last_);
     if (parcels.empty() || lanes_.contains(to)) {
       return absl::DataLossError("the messages for " + to.receiver().ToString() + " are malformed");
     }
-    Begin(to, std::move(parcels)).stored = true;
+    Lane& begun = Begin(to, std::move(parcels));
+    begun.stored = begun.loaded = true;
+    begun.failure_written = failing_since.has_value();
+    if (begun.failure_written) begun.failing_since = wall_.FromStored(*failing_since);
   }
   for (ClosingRecord& closing : record.closings) {
     closings_.Add(++last_lane_, std::move(closing), /*stored=*/true);
@@ -153,6 +163,8 @@ LanesRecord Lanes::BeginWrite() {
           {static_cast<uint32_t>(messages.size()), parcel.stream, parcel.first});
       messages.insert(messages.end(), parcel.messages.begin(), parcel.messages.end());
     }
+    lane.failure_written = lane.failing_since != kNever;
+    if (lane.failure_written) written.failing_since = wall_.ToStored(lane.failing_since);
     lane.in_write.push_back({last_write_, lane.window.last(), lane.window.parks()});
   }
   record.closings = closings_.BeginWrite(last_write_);
@@ -208,6 +220,7 @@ std::vector<Address> Lanes::TakeSlow(Time now) {
     if (now < lane.slow_at) continue;
     lane.slow_at = kNever;
     lane.slow = true;
+    NoteFailure(lane, now - kStalledWarningAfter, now);
     slow.push_back(to);
   }
   return slow;
@@ -234,6 +247,7 @@ Lanes::Event Lanes::OnAnswer(const Address& to, uint64_t lane_id,
   if (taken.ok() && IsInherited(lane.window.first())) {
     taken->mark = std::min(taken->mark, lane.window.last());
   }
+  const uint64_t refused = lane.window.refused();
   const delivery::SendWindow::Outcome outcome = lane.window.OnAnswer(taken, now);
   if (outcome.superseded) {
     stream_ = StableHash(GrainId("quern.outbox", std::to_string(answer->mark)), stream_);
@@ -242,14 +256,34 @@ Lanes::Event Lanes::OnAnswer(const Address& to, uint64_t lane_id,
     Outdate(TimeAfter(now, kOutboxTrimDelay));
     return Event::kRenumbered;
   }
-  if (lane.window.awaits_store()) Outdate(now);
-  if (outcome.confirmed != 0) Outdate(TimeAfter(now, trim_delay_));
+  if (lane.window.awaits_store() || lane.window.refused() > refused) Outdate(now);
+  if (outcome.confirmed != 0) {
+    Outdate(TimeAfter(now, trim_delay_));
+    lane.NoteProgress();
+  } else {
+    NoteFailure(lane, now, now);
+  }
   if (lane.window.empty()) {
     EndStream(to, lane, now);
     return Event::kNone;
   }
-  const bool stalled = lane.window.stalled_for(now) >= kStalledWarningAfter;
+  const bool stalled = lane.HasFailedLong(now);
   return !std::exchange(lane.stalled, stalled) && stalled ? Event::kStalled : Event::kNone;
+}
+
+// A short failure costs no write, unless its message has outlasted an activation.
+void Lanes::NoteFailure(Lane& lane, Time since, Time now) {
+  lane.failing_since = std::min(lane.failing_since, since);
+  if (!lane.failure_written && (lane.loaded || lane.HasFailedLong(now))) Outdate(now);
+}
+
+bool Lanes::NoteFull(Time now) {
+  bool lacks_time = false;
+  for (auto& [to, lane] : lanes_) {
+    lane.failing_since = std::min(lane.failing_since, now);
+    lacks_time |= !lane.failure_written;
+  }
+  return lacks_time;
 }
 
 void Lanes::EndStream(const Address& to, Lane& lane, Time now) {
@@ -298,6 +332,7 @@ void Lanes::OnParked(const Address& to, uint64_t lane_id, const Status& parked, 
     return;
   }
   lane.stalled = false;
+  lane.NoteProgress();
   Outdate(now);
   if (lane.window.empty()) EndStream(to, lane, now);
 }
@@ -334,9 +369,10 @@ bool Lanes::awaits_write() const {
   });
 }
 
-bool Lanes::stalled() const {
-  return std::ranges::any_of(
-      lanes_, [](const auto& lane) { return lane.second.stalled || lane.second.slow; });
+bool Lanes::stalled(Time now) const {
+  return std::ranges::any_of(lanes_, [now](const auto& lane) {
+    return lane.second.stalled || lane.second.HasFailedLong(now);
+  });
 }
 
 OutboxStats Lanes::stats() const {
@@ -364,7 +400,7 @@ uint64_t Lanes::StreamOf(const Address& to) const {
 Lanes::Lane& Lanes::Begin(const Address& to, std::vector<delivery::Parcel> parcels) {
   lanes_.erase(to);
   closings_.Remove(to, parcels.front().stream);
-  Lane& lane = lanes_.try_emplace(to, ++last_lane_, std::move(parcels)).first->second;
+  Lane& lane = lanes_.try_emplace(to, ++last_lane_, std::move(parcels), wall_).first->second;
   lane.window.set_park_after(hurried_ ? Duration() : park_after_);
   return lane;
 }

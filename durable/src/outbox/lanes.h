@@ -60,8 +60,9 @@ class Lanes {
   };
 
   // `stream` is a random number. Only a mirrored grain has an `era`.
-  explicit Lanes(uint64_t stream, std::optional<Era> era = std::nullopt)
-      : era_(era), stream_(stream) {}
+  explicit Lanes(uint64_t stream, std::optional<Era> era = std::nullopt,
+                 delivery::WallOffset wall = {})
+      : era_(era), wall_(wall), stream_(stream) {}
 
   // Continues from a stored record. Call it first, if at all.
   //   DATA_LOSS  The record is malformed.
@@ -88,9 +89,11 @@ class Lanes {
 
   // Has the meaning of ProducerOptions::park_after, for all lanes.
   void SetParkAfter(Duration time);
-  // While a save waits for room, lanes that park do so at the next try. A save that fails ends the
-  // activation and its count of the time, so a full outbox would otherwise never park.
+  // While a save waits for room, lanes that park do so at the next try.
   void SetSaveWaits(bool waits);
+  // Notes that a save has waited for room in vain, which ends the activation. Returns true if the record
+  // lacks the time since which a receiver has confirmed nothing.
+  bool NoteFull(Time now);
   // Returns the messages to park now. OnParked() follows for each.
   std::vector<Park> NextToPark(Time now);
   void OnParked(const Address& to, uint64_t lane, const Status& parked, Time now);
@@ -119,8 +122,8 @@ class Lanes {
   bool outdated() const { return outdated_; }
   // Returns true if a lane sends nothing until the next write.
   bool awaits_write() const;
-  // Returns true if a receiver has refused or not answered for kStalledWarningAfter.
-  bool stalled() const;
+  // Returns true if a receiver has refused or not answered for kStalledWarningAfter, over all activations.
+  bool stalled(Time now) const;
   OutboxStats stats() const;
 
  private:
@@ -133,9 +136,11 @@ class Lanes {
 
   struct Lane {
     // `parcels` has one element per stream, and at least one.
-    Lane(uint64_t its_id, std::vector<delivery::Parcel> parcels);
+    Lane(uint64_t its_id, std::vector<delivery::Parcel> parcels, delivery::WallOffset wall);
 
     size_t size() const;
+    void NoteProgress();
+    bool HasFailedLong(Time now) const { return failing_since <= now - kStalledWarningAfter; }
     // Returns a number of the stream that has the newest message.
     uint64_t newest() const { return later.empty() ? window.first() : later.back().first; }
 
@@ -146,7 +151,10 @@ class Lanes {
     bool stored = false;                  // a record has its stream
     bool renewed = false;                 // its last batch needed a new ticket
     bool stalled = false;
-    Time slow_at = kNever;  // of the batch under way
+    Time failing_since = kNever;
+    bool failure_written = false;  // a record has that time
+    bool loaded = false;           // an earlier activation has left its oldest message
+    Time slow_at = kNever;         // of the batch under way
     bool slow = false;
   };
 
@@ -159,9 +167,11 @@ class Lanes {
   Lane& Begin(const Address& to, std::vector<delivery::Parcel> parcels);
   // Ends a lane whose window is empty, or continues it with its next stream.
   void EndStream(const Address& to, Lane& lane, Time now);
+  void NoteFailure(Lane& lane, Time since, Time now);
   void Outdate(Time trim_at);
 
   const std::optional<Era> era_;
+  const delivery::WallOffset wall_;
   uint64_t stream_;
   uint64_t last_ = 0;
   // The ticket of a batch is `last_` as it is stored. So a stale activation has none above the tickets

@@ -35,6 +35,8 @@ struct LaneRecord {
   // Has the messages of all streams, so that a version without `changes` loses none.
   delivery::Parcel unconfirmed = {};
   std::vector<StreamChange> changes = {};
+  // Since when the receiver has failed or not answered, in nanoseconds since 1970.
+  std::optional<int64_t> failing_since = {};
 };
 
 // The part of its epoch within which a mirrored grain loses no save. In another era it continues

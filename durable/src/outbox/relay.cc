@@ -78,6 +78,7 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
 
   ~RelayActor() {
     lifetime_.End();
+    stalled_.OnEnd(grain_);
     for (const auto& [lane, batch] : batches_) {
       batch.ask.Cancel();
       closes_.Withdraw(batch.send.to, &batch);
@@ -163,7 +164,7 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
     const std::vector<Address> slow = shared_->lanes.TakeSlow(now);
     const Time next = shared_->lanes.NextEvent();
     unconfirmed_.Set(shared_->lanes.stats().unconfirmed);
-    stalled_.Set(shared_->lanes.stalled() ? 1 : 0);
+    stalled_.Set(grain_, shared_->lanes.stalled(now));
     lock.Release();
     for (Lanes::Send& send : sends) Enqueue(std::move(send));
     for (Lanes::Park& park : parks) Park(std::move(park));
@@ -259,7 +260,7 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
   const std::shared_ptr<SharedLanes> shared_;
   WaitingCloses& closes_;
   schedule::GaugeShare unconfirmed_;
-  schedule::GaugeShare stalled_;
+  schedule::StalledGrains& stalled_;
   Deferred<void> waiter_;                 // the grain has one write at a time
   std::map<uint64_t, Shipment> batches_;  // by lane
   support::Lifetime lifetime_;
@@ -273,8 +274,8 @@ Relay::Relay(System& system, GrainId grain, const Epoch& epoch, std::vector<Mess
     : system_(system),
       grain_(std::move(grain)),
       types_(std::move(types)),
-      shared_(
-          std::make_shared<SharedLanes>(NewStream(system, grain_), EraOf(system, grain_, epoch))) {}
+      shared_(std::make_shared<SharedLanes>(NewStream(system, grain_), EraOf(system, grain_, epoch),
+                                            system.clock())) {}
 
 bool Relay::Start() {
   if (!actor_) {
@@ -309,7 +310,12 @@ Status Relay::AwaitRoom(const std::vector<Outgoing>& messages,
     const bool awaits_write = shared_->lanes.awaits_write();
     lock.Release();
     const Duration left = deadline - system_.clock().Now();
-    if (!absl::IsResourceExhausted(fits) || !may_wait || left <= Duration::zero()) return fits;
+    if (!absl::IsResourceExhausted(fits)) return fits;
+    if (!may_wait || left <= Duration::zero()) {
+      const Time now = system_.clock().Now();
+      if (WithLanes([now](Lanes& lanes) { return lanes.NoteFull(now); })) write().IgnoreError();
+      return fits;
+    }
     if (awaits_write) {
       if (Status written = write(); !written.ok()) return written;
     }

@@ -21,7 +21,8 @@ namespace quern::outbox {
 
 // The data that the grain and the actor share. Thread-safe.
 struct SharedLanes {
-  SharedLanes(uint64_t stream, std::optional<Era> era) : lanes(stream, era) {}
+  SharedLanes(uint64_t stream, std::optional<Era> era, const Clock& clock)
+      : lanes(stream, era, delivery::WallOffset(clock)) {}
 
   absl::Mutex mutex;
   Lanes lanes ABSL_GUARDED_BY(mutex);

@@ -10,16 +10,14 @@
 
 #include "quern/channel/schedule/metric_names.h"
 #include "quern/runtime/metrics.h"
+#include "quern/runtime/system.h"
 #include "quern/runtime/system_service.h"
-
-namespace quern {
-class System;
-}
+#include "schedule/stalled_grains.h"
 
 namespace quern::schedule {
 
 struct Counters final : SystemService {
-  explicit Counters(System& /*system*/) {}
+  explicit Counters(System& system) : outboxes_stalled(system.clock()) {}
 
   void Stop() override {}
   void AddMetrics(MetricsSnapshot& snapshot) const override {
@@ -34,8 +32,8 @@ struct Counters final : SystemService {
         "Schedules that send no ticks, because this node cannot calculate them.");
     add(MetricKind::kGauge, metric_names::kSchedulesFailing, schedules_failing,
         "Schedules whose present tick has failed again and again.");
-    add(MetricKind::kGauge, metric_names::kOutboxesStalled, outboxes_stalled,
-        "Outboxes of active grains with a receiver that has confirmed nothing for long.");
+    add(MetricKind::kGauge, metric_names::kOutboxesStalled, outboxes_stalled.Count(),
+        "Outboxes with a receiver that has confirmed nothing for long.");
     add(MetricKind::kGauge, metric_names::kOutboxUnconfirmed, outbox_unconfirmed,
         "Messages in the outboxes of active grains that are not confirmed yet.");
     add(MetricKind::kCounter, metric_names::kTicksConfirmed, ticks_confirmed,
@@ -47,7 +45,7 @@ struct Counters final : SystemService {
   std::atomic<int64_t> schedules{0};
   std::atomic<int64_t> schedules_stalled{0};
   std::atomic<int64_t> schedules_failing{0};
-  std::atomic<int64_t> outboxes_stalled{0};
+  mutable StalledGrains outboxes_stalled;
   std::atomic<int64_t> outbox_unconfirmed{0};
   std::atomic<int64_t> ticks_confirmed{0};
   std::atomic<int64_t> ticks_failed{0};

@@ -59,8 +59,9 @@ struct Entry {
   bool paused = false;
   std::optional<int64_t> parks =
       {};  // the due time of a tick that may be parked, and must not be sent
-  std::vector<OwedTicks> owed = {};       // the oldest first
-  std::optional<bool> was_set_late = {};  // as in ScheduleTick
+  std::vector<OwedTicks> owed = {};           // the oldest first
+  std::optional<bool> was_set_late = {};      // as in ScheduleTick
+  std::optional<int64_t> refused_since = {};  // when the time until the parking of its tick began
 };
 
 // The times of a ScheduleTick that is being handled.

@@ -288,6 +288,7 @@ void ScheduleTable::OnStored(Time now) {
 }
 
 std::optional<ScheduleTable::Delivery> ScheduleTable::Next(Moment now) {
+  wall_ = {now.wall, now.steady};
   while (const std::optional<uint64_t> number = queue_.Take(now)) {
     const Place place = by_number_.at(*number);
     auto& [id, slot] = *place;
@@ -327,9 +328,10 @@ uint32_t ScheduleTable::OnAnswer(uint64_t number, const StatusOr<bool>& answer, 
   if (!answer.ok()) {
     for (const auto& tick : taken) settled_.Add(ReceiverNumber(id), tick);
     const bool parked = !slot.blame.to_park.ok();
-    slot.NoteFailure(answer.status(), now);
+    const WallTime since = slot.blame.since;
+    slot.NoteFailure(answer.status(), WallTimeOf(wall_.ToStored(now)));
     // The page says whether the tick may be parked, so that the next activation does not send it.
-    if (parked != !slot.blame.to_park.ok()) {
+    if (parked != !slot.blame.to_park.ok() || since != slot.blame.since) {
       slot.blame.unstored = true;
       NoteChange(place);
     }

@@ -22,6 +22,7 @@
 
 #include <absl/container/flat_hash_map.h>
 
+#include "delivery/wall_offset.h"
 #include "schedule/cold_pages.h"
 #include "schedule/due_queue.h"
 #include "schedule/records.h"
@@ -152,6 +153,7 @@ class ScheduleTable {
   std::set<uint64_t> stalled_;   // numbers of schedules without a rule
   std::set<uint64_t> failing_;   // numbers that failing() counts
   WallTime latest_sent_;
+  delivery::WallOffset wall_;  // at the last call of Next()
   DueQueue queue_;
   SettledTicks settled_;
 };

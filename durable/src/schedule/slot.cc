@@ -18,6 +18,7 @@ void Slot::Restore(Entry entry) {
     sent = WallTimeOf(*entry.parks);
     blame = {.to_park = delivery::ParkedByPredecessor(), .may_be_parked = true};
   }
+  if (entry.refused_since > 0) blame.since = WallTimeOf(*entry.refused_since);
 }
 
 Entry Slot::ToEntry(const ScheduleId& id) const {
@@ -25,6 +26,7 @@ Entry Slot::ToEntry(const ScheduleId& id) const {
   if (!blame.to_park.ok()) entry.parks = Nanoseconds(sent);
   entry.owed = owed;
   if (was_set_late) entry.was_set_late = true;
+  if (blame.since != kNoTick) entry.refused_since = Nanoseconds(blame.since);
   return entry;
 }
 
@@ -51,7 +53,7 @@ void Slot::KeepDueTicks(WallTime now) {
   next = rule->FirstAfter(next, now);
 }
 
-void Slot::NoteFailure(const Status& error, Time now) {
+void Slot::NoteFailure(const Status& error, WallTime now) {
   if (!blame.to_park.ok()) {
     last_error = delivery::Prefixed("park its tick", error);
     blame.may_be_parked = delivery::MayBeParked(blame.may_be_parked, error);

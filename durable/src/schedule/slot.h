@@ -13,10 +13,10 @@ namespace quern::schedule {
 
 // The refusals of a schedule's present tick, if it may be parked.
 struct Blame {
-  Time since = kNever;
+  WallTime since = kNoTick;
   Status to_park = {};         // the last one, if parking is the next step
   bool may_be_parked = false;  // so the receiver must not get the tick before its replay
-  bool unstored = false;       // the retry after a failure waits until `to_park` is stored
+  bool unstored = false;       // the retry after a failure waits until this is stored
 };
 
 struct Slot {
@@ -40,7 +40,7 @@ struct Slot {
   void KeepDueTicks(WallTime now);
 
   // Takes the error of sending or parking the present tick.
-  void NoteFailure(const Status& error, Time now);
+  void NoteFailure(const Status& error, WallTime now);
   void ForgetFailures();
 
   Definition definition;

@@ -1,5 +1,6 @@
 // Ticks, outboxes, producers and pools continue after a fault without a further call of the program.
 
+#include "quern/channel/internal/parking.h"
 #include "quern/delivery.h"
 #include "quern/runtime/internal/imported_work.h"
 #include "quern/testing/test_cluster.h"
@@ -173,6 +174,89 @@ TEST_F(OwedTicksTest, AnAtBeforeAnEarlierTickIsAppliedOnce) {
 
   EXPECT_EQ(Metric(metric_names::kTicksConfirmed), 5);
   EXPECT_THAT(diary.Ask(GetDues{}).value()["x"], ElementsAre(kStart + 1min, kStart));
+}
+
+struct SilentBook : Grain<BookApi> {
+  void On(const Batch<Sold>&, Deferred<Confirmation> reply) { held.push_back(std::move(reply)); }
+  Sales On(const GetSales&) { return {}; }
+
+  std::vector<Deferred<Confirmation>> held;
+};
+
+void ExpectAFullOutboxIsReported(testing::StepSystem& system) {
+  ASSERT_THAT(system.Host<Till>(), IsOk());
+  ASSERT_THAT(HostSchedules(system), IsOk());
+  const auto till = system.Grain<TillApi>("t");
+  ASSERT_THAT(till.Ask(Sell{std::vector<std::string>(kWindowDefault, "main")}), IsOk());
+  for (int round = 0; round < 10; ++round) {
+    ASSERT_THAT(till.Ask(Sell{}), StatusIs(absl::StatusCode::kResourceExhausted));
+    system.RunFor(2s);
+    ASSERT_EQ(system.Metrics().Value(metric_names::kOutboxesStalled), round < 4 ? 0 : 1) << round;
+  }
+}
+
+TEST(FailureTimeTest, AFullOutboxWhoseGrainKeepsFailingIsReportedUntilItDrains) {
+  testing::StepSystem system({.system = {.logger = &NullLogger()}});
+  ExpectAFullOutboxIsReported(system);
+
+  ASSERT_THAT(system.Host<Book>(), IsOk());
+  system.RunFor(12s);
+
+  EXPECT_EQ(system.Metrics().Value(metric_names::kOutboxesStalled), 0);
+}
+
+TEST(FailureTimeTest, AFullOutboxWhoseReceiverNeverAnswersIsReported) {
+  testing::StepSystem system({.system = {.logger = &NullLogger()}});
+  ASSERT_THAT(system.Host<SilentBook>(), IsOk());
+
+  ExpectAFullOutboxIsReported(system);
+}
+
+struct RefusingBook : Grain<BookApi> {
+  Confirmation On(const Batch<Sold>& batch) {
+    return marks.Apply(batch, [](const Sold&) { return absl::InternalError("no ink"); });
+  }
+  Sales On(const GetSales&) { return {}; }
+
+  Marks marks;
+};
+struct ParkingTill : Till {
+  ParkingTill() { count.ParkAfter(1min); }
+};
+using Producer = ReliableProducer<Sold>;
+
+TEST(FailureTimeTest, AnOutboxAProducerAndAScheduleParkAlthoughTheirNodeKeepsRestarting) {
+  const HostedKind ringers = [](System& system) {
+    return system.Host<Ringer>({}, [](const ScheduleTick&) { return absl::InternalError("no"); });
+  };
+  TestCluster cluster(
+      {.nodes = 1,
+       .kinds = {SchedulesKind(), KindOf<ParkingTill>(), KindOf<RefusingBook>(), ringers}});
+  const auto open = [&] {
+    System& system = cluster.system(0);
+    return Producer::Open(system, system.Grain<BookApi>("main"),
+                          {.name = "p", .durable = true, .park_after = 1min})
+        .value();
+  };
+  ASSERT_THAT(open().Send({}), IsOk());
+  ASSERT_THAT(cluster.system(0).Grain<TillApi>("t").Ask(Sell{}), IsOk());
+  ASSERT_THAT(SetSchedule(cluster.system(0).Grain<ScheduledApi>("a"), "x", When::After(0s),
+                          {.park_after = 1min}),
+              IsOk());
+  std::vector<size_t> parked;
+
+  for (int round = 0; round < 3; ++round) {
+    cluster.RunFor(25s);
+    cluster.Restart(0);
+    ASSERT_THAT(cluster.Settle(), IsOk());
+    open();
+    cluster.RunFor(1s);
+    auto& parking = cluster.system(0).Service<durable::Parking>();
+    parked.push_back(parking.List(std::string(durable::kParkedQueue), 1, 10, 5s).value().size());
+  }
+
+  EXPECT_EQ(parked.front(), 0);
+  EXPECT_EQ(parked.back(), 3);
 }
 
 }  // namespace quern::schedule_test::unattended

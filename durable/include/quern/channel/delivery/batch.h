@@ -40,6 +40,9 @@ struct Parcel {
   std::optional<bool> parks = {};
   // Closes of other producers that travel along, each as its stream and its ticket.
   std::vector<uint64_t> closes = {};
+  // Only in the stored record of a sender that parks: when the first message began to use tries, in
+  // nanoseconds since 1970.
+  std::optional<int64_t> refused_since = {};
 };
 
 void EncodeParcel(const Parcel& parcel, std::string* out);
