@@ -7,6 +7,7 @@
 #include "delivery/parked.h"
 #include "delivery/retry.h"
 #include "quern/runtime/header_scope.h"
+#include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/random.h"
@@ -22,6 +23,12 @@ Parcel NewStream(const System& system) {
   Random& random = internal::RandomOf(system);
   const std::string now = std::to_string(system.clock().Now().time_since_epoch().count());
   return {.stream = random.Next() ^ random.Fork(system.name() + "@" + now)->Next(), .first = 1};
+}
+
+// Returns "" for an actor, whose successor has another address anyway.
+std::string GrainOf(const ConsumerLink& consumer) {
+  const std::optional<GrainId> grain = internal::GrainIdOf(*consumer.ref.cell());
+  return grain.has_value() ? grain->kind + "/" + grain->key : "";
 }
 
 struct Claimed {
@@ -92,9 +99,9 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
 
   void On(Claimed claimed, Context& context) {
     if (!claimed.state.ok()) return End(claimed.state.status(), context);
-    StatusOr<Parcel> record = claimed.state->exists
-                                  ? DecodeQueue(claimed.state->snapshot, consumer_.type)
-                                  : NewStream(context.system());
+    StatusOr<Parcel> record =
+        claimed.state->exists ? DecodeQueue(claimed.state->snapshot, consumer_.type, opened_for_)
+                              : NewStream(context.system());
     if (!record.ok()) return End(record.status(), context);
     queue_->Begin(*std::move(record), std::move(claimed.state->claim), WallOffset(context.clock()));
     Advance(context);
@@ -167,6 +174,14 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
                 [self = Self()](Status result) { self.Tell(MessageParked{std::move(result)}); });
   }
 
+  // A program that has called Redirect() may begin with either consumer after a crash.
+  std::vector<std::string> Consumers() const {
+    const std::string present = GrainOf(consumer_);
+    if (present.empty()) return {};
+    if (present == opened_for_) return {present};
+    return {opened_for_, present};
+  }
+
   StateStore& store(Context& context) const {
     if (options().store != nullptr) return *options().store;
     return internal::StateStoreOf(context.system());
@@ -194,7 +209,8 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
     }
     if (step.park.has_value()) Park(*std::move(step.park), context);
     if (step.save.has_value()) {
-      store(context).Save(step.claim, EncodeQueue(*std::move(step.save), consumer_.type),
+      store(context).Save(step.claim,
+                          EncodeQueue(*std::move(step.save), consumer_.type, Consumers()),
                           kStateTimeoutDefault,
                           [self = Self()](auto claim) { self.Tell(Saved{std::move(claim)}); });
     }
@@ -253,6 +269,7 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
 
   const std::shared_ptr<ProducerQueue> queue_;
   ConsumerLink consumer_;
+  const std::string opened_for_ = GrainOf(consumer_);
   const EncodedCallbacks callbacks_;
   Waiters waiters_;
   PendingAsk ask_;

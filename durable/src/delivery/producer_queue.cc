@@ -88,6 +88,7 @@ void ProducerQueue::Redirect(std::string consumer) {
   const absl::MutexLock lock(&mutex_);
   consumer_ = std::move(consumer);
   window_->ForgetFailures();
+  if (stored_.has_value() && !window_->empty()) stored_->Outdate();
 }
 
 std::optional<std::vector<GivenUp>> ProducerQueue::End(const Status& why) {

@@ -1,5 +1,6 @@
 #include "delivery/stored_window.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "delivery/retry.h"
@@ -11,6 +12,7 @@ namespace quern::delivery {
 struct QueueRecord {
   std::string type;
   Parcel window;
+  std::vector<std::string> consumers;
 };
 
 namespace {
@@ -20,14 +22,17 @@ constexpr uint64_t kSequenceMax = uint64_t{1} << 63;
 
 }  // namespace
 
-StateSnapshot EncodeQueue(Parcel window, std::string_view type) {
+StateSnapshot EncodeQueue(Parcel window, std::string_view type,
+                          std::vector<std::string> consumers) {
   StateSnapshot snapshot;
   snapshot.schema_version = kQueueVersion;
-  DerivedCodec<QueueRecord>::Encode({std::string(type), std::move(window)}, &snapshot.data);
+  DerivedCodec<QueueRecord>::Encode({std::string(type), std::move(window), std::move(consumers)},
+                                    &snapshot.data);
   return snapshot;
 }
 
-StatusOr<Parcel> DecodeQueue(const StateSnapshot& snapshot, std::string_view type) {
+StatusOr<Parcel> DecodeQueue(const StateSnapshot& snapshot, std::string_view type,
+                             const std::string& consumer) {
   if (snapshot.schema_version > kQueueVersion) {
     return absl::FailedPreconditionError("its queue has format " +
                                          std::to_string(snapshot.schema_version) +
@@ -45,6 +50,12 @@ StatusOr<Parcel> DecodeQueue(const StateSnapshot& snapshot, std::string_view typ
                                          "\", not \"" + std::string(type) +
                                          "\": give this producer another name");
   }
+  if (!record.window.messages.empty() && !consumer.empty() && !record.consumers.empty() &&
+      std::ranges::count(record.consumers, consumer) == 0) {
+    return absl::FailedPreconditionError(
+        "its queue holds messages for " + record.consumers.back() +
+        ": give this producer another name, or open it with that consumer and call Redirect()");
+  }
   return std::move(record.window);
 }
 
@@ -52,18 +63,21 @@ StoredWindow::StoredWindow(StateClaim claim, const SendWindow& window)
     : claim_(std::move(claim)), stored_first_(window.first()), written_refused_(window.refused()) {}
 
 bool StoredWindow::Holds(const SendWindow& window) const {
-  return !saving_ && stored_first_ == window.first() && window.released() == window.last() &&
-         !window.awaits_store() && written_refused_ == window.refused() && failures_ == 0;
+  return !saving_ && !outdated_ && stored_first_ == window.first() &&
+         window.released() == window.last() && !window.awaits_store() &&
+         written_refused_ == window.refused() && failures_ == 0;
 }
 
 std::optional<Parcel> StoredWindow::Next(const SendWindow& window, Time now, bool hurry) {
   if (saving_ || Holds(window)) return std::nullopt;
   if (failures_ == 0) {
-    const bool urgent = hurry || window.released() < window.last() || window.awaits_store();
+    const bool urgent =
+        hurry || outdated_ || window.released() < window.last() || window.awaits_store();
     due_ = std::min(due_, urgent ? now : TimeAfter(now, kDurableTrimDelay));
   }
   if (now < due_) return std::nullopt;
   saving_ = true;
+  outdated_ = false;
   saving_first_ = window.first();
   saving_last_ = window.last();
   saving_parks_ = window.parks();

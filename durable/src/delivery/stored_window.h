@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "delivery/send_window.h"
 #include "quern/runtime/clock.h"
@@ -19,11 +20,16 @@ namespace quern::delivery {
 // The kind under which the queues are stored; the key is the name of the producer.
 inline constexpr std::string_view kQueueKind = "quern.producer";
 
-// Returns the record of a queue whose messages have the name `type`.
-StateSnapshot EncodeQueue(Parcel window, std::string_view type);
+// Returns the record of a queue whose messages have the name `type`. `consumers` are the grains, as
+// "kind/key", for which it may be opened; the last one gets its messages. With none, it opens for all.
+StateSnapshot EncodeQueue(Parcel window, std::string_view type,
+                          std::vector<std::string> consumers = {});
+// `consumer` is empty unless it is a grain.
 //   DATA_LOSS            The record is malformed.
-//   FAILED_PRECONDITION  A newer version has written it, or it holds messages of another type.
-StatusOr<Parcel> DecodeQueue(const StateSnapshot& snapshot, std::string_view type);
+//   FAILED_PRECONDITION  A newer version has written it, or it holds messages of another type, or for
+//                        another grain.
+StatusOr<Parcel> DecodeQueue(const StateSnapshot& snapshot, std::string_view type,
+                             const std::string& consumer = {});
 
 class StoredWindow {
  public:
@@ -33,6 +39,8 @@ class StoredWindow {
   // Returns the record to save now, if there is one. With `hurry`, confirmed messages are removed
   // from the store without a delay.
   std::optional<Parcel> Next(const SendWindow& window, Time now, bool hurry);
+  // Causes a save at once, because the consumer has changed.
+  void Outdate() { outdated_ = true; }
   // Takes the result of the last save. Returns an error if no further save can succeed.
   Status OnSaved(StatusOr<StateClaim> saved, SendWindow& window, Time now);
 
@@ -49,6 +57,7 @@ class StoredWindow {
   StateClaim claim_;
   uint64_t stored_first_;
   uint64_t written_refused_;  // SendWindow::refused() in the last record
+  bool outdated_ = false;
   bool saving_ = false;
   uint64_t saving_first_ = 0;
   uint64_t saving_last_ = 0;

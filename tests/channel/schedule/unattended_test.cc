@@ -259,4 +259,39 @@ TEST(FailureTimeTest, AnOutboxAProducerAndAScheduleParkAlthoughTheirNodeKeepsRes
   EXPECT_EQ(parked.back(), 3);
 }
 
+class QueueConsumerTest : public ::testing::Test {
+ protected:
+  StatusOr<Producer> Open(const std::string& book) {
+    return Producer::Open(system_, system_.Grain<BookApi>(book),
+                          {.name = "p", .durable = true, .linger = 0s});
+  }
+
+  testing::StepSystem system_{{.system = {.logger = &NullLogger()}}};
+};
+
+TEST_F(QueueConsumerTest, AnotherGrainIsRefusedUntilTheQueueIsEmpty) {
+  ASSERT_THAT(Open("main")->Send({"t", 1}), IsOk());
+
+  EXPECT_THAT(Open("other").status(),
+              StatusIs(absl::StatusCode::kFailedPrecondition, HasSubstr("messages for book/main")));
+
+  ASSERT_THAT(system_.Host<Book>(), IsOk());
+  EXPECT_THAT(Open("main")->Close(1s), IsOk());
+  EXPECT_EQ(Booked(system_), UpTo(1));
+  EXPECT_THAT(Open("other").status(), IsOk());
+}
+
+TEST_F(QueueConsumerTest, ARedirectIsStored) {
+  {
+    const Producer first = Open("main").value();
+    ASSERT_THAT(first.Send({"t", 1}), IsOk());
+    ASSERT_THAT(first.Redirect(system_.Grain<BookApi>("other")), IsOk());
+    system_.RunFor(1ms);
+  }
+
+  EXPECT_FALSE(Open("third").ok());
+  EXPECT_THAT(Open("main").status(), IsOk());
+  EXPECT_THAT(Open("other").status(), IsOk());
+}
+
 }  // namespace quern::schedule_test::unattended

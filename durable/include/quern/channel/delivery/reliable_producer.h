@@ -63,7 +63,8 @@ class ReliableProducer {
   //   DEADLINE_EXCEEDED    The store has not answered.
   //   ABORTED              A producer with a higher epoch has the queue.
   //   DATA_LOSS            The stored queue is corrupt.
-  //   FAILED_PRECONDITION  A newer version has written the queue, or it has another type.
+  //   FAILED_PRECONDITION  A newer version has written the queue, or it holds messages of another type or
+  //                        for another grain. To move them, open it with that grain and Redirect().
   static StatusOr<ReliableProducer> Open(System& system, Consumer consumer,
                                          ProducerOptions options = {}, Callbacks callbacks = {}) {
     delivery::EncodedCallbacks encoded{std::move(callbacks.on_confirmed), nullptr};
@@ -141,6 +142,7 @@ class ReliableProducer {
   static delivery::ConsumerLink LinkTo(Consumer consumer) {
     delivery::ConsumerLink link;
     link.path = consumer.path();
+    link.ref = consumer;
     if constexpr (channel::HasWireTypeName<T>) link.type = channel::WireTypeName<T>::Get();
     link.ask = [to = std::move(consumer)](delivery::Parcel parcel, Duration timeout,
                                           delivery::ConsumerLink::Done done) {

@@ -14,6 +14,7 @@
 #include "quern/channel/delivery/producer_options.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/future.h"
+#include "quern/runtime/ref.h"
 #include "quern/runtime/status.h"
 
 namespace quern {
@@ -29,6 +30,7 @@ struct ConsumerLink {
   std::string path;  // empty for an empty Ref
   std::string type;  // the name of the messages, if they have one
   std::function<PendingAsk(Parcel parcel, Duration timeout, Done done)> ask;
+  Ref<Protocol<>> ref;
 };
 
 struct EncodedCallbacks {
