@@ -1,5 +1,5 @@
 # Each folder of src lists its files, relative to this folder, in `hdrs` and `srcs`, and its libraries in `private_deps`. A folder uses
-# only those before it.
+# only those before it, except that producers call schedule::SetWakeUpThen().
 set(hdrs)
 set(srcs)
 set(private_deps)

@@ -181,6 +181,7 @@ quern_cc_library(
     include/quern/runtime/internal/spawn.h
     include/quern/runtime/internal/state_table.h
     include/quern/runtime/internal/grain_access.h
+    include/quern/runtime/internal/wake_up_users.h
     include/quern/runtime/internal/system_access.h
     include/quern/runtime/internal/wire_table.h
     include/quern/runtime/lifecycle_events.h

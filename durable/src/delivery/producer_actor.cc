@@ -4,8 +4,10 @@
 #include <utility>
 
 #include "delivery/census.h"
+#include "delivery/owner_wake_up.h"
 #include "delivery/parked.h"
 #include "delivery/retry.h"
+#include "quern/channel/schedule/internal/wake_ups.h"
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/helper_actor.h"
@@ -45,21 +47,30 @@ struct MessageParked {
 };
 struct Tick {};
 struct LingerOver {};
+struct WakeUpSet {
+  Status result;
+};
+struct RetryWakeUp {};
 
-class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void(Replied),
-                                   void(MessageParked), void(Tick), void(LingerOver)> {
+class ProducerActor
+    : public Actor<ProducerApi, void(Claimed), void(Saved), void(Replied), void(MessageParked),
+                   void(Tick), void(LingerOver), void(WakeUpSet), void(RetryWakeUp)> {
  public:
   ProducerActor(std::shared_ptr<ProducerQueue> queue, ConsumerLink consumer,
-                EncodedCallbacks callbacks)
+                EncodedCallbacks callbacks, std::optional<GrainId> owner)
       : queue_(std::move(queue)),
         consumer_(std::move(consumer)),
-        callbacks_(std::move(callbacks)) {}
+        callbacks_(std::move(callbacks)),
+        owner_(std::move(owner)) {}
 
   void OnStart(Context& context) {
     context.PausePassivation();
     if (!queue_->ended().ok()) return context.Stop();  // it was restarted
     OfferRoute(context);
     if (!options().durable) return;
+    if (owner_.has_value()) {
+      wake_up_.emplace(context.system().Service<internal::WakeUpUsers>(), Owner(context).path());
+    }
     store(context).Claim(GrainId(kQueueKind, options().name), options().epoch, kStateTimeoutDefault,
                          [self = Self()](auto state) { self.Tell(Claimed{std::move(state)}); });
   }
@@ -103,6 +114,7 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
         claimed.state->exists ? DecodeQueue(claimed.state->snapshot, consumer_.type, opened_for_)
                               : NewStream(context.system());
     if (!record.ok()) return End(record.status(), context);
+    NoteRecord(*record, context);
     queue_->Begin(*std::move(record), std::move(claimed.state->claim), WallOffset(context.clock()));
     Advance(context);
   }
@@ -110,6 +122,10 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
   void On(Saved saved, Context& context) {
     const Status lost = queue_->OnSaved(std::move(saved.claim), context.clock().Now());
     if (absl::IsAborted(lost)) {  // the text of the store is about grains
+      // The queue may still have messages, which only the next activation's producer can send.
+      if (owner_.has_value() && queue_->gate().Enter().ok()) {
+        context.system().Deactivate(Owner(context)).IgnoreError();
+      }
       return End(absl::AbortedError("it has lost its queue to another producer with its name, or "
                                     "after a write with an unknown outcome"),
                  context);
@@ -145,6 +161,24 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
     Continue(queue_->OnParked(parked.result, context.clock().Now()), context);
   }
 
+  void On(const WakeUpSet& set, Context& context) {
+    wake_up_->OnSet(set.result.ok());
+    wake_up_failures_ = set.result.ok() ? 0 : wake_up_failures_ + 1;
+    awaits_retry_ = !set.result.ok() && After(kResendPauseMax, RetryWakeUp{}) != 0;
+    if (wake_up_failures_ == kStalledWarningAfter / kResendPauseMax) {
+      context.logger().Log(
+          LogLevel::kWarn,
+          "after a crash, the messages of a producer would wait for a call of its grain",
+          {{"of", queue_->label()}, {"why", set.result.ToString()}});
+    }
+    WriteIfReady(context);
+  }
+
+  void On(const RetryWakeUp&, Context& context) {
+    awaits_retry_ = false;
+    if (!SetWakeUp(context)) wake_up_failures_ = 0;
+  }
+
  private:
   const ProducerOptions& options() const { return queue_->options(); }
 
@@ -172,6 +206,34 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
                  .type = consumer_.type},
                 std::move(message),
                 [self = Self()](Status result) { self.Tell(MessageParked{std::move(result)}); });
+  }
+
+  Ref<internal::WakeStateApi> Owner(Context& context) const {
+    return context.system().Grain<internal::WakeStateApi>(owner_->key, owner_->kind);
+  }
+
+  void NoteRecord(const Parcel& record, Context& context) {
+    if (!wake_up_.has_value()) return;
+    wake_up_->NoteRecord(!record.messages.empty());
+    if (!awaits_retry_) SetWakeUp(context);
+  }
+
+  // Returns false if there is no need.
+  bool SetWakeUp(Context& context) {
+    if (!wake_up_->BeginSet()) return false;
+    const HeaderScope no_headers{Headers()};
+    schedule::SetWakeUpThen(context.system(), *owner_, kProducerWakeUpTimeout,
+                            [self = Self()](Status set) { self.Tell(WakeUpSet{std::move(set)}); });
+    return true;
+  }
+
+  // A write waits only for the first try to store the entry, because producers also work without schedules.
+  void WriteIfReady(Context& context) {
+    if (!write_.has_value()) return;
+    if (wake_up_.has_value() && wake_up_->is_being_set() && wake_up_failures_ == 0) return;
+    store(context).Save(write_->first, std::move(write_->second), kStateTimeoutDefault,
+                        [self = Self()](auto claim) { self.Tell(Saved{std::move(claim)}); });
+    write_.reset();
   }
 
   // A program that has called Redirect() may begin with either consumer after a crash.
@@ -209,10 +271,9 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
     }
     if (step.park.has_value()) Park(*std::move(step.park), context);
     if (step.save.has_value()) {
-      store(context).Save(step.claim,
-                          EncodeQueue(*std::move(step.save), consumer_.type, Consumers()),
-                          kStateTimeoutDefault,
-                          [self = Self()](auto claim) { self.Tell(Saved{std::move(claim)}); });
+      NoteRecord(*step.save, context);
+      write_.emplace(step.claim, EncodeQueue(*std::move(step.save), consumer_.type, Consumers()));
+      WriteIfReady(context);
     }
     if (step.due < tick_at_) {
       Cancel(tick_);
@@ -271,6 +332,11 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
   ConsumerLink consumer_;
   const std::string opened_for_ = GrainOf(consumer_);
   const EncodedCallbacks callbacks_;
+  const std::optional<GrainId> owner_;  // the grain that has opened a durable producer
+  std::optional<OwnerWakeUp> wake_up_;
+  int64_t wake_up_failures_ = 0;  // in a row
+  bool awaits_retry_ = false;
+  std::optional<std::pair<StateClaim, StateSnapshot>> write_;  // waits for the wake-up entry
   Waiters waiters_;
   PendingAsk ask_;
   TimerId tick_ = 0;
@@ -284,10 +350,16 @@ class ProducerActor : public Actor<ProducerApi, void(Claimed), void(Saved), void
 StatusOr<Ref<ProducerApi>> SpawnProducer(System& system, std::shared_ptr<ProducerQueue> queue,
                                          ConsumerLink consumer, EncodedCallbacks callbacks) {
   if (!queue->options().durable) queue->Begin(NewStream(system), std::nullopt);
+  std::optional<GrainId> owner;
+  if (const auto grain = internal::OwnActivation::Get();
+      grain.has_value() && &grain->system() == &system && queue->options().durable) {
+    owner = grain->id();
+  }
   auto& census = system.Service<Census>();
   census.Add(queue);
   auto actor = system.SpawnUnnamed<ProducerActor>(quern::internal::HelperOptions(), queue,
-                                                  std::move(consumer), std::move(callbacks));
+                                                  std::move(consumer), std::move(callbacks),
+                                                  std::move(owner));
   if (!actor.ok()) census.Remove(queue);
   return actor;
 }

@@ -8,6 +8,8 @@
 #include <absl/strings/escaping.h>
 
 #include "delivery/retry.h"
+#include "quern/channel/schedule/internal/wake_ups.h"
+#include "quern/runtime/future.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/cron_days.h"
 #include "quern/runtime/internal/cron_steps.h"
@@ -140,6 +142,12 @@ Status SetWakeUp(System& system, const GrainId& grain) {
   return Explained(ShardAt(system, ShardNumberOf(grain))
                        .Ask(SetRequest{.id = {grain.kind, grain.key}},
                             AskOptions{.reentrancy = Reentrancy::kStash, .uninterruptible = true}));
+}
+
+void SetWakeUpThen(System& system, const GrainId& grain, Duration timeout,
+                   std::function<void(Status)> done) {
+  AskThen(ShardAt(system, ShardNumberOf(grain)), SetRequest{.id = {grain.kind, grain.key}}, timeout,
+          [done = std::move(done)](const Status& set) { done(Explained(set)); });
 }
 
 }  // namespace schedule

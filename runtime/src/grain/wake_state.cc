@@ -4,7 +4,9 @@
 
 #include "quern/runtime/context.h"
 #include "quern/runtime/internal/grain_access.h"
+#include "quern/runtime/internal/wake_up_users.h"
 #include "quern/runtime/logger.h"
+#include "quern/runtime/system.h"
 #include "record/record.h"
 
 namespace quern::internal {
@@ -14,6 +16,9 @@ void RunWake(void* record, Envelope* envelope, Context& context) {
   const auto& wake = *static_cast<const WakeState*>(envelope->message());
   StatusOr<bool> done =
       record == nullptr ? StatusOr<bool>(true) : static_cast<Record*>(record)->OnWake(wake);
+  if (wake.may_end && done.value_or(false)) {
+    done = context.system().Service<WakeUpUsers>().LetEnd(context.path());
+  }
   if (envelope->is_ask()) return AnswerWith<bool>(envelope, std::move(done));
   if (done.ok()) return;
   // This is no dead letter: the program has not sent the tell, and the wake-up entry repeats it.

@@ -294,4 +294,107 @@ TEST_F(QueueConsumerTest, ARedirectIsStored) {
   EXPECT_THAT(Open("other").status(), IsOk());
 }
 
+// A till without a State, which sends through a producer.
+struct ProducingTill : Grain<TillApi> {
+  explicit ProducingTill(System* its_system) : system(its_system) {}
+
+  Status OnActivate() override {
+    sales =
+        Producer::Open(*system, system->Grain<BookApi>("main"), {.name = key(), .durable = true});
+    return sales.status();
+  }
+  StatusOr<int64_t> On(const Sell&) {
+    const Status sent = sales->Send({key(), ++count}).status();
+    return sent.ok() ? StatusOr<int64_t>(count) : sent;
+  }
+  int64_t On(const GetCount&) const { return count; }
+
+  System* system;
+  StatusOr<Producer> sales;
+  int64_t count = 0;
+};
+
+Status HostProducingTills(System& system) { return system.Host<ProducingTill>({}, &system); }
+
+class ProducerWakeUpTest : public OneProcess {
+ protected:
+  ProducerWakeUpTest() { Start(); }
+  ~ProducerWakeUpTest() override { Crash(); }
+
+  void Host() override {
+    ASSERT_THAT(HostProducingTills(*system_), IsOk());
+    ASSERT_THAT(HostSchedules(*system_), IsOk());
+  }
+
+  Status SellOne() { return system_->Grain<TillApi>("t").Ask(Sell{}).status(); }
+
+  void ExpectDelivery(int64_t count) {
+    ASSERT_THAT(system_->Host<Book>(), IsOk());
+    system_->RunFor(1min);
+    EXPECT_EQ(Booked(*system_), UpTo(count));
+    EXPECT_EQ(Metric(metric_names::kSchedules), 0);
+  }
+};
+
+TEST_F(ProducerWakeUpTest, MessagesArriveWithoutACallAfterTwoCrashes) {
+  ASSERT_THAT(SellOne(), IsOk());
+  ExpectDelivery(1);
+  store_->away = "book";
+  ASSERT_THAT(SellOne(), IsOk());
+  ASSERT_THAT(SellOne(), IsOk());
+  EXPECT_EQ(store_->writes["quern.schedules.page"], 3);  // set, ended, set
+
+  Start();
+  system_->RunFor(1h);
+  Start();
+
+  ExpectDelivery(3);
+}
+
+TEST_F(ProducerWakeUpTest, AProducerSendsWhileSchedulesFailAndStoresItsEntryLater) {
+  store_->away = "quern.schedules";
+  ASSERT_THAT(SellOne(), IsOk());
+  store_->away.reset();
+  system_->RunFor(5s);
+
+  Start();
+
+  ExpectDelivery(1);
+}
+
+TEST_F(ProducerWakeUpTest, MessagesArriveAfterAWriteWithAnUnknownOutcome) {
+  ASSERT_THAT(SellOne(), IsOk());
+  store_->writes_left = 1;
+  ASSERT_FALSE(SellOne().ok());
+
+  store_->away.reset();
+
+  ExpectDelivery(2);
+}
+
+TEST(ProducerInAClusterTest, MessagesArriveWithoutACallAfterItsNodeWasKilled) {
+  const auto configure = [](int node, ClusterNodeOptions& options) {
+    if (node == 2) options.kinds.push_back(KindOf<Book>());
+  };
+  TestCluster cluster(
+      {.nodes = 2, .kinds = {SchedulesKind(), HostProducingTills}, .configure = configure});
+  ASSERT_THAT(cluster.system(0).Grain<TillApi>("t").Ask(Sell{}), IsOk());
+
+  cluster.Crash(cluster.NodeOf({"till", "t"}).value());
+  const int added = cluster.Add();
+  cluster.RunFor(1min);
+
+  EXPECT_EQ(Booked(cluster.system(added)), UpTo(1));
+}
+
+TEST(ProducerInAClusterTest, ASendDoesNotWaitForSchedulesThatNoNodeHosts) {
+  TestCluster cluster({.nodes = 2, .kinds = {KindOf<Book>(), HostProducingTills}});
+
+  EXPECT_THAT(cluster.system(0).Grain<TillApi>("t").Ask(Sell{}, 200ms), IsOk());
+
+  cluster.RunFor(5s);
+  EXPECT_EQ(Booked(cluster.system(0)), UpTo(1));
+  EXPECT_EQ(cluster.system(0).dead_letters() + cluster.system(1).dead_letters(), 0);
+}
+
 }  // namespace quern::schedule_test::unattended

@@ -24,6 +24,8 @@ inline constexpr size_t kDurableWindowBytesMax = 512 * 1024;
 inline constexpr size_t kDurableMessageBytesMax = 256 * 1024;
 // Confirmed messages stay in that record for this long, unless new ones cause a write.
 inline constexpr Duration kDurableTrimDelay = std::chrono::milliseconds(100);
+// The write of a grain's durable producer waits at most this long for the wake-up entry of that grain.
+inline constexpr Duration kProducerWakeUpTimeout = std::chrono::seconds(1);
 
 inline constexpr size_t kBatchMessagesFirst = 16;  // it doubles while the consumer is quick
 inline constexpr size_t kBatchMessagesMax = 512;

@@ -23,6 +23,7 @@ struct ProducerOptions {
   std::string name = {};
   // Keeps unconfirmed messages in a state store. The next producer with this name, on any node that
   // sees the store, takes over the queue and sends them. The former one can store nothing more.
+  // Where schedules are hosted, a grain that opens it in OnActivate() is woken while messages wait.
   bool durable = false;
   // For a durable producer of a grain: its epoch(). Then a stale activation cannot take the queue
   // back. Without an epoch, the producer that was opened last has it.
