@@ -12,24 +12,17 @@
 #include "delivery/job_board.h"
 #include "delivery/parked.h"
 #include "delivery/retry.h"
+#include "delivery/worker_watch.h"
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/system.h"
-#include "quern/support/backoff.h"
 
 namespace quern::delivery {
 namespace {
 
 // A node leaves its cluster before it stops its actors, and the others take its answers for this long.
 constexpr Duration kLastAnswersWait = std::chrono::seconds(1);
-// The pause before each search for a lost worker doubles between these two. The first is longer than
-// kLastAnswersWait, so that a node that has left is not found again.
-constexpr Duration kSearchPauseMin = std::chrono::seconds(2);
-constexpr Duration kSearchPauseMax = std::chrono::seconds(16);
-constexpr int kSearchesMax = 12;
-// The watch of a process that is gone begins, and ends at once. One that lasts this long proves life.
-constexpr Duration kProofOfLife = std::chrono::milliseconds(500);
 
 struct JobReplied {
   JobId job = 0;
@@ -39,26 +32,11 @@ struct JobParked {
   JobId job = 0;
   bool stored = false;
 };
-struct WorkerEnded {
-  AnyWorker worker;
-  bool node_lost = false;
-};
 struct AnswersOverdue {
   WorkerId worker = 0;
 };
-struct SearchEnded {
-  AnyWorker worker;
-  bool found = false;
-};
-struct WatchLasted {};
 struct Retry {};
 struct Deserted {};
-
-// Returns true if a watch was refused because this node is in no cluster, as after an eviction.
-bool IsOutOfCluster(const Status& watched) {
-  return absl::IsUnavailable(watched) ||
-         internal::HasCause(watched, internal::ErrorCause::kNoNetwork);
-}
 
 // Returns true if the worker is a named actor that does not exist now. Its name may be spawned again.
 bool IsAbsent(const AnyWorker& worker, const Status& answer) {
@@ -67,80 +45,6 @@ bool IsAbsent(const AnyWorker& worker, const Status& answer) {
   const std::string name = path.substr(path.find('/') + 1);
   return internal::HasCause(answer, internal::ErrorCause::kNoNamedActor, name);
 }
-
-// Watches one worker. A watch of another node waits for that node, and the pool must not.
-class WorkerWatch : public Actor<Protocol<>, void(Retry)> {
- public:
-  WorkerWatch(AnyWorker worker, Ref<Protocol<void(WorkerEnded)>> pool)
-      : worker_(std::move(worker)), pool_(std::move(pool)) {}
-
-  void OnStart(Context& context) {
-    context.PausePassivation();
-    Self().Tell(Retry{});
-  }
-
-  void On(const Retry&, Context& context) {
-    const Status watched = context.Watch(*this, worker_);
-    if (watched.ok()) return;
-    // A grain cannot be watched, and never ends.
-    if (!MayPass(watched) && !IsOutOfCluster(watched)) return context.Stop();
-    After(kResendPauseMax, Retry{});
-  }
-
-  void On(const Terminated& ended) { pool_.Tell(WorkerEnded{worker_, ended.node_lost}); }
-
- private:
-  const AnyWorker worker_;
-  const Ref<Protocol<void(WorkerEnded)>> pool_;
-};
-
-// Searches for a worker whose node was reported as lost, by watching it again. The worker may well be
-// alive: a node that is evicted or cut off gets that report for all actors of other nodes.
-class WorkerSearch : public Actor<Protocol<>, void(Retry), void(WatchLasted)> {
- public:
-  WorkerSearch(AnyWorker worker, Ref<Protocol<void(SearchEnded)>> pool)
-      : worker_(std::move(worker)), pool_(std::move(pool)) {}
-
-  void OnStart(Context& context) {
-    context.PausePassivation();
-    After(backoff_.Next(), Retry{});
-  }
-
-  void On(const Retry&, Context& context) {
-    const Status watched = context.Watch(*this, worker_);
-    watching_ = watched.ok();
-    if (watching_) {
-      After(kProofOfLife, WatchLasted{});
-    } else if (IsOutOfCluster(watched)) {
-      After(kSearchPauseMin, Retry{});  // this says nothing about the worker, and does not count
-    } else {
-      OnMiss();
-    }
-  }
-
-  void On(const WatchLasted&) {
-    if (watching_) Report(/*found=*/true);
-  }
-
-  void On(const Terminated& ended) {
-    watching_ = false;
-    ended.node_lost ? OnMiss() : Report(/*found=*/false);
-  }
-
- private:
-  void OnMiss() {
-    if (++misses_ >= kSearchesMax) return Report(/*found=*/false);
-    After(backoff_.Next(), Retry{});
-  }
-
-  void Report(bool found) { pool_.Tell(SearchEnded{worker_, found}); }
-
-  const AnyWorker worker_;
-  const Ref<Protocol<void(SearchEnded)>> pool_;
-  support::Backoff backoff_{kSearchPauseMin, kSearchPauseMax};
-  int misses_ = 0;
-  bool watching_ = false;
-};
 
 class PoolActor
     : public Actor<WorkPoolApi, void(Wake), void(Hire), void(Dismiss), void(Await),
