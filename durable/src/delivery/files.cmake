@@ -18,6 +18,7 @@ list(
   srcs
   src/delivery/census.cc
   src/delivery/job_board.cc
+  src/delivery/join_keeper.cc
   src/delivery/marks.cc
   src/delivery/parked.cc
   src/delivery/pool_actor.cc

@@ -10,6 +10,7 @@
 
 #include "delivery/census.h"
 #include "delivery/job_board.h"
+#include "delivery/join_keeper.h"
 #include "delivery/parked.h"
 #include "delivery/retry.h"
 #include "delivery/worker_watch.h"
@@ -89,7 +90,9 @@ class PoolActor
           absl::StrCat(tally_->label(), " has jobs of type ", type_.name, ", and ", worker->path(),
                        " takes only ", absl::StrJoin(request.messages, ", ")));
     }
-    return On(Hire{*worker, request.slots}, context);
+    Status hired = On(Hire{*worker, request.slots}, context);
+    if (hired.ok()) keepers_.Add(*worker, request.keeper);
+    return hired;
   }
 
   Status On(const LeaveRequest& request, Context& context) {
@@ -125,6 +128,7 @@ class PoolActor
   }
 
   void On(const Dismiss& dismiss, Context& context) {
+    keepers_.Stop(dismiss.worker);
     Remove(dismiss.worker);
     EndSearch(dismiss.worker);
     Advance(context);
@@ -138,6 +142,7 @@ class PoolActor
     const WorkerId worker = found->second;
     if (ended.node_lost) BeginSearch(workers_.at(worker), context);
     Remove(ended.worker);
+    if (!lost_.contains(ended.worker)) keepers_.Forget(ended.worker);
     bool holds_jobs = false;
     for (auto& [id, job] : jobs_) {
       if (job.holder != worker) continue;
@@ -166,6 +171,7 @@ class PoolActor
     const Hire hire{search.worker, lost->second.slots};
     EndSearch(search.worker);
     const bool returned = search.found && On(hire, context).ok();
+    if (!returned) keepers_.Forget(search.worker);
     context.logger().Log(
         LogLevel::kInfo,
         returned ? "a lost worker has returned to its pool" : "a work pool forgets a lost worker",
@@ -375,6 +381,7 @@ class PoolActor
   std::map<WorkerId, Worker> workers_;
   std::map<AnyWorker, WorkerId> ids_;
   std::map<AnyWorker, LostWorker> lost_;
+  KeepersOfPool keepers_;
   WorkerId last_worker_ = 0;
   Waiters waiters_;
   Status unreported_;  // the first job that was given up or parked since the last Flush()

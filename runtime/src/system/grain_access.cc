@@ -6,6 +6,8 @@
 #include "grain/record_write.h"
 #include "grain/store_call.h"
 #include "grain/store_run.h"
+#include "network/router_call.h"
+#include "quern/runtime/internal/name_request.h"
 #include "quern/runtime/internal/sender_epochs.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
@@ -38,6 +40,18 @@ std::optional<GrainId> GrainIdOf(const Cell& cell) {
   const auto* const proxy = dynamic_cast<const GrainProxyCell*>(&cell);
   if (proxy == nullptr) return std::nullopt;
   return proxy->grain_id();
+}
+
+StatusOr<std::string> NameOfActorAt(const System& system, const std::string& address) {
+  SystemCore& core = *system.core();
+  const Duration timeout = core.options().default_ask_timeout;
+  StatusOr<FoundActor> named =
+      AwaitRouter<FoundActor>(core, "name " + address + ": ", RouterDeadline(core, timeout),
+                              [&](MessageRouter& router, auto done) {
+                                router.RequestActor(NameRequest(address), timeout, std::move(done));
+                              });
+  if (!named.ok()) return named.status();
+  return std::move(named->actor);
 }
 
 bool HasRouter(const System& system) { return !system.core()->router().empty(); }

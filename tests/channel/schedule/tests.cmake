@@ -14,6 +14,7 @@ quern_cc_test(
        schedule/schedules_test.cc schedule/storm_test.cc ../examples/schedules_test.cc
   DEPS quern::channel_actors quern::node_testing absl::flat_hash_map absl::strings
   TIMEOUT 120)
-quern_cc_test(NAME quern_unattended_test SRCS schedule/unattended_test.cc DEPS quern::channel_actors quern::node_testing TIMEOUT 120)
+quern_cc_test(NAME quern_unattended_test SRCS schedule/unattended_test.cc delivery/rejoin_test.cc
+              DEPS quern::channel_actors quern::node_testing TIMEOUT 120)
 quern_cc_test(NAME quern_home_schedule_test SRCS schedule/databases_test.cc schedule/home_schedules_test.cc
               DEPS quern::channel_actors quern::node_testing quern::datacenter_proto TIMEOUT 120)

@@ -1,4 +1,4 @@
-// Ticks, outboxes, producers and pools continue after a fault without a further call of the program.
+// Ticks, outboxes and producers continue after a fault without a further call of the program.
 
 #include "quern/channel/internal/parking.h"
 #include "quern/delivery.h"

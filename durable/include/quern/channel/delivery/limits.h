@@ -51,6 +51,13 @@ inline constexpr size_t kPoolJobsDefault = 1024;  // waiting and running
 inline constexpr size_t kPoolJobsMax = size_t{1} << 20;
 inline constexpr size_t kPoolWorkersMax = 4096;
 inline constexpr int kWorkerSlotsMax = 1024;
+// A worker that has lost its pool looks for it with pauses that double between these two.
+inline constexpr Duration kRejoinPauseMin = std::chrono::milliseconds(250);
+inline constexpr Duration kRejoinPauseMax = std::chrono::seconds(5);
+inline constexpr int kRejoinsByAddressMax =
+    40;  // for a pool without a name, which has no successor
+inline constexpr size_t kJoinsPerWorkerMax =
+    8;  // the removal of a worker revokes so many of its latest joins
 inline constexpr int kJobTriesDefault = 3;
 inline constexpr Duration kJobTimeoutDefault = std::chrono::minutes(1);
 inline constexpr Duration kJobParkAfterDefault = std::chrono::minutes(10);

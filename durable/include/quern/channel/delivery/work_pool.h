@@ -161,29 +161,22 @@ class WorkPool {
   std::unique_ptr<delivery::WorkPoolCore> core_;
 };
 
-// Makes `worker` a worker of a pool, which may be on another node. It may be repeated, for example
-// from a timer, to join a pool that was opened anew. Suspends. Fails as Ref::Ask() and
+// Makes `worker` a worker of a pool, which may be on another node. The calling System joins again after
+// an eviction, and when a pool with that name is opened anew on that node, until the worker ends, leaves or
+// is removed. Idempotent. Suspends. Fails as Ref::Ask() and
 // WorkPool::AddWorker() do, and with:
 //   INVALID_ARGUMENT  The Api of the worker does not list the jobs of the pool.
 template <typename Api>
   requires internal::kCanBeRemote<Api>
 Status JoinWorkPool(const Ref<WorkPoolApi>& pool, const Ref<Api>& worker, int slots = 1) {
-  delivery::JoinRequest request{{}, {}, slots};
-  Codec<Ref<Api>>::Encode(worker, &request.worker);
-  const internal::WireTable& table = internal::kWireTable<Api>;
-  for (uint16_t i = 0; i < table.count; ++i) {
-    request.messages.emplace_back(table.entries[i].type_name());
-  }
-  return pool.Ask(std::move(request));
+  return delivery::JoinPool(pool, worker, internal::kWireTable<Api>, slots);
 }
 
 // Like WorkPool::RemoveWorker(), from any node. Suspends. Fails as Ref::Ask() does.
 template <typename Api>
   requires internal::kCanBeRemote<Api>
 Status LeaveWorkPool(const Ref<WorkPoolApi>& pool, const Ref<Api>& worker) {
-  delivery::LeaveRequest request;
-  Codec<Ref<Api>>::Encode(worker, &request.worker);
-  return pool.Ask(std::move(request));
+  return delivery::LeavePool(pool, worker, internal::kWireTable<Api>);
 }
 
 }  // namespace quern

@@ -6,6 +6,7 @@
 
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -28,6 +29,10 @@ struct Signature;
 
 // Returns the grain or the named actor that a Ref leads to; nothing for other actors. Thread-safe.
 std::optional<GrainId> GrainIdOf(const Cell& cell);
+
+// Returns the name, "//NODE/path", of the actor with this address. Unlike the address, it stays when that
+// node restarts. Fails as System::Find() does, and in a client. Suspends.
+StatusOr<std::string> NameOfActorAt(const System& system, const std::string& address);
 
 // Returns true while a network layer routes the calls of grains. Thread-safe.
 bool HasRouter(const System& system);

@@ -30,6 +30,7 @@ struct JoinRequest {
   std::string worker;                 // an encoded Ref
   std::vector<std::string> messages;  // the names of those in its Api
   int32_t slots = 1;
+  std::string keeper = {};  // an encoded Ref to the actor that would repeat this request
 };
 struct LeaveRequest {
   static constexpr std::string_view kQuernName = "quern.WorkPool.Leave";
@@ -46,6 +47,12 @@ struct WorkPoolApi : Protocol<void(delivery::JoinRequest), void(delivery::LeaveR
 namespace delivery {
 
 using AnyWorker = Ref<Protocol<>>;
+
+// Implement JoinWorkPool() and LeaveWorkPool(). `api` is that of the worker, and is static.
+Status JoinPool(const Ref<WorkPoolApi>& pool, const AnyWorker& worker,
+                const quern::internal::WireTable& api, int slots);
+Status LeavePool(const Ref<WorkPoolApi>& pool, const AnyWorker& worker,
+                 const quern::internal::WireTable& api);
 
 // A job, and the result of its last try.
 class AnyJob {
