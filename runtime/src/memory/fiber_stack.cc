@@ -192,7 +192,10 @@ boost::context::stack_context FiberStack::allocate() {
 }
 
 void FiberStack::deallocate(boost::context::stack_context& stack) noexcept {
-  munmap(static_cast<char*>(stack.sp) - stack.size, stack.size);
+  char* const memory = static_cast<char*>(stack.sp) - stack.size;
+  // The last frames never return, and their red zones would mark the next mapping at this address.
+  if (UnderAddressSanitizer()) __asan_unpoison_memory_region(memory, stack.size);
+  munmap(memory, stack.size);
   stacks_in_use.fetch_sub(1, std::memory_order_relaxed);
 }
 
