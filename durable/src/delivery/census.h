@@ -12,6 +12,7 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "delivery/busy_queues.h"
 #include "quern/channel/delivery/producer_options.h"
 #include "quern/channel/delivery/work_pool_options.h"
 #include "quern/runtime/system_service.h"
@@ -54,12 +55,15 @@ class Census final : public SystemService {
   // Keeps its counters in the totals. No effect if it is not a member.
   void Remove(const std::shared_ptr<Counted>& member);
 
+  BusyQueues& busy_queues() { return busy_queues_; }
+
   void Stop() override;
   void AddMetrics(MetricsSnapshot& snapshot) const override;
   void AddToDump(std::string& text) const override;
   void AddUnfinished(std::vector<quern::internal::UnfinishedWork>& work) const override;
 
  private:
+  BusyQueues busy_queues_;
   mutable absl::Mutex mutex_;  // is locked before the mutex of a member
   std::set<std::shared_ptr<Counted>> members_ ABSL_GUARDED_BY(mutex_);
   Totals ended_ ABSL_GUARDED_BY(mutex_);

@@ -13,6 +13,7 @@
 #include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/random.h"
+#include "quern/runtime/state_catalog.h"
 #include "quern/runtime/state_store.h"
 #include "quern/runtime/system.h"
 
@@ -33,6 +34,9 @@ std::string GrainOf(const ConsumerLink& consumer) {
   return grain.has_value() ? grain->kind + "/" + grain->key : "";
 }
 
+struct QueueFound {
+  StatusOr<StoredState> state;
+};
 struct Claimed {
   StatusOr<ClaimedState> state;
 };
@@ -52,9 +56,9 @@ struct WakeUpSet {
 };
 struct RetryWakeUp {};
 
-class ProducerActor
-    : public Actor<ProducerApi, void(Claimed), void(Saved), void(Replied), void(MessageParked),
-                   void(Tick), void(LingerOver), void(WakeUpSet), void(RetryWakeUp)> {
+class ProducerActor : public Actor<ProducerApi, void(QueueFound), void(Claimed), void(Saved),
+                                   void(Replied), void(MessageParked), void(Tick), void(LingerOver),
+                                   void(WakeUpSet), void(RetryWakeUp)> {
  public:
   ProducerActor(std::shared_ptr<ProducerQueue> queue, ConsumerLink consumer,
                 EncodedCallbacks callbacks, std::optional<GrainId> owner)
@@ -71,8 +75,7 @@ class ProducerActor
     if (owner_.has_value()) {
       wake_up_.emplace(context.system().Service<internal::WakeUpUsers>(), Owner(context).path());
     }
-    store(context).Claim(GrainId(kQueueKind, options().name), options().epoch, kStateTimeoutDefault,
-                         [self = Self()](auto state) { self.Tell(Claimed{std::move(state)}); });
+    Inspect(context);
   }
 
   void OnStop(Context& context) {
@@ -106,6 +109,15 @@ class ProducerActor
 
   void On(const LingerOver&, Context& context) {
     End(absl::DeadlineExceededError("its handle was destroyed with " + queue_->Backlog()), context);
+  }
+
+  // If the read has failed, the claim decides.
+  void On(const QueueFound& found, Context& context) {
+    if (found.state.ok() && found.state->exists) {
+      const Status read = DecodeQueue(found.state->snapshot, consumer_.type, opened_for_).status();
+      if (absl::IsFailedPrecondition(read)) return End(read, context);
+    }
+    Claim(context);
   }
 
   void On(Claimed claimed, Context& context) {
@@ -182,6 +194,28 @@ class ProducerActor
  private:
   const ProducerOptions& options() const { return queue_->options(); }
 
+  static BusyQueues& BusyQueuesOf(Context& context) {
+    return context.system().Service<Census>().busy_queues();
+  }
+
+  BusyQueues::Key KeyOfQueue(Context& context) const { return {&store(context), options().name}; }
+
+  // Looks for a reason to refuse this producer before its claim fences the former one.
+  void Inspect(Context& context) {
+    const Status admitted =
+        BusyQueuesOf(context).Admit(KeyOfQueue(context), consumer_.type, opened_for_);
+    if (!admitted.ok()) return End(admitted, context);
+    auto* const catalog = dynamic_cast<StateCatalog*>(&store(context));
+    if (catalog == nullptr) return Claim(context);
+    catalog->Find(GrainId(kQueueKind, options().name), Duration(kStateTimeoutDefault) / 2,
+                  [self = Self()](auto state) { self.Tell(QueueFound{std::move(state)}); });
+  }
+
+  void Claim(Context& context) {
+    store(context).Claim(GrainId(kQueueKind, options().name), options().epoch, kStateTimeoutDefault,
+                         [self = Self()](auto state) { self.Tell(Claimed{std::move(state)}); });
+  }
+
   // A producer without a name is known by its consumer. One without `park_after` parks a message only
   // if its predecessor had begun to.
   void OfferRoute(Context& context, bool parks_now = false) {
@@ -213,6 +247,11 @@ class ProducerActor
   }
 
   void NoteRecord(const Parcel& record, Context& context) {
+    if (record.messages.empty()) {
+      BusyQueuesOf(context).Remove(KeyOfQueue(context), queue_.get());
+    } else {
+      BusyQueuesOf(context).Add(KeyOfQueue(context), queue_.get(), {consumer_.type, Consumers()});
+    }
     if (!wake_up_.has_value()) return;
     wake_up_->NoteRecord(!record.messages.empty());
     if (!awaits_retry_) SetWakeUp(context);
@@ -302,6 +341,7 @@ class ProducerActor
       }
     }
     ask_.Cancel();
+    if (options().durable) BusyQueuesOf(context).Remove(KeyOfQueue(context), queue_.get());
     context.system().Service<Census>().Remove(queue_);
     AnswerWaiters();
     context.Stop();

@@ -45,18 +45,25 @@ StatusOr<Parcel> DecodeQueue(const StateSnapshot& snapshot, std::string_view typ
   if (record.window.first == 0 || record.window.first > kSequenceMax) {
     return absl::DataLossError("the numbers of its queue are out of range");
   }
-  if (record.type != type && !record.window.messages.empty()) {
-    return absl::FailedPreconditionError("its queue holds messages of type \"" + record.type +
-                                         "\", not \"" + std::string(type) +
-                                         "\": give this producer another name");
-  }
-  if (!record.window.messages.empty() && !consumer.empty() && !record.consumers.empty() &&
-      std::ranges::count(record.consumers, consumer) == 0) {
-    return absl::FailedPreconditionError(
-        "its queue holds messages for " + record.consumers.back() +
-        ": give this producer another name, or open it with that consumer and call Redirect()");
+  if (!record.window.messages.empty()) {
+    const QueueUse use{std::move(record.type), std::move(record.consumers)};
+    if (Status admitted = use.Admit(type, consumer); !admitted.ok()) return admitted;
   }
   return std::move(record.window);
+}
+
+Status QueueUse::Admit(std::string_view next_type, const std::string& consumer) const {
+  if (type != next_type) {
+    return absl::FailedPreconditionError("its queue holds messages of type \"" + type +
+                                         "\", not \"" + std::string(next_type) +
+                                         "\": give this producer another name");
+  }
+  if (!consumer.empty() && !consumers.empty() && std::ranges::count(consumers, consumer) == 0) {
+    return absl::FailedPreconditionError(
+        "its queue holds messages for " + consumers.back() +
+        ": give this producer another name, or open it with that consumer and call Redirect()");
+  }
+  return absl::OkStatus();
 }
 
 StoredWindow::StoredWindow(StateClaim claim, const SendWindow& window)

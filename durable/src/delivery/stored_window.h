@@ -24,6 +24,16 @@ inline constexpr std::string_view kQueueKind = "quern.producer";
 // "kind/key", for which it may be opened; the last one gets its messages. With none, it opens for all.
 StateSnapshot EncodeQueue(Parcel window, std::string_view type,
                           std::vector<std::string> consumers = {});
+
+// The type and the consumers of the messages in a queue, as given to EncodeQueue().
+struct QueueUse {
+  // Returns FAILED_PRECONDITION if a producer with these must not take the messages over.
+  Status Admit(std::string_view next_type, const std::string& consumer) const;
+
+  std::string type;
+  std::vector<std::string> consumers;
+};
+
 // `consumer` is empty unless it is a grain.
 //   DATA_LOSS            The record is malformed.
 //   FAILED_PRECONDITION  A newer version has written it, or it holds messages of another type, or for

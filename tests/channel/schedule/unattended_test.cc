@@ -281,17 +281,42 @@ TEST_F(QueueConsumerTest, AnotherGrainIsRefusedUntilTheQueueIsEmpty) {
   EXPECT_THAT(Open("other").status(), IsOk());
 }
 
-TEST_F(QueueConsumerTest, ARedirectIsStored) {
-  {
-    const Producer first = Open("main").value();
-    ASSERT_THAT(first.Send({"t", 1}), IsOk());
-    ASSERT_THAT(first.Redirect(system_.Grain<BookApi>("other")), IsOk());
-    system_.RunFor(1ms);
-  }
+TEST_F(QueueConsumerTest, ARefusedProducerDoesNotFenceTheFirst) {
+  const Producer first = Open("main").value();
+  ASSERT_THAT(first.Send({"t", 1}), IsOk());
 
-  EXPECT_FALSE(Open("third").ok());
-  EXPECT_THAT(Open("main").status(), IsOk());
-  EXPECT_THAT(Open("other").status(), IsOk());
+  ASSERT_THAT(Open("other").status(), StatusIs(absl::StatusCode::kFailedPrecondition));
+
+  EXPECT_THAT(first.Send({"t", 2}), IsOk());
+}
+
+TEST(QueueInADatabaseTest, ARefusedProducerDoesNotFenceThatOfAnotherNode) {
+  const auto configure = [](int, ClusterNodeOptions& node) { node.state_store = "postgres://"; };
+  TestCluster cluster({.nodes = 2, .configure = configure});
+  const auto open = [&](int node, const std::string& book) {
+    System& system = cluster.system(node);
+    return Producer::Open(system, system.Grain<BookApi>(book), {.name = "p", .durable = true});
+  };
+  const Producer first = open(0, "main").value();
+  ASSERT_THAT(first.Send({"t", 1}), IsOk());
+
+  ASSERT_THAT(open(1, "other").status(), StatusIs(absl::StatusCode::kFailedPrecondition));
+
+  EXPECT_THAT(first.Send({"t", 2}), IsOk());
+}
+
+TEST_F(QueueConsumerTest, ARedirectIsStored) {
+  for (const char* next : {"main", "other"}) {
+    {
+      const Producer first = Open("main").value();
+      ASSERT_THAT(first.Send({"t", 1}), IsOk());
+      ASSERT_THAT(first.Redirect(system_.Grain<BookApi>("other")), IsOk());
+      system_.RunFor(1ms);
+    }
+
+    EXPECT_FALSE(Open("third").ok());
+    EXPECT_THAT(Open(next).status(), IsOk());
+  }
 }
 
 // A till without a State, which sends through a producer.
