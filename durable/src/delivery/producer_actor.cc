@@ -183,12 +183,18 @@ class ProducerActor : public Actor<ProducerApi, void(QueueFound), void(Claimed),
           "after a crash, the messages of a producer would wait for a call of its grain",
           {{"of", queue_->label()}, {"why", set.result.ToString()}});
     }
+    const bool is_awaited =
+        awaits_retry_ && MayPass(set.result) && !internal::IsStopping(context.system());
+    queue_->SetWakeUpError(is_awaited ? set.result : absl::OkStatus());
     WriteIfReady(context);
+    AnswerWaiters();
   }
 
   void On(const RetryWakeUp&, Context& context) {
     awaits_retry_ = false;
-    if (!SetWakeUp(context)) wake_up_failures_ = 0;
+    if (SetWakeUp(context)) return;
+    wake_up_failures_ = 0;
+    queue_->SetWakeUpError(absl::OkStatus());
   }
 
  private:
@@ -261,7 +267,8 @@ class ProducerActor : public Actor<ProducerApi, void(QueueFound), void(Claimed),
   bool SetWakeUp(Context& context) {
     if (!wake_up_->BeginSet()) return false;
     const HeaderScope no_headers{Headers()};
-    schedule::SetWakeUpThen(context.system(), *owner_, kProducerWakeUpTimeout,
+    const Duration timeout = wake_up_failures_ == 0 ? kProducerWakeUpTimeout : kAskTimeoutDefault;
+    schedule::SetWakeUpThen(context.system(), *owner_, timeout,
                             [self = Self()](Status set) { self.Tell(WakeUpSet{std::move(set)}); });
     return true;
   }

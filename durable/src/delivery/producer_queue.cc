@@ -91,6 +91,11 @@ void ProducerQueue::Redirect(std::string consumer) {
   if (stored_.has_value() && !window_->empty()) stored_->Outdate();
 }
 
+void ProducerQueue::SetWakeUpError(Status why) {
+  const absl::MutexLock lock(&mutex_);
+  wake_up_error_ = std::move(why);
+}
+
 std::optional<std::vector<GivenUp>> ProducerQueue::End(const Status& why) {
   const absl::MutexLock lock(&mutex_);
   if (end_.has_value()) return std::nullopt;
@@ -120,6 +125,7 @@ std::optional<Status> ProducerQueue::Result(const Await& await) {
       if (closed_ || !window_->full()) return absl::OkStatus();
       break;
     case Await::Event::kStored:
+      if (!wake_up_error_.ok() && !ended && await.number >= window_->first()) break;
       if (await.number <= window_->released()) return absl::OkStatus();
       break;
     case Await::Event::kEnded:
@@ -141,6 +147,9 @@ std::string ProducerQueue::Backlog() const {
   if (!stats.last_error.ok()) absl::StrAppend(&text, ": ", stats.last_error.ToString());
   if (stored_.has_value() && !stored_->last_error().ok()) {
     absl::StrAppend(&text, "; the store fails: ", stored_->last_error().ToString());
+  }
+  if (!wake_up_error_.ok()) {
+    absl::StrAppend(&text, "; the wake-up of its grain is not stored: ", wake_up_error_.ToString());
   }
   return text;
 }

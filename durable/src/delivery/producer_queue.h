@@ -63,6 +63,9 @@ class ProducerQueue final : public Counted {
   // Returns an error if the producer has to end.
   Status OnSaved(StatusOr<StateClaim> saved, Time now);
   void Redirect(std::string consumer);
+  // While `why` is an error, a Send() waits for the confirmation of its message as well, because no
+  // producer would open the queue after a crash.
+  void SetWakeUpError(Status why);
 
   // Ends the producer, and returns the messages that are lost with it. `why` is OK if it has finished.
   // Returns nothing if it has ended before.
@@ -103,6 +106,7 @@ class ProducerQueue final : public Counted {
   bool asleep_ ABSL_GUARDED_BY(mutex_) = true;  // no event will make the actor see a new message
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
   std::optional<Status> end_ ABSL_GUARDED_BY(mutex_);
+  Status wake_up_error_ ABSL_GUARDED_BY(mutex_);
   Status unreported_ ABSL_GUARDED_BY(mutex_);  // the first loss since the last Flush()
 };
 

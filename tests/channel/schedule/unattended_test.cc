@@ -376,15 +376,25 @@ TEST_F(ProducerWakeUpTest, MessagesArriveWithoutACallAfterTwoCrashes) {
   ExpectDelivery(3);
 }
 
-TEST_F(ProducerWakeUpTest, AProducerSendsWhileSchedulesFailAndStoresItsEntryLater) {
+TEST_F(ProducerWakeUpTest, AProducerSendsWhileSchedulesFail) {
+  ASSERT_THAT(system_->Host<Book>(), IsOk());
   store_->away = "quern.schedules";
-  ASSERT_THAT(SellOne(), IsOk());
+
+  EXPECT_THAT(SellOne(), IsOk());
+
+  EXPECT_EQ(Booked(*system_), UpTo(1));
+}
+
+TEST_F(ProducerWakeUpTest, AnUnconfirmedSendSucceedsOnlyOnceTheEntryIsStored) {
+  store_->away = "quern.schedules";
+  EXPECT_THAT(SellOne(), StatusIs(absl::StatusCode::kDeadlineExceeded));
   store_->away.reset();
-  system_->RunFor(5s);
+  system_->RunFor(20s);
+  ASSERT_THAT(SellOne(), IsOk());
 
   Start();
 
-  ExpectDelivery(1);
+  ExpectDelivery(2);
 }
 
 TEST_F(ProducerWakeUpTest, MessagesArriveAfterAWriteWithAnUnknownOutcome) {
