@@ -91,7 +91,7 @@ Status GrainFeed::Open() {
     const Status opened =
         system_.topics().Listen(stored_.pattern, *type_->values, target_,
                                 resumes_ ? OptionsToResume(Stored()) : stored_.options.Unpack(),
-                                type_->delivered_name(), make_courier);
+                                type_->delivered_name(), make_courier, resumes_);
     if (!opened.ok()) return opened;
   }
   is_open_ = resumes_ = true;

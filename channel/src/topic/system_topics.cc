@@ -14,6 +14,7 @@
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/internal/parking.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/metrics.h"
@@ -47,6 +48,15 @@ void AddPerPattern(MetricsSnapshot& snapshot, const TopicStats& stats, std::stri
   }
 }
 
+using FailureNote = std::function<StatusOr<Duration>(uint64_t sequence)>;
+
+// Returns true if a later run of a durable subscription reads only what this one has not handled.
+bool ContinuesLater(const SubscriptionOptions& options, const internal::Cell& target,
+                    bool resumes) {
+  if (!options.name.empty() || resumes) return true;
+  return internal::GrainIdOf(target).has_value() && options.replay->time == WallTime::max();
+}
+
 // The Redelivery of a durable subscription: it repeats a message until its tries are spent, or until it
 // is parked.
 struct DurableRedelivery {
@@ -59,16 +69,29 @@ struct DurableRedelivery {
       Log(LogLevel::kError, "a durable subscription loses a message", failed);
       return {};
     }
-    if (failed.tries == 1) first_try = kNever;
-    if (uses_a_try) {
-      const Time now = system->clock().Now();
-      first_try = std::min(first_try, now);
-      if (now - first_try >= park_after && Park(failed)) return {.parked = true};
+    if (failed.tries == 1) {
+      first_try = kNever;
+      is_noted = false;
+    }
+    if (uses_a_try && FailsFor(failed.sequence) >= park_after && Park(failed)) {
+      return {.parked = true};
     }
     if (failed.tries == topic_limits::kRedeliveryTriesQuiet) {
       Log(LogLevel::kWarn, "a durable subscription waits for its actor or grain", failed);
     }
     return {.pause = topic::RedeliveryPause(failed.tries)};
+  }
+
+  // Returns the time since the first failure of the message, also in an earlier run. Suspends.
+  Duration FailsFor(uint64_t sequence) {
+    const Clock& clock = system->clock();
+    first_try = std::min(first_try, clock.Now());
+    if (note_failure != nullptr && !is_noted) {
+      const StatusOr<Duration> lasted = note_failure(sequence);
+      is_noted = lasted.ok();
+      if (is_noted) first_try = std::min(first_try, clock.Now() - *lasted);
+    }
+    return clock.Now() - first_try;
   }
 
   // Returns true if the store has the message. Suspends.
@@ -99,8 +122,10 @@ struct DurableRedelivery {
   std::function<void()> count_loss;
   int tries;
   Duration park_after;
-  std::string type;         // as the target gets it
-  durable::RoutePtr route;  // null unless the subscription parks
+  std::string type;          // as the target gets it
+  durable::RoutePtr route;   // null unless the subscription parks
+  FailureNote note_failure;  // null unless it also continues in a later run
+  bool is_noted = false;
   Time first_try = kNever;  // the first failure of the present message that has used a try
 };
 
@@ -197,7 +222,8 @@ Status SystemTopics::Remove(std::string_view pattern, const std::string& type,
 
 Status SystemTopics::Listen(std::string_view pattern, const topic::TopicType& type,
                             const Target& target, const SubscriptionOptions& options,
-                            const std::string& delivered_type, const MakeCourier& make_courier) {
+                            const std::string& delivered_type, const MakeCourier& make_courier,
+                            bool resumes) {
   if (!target) return durable::Explain(absl::NotFoundError("the Ref is empty"), "topic", pattern);
   const Key key(Ref<NoApi>::FromCell(target), pattern, type.message.wire_name());
   if (!listeners_->Reserve(key)) return absl::OkStatus();
@@ -210,8 +236,16 @@ Status SystemTopics::Listen(std::string_view pattern, const topic::TopicType& ty
       route = system_.Service<durable::Parking>().Offer(
           SubscriptionRoute(system_, delivered_type, options.name, target->Path(), make_courier));
     }
+    FailureNote note;
+    if (route != nullptr && options.park_after > Duration::zero() &&
+        ContinuesLater(options, *target, resumes)) {
+      note = [this, subscriber = route->name + "\n" + std::string(pattern)](uint64_t sequence) {
+        return NoteFailure(subscriber, sequence);
+      };
+    }
     redelivery = DurableRedelivery{&system_,      std::string(pattern), target->Path(), count_loss,
-                                   options.tries, options.park_after,   delivered_type, route};
+                                   options.tries, options.park_after,   delivered_type, route,
+                                   note};
   }
   StatusOr<Feed> feed =
       handle.ok() ? Feed::Start(make_courier(*std::move(handle)), target, std::move(redelivery))

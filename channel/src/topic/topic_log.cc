@@ -1,6 +1,7 @@
 #include "topic/topic_log.h"
 
 #include <algorithm>
+#include <chrono>
 
 #include <absl/strings/str_cat.h>
 #include <xxhash.h>
@@ -123,6 +124,32 @@ StatusOr<LogReader::Start> TopicLog::FindStart(const SubscriptionOptions& option
     store.SaveSubscriber(log_, {options.name, *from, pattern}, kCallTimeout, std::move(done));
   });
   return saved.ok() ? start_at(from) : saved;
+}
+
+// The note is a position under a derived name, so every store keeps it. It has Unix seconds above the
+// low bits of the sequence, and thus lies far beyond the end of the log.
+StatusOr<Duration> TopicLog::NoteFailure(const std::string& subscriber, uint64_t sequence) {
+  constexpr uint64_t kSequences = uint64_t{1} << 30;
+  constexpr Duration kTimeout = topic_limits::kRedeliveryPauseMax;  // the next try waits for this
+  const std::string name =
+      absl::StrCat("quern.failing.", absl::Hex(XXH3_64bits(subscriber.data(), subscriber.size())));
+  Duration now{};
+  const auto noted = tasks_.Call<StatusOr<uint64_t>>([&](DurableStore& store, auto done) {
+    now = store.clock().WallNow().time_since_epoch();
+    store.LoadPosition(log_, name, kTimeout, std::move(done));
+  });
+  if (!noted.ok()) return noted.status();
+  const auto seconds = static_cast<uint64_t>(now / std::chrono::seconds(1));
+  if (*noted != 0 && *noted % kSequences == sequence % kSequences) {
+    return Duration(std::chrono::seconds(seconds - std::min(seconds, *noted / kSequences)));
+  }
+  // The time is rounded up, so that no message is parked early.
+  const uint64_t note = (seconds + 1) * kSequences + sequence % kSequences;
+  const auto saved = tasks_.Call<Status>([&](DurableStore& store, auto done) {
+    store.SavePosition(log_, name, note, kTimeout, std::move(done));
+  });
+  if (!saved.ok()) return saved;
+  return Duration::zero();
 }
 
 void TopicLog::AddTo(TopicStats* stats) {

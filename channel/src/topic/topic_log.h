@@ -29,6 +29,7 @@ class TopicLog {
   StatusOr<DurableWrite> Append(const Publication& publication, const PublishOptions& options);
   Status Subscribe(std::unique_ptr<Subscription> subscription, const SubscriptionOptions& options,
                    ClaimName claim_name);
+  StatusOr<Duration> NoteFailure(const std::string& subscriber, uint64_t sequence);
   void Stop() { tasks_.Stop(); }
 
   void AddTo(TopicStats* stats);

@@ -208,6 +208,12 @@ StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
   return handle;
 }
 
+StatusOr<Duration> Topics::NoteFailure(const std::string& subscriber, uint64_t sequence) {
+  const StatusOr<topic::TopicLog*> log = state_->UseLog(subscriber);
+  if (!log.ok()) return log.status();
+  return (*log)->NoteFailure(subscriber, sequence);
+}
+
 Status Topics::AwaitSubscribers(std::string_view topic, std::string_view type, size_t count,
                                 Duration timeout) {
   if (Status valid = ValidateTopic(topic); !valid.ok()) return valid;

@@ -50,9 +50,11 @@ struct Cart : Grain<CartApi> {
   Status On(const Follow&) {
     return system.topics().Subscribe<Price>("prices", Self(), scene.options);
   }
-  void On(const TopicMessage<Price>& price) {
+  Status On(const TopicMessage<Price>& price) {
+    if (price.value.number < 0) return absl::InvalidArgumentError("the price is negative");
     scene.prices[key()].push_back(price.value.number);
     scene.interruptions = price.interruptions;
+    return absl::OkStatus();
   }
   System& system;
   Scene& scene;
@@ -245,6 +247,26 @@ TEST_F(StandingWorkTest, ADurableSubscriptionOfAGrainContinuesAtItsPosition) {
     Publish(other, 3, 30s);
 
     EXPECT_THAT(prices(), ElementsAre(1, 2, 3));
+  }
+}
+
+TEST_F(StandingWorkTest, ASubscriptionParksAlthoughItsNodeKeepsRestarting) {
+  for (const SubscriptionOptions& options :
+       {SubscriptionOptions{.name = "audit"}, {.replay = Replay::FromNow()}}) {
+    scene_.options = options;
+    scene_.options.park_after = 6min;
+    scene_.prices.clear();
+    Start({.nodes = 1});
+    ASSERT_EQ(cart().Ask(Follow{}), Status());
+    for (const int number : {-1, 1, -2, 2}) Publish(0, number);
+
+    for (int round = 0; round < 3; ++round) {
+      EXPECT_THAT(prices(), IsEmpty());
+      cluster_->Restart(0);
+      cluster_->RunFor(2min);
+    }
+
+    EXPECT_THAT(prices(), ElementsAre(1));
   }
 }
 

@@ -83,9 +83,10 @@ class SystemTopics final : public SystemService, public Topics {
   Status Remove(std::string_view pattern, const std::string& type, const Target& target);
 
   // These begin and end a feed in this System.
+  // `resumes` is true for a stored subscription that has run before.
   Status Listen(std::string_view pattern, const topic::TopicType& type, const Target& target,
                 const SubscriptionOptions& options, const std::string& delivered_type,
-                const MakeCourier& make_courier);
+                const MakeCourier& make_courier, bool resumes = false);
   Status Forget(std::string_view pattern, const std::string& type, const Target& target);
 
   System& system_;

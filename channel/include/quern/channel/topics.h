@@ -147,6 +147,10 @@ class Topics {
                                         const SubscriptionOptions& options, std::string listener,
                                         std::function<void()>* count_loss = nullptr);
 
+  // Stores the time at which a durable message first fails on a subscriber, and returns how long ago
+  // that was. Waits, and fails as DurableStore does.
+  StatusOr<Duration> NoteFailure(const std::string& subscriber, uint64_t sequence);
+
  private:
   struct State;
 
