@@ -81,7 +81,7 @@ GrainFeed::GrainFeed(const SubscriberKind& kind, const std::string& key, StoredS
   }
 }
 
-Status GrainFeed::Open() {
+Status GrainFeed::Open(bool replaces) {
   if (type_ != nullptr) {
     const auto make_courier = [type = type_, target = target_, earlier = stored_.interruptions,
                                handled = handled_](channel::ReceiveHandle handle) {
@@ -91,7 +91,7 @@ Status GrainFeed::Open() {
     const Status opened =
         system_.topics().Listen(stored_.pattern, *type_->values, target_,
                                 resumes_ ? OptionsToResume(Stored()) : stored_.options.Unpack(),
-                                type_->delivered_name(), make_courier, resumes_);
+                                type_->delivered_name(), make_courier, resumes_ || replaces);
     if (!opened.ok()) return opened;
   }
   is_open_ = resumes_ = true;

@@ -34,8 +34,8 @@ class GrainFeed {
   GrainFeed& operator=(const GrainFeed&) = delete;
 
   // Starts the feed unless it runs, or this program lacks its type. Suspends. Fails as
-  // SystemTopics::Subscribe().
-  Status Open();
+  // SystemTopics::Subscribe(). If it `replaces` another feed, it does not count as a new subscription.
+  Status Open(bool replaces = false);
   void Close();
   bool is_open() const { return is_open_; }
 

@@ -48,7 +48,7 @@ Status SubscriptionGrain::On(const AddSubscription& add) {
   }
   CheckLater();  // this also continues the former feed if the new one is refused
   auto feed = std::make_unique<GrainFeed>(kind_, key(), add.subscription, /*resumes=*/false);
-  Status ready = feed->Open();
+  Status ready = feed->Open(/*replaces=*/feeds_.contains(name));
   if (ready.ok() && feeds_.empty()) ready = KeepRunning();
   if (!ready.ok()) return ready;
   feeds_[name] = std::move(feed);

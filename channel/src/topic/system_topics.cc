@@ -50,7 +50,7 @@ void AddPerPattern(MetricsSnapshot& snapshot, const TopicStats& stats, std::stri
 
 using FailureNote = std::function<StatusOr<Duration>(uint64_t sequence)>;
 
-// Returns true if a later run of a durable subscription reads only what this one has not handled.
+// Returns true if a later run of a durable subscription may continue where this one ends.
 bool ContinuesLater(const SubscriptionOptions& options, const internal::Cell& target,
                     bool resumes) {
   if (!options.name.empty() || resumes) return true;
@@ -228,7 +228,7 @@ Status SystemTopics::Listen(std::string_view pattern, const topic::TopicType& ty
   const Key key(Ref<NoApi>::FromCell(target), pattern, type.message.wire_name());
   if (!listeners_->Reserve(key)) return absl::OkStatus();
   std::function<void()> count_loss;
-  auto handle = Open(pattern, type, options, target->Path(), &count_loss);
+  auto handle = Open(pattern, type, options, target->Path(), &count_loss, resumes);
   channel::Redelivery redelivery;
   if (handle.ok() && topic::IsDurable(options)) {
     durable::RoutePtr route;

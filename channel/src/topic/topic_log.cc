@@ -14,6 +14,10 @@ namespace {
 
 using durable_limits::kCallTimeout;
 
+// A node has to continue the subscriptions that other nodes have accepted. There is still a limit,
+// because each reader has a thread on JetStream.
+constexpr size_t kResumedReadersMax = 16 * topic_limits::kDurableSubscriptionsMax;
+
 Status NameTaken(const std::string& name) {
   return absl::AlreadyExistsError("the subscription " + durable::Quote(name) + " is open already");
 }
@@ -50,7 +54,7 @@ StatusOr<DurableWrite> TopicLog::Append(const Publication& publication,
 }
 
 Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
-                           const SubscriptionOptions& options, ClaimName claim_name) {
+                           const SubscriptionOptions& options, ClaimName claim_name, bool resumes) {
   // A predecessor that was just closed saves its last position first.
   if (const auto before = Named(options.name)) {
     // The subscription of an actor ends a moment after Unsubscribe(), or after the actor's stop.
@@ -66,8 +70,10 @@ Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
   reader->subscription().inlet().Bind(reader->Waker());
   const absl::MutexLock lock(&adding_);
   if (Named(options.name) != nullptr) return NameTaken(options.name);
-  if (Readers().size() >= topic_limits::kDurableSubscriptionsMax) {
-    return absl::ResourceExhaustedError("the hub has 256 durable subscriptions, the maximum");
+  const size_t limit = resumes ? kResumedReadersMax : topic_limits::kDurableSubscriptionsMax;
+  if (Readers().size() >= limit) {
+    return absl::ResourceExhaustedError(
+        absl::StrCat("the hub has ", limit, " durable subscriptions, the maximum"));
   }
   return tasks_.Add(reader);
 }

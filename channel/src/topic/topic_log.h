@@ -28,7 +28,7 @@ class TopicLog {
   // These wait.
   StatusOr<DurableWrite> Append(const Publication& publication, const PublishOptions& options);
   Status Subscribe(std::unique_ptr<Subscription> subscription, const SubscriptionOptions& options,
-                   ClaimName claim_name);
+                   ClaimName claim_name, bool resumes);
   StatusOr<Duration> NoteFailure(const std::string& subscriber, uint64_t sequence);
   void Stop() { tasks_.Stop(); }
 

@@ -170,7 +170,7 @@ StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
                                               const topic::TopicType& type,
                                               const SubscriptionOptions& options,
                                               std::string listener,
-                                              std::function<void()>* count_loss) {
+                                              std::function<void()>* count_loss, bool resumes) {
   if (Status valid = ValidateTopicPattern(pattern); !valid.ok()) return valid;
   if (Status valid = CheckTypeName(pattern, type.message.wire_name()); !valid.ok()) return valid;
   if (options.buffer == 0 || options.buffer > kChannelBufferMax || options.buffer_bytes == 0) {
@@ -200,7 +200,7 @@ StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
   if (topic::IsDurable(options)) {
     const StatusOr<topic::TopicLog*> log = state_->UseLog(pattern);
     if (!log.ok()) return log.status();
-    added = (*log)->Subscribe(std::move(subscription), options, state_->ClaimOf(options));
+    added = (*log)->Subscribe(std::move(subscription), options, state_->ClaimOf(options), resumes);
   } else {
     added = state_->broker->Subscribe(std::move(subscription));
   }

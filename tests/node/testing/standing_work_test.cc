@@ -270,6 +270,21 @@ TEST_F(StandingWorkTest, ASubscriptionParksAlthoughItsNodeKeepsRestarting) {
   }
 }
 
+TEST_F(StandingWorkTest, ANodeContinuesMoreDurableSubscriptionsThanItAccepts) {
+  carts_.placement.strategy = PlacementStrategy::kLocal;
+  scene_.options.replay = Replay::FromNow();
+  Start({.nodes = 2});
+  for (int key = 0; key < 260; ++key)
+    ASSERT_EQ(cart(key % 2, std::to_string(key)).Ask(Follow{}), Status());
+
+  ASSERT_EQ(cluster_->Stop(0), Status());
+  Publish(1, 1, 30s);
+
+  EXPECT_EQ(scene_.prices.size(), 260);
+  EXPECT_THAT(scene_.prices, Each(Pair(::testing::_, ElementsAre(1))));
+  EXPECT_TRUE(absl::IsResourceExhausted(cart(1).Ask(Follow{})));
+}
+
 TEST_F(StandingWorkTest, AnyHostEndsTheSubscriptionOfAGrainForGood) {
   Start();
   ASSERT_EQ(cart().Ask(Follow{}), Status());

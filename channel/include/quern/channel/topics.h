@@ -143,9 +143,11 @@ class Topics {
  protected:
   // As Subscribe(). `listener` stands for the subscription in the stats. `count_loss`, unless it
   // is null, receives a thread-safe function that counts one message of the subscription as lost.
+  // A stored subscription that `resumes` has a higher limit than kDurableSubscriptionsMax.
   StatusOr<channel::ReceiveHandle> Open(std::string_view pattern, const topic::TopicType& type,
                                         const SubscriptionOptions& options, std::string listener,
-                                        std::function<void()>* count_loss = nullptr);
+                                        std::function<void()>* count_loss = nullptr,
+                                        bool resumes = false);
 
   // Stores the time at which a durable message first fails on a subscriber, and returns how long ago
   // that was. Waits, and fails as DurableStore does.
