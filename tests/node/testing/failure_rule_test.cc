@@ -359,14 +359,16 @@ TEST_F(FullLogTest, ABusyTopicCostsAnotherNoMessage) {
   EXPECT_THAT(Flood(), IsOk());
 }
 
-TEST_F(FullLogTest, ANameHoldsTheLogWhileItIsOpenAndForAnHourAfterwards) {
+TEST_F(FullLogTest, ANameHoldsTheLogWhileItIsOpenAndOverARestart) {
   const Subscriber<Job> audit = Audit();
   PublishQuiet(7);
   cluster_.RunFor(70min);
   EXPECT_THAT(Flood(), StatusIs(Code::kResourceExhausted));
 
   audit.Close();
-  cluster_.RunFor(61min);
+  cluster_.RunFor(3min);
+  EXPECT_THAT(Flood(), StatusIs(Code::kResourceExhausted));
+  cluster_.RunFor(3min);
 
   EXPECT_THAT(Flood(), IsOk());
 }
