@@ -324,7 +324,8 @@ TEST_F(GlobalNamesTest, AFailoverWritesTheListsAndNotEachGrain) {
     feeds += cluster_->system(node).CountGrains("feed");
   EXPECT_EQ(feeds, size_t{kFeeds});
   EXPECT_EQ(witness_->runs, 2 * kLobbies);
-  EXPECT_LE(writes() - before, 30u);
+  // Each activation waits until it is listed, and those of one round trip share a write.
+  EXPECT_LE(writes() - before, uint64_t{kFeeds + kLobbies} / 20);
   RecordProperty("writes", static_cast<int>(writes() - before));
 }
 
