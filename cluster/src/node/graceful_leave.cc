@@ -285,6 +285,7 @@ void GracefulLeave::LingerUntilQuiet(Time deadline) {
     const bool quiet = parts_.receiver.last_forwarded() <= began;
     if (!(quiet && delivered) && now < deadline) return LingerUntilQuiet(deadline);
     if (!stopped_ && context_.network->HasUndeliveredMessages()) {
+      departure_.SetUnconfirmedTells(remoting::CountUndeliveredTells(*context_.network));
       context_.options.logger->Log(
           LogLevel::kWarn,
           "the last messages may not arrive: a peer has not confirmed them within 0.8 s");

@@ -230,6 +230,12 @@ Status AcceptedWork::Report(Status stopped) {
   if (!dropped_) dropped_ = began_ ? Dropped() : absl::OkStatus();
   AddFailure(stopped, FailedLastSaves(system_));
   AddFailure(stopped, *dropped_);
+  if (const uint64_t tells = departure_.unconfirmed_tells(); tells != 0) {
+    AddFailure(stopped, absl::DeadlineExceededError(
+                            absl::StrCat("the stop may have dropped ", tells,
+                                         " tells that their peers have not confirmed: check those "
+                                         "peers, and ask where a message must arrive")));
+  }
   return stopped;
 }
 

@@ -29,7 +29,7 @@ void SendWindow::Refund(FlowAmount amount) {
   QUERN_DCHECK(used_ == 0 || !flows_.empty());
 }
 
-void SendWindow::OnWritten(MessageSource& source, uint64_t number) {
+void SendWindow::OnWritten(MessageSource& source, uint64_t number, bool is_tell) {
   ++written_;
   if (!has_credits_) {  // nothing is ever confirmed, so one run per source covers all
     for (Run& run : unconfirmed_) {
@@ -39,12 +39,18 @@ void SendWindow::OnWritten(MessageSource& source, uint64_t number) {
     }
   } else if (!unconfirmed_.empty()) {
     Run& last = unconfirmed_.back();
-    if (last.source == &source && last.first + last.count == number) {
+    if (last.source == &source && last.first + last.count == number && last.are_tells == is_tell) {
       ++last.count;
       return;
     }
   }
-  unconfirmed_.Push({&source, number, 1});
+  unconfirmed_.Push({&source, number, 1, is_tell});
+}
+
+uint64_t SendWindow::CountTells() {
+  uint64_t tells = 0;
+  for (const Run& run : unconfirmed_) tells += run.are_tells ? run.count : 0;
+  return has_credits_ ? tells : 0;
 }
 
 bool SendWindow::OnCredits(const Credits& credits) {

@@ -51,7 +51,9 @@ class SendWindow {
   void Refund(FlowAmount amount);
 
   // Records that the message with this number of its source is the next one on the connection.
-  void OnWritten(MessageSource& source, uint64_t number);
+  void OnWritten(MessageSource& source, uint64_t number, bool is_tell = false);
+  // Counts the unconfirmed messages with `is_tell`. Returns 0 for a peer that confirms nothing.
+  uint64_t CountTells();
 
   // Returns false if the peer claims to have received what was not written.
   bool OnCredits(const Credits& credits);
@@ -70,6 +72,7 @@ class SendWindow {
     MessageSource* source;
     uint64_t first;
     uint64_t count;
+    bool are_tells;
   };
 
   const bool has_credits_;

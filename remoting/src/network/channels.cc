@@ -78,6 +78,15 @@ bool Channels::HasUnconfirmedMessages() const {
   });
 }
 
+uint64_t Channels::CountUnconfirmedTells() const {
+  uint64_t tells = 0;
+  for (const auto& [id, channel] : channels_) {
+    const HolderIfAny lock(channel->env().lock);
+    if (LaneSender* const sender = channel->sender()) tells += sender->CountTells();
+  }
+  return tells;
+}
+
 // Returns the channels in the order of their ids, so that the order of events does not depend on
 // hashing. Pointers stay valid until the executor runs its next closure.
 std::vector<Channel*> Channels::InOrder() const {

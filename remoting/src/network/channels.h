@@ -43,6 +43,7 @@ class Channels {
 
   // Returns true if a channel has messages that its peer has not confirmed.
   bool HasUnconfirmedMessages() const;
+  uint64_t CountUnconfirmedTells() const;
 
   LaneSet& home_set() { return home_set_; }
   LaneSet& LentSetOf(const ProcessId& process, uint16_t lane) {

@@ -46,6 +46,7 @@ class LaneQueue final : public MessageSource {
   void WriteToChannel();
 
   bool empty() const { return messages_.empty(); }
+  uint64_t CountTells() { return messages_.CountTells(); }
 
   // Takes over accepted messages. From here on each ask is pending and ends exactly once.
   void Fetch();

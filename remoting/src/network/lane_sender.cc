@@ -112,7 +112,8 @@ bool LaneSender::Write(const QueuedMessage& message, Origin origin, Time now) {
     return false;
   }
   env_.counters.user_messages_sent.Add(1);
-  window_.OnWritten(*origin.source, origin.number);
+  window_.OnWritten(*origin.source, origin.number,
+                    IsProgramTell(message.is_ask, message.encoded.type_name));
   if (!window_.has_credits()) window_.Refund({message.encoded.flow, 1, message.cost});
   if (message.is_ask) {
     env_.requests.asks().MarkSent(message.encoded.request_id, connection_.generation(),
@@ -144,6 +145,17 @@ void LaneSender::Drop(const QueuedMessage& message, Origin origin, const Status&
   window_.Refund({message.encoded.flow, 1, message.cost});
   if (message.is_ask) return env_.requests.FailAsk(message.encoded.request_id, why);
   origin.source->Lose(origin.number, origin.number, std::string(why.message()));
+}
+
+uint64_t LaneSender::CountTells() {
+  uint64_t tells = window_.CountTells();
+  for (auto& [pair, line] : held_) {
+    for (const Held& held : line) {
+      if (held.origin.source != nullptr && IsProgramTell(held.message.is_ask, held.type_name))
+        ++tells;
+    }
+  }
+  return tells;
 }
 
 void LaneSender::End(const std::string& why) {

@@ -47,6 +47,8 @@ class LaneSender {
 
   // Returns true if the peer has received all messages.
   bool idle() const { return held_.empty() && window_.all_received(); }
+  // Counts the program's tells that the peer has not confirmed.
+  uint64_t CountTells();
 
   SendWindow& window() { return window_; }
   ChunkCutter& chunks() { return chunks_; }

@@ -65,6 +65,22 @@ void MessageQueue::Splice(MessageQueue& other) {
   size_ += std::exchange(other.size_, 0);
 }
 
+uint64_t MessageQueue::CountTells() {
+  uint64_t tells = 0;
+  size_t at = at_;
+  for (const std::string& block : blocks_) {
+    while (at < block.size()) {
+      Record record;
+      std::memcpy(&record, block.data() + at, sizeof record);
+      if (IsProgramTell(record.is_ask, {block.data() + at + sizeof record, record.type_bytes}))
+        ++tells;
+      at += sizeof record + record.type_bytes + record.fields_bytes + record.body_bytes;
+    }
+    at = 0;
+  }
+  return tells;
+}
+
 QueuedMessage MessageQueue::Front() {
   Record record;
   std::memcpy(&record, blocks_.front().data() + at_, sizeof record);

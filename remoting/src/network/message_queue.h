@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "base/buffer_pool.h"
 #include "base/fifo.h"
@@ -24,6 +25,17 @@ struct QueuedMessage {
   bool is_large = false;  // the body is kept apart
 };
 
+// Returns true if a stop has to report the loss of this message. An asker gets an error, and Quern's own
+// protocols repeat or count their messages.
+inline bool IsProgramTell(bool is_ask, std::string_view type) {
+  constexpr std::string_view kOwn = "quern.";
+  if (is_ask || !type.starts_with(kOwn)) return !is_ask;
+  type.remove_prefix(kOwn.size());
+  return !(type.starts_with("channel.") || type.starts_with("delivery.") ||
+           type.starts_with("outbox.") || type.starts_with("schedule.") ||
+           type.starts_with("topics.") || type.starts_with("WorkPool.") || type == "WakeState");
+}
+
 class MessageQueue {
  public:
   explicit MessageQueue(BufferPool& buffers) : buffers_(&buffers) {}
@@ -35,6 +47,8 @@ class MessageQueue {
   void Splice(MessageQueue& other);
 
   bool empty() const { return size_ == 0; }
+  // Counts the messages that pass IsProgramTell().
+  uint64_t CountTells();
 
   // Returns the first message, which is valid until Pop().
   QueuedMessage Front();

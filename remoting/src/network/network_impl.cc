@@ -215,6 +215,11 @@ bool NetworkImpl::HasUndeliveredMessages() {
   return !channels_.stopped() && (peers_.HasQueuedMessages() || channels_.HasUnconfirmedMessages());
 }
 
+uint64_t NetworkImpl::CountUndeliveredTells() {
+  DrainAll();
+  return channels_.stopped() ? 0 : peers_.CountQueuedTells() + channels_.CountUnconfirmedTells();
+}
+
 NetworkStats NetworkImpl::stats() const {
   NetworkStats stats = env_.counters.Read();
   for (const NetworkContext* lent : env_.lent) lent->counters.AddTo(&stats);
@@ -284,6 +289,10 @@ size_t LaneOfGrain(Network& network, const GrainId& grain) {
 }
 
 void EndRequests(Network& network) { dynamic_cast<NetworkImpl&>(network).EndRequests(); }
+
+uint64_t CountUndeliveredTells(Network& network) {
+  return dynamic_cast<NetworkImpl&>(network).CountUndeliveredTells();
+}
 
 std::ostream& operator<<(std::ostream& out, const PeerAddress& peer) {
   constexpr size_t kShown = 4;  // bytes, which is enough to tell processes apart

@@ -92,7 +92,8 @@ class NetworkImpl final : public Network {
   std::string bound_address() const override { return bound_address_; }
   NetworkStats stats() const override;
   void Stop() override;
-  void EndRequests();  // internal/end_requests.h
+  void EndRequests();                // internal/end_requests.h
+  uint64_t CountUndeliveredTells();  // the same
 
   // These implement internal/worker_lanes.h.
   Status LendLanes(size_t readers, LaneHandler* handler);

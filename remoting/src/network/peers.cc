@@ -204,6 +204,17 @@ bool Peers::HasQueuedMessages() const {
   });
 }
 
+uint64_t Peers::CountQueuedTells() const {
+  uint64_t tells = 0;
+  for (const std::unique_ptr<PeerQueue>& queue : queues_) {
+    for (LaneQueue& lane : queue->user()) {
+      const HolderIfAny lock(lane.env().lock);
+      tells += lane.CountTells();
+    }
+  }
+  return tells;
+}
+
 void Peers::ForgetClients() {
   std::erase_if(queues_, [this](const std::unique_ptr<PeerQueue>& queue) {
     Process* const process = queue->process;

@@ -133,6 +133,7 @@ class Peers {
   bool IsRefused(const ProcessId& process) const { return refused_.contains(process); }
 
   bool HasQueuedMessages() const;
+  uint64_t CountQueuedTells() const;
 
   // Destroys the queues to clients that are not connected. A node cannot dial them, and without
   // this they would fill the outbox in the course of time.

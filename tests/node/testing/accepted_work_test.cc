@@ -232,6 +232,18 @@ TEST_F(AcceptedWorkTest, TellsBeyondTheBudgetAreCounted) {
   }
 }
 
+TEST_F(AcceptedWorkTest, TellsThatThePeerHasNotConfirmedAreCounted) {
+  Start({.nodes = 3});
+  TellMany(till(1), 3);
+  ASSERT_THAT(till(1).Ask(Pay{}), IsOk());
+  cluster_->RunFor(1s);
+  cluster_->Pause(0);
+  ASSERT_FALSE(till(1).Ask(Pay{}, 100ms).ok());
+  TellMany(till(1), 7);
+
+  EXPECT_THAT(Stop(1).ToString(), HasSubstr("may have dropped 7 tells"));
+}
+
 TEST_F(AcceptedWorkTest, WorkThatMakesNoProgressIsCounted) {
   Start({.nodes = 1, .hosts = 0});
   auto pool = WorkPool<Pay>::Open(system(0)).value();

@@ -230,7 +230,13 @@ TEST_F(OutageTest, ANodeLeavesInTimeAlthoughItsCallsWaitForAPeerThatIsCutOff) {
     cluster_->system(0).Grain<StockApi>(std::to_string(grain)).Tell(int64_t{0});
   }
 
-  EXPECT_THAT(cluster_->Stop(0), IsOk());
+  const Time began = cluster_->clock().Now();
+  const Status stopped = cluster_->Stop(0);
+
+  // The error of a late leave would come first.
+  EXPECT_THAT(stopped.ToString(),
+              ::testing::StartsWith("DEADLINE_EXCEEDED: the stop has dropped "));
+  EXPECT_LT(cluster_->clock().Now() - began, SystemOptions().stop_timeout);
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 #ifndef QUERN_CLUSTER_INTERNAL_DEPARTURE_H_
 #define QUERN_CLUSTER_INTERNAL_DEPARTURE_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -53,6 +54,8 @@ class Departure final : public SystemService {
   void Release();
   // Returns the end of that wait on the node's clock, once it has begun.
   std::optional<Time> held_until() const;
+  // Returns the tells that peers had not confirmed when the leave ended.
+  uint64_t unconfirmed_tells() const { return unconfirmed_tells_; }
 
   // ---- For the leave
 
@@ -62,11 +65,13 @@ class Departure final : public SystemService {
 
   bool holds() const;
   void Await(Time until);
+  void SetUnconfirmedTells(uint64_t tells) { unconfirmed_tells_ = tells; }
 
   void Stop() override {}
   void AddUnfinished(std::vector<quern::internal::UnfinishedWork>& work) const override;
 
  private:
+  std::atomic<uint64_t> unconfirmed_tells_{0};
   mutable absl::Mutex mutex_;  // is locked before those of the view and the caller
   NodeContext* context_ ABSL_GUARDED_BY(mutex_) = nullptr;
   GrainCaller* caller_ ABSL_GUARDED_BY(mutex_) = nullptr;

@@ -1,4 +1,4 @@
-// Ends the requests of a Network whose connections have to stay open.
+// Ends the requests of a Network whose connections have to stay open, and counts the tells that are left.
 
 #ifndef QUERN_REMOTING_INTERNAL_END_REQUESTS_H_
 #define QUERN_REMOTING_INTERNAL_END_REQUESTS_H_
@@ -11,6 +11,9 @@ namespace quern::remoting {
 // Tells, replies and later system calls still travel. `network` comes from Network::Start(). Executor
 // only.
 void EndRequests(Network& network);
+
+// Returns the number of the program's tells among Network::HasUndeliveredMessages(). Executor only.
+uint64_t CountUndeliveredTells(Network& network);
 
 }  // namespace quern::remoting
 
