@@ -55,7 +55,8 @@ bool CallerShards::IsLocating(const GrainId& id) {
   Shard& shard = Of(id);
   absl::MutexLock lock(&shard.mutex);
   const auto waiting = shard.waiting.find(id);
-  return waiting != shard.waiting.end() && waiting->second.location() == nullptr;
+  return waiting != shard.waiting.end() && waiting->second.location() == nullptr &&
+         waiting->second.parked_as() == 0;
 }
 
 // Begins a new era. The old one is over when every call that holds its pointer has ended.

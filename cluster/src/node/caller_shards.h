@@ -48,7 +48,7 @@ class CallerShards {
   std::function<bool()> EarlierCallsHaveEnded();
   std::vector<quern::internal::UnfinishedWork> WaitingTells();
 
-  // Returns true if calls wait until the grain is located.
+  // Returns true if calls wait until the grain is located, and not for a busy store.
   bool IsLocating(const GrainId& id);
 
   // Counts the tells among calls that have left their line and are about to fail.

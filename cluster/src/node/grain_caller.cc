@@ -125,9 +125,10 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
   void FlushTellsOf(const GrainId& sender, const Epoch& epoch, std::function<void()> done) {
     const std::vector<GrainId> receivers = shards_.TakeReceivers(sender, epoch);
     if (receivers.empty()) return done();
-    const auto flush = std::make_shared<SenderFlush>(executor_, receivers, std::move(done));
-    flush->Limit(options_.sender_flush,
-                 std::shared_ptr<CallerShards>(shared_from_this(), &shards_));
+    const std::shared_ptr<CallerShards> shards(shared_from_this(), &shards_);
+    const SenderFlush::Parts parts{executor_, clock_, *flusher_, options_, shards};
+    const auto flush = std::make_shared<SenderFlush>(parts, receivers, std::move(done));
+    flush->Limit();
     for (const GrainId& receiver : receivers) {
       const Flushed count = [flush, receiver](const Location&) { flush->OnFlushed(receiver); };
       receiver.kind.starts_with(kActorTargetMark) ? flusher_->FlushActor(receiver, count)

@@ -23,6 +23,8 @@ class MemberRouter final : public NodeRouter, public GrainFinder {
 
   // Acts as GrainDirectory::Inspect(). Executor only.
   void InspectInCluster(const GrainId& id, Time deadline, GrainDirectory::LocateDone done);
+  // Returns a function that does the same in any datacenter.
+  const GrainCaller::Inspect& inspect() const { return inspect_; }
 
  private:
   NodeContext& node_;

@@ -136,8 +136,8 @@ Status NodeImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
   context_.port.SetProcessAddress(ActorAddress{{address, context_.process_id}, ""}.ToString());
   local_ = LocalActivationsOf(context_);
   caller_ = std::make_unique<GrainCaller>(
-      GrainCaller::Options{.sender_flush = options_.lease.length}, locator(), *context_.network,
-      &context_.port, executor(), *options_.clock);
+      GrainCaller::Options{.sender_flush = options_.lease.length, .inspect = &inspect_}, locator(),
+      *context_.network, &context_.port, executor(), *options_.clock);
   receiver_ = std::make_unique<InboundMessages>(context_, *caller_, locator());
   actors_ = std::make_unique<RemoteActors>(context_);
   router_ = std::make_unique<MemberRouter>(

@@ -181,6 +181,10 @@ class NodeImpl : public Node,
   NodeGossip gossip_;
   KindsOfOthers kinds_of_others_;
   bool drained_on_request_ = false;
+  const GrainCaller::Inspect inspect_ = [this](const GrainId& id, Time deadline,
+                                               const GrainDirectory::LocateDone& done) {
+    router_->inspect()(id, deadline, done);
+  };
   std::unique_ptr<GrainCaller> caller_;
   std::unique_ptr<InboundMessages> receiver_;
   std::unique_ptr<RemoteActors> actors_;

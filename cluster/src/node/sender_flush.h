@@ -1,48 +1,95 @@
 // A SenderFlush counts the receivers that still lack the tells of an activation that has ended. The next
 // activation of the sender begins when it is done.
 //
-// A receiver that is not located yet is awaited only for kSenderFlushTimeout, because its own activation may
-// wait for the sender. Its tells stay in their line, and are not fenced. Executor only.
+// The activation of a receiver may itself wait for the sender. So a receiver that is not located is given up
+// once two probes in a row find it unchanged; its tells stay in their line, and are not fenced. A slow node or
+// network delays the probes, too, and is therefore awaited. Executor only.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_SENDER_FLUSH_H_
 #define QUERN_CLUSTER_SRC_NODE_SENDER_FLUSH_H_
 
+#include <algorithm>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "node/caller_shards.h"
+#include "node/route_flush.h"
 
 namespace quern::cluster {
 
 class SenderFlush : public std::enable_shared_from_this<SenderFlush> {
  public:
-  SenderFlush(Executor& executor, const std::vector<GrainId>& receivers, std::function<void()> done)
-      : executor_(executor), open_(receivers.begin(), receivers.end()), done_(std::move(done)) {}
+  struct Parts {
+    Executor& executor;
+    Clock& clock;
+    RouteFlusher& flusher;
+    const GrainCaller::Options& options;
+    std::weak_ptr<CallerShards> shards;  // the references are valid while it lives
+  };
 
-  // Gives up all receivers after about `timeout`. Nothing happens once `shards` is gone.
-  void Limit(Duration timeout, std::weak_ptr<CallerShards> shards) {
-    const Duration rest = timeout - kSenderFlushTimeout;
-    timer_ = executor_.PostAfter(kSenderFlushTimeout, [self = shared_from_this(), rest, shards] {
-      const std::shared_ptr<CallerShards> lines = shards.lock();
-      if (lines == nullptr) return;
-      std::erase_if(self->open_, [&](const GrainId& id) {
-        return rest <= Duration::zero() || lines->IsLocating(id);
+  SenderFlush(Parts parts, const std::vector<GrainId>& receivers, std::function<void()> done)
+      : parts_(std::move(parts)),
+        deadline_(TimeAfter(parts_.clock.Now(), parts_.options.sender_flush)),
+        open_(receivers.begin(), receivers.end()),
+        done_(std::move(done)) {}
+
+  // Begins the probes, and gives up all receivers after about Options::sender_flush.
+  void Limit() {
+    timer_ = After(kProbePause, [this] {
+      timer_ = After(deadline_ - parts_.clock.Now(), [this] {
+        open_.clear();
+        done_();
       });
-      self->open_.empty() ? self->done_() : self->Limit(rest, shards);
+      if (parts_.options.inspect == nullptr) return;
+      for (const GrainId& receiver : open_) Probe(receiver, std::nullopt);
     });
   }
 
   void OnFlushed(const GrainId& receiver) {
     if (open_.erase(receiver) == 0 || !open_.empty()) return;
-    executor_.Cancel(timer_);
+    parts_.executor.Cancel(timer_);
     done_();
   }
 
  private:
-  Executor& executor_;
+  static constexpr Duration kProbePause = kSenderFlushTimeout / 2;
+
+  // Runs `work` later, unless the flush is done or its owner is gone.
+  Executor::TimerId After(Duration pause, std::function<void()> work) {
+    return parts_.executor.PostAfter(std::max(pause, Duration::zero()),
+                                     [self = shared_from_this(), work = std::move(work)] {
+                                       const auto owner = self->parts_.shards.lock();
+                                       if (owner != nullptr && !self->open_.empty()) work();
+                                     });
+  }
+
+  bool IsLocating(const GrainId& id) const { return parts_.shards.lock()->IsLocating(id); }
+
+  // Asks the directory, and then the host that it names. `before` is the epoch that the last probe found.
+  void Probe(const GrainId& id, const std::optional<Epoch>& before) {
+    if (!open_.contains(id)) return;
+    if (!IsLocating(id)) return (void)After(kProbePause, [this, id] { Probe(id, std::nullopt); });
+    (*parts_.options.inspect)(
+        id, deadline_, [self = shared_from_this(), id, before](const StatusOr<Location>& found) {
+          if (self->parts_.shards.expired()) return;
+          const Epoch epoch = found.ok() ? found->epoch : Epoch();
+          if (!found.ok() || found->is_local) return self->OnProbed(id, epoch, before == epoch);
+          self->parts_.flusher.FlushGrain(
+              id, *found, [=](const Location&) { self->OnProbed(id, epoch, before == epoch); });
+        });
+  }
+
+  void OnProbed(const GrainId& id, const Epoch& epoch, bool is_unchanged) {
+    After(is_unchanged ? Duration::zero() : kProbePause,
+          [=, this] { is_unchanged&& IsLocating(id) ? OnFlushed(id) : Probe(id, epoch); });
+  }
+
+  const Parts parts_;
+  const Time deadline_;
   std::set<GrainId> open_;
   const std::function<void()> done_;
   Executor::TimerId timer_ = 0;

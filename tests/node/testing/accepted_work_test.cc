@@ -302,26 +302,45 @@ struct RelayApi : Protocol<void(Number)> {
   static constexpr std::string_view kKind = "relay";
 };
 
+struct SinkApi : Protocol<void(Number)> {
+  static constexpr std::string_view kKind = "sink";
+};
+struct Sink : Grain<SinkApi> {
+  explicit Sink(std::map<std::string, std::string>* all) : seen(all) {}
+
+  void On(const Number& number) const {
+    (*seen)[number.sender] += " got " + std::to_string(number.value);
+  }
+
+  std::map<std::string, std::string>* seen;
+};
+
 // Passes one number per activation to the grain "sink".
 struct Relay : Grain<RelayApi> {
   explicit Relay(std::map<std::string, std::string>* all) : seen(all) {}
 
   void On(const Number& number, Context& context) {
-    (*seen)[number.sender] += (key() == "sink" ? " got " : " sent ") + std::to_string(number.value);
-    if (key() == "sink") return;
-    context.Grain<RelayApi>("sink").Tell(number);
+    (*seen)[number.sender] += " sent " + std::to_string(number.value);
+    context.Grain<SinkApi>("sink").Tell(number);
     DeactivateSoon();
   }
 
   std::map<std::string, std::string>* seen;
 };
 
-TEST(SenderFlushTest, TheNextActivationWaitsForTellsThatTakeFiveSeconds) {
+// The parameter is true if the sender's node has located the receiver before.
+class SenderFlushTest : public ::testing::TestWithParam<bool> {};
+INSTANTIATE_TEST_SUITE_P(Located, SenderFlushTest, ::testing::Bool());
+
+TEST_P(SenderFlushTest, TheNextActivationWaitsForTellsThatTakeFiveSeconds) {
   std::map<std::string, std::string> seen;
-  TestCluster cluster(
-      {.kinds = {KindOf<Relay>({.placement = {.strategy = PlacementStrategy::kLocal}}, &seen)}});
-  for (const int node : {2, 1, 0})
-    ASSERT_THAT(cluster.system(node).Grain<RelayApi>("sink").Ask(Number{}), IsOk());
+  const auto configure = [&](int node, ClusterNodeOptions& options) {
+    options.kinds = {KindOf<Relay>({.placement = {.strategy = PlacementStrategy::kLocal}}, &seen)};
+    if (node == 2) options.kinds.push_back(KindOf<Sink>({}, &seen));
+  };
+  TestCluster cluster({.configure = configure});
+  for (int node = 0; GetParam() && node < 3; ++node)
+    ASSERT_THAT(cluster.system(node).Grain<SinkApi>("sink").Ask(Number{}), IsOk());
   cluster.Pause(2);
   for (const std::string key : {"a", "b", "c", "d", "e", "f"})
     cluster.system(0).Grain<RelayApi>(key).Tell(Number{key, 1});
@@ -339,6 +358,30 @@ TEST(SenderFlushTest, TheNextActivationWaitsForTellsThatTakeFiveSeconds) {
 
   for (const auto& [key, text] : senders)
     EXPECT_THAT(seen[key], ::testing::ContainsRegex("got 1.* got 2"));
+}
+
+struct AskingSink : Sink {
+  AskingSink(std::map<std::string, std::string>* all, Ref<RelayApi>* to) : Sink(all), sender(to) {}
+
+  Status OnActivate() override {
+    SleepFor(100ms).IgnoreError();  // the sender ends
+    return sender->Ask(Number{"a", 2});
+  }
+
+  Ref<RelayApi>* sender;
+};
+
+TEST(SenderFlushCycleTest, TheActivationOfAReceiverCanAskItsSender) {
+  std::map<std::string, std::string> seen;
+  Ref<RelayApi> sender;
+  TestCluster cluster(
+      {.nodes = 1, .kinds = {KindOf<Relay>({}, &seen), KindOf<AskingSink>({}, &seen, &sender)}});
+  sender = cluster.system(0).Grain<RelayApi>("a");
+
+  sender.Tell(Number{"a", 1});
+  cluster.RunFor(4s);
+
+  EXPECT_THAT(seen["a"], HasSubstr("got 1"));
 }
 
 }  // namespace quern::accepted_work

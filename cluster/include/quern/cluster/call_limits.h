@@ -22,8 +22,8 @@ inline constexpr int kCallRedirectsMax = 3;
 // A tell is dropped if its grain has not been located after this time.
 inline constexpr Duration kTellPatience = std::chrono::seconds(30);
 
-// Time for which the next activation of a grain waits for a receiver of its former tells that is not located
-// yet. It waits one lease for the others.
+// Time for which the next activation of a grain waits for a receiver of its former tells that does not become
+// active. It waits one lease for the others.
 inline constexpr Duration kSenderFlushTimeout = std::chrono::seconds(2);
 
 // Pairs of a grain and the receiver of its tells that a node remembers for that, at least.

@@ -75,6 +75,9 @@ class Locator {
 
 class GrainCaller {
  public:
+  using Inspect =
+      std::function<void(const GrainId&, Time, std::function<void(StatusOr<Location>)>)>;
+
   struct Options {
     int redirects_max = kCallRedirectsMax;
     Duration retry_first = std::chrono::milliseconds(20);
@@ -83,6 +86,8 @@ class GrainCaller {
     size_t locations_max = kLocationsMax;
     Duration tell_patience = kTellPatience;
     Duration sender_flush = kSenderFlushTimeout;  // a node passes its lease
+    // As for RouteIfActive(). It ends that wait early if the activation of a receiver stands still.
+    const Inspect* inspect = nullptr;
   };
 
   // `local` delivers to the grains of this process; nullptr for a program that hosts none. All
@@ -101,8 +106,6 @@ class GrainCaller {
 
   // Like Route(), and in the same order, but fails the message with NOT_FOUND if the grain is not active.
   // `inspect` acts as GrainDirectory::Inspect(), and must stay valid until Stop(). Thread-safe.
-  using Inspect =
-      std::function<void(const GrainId&, Time, std::function<void(StatusOr<Location>)>)>;
   TellResult RouteIfActive(const GrainId& id, RemoteMessage message, const Inspect* inspect);
 
   // Like Route() for copies of one ask. Asks for grains of one kind that are known to be on the same
