@@ -117,7 +117,8 @@ class TakingNetwork : public remoting::Network {
     return TellResult::kAccepted;
   }
   void Ask(const remoting::PeerAddress&, remoting::UserMessage message,
-           std::function<void(remoting::UserReply)>) override {
+           std::function<void(remoting::UserReply)> done) override {
+    if (refusal.has_value()) return done({.status = *refusal, .from_peer = true});
     asked.push_back(std::move(message));
   }
   void SendSystem(const remoting::PeerAddress&, remoting::SystemBody) override {}
@@ -135,7 +136,8 @@ class TakingNetwork : public remoting::Network {
   void Stop() override {}
 
   std::vector<remoting::UserMessage> asked;
-  std::string told;  // the last byte of each tell
+  std::string told;               // the last byte of each tell
+  std::optional<Status> refusal;  // of each ask
   size_t credits = SIZE_MAX;
 
  private:
@@ -155,7 +157,8 @@ class HeldLocator : public Locator {
     held_.push_back(std::move(done));
   }
   std::optional<uint32_t> LevelOf(const remoting::ProcessId&) override { return level_; }
-  void SetLevel(uint32_t level) { level_ = level; }
+  bool MayFindHostsBelow(uint32_t) override { return true; }
+  void SetLevel(std::optional<uint32_t> level) { level_ = level; }
   void MoveTo(uint64_t counter) { here_.epoch.counter = counter; }
   void Fail(const Status& why) {
     for (const auto& done : std::exchange(held_, {})) done(why);
@@ -167,7 +170,7 @@ class HeldLocator : public Locator {
   }
 
  private:
-  uint32_t level_ = 4;
+  std::optional<uint32_t> level_ = 4;
   Location here_;
   Location elsewhere_;
   std::vector<std::function<void(StatusOr<Location>)>> held_;
@@ -254,6 +257,20 @@ TEST_F(GrainCallerTest, ACallWithAKeyIsNotSentToAHostThatIgnoresKeys) {
   far.Tell(std::string("4"));
 
   EXPECT_EQ(network_.told, "14");
+}
+
+TEST_F(GrainCallerTest, AHostOutsideTheViewIsProbedBeforeItGetsAKey) {
+  const auto far = system_.Grain<LineApi>("far");
+  locator_.SetLevel(std::nullopt);
+  network_.refusal = absl::NotFoundError("no such message");
+  far.Tell(std::string("1"));
+  const HeaderScope key({{kIdempotencyKeyHeader, "k"}});
+
+  far.Tell(std::string("2"));
+  executor_.RunAll();
+
+  ASSERT_EQ(network_.told, "1");
+  EXPECT_EQ(far.Ask(std::string("3")).code(), absl::StatusCode::kFailedPrecondition);
 }
 
 TEST_F(GrainCallerTest, TellsToALocalGrainBypassTheCaller) {

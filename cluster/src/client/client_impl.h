@@ -51,6 +51,7 @@ class ClientImpl : public Client,
     return level == 0U ? std::nullopt
                        : level;  // an older node lists the members without their levels
   }
+  bool MayFindHostsBelow(uint32_t /*level*/) override { return true; }
   bool IsMemberSince(const remoting::ProcessId& process, uint64_t view_version) override {
     return context_.IsMemberSince(process, view_version);
   }

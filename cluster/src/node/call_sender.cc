@@ -14,8 +14,6 @@
 namespace quern::cluster {
 namespace {
 
-constexpr uint32_t kIdempotencyKeysLevel = 4;
-
 [[gnu::cold]] void FailForOlderHost(const GrainId& id, RemoteMessage& message) {
   std::move(message).Fail(absl::FailedPreconditionError(
       "the call has an idempotency key, but the node of " + id.ToString() +
@@ -28,8 +26,7 @@ inline bool CallSender::WouldLoseKey(OutgoingMessage& out,
                                      const remoting::PeerAddress& host) const {
   const Headers& headers = out.wire().headers;
   return !headers.empty() && !headers.Find(kIdempotencyKeyHeader).empty() &&
-         parts_.locator.LevelOf(host.process_id).value_or(kIdempotencyKeysLevel) <
-             kIdempotencyKeysLevel;
+         keys_->IsMissingAt(host.process_id);
 }
 
 bool CanBeOvertaken(const RemoteMessage& message) {

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "node/grain_call.h"
+#include "node/key_support.h"
 #include "node/outgoing_message.h"
 #include "node/waiting_line.h"
 #include "quern/cluster/location_cache.h"
@@ -39,6 +40,7 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
       : options_(options), parts_(std::move(parts)), locations_(options.locations_max) {}
 
   LocationCache& locations() { return locations_; }
+  KeySupport& keys() { return *keys_; }
   // Returns the number of tells that SendLine() has failed.
   uint64_t dropped_tells() const { return dropped_tells_; }
 
@@ -103,6 +105,9 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
 
   const GrainCaller::Options options_;
   const Parts parts_;
+  // Its callbacks hold it weakly.
+  const std::shared_ptr<KeySupport> keys_ =
+      std::make_shared<KeySupport>(parts_.locator, parts_.network);
   LocationCache locations_;
   std::atomic<uint64_t> dropped_tells_{0};
 };

@@ -328,7 +328,8 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
       inspect = waiting->second.BeginInspection(&until);
     }
     const Time deadline = SearchDeadline(until, clock_.Now());
-    if (inspect == nullptr) return locator_.Locate(id, stale, deadline, OnLocated(id, until, true));
+    if (inspect == nullptr)
+      return sender_->keys().Locate(id, stale, deadline, OnLocated(id, until, true));
     (*inspect)(id, deadline, [weak = weak_from_this(), id](const StatusOr<Location>& found) {
       if (const auto self = weak.lock()) self->OnInspected(id, found);
     });

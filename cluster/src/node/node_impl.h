@@ -84,6 +84,9 @@ class NodeImpl : public Node,
   std::optional<uint32_t> LevelOf(const remoting::ProcessId& process) override {
     return context_.LevelOf(process);
   }
+  bool MayFindHostsBelow(uint32_t level) override {
+    return options_.extension != nullptr && options_.extension->MayFindHostsBelow(level);
+  }
   Epoch HostedHere(const GrainId& id) override {
     return directory_ == nullptr ? Epoch() : directory_->HostedEpoch(id);
   }

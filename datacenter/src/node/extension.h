@@ -63,6 +63,9 @@ class Extension final : public cluster::NodeExtension {
     if (locator_ != nullptr) return locator_->Locate(id, stale, deadline, std::move(done));
     waiting_.emplace_back([=, this] { Locate(id, stale, deadline, done); });
   }
+  bool MayFindHostsBelow(uint32_t level) override {
+    return !closed_ && gateways_ != nullptr && gateways_->MayHaveNodesBelow(level);
+  }
   bool NeedsTerm(const GrainId& id) override {
     return closed_ || finder_ == nullptr || finder_->IsGlobal(id);
   }

@@ -64,6 +64,9 @@ class Locator {
     return std::nullopt;
   }
 
+  // Returns true if a host for which LevelOf() has no answer may lack this level. Executor only.
+  virtual bool MayFindHostsBelow(uint32_t /*level*/) { return false; }
+
   // Activates a grain in this process if that needs neither the executor nor another node. Otherwise returns
   // false, and Locate() is called. `done` is as there, but may get a local activation on any thread.
   // Thread-safe.
