@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "client/contacts.h"
 #include "quern/cluster/events.h"
 #include "quern/quern.h"
 #include "quern/testing/status_matchers.h"
@@ -237,6 +238,42 @@ TEST_F(OutageTest, ANodeLeavesInTimeAlthoughItsCallsWaitForAPeerThatIsCutOff) {
   EXPECT_THAT(stopped.ToString(),
               ::testing::StartsWith("DEADLINE_EXCEEDED: the stop has dropped "));
   EXPECT_LT(cluster_->clock().Now() - began, SystemOptions().stop_timeout);
+}
+
+// A TestCluster has no clients, so these Contacts use the network of a third datacenter.
+TEST(GlobalOutageTest, AClientsDatacenterServesItsGrainAgainWithinTwoLeases) {
+  int ended = 0;
+  TestCluster world(
+      {.nodes = 1, .kinds = {KindOf<Stock>({}, &ended)}, .datacenters = {"eu", "us", "asia"}});
+  const auto node = [&](int number) -> cluster::Node& {
+    return world.datacenter_node(number)->cluster();
+  };
+  const std::unique_ptr<Random> random = SeededRandom(1);
+  cluster::ClientOptions options;
+  for (const int number : {0, 1})
+    options.nodes.push_back(node(number).network().identity().advertised_address);
+  options.clock = &world.clock();
+  options.random = random.get();
+  cluster::Contacts contacts(options,
+                             std::bind_front(&remoting::Network::CallSystem, &node(2).network()));
+  const auto poll = [&] {
+    node(2).executor().Post([&] { contacts.FetchView(10s, [](const Status&) {}); });
+    world.RunFor(2s);  // as a client does
+    return contacts.view() != nullptr && contacts.view()->members[0].address == options.nodes[1]
+               ? 1
+               : 0;
+  };
+  const int first = poll();
+  ASSERT_THAT(world.system(first).Grain<StockApi>("a").Ask(int64_t{5}), IsOkAndHolds(5));
+
+  world.CutFromGlobalStore(world.DatacenterOf(first));
+  const Time deadline = world.clock().Now() + 2 * ClusterNodeOptions().lease;
+  int used = first;
+  while (used == first && world.clock().Now() < deadline) used = poll();
+
+  EXPECT_NE(used, first);
+  EXPECT_THAT(world.system(used).Grain<StockApi>("a").Ask(int64_t{0}), IsOkAndHolds(5));
+  EXPECT_LE(world.clock().Now(), deadline);
 }
 
 }  // namespace
