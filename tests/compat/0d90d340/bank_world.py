@@ -2,11 +2,10 @@
 
 import os
 import pathlib
-import signal
 import subprocess
 import sys
 
-from bank_port import PATIENCE, Port, await_value
+from bank_port import PATIENCE, Port
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "ffa97f91"))
 from world import World  # noqa: E402
@@ -32,13 +31,7 @@ class Bank(Port):
         self.admin = Port(admin)
         self.process = process
 
-    def handles_sigterm(self) -> bool:
-        with open(f"/proc/{self.process.pid}/status") as status:
-            caught = int(status.read().split("SigCgt:")[1].split()[0], 16)
-        return bool(caught >> (signal.SIGTERM - 1) & 1)
-
     def stop(self) -> None:
-        await_value(self.handles_sigterm, True)  # the bank prints its address before RunUntilSignal()
         self.process.terminate()
         assert self.process.wait(PATIENCE) == 0
 
