@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <atomic>
 #include <list>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/network_port.h"
 #include "schedule/import_reader.h"
+#include "schedule/wake_up_poller.h"
 
 namespace quern::schedule {
 namespace {
@@ -56,22 +58,31 @@ class OwnStoresWatch : public Actor<PolledApi, void(LookForImports)> {
     }
     // The stores of a program without schedules get no call.
     if (!readers_.empty() || ShardAt(system, kWakingShard).Ask(Poll{}).ok()) {
+      if (in_cluster_ && !poller_.has_value()) poller_.emplace(system, Self());
       for (StateStore* store : OwnStoresOf(system)) {
+        if (poller_.has_value()) poller_->Add(*store);
         if (std::ranges::count(readers_, store, &ImportReader::store) == 0)
           readers_.emplace_back(system, *store, Self());
       }
-      On(Poll{});
+      On(Poll{}, context);
     }
     After(kImportCheckEvery, LookForImports{});
   }
 
-  void On(const Poll&) {
+  void On(const Poll&, Context& context) {
     for (ImportReader& reader : readers_) reader.Advance();
+    if (!poller_.has_value() || internal::IsStopping(context.system())) return;
+    Cancel(timer_);
+    const Time next = poller_->Advance();
+    if (next != kNever) timer_ = After(next - context.system().clock().Now(), Poll{});
   }
 
  private:
   const bool in_cluster_;
   std::list<ImportReader> readers_;
+  // For the wake-ups that an import or a single process has left. Grains of a cluster write none here.
+  std::optional<WakeUpPoller> poller_;
+  TimerId timer_ = 0;
 };
 
 }  // namespace

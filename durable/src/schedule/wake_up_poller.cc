@@ -19,6 +19,20 @@ WakeUpPoller::WakeUpPoller(System& system)
       shard_(ShardAt(system, kWakingShard)),
       failing_(system.Service<Counters>().schedules_failing) {}
 
+WakeUpPoller::WakeUpPoller(System& system, Ref<PolledApi> owner)
+    : system_(system),
+      shard_(ShardAt(system, kWakingShard)),
+      answers_(std::move(owner)),
+      find_stores_at_(kNever),
+      failing_(system.Service<Counters>().schedules_failing) {}
+
+void WakeUpPoller::Add(StateStore& store) {
+  if (store.row_store() == nullptr) return;
+  if (std::ranges::none_of(scans_, [&store](const auto& scan) { return scan.first == &store; })) {
+    scans_.emplace_back(&store, Now());
+  }
+}
+
 Time WakeUpPoller::Advance() {
   answers_.Run();
   FindStores();
@@ -41,10 +55,7 @@ void WakeUpPoller::FindStores() {
   WatchOwnStores(system_, internal::HasRouter(system_));
   for (const std::string& kind : system_.network_port().HostedKinds()) {
     StateStore* const store = internal::HostedStoreOf(*shard_.cell(), kind);
-    if (store == nullptr || store->row_store() == nullptr) continue;
-    if (std::ranges::none_of(scans_, [store](const auto& scan) { return scan.first == store; })) {
-      scans_.emplace_back(store, Now());
-    }
+    if (store != nullptr) Add(*store);
   }
 }
 

@@ -1,7 +1,8 @@
 // A WakeUpPoller wakes the grains whose wake-ups are due in the stores of its node. It is a part of the
-// first shard, so a datacenter has one, however many nodes it has.
+// first shard, so a datacenter has one, however many nodes it has. That node may not know a kind's own store,
+// so the hosts of such a kind have one for it.
 //
-// Owner only: the turn of that shard. Never suspends.
+// Owner only: the turn of its actor or shard. Never suspends.
 
 #ifndef QUERN_DURABLE_SRC_SCHEDULE_WAKE_UP_POLLER_H_
 #define QUERN_DURABLE_SRC_SCHEDULE_WAKE_UP_POLLER_H_
@@ -18,6 +19,11 @@ namespace quern::schedule {
 class WakeUpPoller {
  public:
   explicit WakeUpPoller(System& system);
+  // Reads only the stores of Add(), and sends its Polls to `owner`.
+  WakeUpPoller(System& system, Ref<PolledApi> owner);
+
+  // Does nothing if the store is known, or has no rows.
+  void Add(StateStore& store);
 
   // Does all work that is due. Returns when it has to be called again, unless it sends a Poll before.
   Time Advance();

@@ -60,6 +60,25 @@ TEST(OwnStoreImportTest, AnOutboxIsSentAlthoughNoHostOfSchedulesKnowsItsStore) {
   EXPECT_EQ(Booked(cluster.system(0)), UpTo(1));
 }
 
+TEST(OwnStoreImportTest, AWakeUpInARowFiresAlthoughNoHostOfSchedulesKnowsItsStore) {
+  StoreWithRows own;
+  {
+    testing::StepSystem system({.system = {.logger = &NullLogger(), .state_store = &own}});
+    ASSERT_THAT(system.Host<Till>(), IsOk());
+    ASSERT_THAT(HostSchedules(system), IsOk());
+    ASSERT_THAT(system.Grain<TillApi>("t").Ask(Sell{}), IsOk());
+  }
+  const HostedKind tills = [&](System& system) { return system.Host<Till>({.state_store = &own}); };
+  const auto configure = [&](int node, ClusterNodeOptions& options) {
+    options.kinds.push_back(node == 0 ? SchedulesKind() : tills);
+  };
+  TestCluster cluster({.nodes = 2, .kinds = {KindOf<Book>()}, .configure = configure});
+
+  cluster.RunFor(40s);
+
+  EXPECT_EQ(Booked(cluster.system(0)), UpTo(1));
+}
+
 // Runs a function of the test for each tick.
 struct Ringer : Grain<ScheduledApi> {
   explicit Ringer(std::function<Status(const ScheduleTick&)> its_handle)
