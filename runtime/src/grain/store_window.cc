@@ -23,8 +23,8 @@ constexpr Duration kFarWindowLasts = std::chrono::seconds(10);
 // A smaller window tolerates more latency, so nodes that share a store converge on equal windows.
 Duration StoreWindow::FarTarget(Duration timeout) const {
   const double share = std::sqrt(kWindowAtHalfTheTimeout / static_cast<double>(size_));
-  const auto target = std::chrono::duration_cast<Duration>(timeout / 2 * std::min(share, 1.0));
-  return std::max(target, Duration(1));
+  const auto queue = (timeout - distance_) / 2 * std::min(share, 1.0);
+  return std::max(distance_ + std::chrono::duration_cast<Duration>(queue), Duration(1));
 }
 
 void StoreWindow::Add(const StoreSample& sample) {
@@ -32,6 +32,7 @@ void StoreWindow::Add(const StoreSample& sample) {
     quick_sent_ = sample.sent;
     is_near_ = sample.ended >= far_until_;
   }
+  if (sample.answered && sample.latency() < distance_ / 2) distance_ = Duration::zero();
   if (sample.sent < round_.began) return;
   // A call that later ones have overtaken has not waited in a common queue.
   const bool as_near = is_near_ && quick_sent_ <= sample.sent + kQuick;
@@ -54,6 +55,9 @@ void StoreWindow::Add(const StoreSample& sample) {
     factor = std::min(std::chrono::duration<double>(far_target) / sample.latency(), kWindowStepMax);
     is_near_ = false;  // the latency remains without a queue
     far_until_ = TimeAfter(sample.ended, kStaysFarFor);
+  } else if (all_late && size_ == kStoreWindowMin && sample.answered &&
+             distance_ == Duration::zero()) {
+    distance_ = std::min(sample.latency(), sample.timeout / 4 * 3);
   }
   Resize(factor, was_full ? kStoreWindowMin : std::min(size_, kStoreWindowFirst), sample.ended);
 }

@@ -57,6 +57,8 @@ class StoreWindow {
   size_t size_ = kStoreWindowFirst;
   Round round_;
   bool is_near_ = false;
+  // The latency of a store that misses the far target even with the smallest window; otherwise zero.
+  Duration distance_{};
   Time far_until_ = Time::min();
   Time quick_sent_ = Time::min();  // of the last quick call
   Time full_at_ = Time::min();

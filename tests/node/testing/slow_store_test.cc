@@ -262,6 +262,17 @@ TEST_P(SlowStoreTest, AStoreThatBecomesDistantRegainsItsRate) {
   EXPECT_EQ(store_.saves, 3 * kGrains);
 }
 
+TEST_P(SlowStoreTest, AStoreThatAlwaysTakesMostOfTheTimeoutGetsManyCallsAtOnce) {
+  Start();
+  Activate(0, kGrains);
+  store_.distance = 3s;
+
+  TellEach(0, kGrains, Add{});
+  RunFor(3min);
+
+  EXPECT_EQ(store_.saves, kGrains);
+}
+
 TEST_P(SlowStoreTest, WorkContinuesAfterAnOutage) {
   Start();
   Activate(0, kGrains);
