@@ -108,6 +108,7 @@ SimNode::~SimNode() {
   world_.oracles.Died(process());
   membership_.reset();
   directory_.reset();
+  if (guard_ != nullptr) guard_->Stop();  // a claim that waits for it would keep it alive
 }
 
 void SimNode::OpenEndpoint() {
