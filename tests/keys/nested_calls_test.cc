@@ -10,11 +10,13 @@
 
 namespace quern::testing::keys {
 
+using ::testing::HasSubstr;
+
 class NestedCallsTest : public Rig {
  protected:
-  // Runs the script, and loses the write of the order that follows `landed` others, as a crash does.
-  void CallAndCrash(int landed = 0) {
-    store_.held_kind = "order";
+  // Runs the script, and loses the write of this kind that follows `landed` others, as a crash does.
+  void CallAndCrash(int landed = 0, const char* kind = "order") {
+    store_.held_kind = kind;
     const HeaderScope scope({{kIdempotencyKeyHeader, "k"}});
     auto reply = order_.AskAsync(Play{}, 1min);
     for (system_.RunFor(4s); landed-- > 0; system_.RunFor(1s)) store_.Land();
@@ -134,6 +136,87 @@ TEST_F(NestedCallsTest, ATimeoutIsFinalAfterAnEffectThatWouldRepeat) {
     EXPECT_EQ(Call(key), "DEADLINE_EXCEEDED final") << key;
   }
   EXPECT_EQ(runs_, 6);
+}
+
+TEST_F(NestedCallsTest, ARetryContinuesAfterAnOwnTransientErrorThatFollowsOneCall) {
+  script_ = [&](Wallet&, Context&) -> StatusOr<int64_t> {
+    const auto paid = wallet_.Ask(Pay{100});
+    return ++runs_ < 3 ? absl::UnavailableError("closed") : paid;
+  };
+
+  for (const char* reply : {"UNAVAILABLE", "UNAVAILABLE", "100"}) EXPECT_EQ(Call(), reply);
+}
+
+TEST_F(NestedCallsTest, AnOwnTransientErrorSaysThatItIsFinalIfACallMayBeUndone) {
+  script_ = [&](Wallet&, Context&) {
+    ++runs_;
+    for (const int cents : {100, -100}) wallet_.Ask(Pay{cents}).IgnoreError();
+    return absl::UnavailableError("closed");
+  };
+
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_THAT(AskWithKey(order_, "k", Play{}).status().ToString(), HasSubstr("is final"));
+  }
+  EXPECT_EQ(runs_, 1);
+}
+
+TEST_F(NestedCallsTest, ARetryContinuesAfterAStopUnlessTheHandlerHasSentSince) {
+  for (const bool refunds : {false, true}) {
+    const std::string key = refunds ? "refunds" : "returns";
+    script_ = [&](Wallet&, Context& context) -> StatusOr<int64_t> {
+      other_.Ask(Pay{1}).IgnoreError();
+      const auto paid = wallet_.Ask(Pay{100});
+      const Status slept = context.Sleep(30s);
+      if (!slept.ok() && refunds) wallet_.Tell(Pay{-100});
+      return slept.ok() ? paid : slept;
+    };
+    {
+      const HeaderScope scope({{kIdempotencyKeyHeader, key}});
+      auto reply = order_.AskAsync(Play{}, 1min);
+      system_.RunFor(1s);
+      order_.cell()->Handler()->RequestStop();
+      EXPECT_TRUE(absl::IsCancelled(std::move(reply).Await().status()));
+    }
+
+    EXPECT_EQ(Call(key), refunds ? "CANCELLED" : "100");
+    EXPECT_EQ(Paid(wallet_), 100);
+  }
+}
+
+TEST_F(NestedCallsTest, ACrashBetweenASaveAndItsReplyNamesTheWayOut) {
+  script_ = ThenPay();
+  CallAndCrash(/*landed=*/1, "wallet");
+
+  EXPECT_THAT(AskWithKey(order_, "k", Play{}).status().ToString(), HasSubstr("ReplyWhenSaved()"));
+  EXPECT_EQ(Paid(wallet_), 100);
+}
+
+TEST_F(NestedCallsTest, AHeldSaveAndItsReplyAreOneWrite) {
+  inner_script_ = [](Wallet& self, Context&) { return self.paid.ReplyWhenSaved(++*self.paid); };
+  for (const int landed : {0, 1}) {
+    const auto wallet = landed == 0 ? wallet_ : other_;
+    script_ = [&](Wallet&, Context&) { return wallet.Ask(Play{}, 1s); };
+    CallAndCrash(landed, "wallet");
+    system_.Deactivate(wallet).IgnoreError();
+
+    EXPECT_EQ(std::exchange(store_.writes, 0), 1);
+    EXPECT_EQ(Call(), "1");
+    system_.RunFor(61min);
+  }
+}
+
+// With the key passed on, the second run would take the money again, and give it to no grain.
+TEST_F(NestedCallsTest, AKindWithoutRepliesRepeatsItsCallsWithItsOwnChanges) {
+  inner_script_ = [&](Wallet& self, Context&) {
+    self.On(Pay{-100}).IgnoreError();
+    return wallet_.Ask(Pay{100});
+  };
+  script_ = [&](Wallet&, Context&) { return plain_.Ask(Play{}); };
+  CallAndCrash();
+
+  Call();
+
+  EXPECT_EQ(Paid(plain_) + Paid(wallet_), 0);
 }
 
 TEST_F(NestedCallsTest, ASecondRunDoesNotSendOtherValues) {

@@ -5,7 +5,9 @@
 #include "grain/activation.h"
 #include "grain/filtered_call.h"
 #include "grain/grain_host.h"
+#include "grain/required_keys.h"
 #include "messaging/call_chain.h"
+#include "messaging/envelope_extra.h"
 #include "quern/runtime/grain_finder.h"
 #include "quern/runtime/internal/cause.h"
 #include "scheduler/own_thread.h"
@@ -144,6 +146,8 @@ CellPtr<Cell> GrainProxyCell::Gathering(std::vector<GrainAsk>* asks) {
 TellResult GrainProxyCell::Route(RemoteMessage message) {
   if (!MayLeave(grains(), id_, valid_, message)) return TellResult::kUnreachable;
   // The message has its sender's stamp now.
+  if (Envelope& ask = *message.get(); ask.is_ask() && ask.extra->sender.grain.kind.empty())
+    ExemptDelivery(grains().grain_kinds(), id_, ask);
   if (direct_route_.PostStamped(message.get())) {
     std::move(message).release();
     return TellResult::kAccepted;

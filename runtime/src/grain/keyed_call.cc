@@ -126,14 +126,13 @@ bool KeyedCall::MayHaveForgotten() const {
 
 // The sender of a derived key may pass the error on with other advice, so it gets only the reason.
 Status KeyedCall::WithRetryAdvice(const Status& error, Reason reason) const {
-  if (!absl::IsDeadlineExceeded(error)) return error;
-  if (derived_) return WithReason(error, reason);
+  // The two reasons belong to DEADLINE_EXCEEDED.
+  Status marked = absl::IsDeadlineExceeded(error) ? WithReason(error, reason) : error;
+  if (derived_ || !InvitesRetry(error)) return marked;
   const char* const advice = reason == Reason::kFinal
                                  ? "the error is final: read the state to learn what was done"
                                  : "a retry is safe, and continues the call";
-  return WithReason(
-      Reworded(error, absl::StrCat(error.message(), "; with this idempotency key ", advice)),
-      reason);
+  return Reworded(marked, absl::StrCat(error.message(), "; with this idempotency key ", advice));
 }
 
 Status KeyedCall::CannotRepeat() const {
@@ -201,7 +200,7 @@ Status KeyedCall::End(Envelope& envelope, const Turn& turn, const CopiedAsk* cop
   // Without effects a retry runs the handler again. Only a caller that has chosen its key gets the same reply.
   if (!has_effects && (is_transient || (!nested.has_other_work() && (copy == nullptr || derived_))))
     return result;
-  if ((is_transient || copy == nullptr) && !has_acted && nested.MayResume()) {
+  if ((is_transient || copy == nullptr) && !has_acted && nested.MayResume(result)) {
     replies().End(&envelope, StoredReply::kResumable, nested.Encode());
     return WithRetryAdvice(result, Reason::kResumable);
   }
@@ -235,12 +234,17 @@ StatusOr<std::string> KeyedCall::Repeat(StoredReply stored) const {
           WithRetryAdvice(absl::DeadlineExceededError(stored.bytes), Reason::kFinal));
     return AsHandlerError(WithRetryAdvice(error, Reason::kFinal));
   }
+  const char* const way_out =
+      derived_ && stored.outcome == StoredReply::kInterrupted
+          ? ". In a nested call, a crash between Save() and the write of the reply causes this; a "
+            "handler that ends with ReplyWhenSaved() or UpdateSoon() stores both in one write"
+          : "";
   return absl::UnknownError(absl::StrCat(
       "the first call with this idempotency key ",
       stored.outcome == StoredReply::kTooLarge
           ? absl::StrCat("has run, but its reply was larger than ", kStoredReplyBytesMax, " bytes")
           : "has done some of its work, and was interrupted",
-      "; it is not run again: read the state of ", activation_.Path()));
+      "; it is not run again: read the state of ", activation_.Path(), way_out));
 }
 
 void KeyedCall::Answer(Envelope& envelope, const StatusOr<std::string>& reply) const {

@@ -61,7 +61,7 @@ class KeyedCall {
              const NestedCalls& nested);
   void StoreReply(const Envelope& envelope, const CopiedAsk& copy);
   StatusOr<std::string> Repeat(StoredReply stored) const;
-  // Adds to a timeout what a retry does.
+  // Adds to a transient error what a retry does.
   Status WithRetryAdvice(const Status& error, Reason reason) const;
   Status CannotRepeat() const;
   StoredReplies& replies() const;

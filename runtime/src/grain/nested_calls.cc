@@ -44,6 +44,7 @@ Status NestedCalls::BeforeSend(Cell& target, Envelope& envelope) {
   const WireEntry* const wire = grain == nullptr ? nullptr : grain->wire()->Find(envelope);
   const absl::MutexLock lock(&mutex_);
   ++sent_;
+  sent_after_stop_ |= activation_.StopRequested();
   const StatusOr<bool> is_deduplicated =
       wire == nullptr ? false : AddKey(grain->grain_id(), *wire, envelope);
   is_repeatable_ = is_repeatable_ && is_deduplicated.value_or(false) && !may_undo_ &&
@@ -96,6 +97,7 @@ StatusOr<bool> NestedCalls::NoteCall(const std::string& id, const DerivedKey::Ca
             ", because it differs from the call that an earlier run of the handler has made")),
         Reason::kFinal);
   }
+  has_later_call_ = !calls_.empty();
   if (calls_.size() <= kResumableCallsMax) calls_[number] = {.topic = topic};
   return false;
 }
@@ -131,8 +133,14 @@ bool NestedCalls::TargetsKnowKeys() const {
          services.router().empty();
 }
 
-bool NestedCalls::MayResume() const {
-  return met_transient_error_ && is_repeatable_ && !has_other_work_ &&
+// The runtime sees which calls follow a failed ask or a stop. It does not see when a handler meets an error of
+// its own, so then each call but the first may have undone another.
+bool NestedCalls::MayResume(const Status& error) const {
+  const bool was_stopped =
+      absl::IsCancelled(error) && activation_.StopRequested() && !sent_after_stop_;
+  const bool has_undone_nothing =
+      met_transient_error_ || was_stopped || (!error.ok() && !has_later_call_);
+  return has_undone_nothing && is_repeatable_ && !has_other_work_ &&
          calls_.size() <= kResumableCallsMax && TargetsKnowKeys();
 }
 

@@ -48,8 +48,9 @@ class NestedCalls final : public CallKeys {
   // Call these after the handler has ended.
   bool has_sent() const { return sent_ != 0 || !calls_.empty(); }
   bool has_other_work() const { return has_other_work_; }
-  // Returns true if an ask has had a transient error, and a second run would repeat no call.
-  bool MayResume() const;
+  // Returns true if a second run would repeat no call, and take no undone call for done. `error` is transient,
+  // or OK after an exception.
+  bool MayResume(const Status& error) const;
   std::string Encode() const;
 
  private:
@@ -77,7 +78,9 @@ class NestedCalls final : public CallKeys {
   bool is_resumed_ = false;
   bool is_repeatable_ = true;
   bool may_leave_cluster_ = false;
-  bool may_undo_ = false;  // later calls may undo earlier ones
+  bool may_undo_ = false;        // later calls may undo earlier ones
+  bool has_later_call_ = false;  // this run has added a call to earlier ones
+  bool sent_after_stop_ = false;
   bool met_transient_error_ = false;
   bool has_other_work_ = false;
 };

@@ -33,6 +33,9 @@ class PartSet {
   SenderRows& senders() { return Own(senders_); }
   StoredReplies& replies() { return Own(replies_); }
   NewEvents& events();
+  bool StoresReplyOf(const Envelope* envelope) const {
+    return replies_ != nullptr && replies_->Runs(envelope);
+  }
   bool IsInKeyedCall(const Envelope* envelope) const {
     return replies_ != nullptr && replies_->HoldsSavesOf(envelope);
   }

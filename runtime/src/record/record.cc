@@ -79,6 +79,11 @@ Status Record::Save(bool clears, WriteMode mode) {
   if (!parts_.all().empty()) saved.Update(CollectParts(clears, changes));
   if (has_second_value_ || !parts_.mistake().ok()) saved.Update(CheckMembers());
   if (HoldsSaves()) mode = WriteMode::kHoldForReply;
+  // Under a derived key, a writer on another worker must not take a held save ahead of its reply either.
+  if (const Turn* const turn = keeps_value_ && mode == WriteMode::kHold ? CurrentTurn() : nullptr;
+      turn != nullptr && parts_.StoresReplyOf(turn->envelope)) {
+    mode = WriteMode::kHoldForReply;
+  }
   saved = in_system_ ? Apply(&value, changes, saved, mode) : absl::OkStatus();
   if (saved.ok()) value_->OnSaved(clears);
   return saved;

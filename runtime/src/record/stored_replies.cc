@@ -268,6 +268,10 @@ void StoredReplies::Remove(const Envelope* envelope, std::optional<uint8_t> outc
   ended_.NotifyAll();
 }
 
+bool StoredReplies::Runs(const Envelope* envelope) const {
+  return std::ranges::find(running_, envelope, &Running::envelope) != running_.end();
+}
+
 bool StoredReplies::HoldsSavesOf(const Envelope* envelope) const {
   const auto call = std::ranges::find(running_, envelope, &Running::envelope);
   return call != running_.end() && !call->request.is_derived();

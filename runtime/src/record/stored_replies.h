@@ -61,6 +61,7 @@ class StoredReplies final : public RecordPart {
                                                    const KeyedRequest& request);
   // Begins a call whose reply will replace the one that FindOrBegin() has just returned.
   void BeginAgain(const Envelope* envelope, const KeyedRequest& request);
+  bool Runs(const Envelope* envelope) const;
   // Returns true if the call runs, and its key is not derived.
   bool HoldsSavesOf(const Envelope* envelope) const;
   // Returns true if the record has been saved while the call ran. It counts as interrupted there.
