@@ -54,6 +54,7 @@ quern_cc_library(
     include/quern/runtime/internal/span_attributes.h
     include/quern/runtime/internal/start_thread.h
     include/quern/runtime/internal/stop_signals.h
+    include/quern/runtime/internal/interrupted_tell.h
     include/quern/runtime/internal/unfinished_work.h
     include/quern/runtime/internal/struct_fields.h
     include/quern/runtime/internal/topic_bridge.h

@@ -118,7 +118,7 @@ struct BusySaver : Grain<BusyApi> {
   StatusOr<int64_t> On(const int64_t& n) {
     if (n >= 0) return sum.SaveThen(*sum += n);
     begun.Send(1);
-    return Channel<int>(1).Receive().status();
+    return Channel<int>(1).Receive().value_or(0);  // it waits for the stop, which is no failure
   }
 
   const Channel<int> begun;

@@ -53,6 +53,8 @@ void GracefulLeave::Leave(Duration timeout, Done done) {
     since_ = context_.view->version;
     workers_ended_ = quern::internal::MoveStatelessWorkers(parts_.system);
     close_by_ = TimeAfter(context_.options.clock->Now(), context_.options.lease.length);
+    // A stop may give its handlers more than a lease, and cancels them itself.
+    if (departure_.holds()) close_by_ = std::max(close_by_, *peers_until_);
     DeactivateAll();
     CloseWhenDrained();
   });
@@ -121,7 +123,8 @@ void GracefulLeave::EndMore() {
 // Progress extends the leave: grains that were still here at its end could not save any more.
 void GracefulLeave::OnDeactivated() {
   if (!end_more_) return;
-  close_by_ = TimeAfter(context_.options.clock->Now(), context_.options.lease.length);
+  close_by_ =
+      std::max(close_by_, TimeAfter(context_.options.clock->Now(), context_.options.lease.length));
   EndMore();
 }
 

@@ -7,7 +7,9 @@
 
 #include "quern/channel/schedule/metric_names.h"
 #include "quern/channel/system_channels.h"
+#include "quern/channel/system_topics.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/interrupted_tell.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/metrics.h"
@@ -65,11 +67,16 @@ void AcceptedWork::Finish(Duration budget) {
   for (const UnfinishedWork& work : ListUnfinishedWork(system_)) {
     dropped_before_[work.place] += work.dropped;
   }
+  rounds_within_ = std::max(options_.handler_timeout, std::min(budget / 8, kStopRoundsWithin));
+  interruptions_ = system_.events().Subscribe<InterruptedTell>(
+      [this](const InterruptedTell&) { ++interrupted_; });
+  topics_.Begin(system_.Service<SystemTopics>().Stats());
   system_.Service<SystemChannels>().FinishFeeds();
   began_ = options_.clock.Now();
   Settle(deadline);
   AwaitOutboxes(std::min(deadline, options_.clock.Now() + kStopOutboxWaitMax));
   NoteLeft(Place::kActor);
+  left_in_topics_ = LeftInTopics();
   NoteLeft(Place::kChannel);
 }
 
@@ -78,6 +85,7 @@ void AcceptedWork::StopActors() {
   const Time until = departure_.held_until().value_or(now);
   Settle(TimeAfter(now, (until - now) / 2));
   NoteLeft(Place::kActor);
+  left_in_topics_ = LeftInTopics();
   StopActorsEarly(system_);
   Settle(until);
   NoteLeft(Place::kChannel);
@@ -94,6 +102,7 @@ std::vector<UnfinishedWork> AcceptedWork::Look() {
   const bool leaves = MayStopActors();
   const HostRanks ranks = departure_.Ranks();
   std::vector<UnfinishedWork> work = ListUnfinishedWork(system_);
+  for (UnfinishedWork& buffer : LeftInTopics()) work.push_back(std::move(buffer));
   for (const std::string& node : ranks.leaving) {
     work.push_back({.place = Place::kRoute, .name = "node " + node, .open = 1});
   }
@@ -123,7 +132,7 @@ bool AcceptedWork::IsOver(Time deadline) const {
 // A look is no snapshot, and can miss a message between two queues. So two in a row must find nothing.
 void AcceptedWork::Settle(Time deadline) {
   for (int round = 0; !IsOver(deadline); ++round) {
-    if (round >= kStopRoundsMax && options_.clock.Now() - *began_ >= kStopRoundsWithin) return;
+    if (round >= kStopRoundsMax && options_.clock.Now() - *began_ >= rounds_within_) return;
     std::vector<UnfinishedWork> work = Look();
     if (work.empty()) {
       options_.pause(kWorkLookEvery);
@@ -201,6 +210,11 @@ void AcceptedWork::NoteLeft(Place place) {
   left_[place] = left;
 }
 
+std::vector<UnfinishedWork> AcceptedWork::LeftInTopics() const {
+  if (topics_.empty()) return {};
+  return topics_.Left(system_.Service<SystemTopics>().Stats());
+}
+
 Status AcceptedWork::Dropped() {
   Counts since;
   for (const UnfinishedWork& work : ListUnfinishedWork(system_)) {
@@ -215,11 +229,15 @@ Status AcceptedWork::Dropped() {
     of_actors = since[Place::kActor];
   uint64_t total = 0;
   std::string parts;
-  for (const auto& [place, words] : kWorkPlaces) {
-    if (left_[place] != 0)
-      absl::StrAppend(&parts, total == 0 ? "" : ", ", left_[place], " ", words);
-    total += left_[place];
-  }
+  const auto add = [&](uint64_t count, const char* words) {
+    if (count != 0) absl::StrAppend(&parts, total == 0 ? "" : ", ", count, " ", words);
+    total += count;
+  };
+  for (const auto& [place, words] : kWorkPlaces) add(left_[place], words);
+  uint64_t in_topics = 0;
+  for (const UnfinishedWork& buffer : left_in_topics_) in_topics += buffer.open;
+  add(in_topics, "in subscriptions");
+  add(interrupted_, "in handlers that were cancelled or could not save");
   if (total == 0) return absl::OkStatus();
   return absl::DeadlineExceededError(absl::StrCat(
       "the stop has dropped ", total, " of the accepted messages (", parts,

@@ -12,6 +12,7 @@
 #ifndef QUERN_NODE_SRC_STOP_ACCEPTED_WORK_H_
 #define QUERN_NODE_SRC_STOP_ACCEPTED_WORK_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -21,7 +22,9 @@
 #include <vector>
 
 #include "quern/cluster/internal/departure.h"
+#include "quern/runtime/event_stream.h"
 #include "quern/runtime/system.h"
+#include "stop/topic_backlog.h"
 #include "stop/work_round.h"
 
 namespace quern::internal {
@@ -68,12 +71,14 @@ class AcceptedWork {
   void AwaitOutboxes(Time deadline);
   // Notes the messages that wait in `place` now as those that the stop will drop there.
   void NoteLeft(Place place);
+  std::vector<UnfinishedWork> LeftInTopics() const;
   Status Dropped();
 
   System& system_;
   const Options options_;
   cluster::internal::Departure& departure_;
   std::optional<Time> began_;
+  Duration rounds_within_{};
   Duration look_took_{};
   Duration longest_step_{};                   // between two advances of a round
   std::map<WorkRound::Key, size_t> stalled_;  // ignored while no more than this is open
@@ -82,6 +87,10 @@ class AcceptedWork {
   Counts dropped_before_;
   Counts left_;
   std::optional<Status> dropped_;
+  TopicBacklog topics_;
+  std::vector<UnfinishedWork> left_in_topics_;
+  std::atomic<uint64_t> interrupted_{0};
+  StatusOr<EventSubscription> interruptions_;
 };
 
 }  // namespace quern::internal

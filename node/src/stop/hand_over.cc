@@ -1,7 +1,9 @@
 #include "stop/hand_over.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "quern/cluster/wake_event.h"
 #include "quern/runtime/internal/system_access.h"
@@ -17,12 +19,19 @@ constexpr Duration kCancelTimeMin = std::chrono::milliseconds(200);
 
 // The stop of the System would cancel them too, but it drops the messages behind them.
 void CancelHandlers(System& system) {
+  // Other grains only wait for those with a message. If none has one, hooks or ticks hold up the leave.
+  std::vector<UnfinishedWork> busy = ListUnfinishedWork(system);
+  std::erase_if(
+      busy, [](const UnfinishedWork& work) { return work.place != UnfinishedWork::Place::kGrain; });
   const GrainPage page = system.ListGrains({.limit = 1});
+  const std::string any = page.grains.empty() ? "" : page.grains[0].id.ToString();
   system.logger().Log(LogLevel::kWarn,
                       "grains do not end: the stop cancels the asks and sleeps of their handlers",
-                      {{"grains", system.CountGrains()},
-                       {"first", page.grains.empty() ? "" : page.grains[0].id.ToString()},
-                       {"advice", "To give them more time, raise stop_handler_timeout."}});
+                      {{"grains", busy.empty() ? system.CountGrains() : busy.size()},
+                       {"first", busy.empty() ? any : busy[0].name},
+                       {"advice",
+                        "To give them more time, raise stop_handler_timeout, and stop_timeout to "
+                        "four times that."}});
   CancelGrains(system);
 }
 
@@ -77,7 +86,8 @@ Status HandOver::Report(Status stopped) {
 }
 
 void HandOver::BeginLeave() {
-  const Duration limit = LeaveLimit(options_.lease, system_.CountGrains());
+  const Duration limit =
+      LeaveLimit(options_.lease, system_.CountGrains(), options_.handler_timeout);
   const Duration budget = phases_.Enter(StopPhase::kLeave, limit);
   leave_ends_ = TimeAfter(SystemClock().Now(), budget);
   membership_.BeginLeave(*leave_ends_);

@@ -20,8 +20,8 @@ inline constexpr Duration kStopMovableWait = std::chrono::milliseconds(500);
 inline constexpr Duration kStopLastHandlerWait = std::chrono::milliseconds(500);
 // A stop follows the messages that accepted work causes for this many rounds at a time.
 inline constexpr int kStopRoundsMax = 8;
-// Further rounds may begin within this time of the first.
-inline constexpr Duration kStopRoundsWithin = std::chrono::seconds(1);
+// Further rounds may begin for an eighth of the budget, up to this time, or for a longer stop_handler_timeout.
+inline constexpr Duration kStopRoundsWithin = std::chrono::minutes(1);
 // The last tenth of stop_timeout, but at most this much, is kept for the program to report an error.
 inline constexpr Duration kStopReserveMax = std::chrono::seconds(1);
 // A signal waits this long for the program to reach RunUntilSignal(). Then the node stops by itself.
@@ -31,9 +31,13 @@ inline constexpr Duration kStopExitAfterMin = std::chrono::seconds(1);
 // Grains end as fast as their store saves. A leave may take this long per hundred, or else one lease.
 inline constexpr Duration kLeavePerHundredGrains = std::chrono::seconds(1);
 
-// Returns the time that a leave may take if the stop has that much.
-inline Duration LeaveLimit(Duration lease, size_t grains) {
-  return std::max(lease, static_cast<int64_t>(grains / 100) * kLeavePerHundredGrains);
+// Returns the time that a leave may take if the stop has that much. Handlers get half of it, so a
+// stop_handler_timeout above its default extends it.
+inline Duration LeaveLimit(Duration lease, size_t grains, Duration handler_timeout) {
+  const bool is_raised = handler_timeout > std::chrono::seconds(5);
+  return std::max(
+      {lease, static_cast<int64_t>(grains / 100) * kLeavePerHundredGrains,
+       is_raised ? 2 * std::min(handler_timeout, Duration::max() / 4) : Duration::zero()});
 }
 
 }  // namespace quern::internal

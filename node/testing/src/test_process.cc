@@ -225,8 +225,11 @@ Status TestProcess::Stop() {
 
 Status TestProcess::Leave(quern::internal::AcceptedWork& work) {
   if (!joined_) return absl::OkStatus();
-  const auto cancel_later = [this] {
-    return executor_->PostAfter(std::min(options_.stop_handler_timeout, options_.lease / 2),
+  const Duration limit = quern::internal::LeaveLimit(
+      options_.lease, system_->CountGrains(),
+      std::min(options_.stop_handler_timeout, options_.system.stop_timeout / 3));
+  const auto cancel_later = [this, limit] {
+    return executor_->PostAfter(std::min(options_.stop_handler_timeout, limit / 2),
                                 [this] { quern::internal::CancelGrains(*system_); });
   };
   auto cancel = cancel_later();
@@ -236,7 +239,6 @@ Status TestProcess::Leave(quern::internal::AcceptedWork& work) {
                       work.StopActors();
                       cancel = cancel_later();
                     });
-  const Duration limit = quern::internal::LeaveLimit(options_.lease, system_->CountGrains());
   Status left = WithNode([this, limit](cluster::Node& node) {
     return datacenter_node_ != nullptr ? datacenter_node_->LeaveWithin(limit)
                                        : node.LeaveWithin(limit);

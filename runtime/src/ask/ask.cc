@@ -8,7 +8,9 @@
 #include "cell/held_message.h"
 #include "memory/thread_blocks.h"
 #include "messaging/envelope_extra.h"
+#include "quern/runtime/event_stream.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/interrupted_tell.h"
 #include "quern/runtime/limits.h"
 #include "scheduler/adaptive_spin.h"
 #include "scheduler/admission.h"
@@ -342,8 +344,17 @@ void ReportFailedTell(const Envelope& envelope, const Status& status) {
   // The handler was cancelled and reports it: that is no failure.
   const bool stops =
       turn->cancelled || turn->cell->StopRequested() || turn->cell->services().stopping();
-  if (stops && absl::IsCancelled(status)) return;
-  if (IsCausedByTheStop(turn->cell->services(), status)) return;
+  if ((stops && absl::IsCancelled(status)) || IsCausedByTheStop(turn->cell->services(), status)) {
+    SenderStamp self;
+    turn->cell->FillSender(&self);
+    const bool is_grain = self.grain.ToString() == turn->cell->Path();
+    const EnvelopeExtra* const extra = FindExtra(envelope);
+    if (is_grain && (extra == nullptr || !extra->is_tick) &&
+        !IsHousekeeping(envelope.signature->message_name)) {
+      turn->cell->services().events().Publish(InterruptedTell{});
+    }
+    return;
+  }
   turn->cell->OnReturnedError(*turn, status);
   turn->cell->services().dead_letters().Add(envelope, DeadLetterReason::kFailed, turn->cell->Path(),
                                             std::string(status.message()));

@@ -41,7 +41,7 @@ constexpr ReasonText kReasonTexts[] = {
      "The target is slower than its senders: increase the capacity of its mailbox, or use "
      "WhenFull::kReject."},
     {"unhandled", "Give the actor a handler for this message, or do not send it in this state."},
-    {"expired", "Increase the timeout of the ask, or reduce the load of the target."},
+    {"expired", "Reduce the load of the target, or increase the timeout that has passed."},
     {"poison", "Inspect this message: its handler fails on it every time."},
     {"failed",
      "Use Ask() instead of Tell() if the sender has to see the error. If a grain could not start, "

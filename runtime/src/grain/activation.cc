@@ -6,6 +6,7 @@
 #include <absl/strings/cord.h>
 
 #include "base/always_inline.h"
+#include "cell/dead_letters.h"
 #include "cell/message_loop.h"
 #include "cell/refusals.h"
 #include "grain/counted_call.h"
@@ -21,6 +22,7 @@
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/event_stream.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/interrupted_tell.h"
 #include "quern/runtime/lifecycle_events.h"
 #include "quern/runtime/logger.h"
 #include "scheduler/worker.h"
@@ -249,8 +251,15 @@ TurnResult Activation::Activate(Turn& turn, bool may_wait) {
   if (verdict == StoreTurn::Verdict::kGiveWay) {
     return End(turn, store_turn_.pacer().Refusal("activate " + Path()), /*gives_way=*/true);
   }
-  const Status activated = object_.Activate(turn);
-  if (!activated.ok()) return End(turn, Tried("activate " + id_.ToString(), activated));
+  const Time began = turn.worker->now();
+  const uint64_t answers = services().store_counts().succeeded();
+  if (const Status activated = object_.Activate(turn); !activated.ok()) {
+    // A store that has answered others during the timeout is only slow, so the messages try again.
+    const bool is_slow = ReasonOf(activated) == Reason::kStorageUnavailable && !object_.refused() &&
+                         services().clock().Now() - began >= kind_->options.state_timeout &&
+                         services().store_counts().succeeded() != answers;
+    return End(turn, Tried("activate " + id_.ToString(), activated), /*gives_way=*/is_slow);
+  }
   idleness_.Watch(*turn.worker, *this, kIdleSignal);
   store_turn_.OnActivated(turn.worker->now());
   active_since_.store(idleness_.last_active().time_since_epoch().count(),
@@ -362,8 +371,12 @@ void Activation::CountRefused(const Envelope& envelope) const {
   if (message != kind_->type.handlers->count) kind_->calls->Refuse(message);
 }
 
-void Activation::OnReturnedError(Turn& turn, const Status& /*status*/) {
+void Activation::OnReturnedError(Turn& turn, const Status& status) {
   if (turn.envelope == nullptr || IsTick(*turn.envelope)) return;
+  if ((!object_.state_lost().ok() || ReasonOf(status) == Reason::kStorageUnavailable) &&
+      !IsHousekeeping(turn.envelope->signature->message_name)) {
+    services().events().Publish(InterruptedTell{});
+  }
   const size_t message = HandlerIndex(*kind_->type.handlers, *turn.envelope);
   if (message != kind_->type.handlers->count) kind_->calls->Fail(message);
 }

@@ -122,6 +122,10 @@ Status GrainObject::TryToActivate(Turn& turn, Time until) {
   if (record() != nullptr) {
     Status claimed =
         activation_.RunGuarded(turn, "its State", [&](Context&) { return ClaimState(); });
+    // Whether or not the store has applied the claim, no handler has run, and the next claim replaces it.
+    if (absl::IsDeadlineExceeded(claimed)) {
+      return WithReason(absl::UnavailableError(claimed.message()), Reason::kStorageUnavailable);
+    }
     if (!claimed.ok()) return claimed;
   }
   // The lease may have expired while the state was being claimed. A newer activation may then exist

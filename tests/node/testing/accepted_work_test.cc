@@ -16,6 +16,7 @@
 #include "quern/runtime/fiber_group.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/test_cluster.h"
+#include "quern/topics.h"
 
 namespace quern::accepted_work {
 
@@ -89,6 +90,8 @@ struct Shape {
   int hosts = 1;  // the first nodes of each datacenter
   std::vector<std::string> datacenters = {};
   Duration lease = 20s;
+  Duration handler_timeout = 5s;
+  Duration stop_timeout = 1min;
 };
 
 class AcceptedWorkTest : public ::testing::Test {
@@ -97,6 +100,8 @@ class AcceptedWorkTest : public ::testing::Test {
     paid = 0;
     const auto configure = [shape](int node, ClusterNodeOptions& options) {
       options.lease = shape.lease;
+      options.stop_handler_timeout = shape.handler_timeout;
+      options.system.stop_timeout = shape.stop_timeout;
       if (node % shape.nodes >= shape.hosts) return;
       options.kinds = {KindOf<Till>({.placement = {.strategy = PlacementStrategy::kLocal}}),
                        NamedKindOf<Clerk>()};
@@ -143,7 +148,7 @@ TEST_P(LastHostTest, ItHandlesTheTellsBehindAHandlerThatHangs) {
   till().Tell(Pay{.takes_ms = 3'600'000});
   TellMany(till(), 20);
 
-  EXPECT_THAT(Stop(0), IsOk());
+  EXPECT_THAT(Stop(0).ToString(), Drops(1));
 
   EXPECT_EQ(paid, 20);
 }
@@ -232,6 +237,55 @@ TEST_F(AcceptedWorkTest, TellsBeyondTheBudgetAreCounted) {
   }
 }
 
+TEST_F(AcceptedWorkTest, TellsWhoseHandlersAreCancelledAreCounted) {
+  Start({.nodes = 1});
+  TellMany(till(), 3, {.takes_ms = 7000});
+
+  const Status stopped = Stop(0);
+
+  EXPECT_THAT(stopped.ToString(), Drops(3 - paid));
+}
+
+TEST_F(AcceptedWorkTest, ARaisedHandlerTimeoutHoldsBeyondTheLease) {
+  for (const int nodes : {1, 3}) {
+    Start({.nodes = nodes, .hosts = nodes, .handler_timeout = 1min, .stop_timeout = 5min});
+    till().Tell(Pay{.takes_ms = 50'000});
+
+    EXPECT_THAT(Stop(0), IsOk());
+
+    EXPECT_EQ(paid, 1) << nodes;
+  }
+}
+
+TEST_F(AcceptedWorkTest, ARaisedStopTimeoutLetsALongChainEnd) {
+  Start({.nodes = 1, .stop_timeout = 5min});
+  till().Tell(Pay{.takes_ms = 100, .hops = 150});
+
+  EXPECT_THAT(Stop(0), IsOk());
+
+  EXPECT_EQ(paid, 1);
+}
+
+TEST_F(AcceptedWorkTest, APlainSubscriptionEmptiesItsBuffer) {
+  Start({.nodes = 1});
+  ASSERT_THAT(system(0).topics().Subscribe<Pay>("pay", till()), IsOk());
+  for (int i = 0; i < 200; ++i)
+    ASSERT_THAT(system(0).topics().Publish("pay", Pay{.takes_ms = 100}), IsOk());
+
+  EXPECT_THAT(Stop(0), IsOk());
+
+  EXPECT_EQ(paid, 200);
+}
+
+TEST_F(AcceptedWorkTest, TheRestOfAPlainSubscriptionIsCounted) {
+  Start({.nodes = 1});
+  ASSERT_THAT(system(0).topics().Subscribe<Pay>("pay", till()), IsOk());
+  for (int i = 0; i < 200; ++i)
+    ASSERT_THAT(system(0).topics().Publish("pay", Pay{.takes_ms = 1000}), IsOk());
+
+  EXPECT_THAT(Stop(0).ToString(), ::testing::ContainsRegex("1[45]. in subscriptions"));
+}
+
 TEST_F(AcceptedWorkTest, TellsThatThePeerHasNotConfirmedAreCounted) {
   Start({.nodes = 3});
   TellMany(till(1), 3);
@@ -266,7 +320,7 @@ TEST_F(AcceptedWorkTest, AGrainThatTellsItselfDoesNotHoldUpTheStop) {
   till().Tell(Spin{});
 
   EXPECT_THAT(Stop(0).ToString(), Drops(1));
-  EXPECT_LT(took_ms_, 5000);
+  EXPECT_LT(took_ms_, 9000);
 }
 
 TEST_F(AcceptedWorkTest, ActorsAndTheirHooksCallTheGrainsOfOtherNodes) {

@@ -81,8 +81,9 @@ TEST_P(ActivationEndTest, AStopCancelsASleepingHandlerAsOnARealNode) {
   job().Tell(Step{});
   cluster_.RunFor(1s);
 
-  ASSERT_THAT(cluster_.Stop(cluster_.NodeOf(id_).value()), IsOk());
+  const Status stopped = cluster_.Stop(cluster_.NodeOf(id_).value());
 
+  EXPECT_THAT(std::string(stopped.message()), ::testing::StartsWith("the stop has dropped 1 of"));
   EXPECT_EQ(steps_.size(), 1);
 }
 

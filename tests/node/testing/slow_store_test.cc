@@ -142,6 +142,18 @@ TEST_P(SlowStoreTest, TellsToNewGrainsWaitForLongerThanEveryTimeout) {
   EXPECT_EQ(store_.saves, 2'500);
 }
 
+TEST_P(SlowStoreTest, TellsSurviveClaimsThatTimeOut) {
+  Start();
+  store_.calls_per_second = 3;
+
+  TellEach(0, 30, SaveAtTheEnd{60});
+  RunFor(40s);
+  store_.calls_per_second = kRate;
+  RunFor(2min);
+
+  EXPECT_EQ(store_.saves, 30);
+}
+
 TEST_P(SlowStoreTest, TellsToActiveGrainsAreAllSavedAndReadsDoNotWait) {
   Start({.reentrancy = Reentrancy::kAllowAll});
   Activate(-1, kGrains);
