@@ -10,6 +10,7 @@
 #include "cell/message_loop.h"
 #include "cell/refusals.h"
 #include "grain/counted_call.h"
+#include "grain/failure_text.h"
 #include "grain/filtered_call.h"
 #include "grain/grain_host.h"
 #include "grain/hazard_pointers.h"
@@ -21,7 +22,6 @@
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/event_stream.h"
-#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/interrupted_tell.h"
 #include "quern/runtime/lifecycle_events.h"
 #include "quern/runtime/logger.h"
@@ -33,11 +33,6 @@ namespace {
 // Longer than a round trip between any two datacenters.
 constexpr Duration kFirstMessageWait = std::chrono::seconds(2);
 
-// Returns `why` with `what` in front of its message. Payloads are kept.
-Status Tried(const std::string& what, const Status& why) {
-  return why.ok() ? why : Reworded(why, what + ": " + std::string(why.message()));
-}
-
 bool IsTick(const Envelope& envelope) {
   const EnvelopeExtra* extra = FindExtra(envelope);
   return extra != nullptr && extra->is_tick;
@@ -45,13 +40,6 @@ bool IsTick(const Envelope& envelope) {
 
 bool IsFiltered(const GrainKind& kind, const Envelope& envelope) {
   return !kind.options.filters.empty() || HasIdempotencyKey(envelope);
-}
-
-// Logs that a handler has thrown, as LogVerdict() does for actors. The next message activates the
-// grain again.
-void LogFailure(const Activation& activation, const Status& why) {
-  activation.services().logger().Log(LogLevel::kWarn, "grain failed and is deactivated",
-                                     {{"grain", activation.grain_id()}, {"why", why.ToString()}});
 }
 
 }  // namespace
