@@ -13,6 +13,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <thread>
 
 #include <absl/base/const_init.h>
 #include <absl/debugging/symbolize.h>
@@ -31,6 +32,8 @@ constexpr int kSignal = SIGURG;
 constexpr int kFramesMax = 48;
 constexpr int kOwnFrames = 2;  // the handler and the kernel's trampoline
 constexpr auto kPatience = std::chrono::milliseconds(200);
+// Code without unwind tables, such as a stub of the linker, gives one frame. The thread soon leaves it.
+constexpr int kSamplesMax = 8;
 
 // The request under way; one at a time, under request_mutex. A global, because the signal handler
 // must reach it at any time. The release store to `worker` publishes the request to the signal
@@ -193,11 +196,14 @@ bool ThreadStack::WaitsForFuture() const {
 ThreadStack CaptureStack(Worker& worker, pthread_t thread) {
   ThreadStack stack;
   absl::MutexLock lock(&request_mutex);
-  if (!Send(worker, thread, nullptr)) return stack;
-  stack.cell = CellPtr<Cell>::Adopt(request.cell);
-  stack.message = request.message;
-  stack.text = Symbolized(request.frames, request.depth);
-  stack.sleeps_on = request.sleeps_on;
+  for (int sample = 0; sample < kSamplesMax && Send(worker, thread, nullptr); ++sample) {
+    stack.cell = CellPtr<Cell>::Adopt(request.cell);
+    stack.message = request.message;
+    stack.text = Symbolized(request.frames, request.depth);
+    stack.sleeps_on = request.sleeps_on;
+    if (request.depth > kOwnFrames + 1) break;
+    std::this_thread::yield();
+  }
   return stack;
 }
 
