@@ -153,7 +153,7 @@ class HeldLocator : public Locator {
   }
   void Locate(const GrainId& id, const Epoch&, Time,
               std::function<void(StatusOr<Location>)> done) override {
-    if (id.key != "a") return done(elsewhere_);
+    if (id.key != "a" && !id.key.starts_with("held-")) return done(elsewhere_);
     held_.push_back(std::move(done));
   }
   std::optional<uint32_t> LevelOf(const remoting::ProcessId&) override { return level_; }
@@ -162,6 +162,12 @@ class HeldLocator : public Locator {
   void MoveTo(uint64_t counter) { here_.epoch.counter = counter; }
   void Fail(const Status& why) {
     for (const auto& done : std::exchange(held_, {})) done(why);
+  }
+  size_t held() const { return held_.size(); }
+  size_t ReleaseElsewhere() {
+    const auto held = std::exchange(held_, {});
+    for (const auto& done : held) done(elsewhere_);
+    return held.size();
   }
   size_t Release() {
     const auto held = std::exchange(held_, {});
@@ -271,6 +277,34 @@ TEST_F(GrainCallerTest, AHostOutsideTheViewIsProbedBeforeItGetsAKey) {
 
   ASSERT_EQ(network_.told, "1");
   EXPECT_EQ(far.Ask(std::string("3")).code(), absl::StatusCode::kFailedPrecondition);
+}
+
+TEST_F(GrainCallerTest, ABurstOfTellsIsLocatedInPortions) {
+  for (int key = 0; key < 10'000; ++key) {
+    system_.Grain<LineApi>("held-" + std::to_string(key)).Tell(std::string("x"));
+  }
+
+  executor_.RunAll();
+
+  EXPECT_EQ(locator_.held(), 4096);
+  while (locator_.ReleaseElsewhere() != 0) executor_.RunAll();
+  EXPECT_EQ(std::ranges::count(network_.told, 'x'), 10'000);
+}
+
+TEST_F(GrainCallerTest, TellsOutlastSearchesThatABusyExecutorHasDelayed) {
+  for (int key = 0; key < 5'000; ++key) {
+    system_.Grain<LineApi>("held-" + std::to_string(key)).Tell(std::string("x"));
+  }
+  executor_.RunAll();
+
+  clock_.AdvanceBy(kTellPatience);
+  executor_.EndPauses();
+  locator_.Fail(absl::UnavailableError("not found by the deadline"));
+  do executor_.EndPauses();
+  while (locator_.ReleaseElsewhere() != 0);
+
+  // The searches that have only just begun get the same answer, which is final for them.
+  EXPECT_GE(std::ranges::count(network_.told, 'x'), 5'000 - 16);
 }
 
 TEST_F(GrainCallerTest, TellsToALocalGrainBypassTheCaller) {

@@ -292,20 +292,31 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
 
   void LocateAfter(Duration pause, const GrainId& id, WaitingLine& line) {
     line.Dislocate();
-    Later(pause, [id](Impl& self) { self.Resolve(id); });
+    ResolveAfter(pause, id);
+  }
+
+  void ResolveAfter(Duration pause, const GrainId& id) {
+    Later(pause, [id](Impl& self) {
+      if (!self.parked_.Defer(id)) self.Resolve(id);
+    });
   }
 
   void ActivateOrLocate(const GrainId& id, Time until) {
+    if (parked_.Room() <= 0) return ResolveAfter(Duration::zero(), id);
     const Time deadline = SearchDeadline(until, clock_.Now());
     if (locator_.TryActivateHere(id, deadline, OnLocated(id, until, /*on_executor=*/false))) return;
-    Later(Duration::zero(), [id](Impl& self) { self.Resolve(id); });
+    parked_.EndSearch();
+    ResolveAfter(Duration::zero(), id);
   }
 
+  // Counts a search until the function that it returns is called.
   std::function<void(StatusOr<Location>)> OnLocated(const GrainId& id, Time until,
                                                     bool on_executor) {
+    parked_.BeginSearch();
     return [weak = weak_from_this(), id, until, on_executor](const StatusOr<Location>& location) {
       const auto self = weak.lock();
       if (self == nullptr) return;
+      self->parked_.EndSearch();
       if (!location.ok()) return self->OnNotLocated(id, location.status(), until);
       if (on_executor) self->parked_.OnLocated();
       self->WithLine(id, [&](WaitingLine& line) { line.SetLocation(*location); }, on_executor);
@@ -397,6 +408,7 @@ class GrainCaller::Impl : public std::enable_shared_from_this<GrainCaller::Impl>
       if (line.is_encoding()) {
         return Later(options_.retry_first, [=](Impl& self) { self.OnNotLocated(id, why, until); });
       }
+      if (is_late || lacks_store) parked_.RenewAfterOverload(line);
       for (GrainCallPtr& call : line.TakeAll()) {
         const std::optional<Duration> pause = sender_->NextPause(*call);
         const bool fails = call->message.expects_reply() || call->given_up <= kept_after;

@@ -15,6 +15,11 @@ namespace {
 constexpr int kLinesPerSuccess = 2;
 constexpr int kLinesPerProbe = 16;
 constexpr Duration kProbeParkedEvery = std::chrono::milliseconds(50);
+constexpr int kSearchesMax = 4096;  // the largest window of a store
+// Searches that hang, as for a crashed node, must not hold up the others.
+constexpr int kLinesPerQuietProbe = 256;
+constexpr Duration kProbeLateAfter = std::chrono::milliseconds(200);
+constexpr Duration kOverloadCountsFor = std::chrono::seconds(2);
 
 }  // namespace
 
@@ -24,6 +29,7 @@ bool ParkedLines::Park(const GrainId& id, const Status& why) {
   uint32_t attempt_ms = 0;
   if (!detail.has_value() || !absl::SimpleAtoi(*detail, &attempt_ms)) return false;
   const Time soonest_end = TimeAfter(parts_.clock.Now(), std::chrono::milliseconds(attempt_ms));
+  overloaded_at_ = parts_.clock.Now();
   const uint64_t number = ++numbers_;
   Time first_deadline = kNever;
   WaitingLine::Calls failing;
@@ -64,16 +70,47 @@ bool ParkedLines::Park(const GrainId& id, const Status& why) {
   return true;
 }
 
+int ParkedLines::Room() const { return kSearchesMax - searches_.load(std::memory_order_relaxed); }
+
+bool ParkedLines::Defer(const GrainId& id) {
+  if (Room() > 0 && (!lags_ || queue_.empty())) return false;
+  CallerShards::Shard& shard = parts_.shards.Of(id);
+  const absl::MutexLock lock(&shard.mutex);
+  const auto waiting = shard.waiting.find(id);
+  if (waiting == shard.waiting.end()) return false;
+  WaitingLine& line = waiting->second;
+  if (line.size() == 0 || line.is_encoding() || line.has_markers() || line.OldestRoute() != nullptr)
+    return false;
+  const auto is_urgent = [](const GrainCallPtr& call) {
+    return call->message.expects_reply() || call->message.deadline() != kNever;
+  };
+  for (const auto& [rank, calls] : line.calls_by_rank()) {
+    if (std::ranges::any_of(calls, is_urgent)) return false;
+  }
+  line.SetParkedAs(++numbers_);
+  queue_.emplace_back(id, numbers_);
+  ProbeLater();
+  return true;
+}
+
 // The time in the queue does not count against the patience of a call.
 bool ParkedLines::Unpark(WaitingLine& line) const {
   if (line.parked_as() == 0) return false;
   line.SetParkedAs(0);
+  Renew(line);
+  return true;
+}
+
+void ParkedLines::RenewAfterOverload(WaitingLine& line) const {
+  if (overloaded_at_ > parts_.clock.Now() - parts_.tell_patience) Renew(line);
+}
+
+void ParkedLines::Renew(WaitingLine& line) const {
   const Time until = TimeAfter(parts_.clock.Now(), parts_.tell_patience);
   for (GrainCallPtr& call : line.TakeAll()) {
     call->given_up = std::min(call->message.deadline(), until);
     line.Add(std::move(call));
   }
-  return true;
 }
 
 bool ParkedLines::Unpark(const GrainId& id, uint64_t number) {
@@ -86,7 +123,8 @@ bool ParkedLines::Unpark(const GrainId& id, uint64_t number) {
 
 // Posted, because the directory is still answering the search.
 void ParkedLines::OnLocated() {
-  if (!queue_.empty()) parts_.later(Duration::zero(), [this] { Release(kLinesPerSuccess); });
+  if (queue_.empty()) return;
+  parts_.later(Duration::zero(), [this] { Release(lags_ || Room() <= 1 ? 1 : kLinesPerSuccess); });
 }
 
 void ParkedLines::Release(int lines) {
@@ -101,11 +139,19 @@ void ParkedLines::Release(int lines) {
 
 void ParkedLines::ProbeLater() {
   if (queue_.empty() || std::exchange(probes_, true)) return;
-  parts_.later(kProbeParkedEvery, [this] {
-    probes_ = false;
-    Release(kLinesPerProbe);
-    ProbeLater();
-  });
+  const Time due = TimeAfter(parts_.clock.Now(), kProbeParkedEvery);
+  parts_.later(kProbeParkedEvery, [this, due] { Probe(due); });
+}
+
+// On an executor that lags, a search's requests time out before their answers are read.
+void ParkedLines::Probe(Time due) {
+  const Time now = parts_.clock.Now();
+  probes_ = false;
+  lags_ = now - due > kProbeLateAfter;
+  if (lags_) overloaded_at_ = now;
+  const bool is_overloaded = overloaded_at_ > now - kOverloadCountsFor;
+  Release(is_overloaded ? kLinesPerProbe : kLinesPerQuietProbe);
+  ProbeLater();
 }
 
 }  // namespace quern::cluster
