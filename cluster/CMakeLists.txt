@@ -11,6 +11,7 @@ quern_cc_library(
     include/quern/cluster/internal/blocking_calls.h
     include/quern/cluster/internal/full_store.h
     include/quern/cluster/internal/read_window.h
+    include/quern/cluster/internal/record_classes.h
     include/quern/cluster/internal/restore_note.h
     include/quern/cluster/internal/state_store_note.h
     include/quern/cluster/internal/stored_grains.h
@@ -32,6 +33,7 @@ quern_cc_library(
     src/control_plane/control_plane_state_store.cc
     src/control_plane/grain_state_record.cc
     src/control_plane/keys.cc
+    src/control_plane/record_classes.cc
     src/control_plane/scoped_control_plane.cc
     src/control_plane/state_eraser.cc
     src/control_plane/state_operation.cc
