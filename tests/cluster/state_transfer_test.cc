@@ -92,17 +92,17 @@ class StateTransferTest : public ::testing::TestWithParam<const char*> {
   const GrainId id_{"cart", "a"};
 };
 
-TEST(ScheduleTransferTest, APageThatIsLeftOutIsReported) {
+TEST(ScheduleTransferTest, APageWhosePlaceIsTakenWaitsInAList) {
   Stores stores;
   StateCatalog& from = stores["Memory"];
   StateCatalog& to = stores["Sqlite"];
   Put(from, {"quern.schedules.page", "1.0"}, "reminders");
   Put(to, {"quern.schedules.page", "1.0"}, "");
 
-  ::testing::internal::CaptureStderr();
-  EXPECT_EQ(Counts(CopyStates(from, to)), "0 written, 1 kept");
+  EXPECT_EQ(Counts(CopyStates(from, to)), "1 written, 0 kept");
 
-  EXPECT_THAT(::testing::internal::GetCapturedStderr(), HasSubstr("schedules were not imported"));
+  EXPECT_EQ(Text(to, "quern.schedules.page"), "quern.schedules.page/1.0= v3 web:9");
+  EXPECT_THAT(Text(to, "quern.store"), HasSubstr("reminders"));
 }
 
 TEST_P(StateTransferTest, AListHasTheSavedStatesInOrderAndDisturbsNoOwner) {

@@ -5,6 +5,7 @@
 #include "quern/runtime/codec.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/internal/system_access.h"
+#include "schedule/page_store.h"
 
 namespace quern::schedule {
 
@@ -75,8 +76,8 @@ void ImportReader::NextList() {
 }
 
 void ImportReader::SetEntries(const StateClaim& list, const internal::ImportedWork& work) {
-  if (work.grains.empty()) return NextList();
-  entries_left_ = work.grains.size();
+  if (work.empty()) return NextList();
+  entries_left_ = work.grains.size() + work.pages.size();
   entries_status_ = absl::OkStatus();
   const auto finish = [this](const StatusOr<StateClaim>& cleared) {
     if (!cleared.ok()) head_.reset();
@@ -91,6 +92,18 @@ void ImportReader::SetEntries(const StateClaim& list, const internal::ImportedWo
   for (const auto& [kind, key] : work.grains) {
     AskThen(ShardAt(system_, ShardNumberOf({kind, key})), SetRequest{.id = {kind, key}},
             kImportCheckEvery, count);
+  }
+  for (const auto& [shard, version, data] : work.pages) {
+    StatusOr<Page> page = DecodePage({.data = data, .schema_version = version, .marks = {}});
+    if (!page.ok() || page->entries.empty()) {
+      count(page.status());
+      continue;
+    }
+    const size_t number = ShardNumberOf(page->entries.front().id.receiver());
+    const std::string home = epoch_.home_term == 0 ? "" : internal::HomeOfShard(shard);
+    AskThen(home.empty() ? ShardAt(system_, number)
+                         : HomeShardAt(system_, home, std::to_string(number)),
+            AdoptRequest{*std::move(page)}, kImportCheckEvery, count);
   }
 }
 

@@ -1,4 +1,4 @@
-// An ImportReader makes wake-up entries of the lists that imports leave in a store
+// An ImportReader makes wake-up entries and schedules of the lists that imports leave in a store
 // (quern/runtime/internal/imported_work.h). A list is cleared only when all its entries are stored.
 //
 // Owner only: the turn of the first shard, or of `owner`. Never suspends.

@@ -54,29 +54,44 @@ Status ChangeWork(StateCatalog& to, uint32_t number, Duration timeout, const Wor
   }
 }
 
-}  // namespace
-
-Status NoteImportedWork(StateCatalog& to, std::span<const GrainId> grains, Duration timeout) {
-  if (grains.empty()) return absl::OkStatus();
+// Puts the items into lists that are empty, by calls of add(list, item).
+template <typename Item, typename Add>
+Status AppendLists(StateCatalog& to, std::span<const Item> items, size_t per_list, Duration timeout,
+                   Add add) {
+  if (items.empty()) return absl::OkStatus();
   uint32_t last = 0;
   Status status = ChangeWork(to, 0, timeout, [&](const ImportedWork& head) {
     last = head.lists;
     return false;
   });
-  while (status.ok() && !grains.empty()) {
+  while (status.ok() && !items.empty()) {
     size_t taken = 0;
     status = ChangeWork(to, ++last, timeout, [&](ImportedWork& list) {
-      taken = list.grains.empty() ? std::min(grains.size(), kGrainsPerWorkList) : 0;
-      for (const GrainId& id : grains.first(taken)) list.grains.push_back({id.kind, id.key});
+      taken = list.empty() ? std::min(items.size(), per_list) : 0;
+      for (const Item& item : items.first(taken)) add(list, item);
       return taken != 0;
     });
-    grains = grains.subspan(taken);
+    items = items.subspan(taken);
   }
   if (!status.ok()) return status;
   return ChangeWork(to, 0, timeout, [&](ImportedWork& head) {
     head.lists = std::max(head.lists, last);
     return true;
   });
+}
+
+}  // namespace
+
+Status NoteImportedWork(StateCatalog& to, std::span<const GrainId> grains, Duration timeout) {
+  return AppendLists(
+      to, grains, kGrainsPerWorkList, timeout,
+      [](ImportedWork& list, const GrainId& id) { list.grains.push_back({id.kind, id.key}); });
+}
+
+Status NoteImportedPages(StateCatalog& to, std::span<const ImportedWork::Page> pages,
+                         Duration timeout) {
+  return AppendLists(to, pages, /*per_list=*/1, timeout,
+                     [](ImportedWork& list, const auto& page) { list.pages.push_back(page); });
 }
 
 }  // namespace quern::internal

@@ -1,12 +1,14 @@
 #include "quern/runtime/state_transfer.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <utility>
 #include <vector>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
+#include <absl/synchronization/notification.h>
 
 #include "quern/runtime/internal/history_archive.h"
 #include "quern/runtime/internal/imported_work.h"
@@ -15,7 +17,6 @@
 #include "quern/runtime/internal/row_archive.h"
 #include "quern/runtime/internal/row_store.h"
 #include "quern/runtime/internal/state_row.h"
-#include "quern/runtime/logger.h"
 #include "state/export_format.h"
 
 namespace quern {
@@ -30,15 +31,8 @@ constexpr int kTriesMax = 3;
 // A record of this kind has the schedules of many grains, so an existing one is no newer version of it.
 constexpr std::string_view kSchedulePageKind = "quern.schedules.page";
 
-void WarnOfSchedules(size_t pages) {
-  StderrLogger("import", LogLevel::kWarn, LogFormat::kText, SystemClock())
-      ->Log(LogLevel::kWarn,
-            "schedules were not imported, because the target has used schedules or an outbox",
-            {{"pages", pages},
-             {"advice",
-              "Unless they were imported before, import the kinds quern.schedules and "
-              "quern.schedules.page with replace, and restart the nodes."}});
-}
+// Its key is "SHARD.NUMBER".
+std::string ShardOfPage(const GrainId& page) { return page.key.substr(0, page.key.rfind('.')); }
 
 // As StateCatalog::ForEach(), without the records that the store keeps about itself.
 Status ForEachGrain(StateCatalog& catalog, const StateTransferOptions& options,
@@ -79,6 +73,7 @@ class StateWriter {
   // way. Returns the first error so far.
   Status Add(const StoredState& state) {
     if (internal::IsHistoryPart(state)) return AddPart(state);
+    if (MayMerge(state)) return AddPage(state);
     if (!state.snapshot.json.empty()) {
       if (Status keeps = CheckKeepsHistory(state.id.kind); !keeps.ok()) return keeps;
     }
@@ -91,7 +86,7 @@ class StateWriter {
   }
 
   // As Add(), for a record that is known to be a state.
-  Status AddState(const StoredState& state) {
+  Status AddState(const StoredState& state, bool merges = false) {
     {
       absl::MutexLock lock(&mutex_);
       AwaitFewerThan(kWritesMax);
@@ -99,19 +94,19 @@ class StateWriter {
       ++running_;
     }
     // The callbacks of the three steps share it.
-    Begin(std::make_shared<Write>(Write{state}));
+    Begin(std::make_shared<Write>(Write{state, merges}));
     return absl::OkStatus();
   }
 
   // Waits for all writes. `source` is the result of the reader that has called Add().
   StatusOr<ImportedStates> Finish(const Status& source) {
     const Status flushed = source.ok() ? FlushParts() : source;
-    const Status noted = NoteWaitingWork();
+    Status noted = NoteWaitingWork();
+    noted.Update(NoteMergedPages(/*at_least=*/1));
     absl::MutexLock lock(&mutex_);
     status_.Update(flushed);
     status_.Update(noted);
     if (!status_.ok()) return status_;
-    if (pages_left_out_ != 0) WarnOfSchedules(pages_left_out_);
     return counts_;
   }
 
@@ -127,6 +122,7 @@ class StateWriter {
 
  private:
   struct Write : StoredState {
+    bool merges = false;  // it is a page of a shard that has pages in the target
     int tries = 0;
   };
   using Next = std::shared_ptr<Write>;
@@ -137,6 +133,48 @@ class StateWriter {
     return absl::FailedPreconditionError("import states: the kind " + kind +
                                          " has events or JSON, which the target cannot keep: "
                                          "import into SQLite or PostgreSQL");
+  }
+
+  bool MayMerge(const StoredState& state) const {
+    return state.id.kind == kSchedulePageKind && state.exists && !options_.replace;
+  }
+
+  // A shard that has pages would not read further ones, so none of its pages is written in its place.
+  Status AddPage(const StoredState& page) {
+    const auto [has_pages, is_new] = shards_with_pages_.try_emplace(ShardOfPage(page.id));
+    if (is_new) {
+      StatusOr<StoredState> first;
+      absl::Notification answered;
+      to_.Find({kSchedulePageKind, has_pages->first + ".0"}, options_.timeout,
+               [&](StatusOr<StoredState> found) {
+                 first = std::move(found);
+                 answered.Notify();
+               });
+      answered.WaitForNotification();
+      if (!first.ok()) return first.status();
+      has_pages->second = first->exists;
+    }
+    const Status noted = NoteMergedPages(kWritesMax);
+    return noted.ok() ? AddState(page, has_pages->second) : noted;
+  }
+
+  Status NoteMergedPages(size_t at_least) {
+    absl::ReleasableMutexLock lock(&mutex_);
+    if (merged_.size() < at_least) return absl::OkStatus();
+    const std::vector<internal::ImportedWork::Page> pages = std::exchange(merged_, {});
+    lock.Release();
+    return internal::NoteImportedPages(to_, pages, options_.timeout);
+  }
+
+  // Ends a write that leaves the target's record as it is.
+  void KeepOrMerge(const Write& write, const StateSnapshot& stored) {
+    const bool merges = MayMerge(write) && stored.data != write.snapshot.data;
+    if (merges) {
+      absl::MutexLock lock(&mutex_);
+      merged_.push_back(
+          {ShardOfPage(write.id), write.snapshot.schema_version, write.snapshot.data});
+    }
+    End(write, absl::OkStatus(), merges);
   }
 
   // Such saves are large, and those of one grain have an order, so each waits for all earlier ones.
@@ -230,21 +268,18 @@ class StateWriter {
   }
 
   void OnFound(const Next& next, const StatusOr<StoredState>& found) {
-    const bool keeps = found.ok() && Keeps(*next, found->exists, found->snapshot);
-    if (keeps && next->id.kind == kSchedulePageKind &&
-        found->snapshot.data != next->snapshot.data) {
-      absl::MutexLock lock(&mutex_);
-      ++pages_left_out_;
+    if (!found.ok()) return End(*next, found.status(), false);
+    if (next->merges || Keeps(*next, found->exists, found->snapshot)) {
+      return KeepOrMerge(*next, found->snapshot);
     }
-    if (!found.ok() || keeps) return End(*next, found.status(), false);
     to_.store().Claim(next->id, found->epoch, options_.timeout,
                       [this, next](const StatusOr<ClaimedState>& c) { OnClaimed(next, c); });
   }
 
   void OnClaimed(const Next& next, const StatusOr<ClaimedState>& claimed) {
-    if (!claimed.ok() || Keeps(*next, claimed->exists, claimed->snapshot)) {
-      return EndOrRepeat(next, claimed.status(), false);
-    }
+    if (!claimed.ok()) return EndOrRepeat(next, claimed.status(), false);
+    if (Keeps(*next, claimed->exists, claimed->snapshot))
+      return KeepOrMerge(*next, claimed->snapshot);
     if (Status ready = Prepare(*next, *claimed); !ready.ok()) return End(*next, ready, false);
     const auto done = [this, next,
                        before = claimed->claim.revision](const StatusOr<StateClaim>& saved) {
@@ -287,11 +322,13 @@ class StateWriter {
 
   StateCatalog& to_;
   const StateTransferOptions& options_;
-  std::vector<internal::HistoryPart> parts_;  // these two are only for the thread that calls Add()
+  std::vector<internal::HistoryPart>
+      parts_;  // these three are only for the thread that calls Add()
   size_t part_bytes_ = 0;
+  std::map<std::string, bool> shards_with_pages_;  // before this import
   absl::Mutex mutex_;
   size_t running_ ABSL_GUARDED_BY(mutex_) = 0;
-  size_t pages_left_out_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::vector<internal::ImportedWork::Page> merged_ ABSL_GUARDED_BY(mutex_);
   std::string unfinished_ ABSL_GUARDED_BY(mutex_);  // the data of the last save with rows
   std::vector<GrainId> waiting_ ABSL_GUARDED_BY(mutex_);
   ImportedStates counts_ ABSL_GUARDED_BY(mutex_);

@@ -9,7 +9,7 @@ endif()
 quern_cc_test(
   NAME quern_schedule_test
   SRCS schedule/cleared_consumer_test.cc schedule/client_test.cc schedule/closing_test.cc schedule/held_saves_test.cc
-       schedule/import_test.cc schedule/machines_test.cc schedule/outbox_test.cc
+       schedule/import_test.cc schedule/machines_test.cc schedule/merge_test.cc schedule/outbox_test.cc
        schedule/outbox_failover_test.cc schedule/outbox_record_test.cc schedule/schedule_tick_test.cc
        schedule/schedules_test.cc schedule/storm_test.cc ../examples/schedules_test.cc
   DEPS quern::channel_actors quern::node_testing absl::flat_hash_map absl::strings
