@@ -26,8 +26,29 @@ endif()
 quern_cc_library(
   NAME tools_backup
   INCLUDE ../..
-  HDRS backup_file.h open_store.h parts.h plane_store.h progress.h queues.h store.h store_address.h transfer.h
-  SRCS backup_file.cc commands.cc open_store.cc parts.cc plane_store.cc progress.cc store.cc store_address.cc transfer.cc ${sources}
+  HDRS
+    backup_file.h
+    cluster_arguments.h
+    open_store.h
+    parts.h
+    plane_store.h
+    progress.h
+    queues.h
+    store.h
+    store_address.h
+    transfer.h
+  SRCS
+    backup_file.cc
+    cluster_arguments.cc
+    commands.cc
+    open_store.cc
+    parts.cc
+    plane_store.cc
+    progress.cc
+    store.cc
+    store_address.cc
+    transfer.cc
+    ${sources}
   DEPS quern::tools
   PRIVATE_DEPS quern::node quern::datacenter quern::cluster_proto quern::datacenter_proto quern::support ${stores} absl::strings
   COLD INTERNAL)

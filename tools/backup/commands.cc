@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "quern/cluster_node.h"
+#include "tools/backup/cluster_arguments.h"
 #include "tools/backup/transfer.h"
 #include "tools/command_line.h"
 #include "tools/output/text.h"
@@ -59,117 +59,6 @@ The source keeps its data. The copy passes through a temporary file in TMPDIR or
 constexpr char kStoreHelp[] =
     "postgres://.., nats://.., etcd://.., local:FOLDER, a SQLite file or its folder; default: the "
     "node's store";
-
-// The options that name a cluster and reach its stores. A node's variables and file are their defaults.
-class ClusterArguments {
- public:
-  void AddTo(CommandLine& line) {
-    line.Add("--states-only", "leaves homes and jobs out", &states_only_);
-    line.BeginGroup("The cluster");
-    line.Add("--cluster", "NAME", "the name of the cluster", &access_.owner.cluster);
-    line.Add("--datacenter", "NAME", "for the store of a datacenter", &access_.owner.datacenter);
-    line.Add("--global", "for the store that the datacenters share", &access_.owner.global);
-    line.Add("--config", "FILE", "the configuration file of a node", &node_.config_file);
-    line.Add("--control-plane", "URL", "has the members, homes and jobs beside PostgreSQL",
-             &plane_);
-    line.Add("--ca-file", "FILE", "authorities of NATS or etcd", &access_.ca_file);
-    line.Add("--credentials-file", "FILE", "USER:PASSWORD, a token or a .creds file",
-             &access_.credentials_file);
-    line.Add("--certificate-file", "FILE", "a certificate, if the servers ask for one",
-             &access_.certificate_file);
-    line.Add("--private-key-file", "FILE", "its private key", &access_.private_key_file);
-    line.RefuseEmptyValues();
-  }
-
-  // Applies the defaults, after the command line was parsed.
-  Status Complete() {
-    StatusOr<ClusterNodeOptions> node = ClusterNode::FromEnvironment(node_);
-    if (!node.ok()) return node.status();
-    node_ = *std::move(node);
-    StoreOwner& owner = access_.owner;
-    if (owner.global && !owner.datacenter.empty()) {
-      return absl::InvalidArgumentError("give either --datacenter or --global");
-    }
-    if (owner.cluster.empty()) owner.cluster = node_.cluster;
-    if (owner.cluster.empty()) return absl::InvalidArgumentError("give --cluster NAME");
-    if (owner.datacenter.empty() && !owner.global) owner.datacenter = node_.datacenter;
-    access_.lease = node_.lease;
-    access_.replicas = node_.replicas;
-    access_.logger = logger_.get();
-    own_access_ = access_;
-    Default(own_access_, node_.control_plane_ca_file, node_.control_plane_credentials_file,
-            node_.control_plane_certificate_file, node_.control_plane_private_key_file);
-    if (owner.global) {
-      Default(
-          access_, node_.global_control_plane_ca_file, node_.global_control_plane_credentials_file,
-          node_.global_control_plane_certificate_file, node_.global_control_plane_private_key_file);
-      const int replicas = node_.global_control_plane_replicas;
-      if (replicas != 0) access_.replicas = replicas;
-    }
-    Default(access_, own_access_.ca_file, own_access_.credentials_file,
-            own_access_.certificate_file, own_access_.private_key_file);
-    return absl::OkStatus();
-  }
-
-  // Returns the data in `store`, or in the node's store if that is empty.
-  StatusOr<ClusterData> DataIn(std::string store) const {
-    const bool global = access_.owner.global;
-    const std::string& own_plane = global ? node_.global_control_plane : node_.control_plane;
-    const std::string& plane = plane_.empty() ? own_plane : plane_;
-    if (store.empty()) store = global ? node_.global_state_store : node_.state_store;
-    if (store.empty()) store = plane.empty() ? "embedded" : plane;
-    const StatusOr<StoreAddress> states = Parse(store);
-    if (!states.ok()) return states.status();
-    ClusterData data{.access = access_, .states = *states, .states_only = states_only_};
-    if (states->kind != StoreAddress::Kind::kPostgres) return data;
-    const StatusOr<StoreAddress> beside = Parse(plane.empty() ? "embedded" : plane);
-    if (beside.ok() && beside->is_control_plane()) {
-      data.plane = *beside;
-    } else if (!plane_.empty() && plane_ != "embedded") {
-      return absl::InvalidArgumentError("--control-plane takes nats://.., etcd://.. or local");
-    }
-    return data;
-  }
-
-  // Returns the data of each NAME=STORE.
-  StatusOr<std::vector<ClusterData>> DatacentersIn(const std::vector<std::string>& stores) const {
-    std::vector<ClusterData> datacenters;
-    for (const std::string& pair : stores) {
-      const size_t equals = pair.find_first_of("=:@");
-      if (!access_.owner.global || equals == 0 || equals == pair.npos || pair[equals] != '=') {
-        return absl::InvalidArgumentError(
-            "--datacenter-store takes NAME=STORE, and needs --global");
-      }
-      const StatusOr<StoreAddress> states = Parse(pair.substr(equals + 1));
-      if (!states.ok()) return states.status();
-      datacenters.push_back({.access = own_access_, .states = *states});
-      datacenters.back().access.owner = {access_.owner.cluster, pair.substr(0, equals)};
-    }
-    return datacenters;
-  }
-
- private:
-  static void Default(StoreAccess& access, const std::string& ca, const std::string& credentials,
-                      const std::string& certificate, const std::string& private_key) {
-    if (access.ca_file.empty()) access.ca_file = ca;
-    if (access.credentials_file.empty()) access.credentials_file = credentials;
-    if (!access.certificate_file.empty() || !access.private_key_file.empty()) return;
-    access.certificate_file = certificate;
-    access.private_key_file = private_key;
-  }
-
-  StatusOr<StoreAddress> Parse(const std::string& store) const {
-    return StoreAddress::Parse(store, access_.owner.cluster, node_.data);
-  }
-
-  const std::unique_ptr<Logger> logger_ =
-      StderrLogger("quern", LogLevel::kWarn, LogFormat::kText, SystemClock());
-  ClusterNodeOptions node_;
-  StoreAccess access_;
-  StoreAccess own_access_;  // with the files for a datacenter's own control plane
-  std::string plane_;
-  bool states_only_ = false;
-};
 
 // The options of the commands that write to a store.
 struct TargetArguments {

@@ -48,7 +48,10 @@ class PlaneStore : public Store {
   virtual Queues* queues() { return nullptr; }
   size_t job_bytes_max() const { return plane_->value_bytes_max(); }
 
- protected:
+  cluster::ControlPlane& control_plane() const { return *plane_; }
+  Executor& executor() const { return *io_; }
+  const StoreOwner& owner() const { return owner_; }
+
   // Passes a callback to `call`, and waits for its result.
   template <typename T, typename Call>
   static T Await(Call call) {
@@ -59,13 +62,14 @@ class PlaneStore : public Store {
   }
 
   StatusOr<cluster::Record> Get(cluster::Table table, const std::string& key);
+  StatusOr<std::vector<cluster::Record>> List(cluster::Table table, const std::string& prefix);
+
+ protected:
   StatusOr<cluster::RecordCount> Count(cluster::Table table);
   // Calls `visit` if the record of the table of states has a state.
   Status VisitState(const cluster::Record& record, const RecordVisitor& visit) const;
   // Ends the connection. Idempotent.
   void Close();
-
-  const StoreOwner& owner() const { return owner_; }
 
  private:
   using Records = std::vector<cluster::Record>;
@@ -75,7 +79,6 @@ class PlaneStore : public Store {
   };
 
   StatusOr<StoredView> ReadView();  // NOT_FOUND if no node has ever joined
-  StatusOr<Records> List(cluster::Table table, const std::string& prefix);
   Status Scan(const std::function<Status(const cluster::Record&)>& visit);
   Status CheckNoMembers();
   Status CheckNoDatacenters();

@@ -1,0 +1,45 @@
+// ClusterArguments are the options that name a cluster and reach its stores. A node's variables and file are
+// their defaults. For a single thread.
+
+#ifndef QUERN_TOOLS_BACKUP_CLUSTER_ARGUMENTS_H_
+#define QUERN_TOOLS_BACKUP_CLUSTER_ARGUMENTS_H_
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "quern/cluster_node.h"
+#include "tools/backup/transfer.h"
+#include "tools/command_line.h"
+
+namespace quern::tools {
+
+class ClusterArguments {
+ public:
+  // Only a command that `copies` has --states-only.
+  void AddTo(CommandLine& line, bool copies = true);
+
+  // Applies the defaults, after the command line was parsed.
+  Status Complete();
+
+  // Returns the data in `store`, or in the node's store if that is empty.
+  StatusOr<ClusterData> DataIn(std::string store) const;
+
+  // Returns the data of each NAME=STORE.
+  StatusOr<std::vector<ClusterData>> DatacentersIn(const std::vector<std::string>& stores) const;
+
+ private:
+  StatusOr<StoreAddress> Parse(const std::string& store) const;
+
+  const std::unique_ptr<Logger> logger_ =
+      StderrLogger("quern", LogLevel::kWarn, LogFormat::kText, SystemClock());
+  ClusterNodeOptions node_;
+  StoreAccess access_;
+  StoreAccess own_access_;  // with the files for a datacenter's own control plane
+  std::string plane_;
+  bool states_only_ = false;
+};
+
+}  // namespace quern::tools
+
+#endif  // QUERN_TOOLS_BACKUP_CLUSTER_ARGUMENTS_H_
