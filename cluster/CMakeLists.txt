@@ -134,6 +134,8 @@ quern_cc_library(
     include/quern/cluster/events.h
     include/quern/cluster/grain_caller.h
     include/quern/cluster/internal/departure.h
+    include/quern/cluster/internal/fitness.h
+    include/quern/cluster/internal/fitness_report.h
     include/quern/cluster/internal/load_meter.h
     include/quern/cluster/internal/store_guards.h
     include/quern/cluster/locate_request.h
@@ -174,6 +176,7 @@ quern_cc_library(
     src/coordination/node_locks.cc
     src/coordination/own_session.cc
     src/coordination/session_peers.cc
+    src/fitness/fitness.cc
     src/node/actor_address.cc
     src/node/actor_requests.cc
     src/node/actor_spawner.cc
@@ -186,6 +189,7 @@ quern_cc_library(
     src/node/datacenter_lookup.cc
     src/node/departure.cc
     src/node/exit_lock.cc
+    src/node/fitness_monitor.cc
     src/node/foreign_peers.cc
     src/node/graceful_leave.cc
     src/node/grain_caller.cc
@@ -225,6 +229,7 @@ quern_cc_library(
   DEPS quern::runtime quern::remoting quern::gossip quern::cluster_control_plane quern::cluster_protocol absl::synchronization
   PRIVATE_DEPS quern::support quern::cluster_proto quern::lock_proto absl::str_format)
 quern_unit(quern_cluster coordination COLD src/coordination src/relocation)
+quern_unit(quern_cluster fitness COLD src/fitness src/node/fitness_)
 quern_unit(quern_cluster calls src/batch src/client src/node/actor_ src/node/remote_actors)
 
 add_subdirectory(testing)

@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "local/home_state.h"
+#include "quern/cluster/internal/fitness_report.h"
 #include "quern/cluster/internal/store_guards.h"
 #include "quern/datacenter/global_plane_health.h"
 #include "quern/runtime/inspection.h"
@@ -14,10 +15,47 @@
 namespace quern::admin {
 namespace {
 
+using cluster::internal::Fitness;
+
+constexpr std::string_view kMendOwnLink =
+    "Other nodes reach that database, so check this node's network, firewall and credentials. "
+    "Until then it drains itself, if those nodes host all its kinds.";
+
 Duration FencedFor(System& system) {
   const std::chrono::duration<double> seconds(
       system.Metrics().Value("quern_cluster_fenced_seconds"));
   return std::chrono::duration_cast<Duration>(seconds);
+}
+
+std::string FailureOfStore(System& system, std::string_view store) {
+  return system.Service<cluster::internal::StoreGuards>().HealthOf(store).failure;
+}
+
+HealthCheck CheckOwnStore(System& system, const Fitness& fitness) {
+  std::string failure = FailureOfStore(system, cluster::internal::kOwnDatabase);
+  if (failure.empty()) failure = FailureOfStore(system, cluster::internal::kOwnStore);
+  return {"store", failure.empty(), "its store of grain state fails all calls: " + failure,
+          (fitness.NotShared() & cluster::internal::kLacksOwnDatabase) != 0 ? kMendOwnLink :
+       "If all nodes report this, start or repair the servers that hold the state: see `pg_isready`, "
+       "`nats stream report` or `etcdctl endpoint status`. Otherwise check this node's link to them. The node then continues by itself."};
+}
+
+HealthCheck CheckGlobalStore(System& system, const Fitness& fitness) {
+  const std::string failure = FailureOfStore(system, cluster::internal::kGlobalDatabase);
+  return {"global_store", failure.empty(), "the database of global grains fails all calls: " + failure,
+          (fitness.NotShared() & cluster::internal::kLacksGlobalDatabase) != 0 ? kMendOwnLink :
+       "If all datacenters report this, start or repair the server of QUERN_GLOBAL_STATE_STORE. "
+       "Otherwise mend this datacenter's link to it; until then its homes fail over to a successor."};
+}
+
+HealthCheck CheckNotDrained(std::string_view state, const Fitness& fitness) {
+  if (fitness.drained_for() == 0) {
+    return {"not_drained", state != "drained", "the node is drained",
+            "Stop it, or let it take grains again with: quern drain --undo NODE"};
+  }
+  return {"not_drained", state != "drained",
+          "the node has drained itself; the cause: " + cluster::internal::DescribeImpairments(fitness.drained_for()),
+          "It takes grains again a few leases after the cause has ended, and later after a relapse."};
 }
 
 }  // namespace
@@ -50,6 +88,7 @@ std::vector<HealthCheck> Health::Ready() {
   const datacenter::DatacenterInfo* own = FindDatacenter(membership, datacenter_);
   const size_t waiting = membership.health.waiting_evictions.size();
   const Duration fenced_for = serves ? Duration::zero() : FencedFor(system_);
+  const Fitness fitness = system_.Service<cluster::internal::FitnessReport>().Get();
   std::vector<HealthCheck> checks = {
       {"member", is_member || state == "stopping",
        membership.has_joined ? "the node was evicted, and has not joined again"
@@ -67,19 +106,13 @@ std::vector<HealthCheck> Health::Ready() {
       {"min_members", membership.has_enough_members || !is_member,
        "the cluster waits for min_members nodes before it places grains",
        "Start the missing nodes.", system_.uptime()},
-      {"not_drained", state != "drained", "the node is drained",
-       "Stop it, or let it take grains again with: quern drain --undo NODE"},
+      CheckNotDrained(state, fitness),
       {"not_stopping", state != "stopping", "the node is stopping",
        "Its log shows each phase of the stop."},
   };
-  const auto& stores = system_.Service<cluster::internal::StoreGuards>();
-  std::string failure = stores.HealthOf(cluster::internal::kOwnDatabase).failure;
-  if (failure.empty()) failure = stores.HealthOf(cluster::internal::kOwnStore).failure;
-  checks.push_back(
-      {"store", failure.empty(), "its store of grain state fails all calls: " + failure,
-       "Start or repair the servers that hold the state: see `pg_isready`, `nats stream report` or "
-       "`etcdctl endpoint status`. The node then continues by itself."});
+  checks.push_back(CheckOwnStore(system_, fitness));
   if (!datacenter_.empty()) {
+    checks.push_back(CheckGlobalStore(system_, fitness));
     checks.push_back(
         {kDatacenterNotDrained, own == nullptr || !own->drained, "its datacenter is drained"});
     // An outage for all nodes must not take them all out of the load balancer.

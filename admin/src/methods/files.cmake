@@ -14,6 +14,7 @@ set(method_srcs
     src/methods/method.cc
     src/methods/overview.cc
     src/methods/parked.cc
+    src/methods/paused_members.cc
     src/methods/prepared_message.cc
     src/methods/member_servers.cc
     src/methods/problems.cc

@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "methods/member_servers.h"
 #include "methods/parked.h"
+#include "methods/paused_members.h"
 #include "methods/store_loss.h"
 #include "methods/store_risks.h"
 #include "methods/topic_problems.h"
@@ -72,7 +73,7 @@ struct Problems {
 void CheckMembership(LocalNode& node, const MetricsSnapshot& metrics, const Problems& problems) {
   for (const HealthCheck& check : node.health.Ready()) {
     const bool is_severe = check.name == "member" || check.name == "lease" ||
-                           check.name == "store" || check.name == "global_control_plane" ||
+                           check.name.ends_with("store") || check.name == "global_control_plane" ||
                            check.name == "homes" || check.name == kReachesPeers;
     // CheckHomes() and CheckSilentMembers() report these two once for all nodes.
     if (!check.ok && check.name != kDatacenterNotDrained && check.name != kFewEvictionsWait)
@@ -113,7 +114,7 @@ void CheckMembership(LocalNode& node, const MetricsSnapshot& metrics, const Prob
 }
 
 void CheckSilentMembers(const LocalNode& node, const Problems& problems) {
-  const cluster::MembershipHealth health = node.host.membership().health;
+  cluster::MembershipHealth health = node.host.membership().health;
   for (const auto& waiting : health.waiting_evictions) {
     const std::string name = FullName(node.facts.datacenter, waiting.node);
     Problems{problems.overview, name}.Add(
@@ -125,6 +126,8 @@ void CheckSilentMembers(const LocalNode& node, const Problems& problems) {
                node.writable ? "" : " through a node with QUERN_ADMIN_WRITABLE=yes",
                ": quern down ", PastableName(name, "NODE"), " --exited"));
   }
+  for (const auto& name : AddPausedMembers(node, problems.overview))
+    std::erase(health.unreachable, name);
   if (health.unreachable.empty()) return;
   problems.Add(kCritical, "members_unreachable",
                "it cannot reach " + absl::StrJoin(health.unreachable, ", "),

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <string>
+#include <utility>
 
 #include "fault_injection.h"
 #include "quern/remoting/internal/address.h"
@@ -145,6 +146,7 @@ void Joiner::Start(Duration timeout, Done done) {
   reached_.clear();
   attempted_.clear();
   activating_ = false;
+  joins_drained_ = std::exchange(context_.options.self.drained, false);
   done_ = std::move(done);
   enter_timer_ = 0;
   dial_back_.Start(timeout / 5 * 3);
@@ -395,11 +397,12 @@ Status Joiner::CheckReach(const Member& member) {
 // ---- Becoming active
 
 void Joiner::BecomeActive() {
-  views_.SetOwnState(v1::MEMBER_STATE_ACTIVE, TimeLeft(), [this](const Status& status) {
+  const auto written = [this](const Status& status) {
     if (context_.phase != Phase::kEntered) return;
     if (absl::IsUnavailable(status) && TimeLeft() > Duration::zero()) return BecomeActive();
     End(status);
-  });
+  };
+  views_.SetOwnState(joins_drained_ ? v1::MEMBER_STATE_LEAVING : v1::MEMBER_STATE_ACTIVE, TimeLeft(), written, joins_drained_);
 }
 
 }  // namespace quern::cluster::internal

@@ -246,7 +246,7 @@ class Membership::Impl {
       return views_.Reset(status);
     }
     context_.phase = Phase::kMember;
-    context_.options.self.state = MemberState::kActive;
+    if (self().state == MemberState::kJoining) context_.options.self.state = MemberState::kActive;
     context_.logger.Log(LogLevel::kInfo, "joined",
                         {{"incarnation", self().incarnation}, {"view", view()->version}});
     // Evict members whose process ended before this member joined. It never had a session with them

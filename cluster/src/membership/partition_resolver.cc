@@ -107,8 +107,12 @@ void PartitionResolver::Resolve(const std::vector<Record>& leases, uint64_t live
   const Graph broken = BrokenLinks(members);
   for (const size_t chosen : MinimumVertexCover(broken)) {
     const size_t others = broken[chosen].size() - 1;
-    const std::string why = "a network partition separates it from " +
-                            members[*broken[chosen].begin()].member->node_id +
+    // Probes cannot tell pauses from a broken link, but a member that stands still has drained itself.
+    const char* const cause =
+        members[chosen].member->drained
+            ? "it is drained, and pauses of its process or a broken link separate it from "
+            : "a network partition separates it from ";
+    const std::string why = cause + members[*broken[chosen].begin()].member->node_id +
                             (others == 0 ? "" : " and " + std::to_string(others) + " more");
     // The next round repeats a revocation that fails.
     RevokeLease(context_, *members[chosen].member, why, [](const Status&) {});

@@ -50,6 +50,7 @@ NodeImpl::~NodeImpl() {
   context_.io->Run([this] {
     address_watch_.reset();
     retirement_.reset();
+    fitness_.reset();
     if (caller_ != nullptr) caller_->Stop();
     if (actors_ != nullptr) actors_->Stop();
     if (directory_ != nullptr) directory_->Close();  // peers repeat their requests at other members
@@ -188,6 +189,7 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
   membership.store = store;
   membership.self = DescribeSelf(context_, system_);
   membership.self.gossips = gossip_.gossip() != nullptr;
+  membership.self.drained = fitness_.emplace(context_, system_).joins_drained();
   if (options_.on_store_left) {
     membership.ends_with_store = true;
     membership.store_lost_writes = LossSignals({&records_, &leases_, options_.states});
@@ -199,6 +201,7 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
   membership_ = std::make_unique<Membership>(membership, records_, leases_, executor(),
                                              *options_.clock, *options_.random, *options_.logger,
                                              protocol_port_.get(), &observer());
+  fitness_->Start(*membership_, *directory_);
   leave_ = std::make_unique<GracefulLeave>(
       context_, GracefulLeave::Parts{*membership_, *directory_, *caller_, *receiver_, *seat_,
                                      gossip_, *relocator_, *locks_, system_, *actors_});
@@ -273,7 +276,7 @@ Status NodeImpl::SetDrained(bool drained, Duration timeout) {
   const Time deadline = TimeAfter(options_.clock->Now(), timeout);
   const Duration patience = std::max(timeout, options_.lease.length);
   return RunOnExecutor(SaturatingMultiply(patience, 2), [=, this](const Membership::Done& done) {
-    drained_on_request_ = drained;
+    fitness_->SetDrainedOnRequest(drained);
     membership_->SetDrained(drained, [=, this](const Status& status) {
       status.ok() && drained ? relocator_->AwaitDrained(deadline, done) : done(status);
     });
@@ -359,8 +362,6 @@ void NodeImpl::OnServingUntil(Time until) {
   relocator_->OnServingUntil(until);
   locks_->OnServingUntil(until);
 }
-
-void NodeImpl::OnPeerLease(Time latest_end) { relocator_->OnPeerLease(latest_end); }
 
 void NodeImpl::OnEvicted(const Status& why) {
   options_.logger->Log(LogLevel::kError, "evicted from the view; nothing is served here any more",
@@ -465,6 +466,7 @@ void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::Sys
   if (Membership::Handles(body.type)) return membership_->OnMessage(from, body);
   if (GrainDirectory::Handles(body.type))
     return directory_->OnMessage(from, std::move(body), std::move(reply));
+  if (fitness_ && fitness_->OnMessage(from, body, reply)) return;
   if (options_.extension != nullptr && options_.extension->OnMessage(from, body, reply)) return;
   if (reply) reply(absl::UnimplementedError("unknown system message " + body.type));
 }
@@ -489,10 +491,6 @@ void NodeImpl::OnSessionDown(const remoting::SessionEnd& end) {
   if (membership_ != nullptr && IsMember(end.peer)) membership_->OnSessionDown(end);
   context_.outsiders.erase({end.peer.advertised_address, end.peer.process_id});
   IsMember(end.peer) ? actors_->OnMemberDown(end.peer) : actors_->OnOutsiderDown(end.peer);
-}
-
-void NodeImpl::OnHigherViewVersion(const remoting::NodeIdentity& from, uint64_t version) {
-  if (membership_ != nullptr && IsMember(from)) membership_->OnHigherVersion(version);
 }
 
 }  // namespace quern::cluster

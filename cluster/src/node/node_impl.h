@@ -13,6 +13,7 @@
 #include "node/address_watch.h"
 #include "node/client_rules.h"
 #include "node/cluster_report.h"
+#include "node/fitness_monitor.h"
 #include "node/graceful_leave.h"
 #include "node/inbound_messages.h"
 #include "node/kinds_of_others.h"
@@ -107,7 +108,7 @@ class NodeImpl : public Node,
   }
   bool HasLease() const override { return !context_.fence.IsUp(); }
   void SetUnfit(bool unfit) override {
-    if (!drained_on_request_) membership_->SetDrained(unfit, [](const Status&) {});
+    if (fitness_) fitness_->SetLacksGlobalPlane(unfit);
   }
   void RestartGlobalLocks(std::optional<uint64_t> incarnation) override;
   void OnFinalLevel(uint32_t level) override {
@@ -125,7 +126,9 @@ class NodeImpl : public Node,
                        ReplySystem reply) override;
   void OnSessionUp(const remoting::NodeIdentity& peer) override;
   void OnSessionDown(const remoting::SessionEnd& end) override;
-  void OnHigherViewVersion(const remoting::NodeIdentity& from, uint64_t version) override;
+  void OnHigherViewVersion(const remoting::NodeIdentity& from, uint64_t version) override {
+    if (membership_ != nullptr && IsMember(from)) membership_->OnHigherVersion(version);
+  }
   // The network itself refuses processes that have left the view.
   Status AdmitPeer(const remoting::NodeIdentity& peer) override {
     return ClientRules::CheckId(peer, context_.view.get());
@@ -140,7 +143,7 @@ class NodeImpl : public Node,
   // MembershipObserver
   void OnView(const ViewPtr& view, bool continuous) override;
   void OnServingUntil(Time until) override;
-  void OnPeerLease(Time latest_end) override;
+  void OnPeerLease(Time latest_end) override { relocator_->OnPeerLease(latest_end); }
   void OnHealth(const MembershipHealth& health) override { report_.SetHealth(health); }
   void OnEvicted(const Status& why) override;
   void OnFrozen(const Status& why) override;
@@ -183,7 +186,6 @@ class NodeImpl : public Node,
   // Executor only. The protocols and the network are destroyed there, before the other parts.
   NodeGossip gossip_;
   KindsOfOthers kinds_of_others_;
-  bool drained_on_request_ = false;
   const GrainCaller::Inspect inspect_ = [this](const GrainId& id, Time deadline,
                                                const GrainDirectory::LocateDone& done) {
     router_->inspect()(id, deadline, done);
@@ -199,6 +201,7 @@ class NodeImpl : public Node,
   std::optional<Retirement> retirement_;
   std::optional<UpgradeStep> upgrade_step_;
   std::unique_ptr<Membership> membership_;
+  std::optional<FitnessMonitor> fitness_;
   std::unique_ptr<GracefulLeave> leave_;
   Membership::Done end_join_;  // only its first call counts
   std::optional<AddressWatch> address_watch_;

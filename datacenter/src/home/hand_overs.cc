@@ -31,11 +31,25 @@ bool HandOvers::IsQuiet(uint64_t term) const {
   });
 }
 
+std::string HandOvers::FindRescuer(const Succession& succession) {
+  if (!context_.port.NodeFitness().AllLackGlobalDatabase(context_.options.failover_after)) return "";
+  std::string heir = succession.FitHeirOf(context_.datacenter);
+  if (!heir.empty() && heir != rescuer_) {
+    context_.logger.Log(LogLevel::kWarn,
+                        "this datacenter gives up its homes until it reaches the global database "
+                        "again; mirrored grains lose the saves that it could not copy",
+                        {{"to", heir}});
+  }
+  return heir;
+}
+
 std::vector<HomeInfo> HandOvers::Advance(const Succession& succession, Duration lease_length) {
   std::vector<HomeInfo> to_write;
   std::set<uint64_t> under_way;
+  rescuer_ = FindRescuer(succession);
   for (const HomeInfo& home : context_.table.HeldBy(context_.datacenter)) {
     std::string recipient = succession.RecipientOf(home);
+    if (recipient.empty()) recipient = rescuer_;
     if (recipient.empty()) recipient = evacuation_.RecipientOf(home, succession);
     if (recipient.empty() && !home.moving) continue;
     under_way.insert(home.term);
@@ -48,7 +62,7 @@ std::vector<HomeInfo> HandOvers::Advance(const Succession& succession, Duration 
 std::optional<HomeInfo> HandOvers::Step(const HomeInfo& home, const std::string& recipient,
                                         Duration lease_length) {
   Move& move = moves_[home.term];
-  const bool has_mirror = context_.options.mirror != nullptr;
+  const bool has_mirror = context_.options.mirror != nullptr && rescuer_.empty();
   if (!home.moving) {
     if (has_mirror && !move.copied_in_view.has_value()) {
       Copy(home, move, /*quiet=*/false);

@@ -6,6 +6,8 @@
 //      out, and the mirror is asked again.
 //   4. A renewal writes the next tenure. If no recipient is wanted any more, the holder is its own.
 //
+// A datacenter without the global database cannot copy, so its homes move without that, as in a failover.
+//
 // Step 3 is not paced by moves_per_second: no grain of the home can start anywhere until all have ended.
 // Only the mark is stored, so another keeper can continue from there. Executor only.
 
@@ -17,6 +19,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <string>
 
 #include "home/evacuation.h"
 #include "home/home_context.h"
@@ -52,6 +55,7 @@ class HandOvers {
     bool copied_when_quiet = false;          // so has one that began when no grain could run
   };
 
+  std::string FindRescuer(const Succession& succession);
   std::optional<HomeInfo> Step(const HomeInfo& home, const std::string& recipient,
                                Duration lease_length);
   bool AllHaveReleased(const Move& move) const;
@@ -60,6 +64,7 @@ class HandOvers {
   HomeContext& context_;
   const Evacuation& evacuation_;
   const std::function<void()> progress_;
+  std::string rescuer_;  // takes the homes, because it reaches the global database and this one does not
   std::map<uint64_t, Move> moves_;  // by term
 };
 

@@ -18,6 +18,7 @@
 #include "home/era.h"
 #include "home/home_table.h"
 #include "quern/cluster/control_plane.h"
+#include "quern/cluster/internal/fitness.h"
 #include "quern/cluster/node.h"
 #include "quern/datacenter/homes.h"
 #include "quern/datacenter/registry.h"
@@ -51,6 +52,9 @@ class HomePort {
 
   // Returns true while the node's lease in its own cluster is valid. No grain runs without it.
   virtual bool HasNodeLease() const { return true; }
+
+  // Returns the impairments of the node, such as a global database that fails.
+  virtual cluster::internal::Fitness NodeFitness() const { return {}; }
 
   // Acts as Registry::All().
   virtual std::vector<DatacenterInfo> Datacenters() const = 0;

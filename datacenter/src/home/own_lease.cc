@@ -90,6 +90,12 @@ v1::HomeLease OwnLease::NextRecord(const SeenLease* own) {
   record.set_store_id(context_.view.store_id);
   record.set_writer(cluster::ToBytes(context_.self));
   record.set_leaving_writer(context_.AllMembersLeave() ? record.writer() : "");
+  const cluster::internal::Fitness fitness = context_.port.NodeFitness();
+  const auto writer_if_in = [&](cluster::internal::Impairments impairments) {
+    return (impairments & cluster::internal::kLacksGlobalDatabase) != 0 ? record.writer() : "";
+  };
+  record.set_fit_writer(writer_if_in(fitness.FreeOf()));
+  record.set_unfit_writer(writer_if_in(fitness.present() | fitness.OnProbation()));
   return record;
 }
 

@@ -18,18 +18,14 @@ class SelfDrain {
   SelfDrain(const HomeContext& context, std::function<void(bool)> set_unfit)
       : context_(context), set_unfit_(std::move(set_unfit)) {}
 
-  // Takes the present state, and repeats a request that the view does not show yet. Call it regularly.
+  // Takes the present state. Call it regularly.
   void Update(GlobalPlaneHealth::State state);
 
  private:
-  bool OthersHostAllKindsOf(const cluster::MemberInfo& self) const;
-
   const HomeContext& context_;
   const std::function<void(bool)> set_unfit_;
   GlobalPlaneHealth::State state_ = GlobalPlaneHealth::State::kUsable;
   Time state_since_ = context_.clock.Now();
-  bool unfit_ = false;
-  bool has_drained_ = false;
 };
 
 }  // namespace quern::datacenter

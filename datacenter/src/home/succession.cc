@@ -55,7 +55,7 @@ std::vector<std::string> Succession::AllOthers(std::string_view datacenter) cons
   return names;
 }
 
-std::string Succession::HeirOf(std::string_view datacenter, Time renewed_since) const {
+std::vector<std::string> Succession::Heirs(std::string_view datacenter, Time renewed_since) const {
   std::vector<std::string> order;
   if (const auto lease = leases_.find(datacenter); lease != leases_.end()) {
     const auto& successors = lease->second.record.successors();
@@ -69,19 +69,34 @@ std::string Succession::HeirOf(std::string_view datacenter, Time renewed_since) 
   if (const DatacenterInfo* info = InfoOf(datacenter); info != nullptr && info->drained) {
     order.insert(order.begin(), info->drain_to);
   }
-  const auto heir = std::ranges::find_if(order, [&](const std::string& name) {
-    if (name == datacenter || !CanHold(name)) return false;
+  std::erase_if(order, [&](const std::string& name) {
+    if (name == datacenter || !CanHold(name)) return true;
     const SeenLease& lease = leases_.find(name)->second;
     // The first sight of a record is no renewal.
-    return renewed_since == Time::min() ||
-           lease.changed > std::max(renewed_since, lease.alive_since);
+    return renewed_since != Time::min() && lease.changed <= std::max(renewed_since, lease.alive_since);
   });
-  return heir == order.end() ? "" : *heir;
+  return order;
+}
+
+std::string Succession::HeirOf(std::string_view datacenter, Time renewed_since) const {
+  const std::vector<std::string> heirs = Heirs(datacenter, renewed_since);
+  for (const std::string& name : heirs) {
+    const SeenLease& lease = leases_.at(name);
+    if (lease.fit() || !lease.unfit()) return name;
+  }
+  return heirs.empty() ? "" : heirs.front();
+}
+
+std::string Succession::FitHeirOf(std::string_view datacenter) const {
+  for (const std::string& name : Heirs(datacenter, Time::min())) {
+    if (leases_.at(name).fit()) return name;
+  }
+  return "";
 }
 
 std::string Succession::RecipientOf(const HomeInfo& home) const {
   const bool drained = IsDrained(home.holder);
-  if (home.name != home.holder && CanHold(home.name)) {
+  if (home.name != home.holder && CanHold(home.name) && !leases_.at(home.name).unfit()) {
     const SeenLease& namesake = leases_.find(home.name)->second;
     if (drained || now_ - namesake.alive_since >= namesake.length()) return home.name;
   }

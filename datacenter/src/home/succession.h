@@ -26,10 +26,15 @@ class Succession {
   // not followed further, so datacenters may name each other. Without successors, all others are
   // candidates: first those that lack the fewest of its kinds, then those of its region, then by name.
   // A datacenter that has not renewed its lease since `renewed_since` is passed over.
+  // Candidates that lack the global database come last.
   std::string HeirOf(std::string_view datacenter, Time renewed_since = Time::min()) const;
 
+  // Returns the first of these candidates that is known to reach the global database, or "".
+  std::string FitHeirOf(std::string_view datacenter) const;
+
   // Returns the datacenter to which the holder should hand a home, or "" if it keeps it. A home
-  // returns to the datacenter of its name once that has been alive for the length of a lease.
+  // returns to the datacenter of its name once that has been alive for the length of a lease, unless
+  // it lacks the global database.
   std::string RecipientOf(const HomeInfo& home) const;
 
   // Returns true if the homes of a datacenter may be taken from it now. Its silence counts only from
@@ -40,6 +45,7 @@ class Succession {
   const DatacenterInfo* InfoOf(std::string_view datacenter) const;
   bool IsDrained(std::string_view datacenter) const;
   bool CanHold(std::string_view datacenter) const;
+  std::vector<std::string> Heirs(std::string_view datacenter, Time renewed_since) const;
   std::vector<std::string> AllOthers(std::string_view datacenter) const;
 
   const LeaseRecords::ByDatacenter& leases_;

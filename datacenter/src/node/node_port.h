@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "home/home_context.h"
+#include "quern/cluster/internal/fitness_report.h"
 #include "quern/cluster/node_extension.h"
 #include "quern/runtime/internal/schedule_homes.h"
 #include "quern/runtime/internal/system_access.h"
@@ -100,6 +101,8 @@ class NodePort final : public HomePort {
 
   bool HasNodeLease() const override { return node_->HasLease(); }
 
+  cluster::internal::Fitness NodeFitness() const override { return fitness_.Get(); }
+
   std::vector<DatacenterInfo> Datacenters() const override { return registry_.All(); }
 
  private:
@@ -115,6 +118,7 @@ class NodePort final : public HomePort {
   }
 
   System& system_;
+  const cluster::internal::FitnessReport& fitness_ = system_.Service<cluster::internal::FitnessReport>();
   remoting::Network& network_;
   const Registry& registry_;
   const MessageTable& messages_;

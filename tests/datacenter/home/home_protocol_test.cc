@@ -280,6 +280,19 @@ TEST_F(HomeProtocolTest, AHomeStaysWhileItsStateCannotBeCopied) {
   EXPECT_TRUE(RunUntilServed("west", "east", 4s));
 }
 
+TEST_F(HomeProtocolTest, AHomeMovesWithoutTheCopyIfItsHolderLacksTheGlobalDatabase) {
+  NotingMirror mirror;
+  mirror.broken = true;
+  cluster::internal::Fitness& fitness = Add("west", 1, {.mirror = &mirror}).members[0]->fitness;
+  Add("east");
+  RunFor(30s);
+
+  for (int i = 0; i < 17; ++i) fitness.Advance(1s, 0s, cluster::internal::kLacksGlobalDatabase);
+  fitness.Decide({});
+
+  EXPECT_TRUE(RunUntilServed("west", "east", 23s));
+}
+
 TEST_F(HomeProtocolTest, AnUndrainDuringTheMoveKeepsTheHomeUnderANewTerm) {
   const Site& west = Add("west", 2);
   Add("east");

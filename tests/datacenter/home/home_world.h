@@ -41,6 +41,7 @@ class HomeNode final : public HomePort {
     return grains_hang ? grains[term] : std::exchange(grains[term], 0);
   }
   std::vector<DatacenterInfo> Datacenters() const override;
+  cluster::internal::Fitness NodeFitness() const override { return fitness; }
 
   void SetPaused(bool paused) { paused ? executor_->Freeze() : executor_->Thaw(); }
   HomeProtocol& protocol() { return *protocol_; }
@@ -49,6 +50,7 @@ class HomeNode final : public HomePort {
 
   std::map<uint64_t, Time> serving_until;
   std::map<uint64_t, size_t> grains;
+  cluster::internal::Fitness fitness;
   bool grains_hang = false;
   bool cut_from_members = false;
   Duration reply_delay = Duration::zero();

@@ -56,7 +56,8 @@ class NodeInterior {
   // Returns true while the lease of the node is valid.
   virtual bool HasLease() const = 0;
 
-  // Drains the node or ends that, without waiting. Does nothing while Node::Drain() is in effect.
+  // Says whether this node alone lacks the global control plane. It is drained while that holds, if other
+  // members host all its kinds.
   virtual void SetUnfit(bool unfit) = 0;
 
   // Ends all global locks of this node. With a value, it then grants them again, with that number as
