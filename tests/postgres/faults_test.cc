@@ -171,7 +171,7 @@ TEST(PostgresFaultsTest, ASilentServerCostsOneTimeoutAndTheWriteMayStillLand) {
   Server server;
   const auto store = server.Open("?connections=1");  // a second one would answer instead
   const StateClaim claim = Claim(*store, "a").claim;
-  const StateClaim other = Claim(*store, "b").claim;
+  const StateClaim other = Save(*store, Claim(*store, "b").claim, "first").value();
   const pid_t backend = std::stoi(
       server.Sql("SELECT pid FROM pg_stat_activity WHERE query LIKE 'SELECT * FROM%apply%'"));
   ASSERT_EQ(kill(backend, SIGSTOP), 0);

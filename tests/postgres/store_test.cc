@@ -61,7 +61,7 @@ TEST(PostgresStoreTest, ManyActivationsShareCommitsAndTheGivenConnections) {
   EXPECT_EQ(server.Sql("SELECT count(DISTINCT xmin::text) < 5000 FROM quern.grain_state"), "t");
   EXPECT_EQ(
       server.Sql(
-          "SELECT count(*) <= 3 FROM pg_stat_activity WHERE query LIKE 'SELECT * FROM%apply%'"),
+          "SELECT count(*) BETWEEN 1 AND 3 FROM pg_stat_activity WHERE query = 'CLOSE quern'"),
       "t");
 }
 

@@ -223,6 +223,7 @@ EXCEPTIONS = (
     Exception_("detach", "runtime/src/scheduler/runner_pool.cc", "fibers of a worker; the pool counts them and waits for them"),
     Exception_("detach", "remoting/src/asio/name_lookups.cc", "getaddrinfo() cannot be interrupted, and a stop must not wait for it"),
     Exception_("detach", "remoting/src/asio/host_lookup.cc", "the same"),
+    Exception_("detach", "runtime/providers/postgres/src/abandoned_sessions.cc", "PQcancel() cannot be interrupted either"),
     Exception_("clock", "runtime/src/scheduler/idle_loop.cc", "limits that Boost's own primitives set"),
     Exception_("throw", "runtime/src/memory/magazine.cc", "out of memory, as operator new says it"),
     Exception_("throw", "runtime/src/memory/fiber_stack.cc", "no memory for a stack, as Boost.Context wants it; caught in runner_pool.cc"),

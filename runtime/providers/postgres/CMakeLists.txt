@@ -3,6 +3,7 @@ quern_cc_library(
   NAME postgres_state_store
   HDRS include/quern/runtime/internal/postgres_transaction.h include/quern/runtime/postgres_state_store.h
   SRCS
+    src/abandoned_sessions.cc
     src/address.cc
     src/batch.cc
     src/batch_runner.cc
@@ -12,6 +13,7 @@ quern_cc_library(
     src/history_schema.cc
     src/history_sql.cc
     src/known_records.cc
+    src/login.cc
     src/migrations.cc
     src/moment.cc
     src/patch.cc

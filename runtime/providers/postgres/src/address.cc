@@ -21,14 +21,18 @@ namespace {
 
 constexpr size_t kNameBytesMax = 63;  // NAMEDATALEN - 1; the server cuts longer names
 
-// Each applies unless the URL or libpq's variable says otherwise.
+// Each applies unless the URL or libpq's variable says otherwise. Keepalives hold an idle connection open
+// in a NAT, or show its loss before a call needs it.
 constexpr struct {
   const char* name;
   const char* variable;
   const char* value;
 } kDefaults[] = {{"target_session_attrs", "PGTARGETSESSIONATTRS", "read-write"},
                  {"connect_timeout", "PGCONNECT_TIMEOUT", "2"},  // per host; libpq's minimum
-                 {"application_name", "PGAPPNAME", "quern"}};
+                 {"application_name", "PGAPPNAME", "quern"},
+                 {"keepalives_idle", nullptr, "10"},
+                 {"keepalives_interval", nullptr, "2"},
+                 {"tcp_user_timeout", nullptr, "15000"}};
 
 Status Malformed(const std::string& why) {
   return absl::InvalidArgumentError(
@@ -101,8 +105,11 @@ StatusOr<Address> Address::Parse(const PostgresStateStoreOptions& options) {
   Address address{.parameters = {}, .schema = options.schema, .connections = options.connections};
   const std::string url = "postgresql://" + TakeOwnParameters(std::string(rest), address);
   if (Status read = ReadParameters(url, address); !read.ok()) return read;
+  address.has_default_connect_timeout = !address.parameters.contains("connect_timeout") &&
+                                        std::getenv("PGCONNECT_TIMEOUT") == nullptr;
   for (const auto& [name, variable, value] : kDefaults) {
-    if (std::getenv(variable) == nullptr) address.parameters.emplace(name, value);
+    if (variable == nullptr || std::getenv(variable) == nullptr)
+      address.parameters.emplace(name, value);
   }
   address.parameters["client_encoding"] = "UTF8";
   if (address.connections < 1 || address.connections > kPostgresConnectionsMax) {

@@ -1,15 +1,24 @@
 // The address of a store in PostgreSQL: the parameters of libpq, and those that Quern adds to a URL.
-// A plain value.
+// Its copies share what their connections have in common.
 
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_ADDRESS_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_ADDRESS_H_
 
+#include <atomic>
 #include <map>
+#include <memory>
 #include <string>
 
+#include "abandoned_sessions.h"
 #include "quern/runtime/postgres_state_store.h"
 
 namespace quern::postgres {
+
+// Thread-safe.
+struct SharedByConnections {
+  AbandonedSessions abandoned;
+  std::atomic<bool> has_slow_login = false;  // a thread is in the second attempt of LogIn()
+};
 
 struct Address {
   // Returns INVALID_ARGUMENT, without any part of the password, if an option is malformed.
@@ -21,6 +30,9 @@ struct Address {
   std::map<std::string, std::string> parameters;
   std::string schema;
   int connections = 0;
+  bool has_default_connect_timeout = false;
+  // A connection may outlive its address.
+  std::shared_ptr<SharedByConnections> shared = std::make_shared<SharedByConnections>();
 };
 
 }  // namespace quern::postgres

@@ -61,7 +61,10 @@ Answer BatchRunner::Invoke(const Batch& batch, const char* function,
   std::string sql = absl::StrCat("SELECT * FROM \"", schema_, "\".", function, "(",
                                  compresses ? kClusterWithLz4 : "$1");
   for (size_t i = 2; i <= arguments.size(); ++i) absl::StrAppend(&sql, ",$", i);
-  return batch.connection.RunOften(sql + ")", arguments, batch.patience);
+  // Only the answer of a claim can exceed the buffers of a socket while rows are locked.
+  return batch.calls.front()->operation == Operation::kClaim
+             ? batch.connection.CommitThenRead(sql + ")", arguments, batch.patience)
+             : batch.connection.RunOften(sql + ")", arguments, batch.patience);
 }
 
 BatchResult BatchRunner::Apply(const Batch& batch, bool with_histories) const {

@@ -41,6 +41,7 @@ class CallQueue {
   // Waits for `pause` at most. Returns false at once after Close().
   bool Pause(Duration pause);
   void Close();
+  bool is_closed() const { return closed_ != 0; }
 
   // Sets the cause that a timeout names, and returns the former one. Empty: the server answers.
   std::string SetTrouble(std::string trouble);

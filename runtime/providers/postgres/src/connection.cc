@@ -1,6 +1,9 @@
 #include "connection.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <chrono>
@@ -11,10 +14,29 @@
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_split.h>
 
+#include "array.h"
+#include "login.h"
+
 namespace quern::postgres {
 namespace {
 
 constexpr int kBinary = 1;
+constexpr int kRetransmitsOfUnreachable = 3;
+constexpr int kRecoveryPollMillis = 10;
+
+// A pooler greets its client with a process id of its own invention, and then this has no row and no effect.
+// The settings end the session of a client that has vanished. An administrator's values stay.
+constexpr char kSetUpSession[] = R"(
+SELECT (SELECT pid || ' ' || extract(epoch FROM backend_start) FROM pg_stat_get_activity(pg_backend_pid())),
+  (SELECT count(set_config(name, wanted, false)) FROM pg_settings JOIN (VALUES
+     ('tcp_keepalives_idle', '10'), ('tcp_keepalives_interval', '2'), ('tcp_user_timeout', '15000'),
+     ('client_connection_check_interval', '2000')) AS w (name, wanted) USING (name)
+   WHERE source = 'default')
+WHERE pg_backend_pid() = $1::bigint)";
+constexpr char kEndProcesses[] = R"(
+SELECT process, pg_terminate_backend(pid)
+FROM (SELECT pid, pid || ' ' || extract(epoch FROM backend_start) AS process FROM pg_stat_get_activity(NULL)) a
+WHERE process = ANY ($1::text[]))";
 
 std::string OneLine(const char* text) {
   return absl::StrJoin(absl::StrSplit(text, absl::ByAnyChar(" \t\n"), absl::SkipEmpty()), " ");
@@ -45,6 +67,37 @@ bool ShowsAnotherSession(const Answer& answer) {
 
 bool NoRow(const Rows& /*row*/) { return false; }
 
+// The parameters of a statement as libpq takes them. They point into the given ones.
+class BinaryValues {
+ public:
+  explicit BinaryValues(std::span<const std::optional<std::string>> parameters)
+      : count_(static_cast<int>(parameters.size())), formats_(parameters.size(), kBinary) {
+    for (const std::optional<std::string>& parameter : parameters) {
+      values_.push_back(parameter.has_value() ? parameter->data() : nullptr);
+      lengths_.push_back(parameter.has_value() ? static_cast<int>(parameter->size()) : 0);
+    }
+  }
+
+  bool Send(PGconn* connection, const std::string& sql) const {
+    return PQsendQueryParams(connection, sql.c_str(), count_, nullptr, values_.data(),
+                             lengths_.data(), formats_.data(), kBinary) != 0;
+  }
+  bool SendPrepared(PGconn* connection, const std::string& name) const {
+    return PQsendQueryPrepared(connection, name.c_str(), count_, values_.data(), lengths_.data(),
+                               formats_.data(), kBinary) != 0;
+  }
+
+ private:
+  const int count_;
+  const std::vector<int> formats_;
+  std::vector<const char*> values_;
+  std::vector<int> lengths_;
+};
+
+Answer Unreplicated() {
+  return {.outcome = Answer::Outcome::kUnknown, .error = "no standby has confirmed the commit"};
+}
+
 }  // namespace
 
 std::string_view Rows::Bytes(int row, int column) const {
@@ -58,30 +111,70 @@ uint64_t Rows::Number(int row, int column) const {
   return number;
 }
 
-// libpq's asynchronous connect is not used, because it cannot pass over a silent host.
-StatusOr<std::unique_ptr<Connection>> Connection::Open(const Address& address) {
-  std::vector<const char*> names;
-  std::vector<const char*> values;
-  for (const auto& [name, value] : address.parameters) {
-    names.push_back(name.c_str());
-    values.push_back(value.c_str());
-  }
-  names.push_back(nullptr);
-  values.push_back(nullptr);
-  PGconn* const opened = PQconnectdbParams(names.data(), values.data(), /*expand_dbname=*/0);
-  std::unique_ptr<Connection> connection(new Connection(opened));
+StatusOr<std::unique_ptr<Connection>> Connection::Open(const Address& address, Patience patience) {
+  PGconn* const opened = LogIn(address, patience);
+  std::unique_ptr<Connection> connection(new Connection(opened, address));
   if (PQstatus(opened) != CONNECTION_OK || PQsetnonblocking(opened, 1) != 0) {
     return absl::UnavailableError(OneLine(PQerrorMessage(opened)));
   }
   PQsetNoticeReceiver(opened, &Connection::OnNotice, connection.get());
+  Time began = SystemClock().Now();
+  const auto left = [&] { return std::min(patience(), began + kSilenceMin - SystemClock().Now()); };
+  if (Status set = connection->SetUpSession(left); !set.ok()) return set;
+  began = SystemClock().Now();
+  // The margin is for replays, projections and queries, which may be given up at the same time.
+  if (Status ended = connection->EndAbandoned(address.connections + 3, left); !ended.ok())
+    return ended;
   return connection;
 }
 
-// A commit whose wait for a standby is cancelled succeeds with a warning, whose text depends on the
-// server's language (src/backend/replication/syncrep.c).
+// A server that refuses the statement is used as a pooler is.
+Status Connection::SetUpSession(Patience patience) {
+  const std::string greeting = Bigint(static_cast<uint32_t>(PQbackendPID(connection_)));
+  const Answer answer = Run(kSetUpSession, {&greeting, 1}, patience);
+  if (answer.outcome == Answer::Outcome::kUnknown) return absl::UnavailableError(answer.error);
+  has_pooler_ = answer.rows.size() == 0;
+  if (!has_pooler_) process_ = answer.rows.Bytes(0, 0);
+  return absl::OkStatus();
+}
+
+// Only processes of this server count, so those of a silent primary do not keep a node from its successor.
+Status Connection::EndAbandoned(int remaining_max, Patience patience) {
+  std::set<std::string> ended = shared_->abandoned.processes();
+  if (ended.empty()) return absl::OkStatus();
+  const std::string all = ArrayOf(kText, ended, [](std::string_view process) { return process; });
+  const Answer found = Run(kEndProcesses, {&all, 1}, patience);
+  if (found.outcome == Answer::Outcome::kUnknown) return absl::UnavailableError(found.error);
+  for (int row = 0; row < found.rows.size(); ++row)
+    ended.erase(std::string(found.rows.Bytes(row, 0)));
+  shared_->abandoned.Forget(ended);
+  if (found.rows.size() <= remaining_max) return absl::OkStatus();
+  return absl::UnavailableError(std::to_string(found.rows.size()) +
+                                " earlier sessions of this process hang in the server, so no "
+                                "further one is used: see their wait_event in pg_stat_activity");
+}
+
 void Connection::OnNotice(void* self, const PGresult* notice) {
-  if (FieldOf(notice, PG_DIAG_SOURCE_FUNCTION) != "SyncRepWaitForLSN") return;
-  static_cast<Connection*>(self)->is_unreplicated_ = true;
+  if (IsUnreplicatedCommit(notice)) static_cast<Connection*>(self)->is_unreplicated_ = true;
+}
+
+bool Connection::IsUnreachable() const {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  return getsockopt(PQsocket(connection_), IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+         info.tcpi_retransmits >= kRetransmitsOfUnreachable;
+}
+
+bool Connection::Recover(Patience patience) {
+  if (PQtransactionStatus(connection_) != PQTRANS_ACTIVE) return false;
+  while (!DiscardResults(connection_)) {
+    if (patience() <= Duration::zero()) return false;
+    pollfd socket{.fd = PQsocket(connection_), .events = POLLIN, .revents = 0};
+    poll(&socket, 1, kRecoveryPollMillis);
+  }
+  if (PQexitPipelineMode(connection_) == 0) return false;
+  return PQtransactionStatus(connection_) == PQTRANS_IDLE ||
+         RunScript("ROLLBACK", patience).outcome == Answer::Outcome::kCommitted;
 }
 
 // The server sends an idle connection nothing but the reason why it closes it, or a changed setting.
@@ -117,44 +210,78 @@ Answer Connection::RunWithTexts(const std::string& sql,
   return sent != 0 ? Receive(patience, NoRow) : Lost();
 }
 
-// A pooler greets its client with a process id of its own invention.
-Answer Connection::Prepare(const std::string& name, const std::string& sql, Patience patience) {
-  if (!has_pooler_.has_value()) {
-    Answer process = Run("SELECT pg_backend_pid()", {}, patience);
-    if (process.outcome != Answer::Outcome::kCommitted) return process;
-    has_pooler_ = std::cmp_not_equal(process.rows.Number(0, 0), PQbackendPID(connection_));
-  }
-  if (*has_pooler_ || prepared_.contains(name)) return {};
-  if (PQsendPrepare(connection_, name.c_str(), sql.c_str(), 0, nullptr) == 0) return Lost();
-  Answer answer = Receive(patience, NoRow);
-  if (answer.outcome == Answer::Outcome::kCommitted) prepared_.insert(name);
-  return answer;
-}
-
 // The name follows from the text, so it means the same in a session that another client has used.
 Answer Connection::RunOften(const std::string& sql,
                             std::span<const std::optional<std::string>> parameters,
                             Patience patience) {
-  std::vector<const char*> values;
-  std::vector<int> lengths;
-  for (const std::optional<std::string>& parameter : parameters) {
-    values.push_back(parameter.has_value() ? parameter->data() : nullptr);
-    lengths.push_back(parameter.has_value() ? static_cast<int>(parameter->size()) : 0);
-  }
-  const std::vector<int> formats(parameters.size(), kBinary);
-  const int count = static_cast<int>(parameters.size());
+  const BinaryValues values(parameters);
+  if (has_pooler_) return values.Send(connection_, sql) ? Receive(patience, NoRow) : Lost();
   const std::string name = "quern_" + std::to_string(std::hash<std::string>()(sql));
-  Answer answer = Prepare(name, sql, patience);
-  if (has_pooler_ == false && answer.outcome == Answer::Outcome::kCommitted) {
-    const int sent = PQsendQueryPrepared(connection_, name.c_str(), count, values.data(),
-                                         lengths.data(), formats.data(), kBinary);
-    answer = sent != 0 ? Receive(patience, NoRow) : Lost();
+  Answer answer;
+  if (prepared_.contains(name)) {
+    answer = values.SendPrepared(connection_, name) ? Receive(patience, NoRow) : Lost();
+  } else {
+    const bool is_sent = PQenterPipelineMode(connection_) != 0 &&
+                         PQsendPrepare(connection_, name.c_str(), sql.c_str(), 0, nullptr) != 0 &&
+                         values.SendPrepared(connection_, name);
+    int succeeded = 0;
+    answer = is_sent ? Sync(patience, succeeded) : Lost();
+    if (succeeded > 0) prepared_.insert(name);
   }
-  if (ShowsAnotherSession(answer)) has_pooler_ = true;
-  if (has_pooler_ != true) return answer;
-  const int sent = PQsendQueryParams(connection_, sql.c_str(), count, nullptr, values.data(),
-                                     lengths.data(), formats.data(), kBinary);
-  return sent != 0 ? Receive(patience, NoRow) : Lost();
+  if (!ShowsAnotherSession(answer)) return answer;
+  has_pooler_ = true;
+  return RunOften(sql, parameters, patience);
+}
+
+// The query of a cursor WITH HOLD runs within the COMMIT. BEGIN comes late, so that an error before it leaves
+// no transaction open. The first CLOSE is for a pooled session in which a FETCH was cancelled. A pooler does not
+// divide the statements, because they share one Sync message.
+Answer Connection::CommitThenRead(const std::string& sql,
+                                  std::span<const std::optional<std::string>> parameters,
+                                  Patience patience) {
+  if (PQtransactionStatus(connection_) != PQTRANS_IDLE) return RunOften(sql, parameters, patience);
+  constexpr int kStatementsToCommit = 4;
+  const bool is_sent =
+      PQenterPipelineMode(connection_) != 0 && Send("CLOSE ALL", {}) &&
+      BinaryValues(parameters)
+          .Send(connection_, "DECLARE quern NO SCROLL CURSOR WITH HOLD FOR " + sql) &&
+      Send("BEGIN", {}) && Send("COMMIT", {}) && Send("FETCH ALL FROM quern", {}) &&
+      Send("CLOSE quern", {});
+  int succeeded = 0;
+  Answer answer = is_sent ? Sync(patience, succeeded) : Lost();
+  if (answer.outcome == Answer::Outcome::kRolledBack &&
+      (succeeded >= kStatementsToCommit || PQtransactionStatus(connection_) != PQTRANS_IDLE)) {
+    answer.outcome = Answer::Outcome::kUnknown;
+  }
+  return answer;
+}
+
+// A null follows the result of each statement. Two in a row mean that libpq expects nothing more.
+Answer Connection::Sync(Patience patience, int& succeeded) {
+  if (PQpipelineSync(connection_) == 0) return Lost();
+  Answer answer;
+  is_unreplicated_ = false;
+  for (int nulls = 0; nulls < 2 && AwaitResult(patience);) {
+    PGresult* const result = PQgetResult(connection_);
+    nulls = result == nullptr ? nulls + 1 : 0;
+    if (result == nullptr) continue;
+    Rows rows(result);
+    const ExecStatusType status = PQresultStatus(result);
+    if (status == PGRES_PIPELINE_SYNC) {
+      if (PQexitPipelineMode(connection_) == 0) break;
+      return is_unreplicated_ ? Unreplicated() : std::move(answer);
+    }
+    if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK) {
+      ++succeeded;
+      if (status == PGRES_TUPLES_OK) answer.rows = std::move(rows);
+    } else if (status != PGRES_PIPELINE_ABORTED) {
+      NoteError(result, answer);
+      if (status == PGRES_COPY_IN || status == PGRES_COPY_OUT) break;
+    }
+  }
+  if (answer.outcome == Answer::Outcome::kCommitted) return Lost();
+  answer.outcome = Answer::Outcome::kUnknown;
+  return answer;
 }
 
 Answer Connection::Stream(const std::string& sql, std::span<const std::string> parameters,
@@ -175,7 +302,7 @@ Answer Connection::Receive(Patience patience, RowHandler handle) {
     PGresult* const result = PQgetResult(connection_);
     if (result == nullptr) {
       if (!is_unreplicated_) return answer;
-      return {.outcome = Answer::Outcome::kUnknown, .error = "no standby has confirmed the commit"};
+      return Unreplicated();
     }
     Rows rows(result);
     const ExecStatusType status = PQresultStatus(result);

@@ -6,6 +6,7 @@
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_CONNECTION_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_CONNECTION_H_
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -42,7 +43,7 @@ struct Answer {
   enum class Outcome : uint8_t {
     kCommitted,
     kRolledBack,  // guaranteed to have had no effect
-    kUnknown,     // the connection must be closed
+    kUnknown,     // the connection must be closed or recovered
   };
 
   Outcome outcome = Outcome::kCommitted;
@@ -51,6 +52,9 @@ struct Answer {
   Rows rows = Rows();
 };
 
+// A server that has not answered for this time counts as silent, and before as slow.
+inline constexpr Duration kSilenceMin = std::chrono::seconds(8);
+
 class Connection {
  public:
   // Is called before each wait, and returns for how long the wait may last. Zero or less ends the call.
@@ -58,16 +62,25 @@ class Connection {
   // Takes one row. If it returns false, the call ends with Outcome::kUnknown.
   using RowHandler = absl::FunctionRef<bool(const Rows&)>;
 
-  // Tries each host for the `connect_timeout` of the address.
-  //   UNAVAILABLE  The message is libpq's, on one line.
-  static StatusOr<std::unique_ptr<Connection>> Open(const Address& address);
+  // Connects as LogIn() does, and ends the server processes that earlier connections have left behind.
+  //   UNAVAILABLE  The message is libpq's, on one line, or says that too many of those processes remain.
+  static StatusOr<std::unique_ptr<Connection>> Open(const Address& address, Patience patience);
+  static StatusOr<std::unique_ptr<Connection>> Open(const Address& address) {
+    return Open(address, [] { return Duration::max(); });
+  }
 
-  ~Connection() { PQfinish(connection_); }
+  // A statement that is still running is cancelled in the background.
+  ~Connection() { shared_->abandoned.Close(connection_, process_); }
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
   // Returns false if the server has closed the connection while it was idle. Does not wait.
   bool IsOpen();
+  // Returns true if TCP has repeated a packet several times in vain. A slow server does not cause that.
+  bool IsUnreachable() const;
+  // Waits for the end of a statement whose patience has ended, and rolls an open transaction back. Returns true
+  // if there was such a statement, and the connection can be used again.
+  bool Recover(Patience patience);
 
   // Runs one statement, with parameters in the binary format.
   Answer Run(const std::string& sql, std::span<const std::string> parameters, Patience patience);
@@ -78,6 +91,10 @@ class Connection {
   // only once. An absent parameter is null.
   Answer RunOften(const std::string& sql, std::span<const std::optional<std::string>> parameters,
                   Patience patience);
+  // Runs a query that takes locks, and commits before the server sends a row. So a client that stops reading
+  // holds no lock. It takes one round trip. Within a transaction it equals RunOften().
+  Answer CommitThenRead(const std::string& sql,
+                        std::span<const std::optional<std::string>> parameters, Patience patience);
   // As Run(), but the answer has no rows: each goes to `handle` as it arrives.
   Answer Stream(const std::string& sql, std::span<const std::string> parameters, Patience patience,
                 RowHandler handle);
@@ -85,20 +102,25 @@ class Connection {
   Answer RunScript(const std::string& sql, Patience patience);
 
  private:
-  explicit Connection(PGconn* connection) : connection_(connection) {}
+  Connection(PGconn* connection, const Address& address)
+      : connection_(connection), shared_(address.shared) {}
 
   static void OnNotice(void* self, const PGresult* notice);
 
+  Status SetUpSession(Patience patience);
+  Status EndAbandoned(int remaining_max, Patience patience);
   bool Send(const std::string& sql, std::span<const std::string> parameters);
-  // Prepares the statement, unless that has happened or there is a pooler.
-  Answer Prepare(const std::string& name, const std::string& sql, Patience patience);
+  // Ends a pipeline, and returns its first error or its last rows. Counts the statements that have succeeded.
+  Answer Sync(Patience patience, int& succeeded);
   Answer Receive(Patience patience, RowHandler handle);
   // Returns false if the connection or the patience has ended before the next result.
   bool AwaitResult(Patience patience);
   Answer Lost() const;
 
   PGconn* const connection_;
-  std::optional<bool> has_pooler_;  // none: not known yet
+  const std::shared_ptr<SharedByConnections> shared_;
+  bool has_pooler_ = true;
+  std::string process_;             // the id and start of the server process; empty behind a pooler
   std::set<std::string> prepared_;  // the names
   bool is_unreplicated_ =
       false;  // the commit of the running statement has not waited for a standby

@@ -50,7 +50,8 @@ struct Opened {
 
 StatusOr<Opened> TryToOpen(const postgres::Address& address,
                            const PostgresStateStoreOptions& options, Time deadline) {
-  StatusOr<std::unique_ptr<Connection>> connection = Connection::Open(address);
+  StatusOr<std::unique_ptr<Connection>> connection =
+      Connection::Open(address, [&] { return deadline - SystemClock().Now(); });
   if (!connection.ok()) return connection.status();
   postgres::Session session(**connection, address, deadline - SystemClock().Now());
   auto facts = PrepareTables(session, options.cluster, options.creates_tables);

@@ -12,6 +12,8 @@ namespace {
 // A statement that takes longer counts as lost, whatever the timeouts of its calls are.
 constexpr Duration kStatementMax = std::chrono::seconds(30);
 constexpr Duration kStatementMaxPerRowByte = std::chrono::microseconds(2);  // in addition
+constexpr int kLatenciesOfSilence = 4;
+constexpr Duration kCloseCheckEvery = std::chrono::milliseconds(100);
 
 // The classes of errors are in appendix A of PostgreSQL's manual.
 bool IsReadOnly(const Answer& answer) { return answer.state == "25006"; }
@@ -41,7 +43,9 @@ void Database::Add(Call call, Duration timeout) {
 }
 
 Status Database::Alone(Duration timeout, const std::function<Status(Session&)>& work) const {
-  const StatusOr<std::unique_ptr<Connection>> connection = Connection::Open(address);
+  const Time deadline = TimeAfter(SystemClock().Now(), timeout);
+  const StatusOr<std::unique_ptr<Connection>> connection =
+      Connection::Open(address, [&] { return deadline - SystemClock().Now(); });
   if (!connection.ok()) return At(name, connection.status());
   Session session(**connection, address, timeout);
   return work(session);
@@ -59,7 +63,9 @@ bool Sender::Connect() {
     return true;
   connection_.reset();
   losses_before_ = database_.losses;
-  StatusOr<std::unique_ptr<Connection>> opened = Connection::Open(database_.address);
+  StatusOr<std::unique_ptr<Connection>> opened = Connection::Open(database_.address, [this] {
+    return database_.queue.is_closed() ? Duration::zero() : kCloseCheckEvery;
+  });
   if (opened.ok()) {
     connection_ = *std::move(opened);
   } else if (number_ == 0) {
@@ -75,22 +81,10 @@ void Sender::Send(Calls calls) {
   if (calls.empty()) return;
   if (calls.front()->operation == Operation::kJob) return RunJob(std::move(calls));
   if (Calls later = OrderBatch(calls); !later.empty()) database_.queue.PutBack(std::move(later));
-  const Time end = SystemClock().Now() + kStatementMax +
-                   kStatementMaxPerRowByte * static_cast<int64_t>(calls.front()->row_bytes);
-  const auto patience = [&] {
-    const Time now = SystemClock().Now();
-    Time next = kNever;
-    for (const auto& call : calls) {
-      if (call->deadline > now) {
-        next = std::min(next, call->deadline);
-      } else if (call->done != nullptr) {
-        call->may_have_run = true;
-        call->Fail(database_.name + " has not answered");
-      }
-    }
-    return next == kNever ? Duration::zero() : std::min(next, end) - now;
-  };
+  const Time began = SystemClock().Now();
+  const auto patience = [&] { return PatienceFor(calls, began, /*are_sent=*/true); };
   BatchResult result = database_.batches.Run(*connection_, calls, patience);
+  latency_ = result.is_committed() ? SystemClock().Now() - began : Duration::zero();
   if (result.is_committed()) return OnCommitted(calls, std::move(result.rows));
   const Answer& answer = result.answer;
   if (answer.outcome == Answer::Outcome::kRolledBack && !IsReadOnly(answer)) {
@@ -104,13 +98,50 @@ void Sender::Send(Calls calls) {
 void Sender::RunJob(Calls calls) {
   QUERN_DCHECK(calls.size() == 1);
   Call& call = *calls.front();
-  const Duration left = call.deadline - SystemClock().Now();
+  const Time began = SystemClock().Now();
+  const Duration left = call.deadline - began;
   if (left <= Duration::zero()) return call.Fail(database_.name + " has not answered");
   Session session(*connection_, database_.address, std::min(left, kStatementMax));
   StatusOr<Row> result = call.job(session);
   if (!session.is_lost()) return call.Answer(std::move(result));
+  database_.queue.PutBack(std::move(calls));
+  if (connection_->Recover([&] { return Overtime(began); })) return;
   OnLost();
-  Retry(std::move(calls), "the connection is lost");
+  Retry({}, "the connection is lost");
+}
+
+Duration Sender::PatienceFor(const Calls& calls, Time began, bool are_sent) const {
+  const Time now = SystemClock().Now();
+  Time next = kNever;
+  for (const auto& call : calls) {
+    if (call->deadline > now) {
+      next = std::min(next, call->deadline);
+    } else if (call->done != nullptr) {
+      call->may_have_run |= are_sent;
+      call->Fail(database_.name + " has not answered" + SilenceHint());
+    }
+  }
+  if (next == kNever) return Overtime(began);
+  const Time end = began + kStatementMax +
+                   kStatementMaxPerRowByte * static_cast<int64_t>(calls.front()->row_bytes);
+  return std::min(next, end) - now;
+}
+
+// A new connection costs a slow server more than the rest of this statement.
+Duration Sender::Overtime(Time began) const {
+  if (database_.queue.is_closed() || losses_before_ != database_.losses ||
+      connection_->IsUnreachable()) {
+    return Duration::zero();
+  }
+  const Duration silence = std::clamp(kLatenciesOfSilence * latency_, kSilenceMin, kStatementMax);
+  return std::min(began + silence - SystemClock().Now(), kCloseCheckEvery);
+}
+
+const char* Sender::SilenceHint() const {
+  return database_.address.shared->abandoned.misses_standby()
+             ? "; commits wait for a synchronous standby: start it, or change "
+               "synchronous_standby_names"
+             : "";
 }
 
 void Sender::OnLost() {
@@ -154,7 +185,7 @@ void Sender::OnRolledBack(Calls calls, const Answer& answer) {
 }
 
 void Sender::Retry(Calls calls, const std::string& why) {
-  if (database_.queue.SetTrouble(database_.name + ": " + why).empty()) {
+  if (database_.queue.SetTrouble(database_.name + ": " + why + SilenceHint()).empty()) {
     database_.logger.Log(LogLevel::kWarn, "the state store is unavailable; calls wait for it",
                          {{"store", database_.name}, {"why", why}});
   }

@@ -56,6 +56,12 @@ class Sender {
   bool Connect();
   void Send(Calls calls);
   void RunJob(Calls calls);
+  // Fails the calls whose deadline has passed, and returns for how long to wait for their statement.
+  Duration PatienceFor(const Calls& calls, Time began, bool are_sent) const;
+  // Returns for how long to wait for a statement that no call needs any more.
+  Duration Overtime(Time began) const;
+  // Returns the cause of the server's silence as the end of a message, or "".
+  const char* SilenceHint() const;
   void OnLost();
   void OnCommitted(const Calls& calls, std::vector<StatusOr<Row>> results);
   void OnRolledBack(Calls calls, const Answer& answer);
@@ -66,6 +72,7 @@ class Sender {
   const int number_;
   std::unique_ptr<Connection> connection_;
   uint64_t losses_before_ = 0;  // when it was opened
+  Duration latency_ = {};       // of its last commit
   bool gathers_ = false;        // other calls have waited during its last commit
   support::Backoff backoff_{std::chrono::milliseconds(5), std::chrono::milliseconds(250)};
 };
