@@ -148,7 +148,7 @@ if(QUERN_STATIC)  # distributions have no static Kerberos, which their libpq nee
   set(QUERN_BUILD_POSTGRES OFF)
 endif()
 block(PROPAGATE QUERN_BUILD_POSTGRES)  # nothing else needs it, so the build stays whole without it
-  quern_find_modules(POSTGRES QUERN_PQ "the state store on PostgreSQL" libpq libpq)
+  quern_find_modules(POSTGRES QUERN_PQ "the state store on PostgreSQL" "libpq 14 or later" libpq>=14)  # for pipelines
 endblock()
 
 if(QUERN_BUILD_SAMPLES AND QUERN_BUILD_CLUSTER AND QUERN_BUILD_NATS)  # the sample flights reads compressed files

@@ -48,6 +48,36 @@ BatchResult BatchRunner::Run(Connection& connection, const Calls& calls,
   return ResultsOf(calls, Invoke(batch, "apply_retirements", arguments));
 }
 
+// A grain that turns out to have no JSON need not delete any, so its save passes a locked grain_json.
+StatusOr<std::vector<LockSight>> BatchRunner::FindLocks(Connection& connection, const Calls& calls,
+                                                        Connection::Patience patience) {
+  std::vector<bool> uses_json;
+  for (const auto& call : calls) {
+    const bool has_none =
+        call->json.empty() &&
+        known_.Find(call->claim).value_or(KnownRecord()).json == KnownRecord::kNoJson;
+    uses_json.push_back(call->operation == Operation::kWrite && has_history_ &&
+                        !call->is_of_store() && !has_none);
+  }
+  auto sights = LookForLocks(connection, schema_, cluster_, calls, uses_json, patience);
+  for (size_t i = 0; sights.ok() && i < calls.size(); ++i) {
+    std::optional<KnownRecord> record = known_.Find(calls[i]->claim);
+    if (!(*sights)[i].lacks_json || !record.has_value()) continue;
+    record->json = KnownRecord::kNoJson;
+    known_.Note(calls[i]->claim.id, *record);
+  }
+  return sights;
+}
+
+bool BatchRunner::TouchesHistory(const Calls& calls) const {
+  return has_history_ && std::ranges::any_of(calls, [this](const auto& call) {
+           if (!call->json.empty() || !call->events.empty() || call->delete_events_to != 0)
+             return true;
+           return !call->is_of_store() &&
+                  known_.Find(call->claim).value_or(KnownRecord()).json != KnownRecord::kNoJson;
+         });
+}
+
 Status BatchRunner::UseHistory() {
   if (facts_.history.usable.ok()) has_history_ = true;
   return facts_.history.usable;
@@ -136,7 +166,7 @@ BatchResult BatchRunner::Write(const Batch& batch) {
     if (keeps_rows_) return WriteWithRows(batch);
   }
   if (is_refused) return {.rows = {batch.calls.size(), KeepsNoRows()}};
-  BatchResult result = Apply(batch, has_history_);
+  BatchResult result = Apply(batch, TouchesHistory(batch.calls));
   Note(batch, result, std::vector<KnownRecord>(batch.calls.size()));
   return result;
 }
@@ -146,7 +176,7 @@ BatchResult BatchRunner::WriteWithRows(const Batch& batch) {
   if (!takes_patches_ && std::ranges::any_of(batch.calls, is_large)) {
     if (BatchResult probe = Probe(batch); !probe.is_committed()) return probe;
   }
-  WriteLists lists(has_history_, seed_);
+  WriteLists lists(has_history_ && !std::ranges::all_of(batch.calls, &Call::is_of_store), seed_);
   std::vector<KnownRecord> records;
   records.reserve(batch.calls.size());
   for (const auto& call : batch.calls)

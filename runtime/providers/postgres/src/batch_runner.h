@@ -14,6 +14,7 @@
 #include "call.h"
 #include "connection.h"
 #include "known_records.h"
+#include "locked_records.h"
 #include "migrations.h"
 #include "patch_bases.h"
 #include "quern/runtime/random.h"
@@ -35,6 +36,10 @@ class BatchRunner {
   // Runs calls of one operation, as OrderBatch() leaves them. If the database keeps no rows, a write that needs
   // them fails its whole batch. Blocks the thread.
   BatchResult Run(Connection& connection, const Calls& calls, Connection::Patience patience);
+
+  // As LookForLocks(), for a batch that is about to run.
+  StatusOr<std::vector<LockSight>> FindLocks(Connection& connection, const Calls& calls,
+                                             Connection::Patience patience);
 
   // Must precede the first write with JSON or events. Fails as HistoryFacts::usable.
   Status UseHistory();
@@ -64,6 +69,8 @@ class BatchRunner {
   BatchResult ReadRows(const Batch& batch);
   // Caches the records of the calls that have succeeded.
   void Note(const Batch& batch, const BatchResult& result, std::vector<KnownRecord> records);
+  // Returns false if no write of the batch can change JSON or events.
+  bool TouchesHistory(const Calls& calls) const;
   bool probes_history() const { return !has_history_ && facts_.history.usable.ok(); }
 
   const std::string schema_;

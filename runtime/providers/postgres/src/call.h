@@ -65,6 +65,12 @@ struct Call {
 
   size_t state_bytes() const { return (is_patch ? 0 : data.size()) + marks.size() + history_bytes; }
   size_t bytes() const { return state_bytes() + row_bytes; }
+  // Returns true for the store's own records, such as its lease. They have no JSON.
+  bool is_of_store() const { return claim.id.kind == internal::kStoreKind; }
+  std::string LockedText() const {
+    return "another session of PostgreSQL has locked a row or table of " + claim.id.ToString() +
+           ": pg_stat_activity shows whether it is an open transaction or waits for a standby";
+  }
   bool needs_rows() const { return rows.has_value() || wake_at.has_value(); }
 
   Operation operation = Operation::kFind;
@@ -89,6 +95,8 @@ struct Call {
   bool may_have_run = false;
   bool is_patch = false;  // the server has `data` already, and `marks` begin with a patch
   size_t batch_max = kBatchCallsMax;  // it falls while a failing batch is divided
+  int deferrals = 0;                  // because of locks
+  Time deferred_until = {};
   OutsideWork outside = {};
 };
 

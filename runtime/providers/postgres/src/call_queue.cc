@@ -11,6 +11,8 @@ namespace quern::postgres {
 namespace {
 
 constexpr Duration kDeadlineCheckEvery = std::chrono::milliseconds(50);
+constexpr Duration kDeferralMin = std::chrono::milliseconds(25);
+constexpr int kDeferralDoublingsMax = 3;
 constexpr ptrdiff_t kLookAhead = 2 * kBatchCallsMax;
 
 constexpr size_t kCallsWorthACommit = 32;
@@ -36,12 +38,32 @@ void CallQueue::PutBack(Calls calls) {
   {
     const absl::MutexLock lock(&mutex_);
     if (closed_ == 0) {
-      calls_.insert(calls_.begin(), std::move_iterator(calls.begin()),
-                    std::move_iterator(calls.end()));
+      calls_.insert(std::ranges::find_if_not(calls_, &Call::is_of_store),
+                    std::move_iterator(calls.begin()), std::move_iterator(calls.end()));
       return;
     }
   }
   for (const auto& call : calls) call->Fail("the state store is closed");
+}
+
+void CallQueue::Defer(std::unique_ptr<Call> call) {
+  if (call->done == nullptr) return;
+  const Duration pause = kDeferralMin * (1 << std::min(call->deferrals++, kDeferralDoublingsMax));
+  call->deferred_until = std::min(TimeAfter(SystemClock().Now(), pause), call->deadline);
+  {
+    const absl::MutexLock lock(&mutex_);
+    if (closed_ == 0) return deferred_.push_back(std::move(call));
+  }
+  call->Fail("the state store is closed");
+}
+
+void CallQueue::Resume(Time now) {
+  for (std::unique_ptr<Call>& call : deferred_) {
+    if (call->deferred_until > now) continue;
+    const auto place = call->is_of_store() ? calls_.begin() : calls_.end();
+    calls_.insert(place, std::move(call));
+  }
+  std::erase(deferred_, nullptr);
 }
 
 bool CallQueue::AwaitTurn(int sender, bool gathers) {
@@ -127,20 +149,27 @@ Calls CallQueue::TakeExpired(Time now) {
 
 void CallQueue::WatchDeadlines() {
   const auto has_work = [this]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
-    return closed_ != 0 || !calls_.empty();
+    return closed_ != 0 || !calls_.empty() || !deferred_.empty();
   };
   for (bool is_open = true; is_open;) {
     mutex_.LockWhen(absl::Condition(&has_work));
     mutex_.Unlock();
     is_open = Pause(kDeadlineCheckEvery);
     mutex_.Lock();
-    const Calls expired = TakeExpired(is_open ? SystemClock().Now() : kNever);
+    const Time now = is_open ? SystemClock().Now() : kNever;
+    Resume(now);
+    const Calls expired = TakeExpired(now);
+    const bool answers = is_open && trouble_.empty();
     const std::string why = !is_open           ? "the state store is closed"
                             : trouble_.empty() ? "PostgreSQL is too slow: the timeout has passed"
                                                : trouble_;
     mutex_.Unlock();
     for (const auto& call : expired) {
-      is_open || call->may_have_run ? call->Fail(why) : call->Answer(absl::CancelledError(why));
+      if (is_open || call->may_have_run) {
+        call->Fail(answers && call->deferrals > 0 ? call->LockedText() : why);
+      } else {
+        call->Answer(absl::CancelledError(why));
+      }
     }
   }
 }

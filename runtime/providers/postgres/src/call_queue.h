@@ -22,8 +22,10 @@ namespace quern::postgres {
 class CallQueue {
  public:
   void Add(std::unique_ptr<Call> call);
-  // Queues calls again, before all others.
+  // Queues calls again, before all others except those of the store's lease.
   void PutBack(Calls calls);
+  // Queues a call that has met a lock again, after an exponential backoff.
+  void Defer(std::unique_ptr<Call> call);
 
   // Waits until there are calls and all senders with a lower number are busy, so that a quiet store uses
   // one connection. The sender is busy until it calls this again. Returns false after Close().
@@ -36,6 +38,7 @@ class CallQueue {
   Calls Take();
 
   // Fails the calls whose deadline passes while they wait, until Close(). Then fails the others.
+  // It also ends the backoffs.
   void WatchDeadlines();
 
   // Waits for `pause` at most. Returns false at once after Close().
@@ -50,10 +53,12 @@ class CallQueue {
   // Releases the mutex until that time or EndNaps(). Returns false at once if the time has passed.
   bool Nap(Time until) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void EndNaps() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Resume(Time now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   Calls TakeExpired(Time now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   absl::Mutex mutex_;
   std::deque<std::unique_ptr<Call>> calls_ ABSL_GUARDED_BY(mutex_);
+  Calls deferred_ ABSL_GUARDED_BY(mutex_);
   uint64_t idle_senders_ ABSL_GUARDED_BY(mutex_) = 0;  // one bit each
   uint64_t writers_ ABSL_GUARDED_BY(mutex_) = 0;       // likewise
   Time write_began_ ABSL_GUARDED_BY(mutex_);

@@ -233,6 +233,15 @@ Answer Connection::RunOften(const std::string& sql,
   return RunOften(sql, parameters, patience);
 }
 
+Answer Connection::RunAfter(const std::string& first, const std::string& sql,
+                            std::span<const std::optional<std::string>> parameters,
+                            Patience patience) {
+  const bool is_sent = PQenterPipelineMode(connection_) != 0 && Send(first, {}) &&
+                       BinaryValues(parameters).Send(connection_, sql);
+  int succeeded = 0;
+  return is_sent ? Sync(patience, succeeded) : Lost();
+}
+
 // The query of a cursor WITH HOLD runs within the COMMIT. BEGIN comes late, so that an error before it leaves
 // no transaction open. The first CLOSE is for a pooled session in which a FETCH was cancelled. A pooler does not
 // divide the statements, because they share one Sync message.

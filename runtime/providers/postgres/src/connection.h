@@ -46,6 +46,8 @@ struct Answer {
     kUnknown,     // the connection must be closed or recovered
   };
 
+  bool is_lock_timeout() const { return state == "55P03"; }
+
   Outcome outcome = Outcome::kCommitted;
   std::string state = {};  // the SQLSTATE of an error of the server
   std::string error = {};
@@ -76,6 +78,7 @@ class Connection {
 
   // Returns false if the server has closed the connection while it was idle. Does not wait.
   bool IsOpen();
+  bool has_pooler() const { return has_pooler_; }
   // Returns true if TCP has repeated a packet several times in vain. A slow server does not cause that.
   bool IsUnreachable() const;
   // Waits for the end of a statement whose patience has ended, and rolls an open transaction back. Returns true
@@ -91,6 +94,9 @@ class Connection {
   // only once. An absent parameter is null.
   Answer RunOften(const std::string& sql, std::span<const std::optional<std::string>> parameters,
                   Patience patience);
+  // Runs `first`, which has no parameters, and then `sql`, in one transaction and one round trip.
+  Answer RunAfter(const std::string& first, const std::string& sql,
+                  std::span<const std::optional<std::string>> parameters, Patience patience);
   // Runs a query that takes locks, and commits before the server sends a row. So a client that stops reading
   // holds no lock. It takes one round trip. Within a transaction it equals RunOften().
   Answer CommitThenRead(const std::string& sql,

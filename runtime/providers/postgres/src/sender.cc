@@ -17,10 +17,8 @@ constexpr Duration kCloseCheckEvery = std::chrono::milliseconds(100);
 
 // The classes of errors are in appendix A of PostgreSQL's manual.
 bool IsReadOnly(const Answer& answer) { return answer.state == "25006"; }
-// A serialization failure, a deadlock, or a row that another program has locked.
-bool IsConflict(const Answer& answer) {
-  return answer.state.starts_with("40") || answer.state == "55P03";
-}
+// A serialization failure or a deadlock.
+bool IsConflict(const Answer& answer) { return answer.state.starts_with("40"); }
 // Invalid data, or a limit.
 bool BlamesData(const Answer& answer) {
   return answer.state.starts_with("22") || answer.state.starts_with("54");
@@ -35,11 +33,18 @@ bool ConcernsAll(const Answer& answer) {
 
 void Database::Add(Call call, Duration timeout) {
   call.nonce = SystemRandom().Next() >> 1;
-  call.deadline = TimeAfter(SystemClock().Now(), timeout);
+  const Time now = SystemClock().Now();
+  call.deadline = TimeAfter(now, timeout);
   const bool may_be_refused = call.needs_rows() && !batches.keeps_rows();
   if (may_be_refused || call.operation == Operation::kJob) call.batch_max = 1;
   batches.Shorten(call);
-  queue.Add(std::make_unique<Call>(std::move(call)));
+  auto queued = std::make_unique<Call>(std::move(call));
+  if (!locks.are_likely(now)) return queue.Add(std::move(queued));
+  if (queued->is_of_store() || locks.IsSuspect(queued->claim.id)) queued->batch_max = 1;
+  if (!queued->is_of_store()) return queue.Add(std::move(queued));
+  Calls first;
+  first.push_back(std::move(queued));
+  queue.PutBack(std::move(first));
 }
 
 Status Database::Alone(Duration timeout, const std::function<Status(Session&)>& work) const {
@@ -68,6 +73,7 @@ bool Sender::Connect() {
   });
   if (opened.ok()) {
     connection_ = *std::move(opened);
+    ++database_.connections_opened;
   } else if (number_ == 0) {
     Retry({}, std::string(opened.status().message()));
   } else {
@@ -79,15 +85,55 @@ bool Sender::Connect() {
 
 void Sender::Send(Calls calls) {
   if (calls.empty()) return;
+  if (connection_->has_pooler()) database_.has_pooler = true;
   if (calls.front()->operation == Operation::kJob) return RunJob(std::move(calls));
   if (Calls later = OrderBatch(calls); !later.empty()) database_.queue.PutBack(std::move(later));
   const Time began = SystemClock().Now();
+  const bool takes_locks = calls.front()->operation <= Operation::kRetire;
+  if (takes_locks && database_.locks.are_likely(began))
+    return SendAroundLocks(std::move(calls), began);
+  RunBatch(std::move(calls), began, /*has_looked=*/false);
+}
+
+// The calls of a row that stays locked fail soon, because each takes a place in the StorePacer. A repeated call
+// keeps waiting: the lock may be that of its own first attempt.
+void Sender::SendAroundLocks(Calls calls, Time began) {
+  LockedRecords& locks = database_.locks;
+  const auto sights = database_.batches.FindLocks(
+      *connection_, calls, [&] { return PatienceFor(calls, began, /*are_sent=*/false); });
+  if (!sights.ok()) {
+    OnLost();
+    return Retry(std::move(calls), std::string(sights.status().message()));
+  }
+  const Time now = SystemClock().Now();
+  for (size_t i = 0; i < calls.size(); ++i) {
+    const Obstacle obstacle = (*sights)[i].obstacle;
+    if (obstacle == Obstacle::kNone) continue;
+    Call& call = *calls[i];
+    if (locks.NoteLocked(call.claim.id, now) && obstacle == Obstacle::kRow && !call.may_have_run &&
+        !call.is_of_store()) {
+      call.Fail(database_.name + ": " + call.LockedText() + SilenceHint());
+    }
+    database_.queue.Defer(std::move(calls[i]));
+  }
+  std::erase_if(calls, [](const auto& call) { return call == nullptr || call->done == nullptr; });
+  if (calls.empty()) return;
+  const bool is_suspect = calls.size() == 1 && locks.IsSuspect(calls.front()->claim.id);
+  if (is_suspect && !locks.TryToBeginSuspect())
+    return database_.queue.Defer(std::move(calls.front()));
+  RunBatch(std::move(calls), now, /*has_looked=*/true);
+  if (is_suspect) locks.EndSuspect();
+}
+
+void Sender::RunBatch(Calls calls, Time began, bool has_looked) {
   const auto patience = [&] { return PatienceFor(calls, began, /*are_sent=*/true); };
   BatchResult result = database_.batches.Run(*connection_, calls, patience);
   latency_ = result.is_committed() ? SystemClock().Now() - began : Duration::zero();
+  if (result.is_committed() && has_looked) database_.locks.NoteFree(calls);
   if (result.is_committed()) return OnCommitted(calls, std::move(result.rows));
   const Answer& answer = result.answer;
   if (answer.outcome == Answer::Outcome::kRolledBack && !IsReadOnly(answer)) {
+    if (answer.is_lock_timeout()) return OnLockTimeout(std::move(calls), has_looked);
     return OnRolledBack(std::move(calls), answer);
   }
   OnLost();
@@ -168,20 +214,31 @@ void Sender::OnCommitted(const Calls& calls, std::vector<StatusOr<Row>> results)
 void Sender::OnRolledBack(Calls calls, const Answer& answer) {
   if (ConcernsAll(answer)) return Retry(std::move(calls), answer.error);
   if (calls.size() > 1) {
-    // A wait for a lock takes a second, so such a batch is divided faster.
+    // A deadlock shows after a second, so such a batch is divided faster.
     const size_t parts = IsConflict(answer) ? calls.size() : 2;
     for (const auto& call : calls) call->batch_max = calls.size() / parts;
     return database_.queue.PutBack(std::move(calls));
   }
   Call& call = *calls.front();
   const std::string why = database_.name + ": " + call.claim.id.ToString() + ": " + answer.error;
-  // The lock may be that of its own first attempt.
-  if ((answer.state.starts_with("40") || (IsConflict(answer) && call.may_have_run)) &&
-      call.done != nullptr) {
+  if (IsConflict(answer) && call.done != nullptr) {
     return database_.queue.Add(std::move(calls.front()));
   }
   BlamesData(answer) && !call.may_have_run ? call.Answer(absl::InvalidArgumentError(why))
                                            : call.Fail(why);
+}
+
+// If the search has missed the lock, only single calls can show which grain it concerns.
+void Sender::OnLockTimeout(Calls calls, bool has_looked) {
+  const Time now = SystemClock().Now();
+  database_.locks.NoteLockTimeout(now);
+  if (has_looked && calls.size() == 1 && !calls.front()->is_of_store()) {
+    database_.locks.NoteSuspect(calls.front()->claim.id, now);
+  }
+  for (std::unique_ptr<Call>& call : calls) {
+    if (has_looked || call->is_of_store()) call->batch_max = 1;
+    database_.queue.Defer(std::move(call));
+  }
 }
 
 void Sender::Retry(Calls calls, const std::string& why) {

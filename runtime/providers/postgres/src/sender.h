@@ -38,9 +38,13 @@ struct Database {
   Logger& logger;
   BatchRunner batches;
   CallQueue queue = {};
+  LockedRecords locks = {};
   std::atomic<uint64_t> refused_writes = 0;
   // The number of connections that were lost. Older ones probably lead to the same silent server.
   std::atomic<uint64_t> losses = 0;
+  // The server may be another one after a new connection of a sender, and at any time behind a pooler.
+  std::atomic<uint64_t> connections_opened = 0;
+  std::atomic<bool> has_pooler = false;
 };
 
 class Sender {
@@ -55,6 +59,9 @@ class Sender {
  private:
   bool Connect();
   void Send(Calls calls);
+  // Sends the calls that no lock holds up, and defers or fails the others.
+  void SendAroundLocks(Calls calls, Time began);
+  void RunBatch(Calls calls, Time began, bool has_looked);
   void RunJob(Calls calls);
   // Fails the calls whose deadline has passed, and returns for how long to wait for their statement.
   Duration PatienceFor(const Calls& calls, Time began, bool are_sent) const;
@@ -65,6 +72,7 @@ class Sender {
   void OnLost();
   void OnCommitted(const Calls& calls, std::vector<StatusOr<Row>> results);
   void OnRolledBack(Calls calls, const Answer& answer);
+  void OnLockTimeout(Calls calls, bool has_looked);
   // Queues the calls again, and pauses.
   void Retry(Calls calls, const std::string& why);
 
