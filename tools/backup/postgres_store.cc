@@ -106,7 +106,8 @@ OpenedStore OpenPostgresStore(const StoreAddress& address, const StoreAccess& ac
   const PostgresStateStoreOptions options = {.url = address.text,
                                              .cluster = access.owner.Place(),
                                              .creates_tables = use == StoreUse::kCreate,
-                                             .logger = access.logger};
+                                             .logger = access.logger,
+                                             .only_reads = use == StoreUse::kRead};
   auto database = PostgresStateStore::Open(options);
   if (!database.ok()) {
     if (use != StoreUse::kRead || !absl::IsUnavailable(database.status())) return database.status();

@@ -49,7 +49,7 @@ SELECT quote_ident(current_user), n.oid IS NOT NULL,
   EXISTS (SELECT FROM pg_class WHERE relnamespace = n.oid AND relname = m.sign::name) OR
     EXISTS (SELECT FROM pg_proc WHERE pronamespace = n.oid AND proname = m.sign::name),
   (SELECT bool_and(has_table_privilege(c.oid, p)) IS NOT FALSE
-   FROM pg_class c, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) p
+   FROM pg_class c, unnest(string_to_array($4::text, ', ')) p
    WHERE relnamespace = n.oid AND relname = ANY (string_to_array(m.tables, ' ')::name[]))
 FROM unnest($2::text[], $3::text[]) WITH ORDINALITY AS m (sign, tables, number)
 LEFT JOIN pg_namespace n ON n.nspname = $1::text ORDER BY m.number)";
@@ -85,14 +85,15 @@ struct FormatFacts {
 // Knows which migrations a schema has, and adds the others.
 class Migrator {
  public:
-  explicit Migrator(Session& session) : session_(session) {}
+  explicit Migrator(Session& session, bool only_reads = false)
+      : session_(session), rights_(only_reads ? "SELECT" : "SELECT, INSERT, UPDATE, DELETE") {}
 
   Status Inspect() {
     const Answer seen = session_.Try(
         kInspectMigrations,
         {session_.schema(), ArrayOf(kText, kMigrations, [](const Migration& m) { return m.sign; }),
-         ArrayOf(kText, kMigrations,
-                 [](const Migration& m) { return std::string_view(m.tables); })});
+         ArrayOf(kText, kMigrations, [](const Migration& m) { return std::string_view(m.tables); }),
+         rights_});
     if (!IsCommitted(seen)) return absl::UnavailableError(seen.error);
     user_ = seen.rows.Bytes(0, 0);
     has_schema_ = seen.rows.Number(0, 1) != 0;
@@ -165,8 +166,8 @@ class Migrator {
   }
 
   Status UseDenied() const {
-    std::string grant = "GRANT USAGE ON SCHEMA {schema} TO " + user_ +
-                        "; GRANT SELECT, INSERT, UPDATE, DELETE ON {schema}.store";
+    std::string grant =
+        "GRANT USAGE ON SCHEMA {schema} TO " + user_ + "; GRANT " + rights_ + " ON {schema}.store";
     for (size_t i = 0; i < kMigrations.size(); ++i) {
       if (!has_[i]) continue;
       for (const auto table : absl::StrSplit(kMigrations[i].tables, ' ', absl::SkipEmpty())) {
@@ -192,6 +193,7 @@ class Migrator {
   }
 
   Session& session_;
+  const std::string rights_;
   std::string user_;
   bool has_schema_ = false;
   std::array<bool, kMigrations.size()> has_ = {};
@@ -200,7 +202,8 @@ class Migrator {
 
 }  // namespace
 
-StatusOr<DatabaseFacts> PrepareTables(Session& session, const std::string& cluster, bool creates) {
+StatusOr<DatabaseFacts> PrepareTables(Session& session, const std::string& cluster, bool creates,
+                                      bool only_reads) {
   const Answer server = session.Try(kInspectServer, {});
   if (!IsCommitted(server)) return absl::UnavailableError(server.error);
   const std::string encoding(server.rows.Bytes(0, 0));
@@ -209,7 +212,7 @@ StatusOr<DatabaseFacts> PrepareTables(Session& session, const std::string& clust
         "the database has the encoding " + encoding +
         ", which cannot hold every key: create one with ENCODING 'UTF8'");
   }
-  Migrator migrator(session);
+  Migrator migrator(session, only_reads);
   if (Status seen = migrator.Inspect(); !seen.ok()) return seen;
   if (!migrator.has(kStateMigration)) {
     if (!creates) return absl::NotFoundError("it has no tables of Quern");

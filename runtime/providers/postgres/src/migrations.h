@@ -30,7 +30,8 @@ struct DatabaseFacts {
 
 // Checks the database, and if `creates` is set, runs the migrations that the cluster needs. Fails as
 // PostgresStateStore::Open().
-StatusOr<DatabaseFacts> PrepareTables(Session& session, const std::string& cluster, bool creates);
+StatusOr<DatabaseFacts> PrepareTables(Session& session, const std::string& cluster, bool creates,
+                                      bool only_reads = false);
 
 // Runs all migrations, and marks the cluster. Locks older versions out once all clusters of the schema are
 // marked. Fails as RowStore::BeginRows().

@@ -54,7 +54,7 @@ StatusOr<Opened> TryToOpen(const postgres::Address& address,
       Connection::Open(address, [&] { return deadline - SystemClock().Now(); });
   if (!connection.ok()) return connection.status();
   postgres::Session session(**connection, address, deadline - SystemClock().Now());
-  auto facts = PrepareTables(session, options.cluster, options.creates_tables);
+  auto facts = PrepareTables(session, options.cluster, options.creates_tables, options.only_reads);
   if (!facts.ok()) return facts.status();
   return Opened{*std::move(connection), *std::move(facts)};
 }

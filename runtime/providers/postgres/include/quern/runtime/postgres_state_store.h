@@ -48,6 +48,7 @@ struct PostgresStateStoreOptions {
   bool creates_tables = true;
   Duration timeout = std::chrono::seconds(10);  // for how long Open() waits for the server
   Logger* logger = &NullLogger();
+  bool only_reads = false;  // Open() then demands only the right SELECT, as for a backup
 };
 
 class PostgresStateStore : public StateStore, public StateCatalog, public internal::RestoreTarget {
