@@ -49,6 +49,10 @@ spec:
             - {name: QUERN_CLUSTER, value: shop}
             - {name: QUERN_CONTROL_PLANE, value: "tls://nats.example:4222"}
             - {name: QUERN_CONTROL_PLANE_CREDENTIALS_FILE, value: /etc/shop/nats.credentials}
+            # For a QUERN_STATE_STORE in PostgreSQL. libpq ignores a password file with the mode of the mounted secrets.
+            - name: PGPASSWORD
+              valueFrom:
+                secretKeyRef: {name: shop, key: postgres.password, optional: true}
             # IPv6: "[$(POD_IP)]:7000".
             - {name: QUERN_LISTEN, value: "$(POD_IP):7000"}
             # A node holds a file lock there. With it, a restarted container proves that its predecessor has exited.

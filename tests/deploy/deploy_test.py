@@ -242,6 +242,8 @@ class KubernetesTest(DeployTest):
         fields = {"status.podIP": "192.0.2.1", "metadata.name": pod}
         found = {}
         for entry in self.CONTAINER["env"]:
+            if "secretKeyRef" in entry.get("valueFrom", {}):
+                continue
             value = entry["value"] if "value" in entry else fields[entry["valueFrom"]["fieldRef"]["fieldPath"]]
             found[entry["name"]] = re.sub(r"\$\((\w+)\)", lambda m: found[m[1]], value)
         return {**ContainerTest.variables(), **found}
@@ -263,6 +265,13 @@ class KubernetesTest(DeployTest):
         self.assertEqual([self.SERVICE["spec"]["selector"], *(one["spec"]["selector"]["matchLabels"] for one in (self.SET, self.BUDGET))],
                          [labels] * 3)
         self.assertEqual(str(self.POD["securityContext"]["runAsUser"]), ContainerTest.instruction("USER").split(":")[0])
+
+    def test_the_password_of_postgres_is_an_optional_variable_from_the_secret(self) -> None:
+        [source] = [entry["valueFrom"]["secretKeyRef"] for entry in self.CONTAINER["env"] if entry["name"] == "PGPASSWORD"]
+        [secret] = [volume["secret"] for volume in self.POD["volumes"] if "secret" in volume]
+
+        self.assertEqual((source["name"], source["optional"]), (secret["secretName"], True))
+        self.assertIn("--from-file=" + source["key"], read("README.md"))
 
     def test_kubernetes_waits_longer_than_the_node(self):
         startup = self.CONTAINER["startupProbe"]
