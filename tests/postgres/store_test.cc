@@ -4,6 +4,7 @@
 #include <fstream>
 #include <thread>
 
+#include "pooler.h"
 #include "quern/runtime/state_transfer.h"
 #include "quern/testing/state_store_conformance.h"
 #include "server.h"
@@ -253,17 +254,8 @@ TEST(PostgresStoreTest, AStatementIsPreparedOnceAndSurvivesTheLossOfItsSession) 
 
 TEST(PostgresStoreTest, ItWorksBehindPgBouncerInTransactionMode) {
   Server server;
-  const std::string port = std::to_string(LocalPostgres::FreePort());
-  const std::string path = server.folder() + "/pgbouncer";
-  std::ofstream(path + ".users") << R"("quern" ")" << server->password() << "\"\n";
-  std::ofstream(path + ".ini")
-      << "[databases]\npostgres = host=127.0.0.1 port=" << server->port()
-      << "\n[pgbouncer]\nlisten_addr = 127.0.0.1\nunix_socket_dir =\nlisten_port = " << port
-      << "\npool_mode = transaction\ndefault_pool_size = 2\nserver_round_robin = 1\n"
-      << "auth_type = scram-sha-256\nauth_file = " << path << ".users\n";
-  const auto pooler = support::Subprocess::Start(
-      {.command = LocalPostgres::AsServerUser({"/usr/sbin/pgbouncer", "--quiet", path + ".ini"}),
-       .search_path = true});
+  const Pooler pooler(server);
+  const std::string port = std::to_string(pooler.port());
   const std::string url = server->url("127.0.0.1:" + port) + "?connections=4";
 
   const auto store = PostgresStateStore::Open({.url = url, .timeout = kPatience}).value();
