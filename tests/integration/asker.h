@@ -38,14 +38,15 @@ class Asker {
     int asks_per_add = 1;
     Duration timeout = std::chrono::seconds(2);
     int threads = 4;
-    int asks_in_a_row = 1;  // of one grain, so that they meet there
+    int asks_in_a_row = 1;                           // of one grain, so that they meet there
+    Duration pause = std::chrono::milliseconds(10);  // between the asks of one thread
   };
 
   Asker(ClusterNode& node, const Settings& settings)
       : node_(node), settings_(settings), next_id_(settings.first_id), history_(settings.history) {
     for (int i = 0; i < settings_.threads; ++i) {
       threads_.emplace_back([this] {
-        for (; !stopping_; Pause()) {
+        for (; !stopping_; cluster::WakeEvent().Wait(settings_.pause)) {
           const uint64_t turn = ++turn_;
           Ask(static_cast<int>(turn / settings_.asks_in_a_row % kGrains),
               (turn + turn / kGrains) % settings_.asks_per_add == 0);

@@ -1,6 +1,7 @@
 // A ClusterNode of the datacenter "eu" or "us" that hosts global counters. The environment sets its options.
 //
-//   quern_datacenter_node [state=mirrored] [history=FILE first_id=MILLIONS timeout_ms=N asks_per_add=N members=N]
+//   quern_datacenter_node [state=mirrored] [history=FILE first_id=MILLIONS timeout_ms=N pause_ms=N
+//                                           asks_per_add=N members=N]
 //
 // A third of the counters is at home in each datacenter by rule, and the rest is claimed. With a history the
 // node asks them all the time. It follows these commands, and prints the word on the right at the end:
@@ -203,7 +204,8 @@ int Run(const Options& arguments) {
   Asker asker(**node, {.history = arguments.Text("history"),
                        .first_id = arguments.Number("first_id", 0) * uint64_t{1'000'000},
                        .asks_per_add = static_cast<int>(arguments.Number("asks_per_add", 4)),
-                       .timeout = std::chrono::milliseconds(arguments.Number("timeout_ms", 2000))});
+                       .timeout = std::chrono::milliseconds(arguments.Number("timeout_ms", 2000)),
+                       .pause = std::chrono::milliseconds(arguments.Number("pause_ms", 10))});
   LockHolderThread lock((*node)->system(), arguments.Text("history") + ".locks");
   for (std::string line; std::getline(std::cin, line) && line != "end";) {
     std::cout << "> " + Follow(line, **node, asker, lock) + "\n" << std::flush;

@@ -27,6 +27,8 @@ SINGLETON = COUNTERS
 NUMBERS = 100
 RECOVERY = 120.0  # seconds within which a cluster recovers by itself
 POLL = 0.25
+MOVES_WITHIN = 3  # leases after which work has left a node that cannot do it
+CRITICAL = 5  # the exit code of quern check
 # Runs a program under the host name $1 and with the boot id in the file $2.
 DISGUISE = 'echo "$1" >/proc/sys/kernel/hostname && mount --bind "$2" /proc/sys/kernel/random/boot_id && shift 2 && exec "$@"'
 
@@ -57,7 +59,8 @@ class DefaultCluster:
     which is also the clock of the histories.
     """
 
-    def __init__(self, stage: Stage, *variables: str, spare: Names = (), listen: str = "", light: bool = True) -> None:
+    def __init__(self, stage: Stage, *variables: str, spare: Names = (), listen: str = "", light: bool = True,
+                 arguments: Names = ()) -> None:
         """Unless `light` is off, nodes ask only twice a second, and do not parse the system's CAs in each attempt to reach NATS."""
         self.stage = stage
         self.machines = stage.machines([STORE, *FIRST, *spare])
@@ -68,6 +71,7 @@ class DefaultCluster:
         self._locks = Tail(stage.folder / "locks")
         self._variables = (*variables, "SSL_CERT_FILE=/dev/null") if light else variables
         self._listen = listen
+        self._arguments = arguments
         self._pause_ms = 500 if light else 100
         self._tool = pathlib.Path(stage.program).parents[2] / "tools" / "quern"
         subprocess.run([self._tool, "keys", stage.folder / "keys"], check=True, capture_output=True)
@@ -99,7 +103,7 @@ class DefaultCluster:
                   f"QUERN_ADMIN_LISTEN=unix:{folder}/{machine}.admin", "QUERN_WORKERS=2", *self._variables, *supervisor]
         program = os.fspath(pathlib.Path(self.stage.program).with_name("quern_owner_node"))
         self.nodes[machine] = self.stage.role("node", machine, f"folder={folder}", f"number={machine[1:]}", f"pause_ms={self._pause_ms}",
-                                              *arguments, before=before, program=program)
+                                              *self._arguments, *arguments, before=before, program=program)
         return self.nodes[machine]
 
     def start(self, supervisor: collections.abc.Sequence[str] = ()) -> None:
@@ -196,7 +200,7 @@ class DefaultCluster:
         for machine in machines:
             first |= {f"g{grain} for {machine}": None for grain in range(SINGLETON + 1)}
             for ask in reversed(self.asked_by([machine], since)):
-                if ask.code == "OK":
+                if ask.code == "OK" and ask.grain <= SINGLETON:
                     first[f"g{ask.grain} for {machine}"] = ask.answered / 1e6
         return first | {"the lock": next((at for at, holder in self._held if at >= since and holder in machines), None)}
 
@@ -216,9 +220,27 @@ class DefaultCluster:
         self.stage.say(f"everything is back for {', '.join(machines)} after {back - since:.1f} s; the last was {last}")
         if back - since > bound:
             raise self.failure(promise)
-        self.wait(lambda: len({ask.grain for ask in self.asked_by(machines, since) if ask.verb == "add" and ask.code == "OK"}) == COUNTERS,
-                  START, "every grain saves again")
+        self.wait(lambda: self.saved(machines, since) >= set(range(COUNTERS)), START, "every grain saves again")
         return back
+
+    def saved(self, machines: Names, since: float) -> set[int]:
+        """Returns the counters that have acknowledged a write which these nodes have sent since then."""
+        return {ask.grain for ask in self.asked_by(machines, since) if ask.verb == "add" and ask.code == "OK"}
+
+    def expect_none(self, promise: str, asks: collections.abc.Iterable[Ask]) -> None:
+        if wrong := list(asks):
+            raise self.failure(promise, [f"{len(wrong)} asks; the first and the last:", str(wrong[0]), str(wrong[-1])])
+
+    def expect_work_has_left(self, machine: str, since: float) -> None:
+        """Checks that the other nodes have served everything, from MOVES_WITHIN leases after the beginning of a fault until now."""
+        others = [other for other in self.nodes if other != machine]
+        settled = since + MOVES_WITHIN * self.lease
+        affected = [ask for ask in self.asked_by(others, since) if ask.code != "OK" or ask.node == machine]
+        expect("the fault affects some asks", bool(affected), machine)
+        self.stage.say(f"the last ask that failed or reached {machine} was sent after {max(ask.sent for ask in affected) / 1e6 - since:.1f} s")
+        self.expect_none(f"work leaves {machine} within {MOVES_WITHIN} leases, and stays away",
+                         (ask for ask in affected if ask.sent > settled * 1e6))
+        expect("the other nodes save", bool(self.saved(others, settled)), others)
 
     def evictions(self, machines: Names) -> list[str]:
         return [line for machine in machines for line in self.nodes[machine].said("evicted from the view")]
@@ -230,14 +252,21 @@ class DefaultCluster:
             if node.running() and node.said("started"):
                 node.command("rest", "> rests", START, "every ask ends")
 
-    def judge(self, reader: str = "n3") -> None:
+    def history(self, reader: str = "n3") -> History:
+        """Returns all asks so far, with the present state of each counter that was asked."""
+        self._read()
+        grains = {*range(COUNTERS), *(ask.grain for ask in self.asks)} - {SINGLETON}
+        self.nodes[reader].command(f"dump {' '.join(map(str, grains))}", "> written", 2 * RECOVERY, "every grain can be read in the end")
+        history = History.parse(Tail(self.stage.folder / "history").read())
+        expect("the state of every grain is known", {*history.kept, *history.unread} == grains, history.kept.keys())
+        return history
+
+    def judge(self, reader: str = "n3", exempt: collections.abc.Callable[[Ask], bool] = lambda _: False) -> None:
         """Checks that the asks of all nodes are linearizable, and that the lock never had two holders."""
         self.rest()
         locks = LockHistory((self.stage.folder / "locks").read_text().splitlines())
-        self.nodes[reader].command("dump", "> written", 2 * RECOVERY, "every grain can be read in the end")
-        history = History.read(self.stage.folder / "history")
+        history = self.history(reader).without(exempt)
         if overlaps := locks.overlaps():
             raise Failure("a lock has one holder at a time", [*overlaps[:3], f"and {len(history.broken())} asks break a promise"])
-        expect("the state of every grain is known", len(history.kept) + len(history.unread) == COUNTERS, history.kept.keys())
         self.stage.judge_history(history)
         self.stage.say(f"the history is linearizable, and the {locks.grants()} grants of the lock do not overlap")

@@ -14,6 +14,7 @@ the writes, and the count of each read gives its place among them.
 from __future__ import annotations
 
 import collections
+import collections.abc
 import dataclasses
 import pathlib
 
@@ -83,6 +84,9 @@ class History:
     @staticmethod
     def read(path: pathlib.Path) -> History:
         return History.parse(path.read_text(errors="replace"))
+
+    def without(self, exempt: collections.abc.Callable[[Ask], bool]) -> History:
+        return History({grain: [ask for ask in asks if not exempt(ask)] for grain, asks in self.asks.items()}, self.kept, self.unread)
 
     def answered(self) -> int:
         return sum(ask.code == "OK" for asks in self.asks.values() for ask in asks)

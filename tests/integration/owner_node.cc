@@ -1,7 +1,8 @@
 // A ClusterNode that hosts counters and a singleton, asks them, and competes for a lock, so that a second
 // owner of any of them shows in a history. The environment sets its options.
 //
-//   quern_owner_node folder=FOLDER number=N [pause_ms=N] [spawns=yes] [writes=even]
+//   quern_owner_node folder=FOLDER number=N [pause_ms=N] [spawns=yes] [writes=even] [saves=held]
+//                    [singleton=anywhere]
 //
 // All processes append to FOLDER/history (history.py) and FOLDER/locks (lock_history.py). The last two
 // digits of an ask's id are N. With writes=even the node only reads the odd grains: a refused save ends a
@@ -10,9 +11,13 @@
 // It prints "refused STATUS" for each start that fails and then tries again, as under a supervisor, and
 // "started" at last. It follows these commands, and prints the words on the right at the end:
 //
-//   find NODE   asks new grains until one is placed on that node   > found
-//   rest        ends the asks                                      > rests
-//   dump        adds the stored state to the history               > written
+//   find NODE       asks new grains until one is placed on that node             > found
+//   add GRAIN..     writes each of these counters once                           > added
+//   call GRAIN..    starts a caller per counter that keeps writing it            > calls
+//   walk GRAIN..    the same, but each write goes to the next higher counter     > calls
+//   blobs COMMAND   sends the command to all blobs at once                       > blobs SIZE|CODE..
+//   rest            ends the asks                                                > rests
+//   dump GRAIN..    adds the stored state of these counters to the history       > written
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -20,16 +25,20 @@
 #include <algorithm>
 #include <atomic>
 #include <iostream>
+#include <iterator>
 #include <mutex>
+#include <sstream>
 #include <string>
 #include <thread>
 #include <utility>
 #include <vector>
 
 #include <absl/strings/str_cat.h>
+#include <absl/strings/str_join.h>
 
 #include "asker.h"
 #include "counter.h"
+#include "held_counter.h"
 #include "options.h"
 #include "quern/cluster/wake_event.h"
 #include "quern/cluster_node.h"
@@ -45,6 +54,7 @@ constexpr int kCounters = 12;
 constexpr int kSingleton = kCounters;  // its number in the history
 constexpr int kAsksPerAdd = 4;
 constexpr int kNumbers = 100;
+constexpr size_t kBlobs = 8;
 
 struct SingletonApi : Protocol<Answer(Read)> {
   static constexpr std::string_view kKind = "singleton";
@@ -117,8 +127,36 @@ class OwnerProbe {
     }
   }
 
-  void DumpState() {
-    for (int grain = 0; grain < kCounters; ++grain) {
+  void AddOnce(const std::vector<int>& grains) {
+    for (const int grain : grains) Ask(grain, /*adds=*/true);
+  }
+
+  // Each writer begins at one of the grains, and advances by `step` after each write.
+  void StartWriters(const std::vector<int>& grains, int step) {
+    for (const int first : grains) {
+      askers_.emplace_back([this, first, step] {
+        for (int grain = first; !rests_; grain += step, PauseFor(pause_)) Ask(grain, /*adds=*/true);
+      });
+    }
+  }
+
+  std::string AskBlobs(const Command& command) {
+    std::vector<std::string> answers(kBlobs);
+    std::vector<std::thread> threads(kBlobs);
+    for (size_t blob = 0; blob < kBlobs; ++blob) {
+      threads[blob] = std::thread([&, blob] {
+        const StatusOr<int64_t> size =
+            node_.Grain<BlobApi>(absl::StrCat("b", blob)).Ask(Command(command));
+        answers[blob] =
+            size.ok() ? absl::StrCat(*size) : absl::StatusCodeToString(size.status().code());
+      });
+    }
+    for (std::thread& thread : threads) thread.join();
+    return absl::StrJoin(answers, " ");
+  }
+
+  void DumpState(const std::vector<int>& grains) {
+    for (const int grain : grains) {
       const StatusOr<std::string> kept = CounterOf(grain).Ask(Dump{}, 30s);
       history_.Append(absl::StrCat(kept.ok() ? "kept\t" : "unread\t", grain, "\t",
                                    kept.ok() ? *kept : OneLine(kept.status())));
@@ -195,12 +233,17 @@ class OwnerProbe {
 
 void Say(const std::string& line) { std::cout << line + "\n" << std::flush; }
 
-std::unique_ptr<ClusterNode> StartAtLast() {
+std::unique_ptr<ClusterNode> StartAtLast(const Options& arguments) {
   ClusterNodeOptions options = ClusterNode::FromEnvironment({.cluster = "faults"}).value();
   NameOfThisNode() = options.node;
-  // The singleton begins on the node that spawns it, which the cases choose as their victim.
-  options.kinds = {KindOf<Counter>({}, options.node),
-                   NamedKindOf<Singleton>({.placement = {.strategy = PlacementStrategy::kLocal}})};
+  // Blobs and the singleton begin on the node that calls them, which the cases choose as their victim.
+  const GrainPlacement local{.strategy = PlacementStrategy::kLocal};
+  options.kinds = {arguments.Text("saves") == "held" ? KindOf<HeldCounter>({}, options.node)
+                                                     : KindOf<Counter>({}, options.node),
+                   KindOf<Blob>({.placement = local}),
+                   arguments.Text("singleton") == "anywhere"
+                       ? NamedKindOf<Singleton>()
+                       : NamedKindOf<Singleton>({.placement = local})};
   for (;; PauseFor(1s)) {
     auto node = ClusterNode::Start(options);
     if (node.ok()) return *std::move(node);
@@ -208,8 +251,38 @@ std::unique_ptr<ClusterNode> StartAtLast() {
   }
 }
 
+std::string Follow(const std::string& line, OwnerProbe& probe) {
+  std::istringstream words(line);
+  std::string verb;
+  words >> verb;
+  const std::string text = line.substr(line.find(' ') + 1);
+  const std::vector<int> grains(std::istream_iterator<int>(words), {});
+  if (verb == "find") {
+    probe.FindGrainOn(text);
+    return "found";
+  }
+  if (verb == "add") {
+    probe.AddOnce(grains);
+    return "added";
+  }
+  if (verb == "call" || verb == "walk") {
+    probe.StartWriters(grains, verb == "walk" ? 1 : 0);
+    return "calls";
+  }
+  if (verb == "blobs") return "blobs " + probe.AskBlobs({text});
+  if (verb == "rest") {
+    probe.Rest();
+    return "rests";
+  }
+  if (verb == "dump") {
+    probe.DumpState(grains);
+    return "written";
+  }
+  return "no such command: " + line;
+}
+
 int Run(const Options& arguments) {
-  const std::unique_ptr<ClusterNode> node = StartAtLast();
+  const std::unique_ptr<ClusterNode> node = StartAtLast(arguments);
   // Only the first node spawns, so the singleton has to return without any help.
   if (arguments.Text("spawns") == "yes") {
     Say("spawned " + OneLine(SpawnSingleton<SingletonApi>(node->system(), "main", 0).status()));
@@ -222,18 +295,7 @@ int Run(const Options& arguments) {
     Say("left " + OneLine(left));
     std::_Exit(left.ok() ? 0 : 1);  // the main thread waits for a command
   });
-  for (std::string line; std::getline(std::cin, line);) {
-    if (line.starts_with("find ")) {
-      probe.FindGrainOn(line.substr(5));
-      Say("> found");
-    } else if (line == "rest") {
-      probe.Rest();
-      Say("> rests");
-    } else if (line == "dump") {
-      probe.DumpState();
-      Say("> written");
-    }
-  }
+  for (std::string line; std::getline(std::cin, line);) Say("> " + Follow(line, probe));
   signals.join();
   return 0;
 }

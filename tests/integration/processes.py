@@ -96,6 +96,11 @@ class Process:
 
     def command(self, line: str | bytes, answer: str | tuple[str, ...], patience: float, promise: str) -> str:
         """Writes to its standard input and waits for the answer."""
+        self.send(line)
+        return self.wait_for(answer, patience, promise)
+
+    def send(self, line: str | bytes) -> None:
+        """Writes to its standard input. The next wait searches only later lines."""
         with self._changed:
             self._read = len(self.lines)
         assert self._process.stdin is not None
@@ -104,7 +109,6 @@ class Process:
             self._process.stdin.flush()
         except BrokenPipeError:
             pass  # the process has ended, which wait_for reports
-        return self.wait_for(answer, patience, promise)
 
     def said(self, text: str) -> list[str]:
         with self._changed:

@@ -9,7 +9,7 @@ import signal
 import time
 
 from cases import case
-from default_cluster import FIRST, RECOVERY, STORE, DefaultCluster
+from default_cluster import CRITICAL, FIRST, RECOVERY, SINGLETON, STORE, DefaultCluster
 from machines import both_ways
 from owner_cases import OVERLAP, SLACK, around_majority
 from stage import START, Stage, expect, let_pass
@@ -231,3 +231,33 @@ def down_waits_for_peer_lease(stage: Stage) -> None:
     cluster.await_back(["n3"], begin)
     let_pass(stage, OVERLAP, "n1 and n2 still run")
     cluster.judge()
+
+
+@case(quick=False)
+def node_mostly_stands_still(stage: Stage) -> None:
+    """The node of the singleton is stopped for nine seconds of every ten."""
+    cluster = DefaultCluster(stage, arguments=["singleton=anywhere"])
+    cluster.start()
+    let_pass(stage, 5, "the singleton moves to the node that its name chooses")
+    victim = [ask.node for ask in cluster.asked_by(FIRST, 0) if ask.grain == SINGLETON and ask.code == "OK"][-1]
+
+    stage.say(f"{victim} runs for one second of every ten")
+    begin = time.monotonic()
+    verdicts = []
+    while time.monotonic() < begin + 6 * cluster.lease:
+        cluster.nodes[victim].signal(signal.SIGSTOP)
+        resumes = time.monotonic() + 9
+        verdicts.append(cluster.quern("n2" if victim == "n1" else "n1", "check"))
+        time.sleep(max(0, resumes - time.monotonic()))
+        cluster.nodes[victim].signal(signal.SIGCONT)
+        time.sleep(1)
+    cluster.expect_work_has_left(victim, begin)
+    # The node may also lose its lease, and only members are checked.
+    expect("quern check names the pauses", any(code == CRITICAL and "stands_still" in said for code, said in verdicts), verdicts[-1])
+
+    cluster.wait(lambda: cluster.is_ready(victim), RECOVERY, "a node that runs steadily is ready again")
+    cluster.await_grain_on(victim)
+    cluster.await_back(FIRST, time.monotonic())
+    cluster.judge()
+    evictions = cluster.evictions([victim])
+    expect("no eviction blames the network", not any("network partition" in line for line in evictions), evictions)

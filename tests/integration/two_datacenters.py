@@ -11,10 +11,12 @@ import time
 from history import Ask, History
 from lock_history import LockHistory
 from machines import Link, both_ways
+from postgres_server import PostgresServer, url_of
 from processes import Broker, Failure, Process
 from stage import ANSWERS, Stage, expect
 
 GLOBAL = "global"
+DATABASE = "database"
 DATACENTERS = ("eu", "us")
 PATIENCE = 120.0  # seconds: TCP backs off during a cut, and a loaded machine is slow
 MACHINES_PER_DATACENTER = 6  # for nodes; most cases use two of them
@@ -26,8 +28,8 @@ def nodes_of(datacenter: str, count: int = MACHINES_PER_DATACENTER) -> list[str]
 
 
 def machines_of(site: str) -> list[str]:
-    """Returns the machines of a datacenter, or that of the global control plane."""
-    return [site] if site == GLOBAL else [site, *nodes_of(site)]
+    """Returns the machines of a datacenter, or that of the global control plane or database."""
+    return [site] if site in (GLOBAL, DATABASE) else [site, *nodes_of(site)]
 
 
 def links_between(site: str, *others: str) -> list[Link]:
@@ -38,20 +40,25 @@ class TwoDatacenters:
     """The oldest node of each datacenter asks all counters all the time, and takes the commands of datacenter_node.cc.
 
     Without a lease the nodes have the default settings. The asker of the datacenter `reader` saves only in check().
+    With `postgres`, the state of global grains is in a server on the machine DATABASE.
     """
 
     def __init__(self, stage: Stage, lease: float | None = 5, mirrored: bool = False, timeout_ms: int = 500, size: int = 2,
-                 reader: str = "") -> None:
+                 reader: str = "", postgres: bool = False, pause_ms: int = 10) -> None:
         self.stage = stage
         self.lease = lease or 20
         self._settings = {"LEASE": f"{lease}s", "JOIN_TIMEOUT": f"{PATIENCE}s"} if lease else {}
         self._size = size
         self._reader = reader
         self._askers: dict[str, str] = {}
-        self.machines = stage.machines([machine for site in (GLOBAL, *DATACENTERS) for machine in machines_of(site)])
+        self.machines = stage.machines([machine for site in (GLOBAL, *DATACENTERS, DATABASE) for machine in machines_of(site)])
+        if postgres:
+            database = PostgresServer(stage, self.machines, DATABASE)
+            database.create()
+            self._settings["GLOBAL_STATE_STORE"] = url_of(database)
         self.brokers = {site: self._start_broker(site) for site in (GLOBAL, *DATACENTERS)}
         self.nodes: dict[str, Process] = {}
-        self._arguments = ["state=mirrored" if mirrored else "state=global", f"timeout_ms={timeout_ms}"]
+        self._arguments = ["state=mirrored" if mirrored else "state=global", f"timeout_ms={timeout_ms}", f"pause_ms={pause_ms}"]
         self._histories: list[pathlib.Path] = []
         self.start(*DATACENTERS)
         self.serves()
@@ -111,6 +118,13 @@ class TwoDatacenters:
     def accept_loss(self, name: str) -> None:
         status = self._admin_status(name, "'POST', '/api/v1/accept-loss', '{}', {'Content-Type': 'application/json'}")
         expect("a loss can be accepted", status == 200, status)
+
+    def quern(self, name: str, *arguments: str) -> tuple[int, str]:
+        """Runs the tool on the machine of a node. Returns its exit code and all that it has printed, in one line."""
+        tool = pathlib.Path(self.stage.program).parents[2] / "tools" / "quern"
+        done = subprocess.run([*self.machines.enter(name), tool, *arguments, "--admin", ADMIN], text=True, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, check=False, timeout=PATIENCE)
+        return done.returncode, " ".join(done.stdout.split())
 
     def _admin_status(self, name: str, request: str) -> int:
         fetch = f"import http.client as h; c = h.HTTPConnection({ADMIN!r}); c.request({request}); print(c.getresponse().status)"

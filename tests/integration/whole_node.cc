@@ -7,7 +7,6 @@
 // With saves=held the counters do not wait for their saves, and with bursts=yes many asks and reads meet
 // at one grain. Either prints "refused STATUS" if it cannot start.
 
-#include <algorithm>
 #include <chrono>
 #include <iostream>
 #include <string>
@@ -15,25 +14,12 @@
 
 #include "asker.h"
 #include "counter.h"
+#include "held_counter.h"
 #include "options.h"
 #include "quern/cluster_node.h"
 
 namespace quern::faults {
 namespace {
-
-struct HeldCounter : Grain<CounterApi> {
-  explicit HeldCounter(std::string its_node) : node(std::move(its_node)) {}
-
-  StatusOr<Answer> On(const Add& m) {
-    ids->append(std::to_string(m.id) + " ");
-    return ids.ReplyWhenSaved(On(Read{}));
-  }
-  Answer On(const Read&) { return {std::ranges::count(*ids, ' '), node, epoch().ToString()}; }
-  std::string On(const Dump&) { return *ids; }
-
-  const std::string node;
-  State<std::string> ids{this};
-};
 
 void FollowCommands(ClusterNode& node, const std::string& history, bool bursts) {
   Asker asker(node, bursts ? Asker::Settings{.history = history,
