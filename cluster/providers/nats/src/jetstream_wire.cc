@@ -152,10 +152,9 @@ StatusOr<StoredMessage> ParseStoredMessage(std::string_view text) {
   return stored;
 }
 
-std::string StreamSummaryRequest(std::string_view subjects_filter, size_t offset) {
+std::string StreamSummaryRequest(std::string_view subjects_filter) {
   return json::serialize(json::object{
-      {"subjects_filter", json::string_view(subjects_filter.data(), subjects_filter.size())},
-      {"offset", offset}});
+      {"subjects_filter", json::string_view(subjects_filter.data(), subjects_filter.size())}});
 }
 
 StatusOr<StreamSummary> ParseStreamSummary(std::string_view text) {

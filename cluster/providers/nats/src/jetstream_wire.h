@@ -62,10 +62,10 @@ struct StreamSummary {
   bool clustered = false;          // its server is one of several
   int64_t message_bytes_max = -1;  // -1: the stream has no limit
   std::vector<std::string> subjects;
-  size_t subjects_total = 0;  // matching the filter, over all pages
+  size_t subjects_total = 0;  // matching the filter, also beyond the page
 };
 
-std::string StreamSummaryRequest(std::string_view subjects_filter, size_t offset);
+std::string StreamSummaryRequest(std::string_view subjects_filter);
 
 // Parses the answer. Codes as ParseStoredMessage().
 StatusOr<StreamSummary> ParseStreamSummary(std::string_view json);

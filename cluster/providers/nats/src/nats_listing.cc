@@ -2,15 +2,29 @@
 
 #include <algorithm>
 #include <deque>
+#include <optional>
+#include <unordered_map>
 #include <utility>
 
 #include "nats_limits.h"
 #include "quern/cluster/internal/read_window.h"
+#include "quern/cluster/keys.h"
 #include "quern/runtime/random.h"
 #include "quern/support/backoff.h"
+#include "sequence_walk.h"
 
 namespace quern::cluster {
 namespace {
+
+void ReadMessage(NatsRequests& requests, const NatsBucket& bucket, std::string request,
+                 Duration timeout, std::function<void(StatusOr<StoredMessage>)> done) {
+  requests.Send(
+      {.subject = "$JS.API.STREAM.MSG.GET." + bucket.stream, .payload = std::move(request)},
+      timeout, [done = std::move(done)](const NatsAnswer& answer) {
+        if (answer.kind != NatsAnswer::Kind::kAnswered) return done(NoAnswer(answer));
+        done(ParseStoredMessage(answer.text));
+      });
+}
 
 class Lister : public std::enable_shared_from_this<Lister> {
  public:
@@ -31,7 +45,7 @@ class Lister : public std::enable_shared_from_this<Lister> {
   void AskPage() {
     const std::string filter = bucket_.Subject(prefix_.empty() ? ">" : prefix_ + ".>");
     requests_.Send({.subject = "$JS.API.STREAM.INFO." + bucket_.stream,
-                    .payload = StreamSummaryRequest(filter, subjects_)},
+                    .payload = walk_ ? "" : StreamSummaryRequest(filter)},
                    TryTime(), [self = shared_from_this()](const NatsAnswer& answer) {
                      self->TookPage(answer);
                    });
@@ -60,13 +74,13 @@ class Lister : public std::enable_shared_from_this<Lister> {
     StatusOr<StreamSummary> page = ParseStreamSummary(answer.text);
     if (!page.ok()) return Fail(absl::UnavailableError(page.status().message()));
     if (!Wanted()) return Fail(absl::CancelledError("not wanted any more"));
-    if (subjects_ == 0) {
+    if (!walk_) {
       listing_.created = page->created;
       listing_.last_sequence = page->last_sequence;
+      if (page->subjects.size() < page->subjects_total) walk_.emplace();
     }
-    subjects_ += page->subjects.size();
+    if (walk_) return BeginRound(*page);
     for (const std::string& subject : page->subjects) Add(std::string(bucket_.KeyOf(subject)));
-    if (!page->subjects.empty() && subjects_ < page->subjects_total) return AskPage();
     if (!prefix_.empty()) Add(prefix_);  // the record whose key is the prefix itself
     listing_.messages.reserve(keys_.size());
     ReadOn();
@@ -101,6 +115,54 @@ class Lister : public std::enable_shared_from_this<Lister> {
     ReadOn();
   }
 
+  void BeginRound(const StreamSummary& bucket) {
+    if (bucket.last_sequence < walk_->end()) {
+      return Fail(absl::UnavailableError("the bucket has gone back during a listing"));
+    }
+    if (walk_->BeginRound(bucket.last_sequence, bucket.keys)) return WalkOn();
+    Finish();
+  }
+
+  // The filter is that of a scan (nats_scan.cc), for the same reason.
+  void WalkOn() {
+    if (loop_.clock().Now() >= deadline_) {
+      return Fail(absl::DeadlineExceededError("the listing has taken too long"));
+    }
+    if (!Wanted()) return Fail(absl::CancelledError("not wanted any more"));
+    if (!walk_->has_ranges() && reading_ == 0) return AskPage();
+    while (done_ && !pausing_ && walk_->has_ranges() && reading_ < window_.reads()) {
+      const SequenceWalk::Range range = walk_->Take(reading_++);
+      ReadMessage(requests_, bucket_, NextMessageRequest(">", range.first), TryTime(),
+                  [self = shared_from_this(), range](StatusOr<StoredMessage> message) {
+                    self->Walked(range, std::move(message));
+                  });
+    }
+  }
+
+  void Walked(const SequenceWalk::Range& range, StatusOr<StoredMessage> message) {
+    --reading_;
+    if (!done_) return;
+    if (message.ok()) {
+      backoff_.Reset();
+      window_.NoteRead(message->value.size());
+      message->subject = std::string(bucket_.KeyOf(message->subject));
+      walk_->OnMessage(range, message->sequence, message->subject);
+      if (KeyHasPrefix(message->subject, prefix_)) KeepNewest(*std::move(message));
+    } else if (!absl::IsNotFound(message.status())) {
+      walk_->OnFailure(range);
+      if (pausing_) return;
+      return Again(message.status(), [this] { WalkOn(); });
+    }
+    WalkOn();
+  }
+
+  void KeepNewest(StoredMessage message) {
+    const auto [place, is_new] = places_.try_emplace(message.subject, listing_.messages.size());
+    if (is_new) listing_.messages.emplace_back();
+    StoredMessage& kept = listing_.messages[place->second];
+    if (kept.sequence < message.sequence) kept = std::move(message);
+  }
+
   // Repeats a step after a pause, or fails if there is no time left.
   void Again(const Status& why, std::function<void()> step) {
     if (absl::IsCancelled(why) || !requests_.connected() || loop_.clock().Now() >= deadline_) {
@@ -119,11 +181,10 @@ class Lister : public std::enable_shared_from_this<Lister> {
 
   void Fail(const Status& status) {
     if (!done_) return;
-    const size_t missing = keys_.size() + reading_;
+    const std::string missing = walk_ ? "others" : std::to_string(keys_.size() + reading_);
     const Status named(status.code(), std::string(status.message()) + " (" +
                                           std::to_string(listing_.messages.size()) +
-                                          " records read, " + std::to_string(missing) +
-                                          " missing)");
+                                          " records read, " + missing + " missing)");
     std::exchange(done_, nullptr)(named);
   }
 
@@ -140,24 +201,15 @@ class Lister : public std::enable_shared_from_this<Lister> {
   const bool patient_;
   const Time deadline_;
   OnNatsListing done_;
-  size_t subjects_ = 0;           // listed so far
-  std::deque<std::string> keys_;  // to be read
+  std::optional<SequenceWalk> walk_;
+  std::unordered_map<std::string, size_t> places_;  // of the walk's keys in the listing
+  std::deque<std::string> keys_;                    // to be read
   size_t reading_ = 0;
   ReadWindow window_{kNatsListingInFlightMax};
   bool pausing_ = false;
   support::Backoff backoff_{kNatsReadPauseMin, kNatsReadPauseMax};
   NatsListing listing_;
 };
-
-void ReadMessage(NatsRequests& requests, const NatsBucket& bucket, std::string request,
-                 Duration timeout, std::function<void(StatusOr<StoredMessage>)> done) {
-  requests.Send(
-      {.subject = "$JS.API.STREAM.MSG.GET." + bucket.stream, .payload = std::move(request)},
-      timeout, [done = std::move(done)](const NatsAnswer& answer) {
-        if (answer.kind != NatsAnswer::Kind::kAnswered) return done(NoAnswer(answer));
-        done(ParseStoredMessage(answer.text));
-      });
-}
 
 }  // namespace
 

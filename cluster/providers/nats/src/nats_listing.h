@@ -1,6 +1,6 @@
-// Reads all records under a prefix from a bucket's leader: first the subjects, page by page, then
-// the last message of each, several at a time. Only failed requests are repeated, after a pause
-// that grows and differs between clients. For the loop's thread.
+// Reads all records under a prefix from a bucket's leader: first the subjects, then the last message
+// of each, several at a time. If one answer cannot name all subjects, a SequenceWalk reads the bucket. Only
+// failed requests are repeated, after a pause that grows and differs between clients. For the loop's thread.
 
 #ifndef QUERN_CLUSTER_SRC_NATS_LISTING_H_
 #define QUERN_CLUSTER_SRC_NATS_LISTING_H_
