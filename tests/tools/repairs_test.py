@@ -33,7 +33,7 @@ class ParkedTest(CommandTest):
     def test_messages_are_listed_replayed_and_discarded(self):
         rows = self.json("parked")["messages"]
         ids = [row["id"] for row in rows if row["source"] == 'work pool "debts"']
-        self.assertEqual((len(ids), {(row["node"], row["replayable"]) for row in rows}), (4, {("b", True)}))
+        self.assertEqual((len(ids), {(row["node"], row["replayable"]) for row in rows if row["id"] in ids}), (4, {("b", True)}))
         first = self.json("parked", "--limit", "2")
         self.assertEqual([row["id"] for row in first["messages"] + self.json("parked", "--after", first["next"])["messages"]],
                          [row["id"] for row in rows])

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "quern/channel/internal/parking.h"
 #include "tools/commands.h"
 #include "tools/operate/session.h"
 #include "tools/output/text.h"
@@ -23,16 +24,20 @@ Examples
   quern parked --replay --all              after the receiver has been corrected
   quern parked --discard 3f9c2a71b0de-7    gives one message up for good
 
-The list has the dead letters of the durable channels that the nodes have opened, and what pools,
-producers, outboxes, schedules and durable subscriptions have parked.
+The list has the dead letters of durable channels, and what pools, producers, outboxes, schedules and
+durable subscriptions have parked.
 
 A replay returns a job to its durable channel. It gives any other message to its receiver once, and
-the message stays parked if that fails. This needs a node on which its source is open. Replays and
-discards need QUERN_ADMIN_WRITABLE=yes on the nodes.
+the message stays parked if that fails. A pool, a producer or a subscription must be open on some node.
+Replays and discards need QUERN_ADMIN_WRITABLE=yes on the nodes.
 )";
 
 // A change reads the store, and writes it up to twice.
 constexpr std::chrono::seconds kParkedStoreTime{15};
+
+bool IsOfOutbox(const v1::ParkedMessage& row) {
+  return row.source().starts_with(durable::kOutboxSource);
+}
 
 int ShowParked(Session& session, const v1::ParkedResponse& response) {
   TextTable table({{"ID"},
@@ -42,8 +47,8 @@ int ShowParked(Session& session, const v1::ParkedResponse& response) {
                    {"AGE", TextTable::kNumber},
                    {"WHY", TextTable::kProse}});
   for (const v1::ParkedMessage& row : response.messages()) {
-    table.Add({row.id(), row.source() + (row.replayable() ? "" : " (not open)"), row.type(),
-               CountText(row.tries()), MillisText(row.age_ms()), row.why()});
+    table.Add({row.id(), row.source() + (row.replayable() || IsOfOutbox(row) ? "" : " (not open)"),
+               row.type(), CountText(row.tries()), MillisText(row.age_ms()), row.why()});
   }
   const int code = session.Show(response, table.Format(session.terminal()));
   if (code == kExitOk && response.messages().empty()) session.Remark("No message is parked.");
@@ -87,18 +92,30 @@ Status FindAllParked(Session& session, v1::ParkedResponse& found) {
   }
 }
 
+Status ChangeOneParked(Session& session, const v1::ParkedMessage& row, bool replays) {
+  v1::ParkedChangeRequest request;
+  request.set_node(row.node());
+  request.set_id(row.id());
+  v1::ParkedChangeResponse one;
+  Status status =
+      session.Call(replays ? "ReplayParked" : "DiscardParked", request, &one, kParkedStoreTime);
+  if (!replays || row.replayable() || !IsOfOutbox(row) || !absl::IsFailedPrecondition(status))
+    return status;
+  // The attempt has activated the grain of the outbox, perhaps on another node.
+  v1::ParkedResponse now;
+  if (!FindParked(session, {row.id()}, now).ok()) return status;
+  if (!now.messages(0).replayable() || now.messages(0).node() == row.node()) return status;
+  request.set_node(now.messages(0).node());
+  return session.Call("ReplayParked", request, &one, kParkedStoreTime);
+}
+
 // One receiver that still fails must not hold up the messages of the others.
 int ChangeParked(Session& session, const v1::ParkedResponse& found, bool replays) {
   v1::ParkedChangeResponse all;
   *all.mutable_unanswered() = found.unanswered();
   int code = found.unanswered().empty() ? kExitOk : kExitUnanswered;
   for (const v1::ParkedMessage& row : found.messages()) {
-    v1::ParkedChangeRequest request;
-    request.set_node(row.node());
-    request.set_id(row.id());
-    v1::ParkedChangeResponse one;
-    const Status status =
-        session.Call(replays ? "ReplayParked" : "DiscardParked", request, &one, kParkedStoreTime);
+    const Status status = ChangeOneParked(session, row, replays);
     if (status.ok()) {
       all.add_ids(row.id());
     } else {

@@ -12,6 +12,7 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_cat.h>
+#include <absl/strings/str_join.h>
 
 #include "base/text.h"
 #include "quern/channel/internal/durable_checks.h"
@@ -24,6 +25,8 @@ using durable::Parking;
 
 constexpr size_t kQueueTagDigits = 12;
 constexpr Duration kParkedCountPatience = std::chrono::milliseconds(50);
+constexpr Duration kJobsLeftPatience = std::chrono::milliseconds(150);
+constexpr size_t kJobsLeftQueuesMax = 10;  // that the problem names
 
 // The id of a parked message is "TAG-SEQUENCE". The name of a queue may have any bytes, and another
 // datacenter has another queue of that name, so the tag is a hash of both.
@@ -58,6 +61,13 @@ std::map<std::string, std::string> QueuesByTag(const LocalNode& node) {
   return queues;
 }
 
+// A user of NATS that may not list streams still sees the queues that its node has opened.
+Status DiscoverQueues(const Call& call) {
+  const Status found =
+      call.node.system.Service<Parking>().Discover(call.deadline - SystemClock().Now());
+  return absl::IsPermissionDenied(found) ? absl::OkStatus() : found;
+}
+
 void FillParkedRow(const LocalNode& node, const std::string& tag, const durable::ParkedEntry& entry,
                    v1::ParkedMessage& row) {
   row.set_id(ParkedId{tag, entry.sequence}.ToString());
@@ -77,6 +87,7 @@ Status ListParked(const Call& call, const v1::ParkedRequest& request,
   const std::string& start = only_one ? request.id() : request.after();
   const StatusOr<ParkedId> first = start.empty() ? ParkedId() : ParseParkedId(start);
   if (!first.ok()) return first.status();
+  if (Status found = DiscoverQueues(call); !found.ok()) return found;
   size_t room = only_one ? 1 : PageRows(request.limit()) + 1;
   for (const auto& [tag, queue] : QueuesByTag(call.node)) {
     if (room == 0 || tag < first->tag || (only_one && tag != first->tag)) continue;
@@ -114,6 +125,9 @@ Status ChangeParked(const Call& call, const v1::ParkedChangeRequest& request,
                     v1::ParkedChangeResponse& response) {
   const StatusOr<ParkedId> id = ParseParkedId(request.id());
   if (!id.ok()) return id.status();
+  if (!QueuesByTag(call.node).contains(id->tag)) {
+    if (Status found = DiscoverQueues(call); !found.ok()) return found;
+  }
   const std::map<std::string, std::string> queues = QueuesByTag(call.node);
   const auto queue = queues.find(id->tag);
   if (queue == queues.end()) {
@@ -130,10 +144,41 @@ Status ChangeParked(const Call& call, const v1::ParkedChangeRequest& request,
   return absl::OkStatus();
 }
 
+// Only the nodes of a drained datacenter reach its queues.
+void AddJobsLeft(LocalNode& node, v1::OverviewResponse& overview) {
+  const std::string& own = node.facts.datacenter;
+  const auto is_drained = [&](const auto& known) { return known.id == own && known.drained; };
+  if (own.empty() || std::ranges::none_of(node.host.membership().datacenters, is_drained)) return;
+  const auto counts = node.system.Service<Parking>().CountUnfinished(kJobsLeftPatience);
+  if (counts.ok() && counts->empty()) return;
+  v1::Problem& problem = *overview.add_problems();
+  problem.set_severity(v1::Problem::WARNING);
+  problem.set_id("jobs_left");
+  problem.set_advice(
+      "Before you retire the datacenter, let its workers finish the jobs, and replay or discard "
+      "what is parked. See: quern parked");
+  if (!counts.ok()) {
+    return problem.set_text(
+        absl::StrCat("the jobs of ", own, " cannot be counted: ", counts.status().message()));
+  }
+  std::vector<std::string> queues;
+  for (const auto& [queue, count] : *counts) {
+    if (queues.size() == kJobsLeftQueuesMax) {
+      queues.emplace_back("and more");
+      break;
+    }
+    queues.push_back(absl::StrCat(count, " in ", durable::Quote(queue)));
+  }
+  problem.set_text(absl::StrCat(own,
+                                " keeps jobs or parked messages, which a drain does not move: ",
+                                absl::StrJoin(queues, ", ")));
+}
+
 }  // namespace
 
 // The text has no number, so that the reports of all nodes become one problem.
 void AddParkedProblems(LocalNode& node, v1::OverviewResponse& overview) {
+  AddJobsLeft(node, overview);
   for (const auto& [queue, count] : node.system.Service<Parking>().Count(kParkedCountPatience)) {
     if (count == 0) continue;
     const std::string what = queue == durable::kParkedQueue

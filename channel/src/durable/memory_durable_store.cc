@@ -39,6 +39,16 @@ class Contents : public std::enable_shared_from_this<Contents> {
     return &logs_.try_emplace(spec.name, spec, clock_).first->second;
   }
 
+  StatusOr<StoreListing> ListQueues(const ListQuery& query) const {
+    if (closed_) return Closed();
+    StoreListing listing;
+    for (const auto& [name, queue] : queues_) {
+      if (query.except.contains(name)) continue;
+      listing.queues.push_back({name, queue.type(), queue.Depth()});
+    }
+    return listing;
+  }
+
   void Await(DurableStore::CallId call, Duration wait, Poll poll) {
     if (poll(wait <= Duration::zero() || waits_.size() >= durable_limits::kCallsMax)) return;
     waits_[call] = {std::move(poll), TimeAfter(clock_.Now(), wait)};
@@ -227,6 +237,9 @@ class Store final : public DurableStore {
   }
 
   void List(const ListQuery& query, Duration, const Done<StoreListing>& done) override {
+    if (query.queues) {
+      return executor_.Post([=, contents = contents_] { done(contents->ListQueues(query)); });
+    }
     Answer(query.log, {}, done, [=](MemoryLog& found) { return found.List(query); });
   }
 

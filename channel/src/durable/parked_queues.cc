@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "durable/store_link.h"
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/limits.h"
 #include "quern/runtime/codec.h"
@@ -38,6 +39,7 @@ void ParkedQueues::Watch(std::string_view name, std::string_view type) {
   if (queues_.size() >= kChannelsMax && name != kParkedQueue) return;
   const auto [queue, added] = queues_.try_emplace(std::string(name));
   queue->second.type = type;
+  queue->second.is_open = true;
   if (added) next_count_ = Time::min();
 }
 
@@ -46,7 +48,8 @@ std::vector<std::string> ParkedQueues::Names() const {
   std::vector<std::string> names{std::string(kParkedQueue)};
   const absl::MutexLock lock(&mutex_);
   for (const auto& [name, queue] : queues_) {
-    if (name != kParkedQueue) names.push_back(name);
+    if (name != kParkedQueue && (queue.is_open || queue.depth.dead_letters > 0))
+      names.push_back(name);
   }
   return names;
 }
@@ -58,18 +61,42 @@ StatusOr<QueueView> ParkedQueues::Open(const std::string& name, Duration timeout
   const absl::MutexLock lock(&mutex_);
   const auto found = queues_.find(name);
   if (found == queues_.end()) {
-    return absl::NotFoundError("this node has not opened the durable channel " + Quote(name));
+    return absl::NotFoundError("this node does not know the durable channel " + Quote(name));
   }
   return QueueView{std::move(open), {.name = name, .type = found->second.type}, timeout};
 }
 
 std::map<std::string, QueueDepth> ParkedQueues::Count(Duration patience) {
-  if (BeginCount() && patience > Duration::zero()) {
-    counted_.Await(context_, context_.DeadlineAfter(patience), [this] {
-      const absl::MutexLock lock(&mutex_);
-      return counting_ == 0;
-    });
+  if (BeginCount() && patience > Duration::zero()) AwaitCount(patience);
+  return Depths();
+}
+
+StatusOr<std::map<std::string, QueueDepth>> ParkedQueues::CountNow(Duration patience) {
+  if (store() == nullptr) return Depths();
+  {
+    const absl::MutexLock lock(&mutex_);
+    next_count_ = Time::min();
   }
+  BeginCount();
+  AwaitCount(patience);
+  {
+    const absl::MutexLock lock(&mutex_);
+    if (counted_at_ < context_.Now() - durable_limits::kParkedCountInterval) {
+      return absl::DeadlineExceededError("the durable store has not answered yet");
+    }
+    if (!counted_status_.ok()) return counted_status_;
+  }
+  return Depths();
+}
+
+void ParkedQueues::AwaitCount(Duration patience) {
+  counted_.Await(context_, context_.DeadlineAfter(patience), [this] {
+    const absl::MutexLock lock(&mutex_);
+    return counting_ == 0;
+  });
+}
+
+std::map<std::string, QueueDepth> ParkedQueues::Depths() const {
   std::map<std::string, QueueDepth> counts{{std::string(kParkedQueue), QueueDepth()}};
   const absl::MutexLock lock(&mutex_);
   for (const auto& [name, queue] : queues_) counts[name] = queue.depth;
@@ -84,8 +111,11 @@ bool ParkedQueues::BeginCount() {
     if (open == nullptr || counting_ != 0 || context_.Now() < next_count_) return false;
     next_count_ = TimeAfter(context_.Now(), durable_limits::kParkedCountInterval);
     queues = queues_;
-    counting_ = queues.size();
+    std::erase_if(queues, [](const auto& entry) { return !entry.second.is_open; });
+    counting_ = queues.size() + 1;
   }
+  List(*open, durable_limits::kCallTimeout,
+       [self = shared_from_this()](const Status& listed) { self->EndCall(listed); });
   for (const auto& entry : queues) {
     open->Depth({.name = entry.first, .type = entry.second.type}, durable_limits::kCallTimeout,
                 [self = shared_from_this(), name = entry.first](const StatusOr<QueueDepth>& depth) {
@@ -100,14 +130,58 @@ void ParkedQueues::OnCounted(const std::string& name, const StatusOr<QueueDepth>
   {
     const absl::MutexLock lock(&mutex_);
     if (depth.ok()) queues_.at(name).depth = *depth;
-    --counting_;
+  }
+  EndCall(depth.status());
+}
+
+void ParkedQueues::EndCall(const Status& result) {
+  {
+    const absl::MutexLock lock(&mutex_);
+    counting_status_.Update(result);
+    if (--counting_ == 0 && !stopped_) {
+      counted_status_ = std::exchange(counting_status_, absl::OkStatus());
+      counted_at_ = context_.Now();
+    }
   }
   counted_.NotifyAll();
 }
 
+Status ParkedQueues::Discover(Duration timeout) {
+  const std::shared_ptr<DurableStore> open = store();
+  if (open == nullptr) return absl::OkStatus();
+  return AwaitStore<Status>(context_, [&](const Route::Done& done) { List(*open, timeout, done); });
+}
+
+void ParkedQueues::List(DurableStore& store, Duration timeout, const Route::Done& done) {
+  ListQuery query{.log = {}, .queues = true};
+  {
+    const absl::MutexLock lock(&mutex_);
+    for (const auto& [name, queue] : queues_) {
+      if (queue.is_open) query.except.insert(name);
+    }
+  }
+  store.List(query, timeout,
+             [self = shared_from_this(), done](const StatusOr<StoreListing>& listing) {
+               if (listing.ok()) self->OnListed(listing->queues);
+               done(absl::IsUnimplemented(listing.status()) ? absl::OkStatus() : listing.status());
+             });
+}
+
+void ParkedQueues::OnListed(const std::vector<ListedQueue>& listed) {
+  const absl::MutexLock lock(&mutex_);
+  std::erase_if(queues_, [](const auto& entry) { return !entry.second.is_open; });
+  for (const ListedQueue& queue : listed) {
+    if (queue.depth.jobs + queue.depth.dead_letters == 0 || queues_.size() >= kChannelsMax)
+      continue;
+    queues_.try_emplace(queue.name, Queue{.type = queue.type, .depth = queue.depth});
+  }
+}
+
 void ParkedQueues::NoteRemoval(const std::string& name) {
   const absl::MutexLock lock(&mutex_);
-  uint64_t& parked = queues_.at(name).depth.dead_letters;
+  const auto queue = queues_.find(name);
+  if (queue == queues_.end()) return;
+  uint64_t& parked = queue->second.depth.dead_letters;
   if (parked > 0) --parked;
   next_count_ = Time::min();
 }

@@ -40,6 +40,8 @@ class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
   // These are as in Parking.
   std::vector<std::string> Names() const;
   std::map<std::string, QueueDepth> Count(Duration patience);
+  Status Discover(Duration timeout);
+  StatusOr<std::map<std::string, QueueDepth>> CountNow(Duration patience);
   void Add(const ParkedLetter& letter, int tries, const Status& why, const Route::Done& done);
 
   // Returns a view of one of Names().
@@ -56,6 +58,8 @@ class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
   struct Queue {
     std::string type;
     QueueDepth depth;
+    // False if only a listing has shown it. Only listings count it then, since Depth() would create it again.
+    bool is_open = false;
     Time stalled_until = Time::min();
   };
   // Limits the rate of one kind of log line.
@@ -68,6 +72,12 @@ class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
   // Returns false if the last count is recent, or has not ended.
   bool BeginCount();
   void OnCounted(const std::string& name, const StatusOr<QueueDepth>& depth);
+  void EndCall(const Status& result);
+  void AwaitCount(Duration patience);
+  std::map<std::string, QueueDepth> Depths() const;
+  // Replaces the queues that are not open by those of the store that are not empty.
+  void List(DurableStore& store, Duration timeout, const Route::Done& done);
+  void OnListed(const std::vector<ListedQueue>& listed);
   void OnAdded(const std::string& source, const std::string& why, const Status& added);
 
   const channel::WaitContext context_;
@@ -79,6 +89,9 @@ class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
   std::map<std::string, Queue> queues_ ABSL_GUARDED_BY(mutex_);
   size_t counting_ ABSL_GUARDED_BY(mutex_) = 0;  // calls of the store
   Time next_count_ ABSL_GUARDED_BY(mutex_) = Time::min();
+  Status counting_status_ ABSL_GUARDED_BY(mutex_);         // of the count under way
+  Status counted_status_ ABSL_GUARDED_BY(mutex_);          // of the last one that has ended
+  Time counted_at_ ABSL_GUARDED_BY(mutex_) = Time::min();  // its end
   Throttle successes_ ABSL_GUARDED_BY(mutex_);
   Throttle failures_ ABSL_GUARDED_BY(mutex_);
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;

@@ -9,8 +9,11 @@
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/limits.h"
 #include "quern/channel/metric_names.h"
+#include "quern/runtime/actor.h"
 #include "quern/runtime/codec.h"
+#include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/guarded_call.h"
+#include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/system.h"
 
@@ -48,6 +51,46 @@ Status Requeue(const QueueView& view, StoredRecord job) {
   job.record.id =
       absl::StrCat("quern.replay.", job.sequence, ".", job.stored_at.time_since_epoch().count());
   return view.Add(std::move(job.record)).status();
+}
+
+struct RunReplay {};
+struct ReplayApi : Protocol<void(RunReplay)> {};
+
+// The sender of one replay. As a helper actor it needs no idempotency key, like the source of the letter.
+class Replayer : public Actor<ReplayApi> {
+ public:
+  Replayer(RoutePtr route, ParkedLetter letter, Duration timeout, Route::Done done)
+      : route_(std::move(route)),
+        letter_(std::move(letter)),
+        timeout_(timeout),
+        done_(std::move(done)) {}
+
+  void On(const RunReplay&, Context& context) {
+    context.PausePassivation();
+    // The codec of the program decodes the message.
+    if (const auto thrown =
+            internal::ThrownBy([&] { route_->deliver(letter_, timeout_, done_); })) {
+      done_(absl::UnknownError(absl::StrCat("its codec has thrown: ", *thrown)));
+    }
+  }
+
+ private:
+  const RoutePtr route_;
+  const ParkedLetter letter_;
+  const Duration timeout_;
+  const Route::Done done_;
+};
+
+// Activates the grain whose outbox has parked the letter, if one has. That gives its node the route.
+Status ActivateSource(System& system, const ParkedLetter& letter, Duration timeout) {
+  std::string_view grain = letter.source;
+  if (!grain.starts_with(kOutboxSource)) return absl::OkStatus();
+  grain.remove_prefix(kOutboxSource.size());
+  grain = grain.substr(0, grain.rfind(" to " + letter.receiver));
+  const size_t slash = grain.find('/');
+  const auto source =
+      system.Grain<internal::WakeStateApi>(grain.substr(slash + 1), grain.substr(0, slash));
+  return source.Ask(internal::WakeState{}, timeout).status();
 }
 
 void AddPerQueue(MetricsSnapshot& snapshot, const std::map<std::string, QueueDepth>& depths,
@@ -116,6 +159,18 @@ void Parking::Park(ParkedLetter letter, int tries, const Status& why, const Rout
   queues_->Add(letter, tries, why, done);
 }
 
+Status Parking::Discover(Duration timeout) { return queues_->Discover(timeout); }
+
+StatusOr<std::map<std::string, uint64_t>> Parking::CountUnfinished(Duration patience) const {
+  const StatusOr<std::map<std::string, QueueDepth>> depths = queues_->CountNow(patience);
+  if (!depths.ok()) return depths.status();
+  std::map<std::string, uint64_t> counts;
+  for (const auto& [queue, depth] : *depths) {
+    if (const uint64_t count = depth.jobs + depth.dead_letters; count > 0) counts[queue] = count;
+  }
+  return counts;
+}
+
 std::vector<std::string> Parking::Queues() const { return queues_->Names(); }
 
 std::map<std::string, uint64_t> Parking::Count(Duration patience) const {
@@ -175,20 +230,26 @@ Status Parking::Replay(const std::string& queue, uint64_t sequence, Duration tim
 }
 
 Status Parking::Deliver(const ParkedLetter& letter, Duration timeout) const {
+  const Status active = Find(letter.route) ? Status() : ActivateSource(system_, letter, timeout);
   const RoutePtr route = Find(letter.route);
+  if (route == nullptr && !active.ok()) return active;
   if (route == nullptr) {
     return absl::FailedPreconditionError(
         absl::StrCat("its source (", letter.source,
-                     ") is not open on this node; open it with park_after, or call a grain that "
-                     "uses ParkAfter(), and replay again"));
+                     ") is not open on this node; open it with park_after, or replay it on "
+                     "the node of a grain that has called ParkAfter()"));
   }
+  Ref<ReplayApi> replayer;
   const auto deliver = [&](const Route::Done& done) {
-    // The codec of the program decodes the message.
-    if (const auto thrown = internal::ThrownBy([&] { route->deliver(letter, timeout, done); })) {
-      done(absl::UnknownError(absl::StrCat("its codec has thrown: ", *thrown)));
-    }
+    const auto spawned =
+        system_.SpawnUnnamed<Replayer>(internal::HelperOptions(), route, letter, timeout, done);
+    if (!spawned.ok()) return done(spawned.status());
+    replayer = *spawned;
+    replayer.Tell(RunReplay{});
   };
-  return AwaitStore<Status>({.clock = &system_.clock()}, deliver, timeout);
+  auto verdict = AwaitStore<Status>({.clock = &system_.clock()}, deliver, timeout);
+  if (replayer) replayer.Stop();
+  return verdict;
 }
 
 Status Parking::Discard(const std::string& queue, uint64_t sequence) {

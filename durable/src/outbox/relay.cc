@@ -234,12 +234,13 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
         lifetime_.Guard([self = Self(), to = park.to, lane = park.lane](Status result) {
           self.Tell(LaneParked{to, lane, std::move(result)});
         });
-    delivery::ParkMessage(system_,
-                          {.route = OutboxRoute(park.to.type),
-                           .source = "outbox of " + grain_.ToString() + " to " + receiver,
-                           .receiver = receiver,
-                           .type = park.to.type},
-                          std::move(park.message), done);
+    delivery::ParkMessage(
+        system_,
+        {.route = OutboxRoute(park.to.type),
+         .source = std::string(durable::kOutboxSource) + grain_.ToString() + " to " + receiver,
+         .receiver = receiver,
+         .type = park.to.type},
+        std::move(park.message), done);
   }
 
   void Report(Lanes::Event event, const Replied& replied) const {

@@ -25,6 +25,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -113,6 +114,15 @@ struct ListQuery {
   // LogPosition::unread must be the first matching record, or the end of the log, if the position has a
   // pattern, was saved after this time, and lags by more than half of the log's records_max.
   WallTime saved_after{};
+  // If this is set, the call lists the queues in place of a log, and creates nothing.
+  bool queues = false;
+  std::set<std::string> except = {};  // the names of queues that it leaves out
+};
+
+struct ListedQueue {
+  std::string name;
+  std::string type = {};
+  QueueDepth depth = {};
 };
 
 struct StoreListing {
@@ -120,6 +130,7 @@ struct StoreListing {
   uint64_t end = 1;          // the sequence that the next record will get
   uint64_t records_max = 0;  // that the log really has; 0: no limit
   std::vector<LogPosition> positions = {};
+  std::vector<ListedQueue> queues = {};
 };
 
 struct LogQuery {
@@ -209,7 +220,7 @@ class DurableStore {
   // ---- For the callers of both
 
   // Lists what a process cannot know by itself. Without overrides of this and SaveSubscriber(),
-  // publishers may overtake any subscription.
+  // publishers may overtake any subscription, and operators see only the queues that a node has opened.
   //   UNIMPLEMENTED  The store has no override.
   virtual void List(const ListQuery& /*query*/, Duration /*timeout*/,
                     const Done<StoreListing>& done) {

@@ -19,6 +19,7 @@
 #include "quern/channel/internal/topic_pattern.h"
 #include "quern/cluster/internal/replica_choice.h"
 #include "quern/runtime/codec.h"
+#include "quern/support/url.h"
 
 namespace quern::jetstream {
 
@@ -37,7 +38,11 @@ namespace {
 namespace json = boost::json;
 
 constexpr char kFormatVersion = 1;
-constexpr std::string_view kQueueDescription = "quern queue 1 ";  // and the type, in base64
+constexpr std::string_view kQueueDescription = "quern queue 1 ";         // and the type, in base64
+constexpr std::string_view kDeadDescription = "quern dead letters of ";  // and the name, as a token
+// The bytes that are tried in place of an underscore in the name of a stream, and for how many of those.
+constexpr std::string_view kSeparators = "_./: ";
+constexpr size_t kSeparatorsMax = 4;
 
 bool IsPlain(char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_'; }
 
@@ -263,8 +268,47 @@ Resource Layout::Workers(const QueueSpec& queue) const {
 }
 
 Resource Layout::DeadLetters(const QueueSpec& queue) const {
-  return Stream(Name("dead", queue.name), replicas_, {},
-                {{"max_msgs", Count(queue.jobs_max)}, {"discard", "new"}});
+  json::object config{{"max_msgs", Count(queue.jobs_max)}, {"discard", "new"}};
+  // Older nodes refuse an addition to the description of the jobs, but ignore this one.
+  if (NeedsDescription(queue.name)) {
+    config["description"] = std::string(kDeadDescription) + Token(queue.name);
+  }
+  return Stream(Name("dead", queue.name), replicas_, {}, std::move(config));
+}
+
+std::optional<std::string> Layout::DeadLettersBeside(std::string_view stream) const {
+  const std::string prefix = Readable(cluster_) + "-jobs-";
+  if (!stream.starts_with(prefix)) return std::nullopt;
+  return Readable(cluster_) + "-dead-" + std::string(stream.substr(prefix.size()));
+}
+
+std::optional<std::string> Layout::QueueOf(std::string_view stream,
+                                           std::string_view description) const {
+  const std::string_view rest = stream.substr((Readable(cluster_) + "-jobs-").size());
+  const std::string readable(rest.substr(0, rest.rfind('-')));
+  std::vector<std::string> names{readable};
+  for (size_t at = readable.find('_'), tried = 0; at != std::string::npos && tried < kSeparatorsMax;
+       at = readable.find('_', at + 1), ++tried) {
+    for (const std::string& name : std::exchange(names, {})) {
+      for (const char separator : kSeparators) names.emplace_back(name)[at] = separator;
+    }
+  }
+  if (description.starts_with(kDeadDescription)) {
+    names.push_back(support::PercentDecoded(description.substr(kDeadDescription.size())));
+  }
+  for (const std::string& name : names) {
+    if (Name("jobs", name) == stream) return name;
+  }
+  return std::nullopt;
+}
+
+bool NeedsDescription(std::string_view queue) {
+  size_t separators = 0;
+  for (const char c : queue) {
+    const bool is_tried = kSeparators.find(c) != kSeparators.npos && ++separators <= kSeparatorsMax;
+    if (!is_tried && !IsPlain(c)) return true;
+  }
+  return queue.size() > kReadableNameBytesMax;
 }
 
 Resource Layout::Records(const LogSpec& log) const {
@@ -410,6 +454,10 @@ Answer ParseAnswer(std::string_view text) {
   answer.messages_max = Number(Field(Field(root, "config"), "max_msgs"));
   if (const json::object* subjects = Field(Field(root, "state"), "subjects").if_object()) {
     for (const auto& entry : *subjects) answer.subjects.emplace_back(entry.key_c_str());
+  }
+  if (const json::array* streams = Field(root, "streams").if_array()) {
+    for (const json::value& name : *streams) answer.streams.push_back(Text(name));
+    answer.streams_total = Number(Field(root, "total"));
   }
   answer.batch_max = Number(Field(Field(root, "config"), "max_batch"));
   answer.consumer = Text(Field(root, "name"));

@@ -42,12 +42,21 @@ class Layout {
   Resource Records(const LogSpec& log) const;
   Resource Positions(const LogSpec& log) const;
 
+  // Returns the name of the stream of dead letters beside `stream`, if that looks like one of Jobs().
+  std::optional<std::string> DeadLettersBeside(std::string_view stream) const;
+  // Returns the name of the queue of such a stream, given the description of its dead letters. It returns
+  // none if the hash does not confirm one, as for another cluster with a similar name.
+  std::optional<std::string> QueueOf(std::string_view stream, std::string_view description) const;
+
  private:
   std::string Name(std::string_view kind, std::string_view name) const;
 
   const std::string cluster_;
   const int replicas_;
 };
+
+// Returns true if Layout::QueueOf() finds this name only in the description.
+bool NeedsDescription(std::string_view queue);
 
 // Returns the request that creates a stream, with another number of replicas.
 std::string WithReplicas(const std::string& request, int replicas);
@@ -116,6 +125,8 @@ struct Answer {
   uint64_t batch_max = 0;              // of one pull from it; 0: any
   std::string unfit_setting;           // one with which it cannot serve a queue; empty: none
   StoredRecord message;                // that was requested by its sequence or subject
+  std::vector<std::string> streams;    // a page of their sorted names
+  uint64_t streams_total = 0;
 };
 
 // An empty text is a success: it confirms an acknowledgement.

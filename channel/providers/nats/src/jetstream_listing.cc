@@ -1,6 +1,7 @@
 #include "jetstream_listing.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include <absl/strings/numbers.h>
@@ -108,7 +109,79 @@ class Listing : public std::enable_shared_from_this<Listing> {
   StoreListing result_;
 };
 
+// One attempt to list the queues. Its requests share it.
+class QueueListing : public std::enable_shared_from_this<QueueListing> {
+ public:
+  QueueListing(Calls& calls, CallPtr call, const Layout& layout, const ListQuery& query,
+               DurableStore::Done<StoreListing> done)
+      : calls_(calls), call_(std::move(call)), layout_(layout), done_(std::move(done)) {
+    for (const std::string& name : query.except) except_.insert(layout.Jobs({.name = name}).name);
+  }
+
+  // The server has no cursor for streams. So a page must begin with a name that has been read, which proves
+  // that no deletion has moved another one in front of it.
+  void ReadNames(size_t from) {
+    const Request names{"$JS.API.STREAM.NAMES", absl::StrCat(R"({"offset":)", from, "}")};
+    calls_.Ask(call_, names, [self = shared_from_this(), from](const Answer& page) {
+      if (from > 0 && (page.streams.empty() || page.streams.front() > self->last_)) {
+        return self->ReadNames(0);
+      }
+      for (const std::string& stream : page.streams) self->Note(stream);
+      const size_t end = from + page.streams.size();
+      end < page.streams_total ? self->ReadNames(end - 1) : self->ReadQueues(0);
+    });
+  }
+
+ private:
+  void Note(const std::string& stream) {
+    if (stream <= last_) return;
+    last_ = stream;
+    const std::optional<std::string> dead = layout_.DeadLettersBeside(stream);
+    if (dead.has_value() && !except_.contains(stream)) streams_.push_back({stream, *dead});
+  }
+
+  void ReadQueues(size_t from) {
+    if (from >= streams_.size()) {
+      calls_.Finish(call_);
+      return done_(std::move(result_));
+    }
+    std::vector<Request> reads;
+    for (size_t i = from; i < std::min(streams_.size(), from + kListingBatch); ++i) {
+      for (const std::string& stream : streams_[i]) {
+        reads.push_back({.subject = "$JS.API.STREAM.INFO." + stream, .expected = {kNoStreamFound}});
+      }
+    }
+    calls_.AskAll(call_, reads,
+                  [self = shared_from_this(), from](const std::vector<Answer>& found) {
+                    for (size_t i = 0; 2 * i < found.size(); ++i) {
+                      self->Add(self->streams_[from + i][0], found[2 * i], found[2 * i + 1]);
+                    }
+                    self->ReadQueues(from + kListingBatch);
+                  });
+  }
+
+  void Add(const std::string& stream, const Answer& jobs, const Answer& dead) {
+    const std::optional<std::string> name = layout_.QueueOf(stream, dead.description);
+    const std::optional<std::string> type = TypeOfQueue(jobs.description);
+    if (name && type) result_.queues.push_back({*name, *type, {jobs.messages, dead.messages}});
+  }
+
+  Calls& calls_;
+  const CallPtr call_;
+  const Layout& layout_;
+  const DurableStore::Done<StoreListing> done_;
+  std::set<std::string> except_;                     // streams
+  std::string last_;                                 // the highest name that has been read
+  std::vector<std::array<std::string, 2>> streams_;  // of the jobs and dead letters of each queue
+  StoreListing result_;
+};
+
 }  // namespace
+
+void AttemptQueueListing(Calls& calls, const CallPtr& call, const Layout& layout,
+                         const ListQuery& query, const DurableStore::Done<StoreListing>& done) {
+  std::make_shared<QueueListing>(calls, call, layout, query, done)->ReadNames(0);
+}
 
 void AttemptListing(Calls& calls, const CallPtr& call, const Resource& positions,
                     const ListQuery& query, const DurableStore::Done<StoreListing>& done) {

@@ -13,6 +13,10 @@ namespace quern::jetstream {
 void AttemptListing(Calls& calls, const CallPtr& call, const Resource& positions,
                     const ListQuery& query, const DurableStore::Done<StoreListing>& done);
 
+// Makes one attempt of a call with ListQuery::queues. `layout` must outlive the call.
+void AttemptQueueListing(Calls& calls, const CallPtr& call, const Layout& layout,
+                         const ListQuery& query, const DurableStore::Done<StoreListing>& done);
+
 }  // namespace quern::jetstream
 
 #endif  // QUERN_CHANNEL_SRC_JETSTREAM_LISTING_H_

@@ -72,6 +72,7 @@ class Store final : public DurableStore {
                Done<DurableWrite> done) override {
     const CallPtr call = NewCall(queue, timeout, done);
     const Status valid = FirstError({durable::CheckQueue(queue), durable::CheckRecord(record)});
+    if (NeedsDescription(queue.name)) call->needs.push_back(layout_.DeadLetters(queue));
     call->attempt = Writer(call->needs[0].name + ".job", std::move(record), std::move(done));
     Start(call, valid);
   }
@@ -259,6 +260,7 @@ class Store final : public DurableStore {
   }
 
   void List(const ListQuery& query, Duration timeout, const Done<StoreListing>& done) override {
+    if (query.queues) return ListQueues(query, timeout, done);
     const CallPtr first = NewCall(query.log, timeout, done);
     first->attempt = [=, this](const CallPtr& call) {
       AttemptListing(*calls_, call, layout_.Positions(query.log), query, done);
@@ -290,6 +292,15 @@ class Store final : public DurableStore {
   static Status CheckSubscriber(const LogSpec& log, const std::string& subscriber) {
     return FirstError(
         {durable::CheckLog(log), durable::CheckName("name of the subscriber", subscriber)});
+  }
+
+  void ListQueues(const ListQuery& query, Duration timeout, const Done<StoreListing>& done) {
+    const CallPtr first = NewCall(Resource(), timeout, done);
+    first->needs.clear();
+    first->attempt = [=, this](const CallPtr& call) {
+      AttemptQueueListing(*calls_, call, layout_, query, done);
+    };
+    Start(first, absl::OkStatus());
   }
 
   CallPtr NewCall(Resource stream, Duration timeout, StatusDone fail) {

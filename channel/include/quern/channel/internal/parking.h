@@ -36,6 +36,9 @@ class ParkedQueues;
 inline constexpr std::string_view kParkedQueue = "quern.parked";
 inline constexpr std::string_view kParkedType = "quern.ParkedLetter";
 
+// The source of a letter from an outbox is this, the grain, " to " and the receiver.
+inline constexpr std::string_view kOutboxSource = "outbox of ";
+
 // The value of a dead letter in kParkedQueue. This struct is a stored format: add fields only at its end.
 struct ParkedLetter {
   std::string route = {};     // the name of the Route that replays it
@@ -95,10 +98,15 @@ class Parking final : public SystemService {
 
   // ---- For operators. The last three fail as DurableStore does.
 
+  // Adds the queues of the store that have dead letters to Queues(). Waits. Fails as DurableStore does.
+  Status Discover(Duration timeout);
   // Returns the names of the queues that this System knows; none without a store.
   std::vector<std::string> Queues() const;
   // Returns the number of parked messages per queue, as far as it is known after `patience`. Waits.
   std::map<std::string, uint64_t> Count(Duration patience) const;
+  // Returns the number of jobs and parked messages per queue that has any. Waits. Fails unless a count of
+  // all queues has succeeded within kParkedCountInterval.
+  StatusOr<std::map<std::string, uint64_t>> CountUnfinished(Duration patience) const;
 
   // Returns up to `count` messages of a queue, and at most kBatchMax, from the sequence `from` on. Waits.
   StatusOr<std::vector<ParkedEntry>> List(const std::string& queue, uint64_t from, size_t count,
@@ -106,7 +114,7 @@ class Parking final : public SystemService {
   // Returns a job to its queue, or gives any other message to its receiver, which has `timeout` to handle
   // it. The message stays parked unless that succeeds. Waits. Fails as the receiver does, or with:
   //   NOT_FOUND            No such message is parked.
-  //   FAILED_PRECONDITION  This System has no route for it.
+  //   FAILED_PRECONDITION  This System has no route for it. The grain of an outbox is active then, and its node has one.
   Status Replay(const std::string& queue, uint64_t sequence, Duration timeout);
   // Removes a message. Waits.
   //   NOT_FOUND  No such message is parked.
