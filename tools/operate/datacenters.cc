@@ -13,6 +13,7 @@
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_split.h>
 
+#include "quern/cluster/wake_event.h"
 #include "tools/commands.h"
 #include "tools/output/text.h"
 #include "tools/output/text_table.h"
@@ -54,6 +55,7 @@ allow changes (QUERN_ADMIN_WRITABLE=yes).
 constexpr milliseconds kDatacenterDrainStep{500};
 // A node may wait so long to join again and for the global control plane.
 constexpr milliseconds kChangeTime = std::chrono::seconds(20);
+constexpr uint32_t kJobsAnswerMs = 2000;
 
 TextTable::Cell StateOf(const v1::Datacenter& row) {
   const bool is_gone = row.state() == "stale" || row.state() == "inactive";
@@ -161,8 +163,35 @@ void RemarkOnSchedules(Session& session, const std::string& name) {
     return silent.node().starts_with(name + "/");
   };
   if (status.ok() && std::ranges::none_of(response.unanswered(), is_its_own)) return;
-  session.Remark("Any schedules of " + name +
-                 " stay there. They cannot be counted, because not all of its nodes answer.");
+  session.Remark(
+      "Any schedules of " + name +
+      " stay there, as do its jobs. They cannot be counted, because not all of its nodes answer.");
+}
+
+// Returns a sentence about the jobs that a drained datacenter keeps, or an empty string. One that is lost
+// has none here, because its drain is the manual failover.
+std::string JobsLeftIn(Session& session, const std::string& name) {
+  const std::optional<v1::Datacenter> known = FindDatacenter(session, name);
+  if (known && (known->state() == "stale" || known->state() == "inactive")) return "";
+  v1::DatacentersRequest own;
+  own.set_datacenter(name);
+  own.set_limit(Session::kPageRowsMax);
+  own.set_timeout_ms(kJobsAnswerMs);
+  v1::DatacentersResponse seen;
+  if (!session.Call("Datacenters", own, &seen).ok()) return "";
+  for (const v1::Datacenter& row : seen.datacenters()) {
+    if (row.name() == name && !row.drained()) return name + " has not learned of its drain yet";
+  }
+  v1::OverviewRequest request;
+  request.set_datacenter(name);
+  request.set_limit(1);
+  request.set_timeout_ms(kJobsAnswerMs);
+  v1::OverviewResponse response;
+  const Status status = session.Call("Overview", request, &response);
+  for (const v1::Problem& problem : response.problems()) {
+    if (problem.id() == "jobs_left") return problem.text();
+  }
+  return status.ok() && response.nodes_answered() > 0 ? "" : name + " has not counted its jobs yet";
 }
 
 int ShowLabels(Session& session, const std::string& name) {
@@ -250,7 +279,8 @@ int RunLabel(std::vector<std::string> arguments) {
   return kExitOk;
 }
 
-int DrainDatacenter(Session& session, v1::DrainDatacenterRequest request, Time deadline) {
+int DrainDatacenter(Session& session, v1::DrainDatacenterRequest request, Time deadline,
+                    bool leaves_jobs) {
   const auto before = request.undo() ? FindDatacenter(session, request.name()) : std::nullopt;
   DrainReport report(session);
   v1::DrainDatacenterResponse response;
@@ -261,7 +291,14 @@ int DrainDatacenter(Session& session, v1::DrainDatacenterRequest request, Time d
     const Status status = session.Call("DrainDatacenter", request, &response, kChangeTime);
     if (!status.ok()) return session.Fail(status);
     request.set_only_wait(true);  // so that it does not reverse an undo from another terminal
+    const bool counts_jobs = response.done() && !request.undo() && !leaves_jobs;
+    const std::string jobs = counts_jobs ? JobsLeftIn(session, response.name()) : "";
+    if (!jobs.empty()) {
+      response.set_done(false);
+      response.set_waits_for(jobs + " (--leave-jobs ends the wait)");
+    }
     report.Show(response);
+    if (!jobs.empty()) cluster::WakeEvent().Wait(kDatacenterDrainStep);
   } while (!response.done() && SystemClock().Now() < deadline);
 
   if (!response.done()) {

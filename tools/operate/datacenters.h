@@ -11,7 +11,8 @@
 namespace quern::tools {
 
 // Begins or ends the drain, shows its progress until the deadline, and returns the exit code.
-int DrainDatacenter(Session& session, v1::DrainDatacenterRequest request, Time deadline);
+int DrainDatacenter(Session& session, v1::DrainDatacenterRequest request, Time deadline,
+                    bool leaves_jobs);
 
 // Returns true if the cluster has a datacenter with this name, in any letter case. Makes one request.
 bool IsDatacenter(Session& session, const std::string& name);

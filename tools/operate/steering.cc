@@ -54,7 +54,8 @@ Ctrl-C the grains continue to move. The node must allow changes (QUERN_ADMIN_WRI
 datacenters have a node of that name, write DATACENTER/NODE.
 
 A drained datacenter gets no spawns, and /ready fails on its nodes. That lasts until --undo, also across
-restarts. Draining a dead datacenter is the manual failover.
+restarts. Draining a dead datacenter is the manual failover. Jobs and parked messages do not move, so the
+command waits until a running datacenter has none.
 )";
 
 constexpr std::chrono::minutes kDrainTimeoutDefault{10};
@@ -204,15 +205,17 @@ int RunDrain(std::vector<std::string> arguments) {
   v1::DrainRequest request;
   v1::DrainDatacenterRequest whole;
   bool undo = false;
+  bool leaves_jobs = false;
   Session session("drain", kDrainHelp, Session::kLongTimeout);
   session.line().AddOptional("NODE", request.mutable_node());
   session.line().AddOptional("DATACENTER", whole.mutable_name());
   session.line().Add("--to", "DATACENTER", "gets the homes of a datacenter; default: a successor",
                      whole.mutable_to());
+  session.line().Add("--leave-jobs", "does not wait for the jobs of a datacenter", &leaves_jobs);
   session.line().Add("--undo", "ends the drain", &undo);
   if (const std::optional<int> code = session.Parse(std::move(arguments))) return *code;
 
-  if (!whole.name().empty() || !whole.to().empty()) {
+  if (!whole.name().empty() || !whole.to().empty() || leaves_jobs) {
     if (!MeansDatacenter(request.node()) || whole.name().empty()) {
       return session.line().Refuse(
           "write: quern drain NODE, or quern drain dc DATACENTER [--to DATACENTER]");
@@ -220,7 +223,7 @@ int RunDrain(std::vector<std::string> arguments) {
     if (undo && !whole.to().empty())
       return session.line().Refuse("--undo and --to exclude each other");
     whole.set_undo(undo);
-    return DrainDatacenter(session, whole, DrainDeadline(session));
+    return DrainDatacenter(session, whole, DrainDeadline(session), leaves_jobs);
   }
   request.set_undo(undo);
   v1::DrainResponse response;
