@@ -119,9 +119,10 @@ quern_unit(quern_tools_commands project project/)
 add_subdirectory(dev)
 add_subdirectory(replicas)
 add_subdirectory(backup)
+add_subdirectory(repair)
 
 # Another project may have a target named quern.
-quern_cc_binary(NAME quern_tool SRCS main.cc DEPS quern::tools_backup quern::tools_commands quern::tools_dev quern::tools_replicas)
+quern_cc_binary(NAME quern_tool SRCS main.cc DEPS quern::tools_backup quern::tools_commands quern::tools_dev quern::tools_repair quern::tools_replicas)
 set_target_properties(quern_tool PROPERTIES OUTPUT_NAME quern)
 if(QUERN_INSTALL)
   install(TARGETS quern_tool RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})

@@ -43,6 +43,7 @@ int RunMembers(std::vector<std::string> arguments);
 int RunMigrate(std::vector<std::string> arguments);
 int RunNew(std::vector<std::string> arguments);
 int RunParked(std::vector<std::string> arguments);
+int RunRepair(std::vector<std::string> arguments);
 int RunReplicas(std::vector<std::string> arguments);
 int RunRestore(std::vector<std::string> arguments);
 int RunStack(std::vector<std::string> arguments);

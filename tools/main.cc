@@ -52,6 +52,7 @@ constexpr Command kCommands[] = {
     {"end", "ends a grain whose handler does not return", RunEnd},
     {"down", "removes a node from its cluster", RunDown},
     {"accept-loss", "lets grains start empty after their store has lost state", RunAcceptLoss},
+    {"repair", "finds damaged records, and sets them aside", RunRepair},
     {"add-layouts", "lets stored states record the names of their fields", RunAddLayouts},
     {"bench", "measures a message on a cluster, or this machine", RunBench},
     {"dev", "runs a cluster on this machine, with faults on demand", RunDev},

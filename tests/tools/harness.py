@@ -40,7 +40,7 @@ COMMANDS = {
 NEED_DATACENTERS = ("label",)  # datacenters_test.py has these
 NEED_A_STATE = ("state",)  # state_test.py has it
 REMOVE_NODES = ("down", "end")  # they remove a node or an activation; commands_test.py has them
-WITHOUT_NODE = ("new", "deploy", "keys", "certificates", "replicas", "backup", "restore", "migrate", "completion", "manual", "dev")
+WITHOUT_NODE = ("new", "deploy", "keys", "certificates", "replicas", "backup", "restore", "migrate", "repair", "completion", "manual", "dev")
 
 
 def unique_name():

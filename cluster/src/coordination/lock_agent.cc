@@ -73,6 +73,11 @@ void LockAgent::Refresh() {
   Step();
 }
 
+void LockAgent::Reread() {
+  lock_wanted_through_ = ++context_.last_number;
+  Step();
+}
+
 void LockAgent::Tick(Duration poll_every) {
   callers_.Review();
   callers_.has_followers() ? lock_.Watch() : lock_.StopWatching();
@@ -110,7 +115,10 @@ LockSituation LockAgent::Situation() const {
           .queue = queue_value_,
           .process = context_.process,
           .wishes = callers_.wishes(),
-          .is_in_use = [this](uint64_t number) { return callers_.IsInUse(number); },
+          .is_in_use =
+              [this](uint64_t number) {
+                return number == kPresumedGrant ? lets_holders_stop() : callers_.IsInUse(number);
+              },
           .is_gone = [this](const v1::LockClaim& claim) { return context_.IsGone(claim); },
           .lobby = lobby_value_,
           .barrier = Barrier()};
@@ -150,6 +158,10 @@ void LockAgent::Step() {
   if (callers_.wishes().empty() && callers_.oldest_release() == 0) lock_races_lost_ = 0;
   if (lock_.has_vanished() || queue_.has_vanished()) ForgetRetired();
   const Status impediment = context_.impediment();
+  if (callers_.has_holders() &&
+      (lock_.corrupt() || std::ranges::any_of(lock_value_.grants(), IsPresumed))) {
+    holders_stop_by_ = TimeAfter(context_.node.clock.Now(), context_.node.lease.length);
+  }
   callers_.Reconcile(lock_value_, lock_.revision(), impediment.ok());
   if (!impediment.ok()) callers_.RefuseTries(impediment, UINT64_MAX, {});
   if (lock_.busy()) {
@@ -158,7 +170,7 @@ void LockAgent::Step() {
   }
   if (lock_.corrupt()) {
     const std::string why =
-        "its record " + lock_.key() + " is corrupt; use another name, or delete it";
+        "its record " + lock_.key() + " is corrupt; set it aside with: quern repair";
     callers_.Refuse({absl::DataLossError(why)}, lock_.fresh_through());
   }
   // The first waiters are the oldest, so under overload they would get their grants just too late.
@@ -238,6 +250,27 @@ bool LockAgent::ExamineHolders() {
   return known;
 }
 
+// Makes the presumed holders of a repaired lock read its record. Returns why that blocks the lock, or an
+// empty string if there is none.
+std::string LockAgent::AskPresumedHolders() {
+  std::string nodes;
+  const bool is_due = context_.node.clock.Now() >= next_inquiry_;
+  for (const v1::LockGrant& grant : lock_value_.grants()) {
+    if (!IsPresumed(grant) || context_.IsGone(grant.claim())) continue;
+    absl::StrAppend(&nodes, nodes.empty() ? "" : ", ", grant.node());
+    if (!is_due || grant.claim().process_id() == context_.process) continue;
+    next_inquiry_ = TimeAfter(context_.node.clock.Now(), context_.turn());
+    v1::GrantCheck check;
+    check.set_key(lock_.key());
+    check.set_number(kPresumedGrant);
+    const auto ask = [&network = context_.node.network, check](const auto& address) {
+      if (address) network.CallSystem(*address, Pack(check), kLockTurnMax, [](const auto&) {});
+    };
+    context_.peers.Locate(grant.claim().process_id(), ask);
+  }
+  return nodes.empty() ? "" : "its record was repaired, and it may still be held by " + nodes;
+}
+
 void LockAgent::Answer(const LockSituation& situation, const LockPlan& plan,
                        const Status& impediment) {
   const Status unanswered = impediment.ok() ? Trouble() : impediment;
@@ -247,7 +280,8 @@ void LockAgent::Answer(const LockSituation& situation, const LockPlan& plan,
   }
   const bool is_known = ExamineHolders();
   const LockState state = StateOf(situation);
-  const std::string taken = WhyTaken(state);
+  std::string taken = AskPresumedHolders();
+  if (taken.empty()) taken = WhyTaken(state);
   callers_.SetObstacle(unanswered.ok() ? absl::DeadlineExceededError(taken) : unanswered);
   if (!is_known) return;
   callers_.RefuseTries(absl::AbortedError(taken), known_through(), plan.granted);
@@ -265,7 +299,7 @@ LockState LockAgent::StateOf(const LockSituation& situation) const {
   LockState state;
   state.newest = {context_.node.store.number, lock_.revision()};
   for (const v1::LockGrant& grant : lock_value_.grants()) {
-    if (context_.IsGone(grant.claim())) continue;
+    if (IsPresumed(grant) || context_.IsGone(grant.claim())) continue;
     if (state.info.holders.empty()) {
       state.process = grant.claim().process_id();
       state.number = grant.claim().number();

@@ -30,6 +30,9 @@ class LockAgent {
   // Reads both records again if a caller waits or observes.
   void Refresh();
 
+  // Reads the lock record again, even without such a caller.
+  void Reread();
+
   // Called at intervals unless only_holds(). Refreshes records that are older than `poll_every`.
   void Tick(Duration poll_every);
 
@@ -38,6 +41,9 @@ class LockAgent {
 
   // Returns true if the agent may be destroyed: it has no callers, and nothing of it is in the records.
   bool idle() const { return callers_.empty() && is_quiet(); }
+
+  // Returns true for one lease after a holder has lost the lock to a damaged record.
+  bool lets_holders_stop() const { return context_.node.clock.Now() < holders_stop_by_; }
 
   bool has_records() const { return lock_.revision() != 0 || queue_.revision() != 0; }
 
@@ -58,6 +64,7 @@ class LockAgent {
   bool LacksRecord() const { return needs_record_ && lock_.revision() == 0; }
   void StepLobby(const LockSituation& situation, const QueuePlan& queue);
   bool ExamineHolders();
+  std::string AskPresumedHolders();
   LockSituation Situation() const;
   std::optional<v1::LockClaim> Barrier() const;
   size_t Overtakes() const;
@@ -85,7 +92,9 @@ class LockAgent {
   // Wishes up to this number arrived so soon after a read of the queue that they need none of their own.
   uint64_t queue_trusted_through_ = 0;
   std::optional<Stall> stall_;
-  bool needs_record_ = false;  // a reading compares its revision with a token
+  Time holders_stop_by_ = Time::min();
+  Time next_inquiry_ = Time::min();  // of presumed holders
+  bool needs_record_ = false;        // a reading compares its revision with a token
   // A process that is far from the global control plane loses each race against nearer ones.
   int lock_races_lost_ = 0;       // in a row
   Time entering_since_ = kNever;  // it has tried to enter the queue since then

@@ -20,6 +20,14 @@
 
 namespace quern::cluster {
 
+// `quern repair` replaces a damaged lock record by one with a grant of this number for each process, because
+// any of them may hold the lock. No call has the number, so a process of any version removes its own.
+inline constexpr uint64_t kPresumedGrant = 0;
+
+inline bool IsPresumed(const v1::LockGrant& grant) {
+  return grant.claim().number() == kPresumedGrant;
+}
+
 // A grant that a caller in this process waits for.
 struct LockWish {
   v1::LockGrant grant;

@@ -278,7 +278,7 @@ void LockTable::Tick() {
   for (const std::string& key : std::exchange(ticking_, {})) {
     LockAgent& agent = agents_.at(key);
     agent.Tick(poll_every);
-    if (agent.idle()) {
+    if (agent.idle() && !agent.lets_holders_stop()) {
       if (agent.has_records()) eraser_.Add(agent.name());
       agents_.erase(key);
     } else if (!agent.only_holds()) {
@@ -294,7 +294,27 @@ void LockTable::OnOffer(const v1::LockOffer& offer) {
   if (agent != agents_.end()) agent->second.Refresh();
 }
 
+std::optional<LockName> LockTable::NameOf(const std::string& key) const {
+  for (const bool is_election : {false, true}) {
+    LockName name{is_election, "",
+                  context_.is_global() ? LockScope::kGlobal : LockScope::kDatacenter};
+    if (!key.starts_with(keys_.Prefix(name.type()))) continue;
+    const StatusOr<std::string> text = keys_.IdOf(name.type(), key);
+    if (!text.ok()) continue;
+    name.text = *text;
+    if (KeyOf(name) == key) return name;
+  }
+  return std::nullopt;
+}
+
 Status LockTable::Confirm(const v1::GrantCheck& check) {
+  const bool is_presumed =
+      check.number() == kPresumedGrant && view_ != nullptr && !end_ && !gave_up_at_;
+  if (const auto name = is_presumed ? NameOf(check.key()) : std::nullopt) {
+    if (on_call_) on_call_();
+    agents_.try_emplace(check.key(), context_, keys_, *name).first->second.Reread();
+    KeepTicking(check.key());
+  }
   const auto agent = agents_.find(check.key());
   if (agent != agents_.end()) {
     const LockCallers& callers = agent->second.callers();

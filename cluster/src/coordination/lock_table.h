@@ -43,7 +43,7 @@ class LockTable {
   void Reconsider();
 
   LockEraser& eraser() { return eraser_; }
-  bool Has(const std::string& key) const { return agents_.contains(key); }
+  bool Has(const std::string& key) const { return NameOf(key).has_value(); }
   bool in_use() const { return !agents_.empty(); }
 
   void OnOffer(const v1::LockOffer& offer);
@@ -67,6 +67,7 @@ class LockTable {
   void Hurry(uint64_t through);
   void Evacuate(LockAgent& agent, uint64_t through) const;
   void RefreshAll();
+  std::optional<LockName> NameOf(const std::string& key) const;
   void KeepTicking(const std::string& key);
   void Tick();
 

@@ -82,7 +82,8 @@ void ViewWriter::OnRead(const StatusOr<Record>& read) {
     StatusOr<v1::View> parsed = ParseViewRecord(read->value);
     if (!parsed.ok()) {
       return Finish(absl::DataLossError("change view: the record " + context_.view_key +
-                                        " is damaged: " + std::string(parsed.status().message())));
+                                        " is damaged: " + std::string(parsed.status().message()) +
+                                        "; set it aside with: quern repair"));
     }
     record = *std::move(parsed);
     revision = read->revision;

@@ -59,8 +59,9 @@ StatusOr<Page> DecodePage(const StateSnapshot& snapshot) {
                                          ", which needs a newer version of Quern");
   }
   Page page;
-  if (Status read = DerivedCodec<Page>::Decode(snapshot.data, &page); !read.ok()) return read;
-  return page;
+  const Status read = DerivedCodec<Page>::Decode(snapshot.data, &page);
+  if (read.ok()) return page;
+  return Status(read.code(), std::string(read.message()) + "; set it aside with: quern repair");
 }
 
 StatusOr<PageSummaries> PageStore::Open(uint32_t count) {

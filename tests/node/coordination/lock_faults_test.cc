@@ -360,7 +360,7 @@ TEST_F(LockFaultTest, ACorruptRecordIsReportedUntilItIsDeletedAndACorruptQueueIs
 
   Damage(".lock.x", "\xff\xff");
 
-  EXPECT_THAT(Lock(1).Acquire(), StatusIs(Code::kDataLoss, HasSubstr("delete it")));
+  EXPECT_THAT(Lock(1).Acquire(), StatusIs(Code::kDataLoss, HasSubstr("quern repair")));
   EXPECT_THAT(guard.status(), StatusIs(Code::kAborted, HasSubstr("overwritten")));
   Damage(".lock.x", std::nullopt);
   cluster().RunFor(1s);
