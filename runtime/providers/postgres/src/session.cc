@@ -6,9 +6,9 @@
 #include <optional>
 
 #include <absl/strings/str_cat.h>
-#include <absl/strings/str_replace.h>
 
 #include "quern/runtime/internal/start_thread.h"
+#include "quern/runtime/internal/utf8.h"
 #include "tables.h"
 
 namespace quern::postgres {
@@ -16,11 +16,21 @@ namespace {
 
 constexpr Duration kStopCheckEvery = std::chrono::milliseconds(100);
 
-// A text of PostgreSQL cannot hold U+0000, so it becomes U+FFFD, as in stored JSON.
-std::optional<std::string> ParameterText(const SqlValue& value) {
-  if (const auto* const text = std::get_if<std::string>(&value)) {
-    return absl::StrReplaceAll(*text, {{std::string(1, '\0'), "\xEF\xBF\xBD"}});
+// A text of PostgreSQL can hold neither U+0000 nor invalid UTF-8. Each such byte becomes U+FFFD, as in
+// stored JSON.
+std::string StorableText(std::string_view text) {
+  std::string storable;
+  storable.reserve(text.size());
+  while (!text.empty()) {
+    const size_t length = text.front() == '\0' ? 0 : internal::Utf8Length(text);
+    storable += length == 0 ? "\xEF\xBF\xBD" : text.substr(0, length);
+    text.remove_prefix(std::max<size_t>(length, 1));
   }
+  return storable;
+}
+
+std::optional<std::string> ParameterText(const SqlValue& value) {
+  if (const auto* const text = std::get_if<std::string>(&value)) return StorableText(*text);
   if (const auto* const integer = std::get_if<int64_t>(&value)) return absl::StrCat(*integer);
   const auto* const real = std::get_if<double>(&value);
   if (real == nullptr) return std::nullopt;
