@@ -10,10 +10,13 @@
 namespace quern::postgres {
 namespace {
 
-// The first row of a listing must not wait for a sort of all others.
+// The first row of a listing must not wait for a sort of all others. The reader may be slow, so only
+// keepalives end the snapshot of a lost host.
 constexpr char kBeginMoment[] =
     "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL statement_timeout = 0; SET LOCAL "
-    "idle_in_transaction_session_timeout = 0; SET LOCAL jit = off; SET LOCAL enable_sort = off";
+    "idle_in_transaction_session_timeout = 0; SET LOCAL jit = off; SET LOCAL enable_sort = off; "
+    "SET LOCAL tcp_keepalives_idle = 10; SET LOCAL tcp_keepalives_interval = 5; SET LOCAL "
+    "tcp_keepalives_count = 4; ";
 
 constexpr char kJsonOfState[] = R"((SELECT json::text FROM {schema}.grain_json j
   WHERE j.cluster = s.cluster AND j.kind = s.kind AND j.key = s.key))";
@@ -40,7 +43,9 @@ StatusOr<StoredState> StateAt(const GrainId& id, const Rows& rows, int row) {
 
 }  // namespace
 
-Status Moment::Begin() { return session_.RunScript(kBeginMoment); }
+Status Moment::Begin() {
+  return session_.RunScript(absl::StrCat(kBeginMoment, kNoTransactionTimeout));
+}
 
 Status Moment::End(const Status& status) {
   session_.RenewTimeout();

@@ -24,6 +24,11 @@
 
 namespace quern::postgres {
 
+// Lifts the server's limit on the length of this transaction. PostgreSQL has that setting since 17.
+inline constexpr char kNoTransactionTimeout[] =
+    "SELECT set_config('transaction_timeout', '0', true) WHERE "
+    "current_setting('transaction_timeout', true) IS NOT NULL";
+
 // For a single thread, which all methods block. Each {schema} in a statement is replaced. They fail with:
 //   FAILED_PRECONDITION  The server has refused the statement.
 //   UNAVAILABLE          The connection has failed, or the time is over. The outcome is unknown.
