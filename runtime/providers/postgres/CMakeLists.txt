@@ -13,6 +13,7 @@ quern_cc_library(
     src/history_schema.cc
     src/history_sql.cc
     src/known_records.cc
+    src/lane.cc
     src/locked_records.cc
     src/login.cc
     src/migrations.cc

@@ -8,11 +8,16 @@
 #include <string_view>
 #include <vector>
 
+#include "lane.h"
 #include "quern/runtime/internal/history_archive.h"
 #include "sender.h"
-#include "session.h"
 
 namespace quern::postgres {
+
+// The most connections of each lane.
+inline constexpr size_t kReplayConnectionsMax = 2;
+inline constexpr size_t kProjectionConnectionsMax = 8;
+inline constexpr size_t kQueryConnectionsMax = 4;
 
 class Histories final : public internal::HistoryTables, public internal::HistoryArchive {
  public:
@@ -39,9 +44,9 @@ class Histories final : public internal::HistoryTables, public internal::History
 
  private:
   const Database& database_;
-  Lane replays_{database_.address};
-  Lane projections_{database_.address};
-  Lane queries_{database_.address};
+  Lane replays_{database_.address, kReplayConnectionsMax};
+  Lane projections_{database_.address, kProjectionConnectionsMax};
+  Lane queries_{database_.address, kQueryConnectionsMax};
 };
 
 }  // namespace quern::postgres

@@ -7,7 +7,6 @@
 
 #include <absl/strings/str_cat.h>
 
-#include "quern/runtime/internal/start_thread.h"
 #include "quern/runtime/internal/utf8.h"
 #include "tables.h"
 
@@ -110,59 +109,6 @@ Status Session::End(const Status& status) {
   if (status.ok()) return RunScript("COMMIT");
   if (!is_lost_) RunScript("ROLLBACK").IgnoreError();
   return status;
-}
-
-// ---- Lane
-
-Lane::~Lane() {
-  {
-    const absl::MutexLock lock(&mutex_);
-    stops_ = true;
-  }
-  if (thread_.joinable()) thread_.join();
-}
-
-void Lane::Push(Job job) {
-  Status started;
-  {
-    const absl::MutexLock lock(&mutex_);
-    if (!thread_.joinable()) {
-      started = internal::StartThread("the state store", thread_, [this] { Serve(); });
-    }
-    if (started.ok()) return jobs_.push_back(std::move(job));
-  }
-  job.run(started);
-}
-
-void Lane::Serve() {
-  const auto has_work = [this]()
-                            ABSL_NO_THREAD_SAFETY_ANALYSIS { return stops_ || !jobs_.empty(); };
-  for (;;) {
-    absl::ReleasableMutexLock lock(&mutex_, absl::Condition(&has_work));
-    if (jobs_.empty()) return;
-    const Job job = std::move(jobs_.front());
-    jobs_.pop_front();
-    lock.Release();
-    RunJob(job);
-  }
-}
-
-void Lane::RunJob(const Job& job) {
-  const auto fail = [&](std::string_view why) {
-    job.run(WithReason(absl::UnavailableError(address_.ToString().append(": ").append(why)),
-                       Reason::kStorageUnavailable));
-  };
-  if (stops_) return job.run(absl::CancelledError("the state store is closed"));
-  if (job.deadline <= SystemClock().Now()) return fail("the timeout has passed in the queue");
-  if (connection_ == nullptr || !connection_->IsOpen()) {
-    connection_.reset();
-    StatusOr<std::unique_ptr<Connection>> opened = Connection::Open(address_);
-    if (!opened.ok()) return fail(std::string(opened.status().message()));
-    connection_ = *std::move(opened);
-  }
-  Session session(*connection_, address_, job.deadline - SystemClock().Now(), &stops_);
-  job.run(&session);
-  if (session.is_lost()) connection_.reset();
 }
 
 }  // namespace quern::postgres

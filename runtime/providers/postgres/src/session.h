@@ -1,25 +1,15 @@
-// A Session runs the statements of one job on a connection, and turns their failures into statuses. A Lane
-// is a thread with a connection of its own, which runs such jobs in order.
+// A Session runs the statements of one job on a connection, and turns their failures into statuses.
 
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_SESSION_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_SESSION_H_
 
 #include <atomic>
-#include <deque>
-#include <functional>
-#include <memory>
-#include <span>
 #include <string>
-#include <thread>
-#include <utility>
 #include <vector>
 
-#include <absl/base/thread_annotations.h>
 #include <absl/functional/function_ref.h>
-#include <absl/synchronization/mutex.h>
 
 #include "connection.h"
-#include "quern/runtime/outside_work.h"
 #include "quern/runtime/sql.h"
 
 namespace quern::postgres {
@@ -71,44 +61,6 @@ class Session {
   const std::atomic<bool>* const stops_;
   Time deadline_ = TimeAfter(SystemClock().Now(), timeout_);
   bool is_lost_ = false;
-};
-
-// Thread-safe. The thread starts with the first job. The queue is bounded, because each job has a caller
-// that waits for it, and ends at its timeout.
-class Lane {
- public:
-  explicit Lane(const Address& address) : address_(address) {}
-  // Fails the jobs that are left.
-  ~Lane();
-  Lane(const Lane&) = delete;
-  Lane& operator=(const Lane&) = delete;
-
-  // Calls `done` with the result of `work`, or with the reason why that has not run. Does not block.
-  template <typename T, typename Work>
-  void Add(Duration timeout, Work work, std::function<void(StatusOr<T>)> done) {
-    Push({TimeAfter(SystemClock().Now(), timeout),
-          [work = std::move(work), done = std::move(done)](const StatusOr<Session*>& session) {
-            session.ok() ? done(work(**session)) : done(session.status());
-          }});
-  }
-
- private:
-  struct Job {
-    Time deadline;
-    std::function<void(const StatusOr<Session*>&)> run;
-    OutsideWork outside = {};
-  };
-
-  void Push(Job job);
-  void Serve();
-  void RunJob(const Job& job);
-
-  const Address& address_;
-  std::unique_ptr<Connection> connection_;  // used only by thread_
-  absl::Mutex mutex_;
-  std::deque<Job> jobs_ ABSL_GUARDED_BY(mutex_);
-  std::atomic<bool> stops_ = false;  // set under the mutex
-  std::thread thread_;               // started under the mutex
 };
 
 }  // namespace quern::postgres
