@@ -24,6 +24,7 @@ quern_cc_library(
     src/postgres_state_store.cc
     src/postgres_transaction.cc
     src/query_sql.cc
+    src/replays.cc
     src/row_schema.cc
     src/row_sql.cc
     src/sender.cc

@@ -65,6 +65,18 @@ bool ShowsAnotherSession(const Answer& answer) {
          (answer.state == "26000" || answer.state == "42P05");
 }
 
+bool SendCommand(PGconn* connection, const Command& command) {
+  std::vector<const char*> values;
+  std::vector<int> lengths;
+  for (const std::optional<std::string>& parameter : command.parameters) {
+    values.push_back(parameter.has_value() ? parameter->c_str() : nullptr);
+    lengths.push_back(parameter.has_value() ? static_cast<int>(parameter->size()) : 0);
+  }
+  const std::vector<int> formats(values.size(), command.has_texts ? 0 : kBinary);
+  return PQsendQueryParams(connection, command.sql.c_str(), static_cast<int>(values.size()),
+                           nullptr, values.data(), lengths.data(), formats.data(), kBinary) != 0;
+}
+
 bool NoRow(const Rows& /*row*/) { return false; }
 
 // The parameters of a statement as libpq takes them. They point into the given ones.
@@ -200,14 +212,43 @@ Answer Connection::Run(const std::string& sql, std::span<const std::string> para
   return Send(sql, parameters) ? Receive(patience, NoRow) : Lost();
 }
 
-Answer Connection::RunWithTexts(const std::string& sql,
-                                std::span<const std::optional<std::string>> parameters,
-                                Patience patience) {
-  std::vector<const char*> values;
-  for (const auto& text : parameters) values.push_back(text.has_value() ? text->c_str() : nullptr);
-  const int sent = PQsendQueryParams(connection_, sql.c_str(), static_cast<int>(values.size()),
-                                     nullptr, values.data(), nullptr, nullptr, kBinary);
-  return sent != 0 ? Receive(patience, NoRow) : Lost();
+Answer Connection::RunAll(std::span<const Command> commands, Patience patience) {
+  if (PQenterPipelineMode(connection_) == 0) return Lost();
+  is_unreplicated_ = false;
+  size_t syncs = 0;
+  for (const Command& command : commands) {
+    if (!SendCommand(connection_, command)) return Lost();
+    if (!command.syncs && &command != &commands.back()) continue;
+    if (PQpipelineSync(connection_) == 0) return Lost();
+    ++syncs;
+  }
+  return ReceiveAll(commands, syncs, patience);
+}
+
+// A null follows the result of each command, but not that of a sync point (libpq's manual, "Pipeline Mode").
+Answer Connection::ReceiveAll(std::span<const Command> commands, size_t syncs, Patience patience) {
+  Answer answer;
+  size_t done = 0;
+  while (syncs != 0 && done <= commands.size() && AwaitResult(patience)) {
+    PGresult* const result = PQgetResult(connection_);
+    Rows rows(result);
+    const ExecStatusType status = PQresultStatus(result);
+    if (result == nullptr) {
+      ++done;
+    } else if (status == PGRES_PIPELINE_SYNC) {
+      --syncs;
+    } else if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK) {
+      if (done < commands.size() && commands[done].gives_rows) answer.rows = std::move(rows);
+    } else if (answer.outcome == Answer::Outcome::kCommitted) {
+      NoteError(result, answer);
+    }
+    if (status == PGRES_COPY_IN || status == PGRES_COPY_OUT) break;
+  }
+  if (is_unreplicated_) return Unreplicated();
+  if (syncs == 0 && PQexitPipelineMode(connection_) != 0) return answer;
+  if (answer.outcome == Answer::Outcome::kCommitted) return Lost();
+  answer.outcome = Answer::Outcome::kUnknown;
+  return answer;
 }
 
 // The name follows from the text, so it means the same in a session that another client has used.

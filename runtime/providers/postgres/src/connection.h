@@ -14,6 +14,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <absl/functional/function_ref.h>
 #include <libpq-fe.h>
@@ -57,6 +58,16 @@ struct Answer {
 // A server that has not answered for this time counts as silent, and before as slow.
 inline constexpr Duration kSilenceMin = std::chrono::seconds(8);
 
+// One statement of a pipeline.
+struct Command {
+  std::string sql;
+  std::vector<std::optional<std::string>> parameters = {};  // an absent one is null
+  bool has_texts = false;  // the parameters are texts whose types the server infers, and not binary
+  bool gives_rows = false;  // its rows are those of the answer
+  // A sync point follows it, at which the server's idle timeout applies. Only for a transaction block.
+  bool syncs = false;
+};
+
 class Connection {
  public:
   // Is called before each wait, and returns for how long the wait may last. Zero or less ends the call.
@@ -84,12 +95,12 @@ class Connection {
   // Waits for the end of a statement whose patience has ended, and rolls an open transaction back. Returns true
   // if there was such a statement, and the connection can be used again.
   bool Recover(Patience patience);
+  bool in_transaction() const { return PQtransactionStatus(connection_) != PQTRANS_IDLE; }
 
   // Runs one statement, with parameters in the binary format.
   Answer Run(const std::string& sql, std::span<const std::string> parameters, Patience patience);
-  // The same with parameters as texts, whose types the server infers. An absent one is null.
-  Answer RunWithTexts(const std::string& sql,
-                      std::span<const std::optional<std::string>> parameters, Patience patience);
+  // Runs statements of one transaction in one round trip. The answer has the first error.
+  Answer RunAll(std::span<const Command> commands, Patience patience);
   // As Run(), for one of a few statements that are run often. Without a pooler, the server parses and plans it
   // only once. An absent parameter is null.
   Answer RunOften(const std::string& sql, std::span<const std::optional<std::string>> parameters,
@@ -119,6 +130,7 @@ class Connection {
   // Ends a pipeline, and returns its first error or its last rows. Counts the statements that have succeeded.
   Answer Sync(Patience patience, int& succeeded);
   Answer Receive(Patience patience, RowHandler handle);
+  Answer ReceiveAll(std::span<const Command> commands, size_t syncs, Patience patience);
   // Returns false if the connection or the patience has ended before the next result.
   bool AwaitResult(Patience patience);
   Answer Lost() const;

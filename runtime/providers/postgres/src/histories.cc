@@ -8,12 +8,7 @@ namespace quern::postgres {
 
 void Histories::ReadEvents(const StateClaim& claim, EventRange range, Duration timeout,
                            std::function<void(StatusOr<std::vector<StoredEvent>>)> done) {
-  replays_.Add(
-      timeout,
-      [this, id = claim.id, range](Session& session) {
-        return postgres::ReadEvents(session, database_.cluster, id, range);
-      },
-      std::move(done));
+  replays_.Read(events_, {claim.id, range}, timeout, std::move(done));
 }
 
 std::vector<internal::HistoryTables*> Histories::Tables() {

@@ -10,6 +10,7 @@
 
 #include "lane.h"
 #include "quern/runtime/internal/history_archive.h"
+#include "replays.h"
 #include "sender.h"
 
 namespace quern::postgres {
@@ -44,7 +45,8 @@ class Histories final : public internal::HistoryTables, public internal::History
 
  private:
   const Database& database_;
-  Lane replays_{database_.address, kReplayConnectionsMax};
+  Replays replays_{database_.cluster};
+  Lane events_{database_.address, kReplayConnectionsMax};
   Lane projections_{database_.address, kProjectionConnectionsMax};
   Lane queries_{database_.address, kQueryConnectionsMax};
 };

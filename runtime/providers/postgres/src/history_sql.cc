@@ -14,13 +14,20 @@ using internal::ArchivedEvent;
 using internal::FeedEvent;
 using internal::ProjectionOffset;
 
+// The reads of a batch share this size, but each gets at least one event.
+constexpr size_t kReplayBatchBytes = 4 * internal::kHistoryPageBytes;
+
+// The number of its read takes the place of an event's position.
 constexpr char kReadEvents[] = R"(
-SELECT position, key, number, time_ns, type, data FROM (
+SELECT g.i, '', number, time_ns, type, data
+FROM unnest($2::text[], $3::text[], $4::bigint[], $5::bigint[], $6::bigint[])
+       WITH ORDINALITY AS g (kind, key, low, high, count_max, i),
+LATERAL (
   SELECT *, sum(octet_length(data)) OVER (ORDER BY number) - octet_length(data) AS earlier
-  FROM (SELECT position, key, number, time_ns, type, data FROM {schema}.grain_event
-        WHERE cluster = $1 AND kind = $2 AND key = $3 AND number BETWEEN $4 AND $5 AND NOT deleted
-        ORDER BY number LIMIT $6) e) e
-WHERE earlier < $7::bigint ORDER BY number)";
+  FROM (SELECT number, time_ns, type, data FROM {schema}.grain_event
+        WHERE cluster = $1 AND kind = g.kind AND key = g.key AND number BETWEEN low AND high AND NOT deleted
+        ORDER BY number LIMIT count_max) e) e
+WHERE earlier < $7::bigint)";
 
 constexpr char kNumberEvents[] = R"(
 SELECT {schema}.number_events($1::text, $2::text) FROM (
@@ -32,7 +39,8 @@ constexpr char kReadFeed[] = R"(
 SELECT e.position, e.key, e.number, e.time_ns, e.type, e.data,
   o.revision, o.position, o.stream, o.paused, o.restored,
   (SELECT last FROM {schema}.event_feed WHERE cluster = $1 AND kind = $2),
-  (SELECT count(*) FROM {schema}.grain_event WHERE cluster = $1 AND kind = $2 AND position IS NULL)
+  (SELECT count(*) FROM {schema}.grain_event WHERE cluster = $1 AND kind = $2 AND position IS NULL),
+  greatest(0, 1e9 * extract(epoch FROM clock_timestamp() - statement_timestamp()))::bigint
 FROM (SELECT) AS one
 LEFT JOIN {schema}.projection_offset o ON o.cluster = $1 AND o.kind = $2 AND o.name = $3
 LEFT JOIN LATERAL (
@@ -114,22 +122,25 @@ std::string CompactJson(std::string_view json) {
   return compact;
 }
 
-StatusOr<bool> WriteOffset(Session& session, const std::string& cluster,
-                           const internal::OffsetChange& change) {
+std::vector<std::string> OffsetValues(const std::string& cluster,
+                                      const internal::OffsetChange& change) {
   std::vector<std::string> values = {cluster, change.id.kind, change.id.name};
   if (const auto& next = change.next; next.has_value()) {
     values.insert(values.end(), {Bigint(next->revision), Bigint(next->position),
                                  Bigint(next->stream), std::string(1, next->paused ? '\1' : '\0'),
                                  std::string(1, next->restored ? '\1' : '\0')});
   }
+  return values;
+}
+
+Command OffsetCommand(const std::string& cluster, const internal::OffsetChange& change) {
+  std::vector<std::string> values = OffsetValues(cluster, change);
   const bool inserts = change.next.has_value() && change.expected == 0;
   if (!inserts) values.push_back(Bigint(change.expected));
-  const StatusOr<Rows> rows = session.Run(inserts                   ? kInsertOffset
-                                          : change.next.has_value() ? kUpdateOffset
-                                                                    : kDeleteOffset,
-                                          values);
-  if (!rows.ok()) return rows.status();
-  return rows->size() == 1 || (change.expected == 0 && !inserts);
+  const char* const changes = change.next.has_value() ? kUpdateOffset : kDeleteOffset;
+  return {.sql = inserts ? kInsertOffset : changes,
+          .parameters = Arguments(values.begin(), values.end()),
+          .gives_rows = true};
 }
 
 Status ImportEvents(Session& session, const std::string& cluster,
@@ -155,7 +166,9 @@ Status ImportEvents(Session& session, const std::string& cluster,
 Status ImportFeedOrOffset(Session& session, const std::string& cluster,
                           const internal::HistoryPart& part) {
   if (const auto* const named = std::get_if<internal::ArchivedOffset>(&part.content)) {
-    return WriteOffset(session, cluster, {.id = {part.kind, named->name}, .next = named->offset})
+    return session
+        .Run(kInsertOffset,
+             OffsetValues(cluster, {.id = {part.kind, named->name}, .next = named->offset}))
         .status();
   }
   const Status emptied = session.Run(kEmptyFeed, {cluster, part.kind}).status();
@@ -169,26 +182,40 @@ Status ImportFeedOrOffset(Session& session, const std::string& cluster,
 
 }  // namespace
 
-StatusOr<std::vector<StoredEvent>> ReadEvents(Session& session, const std::string& cluster,
-                                              const GrainId& id, EventRange range) {
-  const StatusOr<Rows> rows = session.Run(
-      kReadEvents, {cluster, id.kind, id.key, BoundedBigint(range.from), BoundedBigint(range.to),
-                    BoundedBigint(range.count_max), Bigint(internal::kHistoryPageBytes)});
+StatusOr<std::vector<std::vector<StoredEvent>>> ReadEvents(Session& session,
+                                                           const std::string& cluster,
+                                                           const std::vector<EventRead>& reads) {
+  const auto bounded = [](uint64_t number) { return std::min(number, internal::kEventNumberMax); };
+  Columns<kText, kText, kBigint, kBigint, kBigint> ranges;
+  for (const auto& [id, range] : reads) {
+    ranges.Add(id.kind, id.key, bounded(range.from), bounded(range.to), bounded(range.count_max));
+  }
+  Command read{.sql = kReadEvents, .parameters = {cluster}, .gives_rows = true};
+  ranges.MoveTo(read.parameters);
+  read.parameters.emplace_back(
+      Bigint(std::min(internal::kHistoryPageBytes, kReplayBatchBytes / reads.size())));
+  const StatusOr<Rows> rows = session.Transact({read});
   if (!rows.ok()) return rows.status();
-  std::vector<StoredEvent> events;
-  events.reserve(static_cast<size_t>(rows->size()));
-  for (int row = 0; row < rows->size(); ++row) events.push_back(EventAt(*rows, row).event);
-  return events;
+  std::vector<std::vector<StoredEvent>> pages(reads.size());
+  for (int row = 0; row < rows->size(); ++row) {
+    FeedEvent entry = EventAt(*rows, row);
+    if (entry.position - 1 < pages.size())
+      pages[entry.position - 1].push_back(std::move(entry.event));
+  }
+  return pages;
 }
 
+// The numbering commits by itself, so the feed is not locked while a page travels.
 StatusOr<internal::FeedPage> ReadFeed(Session& session, const std::string& cluster,
                                       const internal::ProjectionId& id, size_t count_max) {
-  StatusOr<Rows> rows = session.Run(kNumberEvents, {cluster, id.kind});
+  StatusOr<Rows> rows = session.Transact({Command{kNumberEvents, {cluster, id.kind}}});
   if (!rows.ok()) return rows.status();
-  rows = session.Run(kReadFeed, {cluster, id.kind, id.name, BoundedBigint(count_max),
-                                 Bigint(internal::kHistoryPageBytes)});
+  const Arguments values = {cluster, id.kind, id.name, BoundedBigint(count_max),
+                            Bigint(internal::kHistoryPageBytes)};
+  rows = session.Transact({Command{.sql = kReadFeed, .parameters = values, .gives_rows = true}});
   if (!rows.ok()) return rows.status();
   internal::FeedPage page{OffsetAt(*rows, 6), rows->Number(0, 11), rows->Number(0, 12)};
+  page.cost = Duration(static_cast<int64_t>(rows->Number(0, 13)));
   for (int row = 0; row < rows->size() && !rows->IsNull(row, 0); ++row) {
     page.events.push_back(EventAt(*rows, row));
   }
@@ -198,19 +225,21 @@ StatusOr<internal::FeedPage> ReadFeed(Session& session, const std::string& clust
 // The offset comes first, so a second projector waits for its row and then runs no statement.
 StatusOr<bool> MoveOffset(Session& session, const std::string& cluster,
                           const internal::OffsetChange& change) {
-  if (Status begun = session.Begin(); !begun.ok()) return session.End(begun);
-  const StatusOr<bool> moved = WriteOffset(session, cluster, change);
-  Status status = moved.status();
-  if (moved.value_or(false)) {
-    for (size_t i = 0; status.ok() && i < change.statements.size(); ++i) {
-      status = session.RunOfProgram(change.statements[i]);
-    }
-    if (status.ok()) {
-      status =
-          session.Run("SELECT {schema}.purge_events($1, $2)", {cluster, change.id.kind}).status();
-    }
+  std::vector<Command> first = {OffsetCommand(cluster, change)};
+  const Command purge{"SELECT {schema}.purge_events($1, $2)", {cluster, change.id.kind}};
+  const bool is_whole = change.statements.empty();
+  if (is_whole) {
+    first.push_back(purge);
+  } else if (!change.stops.empty()) {
+    // A batch that waits for its table must free its connection, and the offset for Pause().
+    first.push_back({"SET LOCAL lock_timeout = '1s'"});
   }
-  if (Status ended = session.End(status); !ended.ok()) return ended;
+  const StatusOr<Rows> rows = is_whole ? session.Transact(first) : session.BeginWith(first);
+  if (!rows.ok()) return rows.status();
+  const bool moved = rows->size() == 1 || (change.expected == 0 && !change.next.has_value());
+  if (is_whole) return moved;
+  const Status ended = moved ? session.CommitWith(change.statements, purge) : session.End({});
+  if (!ended.ok()) return ended;
   return moved;
 }
 

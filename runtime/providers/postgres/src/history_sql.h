@@ -14,8 +14,15 @@
 
 namespace quern::postgres {
 
-StatusOr<std::vector<StoredEvent>> ReadEvents(Session& session, const std::string& cluster,
-                                              const GrainId& id, EventRange range);
+struct EventRead {
+  GrainId id;
+  EventRange range;
+};
+
+// Returns a page for each of the reads, of which there is at least one.
+StatusOr<std::vector<std::vector<StoredEvent>>> ReadEvents(Session& session,
+                                                           const std::string& cluster,
+                                                           const std::vector<EventRead>& reads);
 StatusOr<internal::FeedPage> ReadFeed(Session& session, const std::string& cluster,
                                       const internal::ProjectionId& id, size_t count_max);
 StatusOr<bool> MoveOffset(Session& session, const std::string& cluster,

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <chrono>
 #include <optional>
+#include <utility>
 
 #include <absl/strings/str_cat.h>
 
@@ -14,6 +15,12 @@ namespace quern::postgres {
 namespace {
 
 constexpr Duration kStopCheckEvery = std::chrono::milliseconds(100);
+
+// The server times each statement by itself, so a long pipeline lowers that limit as it proceeds.
+constexpr size_t kStatementsPerLimit = 16;
+constexpr char kLimitToTimeLeft[] = R"(
+SELECT set_config('statement_timeout', greatest(1, least($1::int,
+  $1::int - 1000 * extract(epoch FROM clock_timestamp() - now())))::int::text, true))";
 
 // A text of PostgreSQL can hold neither U+0000 nor invalid UTF-8. Each such byte becomes U+FFFD, as in
 // stored JSON.
@@ -91,23 +98,63 @@ Answer Session::TryScript(const std::string& sql) {
   return answer;
 }
 
-Status Session::RunOfProgram(const SqlStatement& statement) {
-  std::vector<std::optional<std::string>> texts;
-  texts.reserve(statement.values.size());
-  for (const SqlValue& value : statement.values) texts.push_back(ParameterText(value));
-  return ErrorOf(connection_.RunWithTexts(statement.text, texts, [this] { return Left(); }));
+int64_t Session::TimeoutMillis() const {
+  return std::clamp<int64_t>(timeout_ / std::chrono::milliseconds(1), 1, INT32_MAX);
+}
+
+// Only the last limit ends a send to a host that is lost.
+std::string Session::Limits() const {
+  return absl::StrCat(
+      "SELECT set_config('jit', 'off', true), set_config('statement_timeout', ms, true), "
+      "set_config('idle_in_transaction_session_timeout', ms, true), "
+      "set_config('tcp_user_timeout', '10000', true) FROM CAST(",
+      TimeoutMillis(), " AS text) ms");
 }
 
 Status Session::Begin(const char* isolation) {
-  const int64_t limit = std::clamp<int64_t>(timeout_ / std::chrono::milliseconds(1), 1, INT32_MAX);
-  return RunScript(absl::StrCat("BEGIN ISOLATION LEVEL ", isolation,
-                                "; SET LOCAL jit = off; SET LOCAL statement_timeout = ", limit,
-                                "; SET LOCAL idle_in_transaction_session_timeout = ", limit));
+  return RunScript(absl::StrCat("BEGIN ISOLATION LEVEL ", isolation, "; ", Limits()));
+}
+
+StatusOr<Rows> Session::RunAll(const std::vector<Command>& commands) {
+  Answer answer = connection_.RunAll(commands, [this] { return Left(); });
+  if (const Status failed = ErrorOf(answer); !failed.ok()) return End(failed);
+  return std::move(answer.rows);
+}
+
+StatusOr<Rows> Session::Transact(std::vector<Command> commands) {
+  commands.insert(commands.begin(), Command{"SET LOCAL enable_sort = off"});
+  commands.push_back({"COMMIT"});
+  return BeginWith(std::move(commands));
+}
+
+StatusOr<Rows> Session::BeginWith(std::vector<Command> commands) {
+  for (Command& command : commands) command.sql = InSchema(command.sql, schema());
+  commands.insert(commands.begin(),
+                  {Command{"BEGIN ISOLATION LEVEL READ COMMITTED"}, Command{Limits()}});
+  return RunAll(commands);
+}
+
+Status Session::CommitWith(const std::vector<SqlStatement>& statements, Command last) {
+  std::vector<Command> commands;
+  for (size_t i = 0; i < statements.size(); ++i) {
+    Command& command = commands.emplace_back(Command{.sql = statements[i].text, .has_texts = true});
+    for (const SqlValue& value : statements[i].values)
+      command.parameters.push_back(ParameterText(value));
+    if ((i + 1) % kStatementsPerLimit != 0) continue;
+    commands.push_back({.sql = kLimitToTimeLeft,
+                        .parameters = {absl::StrCat(TimeoutMillis())},
+                        .has_texts = true,
+                        .syncs = true});
+  }
+  last.sql = InSchema(last.sql, schema());
+  commands.push_back(std::move(last));
+  commands.push_back({"COMMIT"});
+  return RunAll(commands).status();
 }
 
 Status Session::End(const Status& status) {
   if (status.ok()) return RunScript("COMMIT");
-  if (!is_lost_) RunScript("ROLLBACK").IgnoreError();
+  if (!is_lost_ && connection_.in_transaction()) RunScript("ROLLBACK").IgnoreError();
   return status;
 }
 

@@ -4,6 +4,7 @@
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_SESSION_H_
 
 #include <atomic>
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -38,13 +39,18 @@ class Session {
   // As Run() and RunScript(), for a caller that decides by the code of an error.
   Answer Try(const std::string& sql, const std::vector<std::string>& parameters);
   Answer TryScript(const std::string& sql);
-  // Runs a statement of a projection, as it is.
-  Status RunOfProgram(const SqlStatement& statement);
 
   // Begins a transaction that the server ends by itself if this process is silent for the timeout.
   Status Begin(const char* isolation = "READ COMMITTED");
   // Commits it if `status` is OK. Otherwise rolls back, and returns `status`.
   Status End(const Status& status);
+
+  // These three take one round trip each, and roll back after an error. Transact() is a whole transaction,
+  // in which the planner avoids sorts.
+  StatusOr<Rows> Transact(std::vector<Command> commands);
+  StatusOr<Rows> BeginWith(std::vector<Command> commands);
+  // Runs the statements of a projection as they are, then `last`, and commits.
+  Status CommitWith(const std::vector<SqlStatement>& statements, Command last);
 
   void RenewTimeout() { deadline_ = TimeAfter(SystemClock().Now(), timeout_); }
 
@@ -53,6 +59,10 @@ class Session {
 
  private:
   Duration Left() const;
+  int64_t TimeoutMillis() const;
+  // Returns the statement that sets the server's limits for a transaction.
+  std::string Limits() const;
+  StatusOr<Rows> RunAll(const std::vector<Command>& commands);
   Status ErrorOf(const Answer& answer);
 
   Connection& connection_;

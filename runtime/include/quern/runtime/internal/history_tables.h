@@ -45,6 +45,7 @@ struct FeedPage {
   uint64_t last = 0;                   // the highest position so far
   uint64_t unnumbered = 0;             // events that are stored, and have no position yet
   std::vector<FeedEvent> events = {};  // the first ones after the offset; none while it is paused
+  Duration cost = {};                  // the time that a server has spent on the read
 };
 
 struct ProjectionId {
@@ -52,11 +53,19 @@ struct ProjectionId {
   std::string name = {};
 };
 
+// The end of an event's statements.
+struct OffsetStop {
+  size_t statements = 0;  // the number of those before it
+  uint64_t position = 0;
+};
+
 struct OffsetChange {
   ProjectionId id = {};
   uint64_t expected = 0;                      // the present revision
   std::optional<ProjectionOffset> next = {};  // none: it deletes the offset
   std::vector<SqlStatement> statements = {};
+  // Only for a batch of events. A store that must serve other calls may commit at one of these instead.
+  std::vector<OffsetStop> stops = {};
 };
 
 class HistoryTables : public HistoryStore {
