@@ -57,7 +57,8 @@ struct ProjectionOptions {
   std::vector<std::string> reset = {};
   // False: it stops before events that were deleted until it came. True: it continues after them.
   bool passes_gaps = false;
-  size_t batch_max = 256;  // events per transaction or Batch; 1 to kProjectionBatchMax
+  // The most events per transaction or Batch; 1 to kProjectionBatchMax. Slow batches stay smaller.
+  size_t batch_max = kProjectionBatchMax;
   Duration poll_every = std::chrono::milliseconds(100);  // while no event waits
   Duration timeout = std::chrono::seconds(10);           // of each read, commit or ask
   StateStore* state_store = nullptr;                     // GrainOptions::state_store of the kind

@@ -31,12 +31,16 @@ StatusOr<FeedPage> Cursor::Read(size_t count_max) const {
 }
 
 StatusOr<bool> Cursor::Move(const FeedPage& page, std::optional<ProjectionOffset> next,
-                            std::vector<SqlStatement> statements) const {
+                            std::vector<SqlStatement> statements,
+                            std::vector<internal::OffsetStop> stops) const {
   if (next.has_value()) next->revision = NewNumber();
   return AwaitTables<bool>(*system_, options_->timeout, [&](auto done) {
-    tables_->MoveOffset(
-        {{options_->kind, options_->name}, page.offset.revision, next, std::move(statements)},
-        options_->timeout, std::move(done));
+    tables_->MoveOffset({{options_->kind, options_->name},
+                         page.offset.revision,
+                         next,
+                         std::move(statements),
+                         std::move(stops)},
+                        options_->timeout, std::move(done));
   });
 }
 

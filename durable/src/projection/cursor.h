@@ -30,9 +30,11 @@ class Cursor {
 
   StatusOr<FeedPage> Read(size_t count_max) const;
 
-  // Commits `next` with the statements. Returns false if the offset is no longer that of `page`.
+  // Commits `next` with the statements, or only up to one of `stops`. Returns false if the offset is no
+  // longer that of `page`.
   StatusOr<bool> Move(const FeedPage& page, std::optional<ProjectionOffset> next,
-                      std::vector<SqlStatement> statements = {}) const;
+                      std::vector<SqlStatement> statements = {},
+                      std::vector<internal::OffsetStop> stops = {}) const;
 
   // Reads, edits and commits, until no projector comes in between. An offset that does not exist yet is
   // created, with the statements of `create`.

@@ -13,6 +13,7 @@
 #include "delivery/tickets.h"
 #include "projection/board.h"
 #include "projection/cursor.h"
+#include "projection/pace.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/guarded_call.h"
 #include "quern/runtime/internal/helper_actor.h"
@@ -29,6 +30,7 @@ struct Advance {};
 struct PageResult {
   uint64_t position = 0;  // all events up to it are done, once the statements are committed
   std::vector<SqlStatement> statements = {};
+  std::vector<internal::OffsetStop> stops = {};
   Status error = {};  // of the next event
 };
 
@@ -95,7 +97,7 @@ class Projector : public Actor<Protocol<void(Advance)>> {
     if (*has_more) {
       Self().Tell(Advance{});
     } else {
-      After(options_.poll_every, Advance{});
+      After(pace_.IdlePause(read_cost_), Advance{});
     }
   }
 
@@ -107,9 +109,10 @@ class Projector : public Actor<Protocol<void(Advance)>> {
     if (source_ >= cursors->size())
       return false;  // the kind was hosted later, with a store of its own
     const Cursor& cursor = (*cursors)[source_];
-    StatusOr<FeedPage> page = cursor.Read(batch_);
+    StatusOr<FeedPage> page = cursor.Read(pace_.batch());
     if (!page.ok()) return page.status();
     lag_ = LagOf(*page);
+    read_cost_ = page->cost;
     if (page->offset.revision == 0) return Register(cursor);
     is_registered_ = true;
     if (page->offset.paused) return false;
@@ -123,7 +126,7 @@ class Projector : public Actor<Protocol<void(Advance)>> {
     if (!options_.passes_gaps) {
       if (Status whole = StopAtGap(*page); !whole.ok()) return whole;
     }
-    return Commit(cursor, *page, plan_->to_sql ? ToSql(*page) : ToGrain(system, *page));
+    return Apply(system, cursor, *page);
   }
 
   StatusOr<bool> Register(const Cursor& cursor) const {
@@ -137,23 +140,32 @@ class Projector : public Actor<Protocol<void(Advance)>> {
     return true;
   }
 
-  // A batch that fails is halved, until the event that causes it is alone.
-  StatusOr<bool> Commit(const Cursor& cursor, const FeedPage& page, PageResult handled) {
+  // A batch that fails is divided, until the event that causes it is alone.
+  StatusOr<bool> Apply(System& system, const Cursor& cursor, const FeedPage& page) {
+    const Time began = system.clock().Now();
+    PageResult handled = plan_->to_sql ? ToSql(page) : ToGrain(system, page);
     if (page.events.empty()) handled.position = page.last;
-    if (handled.position <= page.offset.position) return handled.error;
+    if (handled.position <= page.offset.position) {
+      if (absl::IsDeadlineExceeded(handled.error))
+        pace_.OnFailed(page.events.size(), system.clock().Now() - began);
+      return handled.error;
+    }
     ProjectionOffset next = page.offset;
     next.position = handled.position;
     const bool has_statements = !handled.statements.empty();
-    const StatusOr<bool> moved = cursor.Move(page, next, std::move(handled.statements));
+    const StatusOr<bool> moved =
+        cursor.Move(page, next, std::move(handled.statements), std::move(handled.stops));
+    const Duration took = system.clock().Now() - began;
     if (!moved.ok()) {
       if (!has_statements) return moved.status();
       if (page.events.size() == 1) return AtEvent(page.events.front(), moved.status());
-      batch_ = page.events.size() / 2;
+      pace_.OnFailed(page.events.size(), took);
       return true;
     }
     if (!*moved) return false;  // another projector is at work
-    lag_ -= next.position - page.offset.position;
-    batch_ = std::min(2 * batch_, options_.batch_max);
+    // The store may have run only some of the statements, which the next read shows.
+    if (!has_statements) lag_ -= next.position - page.offset.position;
+    pace_.OnCommitted(page.events.size(), took);
     return true;
   }
 
@@ -176,6 +188,7 @@ class Projector : public Actor<Protocol<void(Advance)>> {
       }
       std::ranges::move(statements, std::back_inserter(handled.statements));
       handled.position = entry.position;
+      handled.stops.push_back({handled.statements.size(), entry.position});
     }
     return handled;
   }
@@ -230,7 +243,8 @@ class Projector : public Actor<Protocol<void(Advance)>> {
   const ProjectionOptions& options_;
   const size_t source_;
   const bool awaits_cluster_;
-  size_t batch_ = options_.batch_max;
+  Pace pace_{options_};
+  Duration read_cost_ = {};
   uint64_t lag_ = 0;
   uint64_t failures_ = 0;
   absl::StatusCode last_code_ = absl::StatusCode::kOk;
