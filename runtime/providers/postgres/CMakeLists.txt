@@ -5,10 +5,12 @@ quern_cc_library(
   SRCS
     src/abandoned_sessions.cc
     src/address.cc
+    src/amendments.cc
     src/batch.cc
     src/batch_runner.cc
     src/call_queue.cc
     src/connection.cc
+    src/event_cleaner.cc
     src/histories.cc
     src/history_schema.cc
     src/history_sql.cc

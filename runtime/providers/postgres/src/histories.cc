@@ -6,6 +6,18 @@
 
 namespace quern::postgres {
 
+Status Histories::Admits(const GrainPlacement& /*placement*/) const {
+  if (!KeepsHistory().ok()) return KeepsHistory();
+  const Status& amended = database_.batches.facts().history.amended;
+  if (!amended.ok() && !has_warned_.exchange(true)) {
+    database_.logger.Log(LogLevel::kWarn,
+                         "cannot update the tables for fast deletions and logical replication: "
+                         "start a node once as their owner",
+                         {{"store", database_.name}, {"why", std::string(amended.message())}});
+  }
+  return cleaner_.Start();
+}
+
 void Histories::ReadEvents(const StateClaim& claim, EventRange range, Duration timeout,
                            std::function<void(StatusOr<std::vector<StoredEvent>>)> done) {
   replays_.Read(events_, {claim.id, range}, timeout, std::move(done));
@@ -28,6 +40,7 @@ void Histories::ReadFeed(internal::ProjectionId id, size_t count_max, Duration t
 
 void Histories::MoveOffset(internal::OffsetChange change, Duration timeout,
                            std::function<void(StatusOr<bool>)> done) {
+  if (Status started = cleaner_.Start(); !started.ok()) return done(started);
   projections_.Add(
       timeout,
       [this, change = std::move(change)](Session& session) {

@@ -4,10 +4,13 @@
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_HISTORIES_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_HISTORIES_H_
 
+#include <atomic>
+#include <cstddef>
 #include <functional>
 #include <string_view>
 #include <vector>
 
+#include "event_cleaner.h"
 #include "lane.h"
 #include "quern/runtime/internal/history_archive.h"
 #include "replays.h"
@@ -25,7 +28,7 @@ class Histories final : public internal::HistoryTables, public internal::History
   // `database` must outlive this object.
   explicit Histories(const Database& database) : database_(database) {}
 
-  Status Admits(const GrainPlacement& /*placement*/) const override { return KeepsHistory(); }
+  Status Admits(const GrainPlacement& placement) const override;
   void ReadEvents(const StateClaim& claim, EventRange range, Duration timeout,
                   std::function<void(StatusOr<std::vector<StoredEvent>>)> done) override;
 
@@ -49,6 +52,9 @@ class Histories final : public internal::HistoryTables, public internal::History
   Lane events_{database_.address, kReplayConnectionsMax};
   Lane projections_{database_.address, kProjectionConnectionsMax};
   Lane queries_{database_.address, kQueryConnectionsMax};
+  // It starts with the first kind or projection that uses the tables.
+  mutable EventCleaner cleaner_{database_, events_};
+  mutable std::atomic<bool> has_warned_ = false;
 };
 
 }  // namespace quern::postgres

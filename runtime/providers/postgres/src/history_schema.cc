@@ -48,7 +48,7 @@ CREATE TABLE {schema}.projection_offset (
 // Each statement of a volatile function has a new snapshot, so it sees the work of the holder before it.
 //
 // delete_events() takes that lock before it changes an event, as number_events() does. Only events with a
-// position are removed, so a projection that comes later notices the gap.
+// position are removed, so a projection that comes later notices the gap. amendments.cc replaces it.
 constexpr char kCreateFeedFunctions[] = R"(
 CREATE FUNCTION {schema}.number_events(place text, of_kind text) RETURNS void
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off

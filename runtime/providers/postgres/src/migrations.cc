@@ -9,6 +9,7 @@
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_split.h>
 
+#include "amendments.h"
 #include "array.h"
 #include "history_schema.h"
 #include "row_schema.h"
@@ -223,8 +224,14 @@ StatusOr<DatabaseFacts> PrepareTables(Session& session, const std::string& clust
   if (format->keeps_rows) {
     if (Status made = migrator.MigrateAll(creates); !made.ok()) return made;
   }
-  const StatusOr<HistoryFacts> history = migrator.PrepareHistory(creates);
+  StatusOr<HistoryFacts> history = migrator.PrepareHistory(creates);
   if (!history.ok()) return history.status();
+  if (creates) {
+    history->amended = Amend(session);
+  } else {
+    session.TryScript(kRaiseEventIds);
+  }
+  if (session.is_lost()) return absl::UnavailableError("the connection is lost");
   return DatabaseFacts{.syncs = server.rows.Number(0, 1) != 0,
                        .has_lz4 = server.rows.Number(0, 2) != 0,
                        .keeps_rows = format->keeps_rows,

@@ -19,6 +19,7 @@ struct HistoryFacts {
   bool exist = false;
   // FAILED_PRECONDITION with the way out, if the tables are missing or closed to this user.
   Status usable = {};
+  Status amended = {};  // the result of Amend()
 };
 
 struct DatabaseFacts {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "amendments.h"
 #include "batch.h"
 #include "quern/runtime/check.h"
 
@@ -68,9 +69,13 @@ bool Sender::Connect() {
     return true;
   connection_.reset();
   losses_before_ = database_.losses;
-  StatusOr<std::unique_ptr<Connection>> opened = Connection::Open(database_.address, [this] {
+  const auto patience = [this] {
     return database_.queue.is_closed() ? Duration::zero() : kCloseCheckEvery;
-  });
+  };
+  StatusOr<std::unique_ptr<Connection>> opened = Connection::Open(database_.address, patience);
+  if (opened.ok() && !RaiseEventIds(**opened, database_.address, patience)) {
+    opened = absl::UnavailableError("the connection is lost");
+  }
   if (opened.ok()) {
     connection_ = *std::move(opened);
     ++database_.connections_opened;
