@@ -9,9 +9,11 @@ quern_cc_library(
     src/history_rows.cc
     src/log_guard.cc
     src/own_file.cc
+    src/query_readers.cc
     src/sqlite_database.cc
     src/sqlite_state_file.cc
     src/sqlite_state_store.cc
+    src/sqlite_writer.cc
     src/state_table.cc
   DEPS quern::runtime_base
-  PRIVATE_DEPS PkgConfig::SQLITE3 absl::synchronization)
+  PRIVATE_DEPS PkgConfig::SQLITE3 quern::support absl::synchronization)

@@ -1,10 +1,15 @@
 #include "history_rows.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 namespace quern::internal {
 namespace {
+
+// A batch of a projection ends with the first event after this time.
+constexpr Duration kProjectionSlice = std::chrono::milliseconds(20);
+constexpr int64_t kPurgedEventsMax = 2000;  // by one call
 
 // The triggers are in the file, so a program that knows no JSON does not leave an outdated one either.
 constexpr char kCreateHistory[] = R"(
@@ -131,14 +136,38 @@ Status HistoryRows::Delete(const GrainId& id, EventRange range) {
           "? AND "
           "deleted = 0",
           id.kind, id.key, Bounded(range.from), Bounded(range.to));
-  return marked.ok() && database_.changes() != 0 ? Purge(id.kind) : marked;
+  if (!marked.ok() || database_.changes() == 0) return marked;
+  // One more than its own events shows whether the kind has leftovers.
+  return Purge(id.kind, std::min(database_.changes() + 1, kPurgedEventsMax));
 }
 
-Status HistoryRows::Purge(const std::string& kind) {
-  return Run(
-      "DELETE FROM grain_event INDEXED BY grain_event_deleted WHERE kind = ?1 AND deleted = 1 AND "
-      "position <= (SELECT coalesce(min(position), ?2) FROM projection_offset WHERE kind = ?1)",
-      kind, Bits(kEventNumberMax));
+Status HistoryRows::Purge(const std::string& kind, int64_t count_max) {
+  Status purged =
+      Run("DELETE FROM grain_event WHERE rowid IN (SELECT rowid FROM grain_event INDEXED BY "
+          "grain_event_deleted WHERE kind = ?1 AND deleted = 1 AND position <= (SELECT "
+          "coalesce(min(position), ?2) FROM projection_offset WHERE kind = ?1) LIMIT ?3)",
+          kind, Bits(kEventNumberMax), count_max);
+  if (purged.ok() && database_.changes() == count_max) leftover_kind_ = kind;
+  return purged;
+}
+
+Status HistoryRows::FindLeftovers() {
+  std::optional<std::string> kind;
+  const auto note = [&kind](Row row) {
+    kind = row.Text(0);
+    return false;
+  };
+  Status read = Read(
+      "SELECT kind FROM event_feed f WHERE EXISTS (SELECT 1 FROM grain_event INDEXED BY "
+      "grain_event_deleted WHERE kind = f.kind AND deleted = 1 AND position <= (SELECT "
+      "coalesce(min(position), ?) FROM projection_offset WHERE kind = f.kind))",
+      note, Bits(kEventNumberMax));
+  if (read.ok()) leftover_kind_ = std::move(kind);
+  return read;
+}
+
+Status HistoryRows::PurgeLeftovers() {
+  return Purge(leftover_kind_.value_or(""), kPurgedEventsMax);
 }
 
 StatusOr<std::vector<StoredEvent>> HistoryRows::ReadEvents(const GrainId& id, EventRange range) {
@@ -190,20 +219,34 @@ Status HistoryRows::WriteOffset(const ProjectionId& id, const ProjectionOffset& 
              int64_t{offset.paused}, int64_t{offset.restored});
 }
 
+Status HistoryRows::RunSlice(const OffsetChange& change, std::optional<ProjectionOffset>& next) {
+  const Time end = SystemClock().Now() + kProjectionSlice;
+  auto stop = change.stops.begin();
+  for (size_t i = 0; i < change.statements.size(); ++i) {
+    for (; stop != change.stops.end() && stop->statements == i; ++stop) {
+      if (!next.has_value() || SystemClock().Now() < end) continue;
+      next->position = stop->position;
+      return absl::OkStatus();
+    }
+    Status ran = database_.RunWatched([&] { return database_.RunOfProgram(change.statements[i]); });
+    if (!ran.ok()) return ran;
+  }
+  return absl::OkStatus();
+}
+
 StatusOr<bool> HistoryRows::MoveOffset(const OffsetChange& change) {
   const ProjectionId& id = change.id;
   const StatusOr<FeedPage> present = ReadFeed(id, 0);
   if (!present.ok()) return present.status();
   if (present->offset.revision != change.expected) return false;
   Status status = Create();
-  for (size_t i = 0; status.ok() && i < change.statements.size(); ++i) {
-    status = database_.RunOfProgram(change.statements[i]);
-  }
+  std::optional<ProjectionOffset> next = change.next;
+  if (status.ok()) status = RunSlice(change, next);
   if (!status.ok()) return status;
-  status = change.next.has_value()
-               ? WriteOffset(id, *change.next)
+  status = next.has_value()
+               ? WriteOffset(id, *next)
                : Run("DELETE FROM projection_offset WHERE kind = ? AND name = ?", id.kind, id.name);
-  if (status.ok()) status = Purge(id.kind);
+  if (status.ok()) status = Purge(id.kind, kPurgedEventsMax);
   if (!status.ok()) return status;
   return true;
 }

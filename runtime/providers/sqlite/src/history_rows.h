@@ -41,6 +41,12 @@ class HistoryRows {
   Status ExportFeeds(std::string_view kind, const StateCatalog::Visitor& visit);
   Status ExportOffsetsAndEvents(std::string_view kind, const StateCatalog::Visitor& visit);
 
+  // Leftovers are deleted events that no projection needs, and that were too many for one call.
+  bool has_leftovers() const { return leftover_kind_.has_value(); }
+  Status FindLeftovers();  // only reads
+  // Removes some of them. Call FindLeftovers() after the commit.
+  Status PurgeLeftovers();
+
   Status Scan(const JsonQuery& query, JsonScan& scan);
   // Returns "" if the state has no JSON.
   StatusOr<std::string> JsonOf(const GrainId& id);
@@ -53,7 +59,9 @@ class HistoryRows {
   Status Insert(const std::string& kind, const std::string& key, uint64_t position,
                 const StoredEvent& event, bool deleted);
   Status Delete(const GrainId& id, EventRange range);
-  Status Purge(const std::string& kind);
+  Status Purge(const std::string& kind, int64_t count_max);
+  // Runs statements of the change. If it ends at a stop, it sets the position in `next`.
+  Status RunSlice(const OffsetChange& change, std::optional<ProjectionOffset>& next);
   Status WriteOffset(const ProjectionId& id, const ProjectionOffset& offset);
 
   // Run a literal. The first calls `visit` for each row until it returns false, and does nothing without
@@ -65,6 +73,7 @@ class HistoryRows {
 
   SqliteDatabase& database_;
   std::optional<bool> exist_;
+  std::optional<std::string> leftover_kind_;  // one of the kinds that may have some
 };
 
 }  // namespace quern::internal

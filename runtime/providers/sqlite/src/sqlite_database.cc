@@ -13,6 +13,8 @@ namespace {
 
 // Another program that reads or writes the file, such as the sqlite3 shell, locks it briefly.
 constexpr int kBusyPatienceMs = 2000;
+// The instructions of SQLite's virtual machine between two checks of RunWatched().
+constexpr int kInstructionsPerCheck = 5000;
 
 bool FileSizesAreLimited() {
   rlimit limit{};
@@ -215,6 +217,22 @@ Status SqliteDatabase::RunOfProgram(const SqlStatement& statement) {
   StatusOr<bool> more = run.Step();
   while (more.value_or(false)) more = run.Step();
   return more.status();
+}
+
+// The handler is removed again, because it could also interrupt a commit or a rollback.
+Status SqliteDatabase::RunWatched(const std::function<Status()>& work) {
+  if (check_ == nullptr) return work();
+  checked_ = check_();
+  if (!checked_.ok()) return checked_;
+  const auto interrupts = [](void* database) {
+    SqliteDatabase& self = *static_cast<SqliteDatabase*>(database);
+    self.checked_.Update(self.check_());
+    return self.checked_.ok() ? 0 : 1;
+  };
+  sqlite3_progress_handler(connection_.get(), kInstructionsPerCheck, interrupts, this);
+  const Status status = work();
+  sqlite3_progress_handler(connection_.get(), 0, nullptr, nullptr);
+  return checked_.ok() ? status : checked_;
 }
 
 bool SqliteDatabase::HasMoved() const {

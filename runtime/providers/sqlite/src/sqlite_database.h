@@ -14,6 +14,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -123,6 +124,12 @@ class SqliteDatabase {
   StatusOr<int64_t> ReadNumber(std::string_view sql);
   StatusOr<std::string> ReadText(std::string_view sql);
 
+  // Sets the check of RunWatched(), or removes it.
+  void Watch(std::function<Status()> check) { check_ = std::move(check); }
+  // Calls the check before `work`, and often during its statements. An error interrupts them, and is the
+  // result. The caller must then roll back.
+  Status RunWatched(const std::function<Status()>& work);
+
   // Returns true if the path no longer leads to the open file.
   bool HasMoved() const;
   // The same for the write-ahead log, after GuardLog().
@@ -146,6 +153,8 @@ class SqliteDatabase {
   StatusOr<SqliteStatement*> PrepareOnce(const char* sql);
 
   const std::string path_;
+  std::function<Status()> check_;
+  Status checked_;                 // its last result
   std::optional<LogGuard> guard_;  // destroyed after the connection
   const std::unique_ptr<sqlite3, Close> connection_;
   std::map<const char*, SqliteStatement> prepared_;  // destroyed before the connection

@@ -4,42 +4,27 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <algorithm>
-#include <atomic>
-#include <csignal>
+#include <chrono>
 #include <filesystem>
-#include <optional>
-#include <span>
-#include <thread>
 #include <utility>
 #include <vector>
 
-#include <absl/base/thread_annotations.h>
-#include <absl/synchronization/mutex.h>
-#include <absl/synchronization/notification.h>
-
 #include "file_lock.h"
 #include "no_size_signal.h"
-#include "quern/runtime/internal/start_thread.h"
-#include "quern/runtime/outside_work.h"
+#include "query_readers.h"
+#include "sqlite_writer.h"
 #include "state_table.h"
 
 namespace quern {
 namespace {
 
 using internal::CannotWrite;
+using internal::Changed;
 using internal::FileLock;
 using internal::StateTable;
 
-// The maximum number of calls that share a commit. With more, the first of them would wait too
-// long.
-constexpr size_t kBatchMax = 256;
-
-// Converts the error of a transaction that was not committed.
-Status NotStored(const Status& why) {
-  if (absl::IsDataLoss(why) || absl::IsDeadlineExceeded(why)) return why;
-  return WithReason(absl::UnavailableError(why.message()), Reason::kStorageUnavailable);
-}
+// A save waits for the SQL of a projection's events for at most this time.
+constexpr Duration kEventHoldMax = std::chrono::seconds(1);
 
 // Resolves links, so that a file has the same lock by whichever path it is opened. That includes a
 // link to a file that does not exist yet, which weakly_canonical() leaves as it is.
@@ -72,211 +57,14 @@ Status CheckNotMountedAlone(const std::string& path) {
       "it into that folder before you remove the container");
 }
 
-// The result of a durable call on histories or on the format.
-struct Changed {
-  bool has_changed = false;
-};
-
-// A queued call of the store.
-class Call {
- public:
-  explicit Call(Time deadline_in) : deadline(deadline_in) {}
-  virtual ~Call() = default;
-
-  // Reads and writes inside a transaction. An error makes the caller roll it back. May run again
-  // after that.
-  virtual Status Run(StateTable& table) = 0;
-  // Returns true if Run() found that the caller is an older owner. Nothing was written then.
-  virtual bool refused() const = 0;
-  // Calls the callback. `stored` is the result of the transaction.
-  virtual void Answer(const Status& stored) = 0;
-  // Returns true if the record must survive a power failure. A claim need not: the process that
-  // made it would be gone, too.
-  virtual bool durable() const = 0;
-  // Returns true for a read that depends on no queued write, and so need not wait for a commit.
-  virtual bool overtakes() const = 0;
-
-  const Time deadline;
-  std::optional<OutsideWork> outside{std::in_place};  // until it has been answered
-};
-
-template <typename T>
-class CallFor : public Call {
- public:
-  using Work = std::function<StatusOr<T>(StateTable&)>;
-  using Done = std::function<void(StatusOr<T>)>;
-
-  CallFor(Time deadline_in, Work work, Done done)
-      : Call(deadline_in), work_(std::move(work)), done_(std::move(done)) {}
-
-  Status Run(StateTable& table) override {
-    result_ = work_(table);
-    return refused() ? absl::OkStatus() : result_.status();
-  }
-  bool refused() const override { return absl::IsAborted(result_.status()); }
-  void Answer(const Status& stored) override {
-    if (!stored.ok()) result_ = stored;
-    done_(std::move(result_));
-  }
-  bool durable() const override {
-    return std::is_same_v<T, StateClaim> || std::is_same_v<T, uint64_t> ||
-           std::is_same_v<T, Changed>;
-  }
-  bool overtakes() const override {
-    return std::is_same_v<T, internal::RowPage> || std::is_same_v<T, std::vector<internal::WakeUp>>;
-  }
-
- private:
-  const Work work_;
-  const Done done_;
-  StatusOr<T> result_ = absl::UnknownError("");
-};
-
 }  // namespace
 
-// The thread that runs SQLite, with its queue. The queue is bounded because each grain has at most
-// one operation in progress.
-class SqliteStateStore::Writer {
+class SqliteStateStore::Writer final : public internal::SqliteWriter {
  public:
-  Writer(std::unique_ptr<StateTable> table, FileLock lock, const Clock& clock)
-      : lock_(std::move(lock)),
-        table_(std::move(table)),
-        path_(table_->path()),
-        clock_(clock),
-        value_bytes_max_(table_->value_bytes_max()),
-        keeps_rows_(table_->keeps_rows()) {}
-
-  Status Start() {
-    return internal::StartThread("the state store", thread_, [this] { Run(); });
-  }
-
-  ~Writer() {
-    {
-      absl::MutexLock lock(&mutex_);
-      closed_ = true;
-    }
-    if (thread_.joinable()) thread_.join();
-    const Status closed = absl::CancelledError("the state store is closed");
-    for (const auto& call : queue_) call->Answer(closed);
-  }
-
-  template <typename T>
-  void Add(Duration timeout, typename CallFor<T>::Work work, typename CallFor<T>::Done done) {
-    auto call = std::make_unique<CallFor<T>>(TimeAfter(clock_.Now(), timeout), std::move(work),
-                                             std::move(done));
-    absl::MutexLock lock(&mutex_);
-    queue_.push_back(std::move(call));
-  }
-
-  // The same for a caller that blocks.
-  template <typename T>
-  StatusOr<T> Await(Duration timeout, typename CallFor<T>::Work work) {
-    StatusOr<T> result;
-    absl::Notification answered;
-    Add<T>(timeout, std::move(work), [&](StatusOr<T> answer) {
-      result = std::move(answer);
-      answered.Notify();
-    });
-    answered.WaitForNotification();
-    return result;
-  }
-
-  const std::string& path() const { return path_; }
-  size_t value_bytes_max() const { return value_bytes_max_; }
-  uint64_t refused() const { return refused_; }
-  bool keeps_rows() const { return keeps_rows_; }
-
- private:
-  using Calls = std::vector<std::unique_ptr<Call>>;
-
-  void Run() {
-    const internal::NoSizeSignal no_size_signal;
-    for (Calls calls = Take(); !calls.empty(); calls = Take()) {
-      AnswerReads(calls);
-      if (calls.empty()) continue;
-      const Status stored = Transact(calls);
-      if (stored.ok() || calls.size() == 1) {
-        Answer(calls, stored);
-        continue;
-      }
-      // One call may have failed the whole batch, for example because its state is too large for a
-      // nearly full disk. Run the calls one by one, so that the others succeed.
-      for (std::unique_ptr<Call>& call : calls) {
-        const Status alone = Transact({&call, 1});
-        // A commit with an unknown outcome may have stored what the repetition has not.
-        const bool unknown = absl::IsDeadlineExceeded(stored) && absl::IsUnavailable(alone);
-        Answer({&call, 1}, unknown ? stored : alone);
-      }
-    }
-    table_.reset();  // the last checkpoint writes too
-  }
-
-  // Waits for calls and removes them from the queue. Returns none if the store is being closed.
-  Calls Take() {
-    absl::MutexLock lock(&mutex_);
-    const auto ready = [this]()
-                           ABSL_NO_THREAD_SAFETY_ANALYSIS { return closed_ || !queue_.empty(); };
-    mutex_.Await(absl::Condition(&ready));
-    if (closed_) return {};
-    if (queue_.size() <= kBatchMax) return std::exchange(queue_, {});
-    const auto end = queue_.begin() + kBatchMax;
-    Calls calls(std::make_move_iterator(queue_.begin()), std::make_move_iterator(end));
-    queue_.erase(queue_.begin(), end);
-    return calls;
-  }
-
-  // Runs the calls that overtake, and removes them.
-  void AnswerReads(Calls& calls) {
-    for (std::unique_ptr<Call>& call : calls) {
-      if (!call->overtakes()) continue;
-      const Status read = call->Run(*table_);
-      call->Answer(read.ok() ? read : NotStored(read));
-      call.reset();
-    }
-    std::erase(calls, nullptr);
-  }
-
-  Status Transact(std::span<std::unique_ptr<Call>> calls) {
-    const Time now = clock_.Now();
-    const bool late =
-        std::ranges::all_of(calls, [now](const auto& c) { return c->deadline < now; });
-    if (late)
-      return NotStored(absl::UnavailableError(
-          "the state store is too slow: the timeout passed before the call could run"));
-    const bool durable = std::ranges::any_of(calls, [](const auto& c) { return c->durable(); });
-    Status status = table_->Begin(durable);
-    for (size_t i = 0; status.ok() && i < calls.size(); ++i) status = calls[i]->Run(*table_);
-    if (status.ok()) status = table_->Commit();
-    if (status.ok()) {
-      if (!keeps_rows_) keeps_rows_ = table_->keeps_rows();
-      return status;
-    }
-    table_->Rollback();
-    return NotStored(status);
-  }
-
-  void Answer(std::span<std::unique_ptr<Call>> calls, const Status& stored) {
-    for (const std::unique_ptr<Call>& call : calls) {
-      if (stored.ok() && call->refused()) ++refused_;
-      call->Answer(stored);
-      call->outside.reset();
-    }
-  }
-
-  const FileLock lock_;                // released after the table is closed
-  std::unique_ptr<StateTable> table_;  // used only by thread_
-  const std::string path_;
-  const Clock& clock_;
-  const size_t value_bytes_max_;
-  std::atomic<bool> keeps_rows_;
-  std::atomic<uint64_t> refused_{0};
-  absl::Mutex mutex_;
-  Calls queue_ ABSL_GUARDED_BY(mutex_);
-  bool closed_ ABSL_GUARDED_BY(mutex_) = false;
-  std::thread thread_;
+  using SqliteWriter::SqliteWriter;
 };
 
-// Passes the calls on events, offsets and JSON to the writer's thread.
+// Passes the calls on events and offsets to the writer's thread, and queries to the readers.
 class SqliteStateStore::Histories final : public internal::HistoryTables,
                                           public internal::HistoryArchive {
  public:
@@ -304,23 +92,26 @@ class SqliteStateStore::Histories final : public internal::HistoryTables,
 
   void MoveOffset(internal::OffsetChange change, Duration timeout,
                   std::function<void(StatusOr<bool>)> done) override {
-    writer_.Add<Changed>(
-        timeout,
-        [change = std::move(change)](StateTable& table) {
-          const StatusOr<bool> moved = table.history().MoveOffset(change);
-          return moved.ok() ? StatusOr<Changed>(Changed{*moved}) : moved.status();
-        },
-        [done = std::move(done)](const StatusOr<Changed>& changed) {
-          changed.ok() ? done(changed->has_changed) : done(changed.status());
-        });
+    const bool is_long = !change.statements.empty();
+    const Duration hold_max = change.stops.empty() ? Duration::max() : kEventHoldMax;
+    auto move = [change = std::move(change)](StateTable& table) {
+      const StatusOr<bool> moved = table.history().MoveOffset(change);
+      return moved.ok() ? StatusOr<Changed>(Changed{*moved}) : moved.status();
+    };
+    auto answer = [done = std::move(done)](const StatusOr<Changed>& changed) {
+      changed.ok() ? done(changed->has_changed) : done(changed.status());
+    };
+    if (!is_long) return writer_.Add<Changed>(timeout, std::move(move), std::move(answer));
+    writer_.AddLong<Changed>(timeout, hold_max, std::move(move), std::move(answer));
   }
 
   void FindStates(internal::JsonQuery query, Duration timeout,
                   std::function<void(StatusOr<internal::JsonRows>)> done) override {
-    writer_.Add<internal::JsonRows>(
-        timeout, [query = std::move(query)](StateTable& table) { return table.FindStates(query); },
-        std::move(done));
+    readers_->Find(std::move(query), timeout, std::move(done));
   }
+
+  // The child of a fork has none of the threads.
+  void Abandon() { (void)readers_.release(); }
 
   // A second connection shows one moment, while saves continue.
   Status ExportAll(std::string_view kind, Duration timeout, const Visitor& visit) override {
@@ -345,6 +136,8 @@ class SqliteStateStore::Histories final : public internal::HistoryTables,
  private:
   SqliteStateStore& store_;
   Writer& writer_;
+  std::unique_ptr<internal::QueryReaders> readers_ =
+      std::make_unique<internal::QueryReaders>(writer_);
 };
 
 // Passes the calls on rows and wake-ups to the writer's thread.
@@ -410,7 +203,9 @@ SqliteStateStore::SqliteStateStore(std::unique_ptr<Writer> writer)
       process_(getpid()) {}
 
 SqliteStateStore::~SqliteStateStore() {
-  if (process_ != getpid()) (void)writer_.release();
+  if (process_ == getpid()) return;
+  histories_->Abandon();
+  (void)writer_.release();
 }
 
 void SqliteStateStore::Claim(const GrainId& id, const Epoch& epoch, Duration timeout,

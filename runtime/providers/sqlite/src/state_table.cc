@@ -212,7 +212,8 @@ StatusOr<std::vector<StoredState>> StateTable::Page(const GrainId& after, bool f
 
 StatusOr<JsonRows> StateTable::FindStates(const JsonQuery& query) {
   JsonScan scan(query);
-  if (Status scanned = history_.Scan(query, scan); !scanned.ok()) return scanned;
+  const Status scanned = database_->RunWatched([&] { return history_.Scan(query, scan); });
+  if (!scanned.ok()) return scanned;
   return scan.Finish(kHistoryPageBytes, [&](const std::string& key) -> StatusOr<StateSnapshot> {
     StatusOr<StoredState> state = FindRecord({query.kind, key});
     if (!state.ok()) return state.status();
@@ -239,10 +240,14 @@ Status StateTable::ExportAll(std::string_view kind, const StateCatalog::Visitor&
   }
 }
 
+bool StateTable::HasSnapshots() const {
+  return write_ahead_ && !database_->HasMoved() && database_->MovedLogFile().empty();
+}
+
 StatusOr<bool> StateTable::ExportsFromSnapshot() {
   StatusOr<bool> has_history = history_.Exist();
   if (has_history.value_or(true) || !keeps_rows()) return has_history;
-  if (write_ahead_ && !database_->HasMoved() && database_->MovedLogFile().empty()) return true;
+  if (HasSnapshots()) return true;
   const StatusOr<int64_t> has_rows = database_->ReadNumber("SELECT 1 FROM grain_row LIMIT 1");
   if (!has_rows.ok()) return has_rows.status();
   return *has_rows != 0 && !write_ahead_;

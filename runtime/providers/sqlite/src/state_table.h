@@ -14,6 +14,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -67,6 +68,12 @@ class StateTable {
   // Returns false if an export should use Page() instead: the file has only records, or a second
   // connection would not see it, or would block its saves without need.
   StatusOr<bool> ExportsFromSnapshot();
+  // Returns true if a second connection would see the file, and would not block its saves.
+  bool HasSnapshots() const;
+  // Copies as much of the write-ahead log into the file as readers allow. Call it outside a transaction.
+  void Checkpoint() { database_->Execute("PRAGMA wal_checkpoint(PASSIVE)").IgnoreError(); }
+  // Sets the check that can interrupt a query or the statements of a projection.
+  void Watch(std::function<Status()> check) { database_->Watch(std::move(check)); }
 
   // As in RowStore. They need no transaction, because no other connection saves.
   StatusOr<RowPage> ReadRows(const StateClaim& claim, const RowRange& range);
