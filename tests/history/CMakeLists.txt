@@ -10,3 +10,11 @@ quern_cc_test(
   LABELS integration)
 # It shares the result of initdb with tests/postgres.
 target_compile_definitions(quern_history_test PRIVATE QUERN_POSTGRES_TEMPLATE="${CMAKE_CURRENT_BINARY_DIR}/../postgres/data")
+
+quern_cc_test(
+  NAME quern_history_stalls_test
+  SRCS stalls_test.cc
+  DEPS quern::postgres_state_store quern::local_postgres quern::durable quern::sqlite_state_store quern::runtime_testing
+       PkgConfig::QUERN_PQ PkgConfig::SQLITE3 absl::strings absl::synchronization
+  LABELS integration)
+target_compile_definitions(quern_history_stalls_test PRIVATE QUERN_POSTGRES_TEMPLATE="${CMAKE_CURRENT_BINARY_DIR}/../postgres/data")
