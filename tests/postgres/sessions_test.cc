@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "history_schema.h"
+#include "lane.h"
 #include "pooler.h"
 #include "quern/runtime/internal/row_store.h"
 #include "quern/runtime/internal/state_row.h"
@@ -222,6 +223,24 @@ TEST_F(PostgresSessionsTest, LateAnswersKeepTheirConnection) {
   valve.Release();
 
   EXPECT_THAT(Save(*store, Claim(*store, "a").claim, "next"), IsOk());
+  EXPECT_EQ(valve.arrivals(), 1);
+}
+
+TEST_F(PostgresSessionsTest, ALateAnswerKeepsTheConnectionOfALane) {
+  Valve valve(server_->port());
+  const Address address = Address::Parse({.url = Url(valve.port())}).value();
+  Lane lane(address, 1);
+  const auto run = [&](Duration timeout) {
+    const auto select = [](Session& session) { return session.Run("SELECT 1", {}); };
+    return Begin<Rows>([&](auto done) { lane.Add<Rows>(timeout, select, done); }).get().status();
+  };
+  ASSERT_THAT(run(kPatience), IsOk());
+
+  valve.Hold();
+  EXPECT_THAT(run(200ms), StatusIs(Code::kUnavailable));
+  valve.Release();
+
+  EXPECT_THAT(run(kPatience), IsOk());
   EXPECT_EQ(valve.arrivals(), 1);
 }
 

@@ -118,9 +118,15 @@ void Lane::RunJob(const Job& job, std::unique_ptr<Connection>& connection) {
     if (!opened.ok()) return fail(std::string(opened.status().message()));
     connection = *std::move(opened);
   }
-  Session session(*connection, address_, job.deadline - SystemClock().Now(), &stops_);
+  const Time began = SystemClock().Now();
+  Session session(*connection, address_, job.deadline - began, &stops_);
   job.run(&session);
-  if (session.is_lost()) connection.reset();
+  // A job that began shortly before its deadline says nothing about the server.
+  const auto overtime = [&] {
+    if (stops_ || connection->IsUnreachable()) return Duration::zero();
+    return std::min(began + kSilenceMin - SystemClock().Now(), kLoginStopCheckEvery);
+  };
+  if (session.is_lost() && !connection->Recover(overtime)) connection.reset();
 }
 
 }  // namespace quern::postgres
