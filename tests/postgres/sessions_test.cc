@@ -269,6 +269,25 @@ TEST_F(PostgresSessionsTest, BothEndsSendKeepalivesAndKeepGivenSettings) {
   EXPECT_EQ(server_.Sql("SHOW tcp_user_timeout"), "15000");
 }
 
+TEST_F(PostgresSessionsTest, AProjectionThatMayNotCreateItsTableNamesTheGrant) {
+  ASSERT_EQ(
+      server_.Sql("CREATE USER app PASSWORD 'pw'; REVOKE CREATE ON SCHEMA public FROM PUBLIC"), "");
+  const Address address =
+      Address::Parse({.url = "postgres://app:pw@" + server_.address() + "/postgres"}).value();
+  const auto connection = Connection::Open(address).value();
+  const auto create = [&] {
+    Session session(*connection, address, kPatience);
+    EXPECT_THAT(session.Begin(), IsOk());
+    return session.CommitWith({{"CREATE TABLE audit ()", {}}}, {"SELECT 1"});
+  };
+  const std::string refusal(create().message());
+  ASSERT_THAT(refusal, HasSubstr("GRANT"));
+
+  ASSERT_EQ(server_.Sql(refusal.substr(refusal.find("GRANT"))), "");
+
+  EXPECT_THAT(create(), IsOk());
+}
+
 TEST_F(PostgresSessionsTest, ARoleThatOnlyReadsCanListStates) {
   const auto writer = server_.Open();
   ASSERT_THAT(Save(*writer, Claim(*writer, "a").claim, "x"), IsOk());

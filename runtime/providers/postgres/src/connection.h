@@ -89,6 +89,7 @@ class Connection {
 
   // Returns false if the server has closed the connection while it was idle. Does not wait.
   bool IsOpen();
+  const char* user() const { return PQuser(connection_); }
   bool has_pooler() const { return has_pooler_; }
   // Returns true if TCP has repeated a packet several times in vain. A slow server does not cause that.
   bool IsUnreachable() const;

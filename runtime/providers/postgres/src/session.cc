@@ -149,7 +149,16 @@ Status Session::CommitWith(const std::vector<SqlStatement>& statements, Command 
   last.sql = InSchema(last.sql, schema());
   commands.push_back(std::move(last));
   commands.push_back({"COMMIT"});
-  return RunAll(commands).status();
+  const Answer answer = connection_.RunAll(commands, [this] { return Left(); });
+  Status status = ErrorOf(answer);
+  if (answer.state == "42501") {  // insufficient_privilege
+    status = absl::FailedPreconditionError(
+        absl::StrCat(status.message(),
+                     "; a projection needs the rights on its tables, and to create one, for "
+                     "example: GRANT CREATE ON SCHEMA public TO \"",
+                     connection_.user(), "\""));
+  }
+  return status.ok() ? status : End(status);
 }
 
 Status Session::End(const Status& status) {
