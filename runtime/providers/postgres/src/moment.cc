@@ -16,7 +16,8 @@ constexpr char kBeginMoment[] =
     "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL statement_timeout = 0; SET LOCAL "
     "idle_in_transaction_session_timeout = 0; SET LOCAL jit = off; SET LOCAL enable_sort = off; "
     "SET LOCAL tcp_keepalives_idle = 10; SET LOCAL tcp_keepalives_interval = 5; SET LOCAL "
-    "tcp_keepalives_count = 4; ";
+    "tcp_keepalives_count = 4; "
+    "SET LOCAL tcp_user_timeout = 0; ";  // it would also end the session of a slow reader
 
 constexpr char kJsonOfState[] = R"((SELECT json::text FROM {schema}.grain_json j
   WHERE j.cluster = s.cluster AND j.kind = s.kind AND j.key = s.key))";
