@@ -39,7 +39,7 @@ def listens(port):
 def states_in(path):
     with contextlib.closing(sqlite3.connect(path)) as database:
         return database.execute("SELECT kind, key, schema_version, data, marks FROM grain_state WHERE schema_version IS NOT NULL "
-                                "ORDER BY kind, key").fetchall()
+                                "AND kind != 'quern.store' ORDER BY kind, key").fetchall()
 
 
 def limit_files(size):
@@ -423,6 +423,7 @@ class PartsTest(BackupTest):
         with self.datacenter("west", SERVERS.etcd()) as bank:
             bank.do("cart", 5)
 
+        self.variables["QUERN_LEASE"] = "6s"
         self.assertIn("2 homes", self.quern("migrate", "--global", "--from", SERVERS.etcd(), "--to", SERVERS.nats("second")))
         self.quern("migrate", "--global", "--from", SERVERS.nats("second"), "--to", SERVERS.postgres())
 

@@ -18,6 +18,7 @@
 //   stock N    adds a cent to each of N boxes of the vault
 //   keyed N    does so for one box with each of N idempotency keys, and prints the sum of the replies
 //   churn N    keeps adding to 200 of N boxes at a time, which counts as a transfer
+//   token N    prints the sortable token of a lock, which is global unless N is 0
 //   count 0    prints the numbers of boxes and of marks, the cents in the boxes, and those in the state
 
 #include <atomic>
@@ -34,6 +35,7 @@
 #include "quern/channels.h"
 #include "quern/cluster/wake_event.h"
 #include "quern/cluster_node.h"
+#include "quern/locks.h"
 #include "quern/outbox.h"
 #include "quern/projection.h"
 #include "quern/quern.h"
@@ -188,6 +190,7 @@ class Bank {
 
   std::string Do(const std::string& command, int n) {
     if (command == "audit") return std::to_string(Audit(n));
+    if (command == "token") return Token(n);
     if (command == "take") return Take(n);
     if (command == "cart") return Add<CartApi>(n) + " " + Add<MirroredCartApi>(n);
     if (command == "diary") return Write(n);
@@ -274,6 +277,12 @@ class Bank {
     QUERN_CHECK(Reading().AwaitCaughtUp(system_, kPatience).ok());
     const int64_t projected = system_.Grain<ReaderApi>("r").Ask(Balance{}, kPatience).value();
     return std::to_string(replayed) + " " + std::to_string(projected) + " " + std::to_string(found);
+  }
+
+  std::string Token(int global) {
+    const auto scope = global == 0 ? quern::LockScope::kDatacenter : quern::LockScope::kGlobal;
+    const auto guard = quern::ClusterLock(system_, "books", scope).Acquire({.timeout = kPatience});
+    return guard.value().token().ToSortable();
   }
 
   void Send(int count) {

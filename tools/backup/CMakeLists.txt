@@ -29,6 +29,7 @@ quern_cc_library(
   HDRS
     backup_file.h
     cluster_arguments.h
+    epoch_marks.h
     open_store.h
     parts.h
     plane_store.h
@@ -49,8 +50,8 @@ quern_cc_library(
     store_address.cc
     transfer.cc
     ${sources}
-  DEPS quern::tools
-  PRIVATE_DEPS quern::node quern::datacenter quern::cluster_proto quern::datacenter_proto quern::support ${stores} absl::strings
+  DEPS quern::tools quern::datacenter quern::node
+  PRIVATE_DEPS quern::cluster_proto quern::datacenter_proto quern::support ${stores} absl::strings
   COLD INTERNAL)
 target_compile_definitions(quern_tools_backup PRIVATE ${definitions})
 # The stored formats: of exports, of states and views in a control plane, of global states and homes, of the user of a store; and json_fields.h.

@@ -17,11 +17,15 @@ namespace {
 constexpr size_t kBytesPerMark = 16;  // without its source; the same in all stores
 
 bool HasMark(const StoredState& record, const std::string& name) {
-  const auto mark = record.snapshot.marks.find(name);
-  return mark != record.snapshot.marks.end() && mark->second != 0;
+  return MarkOf(record, name) != 0;
 }
 
 }  // namespace
+
+uint64_t MarkOf(const StoredState& part, const std::string& name) {
+  const auto mark = part.snapshot.marks.find(name);
+  return mark == part.snapshot.marks.end() ? 0 : mark->second;
+}
 
 StoredState Part(std::string_view kind, std::string_view key, std::string data) {
   StoredState part{.id = {kind, key}, .exists = true};
@@ -29,10 +33,13 @@ StoredState Part(std::string_view kind, std::string_view key, std::string data) 
   return part;
 }
 
-StoredState AboutPart(const StoreOwner& owner, bool one_moment, bool has_all_queues) {
+StoredState AboutPart(const StoreOwner& owner, const PlaneMark& epochs, bool one_moment,
+                      bool has_all_queues) {
   StoredState about = Part(kAboutPart, owner.cluster, owner.datacenter);
   about.snapshot.marks = {
-      {"global", owner.global}, {"one_moment", one_moment}, {"has_all_queues", has_all_queues}};
+      {"global", owner.global},           {"one_moment", one_moment},
+      {"has_all_queues", has_all_queues}, {"plane_id", epochs.id},
+      {"plane_number", epochs.number},    {"view_version", epochs.view_version}};
   return about;
 }
 
@@ -77,6 +84,8 @@ Status BackupContents::Add(const StoredState& record) {
     largest_job_bytes = std::max(largest_job_bytes, record.snapshot.data.size());
   } else if (kind == kAboutPart) {
     owner = StoreOwner{record.id.key, record.snapshot.data, HasMark(record, "global")};
+    epochs = {MarkOf(record, "plane_id"), MarkOf(record, "plane_number"),
+              MarkOf(record, "view_version")};
     one_moment = HasMark(record, "one_moment");
     has_all_queues = HasMark(record, "has_all_queues");
   } else if (kind != quern::internal::kStoreKind && kind != quern::internal::kRowsPart) {

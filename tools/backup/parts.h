@@ -4,7 +4,8 @@
 //   home     KIND.KEY, both escaped  the claim, as the global control plane stores it
 //   queue    the stream             its configuration in JetStream, as JSON; it precedes its jobs
 //   job      the stream             the payload of a job or of a dead letter
-//   about    the cluster            the datacenter; the marks `global`, `one_moment` and `has_all_queues` are 0 or 1
+//   about    the cluster            the datacenter; the marks `global`, `one_moment` and `has_all_queues` are 0 or 1,
+//                                   and `plane_id`, `plane_number` and `view_version` are a PlaneMark
 //
 // Events, offsets and rows are parts, too (history_archive.h and row_archive.h in quern/runtime/internal).
 //
@@ -19,6 +20,7 @@
 #include <string_view>
 
 #include "quern/runtime/state_catalog.h"
+#include "tools/backup/epoch_marks.h"
 #include "tools/backup/store_address.h"
 
 namespace quern::tools {
@@ -28,8 +30,12 @@ inline constexpr std::string_view kQueuePart = "quern.store.queue";
 inline constexpr std::string_view kJobPart = "quern.store.job";
 inline constexpr std::string_view kAboutPart = "quern.store.about";
 
+// Returns 0 for a mark that is missing.
+uint64_t MarkOf(const StoredState& part, const std::string& name);
+
 StoredState Part(std::string_view kind, std::string_view key, std::string data);
-StoredState AboutPart(const StoreOwner& owner, bool one_moment, bool has_all_queues);
+StoredState AboutPart(const StoreOwner& owner, const PlaneMark& epochs, bool one_moment,
+                      bool has_all_queues);
 
 // Returns false for a part, and for a record that a store keeps about itself.
 bool IsState(const StoredState& record);
@@ -61,6 +67,7 @@ struct BackupContents {
   size_t largest_state_bytes = 0;
   size_t largest_job_bytes = 0;
   std::optional<StoreOwner> owner = {};  // an export has none
+  PlaneMark epochs = {};                 // empty in older files
   bool one_moment = true;                // as far as is known
   bool has_all_queues = false;           // so a queue that it lacks did not exist
 };

@@ -122,6 +122,30 @@ size_t PlaneStore::state_bytes_max() const {
   return limit - std::min(limit, cluster::kStateClaimBytes);
 }
 
+quern::internal::PlaneEpochs PlaneStore::Epochs(Duration lease) const {
+  return {{*plane_, owner_.cluster, owner_.global, lease, kStoreCallTimeout, NullLogger()}, *io_};
+}
+
+// The states of a control plane that is damaged, or is being recovered, are still worth a backup.
+StatusOr<PlaneMark> PlaneStore::ReadEpochs() {
+  const auto sight = Epochs({}).Read();
+  if (sight.ok()) return sight->mark;
+  if (absl::IsAborted(sight.status()) || absl::IsDataLoss(sight.status())) return PlaneMark{};
+  return sight.status();
+}
+
+Status PlaneStore::RaiseEpochs(const PlaneMark& source, PlaneStore* /*beside*/, Duration lease) {
+  const auto sight = Epochs(lease).Read();
+  if (!sight.ok()) return absl::IsDataLoss(sight.status()) ? absl::OkStatus() : sight.status();
+  if (ContinuesEpochs(sight->mark, source)) return absl::OkStatus();
+  const uint64_t id = std::max<uint64_t>(sight->mark.id, 1);  // a mark without one raises no era
+  if (owner_.global) return Epochs(lease).RaiseAbove({id, EraAbove(source)});
+  if (sight->may_have_members)
+    std::cerr << "quern: waiting until the leases of those nodes have ended\n";
+  return Epochs(sight->may_have_members ? lease : kLeasePollEvery)
+      .RaiseAbove({id, IncarnationAbove(source, SystemClock().WallNow())});
+}
+
 Status PlaneStore::CheckUnused() {
   const Status members = CheckNoMembers();
   return members.ok() ? CheckNoDatacenters() : members;

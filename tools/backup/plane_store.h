@@ -37,6 +37,8 @@ class PlaneStore : public Store {
   Status ForEach(const RecordVisitor& visit) override;
   size_t state_bytes_max() const override;
   StateCatalog& catalog() override { return *catalog_; }
+  StatusOr<PlaneMark> ReadEpochs() override;
+  Status RaiseEpochs(const PlaneMark& source, PlaneStore* beside, Duration lease) override;
   PlaneStore* plane() override { return this; }
 
   // Calls `visit` with a part for each home.
@@ -78,6 +80,7 @@ class PlaneStore : public Store {
     std::string lease_prefix;  // of the leases of its members
   };
 
+  quern::internal::PlaneEpochs Epochs(Duration lease) const;
   StatusOr<StoredView> ReadView();  // NOT_FOUND if no node has ever joined
   Status Scan(const std::function<Status(const cluster::Record&)>& visit);
   Status CheckNoMembers();

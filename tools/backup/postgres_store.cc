@@ -1,5 +1,6 @@
 // The Store in PostgreSQL, where one transaction shows one moment.
 
+#include <algorithm>
 #include <chrono>
 #include <iostream>
 #include <utility>
@@ -10,6 +11,7 @@
 #include "quern/runtime/internal/postgres_transaction.h"
 #include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/postgres_state_store.h"
+#include "quern/runtime/random.h"
 #include "state_store/store_user.h"
 #include "tools/backup/open_store.h"
 #include "tools/backup/parts.h"
@@ -93,7 +95,39 @@ class PostgresStore final : public Store {
   // A global state is replaced together with its working copies, which are in other stores.
   bool replaces_atomically() const override { return !is_global_; }
 
+  StatusOr<PlaneMark> ReadEpochs() override {
+    const StatusOr<StoreUser> user = ReadUser(*database_);
+    if (!user.ok()) return user.status();
+    return user->plane;
+  }
+
+  // The first node raises its control plane above the record of the user. A mark without an id raises only
+  // a new one, so that a cluster whose states have moved here needs no recovery.
+  Status RaiseEpochs(const PlaneMark& source, PlaneStore* beside, Duration lease) override {
+    if (is_global_ && beside != nullptr) return beside->RaiseEpochs(source, nullptr, lease);
+    const StatusOr<StoreUser> user = ReadUser(*database_);
+    if (!user.ok()) return user.status();
+    const StatusOr<PlaneMark> named = beside == nullptr ? PlaneMark{} : beside->ReadEpochs();
+    if (!named.ok()) return named.status();
+    const PlaneMark& present = named->id != 0 ? *named : user->plane;
+    if (ContinuesEpochs(present, source)) return absl::OkStatus();
+    if (is_global_) {
+      const bool is_higher = source.id != 0 && source.number >= present.number;
+      return is_higher ? WriteUser(*user, source) : absl::OkStatus();
+    }
+    const uint64_t above = IncarnationAbove(source, SystemClock().WallNow());
+    return WriteUser(*user, {.id = present.id, .number = std::max(above, user->plane.number)});
+  }
+
  private:
+  Status WriteUser(StoreUser user, const PlaneMark& plane) {
+    user.plane = plane;
+    while (user.store_id == 0) user.store_id = SystemRandom().Next();
+    std::string data;
+    Codec<StoreUser>::Encode(user, &data);
+    return WriteNote({quern::internal::kStoreKind, quern::internal::kStoreUserKey}, data);
+  }
+
   const std::unique_ptr<PostgresStateStore> database_;
   const PostgresStateStoreOptions options_;
   const bool is_global_;

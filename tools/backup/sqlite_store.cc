@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "quern/runtime/internal/sqlite_state_file.h"
+#include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/sqlite_state_store.h"
 #include "tools/backup/open_store.h"
 
@@ -28,9 +29,23 @@ class SqliteStore final : public Store {
   size_t state_bytes_max() const override { return kSqliteStateBytesMax; }
   StateCatalog& catalog() override { return *holder_; }
   Status Replace(StateCatalog& /*through*/, const RecordSource& states) override {
-    return quern::internal::ReplaceSqliteStates(name(), states);
+    return quern::internal::ReplaceSqliteStates(name(), [&](const RecordVisitor& write) {
+      const GrainId restored(quern::internal::kStoreKind, quern::internal::kStoreRestoredKey);
+      const Status written = states(write);
+      return written.ok() ? write({.id = restored, .exists = true}) : written;
+    });
   }
   bool replaces_atomically() const override { return true; }
+
+  StatusOr<PlaneMark> ReadEpochs() override {
+    const StatusOr<uint64_t> runs = quern::internal::ReadSqliteRuns(name());
+    if (!runs.ok()) return runs.status();
+    return PlaneMark{.number = *runs};
+  }
+  Status RaiseEpochs(const PlaneMark& source, PlaneStore* /*beside*/, Duration /*lease*/) override {
+    return quern::internal::RaiseSqliteRuns(name(),
+                                            IncarnationAbove(source, SystemClock().WallNow()));
+  }
 
  private:
   const std::unique_ptr<SqliteStateStore> holder_;

@@ -7,15 +7,11 @@
 #include "quern/runtime/internal/row_store.h"
 
 namespace quern::tools {
-namespace {
 
-StatusOr<StoredState> FindRestoreNote(StateCatalog& catalog) {
-  return quern::internal::BlockFor<StoredState>(kStoreCallTimeout, [&](auto done) {
-    catalog.Find(cluster::internal::RestoreNoteId(), kStoreCallTimeout, done);
-  });
+StatusOr<StoredState> Store::Find(const GrainId& id) {
+  return quern::internal::BlockFor<StoredState>(
+      kStoreCallTimeout, [&](auto done) { catalog().Find(id, kStoreCallTimeout, done); });
 }
-
-}  // namespace
 
 StatusOr<bool> Store::ReadMoment(bool /*must_agree*/, const RecordVisitor& visit) {
   if (Status read = ForEach(visit); !read.ok()) return read;
@@ -50,14 +46,18 @@ Status Store::Replace(StateCatalog& through, const RecordSource& states) {
 }
 
 StatusOr<std::optional<std::string>> Store::ReadRestoreNote() {
-  const StatusOr<StoredState> note = FindRestoreNote(catalog());
+  const StatusOr<StoredState> note = Find(cluster::internal::RestoreNoteId());
   if (!note.ok()) return note.status();
   return note->exists ? std::optional(note->snapshot.data) : std::nullopt;
 }
 
 Status Store::WriteRestoreNote(const std::optional<std::string>& note) {
+  return WriteNote(cluster::internal::RestoreNoteId(), note);
+}
+
+Status Store::WriteNote(const GrainId& id, const std::optional<std::string>& data) {
   using quern::internal::BlockFor;
-  const StatusOr<StoredState> old = FindRestoreNote(catalog());
+  const StatusOr<StoredState> old = Find(id);
   if (!old.ok()) return old.status();
   StateStore& store = catalog().store();
   const auto claimed = BlockFor<ClaimedState>(kStoreCallTimeout, [&](auto done) {
@@ -65,8 +65,8 @@ Status Store::WriteRestoreNote(const std::optional<std::string>& note) {
   });
   if (!claimed.ok()) return claimed.status();
   const auto written = BlockFor<StateClaim>(kStoreCallTimeout, [&](auto done) {
-    if (!note.has_value()) return store.Clear(claimed->claim, kStoreCallTimeout, done);
-    store.Save(claimed->claim, {*note, 1, {}}, kStoreCallTimeout, done);
+    if (!data.has_value()) return store.Clear(claimed->claim, kStoreCallTimeout, done);
+    store.Save(claimed->claim, {*data, 1, {}}, kStoreCallTimeout, done);
   });
   return written.status();
 }

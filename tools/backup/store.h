@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "quern/runtime/state_catalog.h"
+#include "tools/backup/epoch_marks.h"
 
 namespace quern::tools {
 
@@ -51,6 +52,9 @@ class Store {
   // Returns the catalog for writes. The store must have been opened for those.
   virtual StateCatalog& catalog() = 0;
 
+  // Reads one record through catalog().
+  StatusOr<StoredState> Find(const GrainId& id);
+
   // Returns an error unless it takes events and JSON. It must have been opened for writes.
   Status KeepsHistory();
   // Returns true if it takes rows and wake-ups. It must have been opened for writes.
@@ -63,6 +67,12 @@ class Store {
   virtual Status Replace(StateCatalog& through, const RecordSource& states);
   virtual bool replaces_atomically() const { return false; }
 
+  // Returns how far the epochs of its cluster have come, or an empty mark if that is unknown.
+  virtual StatusOr<PlaneMark> ReadEpochs() = 0;
+  // Lets later epochs and tokens exceed those of `source`. `beside` is the control plane of a database, or
+  // null. Call it before Replace(), which makes nodes accept the change.
+  virtual Status RaiseEpochs(const PlaneMark& source, PlaneStore* beside, Duration lease) = 0;
+
   // Read and write the note of an incomplete restore (quern/cluster/internal/restore_note.h) through
   // catalog(). Without a value there is none. Replace() keeps it.
   StatusOr<std::optional<std::string>> ReadRestoreNote();
@@ -70,6 +80,10 @@ class Store {
 
   // Returns this object if it is a control plane, and else null.
   virtual PlaneStore* plane() { return nullptr; }
+
+ protected:
+  // Writes a record of the store about itself through catalog(), or without `data` clears it.
+  Status WriteNote(const GrainId& id, const std::optional<std::string>& data);
 
  private:
   const std::string name_;

@@ -63,6 +63,14 @@ Status SayWhatIsLeftOut(const ClusterData& data, PlaneStore* plane) {
   return has_topics.status();
 }
 
+// The record in a database follows its control plane with a delay, and is ahead after a restore.
+StatusOr<PlaneMark> ReadHighestEpochs(const OpenData& from) {
+  StatusOr<PlaneMark> stored = from.states().ReadEpochs();
+  if (!stored.ok() || from.plane() == nullptr) return stored;
+  const StatusOr<PlaneMark> present = from.plane()->ReadEpochs();
+  return present.ok() && present->number < stored->number ? stored : present;
+}
+
 // Jobs are read before and after the states. So a job that waited at their moment is missed only if it was
 // both sent and finished between the two reads. Homes follow, because a grain has one before its state.
 Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agree,
@@ -84,7 +92,9 @@ Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agre
   status = one_moment.status();
   if (status.ok() && queues != nullptr) status = queues->ReadNew(visit);
   if (status.ok() && plane != nullptr && owner.global) status = plane->ReadHomes(visit);
-  return status.ok() ? visit(AboutPart(owner, *one_moment, queues != nullptr)) : status;
+  const StatusOr<PlaneMark> epochs = status.ok() ? ReadHighestEpochs(from) : status;
+  if (!epochs.ok()) return epochs.status();
+  return visit(AboutPart(owner, *epochs, *one_moment, queues != nullptr));
 }
 
 Status CannotHold(const std::string& store, const std::string& what) {
@@ -343,6 +353,8 @@ StatusOr<std::string> RestoreBackup(const BackupFile& file, const BackupContents
   if (!open.ok()) return Unchanged(open.status());
   Restoration restoration(file, contents, to, options, *open);
   if (Status checked = restoration.Check(); !checked.ok()) return Unchanged(checked);
+  const Status raised = open->states().RaiseEpochs(contents.epochs, open->plane(), to.access.lease);
+  if (!raised.ok()) return WithRemark(raised, "No state was changed. Repeat this command.");
   const Status written = restoration.Write();
   if (written.ok()) return open->states().name();
   if (restoration.is_atomic()) {

@@ -40,4 +40,19 @@ Status ReplaceSqliteStates(const std::string& path,
   return status;
 }
 
+StatusOr<uint64_t> ReadSqliteRuns(const std::string& path) {
+  const auto database = SqliteDatabase::Open(path, /*read_only=*/true);
+  if (!database.ok()) return database.status();
+  const StatusOr<int64_t> last = (*database)->ReadNumber("SELECT last FROM runs");
+  if (!last.ok()) return last.status();
+  return static_cast<uint64_t>(*last);
+}
+
+Status RaiseSqliteRuns(const std::string& path, uint64_t last) {
+  const NoSizeSignal no_size_signal;
+  const auto database = SqliteDatabase::Open(path);
+  if (!database.ok()) return database.status();
+  return (*database)->Execute("UPDATE runs SET last = max(last, " + std::to_string(last) + ")");
+}
+
 }  // namespace quern::internal
