@@ -2,7 +2,7 @@
 
 import unittest
 
-from backup_test import SERVERS, BackupTest, Bank, free_port
+from backup_test import SERVERS, BackupTest, Bank, ask_jetstream, free_port
 
 LEASE = "3s"
 
@@ -35,6 +35,37 @@ class RecordsTest(BackupTest):
                     self.assertGreater(bank.do("token", 0), last)
                     self.assertEqual(bank.do("audit", 11), "10000")  # a noted loss would refuse the new account
                 self.assertNotIn("has lost", bank.log.read_text())
+
+    def test_a_subscriber_resumes_at_its_position_in_a_log_with_gaps(self) -> None:
+        source, target = SERVERS.nats(), SERVERS.nats("second")
+        with self.bank(source) as bank:
+            bank.do("publish", 9)
+            self.assertEqual(bank.do("read", 4), "1 2 3 4")
+        log = next(name for name in ask_jetstream(source, "STREAM.NAMES")["streams"] if name.startswith(f"{self.name}-log-"))
+        for sequence in (1, 2, 6, 9):
+            ask_jetstream(source, f"STREAM.MSG.DELETE.{log}", seq=sequence)
+
+        self.assertIn("5 topic messages, 1 position", self.quern("backup", self.file, "--from", source))
+        self.refused("cannot hold 5 topic messages", "restore", self.file, "--to", self.data())
+        self.refused("already has 5 topic messages", "restore", self.file, "--to", source)
+
+        for _ in range(2):
+            self.quern("restore", self.file, "--to", target, "--replace")
+            with self.bank(target) as bank:
+                self.assertEqual((bank.do("publish", 1), bank.do("read", 4)), ("10", "5 7 8 10"))
+
+    def test_streams_that_may_be_of_another_cluster_are_neither_read_nor_deleted(self) -> None:
+        nats, base = SERVERS.nats(), self.name
+        self.filled(nats, jobs=1, CLUSTER=f"{base}_west")
+        self.quern("backup", self.file, "--from", nats, "--cluster", f"{base}_west")
+        with self.datacenter("west", SERVERS.nats("second")) as bank:
+            bank.do("send", 1)
+        self.filled(nats, jobs=1, CLUSTER=base.ljust(32, "x"))
+
+        self.refused("are named alike", "restore", self.file, "--to", nats, "--cluster", f"{base}_west", "--replace")
+        for owner in (("--cluster", f"{base}_west"), ("--datacenter", "west"), ("--cluster", base.ljust(32, "x"))):
+            self.refused("add --states-only", "backup", self.file, "--from", nats, *owner)
+            self.quern("backup", self.file, "--from", nats, *owner, "--states-only")
 
 
 if __name__ == "__main__":

@@ -42,6 +42,15 @@ def states_in(path):
                                 "AND kind != 'quern.store' ORDER BY kind, key").fetchall()
 
 
+def ask_jetstream(url, subject, **request):
+    host, port = url.split("@")[1].split(":")
+    with socket.create_connection((host, int(port)), PATIENCE) as connection, connection.makefile("rw", newline="") as server:
+        login, body = json.dumps({"user": "bank", "pass": PASSWORD, "verbose": False}), json.dumps(request)
+        server.write(f"CONNECT {login}\r\nSUB answer 1\r\nPUB $JS.API.{subject} answer {len(body)}\r\n{body}\r\n")
+        server.flush()
+        return next(json.loads(line) for line in server if line.startswith("{"))
+
+
 def limit_files(size):
     return lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (size, size))
 
@@ -438,12 +447,7 @@ class PartsTest(BackupTest):
 
 class MistakesTest(BackupTest):
     def streams(self):
-        host, port = SERVERS.nats().split("@")[1].split(":")
-        with socket.create_connection((host, int(port)), PATIENCE) as connection, connection.makefile("rw", newline="") as server:
-            login = json.dumps({"user": "bank", "pass": PASSWORD, "verbose": False})
-            server.write(f"CONNECT {login}\r\nSUB answer 1\r\nPUB $JS.API.STREAM.NAMES answer 0\r\n\r\n")
-            server.flush()
-            return next(json.loads(line)["streams"] for line in server if line.startswith("{"))
+        return ask_jetstream(SERVERS.nats(), "STREAM.NAMES")["streams"]
 
     def test_a_mistyped_cluster_or_path_is_no_empty_source(self):
         stores = [self.filled(store, 3) for store in (SERVERS.nats(), SERVERS.etcd(), SERVERS.postgres())]

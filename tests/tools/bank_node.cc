@@ -19,6 +19,8 @@
 //   keyed N    does so for one box with each of N idempotency keys, and prints the sum of the replies
 //   churn N    keeps adding to 200 of N boxes at a time, which counts as a transfer
 //   token N    prints the sortable token of a lock, which is global unless N is 0
+//   publish N  publishes N durable messages, and prints the sequence of the last one
+//   read N     prints the sequences of the next N messages of the subscription "audit"
 //   count 0    prints the numbers of boxes and of marks, the cents in the boxes, and those in the state
 
 #include <atomic>
@@ -46,6 +48,7 @@
 #include "quern/runtime/journal.h"
 #include "quern/runtime/memory_state_store.h"
 #include "quern/runtime/stored_map.h"
+#include "quern/topics.h"
 
 namespace bank {
 
@@ -191,6 +194,8 @@ class Bank {
   std::string Do(const std::string& command, int n) {
     if (command == "audit") return std::to_string(Audit(n));
     if (command == "token") return Token(n);
+    if (command == "publish") return std::to_string(Publish(n));
+    if (command == "read") return Read(n);
     if (command == "take") return Take(n);
     if (command == "cart") return Add<CartApi>(n) + " " + Add<MirroredCartApi>(n);
     if (command == "diary") return Write(n);
@@ -283,6 +288,23 @@ class Bank {
     const auto scope = global == 0 ? quern::LockScope::kDatacenter : quern::LockScope::kGlobal;
     const auto guard = quern::ClusterLock(system_, "books", scope).Acquire({.timeout = kPatience});
     return guard.value().token().ToSortable();
+  }
+
+  uint64_t Publish(int count) {
+    const quern::PublishOptions durable{.timeout = kPatience, .durable = true};
+    uint64_t last = 0;
+    while (count-- > 0) last = system_.topics().Publish("rates.eu", "up", durable).value().sequence;
+    return last;
+  }
+
+  std::string Read(int count) {
+    const quern::SubscriptionOptions options{.replay = quern::Replay::FromStart(), .name = "audit"};
+    const auto rates = system_.topics().Subscribe<std::string>("rates.eu", options).value();
+    std::string sequences;
+    while (count-- > 0)
+      sequences += std::to_string(rates.Receive(kPatience).value().sequence) + " ";
+    rates.Close();
+    return sequences;
   }
 
   void Send(int count) {

@@ -3,7 +3,7 @@ set(sources)
 set(stores)
 set(definitions)
 if(TARGET quern_control_plane_nats)
-  list(APPEND sources nats_queues.cc nats_store.cc)
+  list(APPEND sources nats_queues.cc nats_store.cc nats_stream.cc)
   list(APPEND stores quern::control_plane_nats quern::channel_nats quern::tools_replicas Boost::headers)
   list(APPEND definitions QUERN_TOOL_HAS_NATS)
 endif()
@@ -30,6 +30,7 @@ quern_cc_library(
     backup_file.h
     cluster_arguments.h
     epoch_marks.h
+    nats_stream.h
     open_store.h
     parts.h
     plane_store.h
@@ -54,7 +55,8 @@ quern_cc_library(
   PRIVATE_DEPS quern::cluster_proto quern::datacenter_proto quern::support ${stores} absl::strings
   COLD INTERNAL)
 target_compile_definitions(quern_tools_backup PRIVATE ${definitions})
-# The stored formats: of exports, of states and views in a control plane, of global states and homes, of the user of a store; and json_fields.h.
-foreach(folder runtime/src cluster/src datacenter/src node/src cluster/providers/nats/src)
+# The stored formats: of exports, of states and views in a control plane, of global states and homes, of the user of a store, of positions;
+# and json_fields.h.
+foreach(folder runtime/src cluster/src datacenter/src node/src cluster/providers/nats/src channel/providers/nats/src)
   target_include_directories(quern_tools_backup PRIVATE ${PROJECT_SOURCE_DIR}/${folder})
 endforeach()

@@ -17,7 +17,7 @@ void Default(StoreAccess& access, const std::string& ca, const std::string& cred
 }  // namespace
 
 void ClusterArguments::AddTo(CommandLine& line, bool copies) {
-  if (copies) line.Add("--states-only", "leaves homes and jobs out", &states_only_);
+  if (copies) line.Add("--states-only", "leaves homes, jobs and topics out", &states_only_);
   line.BeginGroup("The cluster");
   line.Add("--cluster", "NAME", "the name of the cluster", &access_.owner.cluster);
   line.Add("--datacenter", "NAME", "for the store of a datacenter", &access_.owner.datacenter);

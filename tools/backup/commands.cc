@@ -17,7 +17,7 @@ namespace quern::tools {
 namespace {
 
 constexpr char kBackupHelp[] =
-    R"(Writes the states, homes and jobs of a cluster to a file.
+    R"(Writes the states, homes, jobs and topics of a cluster to a file.
 
 Usage: quern backup FILE [options]
 
@@ -44,7 +44,7 @@ Stop the nodes first. The file may also be one of ExportStates(). After a failur
 )";
 
 constexpr char kMigrateHelp[] =
-    R"(Copies the states, homes and jobs of a stopped cluster to another store.
+    R"(Copies the states, homes, jobs and topics of a stopped cluster to another store.
 
 Usage: quern migrate [options]
 
@@ -64,7 +64,8 @@ constexpr char kStoreHelp[] =
 struct TargetArguments {
   void AddTo(CommandLine& line) {
     line.Add("--to", "STORE", kStoreHelp, &store);
-    line.Add("--replace", "deletes the states and jobs that the target has", &options.replace);
+    line.Add("--replace", "deletes the states, jobs and topics that the target has",
+             &options.replace);
     line.AddRepeated("--datacenter-store", "NAME=STORE",
                      "with --global: clears the working copies of mirrored grains there",
                      &datacenters);
@@ -119,14 +120,14 @@ Status CheckOwner(const std::string& path, const BackupContents& contents, const
       path + " is a backup of " + contents.owner->ToString() + ", not of " + owner.ToString();
   if (contents.owner->global != owner.global) return absl::FailedPreconditionError(problem);
   if (!rename) return absl::FailedPreconditionError(problem + ": correct that, or add --rename");
-  if (contents.jobs == 0 || to.states_only) return absl::OkStatus();
-  return absl::FailedPreconditionError(problem +
-                                       ", and jobs cannot change their cluster: add --states-only");
+  if (contents.StreamsText().empty() || to.states_only) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      problem + ", and jobs and topics cannot change their cluster: add --states-only");
 }
 
 // Returns what a restore writes of a file.
 BackupContents WrittenPart(BackupContents contents, const ClusterData& to) {
-  if (to.states_only) contents.homes = contents.jobs = 0;
+  if (to.states_only) contents.homes = contents.jobs = contents.messages = contents.positions = 0;
   const bool is_renamed = contents.owner.value_or(to.access.owner) != to.access.owner;
   if (!to.states_only && !is_renamed) return contents;
   contents.queues = 0;
@@ -157,7 +158,7 @@ Status MigrateData(const ClusterData& from, const ClusterData& to, const Restore
   const StatusOr<BackupContents> contents = WriteBackup(from, *source, /*must_agree=*/true, *file);
   if (!contents.ok()) return Unchanged(contents.status());
   // The source is another store than the one that was meant, or the cluster has already left it.
-  if (contents->states + contents->jobs == 0 && options.replace) {
+  if (contents->states == 0 && contents->StreamsText().empty() && options.replace) {
     return Unchanged(absl::FailedPreconditionError(source->states().name() +
                                                    " has no states that could replace others"));
   }

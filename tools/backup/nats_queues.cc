@@ -1,146 +1,179 @@
-// Queues on JetStream. docs/internals/durable.md describes their streams.
+// Queues and topics on JetStream. docs/internals/durable.md describes their streams.
 
 #include <algorithm>
 #include <map>
 #include <optional>
 #include <vector>
 
-#include <absl/strings/escaping.h>
-#include <absl/strings/str_cat.h>
+#include <absl/strings/str_replace.h>
 #include <boost/json/serialize.hpp>
 
+#include "jetstream_format.h"
 #include "json_fields.h"
 #include "quern/channel/internal/jetstream_names.h"
 #include "quern/cluster/internal/nats_servers.h"
-#include "quern/runtime/random.h"
+#include "tools/backup/nats_stream.h"
 #include "tools/backup/parts.h"
 #include "tools/backup/queues.h"
-#include "tools/replicas/jetstream_api.h"
 
 namespace quern::tools {
 namespace {
 
 constexpr size_t kPlaceBytesInStreamName = 32;
 
+// Returns the cluster or datacenter whose states are in this stream, or "". It undoes BucketOf().
+std::string PlaceOfBucket(std::string_view stream) {
+  constexpr std::string_view kFront = "KV_";
+  constexpr std::string_view kEnd = "-state";
+  if (!stream.starts_with(kFront) || !stream.ends_with(kEnd)) return {};
+  const std::string bucket(
+      stream.substr(kFront.size(), stream.size() - kFront.size() - kEnd.size()));
+  return cluster::UnescapeKeyToken(absl::StrReplaceAll(bucket, {{"__", "_"}, {"_", "="}}))
+      .value_or("");
+}
+
+Status UnclearStream(const std::string& stream, const std::string& why) {
+  return absl::FailedPreconditionError(
+      "cannot tell whose jobs or topics " + stream + " has, because " + why +
+      ": add --states-only, and copy the streams with `nats stream backup`");
+}
+
+// A position names the time of its message, which a restore changes. Without that time it is trusted.
+Status VisitPosition(const NatsStream::Message& position, const RecordVisitor& visit) {
+  DurableRecord record = jetstream::DecodeRecord(position.payload).record;
+  record.id.clear();
+  return visit(Part(kPositionPart, position.subject, jetstream::EncodeRecord(std::move(record))));
+}
+
 class NatsQueues final : public Queues {
  public:
   NatsQueues(JetStreamApi& api, std::string place) : api_(api), place_(std::move(place)) {}
 
-  Status ReadNew(const RecordVisitor& visit) override {
-    const StatusOr<std::vector<std::string>> streams = Streams(/*of_queues=*/true);
-    if (!streams.ok()) return streams.status();
-    for (const std::string& stream : *streams) {
-      if (Status read = ReadStream(stream, visit); !read.ok()) return read;
-    }
-    return absl::OkStatus();
+  Status ReadNew(RecordBackup which, const RecordVisitor& visit) override {
+    return ForEachStream(which, [&](NatsStream& stream) { return Read(which, stream, visit); });
   }
 
-  StatusOr<size_t> CountJobs() override {
-    const StatusOr<std::vector<std::string>> streams = Streams(/*of_queues=*/true);
-    if (!streams.ok()) return streams.status();
-    size_t jobs = 0;
-    for (const std::string& stream : *streams) {
-      const StatusOr<Info> info = InfoOf(stream);
-      if (!info.ok()) return info.status();
-      jobs += cluster::NumberOf(info->state, "messages");
-    }
-    return jobs;
-  }
-
-  StatusOr<bool> HasTopics() override {
-    const StatusOr<std::vector<std::string>> streams = Streams(/*of_queues=*/false);
-    if (!streams.ok()) return streams.status();
-    return !streams->empty();
+  StatusOr<size_t> Count(RecordBackup which) override {
+    size_t messages = 0;
+    const Status counted = ForEachStream(which, [&](NatsStream& stream) {
+      const StatusOr<NatsStream::Info> info = stream.Describe();
+      if (info.ok()) messages += info->messages;
+      return info.status();
+    });
+    if (!counted.ok()) return counted;
+    return messages;
   }
 
   // A stream is deleted and not purged, because its settings and its consumer may differ.
-  Status Replace(const RecordSource& records) override {
-    const StatusOr<Info> bucket = InfoOf("KV_" + cluster::BucketOf(place_) + "-state");
+  Status Replace(const RecordSource& records, bool with_topics) override {
+    const auto bucket = NatsStream(api_, "KV_" + cluster::BucketOf(place_) + "-state").Describe();
     if (!bucket.ok()) return bucket.status();
     const uint64_t replicas = cluster::NumberOf(bucket->config, "num_replicas");
-    const StatusOr<std::vector<std::string>> streams = Streams(/*of_queues=*/true);
-    if (!streams.ok()) return streams.status();
-    for (const std::string& stream : *streams) {
-      const Status deleted = api_.Ask("STREAM.DELETE." + stream, {}).status();
-      if (!deleted.ok()) return deleted;
-    }
-    uint64_t id = SystemRandom().Next();
-    return records([&](const StoredState& part) {
-      if (part.id.kind == kQueuePart) return Create(part, replicas);
-      if (part.id.kind != kJobPart) return absl::OkStatus();
-      return api_.Publish(part.id.key + ".job", absl::StrCat("r", ++id), part.snapshot.data);
-    });
-  }
-
- private:
-  struct Info {
-    boost::json::object config;
-    boost::json::object state;
-  };
-
-  StatusOr<std::vector<std::string>> Streams(bool of_queues) {
-    StatusOr<std::vector<std::string>> names = api_.StreamNames();
-    if (!names.ok()) return names;
-    std::erase_if(*names, [&](const std::string& name) {
-      if (!jetstream::IsStreamOf(place_, name)) return true;
-      const std::string kind = name.substr(place_.size());
-      return of_queues != (kind.starts_with("-jobs-") || kind.starts_with("-dead-"));
-    });
-    return names;
-  }
-
-  StatusOr<Info> InfoOf(const std::string& stream) {
-    const StatusOr<boost::json::object> info = api_.Ask("STREAM.INFO." + stream, {});
-    if (!info.ok()) return info.status();
-    const boost::json::object* const config = cluster::ObjectOf(*info, "config");
-    const boost::json::object* const state = cluster::ObjectOf(*info, "state");
-    if (config != nullptr && state != nullptr) return Info{*config, *state};
-    return absl::FailedPreconditionError("JetStream does not describe the stream " + stream);
-  }
-
-  // Reads up to the job that is the last one now, so that it ends while producers run.
-  Status ReadStream(const std::string& stream, const RecordVisitor& visit) {
-    const StatusOr<Info> info = InfoOf(stream);
-    if (!info.ok()) return info.status();
-    const auto [entry, is_new] = next_.emplace(stream, 1);
-    Status status;
-    if (is_new) status = visit(Part(kQueuePart, stream, boost::json::serialize(info->config)));
-    const uint64_t last = cluster::NumberOf(info->state, "last_seq");
-    for (uint64_t& next = entry->second; status.ok() && next <= last;) {
-      const StatusOr<boost::json::object> answer =
-          api_.Ask("STREAM.MSG.GET." + stream, {{"seq", next}, {"next_by_subj", ">"}});
-      if (!answer.ok()) return absl::IsNotFound(answer.status()) ? status : answer.status();
-      const boost::json::object* const job = cluster::ObjectOf(*answer, "message");
-      std::string payload;
-      if (job == nullptr || cluster::NumberOf(*job, "seq") < next ||
-          !absl::Base64Unescape(cluster::TextOf(*job, "data"), &payload)) {
-        return absl::FailedPreconditionError("JetStream returns a malformed job of " + stream);
-      }
-      next = cluster::NumberOf(*job, "seq") + 1;
-      status = visit(Part(kJobPart, stream, std::move(payload)));
+    const auto remove = [this](const NatsStream& stream) {
+      return api_.Ask("STREAM.DELETE." + stream.name(), {}).status();
+    };
+    Status status = ForEachStream(RecordBackup::kQueue, remove);
+    if (status.ok() && with_topics) status = ForEachStream(RecordBackup::kLog, remove);
+    if (status.ok() && with_topics) status = ForEachStream(RecordBackup::kPositions, remove);
+    if (status.ok())
+      status = records([&](const StoredState& part) { return Write(part, replicas); });
+    for (auto& [name, target] : targets_) {
+      if (status.ok()) status = target.stream.SkipTo(target.last);
     }
     return status;
   }
 
-  // The settings that describe the former servers stay behind.
-  Status Create(const StoredState& queue, uint64_t replicas) {
-    std::optional<boost::json::object> config = cluster::ParseObject(queue.snapshot.data);
-    if (!config) return absl::DataLossError("the settings of " + queue.id.key + " are malformed");
+ private:
+  struct Target {
+    NatsStream stream;
+    uint64_t last = 0;  // of a log, whose last messages may have been deleted
+  };
+
+  Status ForEachStream(RecordBackup which, const std::function<Status(NatsStream&)>& visit) {
+    const StatusOr<std::vector<std::string>> names = api_.StreamNames();
+    if (!names.ok()) return names.status();
+    for (const std::string& name : *names) {
+      if (!jetstream::IsStreamOf(place_, name)) continue;
+      if (Status own = CheckIsOwn(name, *names); !own.ok()) return own;
+      const std::string rest = name.substr(place_.size() + 1);
+      const auto* const known = cluster::internal::FindRecordClass(
+          cluster::internal::RecordPlace::kStream, rest.substr(0, rest.find('-')));
+      if (known == nullptr) return absl::InternalError("unknown class of the stream " + name);
+      if (known->backup != which) continue;
+      NatsStream stream(api_, name);
+      if (Status visited = visit(stream); !visited.ok()) return visited;
+    }
+    return absl::OkStatus();
+  }
+
+  Status CheckIsOwn(const std::string& stream, const std::vector<std::string>& all) const {
+    if (place_.size() >= kPlaceBytesInStreamName) {
+      return UnclearStream(stream, "the name " + place_ + " has 32 bytes or more");
+    }
+    for (const std::string& name : all) {
+      const std::string other = PlaceOfBucket(name);
+      if (other.empty() || other == place_ || !jetstream::IsStreamOf(other, stream)) continue;
+      return UnclearStream(stream, "the streams of " + other + " are named alike");
+    }
+    return absl::OkStatus();
+  }
+
+  // Reads up to the message that is the last one now, so that it ends while producers run.
+  Status Read(RecordBackup which, NatsStream& stream, const RecordVisitor& visit) {
+    const StatusOr<NatsStream::Info> info = stream.Describe();
+    if (!info.ok()) return info.status();
+    const bool is_queue = which == RecordBackup::kQueue;
+    StoredState head = Part(is_queue ? kQueuePart : kTopicsPart, stream.name(),
+                            boost::json::serialize(info->config));
+    if (which == RecordBackup::kLog)
+      head.snapshot.marks = {{"first", info->first}, {"last", info->last}};
+    const auto [entry, is_new] = next_.emplace(stream.name(), 1);
+    Status status = is_new ? visit(head) : Status();
+    if (status.ok() && which == RecordBackup::kPositions) {
+      return stream.ForEachSubject(
+          [&](const auto& position) { return VisitPosition(position, visit); });
+    }
+    for (uint64_t& next = entry->second; status.ok() && next <= info->last;) {
+      StatusOr<NatsStream::Message> message = stream.Next(next);
+      if (!message.ok()) return absl::IsNotFound(message.status()) ? status : message.status();
+      next = message->sequence + 1;
+      StoredState part =
+          Part(is_queue ? kJobPart : kMessagePart, is_queue ? stream.name() : message->subject,
+               std::move(message->payload));
+      if (!is_queue) part.snapshot.marks = {{"sequence", message->sequence}};
+      status = visit(part);
+    }
+    return status;
+  }
+
+  Status Write(const StoredState& part, uint64_t replicas) {
+    const auto& [kind, key] = part.id;
+    const std::string& data = part.snapshot.data;
+    const std::string name = key.substr(0, key.find('.'));
+    Target& target = targets_.try_emplace(name, Target{{api_, name}}).first->second;
+    if (kind == kJobPart) return target.stream.Append(key + ".job", data).status();
+    if (kind == kPositionPart) return target.stream.Append(key, data).status();
+    if (kind == kMessagePart)
+      return target.stream.Put({key, std::max<uint64_t>(MarkOf(part, "sequence"), 1), data});
+    std::optional<boost::json::object> config = cluster::ParseObject(data);
+    if (!config) return absl::DataLossError("the settings of " + key + " are malformed");
+    // The settings that describe the former servers stay behind.
     config->erase("metadata");
     config->erase("placement");
     (*config)["num_replicas"] = std::max<uint64_t>(replicas, 1);
-    return api_.Ask("STREAM.CREATE." + queue.id.key, *config).status();
+    target.last = MarkOf(part, "last");
+    return target.stream.Create(*std::move(config), MarkOf(part, "first"));
   }
 
   JetStreamApi& api_;
   const std::string place_;
   std::map<std::string, uint64_t> next_;  // per stream, the first sequence that was not read
+  std::map<std::string, Target> targets_;
 };
 
 }  // namespace
 
 std::unique_ptr<Queues> NatsQueuesOf(JetStreamApi& api, const std::string& place) {
-  if (place.size() >= kPlaceBytesInStreamName) return nullptr;
   return std::make_unique<NatsQueues>(api, place);
 }
 

@@ -6,10 +6,10 @@
 #include <utility>
 #include <vector>
 
-#include "json_fields.h"
 #include "quern/cluster/internal/nats_servers.h"
 #include "quern/cluster/local_nats_server.h"
 #include "quern/cluster/nats_control_plane.h"
+#include "tools/backup/nats_stream.h"
 #include "tools/backup/open_store.h"
 #include "tools/backup/plane_store.h"
 #include "tools/replicas/jetstream_api.h"
@@ -57,37 +57,15 @@ class NatsStore final : public PlaneStore {
         "--allow-inconsistent` read each state at another moment");
   }
 
-  // Reads in the order of the keys, because a scan misses a state that is saved meanwhile. The server sorts
-  // them for its pages, and a new one moves others into the next page, so that they come twice.
+  // Unlike a scan, this finds a state that is saved meanwhile. A deleted key has no payload.
   Status ForEachKey(const RecordVisitor& visit) {
     const std::string bucket = cluster::BucketOf(owner().Place()) + "-state";
     const std::string root = "$KV." + bucket + ".";
-    std::string last;
-    for (size_t offset = 0;;) {
-      const StatusOr<boost::json::object> page = api_.Ask(
-          "STREAM.INFO.KV_" + bucket, {{"subjects_filter", root + ">"}, {"offset", offset}});
-      if (!page.ok()) return page.status();
-      const boost::json::object* const state = cluster::ObjectOf(*page, "state");
-      const auto* const subjects =
-          state == nullptr ? nullptr : cluster::ObjectOf(*state, "subjects");
-      if (subjects == nullptr || subjects->empty()) return absl::OkStatus();
-      std::vector<std::string> keys;
-      for (const auto& subject : *subjects) {
-        const std::string name(subject.key());
-        if (name.starts_with(root)) keys.push_back(name.substr(root.size()));
-      }
-      std::ranges::sort(keys);
-      for (const std::string& key : keys) {
-        if (key <= last) continue;
-        last = key;
-        const StatusOr<cluster::Record> record = Get(cluster::Table::kState, key);
-        if (absl::IsNotFound(record.status())) continue;
-        Status visited = record.ok() ? VisitState(*record, visit) : record.status();
-        if (!visited.ok()) return visited;
-      }
-      offset += subjects->size();
-      if (offset >= cluster::NumberOf(*page, "total")) return absl::OkStatus();
-    }
+    return NatsStream(api_, "KV_" + bucket).ForEachSubject([&](NatsStream::Message last) {
+      if (last.payload.empty() || !last.subject.starts_with(root)) return absl::OkStatus();
+      return VisitState({last.subject.substr(root.size()), std::move(last.payload), last.sequence},
+                        visit);
+    });
   }
 
   const std::unique_ptr<cluster::LocalNatsServer> server_;

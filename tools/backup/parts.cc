@@ -36,10 +36,13 @@ StoredState Part(std::string_view kind, std::string_view key, std::string data) 
 StoredState AboutPart(const StoreOwner& owner, const PlaneMark& epochs, bool one_moment,
                       bool has_all_queues) {
   StoredState about = Part(kAboutPart, owner.cluster, owner.datacenter);
-  about.snapshot.marks = {
-      {"global", owner.global},           {"one_moment", one_moment},
-      {"has_all_queues", has_all_queues}, {"plane_id", epochs.id},
-      {"plane_number", epochs.number},    {"view_version", epochs.view_version}};
+  about.snapshot.marks = {{"global", owner.global},
+                          {"one_moment", one_moment},
+                          {"has_all_queues", has_all_queues},
+                          {"has_all_topics", has_all_queues},
+                          {"plane_id", epochs.id},
+                          {"plane_number", epochs.number},
+                          {"view_version", epochs.view_version}};
   return about;
 }
 
@@ -51,6 +54,12 @@ bool IsState(const StoredState& record) {
 bool IsOfGrains(const StoredState& record) {
   return IsState(record) || quern::internal::IsHistoryPart(record) ||
          record.id.kind == quern::internal::kRowsPart;
+}
+
+bool IsOfStreams(const StoredState& record) {
+  const std::string& kind = record.id.kind;
+  return kind == kQueuePart || kind == kJobPart || kind == kTopicsPart || kind == kMessagePart ||
+         kind == kPositionPart;
 }
 
 size_t BytesOf(const StoredState& state) {
@@ -77,10 +86,12 @@ Status BackupContents::Add(const StoredState& record) {
     if (kind == quern::internal::kOffsetPart) ++offsets;
   } else if (kind == kHomePart) {
     ++homes;
-  } else if (kind == kQueuePart) {
+  } else if (kind == kQueuePart || kind == kTopicsPart) {
     ++queues;
-  } else if (kind == kJobPart) {
-    ++jobs;
+  } else if (kind == kPositionPart) {
+    ++positions;
+  } else if (kind == kJobPart || kind == kMessagePart) {
+    ++(kind == kJobPart ? jobs : messages);
     largest_job_bytes = std::max(largest_job_bytes, record.snapshot.data.size());
   } else if (kind == kAboutPart) {
     owner = StoreOwner{record.id.key, record.snapshot.data, HasMark(record, "global")};
@@ -88,6 +99,7 @@ Status BackupContents::Add(const StoredState& record) {
               MarkOf(record, "view_version")};
     one_moment = HasMark(record, "one_moment");
     has_all_queues = HasMark(record, "has_all_queues");
+    has_all_topics = HasMark(record, "has_all_topics");
   } else if (kind != quern::internal::kStoreKind && kind != quern::internal::kRowsPart) {
     return absl::InvalidArgumentError("its part " + kind + " needs a newer version of Quern");
   }
@@ -99,8 +111,16 @@ std::string BackupContents::ToString() const {
   if (events > 0) text += ", " + CountText(static_cast<double>(events), "event");
   if (offsets > 0) text += ", " + CountText(static_cast<double>(offsets), "offset");
   if (homes > 0) text += ", " + CountText(static_cast<double>(homes), "home");
+  const std::string streams = StreamsText();
+  return streams.empty() ? text : text + ", " + streams;
+}
+
+std::string BackupContents::StreamsText() const {
+  std::string text;
   if (jobs > 0) text += ", " + CountText(static_cast<double>(jobs), "job");
-  return text;
+  if (messages > 0) text += ", " + CountText(static_cast<double>(messages), "topic message");
+  if (positions > 0) text += ", " + CountText(static_cast<double>(positions), "position");
+  return text.erase(0, 2);
 }
 
 }  // namespace quern::tools

@@ -4,8 +4,11 @@
 //   home     KIND.KEY, both escaped  the claim, as the global control plane stores it
 //   queue    the stream             its configuration in JetStream, as JSON; it precedes its jobs
 //   job      the stream             the payload of a job or of a dead letter
-//   about    the cluster            the datacenter; the marks `global`, `one_moment` and `has_all_queues` are 0 or 1,
-//                                   and `plane_id`, `plane_number` and `view_version` are a PlaneMark
+//   topics   the stream             as a queue, for a log or its positions; a log has the marks `first` and `last`
+//   message  the subject            the payload of a message in a log, with the mark `sequence`
+//   position the subject            the payload of a subscriber's position
+//   about    the cluster            the datacenter; the marks `global`, `one_moment`, `has_all_queues` and `has_all_topics`
+//                                   are 0 or 1, and `plane_id`, `plane_number` and `view_version` are a PlaneMark
 //
 // Events, offsets and rows are parts, too (history_archive.h and row_archive.h in quern/runtime/internal).
 //
@@ -28,6 +31,9 @@ namespace quern::tools {
 inline constexpr std::string_view kHomePart = "quern.store.home";
 inline constexpr std::string_view kQueuePart = "quern.store.queue";
 inline constexpr std::string_view kJobPart = "quern.store.job";
+inline constexpr std::string_view kTopicsPart = "quern.store.topics";
+inline constexpr std::string_view kMessagePart = "quern.store.message";
+inline constexpr std::string_view kPositionPart = "quern.store.position";
 inline constexpr std::string_view kAboutPart = "quern.store.about";
 
 // Returns 0 for a mark that is missing.
@@ -41,6 +47,8 @@ StoredState AboutPart(const StoreOwner& owner, const PlaneMark& epochs, bool one
 bool IsState(const StoredState& record);
 // Returns true for a state, and for a part with its history or rows.
 bool IsOfGrains(const StoredState& record);
+// Returns true for a part of the durable queues and topics.
+bool IsOfStreams(const StoredState& record);
 
 // Returns the size of a state with its marks and JSON. No store counts more.
 size_t BytesOf(const StoredState& state);
@@ -53,12 +61,17 @@ struct BackupContents {
   // Returns "3 states, 2 homes, 1 job".
   std::string ToString() const;
 
+  // Returns "1 job, 2 topic messages", or "" if queues and topics have nothing.
+  std::string StreamsText() const;
+
   bool has_parts() const { return homes + queues > 0; }
 
   size_t states = 0;  // without the records of cleared global grains
   size_t homes = 0;
-  size_t queues = 0;
+  size_t queues = 0;  // with the streams of topics
   size_t jobs = 0;
+  size_t messages = 0;
+  size_t positions = 0;
   size_t events = 0;
   size_t offsets = 0;
   std::string kind_with_history = {};  // one of the kinds that have events, offsets or JSON
@@ -70,6 +83,7 @@ struct BackupContents {
   PlaneMark epochs = {};                 // empty in older files
   bool one_moment = true;                // as far as is known
   bool has_all_queues = false;           // so a queue that it lacks did not exist
+  bool has_all_topics = false;           // likewise; older files have none
 };
 
 }  // namespace quern::tools

@@ -46,7 +46,7 @@ class PlaneStore : public Store {
   // Writes the homes among `records`. The homes of other grains stay.
   Status WriteHomes(const RecordSource& records);
 
-  // Returns null if it has no queues, or they cannot be copied.
+  // Returns null if it has no queues.
   virtual Queues* queues() { return nullptr; }
   size_t job_bytes_max() const { return plane_->value_bytes_max(); }
 

@@ -1,4 +1,5 @@
-// The durable queues of one cluster, with their dead letters, as backups read and replace them.
+// The durable queues and topics of one cluster, as backups read and replace them. Each method fails with
+// FAILED_PRECONDITION if it finds a stream that may be of another cluster.
 //
 // For a single thread, which each call blocks.
 
@@ -9,30 +10,31 @@
 #include <memory>
 #include <string>
 
+#include "quern/cluster/internal/record_classes.h"
 #include "tools/backup/store.h"
 
 namespace quern::tools {
+
+using cluster::internal::RecordBackup;
 
 class Queues {
  public:
   virtual ~Queues() = default;
 
-  // Calls `visit` with the parts for the queues and jobs that no earlier call has shown. It takes no job.
-  virtual Status ReadNew(const RecordVisitor& visit) = 0;
+  // Calls `visit` with the parts for the streams of a class, and for their messages. It leaves out the
+  // jobs and the messages of logs that an earlier call has shown, and takes no job.
+  virtual Status ReadNew(RecordBackup which, const RecordVisitor& visit) = 0;
 
-  virtual StatusOr<size_t> CountJobs() = 0;
+  // Returns the number of messages in the streams of a class.
+  virtual StatusOr<size_t> Count(RecordBackup which) = 0;
 
-  // Returns true if the cluster has durable topics, which no backup holds.
-  virtual StatusOr<bool> HasTopics() = 0;
-
-  // Leaves exactly the queues and jobs among `records`.
-  virtual Status Replace(const RecordSource& records) = 0;
+  // Leaves exactly the streams and messages among `records`. Topics stay unless `with_topics` is set.
+  virtual Status Replace(const RecordSource& records, bool with_topics) = 0;
 };
 
 class JetStreamApi;
 
-// Returns the queues of a place on these servers, or null if its name is so long that the names of its
-// streams do not tell it from another place. `api` must outlive them.
+// Returns the queues of a place on these servers. `api` must outlive them.
 std::unique_ptr<Queues> NatsQueuesOf(JetStreamApi& api, const std::string& place);
 
 }  // namespace quern::tools

@@ -25,10 +25,6 @@ Status WithRemark(const Status& error, const std::string& remark) {
   return {error.code(), std::string(error.message()) + "\n" + remark};
 }
 
-void SayLeftOut(const std::string& what) {
-  std::cerr << "quern: not copied: " << Printable(what) << "\n";
-}
-
 Status Incomplete(const Store& store, const std::string& note, const std::string& way_out) {
   return absl::FailedPreconditionError(store.name() + " is incomplete, because a restore of " +
                                        note + " has not finished: repeat that command, or " +
@@ -44,25 +40,6 @@ Status VisitGlobal(const StoredState& stored, const RecordVisitor& visit) {
   return visit({.id = stored.id, .exists = true, .snapshot = std::move(record).Encode()});
 }
 
-// Names the data of the cluster that a backup lacks.
-Status SayWhatIsLeftOut(const ClusterData& data, PlaneStore* plane) {
-  if (data.states_only) return absl::OkStatus();
-  if (plane == nullptr && data.states.kind == StoreAddress::Kind::kPostgres) {
-    SayLeftOut(
-        "homes and jobs, which are in the control plane; name it with --control-plane, unless it "
-        "is embedded");
-  }
-  if (plane == nullptr || !data.plane.value_or(data.states).holds_jobs()) return absl::OkStatus();
-  if (plane->queues() == nullptr) {
-    SayLeftOut("jobs and durable topics, because the name " + data.access.owner.Place() +
-               " is too long to recognise their streams; use `nats stream backup`");
-    return absl::OkStatus();
-  }
-  const StatusOr<bool> has_topics = plane->queues()->HasTopics();
-  if (has_topics.value_or(false)) SayLeftOut("durable topics; use `nats stream backup`");
-  return has_topics.status();
-}
-
 // The record in a database follows its control plane with a delay, and is ahead after a restore.
 StatusOr<PlaneMark> ReadHighestEpochs(const OpenData& from) {
   StatusOr<PlaneMark> stored = from.states().ReadEpochs();
@@ -73,12 +50,18 @@ StatusOr<PlaneMark> ReadHighestEpochs(const OpenData& from) {
 
 // Jobs are read before and after the states. So a job that waited at their moment is missed only if it was
 // both sent and finished between the two reads. Homes follow, because a grain has one before its state.
+// Positions precede the states and logs follow them, so a subscriber may repeat a message, but skips none.
 Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agree,
                    const RecordVisitor& visit) {
   const StoreOwner& owner = data.access.owner;
   PlaneStore* const plane = data.states_only ? nullptr : from.plane();
   Queues* const queues = plane == nullptr ? nullptr : plane->queues();
-  Status status = queues == nullptr ? absl::OkStatus() : queues->ReadNew(visit);
+  const auto read_jobs_and = [&](RecordBackup which) {
+    if (queues == nullptr) return absl::OkStatus();
+    const Status read = queues->ReadNew(RecordBackup::kQueue, visit);
+    return read.ok() ? queues->ReadNew(which, visit) : read;
+  };
+  Status status = read_jobs_and(RecordBackup::kPositions);
   if (!status.ok()) return status;
   const StatusOr<bool> one_moment =
       from.states().ReadMoment(must_agree, [&](const StoredState& state) {
@@ -90,7 +73,7 @@ Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agre
         return owner.global ? VisitGlobal(state, visit) : visit(state);
       });
   status = one_moment.status();
-  if (status.ok() && queues != nullptr) status = queues->ReadNew(visit);
+  if (status.ok()) status = read_jobs_and(RecordBackup::kLog);
   if (status.ok() && plane != nullptr && owner.global) status = plane->ReadHomes(visit);
   const StatusOr<PlaneMark> epochs = status.ok() ? ReadHighestEpochs(from) : status;
   if (!epochs.ok()) return epochs.status();
@@ -113,10 +96,10 @@ Status CheckKindHolds(const ClusterData& to, const BackupContents& contents) {
   }
   const StoreAddress plane = to.plane.value_or(to.states);
   const bool lacks_homes = contents.homes > 0 && !plane.is_control_plane();
-  const bool lacks_queues = contents.jobs > 0 && !plane.holds_jobs();
+  const bool lacks_queues = !contents.StreamsText().empty() && !plane.holds_jobs();
   if (to.states_only || !(lacks_homes || lacks_queues)) return absl::OkStatus();
-  const std::string what = lacks_homes ? CountText(static_cast<double>(contents.homes), "home")
-                                       : CountText(static_cast<double>(contents.jobs), "job");
+  const std::string what =
+      lacks_homes ? CountText(static_cast<double>(contents.homes), "home") : contents.StreamsText();
   const bool is_postgres = plane.kind == StoreAddress::Kind::kPostgres;
   return CannotHold(is_postgres ? "PostgreSQL" : plane.ToString(),
                     what + (is_postgres ? ": name the cluster's --control-plane, or" : ":") +
@@ -188,27 +171,26 @@ class Restoration {
 
   // The states come last, because older nodes accept the store once it has those.
   Status WriteParts() {
-    Progress progress("restoring", contents_.states + contents_.events +
-                                       (plane_ == nullptr ? 0 : contents_.homes + contents_.jobs));
+    Progress progress("restoring",
+                      contents_.states + contents_.events +
+                          (plane_ == nullptr ? 0
+                                             : contents_.homes + contents_.jobs +
+                                                   contents_.messages + contents_.positions));
     const auto records = [&](auto is_wanted) -> RecordSource {
       return [&, is_wanted](const RecordVisitor& visit) {
         return file_.Read([&](const StoredState& record) {
           if (!is_wanted(record)) return absl::OkStatus();
           const std::string& kind = record.id.kind;
-          const bool counts = kind != kQueuePart && kind != quern::internal::kFeedPart &&
-                              kind != quern::internal::kOffsetPart &&
-                              kind != quern::internal::kRowsPart;
+          const bool counts =
+              kind != kQueuePart && kind != kTopicsPart && kind != quern::internal::kFeedPart &&
+              kind != quern::internal::kOffsetPart && kind != quern::internal::kRowsPart;
           if (counts) progress.Add(record.snapshot.data.size());
           return visit(record);
         });
       };
     };
     Status status;
-    if (ReplacesQueues()) {
-      status = queues_->Replace(records([](const StoredState& record) {
-        return record.id.kind == kQueuePart || record.id.kind == kJobPart;
-      }));
-    }
+    if (ReplacesQueues()) status = queues_->Replace(records(IsOfStreams), contents_.has_all_topics);
     if (status.ok() && WritesHomes()) {
       status = plane_->WriteHomes(
           records([](const StoredState& record) { return record.id.kind == kHomePart; }));
@@ -239,11 +221,12 @@ class Restoration {
                                      ": it has ", contents_.largest_state_bytes + added,
                                      " bytes, and the store takes ", limit));
     }
-    if (plane_ == nullptr || contents_.jobs == 0) return absl::OkStatus();
+    if (plane_ == nullptr || contents_.StreamsText().empty()) return absl::OkStatus();
     if (queues_ == nullptr) return CannotHold(plane_->name(), "the jobs: add --states-only");
     if (contents_.largest_job_bytes <= plane_->job_bytes_max()) return absl::OkStatus();
-    return CannotHold(plane_->name(), absl::StrCat("a job of ", contents_.largest_job_bytes,
-                                                   " bytes: raise its max_payload"));
+    return CannotHold(plane_->name(),
+                      absl::StrCat("a job or message of ", contents_.largest_job_bytes,
+                                   " bytes: raise its max_payload"));
   }
 
   Status OpenDatacenters() {
@@ -256,15 +239,28 @@ class Restoration {
     return absl::OkStatus();
   }
 
+  // Describes what the streams that it replaces have.
+  StatusOr<std::string> PresentMessages() const {
+    BackupContents present;
+    for (const auto& [which, number] : {std::pair(RecordBackup::kQueue, &present.jobs),
+                                        std::pair(RecordBackup::kLog, &present.messages),
+                                        std::pair(RecordBackup::kPositions, &present.positions)}) {
+      const StatusOr<size_t> count = queues_->Count(which);
+      if (!count.ok()) return count.status();
+      if (which == RecordBackup::kQueue || contents_.has_all_topics) *number = *count;
+    }
+    return present.StreamsText();
+  }
+
   Status CheckReplaceable(bool replace) const {
     const auto occupied = [](const Store& store, const std::string& what) {
       return absl::FailedPreconditionError(store.name() + " already has " + what +
                                            ": add --replace to delete what it has");
     };
-    if (!replace && ReplacesQueues()) {
-      const StatusOr<size_t> jobs = queues_->CountJobs();
-      if (!jobs.ok()) return jobs.status();
-      if (*jobs > 0) return occupied(*plane_, CountText(static_cast<double>(*jobs), "job"));
+    if (ReplacesQueues()) {
+      const StatusOr<std::string> present = PresentMessages();
+      if (!present.ok()) return present.status();
+      if (!replace && !present->empty()) return occupied(*plane_, *present);
     }
     if (replace && !global_) return absl::OkStatus();
     return to_.states().ForEach([&](const StoredState& state) {
@@ -318,7 +314,11 @@ Status OpenData::CheckUnused() const {
 
 StatusOr<BackupContents> WriteBackup(const ClusterData& data, const OpenData& from, bool must_agree,
                                      BackupFile& file) {
-  if (Status said = SayWhatIsLeftOut(data, from.plane()); !said.ok()) return said;
+  if (!data.states_only && from.plane() == nullptr &&
+      data.states.kind == StoreAddress::Kind::kPostgres) {
+    std::cerr << "quern: not copied: homes and jobs, and all else that is in the control plane; "
+                 "name it with --control-plane, unless it is embedded\n";
+  }
   BackupContents contents;
   Progress progress("reading");
   const Status written = file.Write([&](const RecordVisitor& write) {

@@ -98,9 +98,11 @@ StatusOr<json::object> JetStreamApi::Ask(const std::string& subject, const json:
   return Repeat("$JS.API." + subject, {}, body.empty() ? "" : json::serialize(body));
 }
 
-Status JetStreamApi::Publish(const std::string& subject, const std::string& id,
-                             const std::string& payload) {
-  return Repeat(subject, {{"Nats-Msg-Id", id}}, payload).status();
+StatusOr<uint64_t> JetStreamApi::Publish(const std::string& subject, const std::string& id,
+                                         const std::string& payload) {
+  const StatusOr<json::object> stored = Repeat(subject, {{"Nats-Msg-Id", id}}, payload);
+  if (!stored.ok()) return stored.status();
+  return NumberOf(*stored, "seq");
 }
 
 StatusOr<json::object> JetStreamApi::Repeat(const std::string& subject, const Headers& headers,
@@ -119,16 +121,27 @@ StatusOr<json::object> JetStreamApi::Repeat(const std::string& subject, const He
   }
 }
 
+// JetStream lists streams in order, but only by offset, and a deletion moves names into an earlier page. So
+// each page has to begin with a name that is not beyond the last one, or else the listing steps back.
 StatusOr<std::vector<std::string>> JetStreamApi::StreamNames() {
   std::vector<std::string> names;
-  while (true) {
-    const StatusOr<json::object> page = Ask("STREAM.NAMES", {{"offset", names.size()}});
-    if (!page.ok()) return page.status();
-    const size_t before = names.size();
-    for (const json::value& name : ArrayOf(*page, "streams")) {
-      if (name.is_string()) names.emplace_back(name.get_string().c_str());
+  for (size_t offset = 0;;) {
+    const StatusOr<json::object> answer = Ask("STREAM.NAMES", {{"offset", offset}});
+    if (!answer.ok()) return answer.status();
+    std::vector<std::string> page;
+    for (const json::value& name : ArrayOf(*answer, "streams")) {
+      if (name.is_string()) page.emplace_back(name.get_string().c_str());
     }
-    if (names.size() == before || names.size() >= NumberOf(*page, "total")) return names;
+    std::ranges::sort(page);
+    if (offset > 0 && (page.empty() || page.front() > names.back())) {
+      offset /= 2;
+      continue;
+    }
+    names.insert(names.end(),
+                 names.empty() ? page.begin() : std::ranges::upper_bound(page, names.back()),
+                 page.end());
+    if (page.size() <= 1 || offset + page.size() >= NumberOf(*answer, "total")) return names;
+    offset += page.size() - 1;
   }
 }
 

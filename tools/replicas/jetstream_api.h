@@ -47,8 +47,9 @@ class JetStreamApi {
   // Sends a request to $JS.API.`subject`. NOT_FOUND if it asks for a message that does not exist.
   StatusOr<boost::json::object> Ask(const std::string& subject, const boost::json::object& body);
 
-  // Stores a message. A repeated request stores it only once, because of `id`.
-  Status Publish(const std::string& subject, const std::string& id, const std::string& payload);
+  // Stores a message, and returns its sequence. A repeated request stores it only once, because of `id`.
+  StatusOr<uint64_t> Publish(const std::string& subject, const std::string& id,
+                             const std::string& payload);
 
  private:
   explicit JetStreamApi(std::unique_ptr<cluster::NatsClient> client) : client_(std::move(client)) {}
