@@ -1,14 +1,23 @@
 """What quern backup, restore and migrate do with each class of records, with the nodes of bank_node.cc."""
 
+import contextlib
+import os
+import re
+import subprocess
 import unittest
 
-from backup_test import SERVERS, BackupTest, Bank, ask_jetstream, free_port
+from backup_test import SERVERS, BackupTest, Bank, ask_jetstream, free_port, listens
+from harness import ENVIRONMENT, PROGRAM, until
 
 LEASE = "3s"
 
 
 def setUpModule() -> None:
     unittest.addModuleCleanup(SERVERS.close)
+
+
+def free_port_pair() -> int:
+    return until("two free ports", lambda: not listens((port := free_port()) + 1) and port)
 
 
 class RecordsTest(BackupTest):
@@ -66,6 +75,42 @@ class RecordsTest(BackupTest):
         for owner in (("--cluster", f"{base}_west"), ("--datacenter", "west"), ("--cluster", base.ljust(32, "x"))):
             self.refused("add --states-only", "backup", self.file, "--from", nats, *owner)
             self.quern("backup", self.file, "--from", nats, *owner, "--states-only")
+
+    def test_members_are_read_with_their_key_and_restored_into_empty_folders(self) -> None:
+        version = subprocess.check_output([os.environ.get("QUERN_NATS_SERVER", "nats-server"), "-v"], text=True)
+        if [int(number) for number in re.findall(r"\d+", version)[:2]] < [2, 12]:
+            self.skipTest("members:// needs nats-server 2.12")
+        plane = "members://" + ",".join(f"{node}=127.0.0.1:{free_port_pair()}" for node in "abc")
+        self.quern("keys", self.data("keys"))
+        shared = {"KEY_FILE": self.data("keys"), "NATS_SERVER": os.environ.get("QUERN_NATS_SERVER", "nats-server")}
+        self.variables |= {f"QUERN_{name}": value for name, value in shared.items()} | {"QUERN_CONTROL_PLANE": plane}
+
+        def start_nodes(stack: contextlib.ExitStack, folder: str) -> Bank:
+            banks = [self.bank(plane, NODE=node, DATA=self.data(folder + node), **shared) for node in "abc"]
+            for each in banks:
+                stack.enter_context(each.process)
+                stack.callback(each.process.kill)  # the last one could not leave without a quorum
+            for each in banks:
+                each.answer()
+            return banks[0]
+
+        with contextlib.ExitStack() as stack:
+            bank = start_nodes(stack, "old")
+            self.assertEqual([bank.do("open", 3), bank.do("publish", 4), bank.do("read", 2)], ["OK", "4", "1 2"])
+            bank.do("read", 0)  # it waits until its predecessor has saved the position
+            self.quern("backup", self.file, "--allow-inconsistent")
+        until("the end of the servers", lambda: not any(listens(int(port)) for port in re.findall(r":(\d+)", plane)))
+        with contextlib.ExitStack() as stack:
+            for node in "abc":
+                env = ENVIRONMENT | self.variables | {"QUERN_NODE": node, "QUERN_DATA": self.data("new" + node)}
+                server = stack.enter_context(subprocess.Popen([PROGRAM, "restore", "--serve"], env=env, stdout=subprocess.PIPE, text=True))
+                stack.callback(server.terminate)
+                self.assertIn("runs", server.stdout.readline())
+            self.quern("restore", self.file)
+
+        with contextlib.ExitStack() as stack:
+            bank = start_nodes(stack, "new")
+            self.assertEqual((bank.do("audit", 4), bank.do("read", 2)), ("3000", "3 4"))
 
 
 if __name__ == "__main__":

@@ -30,6 +30,7 @@ void ClusterArguments::AddTo(CommandLine& line, bool copies) {
   line.Add("--certificate-file", "FILE", "a certificate, if the servers ask for one",
            &access_.certificate_file);
   line.Add("--private-key-file", "FILE", "its private key", &access_.private_key_file);
+  line.Add("--key-file", "FILE", "the keys of the cluster, for members://", &access_.key_file);
   line.RefuseEmptyValues();
 }
 
@@ -44,6 +45,8 @@ Status ClusterArguments::Complete() {
   if (owner.cluster.empty()) owner.cluster = node_.cluster;
   if (owner.cluster.empty()) return absl::InvalidArgumentError("give --cluster NAME");
   if (owner.datacenter.empty() && !owner.global) owner.datacenter = node_.datacenter;
+  if (access_.key_file.empty()) access_.key_file = node_.key_file;
+  access_.insecure = node_.insecure;
   access_.lease = node_.lease;
   access_.replicas = node_.replicas;
   access_.logger = logger_.get();
@@ -76,7 +79,8 @@ StatusOr<ClusterData> ClusterArguments::DataIn(std::string store) const {
   if (beside.ok() && beside->is_control_plane()) {
     data.plane = *beside;
   } else if (!plane_.empty() && plane_ != "embedded") {
-    return absl::InvalidArgumentError("--control-plane takes nats://.., etcd://.. or local");
+    return absl::InvalidArgumentError(
+        "--control-plane takes nats://.., etcd://.., members://.. or local");
   }
   return data;
 }

@@ -28,6 +28,8 @@ class ClusterArguments {
   // Returns the data of each NAME=STORE.
   StatusOr<std::vector<ClusterData>> DatacentersIn(const std::vector<std::string>& stores) const;
 
+  MemberServer member_server() const { return {node_.node, node_.data, node_.listen}; }
+
  private:
   StatusOr<StoreAddress> Parse(const std::string& store) const;
 

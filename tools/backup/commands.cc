@@ -39,6 +39,7 @@ Examples
   quern restore shop.backup               with the QUERN_ variables of a node
   quern restore shop.backup --cluster shop --to postgres://db/shop --replace
   quern restore shop.backup --cluster drill --to drill.db --rename --states-only
+  quern restore --serve                   beside that, in place of each node of members://
 
 Stop the nodes first. The file may also be one of ExportStates(). After a failure, repeat the command.
 )";
@@ -57,7 +58,8 @@ The source keeps its data. The copy passes through a temporary file in TMPDIR or
 )";
 
 constexpr char kStoreHelp[] =
-    "postgres://.., nats://.., etcd://.., local:FOLDER, a SQLite file or its folder; default: the "
+    "postgres://.., nats://.., etcd://.., members://.., local:FOLDER, a SQLite file or its folder; "
+    "default: the "
     "node's store";
 
 // The options of the commands that write to a store.
@@ -207,18 +209,28 @@ int RunBackup(std::vector<std::string> arguments) {
 int RunRestore(std::vector<std::string> arguments) {
   std::string path;
   bool rename = false;
+  bool serves = false;
   TargetArguments target;
   ClusterArguments cluster;
   CommandLine line("restore", kRestoreHelp);
-  line.Add("FILE", &path);
+  line.AddOptional("FILE", &path);
   target.AddTo(line);
   line.Add("--rename", "accepts the backup of another cluster or datacenter", &rename);
+  line.Add("--serve", "only runs the server of a stopped node of members://", &serves);
   cluster.AddTo(line);
   if (const std::optional<int> code = line.Parse(std::move(arguments))) return *code;
   Status valid = CheckFileName(path);
   if (valid.ok()) valid = cluster.Complete();
   const StatusOr<ClusterData> to = valid.ok() ? target.Complete(cluster) : valid;
   if (!to.ok()) return line.Refuse(std::string(to.status().message()));
+  if (serves != path.empty())
+    return line.Refuse(serves ? "--serve takes no FILE" : "FILE is required");
+  if (serves) {
+    const StoreAddress plane = to->plane.value_or(to->states);
+    if (plane.kind != StoreAddress::Kind::kMembers) return line.Refuse("--serve is for members://");
+    const Status served = ServeMember(plane, to->access, cluster.member_server());
+    return served.ok() ? kExitOk : FailTransfer(served);
+  }
 
   const StatusOr<BackupFile> file = BackupFile::Open(path);
   if (!file.ok()) return FailTransfer(Unchanged(file.status()));

@@ -2,13 +2,17 @@
 // happened meanwhile.
 
 #include <algorithm>
+#include <csignal>
 #include <filesystem>
+#include <iostream>
 #include <utility>
 #include <vector>
 
 #include "quern/cluster/internal/nats_servers.h"
 #include "quern/cluster/local_nats_server.h"
 #include "quern/cluster/nats_control_plane.h"
+#include "quern/cluster/nats_members.h"
+#include "quern/remoting/internal/address.h"
 #include "tools/backup/nats_stream.h"
 #include "tools/backup/open_store.h"
 #include "tools/backup/plane_store.h"
@@ -19,13 +23,19 @@ namespace {
 
 constexpr size_t kStatesPerWriteCheck = 1024;
 
+// The way to the servers of an address.
+struct NatsRoute {
+  std::string url;
+  cluster::NatsSecurity security = {};
+  std::unique_ptr<cluster::LocalNatsServer> local = {};
+  std::unique_ptr<cluster::NatsMembers> members = {};  // owns the files of `security`
+};
+
 class NatsStore final : public PlaneStore {
  public:
-  // `server` may be null.
-  NatsStore(std::string name, const StoreOwner& owner,
-            std::unique_ptr<cluster::LocalNatsServer> server, JetStreamApi api)
+  NatsStore(std::string name, const StoreOwner& owner, NatsRoute route, JetStreamApi api)
       : PlaneStore(std::move(name), owner, ""),
-        server_(std::move(server)),
+        route_(std::move(route)),
         api_(std::move(api)),
         queues_(NatsQueuesOf(api_, owner.Place())) {}
   ~NatsStore() override { Close(); }
@@ -68,7 +78,7 @@ class NatsStore final : public PlaneStore {
     });
   }
 
-  const std::unique_ptr<cluster::LocalNatsServer> server_;
+  const NatsRoute route_;
   JetStreamApi api_;
   const std::unique_ptr<Queues> queues_;
 };
@@ -83,43 +93,95 @@ Status CheckHasBuckets(JetStreamApi& api, const std::string& store, const StoreO
   return std::ranges::count(*names, stream) > 0 ? absl::OkStatus() : UnknownOwner(store, owner);
 }
 
+StatusOr<std::unique_ptr<cluster::NatsMembers>> StartMembers(const StoreAddress& address,
+                                                             const StoreAccess& access,
+                                                             const MemberServer& own) {
+  const StatusOr<remoting::Address> listen = remoting::Address::Parse(own.listen);
+  return cluster::NatsMembers::Start(
+      {.cluster = access.owner.Place(),
+       .members = address.text.substr(address.text.find("//") + 2),
+       .node = own.node,
+       .data = own.data,
+       .key_file = access.key_file,
+       .insecure = access.insecure,
+       .listen_host = listen.ok() && listen->IsWildcard() ? listen->host : "",
+       .logger = access.logger});
+}
+
+StatusOr<NatsRoute> FindRoute(const StoreAddress& address, const StoreAccess& access,
+                              bool must_exist) {
+  if (address.kind == StoreAddress::Kind::kMembers) {
+    auto members = StartMembers(address, access, {});
+    if (!members.ok()) return members.status();
+    return NatsRoute{.url = (*members)->url(),
+                     .security = (*members)->security(),
+                     .members = *std::move(members)};
+  }
+  if (address.kind == StoreAddress::Kind::kNats) {
+    const bool has_login = address.text.find('@') != std::string::npos;
+    return NatsRoute{.url = address.text,
+                     .security = {.ca_file = access.ca_file,
+                                  .certificate_file = access.certificate_file,
+                                  .private_key_file = access.private_key_file,
+                                  .credentials_file = has_login ? "" : access.credentials_file}};
+  }
+  std::error_code ignored;
+  if (must_exist && !std::filesystem::exists(address.text + "/jetstream", ignored)) {
+    return UnknownOwner(address.ToString(), access.owner);
+  }
+  auto local = cluster::LocalNatsServer::Start(
+      {.data_folder = address.text, .start_timeout = kStoreCallTimeout, .logger = access.logger});
+  if (!local.ok()) return local.status();
+  return NatsRoute{.url = (*local)->url(), .local = *std::move(local)};
+}
+
 }  // namespace
+
+Status ServeMember(const StoreAddress& address, const StoreAccess& access,
+                   const MemberServer& own) {
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGINT);
+  sigaddset(&signals, SIGTERM);
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  const auto members = StartMembers(address, access, own);
+  if (!members.ok()) return members.status();
+  if (!(*members)->has_server()) {
+    return absl::FailedPreconditionError("set QUERN_NODE to one of the nodes of " +
+                                         address.ToString());
+  }
+  std::cout << "The server of " << own.node << " runs. End it with Ctrl-C before the node starts.\n"
+            << std::flush;
+  int received = 0;
+  sigwait(&signals, &received);
+  return absl::OkStatus();
+}
 
 OpenedStore OpenNatsStore(const StoreAddress& address, const StoreAccess& access, StoreUse use) {
   const bool must_exist = use != StoreUse::kCreate;
-  std::string url = address.text;
-  cluster::NatsSecurity security;
-  std::unique_ptr<cluster::LocalNatsServer> server;
-  if (address.kind == StoreAddress::Kind::kLocal) {
-    std::error_code ignored;
-    if (must_exist && !std::filesystem::exists(address.text + "/jetstream", ignored)) {
-      return UnknownOwner(address.ToString(), access.owner);
-    }
-    auto started = cluster::LocalNatsServer::Start(
-        {.data_folder = address.text, .start_timeout = kStoreCallTimeout, .logger = access.logger});
-    if (!started.ok()) return started.status();
-    server = *std::move(started);
-    url = server->url();
-  } else {
-    security = {.ca_file = access.ca_file,
-                .certificate_file = access.certificate_file,
-                .private_key_file = access.private_key_file,
-                .credentials_file = url.find('@') == url.npos ? access.credentials_file : ""};
-  }
-  StatusOr<JetStreamApi> api = JetStreamApi::Create(url, security);
+  StatusOr<NatsRoute> route = FindRoute(address, access, must_exist);
+  if (!route.ok()) return route.status();
+  const bool of_members = route->members != nullptr;
+  StatusOr<JetStreamApi> api = JetStreamApi::Create(route->url, route->security);
   if (!api.ok()) return api.status();
+  if (of_members && absl::IsUnavailable(api->StreamNames().status())) {
+    return absl::UnavailableError("the servers of " + address.ToString() +
+                                  " do not answer: while the nodes are stopped, run `quern restore "
+                                  "--serve` with the variables of each");
+  }
   if (must_exist) {
     const Status known = CheckHasBuckets(*api, address.ToString(), access.owner);
     if (!known.ok()) return known;
   }
-  auto plane = cluster::NatsControlPlane::Connect({.url = url,
-                                                   .cluster = access.owner.Place(),
-                                                   .replicas = access.replicas,
-                                                   .lease_ttl = access.lease,
-                                                   .logger = access.logger,
-                                                   .security = security});
+  auto plane = cluster::NatsControlPlane::Connect(
+      {.url = route->url,
+       .cluster = access.owner.Place(),
+       .replicas = of_members ? cluster::NatsMembers::kCount : access.replicas,
+       .lease_ttl = access.lease,
+       .logger = access.logger,
+       .security = route->security});
   if (!plane.ok()) return plane.status();
-  auto store = std::make_unique<NatsStore>(address.ToString(), access.owner, std::move(server),
+  auto store = std::make_unique<NatsStore>(address.ToString(), access.owner, *std::move(route),
                                            *std::move(api));
   if (Status started = store->Start(*std::move(plane), must_exist); !started.ok()) return started;
   return store;

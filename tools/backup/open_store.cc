@@ -20,4 +20,11 @@ OpenedStore OpenStore(const StoreAddress& address, [[maybe_unused]] const StoreA
                                   address.ToString() + " (docs/install.md)");
 }
 
+#ifndef QUERN_TOOL_HAS_NATS
+Status ServeMember(const StoreAddress& address, const StoreAccess& access,
+                   const MemberServer& /*own*/) {
+  return OpenStore(address, access, StoreUse::kRead).status();
+}
+#endif
+
 }  // namespace quern::tools

@@ -30,6 +30,16 @@ struct StoreAccess {
   Duration lease = std::chrono::seconds(20);
   int replicas = 0;
   Logger* logger = &NullLogger();
+  // As for a node of members://.
+  std::string key_file = {};
+  bool insecure = false;
+};
+
+// The settings of a node of members:// that concern its server.
+struct MemberServer {
+  std::string node;
+  std::string data;
+  std::string listen;
 };
 
 using OpenedStore = StatusOr<std::unique_ptr<Store>>;
@@ -38,6 +48,10 @@ using OpenedStore = StatusOr<std::unique_ptr<Store>>;
 //   UNIMPLEMENTED  This build lacks the kind of store.
 //   other codes    Those of the provider.
 OpenedStore OpenStore(const StoreAddress& address, const StoreAccess& access, StoreUse use);
+
+// Runs the server of a node of members:// without that node, until SIGINT or SIGTERM. Call it while the
+// process has one thread. Fails as NatsMembers::Start().
+Status ServeMember(const StoreAddress& address, const StoreAccess& access, const MemberServer& own);
 
 // Open each kind, if the build has it.
 OpenedStore OpenEtcdStore(const StoreAddress& address, const StoreAccess& access, StoreUse use);

@@ -16,7 +16,8 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr char kStoreForms[] =
-    "write postgres://.., nats://.., tls://.., etcd://.., etcds://.., local, local:FOLDER, or the "
+    "write postgres://.., nats://.., tls://.., etcd://.., etcds://.., members://.., local, "
+    "local:FOLDER, or the "
     "path of a state file or data folder";
 
 std::string AbsolutePath(const fs::path& path) {
@@ -72,12 +73,7 @@ StatusOr<StoreAddress> StoreAddress::Parse(const std::string& text, const std::s
   if (scheme == "postgres" || scheme == "postgresql") return StoreAddress{Kind::kPostgres, url};
   if (scheme == "nats" || scheme == "tls") return StoreAddress{Kind::kNats, url};
   if (scheme == "etcd" || scheme == "etcds") return StoreAddress{Kind::kEtcd, url};
-  if (scheme == "members") {
-    return absl::InvalidArgumentError(
-        "this command cannot reach the servers of members://: stop the nodes, and copy their data "
-        "folders. With datacenters, those lack the global grains, which need --global "
-        "(docs/operate/backup.md)");
-  }
+  if (scheme == "members") return StoreAddress{Kind::kMembers, url};
   if (trimmed == "local") return LocalAddress(data, cluster);
   if (scheme == "local" || trimmed.starts_with("local:")) {
     if (scheme.empty()) rest.remove_prefix(rest.find(':') + 1);

@@ -26,7 +26,7 @@ struct StoreOwner {
 };
 
 struct StoreAddress {
-  enum class Kind : uint8_t { kSqlite, kPostgres, kNats, kLocal, kEtcd };
+  enum class Kind : uint8_t { kSqlite, kPostgres, kNats, kLocal, kEtcd, kMembers };
 
   // Reads a URL, `local`, `local:FOLDER`, or the path of a state file or data folder. `data` is the data
   // folder of the node, or empty.
@@ -37,7 +37,9 @@ struct StoreAddress {
   // Returns the address without secrets.
   std::string ToString() const;
 
-  bool holds_jobs() const { return kind == Kind::kNats || kind == Kind::kLocal; }
+  bool holds_jobs() const {
+    return kind == Kind::kNats || kind == Kind::kLocal || kind == Kind::kMembers;
+  }
   bool is_control_plane() const { return holds_jobs() || kind == Kind::kEtcd; }
 
   Kind kind = Kind::kSqlite;

@@ -193,9 +193,11 @@ quern backup /var/backups/@NAME@.backup --cluster @NAME@ --global --ca-file nats
 ```
 
 NATS has no snapshots, so this fails if a grain saves meanwhile: stop the nodes, or add `--allow-inconsistent`. Jobs and the grains of
-one datacenter (`kDatacenter`) are not in that file. For those, stop the datacenter's nodes and copy `/var/lib/@NAME@/` of each.
+one datacenter (`kDatacenter`) are not in that file. For those, run `quern backup FILE` with the variables of one of its nodes, or
+stop its nodes and copy `/var/lib/@NAME@/` of each.
 
-To restore, stop all nodes, put those folders back, and run the same command with `restore` and `--to`.
+To restore, stop all nodes, restore each datacenter (`quern restore --help`) or put its folders back, and run the command above
+with `restore` and `--to`.
 )file";
 
 std::string AnyAddress(const Host& host) {
