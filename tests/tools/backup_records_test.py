@@ -7,7 +7,7 @@ import subprocess
 import unittest
 
 from backup_test import SERVERS, BackupTest, Bank, ask_jetstream, free_port, listens
-from harness import ENVIRONMENT, PROGRAM, until
+from harness import ENVIRONMENT, PROGRAM, run, until
 
 LEASE = "3s"
 
@@ -111,6 +111,38 @@ class RecordsTest(BackupTest):
         with contextlib.ExitStack() as stack:
             bank = start_nodes(stack, "new")
             self.assertEqual((bank.do("audit", 4), bank.do("read", 2)), ("3000", "3 4"))
+
+    def test_the_table_knows_each_record_of_a_running_cluster(self) -> None:
+        own, shared = SERVERS.nats(), SERVERS.nats("second")
+        live = ("backup", self.file, "--allow-inconsistent")
+        for name, stores in (("west", {}), ("east", {"STATE_STORE": SERVERS.postgres()})):
+            with self.datacenter(name, shared, CLUSTER=self.name + name, BANK_BRANCH="1", DATA=self.data(name), **stores) as bank:
+                for command in ("open", "pay", "cart", "send", "publish", "read", "keyed", "spread", "token"):
+                    bank.do(command, 2)
+                bank.do("token", 0)
+
+                self.variables["QUERN_CLUSTER"] = self.name + name
+                self.quern(*live, "--datacenter", name, "--from", stores.get("STATE_STORE", own), "--control-plane", own)
+                self.quern(*live, "--global", "--from", shared)
+
+        ask_jetstream(shared, f"{self.name}east.novelty", root=f"$KV.{self.name}east-state")
+        self.assertRegex(run(*live, "--global", "--from", shared, env=self.variables).stderr, "unknown class, such as .*novelty")
+
+    def test_drains_labels_and_the_order_of_global_tokens_survive_the_loss_of_all_servers(self) -> None:
+        admin = {"ADMIN_LISTEN": self.admin, "ADMIN_WRITABLE": "yes"}
+        with self.datacenter("west", SERVERS.etcd(), **admin) as bank, self.datacenter("east", SERVERS.etcd()):
+            until("the label", lambda: run("label", "east", "shift=night", "--admin", self.admin).returncode == 0)
+            self.quern("drain", "dc", "east", "--admin", self.admin)
+            self.quern("backup", self.file, "--global", "--from", SERVERS.etcd())
+            last = bank.do("token", 1)
+
+        new = SERVERS.nats("second")
+        self.quern("restore", self.file, "--global", "--to", new)
+
+        with self.datacenter("west", new, new) as bank, self.datacenter("east", new, new, **admin):
+            self.assertEqual(until("its record", lambda: run("label", "east", "--admin", self.admin).stdout), "shift=night\n")
+            self.assertRegex(self.quern("datacenters", "--admin", self.admin), "east .*drain")
+            self.assertGreater(bank.do("token", 1), last)
 
 
 if __name__ == "__main__":

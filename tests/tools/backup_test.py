@@ -42,11 +42,11 @@ def states_in(path):
                                 "AND kind != 'quern.store' ORDER BY kind, key").fetchall()
 
 
-def ask_jetstream(url, subject, **request):
+def ask_jetstream(url, subject, root="$JS.API", **request):
     host, port = url.split("@")[1].split(":")
     with socket.create_connection((host, int(port)), PATIENCE) as connection, connection.makefile("rw", newline="") as server:
         login, body = json.dumps({"user": "bank", "pass": PASSWORD, "verbose": False}), json.dumps(request)
-        server.write(f"CONNECT {login}\r\nSUB answer 1\r\nPUB $JS.API.{subject} answer {len(body)}\r\n{body}\r\n")
+        server.write(f"CONNECT {login}\r\nSUB answer 1\r\nPUB {root}.{subject} answer {len(body)}\r\n{body}\r\n")
         server.flush()
         return next(json.loads(line) for line in server if line.startswith("{"))
 
@@ -163,9 +163,10 @@ class BackupTest(CommandTest):
         self.variables = {"QUERN_CLUSTER": self.name}
 
     def quern(self, *arguments, **options):
-        """Returns all that the program has printed, which never has the password."""
+        """Returns all that the program has printed, which never has the password, nor names a record that record_classes.cc lacks."""
         done = super().quern(*arguments, **options)
         self.assertNotIn(PASSWORD, done.stdout + done.stderr)
+        self.assertNotIn("unknown class", done.stderr)
         return done.stdout + done.stderr
 
     def refused(self, text, *arguments, code=1, **options):

@@ -21,6 +21,7 @@
 //   token N    prints the sortable token of a lock, which is global unless N is 0
 //   publish N  publishes N durable messages, and prints the sequence of the last one
 //   read N     prints the sequences of the next N messages of the subscription "audit"
+//   spread 0   starts a singleton and an eager grain with a schedule; it needs QUERN_BANK_BRANCH
 //   count 0    prints the numbers of boxes and of marks, the cents in the boxes, and those in the state
 
 #include <atomic>
@@ -38,6 +39,7 @@
 #include "quern/cluster/wake_event.h"
 #include "quern/cluster_node.h"
 #include "quern/locks.h"
+#include "quern/named_actors.h"
 #include "quern/outbox.h"
 #include "quern/projection.h"
 #include "quern/quern.h"
@@ -48,6 +50,7 @@
 #include "quern/runtime/journal.h"
 #include "quern/runtime/memory_state_store.h"
 #include "quern/runtime/stored_map.h"
+#include "quern/schedules.h"
 #include "quern/topics.h"
 
 namespace bank {
@@ -179,6 +182,22 @@ quern::Projection Reading() {
   return quern::ProjectToGrain<ReaderApi, Credit>({.name = "reading", .kind = "diary"}, "r");
 }
 
+struct BranchApi : quern::Protocol<void(Balance), void(quern::ScheduleTick)> {
+  static constexpr std::string_view kKind = "branch";
+};
+struct Branch : quern::Grain<BranchApi> {
+  void On(const Balance&) {}
+  void On(const quern::ScheduleTick&) {}
+};
+struct ClerkApi : quern::Protocol<void(Balance)> {
+  static constexpr std::string_view kKind = "clerk";
+  using Arguments = std::string;
+};
+struct Clerk : quern::Actor<ClerkApi> {
+  explicit Clerk(const std::string& /*desk*/) {}
+  void On(const Balance&) {}
+};
+
 constexpr int kTellers = 4;
 constexpr auto kPatience = std::chrono::seconds(50);
 constexpr auto kDurable = quern::DeliveryMode::kDurable;
@@ -223,6 +242,7 @@ class Bank {
     for (const int goal = transfers_ + n; command == "more" && transfers_ < goal;) {
       transferred_.Wait(kPatience);
     }
+    if (command == "spread") Spread();
     if (command == "send") Send(n);
     return "OK";
   }
@@ -307,6 +327,14 @@ class Bank {
     return sequences;
   }
 
+  void Spread() {
+    const auto branch = system_.Grain<BranchApi>("b");
+    QUERN_CHECK(branch.Ask(Balance{}, kPatience).ok());
+    QUERN_CHECK(
+        quern::SetSchedule(branch, "audit", quern::When::Every(std::chrono::hours(1))).ok());
+    QUERN_CHECK(quern::SpawnSingleton<ClerkApi>(system_, "c", "desk").ok());
+  }
+
   void Send(int count) {
     const auto jobs = system_.Send<std::string>("letters", {.delivery = kDurable}).value();
     for (int i = 0; i < count; ++i) QUERN_CHECK(jobs.Send(std::to_string(i)).accepted());
@@ -348,6 +376,12 @@ int main() {
     options.kinds.insert(options.kinds.end(),
                          {quern::KindOf<bank::Diary>({.keep_events = true, .keep_json = true}),
                           quern::KindOf<bank::Reader>(), bank::Reading()});
+  }
+  if (std::getenv("QUERN_BANK_BRANCH") != nullptr) {
+    options.kinds.insert(
+        options.kinds.end(),
+        {quern::KindOf<bank::Branch>({.placement = {.relocation = quern::Relocation::kEager}}),
+         quern::NamedKindOf<bank::Clerk>()});
   }
   const auto node = quern::ClusterNode::Start(options);
   if (!node.ok()) {

@@ -29,6 +29,7 @@ quern_cc_library(
   HDRS
     backup_file.h
     cluster_arguments.h
+    control_records.h
     epoch_marks.h
     nats_stream.h
     open_store.h
@@ -43,6 +44,7 @@ quern_cc_library(
     backup_file.cc
     cluster_arguments.cc
     commands.cc
+    control_records.cc
     open_store.cc
     parts.cc
     plane_store.cc

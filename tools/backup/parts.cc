@@ -62,6 +62,10 @@ bool IsOfStreams(const StoredState& record) {
          kind == kPositionPart;
 }
 
+bool IsControlRecord(const StoredState& record) {
+  return record.id.kind == kDatacenterPart || record.id.kind == kRecordPart;
+}
+
 size_t BytesOf(const StoredState& state) {
   size_t bytes = state.snapshot.data.size() + state.snapshot.json.size();
   for (const auto& [source, sequence] : state.snapshot.marks)
@@ -86,6 +90,8 @@ Status BackupContents::Add(const StoredState& record) {
     if (kind == quern::internal::kOffsetPart) ++offsets;
   } else if (kind == kHomePart) {
     ++homes;
+  } else if (IsControlRecord(record)) {
+    ++control_records;
   } else if (kind == kQueuePart || kind == kTopicsPart) {
     ++queues;
   } else if (kind == kPositionPart) {

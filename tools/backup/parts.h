@@ -7,6 +7,8 @@
 //   topics   the stream             as a queue, for a log or its positions; a log has the marks `first` and `last`
 //   message  the subject            the payload of a message in a log, with the mark `sequence`
 //   position the subject            the payload of a subscriber's position
+//   datacenter  its name            the drain, labels and levels of its record (datacenter.proto)
+//   record   without the cluster    a record of the global control plane, as that stores it
 //   about    the cluster            the datacenter; the marks `global`, `one_moment`, `has_all_queues` and `has_all_topics`
 //                                   are 0 or 1, and `plane_id`, `plane_number` and `view_version` are a PlaneMark
 //
@@ -34,6 +36,8 @@ inline constexpr std::string_view kJobPart = "quern.store.job";
 inline constexpr std::string_view kTopicsPart = "quern.store.topics";
 inline constexpr std::string_view kMessagePart = "quern.store.message";
 inline constexpr std::string_view kPositionPart = "quern.store.position";
+inline constexpr std::string_view kDatacenterPart = "quern.store.datacenter";
+inline constexpr std::string_view kRecordPart = "quern.store.record";
 inline constexpr std::string_view kAboutPart = "quern.store.about";
 
 // Returns 0 for a mark that is missing.
@@ -49,6 +53,8 @@ bool IsState(const StoredState& record);
 bool IsOfGrains(const StoredState& record);
 // Returns true for a part of the durable queues and topics.
 bool IsOfStreams(const StoredState& record);
+// Returns true for a part of control_records.h.
+bool IsControlRecord(const StoredState& record);
 
 // Returns the size of a state with its marks and JSON. No store counts more.
 size_t BytesOf(const StoredState& state);
@@ -64,10 +70,11 @@ struct BackupContents {
   // Returns "1 job, 2 topic messages", or "" if queues and topics have nothing.
   std::string StreamsText() const;
 
-  bool has_parts() const { return homes + queues > 0; }
+  bool has_parts() const { return homes + control_records + queues > 0; }
 
   size_t states = 0;  // without the records of cleared global grains
   size_t homes = 0;
+  size_t control_records = 0;
   size_t queues = 0;  // with the streams of topics
   size_t jobs = 0;
   size_t messages = 0;

@@ -102,10 +102,10 @@ Status PlaneStore::Scan(const std::function<Status(const Record&)>& visit) {
   }
 }
 
-Status PlaneStore::VisitState(const Record& record, const RecordVisitor& visit) const {
-  if (!record.key.starts_with(cluster::EscapeKeyToken(owner_.cluster) + ".state.")) {
-    return absl::OkStatus();
-  }
+Status PlaneStore::VisitState(const Record& record, const RecordVisitor& visit) {
+  const auto key = cluster::internal::ClassifyKey(owner_.cluster, Tables::kState, record.key);
+  if (key.of == nullptr) ReportUnknown(record.key);
+  if (key.of == nullptr || key.of->backup != RecordBackup::kState) return absl::OkStatus();
   const StatusOr<GrainId> id = cluster::IdOfStateKey(owner_.cluster, record.key);
   if (!id.ok() || id->kind == cluster::kRunsKind) return id.status();
   const auto state = cluster::GrainStateRecord::Parse(record.value, record.revision);
@@ -251,21 +251,21 @@ Status PlaneStore::WriteAll(const Records& records) {
   }
   for (size_t i = 0; i < records.size(); ++i) {
     if (outcomes[i].get() == CasOutcome::kApplied) continue;
-    if (Status written = Overwrite(records[i]); !written.ok()) return written;
+    if (Status written = Overwrite(Tables::kState, records[i]); !written.ok()) return written;
   }
   return absl::OkStatus();
 }
 
-Status PlaneStore::Overwrite(const Record& record) {
+Status PlaneStore::Overwrite(Tables table, const Record& record) {
   CasResult result;
   for (int tries = 0; tries < kHomeTriesMax && result.outcome != CasOutcome::kApplied; ++tries) {
-    const StatusOr<Record> old = Get(Tables::kState, record.key);
+    const StatusOr<Record> old = Get(table, record.key);
     if (old.ok() ? old->value == record.value : !absl::IsNotFound(old.status()))
       return old.status();
     result = Await<CasResult>([&](auto done) {
-      old.ok() ? plane_->Update(Tables::kState, record.key, record.value, old->revision,
-                                kStoreCallTimeout, done)
-               : plane_->Create(Tables::kState, record.key, record.value, kStoreCallTimeout, done);
+      old.ok()
+          ? plane_->Update(table, record.key, record.value, old->revision, kStoreCallTimeout, done)
+          : plane_->Create(table, record.key, record.value, kStoreCallTimeout, done);
     });
   }
   if (result.outcome == CasOutcome::kApplied) return absl::OkStatus();

@@ -65,11 +65,13 @@ class PlaneStore : public Store {
 
   StatusOr<cluster::Record> Get(cluster::Table table, const std::string& key);
   StatusOr<std::vector<cluster::Record>> List(cluster::Table table, const std::string& prefix);
+  // Writes a record, whether it exists or not.
+  Status Overwrite(cluster::Table table, const cluster::Record& record);
 
  protected:
   StatusOr<cluster::RecordCount> Count(cluster::Table table);
   // Calls `visit` if the record of the table of states has a state.
-  Status VisitState(const cluster::Record& record, const RecordVisitor& visit) const;
+  Status VisitState(const cluster::Record& record, const RecordVisitor& visit);
   // Ends the connection. Idempotent.
   void Close();
 
@@ -87,7 +89,6 @@ class PlaneStore : public Store {
   Status CheckNoDatacenters();
   Status CheckSilent(cluster::Table table, const std::string& prefix, Duration lease,
                      const std::vector<std::string>& users);
-  Status Overwrite(const cluster::Record& record);
   Status WriteAll(const Records& records);
 
   const StoreOwner owner_;

@@ -1,10 +1,13 @@
 #include "tools/backup/store.h"
 
+#include <iostream>
+
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/cluster/internal/restore_note.h"
 #include "quern/runtime/internal/history_archive.h"
 #include "quern/runtime/internal/restore_target.h"
 #include "quern/runtime/internal/row_store.h"
+#include "tools/output/text.h"
 
 namespace quern::tools {
 
@@ -16,6 +19,13 @@ StatusOr<StoredState> Store::Find(const GrainId& id) {
 StatusOr<bool> Store::ReadMoment(bool /*must_agree*/, const RecordVisitor& visit) {
   if (Status read = ForEach(visit); !read.ok()) return read;
   return true;
+}
+
+void Store::ReportUnknown(const std::string& record) {
+  if (std::exchange(has_unknown_, true)) return;
+  std::cerr << Printable("quern: warning: " + name_ + " has records of an unknown class, such as " +
+                         record + ", which a copy may lack: use the `quern` of the nodes' version")
+            << "\n";
 }
 
 Status Store::KeepsHistory() {

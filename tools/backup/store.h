@@ -78,6 +78,9 @@ class Store {
   StatusOr<std::optional<std::string>> ReadRestoreNote();
   Status WriteRestoreNote(const std::optional<std::string>& note);
 
+  // Warns of a record that the table of record classes does not know, unless it has done so before.
+  void ReportUnknown(const std::string& record);
+
   // Returns this object if it is a control plane, and else null.
   virtual PlaneStore* plane() { return nullptr; }
 
@@ -87,6 +90,7 @@ class Store {
 
  private:
   const std::string name_;
+  bool has_unknown_ = false;
 };
 
 }  // namespace quern::tools

@@ -12,6 +12,7 @@
 #include "quern/runtime/internal/row_archive.h"
 #include "quern/runtime/memory_state_catalog.h"
 #include "state/home_record.h"
+#include "tools/backup/control_records.h"
 #include "tools/backup/plane_store.h"
 #include "tools/backup/progress.h"
 #include "tools/output/text.h"
@@ -69,12 +70,18 @@ Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agre
           return Incomplete(from.states(), state.snapshot.data,
                             "save what it has with quern backup --allow-inconsistent");
         }
-        if (!IsState(state)) return IsOfGrains(state) ? visit(state) : absl::OkStatus();
+        if (!IsState(state) && IsOfGrains(state)) return visit(state);
+        const auto* const known = cluster::internal::ClassOfState(state.id);
+        if (known == nullptr) from.states().ReportUnknown(state.id.ToString());
+        const bool is_copied =
+            known == nullptr ? IsState(state) : known->backup == RecordBackup::kState;
+        if (!is_copied) return absl::OkStatus();
         return owner.global ? VisitGlobal(state, visit) : visit(state);
       });
   status = one_moment.status();
   if (status.ok()) status = read_jobs_and(RecordBackup::kLog);
   if (status.ok() && plane != nullptr && owner.global) status = plane->ReadHomes(visit);
+  if (status.ok() && plane != nullptr) status = ReadControlRecords(*plane, visit);
   const StatusOr<PlaneMark> epochs = status.ok() ? ReadHighestEpochs(from) : status;
   if (!epochs.ok()) return epochs.status();
   return visit(AboutPart(owner, *epochs, *one_moment, queues != nullptr));
@@ -95,11 +102,13 @@ Status CheckKindHolds(const ClusterData& to, const BackupContents& contents) {
     return quern::internal::CannotImportRows(*contents.state_with_rows);
   }
   const StoreAddress plane = to.plane.value_or(to.states);
-  const bool lacks_homes = contents.homes > 0 && !plane.is_control_plane();
+  const bool lacks_homes =
+      contents.homes + contents.control_records > 0 && !plane.is_control_plane();
   const bool lacks_queues = !contents.StreamsText().empty() && !plane.holds_jobs();
   if (to.states_only || !(lacks_homes || lacks_queues)) return absl::OkStatus();
-  const std::string what =
-      lacks_homes ? CountText(static_cast<double>(contents.homes), "home") : contents.StreamsText();
+  const std::string what = lacks_homes ? CountText(static_cast<double>(contents.homes), "home") +
+                                             " and the records of datacenters"
+                                       : contents.StreamsText();
   const bool is_postgres = plane.kind == StoreAddress::Kind::kPostgres;
   return CannotHold(is_postgres ? "PostgreSQL" : plane.ToString(),
                     what + (is_postgres ? ": name the cluster's --control-plane, or" : ":") +
@@ -167,15 +176,18 @@ class Restoration {
 
  private:
   bool ReplacesQueues() const { return queues_ != nullptr && contents_.has_all_queues; }
-  bool WritesHomes() const { return plane_ != nullptr && contents_.homes > 0; }
+  bool WritesHomes() const {
+    return plane_ != nullptr && contents_.homes + contents_.control_records > 0;
+  }
 
   // The states come last, because older nodes accept the store once it has those.
   Status WriteParts() {
-    Progress progress("restoring",
-                      contents_.states + contents_.events +
-                          (plane_ == nullptr ? 0
-                                             : contents_.homes + contents_.jobs +
-                                                   contents_.messages + contents_.positions));
+    Progress progress(
+        "restoring",
+        contents_.states + contents_.events +
+            (plane_ == nullptr ? 0
+                               : contents_.homes + contents_.control_records + contents_.jobs +
+                                     contents_.messages + contents_.positions));
     const auto records = [&](auto is_wanted) -> RecordSource {
       return [&, is_wanted](const RecordVisitor& visit) {
         return file_.Read([&](const StoredState& record) {
@@ -194,6 +206,10 @@ class Restoration {
     if (status.ok() && WritesHomes()) {
       status = plane_->WriteHomes(
           records([](const StoredState& record) { return record.id.kind == kHomePart; }));
+    }
+    if (status.ok() && WritesHomes()) {
+      status = records(IsControlRecord)(
+          [this](const StoredState& part) { return WriteControlRecord(*plane_, part); });
     }
     if (!status.ok()) return status;
     RecordSource states = [&](const RecordVisitor& save) {
