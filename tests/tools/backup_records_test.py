@@ -144,6 +144,29 @@ class RecordsTest(BackupTest):
             self.assertRegex(self.quern("datacenters", "--admin", self.admin), "east .*drain")
             self.assertGreater(bank.do("token", 1), last)
 
+    def test_a_global_backup_without_its_database_is_refused(self) -> None:
+        plane = SERVERS.nats("second")
+        with self.datacenter("west", plane, GLOBAL_STATE_STORE=SERVERS.postgres()) as bank:
+            bank.do("cart", 5)
+
+        self.refused("QUERN_GLOBAL_STATE_STORE", "backup", self.file, "--global", "--from", plane)
+        self.refused("are in a database", "migrate", "--global", "--from", plane, "--to", SERVERS.nats())
+
+        self.assertFalse(os.path.exists(self.file))
+        self.assertIn("2 homes", self.quern("backup", self.file, "--global", "--from", SERVERS.postgres(), "--control-plane", plane))
+
+    def test_a_credentials_file_that_no_store_would_use_is_refused(self) -> None:
+        nats = self.filled(SERVERS.nats())
+        login = re.findall("//(.*)@", nats)[0]
+        (self.folder / "login").write_text(login)
+        flag = ("--credentials-file", self.data("login"))
+
+        for command in (("backup", self.file, "--from", nats), ("restore", self.file, "--to", SERVERS.postgres())):
+            self.assertIn("would be ignored", self.quern(*command, *flag, code=2))
+
+        self.assertFalse(os.path.exists(self.file))
+        self.quern("migrate", "--from", nats, "--to", SERVERS.nats("second").replace(f"{login}@", ""), *flag)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -265,7 +265,7 @@ class StoresTest(BackupTest):
         self.assertEqual([self.total(store, 300) for store in stores[1:-1]], [300_000] * 4)
 
     def test_an_error_names_the_flag_of_a_missing_file(self):
-        nats = SERVERS.nats().replace(f"bank:{PASSWORD}@", "")  # a password in the URL would replace the file
+        nats = SERVERS.nats().replace(f"bank:{PASSWORD}@", "")  # a password in the URL excludes the file
         for flag in ("--ca-file", "--credentials-file"):
             self.refused(f"{flag}: cannot read", "backup", self.file, "--from", nats, flag, self.data("missing"))
 

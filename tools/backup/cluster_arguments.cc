@@ -1,5 +1,6 @@
 #include "tools/backup/cluster_arguments.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace quern::tools {
@@ -47,6 +48,7 @@ Status ClusterArguments::Complete() {
   if (owner.datacenter.empty() && !owner.global) owner.datacenter = node_.datacenter;
   if (access_.key_file.empty()) access_.key_file = node_.key_file;
   access_.insecure = node_.insecure;
+  names_credentials_ = !access_.credentials_file.empty();
   access_.lease = node_.lease;
   access_.replicas = node_.replicas;
   access_.logger = logger_.get();
@@ -99,6 +101,16 @@ StatusOr<std::vector<ClusterData>> ClusterArguments::DatacentersIn(
     datacenters.back().access.owner = {access_.owner.cluster, pair.substr(0, equals)};
   }
   return datacenters;
+}
+
+Status ClusterArguments::CheckCredentialsAreUsed(const std::vector<ClusterData>& stores) const {
+  const auto uses = [](const ClusterData& data) {
+    return data.plane.value_or(data.states).takes_credentials();
+  };
+  if (!names_credentials_ || std::ranges::any_of(stores, uses)) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "--credentials-file would be ignored, because it is for a URL of NATS or etcd that has no "
+      "login: remove one of the two. PostgreSQL reads PGPASSFILE");
 }
 
 StatusOr<StoreAddress> ClusterArguments::Parse(const std::string& store) const {

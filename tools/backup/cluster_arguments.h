@@ -28,6 +28,9 @@ class ClusterArguments {
   // Returns the data of each NAME=STORE.
   StatusOr<std::vector<ClusterData>> DatacentersIn(const std::vector<std::string>& stores) const;
 
+  // Returns INVALID_ARGUMENT if --credentials-file was given, and none of these stores would use it.
+  Status CheckCredentialsAreUsed(const std::vector<ClusterData>& stores) const;
+
   MemberServer member_server() const { return {node_.node, node_.data, node_.listen}; }
 
  private:
@@ -39,6 +42,7 @@ class ClusterArguments {
   StoreAccess access_;
   StoreAccess own_access_;  // with the files for a datacenter's own control plane
   std::string plane_;
+  bool names_credentials_ = false;
   bool states_only_ = false;
 };
 

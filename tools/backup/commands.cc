@@ -73,11 +73,18 @@ struct TargetArguments {
                      &datacenters);
   }
 
-  StatusOr<ClusterData> Complete(const ClusterArguments& cluster) {
+  // `others` are the further stores of the command.
+  StatusOr<ClusterData> Complete(const ClusterArguments& cluster,
+                                 std::vector<ClusterData> others = {}) {
     StatusOr<std::vector<ClusterData>> own = cluster.DatacentersIn(datacenters);
     if (!own.ok()) return own.status();
     options.datacenters = *std::move(own);
-    return cluster.DataIn(store);
+    StatusOr<ClusterData> to = cluster.DataIn(store);
+    if (!to.ok()) return to;
+    others.push_back(*to);
+    others.insert(others.end(), options.datacenters.begin(), options.datacenters.end());
+    if (Status used = cluster.CheckCredentialsAreUsed(others); !used.ok()) return used;
+    return to;
   }
 
   std::string store;
@@ -105,10 +112,6 @@ Status CheckFileName(const std::string& path) {
 void ReportTransfer(const std::string& done, const ClusterData& data,
                     const BackupContents& contents) {
   std::cout << Printable(done + ", for " + data.access.owner.ToString()) << ".\n";
-  if (contents.states == 0 && contents.homes != 0) {
-    std::cerr << "quern: warning: it has homes, but no states; if those are in PostgreSQL, set "
-                 "global_state_store as the nodes do, and make the backup again\n";
-  }
   if (contents.one_moment) return;
   std::cerr << "quern: warning: grains saved during the backup, so its states are not those of one "
                "moment, and may disagree\n";
@@ -157,6 +160,10 @@ Status MigrateData(const ClusterData& from, const ClusterData& to, const Restore
       from, StoreUse::kExisting, from.states_only ? std::nullopt : std::optional(StoreUse::kRead));
   if (!source.ok()) return Unchanged(source.status());
   if (Status unused = source->CheckUnused(); !unused.ok()) return Unchanged(unused);
+  // States that a database hides may still be moved into it.
+  if (to.states.kind != StoreAddress::Kind::kPostgres) {
+    if (Status has = source->CheckHasStates(); !has.ok()) return Unchanged(has);
+  }
   const StatusOr<BackupContents> contents = WriteBackup(from, *source, /*must_agree=*/true, *file);
   if (!contents.ok()) return Unchanged(contents.status());
   // The source is another store than the one that was meant, or the cluster has already left it.
@@ -189,13 +196,15 @@ int RunBackup(std::vector<std::string> arguments) {
   Status valid = CheckFileName(path);
   if (valid.ok()) valid = cluster.Complete();
   StatusOr<ClusterData> from = valid.ok() ? cluster.DataIn(store) : valid;
-  if (!from.ok()) return line.Refuse(std::string(from.status().message()));
+  valid = from.ok() ? cluster.CheckCredentialsAreUsed({*from}) : from.status();
+  if (!valid.ok()) return line.Refuse(std::string(valid.message()));
   if (from->states_only) from->plane.reset();
 
   StatusOr<BackupFile> file = BackupFile::Create(path);
   if (!file.ok()) return FailTransfer(Unchanged(file.status()));
   const StatusOr<OpenData> source = OpenData::Open(*from, StoreUse::kRead, StoreUse::kRead);
   if (!source.ok()) return FailTransfer(Unchanged(source.status()));
+  if (const Status has = source->CheckHasStates(); !has.ok()) return FailTransfer(Unchanged(has));
   const StatusOr<BackupContents> contents =
       WriteBackup(*from, *source, !allows_inconsistent, *file);
   if (!contents.ok()) return FailTransfer(Unchanged(contents.status()));
@@ -257,7 +266,7 @@ int RunMigrate(std::vector<std::string> arguments) {
   if (const std::optional<int> code = line.Parse(std::move(arguments))) return *code;
   const Status valid = cluster.Complete();
   StatusOr<ClusterData> from = valid.ok() ? cluster.DataIn(store) : valid;
-  StatusOr<ClusterData> to = from.ok() ? target.Complete(cluster) : from;
+  StatusOr<ClusterData> to = from.ok() ? target.Complete(cluster, {*from}) : from;
   if (!to.ok()) return line.Refuse(std::string(to.status().message()));
   if (from->states.text == to->states.text)
     return line.Refuse("--from and --to are the same store");

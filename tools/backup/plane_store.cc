@@ -9,6 +9,7 @@
 #include "control_plane/grain_state_record.h"
 #include "home/lease_records.h"
 #include "quern/cluster/control_plane_limits.h"
+#include "quern/cluster/internal/state_store_note.h"
 #include "quern/cluster/keys.h"
 #include "quern/cluster/wake_event.h"
 #include "tools/backup/parts.h"
@@ -144,6 +145,16 @@ Status PlaneStore::RaiseEpochs(const PlaneMark& source, PlaneStore* /*beside*/, 
     std::cerr << "quern: waiting until the leases of those nodes have ended\n";
   return Epochs(sight->may_have_members ? lease : kLeasePollEvery)
       .RaiseAbove({id, IncarnationAbove(source, SystemClock().WallNow())});
+}
+
+Status PlaneStore::CheckHoldsStates() {
+  const Status note =
+      Get(Tables::kControl, cluster::internal::StateStoreNoteKey(owner_.cluster)).status();
+  if (!note.ok()) return absl::IsNotFound(note) ? absl::OkStatus() : note;
+  return absl::FailedPreconditionError(
+      "the states of " + owner_.ToString() + " are in a database, and not in " + name() +
+      ": give --from DATABASE_URL and --control-plane, or set " +
+      (owner_.global ? "QUERN_GLOBAL_STATE_STORE" : "QUERN_STATE_STORE") + " as the nodes do");
 }
 
 Status PlaneStore::CheckUnused() {

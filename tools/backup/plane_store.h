@@ -41,6 +41,9 @@ class PlaneStore : public Store {
   Status RaiseEpochs(const PlaneMark& source, PlaneStore* beside, Duration lease) override;
   PlaneStore* plane() override { return this; }
 
+  // Returns FAILED_PRECONDITION if its cluster keeps the states in a database.
+  Status CheckHoldsStates();
+
   // Calls `visit` with a part for each home.
   Status ReadHomes(const RecordVisitor& visit);
   // Writes the homes among `records`. The homes of other grains stay.

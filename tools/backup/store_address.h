@@ -40,6 +40,10 @@ struct StoreAddress {
   bool holds_jobs() const {
     return kind == Kind::kNats || kind == Kind::kLocal || kind == Kind::kMembers;
   }
+  // Returns true for the URL of NATS or etcd that has no login of its own.
+  bool takes_credentials() const {
+    return (kind == Kind::kNats || kind == Kind::kEtcd) && text.find('@') == std::string::npos;
+  }
   bool is_control_plane() const { return holds_jobs() || kind == Kind::kEtcd; }
 
   Kind kind = Kind::kSqlite;

@@ -323,6 +323,10 @@ StatusOr<OpenData> OpenData::Open(const ClusterData& data, StoreUse use,
   return open;
 }
 
+Status OpenData::CheckHasStates() const {
+  return states_->plane() == nullptr ? absl::OkStatus() : states_->plane()->CheckHoldsStates();
+}
+
 Status OpenData::CheckUnused() const {
   const Status unused = plane_ == nullptr ? absl::OkStatus() : plane_->CheckUnused();
   return unused.ok() ? states_->CheckUnused() : unused;

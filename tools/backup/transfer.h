@@ -34,6 +34,9 @@ class OpenData {
   // Fails as Store::CheckUnused().
   Status CheckUnused() const;
 
+  // Fails as PlaneStore::CheckHoldsStates().
+  Status CheckHasStates() const;
+
   Store& states() const { return *states_; }
   PlaneStore* plane() const { return (plane_ != nullptr ? plane_ : states_)->plane(); }  // or null
 
