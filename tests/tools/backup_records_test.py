@@ -6,7 +6,7 @@ import re
 import subprocess
 import unittest
 
-from backup_test import SERVERS, BackupTest, Bank, ask_jetstream, free_port, listens
+from backup_test import SERVERS, BackupTest, Bank, ask_jetstream, free_port, listens, states_in
 from harness import ENVIRONMENT, PROGRAM, run, until
 
 LEASE = "3s"
@@ -166,6 +166,45 @@ class RecordsTest(BackupTest):
 
         self.assertFalse(os.path.exists(self.file))
         self.quern("migrate", "--from", nats, "--to", SERVERS.nats("second").replace(f"{login}@", ""), *flag)
+
+    def test_a_migration_drops_cleared_global_grains_unless_they_hide_an_older_state(self) -> None:
+        own, old, new = SERVERS.nats(), SERVERS.etcd(), SERVERS.nats("second")
+        self.quern("migrate", "--datacenter", "west", "--from", self.filled(self.data(), 1), "--to", own)
+        with self.datacenter("west", old) as bank:
+            bank.do("open", 3)
+            self.assertEqual([bank.do("close", 0), bank.do("close", 1), bank.do("balance", 3)], ["OK", "OK", "0"])
+        migrate = ("migrate", "--global", "--from", old)
+
+        self.assertRegex(self.quern(*migrate, "--to", own), "4 homes.*\nKept 2 cleared grains")
+        self.assertRegex(self.quern(*migrate, "--to", new, "--datacenter-store", f"west={own}"), "2 homes.*\nDropped 3 finished records")
+
+        with self.datacenter("west", new) as bank:
+            until("the new era", lambda: "UNAVAILABLE" not in bank.do("cart", 0))
+            self.assertEqual(bank.do("audit", 4), "1000")
+
+    def test_a_migration_drops_a_cleared_consumer_on_request_unless_an_outbox_waits(self) -> None:
+        def accounts(target: str, *flags: str) -> list[str]:
+            self.quern("migrate", "--from", self.data(), "--to", self.data(target), *flags)
+            return [state[1] for state in states_in(self.data(target)) if state[0] == "account"]
+
+        with self.bank(self.data()) as bank:
+            self.assertEqual([bank.do("pay", 1), bank.do("audit", 2), bank.do("pad", 1), bank.do("close", 1)], ["OK", "0", "OK", "OK"])
+
+        self.assertEqual(accounts("plain.db"), ["0", "1"])
+        self.assertEqual(accounts("dropped.db", "--drop-marks"), ["0"])
+        with self.bank(self.data(), BANK_CLOSED="1") as bank:
+            bank.do("pay", 1)
+            bank.process.kill()
+        self.assertEqual(accounts("waiting.db", "--drop-marks"), ["0", "1"])
+
+    def test_a_migration_drops_the_position_of_a_name_on_request(self) -> None:
+        with self.bank(SERVERS.nats()) as bank:
+            self.assertEqual([bank.do("publish", 2), bank.do("read", 1)], ["2", "1"])
+
+        self.quern("migrate", "--from", SERVERS.nats(), "--to", SERVERS.nats("second"), "--drop-subscription", "audit")
+
+        with self.bank(SERVERS.nats("second")) as bank:
+            self.assertEqual(bank.do("read", 1), "1")
 
 
 if __name__ == "__main__":

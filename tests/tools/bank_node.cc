@@ -22,6 +22,7 @@
 //   publish N  publishes N durable messages, and prints the sequence of the last one
 //   read N     prints the sequences of the next N messages of the subscription "audit"
 //   spread 0   starts a singleton and an eager grain with a schedule; it needs QUERN_BANK_BRANCH
+//   close N    clears the account N
 //   count 0    prints the numbers of boxes and of marks, the cents in the boxes, and those in the state
 
 #include <atomic>
@@ -66,12 +67,13 @@ struct Credit {
 };
 struct Balance {};
 struct Unconfirmed {};
+struct Close {};
 struct Pad {
   int64_t bytes = 0;
 };
 struct AccountApi
     : quern::Protocol<void(Deposit), void(Transfer), quern::Confirmation(quern::Batch<Credit>),
-                      int64_t(Balance), int64_t(Unconfirmed), void(Pad)> {
+                      int64_t(Balance), int64_t(Unconfirmed), void(Pad), void(Close)> {
   static constexpr std::string_view kKind = "account";
 };
 
@@ -97,6 +99,7 @@ struct Account : quern::Grain<AccountApi> {
         funds->marks.Apply(batch, [&](const Credit& credit) { funds->cents += credit.cents; }));
   }
   int64_t On(const Balance&) { return funds->cents; }
+  quern::Status On(const Close&) { return funds.Clear(); }
   int64_t On(const Unconfirmed&) { return static_cast<int64_t>(funds.stats().unconfirmed); }
   quern::Status On(const Pad& m) {
     return funds.Update(
@@ -229,6 +232,7 @@ class Bank {
     for (int i = 0; command == "pay" && i < n; ++i) {
       QUERN_CHECK(At(0).Ask(Transfer{"1"}, kPatience).ok());
     }
+    if (command == "close") return At(n).Ask(Close{}, kPatience).ToString();
     if (command == "pad") return At(0).Ask(Pad{n}, kPatience).ToString();
     for (int i = 0; command == "open" && i < n; ++i) {
       QUERN_CHECK(At(i).Ask(Deposit{1000}, kPatience).ok());

@@ -31,6 +31,7 @@ quern_cc_library(
     cluster_arguments.h
     control_records.h
     epoch_marks.h
+    finished_records.h
     nats_stream.h
     open_store.h
     parts.h
@@ -45,6 +46,7 @@ quern_cc_library(
     cluster_arguments.cc
     commands.cc
     control_records.cc
+    finished_records.cc
     open_store.cc
     parts.cc
     plane_store.cc

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "tools/backup/cluster_arguments.h"
+#include "tools/backup/finished_records.h"
 #include "tools/backup/transfer.h"
 #include "tools/command_line.h"
 #include "tools/output/text.h"
@@ -153,7 +154,8 @@ void KeepPartsInTheirPlane(ClusterData& from, ClusterData& to) {
 }
 
 // The file lets the target be checked against all of the data before it changes.
-Status MigrateData(const ClusterData& from, const ClusterData& to, const RestoreOptions& options) {
+Status MigrateData(const ClusterData& from, const ClusterData& to, const RestoreOptions& options,
+                   const DropOptions& drops) {
   StatusOr<BackupFile> file = BackupFile::CreateTemporary();
   if (!file.ok()) return Unchanged(file.status());
   const StatusOr<OpenData> source = OpenData::Open(
@@ -164,7 +166,13 @@ Status MigrateData(const ClusterData& from, const ClusterData& to, const Restore
   if (to.states.kind != StoreAddress::Kind::kPostgres) {
     if (Status has = source->CheckHasStates(); !has.ok()) return Unchanged(has);
   }
-  const StatusOr<BackupContents> contents = WriteBackup(from, *source, /*must_agree=*/true, *file);
+  std::optional<FinishedRecords> finished(std::in_place, from, *source, drops);
+  if (Status read = finished->Survey(options.datacenters); !read.ok()) return Unchanged(read);
+  const StatusOr<BackupContents> contents =
+      WriteBackup(from, *source, /*must_agree=*/true, *file,
+                  [&](const StoredState& record) { return finished->Keeps(record); });
+  const std::string dropped = finished->Summary();
+  finished.reset();  // the restore opens the stores of the datacenters again
   if (!contents.ok()) return Unchanged(contents.status());
   // The source is another store than the one that was meant, or the cluster has already left it.
   if (contents->states == 0 && contents->StreamsText().empty() && options.replace) {
@@ -176,6 +184,7 @@ Status MigrateData(const ClusterData& from, const ClusterData& to, const Restore
   ReportTransfer(
       "Copied " + contents->ToString() + " from " + source->states().name() + " to " + *target, to,
       *contents);
+  std::cout << dropped;
   return absl::OkStatus();
 }
 
@@ -259,9 +268,14 @@ int RunMigrate(std::vector<std::string> arguments) {
   std::string store;
   TargetArguments target;
   ClusterArguments cluster;
+  DropOptions drops;
   CommandLine line("migrate", kMigrateHelp);
   line.Add("--from", "STORE", kStoreHelp, &store);
   target.AddTo(line);
+  line.Add("--drop-marks", "drops cleared consumers; no sender elsewhere may repeat a message",
+           &drops.marks);
+  line.AddRepeated("--drop-subscription", "NAME", "drops the position of that name",
+                   &drops.subscriptions);
   cluster.AddTo(line);
   if (const std::optional<int> code = line.Parse(std::move(arguments))) return *code;
   const Status valid = cluster.Complete();
@@ -272,7 +286,7 @@ int RunMigrate(std::vector<std::string> arguments) {
     return line.Refuse("--from and --to are the same store");
 
   KeepPartsInTheirPlane(*from, *to);
-  const Status migrated = MigrateData(*from, *to, target.options);
+  const Status migrated = MigrateData(*from, *to, target.options, drops);
   return migrated.ok() ? kExitOk : FailTransfer(migrated);
 }
 

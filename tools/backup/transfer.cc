@@ -333,7 +333,7 @@ Status OpenData::CheckUnused() const {
 }
 
 StatusOr<BackupContents> WriteBackup(const ClusterData& data, const OpenData& from, bool must_agree,
-                                     BackupFile& file) {
+                                     BackupFile& file, const RecordFilter& keeps) {
   if (!data.states_only && from.plane() == nullptr &&
       data.states.kind == StoreAddress::Kind::kPostgres) {
     std::cerr << "quern: not copied: homes and jobs, and all else that is in the control plane; "
@@ -344,6 +344,8 @@ StatusOr<BackupContents> WriteBackup(const ClusterData& data, const OpenData& fr
   const Status written = file.Write([&](const RecordVisitor& write) {
     return ReadCluster(data, from, must_agree, [&](const StoredState& record) {
       progress.Add(record.snapshot.data.size());
+      const StatusOr<bool> is_kept = keeps == nullptr ? true : keeps(record);
+      if (!is_kept.value_or(false)) return is_kept.status();
       const Status added = contents.Add(record);
       return added.ok() ? write(record) : added;
     });

@@ -4,6 +4,7 @@
 #ifndef QUERN_TOOLS_BACKUP_TRANSFER_H_
 #define QUERN_TOOLS_BACKUP_TRANSFER_H_
 
+#include <functional>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -47,9 +48,12 @@ class OpenData {
   std::unique_ptr<Store> plane_;
 };
 
+// Returns true for a state or part that is copied.
+using RecordFilter = std::function<StatusOr<bool>(const StoredState&)>;
+
 // Fills a new file. `must_agree` as in Store::ReadMoment().
 StatusOr<BackupContents> WriteBackup(const ClusterData& data, const OpenData& from, bool must_agree,
-                                     BackupFile& file);
+                                     BackupFile& file, const RecordFilter& keeps = nullptr);
 
 // Reads all of a file, and fails as BackupFile::Read().
 StatusOr<BackupContents> VerifyBackup(const BackupFile& file);
