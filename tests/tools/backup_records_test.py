@@ -206,6 +206,20 @@ class RecordsTest(BackupTest):
         with self.bank(SERVERS.nats("second")) as bank:
             self.assertEqual(bank.do("read", 1), "1")
 
+    def test_one_migration_makes_a_cluster_a_datacenter_whose_grains_others_find(self) -> None:
+        own = SERVERS.nats()
+        for shared in (SERVERS.nats("second"), own):
+            self.setUp()
+            self.filled(own, jobs=1, DATA=self.data())
+            self.variables |= {"QUERN_DATACENTER": "eu", "QUERN_GLOBAL_CONTROL_PLANE": shared}
+            move = ("migrate", "--into-datacenter", "eu", "--from", own)
+
+            self.refused("1 job cannot move", *move)
+            self.quern(*move, "--states-only")
+
+            with self.datacenter("eu", shared, DATA=self.data()) as eu, self.datacenter("us", shared, SERVERS.etcd()) as us:
+                self.assertEqual((us.do("audit", 5), eu.do("audit", 11)), ("5000", "10000"))
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -87,6 +87,23 @@ StatusOr<ClusterData> ClusterArguments::DataIn(std::string store) const {
   return data;
 }
 
+StatusOr<ClusterData> ClusterArguments::GlobalData() const {
+  if (node_.global_control_plane.empty() || node_.global_control_plane == "embedded") {
+    return absl::NotFoundError("no global control plane is named");
+  }
+  ClusterArguments global;
+  global.node_.config_file = node_.config_file;
+  global.access_.owner = {.cluster = access_.owner.cluster, .global = true};
+  global.states_only_ = true;
+  const Status valid = global.Complete();
+  StatusOr<ClusterData> data = valid.ok() ? global.DataIn("") : valid;
+  if (!data.ok()) return data;
+  data->access.logger = logger_.get();
+  Default(data->access, access_.ca_file, access_.credentials_file, access_.certificate_file,
+          access_.private_key_file);
+  return data;
+}
+
 StatusOr<std::vector<ClusterData>> ClusterArguments::DatacentersIn(
     const std::vector<std::string>& stores) const {
   std::vector<ClusterData> datacenters;

@@ -25,6 +25,9 @@ class ClusterArguments {
   // Returns the data in `store`, or in the node's store if that is empty.
   StatusOr<ClusterData> DataIn(std::string store) const;
 
+  // Returns the node's global store for this cluster, or NOT_FOUND if its settings name none.
+  StatusOr<ClusterData> GlobalData() const;
+
   // Returns the data of each NAME=STORE.
   StatusOr<std::vector<ClusterData>> DatacentersIn(const std::vector<std::string>& stores) const;
 

@@ -2,6 +2,7 @@
 
 #include "tools/commands.h"
 
+#include <algorithm>
 #include <iostream>
 #include <optional>
 #include <string>
@@ -54,6 +55,7 @@ Examples
   quern migrate --cluster shop --from nats://nats-1 --to postgres://db/shop
   quern migrate --cluster shop --from /var/lib/shop --to etcd://etcd-1
   quern migrate --cluster shop --global --from tls://old --to tls://new
+  quern migrate --cluster shop --into-datacenter eu --from nats://nats-1
 
 The source keeps its data. The copy passes through a temporary file in TMPDIR or /var/tmp.
 )";
@@ -179,13 +181,71 @@ Status MigrateData(const ClusterData& from, const ClusterData& to, const Restore
     return Unchanged(absl::FailedPreconditionError(source->states().name() +
                                                    " has no states that could replace others"));
   }
-  const StatusOr<std::string> target = RestoreBackup(*file, *contents, to, options);
+  if (from.access.owner != to.access.owner && !contents->StreamsText().empty()) {
+    return Unchanged(absl::FailedPreconditionError(
+        contents->StreamsText() +
+        " cannot move into a datacenter: let the cluster handle those, and add --states-only"));
+  }
+  const StatusOr<std::string> target =
+      RestoreBackup(*file, WrittenPart(*contents, to), to, options);
   if (!target.ok()) return target.status();
   ReportTransfer(
       "Copied " + contents->ToString() + " from " + source->states().name() + " to " + *target, to,
       *contents);
   std::cout << dropped;
   return absl::OkStatus();
+}
+
+// The options that make a cluster a datacenter.
+struct DatacenterMove {
+  std::string name;
+  std::vector<std::string> local_kinds;
+};
+
+// A global grain looks for an earlier state only in the datacenter of its first activation.
+Status CopyGlobalKinds(ClusterData from, const ClusterData& global, const DatacenterMove& move,
+                       bool replace) {
+  from.states_only = true;
+  from.plane.reset();
+  StatusOr<BackupFile> file = BackupFile::CreateTemporary();
+  if (!file.ok()) return file.status();
+  const StatusOr<OpenData> source = OpenData::Open(from, StoreUse::kRead, std::nullopt);
+  if (!source.ok()) return source.status();
+  const auto is_global = [&](const StoredState& record) {
+    const std::string& kind = IsState(record) ? record.id.kind : record.id.key;
+    return IsOfGrains(record) && !kind.starts_with("quern.") &&
+           std::ranges::count(move.local_kinds, kind) == 0;
+  };
+  const auto contents = WriteBackup(from, *source, /*must_agree=*/true, *file, is_global);
+  if (!contents.ok()) return contents.status();
+  const auto target =
+      RestoreBackup(*file, *contents, global, {.replace = replace, .raises_epochs = false});
+  if (target.ok())
+    ReportTransfer("Copied " + contents->ToString() + " to " + *target, global, *contents);
+  return target.status();
+}
+
+Status MoveIntoDatacenter(const ClusterArguments& cluster, ClusterData from, ClusterData to,
+                          const DatacenterMove& move, const RestoreOptions& options,
+                          const DropOptions& drops) {
+  const StatusOr<ClusterData> global = cluster.GlobalData();
+  if (!global.ok() && !absl::IsNotFound(global.status())) return Unchanged(global.status());
+  from.access.owner.datacenter.clear();
+  to.access.owner.datacenter = move.name;
+  if (Status moved = MigrateData(from, to, options, drops); !moved.ok()) return moved;
+  if (!global.ok()) {
+    std::cerr << "quern: warning: a global grain whose first call is in another datacenter will "
+                 "start empty; before any node starts, repeat this with QUERN_GLOBAL_CONTROL_PLANE "
+                 "and --replace\n";
+    return absl::OkStatus();
+  }
+  // The global store has the name of the former cluster, so on the same server it has its states.
+  if (global->states.ToString() == from.states.ToString()) return absl::OkStatus();
+  Status copied = CopyGlobalKinds(from, *global, move, options.replace);
+  if (copied.ok()) return copied;
+  return {copied.code(), std::string(copied.message()) +
+                             " That concerns the global store. The datacenter has its states, so a "
+                             "repetition needs --replace."};
 }
 
 }  // namespace
@@ -269,24 +329,38 @@ int RunMigrate(std::vector<std::string> arguments) {
   TargetArguments target;
   ClusterArguments cluster;
   DropOptions drops;
+  DatacenterMove move;
   CommandLine line("migrate", kMigrateHelp);
   line.Add("--from", "STORE", kStoreHelp, &store);
   target.AddTo(line);
+  line.Add("--into-datacenter", "NAME", "makes a cluster that datacenter; --to defaults to --from",
+           &move.name);
+  line.AddRepeated("--local-kind", "KIND", "with that: stays out of the global store",
+                   &move.local_kinds);
   line.Add("--drop-marks", "drops cleared consumers; no sender elsewhere may repeat a message",
            &drops.marks);
   line.AddRepeated("--drop-subscription", "NAME", "drops the position of that name",
                    &drops.subscriptions);
   cluster.AddTo(line);
   if (const std::optional<int> code = line.Parse(std::move(arguments))) return *code;
+  const bool moves = !move.name.empty();
+  if (!moves && !move.local_kinds.empty())
+    return line.Refuse("--local-kind needs --into-datacenter");
+  if (moves && target.store.empty()) target.store = store;
   const Status valid = cluster.Complete();
   StatusOr<ClusterData> from = valid.ok() ? cluster.DataIn(store) : valid;
   StatusOr<ClusterData> to = from.ok() ? target.Complete(cluster, {*from}) : from;
   if (!to.ok()) return line.Refuse(std::string(to.status().message()));
-  if (from->states.text == to->states.text)
+  if (moves && from->access.owner.global)
+    return line.Refuse("give either --into-datacenter or --global");
+  const bool has_one_place = !moves || to->states.kind == StoreAddress::Kind::kSqlite;
+  if (has_one_place && from->states.text == to->states.text)
     return line.Refuse("--from and --to are the same store");
 
-  KeepPartsInTheirPlane(*from, *to);
-  const Status migrated = MigrateData(*from, *to, target.options, drops);
+  if (!moves) KeepPartsInTheirPlane(*from, *to);
+  const Status migrated = moves
+                              ? MoveIntoDatacenter(cluster, *from, *to, move, target.options, drops)
+                              : MigrateData(*from, *to, target.options, drops);
   return migrated.ok() ? kExitOk : FailTransfer(migrated);
 }
 

@@ -375,7 +375,9 @@ StatusOr<std::string> RestoreBackup(const BackupFile& file, const BackupContents
   if (!open.ok()) return Unchanged(open.status());
   Restoration restoration(file, contents, to, options, *open);
   if (Status checked = restoration.Check(); !checked.ok()) return Unchanged(checked);
-  const Status raised = open->states().RaiseEpochs(contents.epochs, open->plane(), to.access.lease);
+  const Status raised = options.raises_epochs ? open->states().RaiseEpochs(
+                                                    contents.epochs, open->plane(), to.access.lease)
+                                              : Status();
   if (!raised.ok()) return WithRemark(raised, "No state was changed. Repeat this command.");
   const Status written = restoration.Write();
   if (written.ok()) return open->states().name();

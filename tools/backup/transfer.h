@@ -62,6 +62,7 @@ struct RestoreOptions {
   bool replace = false;
   // For a global store: the stores that have the working copies of mirrored grains.
   std::vector<ClusterData> datacenters = {};
+  bool raises_epochs = true;  // false if the epochs of the file are not of the target's sort
 };
 
 // Writes a verified file into its target, and returns the name of that. Each message says whether the
