@@ -6,6 +6,7 @@ quern_cc_library(
     include/quern/testing/fake_clock.h
     include/quern/testing/internal/probe_log.h
     include/quern/testing/internal/row_store_cases.h
+    include/quern/testing/internal/store_loss_cases.h
     include/quern/testing/internal/test_failure.h
     include/quern/testing/mailbox_matchers.h
     include/quern/testing/probe.h
@@ -13,7 +14,7 @@ quern_cc_library(
     include/quern/testing/status_matchers.h
     include/quern/testing/step_system.h
     include/quern/testing/virtual_time.h
-  SRCS src/fake_clock.cc src/mailbox_matchers.cc src/probe_log.cc src/step_system.cc src/virtual_time.cc
+  SRCS src/fake_clock.cc src/mailbox_matchers.cc src/probe_log.cc src/step_system.cc src/store_loss_cases.cc src/virtual_time.cc
   DEPS quern::runtime quern::runtime_base absl::synchronization
   PRIVATE_DEPS quern::fibers quern::support absl::strings absl::time)
 # The headers report to GoogleTest: the one that the program uses, fetched or installed.

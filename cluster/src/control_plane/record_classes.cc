@@ -24,6 +24,7 @@ constexpr RecordClass kClasses[] = {
     {Place::kCluster, "census", "the count of states"},
     {Place::kCluster, "incarnation", "the identity of the control plane"},
     {Place::kCluster, "state_store", "the name of the database"},
+    {Place::kCluster, "store_marks", "the last pulses of a state store"},
     {Place::kCluster, "global_era", "the era of the global control plane"},
     {Place::kCluster, "homes", "the lease of a datacenter"},
     {Place::kCluster, "eager_host", "a host of a home's eager grains", Backup::kRecord},
@@ -66,6 +67,9 @@ constexpr RecordClass kClasses[] = {
     {Place::kKind, "quern.runs", "the count of runs"},
 
     {Place::kStoreNote, "user", "the cluster that uses the store"},
+    {Place::kStoreNote, "\177user.", "the cluster that uses the store of a kind"},
+    {Place::kStoreNote, "\177identity", "the identity of the store"},
+    {Place::kStoreNote, "\177pulse.", "the pulse of a process"},
     {Place::kStoreNote, "restored", "the note of a finished restore"},
     {Place::kStoreNote, "restoring", "the note of an unfinished restore"},
     {Place::kStoreNote, "work.", "imported grains with waiting work"},

@@ -6,6 +6,9 @@ set(state_hdrs
     include/quern/runtime/internal/imported_work.h
     include/quern/runtime/internal/json_query.h
     include/quern/runtime/internal/row_archive.h
+    include/quern/runtime/internal/store_audit.h
+    include/quern/runtime/internal/store_front.h
+    include/quern/runtime/internal/store_probe.h
     include/quern/runtime/sql.h)
 set(state_srcs
     src/state/export_format.cc
@@ -17,5 +20,7 @@ set(state_srcs
     src/state/memory_rows.cc
     src/state/memory_state_catalog.cc
     src/state/memory_state_store.cc
+    src/state/recent_writes.cc
     src/state/row_archive.cc
-    src/state/state_transfer.cc)
+    src/state/state_transfer.cc
+    src/state/store_audit.cc)

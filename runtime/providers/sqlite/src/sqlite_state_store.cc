@@ -11,6 +11,8 @@
 
 #include "file_lock.h"
 #include "no_size_signal.h"
+#include "quern/runtime/internal/state_row.h"
+#include "quern/runtime/internal/store_audit.h"
 #include "query_readers.h"
 #include "sqlite_writer.h"
 #include "state_table.h"
@@ -55,6 +57,12 @@ Status CheckNotMountedAlone(const std::string& path) {
       path +
       "-wal exists, it has the latest saves: copy "
       "it into that folder before you remove the container");
+}
+
+// Programs that list all kinds expect only their states.
+bool IsAuditRecord(const GrainId& id) {
+  return id.kind == internal::kStoreKind && (id.key.starts_with(internal::kImpossibleKeyPrefix) ||
+                                             id.key == internal::kStoreRestoredKey);
 }
 
 }  // namespace
@@ -268,6 +276,7 @@ Status SqliteStateStore::ForEach(std::string_view kind, Duration timeout, const 
     if (!page.ok() || page->empty()) return page.status();
     for (const StoredState& state : *page) {
       if (!kind.empty() && state.id.kind != kind) return absl::OkStatus();
+      if (IsAuditRecord(state.id)) continue;
       if (Status visited = visit(state); !visited.ok()) return visited;
     }
     after = page->back().id;

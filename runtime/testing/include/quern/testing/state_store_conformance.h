@@ -29,6 +29,7 @@
 #include "quern/runtime/random.h"
 #include "quern/runtime/state_store.h"
 #include "quern/testing/internal/row_store_cases.h"
+#include "quern/testing/internal/store_loss_cases.h"
 
 namespace quern::testing {
 
@@ -76,6 +77,10 @@ class StateStoreConformance : public ::testing::Test {
 
   void RunOnRows(void (quern::internal::RowStoreCases::*test)()) {
     quern::internal::RowStoreCases::Run(harness_.first(), harness_.second(), test);
+  }
+
+  std::string After(quern::internal::StoreMishap mishap) {
+    return quern::internal::VerdictsAfter(mishap, harness_.first(), harness_.second());
   }
 
   Harness harness_;
@@ -424,6 +429,32 @@ TYPED_TEST_P(StateStoreConformance, ANewControlPlaneTakesOverFromAnOldOneThatHas
             "ABORTED stale_epoch");
 }
 
+// A node notices a loss by records of the kind quern.store, whose keys begin with the byte 0x7F.
+TYPED_TEST_P(StateStoreConformance, AStepBackIsALossUntilItIsAccepted) {
+  EXPECT_EQ(this->After(quern::internal::StoreMishap::kGoesBack),
+            "lost lost lost, then intact intact");
+}
+
+TYPED_TEST_P(StateStoreConformance, TheLossOfOnlyTheLastCommitIsNoticed) {
+  EXPECT_EQ(this->After(quern::internal::StoreMishap::kLosesItsLastCommit),
+            "lost lost lost, then intact intact");
+}
+
+TYPED_TEST_P(StateStoreConformance, AnEmptiedStoreIsNoNewOne) {
+  EXPECT_EQ(this->After(quern::internal::StoreMishap::kIsEmptied),
+            "lost lost lost, then intact intact");
+}
+
+TYPED_TEST_P(StateStoreConformance, AForeignStoreIsNoticed) {
+  EXPECT_EQ(this->After(quern::internal::StoreMishap::kIsForeign),
+            "lost lost lost, then intact intact");
+}
+
+TYPED_TEST_P(StateStoreConformance, ACompleteCopyIsNoLoss) {
+  EXPECT_EQ(this->After(quern::internal::StoreMishap::kIsCopiedWhole),
+            "intact intact intact, then intact intact");
+}
+
 // These demand nothing of a store of your own, which keeps all parts in the record.
 TYPED_TEST_P(StateStoreConformance, ASaveChangesOnlyTheRowsThatItNames) {
   this->RunOnRows(&quern::internal::RowStoreCases::Changes);
@@ -467,7 +498,9 @@ REGISTER_TYPED_TEST_SUITE_P(
     ANewControlPlaneTakesOverFromAnOldOneThatHasRunLong, ASaveChangesOnlyTheRowsThatItNames,
     AStaleOwnerNeitherReadsNorWritesRows, AConcurrentClaimSeesTheRowsOfItsRecord,
     APlainSaveOrAClearDeletesRowsAndWakeUp, SweepsDeleteTheEarliestRowsBeforeTheChanges,
-    RowsAreReadInPagesInTheOrderOfBytes, DueWakeUpsAreReadInOrder);
+    RowsAreReadInPagesInTheOrderOfBytes, DueWakeUpsAreReadInOrder,
+    AStepBackIsALossUntilItIsAccepted, TheLossOfOnlyTheLastCommitIsNoticed,
+    AnEmptiedStoreIsNoNewOne, AForeignStoreIsNoticed, ACompleteCopyIsNoLoss);
 
 }  // namespace quern::testing
 
